@@ -40,10 +40,7 @@ class Nodes(Secured):
 
     def __exit__(self, *what):
         """Processes for dead nodes would try for a while to save their journals, and disturb the next test."""
-        logs = []
-        for node in self.nodes:
-            with open(node.log_path, encoding="utf-8", errors="replace") as log:
-                logs.append(log.read())
+        logs = [node.whole_log() for node in self.nodes]
         try:
             super().__exit__(*what)
         finally:

@@ -3,6 +3,8 @@
 
 This module reads "listening on 127.0.0.1:PORT" in the log, once for each listener, and then "broker: ready" or
 "broker: waiting for". SIGTERM must end the daemon with status 0.
+
+A test that fails prints the end of the log, or all of it with VMQ_WHOLE_LOGS in the environment.
 """
 import contextlib
 import ctypes
@@ -172,6 +174,11 @@ class Daemon:
             file.seek(self.log_start)
             return file.read()
 
+    def whole_log(self):
+        """Also that of the processes before it."""
+        with open(self.log_path, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
     def logged(self, pattern):
         return re.search(pattern, self.log())
 
@@ -236,7 +243,9 @@ class Daemon:
             failed = True
             raise
         finally:
-            if failed:
+            if failed and "VMQ_WHOLE_LOGS" in os.environ:
+                tap.diagnose("log of %s:\n%s" % (self.name, self.whole_log()))
+            elif failed:
                 tap.diagnose("end of the log of %s:\n%s" % (self.name, self.log()[-4000:]))
             self.close()
 
