@@ -41,7 +41,7 @@ struct VmqMsg {
 	_Atomic uint64_t name;
 	_Atomic uint32_t round; /* of the journal, in which it was written last */
 
-	uint32_t last_group; /* router_last_group() when it was published */
+	uint32_t last_group; /* Matches.last_group; only sinks that got it from the router read it */
 
 	VmqAddr publisher;
 

@@ -123,6 +123,7 @@ deliver(VmqMsg *msg, const Matches *matches)
 {
 	if (matches->n == 0)
 		return VMQ_REASON_NO_MATCHING_SUBSCRIBERS;
+	msg->last_group = matches->last_group;
 	n_deliveries += (uint64_t) matches->n + matches->n_ids;
 	depth++;
 	deliver_send(msg, matches);
@@ -209,7 +210,6 @@ submit(const VmqDraft *given, const uint64_t *newest, bool is_kept)
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));
 
 	n_deliveries += draft.topic.size / TOPIC_BYTES;
-	msg->last_group = router_last_group(core.router);
 	if (draft.origin != NULL || topic_is_sys(draft.topic))
 		flags |= ROUTE_LOCAL_ONLY;
 	if (draft.group != NULL) {

@@ -19,6 +19,7 @@
 /* One block of memory: the matches are followed by identifiers, numbers of groups and the topic. */
 typedef struct {
 	uint32_t generation; /* of the router, before the search */
+	uint32_t last_group;
 	uint16_t n_matches, n_ids, n_groups, topic_size;
 	Match    matches[];
 } Result;
@@ -88,6 +89,7 @@ store(Entry *entry, VmqBytes topic, uint32_t generation, const Matches *matches)
 	Result *result = g_malloc(size);
 
 	*result = (Result){.generation = generation,
+	                   .last_group = matches->last_group,
 	                   .n_matches = (uint16_t) matches->n,
 	                   .n_ids = (uint16_t) matches->n_ids,
 	                   .n_groups = (uint16_t) matches->n_groups,
@@ -171,7 +173,8 @@ find(Router *router, VmqBytes topic, RouteFlags flags)
 		                         .groups = groups_of(result),
 		                         .n = result->n_matches,
 		                         .n_ids = result->n_ids,
-		                         .n_groups = result->n_groups};
+		                         .n_groups = result->n_groups,
+		                         .last_group = result->last_group};
 		return &cache.stored;
 	}
 	router_match(router, topic, flags, &cache.fresh);

@@ -71,6 +71,7 @@ matches_copy(Matches *to, const Matches *from)
 		memcpy(matches_extend(to, from->n), from->items, from->n * sizeof(Match));
 	copy_numbers(&to->ids, &to->n_ids, &to->ids_room, from->ids, from->n_ids);
 	copy_numbers(&to->groups, &to->n_groups, &to->groups_room, from->groups, from->n_groups);
+	to->last_group = from->last_group;
 }
 
 void

@@ -48,6 +48,7 @@ typedef struct {
 	unsigned  n, room;
 	unsigned  n_ids, ids_room;
 	unsigned  n_groups, groups_room;
+	uint32_t  last_group; /* the newest group that existed during the search, matching or not */
 } Matches;
 
 /* Makes it empty, and keeps its memory. */

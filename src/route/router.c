@@ -515,6 +515,7 @@ match(Router *router, VmqBytes topic, Search *search)
 	TREE_PATH(path, topic);
 	search->path = path;
 	brlock_read(router->lock, worker);
+	search->out->last_group = router_last_group(router);
 	search_tree(router->root, search);
 	if (search->flags & ROUTE_RETAINED && !(search->flags & ROUTE_LOCAL_ONLY))
 		take_grants(search, &router->retained);

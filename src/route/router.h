@@ -111,7 +111,7 @@ void router_choose_members(Router *router, RouteFlags flags, Matches *matches);
 /*
  * Groups with members on other nodes may become known after a message was published. Afterwards
  * router_match() finds them, and router_keep_new_groups() leaves out the others: `last_group` is
- * the value of router_last_group() before the first search.
+ * Matches.last_group of the first search.
  */
 uint32_t router_last_group(const Router *router);
 void     router_keep_new_groups(Router *router, uint32_t last_group, Matches *matches);

@@ -542,7 +542,6 @@ copy_without_name(const VmqMsg *msg)
 	VmqMsg  *copy = msg_freeze(&draft, 0);
 
 	copy->expires_ms = msg->expires_ms;
-	copy->last_group = msg->last_group;
 	return copy;
 }
 

@@ -189,6 +189,40 @@ START_TEST(groups_that_become_known_later_get_earlier_messages_once)
 }
 END_TEST
 
+/* Called before the router is asked. Another thread could add a group at the same moment. */
+static void
+on_retained_changed(void *unused, VmqMsg *msg)
+{
+	(void) unused;
+	(void) msg;
+	vmq_group_set_members(node, "$share/h/b", (VmqMembers){.n_away = 1});
+}
+
+START_TEST(a_group_that_becomes_known_while_a_message_is_published_gets_it_once)
+{
+	static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_retained_changed = on_retained_changed};
+	static const VmqSinkOps keep = {.deliver = on_keep};
+	VmqDraft                draft = draft_of("b", "x", 1);
+	VmqMsg                 *msg = NULL;
+
+	setup();
+	hooks_add("listener", &hooks, NULL);
+	hooks_open();
+	VmqAddr keeper = vmq_sink_open(&keep, &msg);
+
+	vmq_subscribe(keeper, "#", &(VmqGrant){.qos = 2, .flags = VMQ_GRANT_RELAY});
+	draft.retain = true;
+	for (unsigned i = 0; i < 3; i++) { /* the last result comes from the cache */
+		publish_submit(&draft);
+		vmq_group_deliver_new(NULL, msg);
+		expect_relayed("x:$share/h/b");
+		vmq_msg_unref(msg);
+	}
+	vmq_sink_close(keeper);
+	teardown();
+}
+END_TEST
+
 /* Nobody is connected anywhere when the message is published. */
 START_TEST(a_keeper_gives_its_messages_to_a_member_that_connects_to_another_node)
 {
@@ -248,5 +282,6 @@ UNIT_MAIN("group", a_group_with_members_elsewhere_gets_messages_there,
           a_message_from_another_node_names_its_receivers, a_message_for_a_group_is_not_retained,
           a_message_keeps_the_name_of_its_group,
           groups_that_become_known_later_get_earlier_messages_once,
+          a_group_that_becomes_known_while_a_message_is_published_gets_it_once,
           a_keeper_gives_its_messages_to_a_member_that_connects_to_another_node,
           plugins_are_told_when_members_come_and_go)
