@@ -100,6 +100,17 @@ gossip_newest(const Gossip *gossip, const char *name)
 }
 
 bool
+gossip_has_later(const Gossip *gossip, const Node *node, bool only_started)
+{
+	for (const Node *other = state_find_name(gossip->state, node->id.name); other != NULL;
+	     other = other->next_of_name)
+		if (other->id.generation > node->id.generation &&
+		    (!only_started || has_started(other)))
+			return true;
+	return false;
+}
+
+bool
 gossip_is_present(const Gossip *gossip, const char *name)
 {
 	const Node *newest = gossip_newest(gossip, name);

@@ -101,6 +101,12 @@ void gossip_leave(Gossip *gossip, int64_t now_ms);
  */
 const Node *gossip_newest(const Gossip *gossip, const char *name);
 
+/*
+ * Whether a later process of this node is known, alive or dead. `only_started`: one that is still
+ * looking for its journal does not count.
+ */
+bool gossip_has_later(const Gossip *gossip, const Node *node, bool only_started);
+
 /* Whether a node with this name is alive, or has given a sign of life in the last seconds. */
 bool gossip_is_present(const Gossip *gossip, const char *name);
 

@@ -25,6 +25,7 @@ struct Peer {
 	bool     said_goodbye;      /* over its last link */
 	bool     goodbye_sent;      /* this node stops, and the peer has been told, */
 	bool     needed_nothing;    /* and this is what peer_needs_nothing() said */
+	uint64_t left_generation;   /* of its last process that stopped and left nothing behind */
 	int64_t  last_link_ms;      /* when a link was last there */
 
 	/* The link that this node dials (peer.c). */

@@ -414,6 +414,15 @@ check_left(Peer *peer)
 	if (!peer->has_journal || peer->up_ms != 0 || peer->accepted->len > 0 || node == NULL ||
 	    !link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
 		return;
+	/*
+	 * A later process may have got sessions and died. This one can still seem to be the newest:
+	 * its last heartbeat may have come late, or gossip may never have said that the later one
+	 * has started.
+	 */
+	if (gossip_has_later(peer->cluster->gossip, node,
+	                     node->id.generation != peer->left_generation))
+		return;
+	peer->left_generation = node->id.generation;
 	vmq_info("cluster", "peer %s has stopped, and has left nothing: nobody waits for it",
 	         peer->name);
 	if (peer->cluster->takes_over &&
