@@ -47,6 +47,8 @@
  *	http.h added: vmq_http_parse(), _next_field(), _has_token(), _equals() and _equals_fold().
  *	VmqDraft.has_copy and vmq_set_copy_prefix() added.
  *	VmqMoveOps.each_kept and VmqAccess.is_question added.
+ *	2026-12-25:
+ *	vmq_journal_is_full() added.
  *
  * Version 4 (not released)
  *	2026-12-17:

@@ -122,6 +122,7 @@ VMQ_EXPORT bool vmq_journal_open(VmqHost *host, const VmqJournalOps *ops, void *
  * Threads: that of VmqJournalOps, and control in init().
  */
 VMQ_EXPORT void vmq_journal_set_full(VmqHost *host, bool is_full);
+VMQ_EXPORT bool vmq_journal_is_full(void); /* any thread */
 
 /*
  * How many bytes the broker has written again in rounds since it was started. What it writes besides

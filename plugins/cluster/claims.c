@@ -419,7 +419,7 @@ claim_replace(Claim *claim, const char *node, const Heir *heir, unsigned flags)
 	if (claim->was_granted)
 		claims->events->on_taken_over(claim, node, flags, claims->data);
 	else
-		claims->events->on_refused(claim, node, false, claims->data);
+		claims->events->on_refused(claim, node, CLAIMS_REFUSED_REPLACED, claims->data);
 }
 
 void
@@ -442,7 +442,20 @@ claim_refuse(Claim *claim, const char *node)
 		                              claim->has_session ? 0 : VMQ_TAKEOVER_ENDS_SESSION,
 		                              claims->data);
 	else
-		claims->events->on_refused(claim, node, true, claims->data);
+		claims->events->on_refused(claim, node, CLAIMS_REFUSED_OTHER_USER, claims->data);
+}
+
+bool
+claim_refuse_for_now(Claim *claim, const char *node)
+{
+	const Claims *claims = claim->claims;
+
+	if (claim->is_replaced || claim->has_ended || claim->was_granted || claim->clean_start ||
+	    claim->has_session || claim->wait->arrived != NULL)
+		return false;
+	claim->is_replaced = true;
+	claims->events->on_refused(claim, node, CLAIMS_REFUSED_BUSY, claims->data);
+	return true;
 }
 
 Claim *

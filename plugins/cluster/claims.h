@@ -44,6 +44,12 @@ typedef struct {
 	bool        is_over; /* a newer claim has replaced it: only a move that has begun matters */
 } ClaimsLookup;
 
+typedef enum {
+	CLAIMS_REFUSED_REPLACED,   /* the client has connected again since */
+	CLAIMS_REFUSED_OTHER_USER, /* another user has connected with its client identifier */
+	CLAIMS_REFUSED_BUSY,       /* it has a session, but that cannot come now */
+} ClaimsRefusal;
+
 /*
  * `data` is the pointer given to claims_new(). The functions must not call those below, but
  * on_look_up() may call claims_looked_up().
@@ -52,11 +58,8 @@ typedef struct {
 	/* The client may connect. `had_older`: a peer has closed an older connection of it. */
 	void (*on_granted)(const Claim *claim, bool had_older, void *data);
 
-	/*
-	 * The client must not connect: it has connected elsewhere since, or another user has
-	 * connected with its client identifier. `node` is where; NULL: here.
-	 */
-	void (*on_refused)(const Claim *claim, const char *node, bool is_other_user, void *data);
+	/* The client must not connect. `node` has the other connection or the session; NULL: this one. */
+	void (*on_refused)(const Claim *claim, const char *node, ClaimsRefusal why, void *data);
 
 	/* The connection of a granted client must be closed. `flags` are VmqTakeoverFlags. */
 	void (*on_taken_over)(Claim *claim, const char *node, unsigned flags, void *data);
@@ -148,6 +151,7 @@ typedef enum {
 	CLAIMS_NO_SESSION,
 	CLAIMS_SESSION_ENDED,
 	CLAIMS_SESSION_MOVES, /* the peer is sent the session */
+	CLAIMS_SESSION_STAYS, /* it cannot be sent now */
 	CLAIMS_OTHER_USER,
 	CLAIMS_ASK_AGAIN,       /* the session was on its way to another node, which has it now */
 	CLAIMS_SESSION_ARRIVED, /* on the new node: the session of its client has come from the peer */

@@ -230,6 +230,19 @@ receive_claims(ClaimsPeer *peer, uint64_t series, FrameClaims list)
 	claims_settle(peer->claims); /* some may have been replaced */
 }
 
+/* The peer waits for nothing more after this answer. */
+static void
+add_refusal(ClaimsPeer *peer, const ClaimsLookup *lookup, const ClaimKey *key,
+            FrameClaimResult result)
+{
+	if (lookup->batch == 0) {
+		add_answer(peer->closed, key, 0, lookup->number, result);
+	} else if (lookups_done(&peer->lookups, lookup->batch)) {
+		add_answer(peer->answers, key, 0, lookup->number, result);
+		answer_batches(peer);
+	}
+}
+
 void
 claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult result)
 {
@@ -247,8 +260,10 @@ claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult resu
 		add_answer(peer->closed, &key, 0, lookup->number, FRAME_CLAIM_ASK_AGAIN);
 		return;
 	}
-	if (result == CLAIMS_OTHER_USER && lookup->batch == 0) {
-		add_answer(peer->closed, &key, 0, lookup->number, FRAME_CLAIM_OTHER_USER);
+	if (result == CLAIMS_OTHER_USER || result == CLAIMS_SESSION_STAYS) {
+		add_refusal(peer, lookup, &key,
+		            result == CLAIMS_OTHER_USER ? FRAME_CLAIM_OTHER_USER
+		                                        : FRAME_CLAIM_STAYS);
 		return;
 	}
 	if (result == CLAIMS_SESSION_ENDED ||
@@ -257,9 +272,7 @@ claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult resu
 	/* Else the peer knows that the connection was being closed. */
 	if (lookup->batch == 0 || !lookups_done(&peer->lookups, lookup->batch))
 		return;
-	if (result == CLAIMS_OTHER_USER)
-		add_answer(peer->answers, &key, 0, lookup->number, FRAME_CLAIM_OTHER_USER);
-	else if (result != CLAIMS_NO_SESSION)
+	if (result != CLAIMS_NO_SESSION)
 		add_answer(peer->answers, &key, 0, lookup->number, FRAME_CLAIM_CLOSING);
 	answer_batches(peer);
 }
@@ -284,6 +297,9 @@ take_answer(ClaimsPeer *peer, const FrameClaimAnswer *answer)
 		claim_add_closer(claim, peer->id);
 	} else if (claim != NULL && answer->result == FRAME_CLAIM_ASK_AGAIN) {
 		claim->wait->asks_again = true;
+		claim_remove_closer(claim, peer->id, false);
+	} else if (claim != NULL && answer->result == FRAME_CLAIM_STAYS && peer->can_move) {
+		claim_refuse_for_now(claim, peer->name);
 		claim_remove_closer(claim, peer->id, false);
 	} else if (claim != NULL && answer->result == FRAME_CLAIM_CLOSED) {
 		claim_remove_closer(claim, peer->id, false);

@@ -140,6 +140,12 @@ void claim_replace(Claim *claim, const char *node, const Heir *heir, unsigned fl
 /* The client must not connect: another user has connected to the peer with its identifier. */
 void claim_refuse(Claim *claim, const char *node);
 
+/*
+ * The claim is not settled, and the session cannot come from this node now. Refuses the client if it
+ * would get a new session instead, and so lose messages. Returns whether it did.
+ */
+bool claim_refuse_for_now(Claim *claim, const char *node);
+
 /* The peer still has something of the client; that has ended, or the session has come from there. */
 void claim_add_closer(Claim *claim, unsigned peer);
 void claim_remove_closer(Claim *claim, unsigned peer, bool has_arrived);

@@ -73,6 +73,7 @@ typedef enum {
 	FRAME_CLAIM_CLOSED,      /* and now it is, and its will is published */
 	FRAME_CLAIM_OTHER_USER,  /* the client identifier is in use by another user name */
 	FRAME_CLAIM_ASK_AGAIN,   /* the session was on its way to a third node, which has it now */
+	FRAME_CLAIM_STAYS,       /* the sender has the session, and cannot send it now */
 } FrameClaimResult;
 
 /* The answer to a claim that concerns a client of the sender. */

@@ -140,8 +140,11 @@ on_old_end(void *data)
 static bool
 has_room(void *data, size_t bytes)
 {
-	SpoolLoad *load = ((const Move *) data)->load;
+	const Move *move = data;
+	SpoolLoad  *load = move->load;
 
+	if (move->must_stay)
+		return false;
 	return g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) <
 	       (bytes > SMALL_BYTES ? MAX_WAITING_KIB : MAX_SMALL_WAITING_KIB);
 }
@@ -261,6 +264,12 @@ move_leave_again(void *data)
 	report_later(move);
 }
 
+bool
+move_cannot_leave(const Move *move)
+{
+	return move->result == VMQ_LEAVE_ARRIVING || move->result == VMQ_LEAVE_FULL;
+}
+
 void
 move_leave(void *data)
 {
@@ -274,7 +283,7 @@ move_leave(void *data)
 	}
 	move->result =
 		vmq_session_leave(&owner, move->name, &old_ops, move, send_state, &move->session);
-	if (move->result == VMQ_LEAVE_ARRIVING || move->result == VMQ_LEAVE_FULL) {
+	if (move_cannot_leave(move) && !move->must_stay) {
 		leave_later(move);
 		return;
 	}
@@ -657,10 +666,9 @@ void
 move_stop(void *data)
 {
 	Move *move = data;
-	bool  is_waiting = move->result == VMQ_LEAVE_ARRIVING || move->result == VMQ_LEAVE_FULL;
 	bool  has_no_session = move->has_begun && move->marks == NULL; /* it was here before */
 
-	if (move->timer == NULL || !(is_waiting || has_no_session))
+	if (move->timer == NULL || !(move_cannot_leave(move) || has_no_session))
 		return;
 	vmq_timer_free(move->timer);
 	move_free(move);

@@ -48,6 +48,7 @@ struct Move {
 	bool              is_clean;                     /* the session does not move, but ends */
 	bool              is_repeated;                  /* see claims.h */
 	bool              is_rest;  /* nobody has claimed its client: see moves_hand_over() */
+	bool              must_stay; /* the session is only looked for: see Cluster.full_ms */
 	bool              is_again; /* it began before this node was started again */
 	char             *name;     /* on the old node: for the journal */
 	int64_t           timeout_ms;                   /* how long a client that connects waits */
@@ -90,6 +91,9 @@ void move_stop(void *move);
 /* ---- the old node ---- */
 
 void move_leave(void *move);
+
+/* Whether that has found a session which cannot leave now. Also on control, in on_left. */
+bool move_cannot_leave(const Move *move);
 
 /* The same after a restart, for a session that had left. */
 void move_leave_again(void *move);

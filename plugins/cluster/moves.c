@@ -209,6 +209,7 @@ on_left(void *data)
 		       has_left || is_on_way                  ? CLAIMS_SESSION_MOVES
 		       : move->result == VMQ_LEAVE_DONE       ? CLAIMS_SESSION_ENDED
 		       : move->result == VMQ_LEAVE_OTHER_USER ? CLAIMS_OTHER_USER
+		       : move_cannot_leave(move)              ? CLAIMS_SESSION_STAYS
 		       : move->is_waiting                     ? CLAIMS_ASK_AGAIN
 		                                              : CLAIMS_NO_SESSION);
 	moves->ops->on_answers(moves->cluster);
@@ -350,6 +351,7 @@ moves_look_up(Moves *moves, void *peer, const ClaimsLookup *lookup)
 	move->claim = lookup->number;
 	move->batch = lookup->batch;
 	move->is_clean = lookup->is_clean;
+	move->must_stay = vmq_now_ms() < moves->cluster->full_ms;
 	g_hash_table_insert(moves->wanted, g_steal_pointer(&key), move);
 	vmq_invoke(vmq_client_worker(move->client_id), move_leave, move, move_free);
 }

@@ -71,6 +71,8 @@ struct Peer {
 	size_t     taking_bytes;      /* the size of all of them */
 	GQueue     awaited;           /* see peer_when_received() */
 	VmqTimer  *ack_timer;
+	bool       is_skipping; /* numbered messages of the oldest link, as the journal was full */
+	VmqTimer  *room_timer;  /* runs meanwhile */
 
 	/* The peer's interest (peer_filters.c). */
 	GHashTable *filters;    /* as the peer wrote them */

@@ -29,6 +29,12 @@
 /* A node whose link has ended may have sent a retained message to only some of the others. */
 #define COMPARE_AFTER_LOSS_MS 5000
 
+/* While the journal is full, this node looks so often whether it has room again. */
+#define ROOM_CHECK_MS 500
+
+/* When it has, a peer needs about this long to dial again and to send a full spool. */
+#define CATCH_UP_MS 3000
+
 #define LOG_INTERVAL_MS      10000
 #define HOLD_LOG_INTERVAL_MS 60000
 
@@ -244,14 +250,26 @@ choose_repeat(const Cluster *cluster, const char *origin)
 	               : VMQ_REPEAT_STORE;
 }
 
+static void
+await_room(Peer *peer)
+{
+	peer->is_skipping = true;
+	peer->cluster->full_ms = vmq_now_ms() + CATCH_UP_MS;
+	vmq_timer_set(peer->room_timer, ROOM_CHECK_MS);
+}
+
 /*
  * The journal of this node is full, so it cannot keep the message for its subscribers. The peer keeps
- * it, and what follows it, as they are not acknowledged.
+ * it, and those that follow, as they are not acknowledged. They are skipped, because claims, copies and
+ * commands must not wait behind them. A VibeMQ node keeps nothing, so its messages stay in the link.
  */
 static void
-hold(Peer *peer, Link *link)
+postpone(Peer *peer, Link *link)
 {
-	link_hold(link);
+	if (link != peer->dialled && link_can(link, "ack"))
+		await_room(peer);
+	else
+		link_hold(link);
 	vmq_warn_limited(HOLD_LOG_INTERVAL_MS, "cluster",
 	                 "peer %s: its messages wait, because this node cannot keep them: the disk "
 	                 "of its journal is full",
@@ -268,6 +286,8 @@ peer_receive(Peer *peer, Link *link, const Frame *frame)
 	Trailer          trailer;
 
 	trailer_decode(frame->trailer, &trailer);
+	if (peer->is_skipping && trailer.number != 0)
+		return;
 	/*
 	 * After its Goodbye this node can return nothing. The peer keeps the message and all behind
 	 * it, or chooses another member.
@@ -308,7 +328,7 @@ peer_receive(Peer *peer, Link *link, const Frame *frame)
 		reason = trailer.group.size > 0 ? peer_publish_to_group(peer, &draft)
 		                                : vmq_publish(peer->cluster->host, &draft);
 	if (reason == VMQ_REASON_SERVER_BUSY) {
-		hold(peer, link);
+		postpone(peer, link);
 		return;
 	}
 	vmq_counter_add(peer->cluster->counters.frames_in, 1);
@@ -338,6 +358,8 @@ read_oldest(Peer *peer)
 {
 	Link *link = get_oldest(peer);
 
+	peer->is_skipping = false;
+	vmq_timer_stop(peer->room_timer);
 	peer_update_claims(peer);
 	if (peer->accepted->len > 1)
 		await_end_of_oldest(peer);
@@ -374,6 +396,22 @@ remove_link(Peer *peer, Link *link)
 		serve_ended(cluster->serve, peer->name);
 	peer_check_lost(peer);
 	cluster->on_peer_changed(cluster);
+}
+
+/* Over its next link the peer sends all that was skipped, and retained messages are compared. */
+static void
+on_room_timer(void *data)
+{
+	Peer *peer = data;
+
+	await_room(peer);
+	if (vmq_journal_is_full())
+		return;
+	vmq_info("cluster",
+	         "peer %s: the journal has room for its messages again; its link is closed, so "
+	         "that it repeats them",
+	         peer->name);
+	remove_link(peer, get_oldest(peer));
 }
 
 /* The oldest link has not ended by itself. If it answers a Ping, two nodes have the same name. */
@@ -602,6 +640,7 @@ peer_receive_init(Peer *peer)
 	peer->accepted = g_ptr_array_new_with_free_func((GDestroyNotify) link_free);
 	peer->oldest_timer = vmq_timer_new(on_oldest_timer, peer);
 	peer->ack_timer = vmq_timer_new(on_ack_timer, peer);
+	peer->room_timer = vmq_timer_new(on_room_timer, peer);
 }
 
 void
@@ -611,6 +650,7 @@ peer_receive_clear(Peer *peer)
 
 	vmq_timer_free(peer->oldest_timer);
 	vmq_timer_free(peer->ack_timer);
+	vmq_timer_free(peer->room_timer);
 	g_ptr_array_unref(peer->accepted);
 	while ((awaited = g_queue_pop_head(&peer->awaited)) != NULL) {
 		g_free(awaited->data);

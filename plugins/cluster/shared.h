@@ -135,6 +135,12 @@ struct Cluster {
 	uint64_t         n_unverified; /* datagrams that have been added to the counter */
 	ClusterCounters  counters;
 
+	/*
+	 * Until then messages of peers may wait for room in the journal. The marks of a move would
+	 * wait behind them, so no session leaves.
+	 */
+	int64_t full_ms;
+
 	/* Peers call this when the readiness of this node may have changed. */
 	void (*on_peer_changed)(Cluster *cluster);
 

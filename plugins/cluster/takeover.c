@@ -28,7 +28,7 @@ struct Takeover {
 	int64_t     checked_ms;              /* when the second one was, or has been, due */
 	int64_t     joining_ms;              /* how long clients have waited for `unknown` */
 	GArray    *decisions;               /* for the next turn */
-	VmqCounter timeouts, other_users;
+	VmqCounter  timeouts, other_users, unavailable;
 };
 
 /* ---- decisions ---- */
@@ -75,14 +75,26 @@ on_granted(const Claim *claim, bool had_older, void *data)
 }
 
 static void
-on_refused(const Claim *claim, const char *node, bool is_other_user, void *data)
+on_refused(const Claim *claim, const char *node, ClaimsRefusal why, void *data)
 {
 	const Takeover *takeover = data;
 	VmqTicket       ticket = claim_get_ticket(claim);
 
-	if (!is_other_user) {
+	if (why == CLAIMS_REFUSED_REPLACED) {
 		vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_UNAVAILABLE,
 		                  "its client has connected again since", NULL);
+		return;
+	}
+	if (why == CLAIMS_REFUSED_BUSY) {
+		vmq_counter_add(takeover->unavailable, 1);
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "cluster",
+			"client=%s is refused: its session cannot come from peer %s now. It "
+			"loses nothing, and can try again; check the disk and the links of "
+			"that node",
+			claim_get_client_id(claim), node);
+		vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_BUSY,
+		                  "its session cannot come from another node now", NULL);
 		return;
 	}
 	vmq_counter_add(takeover->other_users, 1);
@@ -314,6 +326,9 @@ takeover_new(Cluster *cluster)
 	takeover->other_users = vmq_counter_register(
 		"vibemq_cluster_other_users_refused_total",
 		"Clients refused because another user name had their client identifier at a peer");
+	takeover->unavailable = vmq_counter_register(
+		"vibemq_cluster_sessions_unavailable_total",
+		"Clients refused because their session could not come from a peer");
 	return takeover;
 }
 

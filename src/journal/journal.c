@@ -369,6 +369,12 @@ journal_is_full(void)
 	return atomic_load_explicit(&journal.is_full, memory_order_relaxed);
 }
 
+bool
+vmq_journal_is_full(void)
+{
+	return journal_is_full();
+}
+
 void
 vmq_journal_set_full(VmqHost *host, bool is_full)
 {

@@ -11,6 +11,7 @@ from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
+SERVER_BUSY = 0x89
 
 
 @contextlib.contextmanager
@@ -24,8 +25,8 @@ def nodes_with_a_journal(one):
         yield cluster
 
 
-def is_refused(client):
-    id = client.publish("a", b"local", 1)
+def is_refused(client, topic):
+    id = client.publish(topic, b"local", 1)
     return client.expect(p.PUBACK, id=id).reason == 0x97
 
 
@@ -37,7 +38,7 @@ def messages_for_a_node_with_a_full_disk_arrive_when_it_has_room(cluster):
     writer, local = cluster[1].client("writer"), cluster[2].client("local")
     await_interest(writer, "a", b"first")
     open(cluster.full, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local), 10, "a refusal")
+    wait_until(lambda: is_refused(local, "a"), 10, "a refusal")
     for i in range(300):
         writer.published("a", b"%d" % i, 1)
     wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
@@ -50,23 +51,65 @@ def messages_for_a_node_with_a_full_disk_arrive_when_it_has_room(cluster):
     reader.expect_quiet()
 
 
-@test
-@within(120)
-@config(move_sessions=True, copy=True, takeover=True)
-def clients_of_the_other_node_do_not_wait_for_ever(cluster):
+def fill_disk(cluster):
+    """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
     wait_until(lambda: holder(cluster[1]), 20, cluster[1].log)
     reader = cluster[2].client("reader", **SESSION)
-    reader.subscribed("a", qos=1)
-    reader.disconnect()
+    reader.subscribed("a", qos=2)
     writer = cluster[1].client("writer")
     await_interest(writer, "a", b"first")
+    reader.taken("a", b"first", qos=1)
+    reader.disconnect()
+    local = cluster[2].client("local", **SESSION)
+    local.subscribed("b", qos=1)
+    local.disconnect()
+    local = cluster[2].client("")
     open(cluster.full, "w", encoding="utf-8").close()
+    wait_until(lambda: is_refused(local, "b"), 10, "a refusal")
+    for i in range(300):
+        assert writer.published("a", b"%d" % i, 2).reason == 0
+    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
 
-    def is_waiting():
-        writer.publish("a", b"x" * 10000, 1)
-        return cluster[2].logged("peer node1: its messages wait")
-    wait_until(is_waiting, 20, cluster[2].log)
-    cluster[1].client("c", timeout=60, **SESSION)
+
+@test
+@within(120)
+@config(claim_timeout="60s", ack_timeout="60s")
+def the_node_still_answers_about_clients_and_keeps_the_copy_of_the_other_one(cluster):
+    fill_disk(cluster)
+    cluster[1].client("c", **SESSION)
+    assert not cluster[1].logged("claim_timeout|ack_timeout"), cluster[1].log()
+    cluster[1].kill()       # it would wait until node2 has its messages
+
+
+@test
+@within(120)
+@config(claim_timeout="60s")
+def a_client_whose_session_is_there_is_refused_elsewhere_and_loses_nothing(cluster):
+    def connect():
+        client = cluster[1].open()
+        client.connect("reader", **SESSION)
+        client.connack = client.expect(p.CONNACK)
+        if client.connack.reason == 0:
+            return client
+        assert client.connack.reason == SERVER_BUSY, client.connack
+        client.drop()
+        return None
+
+    fill_disk(cluster)
+    assert not connect()
+    cluster[2].client("reader", session_present=1, **SESSION)
+    assert not connect()
+    assert cluster[1].logged("client=reader is refused: its session cannot come from peer node2"), cluster[1].log()
+    os.remove(cluster.full)
+    reader = wait_until(connect, 20, cluster[1].log)[0]
+    assert reader.connack.session_present
+    payloads = []
+    while len(payloads) < 300:
+        packet = reader.receive()
+        if packet.type == p.PUBLISH:
+            payloads.append(packet.payload)
+        reader.ack(p.PUBREC if packet.type == p.PUBLISH else p.PUBCOMP, packet.id)
+    assert payloads == [b"%d" % i for i in range(300)], payloads
 
 
 run(given=nodes_with_a_journal)

@@ -160,10 +160,10 @@ on_granted(const Claim *claim, bool had_older, void *data)
 }
 
 static void
-on_refused(const Claim *claim, const char *node, bool is_other_user, void *data)
+on_refused(const Claim *claim, const char *node, ClaimsRefusal why, void *data)
 {
 	(void) node;
-	(void) is_other_user;
+	(void) why;
 	(void) data;
 	tell_worker(claim, ON_REFUSE);
 }
