@@ -567,22 +567,31 @@ stop_waiting_for_peers(Claims *claims, uint64_t number)
 	}
 }
 
-static const char *
-name_closer(const Claim *claim)
+/* A peer that still has something of the client; NULL: only an older claim of this node has. */
+static const ClaimsPeer *
+find_closer(const Claim *claim)
 {
-	const Claims *claims = claim->claims;
-	unsigned      id;
+	for (guint i = 0; i < claim->claims->peers->len; i++) {
+		const ClaimsPeer *peer = claim->claims->peers->pdata[i];
 
-	if (claim->wait->closers == NULL)
-		return claim->wait->receiver->name;
-	id = GPOINTER_TO_UINT(claim->wait->closers->data);
-	for (guint i = 0; i < claims->peers->len; i++) {
-		const ClaimsPeer *peer = claims->peers->pdata[i];
-
-		if (peer->id == id)
-			return peer->name;
+		if (g_slist_find(claim->wait->closers, GUINT_TO_POINTER(peer->id)) != NULL)
+			return peer;
 	}
-	return claims->config.node_id;
+	return claim->wait->receiver;
+}
+
+static void
+stop_waiting_for_closers(Claim *claim)
+{
+	const Claims     *claims = claim->claims;
+	const ClaimsPeer *closer = find_closer(claim);
+
+	if (closer == NULL)
+		claims->events->on_late(claims->config.node_id, true, claims->data);
+	else if (!closer->can_move || !claim_refuse_for_now(claim, closer->name))
+		claims->events->on_late(closer->name, true, claims->data);
+	claim->wait->asks_again = false;
+	settle(claim);
 }
 
 static void
@@ -633,11 +642,8 @@ claims_check(Claims *claims, int64_t now_ms)
 		claims_settle(claims);
 	}
 	while ((claim = g_queue_peek_head(&claims->closing)) != NULL &&
-	       claim->wait->due_ms <= due_ms) {
-		claims->events->on_late(name_closer(claim), true, claims->data);
-		claim->wait->asks_again = false;
-		settle(claim);
-	}
+	       claim->wait->due_ms <= due_ms)
+		stop_waiting_for_closers(claim);
 
 	const Claim *waits = g_queue_peek_head(&claims->waiting);
 

@@ -217,7 +217,21 @@ report_later(Move *move)
 	vmq_invoke(vmq_worker_here(), report, move, get_drop(move));
 }
 
-/* The session has not arrived here completely. Its client must not wait for that for long. */
+/* This node stops, so the session cannot wait here for the rest of its messages. */
+static void
+end_last_move(const Move *move)
+{
+	vmq_warn_limited(10000, "cluster",
+	                 "client=%s moves to %s before all nodes have noticed its last move: "
+	                 "messages can be lost",
+	                 move->client_id, move->other);
+	vmq_session_end_move(move->session);
+}
+
+/*
+ * The session has not arrived here completely, or too many others are leaving. In the first case it
+ * stays when its client has waited for too long.
+ */
 static void
 leave_later(Move *move)
 {
@@ -225,15 +239,12 @@ leave_later(Move *move)
 		move->begin_ms = vmq_now_ms();
 		vmq_invoke(0, move->events->on_waiting, move, NULL);
 	}
-	if (move->result == VMQ_LEAVE_ARRIVING &&
-	    vmq_now_ms() - move->begin_ms >= move->timeout_ms / 2) {
-		vmq_warn_limited(
-			10000, "cluster",
-			"client=%s moves to %s before all nodes have noticed its last move: "
-			"messages can be lost",
-			move->client_id, move->other);
-		vmq_session_end_move(move->session);
-	}
+	if (move->result == VMQ_LEAVE_ARRIVING && !move->is_rest &&
+	    vmq_now_ms() - move->begin_ms >= move->timeout_ms)
+		move->must_stay = true;
+	else if (move->result == VMQ_LEAVE_ARRIVING && move->is_rest &&
+	         vmq_now_ms() - move->begin_ms >= move->timeout_ms / 2)
+		end_last_move(move);
 	if (move->timer == NULL)
 		move->timer = vmq_timer_new(move_leave, move);
 	vmq_timer_set(move->timer, RETRY_MS);

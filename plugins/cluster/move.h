@@ -48,10 +48,12 @@ struct Move {
 	bool              is_clean;                     /* the session does not move, but ends */
 	bool              is_repeated;                  /* see claims.h */
 	bool              is_rest;  /* nobody has claimed its client: see moves_hand_over() */
-	bool              must_stay; /* the session is only looked for: see Cluster.full_ms */
 	bool              is_again; /* it began before this node was started again */
 	char             *name;     /* on the old node: for the journal */
 	int64_t           timeout_ms;                   /* how long a client that connects waits */
+
+	/* The session is only looked for. Control may set this before move_leave(). */
+	bool must_stay;
 
 	/* Set before the first event. */
 	VmqLeaveResult result;

@@ -521,6 +521,20 @@ def with_a_silent_link(nodes, qos):
 
 
 @test
+@within(60)
+@config(behind_proxy=(1,), claim_timeout="5s")
+def a_client_that_moves_on_is_refused_while_its_messages_are_on_their_way_to_the_first_node(nodes):
+    publisher, link = with_a_silent_link(nodes, 1)
+    publisher.published("t", b"1", 1)
+    returned(nodes[2]).drop()
+    client = nodes[3].open()
+    client.connect("c", clean=False, properties=FOREVER)
+    client.expect(p.CONNACK, 20, reason=0x89)
+    link.go_on()
+    assert received(returned(nodes[3]), 2) == [("t", b"0"), ("t", b"1")]
+
+
+@test
 @config(on_disk=True, behind_proxy=(1,), settings={"limits": LIMITS, "log": {"level": "debug"}})
 def messages_that_wait_for_older_ones_are_not_lost_when_the_journal_is_cleaned(nodes):
     publisher, link = with_a_silent_link(nodes, qos=2)
