@@ -383,6 +383,7 @@ def nothing_is_lost_when_links_break_meanwhile(nodes):
 
 @test
 @within(180)
+@config(settings={"limits": LIMITS, "drain_timeout": "2m"})
 def nothing_is_lost_when_nodes_are_started_again_in_turn(nodes):
     turn = itertools.cycle(nodes.nodes)
 
