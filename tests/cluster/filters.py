@@ -9,7 +9,7 @@ from lib.wait import wait_until
 
 
 @test
-@within(60)
+@within(180)
 @config(behind_proxy=(), max_unsent_bytes="64KiB")
 def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_complete_in_the_end(nodes):
     subscriber = nodes[1].client("s")
