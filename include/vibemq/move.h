@@ -114,7 +114,10 @@ VMQ_EXPORT bool vmq_session_arrive_again(const char *client_id, const char *moun
 
 VMQ_EXPORT bool vmq_session_find(const char *client_id, const char *mount, VmqAddr *session);
 
-/* Takes a further part, or a message. Does nothing if the session has ended. */
+/*
+ * Takes a further part, or a message. If the session has ended, or `session` is none, messages for
+ * shared groups go to other members, and the rest is dropped.
+ */
 VMQ_EXPORT void vmq_session_add(VmqAddr session, VmqBytes records);
 
 /* Gives a message to the session that was kept with VMQ_MOVE_KEEP. */

@@ -598,9 +598,9 @@ move_give_late(void *data)
 {
 	g_autoptr(VmqMsg) msg = data;
 	MoveMessage message;
-	VmqAddr     session;
+	VmqAddr     session = VMQ_ADDR_NONE;
 
-	if (!move_message_read(vmq_msg_get_payload(msg), &message))
+	if (!move_message_read(vmq_msg_get_payload(msg), &message) || message.type != MOVE_MESSAGE)
 		return;
 
 	g_autofree char *client_id =
@@ -610,8 +610,10 @@ move_give_late(void *data)
 			? g_strndup((const char *) message.mount.data, message.mount.size)
 			: NULL;
 
-	if (vmq_session_find(client_id, mount, &session))
-		vmq_session_add(session, message.records);
+	/* An old node that was started again also passes on messages that have come here directly. */
+	if (message.client_id.size > 0 && !(message.flags & MOVE_AGAIN))
+		vmq_session_find(client_id, mount, &session);
+	vmq_session_add(session, message.records);
 }
 
 void
@@ -622,6 +624,8 @@ move_take(void *data)
 
 	if (!move->has_ended && news->msg != NULL)
 		take_message(move, news->msg, news->number);
+	else if (news->msg != NULL && (news->number == 0 || news->number > move->last_taken))
+		move_give_late(vmq_msg_ref(news->msg));
 	if (!move->has_ended && move->marks != NULL && news->nodes != NULL) {
 		for (unsigned i = 0; news->nodes[i] != NULL; i++)
 			marks_expect(move->marks, news->nodes[i], 0);

@@ -107,7 +107,7 @@ void move_leave_again(void *move);
 void move_send_end(const Move *move);
 void move_finish(void *move); /* the other node needs, or sends, nothing more */
 
-/* Gives a VmqMsg of type MOVE_MESSAGE to the session, if there is one, and frees it. */
+/* On the new node: takes a VmqMsg of the old one for a move that has ended here, and frees it. */
 void move_give_late(void *msg);
 
 /* ---- the new node ---- */

@@ -564,13 +564,12 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 	if (move == NULL && message->type == MOVE_STATE && message->client_id.size > 0 &&
 	    message->records.size > 0) /* else it began before the old node was started again, and has ended */
 		move = moves_add_arriving(moves, peer, message);
-	if (move == NULL && message->type == MOVE_MESSAGE && message->client_id.size > 0 &&
-	    !(message->flags & MOVE_AGAIN)) {
+	if (move == NULL && message->type == MOVE_MESSAGE) {
 		g_autofree char *client_id = dup_bytes(message->client_id);
 
 		/* The move has ended here, but not on the old node. */
-		vmq_invoke(vmq_client_worker(client_id), move_give_late, move_message_new(message),
-		           (VmqInvokeFunc) vmq_msg_unref);
+		vmq_invoke(client_id != NULL ? vmq_client_worker(client_id) : 0, move_give_late,
+		           move_message_new(message), (VmqInvokeFunc) vmq_msg_unref);
 	}
 	if (move == NULL)
 		return;

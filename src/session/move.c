@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "core/core.h"
+#include "core/deliver.h"
 #include "core/durable.h"
 #include "journal/journal.h"
 #include "route/router.h"
@@ -316,6 +317,13 @@ free_records(Image *image)
 	image_free(image);
 }
 
+/* Accepts NULL. */
+static bool
+is_arriving(const Session *session)
+{
+	return session != NULL && session->move != NULL;
+}
+
 /* The session was here before, so only its own subscriptions count. */
 static void
 give_if_subscribed(Session *session, VmqMsg *msg)
@@ -332,12 +340,31 @@ give_if_subscribed(Session *session, VmqMsg *msg)
 	matches_free(&own);
 }
 
+/*
+ * The message has come after the end of its move, or the session was here before. `session` is NULL
+ * if it has gone. If a shared group had chosen this member, nobody else has the message, so the
+ * group chooses again.
+ */
+static void
+add_late(Session *session, const ImageDelivery *stored)
+{
+	if (stored->message == NULL)
+		return;
+
+	Delivery delivery = session_restore_delivery(stored);
+
+	if (delivery.is_shared && !(stored->is_sent && delivery.qos == 2)) /* [MQTT-4.8.2-5] */
+		deliver_to_group(delivery.msg, delivery.group);
+	else if (!delivery.is_shared && session != NULL)
+		give_if_subscribed(session, delivery.msg);
+	delivery_clear(&delivery);
+}
+
 static void
 add_message(Session *session, const ImageDelivery *stored)
 {
-	if (session->move == NULL) {
-		if (stored->message != NULL)
-			give_if_subscribed(session, stored->message->object);
+	if (!is_arriving(session)) {
+		add_late(session, stored);
 		return;
 	}
 
@@ -384,12 +411,12 @@ add_records(Session *session, const ImageSession *stored)
 	GHashTableIter iter;
 	gpointer       key, value;
 
-	if (session->move != NULL && stored->filters != NULL) {
+	if (is_arriving(session) && stored->filters != NULL) {
 		g_hash_table_iter_init(&iter, stored->filters);
 		while (g_hash_table_iter_next(&iter, &key, &value))
 			add_filter(session, key, value, image_progress(stored, key));
 	}
-	if (session->move != NULL && session->outlet == NULL && stored->incoming != NULL) {
+	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
 		while (g_hash_table_iter_next(&iter, &key, NULL)) {
 			received_add(&session->received, (uint16_t) GPOINTER_TO_UINT(key));
@@ -518,12 +545,11 @@ void
 vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
-	Session            *session = find_at(addr);
-	Image              *image = session != NULL ? read_records(records, &stored) : NULL;
+	Image              *image = read_records(records, &stored);
 
 	if (image == NULL)
 		return;
-	add_records(session, stored);
+	add_records(find_at(addr), stored);
 	free_records(image);
 }
 

@@ -506,10 +506,10 @@ def messages_that_came_during_a_move_are_in_order_after_a_crash(nodes):
         assert got == list(range(n + 1)), got
 
 
-def with_a_silent_link(nodes, qos):
+def with_a_silent_link(nodes, qos, *filters):
     """The session of c is on node1, which gets nothing more from node3: older messages might still wait there."""
     client = nodes[1].client("c", properties=FOREVER)
-    client.subscribed("t", qos=qos)
+    client.subscribed("t", *filters, qos=qos)
     client.disconnect()
     nodes[3].kill()
     nodes[3].start()
@@ -519,6 +519,24 @@ def with_a_silent_link(nodes, qos):
     link = nodes.proxies[1].connections[-1]
     link.stop()
     return publisher, link
+
+
+@test
+@config(behind_proxy=(1,))
+def messages_for_a_shared_group_arrive_while_the_old_node_does_not_know_that_a_move_has_ended(nodes):
+    first, second = nodes[1].client(""), nodes[2].client("")
+    _, third_link = with_a_silent_link(nodes, 1, "$share/g/s")
+    cluster.await_interest(second, "t")
+    second_link = link_of(second, nodes.proxies[1])
+    returned(nodes[2]).drop()
+    time.sleep(0.2)     # node1 learns that the member is away, and prefers what it still has of the session
+    second_link.stop()
+    third_link.go_on()
+    for i in range(100):
+        first.published("s", b"%d" % i, 1)
+        time.sleep(0.002)
+    second_link.go_on()
+    assert {int(payload) for topic, payload in received(returned(nodes[2]), 103) if topic == "s"} == set(range(100))
 
 
 @test
