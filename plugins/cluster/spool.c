@@ -352,7 +352,10 @@ void
 spool_restore(Spool *spool, VmqMsg *msg, uint64_t number)
 {
 	if (number != 0) {
-		append(spool, msg, number)->is_recorded = true;
+		Entry *entry = append(spool, msg, number);
+
+		entry->is_recorded = true;
+		entry->mark = vmq_journal_mark(); /* the disk has it, but perhaps no copy does */
 		spool->next_number = MAX(number + 1, spool->first_number);
 	} else {
 		record_number(spool, append(spool, msg, spool->next_number));

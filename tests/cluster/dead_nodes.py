@@ -15,6 +15,7 @@ from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import Node
 from lib.daemon import clock_set_back
 from lib.pair import Secured
+from lib.proxy import Proxy
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -599,6 +600,44 @@ def nobody_goes_on_with_what_was_done_for_it_before_it_has_returned(nodes):
     nodes[1].start()
     nodes[3].client("").published("a", b"1", 2)
     find_session(nodes[1], "c").taken("a", b"1", qos=2)
+
+
+def admit_stand_in(nodes):
+    """The process for node1 advertises the address of the proxy before node2, with a port of its own."""
+    pattern = r"(?s)\[node1\] node node1, peers reach it at (\S+):(\d+)\n(?!.*stood in for)"
+    host, port = wait_until(lambda: nodes[2].logged(pattern), 30, nodes[2].log)[0].groups()
+    nodes.proxies[1] = Proxy((host, int(port)), (cluster.address(2), int(port)))
+
+
+@test
+@within(60)
+@config(on_disk=True, behind_proxy=(2, 3))
+def a_message_that_only_its_disk_has_comes_once_although_it_dies_again_after_its_start(nodes):
+    reader, writer = nodes[3].client("reader"), nodes[1].client("writer", **SESSION)
+    reader.subscribed("a", qos=0)
+    cluster.await_interest(writer, "a", b"0")
+    links = [link for proxy in nodes.proxies.values() for link in proxy.connections]
+    for link in links:
+        link.stop()
+    id = writer.publish("a", b"1", 2)
+    wait_until(lambda: not cluster.holder(nodes[1]), 20, nodes[1].log)
+    nodes[1].kill()
+    for link in links:
+        link.cut()
+    nodes[1].start()
+    payloads = []
+
+    def has_come(payload):
+        payloads.extend(packet.payload for packet in cluster.drain(reader))
+        return payload in payloads
+    wait_until(lambda: has_come(b"1") or cluster.holder(nodes[1]), 20, nodes[1].log)
+    nodes[1].kill()
+    admit_stand_in(nodes)
+    writer = find_session(nodes[3], "writer")
+    writer.publish("a", b"1", 2, id=id, dup=True)
+    writer.publish("a", b"2", 2, id=id + 1)
+    wait_until(lambda: has_come(b"1") and has_come(b"2"), 20, lambda: payloads)
+    assert payloads.count(b"1") == 1, payloads
 
 
 @test
