@@ -55,8 +55,6 @@ struct Follower {
 	bool        is_ahead; /* see note_progress() */
 	int64_t     held_ms;  /* until then, if no copy has begun */
 	int64_t     doubt_ms; /* see begin_doubt(); 0: there is none */
-	char   *avoided; /* a peer that was silent, and gets no copy before avoid_ms; NULL: none */
-	int64_t avoid_ms;
 	int64_t     cut_ms; /* this node was cut off until then; 0: it was not during this doubt */
 	int64_t     begin_ms; /* when a copy begins, or has begun; 0: no peer can have one */
 	unsigned    check_ms;
@@ -392,7 +390,10 @@ can_replace_silent(const Follower *follower)
 	       choose(follower, follower->name) != NULL;
 }
 
-/* Only the starter of this process could have the copy, but now another node can. */
+/*
+ * Only the starter of this process could have the copy, but now another node can. Links do not show
+ * that, as those of a silent node stay for long.
+ */
 static bool
 can_leave_starter(const Follower *follower)
 {
@@ -400,7 +401,8 @@ can_leave_starter(const Follower *follower)
 	const char *other = starter != NULL ? choose(follower, starter) : NULL;
 
 	return g_strcmp0(follower->name, starter) == 0 && other != NULL &&
-	       g_strcmp0(other, follower->slow) != 0;
+	       g_strcmp0(other, follower->slow) != 0 &&
+	       gossip_get_last_sign(follower->cluster->gossip, other) > follower->begin_ms;
 }
 
 static void

@@ -246,6 +246,22 @@ def the_copy_does_not_stay_at_the_node_that_goes_on_for_it(nodes):
     has_copy(3, 2)
 
 
+@test
+@within(60)
+@config(takeover_after="1h")
+def the_copy_does_not_go_back_to_a_node_that_is_silent(nodes):
+    publisher = nodes[2].client("")
+    nodes[1].kill()
+    wait_until(lambda: nodes[2].logged(r"\[node1\] peer node3 has a copy"), 20, nodes[2].log)
+    nodes[3].freeze()
+    publisher.publish("a", b"x", 1, retain=True)
+    wait_until(lambda: nodes[2].logged(r"(?s)\[node1\] peer node3 has no copy.*\[node1\] peer node2 has a copy"), 40,
+               nodes[2].log)
+    wait_until(lambda: nodes[2].logged(r"\[node1\] node node3 no longer gossips"), 40, nodes[2].log)
+    assert not nodes[2].logged(r"(?s)\[node1\] peer node3 has no copy.*another node can have it"), nodes[2].log()
+    nodes[3].thaw()
+
+
 def the_node_that_goes_on_for_it_is_restarted(nodes, end):
     leave_session(nodes[1], "c", qos=1)
     nodes[1].client("").published("a", b"1", 2)
