@@ -242,6 +242,20 @@ def a_session_moves_on_when_another_node_has_stopped(nodes):
             returned(nodes[i], name).disconnect()
 
 
+@test
+@within(60)
+@config(settings={"log": {"level": "debug"}})
+def a_node_that_stops_gives_no_session_to_a_silent_one(nodes):
+    for i in range(4):
+        nodes[1].client("c%d" % i, properties=FOREVER).disconnect()
+    nodes[3].freeze()
+    wait_until(lambda: nodes[1].logged("node3 no longer gossips"), 40, nodes[1].log)
+    nodes[1].signal(signal.SIGTERM)
+    wait_until(lambda: nodes[1].log().count("moves to peer") >= 4, 20, nodes[1].log)
+    nodes[3].thaw()
+    assert nodes[1].wait_exit() == 0 and not nodes[1].logged("moves to peer node3"), nodes[1].log()
+
+
 def link_of(publisher, proxy):
     """The link through the proxy over which messages of this publisher go. Its node has subscribers of "t"."""
     before = [link.taken for link in proxy.connections]
