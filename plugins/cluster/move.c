@@ -217,7 +217,7 @@ report_later(Move *move)
 	vmq_invoke(vmq_worker_here(), report, move, get_drop(move));
 }
 
-/* This node stops, so the session cannot wait here for the rest of its messages. */
+/* The session leaves without the messages that are still on their way to it. */
 static void
 end_last_move(const Move *move)
 {
@@ -242,7 +242,7 @@ leave_later(Move *move)
 	if (move->result == VMQ_LEAVE_ARRIVING && !move->is_rest &&
 	    vmq_now_ms() - move->begin_ms >= move->timeout_ms)
 		move->must_stay = true;
-	else if (move->result == VMQ_LEAVE_ARRIVING && move->is_rest &&
+	else if (move->result == VMQ_LEAVE_ARRIVING && move->must_leave &&
 	         vmq_now_ms() - move->begin_ms >= move->timeout_ms / 2)
 		end_last_move(move);
 	if (move->timer == NULL)

@@ -55,6 +55,9 @@ struct Move {
 	/* The session is only looked for. Control may set this before move_leave(). */
 	bool must_stay;
 
+	/* This node stops, and no other one would go on with the session. Likewise. */
+	bool must_leave;
+
 	/* Set before the first event. */
 	VmqLeaveResult result;
 	VmqAddr        session, sink; /* marks are sent to `sink` */
