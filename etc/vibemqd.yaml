@@ -251,7 +251,7 @@
     # How long a dead node is remembered.
 #    dead_node_grace_period: 24h
     # How long a client that connects waits until other nodes have closed its older connections and sent its
-    # session. With takeover, the default is 15s.
+    # session. With takeover, the default is 30s.
 #    claim_timeout: 2s
     # Whether a session moves with a client that connects to another node. All nodes need it, and a secret. This,
     # copy and takeover are true if there is a secret_file.

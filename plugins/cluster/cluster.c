@@ -54,10 +54,10 @@
 #define UNUSED_MS 60000
 
 /*
- * The default of claim_timeout with the option `takeover`: another node needs a few seconds to go
- * on with the sessions of one that is dead.
+ * The default of claim_timeout with the option `takeover`: another node goes on with the sessions
+ * of a silent one after takeover_after, and then needs some seconds for the copy and the links.
  */
-#define TAKEOVER_CLAIM_TIMEOUT_MS 15000
+#define TAKEOVER_CLAIM_TIMEOUT_MS 30000
 
 /* The longest node_id and cluster_id: one datagram has the names of many nodes. */
 #define NAME_MAX_BYTES LINK_MAX_NAME

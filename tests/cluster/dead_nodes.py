@@ -19,8 +19,8 @@ from lib.proxy import Proxy
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
 
-# A client waits until another node goes on with its session: for 15 s at most, the default of claim_timeout.
-SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}, "timeout": 20}
+# A client waits until another node goes on with its session: for 30 s at most, the default of claim_timeout.
+SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}, "timeout": 35}
 UNLIMITED = {"limits": {"max_queued_messages": 0, "max_queued_bytes": 0}}
 
 
