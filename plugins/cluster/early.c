@@ -78,13 +78,19 @@ check_peers(Early *early)
 {
 	Cluster *cluster = early->cluster;
 	bool is_done = gossip_knows_all(cluster->gossip) && g_hash_table_size(cluster->peers) > 0;
+	int64_t  end_ms = early->end_ms;
 	GHashTableIter iter;
 	gpointer       peer;
 
 	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		is_done &= peer_leave_early(peer, false);
-	if (!is_done && vmq_now_ms() < early->end_ms) {
+	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+		if (peer_leave_early(peer, false))
+			continue;
+		is_done = false;
+		if (peer_returns(peer)) /* messages wait for its sessions as long as clients do */
+			end_ms = early->end_ms + cluster->claim_timeout_ms;
+	}
+	if (!is_done && vmq_now_ms() < end_ms) {
 		vmq_timer_set(early->timer, CHECK_INTERVAL_MS);
 		return;
 	}

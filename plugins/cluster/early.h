@@ -5,7 +5,8 @@
  * A node serves clients as soon as it has started, but for a moment it knows neither its peers nor
  * their interest. Until it does, for join_timeout at most, every peer gets each message that is
  * published, and drops it if nobody there has subscribed to it. The messages are also kept here,
- * for the peers that are met later.
+ * for the peers that are met later. If another process will go on for a peer that is dead, all this
+ * lasts up to claim_timeout longer.
  *
  * Owner:   the cluster.        Threads: control.
  * Memory:  bounded by max_spool_messages and max_spool_bytes.

@@ -496,7 +496,7 @@ peer_get_join_step(const Peer *peer)
 	bool is_up = peer->up_ms != 0;
 	bool is_linked = is_up || peer->accepted->len > 0;
 	/* It is dead, and a process will stand in for it: its sessions are not available before. */
-	bool will_come = peer->cluster->takes_over && peer->has_journal;
+	bool will_come = peer_returns(peer);
 
 	if (peer->said_goodbye ||
 	    (!is_linked && (peer->address_taken || (cannot_be_dialled(peer) && !will_come))))
@@ -529,6 +529,12 @@ peer_get_copy_link(const Peer *peer)
 	Link *link = peer_get_private_link(peer);
 
 	return link != NULL && link_can(link, CLUSTER_CAP_COPIES) ? link : NULL;
+}
+
+bool
+peer_returns(const Peer *peer)
+{
+	return peer->cluster->takes_over && peer->has_journal;
 }
 
 bool

@@ -101,6 +101,9 @@ Link *peer_get_private_link(const Peer *peer);
 /* Whether the peer has stopped, and is not back. */
 bool peer_has_said_goodbye(const Peer *peer);
 
+/* Whether another process goes on with the sessions of the peer after its end (takeover). */
+bool peer_returns(const Peer *peer);
+
 typedef enum {
 	PEER_ALIVE,
 	PEER_ENDED,  /* its address has refused connections for a few seconds */

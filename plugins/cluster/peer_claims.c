@@ -66,11 +66,9 @@ sets_marks(const void *data)
 }
 
 static bool
-returns(const void *data)
+returns(const void *peer)
 {
-	const Peer *peer = data;
-
-	return peer->cluster->takes_over && peer->has_journal;
+	return peer_returns(peer);
 }
 
 static bool
@@ -221,7 +219,7 @@ peer_update_claims(Peer *peer)
 void
 peer_expect_sessions(Peer *peer)
 {
-	if (!peer->cluster->takes_over || !peer->has_journal)
+	if (!peer_returns(peer))
 		return;
 	peer->can_move = peer->cluster->move_sessions && peer->cluster->link.accept_tls != NULL;
 	peer_update_claims(peer);

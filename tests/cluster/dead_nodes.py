@@ -657,6 +657,21 @@ def a_message_that_only_its_disk_has_comes_once_although_it_dies_again_after_its
 
 
 @test
+@within(60)
+@config(claim_timeout="60s", takeover_after="1h")
+def messages_of_a_new_node_reach_the_sessions_of_one_that_was_silent_at_its_start(nodes):
+    leave_session(nodes[3], "c", qos=1)
+    nodes[3].freeze()
+    wait_until(lambda: nodes[1].logged("node3 no longer gossips"), 40, nodes[1].log)
+    options = {key: nodes[1].options[key] for key in ("secret_file", "claim_timeout", "takeover_after")}
+    with Node(4, **options) as new:
+        wait_until(lambda: new.logged("broker: ready"), 40, new.log)
+        new.client("").published("a", b"1", 1)
+        nodes[3].thaw()
+        find_session(nodes[3], "c").expect(p.PUBLISH, 30, payload=b"1")
+
+
+@test
 @config(claim_timeout="60s", takeover_after="60s")
 def a_client_whose_session_is_on_a_living_node_hardly_waits_for_a_silent_one(nodes):
     nodes[1].client("c", **SESSION).disconnect()
