@@ -49,6 +49,7 @@
  *	VmqMoveOps.each_kept and VmqAccess.is_question added.
  *	2026-12-25:
  *	vmq_journal_is_full() added.
+ *	vmq_journal_read_others() and VmqJournalOps.read_others take the name of a node.
  *
  * Version 4 (not released)
  *	2026-12-17:

@@ -70,7 +70,7 @@ typedef struct {
 	 * See vmq_journal_read_others() and vmq_journal_remove_other(). The plugin keeps these journals
 	 * beside that of this node.
 	 */
-	void (*read_others)(void *store, VmqJournalOtherFunc func, void *data);
+	void (*read_others)(void *store, const char *node, VmqJournalOtherFunc func, void *data);
 	void (*remove_other)(void *store, const char *node);
 } VmqJournalOps;
 
@@ -151,13 +151,14 @@ VMQ_EXPORT bool     vmq_journal_is_safe(uint64_t mark);
 
 /*
  * While a process stands in for a node of a cluster that is dead, it has a journal of its own,
- * which is kept where that of the node is that has started it. When that node is started again,
- * this calls func() with the journal of each such process, which may not be complete. It waits
- * until they have ended.
+ * which is kept where that of the node is that has started it. This calls func() with the
+ * journal of the process for `node`, or of each one if that is NULL. It waits until they have ended.
+ * A journal may not be complete.
  *
- * Threads: control, in VmqFollowerOps.fetch.
+ * Threads: any; it blocks.
  */
-VMQ_EXPORT void vmq_journal_read_others(VmqHost *host, VmqJournalOtherFunc func, void *data);
+VMQ_EXPORT void vmq_journal_read_others(VmqHost *host, const char *node, VmqJournalOtherFunc func,
+                                        void *data);
 
 /*
  * That journal is not needed any more. Does nothing if there is none. Threads: any; it may block.

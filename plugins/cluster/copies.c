@@ -158,15 +158,21 @@ begin_stream(Copy *copy, uint64_t stream)
 }
 
 static void
-check_complete(Copies *copies, const char *peer, Copy *copy)
+set_whole(Copies *copies, Copy *copy, VmqJournalCopy *whole)
 {
-	if (copy->next == NULL || !vmq_journal_copy_is_complete(copy->next))
-		return;
 	if (!has_whole(copy))
 		vmq_counter_add(copies->n_whole, 1);
 	free_whole(copy);
 	copy->is_packing = copy->is_outdated = false;
-	copy->whole = g_steal_pointer(&copy->next);
+	copy->whole = whole;
+}
+
+static void
+check_complete(Copies *copies, const char *peer, Copy *copy)
+{
+	if (copy->next == NULL || !vmq_journal_copy_is_complete(copy->next))
+		return;
+	set_whole(copies, copy, g_steal_pointer(&copy->next));
 	vmq_info("cluster", "the journal of peer %s is copied: %u sessions", peer,
 	         vmq_journal_copy_count_sessions(copy->whole));
 }
@@ -212,10 +218,17 @@ copies_answer_again(Copies *copies, const char *peer)
 }
 
 void
-copies_add(Copies *copies, const char *node, VmqJournalCopy *copy)
+copies_add(Copies *copies, const char *node, VmqJournalCopy *whole)
 {
-	find_or_add(copies, node)->whole = copy;
-	vmq_counter_add(copies->n_whole, 1);
+	Copy *copy = find_or_add(copies, node);
+
+	if (has_whole(copy) &&
+	    vmq_journal_copy_get_version(whole) <= copies_get_state(copies, node).end) {
+		free_later(whole);
+		return;
+	}
+	set_whole(copies, copy, whole);
+	copy->is_broken = true; /* the rest of an older stream does not belong to it */
 }
 
 void
@@ -225,11 +238,7 @@ copies_empty(Copies *copies, const char *node)
 
 	if (has_whole(copy) && !copy->is_outdated && copy->end > 0)
 		return; /* the stand-in has already sent a newer copy */
-	if (!has_whole(copy))
-		vmq_counter_add(copies->n_whole, 1);
-	free_whole(copy);
-	copy->is_packing = copy->is_outdated = false;
-	copy->whole = vmq_journal_copy_new_empty();
+	set_whole(copies, copy, vmq_journal_copy_new_empty());
 }
 
 void

@@ -20,8 +20,8 @@ void copies_receive(Copies *copies, const char *peer, const FrameCopy *part);
 /* The same for the last part, if the peer has sent one. */
 void copies_answer_again(Copies *copies, const char *peer);
 
-/* A complete copy that was kept on the disk of this node. Takes it over. */
-void copies_add(Copies *copies, const char *node, VmqJournalCopy *copy);
+/* A complete copy that was kept on the disk of this node. Takes it over, and keeps the later one. */
+void copies_add(Copies *copies, const char *node, VmqJournalCopy *whole);
 
 /*
  * A process that stood in for the node has given everything away. What the node has on its disk is from before

@@ -57,6 +57,10 @@ typedef struct {
 	int        status;
 	bool       has_journal; /* on the disk of this node, which may have none */
 	int64_t    back_ms;     /* since when the node itself has links again; 0: it has none */
+
+	/* While it ends. */
+	bool            must_read; /* its node is back, and may find no copy of its journal */
+	VmqJournalCopy *journal;   /* what was read; NULL: nothing */
 } StandInProcess;
 
 struct DeadNodes {
@@ -78,8 +82,19 @@ process_free(void *data)
 {
 	StandInProcess *process = data;
 
+	vmq_journal_copy_free(process->journal);
 	g_free(process->name);
 	g_free(process);
+}
+
+static void
+on_read(const char *node, VmqJournalCopy *journal, void *data)
+{
+	(void) node;
+	if (vmq_journal_copy_is_complete(journal))
+		((StandInProcess *) data)->journal = journal;
+	else
+		vmq_journal_copy_free(journal);
 }
 
 /* On another thread: its memory may take long to free. */
@@ -90,6 +105,8 @@ wait_for_end(void *data)
 
 	while (waitpid(process->pid, &process->status, 0) < 0 && errno == EINTR)
 		continue;
+	if (process->must_read)
+		vmq_journal_read_others(NULL, process->name, on_read, process);
 }
 
 static void
@@ -134,6 +151,9 @@ on_ended(void *data)
 	vmq_counter_add(dead->n_running, -1);
 	process->pid = 0;
 	pause_next(process);
+	if (process->journal != NULL)
+		copies_add(dead->cluster->copies, process->name,
+		           g_steal_pointer(&process->journal));
 	serve_ended(dead->cluster->serve, process->name);
 }
 
@@ -141,8 +161,11 @@ static void
 on_input_closed(int fd, VmqIo ready, void *data)
 {
 	StandInProcess *process = data;
+	const Peer     *peer = g_hash_table_lookup(process->dead->cluster->peers, process->name);
 
 	(void) ready;
+	process->must_read = process->end_ms != 0 && !process->dead->is_stopping && peer != NULL &&
+	                     peer_returns(peer); /* else it has left nothing */
 	g_clear_pointer(&process->watch, vmq_watch_free);
 	close(fd);
 	vmq_offload(wait_for_end, on_ended, process);
@@ -330,7 +353,7 @@ void
 dead_nodes_restore(DeadNodes *dead)
 {
 	if (dead != NULL)
-		vmq_journal_read_others(dead->cluster->host, on_journal, dead);
+		vmq_journal_read_others(dead->cluster->host, NULL, on_journal, dead);
 }
 
 static void
@@ -361,7 +384,8 @@ check_peer(DeadNodes *dead, Peer *peer)
 	StandInProcess *process = g_hash_table_lookup(dead->processes, name);
 
 	if (process != NULL && process->pid != 0) {
-		if (process->end_ms != 0 && vmq_now_ms() >= process->end_ms)
+		if (process->watch != NULL && process->end_ms != 0 &&
+		    vmq_now_ms() >= process->end_ms)
 			kill(process->pid, SIGKILL);
 		return;
 	}
@@ -414,7 +438,7 @@ dead_nodes_reload(const DeadNodes *dead)
 		return;
 	g_hash_table_iter_init(&iter, dead->processes);
 	while (g_hash_table_iter_next(&iter, NULL, &value))
-		if (((const StandInProcess *) value)->pid != 0)
+		if (((const StandInProcess *) value)->watch != NULL)
 			kill(((const StandInProcess *) value)->pid, SIGHUP);
 }
 

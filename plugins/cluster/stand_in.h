@@ -5,8 +5,8 @@
  * Another node, here the *starter*, has started it (dead_nodes.h). For all others it is the dead
  * node: it has its name, gets its journal from a copy, and goes on with it. It has no listeners, so
  * the sessions move to the nodes where their clients connect. If the starter has a disk, the
- * process has a journal there, too, which is read when the starter begins again
- * (dead_nodes_restore()).
+ * process has a journal there, too, which the starter reads when the node is back, and when it
+ * begins again itself (dead_nodes_restore()).
  *
  * It ends when the starter closes its standard input, or has ended itself, or when gossip tells
  * that the node is back. Another node must have a copy of all that it has done, so it may wait for

@@ -491,7 +491,7 @@ read_other(const Store *store, const char *node, VmqJournalOtherFunc func, void 
 }
 
 static void
-on_read_others(void *data, VmqJournalOtherFunc func, void *func_data)
+on_read_others(void *data, const char *wanted, VmqJournalOtherFunc func, void *func_data)
 {
 	const Store *store = data;
 	g_autoptr(GDir) dir = g_dir_open(store->path, 0, NULL);
@@ -499,7 +499,7 @@ on_read_others(void *data, VmqJournalOtherFunc func, void *func_data)
 	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
 		g_autofree char *node = get_other_node(store->path, name);
 
-		if (node != NULL)
+		if (node != NULL && (wanted == NULL || g_str_equal(node, wanted)))
 			read_other(store, node, func, func_data);
 	}
 }

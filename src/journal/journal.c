@@ -504,11 +504,11 @@ journal_settle(void (*begin)(void), void (*go_on)(void))
 /* ---- the journals of processes that stand in for dead nodes ---- */
 
 void
-vmq_journal_read_others(VmqHost *host, VmqJournalOtherFunc func, void *data)
+vmq_journal_read_others(VmqHost *host, const char *node, VmqJournalOtherFunc func, void *data)
 {
 	(void) host;
 	if (journal.ops != NULL && journal.ops->read_others != NULL)
-		journal.ops->read_others(journal.store, func, data);
+		journal.ops->read_others(journal.store, node, func, data);
 }
 
 void

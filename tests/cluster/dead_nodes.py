@@ -574,6 +574,25 @@ def it_returns_without_its_old_sessions_although_the_node_with_their_copy_has_ju
 
 
 @test
+@within(60)
+@config(on_disk=True)
+def it_gets_what_was_done_for_it_from_the_disk_if_the_process_ends_without_a_copy(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    nodes[1].kill()
+    find_session(nodes[2], "c").disconnect()
+    wait_until(lambda: nodes[2].logged(r"\[node1\] peer node3 has a copy"), 20, nodes[2].log)
+    pid = int(nodes[2].logged(r"process (\d+) of this node stands in")[1])
+    os.kill(pid, signal.SIGSTOP)
+    nodes[3].kill()
+    nodes[1].options["seeds"] = [cluster.gossip_address(2)]
+    nodes[1].spawn()
+    wait_until(lambda: nodes[2].logged("node node1 is back"), 20, nodes[2].log)
+    os.kill(pid, signal.SIGKILL)
+    nodes[1].await_ready(40)
+    assert nodes[1].logged("node2 had a copy of the journal, with 0 sessions"), nodes[1].log()
+
+
+@test
 @within(120)
 @config(on_disk=True)
 def messages_come_once_although_the_node_with_the_copy_falls_silent_when_the_dead_one_returns(nodes):
