@@ -241,7 +241,7 @@ VMQ_EXPORT unsigned vmq_journal_copy_count_sessions(const VmqJournalCopy *copy);
 
 /*
  * If the broker has gone on elsewhere, from a copy, the journal there has a higher version than the one
- * that it had before. A copy has the same as its original, or a lower one.
+ * that it had before. A copy has the same as its original, or a lower one. A version is a VmqStamp.
  */
 VMQ_EXPORT uint64_t vmq_journal_copy_get_version(const VmqJournalCopy *copy);
 

@@ -325,6 +325,38 @@ ask_nodes(Fetch *fetch, int64_t now_ms)
 	       (!is_answered && now_ms < fetch->patience_ms);
 }
 
+/*
+ * Whether a process has stood in for this node since a journal with this version was written, and has
+ * acknowledged more. The version is a stamp, and a generation the time of a start.
+ */
+static bool
+has_stood_in_since(const Cluster *cluster, uint64_t version)
+{
+	for (const Node *node = state_find_name(gossip_state(cluster->gossip), cluster->node_id);
+	     node != NULL; node = node->next_of_name) {
+		VmqBytes caps = node_get(node, "x.caps");
+
+		if (node->id.generation > version >> 16 &&
+		    link_caps_have(caps, CLUSTER_CAP_AHEAD) &&
+		    link_caps_have(caps, CLUSTER_CAP_STAND_IN))
+			return true;
+	}
+	return false;
+}
+
+/* `best` is NULL if no copy is later than the journal of this node. */
+static bool
+knows_of_later(const Fetch *fetch, const Source *best)
+{
+	uint64_t version = best != NULL ? best->version : fetch->version;
+
+	if (best != NULL && best->is_outdated)
+		return true;
+	/* A stand-in does not wait, but ends: see stand_in_check_journal(). */
+	return version != 0 && fetch->cluster->starter == NULL &&
+	       has_stood_in_since(fetch->cluster, version);
+}
+
 static void
 on_timer(void *data)
 {
@@ -341,9 +373,15 @@ on_timer(void *data)
 		    (best == NULL || source->version > best->version))
 			best = source;
 	}
-	if (best != NULL && best->is_outdated && fetch->is_any_silent &&
-	    vmq_now_ms() < fetch->patience_ms)
-		return; /* the node with the later copy may only be cut off */
+	if (fetch->is_any_silent && vmq_now_ms() < fetch->patience_ms &&
+	    knows_of_later(fetch, best)) {
+		vmq_warn_limited(
+			PATIENCE_MS, "cluster",
+			"no node that answers has the latest journal of this one: it waits "
+			"for a silent node, for a minute at most. Start the nodes that are "
+			"down");
+		return;
+	}
 	if (best != NULL)
 		ask_for(fetch, best);
 	else

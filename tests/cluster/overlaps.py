@@ -6,10 +6,11 @@ import os
 import re
 import signal
 import socket
+import time
 
 from lib import cluster, packet as p
 from lib.cluster import Node
-from lib.dead_nodes import SESSION, UNLIMITED, find_session, for_test, leave_session
+from lib.dead_nodes import SESSION, UNLIMITED, crash, find_session, for_test, leave_session
 from lib.proxy import Proxy
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
@@ -54,6 +55,12 @@ def it_returns_without_its_old_sessions_although_the_node_with_their_copy_has_ju
     client.expect_quiet()
 
 
+def freeze_stand_in(starter):
+    pid = int(starter.logged(r"process (\d+) of this node stands in")[1])
+    os.kill(pid, signal.SIGSTOP)
+    return pid
+
+
 @test
 @within(60)
 @config(on_disk=True)
@@ -62,8 +69,7 @@ def it_gets_what_was_done_for_it_from_the_disk_if_the_process_ends_without_a_cop
     nodes[1].kill()
     find_session(nodes[2], "c").disconnect()
     wait_until(lambda: nodes[2].logged(r"\[node1\] peer node3 has a copy"), 20, nodes[2].log)
-    pid = int(nodes[2].logged(r"process (\d+) of this node stands in")[1])
-    os.kill(pid, signal.SIGSTOP)
+    pid = freeze_stand_in(nodes[2])
     nodes[3].kill()
     nodes[1].options["seeds"] = [cluster.gossip_address(2)]
     nodes[1].spawn()
@@ -169,6 +175,26 @@ def messages_of_a_new_node_reach_the_sessions_of_one_that_was_silent_at_its_star
         new.client("").published("a", b"1", 1)
         nodes[3].thaw()
         find_session(nodes[3], "c").expect(p.PUBLISH, 30, payload=b"1")
+
+
+@test
+@within(120)
+@config(on_disk=True, seeds=(1, 2, 3), takeover_after="1h")
+def it_waits_for_the_only_node_that_has_what_was_done_for_it(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    nodes[1].kill()
+    find_session(nodes[2], "c").disconnect()
+    time.sleep(3)       # gossip says that the process has acknowledged something
+    freeze_stand_in(nodes[2])
+    nodes[3].kill()
+    nodes[3].spawn().await_ready(40)
+    crash(nodes[2])
+    nodes[1].spawn()
+    wait_until(lambda: nodes[1].logged("waits for a silent node|restored"), 40, nodes[1].log)
+    nodes[2].spawn()
+    for node in nodes[1], nodes[2]:
+        node.await_ready(40)
+    assert nodes[1].logged("had a copy of the journal, with 0 sessions"), nodes[1].log()
 
 
 run(given=for_test)
