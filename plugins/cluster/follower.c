@@ -299,12 +299,22 @@ release(Follower *follower)
 	         "this node");
 }
 
+/* The follower still gossips. Its link may be busy with sessions that move. */
+static bool
+is_only_slow(const Follower *follower)
+{
+	const Cluster *cluster = follower->cluster;
+
+	return vmq_now_ms() - gossip_get_last_sign(cluster->gossip, follower->name) <
+	       NEWS_INTERVALS * cluster->gossip_interval_ms;
+}
+
 /* Whether somebody will soon have a copy, so that clients should wait for that. */
 static bool
 may_get_copy(const Follower *follower)
 {
 	if (follower->copier.state == COPIER_BEHIND)
-		return choose(follower, follower->name) != NULL;
+		return is_only_slow(follower) || choose(follower, follower->name) != NULL;
 	return follower->copier.state == COPIER_JOINING || choose(follower, NULL) != NULL;
 }
 

@@ -4,6 +4,7 @@
 import os
 import random
 import re
+import select
 import shutil
 import signal
 import time
@@ -165,6 +166,18 @@ def another_node_gets_the_copy_of_a_silent_one_even_if_it_comes_late(nodes):
     wait_until(lambda: cluster.holder(nodes[1]) == 3, 20, nodes[1].log)
     assert nodes[1].logged("node2 has no copy .* it takes nothing"), nodes[1].log()     # not: its link broke, later
     nodes[2].thaw()
+
+
+@test
+@config(n=2, behind_proxy=(2,), ack_timeout="500ms", gossip_interval="3s")
+def clients_wait_for_the_only_other_node_if_that_is_slow(nodes):
+    writer, link = nodes[1].client(""), nodes.proxies[2].connections[-1]
+    link.stop()
+    writer.publish("a", b"1", 1, retain=True)
+    is_answered = select.select([writer.socket], [], [], 2)[0]
+    assert not is_answered or nodes[1].logged("ten times ack_timeout"), nodes[1].log()
+    link.go_on()
+    writer.expect(p.PUBACK, 20)
 
 
 @test
