@@ -78,7 +78,10 @@ sets_no_marks(const Moves *moves, const void *peer)
 	return !moves->ops->publishes(peer) && !moves->ops->returns(peer);
 }
 
-/* Peers that have ended before the session left set no marks, either. */
+/*
+ * Peers that have ended before the session left set no marks, either. That counts only when the session
+ * has arrived: a peer that returns earlier sends its messages here, and not to the new node.
+ */
 static void
 set_marks_of_gone(Move *move)
 {
@@ -219,7 +222,6 @@ on_left(void *data)
 		moves_await(moves, move->client_id, move->mount);
 		move_send_end(move);
 		send_early(move);
-		set_marks_of_gone(move);
 		vmq_counter_add(moves->left, 1);
 		vmq_debug("cluster", "session of client=%s moves to peer %s", move->client_id,
 		          move->other);
@@ -612,6 +614,7 @@ moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
 		moves_set_marks(moves, old, moves->ops->get_name(peer), message.number, move);
 		if (move != NULL) {
 			move->has_arrived = true;
+			set_marks_of_gone(move);
 			release_askers(moves, move);
 		}
 	} else if (message.type == MOVE_MARK) {

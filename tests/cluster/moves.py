@@ -256,6 +256,28 @@ def a_node_that_stops_gives_no_session_to_a_silent_one(nodes):
     assert nodes[1].wait_exit() == 0 and not nodes[1].logged("moves to peer node3"), nodes[1].log()
 
 
+@test
+@config(behind_proxy=(2,), settings={"log": {"level": "debug"}})
+def messages_arrive_from_a_node_that_returns_while_a_session_is_on_its_way(nodes):
+    client = nodes[1].client("c", properties=FOREVER)
+    client.subscribed("t", qos=1)
+    client.disconnect()
+    nodes[3].stop()
+    wait_until(lambda: nodes[1].logged("node3 is gone"), 20, nodes[1].log)
+    links = list(nodes.proxies[2].connections)
+    for link in links:
+        link.stop()
+    client = nodes[2].open()
+    client.connect("c", clean=False, properties=FOREVER)
+    wait_until(lambda: nodes[1].logged("client=c moves to peer node2"), 20, nodes[1].log)
+    cluster.await_settled(nodes[3].start())
+    assert nodes[3].client("").published("t", b"1", 1).reason == 0
+    for link in links:
+        link.go_on()
+    client.expect(p.CONNACK, session_present=1)
+    client.taken("t", b"1")
+
+
 def link_of(publisher, proxy):
     """The link through the proxy over which messages of this publisher go. Its node has subscribers of "t"."""
     before = [link.taken for link in proxy.connections]
