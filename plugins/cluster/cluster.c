@@ -439,11 +439,17 @@ on_gossip_timer(void *data)
 	forget_unused(cluster);
 	vmq_timer_set(cluster->gossip_timer, (unsigned) cluster->gossip_interval_ms);
 	interest_gossip(cluster->interest, cluster->gossip);
+	if (cluster->is_full != vmq_journal_is_full()) {
+		cluster->is_full = !cluster->is_full;
+		gossip_set(cluster->gossip, CLUSTER_KEY_FULL, cluster->is_full ? "1" : "0", now_ms);
+	}
 	gossip_tick(cluster->gossip, now_ms);
 	check_namesake(cluster);
 	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
 		peer_check_alive(peer);
+		peer_check_full(peer);
+	}
 	if (now_ms >= cluster->compare_ms) {
 		cluster->compare_ms = now_ms + COMPARE_INTERVAL_MS;
 		g_hash_table_iter_init(&iter, cluster->peers);

@@ -112,7 +112,7 @@ look_for_sessions(Handover *handover)
 /* ---- giving them away ---- */
 
 /*
- * Another one each time; NULL: no peer takes sessions. A process that stands in for a dead node has no
+ * Another one each time; NULL: no session can move. A process that stands in for a dead node has no
  * clients, and may end with this one.
  */
 static void *
@@ -122,6 +122,8 @@ choose_peer(const Handover *handover)
 	GHashTableIter iter;
 	gpointer       peer;
 
+	if (vmq_journal_is_full() || vmq_now_ms() < handover->cluster->no_moves_until_ms)
+		return NULL;
 	g_hash_table_iter_init(&iter, handover->cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
 		if (peer_takes_sessions(peer) && !peer_is_stand_in(peer))
@@ -189,9 +191,9 @@ on_timer(void *data)
 	vmq_info("cluster", "%u sessions were given to other nodes, because this one stops",
 	         handover->n_given);
 	if (handover->sessions->len > 0)
-		vmq_info("cluster",
-		         "%u sessions stay on this node, because no other one takes them",
-		         handover->sessions->len);
+		vmq_info("cluster", "%u sessions stay on this node, because %s",
+		         handover->sessions->len,
+		         vmq_journal_is_full() ? "its disk is full" : "no other one takes them");
 	handover->on_done(handover->cluster);
 }
 

@@ -354,7 +354,7 @@ moves_look_up(Moves *moves, void *peer, const ClaimsLookup *lookup)
 	move->claim = lookup->number;
 	move->batch = lookup->batch;
 	move->is_clean = lookup->is_clean;
-	move->must_stay = vmq_now_ms() < moves->cluster->full_ms;
+	move->must_stay = vmq_now_ms() < moves->cluster->no_moves_until_ms;
 	g_hash_table_insert(moves->wanted, g_steal_pointer(&key), move);
 	vmq_invoke(vmq_client_worker(move->client_id), move_leave, move, move_free);
 }

@@ -57,6 +57,9 @@ void peer_set_alive(Peer *peer, bool alive);
  */
 void peer_check_alive(Peer *peer);
 
+/* To be called as often. A peer whose journal is full gets no sessions, and discards messages. */
+void peer_check_full(Peer *peer);
+
 /* ---- links that the peer dialled ---- */
 
 /* Takes over a link whose handshake is done. */

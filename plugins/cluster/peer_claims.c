@@ -80,8 +80,8 @@ is_stopping(const void *peer)
 bool
 peer_takes_sessions(const Peer *peer)
 {
-	return peer->can_move && publishes(peer) && !peer->is_dead && !peer->is_stopping &&
-	       peer->up_ms != 0 && peer->accepted->len > 0;
+	return peer->can_move && publishes(peer) && !peer->is_dead && !peer->is_full &&
+	       !peer->is_stopping && peer->up_ms != 0 && peer->accepted->len > 0;
 }
 
 /* As a message that is neither kept nor acknowledged. */

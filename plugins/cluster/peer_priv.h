@@ -22,6 +22,7 @@ struct Peer {
 	Cluster *cluster;
 	char    *name;
 	bool     is_alive, is_dead; /* according to gossip; neither: it has not heard enough yet */
+	bool     is_full;           /* its journal, according to gossip */
 	bool     said_goodbye;      /* over its last link */
 	bool     goodbye_sent;      /* this node stops, and the peer has been told, */
 	bool     needed_nothing;    /* and this is what peer_needs_nothing() said */

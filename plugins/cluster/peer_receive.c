@@ -254,7 +254,7 @@ static void
 await_room(Peer *peer)
 {
 	peer->is_skipping = true;
-	peer->cluster->full_ms = vmq_now_ms() + CATCH_UP_MS;
+	peer->cluster->no_moves_until_ms = vmq_now_ms() + CATCH_UP_MS;
 	vmq_timer_set(peer->room_timer, ROOM_CHECK_MS);
 }
 

@@ -198,6 +198,25 @@ peer_take_ack(Peer *peer, const Link *link, uint64_t number)
 	vmq_throttle_update(peer->spool_throttle);
 }
 
+void
+peer_check_full(Peer *peer)
+{
+	const Node *node = gossip_newest(peer->cluster->gossip, peer->name);
+	VmqBytes    value = node != NULL ? node_get(node, CLUSTER_KEY_FULL) : (VmqBytes){0};
+	bool        was_full = peer->is_full;
+
+	peer->is_full = value.size == 1 && value.data[0] == '1';
+	if (peer->is_full && !was_full)
+		vmq_warn("cluster",
+		         "the disk of peer %s is full: messages for it are kept here, within "
+		         "max_spool_messages and max_spool_bytes. Free some space there",
+		         peer->name);
+	if (peer->is_full)
+		count_drops(peer, spool_take_dropped(peer->spool),
+		            "its disk is full, and too many wait (max_spool_messages, "
+		            "max_spool_bytes)");
+}
+
 bool
 peer_has_everything(const Peer *peer)
 {

@@ -60,6 +60,9 @@ typedef struct Udp        Udp;
 /* This node has acknowledged more than copies from its earlier processes have. */
 #define CLUSTER_CAP_AHEAD "ahead"
 
+/* A key in gossip: "1" while the journal of the node is full. */
+#define CLUSTER_KEY_FULL "x.full"
+
 /* Its environment has the name of that node, which main.c reads, too, and of the one that has started it. */
 #define STAND_IN_FOR "VMQ_STAND_IN"
 #define STAND_IN_AT  "VMQ_STAND_IN_AT"
@@ -139,7 +142,8 @@ struct Cluster {
 	 * Until then messages of peers may wait for room in the journal. The marks of a move would
 	 * wait behind them, so no session leaves.
 	 */
-	int64_t full_ms;
+	int64_t no_moves_until_ms;
+	bool    is_full; /* gossip says so of this node */
 
 	/* Peers call this when the readiness of this node may have changed. */
 	void (*on_peer_changed)(Cluster *cluster);

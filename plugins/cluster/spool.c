@@ -281,6 +281,8 @@ acknowledge(Spool *spool, uint64_t number)
 		drop_first(spool);
 		spool->n_acknowledged++;
 	}
+	if (number >= spool->last_dropped_sent)
+		spool->n_dropped_sent = 0;
 	drop_skipped(spool);
 }
 
@@ -316,6 +318,15 @@ spool_resume(Spool *spool, uint64_t number)
 	for (unsigned i = 0; i < spool->n; i++)
 		entry_at(spool, i)->is_skipped = false;
 	return n_lost;
+}
+
+uint64_t
+spool_take_dropped(Spool *spool)
+{
+	uint64_t n = spool->n_dropped_sent;
+
+	spool->n_dropped_sent = 0;
+	return n;
 }
 
 void

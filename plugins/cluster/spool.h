@@ -77,6 +77,12 @@ void spool_acknowledge(Spool *spool, uint64_t number);
  */
 uint64_t spool_resume(Spool *spool, uint64_t number);
 
+/*
+ * How many messages were dropped after they had been sent, and are not acknowledged. spool_resume()
+ * does not count these again.
+ */
+uint64_t spool_take_dropped(Spool *spool);
+
 /* Drops the messages that have been sent, because the process that got them has ended. */
 void spool_drop_sent(Spool *spool);
 void spool_clear(Spool *spool);

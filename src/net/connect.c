@@ -368,6 +368,11 @@ claim_session(Conn *conn)
 		deny_other_user(conn);
 		return;
 	}
+	if (journal_is_full() && !has_session && !conn->request->clean_start) {
+		conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
+		          "the disk is full, and its session may have to come from another node");
+		return;
+	}
 	claim = conn->claim = g_new0(ClaimTicket, 1);
 	claim->addr = slots_add(worker_slots(worker_here()), conn, &claim_kind);
 	claim->claim = (VmqClaim){

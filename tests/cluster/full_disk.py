@@ -11,13 +11,13 @@ from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
-SERVER_BUSY = 0x89
+SERVER_BUSY, QUOTA_EXCEEDED = 0x89, 0x97
 
 
 @contextlib.contextmanager
 def nodes_with_a_journal(one):
     """While there is a file `full`, the second node has no room in its journal."""
-    cluster = Secured(n=2, secured=True, **one.config) if one.config else Cluster(2)
+    cluster = Secured(**{"n": 2, "secured": True, **one.config}) if one.config else Cluster(2)
     journal = os.path.join(cluster[2].dir, "journal")
     cluster[2].settings["plugins"].append(tiny.section("journal", "journal", word=journal))
     cluster.full = journal + ".full"
@@ -27,7 +27,7 @@ def nodes_with_a_journal(one):
 
 def is_refused(client, topic):
     id = client.publish(topic, b"local", 1)
-    return client.expect(p.PUBACK, id=id).reason == 0x97
+    return client.expect(p.PUBACK, id=id).reason == QUOTA_EXCEEDED
 
 
 @test
@@ -71,6 +71,16 @@ def fill_disk(cluster):
     wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
 
 
+def take_all(reader):
+    payloads = []
+    while len(payloads) < 300:
+        packet = reader.receive()
+        if packet.type == p.PUBLISH:
+            payloads.append(packet.payload)
+        reader.ack(p.PUBREC if packet.type == p.PUBLISH else p.PUBCOMP, packet.id)
+    assert payloads == [b"%d" % i for i in range(300)], payloads
+
+
 @test
 @within(120)
 @config(claim_timeout="60s", ack_timeout="60s")
@@ -103,13 +113,45 @@ def a_client_whose_session_is_there_is_refused_elsewhere_and_loses_nothing(clust
     os.remove(cluster.full)
     reader = wait_until(connect, 20, cluster[1].log)[0]
     assert reader.connack.session_present
-    payloads = []
-    while len(payloads) < 300:
-        packet = reader.receive()
-        if packet.type == p.PUBLISH:
-            payloads.append(packet.payload)
-        reader.ack(p.PUBREC if packet.type == p.PUBLISH else p.PUBCOMP, packet.id)
-    assert payloads == [b"%d" % i for i in range(300)], payloads
+    take_all(reader)
+
+
+@test
+@within(120)
+@config(claim_timeout="60s", takeover=False)
+def if_it_stops_it_keeps_the_sessions_for_which_messages_wait(cluster):
+    wait_until(lambda: holder(cluster[2]), 20, cluster[2].log)
+    fill_disk(cluster)
+    cluster[2].stop()
+    os.remove(cluster.full)
+    take_all(cluster[2].start().client("reader", session_present=1, **SESSION))
+
+
+@test
+@within(120)
+@config(n=3, claim_timeout="60s", settings={"log": {"level": "debug"}})
+def no_session_moves_to_it(cluster):
+    for i in range(4):
+        cluster[3].client("c%d" % i, **SESSION).disconnect()
+    fill_disk(cluster)
+    client = cluster[2].open()
+    client.connect("c0", clean=False)
+    client.expect(p.CONNACK, reason=QUOTA_EXCEEDED)
+    wait_until(lambda: cluster[3].logged("the disk of peer node2 is full"), 20, cluster[3].log)
+    cluster[3].stop()
+    assert not cluster[3].logged("moves to peer node2"), cluster[3].log()
+    for i in range(4):
+        cluster[1].client("c%d" % i, session_present=1, timeout=60, **SESSION)
+    os.remove(cluster.full)
+
+
+@test
+@within(120)
+@config(max_spool_messages=100)
+def the_other_node_logs_that_too_many_messages_wait(cluster):
+    fill_disk(cluster)
+    wait_until(lambda: cluster[1].logged("node2: messages are dropped: its disk is full"), 20, cluster[1].log)
+    os.remove(cluster.full)
 
 
 run(given=nodes_with_a_journal)
