@@ -217,6 +217,15 @@ report_later(Move *move)
 	vmq_invoke(vmq_worker_here(), report, move, get_drop(move));
 }
 
+/* Each connection of a client can leave a move that waits here, so the pauses grow. */
+static unsigned
+choose_pause_ms(const Move *move)
+{
+	if (move->result != VMQ_LEAVE_ARRIVING || move->must_stay)
+		return RETRY_MS;
+	return (unsigned) CLAMP((vmq_now_ms() - move->begin_ms) / 8, RETRY_MS, CHECK_MS);
+}
+
 /* The session leaves without the messages that are still on their way to it. */
 static void
 end_last_move(const Move *move)
@@ -247,7 +256,7 @@ leave_later(Move *move)
 		end_last_move(move);
 	if (move->timer == NULL)
 		move->timer = vmq_timer_new(move_leave, move);
-	vmq_timer_set(move->timer, RETRY_MS);
+	vmq_timer_set(move->timer, choose_pause_ms(move));
 }
 
 /* The session has left: messages for it are passed on from now on. */
