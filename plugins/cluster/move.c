@@ -251,7 +251,7 @@ leave_later(Move *move)
 	if (move->result == VMQ_LEAVE_ARRIVING && !move->is_rest &&
 	    vmq_now_ms() - move->begin_ms >= move->timeout_ms)
 		move->must_stay = true;
-	else if (move->result == VMQ_LEAVE_ARRIVING && move->must_leave &&
+	else if (move->result == VMQ_LEAVE_ARRIVING && move->may_leave_incomplete &&
 	         vmq_now_ms() - move->begin_ms >= move->timeout_ms / 2)
 		end_last_move(move);
 	if (move->timer == NULL)

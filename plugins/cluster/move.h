@@ -52,11 +52,11 @@ struct Move {
 	char             *name;     /* on the old node: for the journal */
 	int64_t           timeout_ms;                   /* how long a client that connects waits */
 
-	/* The session is only looked for. Control may set this before move_leave(). */
+	/* move_leave() reports whether the session exists, but does not send it. */
 	bool must_stay;
 
-	/* This node stops, and no other one would go on with the session. Likewise. */
-	bool must_leave;
+	/* This node stops, and no other one would go on with the session. */
+	bool may_leave_incomplete;
 
 	/* Set before the first event. */
 	VmqLeaveResult result;
@@ -97,7 +97,7 @@ void move_stop(void *move);
 
 void move_leave(void *move);
 
-/* Whether that has found a session which cannot leave now. Also on control, in on_left. */
+/* Whether move_leave() has found a session that cannot leave now. Also on control, in on_left. */
 bool move_cannot_leave(const Move *move);
 
 /* The same after a restart, for a session that had left. */

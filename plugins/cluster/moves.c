@@ -291,7 +291,7 @@ moves_hand_over(Moves *moves, const void *peer, const char *client_id, const cha
 	Move *move = moves_add_leaving(moves, peer, client_id, mount, 0);
 
 	move->is_rest = true;
-	move->must_leave = !moves->cluster->takes_over;
+	move->may_leave_incomplete = !moves->cluster->takes_over;
 	vmq_invoke(vmq_client_worker(client_id), move_leave, move, move_free);
 }
 

@@ -29,10 +29,10 @@
 /* A node whose link has ended may have sent a retained message to only some of the others. */
 #define COMPARE_AFTER_LOSS_MS 5000
 
-/* While the journal is full, this node looks so often whether it has room again. */
+/* The interval between checks for room in a journal that is full. */
 #define ROOM_CHECK_MS 500
 
-/* When it has, a peer needs about this long to dial again and to send a full spool. */
+/* Once the journal has room, a peer needs about this long to dial and to send a full spool. */
 #define CATCH_UP_MS 3000
 
 #define LOG_INTERVAL_MS      10000
@@ -264,7 +264,7 @@ await_room(Peer *peer)
  * commands must not wait behind them. A VibeMQ node keeps nothing, so its messages stay in the link.
  */
 static void
-postpone(Peer *peer, Link *link)
+leave_at_peer(Peer *peer, Link *link)
 {
 	if (link != peer->dialled && link_can(link, "ack"))
 		await_room(peer);
@@ -328,7 +328,7 @@ peer_receive(Peer *peer, Link *link, const Frame *frame)
 		reason = trailer.group.size > 0 ? peer_publish_to_group(peer, &draft)
 		                                : vmq_publish(peer->cluster->host, &draft);
 	if (reason == VMQ_REASON_SERVER_BUSY) {
-		postpone(peer, link);
+		leave_at_peer(peer, link);
 		return;
 	}
 	vmq_counter_add(peer->cluster->counters.frames_in, 1);
@@ -404,12 +404,12 @@ on_room_timer(void *data)
 {
 	Peer *peer = data;
 
-	await_room(peer);
+	await_room(peer); /* also if there is room: sessions stay until the peer has caught up */
 	if (vmq_journal_is_full())
 		return;
 	vmq_info("cluster",
-	         "peer %s: the journal has room for its messages again; its link is closed, so "
-	         "that it repeats them",
+	         "peer %s: the journal has room for its messages again; closing the link, so "
+	         "that the peer sends them again",
 	         peer->name);
 	remove_link(peer, get_oldest(peer));
 }

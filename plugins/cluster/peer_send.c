@@ -436,10 +436,11 @@ check_left(Peer *peer)
 	/*
 	 * A later process may have got sessions and died. This one can still seem to be the newest:
 	 * its last heartbeat may have come late, or gossip may never have said that the later one
-	 * has started.
+	 * has started. So if the peer has been back since this news, any later process counts.
 	 */
-	if (gossip_has_later(peer->cluster->gossip, node,
-	                     node->id.generation != peer->left_generation))
+	bool is_news = node->id.generation != peer->left_generation;
+
+	if (gossip_has_later(peer->cluster->gossip, node, is_news))
 		return;
 	peer->left_generation = node->id.generation;
 	vmq_info("cluster", "peer %s has stopped, and has left nothing: nobody waits for it",

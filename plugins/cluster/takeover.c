@@ -89,9 +89,9 @@ on_refused(const Claim *claim, const char *node, ClaimsRefusal why, void *data)
 		vmq_counter_add(takeover->unavailable, 1);
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "cluster",
-			"client=%s is refused: its session cannot come from peer %s now. It "
-			"loses nothing, and can try again; check the disk and the links of "
-			"that node",
+			"client=%s is refused: its session cannot come from peer %s now. The "
+			"session is kept, and the client can try again; look for a node that "
+			"is silent, or whose disk is full",
 			claim_get_client_id(claim), node);
 		vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_BUSY,
 		                  "its session cannot come from another node now", NULL);
