@@ -446,9 +446,7 @@ def under_traffic_the_node_returns_with_its_old_disk(nodes):
     the_node_returns(nodes)
 
 
-# In about one run of thirty, a subscriber lacks the messages of a few milliseconds: the node died while the session
-# moved. So this test only runs with VMQ_UNSOLVED in the environment.
-@(test if "VMQ_UNSOLVED" in os.environ else lambda function: function)
+@test
 @within(120)
 def under_traffic_the_node_that_goes_on_for_it_dies_too(nodes):
     def kill(clients):
