@@ -152,10 +152,18 @@ route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 	return reason;
 }
 
+static bool
+lacks_room(VmqMsg *msg, RouteFlags flags)
+{
+	return journal_is_open() && journal_is_full() && durable_is_needed(msg, flags);
+}
+
 /* The node that has sent the message has chosen this one for the group. */
 static VmqReason
 route_to_group(VmqMsg *msg, const char *group, RouteFlags flags)
 {
+	if (msg_origin(msg) != NULL && lacks_room(msg, flags))
+		return VMQ_REASON_SERVER_BUSY;
 	n_deliveries++;
 	return deliver_to_member(msg, router_find_group(core.router, group), flags)
 	               ? VMQ_REASON_SUCCESS
@@ -217,7 +225,7 @@ submit(const VmqDraft *given, const uint64_t *newest, bool is_kept)
 			return route_to_group(msg, draft.group, flags);
 		flags |= ROUTE_PLAIN_ONLY;
 	}
-	if (!is_kept && journal_is_open() && journal_is_full() && durable_is_needed(msg, flags))
+	if (!is_kept && lacks_room(msg, flags))
 		return draft.origin != NULL ? VMQ_REASON_SERVER_BUSY : refuse_to_write(msg, &draft);
 	if (draft.retain) {
 		flags |= ROUTE_RETAINED;

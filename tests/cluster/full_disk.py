@@ -51,6 +51,23 @@ def messages_for_a_node_with_a_full_disk_arrive_when_it_has_room(cluster):
     reader.expect_quiet()
 
 
+@test
+def messages_for_a_shared_group_wait_too(cluster):
+    member = cluster[2].client("member", **SESSION)
+    member.subscribed("$share/g/a", qos=1)
+    member.disconnect()
+    writer, local = cluster[1].client("writer"), cluster[2].client("local")
+    await_interest(writer, "a", b"first")
+    open(cluster.full, "w", encoding="utf-8").close()
+    wait_until(lambda: is_refused(local, "a"), 10, "a refusal")
+    writer.published("a", b"last", 1)
+    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
+    os.remove(cluster.full)
+    member = cluster[2].client("member", session_present=1, **SESSION)
+    while member.acknowledged(member.expect(p.PUBLISH)).payload != b"last":
+        pass
+
+
 def fill_disk(cluster):
     """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
     wait_until(lambda: holder(cluster[1]), 20, cluster[1].log)
