@@ -281,7 +281,10 @@ is_between(const char *first, const char *node, const char *last)
 	                               : strcmp(first, node) < 0 || strcmp(node, last) < 0;
 }
 
-/* Whether this node is the next one by name that is alive and can have copies. */
+/*
+ * Whether this node is the next one by name that is alive and can have copies. Nodes whose disks are
+ * full come last, because the process needs a journal.
+ */
 static bool
 is_next(const Cluster *cluster, const char *dead)
 {
@@ -291,7 +294,9 @@ is_next(const Cluster *cluster, const char *dead)
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, &name, &peer))
 		if (peer_get_copy_link(peer) != NULL && gossip_is_present(cluster->gossip, name) &&
-		    is_between(dead, name, cluster->node_id))
+		    (peer_is_full(peer) == cluster->is_full
+		             ? is_between(dead, name, cluster->node_id)
+		             : cluster->is_full))
 			return false;
 	return true;
 }

@@ -532,6 +532,12 @@ peer_get_copy_link(const Peer *peer)
 }
 
 bool
+peer_is_full(const Peer *peer)
+{
+	return peer->is_full;
+}
+
+bool
 peer_returns(const Peer *peer)
 {
 	return peer->cluster->takes_over && peer->has_journal;

@@ -59,6 +59,7 @@ void peer_check_alive(Peer *peer);
 
 /* To be called as often. A peer whose journal is full gets no sessions, and discards messages. */
 void peer_check_full(Peer *peer);
+bool peer_is_full(const Peer *peer);
 
 /* ---- links that the peer dialled ---- */
 

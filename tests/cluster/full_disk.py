@@ -6,6 +6,7 @@ import os
 
 from lib import packet as p, tiny
 from lib.cluster import Cluster, await_interest, drain, holder
+from lib.dead_nodes import crash
 from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
@@ -169,6 +170,21 @@ def the_other_node_logs_that_too_many_messages_wait(cluster):
     fill_disk(cluster)
     wait_until(lambda: cluster[1].logged("node2: messages are dropped: its disk is full"), 20, cluster[1].log)
     os.remove(cluster.full)
+
+
+@test
+@within(120)
+@config(n=3, claim_timeout="60s")
+def a_node_that_has_room_goes_on_for_a_dead_one(cluster):
+    cluster[1].client("c", **SESSION).disconnect()
+    fill_disk(cluster)
+    wait_until(lambda: cluster[3].logged("the disk of peer node2 is full"), 20, cluster[3].log)
+    cluster[1].kill()
+    wait_until(lambda: cluster[3].logged("stands in for it"), 20, cluster[3].log)
+    cluster[3].client("c", session_present=1, timeout=60, **SESSION)
+    assert not cluster[2].logged("stands in for it"), cluster[2].log()
+    crash(cluster[3])
+    cluster[2].kill()
 
 
 run(given=nodes_with_a_journal)
