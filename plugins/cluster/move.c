@@ -18,7 +18,7 @@
 #define MAX_SMALL_WAITING_KIB (64 * 1024)
 #define SMALL_BYTES           (64 * 1024)
 
-/* Marks that have not come after this time will not come. */
+/* After this time control decides whether marks can still come. */
 #define END_MS     60000
 #define OLD_END_MS (5 * END_MS)
 
@@ -259,13 +259,22 @@ leave_later(Move *move)
 	vmq_timer_set(move->timer, choose_pause_ms(move));
 }
 
+static void
+on_old_check(void *data)
+{
+	Move *move = data;
+
+	vmq_timer_set(move->timer, END_MS);
+	vmq_invoke(0, move->events->on_overdue, move, NULL);
+}
+
 /* The session has left: messages for it are passed on from now on. */
 static void
 begin_passing(Move *move)
 {
 	move->marks = marks_new(NULL);
 	move->sink = vmq_sink_open(&old_mark_ops, move);
-	move->timer = vmq_timer_new(move_finish, move);
+	move->timer = vmq_timer_new(on_old_check, move);
 	vmq_timer_set(move->timer, OLD_END_MS);
 }
 
@@ -477,9 +486,8 @@ on_check(void *data)
 	if (passed_ms >= move->timeout_ms) /* from now on, only the order can suffer */
 		give(move, marks_release(move->marks));
 	if (passed_ms >= END_MS)
-		vmq_session_end_move(move->session);
-	else
-		check_complete(move);
+		vmq_invoke(0, move->events->on_overdue, move, NULL);
+	check_complete(move);
 }
 
 /* ---- the new node: what it is told ---- */
@@ -668,6 +676,7 @@ move_new(const MoveEvents *events, void *moves, const char *self, const char *ot
 	move->self = g_intern_string(self);
 	move->other = g_intern_string(other);
 	move->timeout_ms = timeout_ms;
+	move->made_ms = vmq_now_ms();
 	return move;
 }
 

@@ -31,6 +31,9 @@ typedef struct {
 	/* On the new node: the session is here. */
 	VmqInvokeFunc on_arrived;
 
+	/* The move takes long. Repeated until it ends, or until control calls move_finish(). */
+	VmqInvokeFunc on_overdue;
+
 	/* Nothing needs to be passed on any more. */
 	VmqInvokeFunc on_ended;
 } MoveEvents;
@@ -51,6 +54,7 @@ struct Move {
 	bool              is_again; /* it began before this node was started again */
 	char             *name;     /* on the old node: for the journal */
 	int64_t           timeout_ms;                   /* how long a client that connects waits */
+	int64_t           made_ms;
 
 	/* move_leave() reports whether the session exists, but does not send it. */
 	bool must_stay;

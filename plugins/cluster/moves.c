@@ -8,6 +8,12 @@
 /* A VibeMQ node learns by gossip where the session is. */
 #define GOSSIP_INTERVALS 4
 
+/* With the option `takeover`, no process goes on for a node that has been silent for so long. */
+#define SILENT_MS 60000
+
+/* A session cannot move on before its last move has ended, so no move takes longer. */
+#define LONGEST_MS (15 * 60 * 1000)
+
 static char *
 key_of(uint64_t number, const char *node)
 {
@@ -94,6 +100,47 @@ set_marks_of_gone(Move *move)
 		if (sets_no_marks(moves, peer) &&
 		    !g_str_equal(moves->ops->get_name(peer), move->other))
 			set_last_mark(move, moves->ops->get_name(peer));
+}
+
+/*
+ * Marks are late while two nodes cannot reach each other, or the disk of one is full. They will come
+ * if all nodes are alive, and if none can have forgotten the move.
+ */
+static bool
+will_marks_come(const Moves *moves)
+{
+	GHashTableIter iter;
+	gpointer       peer;
+
+	if (!moves->cluster->takes_over)
+		return false;
+	g_hash_table_iter_init(&iter, moves->cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer))
+		if (moves->ops->returns(peer) && moves->ops->get_silence_ms(peer) >= SILENT_MS)
+			return false;
+	return true;
+}
+
+static void
+on_overdue(void *data)
+{
+	Move *move = data;
+
+	if (vmq_now_ms() - move->made_ms < LONGEST_MS && will_marks_come(move->moves)) {
+		vmq_warn_limited(
+			60000, "cluster",
+			"the move of client=%s between this node and %s has not ended, so the "
+			"session cannot move on; look for nodes that cannot reach each other, "
+			"or whose disk is full",
+			move->client_id, move->other);
+		return;
+	}
+	vmq_warn_limited(
+		10000, "cluster",
+		"the move of client=%s between this node and %s ends before all nodes "
+		"have noticed it: their messages for the client can be lost, or come twice",
+		move->client_id, move->other);
+	vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
 }
 
 /* ---- sessions that leave ---- */
@@ -265,6 +312,7 @@ on_waiting(void *data)
 static const MoveEvents old_events = {
 	.on_left = on_left,
 	.on_waiting = on_waiting,
+	.on_overdue = on_overdue,
 	.on_ended = on_old_ended,
 };
 
@@ -488,7 +536,11 @@ on_new_ended(void *data)
 	free_later(move);
 }
 
-static const MoveEvents new_events = {.on_arrived = on_arrived, .on_ended = on_new_ended};
+static const MoveEvents new_events = {
+	.on_arrived = on_arrived,
+	.on_overdue = on_overdue,
+	.on_ended = on_new_ended,
+};
 
 Move *
 moves_add_arriving(Moves *moves, const void *peer, const MoveMessage *state)

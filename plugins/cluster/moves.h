@@ -36,6 +36,9 @@ typedef struct {
 	/* Whether it, or another process with its name, goes on after its end. */
 	bool (*returns)(const void *peer);
 
+	/* How long no node has heard of it. */
+	int64_t (*get_silence_ms)(const void *peer);
+
 	/* Whether the peer has said that it takes no sessions any more. */
 	bool (*is_stopping)(const void *peer);
 

@@ -71,6 +71,14 @@ returns(const void *peer)
 	return peer_returns(peer);
 }
 
+static int64_t
+get_silence_ms(const void *data)
+{
+	const Peer *peer = data;
+
+	return vmq_now_ms() - gossip_get_last_sign(peer->cluster->gossip, peer->name);
+}
+
 static bool
 is_stopping(const void *peer)
 {
@@ -132,6 +140,7 @@ const MovesOps peer_moves_ops = {
 	.sets_marks = sets_marks,
 	.publishes = publishes,
 	.returns = returns,
+	.get_silence_ms = get_silence_ms,
 	.is_stopping = is_stopping,
 	.tell_arrival = tell_arrival,
 	.when_received = when_received,

@@ -576,6 +576,25 @@ def messages_for_a_shared_group_arrive_while_the_old_node_does_not_know_that_a_m
 
 
 @test
+@within(120)
+@config(behind_proxy=(1,), copy=True, settings={"log": {"level": "debug"}})
+def a_move_waits_for_more_than_a_minute_for_a_node_that_cannot_reach_the_old_one(nodes):
+    client, publisher = nodes[1].client("c", properties=FOREVER), nodes[3].client("")
+    client.subscribed("t", qos=1)
+    client.disconnect()
+    cluster.await_interest(publisher, "t", b"0")
+    link = link_of(publisher, nodes.proxies[1])
+    nodes.proxies[1].admitting = False
+    link.cut()
+    publisher.published("t", b"1", 1)
+    returned(nodes[2], timeout=70).drop()
+    wait_until(lambda: nodes[2].logged(r"has not ended for (6[1-9]|[7-9]\d)\d{3} ms"), 70, "a move that waits")
+    nodes.proxies[1].admitting = True
+    client = returned(nodes[2])
+    assert [client.expect(p.PUBLISH, 20).payload[:1] for _ in range(3)] == [b"0", b"x", b"1"]
+
+
+@test
 @within(60)
 @config(behind_proxy=(1,), claim_timeout="5s")
 def a_client_that_moves_on_is_refused_while_its_messages_are_on_their_way_to_the_first_node(nodes):
