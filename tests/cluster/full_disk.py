@@ -147,7 +147,7 @@ def if_it_stops_it_keeps_the_sessions_for_which_messages_wait(cluster):
 
 @test
 @within(120)
-@config(n=3, claim_timeout="60s", settings={"log": {"level": "debug"}})
+@config(n=3, claim_timeout="60s", settings={"log": {"level": "debug"}, "drain_timeout": "6s"})
 def no_session_moves_to_it(cluster):
     for i in range(4):
         cluster[3].client("c%d" % i, **SESSION).disconnect()
@@ -169,7 +169,7 @@ def no_session_moves_to_it(cluster):
 def the_other_node_logs_that_too_many_messages_wait(cluster):
     fill_disk(cluster)
     wait_until(lambda: cluster[1].logged("node2: messages are dropped: its disk is full"), 20, cluster[1].log)
-    os.remove(cluster.full)
+    cluster[1].kill()
 
 
 @test
