@@ -357,6 +357,15 @@ knows_of_later(const Fetch *fetch, const Source *best)
 	       has_stood_in_since(fetch->cluster, version);
 }
 
+/* Not in fetch_new(): there vmq_now_ms() is still the time before the disk was read. */
+static void
+set_deadlines(Fetch *fetch)
+{
+	fetch->end_ms = vmq_now_ms() + fetch->cluster->join_timeout_ms;
+	fetch->silent_ms = vmq_now_ms() + fetch->cluster->gossip_interval_ms;
+	fetch->patience_ms = vmq_now_ms() + PATIENCE_MS;
+}
+
 static void
 on_timer(void *data)
 {
@@ -364,6 +373,8 @@ on_timer(void *data)
 	const Source *best = NULL;
 
 	vmq_timer_set(fetch->timer, CHECK_MS);
+	if (fetch->end_ms == 0)
+		set_deadlines(fetch);
 	if (fetch->chosen != NULL || ask_nodes(fetch, vmq_now_ms()))
 		return;
 	for (guint i = 0; i < fetch->sources->len; i++) {
@@ -412,9 +423,6 @@ fetch_new(Cluster *cluster, uint64_t version, VmqInvokeFunc on_outdated, void *d
 	fetch->link.caps =
 		cluster->starter != NULL ? FETCH_CAPS " " CLUSTER_CAP_STAND_IN : FETCH_CAPS;
 	fetch->sources = g_ptr_array_new_with_free_func(source_free);
-	fetch->end_ms = vmq_now_ms() + cluster->join_timeout_ms;
-	fetch->silent_ms = vmq_now_ms() + cluster->gossip_interval_ms;
-	fetch->patience_ms = vmq_now_ms() + PATIENCE_MS;
 	fetch->timer = vmq_timer_new(on_timer, fetch);
 	fetch->known = g_ptr_array_new_with_free_func(g_free);
 	vmq_journal_list_sinks(cluster->host, on_sink, fetch);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """dead_nodes.py - other nodes go on with the sessions of a node that is dead"""
+import fcntl
 import os
 import random
 import re
@@ -69,6 +70,24 @@ def it_returns_once_even_if_it_was_started_before_others_went_on_for_it(nodes):
     assert not nodes[1].logged("join_timeout is over"), nodes[1].log()
     nodes[1].client("c", session_present=1, **SESSION)
     assert not nodes[1].logged("begins anew"), nodes[1].log()
+
+
+@test
+@within(60)
+@config(on_disk=True, seeds=(1, 2))
+def it_asks_for_its_copy_although_its_disk_has_taken_longer_than_join_timeout(nodes):
+    leave_session(nodes[1], "c", qos=1)
+    nodes[1].kill()
+    journal = os.path.join(nodes[1].dir, "journal")
+    shutil.rmtree(journal)
+    os.makedirs(os.path.join(journal, "stand-in-other"))
+    with open(os.path.join(journal, "stand-in-other", "lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)        # the node waits for that journal
+        nodes[1].spawn()
+        time.sleep(6)
+    wait_until(lambda: nodes[1].logged("had a copy of the journal"), 40, nodes[1].log)
+    assert not nodes[1].logged("begins anew"), nodes[1].log()
+    find_session(nodes[1].await_ready(), "c")
 
 
 @test
