@@ -17,7 +17,8 @@ typedef struct {
 	uint64_t        version; /* of `packed` */
 	VmqJournalCopy *next; /* it is not complete yet; NULL: `whole` grows */
 	uint64_t        stream, end;
-	bool            must_answer, is_broken;
+	bool            must_answer;
+	bool            is_broken;   /* the rest of this stream is ignored */
 	bool            is_outdated; /* another node has a later copy */
 } Copy;
 

@@ -8,10 +8,10 @@
 /* A VibeMQ node learns by gossip where the session is. */
 #define GOSSIP_INTERVALS 4
 
-/* With the option `takeover`, no process goes on for a node that has been silent for so long. */
+/* If a node has been silent for so long, nobody could go on for it, and it sets no marks. */
 #define SILENT_MS 60000
 
-/* A session cannot move on before its last move has ended, so no move takes longer. */
+/* A session cannot move on before its last move has ended, so that is given up after this time. */
 #define LONGEST_MS (15 * 60 * 1000)
 
 static char *
@@ -104,7 +104,7 @@ set_marks_of_gone(Move *move)
 
 /*
  * Marks are late while two nodes cannot reach each other, or the disk of one is full. They will come
- * if all nodes are alive, and if none can have forgotten the move.
+ * if all nodes are alive. That needs the option `takeover`: otherwise a node may forget the move.
  */
 static bool
 will_marks_come(const Moves *moves)
