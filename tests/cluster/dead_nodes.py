@@ -78,6 +78,7 @@ def it_returns_once_even_if_it_was_started_before_others_went_on_for_it(nodes):
 def it_asks_for_its_copy_although_its_disk_has_taken_longer_than_join_timeout(nodes):
     leave_session(nodes[1], "c", qos=1)
     nodes[1].kill()
+    nodes[1].move(4)        # so it finds no gossip in its socket
     journal = os.path.join(nodes[1].dir, "journal")
     shutil.rmtree(journal)
     os.makedirs(os.path.join(journal, "stand-in-other"))
