@@ -8,6 +8,9 @@
 /* Live nodes with which a tick starts a handshake. */
 #define LIVE_TARGETS 3
 
+/* Seeds that a tick contacts while no node is known. One must answer within join_timeout. */
+#define FIRST_SEEDS 8
+
 /* New nodes that are contacted at once, between two ticks. The others wait for a tick. */
 #define MAX_CONTACTED 64
 
@@ -393,6 +396,8 @@ choose_targets(Gossip *gossip)
 	if (dead->len > 0 && (double) n_dead / (n_live + 1) > g_rand_double(gossip->rand))
 		choose(gossip, dead, targets);
 	if (seeds->len > 0)
+		choose(gossip, seeds, targets);
+	while (n_live + n_dead == 0 && seeds->len > 0 && targets->len < FIRST_SEEDS)
 		choose(gossip, seeds, targets);
 	return targets;
 }

@@ -454,6 +454,19 @@ syn(Gossip *gossip, const Seen *seen, uint8_t last_byte, uint64_t heartbeat, int
 	syn_of(gossip, seen, (NodeId){"v", 0, at(last_byte)}, at(last_byte), heartbeat, now_ms);
 }
 
+START_TEST(a_node_that_knows_no_others_contacts_all_seeds_at_once)
+{
+	Seen        seen = {0};
+	Gossip     *gossip = new_gossip(&seen);
+	NodeAddress seeds[] = {at(1), at(2), at(3), at(4)};
+
+	gossip_set_seeds(gossip, seeds, G_N_ELEMENTS(seeds));
+	gossip_tick(gossip, SECOND);
+	ck_assert_uint_eq(seen.n_sent, 2 * G_N_ELEMENTS(seeds)); /* its keys, and a Syn */
+	gossip_free(gossip);
+}
+END_TEST
+
 START_TEST(of_two_nodes_with_generation_0_the_one_heard_last_is_the_newest)
 {
 	Seen    seen = {0};
@@ -675,6 +688,7 @@ UNIT_MAIN("gossip", nodes_that_know_one_seed_find_all_others, lost_datagrams_onl
           a_node_knows_all_only_after_a_synack_that_had_room_for_all,
           a_node_knows_all_only_if_it_knows_who_has_gone_on_for_it,
           a_seed_that_returns_is_found_within_one_interval, two_clusters_with_one_seed_stay_apart,
+          a_node_that_knows_no_others_contacts_all_seeds_at_once,
           of_two_nodes_with_generation_0_the_one_heard_last_is_the_newest,
           a_node_is_the_newest_again_when_another_with_its_name_falls_silent,
           of_very_many_starts_of_a_node_the_last_one_is_kept,
