@@ -248,6 +248,7 @@ def a_session_moves_on_when_another_node_has_stopped(nodes):
 def a_node_that_stops_gives_no_session_to_a_silent_one(nodes):
     for i in range(4):
         nodes[1].client("c%d" % i, properties=FOREVER).disconnect()
+    wait_until(lambda: nodes[1].logged("node node3 is alive"), 20, nodes[1].log)
     nodes[3].freeze()
     wait_until(lambda: nodes[1].logged("node3 no longer gossips"), 40, nodes[1].log)
     nodes[1].signal(signal.SIGTERM)
