@@ -44,8 +44,10 @@ def a_goodbye_from_an_impostor_changes_nothing(nodes):
 
 
 @test
+@config(settings={"log": {"level": "debug"}})
 def a_link_that_does_not_work_after_an_outage_is_replaced(nodes):
     link = nodes.proxies[1].await_connection()
+    wait_until(lambda: nodes[2].logged("node node1 is alive"), 20, nodes[2].log)
     nodes[1].freeze()
     wait_until(lambda: nodes[2].logged("node1 no longer gossips"), 20, nodes[2].log)
     link.stop()
