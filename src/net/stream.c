@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/container.h"
 #include "base/metrics.h"
+#include "core/memory.h"
 #include "net/output.h"
 #include "net/tcp.h"
 #include "net/tls.h"
@@ -287,19 +288,32 @@ look_at_transport(VmqStream *stream)
 		worker_at_turn_end(worker_here(), TURN_WORK, &stream->work);
 }
 
+/* While memory is short, the owner can stop reading before a large buffer has to grow. */
+static bool
+may_receive(VmqStream *stream)
+{
+	if (!memory_is_short() || stream->state != STREAM_OPEN ||
+	    buf_size(&stream->in) < MEMORY_SHORT_BYTES)
+		return true;
+	offer_kept(stream);
+	return stream->state == STREAM_OPEN && stream->reading;
+}
+
 static void
 receive(VmqStream *stream)
 {
+	if (!may_receive(stream))
+		return;
+
 	bool     is_empty = buf_size(&stream->in) == 0;
 	uint8_t *into = worker_scratch(worker_here());
-	size_t   room = worker_read_bytes(worker_here());
+	size_t   room = is_empty ? worker_read_bytes(worker_here())
+	                         : MAX(READ_LEAST, buf_size(&stream->in));
 
-	if (!is_empty) {
-		room = MAX(READ_LEAST, buf_size(&stream->in));
+	/* Many streams may be ready, and each of them reads once when memory is short. */
+	room = MIN(room, memory_bound(stream->max_read));
+	if (!is_empty)
 		into = buf_reserve(&stream->in, room);
-	}
-
-	room = MIN(room, stream->max_read);
 
 	ssize_t size = stream->transport->ops->read(stream->transport, into, room);
 

@@ -352,13 +352,17 @@ def subscriptions_that_fill_the_memory_do_not_exclude_other_clients(broker):
 @within(120)
 @config(limits=MEMORY)
 def incomplete_packets_stay_below_the_memory_limit(broker):
-    """The clients were accepted before. 1 MiB from each of them would be 300 MiB."""
-    clients = [raw_connection(broker, p.connect(4, "c%d" % i)) for i in range(300)]
+    """The clients were accepted before, and the bytes of all of them are there at once. They would take 500 MiB."""
+    clients = [broker.client("c%d" % i, 4) for i in range(600)]
     half = bytes([p.PUBLISH << 4]) + p.varint(1000000) + bytes(900000)
+    broker.freeze()
     for one in clients:
-        with contextlib.suppress(ConnectionError):
-            one.sendall(half)
-    check_limit(broker, "300 incomplete packets", 300 * 256)       # one read from each
+        one.socket.setblocking(False)
+        one.socket.send(half)           # as much as the kernel takes
+    broker.thaw()
+    # Then clients that had to wait are read again.
+    wait_until(lambda: broker.logged(r"below limits.memory_limit again[\s\S]* is reached"), 30, "the limit again")
+    check_limit(broker, "600 incomplete packets", 600 * 64 + 4096)      # one read from each
 
 
 def for_test(one):
