@@ -60,6 +60,7 @@ dist_check_SCRIPTS += tests/cluster/filters.py
 dist_check_SCRIPTS += tests/cluster/full_disk.py
 dist_check_SCRIPTS += tests/cluster/groups.py
 dist_check_SCRIPTS += tests/cluster/links.py
+dist_check_SCRIPTS += tests/cluster/merges.py
 dist_check_SCRIPTS += tests/cluster/moves.py
 dist_check_SCRIPTS += tests/cluster/names.py
 dist_check_SCRIPTS += tests/cluster/overlaps.py

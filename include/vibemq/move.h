@@ -96,8 +96,8 @@ VMQ_EXPORT void vmq_session_pack(VmqAddr session, VmqMsg *msg, const VmqGrant *g
 /* ---- the new node ---- */
 
 /*
- * Takes the first part. If the client already has a session here, that keeps its own subscriptions,
- * gets the messages that match them, and does not move; then the function returns false. False also if
+ * Takes the first part. If the client already has a session here, the two are merged: that one gets the
+ * subscriptions and the messages, `ops` are not called, and the function returns false. False also if
  * the records are malformed, or the session here is that of another user name; then `session` is VMQ_ADDR_NONE.
  */
 VMQ_EXPORT bool vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data,

@@ -56,6 +56,25 @@ end(Move *move)
 	vmq_invoke(0, move->events->on_ended, move, move_free);
 }
 
+static void
+check_complete(Move *move)
+{
+	const char *missing = "this one";
+	bool        is_complete = marks_are_complete(move->marks, &missing);
+
+	if (move->is_expecting && vmq_now_ms() >= move->linger_ms && is_complete)
+		vmq_session_end_move(move->session);
+	else if (vmq_now_ms() - move->begin_ms >= SLOW_MS)
+		vmq_debug("cluster",
+		          "the move of client=%s from %s has not ended for %" G_GINT64_FORMAT
+		          " ms: it waits for %s%s",
+		          move->client_id, move->other, vmq_now_ms() - move->begin_ms,
+		          !is_complete ? "marks of " : "",
+		          !is_complete          ? missing
+		          : !move->is_expecting ? "the number of its last part"
+		                                : "VibeMQ nodes");
+}
+
 /* ---- the old node ---- */
 
 /* A node that knows the move is not told the name of the client each time, as that can be long. */
@@ -158,7 +177,7 @@ static const VmqMoveOps old_ops = {
 static void
 on_old_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 {
-	const Move *move = data;
+	Move       *move = data;
 	const char *origin = vmq_msg_get_origin(msg);
 	MoveMessage mark;
 
@@ -172,6 +191,14 @@ on_old_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 	                          .number = move->number,
 	                          .worker = mark.worker,
 	                          .node = vmq_bytes(origin)});
+
+	/* This node holds nothing. It counts the marks for the case that the new one does not. */
+	GPtrArray *held = marks_pass(move->marks, origin, mark.worker);
+
+	g_clear_pointer(&held, g_ptr_array_unref);
+	marks_expect(move->marks, origin, mark.n_workers);
+	if (move->is_expecting)
+		check_complete(move);
 }
 
 static const VmqSinkOps old_mark_ops = {.deliver = on_old_mark};
@@ -407,9 +434,10 @@ each_kept(void *data, VmqKeptMessageFunc func, void *func_data)
 /* ---- the new node: the end ---- */
 
 static void
-send_done(const Move *move)
+send_done(const Move *move, uint8_t flags)
 {
 	send(move, &(MoveMessage){.type = MOVE_DONE,
+	                          .flags = flags,
 	                          .number = move->number,
 	                          .client_id = vmq_bytes(move->client_id),
 	                          .mount = vmq_bytes(move->mount != NULL ? move->mount : "")});
@@ -421,7 +449,7 @@ on_new_end(void *data)
 	Move *move = data;
 
 	give(move, marks_release(move->marks));
-	send_done(move);
+	send_done(move, 0);
 	end(move);
 }
 
@@ -450,25 +478,6 @@ write_note(const Move *move)
 	                                        .records = {packed->data, packed->len}});
 
 	vmq_session_note(move->session, vmq_msg_get_payload(note));
-}
-
-static void
-check_complete(Move *move)
-{
-	const char *missing = "this one";
-	bool        is_complete = marks_are_complete(move->marks, &missing);
-
-	if (move->is_expecting && vmq_now_ms() >= move->linger_ms && is_complete)
-		vmq_session_end_move(move->session);
-	else if (vmq_now_ms() - move->begin_ms >= SLOW_MS)
-		vmq_debug("cluster",
-		          "the move of client=%s from %s has not ended for %" G_GINT64_FORMAT
-		          " ms: it waits for %s%s",
-		          move->client_id, move->other, vmq_now_ms() - move->begin_ms,
-		          !is_complete ? "marks of " : "",
-		          !is_complete          ? missing
-		          : !move->is_expecting ? "the number of its last part"
-		                                : "VibeMQ nodes");
 }
 
 static void
@@ -546,7 +555,7 @@ take_state(Move *move, const MoveMessage *state)
 	if (!(state->flags & MOVE_LAST))
 		return;
 	if (move->marks == NULL)
-		send_done(move);
+		send_done(move, vmq_addr_is_none(move->session) ? 0 : MOVE_MERGED);
 	vmq_invoke(0, move->events->on_arrived, move, NULL);
 }
 

@@ -24,10 +24,11 @@ typedef enum {
 } MoveType;
 
 typedef enum {
-	MOVE_LAST = 1,   /* STATE: this was the last part */
-	MOVE_DIRECT = 2, /* MARK: the old node gets no messages from this source */
-	MOVE_AGAIN = 4,  /* MESSAGE: behind RESTARTED */
-	MOVE_NONE = 8,   /* COMING: there are none, and there will be none */
+	MOVE_LAST = 1,    /* STATE: this was the last part */
+	MOVE_DIRECT = 2,  /* MARK: the old node gets no messages from this source */
+	MOVE_AGAIN = 4,   /* MESSAGE: behind RESTARTED */
+	MOVE_NONE = 8,    /* COMING: there are none, and there will be none */
+	MOVE_MERGED = 16, /* DONE: the old node has to wait for the marks itself */
 } MoveFlags;
 
 /* Members that a type does not need are empty. */

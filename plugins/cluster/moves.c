@@ -48,59 +48,7 @@ free_later(Move *move)
 	vmq_invoke(vmq_client_worker(move->client_id), move_free, move, move_free);
 }
 
-/* ---- the last marks of nodes that have ended ---- */
-
-/* A mark may come before the sink of the move exists. It is kept until then. */
-static void
-send_mark(Move *move, VmqMsg *mark)
-{
-	if (move->has_sink)
-		vmq_sink_send(move->sink, mark);
-	else
-		g_queue_push_tail(&move->early, vmq_msg_ref(mark));
-}
-
-/* In order with the last messages of the peer. */
-static void
-set_last_mark(Move *move, const char *peer)
-{
-	g_autoptr(VmqMsg) mark = move_message_new(
-		&(MoveMessage){.type = MOVE_MARK, .worker = MARKS_ALL, .number = move->number});
-	VmqDraft draft = VMQ_DRAFT_INIT;
-
-	draft.payload = vmq_msg_get_payload(mark);
-	draft.qos = 2;
-	draft.origin = peer;
-
-	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
-
-	send_mark(move, msg);
-}
-
-/* Another process with its name, which has its messages, will set its marks. */
-static bool
-sets_no_marks(const Moves *moves, const void *peer)
-{
-	return !moves->ops->publishes(peer) && !moves->ops->returns(peer);
-}
-
-/*
- * Peers that have ended before the session left set no marks, either. That counts only when the session
- * has arrived: a peer that returns earlier sends its messages here, and not to the new node.
- */
-static void
-set_marks_of_gone(Move *move)
-{
-	const Moves   *moves = move->moves;
-	GHashTableIter iter;
-	gpointer       peer;
-
-	g_hash_table_iter_init(&iter, moves->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		if (sets_no_marks(moves, peer) &&
-		    !g_str_equal(moves->ops->get_name(peer), move->other))
-			set_last_mark(move, moves->ops->get_name(peer));
-}
+/* ---- moves that do not end ---- */
 
 /*
  * Marks are late while two nodes cannot reach each other, or the disk of one is full. They will come
@@ -126,7 +74,8 @@ on_overdue(void *data)
 {
 	Move *move = data;
 
-	if (vmq_now_ms() - move->made_ms < LONGEST_MS && will_marks_come(move->moves)) {
+	if (!move->is_merged && vmq_now_ms() - move->made_ms < LONGEST_MS &&
+	    will_marks_come(move->moves)) {
 		vmq_warn_limited(
 			60000, "cluster",
 			"the move of client=%s between this node and %s has not ended, so the "
@@ -279,16 +228,22 @@ on_left(void *data)
 }
 
 static void
-on_old_ended(void *data)
+remove_on_way(Moves *moves, Move *move)
 {
-	Move  *move = data;
-	Moves *moves = move->moves;
-
 	g_autofree char *client = name_client(move->client_id, move->mount);
 
 	if (g_hash_table_lookup(moves->on_way, client) == move)
 		g_hash_table_remove(moves->on_way, client);
 	release_askers(moves, move);
+}
+
+static void
+on_old_ended(void *data)
+{
+	Move  *move = data;
+	Moves *moves = move->moves;
+
+	remove_on_way(moves, move);
 	remove_leaving(moves, move);
 	free_later(move);
 }
@@ -571,7 +526,7 @@ pass_mark(const Moves *moves, const void *peer, Move *move, VmqBytes payload)
 
 	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
 
-	send_mark(move, msg);
+	moves_send_mark(move, msg);
 }
 
 static void
@@ -635,8 +590,8 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 		g_autofree char *node = dup_bytes(message->node);
 		const void      *ended = g_hash_table_lookup(moves->cluster->peers, node);
 
-		if (ended == NULL || sets_no_marks(moves, ended))
-			set_last_mark(move, node);
+		if (ended == NULL || moves_lack_marks_of(moves, ended))
+			moves_set_last_mark(move, node);
 	}
 
 	g_autoptr(VmqMsg) msg = move_message_new(message);
@@ -644,7 +599,31 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 	tell(move, msg, number, NULL, 0);
 }
 
-/* ---- messages of peers ---- */
+/*
+ * If the new node has merged the session with another one, it does not wait for marks. Then this node does,
+ * as messages may still be on their way to it. After a restart it has forgotten some marks.
+ */
+static void
+take_done(Moves *moves, const void *peer, const MoveMessage *done)
+{
+	Move *move = g_hash_table_lookup(moves->leaving, &done->number);
+
+	if (move == NULL && done->number <= moves->cluster->first_number)
+		send_rest(moves, peer, done);
+	if (move == NULL || !g_str_equal(move->other, moves->ops->get_name(peer)))
+		return;
+	if (!(done->flags & MOVE_MERGED) || move->is_again) {
+		vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
+		return;
+	}
+	vmq_info_limited(1000, "cluster",
+	                 "the session of client=%s was merged with another one at peer %s: the "
+	                 "client may get messages twice",
+	                 move->client_id, move->other);
+	move->is_merged = true;
+	remove_on_way(moves, move);
+	expect_marks(move);
+}
 
 void
 moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
@@ -666,7 +645,7 @@ moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
 		moves_set_marks(moves, old, moves->ops->get_name(peer), message.number, move);
 		if (move != NULL) {
 			move->has_arrived = true;
-			set_marks_of_gone(move);
+			moves_set_marks_of_gone(move);
 			release_askers(moves, move);
 		}
 	} else if (message.type == MOVE_MARK) {
@@ -674,11 +653,7 @@ moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
 	} else if (message.type == MOVE_RESTARTED) {
 		take_restart(moves, peer, number, &message, payload);
 	} else if (message.type == MOVE_DONE) {
-		move = g_hash_table_lookup(moves->leaving, &message.number);
-		if (move == NULL && message.number <= moves->cluster->first_number)
-			send_rest(moves, peer, &message);
-		else if (move != NULL && g_str_equal(move->other, moves->ops->get_name(peer)))
-			vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
+		take_done(moves, peer, &message);
 	} else {
 		take_news(moves, peer, number, &message);
 	}
@@ -704,7 +679,7 @@ end_marks(Move *move, const char *peer, bool is_new)
 	if (!move->is_under_way)
 		return;
 	if (!g_str_equal(move->other, peer))
-		set_last_mark(move, peer);
+		moves_set_last_mark(move, peer);
 	else if (is_new) /* the old node passes nothing on any more */
 		vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
 }

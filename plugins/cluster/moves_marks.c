@@ -97,3 +97,50 @@ moves_set_marks(Moves *moves, const char *old, const char *new, uint64_t number,
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, set_mark, marking, marking_unref);
 }
+
+/* ---- the last marks of nodes that have ended ---- */
+
+void
+moves_send_mark(Move *move, VmqMsg *mark)
+{
+	if (move->has_sink)
+		vmq_sink_send(move->sink, mark);
+	else
+		g_queue_push_tail(&move->early, vmq_msg_ref(mark));
+}
+
+void
+moves_set_last_mark(Move *move, const char *peer)
+{
+	g_autoptr(VmqMsg) mark = move_message_new(
+		&(MoveMessage){.type = MOVE_MARK, .worker = MARKS_ALL, .number = move->number});
+	VmqDraft draft = VMQ_DRAFT_INIT;
+
+	draft.payload = vmq_msg_get_payload(mark);
+	draft.qos = 2;
+	draft.origin = peer;
+
+	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
+
+	moves_send_mark(move, msg);
+}
+
+bool
+moves_lack_marks_of(const Moves *moves, const void *peer)
+{
+	return !moves->ops->publishes(peer) && !moves->ops->returns(peer);
+}
+
+void
+moves_set_marks_of_gone(Move *move)
+{
+	const Moves   *moves = move->moves;
+	GHashTableIter iter;
+	gpointer       peer;
+
+	g_hash_table_iter_init(&iter, moves->cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer))
+		if (moves_lack_marks_of(moves, peer) &&
+		    !g_str_equal(moves->ops->get_name(peer), move->other))
+			moves_set_last_mark(move, moves->ops->get_name(peer));
+}

@@ -36,4 +36,19 @@ Move *moves_add_arriving(Moves *moves, const void *peer, const MoveMessage *stat
 void moves_set_marks(Moves *moves, const char *old, const char *new, uint64_t number,
                      const Move *here);
 
+/* A mark may come before the sink of the move exists. It is kept until then. */
+void moves_send_mark(Move *move, VmqMsg *mark);
+
+/* The peer has ended, and no other process with its name, which would have its messages, sets its marks. */
+bool moves_lack_marks_of(const Moves *moves, const void *peer);
+
+/* Sets the marks for such a peer, in order with its last messages. */
+void moves_set_last_mark(Move *move, const char *peer);
+
+/*
+ * Peers that have ended before the session left set no marks, either. That counts only when the session
+ * has arrived: a peer that returns earlier sends its messages here, and not to the new node.
+ */
+void moves_set_marks_of_gone(Move *move);
+
 void moves_free_restored(Moves *moves);

@@ -23,6 +23,9 @@ session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	VmqAddr        addr = session->addr;
 	VmqMoveVerdict verdict = session->move->ops->on_message(session->move->data, msg, grant);
 
+	/* The old node does not pass it on if only the other session has subscribed to it. */
+	if (verdict == VMQ_MOVE_DROP && session->move->is_merged)
+		return true;
 	if (verdict == VMQ_MOVE_DROP && grant->flags & MATCH_DURABLE &&
 	    MIN(msg->qos, grant->qos) > 0 && journal_is_open())
 		durable_drop(addr, msg, grant->group);
@@ -44,7 +47,7 @@ static void
 start_moving(Session *session, const VmqMoveOps *ops, void *data)
 {
 	session->move = g_new(SessionMove, 1);
-	*session->move = (SessionMove){ops, data};
+	*session->move = (SessionMove){.ops = ops, .data = data};
 }
 
 static Session *
@@ -317,14 +320,22 @@ free_records(Image *image)
 	image_free(image);
 }
 
-/* Accepts NULL. */
+/* Whether all that the session has is from one other node, which sends the rest. */
 static bool
 is_arriving(const Session *session)
 {
-	return session != NULL && session->move != NULL;
+	return session->move != NULL && !session->move->is_merged;
 }
 
-/* The session was here before, so only its own subscriptions count. */
+/* Sessions that are merged keep what is in flight, as far as the packet identifiers differ. */
+static bool
+can_stay_in_flight(Session *session, const ImageDelivery *stored)
+{
+	/* A client that could not wait any longer may use the packet identifier for something else. */
+	return stored->is_sent && session->outlet == NULL &&
+	       window_find(&session->window, (uint16_t) stored->key) == NULL;
+}
+
 static void
 give_if_subscribed(Session *session, VmqMsg *msg)
 {
@@ -341,7 +352,7 @@ give_if_subscribed(Session *session, VmqMsg *msg)
 }
 
 /*
- * The message has come after the end of its move, or the session was here before. `session` is NULL
+ * The message has come after the end of its move, or two sessions are merged. `session` is NULL
  * if it has gone. If a shared group had chosen this member, nobody else has the message, so the
  * group chooses again.
  */
@@ -363,16 +374,13 @@ add_late(Session *session, const ImageDelivery *stored)
 static void
 add_message(Session *session, const ImageDelivery *stored)
 {
-	if (!is_arriving(session)) {
+	bool is_sent = session != NULL && can_stay_in_flight(session, stored);
+
+	if (!is_sent && (session == NULL || !is_arriving(session))) {
 		add_late(session, stored);
 		return;
 	}
-
-	/* A client that could not wait any longer may use the packet identifier for something else. */
-	bool is_sent = stored->is_sent && session->outlet == NULL;
-
-	if (is_sent ? window_find(&session->window, (uint16_t) stored->key) != NULL
-	            : stored->message == NULL)
+	if (!is_sent && ((stored->is_sent && session->outlet == NULL) || stored->message == NULL))
 		return; /* it came before this node was started again, or the client has it */
 
 	Delivery delivery = session_restore_delivery(stored);
@@ -405,18 +413,33 @@ add_filter(Session *session, const char *filter, const ImageRecord *stored,
 	session_update_group(session, filter);
 }
 
+/* A session that ends with its connection gets no subscriptions from another one. */
+static bool
+takes_filter(const Session *session, const char *filter)
+{
+	if (is_arriving(session))
+		return true;
+	if (session->expiry_s == 0 ||
+	    (session->filters != NULL && g_tree_lookup_node(session->filters, filter) != NULL))
+		return false;
+	return session->client == NULL || session_may_subscribe(session->client, filter);
+}
+
+/* `session` is NULL if it has gone. */
 static void
 add_records(Session *session, const ImageSession *stored)
 {
 	GHashTableIter iter;
 	gpointer       key, value;
 
-	if (is_arriving(session) && stored->filters != NULL) {
+	if (session != NULL && stored->filters != NULL) {
 		g_hash_table_iter_init(&iter, stored->filters);
 		while (g_hash_table_iter_next(&iter, &key, &value))
-			add_filter(session, key, value, image_progress(stored, key));
+			if (takes_filter(session, key))
+				add_filter(session, key, value, image_progress(stored, key));
 	}
-	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
+	if (session != NULL && is_arriving(session) && session->outlet == NULL &&
+	    stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
 		while (g_hash_table_iter_next(&iter, &key, NULL)) {
 			received_add(&session->received, (uint16_t) GPOINTER_TO_UINT(key));
@@ -461,6 +484,28 @@ make_session(const SessionOwner *owner, const ImageSession *stored, const Record
 	return session;
 }
 
+/*
+ * The client has had two sessions, and nobody knows which of them it remembers. So it gets the
+ * subscriptions and the messages of both: it may get a message twice, but loses none.
+ */
+static void
+begin_merge(Session *session, const Record *settings)
+{
+	g_autofree char *listener = record_dup(settings->listener);
+
+	if (session->move != NULL)
+		session->move->is_merged = true;
+	if (session->outlet != NULL)
+		return;
+	/* The client may have forgotten these identifiers, and use them for new messages. */
+	session_write_released(session);
+	received_clear(&session->received);
+	if (g_strcmp0(session->listener, listener) != 0) { /* see session_find_forbidden() */
+		session->listener = NULL;
+		session_write_state(session);
+	}
+}
+
 bool
 vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr *addr)
 {
@@ -491,6 +536,8 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 	if (is_new) {
 		session = make_session(&owner, stored, &settings);
 		start_moving(session, ops, data);
+	} else {
+		begin_merge(session, &settings);
 	}
 	*addr = session->addr;
 	add_records(session, stored);
@@ -546,10 +593,11 @@ vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
 	Image              *image = read_records(records, &stored);
+	Session            *session = find_at(addr);
 
 	if (image == NULL)
 		return;
-	add_records(find_at(addr), stored);
+	add_records(session != NULL && session->left == NULL ? session : NULL, stored);
 	free_records(image);
 }
 

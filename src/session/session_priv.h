@@ -24,6 +24,7 @@
 typedef struct {
 	const VmqMoveOps *ops;
 	void             *data;
+	bool              is_merged; /* a second session of the client has come meanwhile */
 } SessionMove;
 
 /* What session_measure_rate() has found. */
@@ -148,6 +149,7 @@ session_is_written(const Session *session, const InFlight *flight)
 	return session->is_durable || flight->delivery.is_written;
 }
 
+void session_write_released(Session *session);                 /* all identifiers in `received` */
 void session_write_drop(Session *session, Delivery *delivery); /* before it was sent */
 void session_write_note(Session *session);
 void session_write_end(Session *session);
@@ -163,6 +165,9 @@ void session_note_drop(Session *session, const VmqMsg *msg, const char *why);
 
 /* Subscribes without asking a plugin. */
 void session_add_filter(Session *session, const SubscribeRequest *request);
+
+/* Whether no plugin denies the filter to the client. */
+bool session_may_subscribe(const VmqClient *client, const char *filter);
 
 uint32_t session_count_filters(const Session *session);
 

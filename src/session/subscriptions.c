@@ -209,23 +209,26 @@ session_add_filter(Session *session, const SubscribeRequest *request)
 	g_tree_replace(session->filters, g_strdup(request->filter), pack_options(request));
 }
 
+bool
+session_may_subscribe(const VmqClient *client, const char *filter)
+{
+	size_t    group_size;
+	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
+	                    .client = client,
+	                    .topic = vmq_filter_strip_share(filter, &group_size)};
+
+	return hooks_authorize(&access) != VMQ_DENY;
+}
+
 const char *
 session_find_forbidden(const Session *session, const VmqClient *client)
 {
-	size_t group_size;
-
 	if (session->listener == client->listener || session->filters == NULL)
 		return NULL;
 	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
-	     node = g_tree_node_next(node)) {
-		VmqAccess access = {
-			.kind = VMQ_ACCESS_SUBSCRIBE,
-			.client = client,
-			.topic = vmq_filter_strip_share(g_tree_node_key(node), &group_size)};
-
-		if (hooks_authorize(&access) == VMQ_DENY)
+	     node = g_tree_node_next(node))
+		if (!session_may_subscribe(client, g_tree_node_key(node)))
 			return g_tree_node_key(node);
-	}
 	return NULL;
 }
 

@@ -231,14 +231,25 @@ session_write_drop(Session *session, Delivery *delivery)
 	delivery->is_written = false;
 }
 
+void
+session_write_released(Session *session)
+{
+	GHashTableIter iter;
+	gpointer       packet_id;
+
+	if (session->received.ids == NULL)
+		return;
+	g_hash_table_iter_init(&iter, session->received.ids);
+	while (g_hash_table_iter_next(&iter, &packet_id, NULL))
+		session_write_id(session, RECORD_RELEASED, (uint16_t) GPOINTER_TO_UINT(packet_id));
+}
+
 /* ---- a session that leaves ---- */
 
 void
 session_write_left(Session *session)
 {
-	uint32_t       i = 0;
-	GHashTableIter iter;
-	gpointer       packet_id;
+	uint32_t i = 0;
 
 	if (!session->is_durable)
 		return;
@@ -247,12 +258,7 @@ session_write_left(Session *session)
 		session_write_done(session, flight);
 	for (i = 0; i < session->queue.n; i++)
 		session_write_drop(session, in_queue(&session->queue, i));
-	if (session->received.ids != NULL) {
-		g_hash_table_iter_init(&iter, session->received.ids);
-		while (g_hash_table_iter_next(&iter, &packet_id, NULL))
-			session_write_id(session, RECORD_RELEASED,
-			                 (uint16_t) GPOINTER_TO_UINT(packet_id));
-	}
+	session_write_released(session);
 	session_write_will(session); /* none */
 	session_write_scanned(session);
 }
