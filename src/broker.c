@@ -96,6 +96,7 @@ static struct {
 	unsigned    n_restored;  /* of restore_steps */
 	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
 	bool        hooks_are_idle;
+	bool        is_cut_off;      /* see vmq_set_cut_off() */
 	bool        is_half_drained; /* half of drain_timeout is over */
 } broker;
 
@@ -154,6 +155,21 @@ on_long_wait(void *unused)
 		         broker.settings.n_listeners > 0 ? "; the listeners are open" : "");
 }
 
+static const char *
+name_ready_state(void)
+{
+	return broker.is_cut_off ? "cut off from the other nodes" : "ready";
+}
+
+void
+vmq_set_cut_off(bool is_cut_off)
+{
+	broker.is_cut_off = is_cut_off;
+	conns_set_cut_off(is_cut_off);
+	if (broker.state == BROKER_READY)
+		notify_status(name_ready_state());
+}
+
 static void
 update_readiness(void)
 {
@@ -161,7 +177,7 @@ update_readiness(void)
 
 	if (waiting_for == NULL) {
 		broker.state = BROKER_READY;
-		notify_status("ready");
+		notify_status(name_ready_state());
 		vmq_info("broker", "ready");
 		notify_send("READY=1");
 		return;
@@ -192,7 +208,7 @@ get_state(void)
 	if (broker.state == BROKER_READY && g_getenv(BROKER_STAND_IN) != NULL)
 		return "dead; another node stands in";
 	if (broker.state == BROKER_READY || broker.state >= BROKER_CLOSING_CLIENTS)
-		return broker.state == BROKER_READY ? "ready" : "stopping";
+		return broker.state == BROKER_READY ? name_ready_state() : "stopping";
 	g_snprintf(text, sizeof(text), "waiting for %s",
 	           broker.waiting_for != NULL ? broker.waiting_for : "its journal");
 	return text;

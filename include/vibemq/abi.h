@@ -48,7 +48,7 @@
  *	VmqDraft.has_copy and vmq_set_copy_prefix() added.
  *	VmqMoveOps.each_kept and VmqAccess.is_question added.
  *	2026-12-25:
- *	vmq_journal_is_full() added.
+ *	vmq_journal_is_full() and vmq_set_cut_off() added.
  *	vmq_journal_read_others() and VmqJournalOps.read_others take the name of a node.
  *
  * Version 4 (not released)

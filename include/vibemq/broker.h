@@ -120,6 +120,15 @@ VMQ_EXPORT uint32_t vmq_max_packet_size(VmqHost *host);
 VMQ_EXPORT void vmq_set_waiting(VmqHost *host, const char *reason);
 
 /*
+ * Tells the broker whether it is cut off from its cluster, where others go on with its sessions. Meanwhile it
+ * is not ready. Clients whose sessions outlive their connections are disconnected and refused, so that they
+ * connect to a node that has their messages.
+ *
+ * Threads: control.
+ */
+VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
+
+/*
  * Delays the end of a broker that is stopping. A plugin that still has something to send calls
  * vmq_stop_hold() in on_stopping or on_clients_closed, and vmq_stop_done() when it has been sent.
  * The broker waits for drain_timeout at most.

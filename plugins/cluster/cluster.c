@@ -14,6 +14,7 @@
 #include "groups.h"
 #include "handover.h"
 #include "interest.h"
+#include "isolation.h"
 #include "moves.h"
 #include "options.h"
 #include "peer.h"
@@ -554,6 +555,7 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 	cluster->copies = copies_new(cluster);
 	cluster->serve = serve_new(cluster->copies);
 	cluster->dead_nodes = dead_nodes_new(cluster, conf);
+	cluster->isolation = isolation_new(cluster, conf);
 	start_gossip(cluster, conf);
 	cluster->seeds = seeds_new(seeds, (unsigned) vmq_conf_get_int(conf, "seeds_refresh"), on_seeds,
 	                           cluster);
@@ -590,6 +592,7 @@ cluster_exit(void *data)
 	follower_free(cluster->follower);
 	fetch_free(cluster->fetch);
 	dead_nodes_free(cluster->dead_nodes);
+	isolation_free(cluster->isolation);
 	stand_in_free(cluster->stand_in);
 	serve_free(cluster->serve);
 	copies_free(cluster->copies);

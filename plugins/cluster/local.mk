@@ -26,6 +26,7 @@ cluster_la_SOURCES = plugins/cluster/cluster.c plugins/cluster/shared.h plugins/
 	plugins/cluster/copies.c plugins/cluster/copies.h plugins/cluster/follower.c plugins/cluster/follower.h \
 	plugins/cluster/fetch.c plugins/cluster/fetch.h plugins/cluster/serve.c plugins/cluster/serve.h \
 	plugins/cluster/dead_nodes.c plugins/cluster/dead_nodes.h \
+	plugins/cluster/isolation.c plugins/cluster/isolation.h \
 	plugins/cluster/replaced.c plugins/cluster/replaced.h \
 	plugins/cluster/program.c plugins/cluster/program.h \
 	plugins/cluster/stand_in.c plugins/cluster/stand_in.h \

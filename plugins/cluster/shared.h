@@ -30,6 +30,7 @@ typedef struct Follower   Follower;
 typedef struct Groups     Groups;
 typedef struct Handover   Handover;
 typedef struct Interest   Interest;
+typedef struct Isolation  Isolation;
 typedef struct Moves      Moves;
 typedef struct Protection Protection;
 typedef struct Readiness  Readiness;
@@ -123,6 +124,7 @@ struct Cluster {
 	Serve       *serve;
 	Fetch       *fetch; /* NULL: this node is not looking for its journal */
 	DeadNodes   *dead_nodes;
+	Isolation       *isolation;
 	StandIn     *stand_in; /* NULL: this process is a node of its own; else */
 	const char  *starter;  /* the node that has started it for a dead one */
 	VmqAcceptor *acceptor;

@@ -11,12 +11,15 @@
 #include "net/admission.h"
 #include "session/session.h"
 
+#include <stdatomic.h>
+
 #include <vibemq/log.h>
 
 /* ---- the connections of this worker ---- */
 
 static _Thread_local Conn     *first_conn, *last_conn; /* from the newest to the oldest */
 static _Thread_local VmqReason stop_reason; /* VMQ_REASON_SUCCESS: the broker is not stopping */
+static atomic_bool             is_cut_off;
 
 void
 conn_list_add(Conn *conn)
@@ -63,6 +66,46 @@ conns_close_oldest(unsigned n, VmqReason reason)
 		conn_close(conn, reason, "the broker will stop soon");
 		n--;
 	}
+}
+
+/* Whether its session may be older than the connection, or outlive it. */
+static bool
+has_lasting_session(const Conn *conn)
+{
+	if (conn->state == CONN_ACTIVE)
+		return session_get_expiry(conn->session) > 0;
+	return conn->request->expiry_s > 0 || !conn->request->clean_start;
+}
+
+bool
+conn_close_if_cut_off(Conn *conn)
+{
+	if (!is_cut_off || !has_lasting_session(conn))
+		return false;
+	conn_deny(conn,
+	          conn->state == CONN_ACTIVE ? VMQ_REASON_USE_ANOTHER_SERVER
+	                                     : VMQ_REASON_SERVER_UNAVAILABLE,
+	          "this node is cut off from the others, which go on with its sessions");
+	return true;
+}
+
+static void
+close_lasting(void *unused)
+{
+	(void) unused;
+	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
+		next = conn->next;
+		if (conn->state == CONN_ACTIVE || conn->state == CONN_CLAIMING)
+			conn_close_if_cut_off(conn);
+	}
+}
+
+void
+conns_set_cut_off(bool now)
+{
+	is_cut_off = now;
+	for (unsigned i = 0; now && i < vmq_workers(); i++)
+		vmq_invoke(i, close_lasting, NULL, NULL);
 }
 
 VmqReason

@@ -30,6 +30,12 @@ void conns_close_all(VmqReason reason);
 void conns_close_oldest(unsigned n, VmqReason reason);
 
 /*
+ * While the node is cut off from its cluster, clients whose sessions outlive their connections are
+ * disconnected and refused. Called on control, for all workers.
+ */
+void conns_set_cut_off(bool is_cut_off);
+
+/*
  * Memory is short: frees `bytes`, a size in a pointer, on this worker. Closes connections whose
  * client is not let in yet, the oldest first, and then those that use most memory, but none that
  * uses little.

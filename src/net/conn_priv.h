@@ -224,6 +224,9 @@ void conn_deny(Conn *conn, VmqReason reason, const char *why);
 /* The reason that conns_close_all() gave; VMQ_REASON_SUCCESS: the broker is not stopping. */
 VmqReason conn_stop_reason(void);
 
+/* See conns_set_cut_off(). For a client that was let in. Returns whether its connection was closed. */
+bool conn_close_if_cut_off(Conn *conn);
+
 /* Ends an authentication, if there is one. */
 void conn_end_exchange(Conn *conn);
 

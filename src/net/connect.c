@@ -247,6 +247,8 @@ check_session(Conn *conn, const SessionOwner *owner)
 		conn_deny(conn, conn_stop_reason(), "the broker is stopping");
 		return false;
 	}
+	if (conn_close_if_cut_off(conn))
+		return false;
 	if (journal_is_full() &&
 	    session_needs_disk(owner, conn->request->clean_start, conn->request->expiry_s,
 	                       conn->request->will != NULL)) {

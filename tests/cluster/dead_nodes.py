@@ -13,10 +13,13 @@ import time
 from lib import cluster, packet as p
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import Node
+from lib.control import ask
 from lib.daemon import clock_set_back
 from lib.dead_nodes import SESSION, crash, find_session, for_test, leave_session, take_both
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
+
+SERVER_UNAVAILABLE, USE_ANOTHER_SERVER = 0x88, 0x9C
 
 
 @test
@@ -540,6 +543,30 @@ def a_node_that_was_frozen_gets_its_sessions_back(nodes):
     client = nodes[1].client("c", session_present=1, **SESSION)
     client.taken("a", b"1", qos=1)
     client.expect_quiet()
+
+
+@test
+@within(120)
+@config(takeover_after="5s", has_control=True)
+def a_node_sends_lasting_sessions_away_while_all_others_are_silent(nodes):
+    def await_state(state):
+        wait_until(lambda: ask(nodes[1], "status", node="node1")[0]["state"] == state, 30, nodes[1].log)
+
+    lasting, guest = nodes[1].client("c", **SESSION), nodes[1].client("guest")
+    guest.subscribed("local")
+    for i in (2, 3):
+        nodes[i].freeze()
+    await_state("cut off from the other nodes")
+    lasting.expect_closed(USE_ANOTHER_SERVER)
+    again = nodes[1].open()
+    again.connect("c", clean=False)
+    again.expect(p.CONNACK, reason=SERVER_UNAVAILABLE)
+    guest.publish("local", b"here")
+    guest.expect_publish("local", b"here")
+    for i in (2, 3):
+        nodes[i].thaw()
+    await_state("ready")
+    find_session(nodes[1], "c")
 
 
 @test

@@ -7,6 +7,7 @@ import signal
 
 from lib import cluster, packet as p
 from lib.cluster import Node
+from lib.control import with_control
 from lib.pair import Secured
 from lib.wait import wait_until
 
@@ -19,7 +20,10 @@ class Nodes(Secured):
     def __init__(self, **how):
         how = {"secured": True, "move_sessions": True, "copy": True, "takeover": True, "settings": UNLIMITED, **how}
         on_disk, name = how.pop("on_disk", False), how.pop("name", "node1")
+        has_control = how.pop("has_control", False)
         super().__init__(**how)
+        for node in self.nodes if has_control else ():
+            with_control(node)
         self[1].options["node_id"] = self[1].name = name
         for node in self.nodes if on_disk else ():
             node.settings["plugins"].append({"name": "persist", "path": os.path.join(node.dir, "journal")})
