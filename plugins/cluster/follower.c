@@ -162,7 +162,7 @@ apply_state(Follower *follower)
 
 	follower->is_held = follower->is_held && !is_safe;
 	if (is_safe) {
-		follower->doubt_ms = 0;
+		follower->doubt_ms = follower->cut_ms = 0;
 		g_clear_pointer(&follower->slow, g_free);
 	} else if (copier->state == COPIER_BEHIND && was_safe) {
 		begin_doubt(follower);
