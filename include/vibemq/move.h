@@ -97,8 +97,11 @@ VMQ_EXPORT void vmq_session_pack(VmqAddr session, VmqMsg *msg, const VmqGrant *g
 
 /*
  * Takes the first part. If the client already has a session here, the two are merged: that one gets the
- * subscriptions and the messages, `ops` are not called, and the function returns false. False also if
- * the records are malformed, or the session here is that of another user name; then `session` is VMQ_ADDR_NONE.
+ * subscriptions and the messages, also those with VMQ_MOVE_DROP.
+ *
+ * Returns false if `ops` will not be called, because the session here is arriving from a third node, or
+ * ends with its connection. False also if the records are malformed, or the session here is that of
+ * another user name; then `session` is VMQ_ADDR_NONE.
  */
 VMQ_EXPORT bool vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data,
                                    VmqAddr *session);

@@ -192,7 +192,7 @@ on_old_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 	                          .worker = mark.worker,
 	                          .node = vmq_bytes(origin)});
 
-	/* This node holds nothing. It counts the marks for the case that the new one does not. */
+	/* After MOVE_MERGED the new node does not count the marks, so they are counted here. */
 	GPtrArray *held = marks_pass(move->marks, origin, mark.worker);
 
 	g_clear_pointer(&held, g_ptr_array_unref);

@@ -71,7 +71,7 @@ struct Move {
 	bool    is_under_way, is_waiting;
 	bool    has_sink;    /* `sink` is valid */
 	bool    has_arrived; /* on the old node: the new one has said so */
-	bool    is_merged;   /* on the old node: the new one had a session of the client, too */
+	bool    is_merged;   /* on the old node: the new one has sent MOVE_MERGED */
 	GQueue  early;       /* VmqMsg: marks that came when there was no sink */
 	GSList *askers;      /* of moves.c: who wants the session meanwhile */
 
@@ -124,7 +124,7 @@ void move_give_late(void *msg);
 void move_read_note(Move *move, VmqBytes note);
 void move_arrive_again(void *move);
 
-/* A message of the old node, or what control knows of the others; the old node is told that, too. */
+/* A message of the old node, or the nodes that will set marks. After MOVE_MERGED the old node gets these. */
 typedef struct {
 	Move    *move;
 	VmqMsg  *msg;       /* NULL: none */

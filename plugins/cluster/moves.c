@@ -600,8 +600,8 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 }
 
 /*
- * If the new node has merged the session with another one, it does not wait for marks. Then this node does,
- * as messages may still be on their way to it. After a restart it has forgotten some marks.
+ * If the new node has merged the session with one that is moving, it does not wait for marks. Then this node
+ * does, as messages may still be on their way to it. After a restart it has forgotten some marks.
  */
 static void
 take_done(Moves *moves, const void *peer, const MoveMessage *done)
@@ -616,10 +616,8 @@ take_done(Moves *moves, const void *peer, const MoveMessage *done)
 		vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
 		return;
 	}
-	vmq_info_limited(1000, "cluster",
-	                 "the session of client=%s was merged with another one at peer %s: the "
-	                 "client may get messages twice",
-	                 move->client_id, move->other);
+	vmq_debug("cluster", "peer %s does not wait for the marks of client=%s, so this node does",
+	          move->other, move->client_id);
 	move->is_merged = true;
 	remove_on_way(moves, move);
 	expect_marks(move);

@@ -49,6 +49,15 @@ delivery_ids(const Delivery *delivery)
 	return delivery->n_ids > 1 ? delivery->ids : &delivery->id;
 }
 
+/* Its identifiers and its shared group. The grant points into the delivery. */
+static inline VmqGrant
+delivery_grant(const Delivery *delivery)
+{
+	return (VmqGrant){.n_ids = delivery->n_ids,
+	                  .ids = delivery_ids(delivery),
+	                  .group = delivery->is_shared ? delivery->group : 0};
+}
+
 /* For limits in bytes. Many identifiers may be larger than the message. */
 static inline size_t
 delivery_bytes(const Delivery *delivery)

@@ -5,7 +5,7 @@ libsession_la_SOURCES = src/session/delivery.h src/session/groups.c src/session/
 	src/session/retained_scan.c src/session/retained_scan.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h \
 	src/session/subscriptions.c src/session/will.c src/session/will.h \
-	src/session/move.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
+	src/session/merge.c src/session/move.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
 	src/session/window.c src/session/window.h \
 	src/session/write.c
 libsession_la_LIBADD = libcore.la $(GLIB_LIBS)

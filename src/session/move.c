@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "core/core.h"
-#include "core/deliver.h"
 #include "core/durable.h"
 #include "journal/journal.h"
 #include "route/router.h"
@@ -23,8 +22,8 @@ session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	VmqAddr        addr = session->addr;
 	VmqMoveVerdict verdict = session->move->ops->on_message(session->move->data, msg, grant);
 
-	/* The old node does not pass it on if only the other session has subscribed to it. */
-	if (verdict == VMQ_MOVE_DROP && session->move->is_merged)
+	/* Keep the message: the old node passes on only what matches its own session. */
+	if (verdict == VMQ_MOVE_DROP && session->merge != MERGE_NONE && session->left == NULL)
 		return true;
 	if (verdict == VMQ_MOVE_DROP && grant->flags & MATCH_DURABLE &&
 	    MIN(msg->qos, grant->qos) > 0 && journal_is_open())
@@ -47,7 +46,7 @@ static void
 start_moving(Session *session, const VmqMoveOps *ops, void *data)
 {
 	session->move = g_new(SessionMove, 1);
-	*session->move = (SessionMove){.ops = ops, .data = data};
+	*session->move = (SessionMove){ops, data};
 }
 
 static Session *
@@ -245,9 +244,7 @@ pass_queue(Session *session, VmqRecordsFunc each, void *data)
 	Delivery delivery;
 
 	while (queue_pop(&session->queue, &delivery)) {
-		VmqGrant grant = {.n_ids = delivery.n_ids,
-		                  .ids = delivery_ids(&delivery),
-		                  .group = delivery.is_shared ? delivery.group : 0};
+		VmqGrant grant = delivery_grant(&delivery);
 
 		if (delivery.qos > 0)
 			pack(session, delivery.msg, &grant, delivery.qos, delivery.retain, each,
@@ -320,67 +317,26 @@ free_records(Image *image)
 	image_free(image);
 }
 
-/* Whether all that the session has is from one other node, which sends the rest. */
+/* Whether the session is still arriving, and has not been merged with another one. Accepts NULL. */
 static bool
 is_arriving(const Session *session)
 {
-	return session->move != NULL && !session->move->is_merged;
-}
-
-/* Sessions that are merged keep what is in flight, as far as the packet identifiers differ. */
-static bool
-can_stay_in_flight(Session *session, const ImageDelivery *stored)
-{
-	/* A client that could not wait any longer may use the packet identifier for something else. */
-	return stored->is_sent && session->outlet == NULL &&
-	       window_find(&session->window, (uint16_t) stored->key) == NULL;
-}
-
-static void
-give_if_subscribed(Session *session, VmqMsg *msg)
-{
-	Matches own = {0};
-
-	router_match_own(core.router, msg_topic(msg), session->addr, &own);
-	if (own.n > 0) {
-		VmqGrant grant = match_grant(&own.items[0], own.ids);
-
-		session_receive(session,
-		                delivery_new(msg, &grant, MIN(msg->qos, grant.qos), false));
-	}
-	matches_free(&own);
-}
-
-/*
- * The message has come after the end of its move, or two sessions are merged. `session` is NULL
- * if it has gone. If a shared group had chosen this member, nobody else has the message, so the
- * group chooses again.
- */
-static void
-add_late(Session *session, const ImageDelivery *stored)
-{
-	if (stored->message == NULL)
-		return;
-
-	Delivery delivery = session_restore_delivery(stored);
-
-	if (delivery.is_shared && !(stored->is_sent && delivery.qos == 2)) /* [MQTT-4.8.2-5] */
-		deliver_to_group(delivery.msg, delivery.group);
-	else if (!delivery.is_shared && session != NULL)
-		give_if_subscribed(session, delivery.msg);
-	delivery_clear(&delivery);
+	return session != NULL && session->move != NULL && session->merge == MERGE_NONE;
 }
 
 static void
 add_message(Session *session, const ImageDelivery *stored)
 {
-	bool is_sent = session != NULL && can_stay_in_flight(session, stored);
-
-	if (!is_sent && (session == NULL || !is_arriving(session))) {
-		add_late(session, stored);
+	if (!is_arriving(session)) {
+		merge_add_message(session, stored);
 		return;
 	}
-	if (!is_sent && ((stored->is_sent && session->outlet == NULL) || stored->message == NULL))
+
+	/* A client that could not wait any longer may use the packet identifier for something else. */
+	bool is_sent = stored->is_sent && session->outlet == NULL;
+
+	if (is_sent ? window_find(&session->window, (uint16_t) stored->key) != NULL
+	            : stored->message == NULL)
 		return; /* it came before this node was started again, or the client has it */
 
 	Delivery delivery = session_restore_delivery(stored);
@@ -413,16 +369,17 @@ add_filter(Session *session, const char *filter, const ImageRecord *stored,
 	session_update_group(session, filter);
 }
 
-/* A session that ends with its connection gets no subscriptions from another one. */
+/* A client that is connected already was not checked for this filter. */
 static bool
-takes_filter(const Session *session, const char *filter)
+takes_filter(Session *session, const char *filter, const ImageRecord *stored)
 {
-	if (is_arriving(session))
-		return true;
-	if (session->expiry_s == 0 ||
-	    (session->filters != NULL && g_tree_lookup_node(session->filters, filter) != NULL))
+	if (session->client != NULL && !session_may_subscribe(session->client, filter)) {
+		session->merge = MERGE_SUBSCRIBED;
+		session_write_state(session);
 		return false;
-	return session->client == NULL || session_may_subscribe(session->client, filter);
+	}
+	return is_arriving(session) ||
+	       merge_takes_filter(session, filter, (uint8_t) image_read(stored).qos);
 }
 
 /* `session` is NULL if it has gone. */
@@ -435,11 +392,10 @@ add_records(Session *session, const ImageSession *stored)
 	if (session != NULL && stored->filters != NULL) {
 		g_hash_table_iter_init(&iter, stored->filters);
 		while (g_hash_table_iter_next(&iter, &key, &value))
-			if (takes_filter(session, key))
+			if (takes_filter(session, key, value))
 				add_filter(session, key, value, image_progress(stored, key));
 	}
-	if (session != NULL && is_arriving(session) && session->outlet == NULL &&
-	    stored->incoming != NULL) {
+	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
 		while (g_hash_table_iter_next(&iter, &key, NULL)) {
 			received_add(&session->received, (uint16_t) GPOINTER_TO_UINT(key));
@@ -453,9 +409,8 @@ add_records(Session *session, const ImageSession *stored)
 		add_message(session, link->data);
 }
 
-/* The node of a client that has left was stopped during the delay. */
-static void
-take_will(Session *session, const ImageRecord *stored, uint64_t left_ms)
+void
+session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms)
 {
 	int64_t delay_ms;
 
@@ -480,30 +435,8 @@ make_session(const SessionOwner *owner, const ImageSession *stored, const Record
 	session_await_client(session, clock_wall_ms() - (int64_t) session->left_ms);
 	session_write_state(session);
 	if (stored->will != NULL)
-		take_will(session, stored->will, settings->time_ms);
+		session_take_will(session, stored->will, settings->time_ms);
 	return session;
-}
-
-/*
- * The client has had two sessions, and nobody knows which of them it remembers. So it gets the
- * subscriptions and the messages of both: it may get a message twice, but loses none.
- */
-static void
-begin_merge(Session *session, const Record *settings)
-{
-	g_autofree char *listener = record_dup(settings->listener);
-
-	if (session->move != NULL)
-		session->move->is_merged = true;
-	if (session->outlet != NULL)
-		return;
-	/* The client may have forgotten these identifiers, and use them for new messages. */
-	session_write_released(session);
-	received_clear(&session->received);
-	if (g_strcmp0(session->listener, listener) != 0) { /* see session_find_forbidden() */
-		session->listener = NULL;
-		session_write_state(session);
-	}
 }
 
 bool
@@ -533,16 +466,19 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 		free_records(image);
 		return false;
 	}
-	if (is_new) {
+	if (is_new)
 		session = make_session(&owner, stored, &settings);
+	else
+		merge_begin(session, stored);
+
+	bool moves = is_new || (session->move == NULL && session->expiry_s > 0);
+
+	if (moves)
 		start_moving(session, ops, data);
-	} else {
-		begin_merge(session, &settings);
-	}
 	*addr = session->addr;
 	add_records(session, stored);
 	free_records(image);
-	return is_new;
+	return moves;
 }
 
 bool

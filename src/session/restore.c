@@ -94,6 +94,7 @@ restore_session(const Image *image, const ImageSession *stored)
 
 	session->listener = stored->move == NULL ? g_intern_string(listener) : NULL;
 	session->is_durable = true;
+	session->merge = settings.flags & RECORD_MERGED ? MERGE_SUBSCRIBED : MERGE_NONE;
 	session->expiry_s = (uint32_t) settings.interval_s;
 	/* A client that was connected at a crash has left now. */
 	session->left_ms = settings.time_ms != 0 ? settings.time_ms : (uint64_t) clock_wall_ms();

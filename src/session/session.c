@@ -544,11 +544,19 @@ end_of(uint32_t interval_s, int64_t passed_ms)
 }
 
 void
-session_await_client(Session *session, int64_t away_ms)
+session_set_expiry_timer(Session *session, int64_t away_ms)
 {
-	if (session->expiry_s != UINT32_MAX)
+	if (session->expiry_s == UINT32_MAX)
+		worker_stop_timer(worker_here(), &session->expiry);
+	else
 		worker_set_timer(worker_here(), &session->expiry,
 		                 end_of(session->expiry_s, away_ms));
+}
+
+void
+session_await_client(Session *session, int64_t away_ms)
+{
+	session_set_expiry_timer(session, away_ms);
 	if (session->will != NULL && will_delay_s(session->will) == 0)
 		publish_will(session);
 	else if (session->will != NULL)

@@ -5,7 +5,8 @@
  * session.c has the table of sessions and handles connections, subscriptions.c handles SUBSCRIBE
  * and UNSUBSCRIBE, receive.c other packets from the client, and send.c messages to the client.
  * groups.c keeps messages for shared groups. write.c writes what changes into the journal, and
- * restore.c reads it after a restart. move.c moves sessions to other nodes and back.
+ * restore.c reads it after a restart. move.c moves sessions to other nodes and back, and
+ * merge.c merges two sessions of a client.
  */
 #pragma once
 
@@ -24,8 +25,14 @@
 typedef struct {
 	const VmqMoveOps *ops;
 	void             *data;
-	bool              is_merged; /* a second session of the client has come meanwhile */
 } SessionMove;
+
+/* Which messages a session takes from another one of its client. This only ever rises. */
+typedef enum {
+	MERGE_NONE, /* there was no other one */
+	MERGE_ALL,
+	MERGE_SUBSCRIBED, /* those that match its filters: it may lack some that the other one had */
+} SessionMerge;
 
 /* What session_measure_rate() has found. */
 typedef struct {
@@ -66,6 +73,8 @@ struct Session {
 	bool     is_known;   /* the journal may have messages of shared groups for it */
 	bool     has_kept_will; /* the journal has its will, although it is not durable */
 	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
+
+	SessionMerge merge;
 
 	Received received;
 	uint32_t server_receive_maximum; /* sent in CONNACK */
@@ -110,6 +119,7 @@ void     session_forget(Session *session);                              /* perha
  * Starts the timers of a session whose client left `away_ms` ago. A will without a delay is published.
  */
 void session_await_client(Session *session, int64_t away_ms);
+void session_set_expiry_timer(Session *session, int64_t away_ms); /* only that one */
 
 /* Calls `func` for every session of this worker. It may end that session, but no other. */
 void sessions_foreach(void (*func)(Session *session));
@@ -208,6 +218,20 @@ bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);
 
 /* The plugin is not asked any more. Does nothing if the session does not move. */
 void session_stop_moving(Session *session);
+
+/* The node of a client that has left was stopped during the delay of its will. */
+void session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms);
+
+/* ---- merge.c ---- */
+
+/* The first part of the other session has come. The caller adds its filters and messages. */
+void merge_begin(Session *session, const ImageSession *stored);
+
+/* Whether the caller is to add this filter of the other session. */
+bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
+
+/* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
+void merge_add_message(Session *session, const ImageDelivery *stored);
 
 /* ---- groups.c ---- */
 

@@ -25,7 +25,8 @@ static void
 write_state(Session *session, RecordFlags flags)
 {
 	put(session, (Record){.type = RECORD_SESSION,
-	                      .flags = flags | (session->left != NULL ? RECORD_LEFT : 0),
+	                      .flags = flags | (session->left != NULL ? RECORD_LEFT : 0) |
+	                               (session->merge != MERGE_NONE ? RECORD_MERGED : 0),
 	                      .client_id = vmq_bytes(session->owner.client_id),
 	                      .mount = record_string(session->owner.mount),
 	                      .username = record_string(session->owner.username),
@@ -167,9 +168,7 @@ group_of(const Delivery *delivery)
 static void
 write_receiver(Session *session, Delivery *delivery)
 {
-	VmqGrant grant = {.n_ids = delivery->n_ids,
-	                  .ids = delivery_ids(delivery),
-	                  .group = group_of(delivery)};
+	VmqGrant grant = delivery_grant(delivery);
 
 	durable_receive(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain);
 	session->unit = journal_unit();

@@ -548,16 +548,16 @@ def a_node_that_was_frozen_gets_its_sessions_back(nodes):
 @test
 @within(120)
 @config(takeover_after="5s", has_control=True)
-def a_node_sends_lasting_sessions_away_while_all_others_are_silent(nodes):
+def a_node_sends_persistent_sessions_away_while_all_others_are_silent(nodes):
     def await_state(state):
         wait_until(lambda: ask(nodes[1], "status", node="node1")[0]["state"] == state, 30, nodes[1].log)
 
-    lasting, guest = nodes[1].client("c", **SESSION), nodes[1].client("guest")
+    persistent, guest = nodes[1].client("c", **SESSION), nodes[1].client("guest")
     guest.subscribed("local")
     for i in (2, 3):
         nodes[i].freeze()
     await_state("cut off from the other nodes")
-    lasting.expect_closed(USE_ANOTHER_SERVER)
+    persistent.expect_closed(USE_ANOTHER_SERVER)
     again = nodes[1].open()
     again.connect("c", clean=False)
     again.expect(p.CONNACK, reason=SERVER_UNAVAILABLE)

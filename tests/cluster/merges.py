@@ -6,23 +6,37 @@ Node1 and node2 reach each other only through proxies. Whichever node the client
 subscriptions and the messages of both sessions.
 """
 import contextlib
+import os
 
-from lib import cluster, packet as p
+from lib import acl, cluster, packet as p
+from lib.control import ask, with_control
 from lib.dead_nodes import UNLIMITED
 from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
+NO_LOCAL = 4
+TOPICS = {1: "early", 2: "late"}    # of the sessions at these nodes
 
 
 def for_test(one):
-    return Secured(**{"secured": True, "copy": False, "n": 2, "behind_proxy": (1, 2), "claim_timeout": "60s",
-                      "settings": UNLIMITED, **one.config})
+    how = {"secured": True, "copy": False, "n": 2, "behind_proxy": (1, 2), "claim_timeout": "60s",
+           "settings": UNLIMITED, **one.config}
+    on_disk, has_acl = how.pop("on_disk", False), how.pop("has_acl", False)
+    nodes = Secured(**how)
+    for node in nodes.nodes:
+        with_control(node)
+    if on_disk:
+        nodes[1].settings["plugins"].append({"name": "persist", "path": os.path.join(nodes[1].dir, "journal")})
+        nodes[2].options["claim_timeout"] = "1s"        # it waits for a node that has a journal
+    if has_acl:
+        nodes[2].settings["plugins"].append(acl.plugin(nodes[2], subscribe="public/#"))
+    return nodes
 
 
 @contextlib.contextmanager
-def divided(nodes):
+def divided(nodes, asks=True):
     """Nodes that refuse connections are not waited for."""
     for proxy in nodes.proxies.values():
         proxy.close()
@@ -32,12 +46,12 @@ def divided(nodes):
     for proxy in nodes.proxies.values():
         proxy.open()
     cluster.await_mesh(nodes.nodes, 60)
-    for node in nodes.nodes:        # all nodes have answered a claim, so they will be asked about the next one
+    for node in nodes.nodes if asks else ():    # all nodes have answered a claim, so they will be asked about the next one
         node.client("").disconnect()
 
 
-def add_node(nodes):
-    node = cluster.Node(3, **{key: nodes[1].options[key] for key in ("secret_file", "copy", "claim_timeout")})
+def add_node(nodes, i):
+    node = cluster.Node(i, **{key: nodes[1].options[key] for key in ("secret_file", "copy", "claim_timeout")})
     nodes.nodes.append(node)
     node.start()
     cluster.await_mesh(nodes.nodes, 60)
@@ -49,6 +63,11 @@ def begin_session(node, filter, qos=1):
     client = node.client("c", session_present=0, **SESSION)
     client.subscribed(filter, qos=qos)
     return client
+
+
+def describe(node):
+    line, = (line for line in ask(node, "client", client="c", node=node.name) if line["type"] == "client")
+    return line
 
 
 def take(client, expected):
@@ -103,7 +122,7 @@ def the_earlier_session_is_not_lost_at_the_node_of_the_later_one(nodes):
 @within(90)
 def both_sessions_come_to_a_third_node(nodes):
     leave_two_sessions(nodes, ends_earlier_connection=True)
-    check_both_sessions(nodes, add_node(nodes))
+    check_both_sessions(nodes, add_node(nodes, 3))
 
 
 @test
@@ -124,35 +143,122 @@ def an_identifier_that_the_client_has_forgotten_is_not_taken_for_a_repetition(no
 
 @test
 @within(90)
-def a_message_with_qos_2_is_completed_that_the_client_has_accepted_in_the_later_session(nodes):
-    begin_session(nodes[1], "early").disconnect()
+@config(on_disk=True)
+def an_identifier_that_the_client_may_hold_is_released_and_not_used_for_another_message(nodes):
+    """The client has accepted a message of the later session. One of the earlier session has the same identifier."""
+    earlier = begin_session(nodes[1], "early", qos=2)
+    nodes[1].client("").published("early", b"early", 2)
+    id = earlier.expect_publish("early", b"early").id
+    earlier.disconnect()
     with divided(nodes):
         later = begin_session(nodes[2], "late", qos=2)
-        nodes[2].client("").published("late", b"", 2)
-        id = later.expect_publish("late", b"").id
+        nodes[2].client("").published("late", b"late", 2)
+        later.expect_publish("late", b"late", id=id)
         later.ack(p.PUBREC, id)
         later.expect_ack(p.PUBREL, id)
         later.disconnect()
-    nodes[1].client("c", session_present=1, **SESSION).expect_ack(p.PUBREL, id)
+    for _ in range(2):      # the second time from the journal
+        client = nodes[1].client("c", session_present=1, **SESSION)
+        client.expect_ack(p.PUBREL, id)
+        assert client.expect_publish("early", b"early").id != id
+        nodes[1].kill()
+        nodes[1].start()
 
 
 @test
 @within(90)
-def messages_that_are_on_their_way_to_the_other_session_are_not_lost(nodes):
-    """Node3 sends one to node2 before the sessions are merged, and it arrives there afterwards."""
-    leave_two_sessions(nodes, ends_earlier_connection=True)
-    n_links = len(nodes.proxies[2].connections)
-    publisher = add_node(nodes).client("p")
-    cluster.await_interest(publisher, "late")
-    links = nodes.proxies[2].connections[n_links:]
+def the_higher_qos_counts_and_no_local_loses_nothing(nodes):
+    begin_session(nodes[1], "both", qos=0).disconnect()
+    with divided(nodes):
+        later = begin_session(nodes[2], "both")
+        later.subscribed(("others", 1 | NO_LOCAL))
+        later.disconnect()
+        for topic in ("both", "others"):
+            nodes[2].client("").published(topic, b"", 1)
+    client = nodes[1].client("c", session_present=1, **SESSION)
+    client.taken("both", b"", qos=1)
+    client.taken("others", b"", qos=1)
+    nodes[1].client("").published("both", b"new", 1)
+    client.taken("both", b"new", qos=1)
+
+
+@test
+@within(90)
+def the_merged_session_expires_when_the_later_one_would(nodes):
+    nodes[1].client("c", clean=False, properties={"session_expiry_interval": 300}).disconnect()
+    with divided(nodes):
+        begin_session(nodes[2], "late").disconnect()
+    nodes[2].stop()
+    assert describe(nodes[1])["expires_after_s"] == 1000
+
+
+def publish_over_slow_links(nodes, node, slow):
+    """The node publishes messages for the sessions at the nodes in `slow`. They arrive when the links go on."""
+    n_links = {i: len(nodes.proxies[i].connections) for i in slow}
+    publisher = add_node(nodes, node).client("p")
+    for i in slow:
+        cluster.await_interest(publisher, TOPICS[i])
+    links = [link for i in slow for link in nodes.proxies[i].connections[n_links[i]:]]
     for link in links:
         link.stop()
-    publisher.published("late", b"slow", 1)
-    client = nodes[1].client("c", session_present=1, **SESSION)
-    wait_until(lambda: nodes[2].logged("client=c was merged"), 10, nodes[2].log)
+    for i in slow:
+        publisher.published(TOPICS[i], b"slow%d" % i, 1)
+    return links
+
+
+@test
+@within(90)
+def messages_on_their_way_to_the_other_session_arrive_although_the_client_moves_on(nodes):
+    leave_two_sessions(nodes, ends_earlier_connection=True)
+    links = publish_over_slow_links(nodes, 3, slow=[2])
+    nodes[1].client("c", session_present=1, **SESSION).drop()
+    client = nodes[3].open()
+    client.connect("c", **SESSION)
+    nodes[3].client("next")     # waits for node2, and node1 is asked for the session meanwhile
     for link in links:
         link.go_on()
-    take(client, [b"early", b"late", b"slow"])
+    client.expect(p.CONNACK, 30, session_present=1)
+    take(client, [b"early", b"late", b"slow2"])
+
+
+@test
+@within(90)
+@config(settings={**UNLIMITED, "log": {"level": "debug"}})
+def messages_on_their_way_to_both_sessions_arrive_at_a_third_node(nodes):
+    leave_two_sessions(nodes, ends_earlier_connection=True)
+    third = add_node(nodes, 3)
+    links = publish_over_slow_links(nodes, 4, slow=[1, 2])
+    client = third.client("c", session_present=1, **SESSION)
+    wait_until(lambda: any(nodes[i].logged("does not wait for the marks") for i in (1, 2)), 10, nodes[1].log)
+    for link in links:
+        link.go_on()
+    take(client, [b"early", b"late", b"slow1", b"slow2"])
+
+
+@test
+@within(90)
+@config(has_acl=True)
+def a_client_gets_nothing_from_the_other_session_that_it_may_not_read(nodes):
+    """It may subscribe to everything at node1, and only to public/# at node2. It is connected there when the first part
+    of the other session comes, and not when the others do."""
+    earlier = begin_session(nodes[1], "secret")
+    earlier.subscribed("public/a", qos=1)
+    for topic in ["secret"] * 10 + ["public/a"]:
+        nodes[1].client("").published(topic, bytes(20000), 1)
+    with divided(nodes, asks=False):
+        later = begin_session(nodes[2], "public/b")
+        nodes.proxies[2].stop_after = 100000
+    wait_until(lambda: nodes[2].logged("the two are merged"), 10, nodes[2].log)
+    later.disconnect()
+    for link in nodes.proxies[2].connections:
+        link.stop_after = None
+        link.go_on()
+    wait_until(lambda: describe(nodes[2])["queued"] + describe(nodes[2])["in_flight"] > 0, 10, "the other parts")
+    later = nodes[2].client("c", session_present=1, **SESSION)
+    later.taken("public/a", bytes(20000))
+    for topic in ("secret", "public/b"):
+        nodes[2].client("").published(topic, b"new", 1)
+    later.taken("public/b", b"new")
 
 
 run(given=for_test)

@@ -4,15 +4,15 @@ import os
 
 TEXT = """roles:
   - name: everybody
-    publish: [%s]
-    subscribe: ["#", "$$SYS/#", "$$sparkplug/#"]
+    publish: ["%s"]
+    subscribe: ["%s", "$$SYS/#", "$$sparkplug/#"]
 anonymous: [everybody]
 """
 
 
-def plugin(daemon):
-    """The section of `plugins:` for a daemon. Everything is allowed at first."""
-    write(daemon, "#")
+def plugin(daemon, subscribe="#"):
+    """The section of `plugins:` for a daemon. Clients may publish everything at first."""
+    write(daemon, "#", subscribe)
     return {"name": "auth", "allow_anonymous": True, "acl": path(daemon)}
 
 
@@ -20,9 +20,9 @@ def path(daemon):
     return os.path.join(daemon.dir, "acl.yaml")
 
 
-def write(daemon, publish):
+def write(daemon, publish, subscribe="#"):
     with open(path(daemon), "w", encoding="utf-8") as file:
-        file.write(TEXT % '"%s"' % publish)
+        file.write(TEXT % (publish, subscribe))
 
 
 def allow(daemon, publish):

@@ -6,6 +6,7 @@
         connection.stop()       # reads from both sides, but forwards nothing
         connection.go_on()      # forwards what was read, and everything after it
         connection.cut()        # closes both sides; what was read and not forwarded is lost
+        proxy.stop_after = 1000 # new connections stop by themselves when the dialler has sent so many bytes
         proxy.disconnect()      # cuts all connections, and from now on each new one at once
         proxy.admitting = True  # lets new connections live again
         proxy.close()           # cuts all connections and stops listening: new ones are refused
@@ -22,7 +23,8 @@ END = b""
 
 
 class Connection:
-    def __init__(self, dialler, acceptor):
+    def __init__(self, dialler, acceptor, stop_after):
+        self.stop_after = stop_after
         self.sockets = (dialler, acceptor)
         self.passing = threading.Event()
         self.passing.set()
@@ -52,12 +54,24 @@ class Connection:
         with contextlib.suppress(OSError):
             while True:
                 data = chunks.get()
+                if target is self.sockets[1] and self.stop_after is not None:
+                    data = self.give_first(data, target)
                 self.passing.wait()
                 if data == END:
                     break
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_WR)
+
+    def give_first(self, data, target):
+        """Forwards what comes before the stop, and returns the rest."""
+        if len(data) <= self.stop_after:
+            self.stop_after -= len(data)
+            return data
+        target.sendall(data[:self.stop_after])
+        data, self.stop_after = data[self.stop_after:], None
+        self.stop()
+        return data
 
     def stop(self):
         self.passing.clear()
@@ -76,6 +90,7 @@ class Connection:
 class Proxy:
     def __init__(self, address, target):
         self.address, self.target, self.connections = address, target, []
+        self.stop_after = None
         self.open()
 
     def open(self):
@@ -96,7 +111,8 @@ class Proxy:
                 except OSError:
                     dialler.close()
                     continue
-                self.connections.append(Connection(dialler, acceptor))  # before anybody can notice that it works
+                # Before anybody can notice that it works.
+                self.connections.append(Connection(dialler, acceptor, self.stop_after))
                 self.connections[-1].begin()
 
     def await_connection(self, number=1):

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * merge.c - a session comes from another node, and its client has one here, too
+ *
+ * Nobody knows which of the two the client remembers. So the session here gets the subscriptions and the
+ * messages of the other one: the client may get a message twice, which is better than losing one.
+ */
+#include "session/session_priv.h"
+
+#include "base/clock.h"
+#include "core/core.h"
+#include "core/deliver.h"
+#include "route/router.h"
+
+#include <vibemq/log.h>
+
+/* Since the Unix epoch. */
+static uint64_t
+end_ms(uint64_t left_ms, uint64_t expiry_s)
+{
+	return expiry_s == UINT32_MAX ? UINT64_MAX : left_ms + expiry_s * 1000;
+}
+
+/* The client of the other session may have left later, or have asked for more time. */
+static void
+take_terms(Session *session, const ImageSession *stored)
+{
+	Record   settings = image_read(stored->settings);
+	uint64_t now_ms = (uint64_t) clock_wall_ms();
+	uint64_t left_ms = settings.time_ms != 0 ? settings.time_ms : now_ms;
+
+	if (stored->will != NULL && session->will == NULL && left_ms > session->left_ms)
+		session_take_will(session, stored->will, left_ms);
+	if (end_ms(left_ms, settings.interval_s) <= end_ms(session->left_ms, session->expiry_s))
+		return;
+	session->expiry_s = (uint32_t) settings.interval_s;
+	session->left_ms = left_ms;
+	session_set_expiry_timer(session, (int64_t) now_ms - (int64_t) left_ms);
+}
+
+void
+merge_begin(Session *session, const ImageSession *stored)
+{
+	vmq_info_limited(1000, "session",
+	                 "client=%s has a second session from another node: the two are merged, "
+	                 "and the client may get messages twice",
+	                 session->owner.client_id);
+	/* A session that ends with its connection is not meant to have a past. */
+	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
+	if (session->outlet == NULL) {
+		/* The client may have forgotten these identifiers, and use them for new messages. */
+		session_write_released(session);
+		received_clear(&session->received);
+		take_terms(session, stored);
+	}
+	session_write_state(session);
+}
+
+bool
+merge_takes_filter(Session *session, const char *filter, uint8_t qos)
+{
+	GTreeNode *own =
+		session->filters != NULL ? g_tree_lookup_node(session->filters, filter) : NULL;
+
+	if (own != NULL)
+		return qos > session_read_filter(own).qos;
+	if (session->expiry_s == 0)
+		return false;
+	/* The filter was allowed at another listener: see session_find_forbidden(). */
+	if (session->client == NULL && session->listener != NULL) {
+		session->listener = NULL;
+		session_write_state(session);
+	}
+	return true;
+}
+
+static void
+give_if_subscribed(Session *session, VmqMsg *msg, bool retain)
+{
+	Matches own = {0};
+
+	router_match_own(core.router, msg_topic(msg), session->addr, &own);
+	if (own.n > 0) {
+		VmqGrant grant = match_grant(&own.items[0], own.ids);
+
+		session_receive(session,
+		                delivery_new(msg, &grant, MIN(msg->qos, grant.qos), retain));
+	}
+	matches_free(&own);
+}
+
+/*
+ * The client may have accepted a message with QoS 2 and this identifier. It would discard the next one
+ * with it as a repetition, so it gets a PUBREL. A message here that has the identifier gets another one.
+ */
+static void
+release_id(Session *session, uint16_t packet_id)
+{
+	InFlight *own = window_find(&session->window, packet_id);
+
+	if (own != NULL && own->delivery.msg != NULL) {
+		const Delivery *sent = &own->delivery;
+		VmqGrant        grant = delivery_grant(sent);
+
+		session_receive(session, delivery_new(sent->msg, &grant, sent->qos, sent->retain));
+	}
+	if (own != NULL)
+		session_complete(session, own);
+	window_restore(&session->window, (Delivery){.qos = 2}, packet_id);
+	session_write_id(session, RECORD_ACCEPTED, packet_id);
+}
+
+void
+merge_add_message(Session *session, const ImageDelivery *stored)
+{
+	Delivery delivery = session_restore_delivery(stored);
+	bool is_bound = stored->is_sent && delivery.qos == 2; /* to this client [MQTT-4.8.2-5] */
+
+	if (is_bound && session != NULL && session->outlet == NULL)
+		release_id(session, (uint16_t) stored->key);
+	if (delivery.msg == NULL)
+		return;
+	if (session != NULL && session->merge == MERGE_ALL) {
+		delivery.is_written = false;
+		session_receive(session, delivery);
+		return;
+	}
+	/* If a shared group had chosen this member, nobody else has the message. */
+	if (delivery.is_shared && !is_bound)
+		deliver_to_group(delivery.msg, delivery.group);
+	else if (!delivery.is_shared && session != NULL)
+		give_if_subscribed(session, delivery.msg, delivery.retain);
+	delivery_clear(&delivery);
+}
