@@ -331,8 +331,12 @@ on_connack(End *end, const MqttConnack *connack)
 	if (remote->stage != (end->side == SIDE_LOCAL ? STAGE_LOCAL : STAGE_REMOTE)) {
 		fail(remote, "a second CONNACK");
 	} else if (vmq_reason_is_failure(connack->reason)) {
+		g_autofree char *why = g_strconcat(
+			end->side == SIDE_LOCAL ? "this broker refuses the bridge: " : "",
+			vmq_reason_name(connack->reason), NULL);
+
 		remote->hides_type ^= connack->reason == VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION;
-		fail(remote, vmq_reason_name(connack->reason));
+		fail(remote, why);
 	} else {
 		BrokerTerms terms = read_terms(connack, protocol);
 
