@@ -573,7 +573,7 @@ check_memory(Conn *conn, size_t incomplete)
 {
 	if (incomplete < MEMORY_SHORT_BYTES)
 		return;
-	memory_allocated(incomplete / 2); /* each read doubles the buffer, so the sum is right */
+	memory_allocated(incomplete / 2); /* a read at most doubles the buffer */
 	if (!memory_is_short())
 		return;
 	conn_pause(conn, PAUSE_MEMORY);

@@ -288,9 +288,12 @@ look_at_transport(VmqStream *stream)
 		worker_at_turn_end(worker_here(), TURN_WORK, &stream->work);
 }
 
-/* While memory is short, the owner can stop reading before a large buffer has to grow. */
+/*
+ * While memory is short, offers the kept bytes again, so that the owner can stop reading before a
+ * large buffer grows. Returns whether the stream is still to be read.
+ */
 static bool
-may_receive(VmqStream *stream)
+ask_owner_before_growing(VmqStream *stream)
 {
 	if (!memory_is_short() || stream->state != STREAM_OPEN ||
 	    buf_size(&stream->in) < MEMORY_SHORT_BYTES)
@@ -302,7 +305,7 @@ may_receive(VmqStream *stream)
 static void
 receive(VmqStream *stream)
 {
-	if (!may_receive(stream))
+	if (!ask_owner_before_growing(stream))
 		return;
 
 	bool     is_empty = buf_size(&stream->in) == 0;
@@ -310,7 +313,7 @@ receive(VmqStream *stream)
 	size_t   room = is_empty ? worker_read_bytes(worker_here())
 	                         : MAX(READ_LEAST, buf_size(&stream->in));
 
-	/* Many streams may be ready, and each of them reads once when memory is short. */
+	/* While memory is short, reads are small: each stream reads once before it can be paused. */
 	room = MIN(room, memory_bound(stream->max_read));
 	if (!is_empty)
 		into = buf_reserve(&stream->in, room);
