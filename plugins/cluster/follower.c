@@ -96,7 +96,7 @@ log_state(const Follower *follower)
 			follower->name, timeout_ms,
 			follower->cluster->takes_over
 				? "clients wait until it has caught up or another node has a copy, "
-				  "but not longer than 10 s. After that"
+				  "for 10 s at most unless this node is cut off. After that"
 				: "clients do not wait for it, and until it has caught up");
 }
 

@@ -50,9 +50,10 @@ on_timer(void *data)
 		vmq_info("cluster", "this node is no longer cut off, and accepts all clients");
 	else
 		vmq_warn("cluster",
-		         "this node has been cut off for %" G_GINT64_FORMAT
-		         " ms (takeover_after): it is not ready, and clients with lasting sessions "
-		         "are disconnected and refused, so that they connect to other nodes",
+		         "this node has been cut off for more than %" G_GINT64_FORMAT
+		         " ms (takeover_after): it is not ready, and sends clients with persistent "
+		         "sessions away. Repair the network; restart this node only if the others "
+		         "are down, as it would go on alone",
 		         isolation->takeover_after_ms);
 	vmq_set_cut_off(!was_cut_off);
 }
