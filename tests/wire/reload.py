@@ -76,7 +76,6 @@ def listeners_come_and_go_and_their_clients_stay(broker):
 
 
 @test
-@config(listeners=[])
 def a_listener_can_be_replaced_by_one_for_all_addresses(broker):
     """The kernel refuses both at the same time, unless they allow it."""
     port = free_port(socket.SOCK_STREAM)
