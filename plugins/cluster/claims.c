@@ -345,6 +345,16 @@ claim_remove_closer(Claim *claim, unsigned peer, bool has_arrived)
 		settle(claim);
 }
 
+void
+claims_doubt_answers(Claims *claims, uint64_t answered)
+{
+	for (const GList *link = claims->waiting.head; link != NULL; link = link->next) {
+		Claim *claim = link->data;
+
+		claim->wait->asks_again |= claim->number > answered;
+	}
+}
+
 /* ---- a session that is on its way from here to a peer ---- */
 
 static Claim *
@@ -638,6 +648,7 @@ claims_check(Claims *claims, int64_t now_ms)
 
 	while ((claim = g_queue_peek_head(&claims->waiting)) != NULL &&
 	       claim->wait->due_ms <= due_ms) {
+		claim->wait->asks_again = false;
 		stop_waiting_for_peers(claims, claim->number);
 		claims_settle(claims);
 	}

@@ -166,6 +166,12 @@ void claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult
 void claims_session_leaves(ClaimsPeer *peer, const char *client_id, const char *mount);
 void claims_session_has_left(ClaimsPeer *peer, const char *client_id, const char *mount);
 
+/*
+ * A node that has not answered the claims above this number may have stopped, and given sessions to one that
+ * has answered before. So these claims are sent to all peers once more before their clients are let in.
+ */
+void claims_doubt_answers(Claims *claims, uint64_t answered);
+
 /* ---- to be called by a timer ---- */
 
 /* Sends what is due: once per turn. Returns true if some is left for a later call. */

@@ -458,6 +458,8 @@ claims_peer_connect(ClaimsPeer *peer, bool can_move)
 	Claim   *last = peer->claims->last, *first = find_first(peer);
 	unsigned n = 0;
 
+	if (can_move && !peer->is_connected)
+		claims_doubt_answers(peer->claims, peer->answered);
 	peer->series = ++peer->claims->n_series;
 	peer->sent_now = 0;
 	peer->is_connected = true;
@@ -507,6 +509,8 @@ claims_peer_disconnect(ClaimsPeer *peer, bool returns)
 
 	if (!peer->is_connected && peer->is_returning == returns)
 		return;
+	if (peer->can_move)
+		claims_doubt_answers(claims, peer->answered);
 	if (peer->is_connected || !returns)
 		peer->is_late = false;
 	peer->is_connected = false;

@@ -294,6 +294,8 @@ takeover_wait_for_nodes(Takeover *takeover)
 void
 takeover_has_joined(Takeover *takeover)
 {
+	if (takeover->cluster->move_sessions)
+		claims_doubt_answers(takeover->claims, 0);
 	g_clear_pointer(&takeover->unknown, claims_peer_free);
 	takeover_schedule(
 		takeover); /* claims that waited for these nodes may have to be sent again */

@@ -197,4 +197,24 @@ def it_waits_for_the_only_node_that_has_what_was_done_for_it(nodes):
     assert nodes[1].logged("had a copy of the journal, with 0 sessions"), nodes[1].log()
 
 
+@test
+@within(120)
+@config(behind_proxy=(2,), join_timeout="60s")
+def a_client_of_a_starting_node_finds_its_session_although_another_node_hands_it_over_meanwhile(nodes):
+    """Node1 has answered that it has no session. Node3 is not asked, as it has no link to node2, and gives it to node1."""
+    nodes[2].stop()
+    leave_session(nodes[3], "c", qos=1)
+    nodes[3].freeze()
+    nodes[2].start()
+    cluster.await_mesh([nodes[1], nodes[2]])
+    nodes.proxies[2].admitting = False
+    nodes[3].thaw()
+    client = nodes[2].open()
+    client.connect("c", clean=False, properties=SESSION["properties"])
+    nodes[2].client("")         # its claim follows the other one
+    nodes[3].stop()
+    nodes.proxies[2].admitting = True
+    client.expect(p.CONNACK, 35, reason=0, session_present=1)
+
+
 run(given=for_test)
