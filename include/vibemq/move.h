@@ -109,7 +109,8 @@ VMQ_EXPORT bool vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void
 /*
  * The journal keeps the note until the move ends. After a restart, on_restore gets it (VmqKeptSink). Then
  * the plugin calls vmq_session_arrive_again() before anything can be published, which returns false if there
- * is no such session.
+ * is no such session. It calls on_message() again for the routed messages that wait, as the journal may
+ * lack the verdict.
  */
 VMQ_EXPORT void vmq_session_note(VmqAddr session, VmqBytes note);
 VMQ_EXPORT bool vmq_session_arrive_again(const char *client_id, const char *mount,

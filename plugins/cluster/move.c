@@ -390,6 +390,17 @@ give(const Move *move, GPtrArray *messages)
 		g_ptr_array_unref(messages);
 }
 
+/*
+ * Whether a message in the journal is before the mark of its source, if the note lacks that mark. A peer is
+ * not read while its mark is being written. But the mark of a worker here may have gone to the old node only.
+ */
+static bool
+is_surely_before(const Move *move, const char *node)
+{
+	return !g_str_equal(node, move->self) &&
+	       !(move->has_forgotten && g_str_equal(node, move->other));
+}
+
 static VmqMoveVerdict
 on_new_message(void *data, VmqMsg *msg, const VmqGrant *grant)
 {
@@ -401,7 +412,8 @@ on_new_message(void *data, VmqMsg *msg, const VmqGrant *grant)
 		return VMQ_MOVE_TAKE;
 	switch (marks_place(move->marks, node, worker)) {
 	case MARKS_BEFORE:
-		return VMQ_MOVE_DROP;
+		return !move->is_restoring || is_surely_before(move, node) ? VMQ_MOVE_DROP
+		                                                           : VMQ_MOVE_TAKE;
 	case MARKS_AFTER:
 		return VMQ_MOVE_TAKE;
 	case MARKS_HOLD:
@@ -469,13 +481,13 @@ write_note(const Move *move)
 		return;
 	marks_pack(move->marks, packed);
 
-	g_autoptr(VmqMsg) note =
-		move_message_new(&(MoveMessage){.type = MOVE_STATE,
-	                                        .flags = move->has_all ? MOVE_LAST : 0,
-	                                        .number = move->number,
-	                                        .claim = move->last_taken,
-	                                        .node = vmq_bytes(move->other),
-	                                        .records = {packed->data, packed->len}});
+	g_autoptr(VmqMsg) note = move_message_new(&(MoveMessage){
+		.type = MOVE_STATE,
+		.flags = (move->has_all ? MOVE_LAST : 0) | (move->has_forgotten ? MOVE_AGAIN : 0),
+		.number = move->number,
+		.claim = move->last_taken,
+		.node = vmq_bytes(move->other),
+		.records = {packed->data, packed->len}});
 
 	vmq_session_note(move->session, vmq_msg_get_payload(note));
 }
@@ -514,6 +526,7 @@ on_new_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 	if (move->marks == NULL || !move_message_read(vmq_msg_get_payload(msg), &mark))
 		return;
 	if (mark.type == MOVE_RESTARTED) {
+		move->has_forgotten = true;
 		give(move, marks_forget(move->marks, origin));
 		write_note(move);
 		return;
@@ -600,6 +613,7 @@ move_read_note(Move *move, VmqBytes note)
 	move->has_begun = true;
 	if (move_message_read(note, &message) && marks_unpack(move->marks, message.records))
 		move->has_all = message.flags & MOVE_LAST;
+	move->has_forgotten = message.flags & MOVE_AGAIN;
 	move->last_taken = move->number_there = message.claim;
 }
 
@@ -609,10 +623,12 @@ move_arrive_again(void *data)
 	Move *move = data;
 
 	move->begin_ms = vmq_now_ms();
+	move->is_restoring = true;
 	if (vmq_session_arrive_again(move->client_id, move->mount, &new_ops, move, &move->session))
 		move->sink = vmq_sink_open(&new_mark_ops, move);
 	else
 		g_clear_pointer(&move->marks, marks_free);
+	move->is_restoring = false;
 	move->timer = vmq_timer_new(on_check, move);
 	vmq_timer_set(move->timer, CHECK_MS);
 	if (move->has_all)

@@ -183,6 +183,8 @@ durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos
 		record.flags |= RECORD_RETAIN;
 	if (grant->group != 0)
 		record.flags |= RECORD_SHARED;
+	if (grant->flags & MATCH_DECIDED)
+		record.flags |= RECORD_DECIDED;
 	for (unsigned i = 0; i < grant->n_ids; i++) {
 		uint32_t id = GUINT32_TO_LE(grant->ids[i]);
 

@@ -128,6 +128,7 @@ typedef enum {
 		512, /* SESSION: it has moved to another node; `listener` is the name of the move */
 	RECORD_MOVED = 1024,     /* PROGRESS: that began at another node; `message` is a stamp */
 	RECORD_MERGED = 2048,    /* SESSION: it was merged with one from another node */
+	RECORD_DECIDED = 4096,   /* RECEIVER: a session that is arriving has taken the message */
 	RECORD_WORKER = 1 << 16, /* MESSAGE: times the worker that published it */
 } RecordFlags;
 

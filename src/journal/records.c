@@ -104,7 +104,7 @@ put_session(const Writer *writer, const ImageSession *session)
 	g_autoptr(GList) incoming = sort_keys(session->incoming, by_number);
 	Record settings = image_read(session->settings);
 
-	settings.flags &= RECORD_SINK | RECORD_LEFT; /* in a round it has RECORD_COPY */
+	settings.flags &= ~(uint64_t) RECORD_COPY; /* which it has in a round */
 	put(writer, settings);
 	if (session->note != NULL)
 		put(writer, image_read(session->note));

@@ -14,7 +14,8 @@ static const char *const types[] = {
 /* The names of RecordFlags, from the lowest bit on. */
 static const char *const flags[] = {"retain", "shared", "no_local", "retain_as_published",
                                     "scan",   "copy",   "first",    "lost_data",
-                                    "sink",   "left",   "moved"};
+                                    "sink",   "left",   "moved",    "merged",
+                                    "decided"};
 
 /* Not a flag, but in the same number. */
 #define WORKER "worker"

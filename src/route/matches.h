@@ -38,6 +38,9 @@ typedef struct {
  */
 #define MATCH_DURABLE 0x40
 
+/* For durable_receive(): see RECORD_DECIDED. */
+#define MATCH_DECIDED 0x10
+
 /* The sink is no member of its shared group, but keeps the messages while none is connected. */
 #define MATCH_KEEPER 0x20
 

@@ -491,6 +491,31 @@ vmq_session_find(const char *client_id, const char *mount, VmqAddr *addr)
 	return session != NULL;
 }
 
+/*
+ * The journal gets a message before the plugin decides about it, and does not say which ones the plugin
+ * keeps. So the plugin is asked again.
+ */
+static void
+decide_again(Session *session)
+{
+	Delivery delivery;
+
+	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
+		VmqGrant grant = delivery_grant(&delivery);
+		bool     is_taken = !delivery.is_undecided;
+
+		grant.qos = delivery.qos;
+		grant.flags = MATCH_DURABLE | (delivery.retain ? VMQ_GRANT_RETAIN_AS_PUBLISHED : 0);
+		delivery.is_undecided = false;
+		if (is_taken || session_may_take(session, delivery.msg, &grant)) {
+			session->newest_moved = MAX(session->newest_moved, delivery.msg->name);
+			queue_push(&session->queue, delivery);
+		} else {
+			delivery_clear(&delivery);
+		}
+	}
+}
+
 bool
 vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMoveOps *ops,
                          void *data, VmqAddr *addr)
@@ -502,6 +527,7 @@ vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMove
 		return false;
 	*addr = session->addr;
 	start_moving(session, ops, data);
+	decide_again(session);
 	return true;
 }
 

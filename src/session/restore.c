@@ -179,8 +179,14 @@ restore_messages(const Image *image, const ImageSession *stored)
 		window_restore(&session->window, session_restore_delivery(sent),
 		               (uint16_t) sent->key);
 	}
-	for (const GList *link = stored->waiting.head; link != NULL; link = link->next)
-		queue_push(&session->queue, session_restore_delivery(link->data));
+	for (const GList *link = stored->waiting.head; link != NULL; link = link->next) {
+		const ImageDelivery *waiting = link->data;
+		Delivery             delivery = session_restore_delivery(waiting);
+
+		delivery.is_undecided = session->note != NULL &&
+		                        !(image_read(waiting->record).flags & RECORD_DECIDED);
+		queue_push(&session->queue, delivery);
+	}
 }
 
 /* Messages for members of shared groups that had just gone when the broker crashed. */

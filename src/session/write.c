@@ -169,7 +169,10 @@ static void
 write_receiver(Session *session, Delivery *delivery)
 {
 	VmqGrant grant = delivery_grant(delivery);
+	bool     is_arriving = session->move != NULL || session->note != NULL;
 
+	if (is_arriving && !delivery->is_undecided)
+		grant.flags |= MATCH_DECIDED;
 	durable_receive(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain);
 	session->unit = journal_unit();
 	delivery->is_written = true;

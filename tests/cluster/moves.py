@@ -611,18 +611,21 @@ def a_client_that_moves_on_is_refused_while_its_messages_are_on_their_way_to_the
 
 @test
 @config(on_disk=True, behind_proxy=(1,), settings={"limits": LIMITS, "log": {"level": "debug"}})
-def messages_that_wait_for_older_ones_are_not_lost_when_the_journal_is_cleaned(nodes):
+def messages_that_wait_for_older_ones_still_do_so_after_the_journal_was_cleaned_and_a_crash(nodes):
     publisher, link = with_a_silent_link(nodes, qos=2)
+    publisher.published("t", b"1", 2)
     returned(nodes[2]).drop()
-    for i in range(1, 6):
+    wait_until(lambda: nodes[2].logged("client=c .* waits for marks"), 10, nodes[2].log)
+    for i in range(2, 6):
         publisher.published("t", b"%d" % i, 2)
     filler = nodes[2].client("")
     while not nodes[2].logged("everything was written again"):
         filler.published("filler", bytes(10000), 1, retain=True)
     nodes[2].kill()
     nodes[2].start()
+    client = returned(nodes[2])
     link.go_on()
-    got = sorted(int(payload) for _, payload in received(returned(nodes[2]), 6))
+    got = [int(payload) for _, payload in received(client, 6)]
     assert got == list(range(6)), got
 
 
