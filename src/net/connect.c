@@ -444,7 +444,14 @@ on_arrival(Mail *mail)
 	g_free(mail);
 	conn_list_add(conn);
 	stream_arrive(conn->stream);
-	claim_session(conn);
+	/*
+	 * After a stall of this node, the client may have given up and connected to another one.
+	 * A claim would end that connection.
+	 */
+	if (hooks_has_claim() && stream_is_at_end(conn->stream))
+		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
+	else
+		claim_session(conn);
 }
 
 /* The broker is stopping, and the other worker has ended. */
@@ -489,7 +496,8 @@ conn_allow(Conn *conn, GBytes *reply)
 		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
 		return;
 	}
-	if (session_worker_for(conn->client.id) == vmq_worker_here()) {
+	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
+	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {
 		claim_session(conn);
 		return;
 	}

@@ -121,6 +121,13 @@ stream_was_refused(const VmqStream *stream)
 	return stream->was_refused;
 }
 
+bool
+stream_is_at_end(VmqStream *stream)
+{
+	return buf_size(&stream->in) == 0 &&
+	       (stream->transport == NULL || stream->transport->ops->is_at_end(stream->transport));
+}
+
 size_t
 stream_get_incomplete(const VmqStream *stream)
 {
@@ -421,7 +428,7 @@ on_work(TurnTask *task)
 static void
 on_end_while_not_reading(VmqStream *stream)
 {
-	if (buf_size(&stream->in) == 0 && stream->transport->ops->is_at_end(stream->transport)) {
+	if (stream_is_at_end(stream)) {
 		die(stream, "end of stream");
 		return;
 	}

@@ -73,6 +73,9 @@ bool stream_is_open(const VmqStream *stream);
 /* Whether a transport, such as TLS, ended the connection; on_closed() was told why. */
 bool stream_was_refused(const VmqStream *stream);
 
+/* The other side has ended the stream, and nothing is left to read. Not to be called in on_bytes(). */
+bool stream_is_at_end(VmqStream *stream);
+
 /* How many received bytes the owner has not consumed. */
 size_t stream_get_incomplete(const VmqStream *stream);
 

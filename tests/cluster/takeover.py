@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """takeover.py - a client has one connection in the whole cluster"""
 import itertools
+import re
 
 from lib import cluster, packet as p
 from lib.pair import Secured
@@ -112,6 +113,23 @@ def of_simultaneous_connections_one_is_left(nodes):
             return len(left) <= 1
         wait_until(is_decided, 10, "the end of all connections but one")
         assert len(left) == 1
+
+
+@test
+@config(settings={"log": {"level": "debug"}})
+def a_connect_that_the_client_has_given_up_does_not_end_its_next_connection(nodes):
+    nodes[1].freeze()
+    clients = []
+    for name in ("c1", "c2", "c3", "c4"):       # on both workers
+        given_up = nodes[1].open()
+        given_up.connect(name)
+        given_up.drop()
+        clients.append(nodes[2].client(name))
+    nodes[1].thaw()
+    wait_until(lambda: len(re.findall(r"client=c\d .*end of stream", nodes[1].log())) == 4, 10, nodes[1].log)
+    nodes[1].client("last")     # its claim would follow theirs
+    for client in clients:
+        client.pinged()
 
 
 def answers(client):
