@@ -16,7 +16,8 @@ typedef struct {
 	Serve  *serve;
 	Link   *link;
 	bool    waits; /* for serve_ended() */
-	GBytes *units; /* NULL: it has only asked whether there are any */
+	bool    wants_units; /* else it has only asked whether there are any */
+	GBytes *units;       /* NULL: they are not packed yet */
 	size_t  sent;
 } Client;
 
@@ -68,7 +69,8 @@ on_packed(const char *node, GBytes *units, void *data)
 	for (guint i = 0; i < serve->clients->len; i++) {
 		Client *client = serve->clients->pdata[i];
 
-		if (client->units != NULL || !g_str_equal(link_get_node_id(client->link), node))
+		if (!client->wants_units || client->units != NULL ||
+		    !g_str_equal(link_get_node_id(client->link), node))
 			continue;
 		client->units = g_bytes_ref(units);
 		send_units(client);
@@ -78,11 +80,12 @@ on_packed(const char *node, GBytes *units, void *data)
 static void
 on_frame(Link *link, const Frame *frame, void *data)
 {
-	const Client *client = data;
+	Client *client = data;
 
-	if (frame->type == FRAME_COPY_STATE && client->units == NULL)
-		copies_pack(client->serve->copies, link_get_node_id(link), on_packed,
-		            client->serve);
+	if (frame->type != FRAME_COPY_STATE || client->wants_units)
+		return;
+	client->wants_units = true;
+	copies_pack(client->serve->copies, link_get_node_id(link), on_packed, client->serve);
 }
 
 static void
