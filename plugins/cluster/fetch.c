@@ -3,6 +3,7 @@
 #include "fetch.h"
 
 #include "peer.h"
+#include "program.h"
 #include "protection.h"
 
 #include <string.h>
@@ -16,6 +17,9 @@
 /* A node that is alive and does not answer is asked again, for a minute at most. */
 #define RETRY_MS    500
 #define PATIENCE_MS 60000
+
+/* If nothing of the copy arrives for so long, all nodes are asked again: it may have been replaced. */
+#define TRANSFER_MS 30000
 
 /* A node that does not gossip for so many intervals may be dead. Before, it may only be busy. */
 #define SILENT_INTERVALS 3
@@ -48,7 +52,9 @@ struct Fetch {
 	GPtrArray      *sources;
 	const Source   *chosen; /* NULL: no copy is arriving */
 	VmqJournalCopy *copy;   /* that is arriving */
+	int64_t         arrived_ms; /* when its last part came, or the wait for it began */
 	bool            is_done;
+	bool            needs_answer;  /* see await_first_answer() */
 	bool            is_any_silent; /* of the nodes that may have one */
 	int64_t         end_ms;      /* of the wait for nodes that gossip has not told of */
 	int64_t         silent_ms;   /* of that for nodes that may be dead */
@@ -114,6 +120,7 @@ ask_for(Fetch *fetch, const Source *source)
 	g_autoptr(GByteArray) frame = g_byte_array_new();
 
 	fetch->chosen = source;
+	fetch->arrived_ms = vmq_now_ms();
 	fetch->copy = vmq_journal_copy_new();
 	frame_put_copy_state(frame, &(FrameCopy){.end = source->version});
 	link_send(source->link, frame);
@@ -175,6 +182,7 @@ on_frame(Link *link, const Frame *frame, void *data)
 	if (fetch->is_done || source->state == SOURCE_HAS_NONE)
 		return;
 	if (frame->type == FRAME_COPY && fetch->chosen == source) {
+		fetch->arrived_ms = vmq_now_ms();
 		if (vmq_journal_copy_add(fetch->copy, frame->copy.units))
 			return;
 		vmq_error("cluster",
@@ -184,6 +192,7 @@ on_frame(Link *link, const Frame *frame, void *data)
 		source->state = SOURCE_HAS_NONE;
 		forget(fetch, source);
 	} else if (frame->type == FRAME_COPY_STATE && source->state == SOURCE_ASKED) {
+		fetch->needs_answer = false;
 		source->version = frame->copy.end;
 		source->is_outdated = frame->copy.stream != 0;
 		source->state = frame->copy.is_complete && frame->copy.end > fetch->version
@@ -366,6 +375,33 @@ set_deadlines(Fetch *fetch)
 	fetch->patience_ms = vmq_now_ms() + PATIENCE_MS;
 }
 
+/*
+ * This node has begun anew because another process has gone on for it. Whatever it did alone would be
+ * lost, so the time for which it waits begins with the first answer.
+ */
+static void
+await_first_answer(Fetch *fetch)
+{
+	if (vmq_now_ms() - fetch->arrived_ms >= fetch->cluster->join_timeout_ms)
+		vmq_warn_limited(PATIENCE_MS, "cluster",
+		                 "no other node answers, and one of them has gone on with the "
+		                 "sessions of this one: it accepts no clients until it reaches "
+		                 "them. Restart it only if they are down");
+	set_deadlines(fetch);
+}
+
+static void
+check_transfer(Fetch *fetch)
+{
+	if (vmq_now_ms() - fetch->arrived_ms < TRANSFER_MS)
+		return;
+	vmq_warn("cluster",
+	         "peer %s does not send the copy of the journal: all nodes are asked again",
+	         fetch->chosen->name);
+	forget(fetch, fetch->chosen);
+	ask_all_again(fetch);
+}
+
 static void
 on_timer(void *data)
 {
@@ -373,8 +409,14 @@ on_timer(void *data)
 	const Source *best = NULL;
 
 	vmq_timer_set(fetch->timer, CHECK_MS);
-	if (fetch->end_ms == 0)
+	if (fetch->end_ms == 0) {
+		fetch->arrived_ms = vmq_now_ms();
 		set_deadlines(fetch);
+	}
+	if (fetch->needs_answer)
+		await_first_answer(fetch);
+	if (fetch->chosen != NULL)
+		check_transfer(fetch);
 	if (fetch->chosen != NULL || ask_nodes(fetch, vmq_now_ms()))
 		return;
 	for (guint i = 0; i < fetch->sources->len; i++) {
@@ -416,7 +458,9 @@ fetch_new(Cluster *cluster, uint64_t version, VmqInvokeFunc on_outdated, void *d
 	Fetch *fetch = g_new0(Fetch, 1);
 
 	fetch->cluster = cluster;
-	fetch->version = version;
+	fetch->needs_answer = cluster->starter == NULL && program_was_restarted();
+	/* What this node has written while it was cut off does not make its journal the later one. */
+	fetch->version = fetch->needs_answer ? 0 : version;
 	fetch->on_outdated = on_outdated;
 	fetch->data = data;
 	fetch->link = cluster->link;
@@ -435,8 +479,9 @@ fetch_new(Cluster *cluster, uint64_t version, VmqInvokeFunc on_outdated, void *d
 	vmq_info("cluster",
 	         "asking the other nodes for a copy of the journal%s; clients can connect "
 	         "afterwards",
-	         version == 0 ? ", because that of this node is empty, not complete or outdated"
-	                      : ", in case it is later");
+	         fetch->version == 0
+	                 ? ", because that of this node is empty, not complete or outdated"
+	                 : ", in case it is later");
 	return fetch;
 }
 

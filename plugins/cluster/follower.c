@@ -7,7 +7,6 @@
 #include "fetch.h"
 #include "options.h"
 #include "peer.h"
-#include "program.h"
 #include "replaced.h"
 
 /* The journal is sent in frames of about this size, as many as the link can send at once. */
@@ -571,9 +570,6 @@ on_fetch(void *data, uint64_t version)
 	Cluster *cluster = ((Follower *) data)->cluster;
 
 	dead_nodes_restore(cluster->dead_nodes);
-	/* What this node has written while it was cut off does not make its journal the later one. */
-	if (cluster->starter == NULL && program_was_restarted())
-		version = 0;
 	cluster->fetch = fetch_new(cluster, version, on_outdated, data);
 }
 

@@ -7,6 +7,7 @@ import re
 import signal
 import socket
 import time
+import unittest.mock
 
 from lib import cluster, packet as p
 from lib.cluster import Node
@@ -215,6 +216,25 @@ def a_client_of_a_starting_node_finds_its_session_although_another_node_hands_it
     nodes[3].stop()
     nodes.proxies[2].admitting = True
     client.expect(p.CONNACK, 35, reason=0, session_present=1)
+
+
+@test
+@within(120)
+@config(join_timeout="1s", seeds=(1, 2))
+def a_node_that_has_begun_anew_does_not_go_on_alone(nodes):
+    """It knows that another process has gone on for it, and is cut off again."""
+    leave_session(nodes[1], "c", qos=1)
+    for i in (2, 3):
+        nodes[i].freeze()
+    nodes[1].kill()
+    with unittest.mock.patch.dict(os.environ, VMQ_RESTARTED="1"):
+        nodes[1].spawn()
+    wait_until(lambda: nodes[1].logged("no other node answers|listening on"), 20, nodes[1].log)
+    assert not nodes[1].logged("listening on"), nodes[1].log()
+    for i in (2, 3):
+        nodes[i].thaw()
+    nodes[1].await_ready(60)
+    find_session(nodes[1], "c")
 
 
 run(given=for_test)
