@@ -141,6 +141,12 @@ gossip_get_last_sign(const Gossip *gossip, const char *name)
 	return newest != NULL ? last_sign_ms(newest) : 0;
 }
 
+int64_t
+gossip_get_last_answer(const Gossip *gossip)
+{
+	return gossip->answered_ms;
+}
+
 /* Tells the application if the node that it should use is another now. */
 static void
 update_newest(Gossip *gossip, const char *name)
@@ -612,6 +618,8 @@ gossip_receive(Gossip *gossip, VmqBytes data, const NodeAddress *from, const Nod
 		gossip->events.on_refused(from, why, gossip->data);
 		return;
 	}
+	if (msg->type == GOSSIP_SYNACK || msg->type == GOSSIP_ACK)
+		gossip->answered_ms = now_ms;
 	switch (msg->type) {
 	case GOSSIP_SYN:
 		on_syn(gossip, msg, from);

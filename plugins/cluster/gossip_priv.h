@@ -14,6 +14,7 @@ struct Gossip {
 	GArray      *seeds; /* of NodeAddress */
 	Challenges   challenges;
 	int64_t      now_ms;         /* of the call in progress */
+	int64_t      answered_ms;    /* see gossip_get_last_answer() */
 	NodeAddress  sender;         /* the same; see gossip_receive() */
 	size_t       send_limit;     /* bytes that the call in progress may still send */
 	unsigned     n_contacted;    /* new nodes, since the last tick */

@@ -447,10 +447,14 @@ peers_ask(const Cluster *cluster)
 	}
 }
 
-/* By gossip, or by an answer to a Ping. */
+/*
+ * By gossip, or by an answer to a Ping. Gossip counts only if this node is heard, too: otherwise the others
+ * take it for dead.
+ */
 static bool
 is_heard(const Peer *peer, int64_t heard_ms, int64_t since_ms)
 {
+	heard_ms = MIN(heard_ms, gossip_get_last_answer(peer->cluster->gossip));
 	return (heard_ms != 0 && heard_ms >= since_ms) ||
 	       (peer->up_ms != 0 && peer->asked_ms >= since_ms && link_has_answered(peer->dialled));
 }
@@ -459,8 +463,8 @@ PeersHeard
 peers_get_heard(const Cluster *cluster, int64_t since_ms)
 {
 	const char    *first = cluster->node_id;
-	bool           hears_first = true;
-	unsigned       n = 1, n_heard = 1;
+	bool           hears_first = cluster->stand_in == NULL;
+	unsigned       n = 1, n_heard = 1, n_stand_ins = cluster->stand_in != NULL;
 	GHashTableIter iter;
 	gpointer       name, peer;
 
@@ -473,11 +477,15 @@ peers_get_heard(const Cluster *cluster, int64_t since_ms)
 			continue;
 		n++;
 		n_heard += hears_this;
+		n_stand_ins += hears_this && peer_is_stand_in(peer);
 		if (strcmp(name, first) < 0) {
 			first = name;
-			hears_first = hears_this;
+			hears_first = hears_this && !peer_is_stand_in(peer);
 		}
 	}
+	/* The nodes for which these stand in may be back, and be counted by those that are silent. */
+	if (n_heard < n)
+		n_heard -= n_stand_ins;
 	if (2 * n_heard == n && !hears_first)
 		return PEERS_HALF;
 	return 2 * n_heard >= n ? PEERS_MOST : PEERS_FEW;

@@ -57,7 +57,9 @@ def can_cut_off(node):
 def for_test(one):
     if not dns.is_in_namespace() or not is_root():
         skip("only root can run a node as another user in a network namespace")
-    nodes = Secured(secured=True, move_sessions=True, copy=True, takeover=True, takeover_after="3s", **one.config)
+    how = {"takeover_after": "3s", **one.config}
+    nodes = Secured(secured=True, move_sessions=True, copy=True, takeover=True, **how)
+    nodes[1].options["takeover_after"] = "3s"
     nodes[3].settings["plugins"].append({"name": "persist", "path": os.path.join(nodes[3].dir, "journal")})
     if not can_cut_off(nodes[1]):
         skip("this system cannot drop what another user sends, or that user cannot read the build tree")
@@ -108,6 +110,19 @@ def what_others_have_done_for_it_is_not_lost(nodes):
     let_others_go_on(nodes, is_killed=False)
     heal()
     take_messages(nodes)
+
+
+@test
+@within(120)
+@config(takeover_after="1h")        # of the others: it would notice a stand-in
+def a_node_that_hears_the_others_and_is_not_heard_is_cut_off_too(nodes):
+    ip("rule", "add", "pref", "1", "uidrange", "%d-%d" % (USER, USER), "blackhole")
+    try:
+        wait_until(lambda: nodes[1].logged("this node has been cut off"), 60, nodes[1].log)
+    finally:
+        ip("rule", "del", "pref", "1")
+    for node in nodes.nodes:
+        node.kill()
 
 
 def start_alone(nodes):
