@@ -630,6 +630,8 @@ peer_accept_link(Peer *peer, Link *link)
 	on_accepted_drained(link, peer);
 	send_retained_sums(peer, link);
 	peer_dial_now(peer);
+	if (!link_is_vibemqd(link)) /* nothing more comes from it that readiness waits for */
+		peer->cluster->on_peer_changed(peer->cluster);
 }
 
 /* ---- life ---- */
