@@ -122,6 +122,7 @@
   # The bytes of these messages. The last one may exceed the limit. 0: no limit.
 #  max_inflight_bytes: 0
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
+  # In a cluster the default is 100000 messages until a client has been away for two minutes.
 #  max_queued_messages: 1000
 #  max_queued_bytes: 16MiB
   # The same for all clients together. 0: no limit.

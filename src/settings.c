@@ -251,6 +251,7 @@ read_limits(const VmqConf *from, Limits *to, GError **error)
 	if (to->session_expiry_max_s == 0)
 		to->session_expiry_max_s = UINT32_MAX;
 	to->drop_policy = (DropPolicy) read_choice(from, "drop_policy", drop_policies);
+	to->is_queue_default = !vmq_conf_has(from, "max_queued_messages");
 	return read_memory_limit(from, to, error);
 }
 

@@ -226,7 +226,7 @@ put_details(VmqAnswer *answer, const Session *session)
 		vmq_answer_switch(answer, "reads", info.is_reading);
 		vmq_answer_switch(answer, "throttled", info.is_throttled);
 	}
-	vmq_answer_number(answer, "queued_max", limits->max_queued_messages);
+	vmq_answer_number(answer, "queued_max", session_get_max_queued(session));
 }
 
 static VmqAnswerState

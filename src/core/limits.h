@@ -84,6 +84,7 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 typedef struct {
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)
 	DropPolicy drop_policy;
+	bool       is_queue_default; /* max_queued_messages was not set */
 	uint64_t   memory_limit; /* of the process, in bytes; 0: no limit */
 
 	/* Properties for MQTT 5 clients; NULL: none. They live as long as the configuration. */

@@ -44,6 +44,9 @@ uint32_t session_measure_rate(Session *session);
 /* The option that forbids one more message in the queue; NULL: there is room. */
 const char *session_get_exceeded_limit(const Session *session);
 
+/* How many messages its queue takes now; 0: no limit. */
+uint32_t session_get_max_queued(const Session *session);
+
 /*
  * Finds the subscription that follows the filter `after` in the order of strcmp(), or the first one if that
  * is NULL. Returns false if there is none.

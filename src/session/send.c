@@ -3,8 +3,10 @@
 #include "session/inspect.h"
 #include "session/session_priv.h"
 
+#include "base/clock.h"
 #include "core/core.h"
 #include "core/durable.h"
+#include "core/hooks.h"
 #include "core/memory.h"
 #include "core/trace.h"
 #include "route/router.h"
@@ -131,6 +133,25 @@ typedef struct {
 	VmqCounter  counter;
 } QueueLimit;
 
+/*
+ * After a node or a link has failed, the messages of many seconds come at once, and a client needs time
+ * to connect to another node. So in a cluster the default limit is higher for a client that is
+ * connected, or has been so lately.
+ */
+#define BACKLOG_MESSAGES 100000
+#define BACKLOG_MS       (2 * 60 * 1000)
+
+uint32_t
+session_get_max_queued(const Session *session)
+{
+	const Limits *limits = core_limits();
+
+	if (limits->is_queue_default && hooks_has_claim() &&
+	    (session->outlet != NULL || clock_wall_ms() - (int64_t) session->left_ms < BACKLOG_MS))
+		return BACKLOG_MESSAGES;
+	return limits->max_queued_messages;
+}
+
 /* Returns the limit that a message of `size` bytes would exceed; `name` NULL: none. */
 static QueueLimit
 find_exceeded_limit(const Session *session, const Limits *limits, size_t size)
@@ -139,7 +160,8 @@ find_exceeded_limit(const Session *session, const Limits *limits, size_t size)
 
 	if (memory_is_short())
 		return (QueueLimit){"limits.memory_limit", core.counters.dropped_memory};
-	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages)
+	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages &&
+	    queue->n >= session_get_max_queued(session))
 		return (QueueLimit){"limits.max_queued_messages", core.counters.dropped_queue_full};
 	if (limits->max_queued_bytes != 0 && queue->bytes + size > limits->max_queued_bytes)
 		return (QueueLimit){"limits.max_queued_bytes", core.counters.dropped_queue_full};

@@ -570,6 +570,37 @@ def a_node_sends_persistent_sessions_away_while_all_others_are_silent(nodes):
 
 
 @test
+@within(120)
+@config(takeover_after="2s")
+def a_stand_in_gives_its_starter_no_majority(nodes):
+    """The dead node could be back, and be a majority together with the silent one."""
+    nodes[1].kill()
+    wait_until(lambda: nodes[2].logged(r"\[node1\] peer node3 has a copy"), 20, nodes[2].log)
+    nodes[3].freeze()
+    wait_until(lambda: nodes[2].logged("this node has been cut off|node node3 is silent"), 30, nodes[2].log)
+    assert not nodes[2].logged("node node3 is silent"), nodes[2].log()
+    nodes[3].kill()
+
+
+@test
+@within(120)
+@config(settings={})
+def the_default_queue_has_room_for_the_messages_that_come_while_a_client_fails_over(nodes):
+    client = nodes[1].client("c", **SESSION)
+    client.subscribed("a", qos=1)
+    publisher = nodes[3].client("")
+    cluster.await_interest(publisher, "a", b"0")
+    client.taken("a", b"0")
+    client.pinged()
+    nodes[1].kill()
+    for i in range(1, 3000):
+        publisher.published("a", b"%d" % i, 1)
+    client, got = find_session(nodes[2], "c"), set()
+    while len(got | {b"0"}) < 3000:
+        got.add(client.acknowledged(client.expect(p.PUBLISH, 40)).payload)
+
+
+@test
 @config(takeover_after="2s")
 def a_node_that_was_frozen_can_be_stopped(nodes):
     nodes[1].client("c", **SESSION).disconnect()
