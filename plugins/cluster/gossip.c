@@ -577,6 +577,8 @@ on_synack(Gossip *gossip, GossipMsg *msg, size_t size, const NodeAddress *from)
 	NodeAddress to = syn->to;
 
 	syn->awaits_synack = false;
+	if (!node_address_equal(&gossip->sender, &gossip->config.self.address)) /* its own seed */
+		gossip->answered_ms = gossip->now_ms;
 	gossip->send_limit += DATAGRAM_MAX_BYTES;
 	process_digest(gossip, msg->digest, from);
 	for (guint i = 0; i < msg->deltas->len; i++)
@@ -618,8 +620,6 @@ gossip_receive(Gossip *gossip, VmqBytes data, const NodeAddress *from, const Nod
 		gossip->events.on_refused(from, why, gossip->data);
 		return;
 	}
-	if (msg->type == GOSSIP_SYNACK || msg->type == GOSSIP_ACK)
-		gossip->answered_ms = now_ms;
 	switch (msg->type) {
 	case GOSSIP_SYN:
 		on_syn(gossip, msg, from);

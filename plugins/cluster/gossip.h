@@ -113,7 +113,7 @@ bool gossip_is_present(const Gossip *gossip, const char *name);
 /* When a node with this name last gave a sign of life; 0: never. */
 int64_t gossip_get_last_sign(const Gossip *gossip, const char *name);
 
-/* When any node last answered a datagram of this one, and so has heard of it; 0: never. */
+/* When another node last answered a Syn of this one, and so has heard of it; 0: never. */
 int64_t gossip_get_last_answer(const Gossip *gossip);
 
 /*
