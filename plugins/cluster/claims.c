@@ -201,7 +201,7 @@ ask_again(Claim *claim)
 	g_queue_delete_link(queue_of(claims, claim), claim->wait->place);
 	g_hash_table_remove(claims->unsettled, &claim->number);
 	unlink_claim(claim);
-	claim->wait->is_closing = claim->wait->asks_again = false;
+	claim->wait->is_closing = claim->wait->asks_again = claim->wait->is_doubted = false;
 	claim->stamp = ++claims->last_stamp;
 	append(claims, claim);
 }
@@ -235,8 +235,8 @@ settle_one(Claim *claim)
 	Claims *claims = claim->claims;
 	Wait   *wait = claim->wait;
 
-	if (wait->asks_again && wait->arrived == NULL && !claim->is_replaced &&
-	    !claim->has_ended && !claim->was_granted) {
+	if ((wait->asks_again || wait->is_doubted) && wait->arrived == NULL &&
+	    !claim->is_replaced && !claim->has_ended && !claim->was_granted) {
 		ask_again(claim);
 		return;
 	}
@@ -351,7 +351,7 @@ claims_doubt_answers(Claims *claims, uint64_t answered)
 	for (const GList *link = claims->waiting.head; link != NULL; link = link->next) {
 		Claim *claim = link->data;
 
-		claim->wait->asks_again |= claim->number > answered;
+		claim->wait->is_doubted |= claim->number > answered;
 	}
 }
 
@@ -566,6 +566,9 @@ claim_end(Claim *claim)
 static void
 stop_waiting_for_peers(Claims *claims, uint64_t number)
 {
+	/* Claims that were sent again now would be overdue before the others can answer. */
+	for (const GList *link = claims->waiting.head; link != NULL; link = link->next)
+		((Claim *) link->data)->wait->is_doubted = false;
 	for (guint i = 0; i < claims->peers->len; i++) {
 		ClaimsPeer *peer = claims->peers->pdata[i];
 
@@ -600,7 +603,7 @@ stop_waiting_for_closers(Claim *claim)
 		claims->events->on_late(claims->config.node_id, true, claims->data);
 	else if (!closer->can_move || !claim_refuse_for_now(claim, closer->name))
 		claims->events->on_late(closer->name, true, claims->data);
-	claim->wait->asks_again = false;
+	claim->wait->asks_again = claim->wait->is_doubted = false;
 	settle(claim);
 }
 
@@ -648,7 +651,6 @@ claims_check(Claims *claims, int64_t now_ms)
 
 	while ((claim = g_queue_peek_head(&claims->waiting)) != NULL &&
 	       claim->wait->due_ms <= due_ms) {
-		claim->wait->asks_again = false;
 		stop_waiting_for_peers(claims, claim->number);
 		claims_settle(claims);
 	}

@@ -29,6 +29,7 @@ typedef struct {
 	GSList *closers; /* ids of peers that still have something of the client, perhaps the session */
 	const ClaimsPeer *receiver; /* this node is sending it the session; NULL: none */
 	bool    asks_again; /* all peers, as the session was on its way between two of them */
+	bool    is_doubted; /* the same, unless a peer is given up: see claims_doubt_answers() */
 	GSList *arrived; /* ids of those whose session has come */
 } Wait;
 
