@@ -10,9 +10,9 @@
 #define SIGN_INTERVALS 3
 
 struct Isolation {
-	Cluster *cluster;
-	int64_t  takeover_after_ms;
-	int64_t few_ms; /* how long it has heard from too few; not the time in which it was frozen */
+	Cluster  *cluster;
+	int64_t   takeover_after_ms;
+	int64_t   few_ms; /* how long it has heard from too few while it was running */
 	VmqTimer *timer;
 };
 

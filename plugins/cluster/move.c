@@ -391,8 +391,9 @@ give(const Move *move, GPtrArray *messages)
 }
 
 /*
- * Whether a message in the journal is before the mark of its source, if the note lacks that mark. A peer is
- * not read while its mark is being written. But the mark of a worker here may have gone to the old node only.
+ * The note lacks the mark of a source. Returns whether its messages in the journal are before that mark.
+ * Those of a peer are, as nothing more is read from it until its mark is in the note. But a worker of
+ * this node may have sent its mark to the old node just before the crash.
  */
 static bool
 is_surely_before(const Move *move, const char *node)
@@ -471,7 +472,7 @@ static const VmqMoveOps new_ops = {
 	.on_end = on_new_end,
 };
 
-/* So that the move can go on if this node crashes. */
+/* So that the move can go on if this node crashes. In a note, MOVE_AGAIN stands for `has_forgotten`. */
 static void
 write_note(const Move *move)
 {

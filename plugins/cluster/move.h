@@ -84,7 +84,7 @@ struct Move {
 	int64_t   begin_ms, linger_ms;
 	bool      has_begun, has_all, is_expecting, has_ended;
 	bool      is_restoring; /* on the new node: on_message() gets messages from the journal */
-	bool has_forgotten;     /* likewise: the marks of the old node, as that was started again */
+	bool      has_forgotten; /* on the new node: marks_forget() was called for the old one */
 	bool      is_named; /* on the old node: the new one knows which client it is */
 	uint64_t  last_taken; /* on the new node: the last message of the old one, by its number */
 };

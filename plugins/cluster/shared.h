@@ -124,7 +124,7 @@ struct Cluster {
 	Serve       *serve;
 	Fetch       *fetch; /* NULL: this node is not looking for its journal */
 	DeadNodes   *dead_nodes;
-	Isolation       *isolation;
+	Isolation   *isolation;
 	StandIn     *stand_in; /* NULL: this process is a node of its own; else */
 	const char  *starter;  /* the node that has started it for a dead one */
 	VmqAcceptor *acceptor;

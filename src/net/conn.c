@@ -70,7 +70,7 @@ conns_close_oldest(unsigned n, VmqReason reason)
 
 /* Whether its session may be older than the connection, or outlive it. */
 static bool
-has_lasting_session(const Conn *conn)
+has_persistent_session(const Conn *conn)
 {
 	if (conn->state == CONN_ACTIVE)
 		return session_get_expiry(conn->session) > 0;
@@ -80,7 +80,7 @@ has_lasting_session(const Conn *conn)
 bool
 conn_close_if_cut_off(Conn *conn)
 {
-	if (!is_cut_off || !has_lasting_session(conn))
+	if (!is_cut_off || !has_persistent_session(conn))
 		return false;
 	conn_deny(conn,
 	          conn->state == CONN_ACTIVE ? VMQ_REASON_USE_ANOTHER_SERVER
@@ -90,7 +90,7 @@ conn_close_if_cut_off(Conn *conn)
 }
 
 static void
-close_lasting(void *unused)
+close_persistent(void *unused)
 {
 	(void) unused;
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
@@ -105,7 +105,7 @@ conns_set_cut_off(bool now)
 {
 	is_cut_off = now;
 	for (unsigned i = 0; now && i < vmq_workers(); i++)
-		vmq_invoke(i, close_lasting, NULL, NULL);
+		vmq_invoke(i, close_persistent, NULL, NULL);
 }
 
 VmqReason

@@ -45,11 +45,11 @@ merge_begin(Session *session, const ImageSession *stored)
 	                 "client=%s has a second session from another node: the two are merged, "
 	                 "and the client may get messages twice",
 	                 session->owner.client_id);
-	/* A session that ends with its connection is not meant to have a past. */
+	/* A session that ends with its connection gets only what its client has asked for. */
 	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
 	if (session->outlet == NULL) {
 		/* The client may have forgotten these identifiers, and use them for new messages. */
-		session_write_released(session);
+		session_write_received(session, RECORD_RELEASED);
 		received_clear(&session->received);
 		take_terms(session, stored);
 	}

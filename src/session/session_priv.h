@@ -139,6 +139,7 @@ void session_write_scanned(Session *session);
 
 /* A record with a packet identifier: ACCEPTED, INCOMING, RELEASED. */
 void session_write_id(Session *session, RecordType type, uint16_t packet_id);
+void session_write_received(Session *session, RecordType type); /* one for each in `received` */
 
 /* Also whether retained messages are still to be sent for the subscription. */
 void session_write_subscribe(Session *session, const SubscribeRequest *request);
@@ -159,7 +160,6 @@ session_is_written(const Session *session, const InFlight *flight)
 	return session->is_durable || flight->delivery.is_written;
 }
 
-void session_write_released(Session *session);                 /* all identifiers in `received` */
 void session_write_drop(Session *session, Delivery *delivery); /* before it was sent */
 void session_write_note(Session *session);
 void session_write_end(Session *session);

@@ -234,7 +234,7 @@ session_write_drop(Session *session, Delivery *delivery)
 }
 
 void
-session_write_released(Session *session)
+session_write_received(Session *session, RecordType type)
 {
 	GHashTableIter iter;
 	gpointer       packet_id;
@@ -243,7 +243,7 @@ session_write_released(Session *session)
 		return;
 	g_hash_table_iter_init(&iter, session->received.ids);
 	while (g_hash_table_iter_next(&iter, &packet_id, NULL))
-		session_write_id(session, RECORD_RELEASED, (uint16_t) GPOINTER_TO_UINT(packet_id));
+		session_write_id(session, type, (uint16_t) GPOINTER_TO_UINT(packet_id));
 }
 
 /* ---- a session that leaves ---- */
@@ -260,7 +260,7 @@ session_write_left(Session *session)
 		session_write_done(session, flight);
 	for (i = 0; i < session->queue.n; i++)
 		session_write_drop(session, in_queue(&session->queue, i));
-	session_write_released(session);
+	session_write_received(session, RECORD_RELEASED);
 	session_write_will(session); /* none */
 	session_write_scanned(session);
 }
@@ -278,19 +278,6 @@ copy_filters(Session *session)
 
 		session_write_subscribe(session, &request);
 	}
-}
-
-static void
-copy_incoming(Session *session)
-{
-	GHashTableIter iter;
-	gpointer       packet_id;
-
-	if (session->received.ids == NULL)
-		return;
-	g_hash_table_iter_init(&iter, session->received.ids);
-	while (g_hash_table_iter_next(&iter, &packet_id, NULL))
-		session_write_id(session, RECORD_INCOMING, (uint16_t) GPOINTER_TO_UINT(packet_id));
 }
 
 static void
@@ -328,7 +315,7 @@ copy_everything(Session *session)
 	if (session->note != NULL)
 		session_write_note(session);
 	copy_filters(session);
-	copy_incoming(session);
+	session_write_received(session, RECORD_INCOMING);
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
 		if (flight->delivery.msg == NULL) {
 			session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
