@@ -254,7 +254,7 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 	}
 	put_check(answer, "queue", true,
 	          "%u messages wait (limits.max_queued_messages: %u), and %u are not acknowledged",
-	          info->n_queued, core_limits()->max_queued_messages, info->n_in_flight);
+	          info->n_queued, session_get_max_queued(session), info->n_in_flight);
 	return info->client == NULL ? "queued until the client connects"
 	                            : "queued until the client has acknowledged others";
 }

@@ -136,7 +136,7 @@ typedef struct {
 /*
  * After a node or a link has failed, the messages of many seconds come at once, and a client needs time
  * to connect to another node. So in a cluster the default limit is higher for a client that is
- * connected, or has been so lately.
+ * connected, or has been so lately. A session that moves keeps what it had.
  */
 #define BACKLOG_MESSAGES 100000
 #define BACKLOG_MS       (2 * 60 * 1000)
@@ -147,7 +147,8 @@ session_get_max_queued(const Session *session)
 	const Limits *limits = core_limits();
 
 	if (limits->is_queue_default && hooks_has_claim() &&
-	    (session->outlet != NULL || clock_wall_ms() - (int64_t) session->left_ms < BACKLOG_MS))
+	    (session->outlet != NULL || session->move != NULL ||
+	     clock_wall_ms() - (int64_t) session->left_ms < BACKLOG_MS))
 		return BACKLOG_MESSAGES;
 	return limits->max_queued_messages;
 }
