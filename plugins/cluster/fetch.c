@@ -54,7 +54,7 @@ struct Fetch {
 	VmqJournalCopy *copy;   /* that is arriving */
 	int64_t         arrived_ms; /* when its last part came, or the wait for it began */
 	bool            is_done;
-	bool            needs_answer;  /* see await_first_answer() */
+	bool            needs_answers; /* see await_answers() */
 	bool            is_any_silent; /* of the nodes that may have one */
 	int64_t         end_ms;      /* of the wait for nodes that gossip has not told of */
 	int64_t         silent_ms;   /* of that for nodes that may be dead */
@@ -192,7 +192,6 @@ on_frame(Link *link, const Frame *frame, void *data)
 		source->state = SOURCE_HAS_NONE;
 		forget(fetch, source);
 	} else if (frame->type == FRAME_COPY_STATE && source->state == SOURCE_ASKED) {
-		fetch->needs_answer = false;
 		source->version = frame->copy.end;
 		source->is_outdated = frame->copy.stream != 0;
 		source->state = frame->copy.is_complete && frame->copy.end > fetch->version
@@ -375,18 +374,44 @@ set_deadlines(Fetch *fetch)
 	fetch->patience_ms = vmq_now_ms() + PATIENCE_MS;
 }
 
+/* Whether most nodes that gossip knows have answered, or are starting themselves and so cannot. */
+static bool
+have_most_answered(const Fetch *fetch)
+{
+	const Gossip *gossip = fetch->cluster->gossip;
+	const State  *state = gossip_state(gossip);
+	unsigned      n = 1, n_answered = 1;
+
+	for (unsigned i = 1; i < state_count(state); i++) {
+		const Node   *node = state_at(state, i);
+		const Source *source = find(fetch, node->id.name);
+		VmqBytes      caps = node_get(node, "x.caps");
+
+		if (gossip_newest(gossip, node->id.name) != node ||
+		    g_str_equal(node->id.name, fetch->cluster->node_id) ||
+		    link_caps_have(caps, CLUSTER_CAP_LEFT))
+			continue;
+		n++;
+		n_answered += (source != NULL && source->state > SOURCE_BROKEN) ||
+		              (link_caps_have(caps, FETCH_CAP) && node->answered_ms != 0);
+	}
+	return n > 1 && 2 * n_answered > n;
+}
+
 /*
- * This node has begun anew because another process has gone on for it. Whatever it did alone would be
- * lost, so the time for which it waits begins with the first answer.
+ * This node has begun anew because another process has gone on for it. Whatever it did without that copy
+ * would be lost, so the time for which it waits begins when it is no longer cut off.
  */
 static void
-await_first_answer(Fetch *fetch)
+await_answers(Fetch *fetch)
 {
-	if (vmq_now_ms() - fetch->arrived_ms >= fetch->cluster->join_timeout_ms)
+	fetch->needs_answers = !have_most_answered(fetch);
+	if (fetch->needs_answers &&
+	    vmq_now_ms() - fetch->arrived_ms >= fetch->cluster->join_timeout_ms)
 		vmq_warn_limited(PATIENCE_MS, "cluster",
-		                 "no other node answers, and one of them has gone on with the "
+		                 "too few nodes answer, and another one has gone on with the "
 		                 "sessions of this one: it accepts no clients until it reaches "
-		                 "them. Restart it only if they are down");
+		                 "most of them. Restart it only if they are down");
 	set_deadlines(fetch);
 }
 
@@ -413,11 +438,11 @@ on_timer(void *data)
 		fetch->arrived_ms = vmq_now_ms();
 		set_deadlines(fetch);
 	}
-	if (fetch->needs_answer)
-		await_first_answer(fetch);
+	if (fetch->needs_answers)
+		await_answers(fetch);
 	if (fetch->chosen != NULL)
 		check_transfer(fetch);
-	if (fetch->chosen != NULL || ask_nodes(fetch, vmq_now_ms()))
+	if (fetch->chosen != NULL || ask_nodes(fetch, vmq_now_ms()) || fetch->needs_answers)
 		return;
 	for (guint i = 0; i < fetch->sources->len; i++) {
 		const Source *source = fetch->sources->pdata[i];
@@ -458,9 +483,9 @@ fetch_new(Cluster *cluster, uint64_t version, VmqInvokeFunc on_outdated, void *d
 	Fetch *fetch = g_new0(Fetch, 1);
 
 	fetch->cluster = cluster;
-	fetch->needs_answer = cluster->starter == NULL && program_was_restarted();
+	fetch->needs_answers = cluster->starter == NULL && program_was_restarted();
 	/* What this node has written while it was cut off does not make its journal the later one. */
-	fetch->version = fetch->needs_answer ? 0 : version;
+	fetch->version = fetch->needs_answers ? 0 : version;
 	fetch->on_outdated = on_outdated;
 	fetch->data = data;
 	fetch->link = cluster->link;

@@ -229,7 +229,7 @@ def a_node_that_has_begun_anew_does_not_go_on_alone(nodes):
     nodes[1].kill()
     with unittest.mock.patch.dict(os.environ, VMQ_RESTARTED="1"):
         nodes[1].spawn()
-    wait_until(lambda: nodes[1].logged("no other node answers|listening on"), 20, nodes[1].log)
+    wait_until(lambda: nodes[1].logged("too few nodes answer|listening on"), 20, nodes[1].log)
     assert not nodes[1].logged("listening on"), nodes[1].log()
     for i in (2, 3):
         nodes[i].thaw()
