@@ -107,14 +107,31 @@ log_state(const Follower *follower)
 static void
 begin_doubt(Follower *follower)
 {
-	if (follower->cluster->takes_over && follower->doubt_ms == 0)
-		follower->doubt_ms = vmq_now_ms();
+	if (!follower->cluster->takes_over || follower->doubt_ms != 0)
+		return;
+	follower->doubt_ms = vmq_now_ms();
+	peers_ask(follower->cluster);
+}
+
+/*
+ * A copy is complete. That alone does not end the doubt: both nodes may be cut off, while the others go
+ * on with an older copy. A node that stops cannot find that out, as it dials nobody.
+ */
+static void
+end_doubt_if_most_answer(Follower *follower)
+{
+	if (follower->doubt_ms == 0)
+		return;
+	if (follower->cluster->stopping ||
+	    (follower->cut_ms == 0 &&
+	     peers_get_heard(follower->cluster, follower->doubt_ms) == PEERS_MOST))
+		follower->doubt_ms = follower->cut_ms = 0;
 }
 
 static VmqFollowMode
 get_mode(const Follower *follower)
 {
-	if (follower->copier.state == COPIER_SAFE)
+	if (follower->copier.state == COPIER_SAFE && follower->doubt_ms == 0)
 		return VMQ_FOLLOW_SAFE;
 	return follower->is_held || follower->doubt_ms != 0 ? VMQ_FOLLOW_HOLD : VMQ_FOLLOW_ALONE;
 }
@@ -161,7 +178,7 @@ apply_state(Follower *follower)
 
 	follower->is_held = follower->is_held && !is_safe;
 	if (is_safe) {
-		follower->doubt_ms = follower->cut_ms = 0;
+		end_doubt_if_most_answer(follower);
 		g_clear_pointer(&follower->slow, g_free);
 	} else if (copier->state == COPIER_BEHIND && was_safe) {
 		begin_doubt(follower);
@@ -312,6 +329,8 @@ is_only_slow(const Follower *follower)
 static bool
 may_get_copy(const Follower *follower)
 {
+	if (follower->copier.state == COPIER_SAFE)
+		return false;
 	if (follower->copier.state == COPIER_BEHIND)
 		return is_only_slow(follower) || choose(follower, follower->name) != NULL;
 	return follower->copier.state == COPIER_JOINING || choose(follower, NULL) != NULL;
@@ -543,6 +562,7 @@ follower_acknowledge(Follower *follower, const char *peer, const FrameCopy *stat
 		end_copy(follower, 0, "it has a later one, as the clock of this node was set back");
 		return;
 	}
+	peer_note_answer(g_hash_table_lookup(follower->cluster->peers, peer));
 	copier_acknowledge(&follower->copier, state->stream, state->end, state->is_complete,
 	                   vmq_now_ms());
 	apply_state(follower);

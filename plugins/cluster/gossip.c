@@ -141,12 +141,6 @@ gossip_get_last_sign(const Gossip *gossip, const char *name)
 	return newest != NULL ? last_sign_ms(newest) : 0;
 }
 
-int64_t
-gossip_get_last_answer(const Gossip *gossip)
-{
-	return gossip->answered_ms;
-}
-
 /* Tells the application if the node that it should use is another now. */
 static void
 update_newest(Gossip *gossip, const char *name)
@@ -577,13 +571,16 @@ on_synack(Gossip *gossip, GossipMsg *msg, size_t size, const NodeAddress *from)
 	NodeAddress to = syn->to;
 
 	syn->awaits_synack = false;
-	if (!node_address_equal(&gossip->sender, &gossip->config.self.address)) /* its own seed */
-		gossip->answered_ms = gossip->now_ms;
 	gossip->send_limit += DATAGRAM_MAX_BYTES;
 	process_digest(gossip, msg->digest, from);
 	for (guint i = 0; i < msg->deltas->len; i++)
 		apply(gossip, &g_array_index(msg->deltas, NodeDelta, i), from);
 	gossip->knows_all |= is_complete(gossip, msg);
+
+	Node *sender = gossip_node_at(gossip, &gossip->sender);
+
+	if (sender != NULL)
+		sender->answered_ms = gossip->now_ms;
 	gossip_send_ack(gossip, msg, &to);
 }
 

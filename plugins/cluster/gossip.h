@@ -113,9 +113,6 @@ bool gossip_is_present(const Gossip *gossip, const char *name);
 /* When a node with this name last gave a sign of life; 0: never. */
 int64_t gossip_get_last_sign(const Gossip *gossip, const char *name);
 
-/* When another node last answered a Syn of this one, and so has heard of it; 0: never. */
-int64_t gossip_get_last_answer(const Gossip *gossip);
-
 /*
  * Whether some node has named all live nodes that it knows; the first SynAck may have no room for
  * them.

@@ -18,7 +18,6 @@ struct Gossip {
 	size_t       send_limit;     /* bytes that the call in progress may still send */
 	unsigned     n_contacted;    /* new nodes, since the last tick */
 	uint64_t     n_unverified;   /* see gossip_get_unverified() */
-	int64_t      answered_ms;    /* see gossip_get_last_answer() */
 	unsigned     n_renewals;     /* of our generation; see try_renew() */
 	int64_t      renewed_ms;     /* when n_renewals changed last */
 	uint64_t     max_generation; /* a higher one of ours was made up */

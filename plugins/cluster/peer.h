@@ -125,6 +125,9 @@ typedef enum { PEERS_FEW, PEERS_HALF, PEERS_MOST } PeersHeard;
 
 PeersHeard peers_get_heard(const Cluster *cluster, int64_t since_ms);
 
+/* The peer has answered something else than a Ping: that counts as a sign, too. */
+void peer_note_answer(Peer *peer);
+
 /* Asks all of them for a sign. It comes sooner than the next gossip. */
 void peers_ask(const Cluster *cluster);
 

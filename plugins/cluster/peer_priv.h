@@ -46,6 +46,7 @@ struct Peer {
 	int64_t   still_refused_ms; /* the latest refused dial after that one */
 	int64_t probed_ms; /* when it was last asked whether it is alive; 0: not since it was heard */
 	int64_t   asked_ms;       /* the same of peers_ask() */
+	int64_t   noted_ms;       /* of peer_note_answer() */
 	bool      warned_one_way; /* it was logged that the peer cannot be dialled */
 
 	ClaimsPeer *claims;   /* peer_claims.c */

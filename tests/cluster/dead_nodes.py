@@ -584,6 +584,37 @@ def a_stand_in_gives_its_starter_no_majority(nodes):
 
 @test
 @within(120)
+@config(n=5, takeover_after="1h")
+def two_of_five_nodes_acknowledge_nothing_although_one_has_a_copy_of_the_other(nodes):
+    """The other three could go on with the copy that they had before."""
+    leave_session(nodes[1], "c", qos=1)
+    client = nodes[1].client("p")
+    neighbour = 3 if cluster.holder(nodes[1]) == 2 else 2       # it gets the next copy
+    silent = [nodes[i] for i in range(2, 6) if i != neighbour]
+    for node in silent:
+        node.freeze()
+    client.publish("a", b"", 1)
+    wait_until(lambda: nodes[1].logged("fewer than half"), 30, nodes[1].log)
+    assert not select.select([client.socket], [], [], 0)[0]
+    for node in silent:
+        node.thaw()
+    client.expect(p.PUBACK, 40)
+
+
+@test
+@within(120)
+def a_process_for_a_node_that_will_not_return_can_be_stopped(nodes):
+    leave_session(nodes[1], "c", qos=1)
+    nodes[1].kill()
+    wait_until(lambda: nodes[2].logged(r"\[node1\] ready"), 30, nodes[2].log)
+    os.kill(int(nodes[2].logged(r"process (\d+) of this node stands in").group(1)), signal.SIGTERM)
+    for i in (2, 3):
+        wait_until(lambda: nodes[i].logged("peer node1 has stopped, and has left nothing"), 30, nodes[i].log)
+    find_session(nodes[3], "c")
+
+
+@test
+@within(120)
 @config(settings={})
 def the_default_queue_has_room_for_the_messages_that_come_while_a_client_fails_over(nodes):
     client = nodes[1].client("c", **SESSION)
