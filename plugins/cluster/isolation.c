@@ -42,7 +42,7 @@ on_timer(void *data)
 		return;
 	vmq_timer_set(isolation->timer, CHECK_MS);
 	isolation->few_ms = hears_few(isolation->cluster) ? isolation->few_ms + CHECK_MS : 0;
-	if (isolation->few_ms > 0) /* datagrams may be lost while the links work */
+	if (isolation->few_ms > 0) /* gossip reaches only some nodes in each interval */
 		peers_ask(isolation->cluster);
 	if (is_cut_off(isolation) == was_cut_off)
 		return;

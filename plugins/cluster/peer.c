@@ -453,42 +453,14 @@ peer_note_answer(Peer *peer)
 	peer->noted_ms = vmq_now_ms();
 }
 
-/* A stand-in and its starter share a machine, so they hear each other also when that is cut off. */
+/* Only answers count. A peer that gossips and does not hear this node may take it for dead. */
 static bool
-may_be_on_this_machine(const Peer *peer)
+is_heard(const Peer *peer, int64_t since_ms)
 {
-	return peer_is_stand_in(peer) || g_strcmp0(peer->name, peer->cluster->starter) == 0;
-}
+	const Node *node = gossip_newest(peer->cluster->gossip, peer->name);
+	int64_t     answered_ms = MAX(node != NULL ? node->answered_ms : 0, peer->noted_ms);
 
-/* When a node elsewhere last answered the gossip of this one. */
-static int64_t
-find_last_answer(const Cluster *cluster)
-{
-	int64_t        last_ms = 0;
-	GHashTableIter iter;
-	gpointer       name, peer;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, &name, &peer)) {
-		const Node *node = gossip_newest(cluster->gossip, name);
-
-		if (node != NULL && !may_be_on_this_machine(peer))
-			last_ms = MAX(last_ms, node->answered_ms);
-	}
-	return last_ms;
-}
-
-/*
- * By gossip, or by an answer over a link. Gossip from elsewhere counts only if this node is heard, too:
- * otherwise the others take it for dead.
- */
-static bool
-is_heard(const Peer *peer, int64_t heard_ms, int64_t answered_ms, int64_t since_ms)
-{
-	if (!may_be_on_this_machine(peer))
-		heard_ms = MIN(heard_ms, answered_ms);
-	heard_ms = MAX(heard_ms, peer->noted_ms);
-	return (heard_ms != 0 && heard_ms >= since_ms) ||
+	return (answered_ms != 0 && answered_ms >= since_ms) ||
 	       (peer->up_ms != 0 && peer->asked_ms >= since_ms && link_has_answered(peer->dialled));
 }
 
@@ -498,14 +470,13 @@ peers_get_heard(const Cluster *cluster, int64_t since_ms)
 	const char    *first = cluster->node_id;
 	bool           hears_first = cluster->stand_in == NULL;
 	unsigned       n = 1, n_heard = 1, n_stand_ins = cluster->stand_in != NULL;
-	int64_t        answered_ms = find_last_answer(cluster);
 	GHashTableIter iter;
 	gpointer       name, peer;
 
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, &name, &peer)) {
 		int64_t heard_ms = gossip_get_last_sign(cluster->gossip, name);
-		bool    hears_this = is_heard(peer, heard_ms, answered_ms, since_ms);
+		bool    hears_this = is_heard(peer, since_ms);
 
 		if (((const Peer *) peer)->said_goodbye || has_ended(peer, heard_ms))
 			continue;

@@ -117,7 +117,7 @@ typedef enum {
 PeerLife peer_get_life(Peer *peer, int64_t silence_ms);
 
 /*
- * How many nodes this one has heard from since then, itself included, and not counting those that
+ * How many nodes have answered this one since then, itself included, and not counting those that
  * have ended. While any is silent, processes that stand in for nodes count as silent, too. If it is
  * exactly half of them, the half with the first node by name counts as most.
  */
