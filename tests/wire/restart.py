@@ -20,6 +20,11 @@ def written(client):
     client.published("nobody/wants/this", b"", 1)
 
 
+def written_of_guest(client):
+    """The same for a client whose session ends with it. That waits for the journal only if it retains a message."""
+    client.published("nobody/wants/this", b"x", 1, retain=True)
+
+
 def crash(broker):
     """Ends the broker without a warning, and starts it again."""
     broker.kill()
@@ -569,16 +574,17 @@ def the_wills_of_clients_whose_sessions_end_with_them_are_published_after_a_cras
     witness = persistent_client(broker, "witness")
     witness.subscribed("will/+", qos=1)
     broker.client("left", will=p.Will("will/left", b"x", 1)).disconnect()
+    written_of_guest(broker.client("left"))
     client = broker.client("gone", will=p.Will("will/gone", b"x", 1))
     client.subscribed("a", qos=1)
-    written(client)
+    written_of_guest(client)
     for _ in range(2):      # the second time from what a round has written
         crash(broker)
         witness = persistent_client(broker, "witness", session_present=1)
         witness.taken("will/gone", b"x", qos=1)
         witness.expect_quiet()
-        client = broker.client("gone", will=p.Will("will/gone", b"x", 1))
-        written(client)
+        written(witness)
+        written_of_guest(broker.client("gone", will=p.Will("will/gone", b"x", 1)))
 
 
 @test
@@ -588,9 +594,7 @@ def clients_that_return_while_the_broker_starts_are_too_late_to_stop_their_wills
     witness.subscribed("will/+", qos=1)
     names = tiny.clients_everywhere()
     for name in names:
-        # Its session ends with it, so it waits for the journal only when it sets a retained message.
-        client = broker.client(name, will=p.Will("will/" + name, b"x", 1))
-        client.published("retained/" + name, b"x", 1, retain=True)
+        written_of_guest(broker.client(name, will=p.Will("will/" + name, b"x", 1)))
     broker.kill()
     broker.addresses = [("127.0.0.1", free_port(socket.SOCK_STREAM))]
     broker.settings["listeners"] = [{"address": "%s:%d" % broker.addresses[0]}]
