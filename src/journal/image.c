@@ -699,9 +699,9 @@ image_free(Image *image)
 	g_free(image);
 }
 
-/* The name of a message says when it was published. */
+/* The key of a delivery that waits is the name of its message, which says when it was published. */
 static int
-by_name(gconstpointer a, gconstpointer b, gpointer unused)
+by_key(gconstpointer a, gconstpointer b, gpointer unused)
 {
 	const ImageDelivery *x = a, *y = b;
 
@@ -757,11 +757,16 @@ void
 image_finish(Image *image)
 {
 	GHashTableIter iter;
-	gpointer       session;
+	gpointer       key;
 
 	image_finish_copy(image);
-	g_queue_sort(&image->ownerless.waiting, by_name, NULL);
+	g_queue_sort(&image->ownerless.waiting, by_key, NULL);
 	g_hash_table_iter_init(&iter, image->sessions);
-	while (g_hash_table_iter_next(&iter, &session, NULL))
-		g_queue_sort(&((ImageSession *) session)->waiting, by_name, NULL);
+	while (g_hash_table_iter_next(&iter, &key, NULL)) {
+		ImageSession *session = key;
+
+		g_queue_sort(&session->waiting, by_key, NULL);
+		if (session->is_sink) /* its numbers ascend, and may have been written later */
+			g_queue_sort(&session->in_flight, by_key, NULL);
+	}
 }

@@ -94,7 +94,7 @@ bool image_apply(Image *image, VmqBytes unit);
  */
 bool image_start_again(Image **image);
 
-/* Call this after the last unit: sorts the deliveries that wait, and removes what nobody needs. */
+/* Call this after the last unit: sorts the deliveries, and removes what nobody needs. */
 void image_finish(Image *image);
 
 /* The same for journal_copy_to(): the deliveries are in the right order already. */

@@ -10,7 +10,7 @@ import signal
 import time
 
 from lib import cluster, packet as p
-from lib.checked import SEED, Publisher, Subscriber, missing
+from lib.checked import SEED, Publisher, Subscriber, missing, without_repetitions
 from lib.control import ask, with_control
 from lib.daemon import clock_set_back
 from lib.pair import Secured
@@ -669,9 +669,10 @@ def messages_keep_their_place_before_a_move_when_their_node_crashes(nodes):
     nodes[3].kill()
     link.cut()
     nodes[3].start()
-    got = set()
-    while len(got) < 6:
-        got.add(int(received(client, 1)[0][1]))
+    got = []
+    while len(set(got)) < 6:
+        got.append(int(received(client, 1)[0][1]))
+    assert without_repetitions(got) == list(range(6)), got
 
 
 @test
