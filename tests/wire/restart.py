@@ -15,14 +15,10 @@ from lib.tap import config, run, test, versions
 from lib.wait import wait_until
 
 
-def written(client):
-    """Waits until the journal has everything that concerns the client: that is what a PUBACK says."""
-    client.published("nobody/wants/this", b"", 1)
-
-
-def written_of_guest(client):
-    """The same for a client whose session ends with it. That waits for the journal only if it retains a message."""
-    client.published("nobody/wants/this", b"x", 1, retain=True)
+def written(client, retain=False):
+    """Waits until the journal has everything that concerns the client: that is what a PUBACK says. A client whose
+    session ends with it waits for its will only if it retains a message."""
+    client.published("nobody/wants/this", b"x", 1, retain=retain)
 
 
 def crash(broker):
@@ -574,17 +570,17 @@ def the_wills_of_clients_whose_sessions_end_with_them_are_published_after_a_cras
     witness = persistent_client(broker, "witness")
     witness.subscribed("will/+", qos=1)
     broker.client("left", will=p.Will("will/left", b"x", 1)).disconnect()
-    written_of_guest(broker.client("left"))
+    written(broker.client("left"), retain=True)
     client = broker.client("gone", will=p.Will("will/gone", b"x", 1))
     client.subscribed("a", qos=1)
-    written_of_guest(client)
+    written(client, retain=True)
     for _ in range(2):      # the second time from what a round has written
         crash(broker)
         witness = persistent_client(broker, "witness", session_present=1)
         witness.taken("will/gone", b"x", qos=1)
         witness.expect_quiet()
         written(witness)
-        written_of_guest(broker.client("gone", will=p.Will("will/gone", b"x", 1)))
+        written(broker.client("gone", will=p.Will("will/gone", b"x", 1)), retain=True)
 
 
 @test
@@ -594,7 +590,7 @@ def clients_that_return_while_the_broker_starts_are_too_late_to_stop_their_wills
     witness.subscribed("will/+", qos=1)
     names = tiny.clients_everywhere()
     for name in names:
-        written_of_guest(broker.client(name, will=p.Will("will/" + name, b"x", 1)))
+        written(broker.client(name, will=p.Will("will/" + name, b"x", 1)), retain=True)
     broker.kill()
     broker.addresses = [("127.0.0.1", free_port(socket.SOCK_STREAM))]
     broker.settings["listeners"] = [{"address": "%s:%d" % broker.addresses[0]}]
