@@ -286,7 +286,7 @@ def vibemqd_sees_the_other_node_die_and_return(pair):
     pair.py.wait_exit()
     pair.await_logged("node py no longer gossips")
     pair.await_logged("peer py is gone")
-    assert publisher.published("back/x", b"", 1).reason == 0x10
+    wait_until(lambda: publisher.published("back/x", b"", 1).reason == 0x10, 10, "the end of its filter")
     pair.py = pair.start_python(peer=cluster.peer_address(19), filters=["back/#"])  # at another address
     pair.await_links()
     pair.await_logged("peer py up at " + cluster.peer_address(19))
