@@ -21,7 +21,8 @@ dist_man_MANS =
 examplesdir = $(docdir)/examples
 dist_examples_DATA =
 TESTS =
-EXTRA_DIST = bootstrap dev README.md ARCHITECTURE.md HACKING.md NEWS COPYING .clang-format
+EXTRA_DIST = bootstrap dev README.md ARCHITECTURE.md HACKING.md NEWS COPYING .clang-format \
+	.clang-tidy .flake8
 CLEANFILES = $(EXTRA_PROGRAMS)
 
 pkgconfig_DATA = vibemq.pc
@@ -29,7 +30,8 @@ pluginheaderdir = $(includedir)/vibemq
 dist_pluginheader_DATA =
 
 include include/local.mk
-include src/local.mk
+include src/plugin/local.mk
+include src/daemon/local.mk
 include src/base/local.mk
 include src/conf/local.mk
 include src/mqtt/local.mk
@@ -40,10 +42,10 @@ include src/core/local.mk
 include src/session/local.mk
 include src/net/local.mk
 include src/control/local.mk
-include src/ctl/local.mk
-include src/bench/local.mk
-include src/passwd/local.mk
-include src/offline/local.mk
+include src/tools/ctl/local.mk
+include src/tools/bench/local.mk
+include src/tools/passwd/local.mk
+include src/tools/offline/local.mk
 include plugins/cluster/local.mk
 include plugins/auth/local.mk
 include plugins/bridge/local.mk
@@ -52,14 +54,17 @@ include plugins/http/local.mk
 include plugins/sparkplug/local.mk
 include etc/local.mk
 include man/local.mk
+include docs/local.mk
 include contrib/local.mk
 include tests/local.mk
 include tests/clients/local.mk
 include tests/cost/local.mk
+include tests/docs/local.mk
 include tests/plugins/local.mk
 include tests/unit/local.mk
 include tests/fuzz/local.mk
 include tests/perf/local.mk
+include tests/released/local.mk
 
 # All tests print TAP, so that single tests are counted and not only programs.
 LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) $(top_srcdir)/build-aux/tap-driver.sh
@@ -72,3 +77,10 @@ AM_TESTS_ENVIRONMENT = \
 	export VMQ_TOP_SRCDIR VMQ_TOP_BUILDDIR CK_TAP_LOG_FILE_NAME PYTHONDONTWRITEBYTECODE PYTHONPATH;
 PY_LOG_COMPILER = python3
 SH_LOG_COMPILER = $(SHELL)
+
+# For ./dev test, which runs the tests itself: everything that they need, and their names.
+test-programs: all-am $(check_PROGRAMS) $(check_LTLIBRARIES) $(check_DATA)
+test-support: all-am $(check_LTLIBRARIES) $(check_DATA)
+list-tests:
+	@echo $(TESTS)
+.PHONY: test-programs test-support list-tests

@@ -1,9 +1,10 @@
 AC_PREREQ([2.71])
 AC_INIT([vibemq], [0.1.0], [], [vibemq])
-AC_CONFIG_SRCDIR([src/main.c])
+AC_CONFIG_SRCDIR([src/daemon/main.c])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
 AC_USE_SYSTEM_EXTENSIONS
+AC_SYS_LARGEFILE
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects dist-xz no-dist-gzip -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 AC_REQUIRE_AUX_FILE([tap-driver.sh])
@@ -13,6 +14,8 @@ AM_PROG_AR
 AC_PROG_AWK
 LT_INIT([disable-static])
 AC_SEARCH_LIBS([exp], [m])
+# musl has neither of these.
+AC_CHECK_FUNCS([malloc_trim epoll_pwait2])
 PKG_PROG_PKG_CONFIG
 PKG_INSTALLDIR
 
@@ -24,6 +27,7 @@ PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([SSL], [libssl >= 3.0])
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.87])
 PKG_CHECK_MODULES([XCRYPT], [libcrypt])
+PKG_CHECK_MODULES([ARGON2], [libargon2])
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AM_CONDITIONAL([HAVE_CHECK], [test "x$have_check" = xyes])
 

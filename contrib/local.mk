@@ -3,7 +3,10 @@ dist_check_SCRIPTS += tests/contrib/examples.py
 EXTRA_DIST += \
 	.dockerignore \
 	contrib/cluster/README.md \
+	contrib/cluster/compose.etcd.yaml \
 	contrib/cluster/compose.yaml \
+	contrib/cluster/etcd/Dockerfile \
+	contrib/cluster/etcd/coordinator.yaml \
 	contrib/cluster/proxy/Dockerfile \
 	contrib/cluster/kubernetes.yaml \
 	contrib/cluster/node1.yaml \
@@ -41,6 +44,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemqd.postrm \
 	contrib/debian/watch \
 	contrib/docker/Dockerfile \
+	contrib/docker/drain \
 	contrib/docker/health \
 	contrib/docker/make-base.sh \
 	contrib/docker/vibemqd.yaml \
@@ -51,9 +55,21 @@ EXTRA_DIST += \
 	contrib/homeassistant/README.md \
 	contrib/homeassistant/acl.yaml \
 	contrib/homeassistant/homeassistant.yaml \
+	contrib/local-cluster/run \
 	contrib/mosquitto2vibemq/README.md \
 	contrib/mosquitto2vibemq/mosquitto2vibemq \
 	contrib/mosquitto2vibemq/mosquittodb2vibemq \
+	contrib/mosquitto2vibemq/translator/__init__.py \
+	contrib/mosquitto2vibemq/translator/bridges.py \
+	contrib/mosquitto2vibemq/translator/broker.py \
+	contrib/mosquitto2vibemq/translator/conversion.py \
+	contrib/mosquitto2vibemq/translator/listeners.py \
+	contrib/mosquitto2vibemq/translator/main.py \
+	contrib/mosquitto2vibemq/translator/output.py \
+	contrib/mosquitto2vibemq/translator/reading.py \
+	contrib/mosquitto2vibemq/translator/report.py \
+	contrib/mosquitto2vibemq/translator/security.py \
+	contrib/mosquitto2vibemq/translator/values.py \
 	contrib/prometheus/vibemq.yaml \
 	tests/contrib/mosquitto/debian.conf \
 	tests/contrib/mosquitto/edge.conf \
@@ -63,6 +79,12 @@ EXTRA_DIST += \
 
 dist_check_SCRIPTS += tests/contrib/health.py
 dist_check_SCRIPTS += tests/contrib/homeassistant.py
+dist_check_SCRIPTS += tests/contrib/local_cluster.py
 dist_check_SCRIPTS += tests/contrib/mosquitto2vibemq.py
+dist_check_SCRIPTS += tests/contrib/mosquitto_closed.py
+dist_check_SCRIPTS += tests/contrib/mosquitto_text.py
+EXTRA_DIST += tests/contrib/mosquitto_translation.py
 dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py
 dist_check_SCRIPTS += tests/contrib/upgrade.py
+
+include contrib/helm/local.mk

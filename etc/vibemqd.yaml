@@ -19,7 +19,8 @@
 #    mode: 0660
     # Encryption: cert and key are PEM files. With client_ca, clients may have certificates, too.
     #tls: { cert: /etc/vibemq/tls/cert.pem, key: /etc/vibemq/tls/key.pem }
-    # WebSocket, for browsers. Pages of all sites may connect, unless origins lists some.
+    # WebSocket, for browsers. Any path is accepted, and pages of all sites, unless path and origins are set.
+    # Behind an HTTP proxy, trusted_proxies lists the networks whose X-Forwarded-For names the client.
     #websocket: { path: /mqtt, origins: [https://app.example.org] }
     # Whether a proxy tells the addresses of its clients with the PROXY protocol, and the networks of such
     # proxies. By default these are loopback and private networks.
@@ -51,6 +52,11 @@
 # A file with one line that says whether the broker is starting, waiting, ready or stopping. By
 # default there is none. With systemd, /run/vibemq/status is a suitable path.
 #status_file: ""
+
+# Files whose change causes a reload, such as a certificate that another program renews, and how often the
+# broker looks at them: 50ms to 1h. By default there are none.
+#watch_files:
+#watch_interval: 5s
 
 # The socket for vibemqctl (restart), and who may use it, as for chmod. With systemd, there is one at
 # /run/vibemq/control.sock by default; otherwise there is none.
@@ -106,6 +112,8 @@
 #  topic_alias_maximum: 16
   # Levels of a topic or topic filter, which are the parts between its slashes: 1 to 65535.
 #  max_topic_levels: 128
+  # Whether topics and properties may contain control characters, for which some subscribers disconnect.
+#  allow_control_characters: false
   # Subscriptions of a client. 0: no limit.
 #  max_subscriptions: 0
   # The highest QoS that clients may use: 0 to 2.
@@ -144,6 +152,10 @@
 #  max_journal_bytes: 64MiB
   # Bytes kept in memory for a connection whose client does not read them: 64KiB to 16GiB.
 #  max_unsent_bytes: 4MiB
+  # Memory for the live values of topics, while somebody watches them. 0: no limit.
+#  max_traffic_bytes: 64MiB
+  # Sessions that may move to or from one worker during a backup. With more, it fails. 0: no limit.
+#  max_backup_moves: 500000
   # The longest time that a session lasts without a connection. 0: as long as the client requests.
 #  session_expiry_max: 0s
 
@@ -158,6 +170,17 @@
 #  retained_available: true
   # Whether a new subscriber gets a retained message only if its publisher may still publish it.
 #  check_retain_source: true
+  # A client that disconnects so often within the window is flapping, and is named in a warning. 0: none is.
+#  flapping_count: 15
+#  flapping_window: 1m
+  # How long a flapping client is banned on all nodes. 0: it is not.
+#  flapping_ban_time: 0s
+  # Whether IP addresses are counted and banned, instead of client identifiers.
+#  flapping_by_address: false
+  # Clients whose last connections "vibemqctl client" shows. 0: none, and no client counts as flapping.
+#  max_recent_clients: 5000
+  # Users, roles and bans of the cluster, with removed ones. 0: no limit.
+#  max_registry_entries: 1000000
   # Topics with a retained message. 0: no limit.
 #  max_retained_messages: 0
 
@@ -173,7 +196,10 @@
     #sources:
     #  - users: /etc/vibemq/passwd
     #  - jwt: { keys: /etc/vibemq/jwks.json, acl_claim: acl }
+    #  - jwt: { keys: "https://id.example.org/jwks.json", audience: mqtt }
     #  - http: { url: "https://auth.example.org/mqtt", timeout: 2s, cache: 30s }
+    # Whether the users of "vibemqctl user add" are accepted, too.
+#    cluster_users: true
 #    acl: /etc/vibemq/acl.yaml
 #    allow_anonymous: false
     # Other users, rights or allow_anonymous for clients of some listeners.
@@ -183,7 +209,7 @@
 
   # Sessions and messages survive a restart: vibemq-persist(7). Without this plugin they are only in memory.
 #  - name: persist
-    # The folder for the files, which no other broker may use, and their size.
+    # The folder for the files, which no other broker may use, and the size up to which they grow.
 #    path: /var/lib/vibemq
 #    file_size: 16MiB
     # How much is written until the files are cleaned, besides as much as the last cleaning has written.
@@ -208,6 +234,19 @@
 #        protocol_version: 5.0
 #        keep_alive: 60s
 #        clean_session: false
+        # A topic there that is 1 while the bridge is connected, and else 0.
+        #state_topic: factory/site1/state
+        # With TLS: the protocol that is named in the handshake.
+        #alpn: mqtt
+        # The limits of the other broker, if it does not announce them: those of aws or azure, or your own.
+        #service: auto
+        #retain: true
+        #max_qos: 2
+        #max_packet_size: 0
+        #max_payload_size: 0
+        #max_rate: 0
+        # With MQTT 3.1.1: whether the protocol level of bridges is tried.
+        #try_private: true
         # What is forwarded: out, in or both. The prefix is for the topics there, local_prefix for those here.
 #        topics: [{ out: "site1/#", qos: 2, prefix: factory/ }, { in: "commands/#" }]
 
@@ -218,6 +257,15 @@
     # A file with a token in each line. Who has one may read and change everything. Without this file, every user
     # of this machine may read everything.
 #    token_file:
+    # Tokens with a name for the log, and with rights: read, change, payloads.
+#    tokens:
+      #- { name: anna, file: /etc/vibemq/anna.token, rights: [read, change, payloads] }
+    # Without tokens: whether every user of this machine may see payloads, too.
+#    show_payloads: false
+    # With this, only HTTPS is answered.
+    #tls: { cert: /etc/vibemq/console.pem, key: /etc/vibemq/console.key }
+    # Without token_file: whether a proxy on this machine, which checks who asks, may pass answers on.
+#    trust_proxies: false
 
   # Birth certificates of Sparkplug are retained: vibemq-sparkplug(7).
 #  - name: sparkplug
@@ -229,8 +277,8 @@
 #    node_id:
     # The name of the cluster. Nodes of other clusters are ignored.
 #    cluster_id: vibemq
-    # Addresses of other nodes, of which one that answers is enough. The list may include this node. A name
-    # stands for all of its addresses, and is resolved again after each seeds_refresh.
+    # Addresses of nodes, which may include this one. One that answers is enough to join a cluster; most must answer
+    # to found one. A name stands for all of its addresses, and is resolved again after each seeds_refresh.
 #    seeds: [node1:7946]
 #    seeds_refresh: 60s
     # A file with the secret of the cluster, the same on every node. It encrypts gossip and messages between
@@ -244,9 +292,7 @@
 #    gossip_advertise_addr:
 #    peer_addr: 0.0.0.0:7947
 #    peer_advertise_addr:
-    # How long a node that was started waits for other nodes that do not answer before it reports that it is
-    # ready. It serves clients meanwhile, but may lack retained messages. With copy, it serves them when another
-    # node has answered, or after this time.
+    # How long a node that was started waits for peers that do not answer before it reports that it is ready.
 #    join_timeout: 5s
 #    gossip_interval: 1s
     # How long a dead node is remembered.
@@ -261,19 +307,29 @@
     # kept for a node whose link is down, and their bytes.
 #    max_unsent_bytes: 16MiB
 #    stuck_timeout: 500ms
+#    catch_up_timeout: 30s
 #    max_spool_messages: 100000
 #    max_spool_bytes: 64MiB
     # Memory for the topic filters of other nodes, about 500 bytes for each. Above this limit, the node with
     # the most filters gets every message instead.
 #    max_filter_bytes: 512MiB
-    # Another node has a copy of all sessions and messages of this one, which gets them back if it has lost them.
-    # It needs secret_file. How long clients wait for a node with a copy that does not answer, and the bytes
-    # that may wait for it.
+    # Whether the nodes agree on a cluster map, and keep replicas of each other's journals. It needs secret_file.
 #    copy: false
+    # How many other nodes have this node's journal, from 1 to 3. Replicas go to other zones; by default each node
+    # is a zone.
+#    replicas: 1
+#    zone:
+    # How long a replica may be silent before it is replaced, and the bytes that may wait for it.
 #    ack_timeout: 1s
 #    max_copy_backlog: 256MiB
-    # Another node goes on with the sessions of one that is dead. All nodes need this, copy and move_sessions. How
-    # long a node is silent before it counts as dead, and the first port for such nodes, UDP and TCP; 0: free ones.
+    # Whether the journal of a dead node fails over, which needs copy and move_sessions, and how long a node is
+    # silent before it counts as dead.
 #    takeover: false
-#    takeover_after: 10s
+#    takeover_after: 5s
+    # This has no effect any more.
 #    takeover_port: 0
+    # Where the cluster map is kept: by the nodes (builtin), in etcd, or in a ConfigMap (kubernetes).
+#    coordinator: builtin
+    #etcd: { endpoints: ["https://etcd1:2379"], user: vibemq, password_file: /etc/vibemq/etcd.password }
+    # A pod needs none of these.
+    #kubernetes: { config_map: vibemq-map, namespace: default, timeout: 5s }

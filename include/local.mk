@@ -4,4 +4,4 @@ dist_pluginheader_DATA += \
 	include/vibemq/group.h include/vibemq/hash.h include/vibemq/hooks.h include/vibemq/http.h include/vibemq/journal.h \
 	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \
-	include/vibemq/types.h include/vibemq/vibemq.h
+	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h

@@ -9,26 +9,29 @@ x-image: &image
 x-node: &node
   <<: *image
   restart: unless-stopped
+  stop_grace_period: 30s
   depends_on:
     secret:
       condition: service_completed_successfully
 
 services:
-  # Makes the secret that the nodes share when they are started for the first time, and ends.
+  # Makes the secret that the nodes share and the token of the console at the first start, and ends.
   secret:
     <<: *image
     user: root
     network_mode: none
+    tmpfs: [/var/lib/vibemq] # otherwise each `down` would leave an unused volume behind
     working_dir: /run/secrets/vibemq
     entrypoint: [sh, -euc]
     command:
       - |
-        if [ ! -s cluster.secret ]; then
-          umask 027
+        umask 027
+        for file in cluster.secret console.token; do
+          [ ! -s $$file ] || continue
           head -c 32 /dev/urandom | base64 >new
           chgrp 1883 new
-          mv new cluster.secret
-        fi
+          mv new $$file
+        done
     volumes:
       - secret:/run/secrets/vibemq
 
@@ -36,15 +39,23 @@ services:
     <<: *node
     ports:
       - "1883:1883"
+      - "127.0.0.1:9883:9883"
     volumes:
       - ./node1.yaml:/etc/vibemq/vibemqd.yaml:ro
       - secret:/run/secrets/vibemq:ro
       - journal1:/var/lib/vibemq
 
-  # This service can be scaled. Each replica has its own port of the host; clients use node2-proxy. Each
-  # also has its own volume for /var/lib/vibemq, because the image asks for one.
+  # This service can be scaled. Each replica has its own port of the host; clients use node2-proxy.
   node2:
     <<: *node
+    # So it stops first, and the nodes with volumes get its sessions.
+    depends_on:
+      node1:
+        condition: service_started
+      node3:
+        condition: service_started
+    # Otherwise each container would leave an unused volume behind.
+    tmpfs: [/var/lib/vibemq]
     ports:
       - "1886-1895:1883"
     volumes:
@@ -65,6 +76,7 @@ services:
     <<: *node
     ports:
       - "1885:1883"
+      - "127.0.0.1:9885:9883"
     volumes:
       - ./node3.yaml:/etc/vibemq/vibemqd.yaml:ro
       - secret:/run/secrets/vibemq:ro

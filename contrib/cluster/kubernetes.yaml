@@ -1,4 +1,5 @@
-# A cluster that is scaled by its CPU load; README.md explains it.
+# A cluster that is scaled by its CPU load, and is open to all clients; README.md explains it. The chart in
+# contrib/helm makes the same objects, and adds users, TLS and more.
 #
 # Build the image with `docker build -t vibemq -f contrib/docker/Dockerfile .`, push it to your
 # registry, and set its name at "image:" below. The nodes need a secret, which is not in this file:
@@ -14,18 +15,66 @@ metadata:
 data:
   vibemqd.yaml: |
     listeners:
-      - address: 0.0.0.0:1883
+      - address: "[::]:1883" # IPv4 and IPv6
+    control:
+      path: /run/vibemq/control.sock
+    drain_timeout: 60s
+    watch_files: [/run/secrets/vibemq/cluster.secret]
     plugins:
       - name: cluster
         # Without a node_id the host name is used. The pods of a StatefulSet keep theirs.
-        gossip_addr: 0.0.0.0:7946
         gossip_advertise_addr: ${POD_IP}:7946
-        peer_addr: 0.0.0.0:7947
         peer_advertise_addr: ${POD_IP}:7947
-        # This name has the addresses of all pods. It is looked up again every minute.
+        # This name has the addresses of all pods.
         seeds: [vibemq-headless:7946]
+        seeds_refresh: 10s
         secret_file: /run/secrets/vibemq/cluster.secret
+        replicas: 1
+        zone: ${ZONE:-unknown}
+        coordinator: kubernetes
+        kubernetes:
+          config_map: vibemq-map
       - name: persist
+      - name: http
+        address: 127.0.0.1:9883 # kubectl port-forward vibemq-0 9883
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: vibemq
+  labels:
+    app: vibemq
+---
+# The pods agree on a failover by the ConfigMap vibemq-map, which they create themselves. Kubernetes cannot
+# limit "create" to a name.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: vibemq
+  labels:
+    app: vibemq
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [vibemq-map]
+    verbs: [get, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: vibemq
+  labels:
+    app: vibemq
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: vibemq
+subjects:
+  - kind: ServiceAccount
+    name: vibemq
 ---
 # The nodes find each other by this name. They have to before they are ready, hence
 # publishNotReadyAddresses.
@@ -52,7 +101,7 @@ spec:
       port: 7947
       targetPort: peer
 ---
-# Clients connect to this service. For clients outside of Kubernetes, add "type: LoadBalancer".
+# Clients connect to this service. For clients outside of Kubernetes, make its type LoadBalancer.
 apiVersion: v1
 kind: Service
 metadata:
@@ -60,6 +109,7 @@ metadata:
   labels:
     app: vibemq
 spec:
+  type: ClusterIP
   selector:
     app: vibemq
   ports:
@@ -85,14 +135,16 @@ spec:
       labels:
         app: vibemq
     spec:
-      automountServiceAccountToken: false
+      serviceAccountName: vibemq
+      automountServiceAccountToken: true
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30 # longer than drain_timeout
+      terminationGracePeriodSeconds: 90 # for the hook preStop, and then drain_timeout
       securityContext:
         runAsNonRoot: true
         runAsUser: 1883
         runAsGroup: 1883
         fsGroup: 1883 # may read the secret, and write to the journal
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
       topologySpreadConstraints:
@@ -102,15 +154,34 @@ spec:
           labelSelector:
             matchLabels:
               app: vibemq
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app: vibemq
       containers:
         - name: vibemqd
           image: vibemq:latest
           imagePullPolicy: IfNotPresent
+          # Where the pod has no label with its zone, its machine counts as the zone.
+          command: [sh, -c, 'ZONE=${ZONE:-$MACHINE} exec vibemqd -c /etc/vibemq/vibemqd.yaml']
           env:
             - name: POD_IP
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            - name: MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
           ports:
             - name: mqtt
               containerPort: 1883
@@ -140,12 +211,16 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
+          lifecycle:
+            preStop:
+              exec:
+                command: [/usr/lib/vibemq/drain, "10"]
           resources:
             requests:
-              cpu: 100m
-              memory: 64Mi
+              cpu: 500m # the autoscaler compares the load with this
+              memory: 128Mi
             limits:
-              # For the sessions of this node, and twice those of another one, which it may have to go on for.
+              # For the sessions of this node, and for its copies of other journals.
               memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -156,7 +231,7 @@ spec:
             - name: config
               mountPath: /etc/vibemq
               readOnly: true
-            - name: secret
+            - name: secret-vibemq
               mountPath: /run/secrets/vibemq
               readOnly: true
             - name: status
@@ -167,7 +242,7 @@ spec:
         - name: config
           configMap:
             name: vibemq
-        - name: secret
+        - name: secret-vibemq
           secret:
             secretName: vibemq-cluster
             defaultMode: 0440
@@ -185,8 +260,7 @@ spec:
           requests:
             storage: 2Gi
 ---
-# Clients may connect from anywhere. The pods reach each other on all ports: when one dies, a process in
-# another pod stands in for it, at ports that it chooses.
+# Clients may connect from anywhere. Only the pods of this cluster reach the ports for gossip and links.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -205,6 +279,10 @@ spec:
         - podSelector:
             matchLabels:
               app: vibemq
+      ports:
+        - port: gossip
+          protocol: UDP
+        - port: peer
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

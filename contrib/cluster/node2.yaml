@@ -1,6 +1,11 @@
 listeners:
   - address: 0.0.0.0:1883
 
+drain_timeout: 25s # to hand over the sessions; compose.yaml waits longer
+
+control:
+  path: /run/vibemq/control.sock # for vibemqctl
+
 plugins:
   - name: cluster
     enabled: true
@@ -9,4 +14,5 @@ plugins:
     peer_addr: 0.0.0.0:7947    # TCP: messages between nodes
     seeds: [node1:7946, node2:7946, node3:7946] # nodes to contact first; may include this one
     secret_file: /run/secrets/vibemq/cluster.secret # compose.yaml makes it
-  - name: persist              # sessions and messages survive a restart
+  # No plugin persist: a new container has a new name, and would not find its folder. The other nodes have
+  # copies of its sessions, and get them when it stops.

@@ -1,6 +1,11 @@
 listeners:
   - address: 0.0.0.0:1883
 
+drain_timeout: 25s # to hand over the sessions; compose.yaml waits longer
+
+control:
+  path: /run/vibemq/control.sock # for vibemqctl
+
 plugins:
   - name: cluster
     enabled: true
@@ -10,3 +15,9 @@ plugins:
     seeds: [node1:7946, node2:7946, node3:7946] # nodes to contact first; may include this one
     secret_file: /run/secrets/vibemq/cluster.secret # compose.yaml makes it
   - name: persist              # sessions and messages survive a restart
+  - name: http                 # the console
+    address: 0.0.0.0:9883
+    tokens:
+      - name: admin
+        file: /run/secrets/vibemq/console.token
+        rights: [read, change, payloads]

@@ -8,7 +8,7 @@ FROM debian:bookworm-slim AS build
 
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        autoconf automake gcc libc6-dev libcrypt-dev libcurl4-openssl-dev libglib2.0-dev \
+        autoconf automake gcc libargon2-dev libc6-dev libcrypt-dev libcurl4-openssl-dev libglib2.0-dev \
         libjson-glib-dev libssl-dev libtool libyaml-dev libzstd-dev make pkg-config \
  && rm -rf /var/lib/apt/lists/*
 
@@ -26,7 +26,7 @@ FROM debian:bookworm-slim
 
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        ca-certificates libcrypt1 libcurl4 libglib2.0-0 libjson-glib-1.0-0 libssl3 libyaml-0-2 libzstd1 \
+        ca-certificates libargon2-1 libcrypt1 libcurl4 libglib2.0-0 libjson-glib-1.0-0 libssl3 libyaml-0-2 libzstd1 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
  && groupadd --gid 1883 vibemq \
  && useradd --uid 1883 --gid vibemq --no-create-home --home-dir /nonexistent \
@@ -35,7 +35,7 @@ RUN apt-get update \
 
 COPY --from=build /out/ /
 COPY contrib/docker/vibemqd.yaml /etc/vibemq/vibemqd.yaml
-COPY contrib/docker/health /usr/lib/vibemq/health
+COPY contrib/docker/health contrib/docker/drain /usr/lib/vibemq/
 
 # The health check reads this file. The variable overrides the option status_file.
 ENV VIBEMQ__STATUS_FILE=/run/vibemq/status
@@ -46,7 +46,7 @@ VOLUME /var/lib/vibemq
 
 # A number, because Kubernetes cannot check for runAsNonRoot with a name.
 USER 1883:1883
-EXPOSE 1883 7946/udp 7947
+EXPOSE 1883 7946/udp 7947 9883
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
         CMD ["/usr/lib/vibemq/health"]

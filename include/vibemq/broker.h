@@ -72,6 +72,10 @@ VMQ_EXPORT VmqRetainedScan *vmq_retained_scan_new(VmqHost *host, const char *fil
 VMQ_EXPORT bool vmq_retained_scan_part(VmqRetainedScan *scan, VmqMsgEach each, void *data);
 VMQ_EXPORT void vmq_retained_scan_free(VmqRetainedScan *scan); /* accepts NULL */
 
+/* A whole scan in one call, during which the worker serves no client. */
+VMQ_EXPORT void vmq_retained_foreach(VmqHost *host, const char *filter, VmqMsgEach each, void *data)
+	VMQ_DEPRECATED_FOR(vmq_retained_scan_new);
+
 /*
  * Compares the retained messages of two nodes without sending them. Every topic belongs to one of
  * VMQ_RETAINED_PARTS parts, the same one on each node, and each part has a checksum. Two nodes with
@@ -127,6 +131,14 @@ VMQ_EXPORT void vmq_set_waiting(VmqHost *host, const char *reason);
  * Threads: control.
  */
 VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
+
+/*
+ * Tells operators why acknowledgements wait or clients are refused: `name` is one word, "none" if they do
+ * not, and `text` a sentence with the next step, or NULL.
+ *
+ * Threads: control.    Memory: `name` must stay valid.
+ */
+VMQ_EXPORT void vmq_set_hold(const char *name, const char *text);
 
 /*
  * Delays the end of a broker that is stopping. A plugin that still has something to send calls

@@ -28,4 +28,21 @@ VMQ_EXPORT bool        vmq_client_is_clean_start(const VmqClient *client);
 /* Whether the user name comes from the client's certificate or pre-shared key: it needs no password. */
 VMQ_EXPORT bool vmq_client_is_certified(const VmqClient *client);
 
+/* VmqConnect.checked_by, as the plugin that has let the client in has set it; 0: not known. */
+VMQ_EXPORT uint16_t vmq_client_get_checked_by(const VmqClient *client);
+
+typedef struct {
+	uint64_t messages, bytes; /* UINT64_MAX: only a large default limits them, or nothing */
+} VmqRoom;
+
+/*
+ * For a plugin that can choose when messages of other nodes (VmqDraft.origin) come: how much each
+ * connected client can still queue. Both are 0 while such messages have filled more than half of the
+ * queue of a client that keeps reading. Clients that have read nothing for `stuck_timeout_ms`, or lose
+ * messages already, do not count, nor do messages that are still on their way to another worker.
+ *
+ * Threads: any worker, at any time.
+ */
+VMQ_EXPORT VmqRoom vmq_clients_get_room(unsigned stuck_timeout_ms);
+
 G_END_DECLS

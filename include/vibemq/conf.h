@@ -68,6 +68,9 @@ VMQ_EXPORT unsigned       vmq_conf_length(const VmqConf *list);
 VMQ_EXPORT const VmqConf *vmq_conf_at(const VmqConf *list, unsigned i);
 VMQ_EXPORT const char    *vmq_conf_scalar(const VmqConf *node);
 
+/* Reads a text as a VMQ_OPTION_DURATION, such as the argument of a command. */
+VMQ_EXPORT bool vmq_parse_duration(const char *text, int64_t *ms);
+
 /*
  * Reads another YAML file, such as a list of access rules, and checks it against `options`. On
  * failure it returns NULL and sets `error`, which names the file, the line and the column.

@@ -53,9 +53,19 @@ typedef enum {
 	VMQ_COMMAND_ONE_NODE = 4, /* only the node that is asked runs it, unless another is named */
 	VMQ_COMMAND_LIVE = 16,    /* it goes on until the operator ends it */
 	VMQ_COMMAND_RECORD = 8, /* the first line of an answer stands for itself, not for a table */
+
+	/*
+	 * A step of something that vibemqctl does, such as a backup. It is not listed, and runs only
+	 * for the control socket of a node.
+	 */
+	VMQ_COMMAND_INTERNAL = 1 << 10,
 } VmqCommandFlags;
 
 typedef struct {
+	/*
+	 * vibemqctl asks for a "PASSWORD", which is never logged. If the value ends with ",...", it is a
+	 * list, and may be given several times.
+	 */
 	const char *name;  /* "filter": --filter for vibemqctl */
 	const char *value; /* what its value is, such as "FILTER"; NULL: it is a switch */
 	const char *help;
@@ -63,6 +73,9 @@ typedef struct {
 	bool        is_required;
 	bool        changes; /* with it, the command has VMQ_COMMAND_CHANGES */
 } VmqArgument;
+
+/* The name of the switch with which a command shows payloads. It needs VMQ_ASK_PAYLOADS. */
+#define VMQ_ARGUMENT_VALUES "values"
 
 typedef struct {
 	const char        *name;
@@ -87,6 +100,9 @@ typedef struct {
 /* `commands` ends with one that has no name, and is not copied. Call this in init(). */
 VMQ_EXPORT void vmq_commands_add(VmqHost *host, const VmqCommand *commands, void *state);
 
+/* Gives the answer of "status" another member, or takes it away if `value` is NULL. Copies both. */
+VMQ_EXPORT void vmq_status_set(const char *key, const char *value);
+
 /* ---- running a command ---- */
 
 typedef struct VmqAsk VmqAsk;
@@ -100,6 +116,9 @@ typedef void (*VmqLinesFunc)(VmqAsk *ask, VmqBytes lines, bool is_last, void *da
 typedef enum {
 	VMQ_ASK_MAY_CHANGE = 1, /* commands with VMQ_COMMAND_CHANGES are allowed */
 	VMQ_ASK_ONLY_HERE = 2,  /* no other node is asked */
+	VMQ_ASK_PAYLOADS =
+		4, /* VMQ_ARGUMENT_VALUES is allowed; it is with VMQ_ASK_ONLY_HERE, too */
+	VMQ_ASK_INTERNAL = 1 << 10, /* commands with VMQ_COMMAND_INTERNAL are allowed */
 } VmqAskFlags;
 
 /*
@@ -112,8 +131,18 @@ VMQ_EXPORT VmqAsk *vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags,
 VMQ_EXPORT void    vmq_ask_next(VmqAsk *ask);
 VMQ_EXPORT void    vmq_ask_free(VmqAsk *ask); /* accepts NULL */
 
+/* As vmq_ask_new(). If the command changes something, the log says that `who` has asked for it. */
+VMQ_EXPORT VmqAsk *vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
+                                  VmqLinesFunc on_lines, void *data);
+
 /* The last line for whoever gets an answer, with the version of the format of all lines. */
 #define VMQ_ANSWER_END "{\"type\":\"end\",\"format\":1}\n"
+
+/*
+ * How the line of an error begins. If all nodes refuse a request, their errors come together, as the
+ * only part of the answer.
+ */
+#define VMQ_ANSWER_ERROR "{\"type\":\"error\""
 
 /* ---- other nodes ---- */
 

@@ -75,8 +75,14 @@ typedef struct {
 	 * client has gone. After VMQ_PENDING this also means that the ticket needs no answer any
 	 * more.
 	 */
-	void          *plugin_data;
-	GDestroyNotify free_plugin_data;
+	union {
+		void *plugin_data;
+		void *kept VMQ_DEPRECATED_FOR(plugin_data);
+	};
+	union {
+		GDestroyNotify free_plugin_data;
+		GDestroyNotify forget VMQ_DEPRECATED_FOR(free_plugin_data);
+	};
 
 	/*
 	 * The plugin may set these with VMQ_ALLOW, but not with a ticket: data about the client,
@@ -89,6 +95,9 @@ typedef struct {
 	void          *client_data;
 	GDestroyNotify free_client_data;
 	int64_t        valid_ms;
+
+	/* on_connect may note how it checks the client, with any verdict. on_review gets it back. */
+	uint16_t checked_by;
 } VmqConnect;
 
 typedef enum { VMQ_ACCESS_PUBLISH, VMQ_ACCESS_SUBSCRIBE } VmqAccessKind;
@@ -104,7 +113,23 @@ typedef struct {
 	bool             has_lost_data; /* a plugin had set client_data, but the client has gone */
 	bool             is_question; /* an operator asks: the plugin does not log or count it */
 	const char      *why;   /* set by the plugin with VMQ_DENY, for the log; a static string */
+
+	/* See on_review. With `is_review`, `is_question` is set, too. */
+	bool is_review;   /* the broker asks about a subscription, message or will that it has */
+	bool is_delivery; /* a review of a message for the client: `topic` is its topic name */
+	bool is_absent;   /* a review of a session without a connection, so without client_data */
+
+	/* A plugin with on_review may set these with VMQ_DENY. */
+	bool is_tolerated; /* the subscription is accepted; a client connects without its will */
+	bool is_partial;   /* the client may read some topics that the filter matches */
 } VmqAccess;
+
+/* The user of a connection or of a session. */
+typedef struct {
+	const VmqClient *client;
+	bool             is_absent;  /* the session has no connection; its listener may be NULL */
+	uint16_t         checked_by; /* of VmqConnect; 0 if the client is absent */
+} VmqReview;
 
 /*
  * A client that was let in, and gets its session next. Other nodes may have a connection of the same
@@ -129,6 +154,16 @@ typedef struct {
 	 * It is called with `data` on the client's worker.
 	 */
 	uint64_t (*get_left)(void *data);
+
+	/* Nobody has checked its user name, so a client with another one may take its place. */
+	bool is_unchecked;
+
+	/*
+	 * The plugin may set this. It is called with `data` on the client's worker when the client was let
+	 * in, and returns a stamp by which all nodes order its connections. The session keeps that, so a
+	 * Clean Start ends only older sessions (move.h).
+	 */
+	VmqStamp (*get_stamp)(void *data);
 } VmqClaim;
 
 /* Unused hooks are NULL. */
@@ -223,14 +258,30 @@ typedef struct {
 	 * Control thread.
 	 */
 	VmqVerdict (*on_choose_node)(void *state, const char *task);
+
+	/*
+	 * Decision: whether the user could still log in. VMQ_DENY: no, so the connection is closed
+	 * without its will, and the session gets no messages. VMQ_NEXT: the plugin does not check
+	 * this name. After both, another user name may replace the session. It runs on the client's
+	 * worker: after the start and each reload, and when a client gets its session.
+	 *
+	 * If a plugin has this hook, on_authorize is asked again about existing subscriptions, too,
+	 * and about each message for a session with a subscription that it denies.
+	 */
+	VmqVerdict (*on_review)(void *state, const VmqReview *review);
+
+	/* No plugin waits any more, so a node has what its cluster knows. Once, on the control thread. */
+	void (*on_ready)(void *state);
 } VmqHooks;
 
 #define VMQ_HOOKS_INIT .size = sizeof(VmqHooks)
 
 /*
- * Answers a request for which a hook returned VMQ_PENDING. Call it once for each ticket. `verdict`
- * is anything but VMQ_PENDING. `reason` and `why` are those of VmqConnect. The broker frees
- * `reply`.
+ * Answers a request for which a hook returned VMQ_PENDING. Call it once for each ticket. `reason`
+ * and `why` are those of VmqConnect. The broker frees `reply`.
+ *
+ * VMQ_PENDING is only for a ticket of on_connect: the broker frees `plugin_data` and calls that hook
+ * of the same plugin again, with a new ticket. So it can set what a ticket cannot carry.
  *
  * Threads: any.
  */

@@ -16,7 +16,7 @@ G_BEGIN_DECLS
 typedef enum { VMQ_HTTP_COMPLETE, VMQ_HTTP_NEED_MORE, VMQ_HTTP_INVALID } VmqHttpResult;
 
 typedef struct {
-	VmqBytes method, target; /* the target begins with '/' */
+	VmqBytes method, target; /* the target begins with '/': "http://host" is taken off */
 	VmqBytes fields;         /* all header fields, as they came */
 	bool     is_version_1_0; /* not 1.1: the answer must not be chunked */
 } VmqHttpRequest;
@@ -30,6 +30,9 @@ VMQ_EXPORT VmqHttpResult vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request,
  */
 VMQ_EXPORT bool vmq_http_next_field(const VmqHttpRequest *request, const char *name,
                                     VmqBytes *value);
+
+/* The host that a request of vmq_http_parse() is for: that of its target, or else the field Host. */
+VMQ_EXPORT bool vmq_http_get_host(const VmqHttpRequest *request, VmqBytes *host);
 
 /* Whether a list of tokens, in one field or several, has `token`, in any case. */
 VMQ_EXPORT bool vmq_http_has_token(const VmqHttpRequest *request, const char *name,

@@ -31,7 +31,8 @@ typedef struct {
 	 * Returns when the units are safe, or the first ones: it sets `n` to their number. They
 	 * must come back in this order, and after a crash each of them whole or not at all. If the
 	 * number is 0, because there is no space now, it is called again a second later, and
-	 * acknowledgements wait. If it returns false, the broker ends at once, because it could not
+	 * meanwhile the broker refuses what it would have to keep. If it returns false,
+	 * the broker ends at once, because it could not
 	 * keep its promises any more. The plugin has logged the reason of both.
 	 */
 	bool (*commit)(void *store, const VmqBytes *units, size_t *n);
@@ -98,14 +99,15 @@ VMQ_EXPORT uint64_t vmq_journal_count_needed(VmqHost *host, uint64_t large);
  */
 VMQ_EXPORT bool vmq_journal_replay_again(VmqHost *host);
 
-/* Whether a round begins with this unit. Threads: any. */
+/* Whether a round begins, or ends, with this unit. No unit does both. Threads: any. */
 VMQ_EXPORT bool vmq_journal_begins_round(VmqBytes unit);
+VMQ_EXPORT bool vmq_journal_ends_round(VmqBytes unit);
 
 /*
  * From now on, everything is written to this journal. `interval_ms` is the time between two
  * commits. If it is 0, the next commit begins when the last one has ended, and clients get their
- * acknowledgements when what they say is safe. Otherwise acknowledgements do not wait, and a crash
- * loses what was written in this time.
+ * acknowledgements when what they say is safe. Otherwise acknowledgements wait only for a follower
+ * (see below), and a crash loses what was written in this time.
  *
  * There can be one journal. If there is one already, the function returns false.
  *
@@ -125,12 +127,41 @@ VMQ_EXPORT void vmq_journal_set_full(VmqHost *host, bool is_full);
 VMQ_EXPORT bool vmq_journal_is_full(void); /* any thread */
 
 /*
+ * So many bytes could still be committed until the journal is full. A retained message with QoS 0 that
+ * does not fit behind those that wait stays in memory, and is written later. Other messages may take
+ * `n_reserve` more, and are refused beyond that. Without this call there is no such limit.
+ *
+ * Threads: that of VmqJournalOps, and control in init().
+ */
+VMQ_EXPORT void vmq_journal_set_room(VmqHost *host, uint64_t n_bytes, uint64_t n_reserve);
+
+/* Whether a message of this size with QoS 1 or 2 would fit now. Threads: any worker. */
+VMQ_EXPORT bool vmq_journal_has_room(uint64_t n_bytes);
+
+/*
+ * If that room is not enough, any worker calls `func` with the store of vmq_journal_open(). It returns
+ * for how many more bytes the plugin could get room now: others may take the free space of a disk at any time.
+ *
+ * Threads: control, in init().
+ */
+VMQ_EXPORT void vmq_journal_set_more_room(VmqHost *host, uint64_t (*func)(void *store));
+
+/*
  * How many bytes the broker has written again in rounds since it was started. What it writes besides
  * is new.
  *
  * Threads: that of VmqJournalOps.
  */
 VMQ_EXPORT uint64_t vmq_journal_copied(VmqHost *host);
+
+/*
+ * The format of units has a version: the highest one that this broker reads, and the one that it
+ * writes, also for sessions that move. Send units only to a broker that reads their format.
+ *
+ * Threads: any.
+ */
+VMQ_EXPORT unsigned vmq_journal_format_read(void);
+VMQ_EXPORT unsigned vmq_journal_format_written(void);
 
 /*
  * Whether there is a journal: from on_started on, this does not change. Threads: control.
@@ -148,6 +179,12 @@ VMQ_EXPORT bool vmq_journal_exists(void);
  */
 VMQ_EXPORT uint64_t vmq_journal_mark(void);
 VMQ_EXPORT bool     vmq_journal_is_safe(uint64_t mark);
+
+/*
+ * Whether the journal has got both messages, and `first` before `second`, also before a restart. Those
+ * of one worker are in the order in which it has published or sent them. Threads: any.
+ */
+VMQ_EXPORT bool vmq_journal_has_before(const VmqMsg *first, const VmqMsg *second);
 
 /*
  * While a process stands in for a node of a cluster that is dead, it has a journal of its own,
@@ -206,6 +243,18 @@ VMQ_EXPORT void vmq_journal_follow(VmqHost *host, const VmqFollowerOps *ops, voi
  */
 VMQ_EXPORT uint64_t vmq_journal_follow_begin(VmqHost *host);
 
+/*
+ * Asks for one more round, which begins after the present one. Rounds also come by themselves, often
+ * enough for a follower that keeps the units as they came.
+ */
+VMQ_EXPORT void vmq_journal_follow_round(VmqHost *host);
+
+/*
+ * A round pauses while the journal is 8 MiB ahead both of this position and of the one that is safe.
+ * So a follower that counts only when its copy is complete can say how far it has come until then.
+ */
+VMQ_EXPORT void vmq_journal_follow_pace(VmqHost *host, uint64_t position);
+
 typedef enum {
 	VMQ_FOLLOW_ALONE, /* acknowledgements do not wait for the follower */
 	VMQ_FOLLOW_SAFE,  /* they wait until it has what they say */
@@ -239,6 +288,12 @@ VMQ_EXPORT bool vmq_journal_copy_add_unit(VmqJournalCopy *copy, VmqBytes unit);
 /* Those of clients. It looks at all of them. */
 VMQ_EXPORT unsigned vmq_journal_copy_count_sessions(const VmqJournalCopy *copy);
 
+/* Also those that were moving to another node. `mount` is NULL if the client has none. */
+VMQ_EXPORT void vmq_journal_copy_foreach_session(const VmqJournalCopy *copy,
+                                                 void (*func)(const char *client_id,
+                                                              const char *mount, void *data),
+                                                 void *data);
+
 /*
  * If the broker has gone on elsewhere, from a copy, the journal there has a higher version than the one
  * that it had before. A copy has the same as its original, or a lower one. A version is a VmqStamp.
@@ -251,10 +306,36 @@ VMQ_EXPORT uint64_t vmq_journal_copy_get_version(const VmqJournalCopy *copy);
  */
 VMQ_EXPORT GBytes *vmq_journal_copy_pack(VmqJournalCopy *copy);
 
+/* The format of those units: see vmq_journal_format_read(). */
+VMQ_EXPORT unsigned vmq_journal_copy_get_format(const VmqJournalCopy *copy);
+
 /*
  * Answers VmqFollowerOps.fetch: the broker starts with what the copy has, which it frees. NULL: with
  * what its journal has.
  */
 VMQ_EXPORT void vmq_journal_restore(VmqHost *host, VmqJournalCopy *copy);
+
+/*
+ * Answers it, too: the broker starts with nothing. The first unit that it writes leaves a journal that
+ * is whole and empty.
+ */
+VMQ_EXPORT void vmq_journal_restore_empty(VmqHost *host);
+
+typedef enum {
+	VMQ_JOURNAL_EMPTY, /* it has no session, sink or retained message */
+	VMQ_JOURNAL_WHOLE,
+	VMQ_JOURNAL_DAMAGED, /* units are lost, or it was being filled from a copy */
+} VmqJournalFound;
+
+/* What the journal had when the broker was started. Threads: control, from fetch() on. */
+VMQ_EXPORT VmqJournalFound vmq_journal_get_found(VmqHost *host);
+
+/*
+ * Takes what the journal had, for vmq_journal_copy_pack(); never NULL. The disk still has it until
+ * fetch() is answered, which then takes a copy or vmq_journal_restore_empty().
+ *
+ * Threads: control, from fetch() until that is answered.
+ */
+VMQ_EXPORT VmqJournalCopy *vmq_journal_take_copy(VmqHost *host);
 
 G_END_DECLS

@@ -12,6 +12,9 @@
  * The area is the part of the program that writes the line, such as "cluster". The log never
  * contains payloads or passwords.
  *
+ * Write text that a client has chosen as client=%s, user=%s, topic=%s, filter=%s or group=%s in the
+ * format, or with %.*s. Such values are escaped and shortened, so they cannot imitate other fields.
+ *
  * Threads: any.
  */
 #pragma once
@@ -74,5 +77,14 @@ VMQ_EXPORT void vmq_log_limited(VmqLogLimit *limit, unsigned interval_ms, VmqLog
 		vmq_log_limited(&limit_, interval_ms, level, area, __VA_ARGS__); \
 	}                                                                        \
 	G_STMT_END
+
+/* The earlier names of VmqLogLimit and vmq_log_limit_allows(). */
+typedef struct {
+	int64_t  next_us;
+	unsigned held;
+} VmqLogGate;
+
+VMQ_EXPORT bool vmq_log_gate(VmqLogGate *gate, unsigned interval_ms, unsigned *held)
+	VMQ_DEPRECATED_FOR(vmq_log_limit_allows);
 
 G_END_DECLS

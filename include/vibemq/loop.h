@@ -61,8 +61,30 @@ VMQ_EXPORT void vmq_retire(void *data, GDestroyNotify destroy);
 /*
  * For work that is slow or may block, such as reading a file or checking a password. Calls
  * work(data) on a thread that is not a worker, and then done(data) on the worker that called
- * vmq_offload().
+ * vmq_offload(). A job that begins while the broker ends may still run during the plugin's exit(),
+ * and done() after it.
  */
 VMQ_EXPORT void vmq_offload(VmqInvokeFunc work, VmqInvokeFunc done, void *data);
+
+/*
+ * A thread of its own, for jobs that may block, must keep their order, and must not wait behind those
+ * of vmq_offload(). Free it in exit() at the latest; that waits for its jobs, and accepts NULL.
+ */
+typedef struct VmqSerial VmqSerial;
+
+VMQ_EXPORT VmqSerial *vmq_serial_new(void);
+VMQ_EXPORT void       vmq_serial_free(VmqSerial *serial);
+
+/*
+ * Calls work(data) on that thread, and then done(data) on this worker: also after vmq_serial_free(),
+ * and after exit(). Returns the number of the job; the first one has 1.
+ *
+ * Threads: any worker. Any thread if `done` is NULL.
+ */
+VMQ_EXPORT uint64_t vmq_serial_add(VmqSerial *serial, VmqInvokeFunc work, VmqInvokeFunc done,
+                                   void *data);
+
+/* Blocks until work() of that job has returned; for 0 not at all. Threads: any but its own. */
+VMQ_EXPORT void vmq_serial_wait(VmqSerial *serial, uint64_t job);
 
 G_END_DECLS

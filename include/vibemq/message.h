@@ -117,6 +117,15 @@ VMQ_EXPORT VmqAddr     vmq_msg_get_publisher(const VmqMsg *msg); /* as in VmqDra
 /* The seconds until the message expires; 0: it has expired; VMQ_NO_EXPIRY: it never does. */
 VMQ_EXPORT uint32_t vmq_msg_get_expiry_s(const VmqMsg *msg);
 
+/*
+ * Whether limits.check_retain_source keeps this retained message from new subscribers, which is then
+ * counted. A plugin that passes stored messages on asks this for each. Threads: any worker.
+ */
+VMQ_EXPORT bool vmq_msg_is_withheld(const VmqMsg *msg);
+
+/* The identifier of the client that published this retained message; NULL: it is not known. */
+VMQ_EXPORT const char *vmq_msg_get_client_id(const VmqMsg *msg);
+
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(VmqMsg, vmq_msg_unref)
 
 G_END_DECLS

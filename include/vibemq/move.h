@@ -52,10 +52,13 @@ typedef void (*VmqRecordsFunc)(VmqBytes records, void *data);
 
 /*
  * Calls `func` for each session of this worker that is at home here. It must not change any. Returns how many
- * shared groups this worker keeps messages for, which do not move (limits.durable_groups).
+ * shared groups this worker keeps messages for, which `func` does not get (limits.durable_groups).
  */
 typedef void (*VmqSessionFunc)(const char *client_id, const char *mount, void *data);
 VMQ_EXPORT unsigned vmq_sessions_foreach(VmqSessionFunc func, void *data);
+
+/* The same for the queues of these groups. With these names they move like sessions. */
+VMQ_EXPORT void vmq_keepers_foreach(VmqSessionFunc func, void *data);
 
 /* ---- the old node ---- */
 
@@ -63,7 +66,7 @@ typedef enum {
 	VMQ_LEAVE_NO_SESSION, /* or its client is connected */
 	VMQ_LEAVE_OTHER_USER, /* the session belongs to another user name, and stays */
 	VMQ_LEAVE_ARRIVING,   /* it moves to this node, and vmq_session_end_move() was not called */
-	VMQ_LEAVE_FULL,       /* has_room() returned false: it stays until the plugin tries again */
+	VMQ_LEAVE_FULL,       /* has_room() returned false, or the disk takes no write: it stays for now */
 	VMQ_LEAVE_DONE,
 } VmqLeaveResult;
 
@@ -81,13 +84,36 @@ VMQ_EXPORT VmqLeaveResult vmq_session_leave(const VmqSessionOwner *owner, const 
 
 /*
  * Passes the messages that have waited to each(), with `each_data`, and goes on with the move. Returns
- * false if there is no such session.
+ * false if there is no such session. If `each` is NULL, on_message() gets them, and must not keep them.
  */
 VMQ_EXPORT bool vmq_session_leave_again(const char *move, const VmqMoveOps *ops, void *data,
                                         VmqRecordsFunc each, void *each_data, VmqAddr *session);
 
+/* In place of that, if the new node is gone. Messages for shared groups go to other members. */
+VMQ_EXPORT void vmq_session_forget(const char *move);
+
 /* The client has connected to another node with Clean Start. Never returns VMQ_LEAVE_ARRIVING. */
 VMQ_EXPORT VmqLeaveResult vmq_session_end(const VmqSessionOwner *owner);
+
+/*
+ * The same for a Clean Start that may be long ago (VmqClaim.get_stamp). A session that was used since
+ * then stays: the result is VMQ_LEAVE_NO_SESSION, and *newer is set to its stamp. An older one whose client is
+ * connected ends with that connection.
+ */
+VMQ_EXPORT VmqLeaveResult vmq_session_end_before(const VmqSessionOwner *owner, VmqStamp stamp,
+                                                 VmqStamp *newer);
+
+/*
+ * Whether that Clean Start would have been refused here: another user name has a session with the client
+ * identifier, which has begun before it and cannot be replaced.
+ */
+VMQ_EXPORT bool vmq_session_precedes(const VmqSessionOwner *owner, VmqStamp stamp);
+
+/*
+ * If so, on any node: ends the session that this Clean Start has begun, and closes its connection. Returns
+ * false if there is no session with the client identifier at all.
+ */
+VMQ_EXPORT bool vmq_session_give_way(const VmqSessionOwner *owner, VmqStamp stamp);
 
 /* Describes a message for vmq_session_add(), in one part. */
 VMQ_EXPORT void vmq_session_pack(VmqAddr session, VmqMsg *msg, const VmqGrant *grant,
@@ -97,11 +123,13 @@ VMQ_EXPORT void vmq_session_pack(VmqAddr session, VmqMsg *msg, const VmqGrant *g
 
 /*
  * Takes the first part. If the client already has a session here, the two are merged: that one gets the
- * subscriptions and the messages, also those with VMQ_MOVE_DROP.
+ * subscriptions and the messages, also those with VMQ_MOVE_DROP. But a session that was last used before
+ * the Clean Start of the other one ends. If the user names differ, and the session here has the later Clean
+ * Start, it ends with its connection.
  *
  * Returns false if `ops` will not be called, because the session here is arriving from a third node, or
  * ends with its connection. False also if the records are malformed, or the session here is that of
- * another user name; then `session` is VMQ_ADDR_NONE.
+ * another user name or of a later Clean Start; then `session` is VMQ_ADDR_NONE.
  */
 VMQ_EXPORT bool vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data,
                                    VmqAddr *session);
@@ -123,6 +151,12 @@ VMQ_EXPORT bool vmq_session_find(const char *client_id, const char *mount, VmqAd
  * shared groups go to other members, and the rest is dropped.
  */
 VMQ_EXPORT void vmq_session_add(VmqAddr session, VmqBytes records);
+
+/*
+ * For a move whose `ops` are not called: until each pin is taken out again, the session cannot leave
+ * (VMQ_LEAVE_ARRIVING). The journal does not keep pins.
+ */
+VMQ_EXPORT void vmq_session_pin(VmqAddr session, bool is_pinned);
 
 /* Gives a message to the session that was kept with VMQ_MOVE_KEEP. */
 VMQ_EXPORT void vmq_session_give(VmqAddr session, VmqMsg *msg, const VmqGrant *grant);

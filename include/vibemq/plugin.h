@@ -37,7 +37,7 @@ typedef struct {
 	const char *name;
 	const char *summary;
 
-	/* The options of the plugin's section, besides `name` and `path`; NULL: none. */
+	/* The options of the plugin's section, besides `name` and `file`; NULL: none. */
 	const VmqOption *options;
 
 	const VmqHooks *hooks; /* NULL: none */

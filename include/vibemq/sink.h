@@ -65,6 +65,24 @@ VMQ_EXPORT void vmq_sink_send_kept(VmqAddr sink, VmqMsg *msg);
 VMQ_EXPORT void vmq_subscribe(VmqAddr sink, const char *filter, const VmqGrant *grant);
 VMQ_EXPORT void vmq_unsubscribe(VmqAddr sink, const char *filter);
 
+/*
+ * For a sink that relays to another node, and has very many plain filters. Each takes about
+ * VMQ_BULK_FILTER_BYTES, because only a hash of it is kept. The grant has QoS 2, VMQ_GRANT_RELAY and
+ * VMQ_GRANT_RETAIN_AS_PUBLISHED. The journal keeps a few wider filters in place of these, and
+ * on_restore gets them among the others.
+ *
+ * vmq_bulk_subscribe() returns false if the filter is very long, or has its wildcards at other
+ * places than too many others: use vmq_subscribe() then. vmq_bulk_end_list() removes the filters
+ * that were not subscribed to again since the last vmq_bulk_begin_list().
+ */
+#define VMQ_BULK_FILTER_BYTES 24
+
+VMQ_EXPORT bool   vmq_bulk_subscribe(VmqAddr sink, const char *filter);
+VMQ_EXPORT void   vmq_bulk_unsubscribe(VmqAddr sink, const char *filter);
+VMQ_EXPORT void   vmq_bulk_begin_list(VmqAddr sink);
+VMQ_EXPORT void   vmq_bulk_end_list(VmqAddr sink);
+VMQ_EXPORT size_t vmq_bulk_count(VmqAddr sink);
+
 /* Whether the sink also gets every retained message that is published on this node. */
 VMQ_EXPORT void vmq_sink_want_retained(VmqAddr sink, bool wanted);
 
@@ -167,5 +185,21 @@ VMQ_EXPORT void vmq_throttle_update(VmqThrottle *throttle);
 VMQ_EXPORT void vmq_throttle_release(VmqThrottle *throttle);
 
 VMQ_EXPORT bool vmq_throttle_is_idle(const VmqThrottle *throttle); /* no publisher is throttled */
+
+/*
+ * A set of publishers that the broker does not read from until vmq_held_let_go() releases them all.
+ * Unlike with a throttle, the plugin chooses them. vmq_held_add() returns false for VMQ_ADDR_NONE,
+ * and for a publisher that is in the set. vmq_held_free() accepts NULL, and releases nobody.
+ *
+ * Threads: any worker, one at a time.
+ */
+typedef struct VmqHeld VmqHeld;
+
+VMQ_EXPORT VmqHeld *vmq_held_new(void) VMQ_DEPRECATED_FOR(vmq_throttle_new);
+VMQ_EXPORT void     vmq_held_free(VmqHeld *held);
+VMQ_EXPORT bool     vmq_held_add(VmqHeld *held, VmqAddr publisher);
+VMQ_EXPORT bool     vmq_held_has(const VmqHeld *held, VmqAddr publisher);
+VMQ_EXPORT bool     vmq_held_is_empty(const VmqHeld *held);
+VMQ_EXPORT void     vmq_held_let_go(VmqHeld *held);
 
 G_END_DECLS

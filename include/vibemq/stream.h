@@ -47,6 +47,9 @@ VMQ_EXPORT VmqStream *vmq_stream_connect(const char *address, const VmqStreamEve
 VMQ_EXPORT VmqStream *vmq_stream_connect_inside(const VmqStreamEvents *events, void *data,
                                                 GError **error);
 
+/* Takes over a connected Unix socket that does not block. The stream is open at once. */
+VMQ_EXPORT VmqStream *vmq_stream_adopt(int fd, const VmqStreamEvents *events, void *data);
+
 VMQ_EXPORT void        vmq_stream_write(VmqStream *stream, VmqBytes bytes); /* copies the bytes */
 VMQ_EXPORT size_t      vmq_stream_get_unsent(const VmqStream *stream);
 VMQ_EXPORT uint64_t    vmq_stream_get_sent(const VmqStream *stream);    /* bytes since the start */
@@ -97,6 +100,18 @@ typedef struct {
 /* Reads the files. NULL with `error`, which names the file, if one cannot be used. */
 VMQ_EXPORT VmqTls *vmq_tls_new_for_server(const VmqTlsServer *server, GError **error);
 VMQ_EXPORT void    vmq_tls_free(VmqTls *tls); /* accepts NULL; streams keep what they need */
+
+/*
+ * The same for accepting connections, with VMQ_TLS_ACCEPT. `cert` and `key` are PEM files, of which
+ * the first has the chain, too. Clients need no certificate.
+ */
+VMQ_EXPORT VmqTls *vmq_tls_new_with_certificate(const char *cert, const char *key, GError **error);
+
+/*
+ * The protocol that a VmqTls of vmq_tls_new_for_server() names in its handshakes (ALPN). Call this
+ * before the first stream uses it. False: the name is empty, or longer than 255 bytes.
+ */
+VMQ_EXPORT bool vmq_tls_set_alpn(VmqTls *tls, const char *protocol);
 
 typedef enum {
 	VMQ_TLS_CONNECT,         /* this end has called vmq_stream_connect() */

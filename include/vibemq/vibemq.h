@@ -3,3 +3,4 @@
 #pragma once
 
 #include <vibemq/plugin.h>
+#include <vibemq/text.h>

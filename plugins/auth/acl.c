@@ -9,6 +9,7 @@ acl_new(void)
 	acl->all = g_ptr_array_new_with_free_func(rights_free);
 	acl->users = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                   (GDestroyNotify) g_ptr_array_unref);
+	acl->roles = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	acl->anonymous = g_ptr_array_new();
 	acl->authenticated = g_ptr_array_new();
 	return acl;
@@ -22,6 +23,7 @@ acl_free(Acl *acl)
 	g_ptr_array_unref(acl->anonymous);
 	g_ptr_array_unref(acl->authenticated);
 	g_hash_table_unref(acl->users);
+	g_hash_table_unref(acl->roles);
 	g_ptr_array_unref(acl->all);
 	g_free(acl);
 }
@@ -94,7 +96,8 @@ acl_denies(const Acl *acl, const char *topic, const FilterNames *names)
 	const GPtrArray *own = get_own(acl, names);
 
 	return any_denies(get_common(acl, names), topic, names) ||
-	       (own != NULL && any_denies(own, topic, names));
+	       (own != NULL && any_denies(own, topic, names)) ||
+	       (acl->given != NULL && any_denies(acl->given, topic, names));
 }
 
 bool
@@ -104,7 +107,8 @@ acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *
 	const GPtrArray *common = get_common(acl, names);
 	const GPtrArray *own = get_own(acl, names);
 
-	if (any_denies(common, topic, names) || (own != NULL && any_denies(own, topic, names))) {
+	if (any_denies(common, topic, names) || (own != NULL && any_denies(own, topic, names)) ||
+	    (acl->given != NULL && any_denies(acl->given, topic, names))) {
 		*why = "the acl denies it";
 		return false;
 	}
@@ -114,14 +118,50 @@ acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const char *
 	}
 	if (any_grants(common, kind, topic, names) ||
 	    (own != NULL && any_grants(own, kind, topic, names)) ||
+	    (acl->given != NULL && any_grants(acl->given, kind, topic, names)) ||
 	    (extra != NULL && rights_grant(extra, kind, topic, names)))
 		return true;
 	if (acl->patterns != NULL) {
 		*why = ask_patterns(acl->patterns, kind, topic, names);
 		return *why == NULL;
 	}
-	*why = common->len == 0 && own == NULL && extra == NULL
+	*why = common->len == 0 && own == NULL && extra == NULL && acl->given == NULL
 	               ? "the acl has nothing for this client"
 	               : "the acl does not grant it";
 	return false;
+}
+
+static bool
+any_grants_some(const GPtrArray *all, const char *filter, const FilterNames *names)
+{
+	for (unsigned i = 0; all != NULL && i < all->len; i++) {
+		if (rights_grant_some(all->pdata[i], filter, names))
+			return true;
+	}
+	return false;
+}
+
+static bool
+any_denies_all(const GPtrArray *all, const char *filter, const FilterNames *names)
+{
+	for (unsigned i = 0; all != NULL && i < all->len; i++) {
+		if (rights_deny_all(all->pdata[i], filter, names))
+			return true;
+	}
+	return false;
+}
+
+bool
+acl_allows_some(const Acl *acl, const Rights *extra, const char *filter, const FilterNames *names)
+{
+	const GPtrArray *common = get_common(acl, names);
+	const GPtrArray *own = get_own(acl, names);
+
+	if (any_denies_all(common, filter, names) || any_denies_all(own, filter, names) ||
+	    any_denies_all(acl->given, filter, names))
+		return false;
+	return any_grants_some(common, filter, names) || any_grants_some(own, filter, names) ||
+	       any_grants_some(acl->given, filter, names) ||
+	       (extra != NULL && rights_grant_some(extra, filter, names)) ||
+	       (acl->patterns != NULL && rights_grant_some(acl->patterns, filter, names));
 }

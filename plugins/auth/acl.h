@@ -16,10 +16,17 @@
 
 typedef struct {
 	GPtrArray  *all;           /* owns the Rights that the others refer to */
+	GHashTable *roles;         /* the name of a role to its Rights */
 	GHashTable *users;         /* user name to GPtrArray of Rights */
 	GPtrArray  *anonymous;     /* Rights of clients without a user name */
 	GPtrArray  *authenticated; /* Rights of all clients with a user name */
 	Rights     *patterns;      /* of all clients; NULL: there is no second step */
+
+	/* As in mosquitto: a forbidden subscription or will is accepted, and has no forbidden effect. */
+	bool is_tolerant;
+
+	/* Only in a copy of the struct, for one question: further Rights of the user. */
+	const GPtrArray *given;
 } Acl;
 
 Acl *acl_new(void);      /* without any rights */
@@ -37,5 +44,9 @@ bool acl_allows(const Acl *acl, const Rights *extra, VmqAccessKind kind, const c
 
 /* Whether the client may not do it, whatever `extra` rights it has. */
 bool acl_denies(const Acl *acl, const char *topic, const FilterNames *names);
+
+/* False only if the client may read no topic that the filter matches. */
+bool acl_allows_some(const Acl *acl, const Rights *extra, const char *filter,
+                     const FilterNames *names);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Acl, acl_free)

@@ -5,9 +5,12 @@
  * The sources (source.h) decide who may connect, and the acl (acl.h) what a client may do. Every worker
  * reads them. A reload replaces them as a whole.
  */
+#include "accounts.h"
 #include "denials.h"
 #include "exchange.h"
 #include "http.h"
+#include "key_url.h"
+#include "manage.h"
 #include "settings.h"
 #include "tokens.h"
 
@@ -20,11 +23,10 @@ typedef struct {
 	VmqCounter          failed_reloads;
 } Auth;
 
-static const Policy *
-get_policy(const Auth *auth, const VmqClient *client)
+static const Settings *
+get_settings(const Auth *auth)
 {
-	return settings_get_policy(atomic_load_explicit(&auth->settings, memory_order_acquire),
-	                           client);
+	return atomic_load_explicit(&auth->settings, memory_order_acquire);
 }
 
 static VmqVerdict
@@ -38,19 +40,6 @@ log_denial(VmqVerdict verdict, const VmqConnect *connect)
 	return verdict;
 }
 
-/* Whether one of the first `n` sources knows the user. */
-static bool
-is_known(const Policy *policy, unsigned n, const char *username)
-{
-	for (unsigned i = 0; i < n; i++) {
-		const Source *source = policy->sources->pdata[i];
-
-		if (source->has_user != NULL && source->has_user(source, username))
-			return true;
-	}
-	return false;
-}
-
 static VmqVerdict
 ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 {
@@ -60,9 +49,10 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 		Source    *source = policy->sources->pdata[i];
 		VmqVerdict verdict = source->connect(source, connect, ticket);
 
+		connect->checked_by = source->kind;
 		/* The earlier sources did not see the user name of a token. */
 		if (verdict == VMQ_ALLOW && connect->username != NULL &&
-		    is_known(policy, i, connect->username))
+		    policy_has_user(policy, i, connect->username))
 			return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
 			                   "an earlier source has the user of the token");
 		if (verdict != VMQ_NEXT)
@@ -70,6 +60,7 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 		if (refusing == NULL && source->refuse != NULL)
 			refusing = source;
 	}
+	connect->checked_by = CHECKED_BY_NOBODY;
 	if (vmq_client_get_username(connect->client) == NULL)
 		return policy->allow_anonymous
 		               ? VMQ_ALLOW
@@ -85,10 +76,14 @@ decide(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 {
 	if (policy == NULL)
 		return source_deny(connect, VMQ_REASON_NOT_AUTHORIZED, "its listener was removed");
-	if (connect->auth_method != NULL)
+	if (connect->auth_method != NULL) {
+		connect->checked_by = CHECKED_BY_FILE;
 		return exchange_step(policy->scram, connect);
-	if (vmq_client_is_certified(connect->client))
-		return VMQ_ALLOW; /* TLS has checked the client */
+	}
+	if (vmq_client_is_certified(connect->client)) {
+		connect->checked_by = CHECKED_BY_TLS;
+		return VMQ_ALLOW;
+	}
 	return ask_sources(policy, connect, ticket);
 }
 
@@ -98,29 +93,118 @@ decide(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 static VmqVerdict
 auth_on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
 {
-	return log_denial(decide(get_policy(state, connect->client), connect, ticket), connect);
+	const Policy *policy = settings_get_policy(get_settings(state), connect->client);
+
+	return log_denial(decide(policy, connect, ticket), connect);
+}
+
+/* `acl` is that of the policy, perhaps with the roles of an account. */
+static VmqVerdict
+ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
+{
+	const FilterNames names = {.client_id = vmq_client_get_id(access->client),
+	                           .username = vmq_client_get_username(access->client)};
+	const Rights *own = access->client_data; /* tokens.h */
+	bool              had_token =
+		access->has_lost_data ||
+		(access->is_absent && policy_may_have_token_rights(policy, names.username));
+
+	if (had_token && !acl_denies(acl, access->topic, &names))
+		return VMQ_ALLOW; /* its token may have granted it */
+	if (!had_token && !policy->has_acl && own == NULL && acl->given == NULL)
+		return VMQ_NEXT;
+	if (acl_allows(acl, own, access->kind, access->topic, &names, &access->why))
+		return VMQ_ALLOW;
+	access->is_tolerated = acl->is_tolerant;
+	if (access->kind == VMQ_ACCESS_SUBSCRIBE && !access->is_delivery)
+		access->is_partial |= had_token || acl_allows_some(acl, own, access->topic, &names);
+	return VMQ_DENY;
+}
+
+static VmqVerdict
+authorize(const Policy *policy, VmqAccess *access)
+{
+	const Account *account = policy->accounts_at != 0
+	                                 ? accounts_find(vmq_client_get_username(access->client))
+	                                 : NULL;
+	AccountRights  rights;
+
+	/* Its connection is about to be closed. Until then it must not be rid of its roles. */
+	if (account == NULL && accounts_get_decoy() != NULL &&
+	    vmq_client_get_checked_by(access->client) == CHECKED_BY_ACCOUNT) {
+		access->why = "its user was removed";
+		return VMQ_DENY;
+	}
+	if (account == NULL || !account->is_limited)
+		return ask_acl(policy, policy->acl, access);
+	if (!accounts_get_rights(account, policy->acl, &rights)) {
+		access->why = "one of its roles is not known at this node";
+		return VMQ_DENY;
+	}
+
+	Acl acl = *policy->acl;
+
+	acl.given = &rights.all;
+	return ask_acl(policy, &acl, access);
+}
+
+/* For a session whose client may return at any listener. It is asked again then. */
+static VmqVerdict
+authorize_anywhere(const Settings *settings, VmqAccess *access)
+{
+	VmqVerdict verdict = VMQ_DENY;
+
+	for (unsigned i = 0; verdict == VMQ_DENY && i < settings->all->len; i++)
+		verdict = authorize(settings->all->pdata[i], access);
+	return verdict;
 }
 
 static VmqVerdict
 auth_on_authorize(void *state, VmqAccess *access)
 {
-	const Policy     *policy = get_policy(state, access->client);
-	const FilterNames names = {.client_id = vmq_client_get_id(access->client),
-	                           .username = vmq_client_get_username(access->client)};
+	const Settings *settings = get_settings(state);
+	const Policy   *policy = settings_get_policy(settings, access->client);
+	VmqVerdict      verdict = VMQ_DENY;
 
-	const Rights *own = access->client_data; /* tokens.h */
-
-	if (policy == NULL)
+	if (access->is_absent &&
+	    (policy == NULL || vmq_client_get_listener(access->client) == NULL))
+		verdict = authorize_anywhere(settings, access);
+	else if (policy != NULL)
+		verdict = authorize(policy, access);
+	else
 		access->why = "the client's listener was removed";
-	else if (access->has_lost_data && !acl_denies(policy->acl, access->topic, &names))
-		return VMQ_ALLOW; /* its token had granted it */
-	else if (!policy->has_acl && own == NULL)
-		return VMQ_NEXT;
-	else if (acl_allows(policy->acl, own, access->kind, access->topic, &names, &access->why))
-		return VMQ_ALLOW;
-	if (!access->is_question)
+	if (verdict == VMQ_DENY && access->is_delivery)
+		denials_count_delivery();
+	else if (verdict == VMQ_DENY && !access->is_question)
 		denials_log_access(access);
-	return VMQ_DENY;
+	return verdict;
+}
+
+static unsigned
+count_knowing(const Settings *settings, const char *username)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < settings->all->len; i++)
+		n += policy_may_know(settings->all->pdata[i], username, 0);
+	return n;
+}
+
+/* Passwords and tokens are not kept, so this can only tell whether their source and the name remain. */
+static VmqVerdict
+auth_on_review(void *state, const VmqReview *review)
+{
+	const Settings *settings = get_settings(state);
+	const Policy   *policy = settings_get_policy(settings, review->client);
+	const char     *username = vmq_client_get_username(review->client);
+
+	if (username == NULL && count_knowing(settings, NULL) == settings->all->len)
+		return VMQ_NEXT;
+	if (review->is_absent)
+		return count_knowing(settings, username) > 0 ? VMQ_ALLOW : VMQ_DENY;
+	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)
+		return VMQ_ALLOW; /* without a policy, it can do nothing anyway */
+	return policy_may_know(policy, username, review->checked_by) ? VMQ_ALLOW : VMQ_DENY;
 }
 
 static bool
@@ -132,6 +216,46 @@ auth_on_check(const VmqConf *conf, GError **error)
 		return false;
 	settings_warn(settings, conf);
 	return true;
+}
+
+/* Listeners that have the same files as the others do not change a digest. */
+static void
+tell_digests(const Settings *settings)
+{
+	const Policy *common = settings->policy;
+	uint32_t      of_passwd = common->passwd_digest, of_acl = common->acl_digest;
+	char          text[sizeof("12345678")];
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->passwd_digest != common->passwd_digest)
+			of_passwd = of_passwd * 31 + policy->passwd_digest;
+		if (policy->acl_digest != common->acl_digest)
+			of_acl = of_acl * 31 + policy->acl_digest;
+	}
+	g_snprintf(text, sizeof(text), "%08x", of_passwd);
+	vmq_status_set("password_files", of_passwd != 0 ? text : "none");
+	g_snprintf(text, sizeof(text), "%08x", of_acl);
+	vmq_status_set("acl_files", of_acl != 0 ? text : "none");
+}
+
+/* Not in on_check: at the start, that comes before the journal and other nodes bring the users. */
+static void
+warn_if_no_accounts(const Settings *settings)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		n += policy->accounts_at != 0 && !policy->allow_anonymous && !policy->has_users;
+	}
+	if (n > 0 && !accounts_exist())
+		vmq_warn("auth",
+		         "only clients that TLS identifies can connect%s until there is a user: "
+		         "\"vibemqctl user add NAME\" makes one",
+		         n < settings->all->len ? " at some listeners" : "");
 }
 
 static void
@@ -147,13 +271,22 @@ auth_on_reload(void *state, const VmqConf *conf)
 		          error->message);
 		return;
 	}
+	key_url_start_all();
 	settings_close_removed(settings, atomic_load(&auth->settings));
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
+	tell_digests(settings);
+	warn_if_no_accounts(settings);
 	vmq_info("auth", "reloaded: users=%u", settings->n_users);
 }
 
+static void
+auth_on_ready(void *state)
+{
+	warn_if_no_accounts(get_settings(state));
+}
+
 static void *
-auth_init(G_GNUC_UNUSED VmqHost *host, const VmqConf *conf, GError **error)
+auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
 	Settings *settings = settings_load(conf, error);
 
@@ -163,9 +296,13 @@ auth_init(G_GNUC_UNUSED VmqHost *host, const VmqConf *conf, GError **error)
 	Auth *auth = g_new0(Auth, 1);
 
 	atomic_init(&auth->settings, settings);
+	tell_digests(settings);
+	accounts_start();
+	manage_start(host, &auth->settings);
 	denials_start();
 	checks_start();
 	http_start();
+	key_url_start_all();
 	auth->failed_reloads =
 		vmq_counter_register("vibemq_auth_reloads_failed_total",
 	                             "Reloads that left the old users and rights in force");
@@ -177,6 +314,7 @@ auth_exit(void *state)
 {
 	Auth *auth = state;
 
+	accounts_stop();
 	settings_free(atomic_load(&auth->settings));
 	g_free(auth);
 }
@@ -186,8 +324,10 @@ static const VmqHooks auth_hooks = {
 	.on_connect = auth_on_connect,
 	.on_auth = auth_on_connect,
 	.on_authorize = auth_on_authorize,
+	.on_ready = auth_on_ready,
 	.on_reload = auth_on_reload,
 	.on_check = auth_on_check,
+	.on_review = auth_on_review,
 };
 
 VMQ_PLUGIN_DEFINE(auth, "Who may connect, publish and subscribe", settings_options, &auth_hooks,

@@ -166,6 +166,49 @@ check_finish(Check *check, VmqReason reason, const char *why)
 	leave_running(pending);
 }
 
+/* ---- a client that may stay for a limited time ---- */
+
+typedef struct {
+	VmqAddr conn;
+	int64_t valid_ms;
+} Permit;
+
+/* Only worker 0 sends these, and mail keeps its order. So each worker needs one at a time. */
+static _Thread_local Permit permit;
+
+/* Takes a Permit, or NULL. */
+static void
+set_permit(void *data)
+{
+	permit = data != NULL ? *(Permit *) data : (Permit){0};
+	g_free(data);
+}
+
+void
+check_allow_for(Check *check, int64_t valid_ms)
+{
+	Pending  *pending = (Pending *) check;
+	VmqTicket ticket = pending->ticket;
+	Permit   *given = g_new(Permit, 1);
+
+	*given = (Permit){ticket.conn, valid_ms};
+	vmq_invoke(ticket.conn.worker, set_permit, given, g_free);
+	vmq_ticket_answer(ticket, VMQ_PENDING, VMQ_REASON_SUCCESS, NULL, NULL);
+	vmq_invoke(ticket.conn.worker, set_permit, NULL, NULL);
+	leave_running(pending);
+}
+
+VmqVerdict
+checks_use_permit(VmqConnect *connect, VmqTicket ticket)
+{
+	if (permit.valid_ms == 0 || !vmq_addr_equal(permit.conn, ticket.conn))
+		return VMQ_NEXT;
+	connect->valid_ms = permit.valid_ms;
+	return VMQ_ALLOW;
+}
+
+/* ---- the queue ---- */
+
 /*
  * The key of a client's checks in the queue: its IPv4 address, or the first 64 bits of its IPv6 address,
  * because whoever has one IPv6 address usually has the whole /64 network.

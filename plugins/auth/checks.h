@@ -55,3 +55,12 @@ VmqVerdict checks_add(Checks *checks, const Check *check, VmqConnect *connect, V
 
 /* Lets the client in if `why` is NULL. Otherwise `why` is a static string for the log. */
 void check_finish(Check *check, VmqReason reason, const char *why);
+
+/*
+ * Lets the client in, and has it disconnected after this time. A ticket cannot say so, so on_connect is
+ * called again, and has to return what checks_use_permit() says.
+ */
+void check_allow_for(Check *check, int64_t valid_ms);
+
+/* In on_connect: VMQ_ALLOW if this call is the one for check_allow_for(); else VMQ_NEXT. */
+VmqVerdict checks_use_permit(VmqConnect *connect, VmqTicket ticket);

@@ -23,7 +23,7 @@ typedef struct {
 static Denials table[N_DENIALS];
 
 static struct {
-	VmqCounter connects, publishes, subscribes;
+	VmqCounter connects, publishes, subscribes, deliveries;
 } counters;
 
 void
@@ -38,6 +38,15 @@ denials_start(void)
 	counters.subscribes =
 		vmq_counter_register("vibemq_auth_subscribes_denied_total",
 	                             "Subscriptions that the acl denied, or did not grant");
+	counters.deliveries =
+		vmq_counter_register("vibemq_auth_deliveries_denied_total",
+	                             "Messages withheld from a subscriber that may not read them");
+}
+
+void
+denials_count_delivery(void)
+{
+	vmq_counter_add(counters.deliveries, 1);
 }
 
 /*
@@ -89,18 +98,21 @@ void
 denials_log_access(const VmqAccess *access)
 {
 	bool        is_publish = access->kind == VMQ_ACCESS_PUBLISH;
-	const char *verb = is_publish ? "publish" : "subscribe";
+	const char *verb = is_publish             ? "publish denied"
+	                   : access->is_tolerated ? "subscribed, but gets only what it may read"
+	                                          : "subscribe denied";
 	const char *client_id = vmq_client_get_id(access->client);
 	const char *username = name_or_dash(vmq_client_get_username(access->client));
 	const char *address = vmq_client_get_address(access->client);
 	unsigned    n_suppressed = 0;
 
-	vmq_counter_add(is_publish ? counters.publishes : counters.subscribes, 1);
+	if (is_publish || !access->is_tolerated)
+		vmq_counter_add(is_publish ? counters.publishes : counters.subscribes, 1);
 	if (may_log(client_id, &n_suppressed))
-		vmq_info("auth",
-		         "%s denied: %s: client=%s user=%s address=%s topic=%s suppressed=%u", verb,
-		         access->why, client_id, username, address, access->topic, n_suppressed);
+		vmq_info("auth", "%s: %s: client=%s user=%s address=%s topic=%s suppressed=%u",
+		         verb, access->why, client_id, username, address, access->topic,
+		         n_suppressed);
 	else
-		vmq_debug("auth", "%s denied: %s: client=%s user=%s address=%s topic=%s", verb,
+		vmq_debug("auth", "%s: %s: client=%s user=%s address=%s topic=%s", verb,
 		          access->why, client_id, username, address, access->topic);
 }

@@ -20,3 +20,6 @@ void denials_log_connection(const char *client_id, const char *username, const c
 
 /* A publish or subscription that was denied because of access->why. */
 void denials_log_access(const VmqAccess *access);
+
+/* A message that a subscriber may not read. */
+void denials_count_delivery(void);

@@ -2,6 +2,7 @@
 #include "file.h"
 
 #include <vibemq/log.h>
+#include <vibemq/text.h>
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -64,4 +65,18 @@ file_warn_if_public(const char *path)
 
 	if (stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
 		vmq_warn("auth", "all users of this machine can read %s: chmod o-r it", path);
+}
+
+uint32_t
+file_digest(const char *path)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, NULL);
+	g_autoptr(GChecksum) checksum = g_checksum_new(G_CHECKSUM_SHA256);
+	uint32_t words[8];
+	gsize    size = sizeof(words);
+
+	for (VmqTextLine line; text != NULL && vmq_text_next(text, &line);)
+		g_checksum_update(checksum, (const guchar *) line.text, (gssize) line.size + 1);
+	g_checksum_get_digest(checksum, (guint8 *) words, &size);
+	return GUINT32_FROM_BE(words[0]);
 }

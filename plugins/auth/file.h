@@ -10,5 +10,8 @@
  */
 bool file_check(const VmqConf *conf, const char *key, const char *if_missing, GError **error);
 
+/* A short digest of the text of a file, whatever its encoding and its ends of lines are. */
+uint32_t file_digest(const char *path);
+
 /* For a file with secrets. */
 void file_warn_if_public(const char *path);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "hash.h"
 
+#include "argon2_hash.h"
 #include "base64.h"
 #include "scram.h"
 
 #include <crypt.h>
+#include <errno.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <string.h>
@@ -32,10 +34,13 @@ typedef struct {
 static bool
 parse_mosquitto(const char *text, MosquittoHash *hash)
 {
+	if (text[0] != '$' || (text[1] != '6' && text[1] != '7') || text[2] != '$')
+		return false;
+
 	const char *salt = text + strlen("$6$");
 
 	hash->iterations = 0;
-	if (g_str_has_prefix(text, "$7$")) {
+	if (text[1] == '7') {
 		char   *end;
 		guint64 iterations = g_ascii_strtoull(salt, &end, 10);
 
@@ -44,8 +49,6 @@ parse_mosquitto(const char *text, MosquittoHash *hash)
 			return false;
 		hash->iterations = (unsigned) iterations;
 		salt = end + 1;
-	} else if (!g_str_has_prefix(text, "$6$")) {
-		return false;
 	}
 
 	const char *dollar = strchr(salt, '$');
@@ -78,7 +81,52 @@ hash_is_known(const char *hash)
 	ScramVerifier verifier;
 
 	return parse_mosquitto(hash, &parsed) || scram_verifier_parse(hash, &verifier) ||
-	       is_crypt(hash);
+	       is_crypt(hash) || argon2_hash_find_fault(hash) == NULL;
+}
+
+/* MD5 has 32 digits, and the others more. */
+static bool
+has_hex_digest(const char *text)
+{
+	for (size_t n; *text != '\0'; text += MAX(n, 1)) {
+		n = strspn(text, "0123456789abcdefABCDEF");
+		if (n >= 32 && strcspn(text, "0123456789") < n)
+			return true;
+	}
+	return false;
+}
+
+/* SHA-1, SHA-256, RabbitMQ, SHA-384 and SHA-512, in Base64 without padding. */
+static bool
+is_digest_length(size_t n)
+{
+	return n == 27 || n == 43 || n == 48 || n == 64 || n == 86;
+}
+
+/* In either alphabet. */
+static bool
+has_base64_digest(const char *text)
+{
+	static const char alphabet[] = G_CSET_A_2_Z G_CSET_a_2_z G_CSET_DIGITS "+/-_";
+
+	for (size_t n; *text != '\0'; text += MAX(n, 1)) {
+		n = strspn(text, alphabet);
+		if ((n >= 27 && text[n] == '=') ||
+		    (is_digest_length(n) && strcspn(text, G_CSET_A_2_Z) < n))
+			return true;
+	}
+	return false;
+}
+
+bool
+hash_may_be_foreign(const char *text)
+{
+	const char *brace = text[0] == '{' ? strchr(text, '}') : NULL; /* {SSHA}, {bcrypt} */
+	bool has_fields = strchr(text, '$') != strrchr(text, '$'); /* PBKDF2$sha512$100000$... */
+
+	return text[0] == '$' || (text[0] != '\0' && text[strspn(text, "!*")] == '\0') ||
+	       (brace != NULL && strlen(brace) > 12) || (has_fields && strlen(text) >= 28) ||
+	       has_hex_digest(text) || has_base64_digest(text);
 }
 
 static bool
@@ -136,5 +184,27 @@ hash_verify(const char *hash, const char *password)
 		return verify_mosquitto(&parsed, password);
 	if (scram_verifier_parse(hash, &verifier))
 		return scram_verifier_matches(&verifier, password);
+	if (g_str_has_prefix(hash, ARGON2_HASH_PREFIX))
+		return argon2_hash_matches(hash, password);
 	return verify_crypt(hash, password);
+}
+
+char *
+hash_make(const char *password, GError **error)
+{
+	char               setting[CRYPT_GENSALT_OUTPUT_SIZE];
+	struct crypt_data *data = g_new0(struct crypt_data, 1);
+	char              *hash = NULL;
+
+	if (crypt_gensalt_rn("$y$", 0, NULL, 0, setting, sizeof setting) != NULL) {
+		const char *made = crypt_rn(password, setting, data, sizeof *data);
+
+		hash = made != NULL && made[0] == '$' ? g_strdup(made) : NULL;
+	}
+	if (hash == NULL)
+		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_FAILED,
+		            "cannot hash the password: %s", g_strerror(errno));
+	explicit_bzero(data, sizeof *data);
+	g_free(data);
+	return hash;
 }

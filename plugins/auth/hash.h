@@ -2,7 +2,7 @@
 /*
  * hash.h - checks a password against its hash
  *
- * Three kinds of hash are known:
+ * Four kinds of hash are known:
  *
  *   - those of crypt(5) that are not legacy: $y$ (yescrypt), $gy$ (gost-yescrypt), $7$ (scrypt),
  *     $2a$, $2b$, $2y$ (bcrypt), $6$ (sha512crypt) and $5$ (sha256crypt)
@@ -10,6 +10,7 @@
  *         $7$iterations$salt$hash    PBKDF2 with HMAC-SHA512
  *         $6$salt$hash               a single SHA512 of password and salt
  *   - verifiers of SCRAM-SHA-256 (scram.h)
+ *   - those of Argon2 (argon2_hash.h)
  *
  * crypt and mosquitto use $6$ and $7$ for different hashes. A hash of mosquitto is the Base64 of 64
  * bytes, so it ends with "==", and no hash of crypt contains "=".
@@ -25,6 +26,15 @@
 
 /* Whether the whole text is a hash of a known kind. */
 bool hash_is_known(const char *hash);
+
+/*
+ * Whether a text that is no known hash may be a hash of another program, a damaged one, or the mark
+ * of a locked account. Some random passwords look like that, too.
+ */
+bool hash_may_be_foreign(const char *text);
+
+/* A new hash, with yescrypt. It is as slow as hash_verify(). */
+char *hash_make(const char *password, GError **error);
 
 /* Takes the same time for right and wrong passwords. */
 bool hash_verify(const char *hash, const char *password);

@@ -2,22 +2,22 @@
 #include "http.h"
 
 #include "approvals.h"
-#include "file.h"
 #include "requests.h"
+#include "verdict.h"
+#include "wall_clock.h"
 #include "wipe.h"
 
 #include <vibemq/plugin.h>
 
-#include <curl/curl.h>
 #include <json-glib/json-glib.h>
-#include <openssl/err.h>
-#include <openssl/x509_vfy.h>
 #include <string.h>
+
+#define MAX_ANSWER 65536u
 
 /* Reference-counted: the source holds one reference, and every check holds one. */
 typedef struct {
-	RequestTarget target; /* owns its strings */
-	char         *host;   /* for the log: the URL may contain a password */
+	RequestTarget target;
+	bool          ignores_body, allows_204, allows_other_data;
 	VmqLogLimit   log_limit;
 
 	/* Worker 0 only. */
@@ -59,14 +59,22 @@ escape_1f(char *json)
 	return g_string_free(escaped, FALSE);
 }
 
-/* The address is without the port, which is another one for each connection. */
+/* Without the port, which is another one for each connection, and as inet_pton() reads it. */
+static char *
+strip_address(const char *address)
+{
+	if (*address != '[')
+		return g_strndup(address, strcspn(address, ":"));
+	address++;
+	if (g_str_has_prefix(address, "::ffff:") && strchr(address, '.') != NULL)
+		address += strlen("::ffff:"); /* IPv4 at a socket of IPv6 */
+	return g_strndup(address, strcspn(address, "%]"));
+}
+
 static char *
 describe_client(const Check *check)
 {
-	const char      *port = strrchr(check->address, ':');
-	g_autofree char *address =
-		port != NULL ? g_strndup(check->address, (gsize) (port - check->address))
-			     : g_strdup(check->address);
+	g_autofree char  *address = strip_address(check->address);
 	const char *const members[][2] = {{"client_id", check->client_id},
 	                                  {"username", check->username},
 	                                  {"password", check->password},
@@ -80,33 +88,69 @@ describe_client(const Check *check)
 }
 
 static void
-log_failure(Service *service, unsigned status, const char *error)
+fail(Check *check, const char *why)
 {
-	g_autofree char *answer = g_strdup_printf("it answered with status %u", status);
+	Service *service = ((HttpCheck *) check->data)->service;
 
 	vmq_counter_add(failures, 1);
 	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
 	                "the HTTP service at %s does not say whether a client may connect, so the "
 	                "client is refused: %s",
-	                service->host, status != 0 ? answer : error);
+	                service->target.host, why);
+	check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE,
+	             "no useful answer from the HTTP service");
 }
 
 static void
-on_answer(void *data, unsigned status, const char *error)
+refuse(Check *check)
 {
-	Check     *check = data;
-	HttpCheck *mine = check->data;
+	check_finish(check, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, "the HTTP service says no");
+}
 
-	if (status == 200) {
+/* The body is never logged: it may repeat the password. */
+static void
+obey(Check *check, VmqBytes body)
+{
+	const HttpCheck *mine = check->data;
+	int64_t          now_s = g_get_real_time() / G_USEC_PER_SEC;
+	Verdict verdict = verdict_read(mine->service->ignores_body ? (VmqBytes){0} : body, now_s);
+
+	if (verdict.kind == VERDICT_NO) {
+		refuse(check);
+	} else if (verdict.kind == VERDICT_UNCLEAR) {
+		g_autofree char *why =
+			g_strconcat(verdict.doubt, "; see ignore_body in vibemq-auth(7)", NULL);
+
+		fail(check, why);
+	} else if (verdict.has_other_data && !mine->service->allows_other_data) {
+		fail(check, "its body is neither empty nor has a member that the broker knows; see "
+		            "allow_other_data in vibemq-auth(7)");
+	} else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s)) {
+		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
+	} else if (verdict.expires_s != 0) {
+		check_allow_for(check, MIN(verdict.expires_s - now_s, (int64_t) INT32_MAX) * 1000);
+	} else {
 		approvals_add(mine->service->approvals, mine->json, vmq_now_ms());
 		check_finish(check, VMQ_REASON_SUCCESS, NULL);
+	}
+}
+
+static void
+on_answer(void *data, unsigned status, VmqBytes body, const char *error)
+{
+	Check           *check = data;
+	const HttpCheck *mine = check->data;
+
+	if (status == 200 || (status == 204 && mine->service->allows_204)) {
+		obey(check, body);
 	} else if (status == 401 || status == 403) {
-		check_finish(check, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
-		             "the HTTP service says no");
+		refuse(check);
 	} else {
-		log_failure(mine->service, status, error);
-		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE,
-		             "no useful answer from the HTTP service");
+		g_autofree char *answer =
+			g_strdup_printf("it answered with status %u%s", status,
+		                        status == 204 ? "; set allow_204 if that means yes" : "");
+
+		fail(check, status != 0 ? answer : error);
 	}
 }
 
@@ -147,9 +191,7 @@ clear_service(void *data)
 
 	requests_free(service->requests);
 	approvals_free(service->approvals);
-	wipe_free((char *) service->target.url);
-	g_free((char *) service->target.ca);
-	g_free(service->host);
+	request_target_clear(&service->target);
 }
 
 static void
@@ -182,6 +224,8 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 
 	if (vmq_client_get_username(connect->client) == NULL)
 		return VMQ_NEXT;
+	if (checks_use_permit(connect, ticket) == VMQ_ALLOW)
+		return VMQ_ALLOW;
 	if (fault != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
 
@@ -234,95 +278,55 @@ const VmqOption http_options[] = {
          .min = 1,
          .max = 1000,
          .help = "questions at the same time; others wait"},
+	{.key = "allow_204",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "status 204 lets a client in, as it does at EMQX"},
+	{.key = "allow_other_data",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "status 200 lets a client in if its JSON has only members that are not known"},
+	{.key = "ignore_body",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "status 200 lets a client in, whatever the body says"},
 	VMQ_OPTIONS_END,
 };
-
-/* A part of the URL, to be freed with curl_free(); NULL with `error` if the URL is not valid. */
-static char *
-read_url(const VmqConf *conf, CURLUPart part, GError **error)
-{
-	CURLU    *url = curl_url();
-	char     *text = NULL;
-	CURLUcode code = curl_url_set(url, CURLUPART_URL, vmq_conf_get_string(conf, "url"), 0);
-
-	if (code == CURLUE_OK)
-		code = curl_url_get(url, part, &text, 0);
-	if (code != CURLUE_OK)
-		vmq_conf_set_error(conf, error, "url", "it is not a URL: %s",
-		                   curl_url_strerror(code));
-	curl_url_cleanup(url);
-	return text;
-}
-
-static bool
-check_scheme(const VmqConf *conf, GError **error)
-{
-	char *scheme = read_url(conf, CURLUPART_SCHEME, error);
-	bool  is_known = scheme != NULL && g_str_has_prefix(scheme, "http");
-
-	if (scheme != NULL && !is_known)
-		vmq_conf_set_error(conf, error, "url", "it must begin with https:// or http://");
-	curl_free(scheme);
-	return is_known;
-}
-
-/* libcurl would only find this out when it connects. */
-static bool
-check_ca(const VmqConf *conf, GError **error)
-{
-	const char *path = vmq_conf_get_string(conf, "ca");
-
-	if (path == NULL)
-		return true;
-	if (!file_check(conf, "ca", "it is a PEM file with certificates", error))
-		return false;
-
-	X509_STORE *store = X509_STORE_new();
-	bool        is_valid = X509_STORE_load_file(store, path) == 1;
-
-	X509_STORE_free(store);
-	ERR_clear_error();
-	if (!is_valid)
-		vmq_conf_set_error(conf, error, "ca", "\"%s\" has no certificate in PEM", path);
-	return is_valid;
-}
 
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
-	char *host = check_scheme(conf, error) ? read_url(conf, CURLUPART_HOST, error) : NULL;
+	RequestTarget target = {.timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout"),
+	                        .max_answer = MAX_ANSWER};
 
-	if (host == NULL || !check_ca(conf, error)) {
-		curl_free(host);
+	if (!request_target_read(&target, conf, "url", error)) {
+		request_target_clear(&target);
 		return NULL;
 	}
 
 	Http    *http = g_new0(Http, 1);
 	Service *service = g_atomic_rc_box_new0(Service);
 
-	service->host = g_strdup(host);
-	service->target.url = g_strdup(vmq_conf_get_string(conf, "url"));
-	service->target.ca = g_strdup(vmq_conf_get_string(conf, "ca"));
-	service->target.timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
+	service->target = target;
+	service->allows_other_data = vmq_conf_get_bool(conf, "allow_other_data");
+	service->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
+	service->allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	service->approvals = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));
 	http->source = (Source){.connect = on_connect, .free = on_free};
 	http->service = service;
 	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
-	curl_free(host);
 	return &http->source;
 }
 
 void
 http_warn(const VmqConf *conf)
 {
-	const char *url = vmq_conf_get_string(conf, "url");
-	char       *host = read_url(conf, CURLUPART_HOST, NULL);
+	RequestTarget target = {0};
 
-	if (g_ascii_strncasecmp(url, "https:", 6) != 0 && strcmp(host, "localhost") != 0 &&
-	    strcmp(host, "[::1]") != 0 && !g_str_has_prefix(host, "127."))
+	if (request_target_read(&target, conf, "url", NULL) && !request_target_is_private(&target))
 		vmq_warn("auth",
 		         "passwords travel to %s unencrypted: use https in the url of the HTTP "
 		         "service",
-		         host);
-	curl_free(host);
+		         target.host);
+	request_target_clear(&target);
 }

@@ -1,38 +1,77 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "json.h"
 
+#include <vibemq/text.h>
+
 #include <string.h>
 
 /*
- * Whether the text has no NUL in a string, is not nested too deeply, and has nothing that JSON does not
- * know. json-glib accepts comments and other quotes, in which brackets could hide.
+ * Finds a NUL in a string, nesting that is too deep, and what JSON does not know; or returns NULL.
+ * json-glib accepts comments and other quotes, in which brackets could hide, and drops one of two objects.
  */
-static bool
-is_harmless(const char *text)
+static const char *
+find_harm(const char *text)
 {
 	unsigned depth = 0;
-	bool     in_string = false;
+	bool     in_string = false, has_ended = false;
 
 	for (; *text != '\0'; text++) {
 		if (in_string) {
 			if (g_str_has_prefix(text, "\\u0000"))
-				return false;
+				return text;
 			if (*text == '\\' && text[1] != '\0')
 				text++;
 			else if (*text == '"')
 				in_string = false;
+		} else if (strchr(" \t\r\n", *text) != NULL) {
+			continue;
+		} else if (has_ended ||
+		           (!g_ascii_isalnum(*text) && strchr("\"{}[]:,.+-", *text) == NULL)) {
+			return text;
 		} else if (*text == '"') {
 			in_string = true;
 		} else if (*text == '{' || *text == '[') {
 			if (++depth > JSON_MAX_DEPTH)
-				return false;
+				return text;
 		} else if (*text == '}' || *text == ']') {
-			depth--;
-		} else if (!g_ascii_isalnum(*text) && strchr(" \t\r\n:,.+-", *text) == NULL) {
-			return false;
+			has_ended = --depth == 0;
 		}
 	}
-	return true;
+	return NULL;
+}
+
+static void
+on_error(JsonParser *parser, G_GNUC_UNUSED void *error, void *line)
+{
+	*(unsigned *) line = json_parser_get_current_line(parser);
+}
+
+char *
+json_explain(const char *text, unsigned *line)
+{
+	const char *bad;
+	bool        is_utf8 = g_utf8_validate(text, -1, &bad);
+	g_autoptr(JsonParser) parser = json_parser_new_immutable();
+
+	*line = 1;
+	if (is_utf8)
+		bad = find_harm(text);
+	if (bad == NULL) {
+		g_signal_connect(parser, "error", G_CALLBACK(on_error), line);
+		return g_strdup(json_parser_load_from_data(parser, text, -1, NULL)
+		                        ? "it is not an object of JSON"
+		                        : "the JSON is not valid here");
+	}
+	for (const char *at = text; at < bad; at++)
+		*line += *at == '\n';
+	if (!is_utf8)
+		return g_strdup("this line is not UTF-8");
+
+	const char *name = vmq_text_find_invisible(
+		(VmqBytes){(const uint8_t *) bad, (size_t) (g_utf8_next_char(bad) - bad)});
+
+	return name != NULL ? g_strconcat("there is ", name, NULL)
+	                    : g_strdup("the JSON is not valid here, or goes on after its end");
 }
 
 JsonObject *
@@ -41,13 +80,39 @@ json_read_object(VmqBytes text)
 	g_autofree char *copy = g_strndup((const char *) text.data, text.size);
 	g_autoptr(JsonParser) parser = json_parser_new_immutable();
 
-	if (text.size == 0 || !g_utf8_validate_len(copy, text.size, NULL) || !is_harmless(copy) ||
+	if (text.size == 0 || !g_utf8_validate_len(copy, text.size, NULL) ||
+	    find_harm(copy) != NULL ||
 	    !json_parser_load_from_data(parser, copy, (gssize) text.size, NULL))
 		return NULL;
 
 	JsonNode *root = json_parser_get_root(parser);
 
 	return root != NULL && JSON_NODE_HOLDS_OBJECT(root) ? json_node_dup_object(root) : NULL;
+}
+
+static void
+on_member(G_GNUC_UNUSED JsonParser *parser, G_GNUC_UNUSED JsonObject *object,
+          G_GNUC_UNUSED const char *name, void *n_lost)
+{
+	++*(long *) n_lost;
+}
+
+static void
+on_object(G_GNUC_UNUSED JsonParser *parser, JsonObject *object, void *n_lost)
+{
+	*(long *) n_lost -= (long) json_object_get_size(object);
+}
+
+bool
+json_repeats_a_name(const char *text)
+{
+	g_autoptr(JsonParser) parser = json_parser_new_immutable();
+	long n_lost = 0;
+
+	g_signal_connect(parser, "object-member", G_CALLBACK(on_member), &n_lost);
+	g_signal_connect(parser, "object-end", G_CALLBACK(on_object), &n_lost);
+	json_parser_load_from_data(parser, text, -1, NULL);
+	return n_lost != 0;
 }
 
 const char *

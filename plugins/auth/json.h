@@ -15,5 +15,11 @@
 /* NULL if the text is not an object, or is nested deeper than JSON_MAX_DEPTH. Free with json_object_unref(). */
 JsonObject *json_read_object(VmqBytes text);
 
+/* Why json_read_object() refuses a text, to be freed, and in which line. It quotes nothing of it. */
+char *json_explain(const char *text, unsigned *line);
+
 /* The string at a key; NULL: there is none, or it is something else. It lives as long as the object. */
 const char *json_get_string(JsonObject *object, const char *key);
+
+/* For a text that json_read_object() has accepted. Of two members with one name it keeps the last. */
+bool json_repeats_a_name(const char *text);

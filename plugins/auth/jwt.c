@@ -2,6 +2,7 @@
 #include "jwt.h"
 
 #include "base64.h"
+#include "signature.h"
 
 #include <math.h>
 #include <string.h>
@@ -47,8 +48,11 @@ jwt_is_token(VmqBytes text)
 static bool
 is_known_type(const char *type)
 {
-	return g_ascii_strcasecmp(type, "JWT") == 0 || g_ascii_strcasecmp(type, "at+jwt") == 0 ||
-	       g_ascii_strcasecmp(type, "application/at+jwt") == 0;
+	static const char prefix[] = "application/"; /* may be left out: RFC 7515, 4.1.9 */
+
+	if (g_ascii_strncasecmp(type, prefix, strlen(prefix)) == 0)
+		type += strlen(prefix);
+	return g_ascii_strcasecmp(type, "JWT") == 0 || g_ascii_strcasecmp(type, "at+jwt") == 0;
 }
 
 static const char *
@@ -99,34 +103,40 @@ check_times(JsonObject *claims, int64_t now_s, int64_t *expires_s)
 }
 
 JsonObject *
-jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, int64_t *expires_s, const char **why)
+jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result)
 {
 	g_autoptr(JsonObject) header = read_header(token);
 	const char *text = (const char *) token.data, *end = text + token.size;
 	const char *payload =
 		header != NULL ? (const char *) memchr(text, '.', token.size) + 1 : end;
-	const char *dot = memchr(payload, '.', (size_t) (end - payload));
+	const char *dot = header != NULL ? memchr(payload, '.', (size_t) (end - payload)) : NULL;
 	uint8_t     signature[MAX_SIGNATURE];
 	size_t      size;
 
-	*why = "the token is not a signed JSON Web Token";
+	*result = (JwtResult){.why = "the token is not a signed JSON Web Token"};
 	if (token.size > JWT_MAX_BYTES) {
-		*why = "the token is longer than 16 KiB";
+		result->why = "the token is longer than 16 KiB";
 		return NULL;
 	}
 	if (dot == NULL || !base64url_decode(dot + 1, (size_t) (end - dot - 1), signature,
 	                                     sizeof(signature), &size))
 		return NULL;
-	*why = check_header(header);
-	if (*why != NULL ||
-	    !keys_verify(keys, json_get_string(header, "alg"), json_get_string(header, "kid"),
-	                 (VmqBytes){token.data, (size_t) (dot - text)}, (VmqBytes){signature, size},
-	                 why))
+	result->why = check_header(header);
+	if (result->why != NULL)
 		return NULL;
+
+	const char *algorithm = json_get_string(header, "alg");
+
+	if (!keys_verify(keys, algorithm, json_get_string(header, "kid"),
+	                 (VmqBytes){token.data, (size_t) (dot - text)}, (VmqBytes){signature, size},
+	                 &result->why)) {
+		result->needs_public_key = signature_has_public_keys(algorithm);
+		return NULL;
+	}
 
 	g_autoptr(JsonObject) claims = read_part(payload, (size_t) (dot - payload));
 
-	*why = claims != NULL ? check_times(claims, now_s, expires_s)
-	                      : "the token's claims are not a JSON object";
-	return *why == NULL ? g_steal_pointer(&claims) : NULL;
+	result->why = claims != NULL ? check_times(claims, now_s, &result->expires_s)
+	                             : "the token's claims are not a JSON object";
+	return result->why == NULL ? g_steal_pointer(&claims) : NULL;
 }

@@ -18,9 +18,14 @@
 /* Whether a password is a token: it begins with a header that names an algorithm. */
 bool jwt_is_token(VmqBytes text);
 
+typedef struct {
+	int64_t     expires_s;        /* until when the token is valid */
+	const char *why;              /* it is refused, a static string; NULL: it is not */
+	bool        needs_public_key; /* no key has verified it, but another public key might */
+} JwtResult;
+
 /*
- * The claims of a token with a right signature that is valid at `now_s` (seconds since 1970), and the time
- * until which it is. NULL with *why, a static string. Free with json_object_unref().
+ * The claims of a token with a right signature that is valid at `now_s` (seconds since 1970), or NULL. Free
+ * with json_object_unref().
  */
-JsonObject *jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, int64_t *expires_s,
-                       const char **why);
+JsonObject *jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result);

@@ -1,34 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "keys.h"
 
-#include "base64.h"
-#include "json.h"
+#include "jwk.h"
 
-#include <openssl/core_names.h>
-#include <openssl/ec.h>
+#include <vibemq/text.h>
+
 #include <openssl/err.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <openssl/param_build.h>
 #include <openssl/pem.h>
-#include <openssl/rsa.h>
 #include <string.h>
 
-#define MIN_SECRET   32u /* bytes; RFC 7518, 3.2 */
-#define MAX_SECRET   1024u
-#define MIN_RSA_BITS 2048 /* RFC 7518, 3.3 */
-#define MAX_RSA_BITS 8192 /* larger ones take milliseconds to verify */
-#define EC_BYTES     32u  /* of a coordinate, and of each half of a signature */
+#define MAX_FILE_BYTES (16u << 20)
+#define MAX_DOUBTS     10u
 
 typedef struct {
-	const char *algorithm; /* static */
-	char       *kid;       /* NULL: the key has no name */
-	EVP_PKEY *public;      /* NULL: the key is a secret */
-	GBytes *secret;
+	SignatureKey key;
+	SignatureKey spelling; /* of a secret: the other way to read its file, if there is one */
+	const Algorithm *only; /* NULL: all that fit */
+	char            *kid;  /* NULL: the key has no name */
 } Key;
 
 struct Keys {
 	GPtrArray *all; /* of Key */
+	GPtrArray *doubts;
 };
 
 static void
@@ -36,14 +29,8 @@ key_free(void *data)
 {
 	Key *key = data;
 
-	if (key->secret != NULL) {
-		gsize       size;
-		const void *bytes = g_bytes_get_data(key->secret, &size);
-
-		explicit_bzero((void *) bytes, size);
-		g_bytes_unref(key->secret);
-	}
-	EVP_PKEY_free(key->public);
+	signature_key_clear(&key->key);
+	signature_key_clear(&key->spelling);
 	g_free(key->kid);
 	g_free(key);
 }
@@ -51,210 +38,48 @@ key_free(void *data)
 Keys *
 keys_new(void)
 {
-	Keys *keys = g_new0(Keys, 1);
+	Keys *keys = g_atomic_rc_box_new0(Keys);
 
 	keys->all = g_ptr_array_new_with_free_func(key_free);
+	keys->doubts = g_ptr_array_new_with_free_func(g_free);
 	return keys;
+}
+
+Keys *
+keys_ref(Keys *keys)
+{
+	return g_atomic_rc_box_acquire(keys);
+}
+
+static void
+clear(void *data)
+{
+	Keys *keys = data;
+
+	g_ptr_array_unref(keys->all);
+	g_ptr_array_unref(keys->doubts);
 }
 
 void
 keys_free(Keys *keys)
 {
-	if (keys == NULL)
-		return;
-	g_ptr_array_unref(keys->all);
-	g_free(keys);
+	if (keys != NULL)
+		g_atomic_rc_box_release_full(keys, clear);
 }
 
-/* ---- adding keys: these return what is wrong, or NULL ---- */
-
-static const char *
-add_key(Keys *keys, const char *algorithm, const char *kid, EVP_PKEY *public, GBytes *secret)
+unsigned
+keys_count(const Keys *keys)
 {
-	Key *key = g_new0(Key, 1);
-
-	key->algorithm = algorithm;
-	key->kid = g_strdup(kid);
-	key->public = public;
-	key->secret = secret;
-	g_ptr_array_add(keys->all, key);
-	for (unsigned i = 0; kid != NULL && i + 1 < keys->all->len; i++) {
-		if (g_strcmp0(((const Key *) keys->all->pdata[i])->kid, kid) == 0)
-			return "another key has the same kid";
-	}
-	return NULL;
+	return keys->all->len;
 }
 
-/* Takes over the key. */
-static const char *
-add_public(Keys *keys, const char *kid, EVP_PKEY *key)
+const GPtrArray *
+keys_get_doubts(const Keys *keys)
 {
-	const char *fault = add_key(keys, "", kid, key, NULL);
-	Key        *added = keys->all->pdata[keys->all->len - 1];
-	char        curve[32] = "";
-	int         bits = EVP_PKEY_get_bits(key);
-
-	if (fault != NULL)
-		return fault;
-	if (EVP_PKEY_is_a(key, "RSA")) {
-		added->algorithm = "RS256";
-		return bits < MIN_RSA_BITS   ? "an RSA key needs at least 2048 bits"
-		       : bits > MAX_RSA_BITS ? "an RSA key may have at most 8192 bits"
-		                             : NULL;
-	}
-	added->algorithm = "ES256";
-	if (!EVP_PKEY_is_a(key, "EC") ||
-	    EVP_PKEY_get_group_name(key, curve, sizeof(curve), NULL) != 1 ||
-	    strcmp(curve, SN_X9_62_prime256v1) != 0)
-		return "only RSA keys and keys of the curve P-256 are supported";
-	return NULL;
+	return keys->doubts;
 }
 
-static const char *
-add_secret(Keys *keys, const char *kid, const void *bytes, size_t size)
-{
-	if (size < MIN_SECRET)
-		return "a secret needs at least 32 bytes";
-	return add_key(keys, "HS256", kid, NULL, g_bytes_new(bytes, size));
-}
-
-/* ---- JSON Web Keys ---- */
-
-/* Decodes a number or secret in Base64. NULL if it is missing, not valid, or too large. */
-static uint8_t *
-read_bytes(JsonObject *jwk, const char *key, size_t max_size, size_t *size)
-{
-	const char         *text = json_get_string(jwk, key);
-	g_autofree uint8_t *bytes = g_malloc(max_size);
-
-	if (text == NULL || !base64url_decode(text, strlen(text), bytes, max_size, size))
-		return NULL;
-	return g_steal_pointer(&bytes);
-}
-
-/* NULL if OpenSSL does not accept the numbers. */
-static EVP_PKEY *
-build_public(const char *type, OSSL_PARAM_BLD *numbers)
-{
-	EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
-	OSSL_PARAM   *params = OSSL_PARAM_BLD_to_param(numbers);
-	EVP_PKEY     *key = NULL;
-
-	if (EVP_PKEY_fromdata_init(context) != 1 ||
-	    EVP_PKEY_fromdata(context, &key, EVP_PKEY_PUBLIC_KEY, params) != 1)
-		key = NULL;
-	ERR_clear_error();
-	OSSL_PARAM_free(params);
-	EVP_PKEY_CTX_free(context);
-	return key;
-}
-
-static EVP_PKEY *
-read_rsa(JsonObject *jwk)
-{
-	size_t              n_size, e_size;
-	g_autofree uint8_t *n = read_bytes(jwk, "n", MAX_RSA_BITS / 8 + 1, &n_size);
-	g_autofree uint8_t *e = read_bytes(jwk, "e", 8, &e_size);
-
-	if (n == NULL || e == NULL)
-		return NULL;
-
-	BIGNUM         *modulus = BN_bin2bn(n, (int) n_size, NULL);
-	BIGNUM         *exponent = BN_bin2bn(e, (int) e_size, NULL);
-	OSSL_PARAM_BLD *numbers = OSSL_PARAM_BLD_new();
-
-	OSSL_PARAM_BLD_push_BN(numbers, OSSL_PKEY_PARAM_RSA_N, modulus);
-	OSSL_PARAM_BLD_push_BN(numbers, OSSL_PKEY_PARAM_RSA_E, exponent);
-
-	EVP_PKEY *key = build_public("RSA", numbers);
-
-	OSSL_PARAM_BLD_free(numbers);
-	BN_free(modulus);
-	BN_free(exponent);
-	return key;
-}
-
-static EVP_PKEY *
-read_ec(JsonObject *jwk)
-{
-	size_t              x_size, y_size;
-	g_autofree uint8_t *x = read_bytes(jwk, "x", EC_BYTES, &x_size);
-	g_autofree uint8_t *y = read_bytes(jwk, "y", EC_BYTES, &y_size);
-	uint8_t             point[1 + 2 * EC_BYTES] = {POINT_CONVERSION_UNCOMPRESSED};
-
-	if (x == NULL || y == NULL || x_size != EC_BYTES || y_size != EC_BYTES)
-		return NULL;
-	memcpy(point + 1, x, EC_BYTES);
-	memcpy(point + 1 + EC_BYTES, y, EC_BYTES);
-
-	OSSL_PARAM_BLD *numbers = OSSL_PARAM_BLD_new();
-
-	OSSL_PARAM_BLD_push_utf8_string(numbers, OSSL_PKEY_PARAM_GROUP_NAME, SN_X9_62_prime256v1,
-	                                0);
-	OSSL_PARAM_BLD_push_octet_string(numbers, OSSL_PKEY_PARAM_PUB_KEY, point, sizeof(point));
-
-	EVP_PKEY *key = build_public("EC", numbers);
-
-	OSSL_PARAM_BLD_free(numbers);
-	return key;
-}
-
-/* A set may also have keys for other purposes and algorithms, which are left out. */
-static bool
-is_for_us(JsonObject *jwk)
-{
-	const char *type = json_get_string(jwk, "kty"), *use = json_get_string(jwk, "use");
-	const char *algorithm = json_get_string(jwk, "alg"), *curve = json_get_string(jwk, "crv");
-	const char *ours = g_strcmp0(type, "RSA") == 0   ? "RS256"
-	                   : g_strcmp0(type, "EC") == 0  ? "ES256"
-	                   : g_strcmp0(type, "oct") == 0 ? "HS256"
-	                                                 : NULL;
-
-	return ours != NULL && (use == NULL || strcmp(use, "sig") == 0) &&
-	       (algorithm == NULL || strcmp(algorithm, ours) == 0) &&
-	       (strcmp(ours, "ES256") != 0 || g_strcmp0(curve, "P-256") == 0);
-}
-
-static const char *
-add_jwk(Keys *keys, JsonObject *jwk)
-{
-	const char *type = json_get_string(jwk, "kty"), *kid = json_get_string(jwk, "kid");
-
-	if (strcmp(type, "oct") == 0) {
-		size_t              size;
-		g_autofree uint8_t *secret = read_bytes(jwk, "k", MAX_SECRET, &size);
-
-		return secret != NULL ? add_secret(keys, kid, secret, size)
-		                      : "k is not a secret in Base64";
-	}
-
-	EVP_PKEY *key = strcmp(type, "RSA") == 0 ? read_rsa(jwk) : read_ec(jwk);
-
-	return key != NULL ? add_public(keys, kid, key) : "its numbers are not a public key";
-}
-
-static const char *
-add_jwks(Keys *keys, JsonObject *set, unsigned *number)
-{
-	JsonNode  *node = json_object_get_member(set, "keys");
-	JsonArray *list =
-		node != NULL && JSON_NODE_HOLDS_ARRAY(node) ? json_node_get_array(node) : NULL;
-	const char *fault = NULL;
-
-	for (*number = 0; list != NULL && *number < json_array_get_length(list); (*number)++) {
-		JsonNode *item = json_array_get_element(list, *number);
-
-		if (!JSON_NODE_HOLDS_OBJECT(item))
-			return "it is not an object";
-		if (is_for_us(json_node_get_object(item)))
-			fault = add_jwk(keys, json_node_get_object(item));
-		if (fault != NULL)
-			return fault;
-	}
-	return NULL;
-}
-
-/* ---- files ---- */
+/* ---- adding keys ---- */
 
 static bool
 set_error(GError **error, const char *path, const char *fault)
@@ -263,18 +88,131 @@ set_error(GError **error, const char *path, const char *fault)
 	return false;
 }
 
-static bool
-add_pem(Keys *keys, const char *path, const char *text, size_t size, GError **error)
+/* Takes over the key. Returns what is wrong, or NULL. */
+static const char *
+add_key(Keys *keys, Key key)
 {
-	BIO        *bio = BIO_new_mem_buf(text, (int) size);
-	EVP_PKEY   *key = PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL);
-	const char *fault = key != NULL ? add_public(keys, NULL, key)
+	Key        *added = g_memdup2(&key, sizeof(key));
+	const char *fault = signature_find_fault(&key.key);
+
+	if (fault == NULL && key.only != NULL && !signature_fits(key.only, &key.key))
+		fault = "it does not fit its algorithm (alg)";
+	if (fault != NULL)
+		key_free(added);
+	else
+		g_ptr_array_add(keys->all, added);
+	return fault;
+}
+
+static const char *
+add_jwk(Keys *keys, JsonNode *node, bool is_public)
+{
+	JsonObject *jwk = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+	Key         key = {0};
+
+	if (jwk == NULL)
+		return "it is not an object";
+	if (!jwk_is_for_signatures(jwk))
+		return jwk_is_for_encryption(jwk)
+		               ? NULL
+		               : "its kty, crv, use, key_ops or alg is not known";
+	if (is_public && g_strcmp0(json_get_string(jwk, "kty"), "oct") == 0)
+		return "it is a secret, with which everybody who can fetch it could sign";
+
+	const char *fault = jwk_read(jwk, &key.key), *algorithm = json_get_string(jwk, "alg");
+
+	if (fault != NULL)
+		return fault;
+	key.only = algorithm != NULL ? signature_find_algorithm(algorithm) : NULL;
+	key.kid = g_strdup(json_get_string(jwk, "kid"));
+	return add_key(keys, key);
+}
+
+/* The list of a set; a single key is a list of one. */
+static JsonArray *
+read_list(const VmqText *text, const char *name, GError **error)
+{
+	g_autoptr(JsonObject) set = json_read_object(vmq_text_get(text));
+	JsonNode *node = set != NULL ? json_object_get_member(set, "keys") : NULL;
+
+	if (node != NULL && JSON_NODE_HOLDS_ARRAY(node))
+		return json_node_dup_array(node);
+	if (set != NULL && json_object_has_member(set, "kty")) {
+		JsonArray *list = json_array_new();
+
+		json_array_add_object_element(list, g_steal_pointer(&set));
+		return list;
+	}
+	if (set != NULL) {
+		set_error(error, name,
+		          json_object_has_member(set, "jwks_uri")
+		                  ? "it describes an issuer: give the URL that is its jwks_uri"
+		                  : "it has no list \"keys\", so it is no JSON Web Key Set");
+		return NULL;
+	}
+
+	unsigned         line;
+	g_autofree char *fault = json_explain((const char *) vmq_text_get(text).data, &line);
+
+	vmq_text_fail(text, line, error, "it is no JSON Web Key Set: %s", fault);
+	return NULL;
+}
+
+/* A key that cannot be used does not spoil the others (RFC 7517, 5): the issuer writes the set. */
+static bool
+add_set(Keys *keys, const VmqText *text, const char *name, bool is_public, GError **error)
+{
+	g_autoptr(JsonArray) list = read_list(text, name, error);
+	unsigned n_before = keys->all->len, n_doubts = keys->doubts->len;
+
+	if (list == NULL)
+		return false;
+	for (unsigned i = 0; i < json_array_get_length(list); i++) {
+		const char *fault = add_jwk(keys, json_array_get_element(list, i), is_public);
+
+		if (fault != NULL && keys->doubts->len < MAX_DOUBTS)
+			g_ptr_array_add(keys->doubts,
+			                g_strdup_printf("%s: key %u: %s, so it is left out", name,
+			                                i + 1, fault));
+	}
+	if (is_public || keys->all->len > n_before)
+		return true;
+	if (keys->doubts->len == n_doubts)
+		return set_error(error, name, "it has no key for signatures of a known algorithm");
+	g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "%s, and no other key can be used",
+	            (const char *) keys->doubts->pdata[n_doubts]);
+	return false;
+}
+
+bool
+keys_add_public_set(Keys *keys, VmqBytes content, const char *name, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_new(content, name, VMQ_TEXT_PLAIN, error);
+
+	return text != NULL && add_set(keys, text, name, true, error);
+}
+
+/* ---- files ---- */
+
+static bool
+add_pem(Keys *keys, const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load_pem(path, error);
+
+	if (text == NULL)
+		return false;
+
+	const char *pem = (const char *) vmq_text_get(text).data;
+	BIO        *bio = BIO_new_mem_buf(pem, -1);
+	/* With a passphrase, OpenSSL does not ask the terminal for that of a private key. */
+	EVP_PKEY   *key = PEM_read_bio_PUBKEY(bio, NULL, NULL, (char *) "");
+	const char *fault = key != NULL ? add_key(keys, (Key){.key.public = key})
 	                                : "there is no public key in it; make one of a certificate "
 	                                  "with \"openssl x509 -pubkey -noout\"";
 
 	BIO_free(bio);
 	ERR_clear_error();
-	if (fault == NULL && strstr(text, "-----BEGIN ") != g_strrstr(text, "-----BEGIN "))
+	if (fault == NULL && strstr(pem, "-----BEGIN ") != g_strrstr(pem, "-----BEGIN "))
 		fault = "there is more than one key in it: several keys need a JSON Web Key Set";
 	return fault == NULL || set_error(error, path, fault);
 }
@@ -282,132 +220,122 @@ add_pem(Keys *keys, const char *path, const char *text, size_t size, GError **er
 bool
 keys_add_file(Keys *keys, const char *path, GError **error)
 {
-	g_autofree char *text = NULL;
-	gsize            size;
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_FILE_BYTES, error);
 
-	if (!g_file_get_contents(path, &text, &size, error))
+	if (text == NULL)
 		return false;
-	if (strstr(text, "-----BEGIN ") != NULL)
-		return add_pem(keys, path, text, size, error);
 
-	g_autoptr(JsonObject) set = json_read_object((VmqBytes){(const uint8_t *) text, size});
-	unsigned number, n_before = keys->all->len;
+	const char *all = (const char *) vmq_text_get(text).data;
 
-	if (set == NULL)
+	if (all[0] == '0' ||
+	    (all[strspn(all, " \t\n")] != '{' && strstr(all, "-----BEGIN ") != NULL))
+		return add_pem(keys, path, error); /* DER begins with 0x30 */
+	if (strchr(all, '{') == NULL)
 		return set_error(error, path, "it is neither a PEM file nor a JSON Web Key Set");
-
-	const char *fault = add_jwks(keys, set, &number);
-
-	if (fault != NULL) {
-		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "%s: key %u: %s", path,
-		            number + 1, fault);
-		return false;
-	}
-	return keys->all->len > n_before ||
-	       set_error(error, path, "it has no key for RS256, ES256 or HS256");
+	return add_set(keys, text, path, false, error);
 }
 
+static GBytes *
+copy_trimmed(VmqBytes text)
+{
+	while (text.size > 0 && g_ascii_isspace(text.data[text.size - 1]))
+		text.size--;
+	while (text.size > 0 && g_ascii_isspace(text.data[0]))
+		text = (VmqBytes){text.data + 1, text.size - 1};
+	return g_bytes_new(text.data, text.size);
+}
+
+static void
+doubt_secret(Keys *keys, VmqText *text, const char *path)
+{
+	VmqBytes    all = vmq_text_get(text);
+	VmqTextLine line;
+	const char *odd = NULL;
+
+	if (!g_utf8_validate_len((const char *) all.data, all.size, NULL))
+		return; /* random bytes */
+	for (unsigned n = 0; odd == NULL && vmq_text_next(text, &line); n++)
+		odd = n > 0 ? "a second line" : vmq_text_find_invisible(line.whole);
+	if (odd != NULL)
+		g_ptr_array_add(keys->doubts,
+		                g_strdup_printf("%s:%u: there is %s, which is a part of the secret",
+		                                path, line.number, odd));
+}
+
+/* The issuer has the text of the secret, or it has read the bytes of the same file. Both count. */
 bool
 keys_add_secret_file(Keys *keys, const char *path, GError **error)
 {
-	g_autofree char *text = NULL;
-	gsize            size;
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_FILE_BYTES, error);
 
-	if (!g_file_get_contents(path, &text, &size, error))
+	if (text == NULL)
 		return false;
 
-	size_t      length = size > 0 && text[size - 1] == '\n' ? size - 1 : size;
-	/* Everybody knows a public key, and could sign with it as a secret. */
-	const char *fault = strstr(text, "-----BEGIN ") != NULL
-	                            ? "it is a PEM file: name it in \"keys\""
-	                            : add_secret(keys, NULL, text, length);
+	VmqBytes raw = vmq_text_get_raw(text), clean = vmq_text_get(text);
+	g_autoptr(JsonObject) json = json_read_object(clean);
 
-	explicit_bzero(text, size);
-	return fault == NULL || set_error(error, path, fault);
+	/* Everybody knows a public key, and could sign with it as a secret. */
+	if (strstr((const char *) clean.data, "-----BEGIN ") != NULL)
+		return set_error(error, path, "it is a PEM file: name it in \"keys\"");
+	if (json != NULL &&
+	    (json_object_has_member(json, "keys") || json_object_has_member(json, "kty")))
+		return set_error(error, path, "it has JSON Web Keys: name it in \"keys\"");
+	raw.size -= raw.size > 0 && raw.data[raw.size - 1] == '\n';
+
+	Key         key = {.key.secret = g_bytes_new(raw.data, raw.size),
+	                   .spelling.secret = copy_trimmed(clean)};
+	bool        is_short = signature_find_fault(&key.spelling) != NULL;
+	const char *fault = add_key(keys, key);
+
+	if (fault != NULL)
+		return set_error(error, path, fault);
+	if (is_short)
+		g_ptr_array_add(
+			keys->doubts,
+			g_strdup_printf("%s:1: as text the secret has less than 32 bytes, so "
+		                        "only the bytes of the file count, with its spaces, "
+		                        "its CR or its UTF-16",
+		                        path));
+	doubt_secret(keys, text, path);
+	return true;
 }
 
 /* ---- signatures ---- */
 
-static const Key *
-find_key(const Keys *keys, const char *algorithm, const char *kid, const char **why)
-{
-	const Key *found = NULL;
-
-	for (unsigned i = 0; i < keys->all->len; i++) {
-		const Key *key = keys->all->pdata[i];
-
-		if (strcmp(key->algorithm, algorithm) != 0)
-			continue;
-		if (kid != NULL && key->kid != NULL) {
-			if (strcmp(key->kid, kid) == 0)
-				return key;
-			continue;
-		}
-		if (found != NULL) {
-			*why = "the token does not tell which of several keys has signed it";
-			return NULL;
-		}
-		found = key;
-	}
-	if (found == NULL)
-		*why = "no key has the algorithm and the kid of the token";
-	return found;
-}
-
-/* OpenSSL wants the two halves of a signature as DER. */
 static bool
-verify_public(const Key *key, VmqBytes text, VmqBytes signature)
+has_signed(const Key *key, const Algorithm *algorithm, VmqBytes text, VmqBytes signature)
 {
-	g_autofree uint8_t *der = NULL;
-
-	if (strcmp(key->algorithm, "ES256") == 0) {
-		if (signature.size != 2 * EC_BYTES)
-			return false;
-
-		ECDSA_SIG *halves = ECDSA_SIG_new();
-		uint8_t   *end;
-
-		ECDSA_SIG_set0(halves, BN_bin2bn(signature.data, EC_BYTES, NULL),
-		               BN_bin2bn(signature.data + EC_BYTES, EC_BYTES, NULL));
-		end = der = g_malloc(2 * EC_BYTES + 16);
-		signature = (VmqBytes){der, (size_t) i2d_ECDSA_SIG(halves, &end)};
-		ECDSA_SIG_free(halves);
-	}
-
-	EVP_MD_CTX *context = EVP_MD_CTX_new();
-	bool is_right = EVP_DigestVerifyInit(context, NULL, EVP_sha256(), NULL, key->public) == 1 &&
-	                EVP_DigestVerify(context, signature.data, signature.size, text.data,
-	                                 text.size) == 1;
-
-	EVP_MD_CTX_free(context);
-	ERR_clear_error();
-	return is_right;
-}
-
-static bool
-verify_secret(const Key *key, VmqBytes text, VmqBytes signature)
-{
-	gsize       size;
-	const void *secret = g_bytes_get_data(key->secret, &size);
-	uint8_t     expected[EVP_MAX_MD_SIZE];
-	unsigned    expected_size = 0;
-
-	HMAC(EVP_sha256(), secret, (int) size, text.data, text.size, expected, &expected_size);
-	return signature.size == expected_size &&
-	       CRYPTO_memcmp(expected, signature.data, expected_size) == 0;
+	return signature_verify(algorithm, &key->key, text, signature) ||
+	       (key->spelling.secret != NULL && signature_fits(algorithm, &key->spelling) &&
+	        signature_verify(algorithm, &key->spelling, text, signature));
 }
 
 bool
-keys_verify(const Keys *keys, const char *algorithm, const char *kid, VmqBytes text,
-            VmqBytes signature, const char **why)
+keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text, VmqBytes signature,
+            const char **why)
 {
-	const Key *key = find_key(keys, algorithm, kid, why);
+	const Algorithm *algorithm = signature_find_algorithm(name);
+	const Key       *unnamed = NULL;
+	unsigned         n_named = 0, n_unnamed = 0;
 
-	if (key == NULL)
-		return false;
-	if (key->public != NULL ? verify_public(key, text, signature)
-	                        : verify_secret(key, text, signature))
+	for (unsigned i = 0; algorithm != NULL && i < keys->all->len; i++) {
+		const Key *key = keys->all->pdata[i];
+		bool       is_named = kid != NULL && key->kid != NULL;
+
+		if ((is_named && strcmp(key->kid, kid) != 0) ||
+		    (key->only != NULL && key->only != algorithm) ||
+		    !signature_fits(algorithm, &key->key))
+			continue;
+		if (is_named && has_signed(key, algorithm, text, signature))
+			return true;
+		n_named += is_named;
+		n_unnamed += !is_named;
+		unnamed = is_named ? unnamed : key;
+	}
+	if (n_named == 0 && n_unnamed == 1 && has_signed(unnamed, algorithm, text, signature))
 		return true;
-	*why = "the signature of the token is wrong";
+	*why = n_named > 0 || n_unnamed == 1 ? "the signature of the token is wrong"
+	       : n_unnamed > 0 ? "the token does not tell which of several keys has signed it"
+	                       : "no key has the algorithm and the kid of the token";
 	return false;
 }

@@ -2,8 +2,8 @@
 /*
  * keys.h - the keys that verify signed tokens
  *
- * Each key belongs to one algorithm, whatever a token claims: an RSA key to RS256, a key of the curve P-256
- * to ES256, a secret to HS256.
+ * A key is used only for the algorithms of its kind (signature.h), whatever a token claims. If a
+ * JSON Web Key names an algorithm, it is used only for that one.
  *
  * Threads: any, since Keys do not change after loading.
  */
@@ -13,20 +13,33 @@
 
 typedef struct Keys Keys;
 
+/* They are reference-counted. */
 Keys *keys_new(void);
+Keys *keys_ref(Keys *keys);
 void  keys_free(Keys *keys); /* accepts NULL */
 
-/* Adds the key of a PEM file, or those of a JSON Web Key Set (RFC 7517). `error` names the file. */
+/*
+ * Adds the key of a PEM file, or those of a JSON Web Key Set (RFC 7517). Keys of a set that cannot be
+ * used are left out; it is an error if no other is there. `error` names the file.
+ */
 bool keys_add_file(Keys *keys, const char *path, GError **error);
 
-/* Adds the text of a file as a secret. A newline at its end does not count. */
+/* Adds the content of a file as a secret. Spaces and newlines around it may or may not count. */
 bool keys_add_secret_file(Keys *keys, const char *path, GError **error);
 
+/* Adds a set that everybody can fetch: secrets are left out, and no key need be there. */
+bool keys_add_public_set(Keys *keys, VmqBytes content, const char *name, GError **error);
+
+unsigned keys_count(const Keys *keys);
+
+/* Warnings for the log about what was added or left out, as strings. */
+const GPtrArray *keys_get_doubts(const Keys *keys);
+
 /*
- * Verifies a signature of `text` with the key that has this `kid`, or with the only one that can be meant. On
- * failure *why is set to a static string.
+ * Verifies a signature of `text` by the algorithm `name`, with a key that has this `kid`, or with the only
+ * one that can be meant. On failure *why is set to a static string.
  */
-bool keys_verify(const Keys *keys, const char *algorithm, const char *kid, VmqBytes text,
+bool keys_verify(const Keys *keys, const char *name, const char *kid, VmqBytes text,
                  VmqBytes signature, const char **why);
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Keys, keys_free)

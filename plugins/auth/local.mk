@@ -1,12 +1,14 @@
 # plugins/auth: where users come from, and their rights; includes <vibemq/*.h> only
-AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
-AUTH_LIBS = $(GLIB_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
+AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
+AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
+	plugins/auth/accounts.c plugins/auth/accounts.h \
 	plugins/auth/acl.c plugins/auth/acl.h \
 	plugins/auth/acl_file.c plugins/auth/acl_file.h \
 	plugins/auth/approvals.c plugins/auth/approvals.h \
+	plugins/auth/argon2_hash.c plugins/auth/argon2_hash.h \
 	plugins/auth/base64.c plugins/auth/base64.h \
 	plugins/auth/checks.c plugins/auth/checks.h \
 	plugins/auth/claims.c plugins/auth/claims.h \
@@ -18,8 +20,11 @@ libauth_la_SOURCES = \
 	plugins/auth/hash.c plugins/auth/hash.h \
 	plugins/auth/http.c plugins/auth/http.h \
 	plugins/auth/json.c plugins/auth/json.h \
+	plugins/auth/jwk.c plugins/auth/jwk.h \
 	plugins/auth/jwt.c plugins/auth/jwt.h \
+	plugins/auth/key_url.c plugins/auth/key_url.h \
 	plugins/auth/keys.c plugins/auth/keys.h \
+	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
@@ -29,9 +34,11 @@ libauth_la_SOURCES = \
 	plugins/auth/saslprep.c plugins/auth/saslprep.h \
 	plugins/auth/scram.c plugins/auth/scram.h \
 	plugins/auth/settings.c plugins/auth/settings.h \
+	plugins/auth/signature.c plugins/auth/signature.h \
 	plugins/auth/tokens.c plugins/auth/tokens.h \
 	plugins/auth/users.c plugins/auth/users.h \
-	plugins/auth/source.h plugins/auth/wipe.h
+	plugins/auth/verdict.c plugins/auth/verdict.h \
+	plugins/auth/source.h plugins/auth/wall_clock.h plugins/auth/wipe.h
 libauth_la_CFLAGS = $(AUTH_CFLAGS)
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
@@ -44,19 +51,23 @@ auth_la_LIBADD = libauth.la $(AUTH_LIBS)
 
 dist_examples_DATA += plugins/auth/acl.yaml
 
+dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
+dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py
+EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
+
 # The broker's functions are not linked into the tests, which use small fakes instead.
 AUTH_FAKES = tests/fake/conf.c tests/fake/plugin-host.c tests/fake/plugin-host.h
 
 if HAVE_CHECK
 AUTH_TEST_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE $(CRYPTO_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS) \
 	$(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
-AUTH_TEST_LIBS = libauth.la $(UNIT_LIBS) $(AUTH_LIBS) $(YAML_LIBS)
+AUTH_TEST_LIBS = libauth.la libtext.la $(UNIT_LIBS) $(AUTH_LIBS) $(YAML_LIBS)
 
 check_PROGRAMS += tests/unit/test-auth tests/unit/test-auth-acl tests/unit/test-auth-approvals \
 	tests/unit/test-auth-fair_queue \
 	tests/unit/test-auth-filter tests/unit/test-auth-hash tests/unit/test-auth-jwt \
 	tests/unit/test-auth-passwd tests/unit/test-auth-saslprep tests/unit/test-auth-scram
-tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c $(AUTH_FAKES)
+tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c tests/fake/registry.c $(AUTH_FAKES)
 tests_unit_test_auth_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_acl_SOURCES = tests/unit/test-auth-acl.c $(AUTH_FAKES)
@@ -90,18 +101,23 @@ endif
 
 check_PROGRAMS += tests/fuzz/fuzz-acl tests/fuzz/fuzz-jwt tests/fuzz/fuzz-passwd tests/fuzz/fuzz-scram
 tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz-acl.c $(AUTH_FAKES) $(FUZZ_MAIN)
-tests_fuzz_fuzz_acl_LDADD = libauth.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_acl_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_acl_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_acl_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
 tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz-jwt.c $(AUTH_FAKES) $(FUZZ_MAIN)
-tests_fuzz_fuzz_jwt_LDADD = libauth.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_jwt_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_jwt_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_jwt_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
 tests_fuzz_fuzz_passwd_SOURCES = tests/fuzz/fuzz-passwd.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_passwd_LDADD = libauth.la $(AUTH_LIBS)
+tests_fuzz_fuzz_passwd_LDADD = libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_passwd_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_passwd_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
+check_PROGRAMS += tests/fuzz/fuzz-verdict
+tests_fuzz_fuzz_verdict_SOURCES = tests/fuzz/fuzz-verdict.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_verdict_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_verdict_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_verdict_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
 tests_fuzz_fuzz_scram_SOURCES = tests/fuzz/fuzz-scram.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_scram_LDADD = libauth.la $(AUTH_LIBS)
+tests_fuzz_fuzz_scram_LDADD = libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_scram_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_scram_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth

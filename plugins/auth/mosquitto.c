@@ -1,28 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mosquitto.h"
 
+#include <vibemq/text.h>
+
 #include <string.h>
+
+#define BLANKS " \t"
 
 /* Cuts the next word off *rest, as strtok_r() does; NULL: there is none. */
 static char *
 take_word(char **rest)
 {
-	char *word = *rest + strspn(*rest, " ");
+	char *word = *rest + strspn(*rest, BLANKS);
 
-	*rest = word + strcspn(word, " ");
+	*rest = word + strcspn(word, BLANKS);
 	if (**rest != '\0')
 		*(*rest)++ = '\0';
 	return *word != '\0' ? word : NULL;
 }
 
 bool
-mosquitto_is_acl(const char *text)
+mosquitto_is_acl(const char *content)
 {
-	while (*text == '#' || *text == '\r' || *text == '\n')
-		text += *text == '#' ? strcspn(text, "\n") : 1;
-	text += strspn(text, " ");
-	return g_str_has_prefix(text, "user ") || g_str_has_prefix(text, "topic ") ||
-	       g_str_has_prefix(text, "pattern ");
+	static const char *const words[] = {"user", "topic", "pattern"};
+	g_autoptr(VmqText) text = vmq_text_new(vmq_bytes(content), "", VMQ_TEXT_COMMENTS, NULL);
+	VmqTextLine line;
+
+	if (text == NULL || !vmq_text_next(text, &line))
+		return false;
+	for (unsigned i = 0; i < G_N_ELEMENTS(words); i++) {
+		if (!g_str_has_prefix(line.text, words[i]))
+			continue;
+
+		const char *rest = line.text + strlen(words[i]);
+
+		/* "users:" and "user:" are YAML. A no-break space gets the better error here. */
+		return !g_ascii_isalnum(*rest) && strchr(":_", *rest) == NULL;
+	}
+	return false;
 }
 
 /* The rights that `topic` lines after "user NAME" belong to. */
@@ -57,7 +72,7 @@ convert_filter(const char *text, bool is_pattern)
 static bool
 add_filter(Rights *rights, char *rest, bool is_pattern, GError **error)
 {
-	const char *access = take_word(&rest), *topic = rest + strspn(rest, " ");
+	const char *access = take_word(&rest), *topic = rest + strspn(rest, BLANKS);
 
 	if (access != NULL && *topic == '\0') { /* "topic news/#" */
 		topic = access;
@@ -98,8 +113,6 @@ parse_line(Acl *acl, Rights **user, char *line, GError **error)
 {
 	const char *word = take_word(&line);
 
-	if (word == NULL)
-		return true;
 	if (g_str_equal(word, "topic"))
 		return add_filter(*user, line, false, error);
 	if (g_str_equal(word, "pattern")) {
@@ -112,7 +125,7 @@ parse_line(Acl *acl, Rights **user, char *line, GError **error)
 		            "\"%s\": a line begins with user, topic, pattern or #", word);
 		return false;
 	}
-	line += strspn(line, " ");
+	line += strspn(line, BLANKS);
 	if (*line == '\0') {
 		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "the user name is missing");
 		return false;
@@ -121,31 +134,42 @@ parse_line(Acl *acl, Rights **user, char *line, GError **error)
 	return true;
 }
 
-Acl *
-mosquitto_parse_acl(VmqBytes text, const char *path, GError **error)
+/* Such a line would be about another topic or user than it seems, so a denial would deny nothing. */
+static bool
+check_characters(const VmqTextLine *line, GError **error)
 {
-	g_autoptr(Acl) acl = acl_new();
-	Rights     *user = acl_add_rights(acl); /* first, of clients without a user name */
-	const char *data = (const char *) text.data, *end = data + text.size;
+	const char *invisible = vmq_text_find_invisible(line->whole);
 
+	if (invisible != NULL)
+		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "the line has %s: remove it",
+		            invisible);
+	else if (!g_utf8_validate(line->text, -1, NULL))
+		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
+		            "the line is not UTF-8: save the file with this encoding");
+	else
+		return true;
+	return false;
+}
+
+Acl *
+mosquitto_parse_acl(VmqBytes content, const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_new(content, path, VMQ_TEXT_COMMENTS, error);
+	g_autoptr(Acl) acl = acl_new();
+	Rights *user = acl_add_rights(acl); /* first, of clients without a user name */
+
+	if (text == NULL)
+		return NULL;
+	acl->is_tolerant = true;
 	g_ptr_array_add(acl->anonymous, user);
-	for (unsigned number = 1; data < end; number++) {
-		const char      *newline = memchr(data, '\n', (size_t) (end - data));
-		size_t           length = (size_t) ((newline != NULL ? newline : end) - data);
-		g_autofree char *line = g_strndup(data, length);
+	for (VmqTextLine line; vmq_text_next(text, &line);) {
+		g_autofree char *words = g_strdup(line.text);
 		g_autoptr(GError) reason = NULL;
 
-		if (strlen(line) != length)
-			g_set_error(&reason, G_FILE_ERROR, G_FILE_ERROR_INVAL,
-			            "the line contains a NUL byte");
-		else if (*line != '#')
-			parse_line(acl, &user, g_strchomp(line), &reason);
-		if (reason != NULL) {
-			g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "%s:%u: %s", path,
-			            number, reason->message);
+		if (!check_characters(&line, &reason) || !parse_line(acl, &user, words, &reason)) {
+			vmq_text_fail(text, line.number, error, "%s", reason->message);
 			return NULL;
 		}
-		data += length + 1;
 	}
 	return g_steal_pointer(&acl);
 }

@@ -8,7 +8,7 @@
  *     pattern readwrite devices/%c/#      of all clients
  *
  * mosquitto.conf(5) describes it. As there, a line is a comment only if it begins with #, words are
- * separated by spaces, and the topic is the rest of the line.
+ * separated by spaces, and the topic is the rest of the line. Tabs and indented comments are accepted, too.
  *
  * Threads: any.
  */
@@ -17,7 +17,7 @@
 #include "acl.h"
 
 /* Whether the first line that is neither empty nor a comment begins with user, topic or pattern. */
-bool mosquitto_is_acl(const char *text);
+bool mosquitto_is_acl(const char *content);
 
 /* NULL with `error`, which begins with path:line. */
-Acl *mosquitto_parse_acl(VmqBytes text, const char *path, GError **error);
+Acl *mosquitto_parse_acl(VmqBytes content, const char *path, GError **error);

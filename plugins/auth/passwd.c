@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "passwd.h"
 
+#include "argon2_hash.h"
 #include "hash.h"
+
+#include <vibemq/text.h>
 
 #include <string.h>
 
@@ -22,61 +25,90 @@ struct Passwd {
 	uint8_t       secret[SCRAM_KEY_BYTES];
 };
 
-/* Splits a line at its colon. Returns what is wrong with it, or NULL. */
-static const char *
-split(Entry *entry, size_t length)
+char *
+passwd_find_name_fault(const char *user)
 {
-	if (strlen(entry->user) != length)
-		return "the line contains a NUL byte";
+	const char *end = user + strlen(user), *odd;
 
-	char *colon = strchr(entry->user, ':');
-
-	if (colon == NULL)
-		return "there is no colon between user name and hash";
-	*colon = '\0';
-	entry->hash = colon + 1;
-	if (entry->user[0] == '\0')
-		return "there is no user name before the colon";
-	for (const char *at = entry->user; *at != '\0'; at++) {
+	if (user == end)
+		return g_strdup("there is no user name before the colon");
+	for (const char *at = user; at < end; at++) {
 		if (g_ascii_iscntrl(*at))
-			return "the user name contains a control character";
+			return g_strdup("the user name contains a control character");
 	}
-	if (!g_utf8_validate(entry->user, -1, NULL))
-		return "the user name is not UTF-8";
-	if (strchr(entry->hash, ':') != NULL)
-		return "there is a second colon; a line is user:hash";
-	if (!hash_is_known(entry->hash))
-		return "the text after the colon is not a hash of a known kind; if it is a "
-		       "password, convert the file with vibemq-passwd -U";
-	return NULL;
+	if (!g_utf8_validate(user, -1, NULL))
+		return g_strdup("the user name is not UTF-8");
+
+	VmqBytes first = {(const uint8_t *) user, (size_t) (g_utf8_next_char(user) - user)};
+
+	odd = user[0] == ' ' || end[-1] == ' ' ? "a space" : vmq_text_find_invisible(first);
+	if (odd == NULL)
+		odd = vmq_text_find_invisible(vmq_bytes(g_utf8_prev_char(end)));
+	return odd != NULL ? g_strconcat("the user name begins or ends with ", odd, NULL) : NULL;
+}
+
+/* Recommends vibemq-passwd -U only for what it converts. */
+static char *
+find_hash_fault(const char *hash)
+{
+	const char      *odd = vmq_text_find_invisible(vmq_bytes(hash));
+	g_autofree char *word = g_strndup(hash, strcspn(hash, " \t"));
+
+	if (hash_is_known(hash))
+		return NULL;
+	if (odd != NULL)
+		return g_strconcat("there is ", odd, " after the colon", NULL);
+	if (strchr(hash, ':') != NULL)
+		return g_strdup("there is a second colon; a line is user:hash");
+	if (hash_is_known(word))
+		return g_strdup("there is more text after the hash; a comment needs its own line");
+	if (g_str_has_prefix(hash, ARGON2_HASH_PREFIX))
+		return g_strdup(argon2_hash_find_fault(hash));
+	return g_strconcat("the text after the colon is not a hash of a known kind; ",
+	                   hash_may_be_foreign(hash)
+	                           ? "if it is one of another program, or damaged, set the "
+	                             "password again with vibemq-passwd"
+	                           : "if it is a password, convert the file with vibemq-passwd -U",
+	                   NULL);
+}
+
+/* Splits a line at its colon. Returns what is wrong with it, to be freed; or NULL. */
+static char *
+split(Entry *entry)
+{
+	char *colon = strchr(entry->user, ':'), *fault;
+
+	if (colon == NULL) {
+		const char *odd = vmq_text_find_invisible(vmq_bytes(entry->user));
+
+		return g_strconcat("there is no colon between user name and hash",
+		                   odd != NULL ? ", but " : NULL, odd, NULL);
+	}
+	*colon = '\0';
+	entry->hash = g_strchug(colon + 1);
+	fault = passwd_find_name_fault(g_strchomp(entry->user));
+	return fault != NULL ? fault : find_hash_fault(entry->hash);
 }
 
 static bool
-add_line(Passwd *passwd, const char *path, unsigned line, const char *text, size_t length,
-         GError **error)
+add_line(Passwd *passwd, const VmqText *text, const VmqTextLine *line, GError **error)
 {
-	Entry *entry = g_malloc0(sizeof *entry + length + 1);
+	Entry *entry = g_malloc0(sizeof *entry + line->size + 1);
 
 	g_ptr_array_add(passwd->entries, entry);
-	entry->line = line;
-	memcpy(entry->user, text, length);
+	entry->line = line->number;
+	memcpy(entry->user, line->text, line->size);
 
-	const char *fault = split(entry, length);
+	g_autofree char *fault = split(entry);
 
-	if (fault != NULL) {
-		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "%s:%u: %s", path, line,
-		            fault);
-		return false;
-	}
+	if (fault != NULL)
+		return vmq_text_fail(text, line->number, error, "%s", fault);
 
 	const Entry *first = g_hash_table_lookup(passwd->by_name, entry->user);
 
-	if (first != NULL) {
-		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
-		            "%s:%u: user \"%s\" is in line %u already", path, line, entry->user,
-		            first->line);
-		return false;
-	}
+	if (first != NULL)
+		return vmq_text_fail(text, line->number, error, "user \"%s\" is in line %u already",
+		                     entry->user, first->line);
 	g_hash_table_insert(passwd->by_name, entry->user, entry);
 	return true;
 }
@@ -112,50 +144,39 @@ prepare_mocks(Passwd *passwd)
 		g_checksum_get_digest(sum, passwd->secret, &size);
 }
 
-static bool
-is_secret(const char *line, size_t length)
-{
-	return length >= strlen(PASSWD_SECRET_LINE) &&
-	       memcmp(line, PASSWD_SECRET_LINE, strlen(PASSWD_SECRET_LINE)) == 0;
-}
-
-Passwd *
-passwd_parse(VmqBytes text, const char *path, GError **error)
+static Passwd *
+read_lines(VmqText *text, GError **error)
 {
 	g_autoptr(Passwd) passwd = g_new0(Passwd, 1);
-	const char *data = (const char *) text.data;
 
 	passwd->by_name = g_hash_table_new(g_str_hash, g_str_equal);
 	passwd->entries = g_ptr_array_new_with_free_func(g_free);
-	for (size_t at = 0, line = 1; at < text.size; line++) {
-		const char *newline = memchr(data + at, '\n', text.size - at);
-		size_t      end = newline != NULL ? (size_t) (newline - data) : text.size;
-		size_t      length = end - at;
-
-		if (length > 0 && data[end - 1] == '\r')
-			length--;
-		if (!passwd->has_secret && is_secret(data + at, length)) {
-			passwd_read_secret(data + at, length, passwd->secret);
+	for (VmqTextLine line; vmq_text_next(text, &line);) {
+		if (!passwd->has_secret && g_str_has_prefix(line.text, PASSWD_SECRET_LINE)) {
+			passwd_read_secret(line.text, line.size, passwd->secret);
 			passwd->has_secret = true;
 		}
-		if (length > 0 && data[at] != '#' &&
-		    !add_line(passwd, path, (unsigned) line, data + at, length, error))
+		if (line.text[0] != '#' && !add_line(passwd, text, &line, error))
 			return NULL;
-		at = end + 1;
 	}
 	prepare_mocks(passwd);
 	return g_steal_pointer(&passwd);
 }
 
 Passwd *
+passwd_parse(VmqBytes content, const char *path, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_new(content, path, VMQ_TEXT_PLAIN, error);
+
+	return text != NULL ? read_lines(text, error) : NULL;
+}
+
+Passwd *
 passwd_load(const char *path, GError **error)
 {
-	g_autofree char *text = NULL;
-	gsize            size;
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, 0, error);
 
-	if (!g_file_get_contents(path, &text, &size, error))
-		return NULL;
-	return passwd_parse((VmqBytes){(const uint8_t *) text, size}, path, error);
+	return text != NULL ? read_lines(text, error) : NULL;
 }
 
 void

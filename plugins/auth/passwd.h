@@ -2,9 +2,9 @@
 /*
  * passwd.h - the password file
  *
- * Each line is "user:hash" (hash.h). Empty lines and lines that begin with # are ignored. One invalid
- * line makes the whole file invalid: if it were skipped, a user could not log in, and nobody would know
- * why.
+ * Each line is "user:hash" (hash.h). Empty lines, lines that begin with #, and spaces around name and hash
+ * are ignored. One invalid line makes the whole file invalid: if it were skipped, a user could not log in,
+ * and nobody would know why.
  *
  * Threads: any, since a Passwd does not change after loading.
  * Memory:  strings live as long as the Passwd.
@@ -30,8 +30,11 @@ void passwd_read_secret(const char *line, size_t length, uint8_t secret[SCRAM_KE
  * be a password.
  */
 Passwd *passwd_load(const char *path, GError **error);
-Passwd *passwd_parse(VmqBytes text, const char *path, GError **error);
+Passwd *passwd_parse(VmqBytes content, const char *path, GError **error);
 void    passwd_free(Passwd *passwd); /* accepts NULL */
+
+/* Why no line can have this user name, to be freed; or NULL. */
+char *passwd_find_name_fault(const char *user);
 
 unsigned passwd_count(const Passwd *passwd);
 

@@ -21,6 +21,13 @@ const VmqOption policy_source_options[] = {
 	VMQ_OPTIONS_END,
 };
 
+static void
+append(Policy *policy, Source *source, CheckedBy kind)
+{
+	source->kind = kind;
+	g_ptr_array_add(policy->sources, source);
+}
+
 /* Adds the users of the password file at the key `users`. */
 static bool
 add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error)
@@ -34,9 +41,11 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 		return false;
 	if (policy->scram == NULL)
 		policy->scram = passwd;
+	policy->passwd_digest =
+		policy->passwd_digest * 31 + file_digest(vmq_conf_get_string(conf, "users"));
 	policy->n_users += passwd_count(passwd);
 	policy->has_users |= passwd_count(passwd) > 0;
-	g_ptr_array_add(policy->sources, users_new(passwd, passwords));
+	append(policy, users_new(passwd, passwords), CHECKED_BY_FILE);
 	return true;
 }
 
@@ -59,8 +68,35 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **erro
 	if (source == NULL)
 		return false;
 	policy->has_users = true;
-	g_ptr_array_add(policy->sources, source);
+	if (has_jwt && vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim") &&
+	    policy->rights_at == 0)
+		policy->rights_at = policy->sources->len + 1;
+	append(policy, source, has_jwt ? CHECKED_BY_TOKEN : CHECKED_BY_SERVICE);
 	return true;
+}
+
+/* The cluster's users come directly after the last password file, or first if there is none. */
+static void
+add_accounts(Policy *policy, Checks *passwords)
+{
+	Source  *source = users_new(NULL, passwords);
+	unsigned at = policy->sources->len;
+
+	while (at > 0 && ((const Source *) policy->sources->pdata[at - 1])->kind != CHECKED_BY_FILE)
+		at--;
+	source->kind = CHECKED_BY_ACCOUNT;
+	g_ptr_array_insert(policy->sources, (gint) at, source);
+	policy->accounts_at = at + 1;
+	policy->rights_at += policy->rights_at > at;
+}
+
+/* A listener with users of its own is meant for these only, unless it says otherwise. */
+static bool
+wants_accounts(const VmqConf *conf, const VmqConf *common)
+{
+	if (conf == common || vmq_conf_has(conf, "cluster_users"))
+		return vmq_conf_get_bool(conf, "cluster_users");
+	return !policy_names_users(conf) && vmq_conf_get_bool(common, "cluster_users");
 }
 
 static bool
@@ -107,7 +143,10 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords, GErro
 	if (!add_sources(policy, policy_names_users(conf) ? conf : common, passwords, error) ||
 	    !file_check(of_acl, "acl", "vibemq-auth(7) describes it", error))
 		return NULL;
+	if (wants_accounts(conf, common))
+		add_accounts(policy, passwords);
 	policy->has_acl = acl != NULL;
+	policy->acl_digest = acl != NULL ? file_digest(acl) : 0;
 	policy->acl = acl != NULL ? acl_load(acl, error) : acl_new();
 	return policy->acl != NULL ? g_steal_pointer(&policy) : NULL;
 }
@@ -120,6 +159,40 @@ policy_free(Policy *policy)
 	g_ptr_array_unref(policy->sources);
 	acl_free(policy->acl);
 	g_free(policy);
+}
+
+bool
+policy_has_user(const Policy *policy, unsigned n_sources, const char *username)
+{
+	for (unsigned i = 0; i < n_sources; i++) {
+		const Source *source = policy->sources->pdata[i];
+
+		if (source->has_user != NULL && source->has_user(source, username))
+			return true;
+	}
+	return false;
+}
+
+bool
+policy_may_know(const Policy *policy, const char *username, CheckedBy kind)
+{
+	if (username == NULL)
+		return policy->allow_anonymous;
+	for (unsigned i = 0; i < policy->sources->len; i++) {
+		const Source *source = policy->sources->pdata[i];
+
+		if ((kind == 0 || kind == source->kind) &&
+		    (source->has_user == NULL || source->has_user(source, username)))
+			return true;
+	}
+	return false;
+}
+
+bool
+policy_may_have_token_rights(const Policy *policy, const char *username)
+{
+	return policy->rights_at != 0 && username != NULL &&
+	       !policy_has_user(policy, policy->rights_at - 1, username);
 }
 
 void
@@ -141,9 +214,10 @@ policy_warn(const Policy *policy, const VmqConf *conf, const char *where)
 			who = "every client without a token";
 	}
 	if (!policy->has_acl)
-		vmq_warn("auth", "no acl is set: %s%s may publish and subscribe to every topic",
-		         who, where);
-	if (!policy->allow_anonymous && !policy->has_users)
+		vmq_warn("auth", "no acl is set: %s%s may publish and subscribe to every topic%s",
+		         who, where,
+		         policy->accounts_at != 0 ? ", unless its user was given roles" : "");
+	if (!policy->allow_anonymous && !policy->has_users && policy->accounts_at == 0)
 		vmq_warn("auth",
 		         "only clients that TLS identifies can connect%s, by certificate or "
 		         "pre-shared key: there are no users, and allow_anonymous is off",

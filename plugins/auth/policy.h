@@ -18,9 +18,13 @@ typedef struct {
 	const Passwd *scram;     /* the first password file among them; NULL: there is none */
 	unsigned      n_users;   /* in password files */
 	bool          has_users; /* false: no source can know any user */
+	unsigned
+		rights_at; /* 1 + the index of the first source whose tokens have rights; 0: none */
+	unsigned accounts_at; /* the same for the users of accounts.h */
 	Acl          *acl;
 	bool          has_acl; /* false: a client may do everything, unless a token limits it */
 	bool          allow_anonymous;
+	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
 } Policy;
 
 /* The options of a section from which a policy is read. */
@@ -33,6 +37,11 @@ typedef struct {
 	         .type = VMQ_OPTION_SECTIONS,                                                    \
 	         .section = policy_source_options,                                               \
 	         .help = "where users come from, if not only from one password file",            \
+	         .reload = true},                                                                \
+		{.key = "cluster_users",                                                         \
+	         .type = VMQ_OPTION_BOOL,                                                        \
+	         .fallback = "true",                                                             \
+	         .help = "accept the users of \"vibemqctl user add\"",                           \
 	         .reload = true},                                                                \
 		{.key = "acl",                                                                   \
 	         .type = VMQ_OPTION_STRING,                                                      \
@@ -56,6 +65,18 @@ void    policy_free(Policy *policy); /* accepts NULL */
 
 /* Whether the section says where users come from. */
 bool policy_names_users(const VmqConf *conf);
+
+/* Whether a password file among the first sources has the user. */
+bool policy_has_user(const Policy *policy, unsigned n_sources, const char *username);
+
+/*
+ * Whether a source of this kind, or of any if it is 0, might let the user in. Tokens and a service might
+ * know every name. `username` may be NULL.
+ */
+bool policy_may_know(const Policy *policy, const char *username, CheckedBy kind);
+
+/* Whether the user may come with a token that has rights. */
+bool policy_may_have_token_rights(const Policy *policy, const char *username);
 
 /*
  * Logs a warning for each setting that is allowed, but probably a mistake. `where` is " at ADDRESS" for a policy of

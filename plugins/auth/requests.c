@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "requests.h"
 
+#include "file.h"
+#include "wipe.h"
+
 #include <vibemq/loop.h>
+#include <vibemq/text.h>
 
 #include <curl/curl.h>
-
-#define MAX_ANSWER 65536u /* bytes; only the status is used */
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <string.h>
 
 /* Reference-counted: callbacks hold a reference, because the last request may free it. */
 struct Requests {
@@ -19,7 +24,9 @@ struct Request {
 	CURL       *easy;
 	RequestFunc done;
 	void       *data;
-	size_t      n_received;
+	GByteArray *body;
+	size_t      max_answer;
+	bool        is_too_long;
 	bool        has_lookup; /* libcurl has begun to look up the name */
 	char        error[CURL_ERROR_SIZE];
 };
@@ -29,6 +36,7 @@ request_free(Request *request)
 {
 	curl_multi_remove_handle(request->requests->multi, request->easy);
 	curl_easy_cleanup(request->easy);
+	g_byte_array_unref(request->body);
 	g_free(request);
 }
 
@@ -50,11 +58,15 @@ finish(Request *request, CURLcode code)
 	const char *error = *request->error != '\0' ? request->error : curl_easy_strerror(code);
 	long        status = 0;
 
-	if (request->n_received > MAX_ANSWER)
-		error = "the answer is longer than 64 KiB";
-	else if (code == CURLE_OK)
+	if (request->is_too_long) {
+		g_snprintf(request->error, sizeof(request->error),
+		           "the answer is longer than %zu KiB", request->max_answer / 1024);
+		error = request->error;
+	} else if (code == CURLE_OK) {
 		curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &status);
-	request->done(request->data, (unsigned) status, error);
+	}
+	request->done(request->data, (unsigned) status,
+	              (VmqBytes){request->body->data, request->body->len}, error);
 	request_free(request);
 }
 
@@ -158,12 +170,27 @@ requests_free(Requests *requests)
 /* ---- requests ---- */
 
 static size_t
-on_body(G_GNUC_UNUSED char *bytes, G_GNUC_UNUSED size_t one, size_t size, void *data)
+on_body(char *bytes, G_GNUC_UNUSED size_t one, size_t size, void *data)
 {
 	Request *request = data;
 
-	request->n_received += size;
-	return request->n_received <= MAX_ANSWER ? size : 0; /* 0 ends the request */
+	request->is_too_long = size > request->max_answer - request->body->len;
+	if (request->is_too_long)
+		return 0; /* ends the request */
+	g_byte_array_append(request->body, (const uint8_t *) bytes, (guint) size);
+	return size;
+}
+
+/* libcurl is built with a file and a folder of authorities, and would trust them as well. */
+static void
+trust_only(CURL *easy, GBytes *ca)
+{
+	struct curl_blob blob = {.flags = CURL_BLOB_NOCOPY};
+
+	blob.data = (void *) g_bytes_get_data(ca, &blob.len);
+	curl_easy_setopt(easy, CURLOPT_CAINFO, NULL);
+	curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
 }
 
 static int
@@ -186,14 +213,18 @@ requests_post(Requests *requests, const RequestTarget *target, const char *json,
 	request->easy = easy;
 	request->done = done;
 	request->data = data;
+	request->body = g_byte_array_new();
+	request->max_answer = target->max_answer;
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, request);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, request->error);
 	curl_easy_setopt(easy, CURLOPT_URL, target->url);
 	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
-	curl_easy_setopt(easy, CURLOPT_HTTPHEADER, requests->headers);
-	curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
+	if (json != NULL) {
+		curl_easy_setopt(easy, CURLOPT_HTTPHEADER, requests->headers);
+		curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
+	}
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, request);
 	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long) target->timeout_ms);
@@ -203,7 +234,96 @@ requests_post(Requests *requests, const RequestTarget *target, const char *json,
 	/* When a request ends, libcurl must not wait for the thread that looks up the name. */
 	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
 	if (target->ca != NULL)
-		curl_easy_setopt(easy, CURLOPT_CAINFO, target->ca);
+		trust_only(easy, target->ca);
 	curl_multi_add_handle(requests->multi, easy);
 	return request;
+}
+
+/* ---- targets ---- */
+
+/* NULL with `error` if the option is no URL of HTTP. */
+static char *
+read_host(const VmqConf *conf, const char *key, GError **error)
+{
+	CURLU    *url = curl_url();
+	char     *scheme = NULL, *host = NULL, *copy = NULL;
+	CURLUcode code = curl_url_set(url, CURLUPART_URL, vmq_conf_get_string(conf, key), 0);
+
+	if (code == CURLUE_OK)
+		code = curl_url_get(url, CURLUPART_SCHEME, &scheme, 0);
+	if (code == CURLUE_OK && !g_str_has_prefix(scheme, "http"))
+		vmq_conf_set_error(conf, error, key, "it must begin with https:// or http://");
+	else if (code == CURLUE_OK &&
+	         (code = curl_url_get(url, CURLUPART_HOST, &host, 0)) == CURLUE_OK)
+		copy = g_strdup(host);
+	else
+		vmq_conf_set_error(conf, error, key, "it is not a URL: %s",
+		                   curl_url_strerror(code));
+	curl_free(scheme);
+	curl_free(host);
+	curl_url_cleanup(url);
+	return copy;
+}
+
+static bool
+has_certificate(VmqBytes pem)
+{
+	BIO *bio = BIO_new_mem_buf(pem.data, (int) pem.size);
+	STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(bio, NULL, NULL, (char *) "");
+	bool has_one = false;
+
+	for (int i = 0; i < sk_X509_INFO_num(all); i++)
+		has_one |= sk_X509_INFO_value(all, i)->x509 != NULL;
+	sk_X509_INFO_pop_free(all, X509_INFO_free);
+	BIO_free(bio);
+	ERR_clear_error();
+	return has_one;
+}
+
+/* libcurl would only find an error when it connects. */
+static GBytes *
+read_ca(const VmqConf *conf, GError **error)
+{
+	const char *path = vmq_conf_get_string(conf, "ca");
+	g_autoptr(GError) fault = NULL;
+
+	if (!file_check(conf, "ca", "it is a PEM file with certificates", error))
+		return NULL;
+
+	g_autoptr(VmqText) text = vmq_text_load_pem(path, &fault);
+
+	if (text != NULL && has_certificate(vmq_text_get(text)))
+		return g_bytes_new(vmq_text_get(text).data, vmq_text_get(text).size);
+	vmq_conf_set_error(conf, error, "ca", "\"%s\" has no certificate in PEM%s%s", path,
+	                   fault != NULL ? ": " : "", fault != NULL ? fault->message : "");
+	return NULL;
+}
+
+bool
+request_target_read(RequestTarget *target, const VmqConf *conf, const char *url_key, GError **error)
+{
+	target->url = g_strdup(vmq_conf_get_string(conf, url_key));
+	target->host = read_host(conf, url_key, error);
+	if (target->host == NULL || !vmq_conf_has(conf, "ca"))
+		return target->host != NULL;
+	target->ca = read_ca(conf, error);
+	return target->ca != NULL;
+}
+
+void
+request_target_clear(RequestTarget *target)
+{
+	wipe_free(g_steal_pointer(&target->url));
+	g_clear_pointer(&target->host, g_free);
+	g_clear_pointer(&target->ca, g_bytes_unref);
+}
+
+bool
+request_target_is_private(const RequestTarget *target)
+{
+	const char *host = target->host;
+
+	return g_ascii_strncasecmp(target->url, "https:", 6) == 0 ||
+	       strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
+	       (g_str_has_prefix(host, "127.") && g_hostname_is_ip_address(host));
 }

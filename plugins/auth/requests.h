@@ -8,27 +8,43 @@
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include <vibemq/conf.h>
 
 typedef struct Requests Requests;
 typedef struct Request  Request;
 
-/* The strings must live as long as the request. */
+/* It must live as long as its requests. */
 typedef struct {
-	const char *url;
-	const char *ca; /* PEM file with the authorities of https; NULL: those of the system */
-	unsigned    timeout_ms;
+	char    *url;
+	char    *host; /* for the log: the URL may contain a password */
+	GBytes  *ca;   /* the only authorities for https, in PEM; NULL: those of the system */
+	unsigned timeout_ms;
+	size_t   max_answer; /* bytes of the body */
 } RequestTarget;
 
-/* `status` is that of the answer. 0: there was none that could be used, and `error` says why. */
-typedef void (*RequestFunc)(void *data, unsigned status, const char *error);
+/*
+ * Sets `url`, `host` and `ca` from the options `url_key` and "ca" of a section. False with `error` if
+ * they are wrong. The target must be cleared in either case. Any thread.
+ */
+bool request_target_read(RequestTarget *target, const VmqConf *conf, const char *url_key,
+                         GError **error);
+void request_target_clear(RequestTarget *target);
+
+/* Whether others on the network can neither read nor change it: it is https, or on this machine. */
+bool request_target_is_private(const RequestTarget *target);
+
+/*
+ * `status` and `body` are those of the answer; `body` is valid during the call. Status 0: there was
+ * no answer that could be used, and `error` says why.
+ */
+typedef void (*RequestFunc)(void *data, unsigned status, VmqBytes body, const char *error);
 
 Requests *requests_new(void);
 void      requests_free(Requests *requests); /* after its last request; accepts NULL */
 
 /*
  * Posts JSON, which must live as long as the request: until done(data, …) is called, but never from within this
- * function, or until request_cancel() answers true.
+ * function, or until request_cancel() answers true. If `json` is NULL, the method is GET.
  */
 Request *requests_post(Requests *requests, const RequestTarget *target, const char *json,
                        RequestFunc done, void *data);

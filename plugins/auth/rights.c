@@ -46,3 +46,23 @@ rights_grant(const Rights *rights, VmqAccessKind kind, const char *topic, const 
 	}
 	return false;
 }
+
+bool
+rights_grant_some(const Rights *rights, const char *filter, const FilterNames *names)
+{
+	for (unsigned i = 0; i < rights->subscribe->len; i++) {
+		if (filter_overlaps(rights->subscribe->pdata[i], filter, names))
+			return true;
+	}
+	return false;
+}
+
+bool
+rights_deny_all(const Rights *rights, const char *filter, const FilterNames *names)
+{
+	for (unsigned i = 0; i < rights->deny->len; i++) {
+		if (filter_covers(rights->deny->pdata[i], filter, names))
+			return true;
+	}
+	return false;
+}

@@ -25,4 +25,8 @@ bool rights_deny(const Rights *rights, const char *topic, const FilterNames *nam
 bool rights_grant(const Rights *rights, VmqAccessKind kind, const char *topic,
                   const FilterNames *names);
 
+/* Whether `subscribe` overlaps the filter; whether `deny` covers it. */
+bool rights_grant_some(const Rights *rights, const char *filter, const FilterNames *names);
+bool rights_deny_all(const Rights *rights, const char *filter, const FilterNames *names);
+
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Rights, rights_free)

@@ -2,6 +2,9 @@
 #include "roles.h"
 
 #include <vibemq/conf.h>
+#include <vibemq/log.h>
+
+#include <string.h>
 
 typedef struct {
 	Acl        *acl;
@@ -53,6 +56,28 @@ length_of(const VmqConf *list)
 	return list != NULL ? vmq_conf_length(list) : 0;
 }
 
+const char *
+roles_find_doubt(const char *filter)
+{
+	if (g_regex_match_simple(ROLES_STAR, filter, 0, 0))
+		return ROLES_STAR_ADVICE;
+	if (strchr(filter, '{') != NULL && g_regex_match_simple(ROLES_BRACES, filter, 0, 0))
+		return ROLES_BRACES_ADVICE;
+	return NULL;
+}
+
+static void
+warn_if_odd(const VmqConf *item, const char *key)
+{
+	const char *advice = roles_find_doubt(vmq_conf_scalar(item));
+	g_autoptr(GError) warning = NULL;
+
+	if (advice == NULL)
+		return;
+	vmq_conf_set_error(item, &warning, NULL, "%s: %s", key, advice);
+	vmq_warn("auth", "%s", warning->message);
+}
+
 /* Appends the compiled filters of the list at `key`. */
 static bool
 read_filters(const VmqConf *conf, const char *key, GPtrArray *filters, GError **error)
@@ -68,6 +93,7 @@ read_filters(const VmqConf *conf, const char *key, GPtrArray *filters, GError **
 			vmq_conf_set_error(at, error, NULL, "%s: %s", key, reason->message);
 			return false;
 		}
+		warn_if_odd(at, key);
 		g_ptr_array_add(filters, filter);
 	}
 	return true;
@@ -79,7 +105,7 @@ read_role(Reader *reader, const VmqConf *conf, GError **error)
 	const char *name = vmq_conf_get_string(conf, "name");
 	Rights     *role = acl_add_rights(reader->acl);
 
-	if (!g_hash_table_insert(reader->roles, (char *) name, role)) {
+	if (!g_hash_table_insert(reader->roles, g_strdup(name), role)) {
 		vmq_conf_set_error(conf, error, "name", "there is a role \"%s\" already", name);
 		return false;
 	}
@@ -145,8 +171,7 @@ roles_load(const char *path, GError **error)
 		return NULL;
 
 	g_autoptr(Acl) acl = acl_new();
-	g_autoptr(GHashTable) roles = g_hash_table_new(g_str_hash, g_str_equal);
-	Reader reader = {acl, roles};
+	Reader reader = {acl, acl->roles};
 
 	if (!read_all(&reader, conf, "roles", read_role, error) ||
 	    !read_all(&reader, conf, "users", read_user, error) ||

@@ -66,6 +66,7 @@ load_listeners(Settings *settings, const VmqConf *conf, GError **error)
 			vmq_conf_set_error(item, error, "address", "the list has it twice");
 			return false;
 		}
+		g_ptr_array_add(settings->all, policy);
 	}
 	return true;
 }
@@ -83,11 +84,13 @@ settings_load(const VmqConf *conf, GError **error)
 	settings->listeners = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                            (GDestroyNotify) policy_free);
 	settings->closed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	settings->all = g_ptr_array_new();
 	settings->passwords = checks_new(MAX_RUNNING_PASSWORDS, &limits);
 	settings->policy = policy_load(conf, conf, settings->passwords, error);
 	if (settings->policy == NULL)
 		return NULL;
 	settings->n_users = settings->policy->n_users;
+	g_ptr_array_add(settings->all, settings->policy);
 	return load_listeners(settings, conf, error) ? g_steal_pointer(&settings) : NULL;
 }
 
@@ -100,6 +103,7 @@ settings_free(void *data)
 		return;
 	g_hash_table_unref(settings->listeners);
 	g_hash_table_unref(settings->closed);
+	g_ptr_array_unref(settings->all);
 	policy_free(settings->policy);
 	checks_free(settings->passwords);
 	g_free(settings);

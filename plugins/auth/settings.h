@@ -13,6 +13,7 @@ typedef struct {
 	Checks     *passwords; /* the queue for password checks */
 	Policy     *policy;
 	GHashTable *listeners; /* other policies, by the address of their listener */
+	GPtrArray  *all;       /* `policy` and those of `listeners` */
 	GHashTable *closed;    /* the addresses of listeners that nobody may use */
 	unsigned    n_users;   /* in all password files */
 } Settings;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * source.h - a source of users: a password file, signed tokens, or an HTTP service
+ * source.h - a source of users: a password file, the cluster's users, signed tokens, or an HTTP service
  *
  * Sources are asked in the order of the configuration. The first one that knows the user decides.
  *
@@ -9,6 +9,16 @@
 #pragma once
 
 #include <vibemq/hooks.h>
+
+/* How a client was let in: VmqConnect.checked_by. */
+typedef enum {
+	CHECKED_BY_TLS = 1,
+	CHECKED_BY_NOBODY, /* it has no user name */
+	CHECKED_BY_FILE,
+	CHECKED_BY_TOKEN,
+	CHECKED_BY_SERVICE,
+	CHECKED_BY_ACCOUNT,
+} CheckedBy;
 
 typedef struct Source Source;
 struct Source {
@@ -28,6 +38,8 @@ struct Source {
 	bool (*has_user)(const Source *source, const char *username);
 
 	void (*free)(Source *source);
+
+	CheckedBy kind; /* policy.c sets it */
 };
 
 static inline VmqVerdict

@@ -4,22 +4,48 @@
 #include "claims.h"
 #include "file.h"
 #include "jwt.h"
+#include "key_url.h"
+#include "wall_clock.h"
+
+#include <vibemq/log.h>
 
 #include <string.h>
 
 typedef struct {
 	Source     source;
-	Keys      *keys;
+	Keys      *keys;  /* of files */
+	KeyUrl    *url;   /* NULL: there is none */
 	ClaimRules rules; /* owns its strings */
 } Tokens;
 
 const VmqOption tokens_options[] = {
 	{.key = "keys",
          .type = VMQ_OPTION_STRING,
-         .help = "file with public keys: PEM, or a JSON Web Key Set"},
+         .help = "file with public keys: PEM, or a JSON Web Key Set; or the URL of such a set"},
+	{.key = "ca",
+         .type = VMQ_OPTION_STRING,
+         .help = "file with the authorities that the certificate of that URL needs"},
+	{.key = "refresh",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "5m",
+         .min = 100,
+         .max = 86400000,
+         .help = "how often the keys of a URL are fetched"},
+	{.key = "min_refresh",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "10s",
+         .min = 100,
+         .max = 86400000,
+         .help = "the least time between fetches for tokens that no key verifies"},
+	{.key = "timeout",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "3s",
+         .min = 10,
+         .max = 60000,
+         .help = "how long the broker waits for the keys of a URL"},
 	{.key = "secret",
          .type = VMQ_OPTION_STRING,
-         .help = "file with a shared secret, for HS256"},
+         .help = "file with a shared secret, for HS256, HS384 and HS512"},
 	{.key = "user_claim",
          .type = VMQ_OPTION_STRING,
          .fallback = "sub",
@@ -32,19 +58,40 @@ const VmqOption tokens_options[] = {
 	VMQ_OPTIONS_END,
 };
 
+/* The issuer may have a new key. */
 static VmqVerdict
-on_connect(Source *source, VmqConnect *connect, G_GNUC_UNUSED VmqTicket ticket)
+lack_key(KeyUrl *url, const Keys *tried, VmqConnect *connect, VmqTicket ticket, const char *why)
+{
+	if (key_url_wait(url, tried, ticket))
+		return VMQ_PENDING;
+	if (key_url_is_failing(url))
+		return source_deny(connect, VMQ_REASON_SERVER_UNAVAILABLE,
+		                   "no key verifies the token, and new keys cannot be fetched");
+	return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
+}
+
+static VmqVerdict
+on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Tokens *tokens = (const Tokens *) source;
 	const char   *username = vmq_client_get_username(connect->client);
-	const char   *why;
-	int64_t       now_s = g_get_real_time() / G_USEC_PER_SEC, expires_s;
+	int64_t       now_s = g_get_real_time() / G_USEC_PER_SEC;
+	JwtResult     result;
 
 	if (!jwt_is_token(connect->password))
 		return VMQ_NEXT;
+	if (!wall_clock_is_set(now_s))
+		return source_deny(connect, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
 
-	g_autoptr(JsonObject) object =
-		jwt_verify(tokens->keys, connect->password, now_s, &expires_s, &why);
+	g_autoptr(JsonObject) object = jwt_verify(tokens->keys, connect->password, now_s, &result);
+	const Keys *fetched = tokens->url != NULL ? key_url_get_keys(tokens->url) : NULL;
+
+	if (result.needs_public_key && fetched != NULL)
+		object = jwt_verify(fetched, connect->password, now_s, &result);
+	if (result.needs_public_key && fetched != NULL)
+		return lack_key(tokens->url, fetched, connect, ticket, result.why);
+
+	const char *why = result.why;
 	g_autoptr(Claims) claims =
 		object != NULL ? claims_read(object, &tokens->rules, &why) : NULL;
 
@@ -57,7 +104,7 @@ on_connect(Source *source, VmqConnect *connect, G_GNUC_UNUSED VmqTicket ticket)
 	connect->free_client_data = rights_free;
 	connect->plugin_data = g_steal_pointer(&claims);
 	connect->free_plugin_data = claims_free;
-	connect->valid_ms = (expires_s - now_s) * 1000;
+	connect->valid_ms = (result.expires_s - now_s) * 1000;
 	return VMQ_ALLOW;
 }
 
@@ -67,6 +114,7 @@ on_free(Source *source)
 	Tokens *tokens = (Tokens *) source;
 
 	keys_free(tokens->keys);
+	key_url_free(tokens->url);
 	g_free((char *) tokens->rules.user_claim);
 	g_free((char *) tokens->rules.acl_claim);
 	g_free((char *) tokens->rules.issuer);
@@ -100,7 +148,12 @@ load_keys(const VmqConf *conf, GError **error)
 		                   "jwt: \"keys\" or \"secret\" must name a file");
 		return NULL;
 	}
-	if (!add_keys(keys, conf, "keys", "vibemq-auth(7) describes it", keys_add_file, error) ||
+	if (vmq_conf_has(conf, "ca") && !key_url_is_meant(conf)) {
+		vmq_conf_set_error(conf, error, "ca", "is used only if \"keys\" is a URL");
+		return NULL;
+	}
+	if ((!key_url_is_meant(conf) &&
+	     !add_keys(keys, conf, "keys", "vibemq-auth(7) describes it", keys_add_file, error)) ||
 	    !add_keys(keys, conf, "secret", "\"openssl rand -hex 32\" prints a secret",
 	              keys_add_secret_file, error))
 		return NULL;
@@ -110,15 +163,17 @@ load_keys(const VmqConf *conf, GError **error)
 Source *
 tokens_new(const VmqConf *conf, GError **error)
 {
-	Keys *keys = load_keys(conf, error);
+	g_autoptr(Keys) keys = load_keys(conf, error);
+	KeyUrl *url = keys != NULL && key_url_is_meant(conf) ? key_url_new(conf, error) : NULL;
 
-	if (keys == NULL)
+	if (keys == NULL || (url == NULL && key_url_is_meant(conf)))
 		return NULL;
 
 	Tokens *tokens = g_new0(Tokens, 1);
 
 	tokens->source = (Source){.connect = on_connect, .free = on_free};
-	tokens->keys = keys;
+	tokens->keys = g_steal_pointer(&keys);
+	tokens->url = url;
 	tokens->rules = (ClaimRules){
 		.user_claim = g_strdup(vmq_conf_get_string(conf, "user_claim")),
 		.acl_claim = g_strdup(vmq_conf_get_string(conf, "acl_claim")),
@@ -131,6 +186,12 @@ tokens_new(const VmqConf *conf, GError **error)
 bool
 tokens_warn(const VmqConf *conf)
 {
+	g_autoptr(Keys) keys = load_keys(conf, NULL);
+
+	for (unsigned i = 0; keys != NULL && i < keys_get_doubts(keys)->len; i++)
+		vmq_warn("auth", "%s", (const char *) keys_get_doubts(keys)->pdata[i]);
+	if (key_url_is_meant(conf))
+		key_url_warn(conf);
 	if (vmq_conf_has(conf, "secret"))
 		file_warn_if_public(vmq_conf_get_string(conf, "secret"));
 	return vmq_conf_has(conf, "acl_claim");

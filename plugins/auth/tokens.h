@@ -20,5 +20,5 @@ extern const VmqOption tokens_options[];
  */
 Source *tokens_new(const VmqConf *conf, GError **error);
 
-/* Logs a warning if others can read the secret. Returns whether tokens limit the rights of clients. */
+/* Logs what is doubtful about the keys. Returns whether tokens limit the rights of clients. */
 bool tokens_warn(const VmqConf *conf);

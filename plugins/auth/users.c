@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "users.h"
 
+#include "accounts.h"
 #include "hash.h"
 
 #include <vibemq/loop.h>
@@ -9,7 +10,7 @@
 
 typedef struct {
 	Source  source;
-	Passwd *passwd;
+	Passwd *passwd; /* NULL: the users are those of accounts.h */
 	Checks *checks;
 } Users;
 
@@ -88,12 +89,23 @@ check_password(const Users *users, const char *hash, bool is_user, VmqConnect *c
 	                  connect, ticket);
 }
 
+static const char *
+find_hash(const Users *users, const char *username)
+{
+	if (users->passwd != NULL)
+		return passwd_find(users->passwd, username);
+
+	const Account *account = accounts_find(username);
+
+	return account != NULL ? account->hash : NULL;
+}
+
 static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Users *users = (const Users *) source;
 	const char  *username = vmq_client_get_username(connect->client);
-	const char  *hash = username != NULL ? passwd_find(users->passwd, username) : NULL;
+	const char  *hash = username != NULL ? find_hash(users, username) : NULL;
 
 	return hash != NULL ? check_password(users, hash, true, connect, ticket) : VMQ_NEXT;
 }
@@ -102,7 +114,9 @@ static VmqVerdict
 on_refuse(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Users *users = (const Users *) source;
-	const char  *hash = passwd_decoy(users->passwd, vmq_client_get_username(connect->client));
+	const char  *username = vmq_client_get_username(connect->client);
+	const char  *hash = users->passwd != NULL ? passwd_decoy(users->passwd, username)
+	                                          : accounts_get_decoy();
 
 	if (hash == NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, "no such user");
@@ -112,7 +126,7 @@ on_refuse(Source *source, VmqConnect *connect, VmqTicket ticket)
 static bool
 has_user(const Source *source, const char *username)
 {
-	return passwd_find(((const Users *) source)->passwd, username) != NULL;
+	return find_hash((const Users *) source, username) != NULL;
 }
 
 static void
@@ -129,7 +143,10 @@ users_new(Passwd *passwd, Checks *checks)
 {
 	Users *users = g_new0(Users, 1);
 
-	users->source = (Source){on_connect, on_refuse, has_user, on_free};
+	users->source = (Source){
+		.connect = on_connect, .refuse = on_refuse, .has_user = has_user, .free = on_free};
+	if (passwd != NULL && passwd_count(passwd) == 0) /* a later source may have a decoy */
+		users->source.refuse = NULL;
 	users->passwd = passwd;
 	users->checks = checks;
 	return &users->source;

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* users.h - the users of a password file as a source; it knows those that are in the file */
+/* users.h - the users of a password file, or those of accounts.h, as a source */
 #pragma once
 
 #include "checks.h"
 #include "passwd.h"
 #include "source.h"
 
-/* Takes over `passwd`. Passwords are checked by `checks`, which must live longer. */
+/*
+ * Takes over `passwd`; NULL stands for the accounts. Passwords are checked by `checks`, which must live
+ * longer.
+ */
 Source *users_new(Passwd *passwd, Checks *checks);

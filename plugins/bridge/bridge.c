@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
 #include "remote.h"
+#include "status.h"
 
 #include <vibemq/plugin.h>
 
@@ -18,6 +19,7 @@ typedef struct {
 	GPtrArray     *settings; /* of RemoteSettings, until the bridges start */
 	GPtrArray     *remotes;
 	BridgeCounters counters;
+	StatusSource   status;
 } Bridge;
 
 /* All of them, or NULL with `error`. */
@@ -45,14 +47,33 @@ read_settings(const VmqConf *conf, GError **error)
 	return g_steal_pointer(&all);
 }
 
+/* Removes the bridge with this name from the list, and returns it. NULL: there is none. */
+static Remote *
+take_remote(GPtrArray *remotes, const char *name)
+{
+	for (guint i = 0; i < remotes->len; i++)
+		if (g_str_equal(remote_name(remotes->pdata[i]), name))
+			return g_ptr_array_steal_index(remotes, i);
+	return NULL;
+}
+
 static void
 start(Bridge *bridge)
 {
-	for (guint i = 0; i < bridge->settings->len; i++)
-		g_ptr_array_add(bridge->remotes,
-		                remote_new(bridge->host,
-		                           g_steal_pointer(&bridge->settings->pdata[i]),
-		                           &bridge->counters));
+	g_autoptr(GPtrArray) old = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
+
+	while (bridge->remotes->len > 0)
+		g_ptr_array_add(old, g_ptr_array_steal_index(bridge->remotes, 0));
+	for (guint i = 0; i < bridge->settings->len; i++) {
+		RemoteSettings *settings = g_steal_pointer(&bridge->settings->pdata[i]);
+		Remote         *remote = take_remote(old, settings->name);
+
+		if (remote != NULL)
+			remote = remote_reload(remote, settings);
+		else
+			remote = remote_new(bridge->host, settings, &bridge->counters);
+		g_ptr_array_add(bridge->remotes, remote);
+	}
 	g_ptr_array_set_size(bridge->settings, 0);
 }
 
@@ -65,14 +86,12 @@ has_name(const GPtrArray *settings, const char *name)
 	return false;
 }
 
-/* All bridges connect again, also to use new certificates and passwords in the same files. */
 static void
 on_reload(void *state, const VmqConf *conf)
 {
 	Bridge *bridge = state;
 	g_autoptr(GError) error = NULL;
 	GPtrArray *settings = read_settings(conf, &error);
-	g_autoptr(GPtrArray) old = NULL;
 
 	if (settings == NULL) { /* a file has changed since on_check() */
 		vmq_error("bridge", "%s; the old configuration stays in force", error->message);
@@ -80,14 +99,13 @@ on_reload(void *state, const VmqConf *conf)
 	}
 	g_ptr_array_unref(bridge->settings);
 	bridge->settings = settings;
-	old = g_steal_pointer(&bridge->remotes);
-	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
-	for (guint i = 0; i < old->len; i++) {
-		g_autofree char *name = g_strdup(remote_name(old->pdata[i]));
+	for (guint i = bridge->remotes->len; i-- > 0;) {
+		g_autofree char *name = g_strdup(remote_name(bridge->remotes->pdata[i]));
 
-		remote_free(g_steal_pointer(&old->pdata[i]));
-		if (!has_name(settings, name))
-			remote_forget(bridge->host, name);
+		if (has_name(settings, name))
+			continue;
+		g_ptr_array_remove_index(bridge->remotes, i);
+		remote_forget(bridge->host, name);
 	}
 	start(bridge);
 }
@@ -135,6 +153,8 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	bridge->host = host;
 	bridge->settings = settings;
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
+	bridge->status = (StatusSource){host, bridge->remotes};
+	vmq_commands_add(host, status_commands, &bridge->status);
 	bridge->counters = (BridgeCounters){
 		.connected = vmq_counter_register("vibemq_bridge_connected",
 	                                          "Bridges that are connected to another broker"),
@@ -144,6 +164,8 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                      "Messages that were sent to other brokers")},
 		.dropped = vmq_counter_register("vibemq_bridge_dropped_total",
 	                                        "Messages that a bridge could not forward"),
+		.failures = vmq_counter_register("vibemq_bridge_failures_total",
+	                                         "Connections of bridges that were lost or failed"),
 	};
 	return bridge;
 }

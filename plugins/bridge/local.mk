@@ -1,23 +1,53 @@
 # plugins/bridge: copies messages between this broker and others. Besides <vibemq/*.h> it has a copy of the
 # codec, which is compiled into it: src/mqtt and the buffers that this needs.
 noinst_LTLIBRARIES += librelay.la
-librelay_la_SOURCES = plugins/bridge/relay.c plugins/bridge/relay.h plugins/bridge/topics.c plugins/bridge/topics.h
+librelay_la_SOURCES = \
+	plugins/bridge/echoes.c plugins/bridge/echoes.h \
+	plugins/bridge/gate.c plugins/bridge/gate.h \
+	plugins/bridge/handshake.c plugins/bridge/handshake.h \
+	plugins/bridge/message.c plugins/bridge/message.h \
+	plugins/bridge/refusals.c plugins/bridge/refusals.h \
+	plugins/bridge/relay.c plugins/bridge/relay.h \
+	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
+	plugins/bridge/topics.c plugins/bridge/topics.h
 librelay_la_CFLAGS = $(AM_CFLAGS)
 
 plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
+	plugins/bridge/mirror.c plugins/bridge/mirror.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
+	plugins/bridge/status.c plugins/bridge/status.h \
+	plugins/bridge/sync.c plugins/bridge/sync.h \
+	plugins/bridge/traffic.c plugins/bridge/traffic.h \
 	src/base/buf.c src/mqtt/decode.c src/mqtt/encode.c src/mqtt/packet.c src/mqtt/property.c src/mqtt/reason.c \
 	src/mqtt/topic.c src/mqtt/utf8.c
-bridge_la_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE
+bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE
 bridge_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-bridge_la_LIBADD = librelay.la $(GLIB_LIBS)
+bridge_la_LIBADD = librelay.la $(GLIB_LIBS) $(JSON_LIBS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-bridge-relay
 tests_unit_test_bridge_relay_SOURCES = tests/unit/test-bridge-relay.c tests/unit/mqtt_text.h
 tests_unit_test_bridge_relay_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
 tests_unit_test_bridge_relay_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
+
+check_PROGRAMS += tests/unit/test-bridge-gate
+tests_unit_test_bridge_gate_SOURCES = tests/unit/test-bridge-gate.c
+tests_unit_test_bridge_gate_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
+tests_unit_test_bridge_gate_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 endif
+
+check_PROGRAMS += tests/fuzz/fuzz-salvage
+tests_fuzz_fuzz_salvage_SOURCES = tests/fuzz/fuzz-salvage.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_salvage_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/bridge
+tests_fuzz_fuzz_salvage_LDADD = librelay.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_salvage_LDFLAGS = $(FUZZ_LINKING)
+EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
+corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
+
+EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py
+dist_check_SCRIPTS += tests/plugins/bridge_operation.py
+dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
+dist_check_SCRIPTS += tests/plugins/bridge_retained.py

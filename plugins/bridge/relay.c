@@ -3,6 +3,7 @@
 #include "relay.h"
 
 #include "mqtt/encode.h"
+#include "mqtt/topic.h"
 
 #include <vibemq/log.h>
 
@@ -39,6 +40,8 @@ relay_free(Relay *relay)
 		g_hash_table_unref(relay->sides[side].held);
 		buf_free(&relay->sides[side].out);
 	}
+	echoes_free(relay->echoes);
+	g_free(relay->problem);
 	g_byte_array_unref(relay->topic);
 	g_free(relay);
 }
@@ -59,12 +62,34 @@ relay_begin(Relay *relay)
 		buf_clear(&side->out);
 		g_hash_table_remove_all(side->held); /* these are sent again */
 		side->is_new |= side->was_lost;
-		if (side->was_lost)
-			memset(side->ids, ID_IS_FREE, sizeof(side->ids));
+		side->n_pings = side->n_pongs = 0;
+		if (side->was_lost) /* it has nothing that could be released */
+			memset(side->ids, ID_IS_FREE | ID_ENDS_HERE, sizeof(side->ids));
 		else if (other->was_lost)
 			memset(side->ids, 0, sizeof(side->ids));
 	}
 	relay->sides[SIDE_LOCAL].was_lost = relay->sides[SIDE_REMOTE].was_lost = false;
+	echoes_free(relay->echoes);
+	relay->echoes = relay->sides[SIDE_REMOTE].terms.echoes ? echoes_new() : NULL;
+}
+
+const char *
+relay_side_name(SideName side)
+{
+	return side == SIDE_LOCAL ? "this broker" : "the other broker";
+}
+
+uint64_t
+relay_ping(Relay *relay, SideName to)
+{
+	mqtt_encode_pingreq(&relay->sides[to].out);
+	return ++relay->sides[to].n_pings;
+}
+
+bool
+relay_has_passed(const Relay *relay, SideName side, uint64_t ping)
+{
+	return relay->sides[side].n_pongs >= ping;
 }
 
 static void
@@ -77,23 +102,52 @@ send_ack(RelaySide *to, MqttType type, uint16_t packet_id)
 
 /* ---- PUBLISH ---- */
 
-/* Acknowledges a message that the other broker does not get. */
+/* The message is not sent with QoS 2 now. If it was before, the broker may still know its identifier. */
 static void
-settle(RelaySide *from, RelaySide *to, const MqttPublish *publish)
+end_here(RelaySide *to, const Message *message)
 {
-	if (publish->qos == 1)
-		send_ack(from, MQTT_PUBACK, publish->packet_id);
-	if (publish->qos < 2)
+	to->ids[message->packet_id] |= ID_ENDS_HERE;
+	if (message->dup)
+		to->ids[message->packet_id] &= (uint8_t) ~ID_IS_FREE;
+}
+
+void
+relay_skip(Relay *relay, SideName from, const Message *message)
+{
+	if (message->is_own || message->qos == 0)
 		return;
-	to->ids[publish->packet_id] |= ID_ENDS_HERE;
-	send_ack(from, MQTT_PUBREC, publish->packet_id);
+	if (message->qos == 2)
+		end_here(&relay->sides[1 - from], message);
+	send_ack(&relay->sides[from], message->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
+	         message->packet_id);
 }
 
 static void
-drop(Relay *relay, const char *why)
+count_drop(Relay *relay, SideName to, const char *why)
 {
 	vmq_counter_add(relay->n_dropped, 1);
-	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s", relay->name, why);
+	relay->n_own_drops++;
+	g_free(relay->problem);
+	relay->problem =
+		g_strdup_printf("a message for %s was dropped: %s", relay_side_name(to), why);
+}
+
+void
+relay_drop(Relay *relay, SideName from, const Message *message, const char *why)
+{
+	count_drop(relay, 1 - from, why);
+	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s (for %s, topic=%.*s)",
+	                 relay->name, why, relay_side_name(1 - from), (int) message->topic.size,
+	                 (const char *) message->topic.data);
+	relay_skip(relay, from, message);
+}
+
+void
+relay_count_refusal(Relay *relay, SideName by, VmqReason reason)
+{
+	count_drop(relay, by, vmq_reason_name(reason));
+	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s (says %s)", relay->name,
+	                 vmq_reason_name(reason), relay_side_name(by));
 }
 
 static void
@@ -102,6 +156,7 @@ send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
 	Buf packet = {0};
 
 	vmq_counter_add(to->n_messages, 1);
+	to->n_sent++;
 	if (!must_release) {
 		mqtt_encode_publish(&to->out, head);
 		return;
@@ -113,48 +168,107 @@ send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
 	buf_free(&packet);
 }
 
+/* AWS IoT Core does not count the beginning of a topic for one of its rules: "$aws/rules/NAME/". */
+static VmqBytes
+without_rule(VmqBytes topic)
+{
+	static const char rules[] = "$aws/rules/";
+	const size_t      size = sizeof(rules) - 1;
+	const uint8_t    *end = topic.size > size && memcmp(topic.data, rules, size) == 0
+	                                ? memchr(topic.data + size, '/', topic.size - size)
+	                                : NULL;
+
+	return end == NULL ? topic
+	                   : (VmqBytes){end + 1, topic.size - (size_t) (end + 1 - topic.data)};
+}
+
+/* NULL: the broker accepts it. */
+static const char *
+find_excess(const BrokerTerms *terms, const MqttPublishHead *head)
+{
+	if (mqtt_publish_size(head) > terms->max_packet_size ||
+	    (terms->max_payload_size != 0 && head->payload.size > terms->max_payload_size))
+		return "it is larger than the other broker accepts";
+	if (terms->max_topic_size != 0 && without_rule(head->topic).size > terms->max_topic_size)
+		return "its topic is longer than the other broker accepts";
+	if (terms->max_topic_levels != 0 &&
+	    mqtt_topic_levels(without_rule(head->topic)) > terms->max_topic_levels)
+		return "its topic has more levels than the other broker accepts";
+	return NULL;
+}
+
+bool
+relay_wants(Relay *relay, SideName from, const Message *message)
+{
+	/* The broker may still have a subscription of an earlier configuration. */
+	if (!topics_translate(relay->topics, from, message->topic, relay->topic))
+		return false;
+	/* An echo has no retain flag, as only the answer to a subscription has one there. */
+	return from == SIDE_LOCAL || relay->echoes == NULL || message->retain ||
+	       !echoes_take(relay->echoes, message->topic, message->payload);
+}
+
 static void
-on_publish(Relay *relay, SideName name, const MqttPublish *publish)
+send_head(Relay *relay, SideName name, const Message *message, const MqttPublishHead *head)
 {
 	RelaySide *from = &relay->sides[name], *to = &relay->sides[1 - name];
-	Buf        scratch = {0};
-	uint8_t   *id = &to->ids[publish->packet_id];
+	uint8_t   *id = &to->ids[message->packet_id];
 
-	*id &= (uint8_t) ~ID_ENDS_HERE; /* of an earlier message */
-	/* The broker may still have a subscription of an earlier configuration. */
-	if (!topics_translate(relay->topics, name, publish->topic, relay->topic)) {
-		settle(from, to, publish);
-		return;
-	}
+	if (name == SIDE_LOCAL && relay->echoes != NULL &&
+	    topics_match(relay->topics, SIDE_REMOTE, head->topic))
+		echoes_expect(relay->echoes, head->topic, head->payload);
+	if (!message->is_own)
+		*id &= (uint8_t) ~ID_ENDS_HERE; /* of an earlier message */
+	if (message->qos == 2 && head->qos < 2)
+		end_here(to, message);
+	/* A repeated message may be known there already. */
+	send_message(to, head,
+	             head->qos == 2 && !(*id & ID_IS_FREE) && (from->is_new || !message->dup));
+	if (head->qos == 0)
+		relay_skip(relay, name, message);
+}
 
+bool
+relay_forward(Relay *relay, SideName from, const Message *message, unsigned form)
+{
+	const BrokerTerms *terms = &relay->sides[1 - from].terms;
+	VmqBytes           topic = message->topic;
+	Buf                scratch = {0};
+
+	if (!message->is_own && topics_translate(relay->topics, from, topic, relay->topic))
+		topic = (VmqBytes){relay->topic->data, relay->topic->len};
+
+	uint8_t         max_qos = MIN(terms->max_qos, form & FORM_NO_QOS_2 ? 1 : 2);
 	MqttPublishHead head = {
-		.protocol = to->terms.protocol,
-		.qos = MIN(publish->qos, to->terms.max_qos),
-		.retain = publish->retain && to->terms.may_retain,
-		.dup = publish->dup && to->terms.max_qos > 0,
-		.packet_id = publish->packet_id,
-		.topic = {relay->topic->data, relay->topic->len},
-		.payload = publish->payload,
-		.properties = mqtt_properties_forwardable(publish->properties.raw, &scratch),
-		.expiry_s = mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY)
-	                            ? publish->properties.expiry_s
-	                            : VMQ_NO_EXPIRY,
+		.protocol = terms->protocol,
+		.qos = MIN(message->qos, max_qos),
+		.retain = message->retain && terms->may_retain && !(form & FORM_NO_RETAIN),
+		.dup = message->dup && max_qos > 0,
+		.packet_id = message->packet_id,
+		.topic = topic,
+		.payload = message->payload,
+		.properties = mqtt_properties_forwardable(message->properties, &scratch),
+		.expiry_s = message->expiry_s,
 	};
+	const char *excess = find_excess(terms, &head);
 
-	if (mqtt_publish_size(&head) > to->terms.max_packet_size) {
-		drop(relay, "it is larger than the other broker accepts");
-		settle(from, to, publish);
-	} else if (head.qos == 2) {
-		/* A repeated message may be known there already. */
-		send_message(to, &head, !(*id & ID_IS_FREE) && (from->is_new || !publish->dup));
-	} else {
-		if (publish->qos == 2)
-			*id |= ID_ENDS_HERE;
-		send_message(to, &head, false);
-		if (head.qos == 0)
-			settle(from, to, publish);
-	}
+	if (excess != NULL)
+		relay_drop(relay, from, message, excess);
+	else
+		send_head(relay, from, message, &head);
 	buf_free(&scratch);
+	return excess == NULL;
+}
+
+static void
+on_publish(Relay *relay, SideName from, const MqttPublish *publish)
+{
+	Message message = message_from_publish(publish);
+
+	if (relay_wants(relay, from, &message))
+		relay_forward(relay, from, &message, 0);
+	else
+		relay_skip(relay, from, &message);
 }
 
 /* ---- acknowledgements ---- */
@@ -170,7 +284,7 @@ check_answer(Relay *relay, SideName name, const MqttAck *ack)
 		return name == SIDE_LOCAL ? "this broker has no room for a message (Quota exceeded)"
 		                          : "it has no room for a message (Quota exceeded)";
 	if (vmq_reason_is_failure(ack->reason))
-		drop(relay, vmq_reason_name(ack->reason));
+		relay_count_refusal(relay, name, ack->reason);
 	return NULL;
 }
 
@@ -204,7 +318,7 @@ on_pubrel(Relay *relay, SideName name, const MqttAck *ack)
 {
 	RelaySide *from = &relay->sides[name], *to = &relay->sides[1 - name];
 
-	if (to->ids[ack->packet_id] & ID_ENDS_HERE)
+	if (to->ids[ack->packet_id] & ID_ENDS_HERE || to->terms.max_qos < 2)
 		send_ack(from, MQTT_PUBCOMP, ack->packet_id);
 	else
 		send_ack(to, MQTT_PUBREL, ack->packet_id);
@@ -242,6 +356,10 @@ relay_receive(Relay *relay, SideName from, const MqttPacket *packet)
 		return NULL;
 	case MQTT_PUBCOMP:
 		on_pubcomp(relay, from, &packet->ack);
+		return NULL;
+	case MQTT_PINGRESP:
+		if (relay->sides[from].n_pongs < relay->sides[from].n_pings)
+			relay->sides[from].n_pongs++;
 		return NULL;
 	default:
 		return "a packet that no broker sends now";

@@ -16,6 +16,8 @@
  */
 #pragma once
 
+#include "echoes.h"
+#include "message.h"
 #include "topics.h"
 
 #include "base/buf.h"
@@ -23,14 +25,21 @@
 
 #include <vibemq/metrics.h>
 
-/* What CONNACK has told, with the defaults of MQTT where it has not. */
+/* What CONNACK and the options have told, with the defaults of MQTT where they have not. */
 typedef struct {
 	uint8_t  protocol, max_qos;
 	bool     has_session; /* the broker had kept it */
 	bool     may_retain;
+	bool     echoes;         /* it sends the bridge its own messages */
+	bool     lists_retained; /* every subscription gets all retained messages that match */
 	uint16_t receive_maximum, keep_alive_s;
 	uint32_t max_packet_size;
+	uint32_t max_payload_size, max_topic_size, max_topic_levels; /* 0: no limit */
+	uint32_t max_rate; /* messages per second; 0: no limit */
 } BrokerTerms;
+
+/* How a message is changed for a broker that refuses it as it is. */
+typedef enum { FORM_NO_QOS_2 = 1, FORM_NO_RETAIN = 2, FORM_DROPPED = 4 } FormFlags;
 
 typedef struct {
 	Buf         out; /* to be sent to this broker; the caller does, and clears it */
@@ -38,6 +47,8 @@ typedef struct {
 	bool was_lost; /* there was a CONNACK without a session since the last relay_begin() */
 	bool        is_new;     /* its session began while this Relay existed */
 	VmqCounter  n_messages; /* that it was sent */
+	uint64_t    n_sent;     /* the same for this bridge alone */
+	uint64_t    n_pings, n_pongs; /* of this connection */
 	GHashTable *held;       /* packet identifier -> GBytes: PUBLISH packets, see above */
 	uint8_t     ids[UINT16_MAX + 1]; /* flags of each packet identifier that it gets */
 } RelaySide;
@@ -47,7 +58,10 @@ typedef struct {
 	const GPtrArray *topics;
 	RelaySide        sides[N_SIDES];
 	VmqCounter       n_dropped;
-	GByteArray      *topic; /* only used during a call */
+	uint64_t         n_own_drops; /* the same for this bridge alone */
+	char            *problem; /* the last drop or refusal, or NULL; the caller may take it */
+	Echoes          *echoes;  /* NULL: the other broker sends none */
+	GByteArray      *topic;   /* only used during a call */
 } Relay;
 
 /* `name` and `topics` must live as long. `sent` has a counter for each side. */
@@ -62,7 +76,33 @@ void relay_set_terms(Relay *relay, SideName side, const BrokerTerms *terms);
 void relay_begin(Relay *relay);
 
 /*
- * A packet from one of the brokers: PUBLISH or one of its acknowledgements. Returns NULL, or why the
- * connections must be closed: then the brokers keep the message for a later attempt.
+ * A packet from one of the brokers: PUBLISH, one of its acknowledgements, or PINGRESP. Returns NULL, or
+ * why the connections must be closed: then the brokers keep the message for a later attempt.
  */
 const char *relay_receive(Relay *relay, SideName from, const MqttPacket *packet);
+
+/* Whether the message has a name at the other broker, which is then in `topic`, and is no echo. */
+bool relay_wants(Relay *relay, SideName from, const Message *message);
+
+/*
+ * Sends a message that relay_wants(), or one of the bridge, in a form of FormFlags. False: it is beyond
+ * the terms of the broker, and was dropped.
+ */
+bool relay_forward(Relay *relay, SideName from, const Message *message, unsigned form);
+
+/* These acknowledge a message without sending it. relay_drop() also counts and logs it. */
+void relay_skip(Relay *relay, SideName from, const Message *message);
+void relay_drop(Relay *relay, SideName from, const Message *message, const char *why);
+
+/* A broker has answered a message with this failure. */
+void relay_count_refusal(Relay *relay, SideName by, VmqReason reason);
+
+/*
+ * Sends PINGREQ, and returns its number. When relay_has_passed() that, the broker has read everything
+ * that was sent before.
+ */
+uint64_t relay_ping(Relay *relay, SideName to);
+bool     relay_has_passed(const Relay *relay, SideName side, uint64_t ping);
+
+/* "this broker" or "the other broker" */
+const char *relay_side_name(SideName side);

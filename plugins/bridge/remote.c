@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remote.c - a bridge to one other broker */
+/* remote.c - a bridge to one other broker: its two connections, and their life */
 #include "remote.h"
 
+#include "handshake.h"
 #include "lookup.h"
-#include "relay.h"
-
-#include "mqtt/decode.h"
-#include "mqtt/encode.h"
+#include "traffic.h"
 
 #include <vibemq/hooks.h>
 #include <vibemq/log.h>
@@ -19,6 +17,9 @@
 #define RETRY_MIN_MS 1000
 #define RETRY_MAX_MS 30000
 
+/* The shortest time between two CONNECT packets. AWS IoT Core allows a client one in a second. */
+#define CONNECT_GAP_MS 1050
+
 /* An attempt must succeed in this time. In a cluster, connecting here can take its claim_timeout. */
 #define ATTEMPT_MS 30000
 
@@ -30,30 +31,42 @@
  * it. In the other direction reading never stops, as both could wait for each other then. Messages
  * with QoS 0 are dropped instead; all others wait for their acknowledgement.
  */
-#define UNSENT_BYTES     (1024 * 1024)
-#define MAX_UNSENT_BYTES (16 * 1024 * 1024)
-
-/*
- * The most messages with QoS 1 and 2 that are on their way to the other broker. With more, mosquitto closes
- * the connection, and it can tell that only clients of MQTT 5. Other brokers may accept fewer.
- */
-#define WINDOW 20
-
-#define SUBSCRIBE_ID UINT16_MAX
+#define UNSENT_BYTES     ((size_t) 1024 * 1024)
+#define MAX_UNSENT_BYTES (16 * UNSENT_BYTES)
 
 typedef enum {
 	STAGE_WAITING,     /* for the next attempt */
-	STAGE_LOCAL,       /* for CONNACK of this broker */
-	STAGE_REMOTE,      /* for the address, and CONNACK of the other broker */
-	STAGE_SUBSCRIBING, /* for its SUBACK; from now on it may send messages */
+	STAGE_ELSEWHERE,   /* another node runs the bridge */
+	STAGE_LOCAL,       /* waiting for CONNACK of this broker */
+	STAGE_DIALING,     /* for the address of the other broker, and for TCP and TLS */
+	STAGE_REMOTE,      /* for its CONNACK */
+	STAGE_SUBSCRIBING, /* for its SUBACKs; from now on messages pass */
 	STAGE_CONNECTED,
+	N_STAGES,
 } Stage;
+
+#define TO(stage) (1u << STAGE_##stage)
+#define TO_IDLE   (TO(WAITING) | TO(ELSEWHERE))
+
+static const struct {
+	const char *name; /* for operators */
+	unsigned    may_follow;
+} stages[N_STAGES] = {
+	[STAGE_WAITING] = {"waiting", TO(LOCAL) | TO(ELSEWHERE)},
+	[STAGE_ELSEWHERE] = {"elsewhere", TO(LOCAL) | TO(ELSEWHERE)},
+	[STAGE_LOCAL] = {"connecting", TO(DIALING) | TO_IDLE},
+	[STAGE_DIALING] = {"connecting", TO(REMOTE) | TO_IDLE},
+	[STAGE_REMOTE] = {"connecting", TO(SUBSCRIBING) | TO_IDLE},
+	[STAGE_SUBSCRIBING] = {"subscribing", TO(CONNECTED) | TO_IDLE},
+	[STAGE_CONNECTED] = {"connected", TO_IDLE},
+};
 
 typedef struct {
 	Remote    *remote;
 	SideName   side;
-	VmqStream *stream;   /* NULL: none */
-	bool       has_sent; /* anything since the last PINGREQ */
+	VmqStream *stream;    /* NULL: none */
+	bool       has_sent;  /* anything since the last test of the connection */
+	bool       is_paused; /* it is not read from */
 } End;
 
 struct Remote {
@@ -61,116 +74,22 @@ struct Remote {
 	RemoteSettings       *settings;
 	const BridgeCounters *counters;
 	Relay                *relay;
+	Traffic              *traffic;
 	VmqTimer             *timer; /* of the stage */
+	VmqTimer             *pump;  /* for traffic_pump() */
 	Lookup               *lookup;
 	End                   ends[N_SIDES];
 	Stage                 stage;
+	Level                 level;
 	unsigned              retry_ms;
 	unsigned              n_attempts;
-	int64_t               connected_ms, ping_ms;
-	uint16_t              window; /* WINDOW, or what the other broker accepts if that is less */
-	bool                  hides_type; /* the other broker does not know MQTT_BRIDGE_BIT */
-	bool                  has_subscribed; /* there, with these settings */
+	int64_t               changed_ms; /* it became connected, or ceased to be */
+	int64_t               connect_ms; /* the last CONNECT to the other broker; 0: none */
+	int64_t               ping_ms;
 	char                 *last_why;   /* of the last failure, NULL: it was connected since */
+	char                 *last_error; /* a failure, a drop or a refusal; NULL: none */
+	int64_t               error_ms;
 };
-
-/* ---- sending ---- */
-
-static void
-send_buf(End *end, Buf *out)
-{
-	if (end->stream != NULL && buf_size(out) > 0)
-		vmq_stream_write(end->stream, buf_bytes(out));
-	buf_clear(out);
-}
-
-static void
-send_all(Remote *remote)
-{
-	for (SideName side = 0; side < N_SIDES; side++)
-		send_buf(&remote->ends[side], &remote->relay->sides[side].out);
-	if (remote->stage == STAGE_CONNECTED &&
-	    vmq_stream_get_unsent(remote->ends[SIDE_REMOTE].stream) > UNSENT_BYTES)
-		vmq_stream_set_reading(remote->ends[SIDE_LOCAL].stream, false);
-}
-
-/* The client identifier at this broker, as its log names it. */
-static char *
-make_local_id(const char *name)
-{
-	return g_strconcat("bridge.", name, NULL);
-}
-
-static void
-send_connect(End *end)
-{
-	const Remote         *remote = end->remote;
-	const RemoteSettings *settings = remote->settings;
-	bool                  is_local = end->side == SIDE_LOCAL;
-	MqttConnect           connect = {.level = is_local ? MQTT_V5 : settings->protocol,
-	                                 .clean_start = settings->is_clean};
-	g_autofree char      *local_id = make_local_id(settings->name);
-	Buf                   properties = {0}, packet = {0};
-
-	if (is_local) {
-		connect.client_id = vmq_bytes(local_id);
-		mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, remote->window);
-	} else {
-		connect.client_id = vmq_bytes(settings->client_id);
-		connect.keep_alive_s = settings->keep_alive_s;
-		connect.is_bridge = settings->protocol < MQTT_V5 && !remote->hides_type;
-		connect.has_username = settings->username != NULL;
-		connect.has_password = settings->password != NULL;
-		if (connect.has_username)
-			connect.username = vmq_bytes(settings->username);
-		if (connect.has_password)
-			connect.password = vmq_bytes(settings->password);
-		mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM,
-		                         remote->relay->sides[SIDE_LOCAL].terms.receive_maximum);
-		mqtt_property_append_u32(&properties, MQTT_PROP_MAXIMUM_PACKET_SIZE,
-		                         remote->relay->sides[SIDE_LOCAL].terms.max_packet_size);
-	}
-	if (!settings->is_clean)
-		mqtt_property_append_u32(&properties, MQTT_PROP_SESSION_EXPIRY, UINT32_MAX);
-	connect.properties.raw = buf_bytes(&properties);
-	mqtt_encode_connect(&packet, &connect);
-	send_buf(end, &packet);
-	buf_free(&properties);
-	buf_free(&packet);
-}
-
-/* False: there is nothing to subscribe to. */
-static bool
-send_subscribe(End *end)
-{
-	const GPtrArray *topics = end->remote->settings->topics;
-	uint8_t protocol = end->side == SIDE_LOCAL ? MQTT_V5 : end->remote->settings->protocol;
-	MqttSubscribe subscribe = {.packet_id = SUBSCRIBE_ID};
-	Buf           filters = {0}, packet = {0};
-
-	for (guint i = 0; i < topics->len; i++) {
-		const Topic *topic = topics->pdata[i];
-
-		if (topic->is_from[end->side])
-			mqtt_subscribe_append(
-				&filters, protocol,
-				&(MqttSubscription){.filter = vmq_bytes(topic->filters[end->side]),
-			                            .qos = topic->qos,
-			                            .retain_handling = 1,
-			                            .no_local = true,
-			                            .retain_as_published = true});
-	}
-	subscribe.filters = buf_bytes(&filters);
-
-	bool has_any = buf_size(&filters) > 0;
-
-	if (has_any)
-		mqtt_encode_subscribe(&packet, protocol, &subscribe);
-	send_buf(end, &packet);
-	buf_free(&filters);
-	buf_free(&packet);
-	return has_any;
-}
 
 /* ---- the state of the bridge ---- */
 
@@ -193,43 +112,165 @@ set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
 	bool was_connected = remote->stage == STAGE_CONNECTED;
 	bool is_connected = stage == STAGE_CONNECTED;
 
+	g_assert(stages[remote->stage].may_follow & 1u << stage);
 	remote->stage = stage;
 	vmq_timer_set(remote->timer, timeout_ms);
 	if (was_connected == is_connected)
 		return;
+	remote->changed_ms = vmq_now_ms();
 	vmq_counter_add(remote->counters->connected, is_connected ? 1 : -1);
 	publish_state(remote->host, remote->settings->name, is_connected ? "1" : "0");
 }
 
+static bool
+has_traffic(const Remote *remote)
+{
+	return remote->stage >= STAGE_SUBSCRIBING;
+}
+
+/* Takes the text. */
 static void
-close_ends(Remote *remote)
+set_error(Remote *remote, char *text)
+{
+	g_free(remote->last_error);
+	remote->last_error = text;
+	remote->error_ms = vmq_now_ms();
+}
+
+static void
+take_problem(Remote *remote)
+{
+	if (remote->relay->problem != NULL)
+		set_error(remote, g_steal_pointer(&remote->relay->problem));
+}
+
+/* ---- sending ---- */
+
+static void
+send_all(Remote *remote)
+{
+	for (SideName side = 0; side < N_SIDES; side++) {
+		Buf *out = &remote->relay->sides[side].out;
+
+		if (remote->ends[side].stream != NULL && buf_size(out) > 0)
+			vmq_stream_write(remote->ends[side].stream, buf_bytes(out));
+		buf_clear(out);
+	}
+}
+
+/* The bytes of messages from this side that are not on the line yet. */
+static size_t
+count_unsent(const Remote *remote, SideName from)
+{
+	return vmq_stream_get_unsent(remote->ends[1 - from].stream) +
+	       gate_get_waiting_bytes(remote->traffic->gates[from]);
+}
+
+static void
+set_paused(End *end, bool is_paused)
+{
+	if (end->is_paused != is_paused)
+		vmq_stream_set_reading(end->stream, !is_paused);
+	end->is_paused = is_paused;
+}
+
+/* A PUBREL of this broker makes room for the messages that wait, so it has to be read. */
+static bool
+is_congested(const Remote *remote)
+{
+	return vmq_stream_get_unsent(remote->ends[SIDE_REMOTE].stream) > UNSENT_BYTES ||
+	       (count_unsent(remote, SIDE_LOCAL) > UNSENT_BYTES &&
+	        !gate_awaits_pubrel(remote->traffic->gates[SIDE_LOCAL]));
+}
+
+static void
+on_connected(Remote *remote)
+{
+	vmq_info("bridge", "%s: connected to %s at %s", remote->settings->name,
+	         remote->settings->address,
+	         vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
+	g_clear_pointer(&remote->last_why, g_free);
+	set_stage(remote, STAGE_CONNECTED, CHECK_MS);
+	traffic_announce(remote->traffic, vmq_now_ms());
+}
+
+/* After each event while messages pass. */
+static void
+pump(void *data)
+{
+	Remote *remote = data;
+
+	if (!has_traffic(remote))
+		return;
+
+	int next_ms = traffic_pump(remote->traffic, vmq_now_ms());
+
+	if (next_ms >= 0)
+		vmq_timer_set(remote->pump, (unsigned) next_ms);
+	if (remote->stage == STAGE_SUBSCRIBING && remote->traffic->has_subscribed)
+		on_connected(remote);
+	take_problem(remote);
+	send_all(remote);
+	set_paused(&remote->ends[SIDE_LOCAL], is_congested(remote));
+}
+
+/* ---- the end of the connections ---- */
+
+static void
+close_stream(VmqStream *stream, bool says_goodbye)
 {
 	static const uint8_t disconnect[] = {MQTT_DISCONNECT << 4, 0};
 
-	lookup_cancel(g_steal_pointer(&remote->lookup));
-	for (SideName side = 0; side < N_SIDES; side++) {
-		VmqStream *stream = g_steal_pointer(&remote->ends[side].stream);
-
-		if (stream == NULL)
-			continue;
+	if (stream == NULL)
+		return;
+	if (says_goodbye)
 		vmq_stream_write(stream, (VmqBytes){disconnect, sizeof(disconnect)});
-		vmq_stream_flush(stream);
-		vmq_stream_free(stream);
-	}
+	vmq_stream_flush(stream);
+	vmq_stream_free(stream);
+}
+
+/* `side` has ended its connection. Returns whether a message or a subscription may be the reason. */
+static bool
+close_ends(Remote *remote, SideName side, Blame blame)
+{
+	send_all(remote);
+	take_problem(remote);
+	lookup_cancel(g_steal_pointer(&remote->lookup));
+	close_stream(g_steal_pointer(&remote->ends[SIDE_LOCAL].stream), true);
+	/* Without DISCONNECT, the will sets the state topic. */
+	close_stream(g_steal_pointer(&remote->ends[SIDE_REMOTE].stream),
+	             remote->settings->state_topic == NULL);
+	remote->ends[SIDE_LOCAL].is_paused = false;
+	return traffic_end(remote->traffic, side, blame, vmq_now_ms());
+}
+
+static unsigned
+keep_gap(const Remote *remote, unsigned wait_ms)
+{
+	int64_t gap_ms = remote->connect_ms + CONNECT_GAP_MS - vmq_now_ms();
+
+	return remote->connect_ms != 0 && gap_ms > wait_ms ? (unsigned) gap_ms : wait_ms;
 }
 
 /* The bridges of several nodes, or to several brokers, should not all come back at the same moment. */
 static void
-fail(Remote *remote, const char *why)
+wait_for_retry(Remote *remote, bool is_soon)
 {
-	bool was_connected = remote->stage == STAGE_CONNECTED;
-	bool was_stable = was_connected && vmq_now_ms() - remote->connected_ms > remote->retry_ms;
-
-	if (was_stable || remote->retry_ms == 0)
+	if (is_soon || remote->retry_ms == 0)
 		remote->retry_ms = RETRY_MIN_MS;
 
 	unsigned wait_ms = remote->retry_ms / 2 +
 	                   (unsigned) g_random_int_range(0, (gint32) remote->retry_ms / 2 + 1);
+
+	set_stage(remote, STAGE_WAITING, keep_gap(remote, wait_ms));
+	remote->retry_ms = MIN(remote->retry_ms * 2, RETRY_MAX_MS);
+}
+
+static void
+fail_at(Remote *remote, SideName side, Blame blame, const char *why)
+{
+	bool was_connected = remote->stage == STAGE_CONNECTED;
+	bool was_stable = was_connected && vmq_now_ms() - remote->changed_ms > remote->retry_ms;
 
 	if (was_connected || g_strcmp0(why, remote->last_why) != 0)
 		vmq_warn("bridge", "%s: %s %s: %s; until it is connected, messages are %s",
@@ -241,158 +282,84 @@ fail(Remote *remote, const char *why)
 		vmq_debug("bridge", "%s: still not connected: %s", remote->settings->name, why);
 	g_free(remote->last_why);
 	remote->last_why = g_strdup(why);
-	close_ends(remote);
-	set_stage(remote, STAGE_WAITING, wait_ms);
-	remote->retry_ms = MIN(remote->retry_ms * 2, RETRY_MAX_MS);
+	vmq_counter_add(remote->counters->failures, 1);
+
+	bool has_suspect = close_ends(remote, side, blame);
+
+	set_error(remote, g_strdup(remote->last_why));
+	take_problem(remote); /* a refusal that this end has proved says more */
+	wait_for_retry(remote, was_stable || has_suspect);
 }
 
+/* The bridge gives up the attempt, or the connections. */
 static void
-on_connected(Remote *remote)
+fail(Remote *remote, const char *why)
 {
-	vmq_info("bridge", "%s: connected to %s at %s", remote->settings->name,
-	         remote->settings->address,
-	         vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
-	g_clear_pointer(&remote->last_why, g_free);
-	remote->connected_ms = remote->ping_ms = vmq_now_ms();
-	set_stage(remote, STAGE_CONNECTED, CHECK_MS);
-	vmq_stream_set_reading(remote->ends[SIDE_LOCAL].stream, true);
+	fail_at(remote, SIDE_REMOTE, BLAME_NONE, why);
 }
 
 /* One of the brokers has closed its connection. */
 static void
-on_end(End *end, const char *why)
+on_end(End *end, Blame blame, const char *why)
 {
 	g_autofree char *text =
 		g_strconcat("this broker closed the connection inside: ", why, NULL);
 
-	fail(end->remote, end->side == SIDE_LOCAL ? text : why);
+	fail_at(end->remote, end->side, blame, end->side == SIDE_LOCAL ? text : why);
 }
 
 /* ---- packets ---- */
 
-static BrokerTerms
-read_terms(const MqttConnack *connack, uint8_t protocol)
-{
-	const MqttProperties *properties = &connack->properties;
-	BrokerTerms           terms = {.protocol = protocol,
-	                               .max_qos = 2,
-	                               .may_retain = true,
-	                               .has_session = connack->session_present,
-	                               .receive_maximum = UINT16_MAX,
-	                               .max_packet_size = UINT32_MAX};
-
-	if (protocol < MQTT_V5)
-		return terms;
-	if (mqtt_has(properties, MQTT_PROP_MAXIMUM_QOS))
-		terms.max_qos = properties->maximum_qos;
-	if (mqtt_has(properties, MQTT_PROP_RETAIN_AVAILABLE))
-		terms.may_retain = properties->retain_available;
-	if (mqtt_has(properties, MQTT_PROP_RECEIVE_MAXIMUM))
-		terms.receive_maximum = properties->receive_maximum;
-	if (mqtt_has(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE))
-		terms.max_packet_size = properties->maximum_packet_size;
-	if (mqtt_has(properties, MQTT_PROP_SERVER_KEEP_ALIVE))
-		terms.keep_alive_s = properties->server_keep_alive_s;
-	return terms;
-}
-
 static void connect_remote(Remote *remote);
-static void begin_attempt(Remote *remote);
-
-static void
-on_remote_connack(Remote *remote)
-{
-	const BrokerTerms *terms = &remote->relay->sides[SIDE_REMOTE].terms;
-
-	/* This broker must not send more at a time, so it has to know before. */
-	if (terms->receive_maximum < remote->window) {
-		remote->window = terms->receive_maximum;
-		close_ends(remote);
-		begin_attempt(remote);
-		return;
-	}
-	relay_begin(remote->relay);
-
-	/* With MQTT 3, all retained messages would come again. */
-	bool is_subscribed = terms->has_session && remote->has_subscribed;
-
-	if (!is_subscribed && send_subscribe(&remote->ends[SIDE_REMOTE]))
-		set_stage(remote, STAGE_SUBSCRIBING, ATTEMPT_MS);
-	else
-		on_connected(remote);
-}
 
 static void
 on_connack(End *end, const MqttConnack *connack)
 {
-	Remote *remote = end->remote;
-	uint8_t protocol = end->side == SIDE_LOCAL ? MQTT_V5 : remote->settings->protocol;
+	Remote     *remote = end->remote;
+	bool        is_local = end->side == SIDE_LOCAL;
+	BrokerTerms terms;
 
-	if (remote->stage != (end->side == SIDE_LOCAL ? STAGE_LOCAL : STAGE_REMOTE)) {
+	if (remote->stage != (is_local ? STAGE_LOCAL : STAGE_REMOTE)) {
 		fail(remote, "a second CONNACK");
-	} else if (vmq_reason_is_failure(connack->reason)) {
-		g_autofree char *why = g_strconcat(
-			end->side == SIDE_LOCAL ? "this broker refuses the bridge: " : "",
-			vmq_reason_name(connack->reason), NULL);
+		return;
+	}
 
-		remote->hides_type ^= connack->reason == VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION;
-		fail(remote, why);
-	} else {
-		BrokerTerms terms = read_terms(connack, protocol);
+	bool is_accepted = !vmq_reason_is_failure(connack->reason);
+	bool is_unused = !is_local && handshake_answered(&remote->level, remote->settings,
+	                                                 connack->reason, vmq_now_ms());
 
+	if (is_accepted) { /* even if the connection is not used, it tells of a lost session */
+		terms = is_local ? handshake_terms_here(connack)
+		                 : handshake_terms_there(connack, remote->settings, &remote->level);
 		relay_set_terms(remote->relay, end->side, &terms);
-		if (end->side == SIDE_LOCAL)
-			connect_remote(remote);
-		else
-			on_remote_connack(remote);
 	}
-}
+	if (is_unused) {
+		close_ends(remote, SIDE_REMOTE, BLAME_NONE);
+		wait_for_retry(remote, true);
+	} else if (!is_accepted) {
+		g_autofree char *why =
+			g_strconcat(is_local ? "this broker refuses the bridge: " : "",
+		                    vmq_reason_name(connack->reason), NULL);
 
-static void
-on_suback(End *end, const MqttSuback *suback)
-{
-	Remote          *remote = end->remote;
-	const GPtrArray *topics = remote->settings->topics;
-	size_t           n = 0;
-
-	for (guint i = 0; i < topics->len; i++) {
-		const Topic *topic = topics->pdata[i];
-
-		if (!topic->is_from[end->side] || n == suback->reasons.size)
-			continue;
-
-		VmqReason reason = suback->reasons.data[n++];
-
-		if (vmq_reason_is_failure(reason))
-			vmq_error("bridge", "%s: %s refuses the subscription to %s: %s",
-			          remote->settings->name,
-			          end->side == SIDE_LOCAL ? "this broker"
-			                                  : remote->settings->address,
-			          topic->filters[end->side], vmq_reason_name(reason));
+		fail(remote, why);
+	} else if (is_local) {
+		connect_remote(remote);
+	} else {
+		remote->ping_ms = vmq_now_ms();
+		traffic_begin(remote->traffic, vmq_now_ms());
+		set_stage(remote, STAGE_SUBSCRIBING, CHECK_MS);
+		pump(remote);
 	}
-	if (remote->stage == STAGE_SUBSCRIBING && end->side == SIDE_REMOTE) {
-		remote->has_subscribed = true;
-		on_connected(remote);
-	}
-}
-
-/* Whether a message must be dropped because this broker reads too slowly. */
-static bool
-is_too_much(const End *end, const MqttPacket *packet)
-{
-	return end->side == SIDE_REMOTE && packet->type == MQTT_PUBLISH &&
-	       packet->publish.qos == 0 &&
-	       vmq_stream_get_unsent(end->remote->ends[SIDE_LOCAL].stream) > MAX_UNSENT_BYTES;
 }
 
 static void
 on_disconnect(End *end, VmqReason reason)
 {
 	if (end->side == SIDE_LOCAL && reason == VMQ_REASON_SERVER_SHUTTING_DOWN) {
-		close_ends(end->remote);
+		close_ends(end->remote, SIDE_LOCAL, BLAME_NONE);
 		set_stage(end->remote, STAGE_WAITING, RETRY_MAX_MS);
 	} else {
-		on_end(end, vmq_reason_name(reason));
+		on_end(end, handshake_blame(reason), vmq_reason_name(reason));
 	}
 }
 
@@ -402,72 +369,80 @@ on_packet(End *end, const MqttPacket *packet)
 	Remote     *remote = end->remote;
 	const char *why = NULL;
 
-	switch (packet->type) {
-	case MQTT_CONNACK:
+	if (packet->type == MQTT_CONNACK) {
 		on_connack(end, &packet->connack);
-		return;
-	case MQTT_SUBACK:
-		on_suback(end, &packet->suback);
-		return;
-	case MQTT_PINGRESP:
-		return;
-	case MQTT_DISCONNECT:
+	} else if (packet->type == MQTT_DISCONNECT) {
 		on_disconnect(end, packet->disconnect.reason);
-		return;
-	default:
-		if (remote->stage < STAGE_SUBSCRIBING)
-			why = "a packet before CONNACK";
-		else if (is_too_much(end, packet))
-			vmq_counter_add(remote->counters->dropped, 1);
-		else
-			why = relay_receive(remote->relay, end->side, packet);
-		if (why != NULL)
-			fail(remote, why);
+	} else if (!has_traffic(remote)) {
+		why = "a packet before CONNACK";
+	} else if (packet->type == MQTT_PUBLISH && packet->publish.qos == 0 &&
+	           count_unsent(remote, end->side) > MAX_UNSENT_BYTES) {
+		Message message = message_from_publish(&packet->publish);
+
+		relay_drop(remote->relay, end->side, &message, "it has QoS 0, and too many wait");
+	} else {
+		why = traffic_receive(remote->traffic, end->side, packet, vmq_now_ms());
 	}
+	if (why != NULL)
+		fail(remote, why);
+}
+
+/*
+ * Handles the first packet, and returns its size; 0: it is incomplete. A message that breaks the rules of
+ * MQTT would come again on each connection, so it is acknowledged if that is possible.
+ */
+static size_t
+read_packet(End *end, VmqBytes bytes)
+{
+	Remote          *remote = end->remote;
+	uint8_t          protocol = end->side == SIDE_LOCAL ? MQTT_V5 : remote->settings->protocol;
+	MqttPacket       packet;
+	Message          message;
+	size_t           used;
+	VmqReason        reason;
+	MqttDecodeStatus status =
+		mqtt_decode_from_server(bytes, protocol, 0, &packet, &used, &reason);
+
+	if (status == MQTT_DECODED) {
+		on_packet(end, &packet);
+		return used;
+	}
+	if (status == MQTT_BAD && packet.type == MQTT_PUBLISH && has_traffic(remote))
+		status = message_salvage(bytes, &message, &used);
+	if (status == MQTT_NEED_MORE)
+		return 0;
+	if (status == MQTT_DECODED) {
+		relay_drop(remote->relay, end->side, &message, vmq_reason_name(reason));
+		return used;
+	}
+	fail(remote, remote->stage == STAGE_REMOTE && protocol == MQTT_V5
+	                     ? "its answer is not MQTT 5.0: try protocol_version: 3.1.1"
+	                     : vmq_reason_name(reason));
+	return bytes.size;
 }
 
 /* From this broker nothing but CONNACK is read before the other one is ready. */
 static bool
 may_read(const End *end)
 {
-	const Remote *remote = end->remote;
-
-	return end->stream != NULL && (end->side == SIDE_REMOTE || remote->stage == STAGE_LOCAL ||
-	                               remote->stage == STAGE_CONNECTED);
+	return end->stream != NULL &&
+	       (end->side == SIDE_REMOTE || end->remote->stage == STAGE_LOCAL ||
+	        has_traffic(end->remote));
 }
 
 static size_t
 on_bytes(void *data, VmqBytes bytes)
 {
-	End    *end = data;
-	Remote *remote = end->remote;
-	uint8_t protocol = end->side == SIDE_LOCAL ? MQTT_V5 : remote->settings->protocol;
-	size_t  all = bytes.size;
+	End   *end = data;
+	size_t at = 0, used = 1;
 
 	end->has_sent = true;
-	while (bytes.size > 0 && may_read(end)) {
-		MqttPacket packet;
-		size_t     used;
-		VmqReason  reason;
-
-		switch (mqtt_decode_from_server(bytes, protocol, 0, &packet, &used, &reason)) {
-		case MQTT_NEED_MORE:
-			send_all(remote);
-			return all - bytes.size;
-		case MQTT_BAD:
-			fail(remote,
-			     remote->stage == STAGE_REMOTE && protocol == MQTT_V5
-			             ? "its answer is not MQTT 5.0: try protocol_version: 3.1.1"
-			             : vmq_reason_name(reason));
-			return all;
-		case MQTT_DECODED:
-			bytes.data += used;
-			bytes.size -= used;
-			on_packet(end, &packet);
-		}
+	while (used > 0 && at < bytes.size && may_read(end)) {
+		used = read_packet(end, (VmqBytes){bytes.data + at, bytes.size - at});
+		at += used;
 	}
-	send_all(remote);
-	return all - bytes.size;
+	pump(end->remote);
+	return at;
 }
 
 static void
@@ -475,16 +450,22 @@ on_closed(void *data, const char *why)
 {
 	End *end = data;
 
-	/* Some brokers close the connection when they do not know the protocol level. */
 	if (end->side == SIDE_REMOTE && end->remote->stage == STAGE_REMOTE)
-		end->remote->hides_type = !end->remote->hides_type;
-	on_end(end, why);
+		handshake_closed(&end->remote->level, end->remote->settings);
+	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE, why);
 }
 
 static void
 on_open(void *data)
 {
-	send_connect(data);
+	Remote *remote = ((End *) data)->remote;
+
+	handshake_choose_level(&remote->level, remote->settings, vmq_now_ms());
+	handshake_connect_there(&remote->relay->sides[SIDE_REMOTE].out, remote->settings,
+	                        &remote->level, &remote->relay->sides[SIDE_LOCAL].terms);
+	remote->connect_ms = vmq_now_ms();
+	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
+	send_all(remote);
 }
 
 static void
@@ -492,8 +473,8 @@ on_drained(void *data)
 {
 	const End *end = data;
 
-	if (end->side == SIDE_REMOTE && end->remote->stage == STAGE_CONNECTED)
-		vmq_stream_set_reading(end->remote->ends[SIDE_LOCAL].stream, true);
+	if (end->remote->ends[SIDE_LOCAL].is_paused)
+		pump(end->remote);
 }
 
 static const VmqStreamEvents events = {
@@ -528,8 +509,8 @@ on_found(const GPtrArray *addresses, const char *why, void *data)
 static void
 connect_remote(Remote *remote)
 {
-	vmq_stream_set_reading(remote->ends[SIDE_LOCAL].stream, false);
-	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
+	set_paused(&remote->ends[SIDE_LOCAL], true);
+	set_stage(remote, STAGE_DIALING, ATTEMPT_MS);
 	remote->lookup =
 		lookup_new(remote->settings->host, remote->settings->port, on_found, remote);
 }
@@ -540,14 +521,16 @@ begin_attempt(Remote *remote)
 	End *end = &remote->ends[SIDE_LOCAL];
 	g_autoptr(GError) error = NULL;
 
+	set_stage(remote, STAGE_LOCAL, ATTEMPT_MS);
 	end->stream = vmq_stream_connect_inside(&events, end, &error);
 	if (end->stream == NULL) {
 		fail(remote, error->message);
 		return;
 	}
-	set_stage(remote, STAGE_LOCAL, ATTEMPT_MS);
-	send_connect(end);
-	send_subscribe(end);
+	handshake_connect_here(&remote->relay->sides[SIDE_LOCAL].out, remote->settings->name,
+	                       remote->settings->is_clean);
+	traffic_subscribe_here(remote->traffic, vmq_now_ms());
+	send_all(remote);
 }
 
 /* ---- while it is connected ---- */
@@ -565,60 +548,61 @@ runs_here(const Remote *remote)
 	return verdict != VMQ_DENY;
 }
 
-/* Both brokers may have a keep alive, and the shorter one suits both. */
+/* Both brokers may have a keep alive, and the shorter one suits both. The other one always has. */
 static int64_t
 ping_interval_ms(const Remote *remote)
 {
-	int64_t shortest_s = remote->settings->keep_alive_s;
+	int64_t here_s = remote->relay->sides[SIDE_LOCAL].terms.keep_alive_s;
+	int64_t there_s = remote->relay->sides[SIDE_REMOTE].terms.keep_alive_s;
 
-	for (SideName side = 0; side < N_SIDES; side++) {
-		uint16_t wanted_s = remote->relay->sides[side].terms.keep_alive_s;
+	return 1000 * (here_s != 0 ? MIN(here_s, there_s) : there_s);
+}
 
-		if (wanted_s != 0)
-			shortest_s = MIN(shortest_s, wanted_s);
+/* Returns NULL, or why the connections must be closed. */
+static const char *
+check_connection(Remote *remote)
+{
+	if (vmq_now_ms() - remote->ping_ms >= ping_interval_ms(remote)) {
+		if (!remote->ends[SIDE_REMOTE].has_sent)
+			return "it does not answer";
+		remote->ping_ms = vmq_now_ms();
+		for (SideName side = 0; side < N_SIDES; side++) {
+			remote->ends[side].has_sent = false;
+			relay_ping(remote->relay, side);
+		}
 	}
-	return shortest_s * 1000;
+	return traffic_check(remote->traffic, vmq_now_ms());
 }
 
 static void
-check_connection(Remote *remote)
+leave_to_other_node(Remote *remote)
 {
-	Buf packet = {0};
-
-	vmq_timer_set(remote->timer, CHECK_MS);
-	if (vmq_now_ms() - remote->ping_ms < ping_interval_ms(remote))
-		return;
-	if (!remote->ends[SIDE_REMOTE].has_sent) {
-		fail(remote, "it does not answer");
-		return;
-	}
-	remote->ping_ms = vmq_now_ms();
-	for (SideName side = 0; side < N_SIDES; side++) {
-		remote->ends[side].has_sent = false;
-		mqtt_encode_pingreq(&packet);
-		send_buf(&remote->ends[side], &packet);
-	}
-	buf_free(&packet);
+	if (remote->stage >= STAGE_LOCAL)
+		vmq_info("bridge", "%s: another node connects to %s from now on",
+		         remote->settings->name, remote->settings->address);
+	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
+	sync_forget(remote->traffic->sync);
+	set_stage(remote, STAGE_ELSEWHERE, CHECK_MS);
 }
 
 static void
 on_timer(void *data)
 {
-	Remote *remote = data;
+	Remote     *remote = data;
+	const char *why;
 
 	if (!runs_here(remote)) {
-		if (remote->stage != STAGE_WAITING)
-			vmq_info("bridge", "%s: another node connects to %s from now on",
-			         remote->settings->name, remote->settings->address);
-		close_ends(remote);
-		set_stage(remote, STAGE_WAITING, CHECK_MS);
-	} else if (remote->stage == STAGE_WAITING) {
+		leave_to_other_node(remote);
+	} else if (remote->stage < STAGE_LOCAL) {
 		begin_attempt(remote);
-	} else if (remote->stage == STAGE_CONNECTED) {
-		check_connection(remote);
-	} else {
+	} else if (!has_traffic(remote)) {
 		fail(remote, remote->stage == STAGE_LOCAL ? "this broker does not answer"
 		                                          : "it does not answer");
+	} else if ((why = check_connection(remote)) != NULL) {
+		fail(remote, why);
+	} else {
+		vmq_timer_set(remote->timer, CHECK_MS);
+		pump(remote);
 	}
 }
 
@@ -627,21 +611,16 @@ on_timer(void *data)
 void
 remote_forget(VmqHost *host, const char *name)
 {
-	static const uint8_t disconnect[] = {MQTT_DISCONNECT << 4, 0};
-	g_autofree char     *id = make_local_id(name);
-	MqttConnect connect = {.level = MQTT_V5, .clean_start = true, .client_id = vmq_bytes(id)};
-	VmqStream  *stream = vmq_stream_connect_inside(&events, NULL, NULL);
-	Buf         packets = {0};
+	VmqStream *stream = vmq_stream_connect_inside(&events, NULL, NULL);
+	Buf        connect = {0};
 
 	publish_state(host, name, "");
 	if (stream == NULL)
 		return;
-	mqtt_encode_connect(&packets, &connect);
-	buf_append(&packets, disconnect, sizeof(disconnect));
-	vmq_stream_write(stream, buf_bytes(&packets));
-	vmq_stream_flush(stream);
-	vmq_stream_free(stream);
-	buf_free(&packets);
+	handshake_connect_here(&connect, name, true);
+	vmq_stream_write(stream, buf_bytes(&connect));
+	close_stream(stream, true);
+	buf_free(&connect);
 }
 
 Remote *
@@ -654,12 +633,50 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	remote->counters = counters;
 	remote->relay =
 		relay_new(settings->name, settings->topics, counters->sent, counters->dropped);
-	remote->window = WINDOW;
+	remote->traffic = traffic_new(host, settings, remote->relay);
 	for (SideName side = 0; side < N_SIDES; side++)
 		remote->ends[side] = (End){.remote = remote, .side = side};
 	remote->timer = vmq_timer_new(on_timer, remote);
+	remote->pump = vmq_timer_new(pump, remote);
+	remote->changed_ms = vmq_now_ms();
+	if (settings->password_doubt != NULL)
+		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
 	publish_state(host, settings->name, "0");
 	vmq_timer_set(remote->timer, 0);
+	return remote;
+}
+
+/* With a new password, say, it is still known which broker has changed a retained message. */
+static Remote *
+replace(Remote *old, RemoteSettings *settings)
+{
+	Remote *remote = remote_new(old->host, settings, old->counters);
+
+	close_ends(old, SIDE_LOCAL, BLAME_NONE);
+	if (g_str_equal(settings->route_checksum, old->settings->route_checksum))
+		sync_inherit(remote->traffic->sync, old->traffic->sync);
+	remote->connect_ms = old->connect_ms;
+	vmq_timer_set(remote->timer, keep_gap(remote, 0));
+	remote_free(old);
+	return remote;
+}
+
+Remote *
+remote_reload(Remote *remote, RemoteSettings *settings)
+{
+	VmqTls *old_tls = remote->settings->tls;
+
+	if (!g_str_equal(settings->checksum, remote->settings->checksum))
+		return replace(remote, settings);
+	remote->settings->tls = settings->tls; /* the authorities of the system may have changed */
+	settings->tls = old_tls;
+	remote_settings_free(settings);
+	for (SideName side = 0; side < N_SIDES; side++)
+		subscriptions_retry_now(remote->traffic->subscriptions[side]);
+	if (remote->stage == STAGE_WAITING) {
+		remote->retry_ms = 0;
+		vmq_timer_set(remote->timer, keep_gap(remote, 0));
+	}
 	return remote;
 }
 
@@ -668,18 +685,55 @@ remote_free(Remote *remote)
 {
 	if (remote == NULL)
 		return;
-	close_ends(remote);
+	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
 	if (remote->stage == STAGE_CONNECTED)
 		vmq_counter_add(remote->counters->connected, -1);
 	vmq_timer_free(remote->timer);
+	vmq_timer_free(remote->pump);
+	traffic_free(remote->traffic);
 	relay_free(remote->relay);
 	remote_settings_free(remote->settings);
 	g_free(remote->last_why);
+	g_free(remote->last_error);
 	g_free(remote);
 }
+
+/* ---- for operators ---- */
 
 const char *
 remote_name(const Remote *remote)
 {
 	return remote->settings->name;
+}
+
+void
+remote_describe(const Remote *remote, int64_t backlog, VmqAnswer *answer)
+{
+	const RemoteSettings *settings = remote->settings;
+	const Relay          *relay = remote->relay;
+	Subscriptions *const *subscriptions = remote->traffic->subscriptions;
+
+	/* The address in the settings may have a user name and a password in it. */
+	g_autofree char *address =
+		g_strdup_printf(strchr(settings->host, ':') != NULL ? "[%s]:%s" : "%s:%s",
+	                        settings->host, settings->port);
+
+	vmq_answer_line(answer, "bridge");
+	vmq_answer_text(answer, "bridge", settings->name);
+	vmq_answer_text(answer, "address", address);
+	vmq_answer_text(answer, "state", stages[remote->stage].name);
+	vmq_answer_number(answer, "for_s", (vmq_now_ms() - remote->changed_ms) / 1000);
+	if (backlog >= 0)
+		vmq_answer_number(answer, "backlog", backlog);
+	vmq_answer_number(answer, "sent", (int64_t) relay->sides[SIDE_REMOTE].n_sent);
+	vmq_answer_number(answer, "received", (int64_t) relay->sides[SIDE_LOCAL].n_sent);
+	vmq_answer_number(answer, "dropped", (int64_t) relay->n_own_drops);
+	vmq_answer_number(answer, "refused_filters",
+	                  subscriptions_count_refused(subscriptions[SIDE_LOCAL]) +
+	                          subscriptions_count_refused(subscriptions[SIDE_REMOTE]));
+	vmq_answer_switch(answer, "retained_synced", sync_is_done(remote->traffic->sync));
+	if (remote->last_error == NULL)
+		return;
+	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - remote->error_ms) / 1000);
+	vmq_answer_text(answer, "last_error", remote->last_error);
 }

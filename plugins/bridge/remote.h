@@ -13,10 +13,12 @@
 #include "settings.h"
 
 #include <vibemq/broker.h>
+#include <vibemq/control.h>
 #include <vibemq/metrics.h>
 
 typedef struct {
-	VmqCounter connected, sent[2], dropped; /* sent: to this broker, and to the others */
+	VmqCounter connected, sent[2], dropped,
+		failures; /* sent: to this broker, and to the others */
 } BridgeCounters;
 
 typedef struct Remote Remote;
@@ -25,7 +27,16 @@ typedef struct Remote Remote;
 Remote *remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counters);
 void    remote_free(Remote *remote); /* accepts NULL; the sessions stay */
 
+/*
+ * A reload. Takes the bridge and its new settings, and returns the one that goes on. If the settings are
+ * the same it stays connected, and tries at once what has failed.
+ */
+Remote *remote_reload(Remote *remote, RemoteSettings *settings);
+
 const char *remote_name(const Remote *remote);
+
+/* A line of the command "bridges". `backlog` is that of its session here; -1: there is none. */
+void remote_describe(const Remote *remote, int64_t backlog, VmqAnswer *answer);
 
 /* A bridge is not configured any more: ends its session here, which would collect messages for nobody. */
 void remote_forget(VmqHost *host, const char *name);

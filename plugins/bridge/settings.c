@@ -9,11 +9,19 @@
 #include <gio/gio.h>
 
 #include <vibemq/broker.h>
+#include <vibemq/text.h>
 
 #define PORT     1883
 #define TLS_PORT 8883
 
+#define MAX_PASSWORD_FILE_BYTES ((size_t) 1024 * 1024)
+
+/* At the port of HTTPS, AWS IoT Core takes MQTT with a client certificate only under this name. */
+#define AWS_ALPN_PORT "443"
+#define AWS_ALPN      "x-amzn-mqtt-ca"
+
 static const char *const versions[] = {"5.0", "5", "3.1.1", NULL};
+static const char *const services[] = {"auto", "aws", "azure", "other", NULL}; /* as Service */
 
 /* clang-format off */
 const VmqOption remote_options[] = {
@@ -36,6 +44,8 @@ const VmqOption remote_options[] = {
 	{.key = "cert", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "with TLS: the certificate of this broker as a client"},
 	{.key = "key", .type = VMQ_OPTION_STRING, .reload = true, .help = "its private key"},
+	{.key = "alpn", .type = VMQ_OPTION_STRING, .max = UINT8_MAX, .reload = true,
+	 .help = "with TLS: the protocol that is named in the handshake"},
 	{.key = "protocol_version", .type = VMQ_OPTION_ENUM, .fallback = "5.0", .choices = versions,
 	 .reload = true, .help = "the version of MQTT"},
 	{.key = "keep_alive", .type = VMQ_OPTION_DURATION, .fallback = "60s", .min = 5000,
@@ -43,6 +53,22 @@ const VmqOption remote_options[] = {
 	 .help = "how often the connection is tested while no messages come"},
 	{.key = "clean_session", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
 	 .help = "whether messages are lost while the connection is"},
+	{.key = "try_private", .type = VMQ_OPTION_BOOL, .fallback = "true", .reload = true,
+	 .help = "with MQTT 3.1.1: whether the protocol level of bridges is tried"},
+	{.key = "state_topic", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
+	 .help = "a topic at the other broker that is 1 while the bridge is connected, and else 0"},
+	{.key = "service", .type = VMQ_OPTION_ENUM, .fallback = "auto", .choices = services,
+	 .reload = true, .help = "the cloud service whose documented limits apply"},
+	{.key = "retain", .type = VMQ_OPTION_BOOL, .fallback = "true", .reload = true,
+	 .help = "whether the other broker accepts the retain flag"},
+	{.key = "max_qos", .type = VMQ_OPTION_INT, .fallback = "2", .min = 0, .max = 2,
+	 .reload = true, .help = "the highest QoS that it accepts"},
+	{.key = "max_packet_size", .type = VMQ_OPTION_SIZE, .fallback = "0", .min = 0,
+	 .max = UINT32_MAX, .reload = true, .help = "the largest packet that it accepts; 0: any"},
+	{.key = "max_payload_size", .type = VMQ_OPTION_SIZE, .fallback = "0", .min = 0,
+	 .max = UINT32_MAX, .reload = true, .help = "the largest payload that it accepts; 0: any"},
+	{.key = "max_rate", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0, .max = 10000000,
+	 .reload = true, .help = "the most messages per second that it accepts; 0: any number"},
 	{.key = "topics", .type = VMQ_OPTION_SECTIONS, .section = topic_options, .required = true,
 	 .reload = true, .help = "what is forwarded"},
 	VMQ_OPTIONS_END,
@@ -64,6 +90,10 @@ remote_settings_free(RemoteSettings *settings)
 	if (settings->password != NULL)
 		explicit_bzero(settings->password, strlen(settings->password));
 	g_free(settings->password);
+	g_free(settings->password_doubt);
+	g_free(settings->state_topic);
+	g_free(settings->checksum);
+	g_free(settings->route_checksum);
 	g_clear_pointer(&settings->topics, g_ptr_array_unref);
 	g_free(settings);
 }
@@ -104,12 +134,70 @@ read_password(RemoteSettings *settings, const VmqConf *conf, GError **error)
 		vmq_conf_set_error(conf, error, "password_file", "there is a password, too");
 		return false;
 	}
-	if (!g_file_get_contents(path, &settings->password, NULL, &cause)) {
+
+	g_autoptr(VmqText) text =
+		vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_PASSWORD_FILE_BYTES, &cause);
+
+	if (text == NULL) {
 		vmq_conf_set_error(conf, error, "password_file", "%s", cause->message);
 		return false;
 	}
-	settings->password[strcspn(settings->password, "\r\n")] = '\0';
+	settings->password = g_strdup(vmq_text_get_secret(text, &settings->password_doubt));
+	if (strlen(settings->password) > MQTT_MAX_STRING) {
+		vmq_conf_set_error(conf, error, "password_file",
+		                   "the first line of %s is longer than a password can be", path);
+		return false;
+	}
 	return true;
+}
+
+static void
+read_limits(RemoteSettings *settings, const VmqConf *conf)
+{
+	g_autofree char *host = g_ascii_strdown(settings->host, -1);
+
+	while (!g_str_equal(services[settings->service], vmq_conf_get_string(conf, "service")))
+		settings->service++;
+	if (settings->service == SERVICE_AUTO) {
+		if (g_pattern_match_simple("*.iot.*.amazonaws.com*", host) ||
+		    g_pattern_match_simple("*.iot-fips.*.amazonaws.com", host))
+			settings->service = SERVICE_AWS;
+		else if (g_str_has_suffix(host, ".eventgrid.azure.net"))
+			settings->service = SERVICE_AZURE;
+	}
+	settings->may_retain = vmq_conf_get_bool(conf, "retain");
+	settings->max_qos = (uint8_t) vmq_conf_get_int(conf, "max_qos");
+	settings->has_max_rate = vmq_conf_has(conf, "max_rate");
+	settings->limits = (RemoteLimits){(uint32_t) vmq_conf_get_int(conf, "max_packet_size"),
+	                                  (uint32_t) vmq_conf_get_int(conf, "max_payload_size"),
+	                                  (uint32_t) vmq_conf_get_int(conf, "max_rate")};
+}
+
+static bool
+read_alpn(RemoteSettings *settings, const VmqConf *conf, GError **error)
+{
+	const char *alpn = vmq_conf_get_string(conf, "alpn");
+
+	if (alpn == NULL && settings->service == SERVICE_AWS &&
+	    g_str_equal(settings->port, AWS_ALPN_PORT) && vmq_conf_get_string(conf, "cert") != NULL)
+		alpn = AWS_ALPN;
+	if (alpn == NULL || (settings->tls != NULL && vmq_tls_set_alpn(settings->tls, alpn)))
+		return true;
+	vmq_conf_set_error(conf, error, "alpn", "%s",
+	                   settings->tls == NULL ? "it needs an address with mqtts://"
+	                                         : "it must name a protocol, such as mqtt");
+	return false;
+}
+
+static bool
+read_state_topic(RemoteSettings *settings, const VmqConf *conf, GError **error)
+{
+	settings->state_topic = g_strdup(vmq_conf_get_string(conf, "state_topic"));
+	if (settings->state_topic == NULL || vmq_topic_is_valid(vmq_bytes(settings->state_topic)))
+		return true;
+	vmq_conf_set_error(conf, error, "state_topic", "\"%s\" is not a topic",
+	                   settings->state_topic);
+	return false;
 }
 
 static bool
@@ -152,6 +240,67 @@ choose_client_id(RemoteSettings *settings, const VmqConf *conf)
 	                                       settings->name);
 }
 
+/* ---- what a reload compares ---- */
+
+static void
+add_text(GChecksum *sum, const char *text)
+{
+	if (text != NULL)
+		g_checksum_update(sum, (const guchar *) text, (gssize) strlen(text) + 1);
+	g_checksum_update(sum, (const guchar *) "\377", 1);
+}
+
+/* All options of the table that have a single value. */
+static void
+add_options(GChecksum *sum, const VmqConf *conf, const VmqOption *options)
+{
+	for (const VmqOption *option = options; option->key != NULL; option++) {
+		int64_t number = 0;
+
+		if (option->type == VMQ_OPTION_STRING || option->type == VMQ_OPTION_ENUM)
+			add_text(sum, vmq_conf_get_string(conf, option->key));
+		else if (option->type == VMQ_OPTION_BOOL)
+			number = vmq_conf_get_bool(conf, option->key);
+		else if (option->type != VMQ_OPTION_SECTIONS)
+			number = vmq_conf_get_int(conf, option->key);
+		g_checksum_update(sum, (const guchar *) &number, sizeof(number));
+	}
+}
+
+static char *
+make_route_checksum(const RemoteSettings *settings, const VmqConf *conf)
+{
+	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
+
+	add_text(sum, settings->host);
+	add_text(sum, settings->port);
+	for (unsigned i = 0; i < settings->topics->len; i++)
+		add_options(sum, vmq_conf_at(vmq_conf_get(conf, "topics"), i), topic_options);
+	return g_strdup(g_checksum_get_string(sum));
+}
+
+static char *
+make_checksum(const RemoteSettings *settings, const VmqConf *conf)
+{
+	static const char *const files[] = {"ca_file", "cert", "key"};
+	g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
+
+	add_options(sum, conf, remote_options);
+	add_text(sum, settings->route_checksum);
+	add_text(sum, settings->password);
+	add_text(sum, settings->has_max_rate ? "max_rate" : NULL);
+	for (unsigned i = 0; i < G_N_ELEMENTS(files); i++) {
+		const char *path = vmq_conf_get_string(conf, files[i]);
+		g_autoptr(VmqText) text =
+			path != NULL ? vmq_text_load(path, VMQ_TEXT_OR_BYTES, 0, NULL) : NULL;
+
+		if (text != NULL)
+			g_checksum_update(sum, vmq_text_get_raw(text).data,
+			                  (gssize) vmq_text_get_raw(text).size);
+	}
+	return g_strdup(g_checksum_get_string(sum));
+}
+
 RemoteSettings *
 remote_settings_read(const VmqConf *conf, GError **error)
 {
@@ -159,8 +308,11 @@ remote_settings_read(const VmqConf *conf, GError **error)
 	const char *name = vmq_conf_get_string(conf, "name");
 	bool        has_tls;
 
-	if (!read_address(settings, conf, &has_tls, error) ||
-	    !read_password(settings, conf, error) || !read_tls(settings, conf, has_tls, error) ||
+	if (!read_address(settings, conf, &has_tls, error))
+		return NULL;
+	read_limits(settings, conf);
+	if (!read_password(settings, conf, error) || !read_tls(settings, conf, has_tls, error) ||
+	    !read_alpn(settings, conf, error) || !read_state_topic(settings, conf, error) ||
 	    (settings->topics = topics_read(conf, error)) == NULL)
 		return NULL;
 	settings->name = name != NULL ? g_strdup(name)
@@ -181,5 +333,8 @@ remote_settings_read(const VmqConf *conf, GError **error)
 	                             ? MQTT_V3_1_1
 	                             : MQTT_V5;
 	settings->is_clean = vmq_conf_get_bool(conf, "clean_session");
+	settings->tries_private = vmq_conf_get_bool(conf, "try_private");
+	settings->route_checksum = make_route_checksum(settings, conf);
+	settings->checksum = make_checksum(settings, conf);
 	return g_steal_pointer(&settings);
 }

@@ -9,6 +9,14 @@
 #include <vibemq/conf.h>
 #include <vibemq/stream.h>
 
+/* Whose documented limits apply. SERVICE_OTHER has none. */
+typedef enum { SERVICE_AUTO, SERVICE_AWS, SERVICE_AZURE, SERVICE_OTHER } Service;
+
+/* Of the other broker; 0: no limit. */
+typedef struct {
+	uint32_t packet_size, payload_size, rate;
+} RemoteLimits;
+
 typedef struct {
 	char      *name, *client_id;
 	char      *address; /* as configured, for the log */
@@ -17,6 +25,15 @@ typedef struct {
 	char      *username; /* NULL: none */
 	char      *password; /* NULL: none */
 	GPtrArray *topics;   /* topics.h */
+	char        *state_topic;    /* at the other broker; NULL: none */
+	char        *password_doubt; /* a warning about the password file; NULL: none */
+	char        *checksum;       /* of all options, and of the files that they name */
+	char        *route_checksum; /* of the host, the port and the topics */
+	Service      service;        /* SERVICE_AUTO: the address does not tell */
+	RemoteLimits limits;
+	bool         has_max_rate; /* it is set, perhaps to 0 */
+	uint8_t      max_qos;
+	bool         may_retain, tries_private;
 	uint16_t   keep_alive_s;
 	uint8_t    protocol;
 	bool       is_clean;    /* no session outlasts the connection */

@@ -94,6 +94,11 @@ topics_read(const VmqConf *conf, GError **error)
 	const VmqConf *list = vmq_conf_get(conf, "topics");
 	GPtrArray     *topics = g_ptr_array_new_with_free_func(topic_free);
 
+	if (list != NULL && vmq_conf_length(list) > UINT16_MAX) { /* each has a packet identifier */
+		vmq_conf_set_error(conf, error, "topics", "there may be at most 65535");
+		g_ptr_array_unref(topics);
+		return NULL;
+	}
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
 		Topic *topic = read_topic(vmq_conf_at(list, i), error);
 
@@ -122,6 +127,18 @@ topics_translate(const GPtrArray *topics, SideName side, VmqBytes name, GByteArr
 		g_byte_array_append(result, (const guint8 *) prefix, (guint) strlen(prefix));
 		g_byte_array_append(result, name.data + skipped, (guint) (name.size - skipped));
 		return vmq_topic_is_valid((VmqBytes){result->data, result->len});
+	}
+	return false;
+}
+
+bool
+topics_match(const GPtrArray *topics, SideName side, VmqBytes name)
+{
+	for (guint i = 0; i < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (topic->is_from[side] && vmq_filter_matches(topic->filters[side], name))
+			return true;
 	}
 	return false;
 }

@@ -31,3 +31,6 @@ GPtrArray *topics_read(const VmqConf *conf, GError **error);
  * False: no entry does, or the name would be too long.
  */
 bool topics_translate(const GPtrArray *topics, SideName side, VmqBytes topic, GByteArray *result);
+
+/* Whether the bridge subscribes to this topic at `side`. */
+bool topics_match(const GPtrArray *topics, SideName side, VmqBytes topic);

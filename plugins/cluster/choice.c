@@ -2,8 +2,8 @@
 /* choice.c - the hook on_choose_node: which of the nodes that are alive does something for all */
 #include "choice.h"
 
-#include "gossip.h"
-#include "peer.h"
+#include "gossip/gossip.h"
+#include "relay/peer.h"
 
 /*
  * The node with the highest score does it (rendezvous hashing). So several tasks are spread over the nodes,
@@ -23,19 +23,21 @@ choice_make(void *state, const char *task)
 	const Cluster *cluster = state;
 	guint          own_score;
 	GHashTableIter iter;
-	gpointer       name, peer;
+	gpointer       peer;
 
-	if (cluster->gossip == NULL)
+	if (cluster->takeover == NULL)
 		return VMQ_NEXT;
 	if (cluster->stand_in != NULL || cluster->stopping ||
 	    (cluster->readiness != NULL && !cluster->is_ready))
 		return VMQ_DENY;
 	own_score = get_score(cluster->node_id, task);
 	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, &name, &peer)) {
-		guint score = get_score(name, task);
+	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+		const char *name = peer_get_name(peer);
+		guint       score = get_score(name, task);
 
 		if (gossip_is_present(cluster->gossip, name) && !peer_is_stand_in(peer) &&
+		    !peer_is_draining(peer) &&
 		    (score > own_score ||
 		     (score == own_score && strcmp(name, cluster->node_id) > 0)))
 			return VMQ_DENY;

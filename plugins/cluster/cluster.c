@@ -1,33 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster.c - several brokers that act as one: connects gossip, peers and the broker */
-#include "shared.h"
+#include "relay/shared.h"
 
 #include "choice.h"
 #include "commands.h"
-#include "copies.h"
-#include "cover.h"
-#include "dead_nodes.h"
-#include "early.h"
-#include "fetch.h"
-#include "follower.h"
+#include "entries.h"
+#include "failover/drain.h"
+#include "failover/member.h"
+#include "failover/stand_in.h"
 #include "goodbye.h"
-#include "groups.h"
-#include "handover.h"
-#include "interest.h"
-#include "isolation.h"
-#include "moves.h"
+#include "gossip/seeds.h"
+#include "gossip/udp.h"
+#include "link/protection.h"
+#include "map_commands.h"
+#include "migration/handover.h"
+#include "migration/peer_moves.h"
 #include "options.h"
-#include "peer.h"
+#include "ownership/peer_claims.h"
+#include "ownership/takeover.h"
 #include "pending.h"
-#include "protection.h"
 #include "readiness.h"
-#include "replaced.h"
+#include "relay/cover.h"
+#include "relay/directory.h"
+#include "relay/early.h"
+#include "relay/groups.h"
+#include "relay/interest.h"
+#include "relay/peer.h"
 #include "restart.h"
-#include "seeds.h"
-#include "serve.h"
-#include "stand_in.h"
-#include "takeover.h"
-#include "udp.h"
+#include "store/coordinator.h"
 
 #include <errno.h>
 #include <string.h>
@@ -55,106 +55,10 @@
 #define UNUSED_MS 60000
 
 /*
- * The default of claim_timeout with the option `takeover`: another node goes on with the sessions
- * of a silent one after takeover_after, and then needs some seconds for the copy and the links.
+ * The default of claim_timeout with the option `takeover`: the journal of a silent node fails over
+ * after takeover_after, and then needs some seconds for its replicas and its links.
  */
 #define TAKEOVER_CLAIM_TIMEOUT_MS 30000
-
-/* The longest node_id and cluster_id: one datagram has the names of many nodes. */
-#define NAME_MAX_BYTES LINK_MAX_NAME
-
-/* clang-format off */
-static const VmqOption options[] = {
-	{.key = "enabled", .type = VMQ_OPTION_BOOL, .fallback = "true",
-	 .help = "false: the plugin does nothing"},
-	{.key = "node_id", .type = VMQ_OPTION_STRING, .max = NAME_MAX_BYTES,
-	 .help = "the name of this node, unique in the cluster; default: the host name"},
-	{.key = "cluster_id", .type = VMQ_OPTION_STRING, .fallback = "vibemq", .max = NAME_MAX_BYTES,
-	 .help = "the name of the cluster; nodes of other clusters are ignored"},
-	{.key = "gossip_addr", .type = VMQ_OPTION_ADDRESS, .fallback = "0.0.0.0:7946",
-	 .help = "the UDP address for gossip"},
-	{.key = "gossip_advertise_addr", .type = VMQ_OPTION_ADDRESS,
-	 .help = "the address at which other nodes reach gossip_addr"},
-	{.key = "peer_addr", .type = VMQ_OPTION_ADDRESS, .fallback = "0.0.0.0:7947",
-	 .help = "the TCP address for links from other nodes"},
-	{.key = "peer_advertise_addr", .type = VMQ_OPTION_ADDRESS,
-	 .help = "the address at which other nodes reach peer_addr"},
-	{.key = "secret_file", .type = VMQ_OPTION_STRING, .reload = true,
-	 .help = "the file of the secret that all nodes share, which encrypts gossip and links"},
-	{.key = "secret_mode", .type = VMQ_OPTION_ENUM, .fallback = "enforce",
-	 .choices = protection_modes, .reload = true,
-	 .help = "what is encrypted, for introducing a secret while the nodes run"},
-	{.key = "seeds", .type = VMQ_OPTION_LIST,
-	 .help = "host:port of nodes to contact first; the node itself may be among them"},
-	{.key = "seeds_refresh", .type = VMQ_OPTION_DURATION, .fallback = "60s",
-	 .min = 100, .max = 86400000,
-	 .help = "how often the names of the seeds are resolved again"},
-	{.key = "join_timeout", .type = VMQ_OPTION_DURATION, .fallback = "5s",
-	 .min = 100, .max = 3600000,
-	 .help = "how long a node that was just started waits for others before it is ready"},
-	{.key = "gossip_interval", .type = VMQ_OPTION_DURATION, .fallback = "1s",
-	 .min = 50, .max = 10000,
-	 .help = "the time between two rounds of gossip"},
-	{.key = "dead_node_grace_period", .type = VMQ_OPTION_DURATION, .fallback = "24h",
-	 .min = 1000, .max = INT64_C(31536000000),
-	 .help = "how long a dead node is remembered"},
-	{.key = "claim_timeout", .type = VMQ_OPTION_DURATION, .fallback = "2s",
-	 .min = 10, .max = 60000,
-	 .help = "how long a client that connects waits until peers have closed its older connection"},
-	{.key = "move_sessions", .type = VMQ_OPTION_BOOL,
-	 .help = "whether sessions move with clients that connect to another node; default: true if "
-		 "there is a secret"},
-	{.key = "max_unsent_bytes", .type = VMQ_OPTION_SIZE, .fallback = "16MiB",
-	 .min = 65536, .max = INT64_C(17179869184),
-	 .help = "bytes kept for a connected peer that does not read"},
-	/* TCP itself pauses for 200 ms and more when a packet is lost: the default is longer. */
-	{.key = "stuck_timeout", .type = VMQ_OPTION_DURATION, .fallback = "500ms",
-	 .min = 100, .max = 60000,
-	 .help = "how long clients are throttled for a peer that reads nothing at all"},
-	{.key = "max_spool_messages", .type = VMQ_OPTION_INT, .fallback = "100000",
-	 .min = 0, .max = 100000000,
-	 .help = "messages kept for a peer until it has acknowledged them"},
-	{.key = "max_spool_bytes", .type = VMQ_OPTION_SIZE, .fallback = "64MiB",
-	 .min = 0, .max = INT64_C(17179869184),
-	 .help = "the memory that these messages may take"},
-	{.key = "max_filter_bytes", .type = VMQ_OPTION_SIZE, .fallback = "512MiB",
-	 .min = 65536, .max = INT64_C(17179869184),
-	 .help = "memory for the filters of all peers; beyond it the peer with most is sent everything"},
-	{.key = "copy", .type = VMQ_OPTION_BOOL,
-	 .help = "whether another node has a copy of all sessions and messages of this one; default: "
-		 "true if there is a secret"},
-	{.key = "ack_timeout", .type = VMQ_OPTION_DURATION, .fallback = "1s",
-	 .min = 10, .max = 60000,
-	 .help = "how long clients wait for acknowledgements when the node with the copy is silent"},
-	{.key = "max_copy_backlog", .type = VMQ_OPTION_SIZE, .fallback = "256MiB",
-	 .min = 16 * 1024 * 1024, .max = INT64_C(17179869184),
-	 .help = "bytes kept for the node with the copy, before the copy begins anew"},
-	{.key = "takeover", .type = VMQ_OPTION_BOOL,
-	 .help = "whether another node goes on with the sessions of one that is dead; default: true "
-		 "with copy and move_sessions"},
-	{.key = "takeover_after", .type = VMQ_OPTION_DURATION, .fallback = "10s",
-	 .min = 1000, .max = 3600000,
-	 .help = "how long a node is silent before it counts as dead"},
-	{.key = "takeover_port", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0, .max = 65000,
-	 .help = "the first port, UDP and TCP, for dead nodes; 0: free ones"},
-	VMQ_OPTIONS_END,
-};
-/* clang-format on */
-
-/* ---- peers ---- */
-
-static void
-on_peer_changed(Cluster *cluster)
-{
-	follower_update(cluster->follower);
-	readiness_update(cluster->readiness);
-}
-
-static void
-on_peer_drained(Cluster *cluster)
-{
-	follower_continue(cluster->follower);
-}
 
 /* ---- gossip's events ---- */
 
@@ -168,10 +72,19 @@ send_datagram(VmqBytes datagram, const NodeAddress *to, void *data)
 	         to);
 }
 
-/* Of several nodes with one name, only the newest is the peer. */
+/*
+ * Of several nodes with one name, only the newest is the peer. Gossip says nothing about the journals of
+ * the map, and a node has none only if it has told capabilities without it.
+ */
 static bool
 is_peer(const Cluster *cluster, const Node *node)
 {
+	VmqBytes    caps = node_get(node, "x.caps");
+	const Peer *peer = g_hash_table_lookup(cluster->peers, node->id.name);
+
+	if (cluster->has_map && (caps.data == NULL || link_caps_have(caps, CLUSTER_CAP_MAP) ||
+	                         (peer != NULL && peer_is_listed(peer))))
+		return false;
 	return gossip_newest(cluster->gossip, node->id.name) == node &&
 	       !g_str_equal(node->id.name, cluster->node_id);
 }
@@ -179,7 +92,7 @@ is_peer(const Cluster *cluster, const Node *node)
 static bool
 meets_nodes(const Cluster *cluster)
 {
-	return cluster->is_started && !cluster->is_unknown;
+	return cluster->stage == CLUSTER_STARTED;
 }
 
 static void
@@ -215,26 +128,51 @@ use_keys(Cluster *cluster, const Node *node)
 }
 
 static void
-on_key(const Node *node, const char *key, VmqBytes value, void *data)
-{
-	Cluster *cluster = data;
-
-	if (g_str_equal(node->id.name, cluster->node_id))
-		replaced_check(cluster);
-	else if (meets_nodes(cluster) && is_peer(cluster, node))
-		use_key(cluster, node, key, value);
-}
-
-static void
 on_newest(const Node *node, void *data)
 {
 	Cluster *cluster = data;
 
-	if (!meets_nodes(cluster) || g_str_equal(node->id.name, cluster->node_id))
+	if (!meets_nodes(cluster) || !is_peer(cluster, node))
 		return;
 	/* Its keys may have come while another node of this name was the newest. */
 	use_keys(cluster, node);
 	peer_set_alive(peer_find_or_add(cluster, node->id.name), true);
+}
+
+/* While there is no link, gossip may still tell of new subscriptions. */
+static void
+add_listed_filters(const Cluster *cluster, const Node *node, VmqBytes value)
+{
+	Peer *peer = peer_find_node(cluster, node->id.name);
+
+	if (peer == NULL || !peer_is_listed(peer) || peer_get_private_link(peer) != NULL)
+		return;
+
+	g_autoptr(GPtrArray) filters = cover_from_json(value);
+
+	if (filters != NULL)
+		peer_set_gossiped_filters(peer, filters);
+}
+
+static void
+on_key(const Node *node, const char *key, VmqBytes value, void *data)
+{
+	Cluster *cluster = data;
+
+	if (cluster->member != NULL &&
+	    (g_str_equal(key, CLUSTER_KEY_AGENT) || g_str_equal(key, "peer_addr")))
+		member_note_gossip(cluster->member, node);
+	if (!meets_nodes(cluster))
+		return;
+	if (!is_peer(cluster, node)) {
+		if (g_str_equal(key, "subscriptions"))
+			add_listed_filters(cluster, node, value);
+	} else if (cluster->has_map && g_str_equal(key, "x.caps") &&
+	           gossip_is_present(cluster->gossip, node->id.name)) {
+		on_newest(node, cluster);
+	} else {
+		use_key(cluster, node, key, value);
+	}
 }
 
 static void
@@ -250,13 +188,6 @@ on_dead(const Node *node, void *data)
 {
 	if (meets_nodes(data) && is_peer(data, node))
 		peer_set_alive(peer_find_or_add(data, node->id.name), false);
-}
-
-static void
-forget_peer(Cluster *cluster, const char *name)
-{
-	copies_forget(cluster->copies, name);
-	g_hash_table_remove(cluster->peers, name);
 }
 
 /*
@@ -278,35 +209,23 @@ on_removed(const Node *node, void *data)
 		"there are more than %d peers: what was kept for dead ones, such as %s, is "
 		"lost",
 		STATE_MAX_NODES, node->id.name);
-	forget_peer(cluster, node->id.name);
+	g_hash_table_remove(cluster->peers, node->id.name);
 }
 
-/* Another process may have stood in for this node. That is known when gossip has told its capabilities. */
+/* With a map the second process is refused, and says so itself. */
 static void
-check_namesake(Cluster *cluster)
+on_name_conflict(const NodeId *other, void *data)
 {
-	char text[NODE_ADDRESS_BYTES];
+	const Cluster *cluster = data;
+	char           text[NODE_ADDRESS_BYTES];
 
-	if (replaced_check(cluster) || !cluster->has_namesake)
+	if (cluster->has_map)
 		return;
-	cluster->has_namesake = false;
-	node_address_format(&cluster->namesake, text);
+	node_address_format(&other->address, text);
 	vmq_error_limited(LOG_INTERVAL_MS, "cluster",
 	                  "another node at %s has our node_id %s, so both miss messages: each "
 	                  "needs one of its own (plugins, cluster, node_id)",
 	                  text, cluster->node_id);
-}
-
-static void
-on_name_conflict(const NodeId *other, void *data)
-{
-	Cluster *cluster = data;
-
-	if (cluster->starter != NULL) /* the node is back */
-		return;
-	cluster->has_namesake = true;
-	cluster->namesake = other->address;
-	check_namesake(cluster);
 }
 
 static void
@@ -346,16 +265,12 @@ static const GossipEvents gossip_events = {
 
 /* ---- the start ---- */
 
-/*
- * Gossip may have told of them while this node was looking for its journal. Dead ones are peers,
- * too: this node may have to go on for them.
- */
+/* Gossip may have told of them while this node was waiting for its journal. */
 static void
 meet_nodes(Cluster *cluster)
 {
 	const State *state = gossip_state(cluster->gossip);
 
-	g_clear_pointer(&cluster->fetch, fetch_free);
 	for (unsigned i = 1; i < state_count(state); i++) {
 		const Node *node = state_at(state, i);
 
@@ -369,23 +284,31 @@ meet_nodes(Cluster *cluster)
 }
 
 static void
-announce(Cluster *cluster)
+start(Cluster *cluster)
 {
-	cluster->is_unknown = false;
+	GHashTableIter iter;
+	gpointer       peer;
+
+	cluster_set_stage(cluster, CLUSTER_STARTED);
+	readiness_start(cluster->readiness);
+	g_hash_table_iter_init(&iter, cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer))
+		peer_dial_now(peer);
+	if (cluster->gossip == NULL)
+		return;
+	cluster->gossips = true;
 	gossip_set(cluster->gossip, "x.caps", cluster->link.caps, vmq_now_ms());
 	meet_nodes(cluster);
 	vmq_timer_set(cluster->gossip_timer, 0);
 }
 
-/*
- * Announces this node, unless a process may stand in for it. The other nodes would then send messages here
- * instead of to that process, and these would be lost when this node restarts.
- */
 static void
-check_news(Cluster *cluster)
+on_peer_changed(Cluster *cluster)
 {
-	if (cluster->is_unknown && gossip_knows_all(cluster->gossip) && !replaced_check(cluster))
-		announce(cluster);
+	if (cluster->stage == CLUSTER_MOVING && !cluster->stopping &&
+	    (!cluster->has_map || (cluster->is_released && cluster->is_listed)))
+		start(cluster);
+	readiness_update(cluster->readiness);
 }
 
 /* ---- datagrams ---- */
@@ -398,11 +321,12 @@ on_datagram(VmqBytes datagram, const NodeAddress *from, void *data)
 	VmqBytes    gossip;
 	NodeAddress sender;
 
-	if ((!cluster->is_started && cluster->fetch == NULL) ||
+	if (!cluster->gossips ||
 	    !protection_open(cluster->protection, datagram, from, &gossip, &sender))
 		return;
+	if (cluster->member != NULL)
+		introductions_note_sender(member_get_introductions(cluster->member), from, &sender);
 	gossip_receive(cluster->gossip, gossip, from, &sender, vmq_now_ms());
-	check_news(cluster);
 	if (!knew_all && gossip_knows_all(cluster->gossip))
 		readiness_update(cluster->readiness);
 }
@@ -412,10 +336,8 @@ on_datagram(VmqBytes datagram, const NodeAddress *from, void *data)
 static bool
 is_unused(const Cluster *cluster, const char *name, const Peer *peer)
 {
-	bool has_copy = copies_get_state(cluster->copies, name).is_complete;
-
-	return gossip_newest(cluster->gossip, name) == NULL &&
-	       peer_is_unused(peer, has_copy ? MAX(cluster->dead_grace_ms, UNUSED_MS) : UNUSED_MS);
+	return !peer_is_listed(peer) && gossip_newest(cluster->gossip, name) == NULL &&
+	       peer_is_unused(peer, UNUSED_MS);
 }
 
 /* Peers of which gossip knows nothing any more, and of which nothing is kept. */
@@ -426,7 +348,7 @@ forget_unused(Cluster *cluster)
 
 	for (const GList *link = names; link != NULL; link = link->next)
 		if (is_unused(cluster, link->data, g_hash_table_lookup(cluster->peers, link->data)))
-			forget_peer(cluster, link->data);
+			g_hash_table_remove(cluster->peers, link->data);
 }
 
 static void
@@ -445,7 +367,8 @@ on_gossip_timer(void *data)
 		gossip_set(cluster->gossip, CLUSTER_KEY_FULL, cluster->is_full ? "1" : "0", now_ms);
 	}
 	gossip_tick(cluster->gossip, now_ms);
-	check_namesake(cluster);
+	if (cluster->member != NULL)
+		member_note_gossip(cluster->member, NULL);
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
 		peer_check_alive(peer);
@@ -487,6 +410,9 @@ on_seeds(const NodeAddress *addresses, unsigned n, void *data)
 	if (own_address_update(&cluster->peer_address, addresses, n))
 		gossip_peer_address(cluster);
 	gossip_set_seeds(cluster->gossip, addresses, n);
+	if (cluster->member != NULL)
+		introductions_set_seeds(member_get_introductions(cluster->member), addresses, n,
+		                        seeds_get_unknown(cluster->seeds));
 	/* A node that knows no others asks the seeds at once, not after an interval. */
 	if (state_count(gossip_state(cluster->gossip)) == 1)
 		vmq_timer_set(cluster->gossip_timer, 0);
@@ -520,23 +446,66 @@ start_gossip(Cluster *cluster, const VmqConf *conf)
 }
 
 static bool
+become_member(Cluster *cluster, const VmqConf *conf, char *const *seeds, GError **error)
+{
+	const char  *zone = vmq_conf_get_string(conf, "zone");
+	const char  *name = vmq_conf_get_string(conf, "node_id");
+	MemberConfig config = {
+		.zone = zone != NULL && *zone != '\0' ? zone : NULL,
+		.takes_over = check_takes_over(conf),
+		.is_name_chosen = name != NULL && *name != '\0',
+		.n_replicas = (unsigned) vmq_conf_get_int(conf, "replicas"),
+		.ack_timeout_ms = MAX(vmq_conf_get_int(conf, "ack_timeout"), 4 * AGENT_TICK_MS),
+		.takeover_after_ms = vmq_conf_get_int(conf, "takeover_after"),
+		.max_backlog = (uint64_t) vmq_conf_get_int(conf, "max_copy_backlog"),
+	};
+
+	if (!coordinator_open(conf, &cluster->store, error))
+		return false;
+	config.store = cluster->store;
+	cluster->coordinator = coordinator_get_name(conf);
+	cluster_register_map_counters(&cluster->counters);
+	cluster->member = member_new(cluster, &config);
+	if (seeds[0] == NULL)
+		introductions_set_seeds(member_get_introductions(cluster->member), NULL, 0, seeds);
+	return true;
+}
+
+static bool
+protect(Cluster *cluster, const VmqConf *conf, GError **error)
+{
+	cluster->protection = protection_new(conf, cluster->node_id, error);
+	if (cluster->protection != NULL)
+		protection_configure_links(cluster->protection, &cluster->link);
+	return cluster->protection != NULL;
+}
+
+/* Other nodes reach a stand-in through the node that has started it (link/tunnel.h). */
+static bool
+stand_in(Cluster *cluster, GError **error)
+{
+	cluster->acceptor = vmq_acceptor_new("127.0.0.1:0", pending_accept, cluster, error);
+	if (cluster->acceptor == NULL)
+		return false;
+	cluster->stand_in = stand_in_new(cluster, vmq_acceptor_get_address(cluster->acceptor), error);
+	return cluster->stand_in != NULL;
+}
+
+static bool
 join(Cluster *cluster, const VmqConf *conf, GError **error)
 {
 	g_auto(GStrv) seeds = check_read_seeds(conf);
-	unsigned join_timeout_ms = cluster->join_timeout_ms =
-		(unsigned) vmq_conf_get_int(conf, "join_timeout");
+	unsigned join_timeout_ms = cluster->join_timeout_ms;
+	g_autofree char *gossip =
+		own_address_get_bound(conf, "gossip_addr", "gossip_advertise_addr");
+	g_autofree char *peer = own_address_get_bound(conf, "peer_addr", "peer_advertise_addr");
 
-	cluster->protection = protection_new(conf, cluster->node_id, error);
-	if (cluster->protection == NULL)
-		return false;
-	protection_configure_links(cluster->protection, &cluster->link);
-	cluster->udp = udp_new(vmq_conf_get_string(conf, "gossip_addr"), on_datagram, cluster, error);
+	cluster->udp = udp_new(gossip, on_datagram, cluster, error);
 	if (cluster->udp == NULL) {
 		g_prefix_error(error, "gossip_addr: ");
 		return false;
 	}
-	cluster->acceptor = vmq_acceptor_new(vmq_conf_get_string(conf, "peer_addr"), pending_accept,
-	                                     cluster, error);
+	cluster->acceptor = vmq_acceptor_new(peer, pending_accept, cluster, error);
 	if (cluster->acceptor == NULL) {
 		g_prefix_error(error, "peer_addr: ");
 		return false;
@@ -549,14 +518,9 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 	    !own_address_choose(conf, "peer_advertise_addr", &cluster->peer_address, seeds, error))
 		return false;
 
-	cluster->interest = interest_new(cluster->host);
-	cluster->groups = groups_new(cluster);
-	cluster->follower = follower_new(cluster, conf);
-	cluster->copies = copies_new(cluster);
-	cluster->serve = serve_new(cluster->copies);
-	cluster->dead_nodes = dead_nodes_new(cluster, conf);
-	cluster->isolation = isolation_new(cluster, conf);
 	start_gossip(cluster, conf);
+	if (cluster->has_map && !become_member(cluster, conf, seeds, error))
+		return false;
 	cluster->seeds = seeds_new(seeds, (unsigned) vmq_conf_get_int(conf, "seeds_refresh"), on_seeds,
 	                           cluster);
 	if (seeds[0] != NULL) {
@@ -564,6 +528,8 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 		cluster->early = early_new(cluster, join_timeout_ms);
 		if (cluster->link.accept_tls != NULL) /* else sessions do not move */
 			takeover_wait_for_nodes(cluster->takeover);
+	} else if (cluster->has_map) {
+		cluster->readiness = readiness_new(cluster, 0);
 	}
 	return true;
 }
@@ -574,6 +540,7 @@ cluster_exit(void *data)
 	Cluster *cluster = data;
 
 	cluster->stopping = true;
+	drain_free(cluster->drain);
 	handover_free(cluster->handover);
 	restart_clear(cluster);
 	vmq_timer_free(cluster->gossip_timer);
@@ -585,53 +552,90 @@ cluster_exit(void *data)
 	g_ptr_array_unref(cluster->pending_links);
 	g_hash_table_unref(cluster->peers);
 	commands_free(cluster->commands);
+	entries_free(cluster->entries);
 	takeover_free(cluster->takeover);
 	moves_free(cluster->moves);
 	interest_free(cluster->interest);
 	groups_free(cluster->groups);
-	follower_free(cluster->follower);
-	fetch_free(cluster->fetch);
-	dead_nodes_free(cluster->dead_nodes);
-	isolation_free(cluster->isolation);
+	coordinator_close(cluster->store);
+	member_free(cluster->member);
 	stand_in_free(cluster->stand_in);
-	serve_free(cluster->serve);
-	copies_free(cluster->copies);
+	g_clear_pointer(&cluster->directory, g_array_unref);
 	gossip_free(cluster->gossip);
 	udp_free(cluster->udp);
 	protection_free(cluster->protection);
+	observers_free(cluster->observers);
 	g_free(cluster->node_id);
 	g_free(cluster);
+}
+
+static char *
+find_node_id(const VmqConf *conf)
+{
+	const char *node_id = g_getenv(STAND_IN_FOR);
+	char        host_name[256] = "";
+
+	if (node_id == NULL)
+		node_id = vmq_conf_get_string(conf, "node_id");
+	if (node_id == NULL || *node_id == '\0') {
+		gethostname(host_name, sizeof(host_name) - 1);
+		node_id = *host_name != '\0' ? host_name : "vibemq";
+	}
+	return g_strdup(node_id);
+}
+
+static bool
+enable(Cluster *cluster, const VmqConf *conf, GError **error)
+{
+	bool is_stand_in = g_getenv(STAND_IN_FOR) != NULL;
+
+	cluster->commands = commands_new(cluster);
+	cluster->entries = entries_new(cluster);
+	if (!is_stand_in)
+		map_commands_add(cluster);
+	cluster->takeover = takeover_new(cluster);
+	cluster->moves = moves_new(cluster, &peer_moves_ops);
+	peer_claims_observe(cluster->observers, cluster->takeover);
+	peer_moves_observe(cluster->observers, cluster->moves);
+	cluster->interest = interest_new(cluster->host);
+	cluster->groups = groups_new(cluster, peers_send_group_change);
+	if (!protect(cluster, conf, error) ||
+	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
+		return false;
+	vmq_set_node_id(cluster->host, is_stand_in ? cluster->key : cluster->node_id);
+	return true;
 }
 
 static void *
 cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
-	Cluster    *cluster = g_new0(Cluster, 1);
-	const char *node_id = vmq_conf_get_string(conf, "node_id");
-	char        host_name[256] = "";
+	Cluster *cluster = g_new0(Cluster, 1);
+	bool     is_stand_in = g_getenv(STAND_IN_FOR) != NULL;
 
-	if (node_id == NULL || *node_id == '\0') {
-		gethostname(host_name, sizeof(host_name) - 1);
-		node_id = *host_name != '\0' ? host_name : "vibemq";
-	}
 	cluster->host = host;
-	cluster->node_id = g_strdup(node_id);
+	cluster->node_id = find_node_id(conf);
+	g_strlcpy(cluster->key, cluster->node_id, sizeof(cluster->key));
 	restart_init(cluster);
 	cluster_register_counters(&cluster->counters);
 	cluster->link = (LinkConfig){
 		.node_id = cluster->node_id,
 		.caps = CLUSTER_CAPS,
+		.reads_records = vmq_journal_format_read(),
+		.writes_records = vmq_journal_format_written(),
 		.process = (uint64_t) g_random_int() << 32 | g_random_int() | 1,
 		.max_frame_bytes = MAX(vmq_max_packet_size(host) + FRAME_OVERHEAD, FRAME_LEAST_MAX),
 		.skipped = cluster->counters.dropped_large,
 	};
-	cluster->move_sessions = check_moves_sessions(conf);
-	cluster->takes_over = check_takes_over(conf);
-	cluster->claim_timeout_ms = cluster->takes_over && !vmq_conf_has(conf, "claim_timeout")
+	cluster->move_sessions = is_stand_in || check_moves_sessions(conf);
+	cluster->has_map = is_stand_in || check_has_map(conf);
+	cluster->join_timeout_ms = (unsigned) vmq_conf_get_int(conf, "join_timeout");
+	cluster->claim_timeout_ms = cluster->has_map && check_takes_over(conf) &&
+	                                            !vmq_conf_has(conf, "claim_timeout")
 	                                    ? TAKEOVER_CLAIM_TIMEOUT_MS
 	                                    : (unsigned) vmq_conf_get_int(conf, "claim_timeout");
 	cluster->max_unsent_bytes = (size_t) vmq_conf_get_int(conf, "max_unsent_bytes");
 	cluster->stuck_timeout_ms = (unsigned) vmq_conf_get_int(conf, "stuck_timeout");
+	cluster->catch_up_timeout_ms = (unsigned) vmq_conf_get_int(conf, "catch_up_timeout");
 	cluster->max_spool_messages = (unsigned) vmq_conf_get_int(conf, "max_spool_messages");
 	cluster->max_spool_bytes = (size_t) vmq_conf_get_int(conf, "max_spool_bytes");
 	cluster->max_filter_bytes = (size_t) vmq_conf_get_int(conf, "max_filter_bytes");
@@ -641,17 +645,12 @@ cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 		g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify) peer_free);
 	cluster->pending_links = g_ptr_array_new_with_free_func((GDestroyNotify) link_free);
 	cluster->on_peer_changed = on_peer_changed;
-	cluster->on_peer_drained = on_peer_drained;
+	cluster->observers = observers_new();
 	if (!vmq_conf_get_bool(conf, "enabled")) {
 		vmq_info("cluster", "not enabled: this node is on its own");
 		return cluster;
 	}
-	vmq_set_node_id(host, cluster->node_id);
-	cluster->commands = commands_new(cluster);
-	cluster->stand_in = stand_in_new(cluster);
-	cluster->takeover = takeover_new(cluster);
-	cluster->moves = moves_new(cluster, &peer_moves_ops);
-	if (!join(cluster, conf, error))
+	if (!enable(cluster, conf, error))
 		g_clear_pointer(&cluster, cluster_exit);
 	return cluster;
 }
@@ -663,9 +662,9 @@ on_restore(void *data, const VmqKeptSink *kept)
 {
 	Cluster *cluster = data;
 
-	if (cluster->gossip == NULL)
+	if (cluster->takeover == NULL)
 		return;
-	if (kept->client_id != NULL)
+	if (kept->client_id != NULL || g_str_equal(kept->name, MOVES_LEDGER_NAME))
 		moves_restore(cluster->moves, kept);
 	else if (g_str_has_prefix(kept->name, PEER_SINK_PREFIX))
 		peer_restore(peer_find_or_add(cluster, kept->name + strlen(PEER_SINK_PREFIX)),
@@ -681,10 +680,9 @@ on_moves_started(void *data)
 
 	if (cluster->stopping)
 		return;
-	cluster->is_started = true;
-	cluster->is_unknown = cluster->began_alone;
-	if (!cluster->is_unknown)
-		announce(cluster);
+	cluster_set_stage(cluster, CLUSTER_MOVING);
+	directory_apply(cluster);
+	on_peer_changed(cluster);
 }
 
 /* All that the journal had is there, and clients may come. */
@@ -693,16 +691,13 @@ on_started(void *data)
 {
 	Cluster *cluster = data;
 
-	if (cluster->gossip == NULL)
+	if (cluster->takeover == NULL)
 		return;
+	cluster_set_stage(cluster, CLUSTER_RESTORED);
 	restart_remember(cluster);
 	if (cluster->move_sessions)
 		cluster_add_capability(cluster, CLUSTER_CAP_MOVES);
-	if (cluster->stand_in != NULL)
-		cluster_add_capability(cluster, CLUSTER_CAP_STAND_IN);
-	else if (cluster->follower != NULL)
-		cluster_add_capability(cluster, CLUSTER_CAP_COPIES);
-	readiness_start(cluster->readiness);
+	directory_apply(cluster);
 	groups_start(cluster->groups);
 	early_start(cluster->early);
 	moves_start(cluster->moves, on_moves_started);
@@ -738,11 +733,13 @@ on_reload(void *data, const VmqConf *conf)
 	Cluster       *cluster = data;
 	GHashTableIter iter;
 	gpointer       peer;
+	bool has_new_secret = cluster->protection != NULL &&
+	                      check_allows_reload(conf, cluster->has_map) &&
+	                      protection_reload(cluster->protection, conf);
 
-	dead_nodes_reload(cluster->dead_nodes);
-	if (cluster->gossip != NULL)
-		check_log_reload(conf, cluster->follower != NULL);
-	if (cluster->protection == NULL || !protection_reload(cluster->protection, conf))
+	if (cluster->member != NULL)
+		member_reload(cluster->member, has_new_secret);
+	if (!has_new_secret)
 		return;
 	protection_configure_links(cluster->protection, &cluster->link);
 	g_ptr_array_set_size(cluster->pending_links, 0);
@@ -786,5 +783,5 @@ static const VmqHooks hooks = {
 	.on_choose_node = choice_make,
 };
 
-VMQ_PLUGIN_DEFINE(cluster, "Gossip, relay and retained messages between nodes", options, &hooks,
-                  cluster_init, cluster_exit);
+VMQ_PLUGIN_DEFINE(cluster, "Gossip, relay and retained messages between nodes", cluster_options,
+                  &hooks, cluster_init, cluster_exit);

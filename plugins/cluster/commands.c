@@ -7,9 +7,8 @@
  */
 #include "commands.h"
 
-#include "copies.h"
-#include "follower.h"
-#include "peer_priv.h"
+#include "failover/member.h"
+#include "relay/peer_priv.h"
 
 #include <vibemq/control.h>
 
@@ -51,11 +50,32 @@ free_running(void *data)
 	g_free(running);
 }
 
+/* The node of a journal that has failed over may be back, with another one. */
+static const char *
+get_label(const Peer *peer)
+{
+	return peer->is_draining && (peer_is_stand_in(peer) || peer->up_ms == 0) ? peer->key
+	                                                                         : peer->name;
+}
+
+static const Peer *
+find_peer(const Commands *commands, const char *label)
+{
+	GHashTableIter iter;
+	gpointer       peer;
+
+	g_hash_table_iter_init(&iter, commands->cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer))
+		if (g_str_equal(get_label(peer), label))
+			return peer;
+	return NULL;
+}
+
 /* The link for commands to a peer; NULL: there is none. */
 static Link *
 get_link(const Commands *commands, const char *node)
 {
-	const Peer *peer = g_hash_table_lookup(commands->cluster->peers, node);
+	const Peer *peer = find_peer(commands, node);
 	Link       *link = peer != NULL ? peer_get_private_link(peer) : NULL;
 
 	return link != NULL && link_can(link, "commands") ? link : NULL;
@@ -64,7 +84,7 @@ get_link(const Commands *commands, const char *node)
 static bool
 is_connected(const Commands *commands, const char *node)
 {
-	const Peer *peer = g_hash_table_lookup(commands->cluster->peers, node);
+	const Peer *peer = find_peer(commands, node);
 
 	return peer != NULL && peer->up_ms != 0;
 }
@@ -115,12 +135,16 @@ names(void *state, void (*each)(const char *node, void *data), void *data)
 {
 	const Commands *commands = state;
 	GHashTableIter  iter;
-	gpointer        name, peer;
+	gpointer        value;
 
 	g_hash_table_iter_init(&iter, commands->cluster->peers);
-	while (g_hash_table_iter_next(&iter, &name, &peer))
-		if (((const Peer *) peer)->is_alive && ((const Peer *) peer)->is_vibemqd)
-			each(name, data);
+	while (g_hash_table_iter_next(&iter, NULL, &value)) {
+		const Peer *peer = value;
+
+		/* The link to a new node may be up before gossip calls it alive. */
+		if (peer->is_vibemqd && (peer->is_alive || (peer->up_ms != 0 && !peer->is_dead)))
+			each(get_label(peer), data);
+	}
 }
 
 static void *
@@ -195,13 +219,16 @@ serve(Commands *commands, const char *node, const FrameCommand *command)
 	                           flags | VMQ_ASK_ONLY_HERE, on_lines, running);
 }
 
-void
-commands_receive(Commands *commands, const Peer *peer, const FrameCommand *command)
+static void
+on_command(Peer *peer, Link *link, const Frame *frame, void *data)
 {
-	const char *node = peer_get_name(peer);
-	bool        is_answer = command->step >= FRAME_COMMAND_LINES;
-	Running    *running = find(commands, node, command->number, !is_answer);
+	Commands           *commands = data;
+	const FrameCommand *command = &frame->command;
+	const char         *node = get_label(peer);
+	bool                is_answer = command->step >= FRAME_COMMAND_LINES;
+	Running            *running = find(commands, node, command->number, !is_answer);
 
+	(void) link;
 	if (command->step == FRAME_COMMAND_READ || command->step == FRAME_COMMAND_CHANGE) {
 		if (running == NULL)
 			serve(commands, node, command);
@@ -263,6 +290,8 @@ describe(const Peer *peer)
 {
 	if (peer->up_ms != 0 && peer->accepted->len > 0)
 		return peer_is_stand_in(peer) ? "dead; another node stands in" : "connected";
+	if (peer->is_draining)
+		return "failing over";
 	if (peer->is_alive)
 		return "alive, but not connected";
 	return peer_has_said_goodbye(peer) ? "stopped" : "dead";
@@ -274,7 +303,7 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 	const Cluster *cluster = peer->cluster;
 
 	vmq_answer_line(answer, "peer");
-	vmq_answer_text(answer, "peer", peer->name);
+	vmq_answer_text(answer, "peer", get_label(peer));
 	vmq_answer_text(answer, "state", describe(peer));
 	vmq_answer_text(answer, "address", peer->address);
 	if (peer->up_ms != 0) {
@@ -283,9 +312,11 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 		vmq_answer_number(answer, "unsent_bytes", (int64_t) link_get_unsent(peer->dialled));
 	}
 	vmq_answer_number(answer, "unacknowledged", spool_get_length(peer->spool));
-	vmq_answer_number(answer, "filters", g_hash_table_size(peer->filters));
+	vmq_answer_number(answer, "acknowledged", (int64_t) spool_get_acknowledged(peer->spool));
+	vmq_answer_number(answer, "filters",
+	                  (int64_t) (g_hash_table_size(peer->filters) + vmq_bulk_count(peer->sink)));
 	vmq_answer_switch(answer, "copy_is_here",
-	                  copies_get_state(cluster->copies, peer->name).is_complete);
+	                  cluster->member != NULL && member_has_replica(cluster->member, peer->journal));
 }
 
 static VmqAnswerState
@@ -323,6 +354,8 @@ commands_new(Cluster *cluster)
 	commands->timer = vmq_timer_new(on_timer, commands);
 	vmq_commands_add(cluster->host, table, commands);
 	vmq_set_other_nodes(cluster->host, &other_nodes, commands);
+	observers_handle_frames(cluster->observers, FRAME_COMMAND, PEER_ENCRYPTED_LINK, on_command,
+	                        commands);
 	return commands;
 }
 

@@ -8,11 +8,8 @@
  */
 #pragma once
 
-#include "peer.h"
+#include "relay/peer.h"
 
 /* Also adds the command "peers". */
 Commands *commands_new(Cluster *cluster);
 void      commands_free(Commands *commands); /* accepts NULL */
-
-/* A Command has come over a link that is encrypted. */
-void commands_receive(Commands *commands, const Peer *peer, const FrameCommand *command);

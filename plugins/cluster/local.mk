@@ -1,56 +1,101 @@
 # plugins/cluster: many daemons, one broker
 #
 # libengines holds what is pure: it gets time, randomness and bytes from outside.
-CLUSTER_CFLAGS = $(AM_CFLAGS) $(ZSTD_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS)
+CLUSTER_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/cluster $(ZSTD_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS)
 noinst_LTLIBRARIES += libengines.la
-libengines_la_SOURCES = plugins/cluster/challenge.c plugins/cluster/challenge.h \
-	plugins/cluster/claims.c plugins/cluster/claims.h \
-	plugins/cluster/claims_peer.c plugins/cluster/claims_priv.h plugins/cluster/copier.c plugins/cluster/copier.h plugins/cluster/cover.c plugins/cluster/cover.h plugins/cluster/datagram.c plugins/cluster/datagram.h \
-	plugins/cluster/envelope.c plugins/cluster/envelope.h \
-	plugins/cluster/failure.c plugins/cluster/failure.h \
-	plugins/cluster/frame.c plugins/cluster/frame.h plugins/cluster/gossip.c \
-	plugins/cluster/gossip.h plugins/cluster/gossip_priv.h plugins/cluster/gossip_send.c plugins/cluster/lookups.c plugins/cluster/lookups.h \
-	plugins/cluster/marks.c plugins/cluster/marks.h \
-	plugins/cluster/node_id.c plugins/cluster/node_id.h \
-	plugins/cluster/reader.c plugins/cluster/reader.h \
-	plugins/cluster/secret.c plugins/cluster/secret.h \
-	plugins/cluster/state.c plugins/cluster/state.h
+libengines_la_SOURCES = \
+	plugins/cluster/gossip/challenge.c plugins/cluster/gossip/challenge.h \
+	plugins/cluster/gossip/datagram.c plugins/cluster/gossip/datagram.h \
+	plugins/cluster/gossip/envelope.c plugins/cluster/gossip/envelope.h \
+	plugins/cluster/gossip/failure.c plugins/cluster/gossip/failure.h \
+	plugins/cluster/gossip/gossip.c plugins/cluster/gossip/gossip.h \
+	plugins/cluster/gossip/gossip_priv.h \
+	plugins/cluster/gossip/gossip_send.c \
+	plugins/cluster/gossip/node_id.c plugins/cluster/gossip/node_id.h \
+	plugins/cluster/gossip/reader.c plugins/cluster/gossip/reader.h \
+	plugins/cluster/gossip/secret.c plugins/cluster/gossip/secret.h \
+	plugins/cluster/gossip/state.c plugins/cluster/gossip/state.h \
+	plugins/cluster/link/frame.c plugins/cluster/link/frame.h \
+	plugins/cluster/relay/cover.c plugins/cluster/relay/cover.h \
+	plugins/cluster/ownership/claims.c plugins/cluster/ownership/claims.h \
+	plugins/cluster/ownership/claims_late.c \
+	plugins/cluster/ownership/claims_peer.c \
+	plugins/cluster/ownership/claims_priv.h \
+	plugins/cluster/ownership/lookups.c plugins/cluster/ownership/lookups.h \
+	plugins/cluster/migration/marks.c plugins/cluster/migration/marks.h
 libengines_la_CFLAGS = $(CLUSTER_CFLAGS)
 libengines_la_LIBADD = $(ZSTD_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS) $(GLIB_LIBS)
 
 plugin_LTLIBRARIES += cluster.la
-cluster_la_SOURCES = plugins/cluster/cluster.c plugins/cluster/shared.h plugins/cluster/choice.c plugins/cluster/choice.h plugins/cluster/early.c plugins/cluster/early.h \
-	plugins/cluster/options.c plugins/cluster/options.h \
+cluster_la_SOURCES = \
+	plugins/cluster/gossip/own_address.c plugins/cluster/gossip/own_address.h \
+	plugins/cluster/gossip/seeds.c plugins/cluster/gossip/seeds.h \
+	plugins/cluster/gossip/udp.c plugins/cluster/gossip/udp.h \
+	plugins/cluster/link/link.c plugins/cluster/link/link.h \
+	plugins/cluster/link/move_message.c plugins/cluster/link/move_message.h \
+	plugins/cluster/link/protection.c plugins/cluster/link/protection.h \
+	plugins/cluster/relay/counters.c \
+	plugins/cluster/link/tunnel.c plugins/cluster/link/tunnel.h \
+	plugins/cluster/relay/directory.c plugins/cluster/relay/directory.h \
+	plugins/cluster/relay/entry.c \
+	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
+	plugins/cluster/relay/entry.h plugins/cluster/relay/peer_map.c plugins/cluster/relay/peer_names.c \
+	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
+	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \
+	plugins/cluster/relay/observers.c plugins/cluster/relay/observers.h \
+	plugins/cluster/relay/peer.c plugins/cluster/relay/peer.h \
+	plugins/cluster/relay/peer_filters.c \
+	plugins/cluster/relay/peer_groups.c \
+	plugins/cluster/relay/peer_pace.c \
+	plugins/cluster/relay/peer_priv.h \
+	plugins/cluster/relay/peer_receive.c \
+	plugins/cluster/relay/peer_send.c \
+	plugins/cluster/relay/shared.h \
+	plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h \
+	plugins/cluster/relay/taking.c plugins/cluster/relay/taking.h \
+	plugins/cluster/ownership/peer_claims.c plugins/cluster/ownership/peer_claims.h \
+	plugins/cluster/ownership/takeover.c plugins/cluster/ownership/takeover.h \
+	plugins/cluster/migration/handover.c plugins/cluster/migration/handover.h \
+	plugins/cluster/migration/move.c plugins/cluster/migration/move.h \
+	plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/move_priv.h \
+	plugins/cluster/migration/moves.c plugins/cluster/migration/moves.h \
+	plugins/cluster/migration/moves_clean.c \
+	plugins/cluster/migration/moves_ledger.c \
+	plugins/cluster/migration/moves_marks.c \
+	plugins/cluster/migration/moves_peers.c \
+	plugins/cluster/migration/moves_priv.h \
+	plugins/cluster/migration/moves_restart.c \
+	plugins/cluster/migration/passes.c plugins/cluster/migration/passes.h \
+	plugins/cluster/migration/peer_moves.c plugins/cluster/migration/peer_moves.h \
+	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper.h \
+	plugins/cluster/replication/keeper_memory.c plugins/cluster/replication/keeper_priv.h \
+	plugins/cluster/failover/absent.c plugins/cluster/failover/absent.h \
+	plugins/cluster/failover/adoption.c plugins/cluster/failover/adoption.h \
+	plugins/cluster/failover/channel.c plugins/cluster/failover/channel.h \
+	plugins/cluster/failover/contacts.c plugins/cluster/failover/contacts.h \
+	plugins/cluster/failover/drain.c plugins/cluster/failover/drain.h \
+	plugins/cluster/failover/identity.c plugins/cluster/failover/identity.h \
+	plugins/cluster/failover/introductions.c plugins/cluster/failover/introductions.h \
+	plugins/cluster/failover/member.c plugins/cluster/failover/member.h \
+	plugins/cluster/failover/own_journal.c plugins/cluster/failover/own_journal.h \
+	plugins/cluster/failover/roll.c plugins/cluster/failover/roll.h \
+	plugins/cluster/failover/stand_ins.c plugins/cluster/failover/stand_ins.h \
+	plugins/cluster/failover/tap.c plugins/cluster/failover/tap.h \
+	plugins/cluster/failover/program.c plugins/cluster/failover/program.h \
+	plugins/cluster/failover/stand_in.c plugins/cluster/failover/stand_in.h \
+	plugins/cluster/choice.c plugins/cluster/choice.h \
+	plugins/cluster/cluster.c \
 	plugins/cluster/commands.c plugins/cluster/commands.h \
-	plugins/cluster/counters.c plugins/cluster/pending.c plugins/cluster/pending.h \
-	plugins/cluster/copies.c plugins/cluster/copies.h plugins/cluster/follower.c plugins/cluster/follower.h \
-	plugins/cluster/fetch.c plugins/cluster/fetch.h plugins/cluster/serve.c plugins/cluster/serve.h \
-	plugins/cluster/dead_nodes.c plugins/cluster/dead_nodes.h \
-	plugins/cluster/isolation.c plugins/cluster/isolation.h \
-	plugins/cluster/replaced.c plugins/cluster/replaced.h \
-	plugins/cluster/program.c plugins/cluster/program.h \
-	plugins/cluster/stand_in.c plugins/cluster/stand_in.h \
+	plugins/cluster/entries.c plugins/cluster/entries.h \
 	plugins/cluster/goodbye.c plugins/cluster/goodbye.h \
-	plugins/cluster/groups.c plugins/cluster/groups.h \
-	plugins/cluster/handover.c plugins/cluster/handover.h \
-	plugins/cluster/interest.c plugins/cluster/interest.h \
-	plugins/cluster/link.c plugins/cluster/link.h \
-	plugins/cluster/move.c plugins/cluster/move.h plugins/cluster/move_message.c plugins/cluster/move_message.h \
-	plugins/cluster/moves.c plugins/cluster/moves.h plugins/cluster/moves_marks.c plugins/cluster/moves_priv.h plugins/cluster/moves_restart.c \
-	plugins/cluster/taking.c plugins/cluster/taking.h \
-	plugins/cluster/own_address.c plugins/cluster/own_address.h \
-	plugins/cluster/peer.c plugins/cluster/peer_claims.c plugins/cluster/peer_filters.c plugins/cluster/peer_groups.c \
-	plugins/cluster/peer_receive.c \
-	plugins/cluster/peer.h plugins/cluster/peer_priv.h plugins/cluster/peer_send.c \
-	plugins/cluster/protection.c plugins/cluster/protection.h \
+	plugins/cluster/map_commands.c plugins/cluster/map_commands.h \
+	plugins/cluster/options.c plugins/cluster/options.h \
+	plugins/cluster/pending.c plugins/cluster/pending.h \
 	plugins/cluster/readiness.c plugins/cluster/readiness.h \
-	plugins/cluster/restart.c plugins/cluster/restart.h \
-	plugins/cluster/seeds.c plugins/cluster/seeds.h plugins/cluster/spool.c plugins/cluster/spool.h \
-	plugins/cluster/takeover.c plugins/cluster/takeover.h \
-	plugins/cluster/udp.c plugins/cluster/udp.h
+	plugins/cluster/restart.c plugins/cluster/restart.h
 cluster_la_CFLAGS = $(CLUSTER_CFLAGS)
 cluster_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-cluster_la_LIBADD = libengines.la $(GLIB_LIBS)
+cluster_la_LIBADD = libengines.la libagent.la libremote.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 ENGINE_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/cluster
@@ -89,14 +134,22 @@ tests_unit_test_node_id_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_unit_test_secret_SOURCES = tests/unit/test-secret.c
 tests_unit_test_secret_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_secret_CFLAGS = $(ENGINE_TEST_CFLAGS)
-check_PROGRAMS += tests/unit/test-copier
-tests_unit_test_copier_SOURCES = tests/unit/test-copier.c
-tests_unit_test_copier_LDADD = $(ENGINE_TEST_LIBS)
-tests_unit_test_copier_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-claims
 tests_unit_test_claims_SOURCES = tests/unit/test-claims.c
 tests_unit_test_claims_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_claims_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-refused_claims
+tests_unit_test_refused_claims_SOURCES = tests/unit/test-refused_claims.c
+tests_unit_test_refused_claims_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_refused_claims_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-listed_claims
+tests_unit_test_listed_claims_SOURCES = tests/unit/test-listed_claims.c
+tests_unit_test_listed_claims_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_listed_claims_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-absent
+tests_unit_test_absent_SOURCES = tests/unit/test-absent.c plugins/cluster/failover/absent.c
+tests_unit_test_absent_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_absent_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-lookups
 tests_unit_test_lookups_SOURCES = tests/unit/test-lookups.c
 tests_unit_test_lookups_LDADD = $(ENGINE_TEST_LIBS)
@@ -106,27 +159,39 @@ tests_unit_test_marks_SOURCES = tests/unit/test-marks.c
 tests_unit_test_marks_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_marks_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-moves
-tests_unit_test_moves_SOURCES = tests/unit/test-moves.c tests/unit/moving.c tests/unit/moving.h tests/unit/moving_host.c \
-	plugins/cluster/move.c plugins/cluster/move_message.c plugins/cluster/moves.c plugins/cluster/moves_marks.c plugins/cluster/moves_restart.c \
-	plugins/cluster/taking.c \
-	plugins/cluster/takeover.c
+MOVES_TEST_SOURCES = tests/unit/moving_log.c plugins/cluster/link/move_message.c plugins/cluster/relay/taking.c \
+	plugins/cluster/migration/move.c plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/moves_ledger.c \
+	plugins/cluster/migration/moves.c plugins/cluster/migration/moves_marks.c plugins/cluster/migration/moves_restart.c \
+	plugins/cluster/migration/moves_clean.c plugins/cluster/migration/moves_peers.c plugins/cluster/migration/passes.c
+tests_unit_test_moves_SOURCES = tests/unit/test-moves.c tests/unit/moving.c tests/unit/moving.h tests/unit/moving_host.c tests/unit/moving_journal.c \
+	$(MOVES_TEST_SOURCES) plugins/cluster/ownership/takeover.c
 tests_unit_test_moves_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_moves_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-moves_restart
+tests_unit_test_moves_restart_SOURCES = tests/unit/test-moves_restart.c tests/unit/crashing.c tests/unit/crashing.h tests/unit/crashing_host.c \
+	tests/unit/crashing_journal.c tests/unit/crashing_sessions.c $(MOVES_TEST_SOURCES)
+tests_unit_test_moves_restart_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_moves_restart_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-spool
-tests_unit_test_spool_SOURCES = tests/unit/test-spool.c plugins/cluster/spool.c plugins/cluster/spool.h tests/unit/messages.h \
-	plugins/cluster/move_message.c plugins/cluster/reader.c
+tests_unit_test_spool_SOURCES = tests/unit/test-spool.c plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h tests/unit/messages.h \
+	plugins/cluster/link/move_message.c plugins/cluster/gossip/reader.c
 tests_unit_test_spool_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_spool_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_unit_test_state_SOURCES = tests/unit/test-state.c
 tests_unit_test_state_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_state_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
+dist_check_SCRIPTS += tests/cluster/catch_up.py
+dist_check_SCRIPTS += tests/cluster/formats.py
+dist_check_SCRIPTS += tests/cluster/refused_users.py
+dist_check_SCRIPTS += tests/cluster/workers.py
+dist_check_SCRIPTS += tests/rules/calls.sh
 EXTRA_DIST += plugins/cluster/PROTOCOL.md tests/data
 
-FUZZ_ENGINE_CFLAGS = $(CLUSTER_CFLAGS) -I$(top_srcdir)/plugins/cluster
+FUZZ_ENGINE_CFLAGS = $(CLUSTER_CFLAGS)
 check_PROGRAMS += tests/fuzz/fuzz-envelope tests/fuzz/fuzz-frame tests/fuzz/fuzz-gossip
 tests_fuzz_fuzz_envelope_SOURCES = tests/fuzz/fuzz-envelope.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_envelope_LDADD = libengines.la $(GLIB_LIBS)
+tests_fuzz_fuzz_envelope_LDADD = libengines.la libtext.la $(GLIB_LIBS)
 tests_fuzz_fuzz_envelope_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_envelope_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 tests_fuzz_fuzz_frame_SOURCES = tests/fuzz/fuzz-frame.c $(FUZZ_MAIN)
@@ -137,3 +202,5 @@ tests_fuzz_fuzz_gossip_SOURCES = tests/fuzz/fuzz-gossip.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_gossip_LDADD = libengines.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_gossip_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_gossip_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
+
+include plugins/cluster/store/local.mk

@@ -1,14 +1,106 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* options.c - checks what the table of options cannot describe */
+/* options.c - the table of options, and checks of what it cannot describe */
 #include "options.h"
 
-#include "node_id.h"
-#include "own_address.h"
-#include "protection.h"
-#include "seeds.h"
+#include "failover/agent.h"
+#include "gossip/node_id.h"
+#include "gossip/own_address.h"
+#include "gossip/seeds.h"
+#include "link/protection.h"
+#include "store/coordinator.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
+
+/* The longest node_id and cluster_id: one datagram has the names of many nodes. */
+#define NAME_MAX_BYTES LINK_MAX_NAME
+
+/* clang-format off */
+const VmqOption cluster_options[] = {
+	{.key = "enabled", .type = VMQ_OPTION_BOOL, .fallback = "true",
+	 .help = "false: the plugin does nothing"},
+	{.key = "node_id", .type = VMQ_OPTION_STRING, .max = NAME_MAX_BYTES,
+	 .help = "the name of this node, unique in the cluster; default: the host name"},
+	{.key = "cluster_id", .type = VMQ_OPTION_STRING, .fallback = "vibemq", .max = NAME_MAX_BYTES,
+	 .help = "the name of the cluster; nodes of other clusters are ignored"},
+	{.key = "gossip_addr", .type = VMQ_OPTION_ADDRESS, .fallback = "0.0.0.0:7946",
+	 .help = "the UDP address for gossip"},
+	{.key = "gossip_advertise_addr", .type = VMQ_OPTION_ADDRESS,
+	 .help = "the address at which other nodes reach gossip_addr"},
+	{.key = "peer_addr", .type = VMQ_OPTION_ADDRESS, .fallback = "0.0.0.0:7947",
+	 .help = "the TCP address for links from other nodes"},
+	{.key = "peer_advertise_addr", .type = VMQ_OPTION_ADDRESS,
+	 .help = "the address at which other nodes reach peer_addr"},
+	{.key = "secret_file", .type = VMQ_OPTION_STRING, .reload = true,
+	 .help = "the file of the secret that all nodes share, which encrypts gossip and links"},
+	{.key = "secret_mode", .type = VMQ_OPTION_ENUM, .fallback = "enforce",
+	 .choices = protection_modes, .reload = true,
+	 .help = "what is encrypted, for introducing a secret while the nodes run"},
+	{.key = "seeds", .type = VMQ_OPTION_LIST,
+	 .help = "host:port of nodes to contact first; the node itself may be among them"},
+	{.key = "seeds_refresh", .type = VMQ_OPTION_DURATION, .fallback = "60s",
+	 .min = 100, .max = 86400000,
+	 .help = "how often the names of the seeds are resolved again"},
+	{.key = "join_timeout", .type = VMQ_OPTION_DURATION, .fallback = "5s",
+	 .min = 100, .max = 3600000,
+	 .help = "how long a node that was just started waits for others before it is ready"},
+	{.key = "gossip_interval", .type = VMQ_OPTION_DURATION, .fallback = "1s",
+	 .min = 50, .max = 10000,
+	 .help = "the time between two rounds of gossip"},
+	{.key = "dead_node_grace_period", .type = VMQ_OPTION_DURATION, .fallback = "24h",
+	 .min = 1000, .max = INT64_C(31536000000),
+	 .help = "how long a dead node is remembered"},
+	{.key = "claim_timeout", .type = VMQ_OPTION_DURATION, .fallback = "2s",
+	 .min = 10, .max = 60000,
+	 .help = "how long a client that connects waits until peers have closed its older connection"},
+	{.key = "move_sessions", .type = VMQ_OPTION_BOOL,
+	 .help = "whether sessions move with clients that connect to another node; default: true if "
+		 "there is a secret"},
+	{.key = "max_unsent_bytes", .type = VMQ_OPTION_SIZE, .fallback = "16MiB",
+	 .min = 65536, .max = INT64_C(17179869184),
+	 .help = "bytes kept for a connected peer that does not read"},
+	/* TCP itself pauses for 200 ms and more when a packet is lost: the default is longer. */
+	{.key = "stuck_timeout", .type = VMQ_OPTION_DURATION, .fallback = "500ms",
+	 .min = 100, .max = 60000,
+	 .help = "how long clients are throttled for a peer that reads nothing at all"},
+	/* The marks of sessions that move wait, too, and must come within END_MS of move.c. */
+	{.key = "catch_up_timeout", .type = VMQ_OPTION_DURATION, .fallback = "30s",
+	 .min = 0, .max = 50000,
+	 .help = "how long the messages that a peer has kept may be slowed down for subscribers here"},
+	{.key = "max_spool_messages", .type = VMQ_OPTION_INT, .fallback = "100000",
+	 .min = 0, .max = 100000000,
+	 .help = "messages kept for a peer until it has acknowledged them"},
+	{.key = "max_spool_bytes", .type = VMQ_OPTION_SIZE, .fallback = "64MiB",
+	 .min = 0, .max = INT64_C(17179869184),
+	 .help = "the memory that these messages may take"},
+	{.key = "max_filter_bytes", .type = VMQ_OPTION_SIZE, .fallback = "512MiB",
+	 .min = 65536, .max = INT64_C(17179869184),
+	 .help = "memory for the filters of all peers; beyond it the peer with most is sent everything"},
+	{.key = "copy", .type = VMQ_OPTION_BOOL,
+	 .help = "whether there is a cluster map, and journals have replicas; default: true if there "
+		 "is a secret"},
+	{.key = "replicas", .type = VMQ_OPTION_INT, .fallback = "1", .min = 1, .max = AGENT_MAX_REPLICAS,
+	 .help = "how many other nodes have a copy of the journal of this one"},
+	{.key = "zone", .type = VMQ_OPTION_STRING, .max = NAME_MAX_BYTES,
+	 .help = "nodes of one zone may fail together, so replicas go to others; default: node_id"},
+	{.key = "ack_timeout", .type = VMQ_OPTION_DURATION, .fallback = "1s",
+	 .min = 10, .max = 60000,
+	 .help = "how long a replica may be silent before it is replaced"},
+	{.key = "max_copy_backlog", .type = VMQ_OPTION_SIZE, .fallback = "256MiB",
+	 .min = 16 * 1024 * 1024, .max = INT64_C(17179869184),
+	 .help = "bytes kept for a replica, before it begins anew"},
+	{.key = "takeover", .type = VMQ_OPTION_BOOL,
+	 .help = "whether the journal of a dead node fails over; default: true with copy and "
+		 "move_sessions"},
+	{.key = "takeover_after", .type = VMQ_OPTION_DURATION, .fallback = "5s",
+	 .min = 1000, .max = 3600000,
+	 .help = "how long a node is silent before it counts as dead"},
+	{.key = "takeover_port", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0, .max = 65000,
+	 .help = "has no effect: stand-ins use the ports of their node"},
+	COORDINATOR_OPTIONS,
+	VMQ_OPTIONS_END,
+};
+/* clang-format on */
 
 char **
 check_read_seeds(const VmqConf *conf)
@@ -40,28 +132,47 @@ check_moves_sessions(const VmqConf *conf)
 	return is_on(conf, "move_sessions", has_secret(conf));
 }
 
-bool
+static bool
 check_makes_copies(const VmqConf *conf)
 {
 	return is_on(conf, "copy", has_secret(conf));
 }
 
-/* As long as a node accepts gossip that is not encrypted, anybody could tell it who is dead. */
+static bool
+is_enforced(const VmqConf *conf)
+{
+	return g_strcmp0(vmq_conf_get_string(conf, "secret_mode"), "enforce") == 0;
+}
+
+/* A journal can retire only if its sessions move, and only encrypted links show who writes it. */
+bool
+check_has_map(const VmqConf *conf)
+{
+	return has_secret(conf) && is_enforced(conf) && check_makes_copies(conf) &&
+	       check_moves_sessions(conf);
+}
+
 bool
 check_takes_over(const VmqConf *conf)
 {
-	return g_strcmp0(vmq_conf_get_string(conf, "secret_mode"), "enforce") == 0 &&
+	return is_enforced(conf) &&
 	       is_on(conf, "takeover", check_moves_sessions(conf) && check_makes_copies(conf));
 }
 
-void
-check_log_reload(const VmqConf *conf, bool makes_copies)
+bool
+check_allows_reload(const VmqConf *conf, bool has_map)
 {
-	if (!vmq_conf_has(conf, "copy") && has_secret(conf) != makes_copies)
+	bool is_open = !has_secret(conf) || !is_enforced(conf);
+
+	if (has_map && is_open)
 		vmq_warn("cluster",
-		         "secret_file was %s move_sessions, copy and takeover: this needs a "
-		         "restart; until then nothing else changes than the encryption",
-		         makes_copies ? "removed, which turns off" : "added, which turns on");
+		         "a node with a cluster map needs secret_file and secret_mode: enforce, so "
+		         "these stay as they are: this needs a restart");
+	else if (!has_map && check_has_map(conf))
+		vmq_warn("cluster",
+		         "secret_file was added, which turns on move_sessions, copy and takeover: this "
+		         "needs a restart; until then nothing else changes than the encryption");
+	return !has_map || !is_open;
 }
 
 static void
@@ -117,9 +228,12 @@ check_conf(const VmqConf *conf, GError **error)
 			"to their clients: set copy and move_sessions, too");
 		return false;
 	}
+	if (has_secret(conf) && is_on(conf, "copy", false) && !check_has_map(conf))
+		vmq_warn("cluster", "there are no replicas, because `copy` needs move_sessions and "
+		                    "secret_mode: enforce");
 	if (vmq_checks_all())
 		warn_of_unknown_seeds(conf, seeds);
 	return own_address_check(conf, "gossip_advertise_addr", error) &&
 	       own_address_check(conf, "peer_advertise_addr", error) &&
-	       protection_check(conf, error);
+	       protection_check(conf, error) && coordinator_check(conf, error);
 }

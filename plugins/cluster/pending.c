@@ -2,11 +2,10 @@
 /* pending.c - nodes that dial this one, until it is known which ones they are */
 #include "pending.h"
 
-#include "dead_nodes.h"
-#include "fetch.h"
-#include "peer.h"
-#include "protection.h"
-#include "serve.h"
+#include "failover/member.h"
+#include "link/protection.h"
+#include "relay/directory.h"
+#include "relay/peer.h"
 
 /*
  * Links are accepted from this many nodes that gossip has not told of yet, since each takes memory
@@ -37,19 +36,43 @@ is_acceptable(Cluster *cluster, const char *name)
 	return false;
 }
 
-/*
- * A node that is starting asks for a copy of its journal. Returns whether a process stands in for
- * it. That must end before, wherever it runs: it still changes the copy.
- */
+/* Whether a link is one of a journal of the map. To a node without a map it is that of a name. */
 static bool
-meet_returning(Cluster *cluster, const char *name)
+is_of_journal(const Cluster *cluster, const Link *link)
 {
-	Peer *peer = g_hash_table_lookup(cluster->peers, name);
+	return cluster->has_map && link_can(link, CLUSTER_CAP_MAP);
+}
 
-	if (peer != NULL)
-		peer_note_start(peer);
-	return dead_nodes_end(cluster->dead_nodes, name) ||
-	       (peer != NULL && peer_is_stand_in(peer));
+/* The other node dials again, and by then both know the same version of the map. */
+static bool
+is_welcome(const Cluster *cluster, const Link *link)
+{
+	if (cluster->stage != CLUSTER_STARTED || link_can(link, GOSSIP_RESTORING))
+		return false;
+	if (is_of_journal(cluster, link))
+		return cluster->is_listed && link_get_key_name(link) != NULL &&
+		       directory_find_dialler(cluster, link) != NULL;
+
+	const Peer *peer = g_hash_table_lookup(cluster->peers, link_get_node_id(link));
+
+	return cluster->stand_in == NULL && (peer == NULL || !peer_is_listed(peer));
+}
+
+static void
+on_pending_hello(Link *link, VmqBytes hello, void *data)
+{
+	Cluster *cluster = data;
+	uint64_t journal = link_get_number(link, CLUSTER_CAP_TO);
+	bool     is_for_other = link_get_number(link, CLUSTER_CAP_AGENT) != 0 ||
+	                    (journal != 0 && journal != cluster->journal);
+	guint i;
+
+	if ((!is_for_other && is_welcome(cluster, link)) ||
+	    !g_ptr_array_find(cluster->pending_links, link, &i))
+		return;
+	g_ptr_array_steal_index(cluster->pending_links, i);
+	if (!is_for_other || cluster->member == NULL || !member_accept(cluster->member, link, hello))
+		link_free(link);
 }
 
 static void
@@ -59,21 +82,17 @@ on_pending_up(Link *link, void *data)
 	const char *name = link_get_node_id(link);
 	guint       i;
 
+	if (is_of_journal(cluster, link)) {
+		if (g_ptr_array_find(cluster->pending_links, link, &i))
+			peer_accept_link(directory_find_dialler(cluster, link),
+			                 g_ptr_array_steal_index(cluster->pending_links, i));
+		return;
+	}
 	if (g_str_equal(name, cluster->node_id)) {
 		vmq_info_limited(10000, "cluster",
 		                 "a link from %s is ignored: its node has the name of this one, %s",
 		                 link_get_address(link), name);
 		return; /* the other end closes it, or it ends after a silence */
-	}
-	if (link_can(link, FETCH_CAP)) {
-		if (link_get_key_name(link) == NULL)
-			g_ptr_array_remove(cluster->pending_links, link);
-		else if (g_ptr_array_find(cluster->pending_links, link, &i))
-			serve_link(cluster->serve,
-			           g_ptr_array_steal_index(cluster->pending_links, i),
-			           !link_can(link, CLUSTER_CAP_STAND_IN) &&
-			                   meet_returning(cluster, name));
-		return;
 	}
 	if (!is_acceptable(cluster, name))
 		g_ptr_array_remove(cluster->pending_links, link);
@@ -93,15 +112,16 @@ on_pending_down(Link *link, const char *why, void *data)
 	g_ptr_array_remove(cluster->pending_links, link);
 }
 
-static const LinkEvents pending_events = {.on_up = on_pending_up, .on_down = on_pending_down};
+static const LinkEvents pending_events = {
+	.on_hello = on_pending_hello, .on_up = on_pending_up, .on_down = on_pending_down};
 
 void
 pending_accept(VmqStream *stream, void *data)
 {
 	Cluster *cluster = data;
 
-	/* The sessions of its clients are not there yet, but it may have copies: see fetch.h. */
-	if ((!cluster->is_started || cluster->is_unknown) && cluster->link.needed_cap == NULL) {
+	/* The sessions of its clients are not there yet. */
+	if (cluster->stage != CLUSTER_STARTED && cluster->member == NULL) {
 		vmq_stream_free(stream);
 		return;
 	}

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "shared.h"
+#include "relay/shared.h"
 
 /* A connection to peer_addr. `data` is the Cluster. */
 void pending_accept(VmqStream *stream, void *data);

@@ -2,10 +2,10 @@
 /* readiness.c - decides when a node that was just started is ready */
 #include "readiness.h"
 
-#include "follower.h"
-#include "moves.h"
-#include "peer.h"
-#include "takeover.h"
+#include "entries.h"
+#include "migration/moves.h"
+#include "ownership/takeover.h"
+#include "relay/peer.h"
 
 struct Readiness {
 	Cluster  *cluster;
@@ -14,7 +14,7 @@ struct Readiness {
 	bool      is_join_over; /* join_timeout has passed */
 };
 
-/* vmq_set_waiting() needs strings that last. There are few: each peer has two at most. */
+/* vmq_set_waiting() needs strings that last. There are few: each peer has three at most. */
 static const char *
 phrase(const char *missing, const Peer *peer)
 {
@@ -31,6 +31,10 @@ find_missing(const Readiness *readiness)
 	GHashTableIter iter;
 	gpointer       peer;
 
+	if (cluster->has_map && cluster->awaited != NULL)
+		return cluster->awaited;
+	if (cluster->has_map && (cluster->stage != CLUSTER_STARTED || !cluster->is_listed))
+		return "its journal";
 	if (g_hash_table_size(cluster->peers) == 0)
 		return readiness->is_join_over ? NULL : "an answer to gossip";
 	g_hash_table_iter_init(&iter, cluster->peers);
@@ -41,11 +45,13 @@ find_missing(const Readiness *readiness)
 			return phrase("links with", peer);
 		if (step == PEER_JOIN_RETAINED)
 			return phrase("the retained messages of", peer);
+		if (entries_are_awaited(cluster->entries, peer) && !readiness->is_join_over)
+			return phrase("the users and bans of", peer);
 	}
 	if (!readiness->is_join_over && !gossip_knows_all(cluster->gossip))
 		return "gossip to name all nodes";
-	if (follower_is_joining(cluster->follower, !readiness->is_join_over))
-		return "a copy of the journal at another node";
+	if (cluster->lacks_copy && !readiness->is_join_over)
+		return "a replica of its journal";
 	return NULL;
 }
 
@@ -91,6 +97,7 @@ readiness_new(Cluster *cluster, unsigned join_timeout_ms)
 	readiness->cluster = cluster;
 	readiness->join_timer = vmq_timer_new(on_join_timeout, readiness);
 	readiness->join_timeout_ms = join_timeout_ms;
+	readiness->is_join_over = join_timeout_ms == 0;
 	readiness_update(readiness);
 	return readiness;
 }
@@ -98,7 +105,7 @@ readiness_new(Cluster *cluster, unsigned join_timeout_ms)
 void
 readiness_start(Readiness *readiness)
 {
-	if (readiness != NULL && !readiness->cluster->is_ready)
+	if (readiness != NULL && !readiness->cluster->is_ready && !readiness->is_join_over)
 		vmq_timer_set(readiness->join_timer, readiness->join_timeout_ms);
 }
 

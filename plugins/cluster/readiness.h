@@ -4,8 +4,8 @@
  *
  * The node first waits until another node answers its gossip. Then it waits, for each node that can
  * be reached, for a link each way, for that node's interest, and for all of its retained messages.
- * With the option `takeover` it also waits for the processes that stand in for dead nodes. After
- * join_timeout it waits only for retained messages that are already arriving.
+ * With a map its peers are the journals, and it also waits until acknowledgements flow. After
+ * join_timeout it waits only for that, and for retained messages that are already arriving.
  *
  * Clients are served all the time, and once the node is ready it remains so: a node that has lost
  * all others can still serve its own clients.
@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "shared.h"
+#include "relay/shared.h"
 
 Readiness *readiness_new(Cluster *cluster, unsigned join_timeout_ms);
 void       readiness_free(Readiness *readiness); /* accepts NULL */

@@ -2,17 +2,16 @@
 /* restart.c - with a journal, this node remains the same for its peers when it is started again */
 #include "restart.h"
 
-#include "early.h"
-#include "groups.h"
-#include "stand_in.h"
+#include "relay/early.h"
+#include "relay/groups.h"
 
 #include <string.h>
 
 #define SELF_NAME "cluster/self"
 
-/* What the journal notes about this node. Little endian; the first versions had only the first member. */
+/* What the journal notes about this node. Little endian; other versions have fewer or more members. */
 typedef struct {
-	uint64_t process, first_number, generation;
+	uint64_t process, first_number;
 } Note;
 
 static void
@@ -41,8 +40,6 @@ restart_restore(Cluster *cluster, const VmqKeptSink *kept)
 		cluster->link.process = GUINT64_FROM_LE(note.process);
 		cluster->first_number = cluster_number_after(GUINT64_FROM_LE(note.first_number),
 		                                             cluster->first_number);
-		cluster->last_generation = GUINT64_FROM_LE(note.generation);
-		stand_in_check_journal(cluster);
 	}
 }
 
@@ -52,11 +49,8 @@ static const VmqSinkOps self_ops = {0};
 void
 restart_remember(Cluster *cluster)
 {
-	const Node *self = state_at(gossip_state(cluster->gossip), 0);
-	Note        note = {.process = GUINT64_TO_LE(cluster->link.process),
-	                    .first_number = GUINT64_TO_LE(cluster->first_number),
-	                    .generation =
-	                            GUINT64_TO_LE(MAX(self->id.generation, cluster->last_generation))};
+	Note note = {.process = GUINT64_TO_LE(cluster->link.process),
+	             .first_number = GUINT64_TO_LE(cluster->first_number)};
 
 	if (!vmq_journal_exists())
 		return;
@@ -65,12 +59,20 @@ restart_remember(Cluster *cluster)
 	vmq_sink_keep(cluster->self, SELF_NAME);
 	vmq_sink_note(cluster->self, (VmqBytes){(const uint8_t *) &note, sizeof(note)}, false);
 	cluster->journal_watch = vmq_journal_watch_new(on_safe, cluster);
+	if (cluster->journal == 0)
+		return;
+
+	g_autofree char *name =
+		g_strdup_printf(CLUSTER_JOURNAL_PREFIX "%016" G_GINT64_MODIFIER "x", cluster->journal);
+
+	cluster->identity = vmq_sink_open(&self_ops, cluster);
+	vmq_sink_keep(cluster->identity, name);
 }
 
 void
 restart_init(Cluster *cluster)
 {
-	cluster->self = VMQ_ADDR_NONE;
+	cluster->self = cluster->identity = VMQ_ADDR_NONE;
 	cluster->first_number = (uint64_t) g_get_real_time();
 }
 
@@ -80,4 +82,6 @@ restart_clear(Cluster *cluster)
 	vmq_journal_watch_free(cluster->journal_watch);
 	if (!vmq_addr_is_none(cluster->self))
 		vmq_sink_close(cluster->self);
+	if (!vmq_addr_is_none(cluster->identity))
+		vmq_sink_close(cluster->identity);
 }

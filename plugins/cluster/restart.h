@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "shared.h"
+#include "relay/shared.h"
 
 void restart_init(Cluster *cluster);
 void restart_restore(Cluster *cluster, const VmqKeptSink *kept); /* not for the sink of a peer */

@@ -8,68 +8,242 @@
 #include <sys/stat.h>
 
 #include <vibemq/log.h>
+#include <vibemq/text.h>
 
 #define ADVICE "\"openssl rand -base64 32\" prints a good one"
 
-char **
-access_read_tokens(const char *path, GError **error)
+#define NAME_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-@"
+
+const VmqOption access_options[] = {
+	{.key = "name",
+         .type = VMQ_OPTION_STRING,
+         .max = 64,
+         .required = true,
+         .help = "who has these tokens, for the log",
+         .reload = true},
+	{.key = "file",
+         .type = VMQ_OPTION_STRING,
+         .required = true,
+         .help = "a file with a token in each line",
+         .reload = true},
+	{.key = "rights",
+         .type = VMQ_OPTION_LIST,
+         .help = "read, change, payloads; every token may read",
+         .reload = true},
+	VMQ_OPTIONS_END,
+};
+
+static void
+clear_holder(void *data)
 {
-	g_autofree char *text = NULL;
-	g_auto(GStrv) lines = NULL;
-	g_autoptr(GPtrArray) tokens = g_ptr_array_new_with_free_func(g_free);
+	Holder *holder = data;
 
-	if (!g_file_get_contents(path, &text, NULL, error))
-		return NULL;
-	lines = g_strsplit(text, "\n", -1);
-	for (unsigned i = 0; lines[i] != NULL; i++) {
-		const char *line = g_strstrip(lines[i]);
+	g_free(holder->name);
+	g_free(holder->token);
+}
 
-		if (*line == '\0' || *line == '#')
-			continue;
-		if (strlen(line) < ACCESS_TOKEN_MIN) {
-			g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
-			            "%s:%u: this token has less than %d characters; " ADVICE, path,
-			            i + 1, ACCESS_TOKEN_MIN);
-			return NULL;
+/* The log could not tell who has used a token that two have. */
+static bool
+check_token(const GArray *holders, const char *name, const VmqText *text, const VmqTextLine *line,
+            GError **error)
+{
+	const char *invisible = vmq_text_find_invisible(line->whole);
+
+	if (invisible != NULL)
+		return vmq_text_fail(text, line->number, error, "this token has %s: remove it",
+		                     invisible);
+	if (line->size < ACCESS_TOKEN_MIN)
+		return vmq_text_fail(text, line->number, error,
+		                     "this token has less than %d characters; " ADVICE,
+		                     ACCESS_TOKEN_MIN);
+	for (unsigned i = 0; name != NULL && i < holders->len; i++) {
+		const Holder *other = &g_array_index(holders, Holder, i);
+
+		if (g_str_equal(other->token, line->text))
+			return vmq_text_fail(text, line->number, error,
+			                     "%s has this token already; " ADVICE, other->name);
+	}
+	return true;
+}
+
+/* Without a `name`, each token is named after its line. */
+static bool
+read_file(GArray *holders, const char *path, const char *name, unsigned rights, GError **error)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, error);
+
+	if (text == NULL)
+		return false;
+	for (VmqTextLine line; vmq_text_next(text, &line);) {
+		if (!check_token(holders, name, text, &line, error))
+			return false;
+
+		Holder holder = {name != NULL ? g_strdup(name)
+		                              : g_strdup_printf("token_file:%u", line.number),
+		                 rights, g_strdup(line.text)};
+
+		g_array_append_val(holders, holder);
+	}
+	return true;
+}
+
+typedef struct {
+	Access       *access;
+	const Access *old;
+} Reader;
+
+static bool
+read_option(const Reader *reader, const VmqConf *conf, const char *key, const char *name,
+            unsigned rights, GError **error)
+{
+	const char *path = vmq_conf_get_string(conf, key);
+	GArray     *holders = reader->access->holders;
+	unsigned    n_before = holders->len;
+	bool is_in_use = reader->old != NULL && g_hash_table_contains(reader->old->files, path);
+	g_autoptr(GError) cause = NULL;
+
+	if ((!is_in_use || g_file_test(path, G_FILE_TEST_EXISTS)) &&
+	    !read_file(holders, path, name, rights, &cause)) {
+		vmq_conf_set_error(conf, error, key, "%s", cause->message);
+		return false;
+	}
+	if (holders->len == n_before && !is_in_use) {
+		vmq_conf_set_error(conf, error, key, "%s:1: there is no token; " ADVICE, path);
+		return false;
+	}
+	g_hash_table_insert(reader->access->files, g_strdup(path),
+	                    GUINT_TO_POINTER(holders->len - n_before));
+	return true;
+}
+
+static unsigned
+count_items(const VmqConf *list)
+{
+	return list != NULL ? vmq_conf_length(list) : 0;
+}
+
+static bool
+read_item(const Reader *reader, const VmqConf *item, GError **error)
+{
+	const char    *name = vmq_conf_get_string(item, "name");
+	const VmqConf *list = vmq_conf_get(item, "rights");
+	unsigned       rights = 0;
+
+	if (*name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
+		vmq_conf_set_error(item, error, "name",
+		                   "write it with letters, digits and . _ - @");
+		return false;
+	}
+	for (unsigned i = 0; i < count_items(list); i++) {
+		const char *right = vmq_conf_scalar(vmq_conf_at(list, i));
+
+		if (g_str_equal(right, "change")) {
+			rights |= ACCESS_CHANGE;
+		} else if (g_str_equal(right, "payloads")) {
+			rights |= ACCESS_PAYLOADS;
+		} else if (!g_str_equal(right, "read")) {
+			vmq_conf_set_error(item, error, "rights",
+			                   "\"%s\" is none of read, change and payloads", right);
+			return false;
 		}
-		g_ptr_array_add(tokens, g_strdup(line));
 	}
-	if (tokens->len == 0) {
-		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
-		            "%s:1: there is no token; " ADVICE, path);
+	return read_option(reader, item, "file", name, rights, error);
+}
+
+Access *
+access_read(const VmqConf *conf, const Access *old, GError **error)
+{
+	g_autoptr(Access) access = g_new0(Access, 1);
+	const VmqConf *items = vmq_conf_get(conf, "tokens");
+	const Reader   reader = {access, old};
+
+	access->holders = g_array_new(FALSE, FALSE, sizeof(Holder));
+	g_array_set_clear_func(access->holders, clear_holder);
+	access->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	if (vmq_conf_get_string(conf, "token_file") != NULL &&
+	    !read_option(&reader, conf, "token_file", NULL, ACCESS_CHANGE, error))
 		return NULL;
-	}
-	g_ptr_array_add(tokens, NULL);
-	return (char **) g_ptr_array_free(g_steal_pointer(&tokens), FALSE);
+	for (unsigned i = 0; i < count_items(items); i++)
+		if (!read_item(&reader, vmq_conf_at(items, i), error))
+			return NULL;
+	access->needs_token = access->holders->len > 0 || (old != NULL && old->needs_token);
+	return g_steal_pointer(&access);
 }
 
 void
-access_warn_if_public(const char *path)
+access_free(Access *access)
 {
+	if (access == NULL)
+		return;
+	g_array_unref(access->holders);
+	g_hash_table_unref(access->files);
+	g_free(access);
+}
+
+static void
+warn_about_file(gpointer key, gpointer n_tokens, G_GNUC_UNUSED gpointer unused)
+{
+	const char *path = key;
 	struct stat status;
 
-	if (stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
+	if (GPOINTER_TO_UINT(n_tokens) == 0)
+		vmq_warn("http",
+		         "%s has no token any more: add one, or take the file out of the "
+		         "configuration, or the next start will fail",
+		         path);
+	else if (stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
 		vmq_warn("http", "all users of this machine can read %s: chmod o-r it", path);
 }
 
+void
+access_warn(const Access *access)
+{
+	g_hash_table_foreach(access->files, warn_about_file, NULL);
+	if (access->needs_token && access->holders->len == 0)
+		vmq_warn("http", "no token is left, so metrics and commands are refused: add one "
+		                 "and reload; only a restart lets this machine read without one");
+}
+
 /* The time that it takes must not tell how much of a token is right. */
-bool
-access_has_token(char *const *tokens, const VmqHttpRequest *request)
+const Holder *
+access_find(const Access *access, const VmqHttpRequest *request)
 {
 	static const char scheme[] = "Bearer ";
 
-	VmqBytes value = {0};
-	bool     is_right = false;
+	VmqBytes      value = {0};
+	const Holder *found = NULL;
 
 	if (!vmq_http_next_field(request, "Authorization", &value) || value.size < strlen(scheme) ||
 	    g_ascii_strncasecmp((const char *) value.data, scheme, strlen(scheme)) != 0)
-		return false;
+		return NULL;
 	value.data += strlen(scheme);
 	value.size -= strlen(scheme);
-	for (; *tokens != NULL; tokens++)
-		is_right |= value.size == strlen(*tokens) &&
-		            CRYPTO_memcmp(value.data, *tokens, value.size) == 0;
-	return is_right;
+	for (; value.size > 0 && value.data[0] == ' '; value.size--)
+		value.data++;
+	for (unsigned i = 0; i < access->holders->len; i++) {
+		const Holder *holder = &g_array_index(access->holders, Holder, i);
+
+		if (value.size == strlen(holder->token) &&
+		    CRYPTO_memcmp(value.data, holder->token, value.size) == 0)
+			found = holder;
+	}
+	return found;
+}
+
+bool
+access_is_forwarded(const VmqHttpRequest *request)
+{
+	static const char *const fields[] = {
+		"Forwarded",         "Via",       "X-Forwarded-For",  "X-Forwarded-Host",
+		"X-Forwarded-Proto", "X-Real-IP", "X-Forwarded-Port", "X-Forwarded-Server",
+	};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++)
+		if (vmq_http_next_field(request, fields[i], &(VmqBytes){0}))
+			return true;
+	/* By default nginx adds no field, but asks in this way. Clients of HTTP/1.0 need not say "close". */
+	return request->is_version_1_0 && vmq_http_next_field(request, "Host", &(VmqBytes){0}) &&
+	       vmq_http_has_token(request, "Connection", "close");
 }
 
 bool

@@ -1,19 +1,51 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* access.h - who may ask: people with a token, or everybody on this machine */
+/* access.h - who may ask, and for what: people with a token, or everybody on this machine */
 #pragma once
 
+#include <vibemq/conf.h>
 #include <vibemq/http.h>
 
 /* A shorter token is refused. */
 #define ACCESS_TOKEN_MIN 32
 
-/* Reads a file with a token in each line. Free the result with g_strfreev(). */
-char **access_read_tokens(const char *path, GError **error);
+/* What somebody may do besides reading. */
+typedef enum { ACCESS_CHANGE = 1, ACCESS_PAYLOADS = 2 } AccessRights;
 
-void access_warn_if_public(const char *path);
+typedef struct {
+	char    *name;   /* for the log */
+	unsigned rights; /* AccessRights */
+	char    *token;
+} Holder;
 
-/* Whether the request has one of the tokens. */
-bool access_has_token(char *const *tokens, const VmqHttpRequest *request);
+/* The options of an item of `tokens`. */
+extern const VmqOption access_options[];
+
+typedef struct {
+	GArray     *holders; /* of Holder */
+	GHashTable *files;   /* path -> how many tokens it has */
+
+	/* These options are set, or were since the start. False: everybody on this machine may read. */
+	bool needs_token;
+} Access;
+
+/*
+ * Reads the files of the options token_file and tokens; NULL with `error`. `old` is what is in force,
+ * or NULL at the start. Its files may be empty or gone now, which revokes their tokens: an error
+ * would leave them valid.
+ */
+Access *access_read(const VmqConf *conf, const Access *old, GError **error);
+void    access_free(Access *access); /* accepts NULL */
+
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Access, access_free)
+
+/* Warns about files that all users can read or that have no token, and if nobody can ask. */
+void access_warn(const Access *access);
+
+/* The holder of the token of the request; NULL: it has none of theirs. */
+const Holder *access_find(const Access *access, const VmqHttpRequest *request);
+
+/* Whether the request shows that a proxy has passed it on. Not every proxy does. */
+bool access_is_forwarded(const VmqHttpRequest *request);
 
 /* Whether this is an address of this machine only, such as "127.0.0.1:9883", "[::1]:80" or "localhost". */
 bool access_is_loopback(VmqBytes address);

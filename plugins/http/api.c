@@ -2,7 +2,7 @@
 /* api.c - runs a command of operators */
 #include "api.h"
 
-#include <json-glib/json-glib.h>
+#include "form.h"
 
 #define TYPE "Content-Type: application/x-ndjson\r\n"
 
@@ -12,65 +12,18 @@ typedef struct {
 	bool      has_begun;
 } Call;
 
-/* ---- requests ---- */
-
-/* What stands between two places of a path, without its escapes; NULL: they are wrong. */
-static char *
-unescape(const char *start, const char *end)
-{
-	char *text = g_uri_unescape_segment(start, end, NULL);
-
-	if (text != NULL && g_utf8_validate(text, -1, NULL))
-		return text;
-	g_free(text);
-	return NULL;
-}
-
-/* Adds "name=value", or a switch "name". */
 static bool
-add_argument(JsonObject *request, const char *argument)
+are_errors(VmqBytes lines)
 {
-	const char      *end = argument + strlen(argument);
-	const char      *equals = strchr(argument, '=');
-	g_autofree char *name = unescape(argument, equals != NULL ? equals : end);
-	g_autofree char *value = equals != NULL ? unescape(equals + 1, end) : g_strdup("true");
+	for (size_t at = 0; at < lines.size;) {
+		const uint8_t *end = memchr(lines.data + at, '\n', lines.size - at);
 
-	if (name == NULL || value == NULL || json_object_has_member(request, name))
-		return false;
-	json_object_set_string_member(request, name, value);
-	return true;
-}
-
-/* Returns a request for vmq_ask_new(); NULL: `command` is wrong. */
-static char *
-read_request(VmqBytes command)
-{
-	g_autofree char *text = g_strndup((const char *) command.data, command.size);
-	char            *query = strchr(text, '?');
-	g_auto(GStrv) arguments = g_strsplit(query != NULL ? query + 1 : "", "&", -1);
-	g_autoptr(JsonObject) request = json_object_new();
-	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
-
-	if (query != NULL)
-		*query = '\0';
-	if (!g_utf8_validate(text, -1, NULL))
-		return NULL;
-	json_object_set_string_member(request, "command", text);
-	for (char **argument = arguments; *argument != NULL; argument++)
-		if (**argument != '\0' && !add_argument(request, *argument))
-			return NULL;
-	json_node_set_object(node, request);
-	return json_to_string(node, FALSE);
-}
-
-/* ---- answers ---- */
-
-static bool
-is_error(VmqBytes lines)
-{
-	static const char start[] = "{\"type\":\"error\"";
-
-	return lines.size >= strlen(start) && memcmp(lines.data, start, strlen(start)) == 0;
+		if (end == NULL || lines.size - at < strlen(VMQ_ANSWER_ERROR) ||
+		    memcmp(lines.data + at, VMQ_ANSWER_ERROR, strlen(VMQ_ANSWER_ERROR)) != 0)
+			return false;
+		at = (size_t) (end + 1 - lines.data);
+	}
+	return lines.size > 0;
 }
 
 static void
@@ -80,7 +33,7 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 
 	if (!call->has_begun)
 		exchange_begin(call->exchange,
-		               is_last && is_error(lines) ? "400 Bad Request" : "200 OK", TYPE);
+		               is_last && are_errors(lines) ? "400 Bad Request" : "200 OK", TYPE);
 	call->has_begun = true;
 
 	bool has_room = exchange_write(call->exchange, lines);
@@ -111,9 +64,10 @@ free_call(void *data)
 }
 
 void
-api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, bool may_change)
+api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name, unsigned flags)
 {
-	g_autofree char *request = read_request(command);
+	g_autofree char *request = form_read(command, exchange_get_form(exchange));
+	g_autofree char *who = g_strdup_printf("%s at %s", name, exchange_get_address(exchange));
 
 	if (request == NULL) {
 		exchange_refuse(
@@ -125,7 +79,6 @@ api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, bool may_change)
 	Call *call = g_new0(Call, 1);
 
 	call->exchange = exchange;
-	call->ask = vmq_ask_new(host, vmq_bytes(request), may_change ? VMQ_ASK_MAY_CHANGE : 0,
-	                        on_lines, call);
+	call->ask = vmq_ask_new_by(host, who, vmq_bytes(request), flags, on_lines, call);
 	exchange_set_work(exchange, call, go_on, free_call);
 }

@@ -6,5 +6,9 @@
 
 #include <vibemq/control.h>
 
-/* `command` is what follows "/api/" in the path, such as "clients?client=a*&node=node2". */
-void api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, bool may_change);
+/*
+ * `command` is what follows "/api/" in the path, such as "clients?client=a*&node=node2". The body
+ * may have more arguments. `name` and `flags` say who asks, and what is allowed: VmqAskFlags.
+ */
+void api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name,
+                unsigned flags);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* http.c - the plugin http: metrics, health checks, commands of operators and a dashboard */
+/* http.c - the plugin http: metrics, health checks, commands of operators and the console */
 #include "access.h"
 #include "api.h"
 #include "collect.h"
@@ -11,19 +11,31 @@
 
 #define TEXT "Content-Type: text/plain; charset=utf-8\r\n"
 
-/* The page needs nothing from elsewhere, and no other page may show it. */
-#define PAGE                                                                              \
-	"Content-Type: text/html; charset=utf-8\r\n"                                      \
-	"Content-Security-Policy: default-src 'none'; script-src 'unsafe-inline'; "       \
-	"style-src 'unsafe-inline'; img-src data:; connect-src 'self'; base-uri 'none'; " \
-	"form-action 'none'; frame-ancestors 'none'\r\n"                                  \
+/* The page needs nothing from elsewhere, cannot turn text into HTML, and no other page may show it. */
+#define PAGE                                                                                 \
+	"Content-Type: text/html; charset=utf-8\r\n"                                         \
+	"Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; " \
+	"img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; "           \
+	"frame-ancestors 'none'; require-trusted-types-for 'script'\r\n"                     \
 	"Referrer-Policy: no-referrer\r\n"
 
 typedef struct {
 	VmqHost *host;
 	Server  *server;
-	char **tokens; /* NULL: everybody on this machine may read, and nobody may change anything */
+	Access  *access;
+	Holder   everybody;      /* without tokens */
+	bool     trusts_proxies; /* without tokens: they decide themselves who may read */
+	bool     has_tls;
 } Http;
+
+/* For on_check(), which gets no state. NULL: the plugin has not started. */
+static const Http *running;
+
+static bool
+has_tokens(const Http *http)
+{
+	return http->access->needs_token;
+}
 
 /* ---- answers that need to know how this node is ---- */
 
@@ -82,12 +94,30 @@ typedef struct {
 	Exchange             *exchange;
 	const VmqHttpRequest *request;
 	VmqBytes              rest; /* of the path and what follows */
+	const Holder         *holder; /* NULL: the request has no valid token */
 } Asked;
 
 static void
 answer_page(const Asked *asked)
 {
-	exchange_answer(asked->exchange, "200 OK", PAGE, (VmqBytes){page, page_size});
+	exchange_answer(asked->exchange, "200 OK", PAGE, page_files[0].content);
+}
+
+static void
+answer_file(const Asked *asked)
+{
+	for (const PageFile *file = &page_files[1]; file->name != NULL; file++) {
+		if (!vmq_http_equals(asked->rest, file->name))
+			continue;
+		exchange_answer(asked->exchange, "200 OK",
+		                g_str_has_suffix(file->name, ".css")
+		                        ? "Content-Type: text/css; charset=utf-8\r\n"
+		                        : "Content-Type: text/javascript; charset=utf-8\r\n",
+		                file->content);
+		return;
+	}
+	exchange_refuse(asked->exchange, "404 Not Found", "",
+	                "the console has no such file; it begins at /");
 }
 
 static void
@@ -111,15 +141,49 @@ answer_metrics(const Asked *asked)
 }
 
 static void
+refuse_change(const Asked *asked)
+{
+	const char *why = has_tokens(asked->http)
+	                          ? "this token does not have the right \"change\""
+	                          : "without the option token_file, nothing can be changed";
+
+	/* The arguments may be passwords. */
+	g_autofree char *command =
+		g_strndup((const char *) asked->rest.data, MIN(asked->rest.size, 32));
+
+	command[strspn(command, G_CSET_a_2_z "-_")] = '\0';
+	vmq_info_limited(1000, "audit", "%s at %s: %s: refused: %s", asked->holder->name,
+	                 exchange_get_address(asked->exchange), command, why);
+	exchange_refuse(asked->exchange, "403 Forbidden", "", why);
+}
+
+static void
 answer_api(const Asked *asked)
 {
-	bool may_change = vmq_http_equals(asked->request->method, "POST");
+	const Holder *holder = asked->holder;
+	bool          may_change = vmq_http_equals(asked->request->method, "POST");
 
-	if (may_change && asked->http->tokens == NULL)
-		exchange_refuse(asked->exchange, "403 Forbidden", "",
-		                "without the option token_file, nothing can be changed");
+	if (may_change && !(holder->rights & ACCESS_CHANGE))
+		refuse_change(asked);
 	else
-		api_answer(asked->http->host, asked->exchange, asked->rest, may_change);
+		api_answer(asked->http->host, asked->exchange, asked->rest, holder->name,
+		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) |
+		                   (holder->rights & ACCESS_PAYLOADS ? VMQ_ASK_PAYLOADS : 0));
+}
+
+/* Names need no escapes. */
+static void
+answer_whoami(const Asked *asked)
+{
+	const Holder    *holder = asked->holder;
+	g_autofree char *text =
+		g_strdup_printf("{\"name\":\"%s\",\"has_token\":%s,\"rights\":[\"read\"%s%s]}\n",
+	                        holder->name, has_tokens(asked->http) ? "true" : "false",
+	                        holder->rights & ACCESS_CHANGE ? ",\"change\"" : "",
+	                        holder->rights & ACCESS_PAYLOADS ? ",\"payloads\"" : "");
+
+	exchange_answer(asked->exchange, "200 OK", "Content-Type: application/json\r\n",
+	                vmq_bytes(text));
 }
 
 typedef struct {
@@ -132,9 +196,11 @@ typedef struct {
 
 static const Route routes[] = {
 	{.path = "/", .is_public = true, .answer = answer_page},
+	{.path = "/console/", .is_folder = true, .is_public = true, .answer = answer_file},
 	{.path = "/health/live", .is_public = true, .answer = answer_live},
 	{.path = "/health/ready", .is_public = true, .answer = answer_ready},
 	{.path = "/metrics", .answer = answer_metrics},
+	{.path = "/whoami", .answer = answer_whoami},
 	{.path = "/api/", .is_folder = true, .may_post = true, .answer = answer_api},
 };
 
@@ -172,40 +238,80 @@ is_for_this_machine(const VmqHttpRequest *request)
 {
 	VmqBytes host = {0};
 
-	return !vmq_http_next_field(request, "Host", &host) || access_is_loopback(host);
+	return !vmq_http_get_host(request, &host) || access_is_loopback(host);
+}
+
+/*
+ * The requests of nginx can look like those of any program on this machine. But it obeys this field, which
+ * others ignore: it discards the answer, finds no such location, and writes the name into its log.
+ */
+#define NOT_THROUGH_NGINX "X-Accel-Redirect: @vibemq-needs-token_file-or-trust_proxies\r\n"
+
+/* Without tokens, all that protects the answers is that they do not leave this machine. */
+static void
+answer_locally(const Asked *asked, const Route *route)
+{
+	if (!access_is_forwarded(asked->request)) {
+		exchange_add_fields(asked->exchange, NOT_THROUGH_NGINX);
+		route->answer(asked);
+		return;
+	}
+	vmq_warn_limited(
+		60000, "http",
+		"a request through a proxy was refused, because everybody could read what "
+		"clients do: set token_file, or trust_proxies if the proxy asks who it is");
+	exchange_refuse(asked->exchange, "403 Forbidden", "",
+	                "without the option token_file, requests through a proxy are not answered");
 }
 
 static void
 on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 {
 	Http        *http = data;
-	Asked        asked = {http, exchange, request, {0}};
+	Asked        asked = {http, exchange, request, {0}, &http->everybody};
 	const Route *route = find_route(&asked);
 
-	if (http->tokens == NULL && !is_for_this_machine(request))
+	if (has_tokens(http))
+		asked.holder = access_find(http->access, request);
+	if (!has_tokens(http) && !is_for_this_machine(request))
 		exchange_refuse(
 			exchange, "403 Forbidden", "",
 			"without the option token_file, only localhost and loopback addresses "
 			"are answered");
 	else if (route == NULL)
-		exchange_refuse(
-			exchange, "404 Not Found", "",
-			"there are /, /metrics, /health/live, /health/ready and /api/COMMAND");
+		exchange_refuse(exchange, "404 Not Found", "",
+		                "there are /, /metrics, /health/live, /health/ready, /whoami and "
+		                "/api/COMMAND");
 	else if (!is_method(route, request->method))
 		exchange_refuse(exchange, "405 Method Not Allowed",
 		                route->may_post ? "Allow: GET, HEAD, POST\r\n"
 		                                : "Allow: GET, HEAD\r\n",
 		                "this method is not allowed here");
-	else if (http->tokens != NULL && !route->is_public &&
-	         !access_has_token(http->tokens, request))
+	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
-		                "option token_file");
+		                "option token_file or tokens");
+	else if (!has_tokens(http) && !route->is_public && !http->trusts_proxies)
+		answer_locally(&asked, route);
 	else
 		route->answer(&asked);
 }
 
 /* ---- start, reload and end ---- */
+
+static const VmqOption tls_options[] = {
+	{.key = "cert",
+         .type = VMQ_OPTION_STRING,
+         .required = true,
+         .help = "a PEM file with the certificate and its chain",
+         .reload = true},
+	{.key = "key",
+         .type = VMQ_OPTION_STRING,
+         .required = true,
+         .help = "a PEM file with its private key",
+         .reload = true},
+	VMQ_OPTIONS_END,
+};
 
 static const VmqOption options[] = {
 	{.key = "address",
@@ -216,19 +322,42 @@ static const VmqOption options[] = {
          .type = VMQ_OPTION_STRING,
          .help = "a file with a token in each line",
          .reload = true},
+	{.key = "tokens",
+         .type = VMQ_OPTION_SECTIONS,
+         .section = access_options,
+         .help = "tokens with names and rights",
+         .reload = true},
+	{.key = "tls",
+         .type = VMQ_OPTION_SECTION,
+         .section = tls_options,
+         .help = "with this, only HTTPS is answered",
+         .reload = true},
+	{.key = "show_payloads",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "without tokens: whether everybody on this machine may see payloads",
+         .reload = true},
+	{.key = "trust_proxies",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "without token_file: whether proxies on this machine may pass answers on",
+         .reload = true},
 	VMQ_OPTIONS_END,
 };
 
-/* Returns whether the configuration is right. *tokens is NULL if it has no token_file. */
+/* Returns whether the configuration is right. *tls is NULL if it has no such option. */
 static bool
-read_tokens(const VmqConf *conf, char ***tokens, GError **error)
+read_tls(const VmqConf *conf, VmqTls **tls, GError **error)
 {
-	const char *path = vmq_conf_get_string(conf, "token_file");
+	const VmqConf *section = vmq_conf_get(conf, "tls");
 	g_autoptr(GError) cause = NULL;
 
-	*tokens = path != NULL ? access_read_tokens(path, &cause) : NULL;
+	*tls = section == NULL
+	               ? NULL
+	               : vmq_tls_new_with_certificate(vmq_conf_get_string(section, "cert"),
+	                                              vmq_conf_get_string(section, "key"), &cause);
 	if (cause != NULL)
-		vmq_conf_set_error(conf, error, "token_file", "%s", cause->message);
+		vmq_conf_set_error(conf, error, "tls", "%s", cause->message);
 	return cause == NULL;
 }
 
@@ -236,11 +365,21 @@ static bool
 on_check(const VmqConf *conf, GError **error)
 {
 	const char *address = vmq_conf_get_string(conf, "address");
-	g_auto(GStrv) tokens = NULL;
+	g_autoptr(Access) access =
+		access_read(conf, running != NULL ? running->access : NULL, error);
+	VmqTls *tls = NULL;
 
-	if (!read_tokens(conf, &tokens, error))
+	if (access == NULL || !read_tls(conf, &tls, error))
 		return false;
-	if (tokens != NULL || access_is_loopback(vmq_bytes(address)))
+	vmq_tls_free(tls);
+	if (access->holders->len > 0 && vmq_conf_get_bool(conf, "show_payloads")) {
+		vmq_conf_set_error(
+			conf, error, "show_payloads",
+			"this is for a broker without tokens; give the right payloads to "
+			"an item of tokens instead");
+		return false;
+	}
+	if (access->needs_token || access_is_loopback(vmq_bytes(address)))
 		return true;
 	vmq_conf_set_error(conf, error, "address",
 	                   "%s is not only for this machine, so token_file is needed, too: "
@@ -249,23 +388,50 @@ on_check(const VmqConf *conf, GError **error)
 	return false;
 }
 
-/* The address does not change, and it may need a token. So there is one as long as there was one. */
+static void
+read_switches(Http *http, const VmqConf *conf)
+{
+	http->trusts_proxies = vmq_conf_get_bool(conf, "trust_proxies");
+	http->everybody.rights = vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0;
+}
+
+static void
+reload_tokens(Http *http, const VmqConf *conf)
+{
+	g_autoptr(GError) error = NULL;
+	Access *access = access_read(conf, http->access, &error);
+
+	if (access == NULL) {
+		vmq_error("http", "reload failed, the old tokens stay valid: %s", error->message);
+		return;
+	}
+	access_free(http->access);
+	http->access = access;
+	access_warn(access);
+}
+
+/* Tokens must not begin to cross the network in the clear because a line was lost. */
+static void
+reload_tls(Http *http, const VmqConf *conf)
+{
+	VmqTls *tls = NULL;
+
+	if (!read_tls(conf, &tls, NULL))
+		return;
+	if ((tls != NULL) == http->has_tls) {
+		server_set_tls(http->server, tls);
+		return;
+	}
+	vmq_warn("http", "only a restart can add or remove tls, so it stays as it is");
+	vmq_tls_free(tls);
+}
+
 static void
 on_reload(void *state, const VmqConf *conf)
 {
-	Http  *http = state;
-	char **tokens = NULL;
-
-	if (!read_tokens(conf, &tokens, NULL))
-		return;
-	if ((tokens == NULL) != (http->tokens == NULL)) {
-		vmq_warn("http",
-		         "only a restart can add or remove token_file, so it stays as it is");
-		g_strfreev(tokens);
-		return;
-	}
-	g_strfreev(http->tokens);
-	http->tokens = tokens;
+	read_switches(state, conf);
+	reload_tokens(state, conf);
+	reload_tls(state, conf);
 }
 
 static void
@@ -274,36 +440,47 @@ http_exit(void *state)
 	Http *http = state;
 
 	server_free(http->server);
-	g_strfreev(http->tokens);
+	access_free(http->access);
+	running = NULL;
 	g_free(http);
 }
 
 static void *
 http_init(VmqHost *host, const VmqConf *conf, GError **error)
 {
-	Http *http = g_new0(Http, 1);
+	static char everybody[] = "everybody";
+
+	Http   *http = g_new0(Http, 1);
+	VmqTls *tls = NULL;
 	g_autoptr(GError) cause = NULL;
 
 	http->host = host;
-	if (read_tokens(conf, &http->tokens, error))
+	http->everybody.name = everybody;
+	read_switches(http, conf);
+	http->access = access_read(conf, NULL, error);
+	if (http->access != NULL && read_tls(conf, &tls, error))
 		http->server =
 			server_new(vmq_conf_get_string(conf, "address"), on_request, http, &cause);
 	if (cause != NULL)
 		g_propagate_prefixed_error(error, g_steal_pointer(&cause), "address: ");
 	if (http->server == NULL) {
+		vmq_tls_free(tls);
 		http_exit(http);
 		return NULL;
 	}
-	if (http->tokens != NULL)
-		access_warn_if_public(vmq_conf_get_string(conf, "token_file"));
-	vmq_info("http", "http://%s%s", server_get_address(http->server),
-	         http->tokens != NULL ? ""
-	                              : ": everybody on this machine may read; for changes, set "
-	                                "token_file");
+	http->has_tls = tls != NULL;
+	server_set_tls(http->server, tls);
+	running = http;
+	access_warn(http->access);
+	vmq_info("http", "http%s://%s%s", http->has_tls ? "s" : "",
+	         server_get_address(http->server),
+	         has_tokens(http) ? ""
+	                          : ": everybody on this machine may read; for changes, set "
+	                            "token_file");
 	return http;
 }
 
 static const VmqHooks hooks = {VMQ_HOOKS_INIT, .on_check = on_check, .on_reload = on_reload};
 
-VMQ_PLUGIN_DEFINE(http, "metrics, health checks, commands and a dashboard over HTTP", options,
+VMQ_PLUGIN_DEFINE(http, "metrics, health checks, commands and a console over HTTP", options,
                   &hooks, http_init, http_exit);

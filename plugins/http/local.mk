@@ -1,8 +1,9 @@
-# plugins/http: metrics, health checks, commands and a dashboard; includes <vibemq/*.h> only
+# plugins/http: metrics, health checks, commands and the console; includes <vibemq/*.h> only
 plugin_LTLIBRARIES += http.la
 http_la_SOURCES = plugins/http/access.c plugins/http/access.h \
 	plugins/http/api.c plugins/http/api.h \
 	plugins/http/collect.c plugins/http/collect.h \
+	plugins/http/form.c plugins/http/form.h \
 	plugins/http/http.c \
 	plugins/http/metrics.c plugins/http/metrics.h \
 	plugins/http/page.h \
@@ -11,12 +12,29 @@ http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/pl
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
-# The page, as a list of numbers.
-EXTRA_DIST += plugins/http/dashboard.html
+dist_check_SCRIPTS += tests/plugins/http_proxies.py tests/plugins/http_rights.py
+EXTRA_DIST += tests/lib/browser.py tests/lib/web.py
+
+check_PROGRAMS += tests/fuzz/fuzz-form
+tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_form_LDADD = $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_form_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_form_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
+
+# The files of the console, as lists of numbers.
+console_files = plugins/http/console/index.html plugins/http/console/api.js plugins/http/console/bans.js \
+	plugins/http/console/base.css plugins/http/console/branch.js plugins/http/console/bridges.js \
+	plugins/http/console/chart.js plugins/http/console/client.js plugins/http/console/clients.js \
+	plugins/http/console/cluster.js plugins/http/console/dialogs.js plugins/http/console/dom.js \
+	plugins/http/console/format.js plugins/http/console/health.js plugins/http/console/icons.js \
+	plugins/http/console/main.js plugins/http/console/overview.js plugins/http/console/pages.css \
+	plugins/http/console/paging.js plugins/http/console/parts.js plugins/http/console/payload.js \
+	plugins/http/console/poll.js plugins/http/console/publish.js plugins/http/console/roles.js \
+	plugins/http/console/topic.js plugins/http/console/topics.js plugins/http/console/trace.js \
+	plugins/http/console/users.js plugins/http/console/why.js
+EXTRA_DIST += $(console_files) plugins/http/embed.sh
 nodist_http_la_SOURCES = plugins/http/page.c
 CLEANFILES += plugins/http/page.c
-plugins/http/page.c: $(top_srcdir)/plugins/http/dashboard.html
-	$(AM_V_GEN)$(MKDIR_P) plugins/http && { \
-		echo '#include "page.h"' && echo 'const uint8_t page[] = {' && \
-		od -An -v -tx1 $(top_srcdir)/plugins/http/dashboard.html | sed 's/ \(..\)/0x\1,/g' && \
-		echo '};' && echo 'const size_t page_size = sizeof(page);'; } > $@.tmp && mv $@.tmp $@
+plugins/http/page.c: $(console_files) plugins/http/embed.sh
+	$(AM_V_GEN)$(MKDIR_P) plugins/http && \
+		$(SHELL) $(top_srcdir)/plugins/http/embed.sh $(top_srcdir) $(console_files) > $@.tmp && mv $@.tmp $@

@@ -4,7 +4,7 @@
 
 #include <vibemq/metrics.h>
 
-const char *const metrics_commands[] = {"status", "listeners", "peers", NULL};
+const char *const metrics_commands[] = {"status", "listeners", "peers", "bridges", NULL};
 
 /* A series for each line of a type. */
 typedef struct {
@@ -36,6 +36,13 @@ static const Series all_series[] = {
 	{"vibemq_peer_waiting_messages",
          "Messages with QoS 1 and 2 that the other node has not acknowledged", "peer", "peer",
          "unacknowledged", NULL},
+	{"vibemq_bridge_up", "Whether the bridge is connected to the other broker", "bridge",
+         "bridge", "state", "connected"},
+	{"vibemq_bridge_backlog_messages",
+         "Messages with QoS 1 and 2 that the other broker has not acknowledged", "bridge", "bridge",
+         "backlog", NULL},
+	{"vibemq_bridge_refused_filters", "Subscriptions that the other broker refuses", "bridge",
+         "bridge", "refused_filters", NULL},
 };
 
 static void
@@ -94,6 +101,22 @@ put_series(GString *out, const Series *series, JsonArray *lines)
 	}
 }
 
+static void
+put_hold(GString *out, JsonArray *lines)
+{
+	put_head(out, "vibemq_hold", "Whether acknowledgements are held back, and why", "gauge");
+	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
+		JsonObject *line = json_array_get_object_element(lines, i);
+		const char *hold = json_object_get_string_member_with_default(line, "hold", "none");
+
+		if (!g_str_equal(json_object_get_string_member(line, "type"), "status"))
+			continue;
+		g_string_append(out, "vibemq_hold");
+		put_label(out, "reason", hold);
+		g_string_append_printf(out, " %d\n", !g_str_equal(hold, "none"));
+	}
+}
+
 /* In Prometheus, a bucket includes all smaller ones. */
 static void
 put_histogram(const VmqHistogram *histogram, void *data)
@@ -125,6 +148,7 @@ metrics_print(JsonArray *lines)
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(all_series); i++)
 		put_series(out, &all_series[i], lines);
+	put_hold(out, lines);
 	vmq_counter_foreach(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);
 	return g_string_free(out, FALSE);

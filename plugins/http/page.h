@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* page.h - the dashboard; the build makes page.c from dashboard.html */
+/* page.h - the files of the console; embed.sh makes page.c from the folder console */
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
+#include <vibemq/types.h>
 
-extern const uint8_t page[];
-extern const size_t  page_size;
+typedef struct {
+	const char *name; /* "main.js" */
+	VmqBytes    content;
+} PageFile;
+
+/* The first one is index.html, and the last one has no name. */
+extern const PageFile page_files[];

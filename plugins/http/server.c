@@ -15,7 +15,11 @@
 /* There is room for another part of an answer when no more than this is unsent. */
 #define UNSENT_BYTES (256 * 1024)
 
+/* The longest body of a request. */
+#define FORM_BYTES (64 * 1024)
+
 struct Server {
+	VmqTls       *tls; /* NULL: none */
 	VmqAcceptor  *acceptor;
 	ServerHandler handler;
 	void         *data;
@@ -37,11 +41,14 @@ struct Exchange {
 	int64_t       active_ms;
 	uint64_t      n_sent;     /* when `silence` was set */
 	bool          is_partial; /* a part of a request has come */
+	VmqBytes      form;
 
 	/* The answer. */
 	bool is_head;    /* without a body */
 	bool is_chunked; /* otherwise it ends with the connection */
 	bool keeps_open;
+
+	const char *added_fields;
 
 	void *work;
 	void (*go_on)(void *work);
@@ -117,11 +124,18 @@ static void
 write_head(Exchange *exchange, const char *status, const char *fields, const char *length)
 {
 	g_autofree char *head = g_strdup_printf(
-		"HTTP/1.1 %s\r\n%s%s%sCache-Control: no-store\r\nX-Content-Type-Options: "
+		"HTTP/1.1 %s\r\n%s%s%s%sCache-Control: no-store\r\nX-Content-Type-Options: "
 		"nosniff\r\n\r\n",
-		status, fields, length, exchange->keeps_open ? "" : "Connection: close\r\n");
+		status, fields, exchange->added_fields, length,
+		exchange->keeps_open ? "" : "Connection: close\r\n");
 
 	write_text(exchange, head);
+}
+
+void
+exchange_add_fields(Exchange *exchange, const char *fields)
+{
+	exchange->added_fields = fields;
 }
 
 /* The next request may have come already: reading again offers it to on_bytes(). */
@@ -168,7 +182,10 @@ exchange_refuse(Exchange *exchange, const char *status, const char *fields, cons
 void
 exchange_begin(Exchange *exchange, const char *status, const char *fields)
 {
-	write_head(exchange, status, fields,
+	/* Or nginx would hold the lines of a trace back until its buffer is full. */
+	g_autofree char *all = g_strconcat(fields, "X-Accel-Buffering: no\r\n", NULL);
+
+	write_head(exchange, status, all,
 	           exchange->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
 }
 
@@ -206,16 +223,52 @@ exchange_set_work(Exchange *exchange, void *work, void (*go_on)(void *work), GDe
 
 /* ---- requests ---- */
 
-/* The requests that are allowed here need none. */
-static bool
-has_body(const VmqHttpRequest *request)
+const char *
+exchange_get_address(const Exchange *exchange)
 {
-	VmqBytes length = {0}, coding = {0};
+	return vmq_stream_get_address(exchange->stream);
+}
 
-	while (vmq_http_next_field(request, "Content-Length", &length))
-		if (!vmq_http_equals(length, "0"))
-			return true;
-	return vmq_http_next_field(request, "Transfer-Encoding", &coding);
+VmqBytes
+exchange_get_form(const Exchange *exchange)
+{
+	return exchange->form;
+}
+
+static bool
+is_form(const VmqHttpRequest *request)
+{
+	VmqBytes type = {0};
+
+	if (!vmq_http_equals(request->method, "POST") ||
+	    !vmq_http_next_field(request, "Content-Type", &type))
+		return false;
+
+	const uint8_t *parameters = memchr(type.data, ';', type.size);
+
+	if (parameters != NULL)
+		type.size = (size_t) (parameters - type.data);
+	return vmq_http_equals_fold(type, "application/x-www-form-urlencoded");
+}
+
+/* Returns false if the request has a body that is not accepted. */
+static bool
+measure_body(const VmqHttpRequest *request, size_t *size)
+{
+	VmqBytes length = {0};
+	guint64  n = 0;
+
+	for (unsigned i = 0; vmq_http_next_field(request, "Content-Length", &length); i++) {
+		g_autofree char *text = g_strndup((const char *) length.data, length.size);
+		guint64          before = n;
+
+		if (!g_ascii_string_to_unsigned(text, 10, 0, FORM_BYTES, &n, NULL) ||
+		    (i > 0 && n != before))
+			return false;
+	}
+	*size = (size_t) n;
+	return (n == 0 || is_form(request)) &&
+	       !vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0});
 }
 
 static void
@@ -223,6 +276,7 @@ begin_answer(Exchange *exchange, const VmqHttpRequest *request)
 {
 	exchange->state = EXCHANGE_ANSWERS;
 	exchange->is_partial = false;
+	exchange->added_fields = "";
 	exchange->is_head = vmq_http_equals(request->method, "HEAD");
 	exchange->is_chunked = !request->is_version_1_0;
 	exchange->keeps_open =
@@ -236,7 +290,7 @@ static size_t
 take_request(Exchange *exchange, VmqBytes bytes)
 {
 	VmqHttpRequest request;
-	size_t         size = 0;
+	size_t         size = 0, body_size = 0;
 
 	switch (vmq_http_parse(bytes, &request, &size)) {
 	case VMQ_HTTP_NEED_MORE:
@@ -252,15 +306,24 @@ take_request(Exchange *exchange, VmqBytes bytes)
 	case VMQ_HTTP_COMPLETE:
 		break;
 	}
-	begin_answer(exchange, &request);
-	if (has_body(&request)) {
+	if (!measure_body(&request, &body_size)) {
+		begin_answer(exchange, &request);
 		exchange->keeps_open = false;
-		exchange_refuse(exchange, "413 Content Too Large", "",
-		                "the arguments belong behind the path, as in /api/kick?client=a");
+		exchange_refuse(
+			exchange, "413 Content Too Large", "",
+			"the arguments belong behind the path, as in /api/kick?client=a, or into a "
+			"form (application/x-www-form-urlencoded) of at most 64 KiB");
 		return size;
 	}
+	if (bytes.size - size < body_size) {
+		exchange->is_partial = true;
+		return 0;
+	}
+	begin_answer(exchange, &request);
+	exchange->form = (VmqBytes){bytes.data + size, body_size};
 	exchange->server->handler(exchange->server->data, exchange, &request);
-	return size;
+	exchange->form = (VmqBytes){0};
+	return size + body_size;
 }
 
 /* A client that does not read its answers gets no more of them. */
@@ -283,7 +346,8 @@ on_bytes(void *data, VmqBytes bytes)
 	}
 	if (exchange->state == EXCHANGE_CLOSES)
 		return bytes.size;
-	if (bytes.size - used > VMQ_HTTP_HEAD_MAX) {
+	if (bytes.size - used > VMQ_HTTP_HEAD_MAX + FORM_BYTES ||
+	    (bytes.size - used > VMQ_HTTP_HEAD_MAX && exchange->state == EXCHANGE_ANSWERS)) {
 		vmq_counter_add(exchange->server->refused, 1);
 		vmq_warn_limited(
 			10000, "http",
@@ -350,6 +414,8 @@ on_stream(VmqStream *stream, void *data)
 	exchange->stream = stream;
 	exchange->silence = vmq_timer_new(on_silence, exchange);
 	vmq_stream_set_events(stream, &events, exchange);
+	if (server->tls != NULL)
+		vmq_stream_start_tls(stream, server->tls, VMQ_TLS_ACCEPT);
 	g_ptr_array_add(server->exchanges, exchange);
 	set_silence(exchange);
 }
@@ -387,11 +453,19 @@ server_get_address(const Server *server)
 }
 
 void
+server_set_tls(Server *server, VmqTls *tls)
+{
+	vmq_tls_free(server->tls);
+	server->tls = tls;
+}
+
+void
 server_free(Server *server)
 {
 	if (server == NULL)
 		return;
 	vmq_acceptor_free(server->acceptor);
 	g_ptr_array_unref(server->exchanges);
+	vmq_tls_free(server->tls);
 	g_free(server);
 }

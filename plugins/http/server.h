@@ -22,6 +22,17 @@ Server     *server_new(const char *address, ServerHandler handler, void *data, G
 const char *server_get_address(const Server *server);
 void        server_free(Server *server); /* accepts NULL */
 
+/* Later connections are encrypted with `tls`, which the server takes over; NULL: they are not. */
+void server_set_tls(Server *server, VmqTls *tls);
+
+const char *exchange_get_address(const Exchange *exchange); /* of the client */
+
+/* The body of the request, which can only be a form. It is valid as long as the request. */
+VmqBytes exchange_get_form(const Exchange *exchange);
+
+/* Header fields for the next answer, whoever gives it. `fields` is a static string. */
+void exchange_add_fields(Exchange *exchange, const char *fields);
+
 /* `status` is "200 OK", for example, and `fields` are header fields, each with its end of line. */
 void exchange_answer(Exchange *exchange, const char *status, const char *fields, VmqBytes body);
 

@@ -30,6 +30,9 @@ struct Disk {
 	 */
 	bool (*allocate)(DiskFile *file, uint64_t size, GError **error);
 
+	/* Whether writing to it needs more space, although it would not for a new file. May be NULL. */
+	bool (*is_copied_on_write)(DiskFile *file);
+
 	/* All bytes are read or written. Reading beyond the end is an error. */
 	bool (*read)(DiskFile *file, uint64_t offset, void *to, size_t size, GError **error);
 	bool (*write)(DiskFile *file, uint64_t offset, const void *from, size_t size,
@@ -42,7 +45,7 @@ struct Disk {
 	bool (*sync_names)(Disk *disk, GError **error);
 
 	bool (*remove)(Disk *disk, const char *name, GError **error);
-	uint64_t (*get_free_bytes)(Disk *disk);
+	uint64_t (*get_free_bytes)(Disk *disk); /* UINT64_MAX: the file system does not say */
 	void (*free)(Disk *disk);
 };
 
@@ -51,6 +54,26 @@ struct Disk {
  * another process has locked it.
  */
 Disk *disk_posix_open(const char *path, GError **error);
+
+/* The folders in a folder. Different ones may be used on different threads at the same time. */
+typedef struct Folders Folders;
+
+struct Folders {
+	GPtrArray *(*list)(Folders *folders, GError **error); /* may have names of files, too */
+
+	/* As disk_posix_open(). */
+	Disk *(*open)(Folders *folders, const char *name, GError **error);
+
+	/* With its files. A power cut may undo that, or a part of it. */
+	bool (*remove)(Folders *folders, const char *name, GError **error);
+
+	/* Survives a power cut. The error is G_FILE_ERROR_NOENT if there is no such folder. */
+	bool (*rename)(Folders *folders, const char *name, const char *to, GError **error);
+
+	void (*free)(Folders *folders);
+};
+
+Folders *disk_posix_folders(const char *path);
 
 /* Waits until no process has locked the folder, but not longer than that. */
 void disk_posix_wait(const char *path, unsigned timeout_ms);

@@ -4,9 +4,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <poll.h>
+#include <stdio.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -31,7 +36,7 @@ struct DiskFile {
 static bool
 fail(GError **error, const char *what, const char *path)
 {
-	int code = errno;
+	int code = errno == EDQUOT ? ENOSPC : errno;
 
 	g_set_error(error, G_FILE_ERROR, (int) g_file_error_from_errno(code), "cannot %s %s: %s",
 	            what, path, g_strerror(code));
@@ -39,10 +44,9 @@ fail(GError **error, const char *what, const char *path)
 }
 
 static GPtrArray *
-on_list(Disk *disk, GError **error)
+list_folder(const char *path, GError **error)
 {
-	PosixDisk *posix = (PosixDisk *) disk;
-	g_autoptr(GDir) dir = g_dir_open(posix->path, 0, error);
+	g_autoptr(GDir) dir = g_dir_open(path, 0, error);
 
 	if (dir == NULL)
 		return NULL;
@@ -52,6 +56,12 @@ on_list(Disk *disk, GError **error)
 	for (const char *name; (name = g_dir_read_name(dir)) != NULL;)
 		g_ptr_array_add(names, g_strdup(name));
 	return names;
+}
+
+static GPtrArray *
+on_list(Disk *disk, GError **error)
+{
+	return list_folder(((PosixDisk *) disk)->path, error);
 }
 
 static DiskFile *
@@ -92,15 +102,41 @@ on_get_size(DiskFile *file, uint64_t *size, GError **error)
 	return true;
 }
 
+/*
+ * Btrfs needs new space to overwrite a block, unless the file has got the attribute C of chattr(1)
+ * while it was empty. Other file systems refuse it.
+ */
+static void
+overwrite_in_place(int fd)
+{
+	int flags = 0;
+
+	if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0)
+		return;
+	flags = (flags & ~FS_COMPR_FL) | FS_NOCOW_FL;
+	ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
+static bool
+on_is_copied_on_write(DiskFile *file)
+{
+	struct statfs status;
+	int           flags = 0;
+
+	return fstatfs(file->fd, &status) == 0 && (uint32_t) status.f_type == BTRFS_SUPER_MAGIC &&
+	       ioctl(file->fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL);
+}
+
 static bool
 on_allocate(DiskFile *file, uint64_t size, GError **error)
 {
 	int code;
 
+	overwrite_in_place(file->fd);
 	do {
 		code = posix_fallocate(file->fd, 0, (off_t) size);
 	} while (code == EINTR);
-	errno = code == EDQUOT ? ENOSPC : code;
+	errno = code;
 	return code == 0 || fail(error, "allocate space for", file->path);
 }
 
@@ -167,8 +203,9 @@ on_get_free_bytes(Disk *disk)
 	PosixDisk     *posix = (PosixDisk *) disk;
 	struct statvfs status;
 
-	return fstatvfs(posix->folder, &status) == 0 ? (uint64_t) status.f_bavail * status.f_frsize
-	                                             : 0;
+	if (fstatvfs(posix->folder, &status) != 0 || status.f_blocks == 0)
+		return UINT64_MAX;
+	return (uint64_t) status.f_bavail * status.f_frsize;
 }
 
 static void
@@ -201,7 +238,7 @@ lock_folder(PosixDisk *posix, GError **error)
 
 		if (pwrite(posix->lock, text, (size_t) length, 0) != length)
 			length = 0;
-		return ftruncate(posix->lock, length) == 0 ||
+		return ftruncate(posix->lock, length) == 0 || errno == ENOSPC ||
 		       fail(error, "write to the lock file in", posix->path);
 	}
 	if (errno != EWOULDBLOCK)
@@ -230,21 +267,26 @@ disk_posix_wait(const char *path, unsigned timeout_ms)
 	close(fd);
 }
 
-/* Creates the folder if it is missing. Its name is synced, or a power cut could remove it. */
 static bool
-create_folder(const char *path, GError **error)
+sync_folder(const char *path, GError **error)
 {
-	g_autofree char *parent = g_path_get_dirname(path);
-
-	if (mkdir(path, 0700) != 0)
-		return errno == EEXIST || fail(error, "create the folder", path);
-
-	int  fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	bool is_synced = (fd >= 0 && fsync(fd) == 0) || fail(error, "sync", parent);
+	int  fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool is_synced = (fd >= 0 && fsync(fd) == 0) || fail(error, "sync", path);
 
 	if (fd >= 0)
 		close(fd);
 	return is_synced;
+}
+
+/* Creates the folder if it is missing. Its name is synced, or a power cut could remove it. */
+static bool
+create_folder(const char *path, GError **error)
+{
+	g_autofree char *parent = g_build_filename(path, "..", NULL);
+
+	if (mkdir(path, 0700) != 0)
+		return errno == EEXIST || fail(error, "create the folder", path);
+	return sync_folder(parent, error);
 }
 
 static bool
@@ -269,6 +311,7 @@ disk_posix_open(const char *path, GError **error)
 	                 .close = on_close,
 	                 .get_size = on_get_size,
 	                 .allocate = on_allocate,
+	                 .is_copied_on_write = on_is_copied_on_write,
 	                 .read = on_read,
 	                 .write = on_write,
 	                 .sync = on_sync,
@@ -284,4 +327,77 @@ disk_posix_open(const char *path, GError **error)
 		return &posix->disk;
 	on_free(&posix->disk);
 	return NULL;
+}
+
+/* ---- the folders in a folder ---- */
+
+typedef struct {
+	Folders folders;
+	char   *path;
+} PosixFolders;
+
+static char *
+get_path(Folders *folders, const char *name)
+{
+	return g_build_filename(((PosixFolders *) folders)->path, name, NULL);
+}
+
+static GPtrArray *
+on_list_folders(Folders *folders, GError **error)
+{
+	return list_folder(((PosixFolders *) folders)->path, error);
+}
+
+/* A program that was killed may have created it without syncing its name. */
+static Disk *
+on_open_folder(Folders *folders, const char *name, GError **error)
+{
+	g_autofree char *path = get_path(folders, name);
+
+	return sync_folder(((PosixFolders *) folders)->path, error) ? disk_posix_open(path, error)
+	                                                            : NULL;
+}
+
+static bool
+on_remove_folder(Folders *folders, const char *name, GError **error)
+{
+	g_autofree char *path = get_path(folders, name);
+	g_autoptr(GPtrArray) names = list_folder(path, NULL);
+
+	for (unsigned i = 0; names != NULL && i < names->len; i++) {
+		g_autofree char *file = g_build_filename(path, names->pdata[i], NULL);
+
+		if (unlink(file) != 0)
+			return fail(error, "remove", file);
+	}
+	return rmdir(path) == 0 || errno == ENOENT || fail(error, "remove the folder", path);
+}
+
+static bool
+on_rename_folder(Folders *folders, const char *name, const char *to, GError **error)
+{
+	g_autofree char *path = get_path(folders, name), *to_path = get_path(folders, to);
+
+	return (rename(path, to_path) == 0 || fail(error, "rename", path)) &&
+	       sync_folder(((PosixFolders *) folders)->path, error);
+}
+
+static void
+on_free_folders(Folders *folders)
+{
+	g_free(((PosixFolders *) folders)->path);
+	g_free(folders);
+}
+
+Folders *
+disk_posix_folders(const char *path)
+{
+	PosixFolders *posix = g_new(PosixFolders, 1);
+
+	*posix = (PosixFolders){
+		{on_list_folders, on_open_folder, on_remove_folder, on_rename_folder,
+	         on_free_folders},
+		g_strdup(path),
+	};
+	return &posix->folders;
 }

@@ -1,27 +1,30 @@
 # plugins/persist: the journal of the broker on disk; includes <vibemq/*.h> only
 noinst_LTLIBRARIES += libwal.la
 libwal_la_SOURCES = \
+	plugins/persist/catalog.c plugins/persist/catalog.h \
 	plugins/persist/commit.c plugins/persist/commit.h \
 	plugins/persist/crc32c.c plugins/persist/crc32c.h \
 	plugins/persist/disk.h plugins/persist/disk_posix.c \
-	plugins/persist/recovery.c plugins/persist/space.c \
+	plugins/persist/growth.c plugins/persist/recovery.c plugins/persist/space.c \
 	plugins/persist/wal.c plugins/persist/wal.h plugins/persist/wal_priv.h
 libwal_la_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE
 libwal_la_LIBADD = $(GLIB_LIBS)
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += persist.la
-persist_la_SOURCES = plugins/persist/persist.c
+persist_la_SOURCES = plugins/persist/persist.c plugins/persist/vault.c plugins/persist/vault.h
 persist_la_CFLAGS = $(AM_CFLAGS)
 persist_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 persist_la_LIBADD = libwal.la $(GLIB_LIBS)
+
+dist_check_SCRIPTS += tests/wire/journal_format.py tests/wire/no_room.py tests/wire/small_machine.py \
+	tests/wire/stalled.py
 
 if HAVE_CHECK
 WAL_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/persist
 WAL_TEST_LIBS = libwal.la $(UNIT_LIBS)
 
-check_PROGRAMS += tests/unit/test-cleaning tests/unit/test-crc32c tests/unit/test-disk tests/unit/test-wal \
-	tests/unit/test-wal-crash
+check_PROGRAMS += tests/unit/test-cleaning
 tests_unit_test_cleaning_SOURCES = tests/unit/test-cleaning.c tests/fake/clock.c tests/fake/commits.c \
 	tests/fake/listener.c tests/fake/machine.c tests/fake/memory-disk.c tests/fake/outlet.c
 tests_unit_test_cleaning_LDADD = libwal.la libnet.la $(UNIT_LIBS)
@@ -46,6 +49,18 @@ tests_unit_test_wal_full_CFLAGS = $(WAL_TEST_CFLAGS)
 tests_unit_test_wal_starts_SOURCES = tests/unit/test-wal-starts.c tests/fake/memory-disk.c tests/fake/memory-disk.h
 tests_unit_test_wal_starts_LDADD = $(WAL_TEST_LIBS)
 tests_unit_test_wal_starts_CFLAGS = $(WAL_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-growth
+tests_unit_test_growth_SOURCES = tests/unit/test-growth.c tests/fake/memory-disk.c tests/fake/memory-disk.h
+tests_unit_test_growth_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_growth_CFLAGS = $(WAL_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-keeper tests/unit/test-vault
+tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/vault.c \
+	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper_memory.c
+tests_unit_test_keeper_LDADD = libjournal.la $(WAL_TEST_LIBS)
+tests_unit_test_keeper_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
+tests_unit_test_vault_SOURCES = tests/unit/test-vault.c plugins/persist/vault.c tests/fake/memory-disk.c
+tests_unit_test_vault_LDADD = libjournal.la $(WAL_TEST_LIBS)
+tests_unit_test_vault_CFLAGS = $(WAL_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-wal
@@ -53,3 +68,9 @@ tests_fuzz_fuzz_wal_SOURCES = tests/fuzz/fuzz-wal.c tests/fake/memory-disk.c tes
 tests_fuzz_fuzz_wal_LDADD = libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_wal_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_wal_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/persist -I$(top_srcdir)/tests
+
+check_PROGRAMS += tests/fuzz/fuzz-catalog
+tests_fuzz_fuzz_catalog_SOURCES = tests/fuzz/fuzz-catalog.c tests/fake/memory-disk.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_catalog_LDADD = libwal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)

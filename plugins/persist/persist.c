@@ -4,6 +4,7 @@
  *
  * After init() only the thread that commits uses the log, until exit().
  */
+#include "vault.h"
 #include "wal.h"
 
 #include <errno.h>
@@ -23,6 +24,9 @@
 #define MIN_PAUSE_US     (G_USEC_PER_SEC / 10)
 
 #define MIB (1024 * 1024)
+
+/* Replicas leave the journal so many times its reserve, which is room for two more files. */
+#define LEFT_RESERVES 4
 
 /*
  * The environment of a process that stands in for a dead node has the name of that node here. The
@@ -51,8 +55,11 @@ typedef struct {
 	uint64_t  n_counted_bytes; /* of files, as the counter has it */
 	bool      is_full;         /* what needs room is refused */
 	bool      is_stuck;        /* not even acknowledgements can be written */
+	bool      was_stuck;       /* since it is full */
 	uint64_t  n_copied;        /* bytes that are known to the log: see vmq_journal_copied() */
 	WalConfig config;
+
+	_Atomic uint64_t *leave_bytes; /* as in VaultSetup */
 
 	struct {
 		int64_t  began_us;
@@ -83,13 +90,22 @@ static const VmqOption options[] = {
 	 .help = "when the journal is written: always before an acknowledgement, or every second"},
 	{.key = "file_size", .type = VMQ_OPTION_SIZE, .fallback = "16MiB",
 	 .min = 64 * 1024, .max = 1024 * MIB,
-	 .help = "the size of each file"},
+	 .help = "the size up to which the files grow"},
 	{.key = "clean_after", .type = VMQ_OPTION_SIZE, .fallback = "32MiB",
 	 .min = 64 * 1024, .max = INT64_C(1024) * 1024 * MIB,
 	 .help = "the journal is cleaned after so many bytes, and as many as it needs afterwards"},
 	VMQ_OPTIONS_END,
 };
 /* clang-format on */
+
+/* For g_path_get_dirname(), "/a/b/" is in "/a/b". */
+static char *
+copy_without_slash(const char *path, size_t length)
+{
+	while (length > 1 && path[length - 1] == '/')
+		length--;
+	return g_strndup(path, length);
+}
 
 /* systemd sets $STATE_DIRECTORY to the folders that belong to its service, separated by colons. */
 static char *
@@ -99,9 +115,9 @@ get_own_path(const VmqConf *conf)
 	const char *state = g_getenv("STATE_DIRECTORY");
 
 	if (path != NULL && *path != '\0')
-		return g_strdup(path);
+		return copy_without_slash(path, strlen(path));
 	if (state != NULL && *state != '\0')
-		return g_strndup(state, strcspn(state, ":"));
+		return copy_without_slash(state, strcspn(state, ":"));
 	return g_strdup(DEFAULT_PATH);
 }
 
@@ -160,9 +176,19 @@ get_path(const VmqConf *conf)
 }
 
 /*
- * The folder itself may be missing. Its place may also be hidden here: only the service can see what systemd
- * keeps in /var/lib/private.
+ * systemd makes the folder of the service when that starts, and keeps it in /var/lib/private, where only
+ * the service can see it.
  */
+static bool
+is_left_to_service(const char *path, const char *parent)
+{
+	struct stat status;
+
+	return (g_str_equal(path, DEFAULT_PATH) || g_str_equal(parent, DEFAULT_PATH)) &&
+	       vmq_checks_all() && stat(DEFAULT_PATH, &status) != 0;
+}
+
+/* The folder itself may be missing. */
 static bool
 on_check(const VmqConf *conf, GError **error)
 {
@@ -171,6 +197,8 @@ on_check(const VmqConf *conf, GError **error)
 	struct stat      status;
 	const char      *wrong = NULL;
 
+	if (is_left_to_service(path, parent))
+		return true;
 	if (stat(path, &status) == 0)
 		wrong = S_ISDIR(status.st_mode) ? NULL : path;
 	else if (errno == ENOENT && (stat(parent, &status) != 0 || !S_ISDIR(status.st_mode)))
@@ -230,7 +258,8 @@ on_progress(uint64_t n_bytes, uint64_t n_all_bytes, void *data)
 	Store  *store = data;
 	int64_t now_us = g_get_monotonic_time();
 
-	if (vmq_stop_is_requested())
+	/* The log is written to as soon as it has been read to its end. */
+	if (store->is_unknown || vmq_stop_is_requested())
 		return false;
 	if (now_us < store->logged_us + PROGRESS_US)
 		return true;
@@ -262,6 +291,18 @@ read_again(Store *store, GError **error)
 	return wal_inspect(store->disk, &events, store, &stats, error);
 }
 
+/* Reading has ended with an error. */
+static void
+explain_unknown(const Store *store, GError **error)
+{
+	if (!store->is_unknown)
+		return;
+	g_clear_error(error);
+	g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
+	            "%s was written by a later version of vibemqd, which is needed to read it",
+	            store->path);
+}
+
 static bool
 open_log(Store *store, GError **error)
 {
@@ -272,13 +313,8 @@ open_log(Store *store, GError **error)
 		return false;
 	store->began_us = store->logged_us = g_get_monotonic_time();
 	store->wal = wal_open(store->disk, &store->config, &events, store, error);
-	if (store->wal == NULL || !read_again(store, error))
-		return false;
-	if (store->is_unknown) {
-		g_set_error(
-			error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
-			"%s was written by a later version of vibemqd, which is needed to read it",
-			store->path);
+	if (store->wal == NULL || !read_again(store, error)) {
+		explain_unknown(store, error);
 		return false;
 	}
 	wal_get_stats(store->wal, &stats);
@@ -307,6 +343,7 @@ set_full(Store *store, bool is_full)
 	if (is_full == store->is_full)
 		return;
 	store->is_full = is_full;
+	store->was_stuck &= is_full;
 	vmq_journal_set_full(store->host, is_full);
 	if (is_full) {
 		vmq_counter_add(store->counters.disk_full, 1);
@@ -325,7 +362,19 @@ check_space(Store *store)
 {
 	WalSpace space = wal_get_space(store->wal);
 
-	set_full(store, space == WAL_FULL || (store->is_full && space != WAL_ROOMY));
+	vmq_journal_set_room(store->host, wal_get_room(store->wal), wal_get_reserve(store->wal));
+	*store->leave_bytes = LEFT_RESERVES * wal_get_reserve(store->wal);
+	set_full(store, space == WAL_FULL || wal_lacks_blocks(store->wal) ||
+	                        (store->is_full && space != WAL_ROOMY));
+}
+
+/* Any worker. */
+static uint64_t
+get_more_room(void *data)
+{
+	Disk *disk = ((const Store *) data)->disk;
+
+	return disk->get_free_bytes(disk) / WAL_ROOM_PER_BYTE;
 }
 
 /*
@@ -336,12 +385,12 @@ check_space(Store *store)
 static void
 wait_for_space(Store *store, const GError *error)
 {
-	if (!store->is_stuck)
+	if (!store->was_stuck)
 		vmq_error("persist",
 		          "%s; until there is some space, nothing is acknowledged that has to be "
 		          "kept. What was acknowledged is safe. Free some space",
 		          error->message);
-	store->is_stuck = true;
+	store->is_stuck = store->was_stuck = true;
 	set_full(store, true);
 }
 
@@ -479,11 +528,13 @@ read_other(const Store *store, const char *node, VmqJournalOtherFunc func, void 
 	other.other = vmq_journal_copy_new();
 	disk_posix_wait(other.path, OTHER_END_MS);
 	other.disk = disk_posix_open(other.path, &error);
-	if (other.disk == NULL || !wal_inspect(other.disk, &events, &other, &stats, &error))
+	if (other.disk == NULL || !wal_inspect(other.disk, &events, &other, &stats, &error)) {
+		explain_unknown(&other, &error);
 		vmq_error("persist", "what was done for node %s is not available: %s", node,
 		          error->message);
-	else if (!other.is_unknown)
+	} else {
 		func(node, g_steal_pointer(&other.other), data);
+	}
 	vmq_journal_copy_free(other.other);
 	if (other.disk != NULL)
 		other.disk->free(other.disk);
@@ -531,6 +582,22 @@ static const VmqJournalOps ops = {
 	.remove_other = on_remove_other,
 };
 
+/* ---- replicas of other journals ---- */
+
+static void *
+on_open_replicas(void *data, VmqReplicasFound *found, GError **error)
+{
+	const Store *store = data;
+	VaultSetup   setup = {.path = store->path,
+	                      .folders = disk_posix_folders(store->path),
+	                      .most = store->config,
+	                      .leave_bytes = store->leave_bytes};
+
+	return vault_open(&setup, found, error);
+}
+
+static const VmqReplicasOps replicas_ops = VAULT_OPS(on_open_replicas);
+
 /* ---- start and end ---- */
 
 static void
@@ -538,6 +605,8 @@ free_store(void *data)
 {
 	Store *store = data;
 
+	vmq_replicas_offer(store->host, NULL, NULL);
+	g_atomic_rc_box_release((void *) store->leave_bytes);
 	wal_close(store->wal);
 	if (store->disk != NULL)
 		store->disk->free(store->disk);
@@ -576,10 +645,14 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 		.path = get_path(conf),
 		.counters = register_counters(),
 		.config = {.segment_bytes = (uint64_t) vmq_conf_get_int(conf, "file_size"),
-	                   .round_bytes = (uint64_t) vmq_conf_get_int(conf, "clean_after")},
+	                   .round_bytes = (uint64_t) vmq_conf_get_int(conf, "clean_after"),
+	                   .first_segment_bytes = wal_default_config.first_segment_bytes},
+		.leave_bytes = g_atomic_rc_box_alloc0(sizeof(*store->leave_bytes)),
 	};
 	if (open_log(store, error) && wal_maintain(store->wal, &(bool){false}, error)) {
 		check_space(store);
+		vmq_journal_set_more_room(host, get_more_room);
+		vmq_replicas_offer(host, &replicas_ops, store);
 		if (vmq_journal_open(host, &ops, store, is_lazy ? 1000 : 0))
 			return store;
 		vmq_conf_set_error(conf, error, NULL, "another plugin keeps the journal already");

@@ -262,6 +262,8 @@ add_file(Wal *wal, const char *name, GError **error)
 	    !find_commit(&reader, &is_found, error))
 		return false;
 	file.size = reader.size;
+	file.is_copied =
+		wal->disk->is_copied_on_write != NULL && wal->disk->is_copied_on_write(reader.file);
 	wal->has_unreadable = wal->has_unreadable || reader.has_unreadable;
 	if (is_found) {
 		file.segment = reader.head.start.segment;
@@ -421,13 +423,37 @@ replay_all(Wal *wal, Replay *replay, GError **error)
  * If the segment has no other commits, its first one is written again, too, when the copy is safe:
  * a file is known by its first commit.
  */
+bool
+recovery_repeat(Wal *wal, GError **error)
+{
+	CommitHead *head = &wal->repeated_head;
+
+	if (wal->repeated == NULL)
+		return true;
+	if (!wal->has_copy &&
+	    (!wal_make_room(wal, head, error) || !wal_append(wal, wal->repeated, head, error)))
+		return false;
+	wal->has_copy = true;
+	if (wal->next.segment == wal->repeated_segment) {
+		head->start.offset = 0;
+		commit_seal(wal->repeated, head);
+		if (!wal->disk->write(wal->current, 0, wal->repeated, commit_round_up(head->size),
+		                      error) ||
+		    !wal->disk->sync(wal->current, error))
+			return false;
+	}
+	g_clear_pointer(&wal->repeated, g_free);
+	return true;
+}
+
+/* A full disk that copies on write postpones it until the first commit. */
 static bool
 repeat_commit(Wal *wal, const WalFile *file, const CommitHead *last, GError **error)
 {
 	g_autofree char *name = wal_file_get_name(file);
 	g_auto(Reader) reader = {0};
-	uint64_t size = commit_round_up(last->size);
-	bool     is_found;
+	GError *problem = NULL;
+	bool    is_found;
 
 	if (!reader_open(&reader, wal->disk, name, file->segment, error))
 		return false;
@@ -441,15 +467,11 @@ repeat_commit(Wal *wal, const WalFile *file, const CommitHead *last, GError **er
 	}
 	wal->current = g_steal_pointer(&reader.file);
 	wal->current_size = reader.size;
-	if (!wal_make_room(wal, &reader.head, error) ||
-	    !wal_append(wal, reader.blocks, &reader.head, error))
-		return false;
-	if (last->previous_end.segment == last->start.segment || wal->next.segment != file->segment)
-		return true;
-	reader.head.start.offset = 0;
-	commit_seal(reader.blocks, &reader.head);
-	return wal->disk->write(wal->current, 0, reader.blocks, size, error) &&
-	       wal->disk->sync(wal->current, error);
+	wal->repeated = g_steal_pointer(&reader.blocks);
+	wal->repeated_head = reader.head;
+	if (last->previous_end.segment != last->start.segment)
+		wal->repeated_segment = file->segment;
+	return recovery_repeat(wal, &problem) || wal_is_only_full(problem, error);
 }
 
 /*
@@ -465,14 +487,8 @@ begin_log(Wal *wal, GError **error)
 
 	wal->draft = 0;
 	wal->oldest = wal->safe_oldest = wal->next_unit = 1;
-	if (wal_make_room(wal, &head, &problem))
-		return wal_append(wal, blocks, &head, error);
-	if (g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOSPC)) {
-		g_error_free(problem);
-		return true;
-	}
-	g_propagate_error(error, problem);
-	return false;
+	return (wal_make_room(wal, &head, &problem) && wal_append(wal, blocks, &head, &problem)) ||
+	       wal_is_only_full(problem, error);
 }
 
 bool
@@ -511,6 +527,7 @@ recovery_run(Wal *wal, const WalEvents *events, void *data, GError **error)
 
 	if (!recovery_read(wal, events, data, &last, error))
 		return false;
+	wal_choose_sizes(wal);
 	if (last.head.size == 0)
 		return begin_log(wal, error);
 
@@ -519,13 +536,13 @@ recovery_run(Wal *wal, const WalEvents *events, void *data, GError **error)
 
 	if (is_repeated && !repeat_commit(wal, &last.file, &last.head, error))
 		return false;
-	if (wal->draft == 0 && events->count_needed != NULL) {
+	if (wal->draft == 0 && wal->repeated == NULL && events->count_needed != NULL) {
 		bool needs_draft;
 
 		if (!wal_reserve(wal, error) ||
 		    !wal_reserve_for_start(wal, events, data, &needs_draft, error))
 			return false;
-		if (needs_draft)
+		if (needs_draft && wal_can_overwrite(wal))
 			wal->draft = wal->next.segment + 1;
 	}
 	if (wal->draft == 0)

@@ -63,6 +63,12 @@ get_uncopied(const Wal *wal)
 	return wal->old_room - MIN(wal->old_room, wal->copied_room);
 }
 
+uint64_t
+wal_get_live(const Wal *wal)
+{
+	return get_uncopied(wal) + wal->new_room;
+}
+
 void
 wal_get_stats(const Wal *wal, WalStats *stats)
 {
@@ -109,7 +115,7 @@ get_spare(const Wal *wal)
 {
 	Room     room = get_room(wal);
 	uint64_t segment = wal->config.segment_bytes;
-	uint64_t live = get_uncopied(wal) + wal->new_room;
+	uint64_t live = wal_get_live(wal);
 	uint64_t left = wal->is_in_round ? get_uncopied(wal) : live;
 
 	return MIN((int64_t) (room.all - 3 * live - 4 * segment),
@@ -124,6 +130,19 @@ wal_get_space(const Wal *wal)
 	return spare < 0                                     ? WAL_FULL
 	       : spare < (int64_t) wal->config.segment_bytes ? WAL_TIGHT
 	                                                     : WAL_ROOMY;
+}
+
+uint64_t
+wal_get_room(const Wal *wal)
+{
+	return (uint64_t) MAX(get_spare(wal), 0) / WAL_ROOM_PER_BYTE;
+}
+
+/* It is written once, and once more by a round, into the two segments for what clients write. */
+uint64_t
+wal_get_reserve(const Wal *wal)
+{
+	return wal->config.segment_bytes / 2;
 }
 
 /* The free files may have been made for smaller segments, and there is no space for others. */
@@ -150,12 +169,10 @@ wal_adapt_to_files(Wal *wal)
 
 /* ---- files ---- */
 
-/* Adds a file of the usual size. That is no error if the disk has no space for it. */
-static bool
-try_to_add_file(Wal *wal, bool *is_added, GError **error)
+bool
+wal_try_to_add_file(Wal *wal, uint64_t size, bool *is_added, GError **error)
 {
-	uint64_t size = wal->config.segment_bytes;
-	GError  *problem = NULL;
+	GError *problem = NULL;
 
 	*is_added =
 		wal->disk->get_free_bytes(wal->disk) >= size && wal_add_file(wal, size, &problem);
@@ -169,13 +186,34 @@ try_to_add_file(Wal *wal, bool *is_added, GError **error)
 	return true;
 }
 
+static bool
+is_outdated(const Wal *wal, const WalFile *file)
+{
+	return file->size < wal->config.segment_bytes || file->is_copied;
+}
+
+/* Whether such a file is free, but cannot be removed, as its room is still needed. */
+static bool
+needs_outdated_file(const Wal *wal)
+{
+	uint64_t segment = wal->config.segment_bytes;
+
+	for (unsigned i = 0; wal->most.first_segment_bytes != 0 && i < wal->files->len; i++) {
+		const WalFile *file = &g_array_index(wal->files, WalFile, i);
+
+		if (is_outdated(wal, file) && wal_is_free(wal, file))
+			return get_spare(wal) < (int64_t) (segment + file->size);
+	}
+	return false;
+}
+
 bool
 wal_reserve(Wal *wal, GError **error)
 {
 	bool is_added = true;
 
-	while (is_added && wal_get_space(wal) != WAL_ROOMY)
-		if (!try_to_add_file(wal, &is_added, error))
+	while (is_added && (wal_get_space(wal) != WAL_ROOMY || needs_outdated_file(wal)))
+		if (!wal_try_to_add_file(wal, wal->config.segment_bytes, &is_added, error))
 			return false;
 	return true;
 }
@@ -206,7 +244,7 @@ wal_reserve_for_start(Wal *wal, const WalEvents *events, void *data, bool *needs
 	if (free < wanted)
 		is_added = wal->disk->get_free_bytes(wal->disk) >= wanted - free;
 	while (is_added && get_room(wal).free < wanted)
-		if (!try_to_add_file(wal, &is_added, error))
+		if (!wal_try_to_add_file(wal, segment, &is_added, error))
 			return false;
 	free = get_room(wal).free;
 	*needs_draft = free < wanted &&
@@ -233,7 +271,7 @@ wal_find_surplus(Wal *wal)
 
 		if (!wal_is_free(wal, file))
 			continue;
-		if (file->size > segment || ((file->size < segment || all >= most + file->size) &&
+		if (file->size > segment || ((is_outdated(wal, file) || all >= most + file->size) &&
 		                             spare >= (int64_t) file->size))
 			return file;
 	}

@@ -7,9 +7,21 @@
 /* A new file is filled with zeros in steps of this size, so that commits need not wait long. */
 #define FILL_BYTES MIB
 
-const WalConfig wal_default_config = {.segment_bytes = 16 * MIB, .round_bytes = 32 * MIB};
+const WalConfig wal_default_config = {
+	.segment_bytes = 16 * MIB, .round_bytes = 32 * MIB, .first_segment_bytes = MIB / 2};
 
 /* ---- files ---- */
+
+bool
+wal_is_only_full(GError *problem, GError **error)
+{
+	if (!g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOSPC)) {
+		g_propagate_error(error, problem);
+		return false;
+	}
+	g_error_free(problem);
+	return true;
+}
 
 char *
 wal_file_get_name(const WalFile *file)
@@ -60,14 +72,29 @@ count_free(const Wal *wal)
 bool
 wal_add_file(Wal *wal, uint64_t size, GError **error)
 {
-	WalFile file = {.id = 1, .size = size};
+	WalFile  file = {.id = 1, .size = size};
+	uint64_t leave = wal->config.leave_bytes;
 
+	if (leave > 0 && wal->disk->get_free_bytes(wal->disk) < leave + size) {
+		g_set_error_literal(
+			error, G_FILE_ERROR, G_FILE_ERROR_NOSPC,
+			"the disk has no more space than the broker's own journal needs");
+		return false;
+	}
 	for (unsigned i = 0; i < wal->files->len; i++)
 		file.id = MAX(file.id, g_array_index(wal->files, WalFile, i).id + 1);
 
 	g_autofree char *name = wal_file_get_name(&file);
-	DiskFile        *created = wal->disk->open(wal->disk, name, true, error);
+	GError          *problem = NULL;
+	DiskFile        *created = wal->disk->open(wal->disk, name, true, &problem);
 
+	/* An earlier attempt has not even found the space to remove it again. */
+	if (g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_EXIST)) {
+		g_clear_error(&problem);
+		created = wal->disk->open(wal->disk, name, false, &problem);
+	}
+	if (problem != NULL)
+		g_propagate_error(error, problem);
 	if (created == NULL)
 		return false;
 
@@ -97,12 +124,36 @@ fill_file(Wal *wal, WalFile *file, GError **error)
 	if (opened == NULL)
 		return false;
 
-	bool is_filled = wal->disk->write(opened, file->n_filled, zeros, n, error) &&
-	                 wal->disk->sync(opened, error);
+	GError *problem = NULL;
+	bool    is_filled = wal->disk->write(opened, file->n_filled, zeros, n, &problem) &&
+	                 wal->disk->sync(opened, &problem);
 
 	wal->disk->close(opened);
-	file->n_filled += n;
-	return is_filled;
+	file->n_filled = is_filled ? file->n_filled + n : file->size;
+	if (is_filled || g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOSPC)) {
+		g_clear_error(&problem);
+		return true;
+	}
+	g_propagate_error(error, problem);
+	return false;
+}
+
+/* Tries it with the last block of a free file. Other errors come again when it matters. */
+bool
+wal_can_overwrite(Wal *wal)
+{
+	const WalFile   *file = find_free(wal, COMMIT_BLOCK_BYTES);
+	g_autofree char *name = file != NULL ? wal_file_get_name(file) : NULL;
+	DiskFile     *opened = name != NULL ? wal->disk->open(wal->disk, name, false, NULL) : NULL;
+	const uint8_t zeros[COMMIT_BLOCK_BYTES] = {0};
+	g_autoptr(GError) error = NULL;
+
+	if (opened == NULL)
+		return true;
+	if (wal->disk->write(opened, file->size - sizeof(zeros), zeros, sizeof(zeros), &error))
+		wal->disk->sync(opened, &error);
+	wal->disk->close(opened);
+	return !g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOSPC);
 }
 
 /*
@@ -158,8 +209,10 @@ wal_append(Wal *wal, uint8_t *blocks, CommitHead *head, GError **error)
 	head->round_bytes = wal->round_bytes;
 	commit_seal(blocks, head);
 	if (!wal->disk->write(wal->current, wal->next.offset, blocks, size, error) ||
-	    !wal->disk->sync(wal->current, error))
+	    !wal->disk->sync(wal->current, error)) {
+		wal->lacks_blocks = true; /* after other errors nobody asks */
 		return false;
+	}
 	wal->next.offset += size;
 	wal->n_commits++;
 	if (wal->draft == 0)
@@ -187,9 +240,13 @@ wal_fit(const Wal *wal, const VmqBytes *units, size_t n_units)
 	return n == 0 ? MIN(n_units, 1) : n;
 }
 
-/* Nothing of the log has been touched if there is no space for another file. */
+/*
+ * Nothing of the log has been touched if there is no space for another file. A file system that copies
+ * on write may also have none for the blocks of a commit. These belong to no other one, and the next
+ * attempt writes all of them again.
+ */
 static bool
-fail_without_file(Wal *wal, GError *problem, GError **error)
+fail_unless_full(Wal *wal, GError *problem, GError **error)
 {
 	wal->has_failed = !g_error_matches(problem, G_FILE_ERROR, G_FILE_ERROR_NOSPC);
 	g_propagate_error(error, problem);
@@ -201,19 +258,22 @@ write_commit(Wal *wal, const VmqBytes *units, size_t n_units, CommitPart part, G
 {
 	CommitHead head = {
 		.size = commit_get_size(units, n_units),
-		.previous_end = wal->next,
+		.previous_end =
+			wal->unwritten_after.segment != 0 ? wal->unwritten_after : wal->next,
 		.first_unit = wal->next_unit,
 	};
 	GError *problem = NULL;
 
 	if (!wal_make_room(wal, &head, &problem))
-		return fail_without_file(wal, problem, error);
+		return fail_unless_full(wal, problem, error);
 
 	g_autofree uint8_t *blocks = commit_pack(units, n_units, part);
 
-	wal->has_failed = !wal_append(wal, blocks, &head, error);
-	if (wal->has_failed)
-		return false;
+	if (!wal_append(wal, blocks, &head, &problem)) {
+		wal->unwritten_after = head.previous_end;
+		return fail_unless_full(wal, problem, error);
+	}
+	wal->unwritten_after = (WalPlace){0};
 	wal->next_unit += part & COMMIT_MORE ? 0 : n_units;
 	return true;
 }
@@ -231,7 +291,7 @@ write_parts(Wal *wal, VmqBytes unit, GError **error)
 
 	for (uint64_t n = count_free(wal); n * most < unit.size; n++)
 		if (!wal_add_file(wal, wal->config.segment_bytes, &problem))
-			return fail_without_file(wal, problem, error);
+			return fail_unless_full(wal, problem, error);
 	while (unit.size > 0) {
 		VmqBytes first = {unit.data, MIN(unit.size, most)};
 
@@ -249,9 +309,13 @@ bool
 wal_commit(Wal *wal, const VmqBytes *units, size_t n_units, GError **error)
 {
 	bool is_large = n_units == 1 && commit_fit(units, n_units, wal->config.segment_bytes) == 0;
+	GError *problem = NULL;
 
-	if (!may_write(wal, error) ||
-	    !(is_large ? write_parts(wal, units[0], error)
+	if (!may_write(wal, error))
+		return false;
+	if (!recovery_repeat(wal, &problem))
+		return fail_unless_full(wal, problem, error);
+	if (!(is_large ? write_parts(wal, units[0], error)
 	               : write_commit(wal, units, n_units, COMMIT_WHOLE, error)))
 		return false;
 	wal_count_units(wal, units, n_units);
@@ -300,6 +364,16 @@ free_files(Wal *wal, GError **error)
 	return !wal->has_failed;
 }
 
+/* A full disk that copies on write may have no space even for that. */
+static bool
+remove_surplus(Wal *wal, WalFile *file, bool *is_done, GError **error)
+{
+	GError *problem = NULL;
+
+	*is_done = !remove_file(wal, file, &problem);
+	return problem == NULL || wal_is_only_full(problem, error);
+}
+
 /* Does one step of what can wait until there is nothing to commit. */
 static bool
 tidy_up(Wal *wal, bool *is_done, GError **error)
@@ -308,11 +382,21 @@ tidy_up(Wal *wal, bool *is_done, GError **error)
 	WalFile *next = find_free(wal, wal->config.segment_bytes);
 
 	if (surplus != NULL)
-		return remove_file(wal, surplus, error);
-	if (next != NULL && next->n_filled < next->size)
+		return remove_surplus(wal, surplus, is_done, error);
+	/* That doubles what is written, which only pays for files that stay. */
+	if (next != NULL && next->n_filled < next->size && next->size >= wal->most.segment_bytes)
 		return fill_file(wal, next, error);
 	*is_done = true;
 	return true;
+}
+
+/* Btrfs reports some free space while it is full, as what it has set aside comes and goes. */
+#define ENOUGH_FREE_BYTES (2 * MIB)
+
+bool
+wal_lacks_blocks(const Wal *wal)
+{
+	return wal->lacks_blocks;
 }
 
 bool
@@ -321,8 +405,69 @@ wal_maintain(Wal *wal, bool *is_done, GError **error)
 	*is_done = false;
 	if (!may_write(wal, error) || !free_files(wal, error))
 		return false;
-	wal->has_failed = !wal_reserve(wal, error) || !tidy_up(wal, is_done, error);
+	wal->has_failed =
+		!wal_grow(wal, error) || !wal_reserve(wal, error) || !tidy_up(wal, is_done, error);
+	if (wal->lacks_blocks && wal->disk->get_free_bytes(wal->disk) >= ENOUGH_FREE_BYTES)
+		wal->lacks_blocks = false;
 	return !wal->has_failed;
+}
+
+/* ---- a log that gets its rounds from elsewhere ---- */
+
+/* Its files become so many times larger, when it has as much as so many of them. */
+#define GROWTH 4
+
+void
+wal_set_leave(Wal *wal, uint64_t n_bytes)
+{
+	wal->config.leave_bytes = n_bytes;
+}
+
+void
+wal_expect(Wal *wal, uint64_t n_bytes, uint64_t most)
+{
+	uint64_t *size = &wal->config.segment_bytes;
+	WalStats  stats;
+
+	wal_get_stats(wal, &stats);
+	while (*size < most && stats.used_bytes + n_bytes >= GROWTH * *size)
+		*size = MIN(GROWTH * *size, most);
+}
+
+void
+wal_round_begin_anew(Wal *wal)
+{
+	wal->is_in_round = false;
+	wal_round_begin(wal);
+	wal->round_segment = wal->next.segment + 1;
+	wal->current_size = wal->next.offset;
+}
+
+/* Files that are used again sync faster than new ones, so those stay that the next round needs. */
+bool
+wal_trim(Wal *wal, GError **error)
+{
+	uint64_t n_kept = 0, most = 2 * wal->round_bytes + wal->config.round_bytes;
+
+	if (!may_write(wal, error) || !free_files(wal, error))
+		return false;
+	for (unsigned i = wal->files->len; i-- > 0;) {
+		WalFile *file = &g_array_index(wal->files, WalFile, i);
+
+		if (!wal_is_free(wal, file))
+			continue;
+		if (file->size >= wal->config.segment_bytes && n_kept < most)
+			n_kept += file->size;
+		else if (!remove_file(wal, file, error))
+			return false;
+	}
+	return true;
+}
+
+uint64_t
+wal_get_segment(const Wal *wal)
+{
+	return wal->next.segment;
 }
 
 /* ---- opening ---- */
@@ -344,7 +489,7 @@ new_wal(Disk *disk, const WalConfig *config)
 	Wal *wal = g_new0(Wal, 1);
 
 	wal->disk = disk;
-	wal->config = *config;
+	wal->config = wal->most = *config;
 	wal->files = g_array_new(FALSE, FALSE, sizeof(WalFile));
 	return wal;
 }
@@ -380,5 +525,6 @@ wal_close(Wal *wal)
 	if (wal->current != NULL)
 		wal->disk->close(wal->current);
 	g_array_free(wal->files, TRUE);
+	g_free(wal->repeated);
 	g_free(wal);
 }

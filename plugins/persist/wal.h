@@ -9,8 +9,8 @@
  * Space is freed in rounds. Between wal_round_begin() and wal_round_end() the caller writes again
  * everything that still matters. What is older than the round is then no longer needed.
  *
- * After an error nothing more can be written, because nobody knows what has reached the disk: each
- * later call fails, too. What was committed before is there after a restart.
+ * After any error but a full disk nothing more can be written, because nobody knows what has
+ * reached the disk: each later call fails, too. What was committed before is there after a restart.
  *
  * Threads: one at a time. Functions that set an error block while they wait for the disk.
  * Memory:  a commit is copied while it is written. wal_open() needs as much as the largest unit, twice.
@@ -24,9 +24,17 @@ typedef struct Wal Wal;
 typedef struct {
 	uint64_t segment_bytes; /* size of a file, at most 1 GiB */
 	uint64_t round_bytes;   /* written between two rounds, besides as much as a round copies */
+
+	/*
+	 * If this is not 0, a new log begins with files of this size, and the two values above are upper
+	 * limits, which a log reaches only if it and its disk are large.
+	 */
+	uint64_t first_segment_bytes;
+
+	uint64_t leave_bytes; /* see wal_set_leave() */
 } WalConfig;
 
-/* Files of 16 MiB, and 32 MiB between two rounds. */
+/* Files from 512 KiB to 16 MiB, and up to 32 MiB between two rounds. */
 extern const WalConfig wal_default_config;
 
 /* A part of the log that could not be read, although something valid follows it. */
@@ -68,7 +76,8 @@ typedef struct {
 
 /*
  * Calls `events` with what the log contains, oldest first. If it returns a log, everything that it
- * has reported is safe on disk, unless wal_is_draft(). The disk must outlive the log.
+ * has reported is safe on disk, unless wal_is_draft(), or the disk had no space even to overwrite a block:
+ * then it is safe with the first commit. The disk must outlive the log.
  */
 Wal *wal_open(Disk *disk, const WalConfig *config, const WalEvents *events, void *data,
               GError **error);
@@ -92,7 +101,7 @@ uint64_t wal_get_next_unit(const Wal *wal);
 
 /*
  * Writes the units, and waits until they are safe. `n_units` may be 0. If the error is
- * G_FILE_ERROR_NOSPC, the disk is full, and nothing has happened: the same can succeed later.
+ * G_FILE_ERROR_NOSPC, the disk is full, and the same can succeed later.
  */
 bool wal_commit(Wal *wal, const VmqBytes *units, size_t n_units, GError **error);
 
@@ -137,5 +146,41 @@ typedef enum {
 } WalSpace;
 
 WalSpace wal_get_space(const Wal *wal);
+
+/*
+ * Whether a commit has found no space inside the log's own files, because the file system copies on
+ * write. These are no reserve then, whatever wal_get_space() says, and a commit that succeeds proves
+ * nothing. It ends when wal_maintain() finds free space on the disk.
+ */
+bool wal_lacks_blocks(const Wal *wal);
+
+/* Each byte of a unit needs room three times, and some padding. */
+#define WAL_ROOM_PER_BYTE 4
+
+/* Roughly how many bytes of units can be committed until it is full, without more files. */
+uint64_t wal_get_room(const Wal *wal);
+
+/* After so many more, a round still fits. */
+uint64_t wal_get_reserve(const Wal *wal);
+
+/*
+ * ---- a log that gets its rounds from elsewhere ----
+ *
+ * It has no files in reserve, and is never maintained. Its WalConfig.first_segment_bytes is 0.
+ */
+
+/* From now on, files that would leave less than this of the disk fail with G_FILE_ERROR_NOSPC. */
+void wal_set_leave(Wal *wal, uint64_t n_bytes);
+
+/* Before so many bytes are committed: lets the files grow with the log, up to `most` bytes each. */
+void wal_expect(Wal *wal, uint64_t n_bytes, uint64_t most);
+
+/* A round begins in a segment of its own, so that nothing older remains. It replaces an open one. */
+void wal_round_begin_anew(Wal *wal);
+
+/* After wal_round_end(): frees the files before the round, and removes those that are too many. */
+bool wal_trim(Wal *wal, GError **error);
+
+uint64_t wal_get_segment(const Wal *wal); /* the number of the one that is being written */
 
 void wal_get_stats(const Wal *wal, WalStats *stats);

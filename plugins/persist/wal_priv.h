@@ -12,24 +12,35 @@ typedef struct {
 	uint64_t segment;    /* the last one that was written to it; 0: none */
 	uint64_t first_unit; /* of that segment */
 	uint64_t n_filled;   /* bytes that were written since the file was created */
+	bool     is_copied;  /* Disk.is_copied_on_write: it is replaced when it is free */
 } WalFile;
 
 struct Wal {
 	Disk     *disk;
-	WalConfig config;
+	WalConfig most;   /* as it was given */
+	WalConfig config; /* the sizes that apply now: see growth.c */
+	uint64_t  disk_free; /* as it was at the last wal_grow() */
 	GArray   *files; /* of WalFile */
 	bool      has_failed;
+	bool      lacks_blocks;   /* wal_lacks_blocks() */
 	bool      has_unreadable; /* the disk could not read some blocks */
 
 	DiskFile *current;      /* of the segment that is being written; NULL: none yet */
 	uint64_t  current_size; /* of the file */
 	WalPlace  next;         /* in that segment */
+	WalPlace  unwritten_after; /* if the last commit found no space: its previous_end; else 0 */
 	uint64_t  next_unit;
 	uint64_t  n_commits;
 
 	/* Segments before `oldest` are not needed. Their files may be overwritten when a commit that
 	 * says so is safe: those before `safe_oldest`. */
 	uint64_t oldest, safe_oldest;
+
+	/* The last commit before the start, until it has been written again: see recovery_repeat(). */
+	uint8_t   *repeated; /* its blocks; NULL: that is done */
+	CommitHead repeated_head;
+	uint64_t   repeated_segment; /* not 0: the copy is also to become the first commit there */
+	bool       has_copy;         /* only that is left to do */
 
 	uint64_t draft; /* the segment in which the present draft begins; 0: there is none */
 
@@ -49,11 +60,24 @@ struct Wal {
 /* These units are in the log now. */
 void wal_count_units(Wal *wal, const VmqBytes *units, size_t n_units);
 
+/* Takes over `problem`, and passes it on unless it is a lack of space. Returns whether it is. */
+bool wal_is_only_full(GError *problem, GError **error);
+
 char *wal_file_get_name(const WalFile *file);
 bool  wal_is_free(const Wal *wal, const WalFile *file); /* it may be overwritten */
 
 /* Creates a file of this size. If the disk is full, the error is G_FILE_ERROR_NOSPC. */
 bool wal_add_file(Wal *wal, uint64_t size, GError **error);
+
+/* The same, but a full disk is no error. */
+bool wal_try_to_add_file(Wal *wal, uint64_t size, bool *is_added, GError **error);
+
+/* What a round would write at most. */
+uint64_t wal_get_live(const Wal *wal);
+
+/* Chooses the sizes for the files that were found, and later for a log that has grown. */
+void wal_choose_sizes(Wal *wal);
+bool wal_grow(Wal *wal, GError **error);
 
 /*
  * Adds files until another round certainly fits. That is no error if the disk is too full:
@@ -64,6 +88,9 @@ bool wal_reserve(Wal *wal, GError **error);
 /* The same for what a start writes behind the last commit, or says that it has to write a draft. */
 bool wal_reserve_for_start(Wal *wal, const WalEvents *events, void *data, bool *needs_draft,
                            GError **error);
+
+/* False: the disk is full and copies on write, so a draft would keep the clients waiting. */
+bool wal_can_overwrite(Wal *wal);
 
 /* For a draft: segments become as small as it takes to use the free files best. */
 void wal_adapt_to_files(Wal *wal);
@@ -93,3 +120,6 @@ bool recovery_read(Wal *wal, const WalEvents *events, void *data, LastCommit *la
 
 /* The same; then wal_append() writes behind it. */
 bool recovery_run(Wal *wal, const WalEvents *events, void *data, GError **error);
+
+/* Before any other commit: writes what a full disk has kept recovery_run() from writing, if anything. */
+bool recovery_repeat(Wal *wal, GError **error);

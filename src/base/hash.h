@@ -17,12 +17,28 @@ extern uint64_t hash_key[2];
 
 void hash_init(void) __attribute__((constructor));
 
+/* hash_fold() for machines with 32 bits. Nodes compare hashes, so its values are the same. */
+static inline uint64_t
+hash_fold_by_halves(uint64_t a, uint64_t b)
+{
+	uint64_t a_low = (uint32_t) a, a_high = a >> 32;
+	uint64_t b_low = (uint32_t) b, b_high = b >> 32;
+	uint64_t first = a_high * b_low + (a_low * b_low >> 32);
+	uint64_t second = a_low * b_high + (uint32_t) first;
+
+	return a * b ^ (a_high * b_high + (first >> 32) + (second >> 32));
+}
+
 static inline uint64_t
 hash_fold(uint64_t a, uint64_t b)
 {
+#ifdef __SIZEOF_INT128__
 	__uint128_t product = (__uint128_t) a * b;
 
 	return (uint64_t) product ^ (uint64_t) (product >> 64);
+#else
+	return hash_fold_by_halves(a, b);
+#endif
 }
 
 /* With another key, for example one that is the same on all nodes. */

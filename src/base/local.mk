@@ -4,14 +4,24 @@ libbase_la_SOURCES = src/base/buf.c src/base/buf.h src/base/clock.c src/base/clo
 	src/base/container.h src/base/control_group.c src/base/control_group.h \
 	src/base/hash.c src/base/hash.h \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
-	src/base/options.h
+	src/base/options.h src/base/text.c
 libbase_la_LIBADD = $(GLIB_LIBS)
+
+# For programs and tests that link the code of a plugin, which otherwise finds the reader in the daemon.
+noinst_LTLIBRARIES += libtext.la
+libtext_la_SOURCES = src/base/text.c
+libtext_la_LIBADD = $(GLIB_LIBS)
+
+check_PROGRAMS += tests/fuzz/fuzz-text
+tests_fuzz_fuzz_text_SOURCES = tests/fuzz/fuzz-text.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_text_LDADD = libtext.la $(GLIB_LIBS)
+tests_fuzz_fuzz_text_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK
 BASE_TEST_LIBS = libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-buf tests/unit/test-clock \
 	tests/unit/test-control_group \
-	tests/unit/test-hash tests/unit/test-log tests/unit/test-metrics
+	tests/unit/test-hash tests/unit/test-log tests/unit/test-metrics tests/unit/test-text
 tests_unit_test_buf_SOURCES = tests/unit/test-buf.c
 tests_unit_test_buf_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_buf_CFLAGS = $(UNIT_CFLAGS)
@@ -30,4 +40,7 @@ tests_unit_test_log_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_metrics_SOURCES = tests/unit/test-metrics.c
 tests_unit_test_metrics_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_metrics_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_text_SOURCES = tests/unit/test-text.c
+tests_unit_test_text_LDADD = $(BASE_TEST_LIBS)
+tests_unit_test_text_CFLAGS = $(UNIT_CFLAGS)
 endif

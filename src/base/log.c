@@ -19,6 +19,9 @@
 /* With more than this, a pipe could take only a part of a line. */
 #define JSON_MAX_BYTES 4096
 
+/* The most of a line that one value of a client takes, so that what follows it always has room. */
+#define VALUE_MAX_BYTES 256
+
 static _Atomic int           threshold = VMQ_LOG_INFO;
 static atomic_bool           is_json;
 static _Atomic(const char *) debug_globs;
@@ -85,11 +88,26 @@ write_time(char *line, size_t room)
 	                (int) (now.tv_nsec / 1000000));
 }
 
+/* Child processes inherit the variable, also those that write somewhere else: systemd.exec(5). */
+bool
+log_goes_to_journal(void)
+{
+	const char *stream = g_getenv("JOURNAL_STREAM");
+	struct stat status;
+	char        actual[48];
+
+	if (stream == NULL || fstat(STDERR_FILENO, &status) != 0)
+		return false;
+	snprintf(actual, sizeof(actual), "%ju:%ju", (uintmax_t) status.st_dev,
+	         (uintmax_t) status.st_ino);
+	return strcmp(stream, actual) == 0;
+}
+
 /* What a line begins with, besides its area: for the journal of systemd its priority. */
 static int
 write_start(char *line, size_t room, VmqLogLevel level)
 {
-	if (g_getenv("JOURNAL_STREAM") != NULL)
+	if (log_goes_to_journal())
 		return snprintf(line, room, "<%d>", priorities[level]);
 	if (atomic_load_explicit(&is_json, memory_order_relaxed))
 		return 0;
@@ -99,7 +117,101 @@ write_start(char *line, size_t room, VmqLogLevel level)
 	return size + snprintf(line + size, room - (size_t) size, " %-5s ", names[level]);
 }
 
-/* Client identifiers, for example, may contain line feeds. */
+/* ---- what clients have chosen ---- */
+
+/* Whether a character can neither end a value, nor begin another one, nor hide what follows. */
+static bool
+is_harmless(gunichar c)
+{
+	return g_unichar_validate(c) && g_unichar_isgraph(c) && !g_unichar_isspace(c) && c != '=' &&
+	       c != '"' && c != '\\';
+}
+
+static void
+append_value(GString *line, const char *value, size_t size)
+{
+	size_t start = line->len;
+
+	for (const char *at = value, *end = value + size; at < end;) {
+		bool   is_kept = is_harmless(g_utf8_get_char_validated(at, end - at));
+		size_t n = is_kept ? (size_t) (g_utf8_next_char(at) - at) : 1;
+
+		if (line->len - start >= VALUE_MAX_BYTES) {
+			g_string_append(line, "\\...");
+			return;
+		}
+		if (is_kept)
+			g_string_append_len(line, at, (gssize) n);
+		else
+			g_string_append_printf(line, "\\x%02x", (unsigned char) *at);
+		at += n;
+	}
+}
+
+/* The conversion of the next value in a format that a client has chosen, or NULL. */
+static const char *
+find_value(const char *format)
+{
+	static const char *const fields[] = {"client", "user", "topic", "filter", "group"};
+
+	for (const char *at = format; (at = strstr(at, "=%")) != NULL; at++) {
+		if (!g_str_has_prefix(at, "=%s") && !g_str_has_prefix(at, "=%.*s"))
+			continue;
+		for (unsigned i = 0; i < G_N_ELEMENTS(fields); i++) {
+			size_t n = strlen(fields[i]);
+
+			if ((size_t) (at - format) >= n && memcmp(at - n, fields[i], n) == 0)
+				return at + 1;
+		}
+	}
+	return NULL;
+}
+
+/* How many bytes the part of a format before `end` prints. The compiler has checked the whole. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral"
+static size_t G_GNUC_PRINTF(1, 0) measure(const char *format, const char *end, va_list args)
+{
+	g_autofree char *part = g_strndup(format, (gsize) (end - format));
+	va_list          copy;
+
+	va_copy(copy, args);
+
+	int size = vsnprintf(NULL, 0, part, copy);
+
+	va_end(copy);
+	return (size_t) MAX(size, 0);
+}
+#pragma GCC diagnostic pop
+
+/* As g_strdup_vprintf(), but the values of find_value() are escaped and shortened. */
+static char *G_GNUC_PRINTF(1, 0) print_message(const char *format, va_list args)
+{
+	g_autoptr(GString) raw = g_string_new(NULL);
+	GString *line = g_string_new(NULL);
+	size_t   done = 0;
+	va_list  copy;
+
+	va_copy(copy, args);
+	g_string_vprintf(raw, format, copy);
+	va_end(copy);
+	for (const char *at = format; (at = find_value(at)) != NULL;) {
+		size_t start = measure(format, at, args);
+		size_t end = measure(format, strchr(at, 's') + 1, args);
+
+		if (start < done || end < start || end > raw->len)
+			break; /* another thread has changed an argument */
+		g_string_append_len(line, raw->str + done, (gssize) (start - done));
+		append_value(line, raw->str + start, end - start);
+		done = end;
+	}
+	g_string_append(line, raw->str + done);
+	return g_string_free(line, FALSE);
+}
+
+/* ---- lines ---- */
+
+/* Other text, such as the name of a file, may contain line feeds, too. */
 static void
 replace_controls(char *text)
 {
@@ -224,10 +336,11 @@ is_wanted(VmqLogLevel level)
 static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
                                            unsigned n_suppressed, const char *format, va_list args)
 {
-	char     text[LINE_MAX_BYTES];
-	int      body = vsnprintf(text, sizeof(text), format, args);
-	size_t   size = MIN((size_t) MAX(body, 0), sizeof(text) - 1);
-	unsigned n_lost_before = atomic_exchange(&n_lost, 0);
+	char             text[LINE_MAX_BYTES];
+	g_autofree char *message = print_message(format, args);
+	size_t           length = g_strlcpy(text, message, sizeof(text));
+	size_t           size = MIN(length, sizeof(text) - 1);
+	unsigned         n_lost_before = atomic_exchange(&n_lost, 0);
 
 	if (n_suppressed > 0)
 		snprintf(text + size, sizeof(text) - size, " (%u more since the last such line)",

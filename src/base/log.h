@@ -2,7 +2,7 @@
 /*
  * log.h - writes the log to standard error
  *
- * A line begins with the time; under systemd, where JOURNAL_STREAM is set, with a priority instead.
+ * A line begins with the time; in the journal of systemd with a priority instead.
  * It can also be a JSON object.
  * Writing never blocks: if the log is not read fast enough, lines are lost, and a later line has
  * their number.
@@ -17,6 +17,9 @@ void log_set_level(VmqLogLevel level);
 
 /* Whether each line is an object with the members time, level, area and message. */
 void log_set_json(bool is_on);
+
+/* Whether the standard error is the stream that systemd has named in JOURNAL_STREAM. */
+bool log_goes_to_journal(void);
 
 /* Each line has this name, which is not copied. NULL: none. Before other threads are started. */
 void log_set_name(const char *name);

@@ -36,6 +36,9 @@ metrics_add(VmqCounter counter, int64_t amount)
 	                      memory_order_relaxed);
 }
 
+/* Gives a counter a second name, under which it is also found and listed. Control. */
+void metrics_register_alias(const char *name, const char *help, VmqCounter counter);
+
 /* Control. The same name always gives the same histogram. */
 VmqCounter metrics_register_histogram(const char *name, const char *help);
 

@@ -2,6 +2,7 @@
 /* conf.c - checks a configuration tree against tables of options, and reads its values */
 #include "conf/conf.h"
 
+#include "conf/doubt.h"
 #include "conf/value.h"
 
 #include <string.h>
@@ -22,6 +23,29 @@ find_option(const VmqOption *options, const char *key)
 		if (g_str_equal(options->key, key))
 			return options;
 	return NULL;
+}
+
+/* Other brokers have keys for the parts of an address. */
+static bool
+explain_address(const NodeEntry *entry, const VmqOption *options, GError **error)
+{
+	static const char *const parts[] = {"port", "host",   "hostname",     "ip",
+	                                    "bind", "listen", "bind_address", NULL};
+
+	const VmqOption *listeners = find_option(options, "listeners");
+	bool             is_here = find_option(options, "address") != NULL;
+	const char      *port = entry->value->text;
+
+	if (!g_strv_contains(parts, entry->key) ||
+	    (!is_here && (listeners == NULL || find_option(listeners->section, "address") == NULL)))
+		return false;
+	if (port == NULL || !g_ascii_string_to_unsigned(port, 10, 0, 65535, NULL, NULL))
+		port = "1883";
+	node_set_error(entry->place, error,
+	               "unknown key \"%s\": host and port are one value, as in "
+	               "\"%saddress: 127.0.0.1:%s%s\"",
+	               entry->key, is_here ? "" : "listeners: [{", port, is_here ? "" : "}]");
+	return true;
 }
 
 static void
@@ -87,11 +111,19 @@ check_number(const VmqConf *node, const VmqOption *option, GError **error)
 	return true;
 }
 
+/* Gives the value the spelling of the table. */
 static bool
-check_choice(const VmqConf *node, const VmqOption *option, GError **error)
+check_choice(VmqConf *node, const VmqOption *option, GError **error)
 {
 	if (g_strv_contains(option->choices, node->text))
 		return true;
+	for (const char *const *choice = option->choices; *choice != NULL; choice++) {
+		if (g_ascii_strcasecmp(*choice, node->text) == 0) {
+			g_free(node->text);
+			node->text = g_strdup(*choice);
+			return true;
+		}
+	}
 
 	g_autofree char *choices = g_strjoinv(", ", (char **) option->choices);
 	const char      *nearest = value_nearest(node->text, option->choices);
@@ -107,7 +139,7 @@ check_choice(const VmqConf *node, const VmqOption *option, GError **error)
 }
 
 static bool
-check_scalar(const VmqConf *node, const VmqOption *option, GError **error)
+check_scalar(VmqConf *node, const VmqOption *option, GError **error)
 {
 	if (node->kind != NODE_SCALAR) {
 		node_set_error(node->place, error, "%s: takes one value, not a %s", option->key,
@@ -161,8 +193,10 @@ check_list(NodeEntry *entry, const VmqOption *option, GError **error)
 		const VmqConf *item = node_entry(node, i)->value;
 
 		if (item->kind != NODE_SCALAR || item->text == NULL) {
-			node_set_error(item->place, error, "%s: takes a list of plain values",
-			               option->key);
+			node_set_error(item->place, error, "%s: takes a list of plain values%s",
+			               option->key,
+			               item->is_cut ? "; one that begins with \"#\" needs quotes"
+			                            : "");
 			return false;
 		}
 	}
@@ -315,10 +349,11 @@ check_mapping(VmqConf *mapping, const VmqOption *options, bool is_plugin, GError
 		if (option == NULL && is_plugin)
 			option = find_option(plugin_options, entry->key);
 		if (option == NULL) {
-			set_unknown_key(entry, options, is_plugin, error);
+			if (!explain_address(entry, options, error))
+				set_unknown_key(entry, options, is_plugin, error);
 			return false;
 		}
-		if (!check_entry(entry, option, error))
+		if (!doubt_check(entry->value, option, error) || !check_entry(entry, option, error))
 			return false;
 	}
 	for (const VmqOption *option = options; option != NULL && option->key != NULL; option++)

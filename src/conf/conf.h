@@ -31,9 +31,9 @@ bool conf_check_section(VmqConf *section, const VmqOption *options, GError **err
 bool conf_is_same(const VmqConf *a, const VmqConf *b, const char *key);
 
 /*
- * Loads a file, merges the *.yaml files of the folder conf.d beside it into it, in the order of
- * their names, and then applies the environment. With `path` NULL there is only the environment.
- * The tree is not checked.
+ * Loads a file, merges the *.yaml and *.yml files of the folder conf.d beside it into it, in the
+ * order of their names, and then applies the environment. With `path` NULL there is only the
+ * environment. The tree is not checked.
  */
 VmqConf *conf_load_all(const char *path, GError **error);
 

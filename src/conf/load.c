@@ -1,44 +1,55 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* load.c - loads the configuration from files, the folder conf.d and the environment */
 #include "conf/conf.h"
+#include "conf/foreign.h"
 #include "conf/value.h"
 #include "conf/yaml.h"
 
-#include <errno.h>
-#include <stdio.h>
+#include <vibemq/log.h>
+#include <vibemq/text.h>
+
 #include <string.h>
 
 #define PREFIX "VIBEMQ__"
 
-/* Reads at most one byte more than allowed, since the path may be a device that has no end. */
+static VmqText *
+load_text(const char *path, GError **error)
+{
+	g_autoptr(GError) fault = NULL;
+	g_autofree char *prefix = g_strdup_printf("cannot read \"%s\": ", path);
+	VmqText         *text = vmq_text_load(path, VMQ_TEXT_COMMENTS, YAML_MAX_BYTES, &fault);
+
+	if (text == NULL && g_str_has_prefix(fault->message, prefix))
+		g_set_error(error, CONF_ERROR, 0, "%s: %s", path, fault->message + strlen(prefix));
+	else if (text == NULL)
+		g_set_error_literal(error, CONF_ERROR, 0, fault->message);
+	return text;
+}
+
+static VmqConf *
+parse(const VmqText *text, const char *path, GError **error)
+{
+	return yaml_read((const char *) vmq_text_get(text).data, vmq_text_get(text).size, path,
+	                 error);
+}
+
+/* Reads a file of the broker's own configuration. */
 static VmqConf *
 read_file(const char *path, GError **error)
 {
-	NodePlace        place = {g_intern_string(path), 0, 0};
-	FILE            *file = fopen(path, "re");
-	g_autofree char *text = NULL;
+	g_autoptr(VmqText) text = load_text(path, error);
+	g_autofree char *foreign = text != NULL ? foreign_explain(text, path) : NULL;
 
-	if (file == NULL) {
-		node_set_error(place, error, "%s", g_strerror(errno));
-		return NULL;
-	}
-	text = g_malloc(YAML_MAX_BYTES + 1);
-
-	size_t size = fread(text, 1, YAML_MAX_BYTES + 1, file);
-	int    failure = ferror(file) ? errno : 0;
-
-	fclose(file);
-	if (failure != 0) {
-		node_set_error(place, error, "%s", g_strerror(failure));
-		return NULL;
-	}
-	return yaml_read(text, size, path, error);
+	if (foreign != NULL)
+		g_set_error_literal(error, CONF_ERROR, 0, foreign);
+	return text != NULL && foreign == NULL ? parse(text, path, error) : NULL;
 }
 
 VmqConf *
 vmq_conf_load(const char *path, const VmqOption *options, GError **error)
 {
-	g_autoptr(VmqConf) root = read_file(path, error);
+	g_autoptr(VmqText) text = load_text(path, error);
+	g_autoptr(VmqConf) root = text != NULL ? parse(text, path, error) : NULL;
 
 	if (root == NULL || !conf_check(root, options, error))
 		return NULL;
@@ -51,6 +62,32 @@ static int
 by_name(const void *a, const void *b)
 {
 	return strcmp(*(char *const *) a, *(char *const *) b);
+}
+
+/* Copies that editors and packages leave, and names that say that a file is not to be read. */
+static bool
+is_put_aside(const char *name)
+{
+	return g_regex_match_simple(
+		"^[.#]|^README|~$|[.](bak|old|orig|save|swp|disabled|off|example|"
+		"sample|dpkg-[a-z]+|ucf-[a-z]+|rpm[a-z]+)$",
+		name, G_REGEX_CASELESS | G_REGEX_RAW, 0);
+}
+
+static void
+add_name(GPtrArray *names, const char *folder, const char *name)
+{
+	g_autofree char *lower = g_ascii_strdown(name, -1);
+	g_autofree char *path = g_build_filename(folder, name, NULL);
+
+	if (name[0] != '.' && (g_str_has_suffix(lower, ".yaml") || g_str_has_suffix(lower, ".yml")))
+		g_ptr_array_add(names, g_steal_pointer(&path));
+	else if (!is_put_aside(name))
+		vmq_warn("settings",
+		         "%s is not read, because its name does not end in .yaml or .yml: rename "
+		         "it, "
+		         "or move it elsewhere",
+		         path);
 }
 
 /* The files of a folder in the order of their names; none if there is no such folder. */
@@ -66,8 +103,7 @@ list_folder(const char *folder, GError **error)
 		return NULL;
 	}
 	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;)
-		if (g_str_has_suffix(name, ".yaml") && name[0] != '.')
-			g_ptr_array_add(names, g_build_filename(folder, name, NULL));
+		add_name(names, folder, name);
 	g_ptr_array_sort(names, by_name);
 	return g_steal_pointer(&names);
 }
@@ -153,6 +189,7 @@ set_scalar(VmqConf *mapping, const char *key, const char *value, NodePlace place
 	NodeEntry *entry = node_find(mapping, key);
 	VmqConf   *scalar = node_new_scalar(*value != '\0' ? value : NULL, place);
 
+	scalar->is_plain = true;
 	if (entry != NULL) {
 		vmq_conf_free(entry->value);
 		entry->value = scalar;

@@ -1,13 +1,22 @@
 # src/conf: floor 1, the configuration
 noinst_LTLIBRARIES += libconf.la
-libconf_la_SOURCES = src/conf/conf.c src/conf/conf.h src/conf/load.c \
-	src/conf/node.c src/conf/node.h src/conf/value.c src/conf/value.h \
+libconf_la_SOURCES = src/conf/conf.c src/conf/conf.h src/conf/doubt.c src/conf/doubt.h \
+	src/conf/foreign.c src/conf/foreign.h src/conf/load.c src/conf/node.c src/conf/node.h \
+	src/conf/toml.c src/conf/toml.h src/conf/translate.c src/conf/translate.h \
+	src/conf/value.c src/conf/value.h \
 	src/conf/yaml.c src/conf/yaml.h
 libconf_la_CFLAGS = $(AM_CFLAGS) $(YAML_CFLAGS)
 libconf_la_LIBADD = $(YAML_LIBS) $(GLIB_LIBS)
 
+dist_check_SCRIPTS += tests/wire/config_spellings.py
+
+check_PROGRAMS += tests/fuzz/fuzz-toml
+tests_fuzz_fuzz_toml_SOURCES = tests/fuzz/fuzz-toml.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_toml_LDADD = libconf.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_toml_LDFLAGS = $(FUZZ_LINKING)
+
 if HAVE_CHECK
-CONF_TEST_LIBS = libconf.la $(UNIT_LIBS)
+CONF_TEST_LIBS = libconf.la libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-conf tests/unit/test-load tests/unit/test-node \
 	tests/unit/test-value tests/unit/test-yaml
 tests_unit_test_conf_SOURCES = tests/unit/test-conf.c

@@ -38,6 +38,10 @@ struct VmqConf {
 	GHashTable      *index;   /* of a mapping: from the key to the number of the entry */
 	const VmqOption *options; /* of a mapping that was checked */
 	bool             is_added; /* a section that was left out, or a list without a value */
+	bool             is_plain; /* a scalar that was written without quotes */
+	bool             is_cut;   /* a scalar without a value, in whose place a comment begins */
+	bool             has_bare_hash; /* a scalar after which a "#" ends the line */
+	bool             is_told;  /* a message has dealt with it */
 };
 
 /* node_add() takes ownership of `value`. */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 typedef struct {
-	const char *name;
+	const char *name; /* or several, with spaces between them */
 	int64_t     factor;
 } Unit;
 
@@ -14,10 +14,39 @@ static const Unit durations[] = {
 	{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1},
 };
 
-static const Unit sizes[] = {
-	{"GiB", INT64_C(1) << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"GB", 1000000000},
-	{"MB", 1000000},           {"kB", 1000},     {"B", 1},         {"", 1},
+/* "M" is missing, because it may be a month. */
+static const Unit duration_words[] = {
+	{"w week weeks", 604800000},
+	{"d D day days", 86400000},
+	{"h H hr hrs hour hours", 3600000},
+	{"m min mins minute minutes", 60000},
+	{"s S sec secs second seconds", 1000},
+	{"ms msec millisecond milliseconds", 1},
+	{NULL},
 };
+
+static const Unit sizes[] = {{"GiB", INT64_C(1) << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}};
+
+/* "K", "KB", "M" and "mb" are missing: for some programs they are powers of 1,024. */
+static const Unit size_words[] = {
+	{"TiB Ti TIB tib", INT64_C(1) << 40},
+	{"TB", INT64_C(1000000000000)},
+	{"GiB Gi GIB gib", INT64_C(1) << 30},
+	{"GB", 1000000000},
+	{"MiB Mi MIB mib", 1 << 20},
+	{"MB", 1000000},
+	{"KiB Ki KIB kib kiB", 1 << 10},
+	{"kB", 1000},
+	{"B byte bytes", 1},
+	{NULL},
+};
+
+#define MAX_DECIMALS 6
+
+/* 1.5 is {1, 5, 10}. */
+typedef struct {
+	int64_t whole, fraction, scale;
+} Number;
 
 static bool
 parse_bool(const char *text, int64_t *value)
@@ -25,50 +54,137 @@ parse_bool(const char *text, int64_t *value)
 	static const char *const yes[] = {"true", "yes", "on", NULL};
 	static const char *const no[] = {"false", "no", "off", NULL};
 
-	*value = g_strv_contains(yes, text);
-	return *value || g_strv_contains(no, text);
+	g_autofree char *lower = g_ascii_strdown(text, -1);
+
+	*value = g_strv_contains(yes, lower);
+	return *value || g_strv_contains(no, lower);
+}
+
+/* These move *at behind what they have read. An underscore may stand between digits: 100_000. */
+static bool
+read_digits(const char **at, int64_t *value)
+{
+	if (!g_ascii_isdigit(**at))
+		return false;
+	for (*value = 0; g_ascii_isdigit(**at); (*at)++) {
+		if (__builtin_mul_overflow(*value, 10, value) ||
+		    __builtin_add_overflow(*value, **at - '0', value))
+			return false;
+		*at += (*at)[1] == '_' && g_ascii_isdigit((*at)[2]);
+	}
+	return *value < INT64_MAX;
 }
 
 static bool
-parse_number(const char *text, const Unit *units, size_t n_units, int64_t *value)
+read_number(const char **at, Number *number)
 {
-	char  *end;
-	gint64 number;
-
-	if (!g_ascii_isdigit(*text) && *text != '-')
+	*number = (Number){.scale = 1};
+	if (!read_digits(at, &number->whole))
 		return false;
-	number = g_ascii_strtoll(text, &end, 10);
-	if (end == text || number == G_MAXINT64 || number == G_MININT64)
-		return false;
-	if (number == 0 && *end == '\0') {
-		*value = 0; /* 0 needs no unit */
+	if (**at != '.')
 		return true;
+
+	size_t n = strspn(++*at, G_CSET_DIGITS);
+
+	/* In many countries 1.500 is 1500. */
+	if (n == 0 || n > MAX_DECIMALS || (n == 3 && number->whole > 0))
+		return false;
+	for (; n > 0; n--, (*at)++) {
+		number->fraction = number->fraction * 10 + (**at - '0');
+		number->scale *= 10;
 	}
-	for (size_t i = 0; i < n_units; i++)
-		if (g_str_equal(end, units[i].name))
-			return !__builtin_mul_overflow(number, units[i].factor, value);
-	return false;
+	return true;
+}
+
+static const Unit *
+read_unit(const char **at, const Unit *units)
+{
+	const char      *start = *at + strspn(*at, " ");
+	g_autofree char *word = g_strndup(start, strspn(start, G_CSET_a_2_z G_CSET_A_2_Z));
+
+	for (; units->name != NULL; units++) {
+		g_auto(GStrv) names = g_strsplit(units->name, " ", -1);
+
+		if (g_strv_contains((const char *const *) names, word)) {
+			*at = start + strlen(word);
+			return units;
+		}
+	}
+	return NULL;
+}
+
+/* It rounds down, but never to 0, which often means no limit. */
+static bool
+add_product(int64_t *sum, const Number *number, int64_t factor)
+{
+	int64_t product;
+
+	return !__builtin_mul_overflow(number->whole, factor, &product) &&
+	       !__builtin_add_overflow(product, number->fraction * factor / number->scale,
+	                               &product) &&
+	       (product > 0 || number->fraction == 0) &&
+	       !__builtin_add_overflow(*sum, product, sum);
+}
+
+static bool
+parse_int(const char *text, int64_t *value)
+{
+	const char *at = text + (*text == '-');
+
+	if (!read_digits(&at, value) || *at != '\0')
+		return false;
+	*value = *text == '-' ? -*value : *value;
+	return true;
+}
+
+static bool
+parse_size(const char *at, int64_t *value)
+{
+	Number      number;
+	const Unit *unit;
+
+	if (*at != '-' && parse_int(at, value))
+		return true;
+	*value = 0;
+	return read_number(&at, &number) && (unit = read_unit(&at, size_words)) != NULL &&
+	       *at == '\0' && add_product(value, &number, unit->factor);
+}
+
+/* Each unit is smaller than the one before it: 1h30m. */
+static bool
+parse_duration(const char *at, int64_t *value)
+{
+	if (*at != '-' && parse_int(at, value))
+		return *value == 0; /* 0 needs no unit */
+	*value = 0;
+	for (const Unit *unit = duration_words;; unit++) {
+		Number number;
+
+		if (!read_number(&at, &number) || (unit = read_unit(&at, unit)) == NULL ||
+		    !add_product(value, &number, unit->factor))
+			return false;
+		if (*at == '\0')
+			return true;
+		at += strspn(at, " ");
+	}
 }
 
 bool
 value_parse(VmqOptionType type, const char *text, int64_t *value, const char **advice)
 {
-	static const Unit plain[] = {{"", 1}};
-
 	switch (type) {
 	case VMQ_OPTION_BOOL:
 		*advice = "write true or false";
 		return parse_bool(text, value);
 	case VMQ_OPTION_INT:
 		*advice = "write a whole number";
-		return parse_number(text, plain, 1, value);
+		return parse_int(text, value);
 	case VMQ_OPTION_DURATION:
 		*advice = "write a number with a unit: 250ms, 30s, 5m, 24h, 7d";
-		return *text != '-' &&
-		       parse_number(text, durations, G_N_ELEMENTS(durations), value);
+		return parse_duration(text, value);
 	case VMQ_OPTION_SIZE:
 		*advice = "write a number of bytes, or one with a unit: 512, 64KiB, 1MiB, 2GiB";
-		return *text != '-' && parse_number(text, sizes, G_N_ELEMENTS(sizes), value);
+		return parse_size(text, value);
 	case VMQ_OPTION_STRING:
 	case VMQ_OPTION_ADDRESS:
 	case VMQ_OPTION_ENUM:
@@ -129,7 +245,7 @@ char *
 value_format(VmqOptionType type, int64_t value)
 {
 	const Unit *units = type == VMQ_OPTION_DURATION ? durations : sizes;
-	size_t      n = type == VMQ_OPTION_DURATION ? G_N_ELEMENTS(durations) : 3;
+	size_t      n = type == VMQ_OPTION_DURATION ? G_N_ELEMENTS(durations) : G_N_ELEMENTS(sizes);
 
 	if (type != VMQ_OPTION_DURATION && type != VMQ_OPTION_SIZE)
 		n = 0;
@@ -159,7 +275,8 @@ distance(const char *a, const char *b)
 
 		now[0] = i;
 		for (unsigned j = 1; j <= m; j++) {
-			unsigned change = last[j - 1] + (a[i - 1] != b[j - 1]);
+			unsigned change = last[j - 1] +
+			                  (g_ascii_tolower(a[i - 1]) != g_ascii_tolower(b[j - 1]));
 
 			now[j] = MIN(MIN(last[j], now[j - 1]) + 1, change);
 			if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
@@ -186,4 +303,12 @@ value_nearest(const char *word, const char *const *words)
 		}
 	}
 	return nearest;
+}
+
+bool
+vmq_parse_duration(const char *text, int64_t *ms)
+{
+	const char *advice;
+
+	return value_parse(VMQ_OPTION_DURATION, text, ms, &advice);
 }

@@ -2,6 +2,10 @@
 /* yaml.c - reads YAML into a configuration tree */
 #include "conf/yaml.h"
 
+#include "conf/doubt.h"
+
+#include <vibemq/text.h>
+
 #include <string.h>
 #include <yaml.h>
 
@@ -12,6 +16,8 @@ typedef struct {
 	size_t        size;
 	const char   *file;
 	unsigned      depth, n_nodes;
+	const char   *cursor;          /* in `text`, which is valid UTF-8 up to there */
+	size_t        n_before_cursor; /* characters, as libyaml counts them */
 } Reader;
 
 static NodePlace
@@ -93,6 +99,37 @@ explain(const Reader *reader, const char *line)
 	return NULL;
 }
 
+/* libyaml may notice some lines later that a space is none, or that a comment has taken a bracket. */
+static bool
+explain_earlier(const Reader *reader, NodePlace place, GError **error)
+{
+	unsigned first = reader->parser.context != NULL
+	                         ? (unsigned) reader->parser.context_mark.line + 1
+	                         : place.line;
+	unsigned numbers[] = {place.line - 1, place.line, first};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(numbers) && reader->parser.error != YAML_READER_ERROR;
+	     i++) {
+		g_autofree char *line =
+			numbers[i] > 0 ? copy_line(reader, numbers[i]) : g_strdup("");
+		VmqBytes    code = {(const uint8_t *) line, strcspn(line, "#\r")};
+		const char *odd = vmq_text_find_invisible(code);
+
+		if (odd != NULL)
+			node_set_error((NodePlace){place.file, numbers[i], 1}, error,
+			               "there is %s in this line: write a plain space instead",
+			               odd);
+		else if (g_regex_match_simple("^[^#]*[[,:]\\s*#\\s*[],}]", line, G_REGEX_RAW, 0))
+			node_set_error(
+				(NodePlace){place.file, numbers[i], (unsigned) code.size + 1},
+				error, HASH_NEEDS_QUOTES);
+		else
+			continue;
+		return true;
+	}
+	return false;
+}
+
 static bool
 next_event(Reader *reader, GError **error)
 {
@@ -105,8 +142,14 @@ next_event(Reader *reader, GError **error)
 	g_autofree char *line = copy_line(reader, place.line);
 	const char      *explanation = explain(reader, line);
 
+	if (explain_earlier(reader, place, error))
+		return false;
 	if (explanation != NULL) {
 		node_set_error(place, error, "%s", explanation);
+		return false;
+	}
+	if (reader->parser.error == YAML_READER_ERROR && !g_utf8_validate(line, -1, NULL)) {
+		node_set_error(place, error, "this is not UTF-8: save the file as UTF-8");
 		return false;
 	}
 	node_set_error(place, error, "%s%s%s",
@@ -159,10 +202,24 @@ append_variable(GString *out, const char *inside, size_t size, NodePlace place, 
 	return true;
 }
 
+/* "${POD_IP}:7946" has to work in both families. The first `size` bytes came from a variable. */
+static void
+bracket_ipv6_host(GString *out, size_t size)
+{
+	g_autofree char *host = g_strndup(out->str, size);
+
+	if (out->str[size] == ':' && strchr(host, ':') != NULL && g_hostname_is_ip_address(host) &&
+	    g_ascii_string_to_unsigned(out->str + size + 1, 10, 0, UINT16_MAX, NULL, NULL)) {
+		g_string_insert_c(out, (gssize) size, ']');
+		g_string_prepend_c(out, '[');
+	}
+}
+
 static char *
 substitute(const char *text, NodePlace place, GError **error)
 {
 	g_autoptr(GString) out = g_string_new(NULL);
+	size_t first_size = 0; /* of the variable with which the text begins */
 
 	for (const char *at = text; *at != '\0'; at++) {
 		const char *end = at[0] == '$' && at[1] == '{' ? strchr(at, '}') : NULL;
@@ -178,6 +235,8 @@ substitute(const char *text, NodePlace place, GError **error)
 			}
 			if (!append_variable(out, at + 2, (size_t) (end - at - 2), place, error))
 				return NULL;
+			if (at == text)
+				first_size = out->len;
 			at = end;
 		} else {
 			g_string_append_c(out, *at);
@@ -193,6 +252,8 @@ substitute(const char *text, NodePlace place, GError **error)
 		               "with its variables replaced, the value is not valid UTF-8");
 		return NULL;
 	}
+	if (first_size > 0)
+		bracket_ipv6_host(out, first_size);
 	return g_string_free(g_steal_pointer(&out), FALSE);
 }
 
@@ -230,7 +291,14 @@ check_event(const Reader *reader, GError **error)
 		node_set_error(place, error, "NUL bytes are not allowed");
 		return false;
 	}
-	return true;
+	if (event->type != YAML_SCALAR_EVENT || event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
+		return true;
+
+	g_autofree char *fault = doubt_find_lookalike((const char *) event->data.scalar.value);
+
+	if (fault != NULL)
+		node_set_error(place, error, "%s", fault);
+	return fault == NULL;
 }
 
 static bool
@@ -242,6 +310,39 @@ is_null(const yaml_event_t *event)
 	       (*text == '\0' || g_str_equal(text, "~") || g_str_equal(text, "null"));
 }
 
+/* What follows the current event in its line, after spaces. Events come in the order of the text. */
+static const char *
+find_rest(Reader *reader)
+{
+	const char *end = reader->text + reader->size, *rest;
+
+	for (; reader->n_before_cursor < reader->event.end_mark.index && reader->cursor < end;
+	     reader->n_before_cursor++)
+		reader->cursor = g_utf8_next_char(reader->cursor);
+	rest = MIN(reader->cursor, end);
+	return rest + strspn(rest, " \t");
+}
+
+/* A "#" with nothing to say was not meant as a comment. */
+static bool
+is_bare_hash(const char *rest)
+{
+	return rest[0] == '#' && rest[1] != '#' &&
+	       strchr("\n#,", rest[1 + strspn(rest + 1, " \t")]) != NULL;
+}
+
+/* "deny: #" has no value. */
+static VmqConf *
+read_null(Reader *reader, NodePlace place)
+{
+	const char *rest = reader->event.data.scalar.length == 0 ? find_rest(reader) : "";
+	VmqConf    *node = node_new_scalar(NULL, place);
+
+	node->is_cut = *rest == '#';
+	node->has_bare_hash = is_bare_hash(rest);
+	return node;
+}
+
 static VmqConf *
 read_scalar(Reader *reader, GError **error)
 {
@@ -249,7 +350,7 @@ read_scalar(Reader *reader, GError **error)
 	NodePlace     place = place_of(reader, event->start_mark);
 
 	if (is_null(event))
-		return node_new_scalar(NULL, place);
+		return read_null(reader, place);
 
 	g_autofree char *text = substitute((const char *) event->data.scalar.value, place, error);
 
@@ -257,9 +358,12 @@ read_scalar(Reader *reader, GError **error)
 		return NULL;
 
 	/* Without VAR, "key: ${VAR:-}" is the same as "key:". */
-	bool is_empty = *text == '\0' && event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+	bool     is_plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+	VmqConf *node = node_new_scalar(*text == '\0' && is_plain ? NULL : text, place);
 
-	return node_new_scalar(is_empty ? NULL : text, place);
+	node->is_plain = is_plain;
+	node->has_bare_hash = is_plain && is_bare_hash(find_rest(reader));
+	return node;
 }
 
 /* Reads a key and its value. The current event is the key. */
@@ -382,16 +486,26 @@ read_document(Reader *reader, GError **error)
 VmqConf *
 yaml_read(const char *text, size_t size, const char *file, GError **error)
 {
-	Reader reader = {.text = size > 0 ? text : "", .size = size, .file = g_intern_string(file)};
+	g_autoptr(GError) fault = NULL;
+	g_autoptr(VmqText) clean = vmq_text_new((VmqBytes){(const uint8_t *) text, size}, file,
+	                                        VMQ_TEXT_PLAIN, &fault);
+	Reader reader = {.file = g_intern_string(file)};
 
 	if (size > YAML_MAX_BYTES) {
 		node_set_error((NodePlace){reader.file, 0, 0}, error,
 		               "the file has more than %d bytes", YAML_MAX_BYTES);
 		return NULL;
 	}
+	if (clean == NULL) {
+		g_set_error_literal(error, CONF_ERROR, 0, fault->message);
+		return NULL;
+	}
+	reader.text = reader.cursor = (const char *) vmq_text_get(clean).data;
+	reader.size = vmq_text_get(clean).size;
 	if (!yaml_parser_initialize(&reader.parser))
 		g_error("out of memory");
-	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) reader.text, size);
+	yaml_parser_set_input_string(&reader.parser, (const unsigned char *) reader.text,
+	                             reader.size);
 
 	VmqConf *root = read_document(&reader, error);
 

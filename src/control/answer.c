@@ -30,6 +30,19 @@ answer_clear(VmqAnswer *answer)
 	answer->text = NULL;
 }
 
+VmqBytes
+answer_find_error(VmqBytes lines)
+{
+	const uint8_t *end = lines.size > 0 ? memrchr(lines.data, '\n', lines.size - 1) : NULL;
+
+	if (end != NULL)
+		lines = (VmqBytes){end + 1, lines.size - (size_t) (end + 1 - lines.data)};
+	if (lines.size < strlen(VMQ_ANSWER_ERROR) ||
+	    memcmp(lines.data, VMQ_ANSWER_ERROR, strlen(VMQ_ANSWER_ERROR)) != 0)
+		return (VmqBytes){0};
+	return lines;
+}
+
 bool
 vmq_answer_is_full(const VmqAnswer *answer)
 {

@@ -22,3 +22,6 @@ void answer_begin(VmqAnswer *answer, const char *node);
 /* Ends the last line. The text belongs to the answer. */
 VmqBytes answer_end(VmqAnswer *answer);
 void     answer_clear(VmqAnswer *answer);
+
+/* The error in a part of one node's answer, which can only be its last line; empty: none. */
+VmqBytes answer_find_error(VmqBytes lines);

@@ -7,12 +7,16 @@
  */
 #include "control/commands.h"
 
+#include "control/audit.h"
 #include "core/core.h"
 
 #include <vibemq/loop.h>
 
 /* How long a command that has nothing new waits until it is called again. */
 #define LATER_MS 100
+
+/* The same for one that changes something, and waits for a disk: scripts give many of these. */
+#define CHANGE_LATER_MS 3
 
 typedef struct {
 	VmqAsk *ask;
@@ -27,6 +31,10 @@ struct VmqAsk {
 	VmqRequest   request;
 	GPtrArray   *sources;
 	unsigned     n_left; /* sources that are not done */
+	Audit       *audit;  /* NULL: nothing is to be logged, or nothing more */
+
+	/* Errors are held back as long as all nodes may refuse the request. NULL: some node has not. */
+	GByteArray *held;
 
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
@@ -65,7 +73,22 @@ take_wanted(VmqAsk *ask, VmqBytes lines)
 	return (VmqBytes){lines.data, size};
 }
 
-/* The caller of this function may have freed `ask` when it returns. */
+/* The caller of these two functions may have freed `ask` when they return. */
+static void
+pass_on(VmqAsk *ask, VmqBytes lines, bool has_ended)
+{
+	g_autoptr(GByteArray) held = g_steal_pointer(&ask->held);
+
+	if (held != NULL && held->len > 0) {
+		g_byte_array_append(held, lines.data, (guint) lines.size);
+		lines = (VmqBytes){held->data, held->len};
+	}
+	if (has_ended)
+		audit_end(g_steal_pointer(&ask->audit), ask->n_left == 0);
+	if (lines.size > 0 || has_ended)
+		ask->on_lines(ask, lines, has_ended, ask->data);
+}
+
 static void
 deliver(Source *source, VmqBytes lines, bool is_last)
 {
@@ -73,6 +96,7 @@ deliver(Source *source, VmqBytes lines, bool is_last)
 
 	if (ask->request.n_lines == 0) /* the answer has ended */
 		return;
+	audit_take(ask->audit, lines, is_last);
 	lines = take_wanted(ask, lines);
 	source->waits = !is_last;
 	source->is_done = is_last;
@@ -80,8 +104,10 @@ deliver(Source *source, VmqBytes lines, bool is_last)
 
 	bool has_ended = ask->n_left == 0 || ask->request.n_lines == 0;
 
-	if (lines.size > 0 || has_ended)
-		ask->on_lines(ask, lines, has_ended, ask->data);
+	if (ask->held != NULL && !has_ended && answer_find_error(lines).size == lines.size)
+		g_byte_array_append(ask->held, lines.data, (guint) lines.size);
+	else
+		pass_on(ask, lines, has_ended);
 }
 
 /* Frees what the command keeps for the worker. */
@@ -102,6 +128,7 @@ destroy(VmqAsk *ask)
 	answer_clear(&ask->answer);
 	request_clear(&ask->request);
 	g_ptr_array_unref(ask->sources);
+	g_clear_pointer(&ask->held, g_byte_array_unref);
 	g_free(ask);
 }
 
@@ -152,12 +179,14 @@ on_part(void *data)
 		end_worker(ask);
 		ask->worker++;
 	}
-	if (lines.size > 0 || is_last)
+	if (lines.size > 0 || is_last) {
 		deliver(ask->sources->pdata[0], lines, is_last);
-	else if (ask->state == VMQ_ANSWER_LATER)
-		vmq_timer_set(ask->later, LATER_MS);
-	else
+	} else if (ask->state == VMQ_ANSWER_LATER) {
+		vmq_timer_set(ask->later, ask->request.changes ? CHANGE_LATER_MS : LATER_MS);
+		pass_on(ask, lines, false); /* a trace may be silent for ever */
+	} else {
 		start_part(ask);
+	}
 }
 
 /* On the worker that makes the part. Control does not touch `ask` meanwhile, but for is_freed. */
@@ -224,17 +253,36 @@ is_this_node(const char *name)
 	return core.node_id != NULL && g_str_equal(name, core.node_id);
 }
 
-/* Whether the command may run, and this node is one of those that do so. */
+/* If the command may not run, the answer has an error. */
 static bool
-runs_here(VmqAsk *ask, unsigned flags)
+is_allowed(VmqAsk *ask, unsigned flags)
 {
 	const VmqRequest *request = &ask->request;
 
+	/* For what another node passes on, that node has decided this. */
+	if (request->command->command->flags & VMQ_COMMAND_INTERNAL &&
+	    !(flags & (VMQ_ASK_INTERNAL | VMQ_ASK_ONLY_HERE))) {
+		vmq_answer_error(&ask->answer, "%s runs only at the control socket",
+		                 request->command->command->name);
+		return false;
+	}
 	if (!(flags & VMQ_ASK_MAY_CHANGE) && request->changes) {
 		vmq_answer_error(&ask->answer, "%s changes something, which is not allowed here",
 		                 request->command->command->name);
 		return false;
 	}
+	if (!(flags & (VMQ_ASK_PAYLOADS | VMQ_ASK_ONLY_HERE)) &&
+	    vmq_request_get(request, VMQ_ARGUMENT_VALUES) != NULL) {
+		vmq_answer_error(&ask->answer,
+		                 VMQ_ARGUMENT_VALUES " shows payloads, which is not allowed here");
+		return false;
+	}
+	return true;
+}
+
+static bool
+runs_here(const VmqRequest *request, unsigned flags)
+{
 	return flags & VMQ_ASK_ONLY_HERE || request->node == NULL || is_this_node(request->node);
 }
 
@@ -263,6 +311,13 @@ free_source(void *data)
 VmqAsk *
 vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags, VmqLinesFunc on_lines, void *data)
 {
+	return vmq_ask_new_by(host, NULL, request, flags, on_lines, data);
+}
+
+VmqAsk *
+vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
+               VmqLinesFunc on_lines, void *data)
+{
 	VmqAsk *ask = g_new0(VmqAsk, 1);
 
 	(void) host;
@@ -270,17 +325,24 @@ vmq_ask_new(VmqHost *host, VmqBytes request, unsigned flags, VmqLinesFunc on_lin
 	ask->data = data;
 	ask->sources = g_ptr_array_new_with_free_func(free_source);
 	ask->later = vmq_timer_new(start_part, ask);
+	ask->held = g_byte_array_new();
 	answer_begin(&ask->answer, core.node_id);
 
-	bool is_valid = request_read(&ask->request, request, &ask->answer);
+	bool is_valid =
+		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
 
-	if (is_valid && runs_here(ask, flags)) {
+	if (who != NULL && ask->request.changes &&
+	    !(ask->request.command->command->flags & VMQ_COMMAND_INTERNAL))
+		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);
+	if (is_valid)
+		audit_begin(ask->audit);
+	if (is_valid && runs_here(&ask->request, flags)) {
 		add_source(ask);
 		ask_others(ask, request, flags);
 		start_part(ask);
 		return ask;
 	}
-	if (is_valid && ask->answer.text->len == 0)
+	if (is_valid)
 		ask_others(ask, request, flags);
 	if (ask->n_left > 0)
 		return ask;
@@ -317,6 +379,7 @@ vmq_ask_free(VmqAsk *ask)
 {
 	if (ask == NULL)
 		return;
+	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
 	g_ptr_array_set_size(ask->sources, 0);
 	ask->is_freed = true;

@@ -4,6 +4,8 @@
 
 #include "core/client.h"
 #include "core/core.h"
+#include "net/recent.h"
+#include "net/subnet.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -38,6 +40,26 @@ is_like(const char *text, const char *pattern)
 	return pattern == NULL || g_pattern_match_simple(pattern, text);
 }
 
+/* Reads the argument "address". False: it is wrong, and the answer says so. */
+static bool
+read_network(const VmqRequest *request, VmqAnswer *answer, Subnet *network)
+{
+	const char *text = vmq_request_get(request, "address");
+	g_autoptr(GError) error = NULL;
+
+	if (text == NULL || subnet_parse(text, network, &error))
+		return true;
+	vmq_answer_error(answer, "address: %s", error->message);
+	return false;
+}
+
+static bool
+is_from(const SessionInfo *info, const VmqRequest *request, const Subnet *network)
+{
+	return vmq_request_get(request, "address") == NULL ||
+	       (info->client != NULL && subnet_contains(network, info->client->address));
+}
+
 void
 clients_put(VmqAnswer *answer, const char *type, const SessionInfo *info)
 {
@@ -69,9 +91,13 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 {
 	const char *pattern = vmq_request_get(request, "client"),
 		   *queued = vmq_request_get(request, "queued");
+	const char *user = vmq_request_get(request, "user");
 	guint64     least = 0;
+	Subnet      network;
 
 	(void) unused;
+	if (!read_network(request, answer, &network))
+		return VMQ_ANSWER_DONE;
 	if (queued != NULL &&
 	    !g_ascii_string_to_unsigned(queued, 10, 0, UINT32_MAX, &least, NULL)) {
 		vmq_answer_error(answer, "queued: \"%s\" is not a number of messages", queued);
@@ -85,7 +111,10 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 
 		SessionInfo info = session_inspect(session);
 
-		if (info.n_queued >= least && is_like(info.owner.client_id, pattern))
+		if (info.n_queued >= least && is_like(info.owner.client_id, pattern) &&
+		    (user == NULL ||
+		     (info.owner.username != NULL && is_like(info.owner.username, user))) &&
+		    is_from(&info, request, &network))
 			clients_put(answer, "client", &info);
 	}
 	return VMQ_ANSWER_MORE;
@@ -210,6 +239,25 @@ put_drops(VmqAnswer *answer, const Session *session)
 }
 
 static void
+put_connections(VmqAnswer *answer, const char *client_id)
+{
+	g_autoptr(GPtrArray) ends = g_ptr_array_new();
+
+	recent_collect(client_id, ends);
+	for (unsigned i = 0; i < ends->len; i++) {
+		const RecentEnd *end = ends->pdata[i];
+
+		vmq_answer_line(answer, "connection");
+		vmq_answer_number(answer, "ago_s", (vmq_now_ms() - end->at_ms) / 1000);
+		if (end->lasted_ms >= 0)
+			vmq_answer_number(answer, "lasted_s", end->lasted_ms / 1000);
+		vmq_answer_text(answer, "address", end->address);
+		vmq_answer_text(answer, "user", end->username);
+		vmq_answer_text(answer, "why", end->why);
+	}
+}
+
+static void
 put_details(VmqAnswer *answer, const Session *session)
 {
 	const Limits *limits = core_limits();
@@ -237,8 +285,10 @@ run_client(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	const Session *session = sessions_next_of(vmq_request_get(request, "client"), &next);
 
 	(void) unused;
-	if (session == NULL)
+	if (session == NULL) {
+		put_connections(answer, vmq_request_get(request, "client"));
 		return VMQ_ANSWER_DONE;
+	}
 	if (begin_session(progress, session))
 		put_details(answer, session);
 	if (put_subscriptions(answer, session, NULL, progress)) {
@@ -248,16 +298,11 @@ run_client(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	return VMQ_ANSWER_MORE;
 }
 
-static VmqAnswerState
-run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+/* ---- kick ---- */
+
+static void
+kick(VmqAnswer *answer, Session *session, bool ends)
 {
-	Session *session = sessions_next_of(vmq_request_get(request, "client"), position);
-	bool     ends = vmq_request_get(request, "end_session") != NULL;
-
-	(void) unused;
-	if (session == NULL)
-		return VMQ_ANSWER_DONE;
-
 	SessionInfo info = session_inspect(session);
 
 	vmq_answer_line(answer, "kicked");
@@ -267,7 +312,74 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	vmq_info("control", "client=%s: an operator has closed its connection%s",
 	         info.owner.client_id, ends ? " and ended its session" : "");
 	session_kick(session, ends);
+}
+
+/* Closing a connection costs as much as looking at so many. */
+#define LOOKS_PER_KICK 20
+
+static VmqAnswerState
+run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const char *client = vmq_request_get(request, "client");
+	const char *user = vmq_request_get(request, "user");
+	bool        ends = vmq_request_get(request, "end_session") != NULL;
+	Subnet      network;
+
+	(void) unused;
+	if (client == NULL && user == NULL && vmq_request_get(request, "address") == NULL) {
+		vmq_answer_error(answer, "kick needs the argument client, user or address");
+		return VMQ_ANSWER_DONE;
+	}
+	if (!read_network(request, answer, &network))
+		return VMQ_ANSWER_DONE;
+	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+		Session *session = client != NULL ? sessions_next_of(client, position)
+		                                  : sessions_next(position);
+
+		if (session == NULL)
+			return VMQ_ANSWER_DONE;
+
+		SessionInfo info = session_inspect(session);
+
+		if ((user != NULL && g_strcmp0(info.owner.username, user) != 0) ||
+		    !is_from(&info, request, &network) ||
+		    (client == NULL && info.client == NULL && !ends))
+			continue;
+		kick(answer, session, ends);
+		i += LOOKS_PER_KICK;
+	}
 	return VMQ_ANSWER_MORE;
+}
+
+/* ---- clients that connect again and again ---- */
+
+static void
+put_flapping(const Flapping *flapping, void *answer)
+{
+	if (vmq_answer_is_full(answer))
+		return;
+	vmq_answer_line(answer, "flapping");
+	vmq_answer_text(answer, "client", flapping->client_id);
+	vmq_answer_text(answer, "address", flapping->address);
+	vmq_answer_number(answer, "connects", flapping->n_connects);
+	vmq_answer_number(answer, "window_s", core_limits()->flapping_window_ms / 1000);
+	vmq_answer_text(answer, "why", flapping->last->why);
+}
+
+void
+clients_put_flapping(VmqAnswer *answer)
+{
+	recent_foreach_flapping(put_flapping, answer);
+}
+
+static VmqAnswerState
+run_flapping(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	(void) unused;
+	(void) request;
+	(void) position;
+	clients_put_flapping(answer);
+	return VMQ_ANSWER_DONE;
 }
 
 /* ---- the table ---- */
@@ -281,6 +393,11 @@ static const VmqArgument arguments_of_clients[] = {
 	{.name = "queued",
          .value = "NUMBER",
          .help = "only clients for which at least this many messages are queued"},
+	{.name = "user", .value = "PATTERN", .help = "only clients whose user name is like this"},
+	{.name = "address",
+         .value = "NETWORK",
+         .help = "only clients that are connected from this IP address, or a network like "
+                 "10.0.0.0/8"},
 	{.name = NULL},
 };
 
@@ -294,11 +411,11 @@ static const VmqArgument arguments_of_client[] = {
 };
 
 static const VmqArgument arguments_of_kick[] = {
-	{.name = "client",
-         .value = "ID",
-         .is_first = true,
-         .is_required = true,
-         .help = "the client identifier"},
+	{.name = "client", .value = "ID", .is_first = true, .help = "the client identifier"},
+	{.name = "user", .value = "NAME", .help = "all clients with this user name"},
+	{.name = "address",
+         .value = "NETWORK",
+         .help = "all clients from this IP address, or a network like 10.0.0.0/8"},
 	{.name = "end_session",
          .help = "end the session, too: its subscriptions and messages are lost"},
 	{.name = NULL},
@@ -320,16 +437,20 @@ const VmqCommand clients_commands[] = {
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_clients},
 	{.name = "client",
-         .help = "tells everything about one client, and which messages it did not get",
+         .help = "tells everything about one client: its last connections, and what it did not get",
          .arguments = arguments_of_client,
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_RECORD,
          .run = run_client,
          .end = end_progress},
 	{.name = "kick",
-         .help = "closes the connection of a client",
+         .help = "closes the connections of a client, a user or a network",
          .arguments = arguments_of_kick,
          .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES,
          .run = run_kick},
+	{.name = "flapping",
+         .help = "lists the clients that connect again and again",
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_flapping},
 	{.name = "subscriptions",
          .help = "lists subscriptions",
          .arguments = arguments_of_subscriptions,

@@ -40,6 +40,8 @@ commands_find(const char *name)
 static void
 put_command(VmqAnswer *answer, const VmqCommand *command)
 {
+	if (command->flags & VMQ_COMMAND_INTERNAL)
+		return;
 	vmq_answer_line(answer, "command");
 	vmq_answer_text(answer, "command", command->name);
 	vmq_answer_text(answer, "help", command->help);
@@ -97,16 +99,30 @@ read_value(JsonNode *node)
 	return g_strdup(json_node_get_string(node));
 }
 
-/* The parser calls itself for each level. A request has one, and few of its texts have brackets. */
+/* The parser calls itself for each level. A request has one. */
 #define MAX_BRACKETS 1000
 
+/* The parser also knows comments and single quotes. From the first of these, all brackets count. */
 static bool
 may_be_nested(VmqBytes json)
 {
+	enum { BETWEEN_TEXTS, IN_TEXT, ESCAPED, UNKNOWN } place = BETWEEN_TEXTS;
 	unsigned n = 0;
 
-	for (size_t i = 0; i < json.size; i++)
-		n += json.data[i] == '[' || json.data[i] == '{';
+	for (size_t i = 0; i < json.size; i++) {
+		uint8_t c = json.data[i];
+
+		if (place == ESCAPED)
+			place = IN_TEXT;
+		else if (place == IN_TEXT)
+			place = c == '\\' ? ESCAPED : c == '"' ? BETWEEN_TEXTS : IN_TEXT;
+		else if (c == '[' || c == '{')
+			n++;
+		else if (c == '\'' || c == '/' || c == '#')
+			place = UNKNOWN;
+		else if (c == '"' && place == BETWEEN_TEXTS)
+			place = IN_TEXT;
+	}
 	return n > MAX_BRACKETS;
 }
 
@@ -156,6 +172,16 @@ is_off(gpointer name, gpointer value, gpointer command)
 	return argument != NULL && argument->value == NULL && g_str_equal(value, "false");
 }
 
+/* Commands only ask whether a switch is there, so "force=0" must not reach them. */
+static bool
+is_on(const char *value)
+{
+	static const char *const words[] = {"true", "1", "yes", "on", NULL};
+	g_autofree char         *word = g_ascii_strdown(value, -1);
+
+	return g_strv_contains(words, word);
+}
+
 static bool
 check_arguments(VmqRequest *request, VmqAnswer *answer)
 {
@@ -163,7 +189,6 @@ check_arguments(VmqRequest *request, VmqAnswer *answer)
 	GHashTableIter    iter;
 	gpointer          name, value;
 
-	request->changes = command->flags & VMQ_COMMAND_CHANGES;
 	g_hash_table_foreach_remove(request->values, is_off, (gpointer) command);
 	g_hash_table_iter_init(&iter, request->values);
 	while (g_hash_table_iter_next(&iter, &name, &value)) {
@@ -171,6 +196,11 @@ check_arguments(VmqRequest *request, VmqAnswer *answer)
 
 		if (argument == NULL) {
 			vmq_answer_error(answer, "%s has no argument %s", command->name,
+			                 (char *) name);
+			return false;
+		}
+		if (argument->value == NULL && !is_on(value)) {
+			vmq_answer_error(answer, "%s is a switch: write true or false",
 			                 (char *) name);
 			return false;
 		}
@@ -228,6 +258,8 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 	name = take(request, "command");
 	request->node = take(request, NODE);
 	request->command = name != NULL ? commands_find(name) : NULL;
+	request->changes =
+		request->command != NULL && request->command->command->flags & VMQ_COMMAND_CHANGES;
 	if (request->command != NULL)
 		return read_limit(request, answer) && check_arguments(request, answer);
 	if (name == NULL)
@@ -241,5 +273,6 @@ void
 request_clear(VmqRequest *request)
 {
 	g_free((char *) request->node);
+	g_clear_pointer(&request->carried, g_bytes_unref);
 	g_clear_pointer(&request->values, g_hash_table_unref);
 }

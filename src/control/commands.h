@@ -26,6 +26,7 @@ struct VmqRequest {
 	bool           changes; /* it may change something */
 	const char    *node;    /* which shall answer; NULL: the command decides */
 	uint64_t       n_lines; /* the most that are wanted */
+	GBytes        *carried; /* what the command leaves for its calls on later workers */
 };
 
 /*

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* socket.c - the socket at which operators give commands */
+#include "control/backup.h"
+#include "control/banning.h"
 #include "control/clients.h"
 #include "control/commands.h"
 #include "control/control.h"
+#include "control/find.h"
 #include "control/history.h"
+#include "control/live.h"
 #include "control/messages.h"
+#include "control/restore.h"
+#include "control/publisher.h"
 #include "control/top.h"
+#include "control/topics.h"
 #include "control/watch.h"
 #include "control/why.h"
 #include "net/acceptor.h"
@@ -104,8 +111,9 @@ on_bytes(void *data, VmqBytes bytes)
 
 	size_t size = (size_t) (end - bytes.data);
 
-	caller->ask = vmq_ask_new(NULL, (VmqBytes){bytes.data, size}, VMQ_ASK_MAY_CHANGE, on_lines,
-	                          caller);
+	caller->ask = vmq_ask_new_by(
+		NULL, vmq_stream_get_address(caller->stream), (VmqBytes){bytes.data, size},
+		VMQ_ASK_MAY_CHANGE | VMQ_ASK_PAYLOADS | VMQ_ASK_INTERNAL, on_lines, caller);
 	return size + 1;
 }
 
@@ -137,9 +145,16 @@ void
 control_start(void)
 {
 	vmq_commands_add(NULL, clients_commands, NULL);
+	vmq_commands_add(NULL, find_commands, NULL);
+	banning_start();
 	vmq_commands_add(NULL, messages_commands, NULL);
+	vmq_commands_add(NULL, topics_commands, NULL);
+	live_start();
+	vmq_commands_add(NULL, publisher_commands, NULL);
 	vmq_commands_add(NULL, why_commands, NULL);
 	vmq_commands_add(NULL, watch_commands, NULL);
+	vmq_commands_add(NULL, backup_commands, NULL);
+	vmq_commands_add(NULL, restore_commands, NULL);
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
 	history_start();
@@ -163,6 +178,8 @@ void
 control_stop(void)
 {
 	history_stop();
+	restore_stop();
+	live_stop();
 	if (control.acceptor == NULL)
 		return;
 	g_clear_pointer(&control.acceptor, vmq_acceptor_free);

@@ -103,6 +103,7 @@ run_top(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *po
 		if (session == NULL) {
 			put_ranks(answer, "queue", top->queues);
 			put_ranks(answer, "busy", top->rates);
+			clients_put_flapping(answer);
 			return VMQ_ANSWER_DONE;
 		}
 		rank(top->queues, session_inspect(session).n_queued, session_addr(session));

@@ -3,14 +3,22 @@
  * why.c - would a client get a message, and if not, why?
  *
  * The checks are those that a message goes through, in the same order. Each is a line of the answer, and
- * the last line is the result. A client may have any number of subscriptions, so they are compared with the
- * topic in parts.
+ * the last line is the result. It is "good" only if the client gets every such message, and "maybe"
+ * if that depends on something that the operator has not said, or on the turns of a shared group.
+ * A client may have any number of subscriptions, so they are compared with the topic in parts.
  */
 #include "control/why.h"
 
+#include "control/commands.h"
+#include "control/hold.h"
+#include "control/messages.h"
+#include "control/publisher.h"
+#include "control/similar.h"
 #include "core/core.h"
 #include "core/hooks.h"
+#include "route/router.h"
 #include "session/inspect.h"
+#include "session/rights.h"
 
 #include <vibemq/loop.h>
 
@@ -19,28 +27,46 @@
 /* The most subscriptions that are compared for one part: about a millisecond. */
 #define COMPARE_AT_ONCE 100
 
-/* Longer filters are not looked at for slips. */
-#define MAX_SIMILAR 200
+/* In place of a QoS: the operator has named none. */
+#define ANY_QOS 3
+
+typedef enum { GRADE_BAD, GRADE_MAYBE, GRADE_GOOD } Grade;
+
+/* What happens to a message. The text follows "a message would be", and is static. */
+typedef struct {
+	Grade       grade;
+	const char *text;
+} Outcome;
 
 /* What is asked about a session of the client. */
 typedef struct {
-	uint64_t position; /* of this session, as for sessions_next_of() */
-	VmqAddr  session;
-	char    *topic;  /* with the mount point of the client */
-	char    *filter; /* the last one that was compared; NULL: none */
+	const VmqRequest *request;
+	const Publisher  *publisher; /* NULL: the operator has named none */
+	uint8_t           published_qos;
+	uint64_t          position;      /* of this session, as for sessions_next_of() */
+	bool              has_receivers; /* a session was found */
+	Grade             best;          /* of their results */
+
+	VmqAddr session;
+	char   *topic;   /* as the broker sees it, with a mount point */
+	char   *filter;  /* the last one that was compared; NULL: none */
+	Outcome arrival; /* whether the message comes as far as the subscriptions */
 
 	/* Among the client's subscriptions: */
-	unsigned n_matching;
-	uint8_t  qos;     /* the highest of those */
-	char    *similar; /* a filter that the topic would match but for a slip; NULL: none */
+	Outcome choice;  /* of the best one that matches; without a text: none does */
+	uint8_t qos;     /* the highest of those that are as good */
+	char   *similar; /* a filter that the topic would match but for a slip; NULL: none */
+	char   *wild;    /* one that would match if the topic did not begin with $ */
 } Question;
 
-static void put_check(VmqAnswer *answer, const char *check, bool is_good, const char *format, ...)
+static void put_check(VmqAnswer *answer, const char *check, Grade grade, const char *format, ...)
 	G_GNUC_PRINTF(4, 5);
 
 static void
-put_check(VmqAnswer *answer, const char *check, bool is_good, const char *format, ...)
+put_check(VmqAnswer *answer, const char *check, Grade grade, const char *format, ...)
 {
+	static const char *const names[] = {"bad", "maybe", "good"};
+
 	g_autofree char *detail = NULL;
 	va_list          arguments;
 
@@ -49,126 +75,209 @@ put_check(VmqAnswer *answer, const char *check, bool is_good, const char *format
 	va_end(arguments);
 	vmq_answer_line(answer, "check");
 	vmq_answer_text(answer, "check", check);
-	vmq_answer_text(answer, "result", is_good ? "good" : "bad");
+	vmq_answer_text(answer, "result", names[grade]);
 	vmq_answer_text(answer, "detail", detail);
+}
+
+/* The first of the worst outcomes counts. */
+static void
+worsen(Outcome *outcome, Grade grade, const char *text)
+{
+	if (grade < outcome->grade)
+		*outcome = (Outcome){grade, text};
+}
+
+static const char *
+get_argument(const Question *question, const char *name)
+{
+	return vmq_request_get(question->request, name);
+}
+
+/* ---- the publisher ---- */
+
+/* Such as mosquitto_pub, which has gone when the operator asks. */
+static void
+check_unknown_publisher(Question *question, VmqAnswer *answer)
+{
+	const char *user = get_argument(question, "user"), *trouble = question->publisher->trouble;
+	const char *refusal = publisher_refuse_absent(get_argument(question, "from"),
+	                                              user != NULL && *user != '\0' ? user : NULL,
+	                                              question->topic);
+
+	if (trouble != NULL) {
+		put_check(answer, "publisher", GRADE_MAYBE,
+		          "not found, but one node may have it: %s", trouble);
+		worsen(&question->arrival, GRADE_MAYBE,
+		       "delivered only if the publisher may send it");
+	} else if (user == NULL && hooks_has_authorize()) {
+		put_check(answer, "publisher", GRADE_MAYBE,
+		          "not connected, and has no session; name its user (--user) to have its "
+		          "rights checked");
+		worsen(&question->arrival, GRADE_MAYBE,
+		       "delivered only if the publisher may send it");
+	} else if (refusal != NULL) {
+		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
+		          question->topic, refusal);
+		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
+	} else {
+		put_check(answer, "publisher", GRADE_GOOD,
+		          "not connected, but may publish to %s at a listener without rules or a "
+		          "mount point of its own",
+		          question->topic);
+	}
+}
+
+static void
+check_publisher(Question *question, VmqAnswer *answer)
+{
+	const Publisher *publisher = question->publisher;
+
+	if (publisher->state == PUBLISHER_UNKNOWN) {
+		check_unknown_publisher(question, answer);
+		return;
+	}
+	if (publisher->refusal != NULL) {
+		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
+		          question->topic, publisher->refusal);
+		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
+	} else {
+		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, and may publish to %s",
+		          publisher->state == PUBLISHER_CONNECTED ? "connected" : "has a session",
+		          publisher->node != NULL ? " at " : "",
+		          publisher->node != NULL ? publisher->node : "", question->topic);
+	}
+	if (publisher->n_found > 1) {
+		put_check(answer, "publisher", GRADE_MAYBE,
+		          "%u clients have this identifier, and only one of them was checked",
+		          publisher->n_found);
+		worsen(&question->arrival, GRADE_MAYBE, "delivered if that is the right publisher");
+	}
+}
+
+/* `text` is NULL if the node holds nothing back. */
+static void
+check_hold(Question *question, VmqAnswer *answer, const char *node, const char *text)
+{
+	if (text == NULL)
+		return;
+	put_check(answer, "node", GRADE_BAD, "%s: %s", node != NULL ? node : "the broker", text);
+	worsen(&question->arrival, GRADE_BAD, "held back or refused while that node is on hold");
+}
+
+/* `prefix` is that of the receiver. */
+static void
+check_mount_point(Question *question, VmqAnswer *answer, const char *prefix)
+{
+	const char *given = get_argument(question, "topic");
+
+	if (question->publisher == NULL && topic_is_sys(vmq_bytes(given))) {
+		put_check(answer, "mount point", GRADE_BAD,
+		          "the client only sees topics below %s, and $SYS is not among them",
+		          prefix);
+		worsen(&question->arrival, GRADE_BAD, "out of sight of this client");
+	} else if (question->publisher == NULL) {
+		put_check(answer, "mount point", GRADE_GOOD,
+		          "the client only sees topics below %s, so this is %s for publishers at "
+		          "other "
+		          "listeners%s",
+		          prefix, question->topic,
+		          g_str_has_prefix(given, prefix) ? "; name the topic without the mount "
+		                                            "point, or a publisher (--from)"
+		                                          : "");
+	} else if (g_str_has_prefix(question->topic, prefix) &&
+	           strlen(question->topic) > strlen(prefix)) {
+		put_check(answer, "mount point", GRADE_GOOD, "the client sees %s as %s",
+		          question->topic, question->topic + strlen(prefix));
+	} else {
+		put_check(answer, "mount point", GRADE_BAD,
+		          "the client only sees topics below %s, but the message has the topic %s",
+		          prefix, question->topic);
+		worsen(&question->arrival, GRADE_BAD, "out of sight of this client");
+	}
 }
 
 /* ---- subscriptions ---- */
 
-static bool
-matches(const char *filter, const char *topic)
+/* The order in which members are chosen is that of route/router.h. */
+static Outcome
+choose_member(const Question *question, const char *group, bool is_connected)
 {
-	return vmq_filter_matches(filter, vmq_bytes(topic));
-}
+	const Publisher *publisher = question->publisher;
+	VmqMembers       here = router_count_members(core.router, group);
+	uint64_t         n_elsewhere = router_count_connected_elsewhere(core.router, group);
+	bool             is_placed = publisher != NULL && publisher->state == PUBLISHER_CONNECTED;
+	bool             is_remote = is_placed && g_strcmp0(publisher->node, core.node_id) != 0;
 
-/* Levels of a topic that are longer are not looked at for slips, which would take long. */
-#define MAX_LEVEL 64
-
-/* A slip may add, leave out or replace one character of three, and so many at most. */
-#define MAX_SLIP 2
-
-/* Returns the level at *at, and moves on to the next one; NULL: there is none. */
-static VmqBytes
-take_level(const char **at)
-{
-	const char *end = strchrnul(*at, '/');
-	VmqBytes    level = {(const uint8_t *) *at, (size_t) (end - *at)};
-
-	*at = *end == '/' ? end + 1 : NULL;
-	return level;
-}
-
-/* How many characters must be added, removed or replaced until one level is the other. */
-static unsigned
-count_changes(VmqBytes one, VmqBytes other)
-{
-	unsigned row[MAX_LEVEL + 1];
-
-	if (MAX(one.size, other.size) > MAX_LEVEL)
-		return UINT_MAX;
-	for (unsigned k = 0; k <= other.size; k++)
-		row[k] = k;
-	for (unsigned i = 1; i <= one.size; i++) {
-		unsigned before = row[0];
-
-		row[0] = i;
-		for (unsigned k = 1; k <= other.size; k++) {
-			unsigned replaced = before + (one.data[i - 1] != other.data[k - 1]);
-
-			before = row[k];
-			row[k] = MIN(replaced, MIN(before, row[k - 1]) + 1);
-		}
-	}
-	return row[other.size];
+	if (!is_connected && here.n_connected + n_elsewhere > 0)
+		return (Outcome){GRADE_BAD, "given to a member of the group that is connected"};
+	if (!is_connected)
+		return (Outcome){GRADE_MAYBE,
+		                 "kept for the group, and given to one of its members"};
+	if (is_remote && g_hash_table_contains(publisher->groups, group))
+		return (Outcome){GRADE_BAD,
+		                 "given to a member of the group on the publisher's node, "
+		                 "which prefers its own members"};
+	if (!is_placed && n_elsewhere > 0)
+		return (Outcome){GRADE_MAYBE,
+		                 "given to another member of the group if it is published on that "
+		                 "member's node; name the publisher (--from)"};
+	if (here.n_connected > 1 || (is_remote && n_elsewhere > 0))
+		return (Outcome){GRADE_MAYBE, "given to the members of the group in turn"};
+	return (Outcome){GRADE_GOOD, "given to this member of the group"};
 }
 
 static bool
-is_slip(VmqBytes one, VmqBytes other)
+is_own_message(const Question *question, const SessionInfo *info)
 {
-	return count_changes(one, other) <= MIN(MAX_SLIP, MIN(one.size, other.size) / 3);
-}
-
-/* Whether they would match if one level were written in another way. */
-static bool
-is_misspelt(const char *filter, const char *topic)
-{
-	unsigned n_slips = 0;
-
-	while (filter != NULL && topic != NULL) {
-		VmqBytes wanted = take_level(&filter), level = take_level(&topic);
-
-		if (wanted.size == 1 && *wanted.data == '#')
-			return n_slips > 0;
-		if (wanted.size == 1 && *wanted.data == '+')
-			continue;
-		if (wanted.size == level.size && memcmp(wanted.data, level.data, level.size) == 0)
-			continue;
-		if (n_slips++ > 0 || !is_slip(wanted, level))
-			return false;
-	}
-	return filter == topic && n_slips > 0;
-}
-
-/* Whether they match if one ignores case, a slash in front or at the end, and a slip in a level. */
-static bool
-is_similar(const char *filter, const char *topic)
-{
-	if (strlen(filter) > MAX_SIMILAR || strlen(topic) > MAX_SIMILAR || *topic == '$')
-		return false;
-
-	g_autofree char *wanted = g_ascii_strdown(filter, -1);
-	g_autofree char *small = g_ascii_strdown(topic, -1);
-	g_autofree char *with_slash = g_strconcat("/", small, NULL);
-	g_autofree char *before_slash = g_strconcat(small, "/", NULL);
-
-	return matches(wanted, small) || matches(wanted, with_slash) ||
-	       matches(wanted, before_slash) || (*small == '/' && matches(wanted, small + 1)) ||
-	       is_misspelt(wanted, small);
+	return g_strcmp0(get_argument(question, "from"), info->owner.client_id) == 0 &&
+	       g_strcmp0(question->publisher->mount, publisher_get_prefix(info->owner.mount)) == 0;
 }
 
 static void
-check_filter(Question *question, VmqAnswer *answer, const SubscribeRequest *subscription)
+note_near_miss(Question *question, const char *filter, const char *whole)
+{
+	/* A wildcard at the first level does not match $ [MQTT-4.7.2-1]. */
+	if (question->wild == NULL && *question->topic == '$' && strchr("+#", *filter) != NULL &&
+	    vmq_filter_matches(filter, vmq_bytes(question->topic + strspn(question->topic, "$"))))
+		question->wild = g_strdup(whole);
+	if (question->similar == NULL && similar_matches(filter, question->topic))
+		question->similar = g_strdup(whole);
+}
+
+static void
+check_filter(Question *question, VmqAnswer *answer, const SessionInfo *info,
+             const SubscribeRequest *subscription)
 {
 	size_t      group_size;
 	const char *filter = vmq_filter_strip_share(subscription->filter, &group_size);
+	bool        is_no_local = subscription->flags & VMQ_GRANT_NO_LOCAL;
+	Outcome     choice = {GRADE_GOOD, "given to this client"};
 
-	if (!matches(filter, question->topic)) {
-		if (question->similar == NULL && is_similar(filter, question->topic))
-			question->similar = g_strdup(subscription->filter);
+	if (!vmq_filter_matches(filter, vmq_bytes(question->topic))) {
+		note_near_miss(question, filter, subscription->filter);
 		return;
 	}
-	question->n_matching++;
-	question->qos = MAX(question->qos, subscription->qos);
-	put_check(answer, "subscription", true, "%s, with QoS %u%s%s", subscription->filter,
-	          subscription->qos,
-	          group_size > 0 ? "; one member of the group gets each message" : "",
-	          subscription->flags & VMQ_GRANT_NO_LOCAL ? "; not for its own messages" : "");
+	if (group_size > 0)
+		choice = choose_member(question, subscription->filter, info->client != NULL);
+	else if (is_no_local && is_own_message(question, info))
+		choice = (Outcome){GRADE_BAD, "left out: the client has asked for No Local"};
+	put_check(answer, "subscription", choice.grade, "%s, with QoS %u%s%s%s",
+	          subscription->filter, subscription->qos, group_size > 0 ? "; a message is " : "",
+	          group_size > 0 ? choice.text : "",
+	          is_no_local ? "; not for its own messages" : "");
+	if (question->choice.text == NULL || choice.grade > question->choice.grade) {
+		question->choice = choice;
+		question->qos = subscription->qos;
+	} else if (choice.grade == question->choice.grade) {
+		question->qos = MAX(question->qos, subscription->qos);
+	}
 }
 
 /* Returns whether all subscriptions have been compared. */
 static bool
 check_filters(Question *question, VmqAnswer *answer, const Session *session)
 {
+	SessionInfo      info = session_inspect(session);
 	SubscribeRequest subscription;
 
 	for (unsigned i = 0; i < COMPARE_AT_ONCE && !vmq_answer_is_full(answer); i++) {
@@ -176,7 +285,7 @@ check_filters(Question *question, VmqAnswer *answer, const Session *session)
 			return true;
 		g_free(question->filter);
 		question->filter = g_strdup(subscription.filter);
-		check_filter(question, answer, &subscription);
+		check_filter(question, answer, &info, &subscription);
 	}
 	return false;
 }
@@ -195,13 +304,18 @@ may_subscribe(const SessionInfo *info, const char *topic)
 static void
 explain_no_match(const Question *question, VmqAnswer *answer, const SessionInfo *info)
 {
-	if (question->similar != NULL)
-		put_check(answer, "subscription", false, "none matches, but %s is similar",
+	if (question->wild != NULL)
+		put_check(answer, "subscription", GRADE_BAD,
+		          "%s does not match: a wildcard at the first level leaves out topics that "
+		          "begin with $; subscribe to %.*s/#",
+		          question->wild, (int) strcspn(question->topic, "/"), question->topic);
+	else if (question->similar != NULL)
+		put_check(answer, "subscription", GRADE_BAD, "none matches, but %s is similar",
 		          question->similar);
 	else
-		put_check(answer, "subscription", false, "none of %u matches", info->n_filters);
+		put_check(answer, "subscription", GRADE_BAD, "none of %u matches", info->n_filters);
 	if (!may_subscribe(info, question->topic))
-		put_check(answer, "access", false,
+		put_check(answer, "access", GRADE_BAD,
 		          "the client is not allowed to subscribe to this topic");
 }
 
@@ -211,9 +325,9 @@ static void
 check_connection(VmqAnswer *answer, const SessionInfo *info)
 {
 	if (info->client != NULL)
-		put_check(answer, "connection", true, "from %s", info->client->address);
+		put_check(answer, "connection", GRADE_GOOD, "from %s", info->client->address);
 	else
-		put_check(answer, "connection", false,
+		put_check(answer, "connection", GRADE_BAD,
 		          "not connected since %" G_GINT64_FORMAT " s; its session is kept",
 		          info->away_ms / 1000);
 }
@@ -222,56 +336,93 @@ static void
 check_drops(const Question *question, VmqAnswer *answer, const Session *session)
 {
 	const SessionDrop *drop;
+	const char        *said = NULL;
 
-	for (unsigned i = 0; (drop = session_get_drop(session, i)) != NULL; i++)
-		if (strncmp(drop->topic, question->topic, sizeof(drop->topic) - 1) == 0)
-			put_check(answer, "earlier", false,
-			          "a message was dropped %" G_GINT64_FORMAT " s ago: %s",
-			          (vmq_now_ms() - drop->at_ms) / 1000, drop->why);
+	for (unsigned i = 0; (drop = session_get_drop(session, i)) != NULL; i++) {
+		if (strncmp(drop->topic, question->topic, sizeof(drop->topic) - 1) != 0 ||
+		    g_strcmp0(drop->why, said) == 0)
+			continue;
+		said = drop->why;
+		put_check(answer, "earlier", GRADE_BAD,
+		          "a message was dropped %" G_GINT64_FORMAT " s ago: %s",
+		          (vmq_now_ms() - drop->at_ms) / 1000, drop->why);
+	}
 }
 
-/* Says what happens to a message that is published now, after "a message would be". */
-static const char *
-decide(const Question *question, VmqAnswer *answer, const Session *session, const SessionInfo *info)
+static Outcome
+check_queue(VmqAnswer *answer, const Session *session, const SessionInfo *info)
 {
 	const char *limit = session_get_exceeded_limit(session);
-	bool        may_wait = question->qos > 0 || core_limits()->queue_qos0;
-	bool is_full = info->n_in_flight >= MIN(info->receive_maximum, core_limits()->max_inflight);
 
-	if (info->client == NULL && !may_wait)
-		return "lost: messages with QoS 0 are not kept for a client that is away";
-	if (info->client != NULL && info->is_reading && info->n_queued == 0 &&
-	    (question->qos == 0 || !is_full))
-		return "sent at once";
-	if (question->qos == 0 && info->client != NULL && !info->is_reading)
-		return "lost: the client does not read, and the QoS is 0";
 	if (limit != NULL) {
-		put_check(answer, "queue", false, "full: %u messages wait (%s)", info->n_queued,
+		put_check(answer, "queue", GRADE_BAD, "full: %u messages wait (%s)", info->n_queued,
 		          limit);
 		return core_limits()->drop_policy == DROP_OLDEST
-		               ? "queued, and the oldest one is lost"
-		               : "lost: the queue is full";
+		               ? (Outcome){GRADE_GOOD, "queued, and the oldest one is lost"}
+		               : (Outcome){GRADE_BAD, "lost: the queue is full"};
 	}
-	put_check(answer, "queue", true,
+	put_check(answer, "queue", GRADE_GOOD,
 	          "%u messages wait (limits.max_queued_messages: %u), and %u are not acknowledged",
 	          info->n_queued, session_get_max_queued(session), info->n_in_flight);
-	return info->client == NULL ? "queued until the client connects"
-	                            : "queued until the client has acknowledged others";
+	return (Outcome){GRADE_GOOD, info->client == NULL
+	                                     ? "queued until the client connects"
+	                                     : "queued until the client has acknowledged others"};
+}
+
+/* What the session does with a message that it is given now. */
+static Outcome
+decide(const Question *question, VmqAnswer *answer, const Session *session, const SessionInfo *info)
+{
+	uint8_t qos = MIN(question->qos, question->published_qos);
+	bool    is_away = info->client == NULL;
+	bool    loses_qos0 = is_away ? !core_limits()->queue_qos0 : !info->is_reading;
+	bool is_full = info->n_in_flight >= MIN(info->receive_maximum, core_limits()->max_inflight);
+
+	if (qos == 0 && loses_qos0)
+		return (Outcome){
+			GRADE_BAD,
+			is_away ? "lost: messages with QoS 0 are not kept for a client that is "
+				  "away"
+				: "lost: the client does not read, and the QoS is 0"};
+	if (!is_away && info->is_reading && info->n_queued == 0 && (qos == 0 || !is_full))
+		return (Outcome){GRADE_GOOD, "sent at once"};
+
+	Outcome outcome = check_queue(answer, session, info);
+
+	if (question->published_qos == ANY_QOS && loses_qos0)
+		worsen(&outcome, GRADE_MAYBE,
+		       is_away ? "queued until the client connects, but lost if it is published "
+		                 "with "
+		                 "QoS 0"
+		               : "queued until the client reads again, but lost if it is published "
+		                 "with "
+		                 "QoS 0");
+	return outcome;
 }
 
 static void
-conclude(const Question *question, VmqAnswer *answer, const Session *session)
+conclude(Question *question, VmqAnswer *answer, Session *session)
 {
 	SessionInfo info = session_inspect(session);
-	const char *result = "of no interest to this client";
+	Outcome     result = question->arrival;
 
-	if (question->n_matching > 0)
-		result = decide(question, answer, session, &info);
-	else
+	if (question->choice.text == NULL) {
 		explain_no_match(question, answer, &info);
+		worsen(&result, GRADE_BAD, "of no interest to this client");
+	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
+		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
+	} else {
+		Outcome own = decide(question, answer, session, &info);
+
+		worsen(&result, question->choice.grade, question->choice.text);
+		worsen(&result, own.grade, own.text);
+		if (result.grade == GRADE_GOOD)
+			result = own;
+	}
 	check_drops(question, answer, session);
-	put_check(answer, "result", !g_str_has_prefix(result, "lost") && question->n_matching > 0,
-	          "a message would be %s", result);
+	put_check(answer, "result", result.grade, "a message would be %s", result.text);
+	question->has_receivers = true;
+	question->best = MAX(question->best, result.grade);
 }
 
 /* ---- the command ---- */
@@ -279,9 +430,10 @@ conclude(const Question *question, VmqAnswer *answer, const Session *session)
 static void
 free_texts(Question *question)
 {
-	g_free(question->topic);
-	g_free(question->filter);
-	g_free(question->similar);
+	g_clear_pointer(&question->topic, g_free);
+	g_clear_pointer(&question->filter, g_free);
+	g_clear_pointer(&question->similar, g_free);
+	g_clear_pointer(&question->wild, g_free);
 }
 
 static void
@@ -295,41 +447,95 @@ end_why(void *unused, uint64_t position)
 	g_free(question);
 }
 
+/* The topic is as the publisher writes it, or without one as the receiver sees it. */
 static void
-begin_question(Question *question, VmqAnswer *answer, const Session *session, const char *topic)
+begin_session(Question *question, VmqAnswer *answer, const Session *session)
 {
 	SessionInfo info = session_inspect(session);
-	bool is_mounted = info.owner.mount != NULL && !g_str_equal(info.owner.mount, INSIDE_MOUNT);
+	const char *own = publisher_get_prefix(info.owner.mount);
+	const char *prefix = question->publisher != NULL ? question->publisher->mount : own;
 
 	free_texts(question);
-	*question =
-		(Question){.position = question->position,
-	                   .session = session_addr(session),
-	                   .topic = g_strconcat(is_mounted ? info.owner.mount : "", topic, NULL)};
+	question->session = session_addr(session);
+	question->topic =
+		g_strconcat(prefix != NULL ? prefix : "", get_argument(question, "topic"), NULL);
+	question->arrival = (Outcome){GRADE_GOOD, "accepted"};
+	question->choice = (Outcome){GRADE_BAD, NULL};
+	if (question->publisher != NULL)
+		check_publisher(question, answer);
+	if (question->publisher != NULL && g_strcmp0(question->publisher->node, core.node_id) != 0)
+		check_hold(question, answer, question->publisher->node, question->publisher->hold);
+	check_hold(question, answer, core.node_id, hold_explain());
+	if (own != NULL)
+		check_mount_point(question, answer, own);
 	check_connection(answer, &info);
+}
+
+/* NULL: an argument is wrong, and `answer` has the error. */
+static Question *
+question_new(const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *topic = vmq_request_get(request, "topic");
+	int         qos = messages_read_qos(request, answer, ANY_QOS);
+	Question    question = {.request = request, .published_qos = (uint8_t) qos};
+
+	if (qos < 0)
+		return NULL;
+	if (!vmq_topic_is_valid(vmq_bytes(topic)))
+		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
+	else if (get_argument(&question, "user") != NULL && get_argument(&question, "from") == NULL)
+		vmq_answer_error(answer, "--user is the user of the publisher, so it needs --from");
+	else
+		return g_memdup2(&question, sizeof(question));
+	return NULL;
+}
+
+/* Returns whether all nodes have answered. Control is the first worker to come here. */
+static bool
+find_publisher(Question *question)
+{
+	VmqRequest *request = (VmqRequest *) question->request;
+	const char *from = get_argument(question, "from");
+
+	if (from == NULL)
+		return true;
+	if (request->carried == NULL) {
+		g_assert(vmq_worker_here() == 0);
+
+		PublisherAsk *asking = publisher_ask(from, get_argument(question, "topic"));
+
+		request->carried = g_bytes_new_with_free_func(
+			asking, 1, (GDestroyNotify) publisher_ask_free, asking);
+	}
+	question->publisher = publisher_get(g_bytes_get_data(request->carried, NULL));
+	return question->publisher != NULL;
 }
 
 static VmqAnswerState
 run_why(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	const char *topic = vmq_request_get(request, "topic");
-
 	(void) unused;
-	if (!vmq_topic_is_valid(vmq_bytes(topic))) {
-		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
+	if (*position == 0)
+		*position = (uintptr_t) question_new(request, answer);
+
+	Question *question = (Question *) (uintptr_t) *position;
+
+	if (question == NULL)
+		return VMQ_ANSWER_DONE;
+	if (!find_publisher(question))
+		return VMQ_ANSWER_LATER;
+
+	uint64_t next = question->position;
+	Session *session = sessions_next_of(vmq_request_get(request, "to"), &next);
+
+	if (session == NULL) {
+		if (question->has_receivers && question->best == GRADE_BAD &&
+		    vmq_request_get(request, "check") != NULL)
+			vmq_answer_error(answer, "the client would not get the message");
 		return VMQ_ANSWER_DONE;
 	}
-	if (*position == 0)
-		*position = (uintptr_t) g_new0(Question, 1);
-
-	Question      *question = (Question *) (uintptr_t) *position;
-	uint64_t       next = question->position;
-	const Session *session = sessions_next_of(vmq_request_get(request, "to"), &next);
-
-	if (session == NULL)
-		return VMQ_ANSWER_DONE;
 	if (!vmq_addr_equal(question->session, session_addr(session)))
-		begin_question(question, answer, session, topic);
+		begin_session(question, answer, session);
 	if (check_filters(question, answer, session)) {
 		conclude(question, answer, session);
 		question->position = next;
@@ -344,6 +550,12 @@ static const VmqArgument arguments[] = {
          .is_required = true,
          .help = "the topic of a message"},
 	{.name = "to", .value = "ID", .is_required = true, .help = "the identifier of the client"},
+	{.name = "from", .value = "ID", .help = "the identifier of the publisher"},
+	{.name = "user",
+         .value = "NAME",
+         .help = "the user of a publisher that is not connected; \"\" for none"},
+	{.name = "qos", .value = "N", .help = "the QoS with which the message is published"},
+	{.name = "check", .help = "fail if the result is bad"},
 	{.name = NULL},
 };
 

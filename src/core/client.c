@@ -38,6 +38,12 @@ vmq_client_is_certified(const VmqClient *client)
 	return client->is_certified;
 }
 
+uint16_t
+vmq_client_get_checked_by(const VmqClient *client)
+{
+	return client->checked_by;
+}
+
 bool
 vmq_client_is_clean_start(const VmqClient *client)
 {

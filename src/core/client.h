@@ -15,6 +15,9 @@ struct VmqClient {
 	uint64_t    n_received, n_sent; /* PUBLISH packets */
 	const char *listener;     /* its address as configured, interned; NULL: not known */
 
+	/* 1 + the number of the plugin that has let it in, or 0; and VmqConnect.checked_by. */
+	uint16_t admitted_by, checked_by;
+
 	/* VmqConnect.client_data, and the number of the plugin that has set it (hooks.h). */
 	void          *data;
 	GDestroyNotify free_data;

@@ -33,6 +33,9 @@
 	        "Authentications that a plugin did not decide within connect_timeout") \
 	COUNTER(connects, "vibemq_connects_total", "Clients that were connected") \
 	COUNTER(connects_refused, "vibemq_connects_refused_total", "Clients that were refused") \
+	COUNTER(banned, "vibemq_banned_total", "Connections refused or closed because of a ban") \
+	COUNTER(flapping, "vibemq_flapping_total", \
+	        "Times that a client or an address began to connect again and again") \
 	COUNTER(disconnects, "vibemq_disconnects_total", "Clients whose connection ended") \
 	COUNTER(takeovers, "vibemq_takeovers_total", \
 	        "Connections closed because the client connected again") \
@@ -73,7 +76,7 @@
 	COUNTER(retained_refused, "vibemq_retained_refused_total", \
 	        "Retained messages refused because of max_retained_messages or memory_limit") \
 	COUNTER(journal_refused, "vibemq_journal_refused_total", \
-	        "Messages refused because the disk of the journal was full") \
+	        "Messages and other requests refused because the disk of the journal was full") \
 	COUNTER(retained_withheld, "vibemq_retained_withheld_total", \
 	        "Retained messages not sent because of check_retain_source") \
 	COUNTER(dropped_queue_full, "vibemq_dropped_queue_full_total", \
@@ -106,6 +109,12 @@
 	        "Subscriptions of clients that are shared") \
 	COUNTER(memory_reached, "vibemq_memory_limit_reached_total", \
 	        "Times that memory_limit was reached") \
+	COUNTER(traffic_left_out, "vibemq_traffic_left_out_total", \
+	        "Messages whose topics are missing in the live view of topics") \
+	COUNTER(backup_moves_exceeded, "vibemq_backup_moves_exceeded_total", \
+	        "Times that more sessions moved during a backup than max_backup_moves") \
+	COUNTER(entries_refused, "vibemq_registry_refused_total", \
+	        "Users, roles and bans refused because of max_registry_entries") \
 	COUNTER(reloads_failed, "vibemq_reloads_failed_total", \
 	        "Reloads that failed, so that the old configuration stayed in use")
 /* clang-format on */

@@ -5,12 +5,15 @@
 #include "base/clock.h"
 #include "core/client.h"
 #include "core/core.h"
+#include "core/registry.h"
 #include "core/retained.h"
+#include "journal/steady.h"
 #include "run/commit.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
 
+#include <vibemq/journal.h>
 #include <vibemq/log.h>
 #include <vibemq/sink.h>
 
@@ -32,11 +35,19 @@ durable_name(VmqMsg *msg)
 	return name;
 }
 
-/* The wall clock, because the monotonic one begins anew when the machine starts. */
-static uint64_t
-to_wall_ms(int64_t monotonic_ms)
+bool
+vmq_journal_has_before(const VmqMsg *first, const VmqMsg *second)
 {
-	return (uint64_t) MAX(monotonic_ms - clock_monotonic_ms() + clock_wall_ms(), 1);
+	return first->name != 0 && first->name < second->name;
+}
+
+/* The monotonic clock begins anew when the machine starts. */
+static uint64_t
+to_steady_ms(int64_t monotonic_ms)
+{
+	int64_t steady_ms = monotonic_ms + steady_ahead_ms();
+
+	return steady_ms != 0 ? (uint64_t) steady_ms : 1;
 }
 
 /* The message that this worker has written last. */
@@ -60,7 +71,7 @@ write_content(const VmqMsg *msg, uint64_t name)
 	                    .origin = record_string(msg_origin(msg))};
 
 	if (msg->expires_ms != 0)
-		record.time_ms = to_wall_ms(msg->expires_ms);
+		record.time_ms = to_steady_ms(msg->expires_ms);
 	if (msg_source(msg, &source)) {
 		record.client_id = record_string(source.id);
 		record.username = record_string(source.username);
@@ -112,25 +123,138 @@ durable_copy(VmqMsg *msg)
 	last.unit = journal_unit();
 }
 
+/* A retained message for which the journal had no room. Rounds have none for it either. */
+#define ROUND_UNWRITTEN (UINT32_MAX - 1)
+
+static bool
+is_unwritten(VmqMsg *msg)
+{
+	return atomic_load_explicit(&msg->round, memory_order_relaxed) == ROUND_UNWRITTEN;
+}
+
 void
 durable_copy_retained(VmqMsg *msg)
 {
+	if (is_unwritten(msg))
+		return;
+
 	/* Another worker may have written the content, but not have handed it over yet. */
 	uint64_t name = is_copied_before_start(msg) ? msg->name : durable_write(msg);
 
 	journal_write(&(Record){.type = RECORD_RETAINED, .message = name, .flags = RECORD_COPY});
 }
 
+/* ---- retained messages that wait for room ---- */
+
+/* So much is written at a time, and the next part when that is safe. */
+#define LATE_BYTES (UINT64_C(32) * 1024)
+#define LATE_STEPS 1000
+
+#define LATE_PAUSE_MS 5
+#define LATE_FULL_MS  500
+
+/* Control searches the store for them. */
+static struct {
+	_Atomic bool    is_needed; /* there may be some that the present search does not find */
+	Timer           timer;
+	RetainedCursor *cursor; /* NULL: no search is running */
+	uint64_t        end;    /* commit_safe_bytes() when the last part is safe */
+	uint64_t        least;  /* the size of the smallest one that did not fit; 0: all did */
+} late;
+
+static void
+write_late(VmqMsg *msg)
+{
+	uint64_t size = msg_bytes(msg);
+
+	if (!journal_has_room(size, true)) {
+		late.least = late.least != 0 ? MIN(late.least, size) : size;
+		return;
+	}
+	/* Its name may be older than a round that is running. */
+	journal_write(&(Record){
+		.type = RECORD_RETAINED, .message = durable_write(msg), .flags = RECORD_COPY});
+}
+
+/* Returns whether the search has ended. */
+static bool
+write_some_late(void)
+{
+	g_autoptr(GPtrArray) found = g_ptr_array_new();
+	uint64_t first = journal_bytes();
+	bool     has_ended = false;
+
+	for (unsigned i = 0; i < LATE_STEPS && journal_bytes() - first < LATE_BYTES && !has_ended;
+	     i++) {
+		has_ended = retained_cursor_go_on(core.retained, late.cursor, 1, found) == 0;
+		while (found->len > 0) {
+			g_autoptr(VmqMsg) msg = g_ptr_array_steal_index(found, 0);
+
+			if (is_unwritten(msg))
+				write_late(msg);
+		}
+	}
+	if (journal_bytes() > first) {
+		late.end = commit_safe_bytes(); /* first, because it grows meanwhile */
+		late.end += commit_unsafe_bytes() + journal_bytes() - first;
+	}
+	return has_ended;
+}
+
+static void
+on_late_timer(Timer *timer)
+{
+	bool has_news = late.cursor != NULL || late.is_needed;
+
+	if (!journal_is_open() || (!has_news && late.least == 0))
+		return;
+
+	bool has_room = journal_has_room(has_news ? 0 : late.least, true);
+
+	if (has_room && commit_safe_bytes() >= late.end) {
+		if (late.cursor == NULL) {
+			atomic_exchange(&late.is_needed, false);
+			late.least = 0;
+			late.cursor = retained_cursor_new(NULL, RETAINED_ALL);
+		}
+		if (write_some_late())
+			g_clear_pointer(&late.cursor, retained_cursor_free);
+	}
+	worker_set_timer(worker_here(), timer,
+	                 vmq_now_ms() + (has_room ? LATE_PAUSE_MS : LATE_FULL_MS));
+}
+
+static void
+on_late(void *unused)
+{
+	(void) unused;
+	late.timer.func = on_late_timer;
+	worker_set_timer(worker_here(), &late.timer, vmq_now_ms() + LATE_PAUSE_MS);
+}
+
+static void
+write_later(VmqMsg *msg)
+{
+	atomic_store_explicit(&msg->round, ROUND_UNWRITTEN, memory_order_relaxed);
+	journal_count_deferred();
+	if (!atomic_exchange(&late.is_needed, true))
+		vmq_invoke(0, on_late, NULL, NULL);
+	vmq_warn_limited(60000, "journal",
+	                 "retained messages with QoS 0 are only in memory until the disk of the "
+	                 "journal has room for them: a restart loses them. Free some space");
+}
+
 /* ---- back-pressure ---- */
 
 static VmqThrottle *throttles[WORKER_MAX]; /* of each worker; NULL: it was never needed */
 
+/* Nobody is throttled for a journal that is stalled: see durable_is_overrun(). */
 static VmqBacklog
 measure(void *unused)
 {
 	(void) unused;
 	return (VmqBacklog){.sent = commit_safe_bytes(),
-	                    .unsent = commit_unsafe_bytes(),
+	                    .unsent = journal_is_stalled() ? 0 : commit_unsafe_bytes(),
 	                    .threshold = core_limits()->max_journal_bytes};
 }
 
@@ -151,20 +275,44 @@ throttle(const VmqMsg *msg)
 			"copy, cannot keep up (limits.max_journal_bytes)");
 }
 
+bool
+durable_is_overrun(void)
+{
+	if (journal_stalled_bytes() < core_limits()->max_journal_bytes)
+		return false;
+	vmq_warn_limited(
+		60000, "journal",
+		"limits.max_journal_bytes wait for space on the disk, so persistent clients "
+		"cannot connect or subscribe, and no retained message is cleared. Free some space");
+	return true;
+}
+
 void
 durable_reset(void)
 {
 	for (unsigned i = 0; i < WORKER_MAX; i++)
 		vmq_throttle_free(g_steal_pointer(&throttles[i]));
+	g_clear_pointer(&late.cursor, retained_cursor_free);
+	late.timer = (Timer){0};
+	late.is_needed = false;
+	late.end = late.least = 0;
 }
 
 /* ---- what becomes of messages ---- */
 
 void
-durable_retain(VmqMsg *msg)
+durable_retain(VmqMsg *msg, bool is_kept)
 {
+	/* The journal has kept room for the wills that it has, and a cleared topic makes some. */
+	if (msg->qos == 0 && msg->payload_size > 0 && !is_kept &&
+	    !journal_has_room(msg_bytes(msg), true)) {
+		write_later(msg);
+		return;
+	}
 	throttle(msg);
+	journal_set_lazy(msg->qos == 0);
 	journal_write(&(Record){.type = RECORD_RETAINED, .message = durable_write(msg)});
+	journal_set_lazy(false);
 }
 
 void
@@ -220,10 +368,10 @@ durable_is_needed(VmqMsg *msg, RouteFlags flags)
 	Matches matches = {0};
 	bool    is_needed = msg->retain && msg->payload_size > 0 && !topic_is_sys(msg_topic(msg));
 
-	if (msg->qos > 0) {
-		router_match(core.router, msg_topic(msg), flags, &matches);
-		router_choose_members(core.router, flags, &matches);
-	}
+	if (msg->qos == 0)
+		return false;
+	router_match(core.router, msg_topic(msg), flags, &matches);
+	router_choose_members(core.router, flags, &matches);
 	for (unsigned i = 0; i < matches.n; i++)
 		is_needed |= matches.items[i].flags & MATCH_DURABLE && matches.items[i].qos > 0;
 	matches_free(&matches);
@@ -272,7 +420,7 @@ make_msg(uint64_t name, const Record *record)
 	msg->name = name;
 	if (record->time_ms != 0)
 		msg->expires_ms =
-			MAX((int64_t) record->time_ms - clock_wall_ms() + clock_monotonic_ms(), 1);
+			MAX((int64_t) (record->time_ms - (uint64_t) steady_ahead_ms()), 1);
 	return msg;
 }
 
@@ -295,6 +443,7 @@ durable_restore(Image *image)
 	g_hash_table_iter_init(&iter, image->retained);
 	while (g_hash_table_iter_next(&iter, NULL, &value))
 		retained_restore(core.retained, ((ImageMessage *) value)->object);
+	registry_restore(image);
 }
 
 void

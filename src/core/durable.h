@@ -23,8 +23,11 @@ uint64_t durable_name(VmqMsg *msg);
  */
 uint64_t durable_write(VmqMsg *msg);
 
-/* `msg` was stored as the retained message of its topic, or has cleared the topic. */
-void durable_retain(VmqMsg *msg);
+/*
+ * `msg` was stored as the retained message of its topic, or has cleared the topic. With QoS 0 it is
+ * written within a second, or when there is room. `is_kept`: it is a will that the journal has.
+ */
+void durable_retain(VmqMsg *msg, bool is_kept);
 
 /*
  * The durable sessions among the sinks get the message. Their workers then write what becomes of
@@ -35,7 +38,7 @@ void durable_send(VmqMsg *msg, const Matches *matches);
 /* The session gets the message, with the QoS and RETAIN flag that it will be sent with. */
 void durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain);
 
-/* Whether the message would have to be written into the journal if it was published. */
+/* Whether the message could only be published if the journal has room for it. */
 bool durable_is_needed(VmqMsg *msg, RouteFlags flags);
 
 /*
@@ -52,7 +55,8 @@ void durable_copy(VmqMsg *msg);
 void durable_copy_retained(VmqMsg *msg);
 
 /*
- * Makes the messages of an image, as ImageMessage.object, and stores those that are retained.
+ * Makes the messages of an image, as ImageMessage.object, and stores those that are retained,
+ * and the entries of the registry.
  * durable_release() drops the references of the image, when all sessions and sinks have been restored.
  * Control.
  */
@@ -61,3 +65,9 @@ void durable_release(Image *image);
 
 /* Frees what this file uses, when no worker runs any more. */
 void durable_reset(void);
+
+/*
+ * Whether a stalled journal has so many units in memory that clients are refused also what needs no
+ * promise, if it adds more. It logs that.
+ */
+bool durable_is_overrun(void);

@@ -3,6 +3,7 @@
 #include "core/hooks.h"
 
 #include "core/client.h"
+#include "core/registry.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
@@ -27,7 +28,7 @@ static unsigned      n_entries;
 /* Whether any plugin has each of these hooks. If none has, the hook costs a PUBLISH nothing. */
 static struct {
 	atomic_bool authorize, rewrite, filter_changed, group_changed, retained_changed, auth,
-		claim;
+		claim, review;
 } any;
 
 static unsigned
@@ -52,6 +53,7 @@ hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 	any.retained_changed |= entry->hooks.on_retained_changed != NULL;
 	any.auth |= entry->hooks.on_auth != NULL;
 	any.claim |= entry->hooks.on_claim != NULL;
+	any.review |= entry->hooks.on_review != NULL;
 }
 
 void
@@ -78,6 +80,7 @@ clear_answer(VmqConnect *connect)
 	connect->plugin_data = NULL;
 	connect->free_plugin_data = NULL;
 	connect->username = NULL;
+	connect->checked_by = 0;
 	hooks_free_client_data(connect);
 }
 
@@ -88,6 +91,18 @@ hooks_free_client_data(VmqConnect *connect)
 		connect->free_client_data(connect->client_data);
 	connect->client_data = NULL;
 	connect->valid_ms = 0;
+}
+
+/* The client belongs to the caller. Only plugins must not change it. */
+static void
+note_decider(const VmqConnect *connect, int plugin)
+{
+	VmqClient *client = (VmqClient *) connect->client;
+
+	if (client == NULL)
+		return;
+	client->admitted_by = (uint16_t) (plugin + 1);
+	client->checked_by = connect->checked_by;
 }
 
 VmqVerdict
@@ -105,10 +120,13 @@ hooks_connect_after(VmqConnect *connect, VmqTicket ticket, int *asked)
 
 		VmqVerdict verdict = entries[i].hooks.on_connect(entries[i].state, connect, ticket);
 
-		if (verdict != VMQ_NEXT)
+		if (verdict != VMQ_NEXT) {
+			note_decider(connect, i);
 			return verdict;
+		}
 		clear_answer(connect);
 	}
+	note_decider(connect, -1);
 	*asked = (int) n_open();
 	return VMQ_NEXT;
 }
@@ -189,11 +207,47 @@ hooks_authorize(VmqAccess *access)
 		access->client_data = (int) i == client->data_plugin ? client->data : NULL;
 
 		VmqVerdict verdict = entries[i].hooks.on_authorize(entries[i].state, access);
+		bool       reviews = entries[i].hooks.on_review != NULL;
 
+		if (verdict != VMQ_DENY || !reviews)
+			access->is_tolerated = access->is_partial = false;
+		/* Another plugin may need the connection to recognize the client. */
+		if (verdict == VMQ_DENY && access->is_absent && !reviews)
+			continue;
 		if (verdict != VMQ_NEXT)
 			return check_verdict(&entries[i], verdict);
 	}
-	return stage == HOOKS_CLOSED ? VMQ_DENY : VMQ_ALLOW;
+	return stage == HOOKS_CLOSED && !access->is_absent ? VMQ_DENY : VMQ_ALLOW;
+}
+
+bool
+hooks_has_review(void)
+{
+	return any.review;
+}
+
+VmqVerdict
+hooks_review(const VmqClient *client, bool is_absent)
+{
+	VmqReview review = {client, is_absent, client->checked_by};
+
+	if (stage != HOOKS_OPEN)
+		return VMQ_ALLOW;
+	for (unsigned i = 0; i < n_entries; i++) {
+		const VmqHooks *hooks = &entries[i].hooks;
+
+		if (!is_absent && client->admitted_by != 0 && client->admitted_by != i + 1)
+			continue;
+
+		VmqVerdict verdict = hooks->on_review != NULL
+		                             ? hooks->on_review(entries[i].state, &review)
+		                     : hooks->on_connect != NULL ? VMQ_ALLOW
+		                                                 : VMQ_NEXT;
+
+		if (verdict != VMQ_NEXT)
+			return verdict == VMQ_ALLOW ? VMQ_ALLOW : VMQ_DENY;
+	}
+	return VMQ_NEXT;
 }
 
 VmqVerdict
@@ -236,7 +290,14 @@ hooks_restore(const VmqKeptSink *kept)
 void
 hooks_started(void)
 {
+	registry_open(); /* from now on, plugins may change it */
 	NOTIFY_ALL(on_started);
+}
+
+void
+hooks_ready(void)
+{
+	NOTIFY_ALL(on_ready);
 }
 
 void

@@ -3,7 +3,8 @@
  * hooks.h - calls the hooks of the plugins
  *
  * plugin.c adds the plugins in the order of the configuration. No hook is called before
- * hooks_open() or after hooks_close(). After hooks_close() every client is denied.
+ * hooks_open() or after hooks_close(). After hooks_close() every client is denied, but sessions keep
+ * their rights.
  *
  * Threads: those that <vibemq/hooks.h> names for each hook. hooks_filter_changed() and
  *          hooks_group_changed() may be called on any worker, and call the hook on control.
@@ -34,6 +35,13 @@ void hooks_free_client_data(VmqConnect *connect);
 
 const char *hooks_plugin(int asked); /* the name of the plugin with this number; "-": none */
 
+/*
+ * Whether the user could still log in. A plugin that checks users and cannot be asked counts as
+ * VMQ_ALLOW, so VMQ_NEXT means that no plugin checks this name.
+ */
+VmqVerdict hooks_review(const VmqClient *client, bool is_absent);
+bool       hooks_has_review(void);
+
 bool hooks_has_auth(void);  /* whether a plugin has this hook */
 bool hooks_has_claim(void); /* the same */
 
@@ -44,6 +52,7 @@ bool hooks_rewrite(VmqDraft *draft); /* returns whether a plugin has this hook *
 
 void hooks_restore(const VmqKeptSink *kept);
 void hooks_started(void);
+void hooks_ready(void);
 void hooks_clients_closed(void);
 void hooks_stopping(void);
 void hooks_reload(unsigned plugin, const VmqConf *conf); /* `plugin`: in the order of hooks_add() */

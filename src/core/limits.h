@@ -33,6 +33,18 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "connections from one IP address; 0: no limit") \
 	NUMBER(uint32_t, max_connect_rate_per_address, INT, "0", 0, 10000000, \
 	       "new connections from one IP address per second; 0: no limit") \
+	NUMBER(uint32_t, flapping_count, INT, "15", 0, 1000000, \
+	       "disconnects within flapping_window from which a client is flapping; 0: none is") \
+	TIME(uint32_t, flapping_window, ms, "1m", 1000, 86400000, \
+	     "the time in which the disconnects of a client are counted") \
+	TIME(uint32_t, flapping_ban_time, ms, "0s", 0, INT64_C(2592000000), \
+	     "how long a flapping client is banned; 0: it is not") \
+	SWITCH(flapping_by_address, "false", \
+	       "whether IP addresses are counted and banned, instead of client identifiers") \
+	NUMBER(uint32_t, max_recent_clients, INT, "5000", 0, 1000000, \
+	       "clients whose last connections are remembered; 0: none") \
+	NUMBER(uint32_t, max_registry_entries, INT, "1000000", 0, 100000000, \
+	       "users, roles and bans of the cluster, with removed ones; 0: no limit") \
 	NUMBER(uint32_t, receive_maximum, INT, "1000", 1, 65535, \
 	       "QoS 2 messages from a client that it has not released") \
 	TIME(uint32_t, keep_alive_max, s, "0s", 0, 65535000, \
@@ -41,6 +53,8 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "topic aliases of a connection, in each direction") \
 	NUMBER(uint32_t, max_topic_levels, INT, "128", 1, 65535, \
 	       "levels of a topic or topic filter") \
+	SWITCH(allow_control_characters, "false", \
+	       "whether topics and properties of messages may contain control characters") \
 	NUMBER(uint32_t, max_subscriptions, INT, "0", 0, 100000000, \
 	       "subscriptions of a client; 0: no limit") \
 	NUMBER(uint8_t, max_qos, INT, "2", 0, 2, \
@@ -73,6 +87,10 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "bytes that wait to be written to the journal, from which publishers are throttled") \
 	NUMBER(uint64_t, max_unsent_bytes, SIZE, "4MiB", 64 * KIB, 16 * GIB, \
 	       "bytes kept for a connection whose client does not read them") \
+	NUMBER(uint64_t, max_traffic_bytes, SIZE, "64MiB", 0, 1024 * GIB, \
+	       "memory for the live values of topics while an operator watches; 0: no limit") \
+	NUMBER(uint32_t, max_backup_moves, INT, "500000", 0, 1000000000, \
+	       "sessions that may move to or from a worker during a backup; 0: no limit") \
 	TIME(uint32_t, session_expiry_max, s, "0s", 0, INT64_C(4294967294000), \
 	     "the longest time that a session lasts without a connection; 0: no limit") \
 	SWITCH(retained_available, "true", \
@@ -85,6 +103,7 @@ typedef struct {
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)
 	DropPolicy drop_policy;
 	bool       is_queue_default; /* max_queued_messages was not set */
+	bool       is_inflight_default; /* max_inflight was not set */
 	uint64_t   memory_limit; /* of the process, in bytes; 0: no limit */
 
 	/* Properties for MQTT 5 clients; NULL: none. They live as long as the configuration. */

@@ -2,11 +2,15 @@
 noinst_LTLIBRARIES += libcore.la
 libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/core/batch.h \
 	src/core/client.c src/core/client.h src/core/core.c src/core/core.h src/core/counters.c \
-	src/core/counters.h src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
+	src/core/counters.h src/core/crowd.c src/core/crowd.h \
+	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
 	src/core/hooks.c src/core/hooks.h src/core/limits.h \
 	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \
-	src/core/publish.h src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
+	src/core/publish.h src/core/registry.c src/core/registry.h \
+	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
+libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
+libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
 libcore_la_LIBADD = libroute.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
@@ -44,6 +48,10 @@ tests_unit_test_publish_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_retained_SOURCES = tests/unit/test-retained.c tests/fake/clock.c
 tests_unit_test_retained_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_retained_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-registry
+tests_unit_test_registry_SOURCES = tests/unit/test-registry.c
+tests_unit_test_registry_LDADD = $(SESSION_TEST_LIBS)
+tests_unit_test_registry_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_sink_SOURCES = tests/unit/test-sink.c
 tests_unit_test_sink_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_sink_CFLAGS = $(UNIT_CFLAGS)

@@ -3,6 +3,7 @@
 #include "core/memory.h"
 
 #include "core/core.h"
+#include "core/hooks.h"
 
 #include <fcntl.h>
 #include <malloc.h>
@@ -22,7 +23,13 @@
  */
 #define TRIM_MS 1500
 
-static atomic_bool  is_short;
+/* Connections in each LOOK_MS while memory is short. A handshake of TLS takes 40 KiB. */
+#define SHORT_ADMISSIONS 50
+
+static _Atomic uint64_t children_bytes; /* when control last measured them */
+static atomic_uint      n_admitted;     /* since then */
+
+static atomic_bool  is_tight, is_short, is_exhausted;
 static VmqTimer    *timer;
 static int64_t      next_trim_ms;
 static bool         is_trimming;
@@ -35,6 +42,24 @@ memory_is_short(void)
 	return atomic_load_explicit(&is_short, memory_order_relaxed);
 }
 
+bool
+memory_is_tight(void)
+{
+	return atomic_load_explicit(&is_tight, memory_order_relaxed) || memory_is_short();
+}
+
+bool
+memory_is_exhausted(void)
+{
+	return atomic_load_explicit(&is_exhausted, memory_order_relaxed);
+}
+
+bool
+memory_admit(void)
+{
+	return atomic_fetch_add_explicit(&n_admitted, 1, memory_order_relaxed) < SHORT_ADMISSIONS;
+}
+
 uint64_t
 memory_bound(uint64_t most)
 {
@@ -45,28 +70,63 @@ memory_bound(uint64_t most)
 
 /* ---- measuring ---- */
 
-/* The second number of /proc/self/statm: pages that are resident. */
-static uint64_t
-measure(void)
+/* The text is empty if the file cannot be read. */
+static void
+read_text(const char *path, char *text, size_t room)
 {
-	char    text[128];
-	int     fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-	ssize_t size = fd >= 0 ? read(fd, text, sizeof(text) - 1) : -1;
-	char   *end;
+	int     fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t size = fd >= 0 ? read(fd, text, room - 1) : -1;
 
 	if (fd >= 0)
 		close(fd);
-	if (size <= 0)
-		return 0;
-	text[size] = '\0';
+	text[MAX(size, 0)] = '\0';
+}
+
+/* A file statm counts pages: all, the resident ones, and those of these that belong to files. */
+static uint64_t
+read_resident(const char *path, bool with_files)
+{
+	char  text[128];
+	char *end;
+
+	read_text(path, text, sizeof(text));
 	strtoull(text, &end, 10);
-	return strtoull(end, NULL, 10) * (uint64_t) sysconf(_SC_PAGESIZE);
+
+	uint64_t resident = strtoull(end, &end, 10);
+	uint64_t of_files = with_files ? 0 : strtoull(end, NULL, 10);
+
+	return (resident - MIN(of_files, resident)) * (uint64_t) sysconf(_SC_PAGESIZE);
+}
+
+static uint64_t
+measure(void)
+{
+	return read_resident("/proc/self/statm", true);
+}
+
+/* Those that the main thread has started. They share the program and its libraries with this one. */
+static uint64_t
+measure_children(void)
+{
+	char     path[64], pids[1024];
+	uint64_t bytes = 0;
+	long     pid;
+
+	g_snprintf(path, sizeof(path), "/proc/self/task/%ld/children", (long) getpid());
+	read_text(path, pids, sizeof(pids));
+	for (char *at = pids; (pid = strtol(at, &at, 10)) > 0 && *at == ' ';) {
+		g_snprintf(path, sizeof(path), "/proc/%ld/statm", pid);
+		bytes += read_resident(path, false);
+	}
+	return bytes;
 }
 
 uint64_t
 memory_now(void)
 {
-	uint64_t bytes = measure();
+	children_bytes = measure_children();
+
+	uint64_t bytes = measure() + children_bytes;
 
 	most_seen = MAX(most_seen, bytes);
 	return bytes;
@@ -101,7 +161,9 @@ static void
 on_trim(void *unused)
 {
 	(void) unused;
+#ifdef HAVE_MALLOC_TRIM /* musl returns memory by itself */
 	malloc_trim(0);
+#endif
 }
 
 static void
@@ -111,6 +173,7 @@ on_trimmed(void *unused)
 
 	(void) unused;
 	is_trimming = false;
+	bytes -= children_bytes; /* nothing that is freed here would make them smaller */
 	if (relieve == NULL || limit == 0 || !memory_is_short() || bytes < low_mark(limit))
 		return;
 	relieve(bytes - low_mark(limit));
@@ -131,6 +194,7 @@ trim(void)
 static void
 set_short(bool now, uint64_t bytes, uint64_t limit)
 {
+	is_exhausted = now && bytes - MIN(bytes, children_bytes) >= low_mark(limit);
 	if (atomic_exchange(&is_short, now) == now)
 		return;
 	if (!now) {
@@ -142,8 +206,8 @@ set_short(bool now, uint64_t bytes, uint64_t limit)
 	vmq_counter_add(core.counters.memory_reached, 1);
 	vmq_warn("memory",
 	         "%" G_GUINT64_FORMAT " KiB in use: limits.memory_limit of %" G_GUINT64_FORMAT
-	         " KiB is reached; no new connections, subscriptions, retained or queued messages",
-	         bytes / 1024, limit / 1024);
+	         " KiB is reached; no new %s, subscriptions, retained or queued messages",
+	         bytes / 1024, limit / 1024, hooks_has_claim() ? "sessions" : "connections");
 }
 
 static void
@@ -153,12 +217,14 @@ on_look(void *unused)
 	uint64_t bytes = memory_now();
 
 	(void) unused;
+	n_admitted = 0;
+	is_tight = limit != 0 && hooks_has_claim() && bytes >= limit - limit / 10;
 	if (limit == 0) {
 		set_short(false, bytes, limit);
 		return;
 	}
 	set_short(bytes >= (memory_is_short() ? low_mark(limit) : limit), bytes, limit);
-	if (memory_is_short())
+	if (memory_is_tight())
 		trim();
 	vmq_timer_set(timer, LOOK_MS);
 }
@@ -178,10 +244,10 @@ memory_look(void)
 	uint64_t      limit = limits != NULL ? limits->memory_limit : 0;
 
 	memory_until_look = (int64_t) MAX(limit / LOOK_PART, LOOK_BYTES);
-	if (limit == 0 || memory_is_short())
+	if (limit == 0 || memory_is_exhausted())
 		return;
 
-	uint64_t bytes = measure();
+	uint64_t bytes = measure() + children_bytes;
 
 	if (bytes >= limit)
 		set_short(true, bytes, limit);
@@ -199,5 +265,5 @@ void
 memory_unwatch(void)
 {
 	g_clear_pointer(&timer, vmq_timer_free);
-	atomic_store(&is_short, false);
+	is_tight = is_short = is_exhausted = false;
 }

@@ -10,8 +10,11 @@
  * Meanwhile the broker accepts no connection, subscription, retained or queued message, and keeps
  * only MEMORY_SHORT_BYTES for a client that does not read or acknowledge.
  *
- * Threads: memory_is_short(), memory_bound() and memory_allocated() on any worker; all others on
- *          control.
+ * Child processes, such as stand-ins, count as a part of this one. A node of a cluster keeps its
+ * sessions, so it refuses new ones earlier: memory is tight from 90 % of the limit on.
+ *
+ * Threads: memory_is_*(), memory_admit(), memory_bound() and memory_allocated() on any worker; all
+ *          others on control.
  */
 #pragma once
 
@@ -28,7 +31,17 @@ void memory_set_relief(MemoryRelief relieve); /* before memory_watch(); NULL: no
 void memory_watch(void);
 void memory_unwatch(void);
 
+bool memory_is_tight(void); /* also while it is short */
 bool memory_is_short(void);
+
+/* Short even without the child processes, which soon end. Only that justifies dropping messages. */
+bool memory_is_exhausted(void);
+
+/*
+ * Whether a node of a cluster accepts one more connection while memory is short. Only CONNECT tells
+ * whether its client has a session, so a few hundred are accepted in each second.
+ */
+bool memory_admit(void);
 
 /* While memory is short, the most bytes kept for one client: unsent, and unacknowledged. */
 #define MEMORY_SHORT_BYTES (64 * 1024)
@@ -50,5 +63,5 @@ memory_allocated(size_t bytes)
 		memory_look();
 }
 
-uint64_t memory_now(void);  /* the resident set in bytes */
+uint64_t memory_now(void);  /* the resident set in bytes, with that of child processes */
 uint64_t memory_most(void); /* its maximum */

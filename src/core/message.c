@@ -36,6 +36,14 @@ put_source(uint8_t *at, const VmqClient *client)
 		memcpy(end, client->username, strlen(client->username) + 1);
 }
 
+const char *
+vmq_msg_get_client_id(const VmqMsg *msg)
+{
+	VmqClient client;
+
+	return msg_source(msg, &client) ? client.id : NULL;
+}
+
 bool
 msg_source(const VmqMsg *msg, VmqClient *client)
 {
@@ -150,7 +158,7 @@ msg_expiry_s(const VmqMsg *msg, int64_t now_ms)
 		return VMQ_NO_EXPIRY;
 	if (msg->expires_ms <= now_ms)
 		return 0;
-	return (uint32_t) ((msg->expires_ms - now_ms + 999) / 1000);
+	return (uint32_t) MIN((msg->expires_ms - now_ms + 999) / 1000, (int64_t) VMQ_NO_EXPIRY - 1);
 }
 
 VmqMsg *

@@ -9,6 +9,7 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/retained.h"
+#include "core/traffic.h"
 #include "mqtt/topic.h"
 #include "route/cache.h"
 #include "run/worker.h"
@@ -56,6 +57,7 @@ static VmqReason
 refuse_to_write(const VmqMsg *msg, const VmqDraft *draft)
 {
 	vmq_counter_add(core.counters.journal_refused, 1);
+	journal_note_refusal();
 	vmq_warn_limited(
 		10000, "publish",
 		"a message was refused, because the disk of the journal is full: client=%s "
@@ -70,7 +72,8 @@ refuse_to_write(const VmqMsg *msg, const VmqDraft *draft)
  * retained messages again; see VmqRepeat. `newest` is that of publish_will(); NULL: it is no will.
  */
 static bool
-retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, VmqReason *reason)
+retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, bool is_kept,
+       VmqReason *reason)
 {
 	bool is_repeated = draft->repeat != VMQ_REPEAT_NO;
 
@@ -81,7 +84,7 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 	case RETAINED_CHANGED:
 		if (!topic_is_sys(msg_topic(msg))) {
 			if (journal_is_open())
-				durable_retain(msg);
+				durable_retain(msg, is_kept);
 			hooks_retained_changed(msg);
 		}
 		return !is_repeated || msg->repeat == VMQ_REPEAT_DELIVER;
@@ -152,17 +155,87 @@ route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 	return reason;
 }
 
-static bool
-lacks_room(VmqMsg *msg, RouteFlags flags)
+/* ---- a full disk ---- */
+
+static _Thread_local bool is_resent;
+
+void
+publish_set_resent(bool value)
 {
-	return journal_is_open() && journal_is_full() && durable_is_needed(msg, flags);
+	is_resent = value;
 }
+
+/* What the journal has to do with a message, besides what its receivers need. */
+typedef enum {
+	KEEP_AS_NEEDED,
+	KEEP_ID,    /* publish_submit_once() */
+	KEEP_FOUND, /* a will that it has had until now, and so has room for */
+} Keeping;
+
+/* That needs no room, so only a stalled journal refuses it. */
+static bool
+cannot_clear(const VmqMsg *msg)
+{
+	return msg->retain && msg->payload_size == 0 && !topic_is_sys(msg_topic(msg)) &&
+	       (msg->qos > 0 || (msg_origin(msg) == NULL && durable_is_overrun()));
+}
+
+static bool
+lacks_room(VmqMsg *msg, RouteFlags flags, Keeping keeping)
+{
+	if (keeping == KEEP_FOUND)
+		return false;
+	if (journal_is_stalled() && (keeping == KEEP_ID || cannot_clear(msg)))
+		return true;
+	return journal_is_open() && msg->qos > 0 && !journal_has_room(msg_bytes(msg), false) &&
+	       durable_is_needed(msg, flags);
+}
+
+/*
+ * Subscribers get a message that is refused with QoS 0, which needs no journal. Its publisher may
+ * send it again, so those who would get it exactly once do not.
+ */
+static void
+deliver_refused(VmqDraft draft, RouteFlags flags)
+{
+	uint8_t  qos = draft.qos;
+	Matches  matches = {0};
+	unsigned n = 0;
+
+	draft.qos = 0;
+	draft.retain = false;
+	draft.stamp = 0;
+
+	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));
+
+	router_match(core.router, draft.topic, flags, &matches);
+	router_choose_members(core.router, flags, &matches);
+	for (unsigned i = 0; i < matches.n; i++)
+		if (MIN(qos, matches.items[i].qos) < 2)
+			matches.items[n++] = matches.items[i];
+	matches.n = n;
+	deliver(msg, &matches);
+	matches_free(&matches);
+}
+
+/* Another node keeps its message, and sends it again when there is room. */
+static VmqReason
+refuse_for_full_disk(const VmqMsg *msg, const VmqDraft *draft, RouteFlags flags)
+{
+	if (draft->origin != NULL)
+		return VMQ_REASON_SERVER_BUSY;
+	if (!is_resent)
+		deliver_refused(*draft, flags);
+	return refuse_to_write(msg, draft);
+}
+
+/* ---- publishing ---- */
 
 /* The node that has sent the message has chosen this one for the group. */
 static VmqReason
 route_to_group(VmqMsg *msg, const char *group, RouteFlags flags)
 {
-	if (msg_origin(msg) != NULL && lacks_room(msg, flags))
+	if (msg_origin(msg) != NULL && lacks_room(msg, flags, KEEP_AS_NEEDED))
 		return VMQ_REASON_SERVER_BUSY;
 	n_deliveries++;
 	return deliver_to_member(msg, router_find_group(core.router, group), flags)
@@ -195,7 +268,7 @@ publish_copy(const VmqDraft *draft, const VmqMsg *msg)
 }
 
 static VmqReason
-submit(const VmqDraft *given, const uint64_t *newest, bool is_kept)
+submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 {
 	VmqDraft   draft = *given;
 	VmqReason  reason = VMQ_REASON_SUCCESS;
@@ -225,13 +298,22 @@ submit(const VmqDraft *given, const uint64_t *newest, bool is_kept)
 			return route_to_group(msg, draft.group, flags);
 		flags |= ROUTE_PLAIN_ONLY;
 	}
-	if (!is_kept && lacks_room(msg, flags))
-		return draft.origin != NULL ? VMQ_REASON_SERVER_BUSY : refuse_to_write(msg, &draft);
+	if (lacks_room(msg, flags, keeping)) {
+		if (newest == NULL)
+			return refuse_for_full_disk(msg, &draft, flags);
+		/* Nobody can send a will again. With QoS 0 it is at least retained. */
+		refuse_to_write(msg, &draft);
+		draft.qos = 0;
+		vmq_msg_unref(msg);
+		msg = msg_freeze(&draft, worker_now_ms(worker_here()));
+	}
 	if (draft.retain) {
 		flags |= ROUTE_RETAINED;
-		if (!retain(&draft, msg, is_new, newest, &reason))
+		if (!retain(&draft, msg, is_new, newest, keeping == KEEP_FOUND, &reason))
 			return reason;
 	}
+	if (G_UNLIKELY(traffic_here != NULL) && !(flags & ROUTE_LOCAL_ONLY))
+		traffic_record(msg, worker_now_ms(worker_here()));
 	reason = route(msg, draft.topic, flags);
 	if (draft.has_copy)
 		publish_copy(&draft, msg);
@@ -241,11 +323,17 @@ submit(const VmqDraft *given, const uint64_t *newest, bool is_kept)
 VmqReason
 publish_submit(const VmqDraft *draft)
 {
-	return submit(draft, NULL, false);
+	return submit(draft, NULL, KEEP_AS_NEEDED);
+}
+
+VmqReason
+publish_submit_once(const VmqDraft *draft)
+{
+	return submit(draft, NULL, KEEP_ID);
 }
 
 VmqReason
 publish_will(const VmqDraft *draft, uint64_t newest, bool is_kept)
 {
-	return submit(draft, &newest, is_kept);
+	return submit(draft, &newest, is_kept ? KEEP_FOUND : KEEP_AS_NEEDED);
 }

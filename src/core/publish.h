@@ -21,10 +21,19 @@ bool publish_is_allowed(const VmqDraft *draft, const VmqClient *client);
 /* The topic must be valid. Returns the reason code for the publisher's acknowledgement. */
 VmqReason publish_submit(const VmqDraft *draft);
 
+/* The same for a message with QoS 2 whose packet identifier the journal has to keep. */
+VmqReason publish_submit_once(const VmqDraft *draft);
+
 /*
- * The same for a will. If it is retained, `draft->stamp` is when its client was here, and `newest`
+ * While this is true, the client says that it has sent the message before. If a full disk refuses it
+ * again, subscribers do not get it again.
+ */
+void publish_set_resent(bool value);
+
+/*
+ * The same as publish_submit() for a will. If it is retained, `draft->stamp` is when its client was here, and `newest`
  * as in retained_set_will(). If the will `is_kept`, the journal had it until now, and so has room
- * for it even if the disk is full.
+ * for it even if the disk is full. Another will that does not fit is published with QoS 0.
  */
 VmqReason publish_will(const VmqDraft *draft, uint64_t newest, bool is_kept);
 

@@ -74,6 +74,12 @@ retained_set_max(Retained *store, unsigned max_messages)
 	store->max_messages = max_messages;
 }
 
+unsigned
+retained_get_max(Retained *store)
+{
+	return store->max_messages;
+}
+
 static bool
 is_tombstone(const VmqMsg *msg)
 {
@@ -290,6 +296,9 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	TreeNode     *node = tree_find(store->root, path);
 	const VmqMsg *present = node != NULL ? node->value : NULL;
 
+	/* A single broker has no tombstones, but its journal has, and there the stamps decide. */
+	if (kind == MSG_WILL && core.node_id == NULL)
+		msg->stamp = clock_stamp_new();
 	if (present != NULL &&
 	    (kind == MSG_NEW || (kind == MSG_WILL && !may_be_of_client(present, msg, newest))))
 		msg->stamp = MAX(msg->stamp, present->stamp + 1);

@@ -28,6 +28,7 @@ Retained *retained_new(unsigned n_workers, unsigned max_messages); /* 0: no limi
 
 /* Another limit for new topics. Messages that are stored already stay. */
 void      retained_set_max(Retained *store, unsigned max_messages);
+unsigned  retained_get_max(Retained *store);
 void      retained_free(Retained *store);                          /* accepts NULL */
 
 typedef enum {

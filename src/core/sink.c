@@ -2,6 +2,7 @@
 /* sink.c - sinks of plugins: functions of <vibemq/sink.h>, and one of <vibemq/group.h> */
 #include "core/sink.h"
 
+#include "core/bulk.h"
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/durable.h"
@@ -18,6 +19,8 @@ typedef struct {
 	void             *sink;
 	VmqAddr           addr;
 	GHashTable       *filters; /* a set of those that it is subscribed to */
+	Bulk             *bulk;    /* NULL: it never had such filters */
+	GStrv             outline; /* what the journal has in place of those; never NULL */
 	char             *name;    /* in the journal; NULL: that does not keep the sink */
 	GBytes           *note;    /* NULL: none */
 	const VmqMsg     *accepted; /* last, while a message is being delivered */
@@ -68,6 +71,7 @@ vmq_sink_open(const VmqSinkOps *ops, void *sink)
 	self->ops = ops;
 	self->sink = sink;
 	self->filters = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	self->outline = g_new0(char *, 1);
 	self->addr = slots_add(worker_slots(worker_here()), self, &plugin_sink_ops);
 	return self->addr;
 }
@@ -86,6 +90,15 @@ static void
 write_filter(const PluginSink *self, const char *filter)
 {
 	put(self, (Record){.type = RECORD_SUBSCRIBE, .filter = vmq_bytes(filter), .qos = 2});
+}
+
+/* The journal has one subscription for a filter that is in both `filters` and `outline`. */
+static void
+write_filter_end(const PluginSink *self, const char *filter)
+{
+	if (!g_hash_table_contains(self->filters, filter) &&
+	    !g_strv_contains((const char *const *) self->outline, filter))
+		put(self, (Record){.type = RECORD_UNSUBSCRIBE, .filter = vmq_bytes(filter)});
 }
 
 static void
@@ -124,11 +137,13 @@ vmq_sink_close(VmqAddr addr)
 	g_hash_table_iter_init(&iter, self->filters);
 	while (g_hash_table_iter_next(&iter, &filter, NULL))
 		withdraw(addr, filter);
+	bulk_free(self->bulk);
 	router_want_retained(core.router, addr, false);
 	put(self, (Record){.type = RECORD_SESSION_END});
 	slots_remove(worker_slots(worker_here()), addr);
 	g_hash_table_unref(self->filters);
 	g_clear_pointer(&self->note, g_bytes_unref);
+	g_strfreev(self->outline);
 	g_free(self->name);
 	g_free(self);
 }
@@ -174,11 +189,10 @@ vmq_unsubscribe(VmqAddr addr, const char *filter)
 {
 	PluginSink *self = find(addr);
 
-	if (self == NULL || !g_hash_table_contains(self->filters, filter))
+	if (self == NULL || !g_hash_table_remove(self->filters, filter))
 		return;
-	put(self, (Record){.type = RECORD_UNSUBSCRIBE, .filter = vmq_bytes(filter)});
+	write_filter_end(self, filter);
 	withdraw(addr, filter);
-	g_hash_table_remove(self->filters, filter);
 }
 
 void
@@ -205,7 +219,142 @@ vmq_sink_want_retained(VmqAddr addr, bool wanted)
 		router_want_retained(core.router, addr, wanted);
 }
 
+/* ---- very many filters ---- */
+
+static void
+on_outline(void *data, const Outline *outline)
+{
+	PluginSink   *self = data;
+	g_auto(GStrv) old = self->outline;
+
+	self->outline = g_new0(char *, outline->n + 1);
+	for (unsigned i = 0; i < outline->n; i++) {
+		self->outline[i] = g_strdup(outline->filters[i]);
+		if (!g_strv_contains((const char *const *) old, outline->filters[i]))
+			write_filter(self, outline->filters[i]);
+	}
+	for (unsigned i = 0; old[i] != NULL; i++)
+		write_filter_end(self, old[i]);
+}
+
+/* NULL: the sink is closed, or never had such filters. */
+static Bulk *
+find_bulk(VmqAddr addr)
+{
+	const PluginSink *self = find(addr);
+
+	return self != NULL ? self->bulk : NULL;
+}
+
+bool
+vmq_bulk_subscribe(VmqAddr addr, const char *filter)
+{
+	PluginSink *self = find(addr);
+	uint8_t     flags = VMQ_GRANT_RELAY | VMQ_GRANT_RETAIN_AS_PUBLISHED;
+
+	if (self == NULL || g_str_has_prefix(filter, "$share/"))
+		return false;
+	if (self->bulk == NULL)
+		self->bulk = bulk_new(addr, self->name != NULL ? flags | MATCH_DURABLE : flags,
+		                      on_outline, self);
+	return bulk_add(self->bulk, filter);
+}
+
+void
+vmq_bulk_unsubscribe(VmqAddr addr, const char *filter)
+{
+	if (find_bulk(addr) != NULL)
+		bulk_remove(find_bulk(addr), filter);
+}
+
+void
+vmq_bulk_begin_list(VmqAddr addr)
+{
+	if (find_bulk(addr) != NULL)
+		bulk_begin_list(find_bulk(addr));
+}
+
+void
+vmq_bulk_end_list(VmqAddr addr)
+{
+	if (find_bulk(addr) != NULL)
+		bulk_end_list(find_bulk(addr));
+}
+
+size_t
+vmq_bulk_count(VmqAddr addr)
+{
+	return find_bulk(addr) != NULL ? bulk_count(find_bulk(addr)) : 0;
+}
+
 /* ---- sinks that the journal keeps ---- */
+
+/*
+ * On a full disk there is a round before on_started. Until then, such a sink has what the journal had
+ * for one that its plugin has not kept again yet. It gets no messages.
+ */
+typedef struct {
+	VmqAddr    addr;
+	GPtrArray *messages;
+	GArray    *numbers;
+} Placeholder;
+
+static GHashTable *placeholders; /* by name; NULL: there are none */
+
+static VmqMsg *
+get_placeholder_message(void *data, unsigned i, uint64_t *number)
+{
+	const Placeholder *placeholder = data;
+
+	if (i >= placeholder->messages->len)
+		return NULL;
+	*number = g_array_index(placeholder->numbers, uint64_t, i);
+	return placeholder->messages->pdata[i];
+}
+
+static const VmqSinkOps placeholder_ops = {.get_message = get_placeholder_message};
+
+/* The journal is not told: the sink may go on under another address. */
+static void
+placeholder_free(void *data)
+{
+	Placeholder *placeholder = data;
+	PluginSink  *self = find(placeholder->addr);
+
+	g_clear_pointer(&self->name, g_free);
+	g_hash_table_remove_all(self->filters);
+	vmq_sink_close(placeholder->addr);
+	g_ptr_array_unref(placeholder->messages);
+	g_array_unref(placeholder->numbers);
+	g_free(placeholder);
+}
+
+static void
+add_placeholder(const VmqKeptSink *kept, GPtrArray *messages, GArray *numbers)
+{
+	Placeholder *placeholder = g_new(Placeholder, 1);
+
+	*placeholder = (Placeholder){vmq_sink_open(&placeholder_ops, placeholder),
+	                             g_ptr_array_ref(messages), g_array_ref(numbers)};
+
+	PluginSink *self = find(placeholder->addr);
+
+	self->name = g_strdup(kept->name);
+	if (kept->note.size > 0)
+		self->note = g_bytes_new(kept->note.data, kept->note.size);
+	for (const char *const *filter = kept->filters; *filter != NULL; filter++)
+		g_hash_table_add(self->filters, g_strdup(*filter));
+	if (placeholders == NULL)
+		placeholders =
+			g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, placeholder_free);
+	g_hash_table_replace(placeholders, g_strdup(kept->name), placeholder);
+}
+
+void
+sinks_end_restore(void)
+{
+	g_clear_pointer(&placeholders, g_hash_table_unref);
+}
 
 static void
 write_state(const PluginSink *self, RecordFlags flags)
@@ -223,8 +372,12 @@ vmq_sink_keep(VmqAddr addr, const char *name)
 	g_assert(addr.worker == 0);
 	if (self == NULL || self->name != NULL)
 		return;
+	if (placeholders != NULL)
+		g_hash_table_remove(placeholders, name);
 	self->name = g_strdup(name);
 	write_state(self, 0);
+	if (core.node_id != NULL && journal_is_open()) /* such sinks relay to other nodes */
+		router_keep_members(core.router);
 }
 
 /* The messages that a sink keeps can be for one member of a shared group, see VmqDraft.group. */
@@ -341,6 +494,8 @@ sink_write_copy(const Slot *slot)
 	g_hash_table_iter_init(&iter, self->filters);
 	while (g_hash_table_iter_next(&iter, &filter, NULL))
 		write_filter(self, filter);
+	for (unsigned i = 0; self->outline[i] != NULL; i++)
+		write_filter(self, self->outline[i]);
 	for (unsigned i = 0; (msg = get_message(self, i, &number)) != NULL; i++) {
 		if (msg->qos == 0)
 			continue;
@@ -416,6 +571,7 @@ restore_sink(const ImageSession *stored)
 	kept.messages = (VmqMsg *const *) messages->pdata;
 	kept.numbers = (const uint64_t *) numbers->data;
 	kept.n_messages = messages->len;
+	add_placeholder(&kept, messages, numbers);
 	hooks_restore(&kept);
 }
 

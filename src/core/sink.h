@@ -13,6 +13,9 @@
 /* Tells the plugins of the sinks that an image has. durable_restore() has made its messages. */
 void sinks_restore(const Image *image);
 
+/* After on_started, or if the broker ends earlier: those that were not kept again are forgotten. */
+void sinks_end_restore(void);
+
 /*
  * For a round: whether the slot has such a sink, its messages (NULL behind the last one), and
  * everything that the journal has to know of it.

@@ -4,7 +4,9 @@
 #include "core/backlog.h"
 #include "core/core.h"
 #include "core/durable.h"
+#include "core/registry.h"
 #include "core/retained.h"
+#include "core/traffic.h"
 #include "route/router.h"
 
 void
@@ -16,6 +18,7 @@ core_start(unsigned n_workers, const Limits *limits, unsigned max_retained)
 					   "a client that is connected");
 	core.router = router_new(n_workers);
 	core.retained = retained_new(n_workers, max_retained);
+	registry_start(n_workers);
 	core.limits = g_memdup2(limits, sizeof(*limits));
 }
 
@@ -25,6 +28,8 @@ core_stop(void)
 	g_clear_pointer(&core.router, router_free);
 	g_clear_pointer(&core.retained, retained_free);
 	g_free(atomic_exchange(&core.limits, NULL));
+	traffic_stop();
+	registry_stop();
 	backlog_reset();
 	durable_reset();
 	core.node_id = NULL;

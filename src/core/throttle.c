@@ -3,6 +3,7 @@
 #include "core/throttle.h"
 
 #include "base/container.h"
+#include "base/hash.h"
 #include "core/core.h"
 #include "run/worker.h"
 
@@ -185,8 +186,20 @@ on_timer(Timer *timer)
 
 /* ---- functions for sinks ---- */
 
-/* g_int64_hash() and g_int64_equal() compare addresses, which have no padding. */
+/* Addresses have no padding. g_int64_hash() may use only half of their bytes. */
 G_STATIC_ASSERT(sizeof(VmqAddr) == sizeof(gint64));
+
+static guint
+hash_addr(gconstpointer addr)
+{
+	return (guint) hash_bytes((VmqBytes){addr, sizeof(VmqAddr)});
+}
+
+static gboolean
+is_same_addr(gconstpointer a, gconstpointer b)
+{
+	return memcmp(a, b, sizeof(VmqAddr)) == 0;
+}
 
 bool
 vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
@@ -265,7 +278,7 @@ vmq_throttle_new(VmqBacklogFunc get_backlog, void *data, unsigned stuck_timeout_
 	throttle->get_backlog = get_backlog;
 	throttle->data = data;
 	throttle->stuck_timeout_ms = stuck_timeout_ms;
-	throttle->accounts = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+	throttle->accounts = g_hash_table_new_full(hash_addr, is_same_addr, g_free, NULL);
 	throttle->timer.func = on_timer;
 	return throttle;
 }

@@ -26,6 +26,19 @@ copy_pack_unit(GByteArray *out, VmqBytes unit)
 	g_byte_array_append(out, unit.data, (guint) unit.size);
 }
 
+/* The records that begin and end a round are the first ones of their units. */
+bool
+vmq_journal_begins_round(VmqBytes unit)
+{
+	return unit.size >= 2 && unit.data[1] == RECORD_ROUND;
+}
+
+bool
+vmq_journal_ends_round(VmqBytes unit)
+{
+	return unit.size >= 2 && unit.data[1] == RECORD_ROUND_END;
+}
+
 /* Takes a whole unit from the start; false if there is none. */
 static bool
 take_unit(VmqBytes *bytes, VmqBytes *unit)
@@ -99,6 +112,24 @@ vmq_journal_copy_get_version(const VmqJournalCopy *copy)
 }
 
 unsigned
+vmq_journal_format_read(void)
+{
+	return RECORD_VERSION_READ;
+}
+
+unsigned
+vmq_journal_format_written(void)
+{
+	return RECORD_VERSION;
+}
+
+unsigned
+vmq_journal_copy_get_format(const VmqJournalCopy *copy)
+{
+	return copy->image->version;
+}
+
+unsigned
 vmq_journal_copy_count_sessions(const VmqJournalCopy *copy)
 {
 	GHashTableIter iter;
@@ -112,13 +143,27 @@ vmq_journal_copy_count_sessions(const VmqJournalCopy *copy)
 	return n;
 }
 
+void
+vmq_journal_copy_foreach_session(const VmqJournalCopy *copy,
+                                 void (*func)(const char *client_id, const char *mount, void *data),
+                                 void *data)
+{
+	GHashTableIter iter;
+	gpointer       key;
+
+	g_hash_table_iter_init(&iter, copy->image->sessions);
+	while (g_hash_table_iter_next(&iter, &key, NULL)) {
+		const ImageSession *session = key;
+
+		if (!session->is_sink)
+			func(session->client_id, session->mount, data);
+	}
+}
+
 VmqJournalCopy *
 vmq_journal_copy_new(void)
 {
-	VmqJournalCopy *copy = g_new0(VmqJournalCopy, 1);
-
-	copy->image = image_new();
-	return copy;
+	return copy_new_for(image_new());
 }
 
 VmqJournalCopy *
@@ -128,6 +173,15 @@ vmq_journal_copy_new_empty(void)
 
 	copy->image->is_complete = true;
 	copy->image->last_round = copy->image->newest = clock_stamp_new();
+	return copy;
+}
+
+VmqJournalCopy *
+copy_new_for(Image *image)
+{
+	VmqJournalCopy *copy = g_new0(VmqJournalCopy, 1);
+
+	copy->image = image;
 	return copy;
 }
 
@@ -153,6 +207,7 @@ vmq_journal_copy_free(VmqJournalCopy *copy)
 typedef struct {
 	GByteArray *out;
 	Buf         unit;
+	uint8_t     version;
 } Packer;
 
 static void
@@ -168,7 +223,7 @@ pack_record(const Record *record, void *data)
 	Packer *packer = data;
 
 	if (buf_size(&packer->unit) == 0)
-		buf_append_u8(&packer->unit, RECORD_VERSION);
+		buf_append_u8(&packer->unit, packer->version);
 	record_encode(&packer->unit, record);
 	if (buf_size(&packer->unit) >= UNIT_BYTES)
 		end_unit(packer);
@@ -176,18 +231,24 @@ pack_record(const Record *record, void *data)
 
 /*
  * This looks like a round. Its name is low, because retained messages with lower ones would be
- * ignored. The highest name that the node has used follows at the end.
+ * ignored. The highest name that the node has used follows at the end, in an empty round. That
+ * lies inside the unit which ends the first one, so that nobody drops the first one for it.
  */
 GBytes *
 vmq_journal_copy_pack(VmqJournalCopy *copy)
 {
-	Packer packer = {.out = g_byte_array_new()};
+	Packer packer = {.out = g_byte_array_new(), .version = copy->image->version};
 
 	if (!copy->is_finished)
 		image_finish(copy->image);
 	copy->is_finished = true;
 	pack_record(&(Record){.type = RECORD_ROUND, .message = 1}, &packer);
 	records_foreach(copy->image, pack_record, &packer);
+	if (copy->image->clock.state == IMAGE_CLOCK_KNOWN)
+		pack_record(&(Record){.type = RECORD_CLOCK, .time_ms = copy->image->clock.wall_ms},
+		            &packer);
+	if (buf_size(&packer.unit) > 0)
+		end_unit(&packer);
 	pack_record(&(Record){.type = RECORD_ROUND_END}, &packer);
 	pack_record(&(Record){.type = RECORD_ROUND, .message = copy->image->newest}, &packer);
 	pack_record(&(Record){.type = RECORD_ROUND_END}, &packer);

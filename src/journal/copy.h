@@ -12,5 +12,7 @@
 
 void copy_pack_unit(GByteArray *out, VmqBytes unit);
 
+VmqJournalCopy *copy_new_for(Image *image); /* takes it over */
+
 /* Frees the copy, but not its image, which it returns. */
 Image *copy_take_image(VmqJournalCopy *copy);

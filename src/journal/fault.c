@@ -5,6 +5,8 @@
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 
+#include <vibemq/registry.h>
+
 #define MAX_ID MQTT_MAX_REMAINING /* of a Subscription Identifier (3.8.2.1.2) */
 
 /* Topics of plugins begin like this, so that no client can publish to them. */
@@ -45,6 +47,13 @@ has_valid_ids(const Record *record)
 	return true;
 }
 
+static bool
+is_text(VmqBytes text, size_t max_size)
+{
+	return text.size == 0 || (text.size <= max_size &&
+	                          g_utf8_validate_len((const char *) text.data, text.size, NULL));
+}
+
 /* What the record is about. */
 static const char *
 find_missing(const Record *record)
@@ -60,6 +69,11 @@ find_missing(const Record *record)
 	case RECORD_UNSUBSCRIBE:
 	case RECORD_PROGRESS:
 		return record->filter.data != NULL ? NULL : "filter is missing";
+	case RECORD_ENTRY:
+		return record->key.size > 0 && is_text(record->key, VMQ_REGISTRY_MAX_KEY) &&
+		                       is_text(record->payload, VMQ_REGISTRY_MAX_VALUE)
+		               ? NULL
+		               : "key is missing, or key or payload is not a short text";
 	case RECORD_INCOMING:
 		return record->packet_id > 0 ? NULL : "packet_id is missing";
 	default:

@@ -7,8 +7,19 @@
 
 #include <stdatomic.h>
 
+#include <vibemq/replicas.h>
+
 /* A round waits while the follower lacks so much. */
 #define SLOW_BYTES (8 * 1024 * 1024)
+
+/*
+ * A follower keeps the units as they came, so it needs rounds, too: when it has got twice as much as
+ * in the last one, and so many bytes more. Each call may cost it a block of its disk. The higher limit
+ * is for a journal that has rounds of its own, which normally come first.
+ */
+#define BLOCK_BYTES      4096
+#define ROUND_BYTES      (UINT64_C(8) * 1024 * 1024)
+#define LATE_ROUND_BYTES (UINT64_C(64) * 1024 * 1024)
 
 static struct {
 	const VmqFollowerOps *ops; /* NULL: no plugin has a follower */
@@ -18,7 +29,14 @@ static struct {
 	_Atomic bool          needs_round, is_waited_for;
 	_Atomic uint64_t      end;  /* of what the plugin was given, or soon will be */
 	_Atomic uint64_t      safe; /* of that, what the follower has */
+	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
+	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
 } follow;
+
+static struct {
+	const VmqReplicasOps *ops;
+	void                 *data;
+} offer;
 
 /* Some units, on their way to control. */
 typedef struct {
@@ -47,6 +65,16 @@ on_batch(void *data)
 	batch_free(batch);
 }
 
+static void
+count_for_round(VmqBytes unit)
+{
+	if (vmq_journal_begins_round(unit))
+		follow.since_round = 0;
+	follow.since_round += unit.size;
+	if (vmq_journal_ends_round(unit))
+		follow.in_round = follow.since_round;
+}
+
 void
 follow_take(const VmqBytes *units, size_t n, uint64_t end)
 {
@@ -59,8 +87,11 @@ follow_take(const VmqBytes *units, size_t n, uint64_t end)
 	Batch *batch = g_new(Batch, 1);
 
 	*batch = (Batch){g_byte_array_new(), end, reader};
-	for (size_t i = 0; i < n; i++)
+	follow.since_round += BLOCK_BYTES;
+	for (size_t i = 0; i < n; i++) {
 		copy_pack_unit(batch->units, units[i]);
+		count_for_round(units[i]);
+	}
 	vmq_invoke(0, on_batch, batch, batch_free);
 }
 
@@ -78,15 +109,20 @@ follow_is_safe(void)
 }
 
 bool
-follow_takes_round(void)
+follow_takes_round(bool has_own_rounds)
 {
-	return atomic_exchange(&follow.needs_round, false);
+	uint64_t most = 2 * follow.in_round + (has_own_rounds ? LATE_ROUND_BYTES : ROUND_BYTES);
+
+	return atomic_exchange(&follow.needs_round, false) ||
+	       (follow.reader != 0 && follow.since_round >= most);
 }
 
 bool
 follow_is_slow(void)
 {
-	return follow.reader != 0 && follow.end > follow.safe + SLOW_BYTES;
+	uint64_t end = follow.end, reached = MAX(follow.safe, follow.pace);
+
+	return follow.reader != 0 && end > reached && end - reached > SLOW_BYTES;
 }
 
 bool
@@ -107,7 +143,8 @@ follow_stop(void)
 	follow.ops = NULL;
 	follow.reader = 0;
 	follow.needs_round = follow.is_waited_for = false;
-	follow.end = follow.safe = 0;
+	follow.end = follow.safe = follow.pace = 0;
+	follow.since_round = follow.in_round = 0;
 }
 
 /* ---- for the plugin ---- */
@@ -133,6 +170,20 @@ vmq_journal_follow_begin(VmqHost *host)
 }
 
 void
+vmq_journal_follow_round(VmqHost *host)
+{
+	(void) host;
+	follow_need_round();
+}
+
+void
+vmq_journal_follow_pace(VmqHost *host, uint64_t position)
+{
+	(void) host;
+	follow.pace = position;
+}
+
+void
 vmq_journal_follow_safe(VmqHost *host, uint64_t end, VmqFollowMode mode)
 {
 	(void) host;
@@ -148,4 +199,22 @@ vmq_journal_follow_end(VmqHost *host, VmqFollowMode mode)
 {
 	follow.reader = 0;
 	vmq_journal_follow_safe(host, 0, mode);
+}
+
+/* ---- where the follower keeps the journals of others ---- */
+
+void
+vmq_replicas_offer(VmqHost *host, const VmqReplicasOps *ops, void *data)
+{
+	(void) host;
+	offer.ops = ops;
+	offer.data = data;
+}
+
+const VmqReplicasOps *
+vmq_replicas_find(VmqHost *host, void **data)
+{
+	(void) host;
+	*data = offer.data;
+	return offer.ops;
 }

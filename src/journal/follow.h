@@ -21,7 +21,7 @@ void follow_need_round(void);
 bool follow_is_safe(void); /* acknowledgements wait for a follower; any worker */
 
 /* Whether somebody needs a round, which begins now. On the thread of the commits. */
-bool follow_takes_round(void);
+bool follow_takes_round(bool has_own_rounds);
 
 /* ---- for rounds ---- */
 

@@ -11,7 +11,9 @@ hash_delivery(gconstpointer data)
 {
 	const ImageDelivery *delivery = data;
 
-	return image_hash(delivery->key * 2 + delivery->is_sent + (uintptr_t) delivery->session);
+	/* Both keys and addresses lie close together, so their sums would often be equal. */
+	return image_hash(delivery->key * 2 + delivery->is_sent) +
+	       g_direct_hash(delivery->session);
 }
 
 static gboolean
@@ -188,6 +190,13 @@ is_same_session(gconstpointer a, gconstpointer b)
 
 	return x->is_sink == y->is_sink && g_str_equal(x->client_id, y->client_id) &&
 	       g_strcmp0(x->mount, y->mount) == 0 && g_strcmp0(x->move, y->move) == 0;
+}
+
+/* g_int64_hash() may use only the low 32 bits, which are nearly the same for all sessions. */
+static guint
+hash_addr(gconstpointer addr)
+{
+	return image_hash(*(const uint64_t *) addr);
 }
 
 static ImageSession *
@@ -510,6 +519,7 @@ forget_everything(Image *image)
 
 	forget_deliveries(image);
 	image_forget_messages(image);
+	g_hash_table_remove_all(image->entries);
 	forget_addresses(image);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &session, NULL)) {
@@ -614,12 +624,15 @@ apply(Image *image, const Record *record, VmqBytes encoded)
 {
 	switch ((unsigned) record->type) {
 	case RECORD_START:
+		image_on_process(image);
 		on_start(image, record);
 		break;
 	case RECORD_SESSION:
+		image_on_time(image, record);
 		on_session(image, record, encoded);
 		break;
 	case RECORD_MESSAGE:
+		image_on_time(image, record);
 		image_on_message(image, record, encoded);
 		break;
 	case RECORD_RETAINED:
@@ -634,6 +647,14 @@ apply(Image *image, const Record *record, VmqBytes encoded)
 		if (image->round != 0)
 			on_complete(image);
 		break;
+	case RECORD_CLOCK:
+		image_on_clock(image, record);
+		break;
+	case RECORD_ENTRY:
+		image_on_entry(image, record, encoded);
+		break;
+	case RECORD_UNKNOWN:
+		break;
 	default:
 		apply_to_session(image, record, encoded);
 	}
@@ -642,8 +663,9 @@ apply(Image *image, const Record *record, VmqBytes encoded)
 bool
 image_apply(Image *image, VmqBytes unit)
 {
-	if (unit.size == 0 || unit.data[0] == 0 || unit.data[0] > RECORD_VERSION)
+	if (unit.size == 0 || unit.data[0] == 0 || unit.data[0] > RECORD_VERSION_READ)
 		return false;
+	image->version = MAX(image->version, unit.data[0]);
 	unit.data++;
 	unit.size--;
 	while (unit.size > 0) {
@@ -664,10 +686,12 @@ image_new(void)
 {
 	Image *image = g_new0(Image, 1);
 
+	image->version = RECORD_VERSION;
 	image->sessions = g_hash_table_new(hash_session, is_same_session);
-	image->by_addr = g_hash_table_new(g_int64_hash, g_int64_equal);
+	image->by_addr = g_hash_table_new(hash_addr, g_int64_equal);
 	image->messages = image_messages_new();
 	image->retained = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	image->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 	image->deliveries = g_hash_table_new(hash_delivery, is_same_delivery);
 	image->unused = g_ptr_array_new();
 	return image;
@@ -694,6 +718,7 @@ image_free(Image *image)
 	g_hash_table_unref(image->by_addr);
 	g_hash_table_unref(image->messages);
 	g_hash_table_unref(image->retained);
+	g_hash_table_unref(image->entries);
 	g_hash_table_unref(image->deliveries);
 	g_ptr_array_unref(image->unused);
 	g_free(image);
@@ -760,6 +785,7 @@ image_finish(Image *image)
 	gpointer       key;
 
 	image_finish_copy(image);
+	image_use_wall_clock(image);
 	g_queue_sort(&image->ownerless.waiting, by_key, NULL);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &key, NULL)) {

@@ -59,12 +59,28 @@ struct ImageDelivery {
 	ImageRecord   *record;      /* RECORD_RECEIVER; may be NULL if `message` is */
 };
 
+typedef enum {
+	IMAGE_CLOCK_NONE,  /* there was neither START nor CLOCK */
+	IMAGE_CLOCK_KNOWN, /* the present process has written CLOCK */
+	IMAGE_CLOCK_ENDED, /* only the one before it has */
+	IMAGE_CLOCK_LOST,  /* neither has */
+} ImageClockState;
+
+/* See times.c. */
+typedef struct {
+	ImageClockState state;
+	uint64_t        steady_ms, wall_ms; /* of the last CLOCK */
+	bool            has_times;          /* a message or session has had a time */
+	bool            has_skew;           /* a stored record may have skew_ms */
+} ImageClock;
+
 typedef struct {
 	GHashTable   *sessions;   /* a set of ImageSession, by client, mount point and move */
 	GHashTable   *by_addr;    /* of this start; some are not described yet */
 	GHashTable   *messages;   /* a set of ImageMessage, by name */
 	GQueue        in_order;   /* the same as they came, which is faster to go through */
 	GHashTable   *retained;   /* topic -> ImageMessage; without a payload: it was cleared */
+	GHashTable   *entries;    /* of the registry: key -> ImageRecord, RECORD_ENTRY */
 	GHashTable   *deliveries; /* by session and key: the first of those that `next` joins */
 	ImageSession  ownerless; /* `waiting` has messages of shared groups whose member has gone */
 	ImageSession *copied;    /* the session that the present unit writes again; NULL: none */
@@ -73,6 +89,8 @@ typedef struct {
 	uint64_t      round;     /* the name that RECORD_ROUND gave */
 	uint64_t      last_round;  /* the same of the last one; 0: there was none */
 	uint64_t      open_round;  /* the same as `round`, until that round has ended; 0: none */
+	ImageClock    clock;
+	uint8_t       version;     /* the highest one of its units, and at least RECORD_VERSION */
 	bool          is_complete; /* nothing that is still needed follows later */
 	bool          keeps_all;   /* see image_start_again() */
 } Image;
@@ -94,11 +112,22 @@ bool image_apply(Image *image, VmqBytes unit);
  */
 bool image_start_again(Image **image);
 
-/* Call this after the last unit: sorts the deliveries, and removes what nobody needs. */
+/*
+ * Call this after the last unit: sorts the deliveries, and removes what nobody needs. Times are then
+ * those of the wall clock that wrote it.
+ */
 void image_finish(Image *image);
 
 /* The same for journal_copy_to(): the deliveries are in the right order already. */
 void image_finish_copy(Image *image);
+
+/*
+ * This process takes the image over, and its clocks have these readings (steady.h). From now on the
+ * times in the records are those of its steady clock. Do not call image_finish() afterwards.
+ */
+void image_set_clock(Image *image, int64_t steady_ms, int64_t skew_ms);
+
+bool image_is_empty(const Image *image); /* no session, sink, retained message or entry */
 
 /* RECORD_PROGRESS of a subscription; NULL: there is none. */
 const ImageRecord *image_progress(const ImageSession *session, const char *filter);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * image_priv.h - the inside of an image, for the two files that implement it
+ * image_priv.h - the inside of an image, for the files that implement it
  *
- * messages.c has the messages and the retained ones, image.c everything else.
+ * messages.c has the messages and the retained ones, times.c the clocks, image.c everything else.
  */
 #pragma once
 
@@ -30,3 +30,13 @@ void          image_on_retained(Image *image, const Record *record);
 /* Removes the messages that the present unit has left unused, or all that are not used. */
 void image_remove_unused(Image *image);
 void image_remove_all_unused(Image *image);
+
+void image_on_time(Image *image, const Record *record); /* MESSAGE or SESSION */
+void image_on_process(Image *image);                    /* START */
+void image_on_clock(Image *image, const Record *record);
+
+/* All times become readings of the wall clock as it was last. */
+void image_use_wall_clock(Image *image);
+
+/* RECORD_ENTRY */
+void image_on_entry(Image *image, const Record *record, VmqBytes encoded);

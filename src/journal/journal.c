@@ -3,23 +3,26 @@
 #include "journal/journal.h"
 
 #include "base/clock.h"
-#include "base/container.h"
+#include "base/metrics.h"
 #include "journal/copy.h"
 #include "journal/follow.h"
 #include "journal/records.h"
+#include "journal/steady.h"
+#include "journal/timekeeper.h"
 #include "run/commit.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
 
 #include <vibemq/log.h>
+#include <vibemq/metrics.h>
 
 _Thread_local bool journal_open_;
 
 static struct {
 	const VmqJournalOps *ops;
 	void                *store;
-	bool                 answers_wait;
+	_Atomic bool         answers_wait;
 	Image               *image; /* of the units that were replayed; NULL: none */
 	void (*begin_round)(
 		void); /* NULL: the broker is still restoring what a round would write */
@@ -28,12 +31,19 @@ static struct {
 	void (*go_on)(void);         /* with the start of the broker */
 	_Atomic uint32_t n_rounds;
 	_Atomic bool     is_full;
+	_Atomic uint64_t room, reserve; /* vmq_journal_set_room() */
+	uint64_t (*more_room)(void *store);
+	VmqCounter       deferred;
 	_Atomic uint64_t n_copied;    /* bytes that rounds have written */
 	bool             is_in_round; /* the thread of the commits uses it */
 	bool             is_resumed;  /* the broker was started during the first round */
 	Record           start;       /* the first record of this start */
+	Record           clock;       /* and the second one */
+	bool             has_lost;    /* units could not be read */
+	bool             is_taken;    /* vmq_journal_take_copy() */
+	VmqJournalFound  found;
 	bool             is_settling; /* it is written when all is restored, and a round follows */
-} journal;
+} journal = {.room = UINT64_MAX};
 
 /* What this worker writes. */
 static _Thread_local struct {
@@ -42,10 +52,17 @@ static _Thread_local struct {
 	uint64_t    n;    /* units that were appended */
 	uint64_t    n_safe;
 	uint64_t    bytes;
-	JournalWait first; /* a ring of those that wait, without this one */
 	Buf        *copy;  /* journal_copy_to(); NULL: records go to the journal */
 	uint64_t    n_copies;
+	uint64_t    dated_unit;  /* the last one that has a CLOCK for its times */
+	bool        is_lazy;     /* journal_set_lazy() */
+	bool        is_urgent;   /* `unit` has a record that is not lazy, or somebody waits for it */
+	bool        was_lazy;    /* the last unit was appended lazily, and nobody has asked for it */
 	bool        has_stopped; /* nothing more is written */
+	bool        has_refused; /* in this turn */
+	TurnTask    forget_refusal;
+	uint64_t    more_room; /* what the plugin has said */
+	int64_t     more_room_until_ms;
 } mine;
 
 /* ---- writing ---- */
@@ -55,7 +72,18 @@ append(TurnTask *task)
 {
 	(void) task;
 	mine.n++;
-	commit_append(&mine.unit);
+	mine.was_lazy = !mine.is_urgent;
+	mine.is_urgent = false;
+	if (mine.was_lazy)
+		commit_append_lazily(&mine.unit);
+	else
+		commit_append(&mine.unit);
+}
+
+void
+journal_set_lazy(bool is_lazy)
+{
+	mine.is_lazy = is_lazy;
 }
 
 void
@@ -73,8 +101,8 @@ journal_is_copying(void)
 	return mine.copy != NULL;
 }
 
-void
-journal_write(const Record *record)
+static void
+write_record(const Record *record)
 {
 	size_t before = buf_size(&mine.unit);
 
@@ -90,7 +118,44 @@ journal_write(const Record *record)
 		worker_at_turn_end(worker_here(), TURN_LOG, &mine.append);
 	}
 	record_encode(&mine.unit, record);
+	mine.is_urgent |= !mine.is_lazy;
 	mine.bytes += buf_size(&mine.unit) - before;
+}
+
+/* A full journal needs its room for acknowledgements. */
+static void
+write_clock(const Record *clock, bool is_routine)
+{
+	if (!is_routine || !journal_is_full())
+		write_record(clock);
+}
+
+/* See times.c. What is copied for another node may be cut into parts. */
+static void
+write_with_time(const Record *record)
+{
+	Record clock = timekeeper_read(), dated = *record;
+
+	dated.time_ms += clock.skew_ms;
+	dated.skew_ms = clock.skew_ms;
+	write_record(&dated);
+	if (mine.copy != NULL) {
+		write_record(&clock);
+	} else if (journal_open_ && mine.dated_unit != journal_unit()) {
+		mine.dated_unit = journal_unit();
+		write_record(&clock);
+		timekeeper_start(write_clock);
+	}
+}
+
+void
+journal_write(const Record *record)
+{
+	if (record->time_ms != 0 &&
+	    (record->type == RECORD_MESSAGE || record->type == RECORD_SESSION))
+		write_with_time(record);
+	else
+		write_record(record);
 }
 
 uint64_t
@@ -118,7 +183,17 @@ journal_bytes(void)
 bool
 journal_is_safe(uint64_t unit)
 {
-	return unit <= mine.n_safe || !journal.answers_wait;
+	if (journal_is_stalled())
+		return unit <= (stall_here_ == STALL_DRAFT ? 0 : mine.n_safe);
+	if (unit <= mine.n_safe || !journal.answers_wait)
+		return true;
+	if (unit > mine.n) {
+		mine.is_urgent = true;
+	} else if (mine.was_lazy && !mine.has_stopped) {
+		mine.was_lazy = false;
+		commit_hurry();
+	}
+	return false;
 }
 
 /*
@@ -142,103 +217,38 @@ vmq_journal_mark(void)
 bool
 vmq_journal_is_safe(uint64_t mark)
 {
-	return mark != NEVER_SAFE && journal_is_safe(mark);
+	if (mark == NEVER_SAFE || !journal_is_safe(mark))
+		return false;
+	journal_note_promise(mark);
+	return true;
 }
 
-static void
-insert_before(JournalWait *next, JournalWait *wait)
-{
-	wait->next = next;
-	wait->prev = next->prev;
-	wait->prev->next = wait;
-	next->prev = wait;
-}
-
-void
-journal_wait(JournalWait *wait)
-{
-	if (mine.first.next == NULL)
-		mine.first.next = mine.first.prev = &mine.first;
-	if (wait->next == NULL)
-		insert_before(&mine.first, wait);
-}
-
-void
-journal_wait_stop(JournalWait *wait)
-{
-	if (wait->next == NULL)
-		return;
-	wait->next->prev = wait->prev;
-	wait->prev->next = wait->next;
-	wait->next = wait->prev = NULL;
-}
-
-/* on_safe() may remove any of those that wait. So a mark moves through the ring. */
 static void
 on_safe(uint64_t n)
 {
-	JournalWait mark = {0};
-
 	mine.n_safe = MAX(mine.n_safe, n);
-	if (mine.first.next == NULL)
-		return;
-	insert_before(mine.first.next, &mark);
-	while (mark.next != &mine.first) {
-		JournalWait *wait = mark.next;
-
-		journal_wait_stop(&mark);
-		insert_before(wait->next, &mark);
-		wait->on_safe(wait);
-	}
-	journal_wait_stop(&mark);
-}
-
-struct VmqJournalWatch {
-	JournalWait   wait;
-	VmqInvokeFunc func;
-	void         *data;
-};
-
-static void
-on_watched(JournalWait *wait)
-{
-	VmqJournalWatch *watch = container_of(wait, VmqJournalWatch, wait);
-
-	watch->func(watch->data);
-}
-
-VmqJournalWatch *
-vmq_journal_watch_new(VmqInvokeFunc func, void *data)
-{
-	VmqJournalWatch *watch = g_new0(VmqJournalWatch, 1);
-
-	watch->wait.on_safe = on_watched;
-	watch->func = func;
-	watch->data = data;
-	journal_wait(&watch->wait);
-	return watch;
-}
-
-void
-vmq_journal_watch_free(VmqJournalWatch *watch)
-{
-	if (watch == NULL)
-		return;
-	journal_wait_stop(&watch->wait);
-	g_free(watch);
+	journal_wake_waits();
 }
 
 /* ---- rounds ---- */
 
-/* A unit of one record, which others can see at once. */
 static void
-write_alone(const Record *record)
+append_now(void)
+{
+	worker_cancel(worker_here(), &mine.append);
+	append(&mine.append);
+}
+
+/* A unit of one record and its CLOCK, if that is not NULL. Others can see it at once. */
+static void
+write_alone(const Record *record, const Record *clock)
 {
 	if (buf_size(&mine.unit) > 0)
 		append(&mine.append);
 	journal_write(record);
-	worker_cancel(worker_here(), &mine.append);
-	append(&mine.append);
+	if (clock != NULL)
+		journal_write(clock);
+	append_now();
 }
 
 static void
@@ -249,7 +259,10 @@ on_round_due(void *unused)
 	if (!journal_open_ || journal.begin_round == NULL)
 		return;
 	journal.round_is_due = false;
-	write_alone(&(Record){.type = RECORD_ROUND, .message = clock_stamp_new()});
+
+	Record clock = timekeeper_read();
+
+	write_alone(&(Record){.type = RECORD_ROUND, .message = clock_stamp_new()}, &clock);
 	/* Whoever sees the new number writes into a later unit. */
 	atomic_fetch_add(&journal.n_rounds, 1);
 	journal.begin_round();
@@ -275,7 +288,7 @@ void
 journal_end_round(void)
 {
 	if (journal_open_)
-		write_alone(&(Record){.type = RECORD_ROUND_END});
+		write_alone(&(Record){.type = RECORD_ROUND_END}, NULL);
 }
 
 void
@@ -299,10 +312,31 @@ journal_round(void)
 
 /* ---- the plugin that keeps the journal ---- */
 
-static bool
-is_end_of_round(VmqBytes unit)
+/* The round of a start has stalled or ended. If it is both, one more commit has to make it count. */
+static void
+on_settled(void *unused)
 {
-	return unit.size == 2 && unit.data[1] == RECORD_ROUND_END;
+	void (*go_on)(void) = journal.go_on;
+	Record clock = timekeeper_read();
+
+	(void) unused;
+	journal.go_on = NULL;
+	if (go_on != NULL)
+		go_on();
+	else
+		journal_write(&clock);
+}
+
+static void
+note_commit(bool has_written)
+{
+	if (!journal.is_settling) {
+		if (has_written || stall_get() == STALL_NONE)
+			stall_set(has_written ? STALL_NONE : STALL_NO_SPACE);
+	} else if (!has_written && stall_get() == STALL_NONE) {
+		stall_set(STALL_DRAFT);
+		vmq_invoke(0, on_settled, NULL, NULL);
+	}
 }
 
 static bool
@@ -311,23 +345,14 @@ commit(void *unused, const VmqBytes *units, size_t *n)
 	(void) unused;
 	if (!journal.ops->commit(journal.store, units, n))
 		return false;
+	note_commit(*n > 0);
 	for (size_t i = 0; i < *n; i++)
-		if (is_end_of_round(units[i])) {
+		if (vmq_journal_ends_round(units[i])) {
 			if (journal.ops->round_end != NULL)
 				journal.ops->round_end(journal.store);
 			journal.is_in_round = false;
 		}
 	return true;
-}
-
-static void
-on_settled(void *unused)
-{
-	void (*go_on)(void) = journal.go_on;
-
-	(void) unused;
-	journal.go_on = NULL;
-	go_on();
 }
 
 /* While the journal is full, clients may write nothing that would cause a commit. */
@@ -336,7 +361,7 @@ on_settled(void *unused)
 static bool
 round_is_due(const VmqJournalOps *ops)
 {
-	return follow_takes_round() ||
+	return follow_takes_round(ops->round_is_due != NULL) ||
 	       (ops->round_is_due != NULL && ops->round_is_due(journal.store));
 }
 
@@ -366,13 +391,82 @@ maintain(void *unused)
 bool
 journal_is_full(void)
 {
-	return atomic_load_explicit(&journal.is_full, memory_order_relaxed);
+	return vmq_journal_is_full() || journal_is_stalled() || mine.has_refused;
+}
+
+static void
+forget_refusal(TurnTask *task)
+{
+	(void) task;
+	mine.has_refused = false;
+}
+
+void
+journal_note_refusal(void)
+{
+	mine.has_refused = true;
+	mine.forget_refusal.run = forget_refusal;
+	worker_at_turn_end(worker_here(), TURN_LOG, &mine.forget_refusal);
+}
+
+void
+journal_count_deferred(void)
+{
+	vmq_counter_add(journal.deferred, 1);
+}
+
+/* The answer may cost a system call, so it is used for so long. */
+#define MORE_ROOM_MS 5
+
+static uint64_t
+get_more_room(void)
+{
+	if (journal.more_room == NULL)
+		return 0;
+	if (vmq_now_ms() >= mine.more_room_until_ms) {
+		mine.more_room = journal.more_room(journal.store);
+		mine.more_room_until_ms = vmq_now_ms() + MORE_ROOM_MS;
+	}
+	return mine.more_room;
+}
+
+bool
+journal_has_room(uint64_t n_bytes, bool can_wait)
+{
+	uint64_t needed = commit_unsafe_bytes() + buf_size(&mine.unit) + n_bytes;
+	uint64_t room = atomic_load_explicit(&journal.room, memory_order_relaxed);
+
+	if (!can_wait)
+		needed -= MIN(needed, atomic_load_explicit(&journal.reserve, memory_order_relaxed));
+	return !vmq_journal_is_full() && (needed <= room || needed - room <= get_more_room());
+}
+
+bool
+vmq_journal_has_room(uint64_t n_bytes)
+{
+	return journal_has_room(n_bytes, false);
+}
+
+void
+vmq_journal_set_room(VmqHost *host, uint64_t n_bytes, uint64_t n_reserve)
+{
+	(void) host;
+	atomic_store_explicit(&journal.room, n_bytes, memory_order_relaxed);
+	atomic_store_explicit(&journal.reserve, n_reserve, memory_order_relaxed);
+}
+
+void
+vmq_journal_set_more_room(VmqHost *host, uint64_t (*func)(void *store))
+{
+	(void) host;
+	journal.more_room = func;
 }
 
 bool
 vmq_journal_is_full(void)
 {
-	return journal_is_full();
+	return atomic_load_explicit(&journal.is_full, memory_order_relaxed) ||
+	       stall_get() != STALL_NONE;
 }
 
 void
@@ -402,14 +496,8 @@ bool
 vmq_journal_replay_again(VmqHost *host)
 {
 	(void) host;
+	journal.has_lost = true;
 	return journal.image != NULL && image_start_again(&journal.image);
-}
-
-/* The record that begins a round is the only one of its unit. */
-bool
-vmq_journal_begins_round(VmqBytes unit)
-{
-	return unit.size >= 2 && unit.data[1] == RECORD_ROUND;
 }
 
 /*
@@ -433,6 +521,8 @@ set_open(void *is_open)
 {
 	journal_open_ = is_open != NULL;
 	mine.has_stopped = !journal_open_;
+	if (mine.has_stopped)
+		stall_stop_worker();
 }
 
 static void
@@ -447,7 +537,27 @@ static void
 begin_to_write(void)
 {
 	set_open_everywhere(true);
-	write_alone(&journal.start);
+	write_alone(&journal.start, &journal.clock);
+}
+
+/* Whoever reads START and this CLOCK later moves the times of the image by as much. */
+static void
+take_over_image(void)
+{
+	const Record *clock = &journal.clock;
+
+	image_finish(journal.image);
+	image_set_clock(journal.image, (int64_t) (clock->time_ms - clock->skew_ms),
+	                (int64_t) clock->skew_ms);
+	clock_stamp_continue(journal.image->newest);
+}
+
+static VmqJournalFound
+judge(const Image *image)
+{
+	if (journal.has_lost || (image != NULL && !image->is_complete))
+		return VMQ_JOURNAL_DAMAGED;
+	return image == NULL || image_is_empty(image) ? VMQ_JOURNAL_EMPTY : VMQ_JOURNAL_WHOLE;
 }
 
 bool
@@ -457,6 +567,7 @@ vmq_journal_open(VmqHost *host, const VmqJournalOps *ops, void *store, unsigned 
 	                     .on_safe = on_safe,
 	                     .maintain = maintain,
 	                     .copy = follow_take,
+	                     .get_promised = stall_get_promised,
 	                     .interval_ms = interval_ms};
 
 	(void) host;
@@ -466,19 +577,23 @@ vmq_journal_open(VmqHost *host, const VmqJournalOps *ops, void *store, unsigned 
 	journal.store = store;
 	journal.answers_wait = interval_ms == 0;
 	journal.version = 0;
-	journal.start = (Record){.type = RECORD_START, .time_ms = (uint64_t) clock_wall_ms()};
+	journal.deferred = vmq_counter_register(
+		"vibemq_journal_deferred_total",
+		"Retained messages with QoS 0, and wills, that had to wait for room on the disk");
+	journal.clock = timekeeper_read();
+	journal.start = (Record){.type = RECORD_START, .time_ms = journal.clock.time_ms};
 	journal.is_settling = ops->starts_with_round != NULL && ops->starts_with_round(store);
 	journal.is_in_round = journal.is_settling;
 	if (journal.image != NULL) {
 		if (journal.image->is_complete)
 			journal.version = journal.image->last_round;
-		image_finish(journal.image);
-		clock_stamp_continue(journal.image->newest);
+		take_over_image();
 		if (!journal.is_settling)
 			resume_round();
 	} else {
 		journal.start.flags = RECORD_FIRST;
 	}
+	journal.found = judge(journal.image);
 	commit_start(&commits);
 	if (!journal.is_settling)
 		begin_to_write();
@@ -553,6 +668,10 @@ journal_prepare(void (*go_on)(void))
 {
 	if (follow_exists() && journal.ops == NULL)
 		vmq_journal_open(NULL, &nowhere, NULL, 0);
+	if (follow_exists() && !journal.answers_wait) {
+		commit_skip_disk();
+		journal.answers_wait = true;
+	}
 	journal.go_on = go_on;
 	if (follow_exists())
 		follow_fetch(journal.version);
@@ -569,13 +688,51 @@ use_copy(VmqJournalCopy *copy)
 {
 	image_free(journal.image);
 	journal.image = copy_take_image(copy);
-	image_finish(journal.image);
-	clock_stamp_continue(journal.image->newest);
+	journal.image->open_round = 0; /* what that round has written is not in this journal */
+	journal.clock = timekeeper_read();
+	take_over_image();
 	if (journal.is_settling)
 		return; /* the round that follows has everything */
-	write_alone(&(Record){
-		.type = RECORD_START, .time_ms = (uint64_t) clock_wall_ms(), .flags = RECORD_COPY});
+	journal.start.flags = RECORD_COPY;
+	journal.start.time_ms = journal.clock.time_ms;
+	write_alone(&journal.start, &journal.clock);
 	follow_need_round();
+}
+
+VmqJournalFound
+vmq_journal_get_found(VmqHost *host)
+{
+	(void) host;
+	return journal.found;
+}
+
+VmqJournalCopy *
+vmq_journal_take_copy(VmqHost *host)
+{
+	(void) host;
+	journal.is_taken = true;
+	return journal.image != NULL ? copy_new_for(g_steal_pointer(&journal.image))
+	                             : vmq_journal_copy_new_empty();
+}
+
+/* The first START makes a reader forget everything, and the second one says that nothing follows. */
+void
+vmq_journal_restore_empty(VmqHost *host)
+{
+	g_clear_pointer(&journal.image, image_free);
+	journal.is_taken = false;
+	if (!journal.is_settling) { /* else the round that follows replaces everything */
+		Record clock = timekeeper_read();
+		Record start = {
+			.type = RECORD_START, .time_ms = clock.time_ms, .flags = RECORD_COPY};
+
+		journal_write(&start);
+		start.flags = RECORD_FIRST;
+		journal_write(&start);
+		journal_write(&clock);
+		append_now();
+	}
+	vmq_journal_restore(host, NULL);
 }
 
 void
@@ -584,6 +741,7 @@ vmq_journal_restore(VmqHost *host, VmqJournalCopy *copy)
 	void (*go_on)(void) = journal.go_on;
 
 	(void) host;
+	g_assert(copy != NULL || !journal.is_taken);
 	journal.go_on = NULL;
 	if (copy != NULL)
 		use_copy(copy);
@@ -599,12 +757,15 @@ journal_outlives_broker(void)
 Image *
 journal_take_image(void)
 {
+	if (journal.image != NULL && journal.image->clock.has_times && journal_open_)
+		timekeeper_start(write_clock);
 	return g_steal_pointer(&journal.image);
 }
 
 void
 journal_stop(void)
 {
+	timekeeper_stop();
 	if (journal.ops != NULL)
 		set_open_everywhere(false);
 }
@@ -616,8 +777,11 @@ journal_close(void)
 	if (journal.ops != NULL)
 		commit_stop();
 	follow_stop();
+	stall_reset();
+	timekeeper_reset();
 	journal.ops = NULL;
+	journal.more_room = NULL;
 	journal.begin_round = NULL;
 	journal.round_is_due = journal.is_in_round = journal.is_resumed = false;
-	journal.is_settling = false;
+	journal.is_settling = journal.has_lost = journal.is_taken = false;
 }

@@ -17,6 +17,8 @@
 #pragma once
 
 #include "journal/image.h"
+#include "journal/stall.h"
+#include "journal/waits.h"
 
 #include <vibemq/journal.h>
 
@@ -28,7 +30,14 @@ journal_is_open(void)
 	return G_UNLIKELY(journal_open_);
 }
 
+/* `time_ms` of MESSAGE and SESSION is a steady time: see steady.h. */
 void journal_write(const Record *record);
+
+/*
+ * While this is true, nobody needs to wait for what this worker writes. A unit with nothing else is
+ * safe up to a second later, or as soon as possible once journal_is_safe() is asked about it.
+ */
+void journal_set_lazy(bool is_lazy);
 
 /*
  * For another node: until the next call, what this worker writes is appended to `unit`, and not to the
@@ -50,18 +59,14 @@ uint64_t journal_bytes(void);
 /* Whether the broker refuses what needs room in the journal. */
 bool journal_is_full(void);
 
-/*
- * Calls on_safe() whenever more units of this worker have become safe, until the struct is removed.
- * It may remove itself and others. The struct belongs to the caller; all zeros: it does not wait.
- */
-typedef struct JournalWait JournalWait;
-struct JournalWait {
-	JournalWait *next, *prev;
-	void (*on_safe)(JournalWait *wait);
-};
+/* Whether a message fits behind all that waits for the disk. One that cannot wait may use a reserve. */
+bool journal_has_room(uint64_t n_bytes, bool can_wait);
 
-void journal_wait(JournalWait *wait);      /* does nothing if it waits already */
-void journal_wait_stop(JournalWait *wait); /* does nothing if it does not wait */
+/* A message was refused. For this worker the journal is full until its turn ends, so that it says why. */
+void journal_note_refusal(void);
+
+/* A retained message or a will has to wait for room. */
+void journal_count_deferred(void);
 
 /*
  * The journal grows until everything in it that is still needed has been written again, in a round.
@@ -83,7 +88,7 @@ void journal_prepare(void (*go_on)(void));
 
 /*
  * When everything has been restored. Calls go_on() at once, or, if the journal is on a full disk, when a
- * round has ended, which `begin` begins. Clients may connect after that. Control.
+ * round has ended or stalled, which `begin` begins. Clients may connect after that. Control.
  */
 void journal_settle(void (*begin)(void), void (*go_on)(void));
 

@@ -3,7 +3,9 @@ noinst_LTLIBRARIES += libjournal.la
 libjournal_la_SOURCES = src/journal/copy.c src/journal/copy.h src/journal/follow.c src/journal/follow.h \
 	src/journal/fault.c src/journal/image.c src/journal/image.h src/journal/image_priv.h src/journal/messages.c src/journal/journal.c \
 	src/journal/journal.h src/journal/record.c src/journal/record.h \
-	src/journal/records.c src/journal/records.h
+	src/journal/records.c src/journal/records.h src/journal/steady.c src/journal/steady.h \
+	src/journal/timekeeper.c src/journal/timekeeper.h src/journal/times.c src/journal/waits.c
+libjournal_la_SOURCES += src/journal/backup.c src/journal/backup.h src/journal/stall.c src/journal/stall.h src/journal/waits.h
 libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
@@ -19,4 +21,23 @@ check_PROGRAMS += tests/unit/test-journal
 tests_unit_test_journal_SOURCES = tests/unit/test-journal.c
 tests_unit_test_journal_LDADD = libjournal.la $(UNIT_LIBS)
 tests_unit_test_journal_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-follow
+tests_unit_test_follow_SOURCES = tests/unit/test-follow.c
+tests_unit_test_follow_LDADD = $(SESSION_TEST_LIBS)
+tests_unit_test_follow_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-record
+tests_unit_test_record_SOURCES = tests/unit/test-record.c
+tests_unit_test_record_LDADD = libjournal.la $(UNIT_LIBS)
+tests_unit_test_record_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE
 endif
+
+check_PROGRAMS += tests/fuzz/fuzz-record
+tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz-record.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_record_LDADD = libjournal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_record_LDFLAGS = $(FUZZ_LINKING)
+
+dist_check_SCRIPTS += tests/wire/wrong_clock.py
+check_LTLIBRARIES += tests/fake/clock_set.la
+tests_fake_clock_set_la_SOURCES = tests/fake/clock_set.c
+tests_fake_clock_set_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
+tests_fake_clock_set_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere

@@ -206,3 +206,33 @@ image_messages_new(void)
 {
 	return g_hash_table_new(hash_message, is_same_message);
 }
+
+bool
+image_is_empty(const Image *image)
+{
+	GHashTableIter iter;
+	gpointer       message;
+
+	if (g_hash_table_size(image->sessions) > 0 || image->ownerless.waiting.length > 0 ||
+	    g_hash_table_size(image->entries) > 0)
+		return false;
+	g_hash_table_iter_init(&iter, image->retained);
+	while (g_hash_table_iter_next(&iter, NULL, &message))
+		if (image_read(((const ImageMessage *) message)->record).payload.size > 0)
+			return false;
+	return true;
+}
+
+/* ---- entries of the registry ---- */
+
+/* Only control writes them, so the last one is the latest. */
+void
+image_on_entry(Image *image, const Record *record, VmqBytes encoded)
+{
+	g_autofree char *key = record_dup(record->key);
+
+	if (record->stamp == 0)
+		g_hash_table_remove(image->entries, key);
+	else
+		g_hash_table_replace(image->entries, g_steal_pointer(&key), image_store(encoded));
+}

@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * record.c - the encoding of the journal's records
- *
- * A record is its type in one byte, then its fields in the order of the struct. A number has seven
- * bits in each byte, the lowest first; the highest bit says that another byte follows. A string has
- * its length plus 1 in front, and only a 0 if there is none.
- */
+/* record.c - the encoding of the journal's records, which record.h describes */
 #include "journal/record.h"
 
 enum {
@@ -22,6 +16,28 @@ static const uint32_t fields_of[RECORD_N_TYPES] = {RECORD_TYPES(MASK)};
 
 #define OFFSET(name_) [FIELD_##name_] = offsetof(Record, name_),
 static const uint16_t offset_of[N_FIELDS] = {RECORD_NUMBERS(OFFSET) RECORD_STRINGS(OFFSET)};
+
+G_STATIC_ASSERT(N_FIELDS <= 32);
+
+/* Version 2 has these types. Their numbers are in journals. */
+#define LAST_PLAIN_TYPE RECORD_PROGRESS
+G_STATIC_ASSERT(RECORD_NOTE == 18 && LAST_PLAIN_TYPE == 19);
+
+typedef struct {
+	unsigned   tag;
+	RecordType type;
+	unsigned   field;
+} AddedField;
+
+#define ADDED_ROW(tag_, type_, name_) {tag_, RECORD_##type_, FIELD_##name_},
+static const AddedField added_fields[] = {RECORD_ADDED_FIELDS(ADDED_ROW)};
+
+#define ADDED_BIT(tag_, type_, name_) | UINT64_C(1) << RECORD_##type_
+#define TYPES_WITH_ADDED_FIELDS       (0 RECORD_ADDED_FIELDS(ADDED_BIT))
+
+/* An addition begins like a NOTE for session 0. Its payload begins with this, or with a type. */
+static const uint8_t addition_head[] = {RECORD_NOTE, 0};
+#define ADDITION_OF_FIELDS 0
 
 #define NUMBER_MAX_BYTES 10
 
@@ -73,12 +89,13 @@ read_string(VmqBytes *rest, VmqBytes *string)
 	return true;
 }
 
-void
-record_encode(Buf *out, const Record *record)
+/* ---- writing ---- */
+
+static inline void
+append_fields(Buf *out, const Record *record)
 {
 	const uint8_t *base = (const uint8_t *) record;
 
-	buf_append_u8(out, (uint8_t) record->type);
 	for (uint32_t left = fields_of[record->type]; left != 0; left &= left - 1) {
 		unsigned    i = (unsigned) __builtin_ctz(left);
 		const void *field = base + offset_of[i];
@@ -90,16 +107,98 @@ record_encode(Buf *out, const Record *record)
 	}
 }
 
-bool
-record_decode(VmqBytes *rest, Record *record)
+/* Frees the payload. */
+static void
+append_addition(Buf *out, Buf *payload)
+{
+	buf_append(out, addition_head, sizeof(addition_head));
+	append_string(out, buf_bytes(payload));
+	buf_free(payload);
+}
+
+static const AddedField *
+find_added(RecordType type, uint64_t tag)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(added_fields); i++)
+		if (added_fields[i].tag == tag && added_fields[i].type == type)
+			return &added_fields[i];
+	return NULL;
+}
+
+static bool
+read_tagged(VmqBytes *rest, uint64_t *tag, VmqBytes *value)
+{
+	*value = (VmqBytes){0};
+	return read_number(rest, tag) && read_string(rest, value);
+}
+
+static void
+append_tagged(Buf *payload, uint64_t tag, VmqBytes value)
+{
+	if (buf_size(payload) == 0)
+		append_number(payload, ADDITION_OF_FIELDS);
+	append_number(payload, tag);
+	append_string(payload, value);
+}
+
+static void
+append_added(Buf *payload, const Record *record, const AddedField *added)
+{
+	const void *field = (const uint8_t *) record + offset_of[added->field];
+	Buf         number = {0};
+
+	if (added->field >= N_NUMBERS) {
+		if (((const VmqBytes *) field)->data != NULL)
+			append_tagged(payload, added->tag, *(const VmqBytes *) field);
+	} else if (*(const uint64_t *) field != 0) {
+		append_number(&number, *(const uint64_t *) field);
+		append_tagged(payload, added->tag, buf_bytes(&number));
+		buf_free(&number);
+	}
+}
+
+static void
+append_added_fields(Buf *out, const Record *record)
+{
+	Buf      payload = {0};
+	VmqBytes rest = record->added, value;
+	uint64_t tag;
+
+	for (size_t i = 0; i < G_N_ELEMENTS(added_fields); i++)
+		if (added_fields[i].type == record->type)
+			append_added(&payload, record, &added_fields[i]);
+	while (rest.size > 0 && read_tagged(&rest, &tag, &value))
+		if (find_added(record->type, tag) == NULL)
+			append_tagged(&payload, tag, value);
+	if (buf_size(&payload) > 0)
+		append_addition(out, &payload);
+}
+
+void
+record_encode(Buf *out, const Record *record)
+{
+	if (record->type <= LAST_PLAIN_TYPE) {
+		buf_append_u8(out, (uint8_t) record->type);
+		append_fields(out, record);
+	} else {
+		Buf payload = {0};
+
+		g_assert(record->type < RECORD_N_TYPES);
+		append_number(&payload, record->type);
+		append_fields(&payload, record);
+		append_addition(out, &payload);
+	}
+	if (TYPES_WITH_ADDED_FIELDS >> record->type & 1 || record->added.size > 0)
+		append_added_fields(out, record);
+}
+
+/* ---- reading ---- */
+
+static inline bool
+read_fields(VmqBytes *rest, Record *record)
 {
 	uint8_t *base = (uint8_t *) record;
 
-	*record = (Record){0};
-	if (rest->size == 0 || rest->data[0] >= RECORD_N_TYPES)
-		return false;
-	record->type = (RecordType) *rest->data++;
-	rest->size--;
 	for (uint32_t left = fields_of[record->type]; left != 0; left &= left - 1) {
 		unsigned i = (unsigned) __builtin_ctz(left);
 		void    *field = base + offset_of[i];
@@ -108,4 +207,84 @@ record_decode(VmqBytes *rest, Record *record)
 			return false;
 	}
 	return true;
+}
+
+static bool
+begins_with_addition(VmqBytes bytes)
+{
+	return bytes.size >= sizeof(addition_head) &&
+	       memcmp(bytes.data, addition_head, sizeof(addition_head)) == 0;
+}
+
+/* `kind` is the first number of the payload, and `body` the rest of it. */
+static bool
+read_addition(VmqBytes *rest, uint64_t *kind, VmqBytes *body)
+{
+	*rest = (VmqBytes){rest->data + sizeof(addition_head), rest->size - sizeof(addition_head)};
+	*body = (VmqBytes){0};
+	return read_string(rest, body) && read_number(body, kind);
+}
+
+static bool
+read_added_record(VmqBytes *rest, Record *record)
+{
+	VmqBytes body;
+	uint64_t kind;
+
+	if (!read_addition(rest, &kind, &body) || kind <= LAST_PLAIN_TYPE)
+		return false;
+	record->type = (RecordType) MIN(kind, RECORD_UNKNOWN);
+	return record->type == RECORD_UNKNOWN || (read_fields(&body, record) && body.size == 0);
+}
+
+static bool
+set_added(Record *record, const AddedField *added, VmqBytes value)
+{
+	void *field = (uint8_t *) record + offset_of[added->field];
+
+	if (added->field < N_NUMBERS)
+		return read_number(&value, field) && value.size == 0;
+	*(VmqBytes *) field = value;
+	return true;
+}
+
+/* An addition follows the record. If that is a record of its own, it stays in `rest`. */
+static bool
+read_added_fields(VmqBytes *rest, Record *record)
+{
+	VmqBytes behind = *rest, body, value;
+	uint64_t kind, tag;
+
+	if (!read_addition(&behind, &kind, &body) || kind != ADDITION_OF_FIELDS)
+		return true;
+	*rest = behind;
+	record->added = body;
+	while (body.size > 0) {
+		if (!read_tagged(&body, &tag, &value))
+			return false;
+
+		const AddedField *added = find_added(record->type, tag);
+
+		if (added != NULL && !set_added(record, added, value))
+			return false;
+	}
+	return true;
+}
+
+bool
+record_decode(VmqBytes *rest, Record *record)
+{
+	*record = (Record){0};
+	if (rest->size == 0 || rest->data[0] > LAST_PLAIN_TYPE)
+		return false;
+	if (begins_with_addition(*rest)) {
+		if (!read_added_record(rest, record))
+			return false;
+	} else {
+		record->type = (RecordType) *rest->data++;
+		rest->size--;
+		if (!read_fields(rest, record))
+			return false;
+	}
+	return !begins_with_addition(*rest) || read_added_fields(rest, record);
 }

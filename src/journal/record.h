@@ -10,17 +10,42 @@
  * by a reading of the hybrid logical clock of the node that wrote the record. No other message of
  * this node ever gets the same name, also after a restart, and later messages have higher names.
  *
+ * The format
+ *
+ * A unit is a version in one byte, and then records. A record is its type in one byte, and the
+ * fields that RECORD_TYPES lists, in the order of the struct. A number has seven bits in each byte,
+ * the lowest first; the highest bit says that another byte follows. A string has its length plus 1
+ * in front, and only a 0 if there is none.
+ *
+ * Everything that is newer than version 2 travels as an *addition*: the payload of a NOTE for
+ * session 0, which does not exist. So every reader of version 2 can step over it. The payload
+ * begins with a number:
+ *
+ *	0	Fields of the record before it follow, each as its tag and a string. The string has
+ *		the bytes of the field, or its number. Fields that are 0 or missing are left out.
+ *	other	A record of this type. Its fields follow as in any other record.
+ *
+ * How to change the format
+ *
+ * 1. The rows of RECORD_TYPES never change, nor does their order. A new field is a row of
+ *    RECORD_ADDED_FIELDS, with a tag that was never used. A new type is a last row of RECORD_TYPES.
+ *    A record without the new field must mean what it meant before.
+ * 2. A reader skips the types and tags that it does not know. It keeps such fields with their
+ *    record, so a replica gives them back. If skipping does no harm, nothing else is to be done.
+ * 3. If a reader must not skip it, the units that have it get a higher version. A reader refuses a
+ *    unit above RECORD_VERSION_READ, and applies nothing of it. Raise RECORD_VERSION_READ one release
+ *    before RECORD_VERSION: nodes tell each other the former, and a node sends no records to one
+ *    that reads less than it writes.
+ * 4. Units of all versions from 1 on stay readable. Version 2 added NOTE, PROGRESS and RECORD_SINK.
+ *
  * Threads: any.    Memory: a decoded record points into the bytes that it was read from.
  */
 #pragma once
 
 #include "base/buf.h"
 
-/*
- * Raise it when a record changes or is added: older versions of the broker refuse such a unit.
- * Units of all versions from 1 on can be read. Version 2 added NOTE, PROGRESS and RECORD_SINK.
- */
-#define RECORD_VERSION 2
+#define RECORD_VERSION      2 /* of the units that are written */
+#define RECORD_VERSION_READ 2 /* the highest one that can be read */
 
 /* clang-format off */
 #define RECORD_NUMBERS(NUMBER) \
@@ -34,7 +59,8 @@
 	NUMBER(delay_s) \
 	NUMBER(id)          /* a Subscription Identifier; 0: none */ \
 	NUMBER(protocol)    /* the client's, as in CONNECT */ \
-	NUMBER(stamp)       /* of a retained message */
+	NUMBER(stamp)       /* of a retained message */ \
+	NUMBER(skew_ms)     /* signed: how far the clock of `time_ms` had been set since START */
 
 /* A value without data is not the same as an empty one: a user name may be missing or empty. */
 #define RECORD_STRINGS(STRING) \
@@ -48,7 +74,8 @@
 	STRING(properties)  /* as in VmqDraft */ \
 	STRING(payload) \
 	STRING(origin)      /* the node that a message was published to; none: this one */ \
-	STRING(places)      /* as in ScanProgress */
+	STRING(places)      /* as in ScanProgress */ \
+	STRING(key)         /* of an entry of the registry */
 
 #define RECORD_TYPES(TYPE) \
 	/* \
@@ -110,7 +137,25 @@
 	 * How far the retained messages for a subscription have been sent. Those with higher names \
 	 * than `message` were published later, and are delivered directly. \
 	 */ \
-	TYPE(PROGRESS, HAS(session) | HAS(filter) | HAS(message) | HAS(places))
+	TYPE(PROGRESS, HAS(session) | HAS(filter) | HAS(message) | HAS(places)) \
+	\
+	/* From here on, types are written as additions. */ \
+	\
+	/* The broker was running at this time. One follows START and ROUND; see times.c. */ \
+	TYPE(CLOCK, HAS(time_ms) | HAS(skew_ms)) \
+	\
+	/* \
+	 * A VmqEntry: `payload` is its value, `message` when it was added, and `time_ms` when it is \
+	 * forgotten. Without a stamp, it has been. An older reader must not take it for a message. \
+	 */ \
+	TYPE(ENTRY, HAS(key) | HAS(payload) | HAS(message) | HAS(stamp) | HAS(time_ms))
+
+/* The tag, the type that has got the field, and the field. */
+#define RECORD_ADDED_FIELDS(ADDED) \
+	ADDED(1, MESSAGE, skew_ms) \
+	ADDED(2, SESSION, skew_ms) \
+	ADDED(3, SESSION, stamp)   /* in a cluster: that of the last connection */ \
+	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */
 /* clang-format on */
 
 typedef enum {
@@ -136,14 +181,19 @@ typedef enum {
 #define RECORD_NUMBER_FIELD(name_)  uint64_t name_;
 #define RECORD_STRING_FIELD(name_)  VmqBytes name_;
 
-typedef enum { RECORD_TYPES(RECORD_ENUM) RECORD_N_TYPES } RecordType;
+typedef enum {
+	RECORD_TYPES(RECORD_ENUM) RECORD_N_TYPES,
+	RECORD_UNKNOWN = RECORD_N_TYPES, /* of a later version: it has no fields, and is skipped */
+} RecordType;
 
 typedef struct {
 	RecordType type;
 	RECORD_NUMBERS(RECORD_NUMBER_FIELD)
 	RECORD_STRINGS(RECORD_STRING_FIELD)
+	VmqBytes added; /* the added fields as they were read; unknown ones are written from here */
 } Record;
 
+/* The type must not be RECORD_UNKNOWN. */
 void record_encode(Buf *out, const Record *record);
 
 /* Reads a record from the start of `rest`, and removes it there. False if it is malformed. */

@@ -129,8 +129,11 @@ records_foreach(const Image *image, RecordFunc func, void *data)
 {
 	g_autoptr(GList) messages = sort_keys(image->messages, by_name);
 	g_autoptr(GList) sessions = sort_keys(image->sessions, by_client);
+	g_autoptr(GList) entries = sort_keys(image->entries, by_text);
 	Writer writer = {image, func, data, 0};
 
+	for (const GList *link = entries; link != NULL; link = link->next)
+		put(&writer, image_read(g_hash_table_lookup(image->entries, link->data)));
 	for (const GList *link = messages; link != NULL; link = link->next)
 		put_message(&writer, link->data);
 	put_deliveries(&writer, &image->ownerless.waiting);
@@ -213,6 +216,7 @@ records_measure(const Image *image, uint64_t large)
 	for (const GList *link = image->in_order.head; link != NULL; link = link->next)
 		add_record(&measure, ((const ImageMessage *) link->data)->record);
 	measure.size += (uint64_t) g_hash_table_size(image->retained) * NUMBERS_BYTES;
+	add_table(&measure, image->entries);
 	add_deliveries(&measure, &image->ownerless.waiting);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &session, NULL))

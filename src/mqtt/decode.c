@@ -43,6 +43,18 @@ typedef struct {
 
 /* ---- parts of several packets ---- */
 
+static VmqReason
+malformed(const Reader *in, const char *part, const char *problem)
+{
+	return reader_refuse(in, VMQ_REASON_MALFORMED_PACKET, part, problem);
+}
+
+static VmqReason
+forbidden(const Reader *in, const char *part, const char *problem)
+{
+	return reader_refuse(in, VMQ_REASON_PROTOCOL_ERROR, part, problem);
+}
+
 /* The properties of a packet, which exist since MQTT 5. */
 static VmqReason
 read_properties(Reader *in, uint8_t protocol, unsigned type, MqttProperties *out)
@@ -55,29 +67,30 @@ read_properties(Reader *in, uint8_t protocol, unsigned type, MqttProperties *out
 	if (protocol < MQTT_V5)
 		return VMQ_REASON_SUCCESS;
 	if (!reader_varint(in, &size) || !reader_take(in, size, &block))
-		return VMQ_REASON_MALFORMED_PACKET;
-	return size == 0 ? VMQ_REASON_SUCCESS : mqtt_properties_read(block, type, out);
+		return malformed(in, "property length", "is missing or wrong");
+	return size == 0 ? VMQ_REASON_SUCCESS : mqtt_properties_check(block, type, out, in->fault);
 }
 
 static VmqReason
 read_packet_id(Reader *in, uint16_t *packet_id)
 {
 	if (!reader_be16(in, packet_id))
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "packet identifier", READER_CUT_OFF);
 	/* [MQTT-2.2.1-3] */
-	return *packet_id != 0 ? VMQ_REASON_SUCCESS : VMQ_REASON_PROTOCOL_ERROR;
+	return *packet_id != 0 ? VMQ_REASON_SUCCESS : forbidden(in, "packet identifier", "is 0");
 }
 
 static VmqReason
-read_string(Reader *in, VmqBytes *string)
+read_string(Reader *in, const char *part, VmqBytes *string)
 {
-	return reader_binary(in, string) && mqtt_utf8_is_valid(*string)
-	               ? VMQ_REASON_SUCCESS
-	               : VMQ_REASON_MALFORMED_PACKET;
+	if (!reader_binary(in, string))
+		return malformed(in, part, READER_CUT_OFF);
+	return mqtt_utf8_is_valid(*string) ? VMQ_REASON_SUCCESS
+	                                   : malformed(in, part, READER_NOT_UTF8);
 }
 
 static VmqReason
-check_topic(VmqBytes topic)
+check_topic(const Reader *in, const char *part, VmqBytes topic)
 {
 	if (mqtt_topic_is_valid(topic))
 		return VMQ_REASON_SUCCESS;
@@ -85,8 +98,10 @@ check_topic(VmqBytes topic)
 	 * Bad UTF-8 makes the packet malformed [MQTT-1.5.4-1], wildcards the topic invalid
 	 * [MQTT-3.3.2-2].
 	 */
-	return mqtt_utf8_is_valid(topic) ? VMQ_REASON_TOPIC_NAME_INVALID
-	                                 : VMQ_REASON_MALFORMED_PACKET;
+	if (!mqtt_utf8_is_valid(topic))
+		return malformed(in, part, READER_NOT_UTF8);
+	return reader_refuse(in, VMQ_REASON_TOPIC_NAME_INVALID, part,
+	                     topic.size == 0 ? "is empty" : "has a wildcard, + or #");
 }
 
 static bool
@@ -110,7 +125,7 @@ read_reason(Reader *in, const Dialect *dialect, MqttType type, VmqReason *reason
 		return VMQ_REASON_SUCCESS;
 	/* [MQTT-3.4.2-1], [MQTT-3.5.2-1], [MQTT-3.6.2-1], [MQTT-3.7.2-1], [MQTT-3.14.2-1] */
 	if (!reason_is_legal(dialect, type, code))
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "reason code", "is not allowed there");
 	*reason = code;
 	return reader_left(in) == 0 ? VMQ_REASON_SUCCESS
 	                            : read_properties(in, dialect->protocol, type, properties);
@@ -126,13 +141,14 @@ read_protocol(Reader *in, MqttConnect *out)
 	uint8_t  level;
 
 	if (!reader_binary(in, &name) || !reader_u8(in, &level))
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "protocol name or level", READER_CUT_OFF);
 
 	bool is_mqtt = name.size == 4 && memcmp(name.data, "MQTT", 4) == 0;
 	bool is_old = name.size == 6 && memcmp(name.data, "MQIsdp", 6) == 0; /* MQTT 3.1 */
 
 	if (!is_mqtt && !is_old) /* [MQTT-3.1.2-1] */
-		return VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION;
+		return reader_refuse(in, VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION, "protocol name",
+		                     "is neither MQTT nor MQIsdp");
 	out->is_mqtt = true;
 	out->is_bridge =
 		level == (MQTT_V3_1 | MQTT_BRIDGE_BIT) || level == (MQTT_V3_1_1 | MQTT_BRIDGE_BIT);
@@ -141,28 +157,26 @@ read_protocol(Reader *in, MqttConnect *out)
 	out->level = level;
 	/* [MQTT-3.1.2-2] */
 	if (is_mqtt ? level != MQTT_V3_1_1 && level != MQTT_V5 : level != MQTT_V3_1)
-		return VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION;
+		return reader_refuse(in, VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION, "protocol level",
+		                     is_mqtt ? "is not 4 or 5, as the name MQTT requires"
+		                             : "is not 3, as the name MQIsdp requires");
 	return VMQ_REASON_SUCCESS;
 }
 
 static VmqReason
-check_connect_flags(uint8_t flags, uint8_t protocol)
+check_connect_flags(const Reader *in, uint8_t flags, uint8_t protocol)
 {
 	uint8_t qos = (flags & CONNECT_WILL_QOS) >> 3;
 
 	if (qos == 3 && (flags & CONNECT_WILL) != 0) /* [MQTT-3.1.2-12] */
-		return VMQ_REASON_MALFORMED_PACKET;
-	/* Before MQTT 5 there is no password without a user name [MQTT-3.1.2-22 of 3.1.1]. */
-	if (protocol < MQTT_V5 &&
-	    (flags & (CONNECT_PASSWORD | CONNECT_USER_NAME)) == CONNECT_PASSWORD)
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "will QoS", "is 3");
 	if (protocol == MQTT_V3_1) /* which ignores the other flags (3.1 there) */
 		return VMQ_REASON_SUCCESS;
 	if ((flags & CONNECT_RESERVED) != 0) /* [MQTT-3.1.2-3] */
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "reserved flag", "is set");
 	/* [MQTT-3.1.2-11], [MQTT-3.1.2-13] */
 	if ((flags & CONNECT_WILL) == 0 && (flags & (CONNECT_WILL_QOS | CONNECT_WILL_RETAIN)) != 0)
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "will QoS or will retain flag", "is set without a will");
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -177,10 +191,10 @@ read_will(Reader *in, uint8_t flags, uint8_t protocol, MqttWill *out)
 	if (reason != VMQ_REASON_SUCCESS)
 		return reason;
 	if (!reader_binary(in, &out->topic))
-		return VMQ_REASON_MALFORMED_PACKET;
-	reason = check_topic(out->topic); /* [MQTT-3.1.3-11] */
+		return malformed(in, "will topic", READER_CUT_OFF);
+	reason = check_topic(in, "will topic", out->topic); /* [MQTT-3.1.3-11] */
 	if (reason == VMQ_REASON_SUCCESS && !reader_binary(in, &out->payload))
-		reason = VMQ_REASON_MALFORMED_PACKET;
+		reason = malformed(in, "will payload", READER_CUT_OFF);
 	return reason;
 }
 
@@ -195,14 +209,18 @@ read_credentials(Reader *in, uint8_t flags, MqttConnect *out)
 	out->has_username = (flags & CONNECT_USER_NAME) != 0;
 	if (out->has_username && may_be_missing && reader_left(in) == 0)
 		out->has_username = false;
-	if (out->has_username && read_string(in, &out->username) != VMQ_REASON_SUCCESS)
+	if (out->has_username && read_string(in, "user name", &out->username) != VMQ_REASON_SUCCESS)
 		return VMQ_REASON_MALFORMED_PACKET; /* [MQTT-3.1.3-12] */
 
 	out->has_password = (flags & CONNECT_PASSWORD) != 0;
 	if (out->has_password && may_be_missing && reader_left(in) == 0)
 		out->has_password = false;
+	/* Before MQTT 5 there is no password without a user name [MQTT-3.1.2-22 of 3.1.1]. */
+	if (out->has_password && !out->has_username && out->level < MQTT_V5)
+		return malformed(in, "password",
+		                 "comes without a user name, which only MQTT 5 allows");
 	if (out->has_password && !reader_binary(in, &out->password))
-		return VMQ_REASON_MALFORMED_PACKET; /* [MQTT-3.1.2-19] */
+		return malformed(in, "password", READER_CUT_OFF); /* [MQTT-3.1.2-19] */
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -215,16 +233,16 @@ read_connect(Reader *in, MqttConnect *out)
 	if (reason != VMQ_REASON_SUCCESS)
 		return reason;
 	if (!reader_u8(in, &flags) || !reader_be16(in, &out->keep_alive_s))
-		return VMQ_REASON_MALFORMED_PACKET;
-	reason = check_connect_flags(flags, out->level);
+		return malformed(in, "keep alive", READER_CUT_OFF);
+	reason = check_connect_flags(in, flags, out->level);
 	out->clean_start = (flags & CONNECT_CLEAN_START) != 0;
 	out->has_will = (flags & CONNECT_WILL) != 0;
 
 	if (reason == VMQ_REASON_SUCCESS)
 		reason = read_properties(in, out->level, MQTT_CONNECT, &out->properties);
 	/* The payload, in this order [MQTT-3.1.3-1]. */
-	if (reason == VMQ_REASON_SUCCESS)
-		reason = read_string(in, &out->client_id); /* [MQTT-3.1.3-3], [MQTT-3.1.3-4] */
+	if (reason == VMQ_REASON_SUCCESS) /* [MQTT-3.1.3-3], [MQTT-3.1.3-4] */
+		reason = read_string(in, "client identifier", &out->client_id);
 	if (reason == VMQ_REASON_SUCCESS && out->has_will)
 		reason = read_will(in, flags, out->level, &out->will);
 	if (reason == VMQ_REASON_SUCCESS)
@@ -239,21 +257,21 @@ read_connack(Reader *in, uint8_t protocol, MqttConnack *out)
 	uint8_t flags, code;
 
 	if (!reader_u8(in, &flags) || !reader_u8(in, &code))
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "reason code", READER_CUT_OFF);
 	if (protocol == MQTT_V3_1) /* "not used" there (3.2) */
 		flags = 0;
 	if ((flags & ~CONNACK_SESSION_PRESENT) != 0) /* [MQTT-3.2.2-1] */
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "reserved flags", "are set");
 	if (protocol < MQTT_V5 && code > 5) /* 3.1.1, 3.2.2.3 */
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "return code", "is unknown");
 	/* [MQTT-3.2.2-8] */
 	if (protocol == MQTT_V5 && !mqtt_reason_is_legal_from_server(MQTT_CONNACK, code))
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "reason code", "is not allowed there");
 	out->session_present = (flags & CONNACK_SESSION_PRESENT) != 0;
 	out->reason = protocol < MQTT_V5 ? mqtt_reason_from_return_code(code) : code;
 	/* [MQTT-3.2.2-6] */
 	if (out->session_present && out->reason != VMQ_REASON_SUCCESS)
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "session present flag", "is set in a refusal");
 	return read_properties(in, protocol, MQTT_CONNACK, &out->properties);
 }
 
@@ -271,9 +289,9 @@ read_publish(Reader *in, uint8_t flags, const Dialect *dialect, MqttPublish *out
 	out->packet_id = 0;
 	/* [MQTT-3.3.1-2] */
 	if (out->dup && out->qos == 0 && dialect->protocol > MQTT_V3_1)
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "DUP flag", "is set with QoS 0");
 	if (!reader_binary(in, &out->topic))
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "topic", READER_CUT_OFF);
 	if (out->qos > 0)
 		reason = read_packet_id(in, &out->packet_id);
 	if (reason == VMQ_REASON_SUCCESS)
@@ -286,14 +304,14 @@ read_publish(Reader *in, uint8_t flags, const Dialect *dialect, MqttPublish *out
 	/* [MQTT-3.3.4-6] */
 	if (dialect->sender == SENDER_CLIENT &&
 	    mqtt_has(&out->properties, MQTT_PROP_SUBSCRIPTION_ID))
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "Subscription Identifier", "may be sent by servers only");
 	/* "It is a Protocol Error if the Topic Name is zero length and there is no Topic Alias"
 	 * (3.3.2.1) */
 	if (out->topic.size == 0 && dialect->protocol == MQTT_V5)
 		return mqtt_has(&out->properties, MQTT_PROP_TOPIC_ALIAS)
 		               ? VMQ_REASON_SUCCESS
-		               : VMQ_REASON_PROTOCOL_ERROR;
-	return check_topic(out->topic);
+		               : forbidden(in, "topic", "is empty, and has no Topic Alias");
+	return check_topic(in, "topic", out->topic);
 }
 
 /* 3.4 to 3.7 */
@@ -310,25 +328,25 @@ read_ack(Reader *in, const Dialect *dialect, MqttType type, MqttAck *out)
 /* ---- SUBSCRIBE and UNSUBSCRIBE, and their acknowledgements ---- */
 
 static VmqReason
-check_options(uint8_t options, VmqBytes filter, uint8_t protocol)
+check_options(const Reader *in, uint8_t options, VmqBytes filter, uint8_t protocol)
 {
 	uint8_t reserved = protocol == MQTT_V5 ? 0xC0 : 0xFC;
 
 	/* [MQTT-3.8.3-5], [MQTT-3-8.3-4 of 3.1.1]; MQTT 3.1 calls them "not used" */
 	if ((options & reserved) != 0 && protocol > MQTT_V3_1)
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "subscription options", "have reserved bits set");
 	/* "It is a Protocol Error if the Maximum QoS field has the value 3" (3.8.3.1) */
 	if ((options & OPTION_QOS) == 3)
-		return protocol == MQTT_V5 ? VMQ_REASON_PROTOCOL_ERROR
-		                           : VMQ_REASON_MALFORMED_PACKET;
+		return protocol == MQTT_V5 ? forbidden(in, "QoS", "is 3")
+		                           : malformed(in, "QoS", "is 3");
 	if (protocol < MQTT_V5)
 		return VMQ_REASON_SUCCESS;
 	/* "It is a Protocol Error to send a Retain Handling value of 3" (3.8.3.1) */
 	if ((options & OPTION_RETAIN_HANDLING) == OPTION_RETAIN_HANDLING)
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "Retain Handling", "is 3");
 	/* [MQTT-3.8.3-4] */
 	if ((options & OPTION_NO_LOCAL) != 0 && mqtt_filter_strip_share(&filter).size > 0)
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "No Local flag", "is set for a shared subscription");
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -346,16 +364,20 @@ read_subscribe(Reader *in, uint8_t protocol, MqttType type, MqttSubscribe *out)
 		VmqBytes filter;
 		uint8_t  options;
 
-		reason = read_string(in, &filter); /* [MQTT-3.8.3-1], [MQTT-3.10.3-1] */
+		/* [MQTT-3.8.3-1], [MQTT-3.10.3-1] */
+		reason = read_string(in, "topic filter", &filter);
 		if (reason == VMQ_REASON_SUCCESS && !mqtt_filter_is_valid(filter))
-			reason = VMQ_REASON_TOPIC_FILTER_INVALID;
+			reason = reader_refuse(
+				in, VMQ_REASON_TOPIC_FILTER_INVALID, "topic filter",
+				"is empty, or has a wildcard or $share in a wrong way");
 		if (reason == VMQ_REASON_SUCCESS && type == MQTT_SUBSCRIBE)
-			reason = reader_u8(in, &options) ? check_options(options, filter, protocol)
-			                                 : VMQ_REASON_MALFORMED_PACKET;
+			reason = reader_u8(in, &options)
+			                 ? check_options(in, options, filter, protocol)
+			                 : malformed(in, "QoS", READER_CUT_OFF);
 	}
 	/* [MQTT-3.8.3-2], [MQTT-3.10.3-2]; MQTT 3.1 allows it */
 	if (reason == VMQ_REASON_SUCCESS && out->n_filters == 0 && protocol > MQTT_V3_1)
-		reason = VMQ_REASON_PROTOCOL_ERROR;
+		reason = forbidden(in, "topic filter", "is missing");
 	return reason;
 }
 
@@ -374,13 +396,13 @@ read_suback(Reader *in, uint8_t protocol, MqttType type, MqttSuback *out)
 	out->reasons = reader_rest(in);
 	in->at = in->end;
 	if (out->reasons.size == 0) /* one for each filter, so at least one */
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "reason code", "is missing");
 	for (size_t i = 0; i < out->reasons.size; i++) {
 		uint8_t code = out->reasons.data[i];
 
 		if (protocol == MQTT_V5 ? !mqtt_reason_is_legal_from_server(type, code)
 		                        : code > 2 && code != 0x80) /* [MQTT-3.9.3-2 of 3.1.1] */
-			return VMQ_REASON_PROTOCOL_ERROR;
+			return forbidden(in, "reason code", "is not allowed there");
 	}
 	return VMQ_REASON_SUCCESS;
 }
@@ -397,14 +419,16 @@ read_disconnect(Reader *in, const Dialect *dialect, MqttDisconnect *out)
 	                                                          : MQTT_PROP_SERVER_REFERENCE;
 	/* In MQTT 3 only clients send DISCONNECT. */
 	if (dialect->sender == SENDER_SERVER && dialect->protocol < MQTT_V5)
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "type", "is not for servers before MQTT 5");
 
 	VmqReason reason =
 		read_reason(in, dialect, MQTT_DISCONNECT, &out->reason, &out->properties);
 
 	if (reason != VMQ_REASON_SUCCESS)
 		return reason;
-	return mqtt_has(&out->properties, illegal) ? VMQ_REASON_PROTOCOL_ERROR : VMQ_REASON_SUCCESS;
+	if (mqtt_has(&out->properties, illegal))
+		return forbidden(in, mqtt_property_name(illegal), "is for the other direction");
+	return VMQ_REASON_SUCCESS;
 }
 
 /* 3.15 */
@@ -419,7 +443,7 @@ read_auth(Reader *in, const Dialect *dialect, MqttAuth *out)
 	reader_u8(in, &code);
 	out->reason = code;
 	if (!reason_is_legal(dialect, MQTT_AUTH, code)) /* [MQTT-3.15.2-1] */
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "reason code", "is not allowed there");
 	if (is_empty)
 		return VMQ_REASON_SUCCESS;
 
@@ -428,8 +452,9 @@ read_auth(Reader *in, const Dialect *dialect, MqttAuth *out)
 	if (reason != VMQ_REASON_SUCCESS)
 		return reason;
 	/* "It is a Protocol Error to omit the Authentication Method" (3.15.2.2.2) */
-	return mqtt_has(&out->properties, MQTT_PROP_AUTH_METHOD) ? VMQ_REASON_SUCCESS
-	                                                         : VMQ_REASON_PROTOCOL_ERROR;
+	return mqtt_has(&out->properties, MQTT_PROP_AUTH_METHOD)
+	               ? VMQ_REASON_SUCCESS
+	               : forbidden(in, "Authentication Method", "is missing");
 }
 
 /* ---- any packet ---- */
@@ -468,7 +493,7 @@ read_body(Reader *in, uint8_t flags, const Dialect *dialect, MqttPacket *out)
 
 /* Checks the type and flags of a packet (2.1.2, 2.1.3). */
 static VmqReason
-check_first_byte(const Header *header, const Dialect *dialect)
+check_first_byte(const Reader *in, const Header *header, const Dialect *dialect)
 {
 #define BIT(type) (1u << MQTT_##type)
 #define BOTH                                                                                       \
@@ -486,24 +511,25 @@ check_first_byte(const Header *header, const Dialect *dialect)
 
 	/* [MQTT-3.1.0-1] */
 	if (dialect->protocol == 0 && type != MQTT_CONNECT)
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return forbidden(in, "type", "is not CONNECT, which must come first");
 	/* Type 0 is reserved, and so is 15 before MQTT 5. */
 	if (type == 0 || (type == MQTT_AUTH && dialect->protocol < MQTT_V5))
-		return VMQ_REASON_MALFORMED_PACKET;
+		return malformed(in, "type", "is reserved");
 	if (type == MQTT_PUBLISH) {
 		if ((flags & 0x06) == 0x06) /* QoS 3 [MQTT-3.3.1-4] */
-			return VMQ_REASON_MALFORMED_PACKET;
-	} else if (dialect->protocol != MQTT_V3_1) {
+			return malformed(in, "QoS", "is 3");
+	} else if (dialect->protocol != MQTT_V3_1 && dialect->protocol != 0) {
 		/* The flags are reserved [MQTT-2.1.3-1]. In MQTT 3.1 they are DUP and QoS without a
 		 * meaning (2.1 there), and devices send either QoS. */
 		bool is_two =
 			type == MQTT_PUBREL || type == MQTT_SUBSCRIBE || type == MQTT_UNSUBSCRIBE;
 
 		if (flags != (is_two ? 0x02 : 0x00))
-			return VMQ_REASON_MALFORMED_PACKET;
+			return malformed(in, "fixed header", "has wrong flags");
 	}
-	return (legal_types[dialect->sender] >> type & 1) != 0 ? VMQ_REASON_SUCCESS
-	                                                       : VMQ_REASON_PROTOCOL_ERROR;
+	return (legal_types[dialect->sender] >> type & 1) != 0
+	               ? VMQ_REASON_SUCCESS
+	               : forbidden(in, "type", "is for the other direction");
 }
 
 /* Remaining Length (2.1.4). MQTT_NEED_MORE: its last byte has not arrived yet. */
@@ -527,10 +553,25 @@ read_remaining(VmqBytes in, Header *header)
 	return MQTT_BAD;
 }
 
+/*
+ * Only in MQTT 3.1 may a CONNECT have flags in its fixed header, which are "not used" (3.1 there). Whether
+ * the bytes that have come of its body can be of that version.
+ */
+static bool
+may_be_version_3_1(const Reader *body)
+{
+	static const char name[8] = "\0\6MQIsdp";
+
+	return memcmp(body->at, name, MIN(reader_left(body), sizeof(name))) == 0;
+}
+
 /* Reads the fixed header, and reports errors in it before the rest of the packet has arrived. */
 static MqttDecodeStatus
-read_header(VmqBytes in, const Dialect *dialect, Header *header, size_t *used, VmqReason *reason)
+read_header(VmqBytes in, const Dialect *dialect, Header *header, size_t *used, VmqReason *reason,
+            MqttFault *fault)
 {
+	Reader body = {.fault = fault};
+
 	*reason = VMQ_REASON_SUCCESS;
 	if (in.size == 0) {
 		*used = 2;
@@ -538,24 +579,31 @@ read_header(VmqBytes in, const Dialect *dialect, Header *header, size_t *used, V
 	}
 	header->type = in.data[0] >> 4;
 	header->flags = in.data[0] & 0x0F;
-	*reason = check_first_byte(header, dialect);
+	*reason = check_first_byte(&body, header, dialect);
 	if (*reason != VMQ_REASON_SUCCESS)
 		return MQTT_BAD;
 
 	MqttDecodeStatus status = read_remaining(in, header);
 
 	*used = 1;
-	*reason = VMQ_REASON_MALFORMED_PACKET;
+	/* [MQTT-1.5.5-1]; MQTT 3 does not forbid padding */
+	if (status == MQTT_BAD || (header->is_padded && dialect->protocol == MQTT_V5)) {
+		*reason = malformed(&body, "remaining length", "has too many bytes");
+		return MQTT_BAD;
+	}
 	if (status != MQTT_DECODED)
 		return status;
-	/* [MQTT-1.5.5-1]; MQTT 3 does not forbid it */
-	if (header->is_padded && dialect->protocol == MQTT_V5)
-		return MQTT_BAD;
 
 	size_t size = header->size + header->remaining;
 
-	*reason = VMQ_REASON_PACKET_TOO_LARGE; /* [MQTT-3.2.2-15] */
-	if (dialect->max_packet_size > 0 && size > dialect->max_packet_size)
+	body.at = in.data + header->size;
+	body.end = in.data + MIN(in.size, size);
+	if (dialect->protocol == 0 && header->flags != 0 && !may_be_version_3_1(&body))
+		*reason = malformed(&body, "fixed header", "has wrong flags"); /* [MQTT-2.1.3-1] */
+	else if (dialect->max_packet_size > 0 &&
+	         size > dialect->max_packet_size) /* [MQTT-3.2.2-15] */
+		*reason = reader_refuse(&body, VMQ_REASON_PACKET_TOO_LARGE, "size", "is too large");
+	if (*reason != VMQ_REASON_SUCCESS)
 		return MQTT_BAD;
 	*used = in.size < size ? size - in.size : size;
 	return in.size < size ? MQTT_NEED_MORE : MQTT_DECODED;
@@ -565,7 +613,7 @@ static MqttDecodeStatus
 decode(VmqBytes bytes, const Dialect *dialect, MqttPacket *out, size_t *used, VmqReason *reason)
 {
 	Header           header = {0};
-	MqttDecodeStatus status = read_header(bytes, dialect, &header, used, reason);
+	MqttDecodeStatus status = read_header(bytes, dialect, &header, used, reason, &out->fault);
 
 	out->type = header.type;
 	/* The caller looks at these when a CONNECT is bad. Other packets overwrite them. */
@@ -575,7 +623,7 @@ decode(VmqBytes bytes, const Dialect *dialect, MqttPacket *out, size_t *used, Vm
 		return status;
 
 	const uint8_t *body = bytes.data + header.size;
-	Reader         in = {body, body + header.remaining};
+	Reader         in = {body, body + header.remaining, &out->fault};
 
 	*reason = read_body(&in, header.flags, dialect, out);
 	if (*reason != VMQ_REASON_SUCCESS)
@@ -584,7 +632,9 @@ decode(VmqBytes bytes, const Dialect *dialect, MqttPacket *out, size_t *used, Vm
 	 * padded either [MQTT-1.5.5-1], but its version was not known before. */
 	if (reader_left(&in) > 0 ||
 	    (header.is_padded && out->type == MQTT_CONNECT && out->connect.level == MQTT_V5)) {
-		*reason = VMQ_REASON_MALFORMED_PACKET;
+		*reason = malformed(&in, "remaining length",
+		                    reader_left(&in) > 0 ? "is longer than its fields"
+		                                         : "has too many bytes");
 		return MQTT_BAD;
 	}
 	return MQTT_DECODED;

@@ -26,7 +26,7 @@ typedef enum {
  *
  *	MQTT_DECODED	*out is the packet, and *used its size.
  *	MQTT_NEED_MORE	The packet is incomplete. At least *used more bytes are missing.
- *	MQTT_BAD	The packet is wrong, and *reason says why. out->type is its type. For a
+ *	MQTT_BAD	The packet is wrong, and *reason and out->fault say why. out->type is its type. For a
  *			CONNECT, out->connect.level and .is_mqtt are valid, too. The level is 0 if
  *			it could not be read.
  *

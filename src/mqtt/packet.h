@@ -92,7 +92,8 @@ typedef struct {
 typedef MqttDisconnect MqttAuth;
 
 typedef struct {
-	MqttType type;
+	MqttType  type;
+	MqttFault fault; /* only of a packet that the decoder has refused */
 	union {
 		MqttConnect     connect;
 		MqttConnack     connack;

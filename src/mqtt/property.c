@@ -50,6 +50,42 @@ static const Shape shapes[64] = {
 	[MQTT_PROP_SHARED_AVAILABLE] = {MQTT_FORM_U8, AT(shared_available), 0, 1},
 };
 
+static const char *const names[64] = {
+	[MQTT_PROP_PAYLOAD_FORMAT] = "Payload Format Indicator",
+	[MQTT_PROP_MESSAGE_EXPIRY] = "Message Expiry Interval",
+	[MQTT_PROP_CONTENT_TYPE] = "Content Type",
+	[MQTT_PROP_RESPONSE_TOPIC] = "Response Topic",
+	[MQTT_PROP_CORRELATION_DATA] = "Correlation Data",
+	[MQTT_PROP_SUBSCRIPTION_ID] = "Subscription Identifier",
+	[MQTT_PROP_SESSION_EXPIRY] = "Session Expiry Interval",
+	[MQTT_PROP_ASSIGNED_CLIENT_ID] = "Assigned Client Identifier",
+	[MQTT_PROP_SERVER_KEEP_ALIVE] = "Server Keep Alive",
+	[MQTT_PROP_AUTH_METHOD] = "Authentication Method",
+	[MQTT_PROP_AUTH_DATA] = "Authentication Data",
+	[MQTT_PROP_REQUEST_PROBLEM_INFO] = "Request Problem Information",
+	[MQTT_PROP_WILL_DELAY] = "Will Delay Interval",
+	[MQTT_PROP_REQUEST_RESPONSE_INFO] = "Request Response Information",
+	[MQTT_PROP_RESPONSE_INFO] = "Response Information",
+	[MQTT_PROP_SERVER_REFERENCE] = "Server Reference",
+	[MQTT_PROP_REASON_STRING] = "Reason String",
+	[MQTT_PROP_RECEIVE_MAXIMUM] = "Receive Maximum",
+	[MQTT_PROP_TOPIC_ALIAS_MAXIMUM] = "Topic Alias Maximum",
+	[MQTT_PROP_TOPIC_ALIAS] = "Topic Alias",
+	[MQTT_PROP_MAXIMUM_QOS] = "Maximum QoS",
+	[MQTT_PROP_RETAIN_AVAILABLE] = "Retain Available",
+	[MQTT_PROP_USER] = "User Property",
+	[MQTT_PROP_MAXIMUM_PACKET_SIZE] = "Maximum Packet Size",
+	[MQTT_PROP_WILDCARD_AVAILABLE] = "Wildcard Subscription Available",
+	[MQTT_PROP_SUBSCRIPTION_ID_AVAILABLE] = "Subscription Identifiers Available",
+	[MQTT_PROP_SHARED_AVAILABLE] = "Shared Subscription Available",
+};
+
+const char *
+mqtt_property_name(unsigned id)
+{
+	return id < G_N_ELEMENTS(names) && names[id] != NULL ? names[id] : "unknown property";
+}
+
 MqttPropertyForm
 mqtt_property_form(unsigned id)
 {
@@ -127,7 +163,13 @@ read_value(Reader *in, MqttProperty *out)
 }
 
 static VmqReason
-check_value(const MqttProperty *property)
+refuse(const Reader *in, VmqReason reason, unsigned id, const char *problem)
+{
+	return reader_refuse(in, reason, mqtt_property_name(id), problem);
+}
+
+static VmqReason
+check_value(const Reader *in, const MqttProperty *property)
 {
 	const Shape *shape = &shapes[property->id];
 
@@ -141,20 +183,25 @@ check_value(const MqttProperty *property)
 	case MQTT_FORM_VARINT:
 		/* A wrong value is a Protocol Error, except for the topic alias (3.3.2.3.4). */
 		if (property->number < shape->min || property->number > shape->max)
-			return property->id == MQTT_PROP_TOPIC_ALIAS
-			               ? VMQ_REASON_TOPIC_ALIAS_INVALID /* [MQTT-3.3.2-8] */
-			               : VMQ_REASON_PROTOCOL_ERROR;
+			return refuse(in,
+			              property->id == MQTT_PROP_TOPIC_ALIAS
+			                      ? VMQ_REASON_TOPIC_ALIAS_INVALID /* [MQTT-3.3.2-8] */
+			                      : VMQ_REASON_PROTOCOL_ERROR,
+			              property->id, "has a value that is not allowed");
 		break;
 	case MQTT_FORM_PAIR:
 		if (!mqtt_utf8_is_valid(property->name)) /* [MQTT-1.5.7-1] */
-			return VMQ_REASON_MALFORMED_PACKET;
+			return refuse(in, VMQ_REASON_MALFORMED_PACKET, property->id,
+			              READER_NOT_UTF8);
 		G_GNUC_FALLTHROUGH;
 	case MQTT_FORM_STRING:
 		if (!mqtt_utf8_is_valid(property->value)) /* [MQTT-1.5.4-1] */
-			return VMQ_REASON_MALFORMED_PACKET;
+			return refuse(in, VMQ_REASON_MALFORMED_PACKET, property->id,
+			              READER_NOT_UTF8);
 		if (property->id == MQTT_PROP_RESPONSE_TOPIC &&
 		    !mqtt_topic_is_valid(property->value)) /* [MQTT-3.3.2-14] */
-			return VMQ_REASON_PROTOCOL_ERROR;
+			return refuse(in, VMQ_REASON_PROTOCOL_ERROR, property->id,
+			              "is empty, or has a wildcard");
 		break;
 	}
 	return VMQ_REASON_SUCCESS;
@@ -188,7 +235,7 @@ store_value(MqttProperties *out, const MqttProperty *property)
 }
 
 VmqReason
-mqtt_properties_read(VmqBytes block, unsigned type, MqttProperties *out)
+mqtt_properties_check(VmqBytes block, unsigned type, MqttProperties *out, MqttFault *fault)
 {
 	/* A PUBLISH has the identifiers of all subscriptions that it matched [MQTT-3.3.4-4]. */
 	uint64_t     can_repeat = BIT(USER) | (type == MQTT_PUBLISH ? BIT(SUBSCRIPTION_ID) : 0);
@@ -197,32 +244,65 @@ mqtt_properties_read(VmqBytes block, unsigned type, MqttProperties *out)
 	MqttProperty property;
 	uint8_t      id;
 
+	in.fault = fault;
 	out->present = 0;
 	out->raw = block;
 	while (reader_u8(&in, &id)) {
 		/* An identifier is a varint, but all that exist have one byte and are below 64. */
 		if (id >= 64 || (legal >> id & 1) == 0)
-			return VMQ_REASON_MALFORMED_PACKET; /* 2.2.2.2 */
+			return refuse(&in, VMQ_REASON_MALFORMED_PACKET, id,
+			              "is not allowed there"); /* 2.2.2.2 */
 		property = (MqttProperty){.id = id};
 		if (!read_value(&in, &property))
-			return VMQ_REASON_MALFORMED_PACKET;
+			return refuse(&in, VMQ_REASON_MALFORMED_PACKET, id, READER_CUT_OFF);
 
-		VmqReason reason = check_value(&property);
+		VmqReason reason = check_value(&in, &property);
 
 		if (reason != VMQ_REASON_SUCCESS)
 			return reason;
 		if ((out->present >> id & 1) == 0)
 			store_value(out, &property);
 		else if ((can_repeat >> id & 1) == 0)
-			return VMQ_REASON_PROTOCOL_ERROR;
+			return refuse(&in, VMQ_REASON_PROTOCOL_ERROR, id, "comes twice");
 		out->present |= MQTT_PROP_BIT(id);
 	}
+
+	/* This value is VMQ_NO_EXPIRY, which would not be forwarded. The next one is 136 years, too. */
+	if (mqtt_has(out, MQTT_PROP_MESSAGE_EXPIRY) && out->expiry_s == UINT32_MAX)
+		out->expiry_s--;
 
 	/* "It is a Protocol Error to include Authentication Data if there is no Authentication
 	 * Method" (3.1.2.11.10) */
 	if (mqtt_has(out, MQTT_PROP_AUTH_DATA) && !mqtt_has(out, MQTT_PROP_AUTH_METHOD))
-		return VMQ_REASON_PROTOCOL_ERROR;
+		return refuse(&in, VMQ_REASON_PROTOCOL_ERROR, MQTT_PROP_AUTH_DATA,
+		              "comes without an Authentication Method");
 	return VMQ_REASON_SUCCESS;
+}
+
+VmqReason
+mqtt_properties_read(VmqBytes block, unsigned type, MqttProperties *out)
+{
+	MqttFault unused;
+
+	return mqtt_properties_check(block, type, out, &unused);
+}
+
+const char *
+mqtt_properties_find_control(const MqttProperties *properties)
+{
+	MqttProperty one;
+
+	if ((properties->present & (BIT(CONTENT_TYPE) | BIT(RESPONSE_TOPIC) | BIT(USER))) == 0)
+		return NULL;
+	for (VmqBytes rest = properties->raw; mqtt_property_next(&rest, &one);) {
+		MqttPropertyForm form = shapes[one.id].form;
+
+		if ((form == MQTT_FORM_PAIR && mqtt_utf8_has_control(one.name)) ||
+		    ((form == MQTT_FORM_PAIR || form == MQTT_FORM_STRING) &&
+		     mqtt_utf8_has_control(one.value)))
+			return names[one.id];
+	}
+	return NULL;
 }
 
 bool

@@ -7,11 +7,12 @@
  * values are in range and strings are UTF-8.
  *
  * Memory:  values point into the block that they were read from.
- * Fails:   only mqtt_properties_read() can fail. The other functions need a block that was checked.
+ * Fails:   only mqtt_properties_read() and _check() can fail. The other functions need a block that was checked.
  */
 #pragma once
 
 #include "base/buf.h"
+#include "mqtt/types.h"
 
 #include <vibemq/types.h>
 
@@ -109,6 +110,15 @@ mqtt_has(const MqttProperties *properties, MqttPropertyId id)
 
 /* Checks and reads the block of a packet of this type. */
 VmqReason mqtt_properties_read(VmqBytes block, unsigned type, MqttProperties *out);
+
+/* The same, and on failure `fault` says what is wrong. */
+VmqReason mqtt_properties_check(VmqBytes block, unsigned type, MqttProperties *out,
+                                MqttFault *fault);
+
+/* The name of the first property of a message for which mqtt_utf8_has_control() holds, or NULL. */
+const char *mqtt_properties_find_control(const MqttProperties *properties);
+
+const char *mqtt_property_name(unsigned id); /* "Content Type" */
 
 /* The MQTT_PROP_BIT() of each property that a packet of this type may have (2.2.2.2). */
 uint64_t mqtt_properties_legal(unsigned type);

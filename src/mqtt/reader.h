@@ -8,11 +8,25 @@
  */
 #pragma once
 
+#include "mqtt/types.h"
+
 #include <vibemq/types.h>
 
 typedef struct {
 	const uint8_t *at, *end;
+	MqttFault     *fault; /* for reader_refuse() */
 } Reader;
+
+#define READER_CUT_OFF  "is missing or cut off"
+#define READER_NOT_UTF8 "is not valid UTF-8, or has a zero byte"
+
+/* Notes what is wrong, and returns `reason`. */
+static inline VmqReason
+reader_refuse(const Reader *in, VmqReason reason, const char *part, const char *problem)
+{
+	*in->fault = (MqttFault){part, problem};
+	return reason;
+}
 
 /* Adding 0 to NULL would be undefined behaviour. */
 static inline Reader

@@ -32,4 +32,10 @@ typedef enum {
 	MQTT_AUTH,
 } MqttType;
 
+/* What is wrong with a packet, for people: "its" `part` `problem`. The strings are static. */
+typedef struct {
+	const char *part;    /* "will topic" */
+	const char *problem; /* "is not valid UTF-8" */
+} MqttFault;
+
 #define MQTT_N_TYPES 16 /* for arrays indexed by type */

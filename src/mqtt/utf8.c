@@ -97,3 +97,36 @@ mqtt_utf8_is_text(VmqBytes payload)
 	}
 	return true;
 }
+
+/* Whether all eight bytes are from ' ' to '~'. */
+static bool
+is_printable_word(const uint8_t *at)
+{
+	uint64_t word;
+
+	memcpy(&word, at, 8);
+	return ((word | (word - ONES * ' ') | (word + ONES)) & HIGHS) == 0;
+}
+
+bool
+mqtt_utf8_has_control(VmqBytes string)
+{
+	size_t i = 0;
+
+	while (i + 8 <= string.size && is_printable_word(string.data + i))
+		i += 8;
+	if (i > 0 && i + 8 > string.size && is_printable_word(string.data + string.size - 8))
+		return false;
+	for (; i < string.size; i++) {
+		uint8_t  byte = string.data[i];
+		gunichar c = byte;
+
+		if (is_between(byte, ' ', '~') || is_between(byte, 0x80, 0xBF))
+			continue; /* the latter belongs to the character before */
+		if (byte > 0x7F)
+			c = g_utf8_get_char((const char *) string.data + i);
+		if (c <= 0x9F || (c >= 0xFDD0 && c <= 0xFDEF) || (c & 0xFFFE) == 0xFFFE)
+			return true;
+	}
+	return false;
+}

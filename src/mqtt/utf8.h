@@ -11,3 +11,9 @@ bool mqtt_utf8_is_valid(VmqBytes string);
 
 /* A payload with Payload Format 1 must be well-formed, but may have U+0000 (3.3.2.3.2). */
 bool mqtt_utf8_is_text(VmqBytes payload);
+
+/*
+ * Whether a valid string has a code point for which a receiver may close its connection (1.5.4): a control
+ * character, U+0001 to U+001F or U+007F to U+009F, or a noncharacter of Unicode, such as U+FFFF.
+ */
+bool mqtt_utf8_has_control(VmqBytes string);

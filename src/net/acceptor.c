@@ -161,6 +161,14 @@ acceptor_bind(const char *text, bool ipv6_only, bool shares_port, GError **error
 
 	int fd = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
+	/* So one configuration serves on all machines, also on those whose kernel has no IPv6. */
+	if (fd < 0 && errno == EAFNOSUPPORT && !ipv6_only && g_str_has_prefix(text, "[::]:")) {
+		g_autofree char *ipv4 = g_strconcat("0.0.0.0", strrchr(text, ':'), NULL);
+
+		if (!address_parse(ipv4, &address, error))
+			return -1;
+		fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	}
 	if (fd < 0 || !listen_at(fd, &address, ipv6_only, shares_port)) {
 		g_set_error(error, G_IO_ERROR, g_io_error_from_errno(errno),
 		            "cannot listen on %s: %s%s", text, g_strerror(errno),

@@ -3,8 +3,10 @@
 #include "net/admission.h"
 
 #include "core/core.h"
+#include "core/hooks.h"
 #include "core/memory.h"
 #include "net/address.h"
+#include "net/recent.h"
 #include "run/tally.h"
 #include "run/worker.h"
 
@@ -25,6 +27,7 @@ void
 admission_stop(void)
 {
 	g_clear_pointer(&addresses, tally_free);
+	recent_stop();
 }
 
 static void
@@ -61,13 +64,13 @@ enter_address(const char *address, TallyBounds bounds)
 	g_assert_not_reached();
 }
 
-/* Processes of this machine have no IP address. */
+/* Processes of this machine have no IP address, and many clients may come from one proxy. */
 static TallyBounds
-address_bounds(const char *address)
+address_bounds(const Listener *listener, const char *address)
 {
 	const Limits *limits = core_limits();
 
-	if (address_unix_name(address) != NULL)
+	if (address_unix_name(address) != NULL || listener_trusts_forwarder(listener, address))
 		return (TallyBounds){0};
 	return (TallyBounds){limits->max_connections_per_address,
 	                     limits->max_connect_rate_per_address};
@@ -83,7 +86,7 @@ admission_acquire(Listener *listener, const char *address)
 	bool     is_admitted;
 
 	vmq_counter_add(core.counters.connections, 1);
-	if (memory_is_short())
+	if (memory_is_short() && !(hooks_has_claim() && memory_admit()))
 		is_admitted = refuse(address, "limits.memory_limit", core.counters.refused_memory);
 	else if (max != 0 && n > max)
 		is_admitted = refuse(address, "limits.max_connections", core.counters.refused_full);
@@ -93,18 +96,18 @@ admission_acquire(Listener *listener, const char *address)
 	else /* many clients may come from one proxy */
 		is_admitted = enter_address(address, listener_has_proxy(listener)
 		                                             ? (TallyBounds){0}
-		                                             : address_bounds(address));
+		                                             : address_bounds(listener, address));
 	if (!is_admitted)
 		uncount(listener);
 	return is_admitted;
 }
 
 bool
-admission_change_address(const char *old, const char *address)
+admission_change_address(const Listener *listener, const char *old, const char *address)
 {
 	TallyKey key = address_key(old);
 
-	if (!enter_address(address, address_bounds(address)))
+	if (!enter_address(address, address_bounds(listener, address)))
 		return false;
 	tally_leave(addresses, &key, vmq_now_ms());
 	return true;

@@ -19,7 +19,7 @@ bool admission_acquire(Listener *listener, const char *address);
  * A proxy has told the address of an admitted connection's client. False if that address exceeds a
  * limit: the connection still counts for its old address.
  */
-bool admission_change_address(const char *old, const char *address);
+bool admission_change_address(const Listener *listener, const char *old, const char *address);
 
 /* An admitted connection has ended. */
 void admission_release(Listener *listener, const char *address);

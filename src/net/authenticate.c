@@ -208,7 +208,13 @@ on_ticket_answer(void *data)
 	const Slot   *slot = slots_find(worker_slots(worker_here()), late->ticket.conn);
 	Conn         *conn = slot != NULL && slot->kind == &exchange_kind ? slot->owner : NULL;
 
-	if (conn == NULL) {
+	if (answer->verdict == VMQ_PENDING) {
+		if (conn != NULL && conn->exchange->serial == late->ticket.serial &&
+		    !conn->exchange->is_settled) {
+			conn->asked--; /* so the same plugin is the next one */
+			ask_next_plugins(conn);
+		}
+	} else if (conn == NULL) {
 		conn_answer_claim(late->ticket, answer->verdict, answer->reason, answer->why);
 	} else if (conn->exchange->serial == late->ticket.serial) {
 		if (late->answer.verdict == VMQ_NEXT && !conn->exchange->is_settled)
@@ -225,7 +231,6 @@ vmq_ticket_answer(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, const 
 {
 	TicketAnswer *late = g_new0(TicketAnswer, 1);
 
-	g_assert(verdict != VMQ_PENDING);
 	*late = (TicketAnswer){ticket, {verdict, reason, why, reply}};
 	vmq_invoke(ticket.conn.worker, on_ticket_answer, late, ticket_answer_free);
 }
@@ -245,6 +250,42 @@ check_names(const MqttConnect *connect)
 	if (connect->has_username && connect->username.size > most)
 		return VMQ_REASON_BAD_USER_NAME_OR_PASSWORD;
 	return VMQ_REASON_SUCCESS;
+}
+
+/* Why connect_request_new() has failed. */
+static const char *
+explain_refusal(VmqReason reason)
+{
+	switch ((unsigned) reason) {
+	case VMQ_REASON_CLIENT_ID_NOT_VALID:
+		return "its client identifier is empty, which needs MQTT 5, or 3.1.1 with a clean "
+		       "session, and allow_empty_client_id";
+	case VMQ_REASON_QOS_NOT_SUPPORTED:
+		return "its will QoS is above max_qos";
+	case VMQ_REASON_RETAIN_NOT_SUPPORTED:
+		return "its will is retained, and limits.retained_available is off";
+	case VMQ_REASON_TOPIC_NAME_INVALID:
+		return "its will topic is too long, or exceeds limits.max_topic_levels";
+	default:
+		return vmq_reason_name(reason);
+	}
+}
+
+/* Returns whether the client is denied. */
+static bool
+deny_bad_will(Conn *conn, const MqttWill *will)
+{
+	const char *part = conn_find_control(will->topic, &will->properties);
+
+	if (part == NULL)
+		return false;
+
+	g_autofree char *why = g_strdup_printf(
+		"the %s of its will has a control character (limits.allow_control_characters)",
+		part);
+
+	conn_deny(conn, conn_reason_for_control(will->topic), why);
+	return true;
 }
 
 VmqReason
@@ -269,12 +310,14 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 		conn_deny(conn, reason, "its name is longer than limits.max_name_size");
 		return VMQ_REASON_SUCCESS;
 	}
+	if (connect->has_will && deny_bad_will(conn, &connect->will))
+		return VMQ_REASON_SUCCESS;
 
 	const char     *user = stream_get_user(conn->stream);
 	ConnectRequest *request = connect_request_new(connect, options, user, &reason);
 
 	if (request == NULL) {
-		conn_deny(conn, reason, vmq_reason_name(reason));
+		conn_deny(conn, reason, explain_refusal(reason));
 		return VMQ_REASON_SUCCESS;
 	}
 	conn->request = request;
@@ -291,6 +334,8 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 		          "no user name, and allow_anonymous of its listener is off");
 		return VMQ_REASON_SUCCESS;
 	}
+	if (conn_close_if_banned(conn)) /* before it costs the check of a password */
+		return VMQ_REASON_SUCCESS;
 	conn->asked = -1;
 	if (client_is_inside(&conn->client)) {
 		conn_allow(conn, NULL);

@@ -9,6 +9,8 @@
 #include "core/retained.h"
 #include "mqtt/reason.h"
 #include "net/admission.h"
+#include "net/bans.h"
+#include "net/recent.h"
 #include "session/session.h"
 
 #include <stdatomic.h>
@@ -82,6 +84,7 @@ conn_close_if_cut_off(Conn *conn)
 {
 	if (!is_cut_off || !has_persistent_session(conn))
 		return false;
+	conn->normal_end = true; /* without its will: the client has not failed, and goes elsewhere */
 	conn_deny(conn,
 	          conn->state == CONN_ACTIVE ? VMQ_REASON_USE_ANOTHER_SERVER
 	                                     : VMQ_REASON_SERVER_UNAVAILABLE,
@@ -106,6 +109,47 @@ conns_set_cut_off(bool now)
 	is_cut_off = now;
 	for (unsigned i = 0; now && i < vmq_workers(); i++)
 		vmq_invoke(i, close_persistent, NULL, NULL);
+}
+
+bool
+conn_close_if_banned(Conn *conn)
+{
+	const char *why = bans_check(&conn->client);
+
+	if (why == NULL)
+		return false;
+	vmq_counter_add(core.counters.banned, 1);
+	conn_deny(conn, VMQ_REASON_BANNED, why);
+	return true;
+}
+
+bool
+conn_close_if_keyless(Conn *conn)
+{
+	const TlsKey *key = stream_get_key(conn->stream);
+
+	if (key == NULL || listener_has_key(conn->listener, key))
+		return false;
+	conn->normal_end = true; /* without its will */
+	conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "its key is not in psk_file any more");
+	return true;
+}
+
+static void
+close_keyless(G_GNUC_UNUSED void *unused)
+{
+	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
+		next = conn->next;
+		if (conn->state == CONN_ACTIVE || conn->state == CONN_CLAIMING)
+			conn_close_if_keyless(conn);
+	}
+}
+
+void
+conns_check_keys(void)
+{
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, close_keyless, NULL, NULL);
 }
 
 VmqReason
@@ -373,6 +417,10 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	journal_wait_stop(&conn->wait);
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
+	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
+		recent_note_end(&conn->client, reason, why);
+	else if (conn->client.id != NULL)
+		recent_note_refusal(&conn->client, why);
 	if (trace_is_on())
 		conn_trace_closed(conn, why);
 	conn_set_state(conn, CONN_CLOSING);

@@ -35,6 +35,9 @@ void conns_close_oldest(unsigned n, VmqReason reason);
  */
 void conns_set_cut_off(bool is_cut_off);
 
+/* Disconnects clients whose pre-shared key their listener has lost. On control, for all workers. */
+void conns_check_keys(void);
+
 /*
  * Memory is short: frees `bytes`, a size in a pointer, on this worker. Closes connections whose
  * client is not let in yet, the oldest first, and then those that use most memory, but none that

@@ -82,17 +82,54 @@ check_publish(Conn *conn, const MqttPublish *publish, VmqBytes *topic, Buf *moun
 }
 
 static VmqReason
-receive_publish(const Conn *conn, const VmqDraft *draft, uint16_t packet_id)
+refuse_control(const Conn *conn, VmqBytes topic, const char *part)
+{
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	vmq_warn_limited(10000, "conn",
+	                 "publish refused: client=%s at %s: its %s has a control character "
+	                 "(limits.allow_control_characters): topic=%.*s",
+	                 conn->client.id, conn->client.address, part, (int) topic.size,
+	                 (const char *) topic.data);
+	return conn_reason_for_control(topic);
+}
+
+static VmqReason
+receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 {
 	VmqBytes topic = draft->topic;
 
 	mount_strip(conn->mount, &topic); /* it is not the client's */
+
+	const char *part = conn_find_control(topic, &publish->properties);
+
+	if (part != NULL)
+		return refuse_control(conn, topic, part);
 	if (!has_too_many_levels(topic))
-		return session_recv_publish(conn->session, draft, packet_id);
+		return session_recv_publish(conn->session, draft, publish->packet_id);
 	vmq_counter_add(core.counters.publishes_refused, 1);
 	vmq_info_limited(10000, "conn", "publish refused: client=%s at %s: limits.max_topic_levels",
 	                 conn->client.id, conn->client.address);
 	return VMQ_REASON_TOPIC_NAME_INVALID;
+}
+
+static VmqReason
+answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is_written)
+{
+	Promise     promise = {.packet_id = publish->packet_id};
+	const char *why = NULL;
+
+	if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
+		/* To a client of MQTT 3 an acknowledgement would mean success. */
+		if (journal_is_full() && conn->client.protocol != MQTT_V5)
+			return reason;
+		why = journal_is_full() ? "the disk is full" : "no more messages can be retained";
+	} else if (publish->qos == 2) { /* it may be a repetition */
+		promise.unit = session_promised(conn->session);
+	} else if (is_written) {
+		promise.unit = session_unit(conn->session);
+	}
+	conn_send_ack(conn, publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, promise, reason, why);
+	return VMQ_REASON_SUCCESS;
 }
 
 static VmqReason
@@ -101,6 +138,7 @@ on_publish(Conn *conn, const MqttPacket *packet)
 	const MqttPublish *publish = &packet->publish;
 	Buf                scratch = {0}, mounted = {0};
 	VmqBytes           topic;
+	uint64_t           n_written = journal_bytes();
 	VmqReason          reason = check_publish(conn, publish, &topic, &mounted);
 
 	conn->client.n_received++;
@@ -124,23 +162,17 @@ on_publish(Conn *conn, const MqttPacket *packet)
 		if (mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY))
 			draft.expiry_s = publish->properties.expiry_s;
 	}
-	reason = receive_publish(conn, &draft, publish->packet_id);
+	publish_set_resent(publish->dup);
+	reason = receive_publish(conn, &draft, publish);
+	publish_set_resent(false);
 	buf_free(&scratch);
 	buf_free(&mounted);
 
 	if (reason == VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED)
 		return reason;
-	/* To a client of MQTT 3 an acknowledgement would mean success. */
-	if (publish->qos > 0 && reason == VMQ_REASON_QUOTA_EXCEEDED && journal_is_full() &&
-	    conn->client.protocol != MQTT_V5)
-		return reason;
-	if (publish->qos > 0)
-		conn_send_ack(conn, publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
-		              publish->packet_id, reason,
-		              reason != VMQ_REASON_QUOTA_EXCEEDED ? NULL
-		              : journal_is_full()                 ? "the disk is full"
-		                                  : "no more messages can be retained");
-	return VMQ_REASON_SUCCESS;
+	if (publish->qos == 0)
+		return VMQ_REASON_SUCCESS;
+	return answer_publish(conn, publish, reason, journal_bytes() != n_written);
 }
 
 /* ---- acknowledgements ---- */
@@ -168,7 +200,7 @@ on_pubrec(Conn *conn, const MqttPacket *packet)
 		return reason;
 	/* A PUBREC with a failure ends the exchange [MQTT-4.3.3-4]. */
 	if (!vmq_reason_is_failure(packet->ack.reason))
-		conn_send_ack(conn, MQTT_PUBREL, packet->ack.packet_id, reason, NULL);
+		conn_send_step(conn, MQTT_PUBREL, packet->ack.packet_id, reason);
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -177,8 +209,7 @@ on_pubrel(Conn *conn, const MqttPacket *packet)
 {
 	VmqReason reason = session_recv_pubrel(conn->session, packet->ack.packet_id);
 
-	conn_send_ack(conn, MQTT_PUBCOMP, packet->ack.packet_id, reason,
-	              NULL); /* [MQTT-4.3.3-11] */
+	conn_send_step(conn, MQTT_PUBCOMP, packet->ack.packet_id, reason); /* [MQTT-4.3.3-11] */
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -226,6 +257,11 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, uint32_t id, const char
 	if (has_too_many_levels(asked->filter))
 		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
 		                     "limits.max_topic_levels", why);
+	if (!core_limits()->allow_control_characters && mqtt_utf8_has_control(asked->filter))
+		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
+		                     "its topic filter has a control character "
+		                     "(limits.allow_control_characters)",
+		                     why);
 	if (asked->no_local)
 		flags |= VMQ_GRANT_NO_LOCAL;
 	if (asked->retain_as_published)
@@ -293,14 +329,18 @@ subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 		if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
 		/* SUBACK of MQTT 3.1 has no code for a failure, and expects the QoS (3.8 there). */
-		if (conn->client.protocol == MQTT_V3_1)
+		if (conn->client.protocol == MQTT_V3_1 && reason == VMQ_REASON_QUOTA_EXCEEDED &&
+		    journal_is_full())
+			conn_close_later(conn, reason, "the disk is full");
+		else if (conn->client.protocol == MQTT_V3_1)
 			reason = (VmqReason) asked.qos;
 		buf_append_u8(&work->reasons, (uint8_t) reason);
 	}
 	if (rest->size > 0)
 		return false;
-	conn_send_suback(conn, MQTT_SUBACK, work->packet_id, buf_bytes(&work->reasons),
-	                 work->why); /* [MQTT-3.8.4-1] */
+	if (conn->close_reason == VMQ_REASON_SUCCESS)
+		conn_send_suback(conn, MQTT_SUBACK, work->packet_id, buf_bytes(&work->reasons),
+		                 work->why); /* [MQTT-3.8.4-1] */
 	buf_free(&work->reasons);
 	session_pump(conn->session);
 	return true;
@@ -362,16 +402,28 @@ on_unsubscribe(Conn *conn, const MqttPacket *packet)
 	const MqttUnsubscribe *unsubscribe = &packet->unsubscribe;
 	VmqBytes               rest = unsubscribe->filters, asked;
 	Buf                    reasons = {0};
+	const char            *why = NULL;
 
 	while (mqtt_unsubscribe_next(&rest, &asked)) {
 		g_autofree char *filter = mount_filter(conn->mount, asked);
-		VmqReason reason = filter != NULL ? session_unsubscribe(conn->session, filter)
-		                                  : VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
+		VmqReason        reason = VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
 
+		if (filter != NULL && session_is_frozen(conn->session, filter)) {
+			/* UNSUBACK has no Quota exceeded, and in MQTT 3 no failure at all. */
+			reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC;
+			why = "the disk is full";
+			vmq_counter_add(core.counters.journal_refused, 1);
+		} else if (filter != NULL) {
+			reason = session_unsubscribe(conn->session, filter);
+		}
 		buf_append_u8(&reasons, (uint8_t) reason);
 	}
+	if (why != NULL && conn->client.protocol != MQTT_V5) {
+		buf_free(&reasons);
+		return VMQ_REASON_QUOTA_EXCEEDED;
+	}
 	conn_send_suback(conn, MQTT_UNSUBACK, unsubscribe->packet_id, buf_bytes(&reasons),
-	                 NULL); /* [MQTT-3.10.4-4] */
+	                 why); /* [MQTT-3.10.4-4] */
 	buf_free(&reasons);
 	return VMQ_REASON_SUCCESS;
 }
@@ -430,6 +482,31 @@ static const Handler handlers[CONN_N_STATES][MQTT_N_TYPES] = {
 	[CONN_ACTIVE][MQTT_AUTH] = conn_on_auth,
 };
 
+/* Of a handler, where the name of the reason does not say which field is wrong. */
+static const char *
+explain_failure(MqttType type, VmqReason reason)
+{
+	if (reason != VMQ_REASON_PROTOCOL_ERROR)
+		return vmq_reason_name(reason);
+	switch ((unsigned) type) {
+	case MQTT_PUBLISH:
+		return "bad PUBLISH packet: its Topic Alias was never given a topic";
+	case MQTT_DISCONNECT:
+		return "bad DISCONNECT packet: it has a Session Expiry Interval, but CONNECT had "
+		       "none";
+	case MQTT_AUTH:
+		return "bad AUTH packet: its Authentication Method or reason code is not expected "
+		       "now";
+	case MQTT_PUBACK:
+	case MQTT_PUBREC:
+	case MQTT_PUBCOMP:
+		return "bad acknowledgement: the message with its packet identifier needs another "
+		       "one";
+	default:
+		return vmq_reason_name(reason);
+	}
+}
+
 static void
 dispatch(Conn *conn, const MqttPacket *packet)
 {
@@ -437,8 +514,11 @@ dispatch(Conn *conn, const MqttPacket *packet)
 
 	metrics_add(core.counters.packets_in, 1);
 	if (handler == NULL) {
+		g_autofree char *why = g_strdup_printf("a packet that is not allowed now: %s",
+		                                       mqtt_type_name(packet->type));
+
 		vmq_counter_add(core.counters.malformed, 1);
-		conn_close(conn, VMQ_REASON_PROTOCOL_ERROR, "a packet that is not allowed now");
+		conn_close(conn, VMQ_REASON_PROTOCOL_ERROR, why);
 		return;
 	}
 	if (trace_is_on())
@@ -447,7 +527,7 @@ dispatch(Conn *conn, const MqttPacket *packet)
 	VmqReason reason = handler(conn, packet);
 
 	if (vmq_reason_is_failure(reason))
-		conn_close(conn, reason, vmq_reason_name(reason));
+		conn_close(conn, reason, explain_failure(packet->type, reason));
 }
 
 /* Load balancers and health checks connect every few seconds, so this logs only a debug line. */
@@ -464,26 +544,35 @@ close_probe(Conn *conn, const char *why)
 
 /* Names the protocol of a client that has probably connected to the wrong port. */
 static const char *
-name_mistake(VmqBytes first, VmqReason reason)
+name_mistake(VmqBytes first, const char *otherwise)
 {
 	if (first.data[0] == 0x16) /* a handshake */
 		return "it began with TLS, which the listener does not expect (tls)";
 	if (first.size >= 4 && memcmp(first.data, "GET ", 4) == 0)
 		return "it sent an HTTP request, which the listener does not expect (websocket)";
-	return vmq_reason_name(reason);
+	if (first.size >= 6 &&
+	    (memcmp(first.data, "PROXY ", 6) == 0 || memcmp(first.data, "\r\n\r\n", 4) == 0))
+		return "it sent the header of a proxy, which the listener does not expect "
+		       "(proxy_protocol)";
+	return otherwise;
 }
 
 /* Closes the connection: the packet is malformed, too large or of an unknown version. */
 static void
 reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason reason)
 {
-	const char *why = vmq_reason_name(reason);
+	bool             is_first = conn->state == CONN_AWAITING_CONNECT;
+	g_autofree char *fault = g_strdup_printf("%s%sbad %s packet: its %s %s",
+	                                         is_first ? vmq_reason_name(reason) : "",
+	                                         is_first ? ": " : "", mqtt_type_name(packet->type),
+	                                         packet->fault.part, packet->fault.problem);
+	const char      *why = fault;
 
-	if (conn->state == CONN_AWAITING_CONNECT) {
+	if (is_first) {
 		bool    is_connect = packet->type == MQTT_CONNECT && packet->connect.is_mqtt;
 		uint8_t level = packet->connect.level;
 
-		why = name_mistake(bytes, reason);
+		why = name_mistake(bytes, fault);
 
 		/*
 		 * Other packets get no answer: the other side may not speak MQTT at all. MQTT 5
@@ -505,7 +594,7 @@ reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason re
 		                                 : "limits.max_connect_size";
 	}
 	vmq_counter_add(core.counters.malformed, 1);
-	conn_close(conn, conn->state == CONN_AWAITING_CONNECT ? VMQ_REASON_SUCCESS : reason, why);
+	conn_close(conn, is_first ? VMQ_REASON_SUCCESS : reason, why);
 }
 
 /* ---- bytes ---- */
@@ -595,7 +684,9 @@ check_unread_answers(Conn *conn)
 	uint64_t      most =
 		memory_bound(limits->max_unsent_bytes) + limits->max_packet_size + ANSWER_BYTES;
 
-	if (buf_size(&conn->held) >= most)
+	/* During a stall the messages in flight may be held for long. They have their own limits. */
+	if (buf_size(&conn->held) >=
+	    most + (journal_is_stalled() ? session_in_flight_bytes(conn->session) : 0))
 		conn_pause(conn, PAUSE_HELD);
 	if (vmq_stream_get_unsent(conn->stream) < most)
 		return;
@@ -661,7 +752,7 @@ on_address(void *data)
 	Conn       *conn = data;
 	const char *address = vmq_stream_get_address(conn->stream);
 
-	if (!admission_change_address(conn->client.address, address)) {
+	if (!admission_change_address(conn->listener, conn->client.address, address)) {
 		conn_close(conn, VMQ_REASON_SUCCESS, "too many connections from its address");
 		return;
 	}
@@ -688,6 +779,7 @@ conn_accept(VmqStream *stream, void *listener)
 	conn->next_turn.run = on_next_turn;
 	vmq_stream_set_events(stream, &events, conn);
 	stream_set_on_address(stream, on_address);
+	stream_read_after_reset(stream);
 	stream_count_sent(stream, &core.counters.bytes_out);
 	/* Packets that follow CONNECT are kept until the client is connected: this limits them. */
 	stream_set_max_read(stream, core_limits()->max_connect_size);

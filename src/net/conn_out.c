@@ -18,84 +18,17 @@
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 
-/* ---- answers that wait for the journal ---- */
-
-/* Before each packet in Conn.held. */
-typedef struct {
-	uint64_t unit; /* the packet may leave when this one is safe */
-	size_t   size;
-	uint16_t new_id; /* of a message that is sent for the first time; else 0 */
-} HeldHead;
-
-/* Answers keep their order [MQTT-4.6.0-2..4], so each waits for those before it. */
-static bool
-has_to_wait(const Conn *conn)
-{
-	return buf_size(&conn->held) > 0 ||
-	       (conn->session != NULL && !journal_is_safe(session_unit(conn->session)));
-}
-
-static void
-hold(Conn *conn, VmqBytes packet, uint16_t new_id)
-{
-	HeldHead head = {session_unit(conn->session), packet.size, new_id};
-
-	buf_append(&conn->held, &head, sizeof(head));
-	buf_append_bytes(&conn->held, packet);
-	journal_wait(&conn->wait);
-}
-
-bool
-conn_holds_connack(const Conn *conn)
-{
-	VmqBytes held = buf_bytes(&conn->held);
-
-	return held.size > 0 && held.data[sizeof(HeldHead)] >> 4 == MQTT_CONNACK;
-}
-
-bool
-conn_release_held(Conn *conn)
-{
-	HeldHead head;
-
-	while (buf_size(&conn->held) > 0) {
-		VmqBytes held = buf_bytes(&conn->held);
-
-		memcpy(&head, held.data, sizeof(head));
-		if (!journal_is_safe(head.unit))
-			return false;
-		buf_append(stream_out(conn->stream), held.data + sizeof(head), head.size);
-		buf_consume(&conn->held, sizeof(head) + head.size);
-	}
-	buf_free(&conn->held);
-	journal_wait_stop(&conn->wait);
-	return true;
-}
-
-void
-conn_return_held(const Conn *conn, Session *session)
-{
-	HeldHead head;
-
-	for (VmqBytes left = buf_bytes(&conn->held); left.size > 0;) {
-		memcpy(&head, left.data, sizeof(head));
-		if (head.new_id != 0)
-			session_not_sent(session, head.new_id);
-		left.data += sizeof(head) + head.size;
-		left.size -= sizeof(head) + head.size;
-	}
-}
-
 /* ---- sending ---- */
 
+/* Without a `promise` the packet never waits. */
 static bool
-put(Conn *conn, Buf *packet, bool waits)
+put(Conn *conn, Buf *packet, const Promise *promise)
 {
 	bool fits = buf_size(packet) <= conn->max_packet_size;
 
 	if (fits) {
-		if (waits)
-			hold(conn, buf_bytes(packet), 0);
+		if (promise != NULL && conn_has_to_wait(conn, *promise))
+			conn_hold(conn, buf_bytes(packet), *promise);
 		else
 			buf_append_bytes(stream_out(conn->stream), buf_bytes(packet));
 		metrics_add(core.counters.packets_out, 1);
@@ -107,22 +40,22 @@ put(Conn *conn, Buf *packet, bool waits)
 bool
 conn_send(Conn *conn, Buf *packet)
 {
-	return put(conn, packet, false);
+	return put(conn, packet, NULL);
 }
 
 bool
-conn_send_connack(Conn *conn, Buf *packet)
+conn_send_connack(Conn *conn, Buf *packet, bool is_new)
 {
 	if (trace_is_on())
 		conn_trace_sent(conn, MQTT_CONNACK, 0, VMQ_REASON_SUCCESS);
-	return put(conn, packet, has_to_wait(conn));
+	return put(conn, packet, &(Promise){session_promised(conn->session), .is_new = is_new});
 }
 
 /* If the answer is too large, the client would wait for it forever, so the connection is closed. */
 static void
-send_when_safe(Conn *conn, Buf *packet)
+send_when_safe(Conn *conn, Buf *packet, Promise promise)
 {
-	if (!put(conn, packet, has_to_wait(conn)))
+	if (!put(conn, packet, &promise))
 		conn_close_later(conn, VMQ_REASON_PACKET_TOO_LARGE,
 		                 "its Maximum Packet Size is smaller than the answer");
 }
@@ -144,18 +77,26 @@ append_reason_string(const Conn *conn, const char *why, size_t size, Buf *proper
 }
 
 void
-conn_send_ack(Conn *conn, MqttType type, uint16_t packet_id, VmqReason reason, const char *why)
+conn_send_ack(Conn *conn, MqttType type, Promise promise, VmqReason reason, const char *why)
 {
-	MqttAck ack = {.packet_id = packet_id, .reason = reason};
+	MqttAck ack = {.packet_id = promise.packet_id, .reason = reason};
 	Buf     packet = worker_take_buf(worker_here()), properties = {0};
 
 	if (trace_is_on())
-		conn_trace_sent(conn, type, packet_id, reason);
+		conn_trace_sent(conn, type, promise.packet_id, reason);
 	append_reason_string(conn, why, 6, &properties);
 	ack.properties.raw = buf_bytes(&properties);
 	mqtt_encode_ack(&packet, conn->client.protocol, type, &ack);
 	buf_free(&properties);
-	send_when_safe(conn, &packet);
+	send_when_safe(conn, &packet, promise);
+}
+
+void
+conn_send_step(Conn *conn, MqttType type, uint16_t packet_id, VmqReason reason)
+{
+	Promise promise = {session_unit_of_qos2(conn->session, false), .packet_id = packet_id};
+
+	conn_send_ack(conn, type, promise, reason, NULL);
 }
 
 void
@@ -173,7 +114,7 @@ conn_send_suback(Conn *conn, MqttType type, uint16_t packet_id, VmqBytes reasons
 	else
 		mqtt_encode_unsuback(&packet, conn->client.protocol, &suback);
 	buf_free(&properties);
-	send_when_safe(conn, &packet);
+	send_when_safe(conn, &packet, (Promise){.unit = session_promised(conn->session)});
 }
 
 /* Tells the client which server to use, if that is the reason and the client can receive it. */
@@ -379,13 +320,32 @@ time_delivery(const Conn *conn, const Delivery *delivery)
 	worker_at_turn_end(worker_here(), TURN_FLUSH, &timed->task);
 }
 
+/* It was accepted once, so it is sent. But nothing else tells why a subscriber keeps disconnecting. */
+static void
+warn_of_control(const Conn *conn, VmqBytes topic)
+{
+	if (core_limits()->allow_control_characters || !mqtt_utf8_has_control(topic))
+		return;
+	vmq_warn_limited(
+		60000, "conn",
+		"client=%s may disconnect, because it gets a retained message with a control "
+		"character; \"vibemqctl retained --clear\" removes it: topic=%.*s",
+		conn->client.id, (int) topic.size, (const char *) topic.data);
+}
+
 OutletResult
 conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool dup)
 {
 	Conn        *conn = data;
 	OutletResult result = OUTLET_SENT;
-	bool         waits = delivery->qos == 2 && has_to_wait(conn);
+	bool         waits = delivery->qos == 2 && conn->session != NULL;
+	Promise      promise = {.packet_id = packet_id, .is_new = !dup};
 	Buf          held = {0};
+
+	if (waits) {
+		promise.unit = session_unit_of_qos2(conn->session, delivery->is_shared);
+		waits = conn_has_to_wait(conn, promise);
+	}
 
 	/*
 	 * After a crash, a QoS 2 message must not be sent with another packet identifier: the client
@@ -396,10 +356,12 @@ conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool
 		            waits ? &held : stream_out(conn->stream));
 	else
 		result = send_individual(conn, delivery, packet_id, dup, waits ? &held : NULL);
+	if (delivery->retain)
+		warn_of_control(conn, msg_topic(delivery->msg));
 	if (delivery->msg->is_timed && result == OUTLET_SENT && !waits && !dup)
 		time_delivery(conn, delivery);
 	if (buf_size(&held) > 0)
-		hold(conn, buf_bytes(&held), dup ? 0 : packet_id);
+		conn_hold(conn, buf_bytes(&held), promise);
 	buf_free(&held);
 	/* The client reads slowly, so the packet stays in memory for a while. */
 	if (vmq_stream_get_unsent(conn->stream) > MEMORY_SHORT_BYTES)
@@ -417,7 +379,7 @@ conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool
 void
 conn_send_pubrel(void *conn, uint16_t packet_id)
 {
-	conn_send_ack(conn, MQTT_PUBREL, packet_id, VMQ_REASON_SUCCESS, NULL);
+	conn_send_step(conn, MQTT_PUBREL, packet_id, VMQ_REASON_SUCCESS);
 }
 
 bool
@@ -426,7 +388,8 @@ conn_has_room(void *data)
 	const Conn *conn = data;
 	uint64_t    most = memory_bound(core_limits()->max_unsent_bytes);
 
-	if (buf_size(&conn->held) >= most)
+	/* During a stall only the messages in flight are held, and QoS 0 has to pass them. */
+	if (buf_size(&conn->held) >= most && !journal_is_stalled())
 		return false; /* the session continues when the journal is safe */
 	if (vmq_stream_get_unsent(conn->stream) < most)
 		return true;

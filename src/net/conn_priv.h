@@ -15,9 +15,11 @@
 #pragma once
 
 #include "core/client.h"
+#include "core/core.h"
 #include "core/trace.h"
 #include "journal/journal.h"
 #include "mqtt/packet.h"
+#include "mqtt/utf8.h"
 #include "net/conn.h"
 #include "net/connect_request.h"
 #include "net/listener.h"
@@ -97,7 +99,7 @@ struct Conn {
 	Exchange       *exchange;    /* NULL: no authentication is under way */
 	ClaimTicket    *claim;       /* NULL: no plugin has on_claim */
 	char           *auth_method; /* of CONNECT; NULL: none */
-	Buf             held;        /* answers that wait for the journal; see conn_out.c */
+	Buf             held;        /* answers that wait for the journal; see conn_held.c */
 	JournalWait     wait;        /* while there are any */
 	Timer           timer;       /* connect_timeout; once active, see next_due_ms() in conn.c */
 	TurnTask        later;       /* moves or frees the connection */
@@ -137,6 +139,28 @@ conn_close_later(Conn *conn, VmqReason reason, const char *why)
 	worker_at_turn_end(worker_here(), TURN_POST, &conn->close_later);
 }
 
+/* Refuses a client that is not connected yet, if a ban concerns it. */
+bool conn_close_if_banned(Conn *conn);
+
+/* The part of a message that limits.allow_control_characters forbids, such as "topic"; or NULL. */
+static inline const char *
+conn_find_control(VmqBytes topic, const MqttProperties *properties)
+{
+	if (core_limits()->allow_control_characters)
+		return NULL;
+	if (mqtt_utf8_has_control(topic))
+		return "topic";
+	return properties->present != 0 ? mqtt_properties_find_control(properties) : NULL;
+}
+
+/* The reason code for such a message, in CONNACK, PUBACK or PUBREC. */
+static inline VmqReason
+conn_reason_for_control(VmqBytes topic)
+{
+	return mqtt_utf8_has_control(topic) ? VMQ_REASON_TOPIC_NAME_INVALID
+	                                    : VMQ_REASON_IMPLEMENTATION_SPECIFIC;
+}
+
 /* ---- conn_trace.c: to be called if trace_is_on() ---- */
 
 void conn_trace_received(const Conn *conn, const MqttPacket *packet);
@@ -157,13 +181,20 @@ void conn_trace_closed(const Conn *conn, const char *why);
  */
 bool conn_send(Conn *conn, Buf *packet);
 
+/* What a packet tells the client about the journal: see conn_held.c. */
+typedef struct {
+	uint64_t unit; /* it would be wrong if this one were lost; 0: none */
+	uint16_t packet_id;
+	bool     is_new; /* the session of CONNACK; a PUBLISH that is sent for the first time */
+} Promise;
+
 /*
  * Acknowledgements, which wait until the journal is safe. `why`, if not NULL, is a Reason String.
  * If the client cannot receive the answer, the connection is closed at the end of the turn. `type`
  * of conn_send_suback() is MQTT_SUBACK or MQTT_UNSUBACK.
  */
-void conn_send_ack(Conn *conn, MqttType type, uint16_t packet_id, VmqReason reason,
-                   const char *why);
+void conn_send_ack(Conn *conn, MqttType type, Promise promise, VmqReason reason, const char *why);
+void conn_send_step(Conn *conn, MqttType type, uint16_t packet_id, VmqReason reason); /* of QoS 2 */
 void conn_send_suback(Conn *conn, MqttType type, uint16_t packet_id, VmqBytes reasons,
                       const char *why);
 
@@ -171,9 +202,13 @@ void conn_send_suback(Conn *conn, MqttType type, uint16_t packet_id, VmqBytes re
 void conn_send_disconnect(Conn *conn, VmqReason reason, const char *why);
 void conn_send_refusal(Conn *conn, VmqReason reason); /* CONNACK with a failure */
 
+/* If the packet has to wait, conn_hold() takes it; else the caller sends it. */
+bool conn_has_to_wait(const Conn *conn, Promise promise);
+void conn_hold(Conn *conn, VmqBytes packet, Promise promise);
+
 /*
  * Sends the answers that have waited for the journal, as far as they are safe now. Returns whether
- * all are.
+ * the connection can go on: all are, or the journal is stalled and the rest holds up nothing.
  */
 bool conn_release_held(Conn *conn);
 bool conn_holds_connack(const Conn *conn);
@@ -182,7 +217,7 @@ bool conn_holds_connack(const Conn *conn);
 void conn_return_held(const Conn *conn, Session *session);
 
 /* False if CONNACK is too large for the client. It may have to wait for the journal. */
-bool conn_send_connack(Conn *conn, Buf *packet);
+bool conn_send_connack(Conn *conn, Buf *packet, bool is_new);
 
 /* Functions of SessionOutlet; `conn` is a Conn. */
 OutletResult conn_send_publish(void *conn, const Delivery *delivery, uint16_t packet_id, bool dup);
@@ -226,6 +261,8 @@ VmqReason conn_stop_reason(void);
 
 /* See conns_set_cut_off(). For a client that was let in. Returns whether its connection was closed. */
 bool conn_close_if_cut_off(Conn *conn);
+
+bool conn_close_if_keyless(Conn *conn); /* the same for conns_check_keys() */
 
 /* Ends an authentication, if there is one. */
 void conn_end_exchange(Conn *conn);

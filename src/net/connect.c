@@ -10,8 +10,10 @@
 #include "base/container.h"
 #include "core/core.h"
 #include "core/hooks.h"
+#include "core/memory.h"
 #include "mqtt/encode.h"
 #include "session/inspect.h"
+#include "session/rights.h"
 #include "session/session.h"
 
 #include <vibemq/hash.h>
@@ -115,7 +117,7 @@ send_connack(Conn *conn, const ConnectRequest *request, bool session_present)
 	mqtt_encode_connack(&packet, conn->client.protocol, &connack);
 	buf_free(&properties);
 	g_clear_pointer(&conn->auth_reply, g_bytes_unref);
-	return conn_send_connack(conn, &packet);
+	return conn_send_connack(conn, &packet, !session_present);
 }
 
 /* ---- the session ---- */
@@ -222,7 +224,8 @@ set_limits(Conn *conn, const ConnectRequest *request)
 	uint32_t               keep_alive_s = request->keep_alive_s;
 	uint32_t alias_maximum_out = MIN(request->alias_maximum, options->topic_alias_maximum_out);
 
-	conn->max_packet_in = limits->max_packet_size;
+	/* Some clients refuse a Maximum Packet Size above the largest Remaining Length. */
+	conn->max_packet_in = MIN(limits->max_packet_size, MQTT_MAX_REMAINING);
 	conn->alias_maximum =
 		(uint16_t) MIN(options->topic_alias_maximum, limits->topic_alias_maximum);
 	conn->alias_maximum_out = (uint16_t) MIN(alias_maximum_out, limits->topic_alias_maximum);
@@ -247,15 +250,31 @@ check_session(Conn *conn, const SessionOwner *owner)
 		conn_deny(conn, conn_stop_reason(), "the broker is stopping");
 		return false;
 	}
-	if (conn_close_if_cut_off(conn))
+	if (conn_close_if_cut_off(conn) || conn_close_if_keyless(conn) ||
+	    conn_close_if_banned(conn))
 		return false;
 	if (journal_is_full() &&
-	    session_needs_disk(owner, conn->request->clean_start, conn->request->expiry_s,
-	                       conn->request->will != NULL)) {
+	    session_needs_disk(owner, conn->request->clean_start, conn->request->expiry_s)) {
 		conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
-		          "the disk is full, and its session or will would have to be kept");
+		          "the disk is full, and its session would have to be written");
 		return false;
 	}
+	return true;
+}
+
+/* A node of a cluster that is nearly full serves only the sessions that there are. */
+static bool
+deny_if_full(Conn *conn, const SessionOwner *owner)
+{
+	bool has_session;
+
+	if (!memory_is_tight() || !hooks_has_claim() || client_is_inside(&conn->client) ||
+	    !session_is_claimable(owner, &has_session) || has_session)
+		return false;
+	vmq_counter_add(core.counters.refused_memory, 1);
+	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
+	          "this node takes no new sessions, because it uses 90 % of limits.memory_limit: "
+	          "add nodes, or raise the limit");
 	return true;
 }
 
@@ -281,12 +300,26 @@ end_forbidden(Conn *conn, const SessionOwner *owner)
 	vmq_warn_limited(
 		1000, "conn",
 		"client=%s: its session ends, and %u messages that waited are lost, because the "
-		"client may not subscribe to %s at listener %s, and the session is from another "
-		"one",
+		"client may not subscribe to filter=%s at listener %s, and the session is from "
+		"another one",
 		conn->client.id, session_inspect(conn->session).n_queued, filter,
 		conn->client.listener);
 	conn->session = session_claim(owner, true, &present);
 	return present;
+}
+
+/*
+ * MQTT 3 cannot tell how many messages a client takes. A bridge of mosquitto takes 20 with QoS 2 by
+ * default, and discards further ones. It does not always say that it is a bridge.
+ */
+#define MQTT3_QOS2_MAXIMUM 20
+
+static uint16_t
+get_qos2_maximum(const Conn *conn)
+{
+	bool is_limited = conn->is_bridge || core_limits()->is_inflight_default;
+
+	return conn->client.protocol < MQTT_V5 && is_limited ? MQTT3_QOS2_MAXIMUM : 0;
 }
 
 /* On the worker of the client. */
@@ -297,6 +330,9 @@ attach_session(Conn *conn)
 	bool         present;
 
 	if (!check_session(conn, &owner))
+		return;
+	/* The claim has shown whether another node had a session. Clean Start is refused before it. */
+	if (!conn->request->clean_start && deny_if_full(conn, &owner))
 		return;
 	conn->session = session_claim(&owner, conn->request->clean_start, &present);
 	if (conn->session == NULL) {
@@ -311,8 +347,12 @@ attach_session(Conn *conn)
 	SessionTerms terms = {.client = &conn->client,
 	                      .expiry_s = request->expiry_s,
 	                      .receive_maximum = request->receive_maximum,
+	                      .qos2_maximum = get_qos2_maximum(conn),
 	                      .will = g_steal_pointer(&request->will)};
 
+	if (conn->claim != NULL && conn->claim->claim.get_stamp != NULL)
+		terms.stamp = conn->claim->claim.get_stamp(conn->claim->claim.data);
+	terms.is_clean = request->clean_start;
 	conn->wait.on_safe = on_safe;
 	set_limits(conn, request);
 	session_attach(conn->session, conn, &outlet, &terms);
@@ -364,7 +404,8 @@ claim_session(Conn *conn)
 		attach_session(conn);
 		return;
 	}
-	if (!check_session(conn, &owner))
+	if (!check_session(conn, &owner) ||
+	    (conn->request->clean_start && deny_if_full(conn, &owner)))
 		return;
 	if (!session_is_claimable(&owner, &has_session)) {
 		deny_other_user(conn);
@@ -377,8 +418,10 @@ claim_session(Conn *conn)
 	}
 	claim = conn->claim = g_new0(ClaimTicket, 1);
 	claim->addr = slots_add(worker_slots(worker_here()), conn, &claim_kind);
-	claim->claim = (VmqClaim){
-		.client = &conn->client, .mount = owner.mount, .has_session = has_session};
+	claim->claim = (VmqClaim){.client = &conn->client,
+	                          .mount = owner.mount,
+	                          .has_session = has_session,
+	                          .is_unchecked = rights_is_unchecked(&conn->client)};
 	if (hooks_claim(&claim->claim, (VmqTicket){.conn = claim->addr})) {
 		worker_stop_timer(worker_here(), &conn->timer);
 		conn_set_state(conn, CONN_CLAIMING);
@@ -493,8 +536,12 @@ conn_allow(Conn *conn, GBytes *reply)
 
 	conn->auth_reply = reply;
 	if (request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
-		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
-		return;
+		if (!access.is_tolerated) {
+			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
+			return;
+		}
+		vmq_counter_add(core.counters.publishes_refused, 1);
+		g_clear_pointer(&conn->request->will, will_free);
 	}
 	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
 	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {

@@ -148,15 +148,17 @@ connect_request_new(const MqttConnect *connect, const ListenerOptions *options, 
                     VmqReason *reason)
 {
 	ConnectRequest *request = g_new0(ConnectRequest, 1);
+	/* Many programs send the empty fields of their form when they mean none. */
+	bool            is_blank = connect->has_username && connect->username.size == 0;
 
 	request->clean_start = connect->clean_start;
 	request->keep_alive_s = connect->keep_alive_s;
 	read_properties(request, connect);
 	if (user != NULL)
 		request->username = g_strdup(user);
-	else if (connect->has_username)
+	else if (connect->has_username && !is_blank)
 		request->username = copy_text(connect->username);
-	if (connect->has_password && user == NULL)
+	if (connect->has_password && user == NULL && !(is_blank && connect->password.size == 0))
 		request->password = g_bytes_new(connect->password.data, connect->password.size);
 
 	*reason = read_client_id(request, connect, options);

@@ -64,12 +64,31 @@ is_printable(VmqBytes bytes)
 	return true;
 }
 
-VmqHttpResult
-vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request, size_t *size)
+/* Takes "http://host" off the front of a target (RFC 9112, 3.2.2), and returns the host, or no bytes. */
+static VmqBytes
+take_host(VmqBytes *target)
 {
-	const uint8_t *end = bytes.size > 0 ? memmem(bytes.data, MIN(bytes.size, VMQ_HTTP_HEAD_MAX),
-	                                             "\r\n\r\n", 4)
-	                                    : NULL;
+	VmqBytes rest = *target, scheme = take_until(&rest, "://"), host = {rest.data, 0};
+
+	if (!vmq_http_equals_fold(scheme, "http") && !vmq_http_equals_fold(scheme, "https") &&
+	    !vmq_http_equals_fold(scheme, "ws") && !vmq_http_equals_fold(scheme, "wss"))
+		return (VmqBytes){0};
+	while (host.size < rest.size && rest.data[host.size] != '/' && rest.data[host.size] != '?')
+		host.size++;
+	/* "localhost:80@example.org" is not localhost (RFC 9110, 4.2.4). */
+	if (host.size == 0 || memchr(host.data, '@', host.size) != NULL)
+		return (VmqBytes){0};
+	*target = (VmqBytes){host.data + host.size, rest.size - host.size};
+	if (target->size == 0 || target->data[0] != '/')
+		*target = (VmqBytes){host.data - 1, 1}; /* no path is "/" */
+	return host;
+}
+
+static VmqHttpResult
+parse_head(VmqBytes bytes, size_t most, VmqHttpRequest *request, size_t *size)
+{
+	const uint8_t *end =
+		bytes.size > 0 ? memmem(bytes.data, MIN(bytes.size, most), "\r\n\r\n", 4) : NULL;
 
 	/* What is no request is noticed as soon as its method cannot be one. */
 	const uint8_t *space = bytes.size > 0 ? memchr(bytes.data, ' ', MIN(bytes.size, 32)) : NULL;
@@ -79,7 +98,7 @@ vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request, size_t *size)
 	if (bytes.size > 0 && (!is_token(method) || method.size == 32))
 		return VMQ_HTTP_INVALID;
 	if (end == NULL)
-		return bytes.size < VMQ_HTTP_HEAD_MAX ? VMQ_HTTP_NEED_MORE : VMQ_HTTP_INVALID;
+		return bytes.size < most ? VMQ_HTTP_NEED_MORE : VMQ_HTTP_INVALID;
 
 	VmqBytes rest = {bytes.data, (size_t) (end + 2 - bytes.data)};
 	VmqBytes line = take_until(&rest, "\r\n");
@@ -87,11 +106,13 @@ vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request, size_t *size)
 	*size = (size_t) (end + 4 - bytes.data);
 	request->method = take_until(&line, " ");
 	request->target = take_until(&line, " ");
+	if (!is_printable(request->target))
+		return VMQ_HTTP_INVALID;
+	take_host(&request->target);
 	request->fields = rest;
 	request->is_version_1_0 = vmq_http_equals(line, "HTTP/1.0");
 	if (!(request->is_version_1_0 || vmq_http_equals(line, "HTTP/1.1")) ||
-	    request->target.size == 0 || request->target.data[0] != '/' ||
-	    !is_printable(request->target))
+	    request->target.size == 0 || request->target.data[0] != '/')
 		return VMQ_HTTP_INVALID;
 	while (rest.size > 0) {
 		VmqBytes field = take_until(&rest, "\r\n"), value = field;
@@ -102,6 +123,34 @@ vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request, size_t *size)
 			return VMQ_HTTP_INVALID;
 	}
 	return VMQ_HTTP_COMPLETE;
+}
+
+VmqHttpResult
+vmq_http_parse(VmqBytes bytes, VmqHttpRequest *request, size_t *size)
+{
+	/* Some clients send an empty line after a request (RFC 9112, 2.2). */
+	if (bytes.size == 0 || bytes.data[0] != '\r')
+		return parse_head(bytes, VMQ_HTTP_HEAD_MAX, request, size);
+	if (bytes.size == 1 || bytes.data[1] != '\n')
+		return bytes.size == 1 ? VMQ_HTTP_NEED_MORE : VMQ_HTTP_INVALID;
+
+	VmqHttpResult result = parse_head((VmqBytes){bytes.data + 2, bytes.size - 2},
+	                                  VMQ_HTTP_HEAD_MAX - 2, request, size);
+
+	if (result == VMQ_HTTP_COMPLETE)
+		*size += 2;
+	return result;
+}
+
+bool
+vmq_http_get_host(const VmqHttpRequest *request, VmqBytes *host)
+{
+	const uint8_t *start = request->method.data + request->method.size + 1;
+	VmqBytes       line = {start, (size_t) (request->fields.data - start)};
+	VmqBytes       target = take_until(&line, " ");
+
+	*host = take_host(&target);
+	return host->size > 0 || vmq_http_next_field(request, "Host", host);
 }
 
 bool

@@ -11,6 +11,17 @@
 #include <sys/un.h>
 
 VmqStream *
+vmq_stream_adopt(int fd, const VmqStreamEvents *events, void *data)
+{
+	Address    address = {.size = sizeof(struct sockaddr_un), .storage.ss_family = AF_UNIX};
+	VmqStream *stream = stream_new(fd, &address);
+
+	vmq_stream_set_events(stream, events, data);
+	stream_arrive(stream);
+	return stream;
+}
+
+VmqStream *
 vmq_stream_connect_inside(const VmqStreamEvents *events, void *data, GError **error)
 {
 	Address             address = {.size = sizeof(struct sockaddr_un)};

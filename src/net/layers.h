@@ -22,8 +22,9 @@ typedef struct {
 	TlsCertificate certificates[LAYERS_MAX_CERTIFICATES];
 
 	bool        has_websocket;
-	const char *path;
+	const char *path; /* NULL: any */
 	const char *origins[LAYERS_MAX_ITEMS + 1];
+	const char *forwarders[LAYERS_MAX_ITEMS + 1]; /* whose X-Forwarded-For counts */
 } LayerSettings;
 
 typedef struct Layers Layers;
@@ -36,6 +37,11 @@ void    layers_free(Layers *layers); /* accepts NULL */
 bool layers_apply(const Layers *layers, VmqStream *stream);
 
 bool layers_have_proxy(const Layers *layers); /* accepts NULL */
+
+/* Whether X-Forwarded-For counts if it comes from this address. Accepts NULL. */
+bool layers_trust_forwarder(const Layers *layers, const char *address);
+
+bool layers_have_key(const Layers *layers, const TlsKey *key);
 
 /* Seconds until a certificate expires; INT64_MAX: there is none. */
 int64_t layers_expire_s(const Layers *layers);

@@ -338,9 +338,22 @@ listener_options(const Listener *listener)
 }
 
 bool
+listener_has_key(const Listener *listener, const TlsKey *key)
+{
+	return layers_have_key(atomic_load_explicit(&listener->layers, memory_order_acquire), key);
+}
+
+bool
 listener_has_proxy(const Listener *listener)
 {
 	return layers_have_proxy(atomic_load_explicit(&listener->layers, memory_order_acquire));
+}
+
+bool
+listener_trusts_forwarder(const Listener *listener, const char *address)
+{
+	return layers_trust_forwarder(atomic_load_explicit(&listener->layers, memory_order_acquire),
+	                              address);
 }
 
 const char *

@@ -85,7 +85,9 @@ void listeners_close(void);
 void listeners_free(void);
 
 const ListenerOptions *listener_options(const Listener *listener);
+bool                   listener_has_key(const Listener *listener, const TlsKey *key);
 bool                   listener_has_proxy(const Listener *listener);
+bool                   listener_trusts_forwarder(const Listener *listener, const char *address);
 const char            *listener_address(const Listener *listener); /* as configured, interned */
 
 /* The listener of clients inside this process. It has no socket, and all they ask for is allowed. */

@@ -2,14 +2,19 @@
 noinst_LTLIBRARIES += libnet.la
 libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/net/address.h \
 	src/net/admission.c src/net/admission.h src/net/authenticate.c src/net/conn.c src/net/conn.h \
-	src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_trace.c src/net/connect.c \
+	src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_trace.c src/net/connect.c \
 	src/net/connect_request.c src/net/connect_request.h src/net/layers.c src/net/layers.h src/net/listener.c src/net/listener.h \
 	src/net/mount.c src/net/mount.h src/net/output.c src/net/output.h src/net/stream.c \
 	src/net/stream.h src/net/tcp.c src/net/tcp.h src/net/transport.h src/net/tls.c \
 	src/net/tls.h src/net/tls_context.c src/net/tls_priv.h src/net/proxy.c src/net/proxy.h src/net/http.c \
-	src/net/inside.c \
+	src/net/forwarded.c src/net/forwarded.h src/net/tls_files.c \
+	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
+	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
+
+dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \
+	tests/wire/control_characters.py tests/wire/devices.py
 
 if HAVE_CHECK
 NET_TEST_LIBS = libnet.la $(UNIT_LIBS)
@@ -43,13 +48,24 @@ tests_unit_test_tls_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_tls_CFLAGS = $(UNIT_CFLAGS)
 endif
 
-check_PROGRAMS += tests/fuzz/fuzz-http tests/fuzz/fuzz-proxy tests/fuzz/fuzz-websocket
+check_PROGRAMS += tests/fuzz/fuzz-http tests/fuzz/fuzz-proxy tests/fuzz/fuzz-psk tests/fuzz/fuzz-websocket
 tests_fuzz_fuzz_http_SOURCES = tests/fuzz/fuzz-http.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_http_LDADD = libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_http_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_proxy_SOURCES = tests/fuzz/fuzz-proxy.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_proxy_LDADD = libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_proxy_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_psk_SOURCES = tests/fuzz/fuzz-psk.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_psk_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_psk_LDFLAGS = $(FUZZ_LINKING)
+EXTRA_DIST += tests/fuzz/corpus/psk.tar.xz
+corpus/unpacked: tests/fuzz/corpus/psk.tar.xz
 tests_fuzz_fuzz_websocket_SOURCES = tests/fuzz/fuzz-websocket.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_websocket_LDADD = libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_websocket_LDFLAGS = $(FUZZ_LINKING)
+check_PROGRAMS += tests/fuzz/fuzz-registry
+tests_fuzz_fuzz_registry_SOURCES = tests/fuzz/fuzz-registry.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_registry_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
+EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
+corpus/unpacked: tests/fuzz/corpus/registry.tar.xz

@@ -3,6 +3,7 @@
 #include "net/proxy.h"
 
 #include "base/buf.h"
+#include "net/address.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,22 +22,55 @@ begins_with(VmqBytes bytes, const void *prefix, size_t size)
 	return memcmp(bytes.data, prefix, MIN(bytes.size, size)) == 0;
 }
 
-static char *
-format(int family, const char *host, unsigned port)
+/* 1 or 2, as far as the bytes have come; 0: they are no header. */
+static int
+version_of(VmqBytes bytes)
 {
-	return g_strdup_printf(family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
+	return begins_with(bytes, v2_signature, sizeof(v2_signature)) ? 2
+	       : begins_with(bytes, V1_PREFIX, strlen(V1_PREFIX))     ? 1
+	                                                              : 0;
+}
+
+/* In the same way as for a socket, so that each client has one spelling. */
+static char *
+format(int family, const uint8_t *ip, unsigned port)
+{
+	Address              address = {.storage.ss_family = (sa_family_t) family};
+	struct sockaddr_in  *in = (struct sockaddr_in *) &address.storage;
+	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *) &address.storage;
+	char                 text[ADDRESS_TEXT_BYTES];
+
+	if (family == AF_INET6) {
+		memcpy(&in6->sin6_addr, ip, sizeof(in6->sin6_addr));
+		in6->sin6_port = htons((uint16_t) port);
+	} else {
+		memcpy(&in->sin_addr, ip, sizeof(in->sin_addr));
+		in->sin_port = htons((uint16_t) port);
+	}
+	address_format(&address, text);
+	return g_strdup(text);
+}
+
+/* Zeros in front are forbidden, as some would read the number as octal. */
+static bool
+parse_port(const char *word, guint64 *port)
+{
+	return (word[0] != '0' || word[1] == '\0') &&
+	       g_ascii_string_to_unsigned(word, 10, 0, UINT16_MAX, port, NULL);
 }
 
 static ProxyResult
 parse_v1(VmqBytes bytes, size_t *size, char **address)
 {
-	const uint8_t *end = memmem(bytes.data, MIN(bytes.size, V1_MAX), "\r\n", 2);
-	uint8_t        binary[16];
-	guint64        port;
+	const uint8_t *end = memchr(bytes.data, '\n', MIN(bytes.size, V1_MAX));
+	uint8_t        source[16], destination[16];
+	guint64        port, destination_port;
 
 	if (end == NULL)
 		return bytes.size < V1_MAX ? PROXY_NEED_MORE : PROXY_INVALID;
-	*size = (size_t) (end + 2 - bytes.data);
+	*size = (size_t) (end + 1 - bytes.data);
+	if (end[-1] != '\r' || memchr(bytes.data, '\0', *size) != NULL)
+		return PROXY_INVALID;
 
 	g_autofree char *line = g_strndup((const char *) bytes.data, *size - 2);
 	g_auto(GStrv) words = g_strsplit(line, " ", 0);
@@ -50,42 +84,84 @@ parse_v1(VmqBytes bytes, size_t *size, char **address)
 	             : g_str_equal(words[1], "TCP6") ? AF_INET6
 	                                             : -1;
 
-	if (family < 0 || inet_pton(family, words[2], binary) != 1 ||
-	    !g_ascii_string_to_unsigned(words[4], 10, 0, UINT16_MAX, &port, NULL))
+	if (family < 0 || inet_pton(family, words[2], source) != 1 ||
+	    inet_pton(family, words[3], destination) != 1 || !parse_port(words[4], &port) ||
+	    !parse_port(words[5], &destination_port))
 		return PROXY_INVALID;
-	*address = format(family, words[2], (unsigned) port);
+	*address = format(family, source, (unsigned) port);
 	return PROXY_COMPLETE;
+}
+
+static unsigned
+read_be16(const uint8_t *at)
+{
+	return (unsigned) at[0] << 8 | at[1];
+}
+
+/* The four bytes at `place` are the CRC32C of the header, in which they count as zeros. */
+static bool
+has_right_checksum(VmqBytes header, size_t place)
+{
+	const uint8_t *sent = header.data + place;
+	uint32_t       crc = UINT32_MAX;
+
+	for (size_t i = 0; i < header.size; i++) {
+		crc ^= i >= place && i < place + 4 ? 0 : header.data[i];
+		for (unsigned bit = 0; bit < 8; bit++)
+			crc = crc >> 1 ^ (crc & 1 ? 0x82F63B78 : 0);
+	}
+	return ~crc == ((uint32_t) read_be16(sent) << 16 | read_be16(sent + 2));
+}
+
+/* From `at` on, the header must consist of whole items: a type, a length and a value. */
+static bool
+has_whole_items(VmqBytes header, size_t at)
+{
+	enum { ITEM_HEAD = 3, CHECKSUM = 3 };
+	size_t checksum_at = 0;
+
+	while (at + ITEM_HEAD <= header.size) {
+		size_t length = read_be16(header.data + at + 1);
+
+		if (header.data[at] == CHECKSUM) {
+			if (length != 4 || checksum_at != 0)
+				return false;
+			checksum_at = at + ITEM_HEAD;
+		}
+		at += ITEM_HEAD + length;
+	}
+	return at == header.size && (checksum_at == 0 || has_right_checksum(header, checksum_at));
 }
 
 /* Signature, version and command, family and transport, length of what follows: addresses first. */
 static ProxyResult
 parse_v2(VmqBytes bytes, size_t *size, char **address)
 {
-	enum { HEAD = 16, LOCAL = 0x20, PROXIED = 0x21, TCP4 = 0x11, TCP6 = 0x21 };
-	const uint8_t *data = bytes.data, *body = data + HEAD;
-	char           host[INET6_ADDRSTRLEN];
+	enum { HEAD = 16, LOCAL = 0x20, PROXIED = 0x21 };
+	enum { UNSPECIFIED = 0, TCP4 = 0x11, TCP6 = 0x21, UNIX_STREAM = 0x31 };
+	const uint8_t *data = bytes.data;
 
 	if (bytes.size < HEAD)
 		return PROXY_NEED_MORE;
-
-	size_t length = (size_t) data[14] << 8 | data[15];
-
-	*size = HEAD + length;
+	*size = HEAD + read_be16(data + 14);
 	if ((data[12] != LOCAL && data[12] != PROXIED) || *size > PROXY_HEADER_MAX)
 		return PROXY_INVALID;
 	if (bytes.size < *size)
 		return PROXY_NEED_MORE;
-	if (data[12] == LOCAL) /* the proxy itself, for example its health check */
+	/* The proxy itself, for example its health check; or it does not know the address. */
+	if (data[12] == LOCAL || data[13] == UNSPECIFIED)
 		return PROXY_COMPLETE;
-	if (data[13] == TCP4 && length >= 12) {
-		inet_ntop(AF_INET, body, host, sizeof(host));
-		*address = format(AF_INET, host, (unsigned) body[8] << 8 | body[9]);
-	} else if (data[13] == TCP6 && length >= 36) {
-		inet_ntop(AF_INET6, body, host, sizeof(host));
-		*address = format(AF_INET6, host, (unsigned) body[32] << 8 | body[33]);
-	} else if (data[13] == TCP4 || data[13] == TCP6) {
+
+	size_t addresses = data[13] == TCP4          ? 12
+	                   : data[13] == TCP6        ? 36
+	                   : data[13] == UNIX_STREAM ? 216
+	                                             : 0;
+
+	if (addresses == 0 || !has_whole_items((VmqBytes){data, *size}, HEAD + addresses))
 		return PROXY_INVALID;
-	}
+	if (data[13] != UNIX_STREAM) /* the two ports come last */
+		*address = format(data[13] == TCP4 ? AF_INET : AF_INET6, data + HEAD,
+		                  read_be16(data + HEAD + addresses - 4));
 	return PROXY_COMPLETE;
 }
 
@@ -95,12 +171,14 @@ proxy_parse(VmqBytes bytes, size_t *size, char **address)
 	*address = NULL;
 	if (bytes.size == 0)
 		return PROXY_NEED_MORE;
-	if (begins_with(bytes, v2_signature, sizeof(v2_signature)))
+	switch (version_of(bytes)) {
+	case 1:
+		return parse_v1(bytes, size, address);
+	case 2:
 		return parse_v2(bytes, size, address);
-	if (begins_with(bytes, V1_PREFIX, strlen(V1_PREFIX)))
-		return bytes.size > strlen(V1_PREFIX) ? parse_v1(bytes, size, address)
-		                                      : PROXY_NEED_MORE;
-	return PROXY_INVALID;
+	default:
+		return PROXY_INVALID;
+	}
 }
 
 /* ---- the transport ---- */
@@ -145,6 +223,7 @@ proxy_handshake(Transport *transport)
 	case PROXY_COMPLETE:
 		buf_consume(&proxy->in, size);
 		proxy->is_complete = true;
+		transport->has_own_address = proxy->address != NULL;
 		if (proxy->address != NULL)
 			transport->address = proxy->address;
 		/* Before TLS begins, the stream learns the address, and may refuse it. */
@@ -153,7 +232,10 @@ proxy_handshake(Transport *transport)
 	case PROXY_INVALID:
 		break;
 	}
-	transport->why = "it sent no header of the PROXY protocol, which proxy_protocol requires";
+	transport->why = version_of(buf_bytes(&proxy->in)) != 0
+	                         ? "its header of the PROXY protocol is malformed, or not for TCP"
+	                         : "it sent no header of the PROXY protocol, which proxy_protocol "
+	                           "requires";
 	return EPROTO;
 }
 

@@ -29,7 +29,13 @@
 /* worker.h: WORKER_STEPS are about a millisecond. */
 #define NS_PER_STEP (1000000 / WORKER_STEPS)
 
-typedef enum { STREAM_CONNECTING, STREAM_OPEN, STREAM_FINISHING, STREAM_DEAD } StreamState;
+typedef enum {
+	STREAM_CONNECTING,
+	STREAM_OPEN,
+	STREAM_RESET, /* nothing can be sent, but what has arrived is still read; it is not watched */
+	STREAM_FINISHING,
+	STREAM_DEAD,
+} StreamState;
 
 /* The fields that each write uses come first. */
 struct VmqStream {
@@ -41,6 +47,7 @@ struct VmqStream {
 	bool                   has_ended;    /* the other side ended the stream; bytes are unread */
 	bool                   was_refused;  /* by a transport, such as TLS */
 	bool                   closed_waits; /* on_closed() comes when the owner reads again */
+	bool                   reads_after_reset;
 	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
 	const VmqStreamEvents *events;
 	void                  *data;
@@ -54,6 +61,7 @@ struct VmqStream {
 	VmqTls                *tls_if_offered; /* used if the other end begins TLS, or NULL */
 	const char            *why;     /* why the connection was lost, for on_closed() */
 	char                  *address; /* of the other side */
+	char                  *socket_address; /* for transports above TCP; a proxy's stays here */
 	GList                  link;    /* in `finishing`; data NULL: it is not in there */
 };
 
@@ -98,6 +106,23 @@ die(VmqStream *stream, const char *why)
 		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
 	else
 		vmq_stream_free(stream);
+}
+
+/* Nothing can be sent any more. The kernel keeps what has arrived until the socket is closed. */
+static void
+on_reset(VmqStream *stream, const char *why)
+{
+	if (stream->state != STREAM_OPEN || !stream->reads_after_reset) {
+		die(stream, why);
+		return;
+	}
+	stream->state = STREAM_RESET;
+	stream->why = why;
+	worker_unwatch(worker_here(), &stream->watch);
+	shutdown(stream->watch.fd, SHUT_RD); /* so that no read has to wait */
+	worker_cancel(worker_here(), &stream->flush);
+	free_output(stream);
+	worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
 }
 
 /* ---- sending ---- */
@@ -240,7 +265,7 @@ send_output(VmqStream *stream)
 			set_events(stream);
 			return;
 		} else if (errno != EINTR) {
-			die(stream, reason(stream, errno));
+			on_reset(stream, reason(stream, errno));
 			return;
 		}
 	}
@@ -287,6 +312,8 @@ offer_kept(VmqStream *stream)
 static void
 look_at_transport(VmqStream *stream)
 {
+	if (stream->state == STREAM_RESET)
+		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
 	if (stream->state != STREAM_OPEN)
 		return;
 	if (stream->transport->unsent > 0)
@@ -331,7 +358,9 @@ receive(VmqStream *stream)
 		look_at_transport(stream);
 		return;
 	}
-	if (size <= 0) {
+	if (size <= 0 && stream->state == STREAM_RESET) {
+		die(stream, stream->why);
+	} else if (size <= 0) {
 		die(stream, size == 0 ? "end of stream" : reason(stream, errno));
 	} else if (stream->state == STREAM_FINISHING) {
 		return; /* the stream has no owner any more */
@@ -415,7 +444,7 @@ on_work(TurnTask *task)
 
 	if (stream->state == STREAM_CONNECTING)
 		continue_connecting(stream);
-	else if (stream->state == STREAM_OPEN && stream->reading)
+	else if ((stream->state == STREAM_OPEN || stream->state == STREAM_RESET) && stream->reading)
 		receive(stream);
 	worker_take_steps(worker_here(),
 	                  (unsigned) ((clock_monotonic_ns() - began_ns) / NS_PER_STEP));
@@ -452,13 +481,13 @@ on_ready(Watch *watch, uint32_t events)
 
 	bool wants = stream->reading || stream->state == STREAM_FINISHING;
 
-	if (stream->state == STREAM_DEAD ||
+	if (stream->state == STREAM_DEAD || stream->state == STREAM_RESET ||
 	    !(events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)))
 		return;
 	if (wants)
 		receive(stream);
 	else if (events & (EPOLLHUP | EPOLLERR))
-		die(stream, "connection reset"); /* nothing can be sent any more */
+		on_reset(stream, "connection reset");
 	else if (events & EPOLLRDHUP)
 		on_end_while_not_reading(stream);
 }
@@ -469,7 +498,7 @@ vmq_stream_set_reading(VmqStream *stream, bool reading)
 	if (stream->reading == reading)
 		return;
 	stream->reading = reading;
-	if (reading && stream->closed_waits) {
+	if (reading && (stream->closed_waits || stream->state == STREAM_RESET)) {
 		stream->closed_waits = false;
 		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
 	}
@@ -492,6 +521,7 @@ on_free(TurnTask *task)
 	buf_free(&stream->output.copied); /* written after the connection was lost */
 	vmq_tls_free(stream->tls_if_offered);
 	g_free(stream->address);
+	g_free(stream->socket_address);
 	g_free(stream);
 }
 
@@ -512,6 +542,25 @@ tell_closed(VmqStream *stream)
 	stream->events->on_closed(stream->data, stream->why);
 }
 
+/* There are no events any more, so the stream goes on by itself whenever its owner reads. */
+static void
+go_on_after_reset(VmqStream *stream)
+{
+	if (stream->drain_wanted) { /* the owner may be waiting for that before it reads */
+		stream->drain_wanted = false;
+		if (stream->events->on_drained != NULL)
+			stream->events->on_drained(stream->data);
+	}
+	if (stream->state == STREAM_RESET && stream->reading && buf_size(&stream->in) > 0)
+		offer_kept(stream);
+	if (stream->state != STREAM_RESET)
+		return;
+	if (stream->reading)
+		worker_at_turn_end(worker_here(), TURN_WORK, &stream->work);
+	else if (stream_is_at_end(stream))
+		die(stream, stream->why);
+}
+
 static void
 on_later(TurnTask *task)
 {
@@ -519,6 +568,10 @@ on_later(TurnTask *task)
 
 	if (stream->state == STREAM_DEAD) {
 		tell_closed(stream);
+		return;
+	}
+	if (stream->state == STREAM_RESET) {
+		go_on_after_reset(stream);
 		return;
 	}
 	if (stream->drain_wanted && vmq_stream_get_unsent(stream) == 0) {
@@ -568,6 +621,8 @@ stream_new(int fd, const Address *address)
 void
 stream_wrap(VmqStream *stream, Transport *(*make)(Transport *lower, void *settings), void *settings)
 {
+	if (stream->socket_address == NULL)
+		stream->transport->address = stream->socket_address = g_strdup(stream->address);
 	stream->transport = make(stream->transport, settings);
 	stream->state = STREAM_CONNECTING;
 	set_events(stream);
@@ -592,6 +647,12 @@ stream_get_user(const VmqStream *stream)
 	return stream->transport != NULL ? stream->transport->user : NULL;
 }
 
+const TlsKey *
+stream_get_key(const VmqStream *stream)
+{
+	return stream->transport != NULL ? stream->transport->key : NULL;
+}
+
 const char *
 vmq_stream_get_key_name(const VmqStream *stream)
 {
@@ -612,6 +673,12 @@ stream_set_on_address(VmqStream *stream, void (*on_address)(void *data))
 }
 
 void
+stream_read_after_reset(VmqStream *stream)
+{
+	stream->reads_after_reset = true;
+}
+
+void
 stream_leave(VmqStream *stream)
 {
 	worker_unwatch(worker_here(), &stream->watch);
@@ -623,10 +690,12 @@ stream_leave(VmqStream *stream)
 void
 stream_arrive(VmqStream *stream)
 {
-	if (stream->state == STREAM_DEAD || buf_size(&stream->in) > 0)
+	bool is_lost = stream->state == STREAM_DEAD || stream->state == STREAM_RESET;
+
+	if (is_lost || buf_size(&stream->in) > 0)
 		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
-	if (stream->state == STREAM_DEAD)
-		return; /* the connection was lost while the stream moved */
+	if (is_lost)
+		return;
 	worker_watch(worker_here(), &stream->watch, EPOLLIN);
 	if (vmq_stream_get_unsent(stream) > 0)
 		want_flush(stream);

@@ -46,6 +46,14 @@ void stream_set_on_address(VmqStream *stream, void (*on_address)(void *data));
  */
 const char *stream_get_user(const VmqStream *stream);
 
+const TlsKey *stream_get_key(const VmqStream *stream); /* NULL: the client has used none */
+
+/*
+ * The owner gets all bytes that have arrived before on_closed(), even if the other side resets the connection
+ * while the owner does not read. By default they are lost then, and on_closed() comes at once.
+ */
+void stream_read_after_reset(VmqStream *stream);
+
 /* Adds every byte that is sent to `counter`, which must live as long as the process. */
 void stream_count_sent(VmqStream *stream, const VmqCounter *counter);
 

@@ -31,16 +31,19 @@ tcp_handshake(Transport *tcp)
 	int       status = 0;
 	socklen_t size = sizeof(status);
 
-	getsockopt(tcp->fd, SOL_SOCKET, SO_ERROR, &status, &size);
+	/* A connection that was accepted may have bytes to read before its error. */
+	if (tcp->wants_room)
+		getsockopt(tcp->fd, SOL_SOCKET, SO_ERROR, &status, &size);
 	return status;
 }
 
 static bool
 tcp_is_at_end(Transport *tcp)
 {
-	char byte;
+	char    byte;
+	ssize_t n = recv(tcp->fd, &byte, 1, MSG_PEEK);
 
-	return recv(tcp->fd, &byte, 1, MSG_PEEK) == 0;
+	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
 static bool

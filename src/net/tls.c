@@ -17,6 +17,11 @@
 #define RECORDS_AT_ONCE    64
 #define BYTES_WITHOUT_DATA (16 * 1024)
 
+struct TlsKey {
+	char   *identity;
+	GBytes *bytes; /* belongs to the context of the connection */
+};
+
 typedef struct {
 	Transport   transport;
 	Transport  *lower;
@@ -28,7 +33,7 @@ typedef struct {
 	bool        is_drained;     /* `lower` returned less than it could: until the next event */
 	bool        has_received;   /* anything at all */
 	bool        is_complete;    /* the handshake */
-	char       *key_identity;   /* of the pre-shared key that the connecting end uses */
+	TlsKey      key;            /* the one that the connecting end uses */
 	char       *user;
 } Tls;
 
@@ -122,6 +127,10 @@ explain(const Tls *tls, int reason)
 	case SSL_R_PACKET_LENGTH_TOO_LONG:
 		return is_server ? "it did not begin with TLS, which this port requires"
 		                 : "the other end does not use TLS";
+	case SSL_R_NO_SHARED_CIPHER:
+		return is_server ? "no shared cipher: it offers none that is in tls.ciphers of the "
+		                   "listener and fits a certificate or key"
+		                 : NULL;
 	case SSL_R_EXCESSIVE_MESSAGE_SIZE:
 		return "its certificates are longer than " G_STRINGIFY(TLS_CHAIN_KIB) " KiB";
 	case SSL_R_BINDER_DOES_NOT_VERIFY:
@@ -254,16 +263,42 @@ tls_write(Transport *transport, const struct iovec *parts, int n)
 static char *
 take_name(const void *text, int size)
 {
-	return size > 0 && memchr(text, '\0', (size_t) size) == NULL ? g_strndup(text, (gsize) size)
-	                                                             : NULL;
+	return size > 0 && g_utf8_validate(text, size, NULL) ? g_strndup(text, (gsize) size) : NULL;
+}
+
+/*
+ * Of several Common Names the most specific one counts, which is the last (RFC 2818, 3.1): Active Directory
+ * writes /DC=example/CN=Users/CN=alice. NULL if the subject does not show which that is, because two share a
+ * level, or because it may be in reverse order.
+ */
+static X509_NAME_ENTRY *
+find_common_name(const X509_NAME *subject)
+{
+	X509_NAME_ENTRY *last = NULL;
+	unsigned         n = 0;
+	bool             is_in_order = true;
+
+	for (int i = 0; i < X509_NAME_entry_count(subject); i++) {
+		X509_NAME_ENTRY *entry = X509_NAME_get_entry(subject, i);
+		int              kind = OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry));
+
+		if (kind == NID_commonName) {
+			is_in_order = last == NULL ||
+			              X509_NAME_ENTRY_set(entry) != X509_NAME_ENTRY_set(last);
+			last = entry;
+			n++;
+		} else if (kind == NID_domainComponent || kind == NID_countryName ||
+		           kind == NID_organizationName || kind == NID_organizationalUnitName) {
+			is_in_order = false;
+		}
+	}
+	return n == 1 || is_in_order ? last : NULL;
 }
 
 static char *
 common_name(X509 *cert)
 {
-	X509_NAME       *subject = X509_get_subject_name(cert);
-	X509_NAME_ENTRY *entry = X509_NAME_get_entry(
-		subject, X509_NAME_get_index_by_NID(subject, NID_commonName, -1));
+	X509_NAME_ENTRY *entry = find_common_name(X509_get_subject_name(cert));
 	uint8_t *text = NULL;
 	int size = entry != NULL ? ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(entry)) : 0;
 	char *name = take_name(text, size);
@@ -308,7 +343,7 @@ find_user(const Tls *tls)
 	if (tls->context->identity == TLS_IDENTITY_NONE)
 		return NULL;
 	if (cert == NULL)
-		return has_used_key(tls->ssl) ? g_strdup(tls->key_identity) : NULL;
+		return has_used_key(tls->ssl) ? g_strdup(tls->key.identity) : NULL;
 	return tls->context->identity == TLS_IDENTITY_CN ? common_name(cert)
 	                                                 : alternative_name(cert);
 }
@@ -347,24 +382,34 @@ tls_handshake(Transport *transport)
 
 	transport->has_unread = tls->lower->has_unread;
 	transport->wants_room = !is_sent;
-	if (!is_sent && errno != EAGAIN)
+	/* A client that has not waited for its ticket may have sent all that it has. */
+	if (!is_sent && errno != EAGAIN && (status != 1 || !SSL_is_server(tls->ssl)))
 		return errno;
 	if (status != 1 && error == SSL_ERROR_WANT_READ)
 		return EAGAIN;
-	if (status != 1 && tls->is_at_end && !tls->has_received)
+	if (status != 1 && (tls->is_at_end || error == SSL_ERROR_SYSCALL) && !tls->has_received)
 		return ECONNRESET; /* a health check */
 	if (status != 1)
 		return fail(tls), EPROTO;
+	/* The configuration of the system may allow what `ciphers` cannot. */
+	if (SSL_CIPHER_get_auth_nid(SSL_get_current_cipher(tls->ssl)) == NID_auth_null) {
+		transport->why = "it has chosen an anonymous cipher, which proves nothing: add "
+				 ":!aNULL to CipherString in openssl.cnf";
+		return EPROTO;
+	}
 	tls->user = find_user(tls);
 	if (tls->user == NULL && tls->context->identity != TLS_IDENTITY_NONE &&
 	    SSL_get0_peer_certificate(tls->ssl) != NULL) {
-		transport->why = "its certificate does not have the name that identity asks for";
+		transport->why = "its certificate does not have the name that identity asks for, "
+				 "or several of which none is the most specific";
 		return EPROTO;
 	}
 	forget_authorities(tls->ssl);
 	tls->is_complete = true;
 	transport->wants_room = false;
 	transport->user = tls->user;
+	if (tls->key.bytes != NULL && has_used_key(tls->ssl))
+		transport->key = &tls->key;
 	transport->has_unread = SSL_has_pending(tls->ssl);
 	return 0;
 }
@@ -397,7 +442,7 @@ tls_close(Transport *transport)
 	SSL_free(tls->ssl);
 	vmq_tls_free(tls->context);
 	buf_free(&tls->encrypted);
-	g_free(tls->key_identity);
+	g_free(tls->key.identity);
 	g_free(tls->user);
 	g_free(tls);
 }
@@ -424,9 +469,17 @@ copy_key(Tls *tls, const char *identity, uint8_t *into, unsigned room)
 	if (size == 0 || size > room)
 		return 0;
 	memcpy(into, data, size);
-	g_free(tls->key_identity);
-	tls->key_identity = g_strdup(identity);
+	g_free(tls->key.identity);
+	tls->key = (TlsKey){g_strdup(identity), bytes};
 	return (unsigned) size;
+}
+
+bool
+tls_context_has_key(const VmqTls *context, const TlsKey *key)
+{
+	GBytes *bytes = g_hash_table_lookup(context->keys, key->identity);
+
+	return bytes != NULL && g_bytes_equal(bytes, key->bytes);
 }
 
 static unsigned

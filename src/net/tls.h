@@ -28,10 +28,11 @@ typedef struct {
 
 /* vibemqd.yaml(5), tls of a listener. NULL: not set. */
 typedef struct {
-	const TlsCertificate *
-		certificates; /* the first one is for clients that name no host, or an unknown one */
+	const TlsCertificate *certificates; /* a client gets the first that suits it best */
+
 	unsigned    n_certificates;
 	const char *client_ca, *crl, *psk_file;
+	const char *ciphers, *ciphers_1_3; /* lists as OpenSSL reads them */
 	bool        require_client_cert;
 	bool        is_1_3_only;
 	TlsIdentity identity;
@@ -40,6 +41,11 @@ typedef struct {
 /* Reads all files. NULL with `error`, which names the file, if one cannot be used. */
 VmqTls *tls_context_new(const TlsSettings *settings, GError **error);
 VmqTls *tls_context_ref(VmqTls *context); /* vmq_tls_free() gives the reference back */
+
+/* A warning about the first name in a list of ciphers that has no effect, to be freed; or NULL. */
+char *tls_doubt_ciphers(const char *list, bool is_1_3);
+
+bool tls_context_has_key(const VmqTls *context, const TlsKey *key);
 
 /* Seconds until the first of its certificates expires; negative when one has. */
 int64_t tls_context_expires_s(const VmqTls *context);

@@ -1,42 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls_context.c - certificates and keys for TLS, read from files or given by plugins */
+/* tls_context.c - what the TLS connections of a listener, or of a plugin, have in common */
 #include "net/tls_priv.h"
 
-#include <gio/gio.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <vibemq/stream.h>
-
-static bool
-is_error(unsigned long error, int library, int reason)
-{
-	return ERR_GET_LIB(error) == library && ERR_GET_REASON(error) == reason;
-}
-
-static bool
-refuse(GError **error, const char *what, const char *path)
-{
-	unsigned long first = ERR_peek_error(); /* the cause; later errors follow from it */
-	const char   *reason = ERR_SYSTEM_ERROR(first) ? g_strerror(ERR_GET_REASON(first))
-	                                               : ERR_reason_error_string(first);
-
-	if (ERR_SYSTEM_ERROR(first) && ERR_GET_REASON(first) == EACCES)
-		reason = "permission denied: let the broker's group read it: chgrp vibemq, chmod "
-			 "640";
-	/* How refuse_passphrase() ends; the library depends on the kind of the file. */
-	if (ERR_GET_REASON(first) == ERR_R_INTERRUPTED_OR_CANCELLED ||
-	    is_error(first, ERR_LIB_PEM, PEM_R_BAD_PASSWORD_READ))
-		reason = "has a passphrase: store it without one, readable by vibemqd only";
-	if (is_error(first, ERR_LIB_PEM, PEM_R_NO_START_LINE))
-		reason = "there is none in this file, or not in PEM format";
-	if (is_error(first, ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH) ||
-	    is_error(first, ERR_LIB_SSL, SSL_R_NO_CERTIFICATE_ASSIGNED)) /* for such a key */
-		reason = "does not belong to the certificate";
-	g_set_error(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT, "%s %s: %s", what, path,
-	            reason != NULL ? reason : "cannot be used");
-	return false;
-}
 
 static int
 choose_protocol(SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t *offered,
@@ -49,88 +18,6 @@ choose_protocol(SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t 
 	                             offered, size) == OPENSSL_NPN_NEGOTIATED
 	               ? SSL_TLSEXT_ERR_OK
 	               : SSL_TLSEXT_ERR_NOACK;
-}
-
-/* A client that names a host gets the certificate of that host, if there is one. */
-static int
-choose_certificate(SSL *ssl, int *alert, void *data)
-{
-	const VmqTls *context = data;
-	const char   *host = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-
-	(void) alert;
-	for (guint i = 0; host != NULL && i < context->ssl->len; i++) {
-		X509 *cert = SSL_CTX_get0_certificate(context->ssl->pdata[i]);
-
-		if (cert != NULL && X509_check_host(cert, host, 0, 0, NULL) == 1) {
-			SSL_set_SSL_CTX(ssl, context->ssl->pdata[i]);
-			break;
-		}
-	}
-	return SSL_TLSEXT_ERR_OK;
-}
-
-/* OpenSSL would ask for the passphrase on the terminal, and wait. */
-static int
-refuse_passphrase(char *into, int room, int is_writing, void *unused)
-{
-	(void) into, (void) room, (void) is_writing, (void) unused;
-	return -1;
-}
-
-/* "identity:key", the key in hexadecimal digits, as mosquitto has it. */
-static bool
-add_key(VmqTls *context, const char *line)
-{
-	const char *colon = strrchr(line, ':');
-	size_t      n = colon != NULL ? strlen(colon + 1) : 0;
-
-	if (n < 2 || n % 2 != 0 || colon == line)
-		return false;
-
-	GByteArray *key = g_byte_array_sized_new((guint) n / 2);
-
-	for (const char *at = colon + 1; *at != '\0'; at += 2) {
-		uint8_t byte =
-			(uint8_t) (g_ascii_xdigit_value(at[0]) << 4 | g_ascii_xdigit_value(at[1]));
-
-		if (!g_ascii_isxdigit(at[0]) || !g_ascii_isxdigit(at[1])) {
-			g_byte_array_unref(key);
-			return false;
-		}
-		g_byte_array_append(key, &byte, 1);
-	}
-	g_hash_table_insert(context->keys, g_strndup(line, (gsize) (colon - line)),
-	                    g_byte_array_free_to_bytes(key));
-	return true;
-}
-
-static bool
-load_keys(VmqTls *context, const char *path, GError **error)
-{
-	g_autofree char *text = NULL;
-
-	if (!g_file_get_contents(path, &text, NULL, error))
-		return false;
-
-	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-
-	for (unsigned i = 0; lines[i] != NULL; i++) {
-		g_strchomp(lines[i]);
-		if (lines[i][0] != '\0' && lines[i][0] != '#' && !add_key(context, lines[i])) {
-			g_set_error(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT,
-			            "psk_file %s:%u: is not \"identity:key\" with the key in "
-			            "hexadecimal digits",
-			            path, i + 1);
-			return false;
-		}
-	}
-	if (g_hash_table_size(context->keys) == 0) {
-		g_set_error(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT,
-		            "psk_file %s: has no keys", path);
-		return false;
-	}
-	return true;
 }
 
 static void
@@ -147,12 +34,9 @@ note_expiry(VmqTls *context, const ASN1_TIME *end)
 static bool
 load_certificate(VmqTls *context, SSL_CTX *ssl, const TlsCertificate *certificate, GError **error)
 {
-	if (SSL_CTX_use_certificate_chain_file(ssl, certificate->cert) != 1)
-		return refuse(error, "cert", certificate->cert);
-	if (SSL_CTX_use_PrivateKey_file(ssl, certificate->key, SSL_FILETYPE_PEM) != 1)
-		return refuse(error, "key", certificate->key);
-	if (SSL_CTX_check_private_key(ssl) != 1)
-		return refuse(error, "key", certificate->key);
+	if (!tls_read_chain(ssl, certificate->cert, error) ||
+	    !tls_read_private_key(ssl, certificate->key, error))
+		return false;
 	note_expiry(context, X509_get0_notAfter(SSL_CTX_get0_certificate(ssl)));
 	return true;
 }
@@ -178,9 +62,8 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 
 	if (settings->client_ca == NULL)
 		return true;
-	if (SSL_CTX_load_verify_file(ssl, settings->client_ca) != 1)
-		return refuse(error, "client_ca", settings->client_ca);
-	SSL_CTX_set_client_CA_list(ssl, SSL_load_client_CA_file(settings->client_ca));
+	if (!tls_read_authorities(ssl, "client_ca", settings->client_ca, error))
+		return false;
 	SSL_CTX_set_verify(
 		ssl,
 		SSL_VERIFY_PEER |
@@ -188,9 +71,8 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		NULL);
 	if (settings->crl == NULL)
 		return true;
-	if (X509_load_crl_file(X509_STORE_add_lookup(store, X509_LOOKUP_file()), settings->crl,
-	                       X509_FILETYPE_PEM) <= 0)
-		return refuse(error, "crl", settings->crl);
+	if (!tls_read_revocations(ssl, settings->crl, error))
+		return false;
 	X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
 	SSL_CTX_set_verify(ssl, SSL_CTX_get_verify_mode(ssl), allow_missing_crl);
 	/* When the CRL has expired, no client with a certificate can connect. */
@@ -225,13 +107,10 @@ make_ssl(VmqTls *context, const TlsSettings *settings)
 	SSL_CTX_set_num_tickets(ssl, 1);
 	SSL_CTX_set_alpn_select_cb(ssl, choose_protocol, NULL);
 	SSL_CTX_set_app_data(ssl, context);
-	if (settings->n_certificates > 1) {
-		SSL_CTX_set_tlsext_servername_callback(ssl, choose_certificate);
-		SSL_CTX_set_tlsext_servername_arg(ssl, context);
-	}
+	if (settings->n_certificates > 1)
+		SSL_CTX_set_cert_cb(ssl, tls_choose_certificate, context);
 	SSL_CTX_set_max_cert_list(ssl, TLS_CHAIN_KIB * 1024);
 	SSL_CTX_set_verify_depth(ssl, CHAIN_DEPTH);
-	SSL_CTX_set_default_passwd_cb(ssl, refuse_passphrase);
 	return ssl;
 }
 
@@ -294,12 +173,13 @@ tls_context_new(const TlsSettings *settings, GError **error)
 		/* With TLS 1.2 these are also the curves that certificates of clients may have. */
 		set_groups(ssl, "X25519:P-256:P-384:P-521");
 		g_ptr_array_add(context->ssl, ssl);
-		is_good = (settings->n_certificates == 0 ||
+		is_good = tls_set_ciphers(ssl, settings, error) &&
+		          (settings->n_certificates == 0 ||
 		           load_certificate(context, ssl, &settings->certificates[i], error)) &&
 		          load_trust(context, ssl, settings, error);
 	}
 	if (is_good && settings->psk_file != NULL)
-		is_good = load_keys(context, settings->psk_file, error);
+		is_good = tls_read_shared_keys(context->keys, settings->psk_file, error);
 	if (!is_good)
 		g_clear_pointer(&context, vmq_tls_free);
 	return context;
@@ -336,12 +216,11 @@ trust_server(SSL_CTX *ssl, const VmqTlsServer *server, bool is_address, GError *
 	X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
 	if ((is_address ? X509_VERIFY_PARAM_set1_ip_asc(param, server->host)
 	                : X509_VERIFY_PARAM_set1_host(param, server->host, 0)) != 1)
-		return refuse(error, "host", server->host);
+		return tls_refuse(error, "host", server->host);
 	if (server->ca_file == NULL)
 		return SSL_CTX_set_default_verify_paths(ssl) == 1 ||
-		       refuse(error, "ca_file", "of the system");
-	return SSL_CTX_load_verify_file(ssl, server->ca_file) == 1 ||
-	       refuse(error, "ca_file", server->ca_file);
+		       tls_refuse(error, "ca_file", "of the system");
+	return tls_read_authorities(ssl, "ca_file", server->ca_file, error);
 }
 
 VmqTls *
@@ -359,6 +238,27 @@ vmq_tls_new_for_server(const VmqTlsServer *server, GError **error)
 	    (server->cert != NULL && !load_certificate(context, ssl, &own, error)))
 		g_clear_pointer(&context, vmq_tls_free);
 	return context;
+}
+
+VmqTls *
+vmq_tls_new_with_certificate(const char *cert, const char *key, GError **error)
+{
+	TlsCertificate own = {cert, key};
+
+	return tls_context_new(&(TlsSettings){.certificates = &own, .n_certificates = 1}, error);
+}
+
+bool
+vmq_tls_set_alpn(VmqTls *context, const char *protocol)
+{
+	size_t  size = strlen(protocol);
+	uint8_t list[1 + UINT8_MAX];
+
+	if (size == 0 || size > UINT8_MAX)
+		return false;
+	list[0] = (uint8_t) size;
+	memcpy(list + 1, protocol, list[0]);
+	return SSL_CTX_set_alpn_protos(context->ssl->pdata[0], list, 1u + list[0]) == 0;
 }
 
 VmqTls *

@@ -6,6 +6,8 @@
 
 #include <openssl/ssl.h>
 
+#include <vibemq/text.h>
+
 /*
  * The most that the certificates of the other end may have together. Each has to be decoded before
  * anything is verified, so a stranger could cause much work with many of them.
@@ -22,6 +24,25 @@ struct VmqTls {
 	int64_t         expires_s; /* Unix time */
 	TlsIdentity     identity;
 };
+
+/* These fail with an `error` that names the option and the file. */
+bool tls_read_chain(SSL_CTX *ssl, const char *path, GError **error);
+bool tls_read_private_key(SSL_CTX *ssl, const char *path, GError **error); /* after the chain */
+bool tls_read_authorities(SSL_CTX *ssl, const char *option, const char *path, GError **error);
+bool tls_read_revocations(SSL_CTX *ssl, const char *path, GError **error);
+bool tls_read_shared_keys(GHashTable *keys, const char *path, GError **error); /* VmqTls.keys */
+
+/* The same for a file that is loaded. `error` names the line. */
+bool tls_parse_shared_keys(GHashTable *keys, VmqText *text, const char *path, GError **error);
+
+/* Sets `error` to what OpenSSL has found wrong with the value of an option, and returns false. */
+bool tls_refuse(GError **error, const char *option, const char *value);
+
+/* For SSL_CTX_set_cert_cb(); `data` is a VmqTls with several certificates. */
+int tls_choose_certificate(SSL *ssl, void *data);
+
+/* False with `error` if no client could connect with the ciphers of the settings. */
+bool tls_set_ciphers(SSL_CTX *ssl, const TlsSettings *settings, GError **error);
 
 /* Between OpenSSL and the transport below. The caller frees it. */
 BIO_METHOD *tls_bio_method(void);

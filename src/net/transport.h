@@ -17,6 +17,7 @@
 #include <sys/uio.h>
 
 typedef struct Transport Transport;
+typedef struct TlsKey    TlsKey; /* a pre-shared key, with its identity */
 
 typedef struct {
 	/* As read(2): the number of bytes, 0 at the end of the stream, or -1 and errno. */
@@ -56,8 +57,11 @@ struct Transport {
 	 * What the handshake has found out of the client. Valid as long as the transport; NULL:
 	 * nothing.
 	 */
-	const char *address; /* behind a proxy: "192.0.2.1:49152" */
+	const char *address; /* "192.0.2.1:49152": that of the socket, unless a proxy tells one */
 	const char *user;    /* of its certificate or pre-shared key */
+	bool        has_own_address; /* this transport has found it out, not one below it */
+
+	const TlsKey *key; /* that the client has proved */
 };
 
 /* Copies what the lower transport knows of the client to the one above it. */
@@ -68,8 +72,10 @@ transport_inherit(Transport *transport, const Transport *lower)
 	transport->has_unread = lower->has_unread;
 	transport->wants_room = lower->wants_room;
 	transport->why = lower->why;
-	if (lower->address != NULL)
+	if (lower->address != NULL && !transport->has_own_address)
 		transport->address = lower->address;
 	if (lower->user != NULL)
 		transport->user = lower->user;
+	if (lower->key != NULL)
+		transport->key = lower->key;
 }

@@ -3,14 +3,16 @@
 #include "net/websocket.h"
 
 #include "base/buf.h"
+#include "net/forwarded.h"
 
 #include <errno.h>
 
 #include <vibemq/http.h>
 
 struct WebsocketSettings {
-	char  *path;
-	char **origins; /* NULL-terminated */
+	char     *path;    /* NULL: any */
+	char    **origins; /* NULL-terminated */
+	Networks *forwarders;
 };
 
 typedef enum {
@@ -36,6 +38,7 @@ typedef struct {
 	Transport          transport;
 	Transport         *lower;
 	WebsocketSettings *settings;
+	char              *address; /* of the client, if a proxy may have told it */
 
 	/* Receiving. */
 	Buf      in; /* the request; later bytes that came with it */
@@ -354,7 +357,24 @@ is_path(const WebsocketSettings *settings, VmqBytes target)
 
 	if (query != NULL)
 		target.size = (size_t) (query - target.data);
-	return vmq_http_equals(target, settings->path);
+	return settings->path == NULL || vmq_http_equals(target, settings->path);
+}
+
+/* False if a trusted proxy has sent nonsense. */
+static bool
+find_address(Websocket *websocket, const VmqHttpRequest *request)
+{
+	const char *peer = websocket->lower->address;
+	char        address[ADDRESS_TEXT_BYTES];
+
+	if (peer == NULL || !networks_contain(websocket->settings->forwarders, peer))
+		return true;
+	g_strlcpy(address, peer, sizeof(address));
+	if (!forwarded_find_client(request, websocket->settings->forwarders, address))
+		return false;
+	websocket->transport.address = websocket->address = g_strdup(address);
+	websocket->transport.has_own_address = true;
+	return true;
 }
 
 /* RFC 6455, 4.2.2: the key with this text behind it, hashed. */
@@ -393,6 +413,11 @@ accept_request(Websocket *websocket, const VmqHttpRequest *request)
 	VmqBytes    key = {0}, version = {0}, offered = {0};
 	const char *protocol = choose_protocol(request);
 
+	if (!find_address(websocket, request)) {
+		answer(websocket, "400 Bad Request", "",
+		       "its proxy has sent an X-Forwarded-For that is no IP address");
+		return false;
+	}
 	if (!vmq_http_equals(request->method, "GET")) {
 		answer(websocket, "405 Method Not Allowed", "Allow: GET\r\n",
 		       "this is an MQTT broker");
@@ -511,7 +536,8 @@ websocket_handshake(Transport *transport)
 	const char *why = transport->why;
 
 	transport->wants_room = !send_own(websocket);
-	if (transport->wants_room)
+	/* If the client has left without waiting for the response, its frames can still be read. */
+	if (transport->wants_room && (errno == EAGAIN || !websocket->is_open))
 		return errno;
 	transport->why = why;
 	transport->has_unread = buf_size(&websocket->in) > 0 || websocket->lower->has_unread;
@@ -551,6 +577,7 @@ websocket_close(Transport *transport)
 	websocket_settings_unref(websocket->settings);
 	buf_free(&websocket->in);
 	buf_free(&websocket->own);
+	g_free(websocket->address);
 	g_free(websocket);
 }
 
@@ -578,11 +605,12 @@ websocket_accept(Transport *lower, void *settings)
 /* ---- settings ---- */
 
 WebsocketSettings *
-websocket_settings_new(const char *path, const char *const *origins)
+websocket_settings_new(const char *path, const char *const *origins, Networks *forwarders)
 {
 	WebsocketSettings *settings = g_atomic_rc_box_new0(WebsocketSettings);
 
 	settings->path = g_strdup(path);
+	settings->forwarders = networks_ref(forwarders);
 	settings->origins = origins != NULL ? g_strdupv((char **) origins) : g_new0(char *, 1);
 	return settings;
 }
@@ -600,6 +628,7 @@ clear_settings(void *data)
 
 	g_free(settings->path);
 	g_strfreev(settings->origins);
+	networks_unref(settings->forwarders);
 }
 
 void

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "net/networks.h"
 #include "net/transport.h"
 
 #include <vibemq/types.h>
@@ -13,8 +14,12 @@
 /* vibemqd.yaml(5), websocket of a listener. Immutable. */
 typedef struct WebsocketSettings WebsocketSettings;
 
-/* `origins`: NULL-terminated; NULL or empty: pages of any origin may connect. Copies. */
-WebsocketSettings *websocket_settings_new(const char *path, const char *const *origins);
+/*
+ * `path`: NULL for any. `origins`: NULL-terminated; NULL or empty: pages of any origin may connect.
+ * `forwarders`: the proxies whose X-Forwarded-For counts, or NULL. Copies or references all.
+ */
+WebsocketSettings *websocket_settings_new(const char *path, const char *const *origins,
+                                          Networks *forwarders);
 WebsocketSettings *websocket_settings_ref(WebsocketSettings *settings);
 void               websocket_settings_unref(WebsocketSettings *settings); /* accepts NULL */
 

@@ -3,6 +3,7 @@ noinst_LTLIBRARIES += libroute.la
 libroute_la_SOURCES = src/route/cache.c src/route/cache.h src/route/grants.c src/route/grants.h \
 	src/route/matches.c src/route/matches.h src/route/members.c src/route/members.h \
 	src/route/router.c src/route/router.h src/route/tree.c src/route/tree.h
+libroute_la_SOURCES += src/route/hashed.c src/route/hashed.h src/route/outline.c src/route/outline.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
@@ -15,6 +16,10 @@ tests_unit_test_cache_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_grants_SOURCES = tests/unit/test-grants.c
 tests_unit_test_grants_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_grants_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-hashed
+tests_unit_test_hashed_SOURCES = tests/unit/test-hashed.c
+tests_unit_test_hashed_LDADD = $(ROUTE_TEST_LIBS)
+tests_unit_test_hashed_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_matches_SOURCES = tests/unit/test-matches.c
 tests_unit_test_matches_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_matches_CFLAGS = $(UNIT_CFLAGS)

@@ -102,12 +102,16 @@ matches_sort(Matches *matches, unsigned first)
 {
 	Match   *items = matches->items + first;
 	unsigned n = matches->n - first;
+	unsigned n_sorted = 1;
 
-	if (n > INSERTION_MAX) {
+	/* Very many filters that match one topic are usually those of one client. */
+	while (n_sorted < n && by_address(&items[n_sorted - 1], &items[n_sorted]) <= 0)
+		n_sorted++;
+	if (n_sorted < n && n > INSERTION_MAX) {
 		qsort(items, n, sizeof(*items), by_address);
 		return;
 	}
-	for (unsigned i = 1; i < n; i++) {
+	for (unsigned i = n_sorted; i < n; i++) {
 		Match    item = items[i];
 		unsigned at = i;
 

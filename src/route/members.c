@@ -78,8 +78,8 @@ count_on(const Match *node, bool is_connected)
 	return is_connected ? node->id : node->n_ids;
 }
 
-static uint64_t
-count_elsewhere(const Members *members, bool is_connected)
+uint64_t
+members_count_elsewhere(const Members *members, bool is_connected)
 {
 	uint64_t n = 0;
 
@@ -102,7 +102,7 @@ members_set_node(Members *members, VmqAddr sink, VmqMembers on_node, bool is_dur
 	if (is_durable)
 		node.flags |= MATCH_DURABLE;
 	*is_first = on_node.n_connected > 0 && members->keeper.n > 0 && members->connected.n == 0 &&
-	            count_elsewhere(members, true) == 0;
+	            members_count_elsewhere(members, true) == 0;
 	if (existing != NULL)
 		*existing = node;
 	else
@@ -116,7 +116,7 @@ members_set_node(Members *members, VmqAddr sink, VmqMembers on_node, bool is_dur
 static bool
 choose_node(const Members *members, unsigned turn, bool is_connected, Match *chosen)
 {
-	uint64_t     n = count_elsewhere(members, is_connected), left;
+	uint64_t     n = members_count_elsewhere(members, is_connected), left;
 	const Match *node;
 
 	if (n == 0)

@@ -31,6 +31,7 @@ void members_set_connected(Members *members, VmqAddr sink, bool is_connected);
 
 bool       members_are_none(const Members *members); /* neither here nor on other nodes */
 VmqMembers members_count(const Members *members); /* on this node; the keeper is one that is away */
+uint64_t   members_count_elsewhere(const Members *members, bool is_connected);
 
 /*
  * Another node has these members, at least one. Returns true if the group had none there before.

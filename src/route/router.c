@@ -38,14 +38,21 @@ struct Filter {
 	uint32_t  n_plain; /* of these, the plain ones */
 };
 
+typedef struct {
+	Hashed *set;
+	Match   grant;
+} HashedGrants;
+
 struct Router {
 	Brlock     *lock;
 	TreeNode   *root;
 	GrantList   retained; /* sinks that want all retained messages */
+	GArray     *hashed;   /* of HashedGrants */
 	unsigned    n_grants;
 	GHashTable *groups;         /* by number */
 	GHashTable *groups_by_name; /* GroupKey -> Group */
 	atomic_bool is_closing;     /* see router_close_members() */
+	atomic_bool keeps_members;  /* see router_keep_members() */
 
 	_Atomic uint32_t generation;
 	_Atomic uint32_t last_group; /* the number that was used last */
@@ -340,6 +347,20 @@ router_count_members(Router *router, const char *filter)
 	return members;
 }
 
+uint64_t
+router_count_connected_elsewhere(Router *router, const char *filter)
+{
+	FilterName name = parse(filter);
+	unsigned   worker = vmq_worker_here();
+
+	brlock_read(router->lock, worker);
+	const Group *group = find_group_of(router, &name);
+	uint64_t     n = group != NULL ? members_count_elsewhere(&group->members, true) : 0;
+
+	brlock_read_done(router->lock, worker);
+	return n;
+}
+
 bool
 router_set_members(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
                    bool is_durable)
@@ -404,6 +425,55 @@ router_want_retained(Router *router, VmqAddr sink, bool is_wanted)
 		grants_add(&router->retained, &grant);
 	else if (!is_wanted && was_wanted)
 		grants_remove(&router->retained, sink);
+	end_change(router);
+}
+
+/* ---- hashed filters ---- */
+
+Hashed *
+router_open_hashed(Router *router, const Match *grant)
+{
+	HashedGrants grants = {hashed_new(), *grant};
+
+	g_assert(!is_local(grant));
+	begin_change(router);
+	g_array_append_val(router->hashed, grants);
+	end_change(router);
+	return grants.set;
+}
+
+void
+router_close_hashed(Router *router, Hashed *set)
+{
+	begin_change(router);
+	for (guint i = router->hashed->len; i-- > 0;)
+		if (g_array_index(router->hashed, HashedGrants, i).set == set)
+			g_array_remove_index_fast(router->hashed, i);
+	end_change(router);
+	hashed_free(set);
+}
+
+void
+router_add_hashed(Router *router, Hashed *set, HashedFilter filter)
+{
+	begin_change(router);
+	hashed_add(set, filter);
+	end_change(router);
+}
+
+void
+router_remove_hashed(Router *router, Hashed *set, HashedFilter filter)
+{
+	begin_change(router);
+	hashed_remove(set, filter);
+	end_change(router);
+}
+
+void
+router_sweep_hashed(Router *router, Hashed *set)
+{
+	begin_change(router);
+	hashed_sweep(set);
 	end_change(router);
 }
 
@@ -507,6 +577,23 @@ search_tree(const TreeNode *root, Search *search)
 }
 
 static void
+search_hashed(const GArray *all, VmqBytes text, Search *search)
+{
+	HashedTopic topic;
+
+	hashed_read_topic(text, &topic);
+	for (guint i = 0; i < all->len; i++) {
+		const HashedGrants *grants = &g_array_index(all, HashedGrants, i);
+
+		if (!hashed_matches(grants->set, &topic))
+			continue;
+		*matches_extend(search->out, 1) = grants->grant;
+		search->n_lists++;
+	}
+	n_steps += all->len;
+}
+
+static void
 match(Router *router, VmqBytes topic, Search *search)
 {
 	unsigned worker = vmq_worker_here();
@@ -517,6 +604,8 @@ match(Router *router, VmqBytes topic, Search *search)
 	brlock_read(router->lock, worker);
 	search->out->last_group = router_last_group(router);
 	search_tree(router->root, search);
+	if (router->hashed->len > 0 && search->own == NULL && !(search->flags & ROUTE_LOCAL_ONLY))
+		search_hashed(router->hashed, topic, search);
 	if (search->flags & ROUTE_RETAINED && !(search->flags & ROUTE_LOCAL_ONLY))
 		take_grants(search, &router->retained);
 	brlock_read_done(router->lock, worker);
@@ -542,6 +631,12 @@ void
 router_close_members(Router *router)
 {
 	router->is_closing = true;
+}
+
+void
+router_keep_members(Router *router)
+{
+	router->keeps_members = true;
 }
 
 uint32_t
@@ -579,9 +674,12 @@ router_choose_members(Router *router, RouteFlags flags, Matches *matches)
 		Group   *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
 		Match    member;
 
-		if (group != NULL && members_choose(&group->members, !(flags & ROUTE_LOCAL_ONLY),
-		                                    router->is_closing, &member))
-			matches_add_member(matches, &member, number);
+		if (group == NULL || !members_choose(&group->members, !(flags & ROUTE_LOCAL_ONLY),
+		                                     router->is_closing, &member))
+			continue;
+		if (router->keeps_members && !(member.flags & VMQ_GRANT_RELAY))
+			member.flags |= MATCH_DURABLE;
+		matches_add_member(matches, &member, number);
 	}
 	brlock_read_done(router->lock, worker);
 	n_steps += matches->n_groups;
@@ -649,10 +747,12 @@ router_count(Router *router)
 	unsigned worker = vmq_worker_here();
 
 	brlock_read(router->lock, worker);
-	unsigned n = router->n_grants;
+	size_t n = router->n_grants;
 
+	for (guint i = 0; i < router->hashed->len; i++)
+		n += hashed_count(g_array_index(router->hashed, HashedGrants, i).set);
 	brlock_read_done(router->lock, worker);
-	return n;
+	return (unsigned) n;
 }
 
 /* ---- creating and freeing ---- */
@@ -664,6 +764,7 @@ router_new(unsigned n_workers)
 
 	router->lock = brlock_new(n_workers);
 	router->root = tree_new();
+	router->hashed = g_array_new(FALSE, FALSE, sizeof(HashedGrants));
 	router->groups = g_hash_table_new(NULL, NULL);
 	router->groups_by_name = g_hash_table_new(hash_group, is_same_group);
 	return router;
@@ -690,6 +791,7 @@ router_free(Router *router)
 	tree_free(router->root, filter_free);
 	g_hash_table_unref(router->groups);
 	g_hash_table_unref(router->groups_by_name);
+	g_array_unref(router->hashed);
 	grants_free(&router->retained);
 	brlock_free(router->lock);
 	g_free(router);

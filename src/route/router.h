@@ -30,6 +30,7 @@
  */
 #pragma once
 
+#include "route/hashed.h"
 #include "route/matches.h"
 
 #include <vibemq/group.h>
@@ -65,6 +66,7 @@ bool router_has_members(Router *router, const char *filter);
 
 /* The same as numbers. The keeper counts as a member that is away. */
 VmqMembers router_count_members(Router *router, const char *filter);
+uint64_t   router_count_connected_elsewhere(Router *router, const char *filter);
 
 /*
  * `sink` relays to another node, on which the shared group has these members. If there are none,
@@ -84,6 +86,16 @@ char    *router_name_group(Router *router, uint32_t number);
 
 /* `sink` gets every retained message that is published on this node, whatever its filters. */
 void router_want_retained(Router *router, VmqAddr sink, bool is_wanted);
+
+/*
+ * A set of filters that all have `grant`, which is a relay's. The router owns the set, and only the
+ * worker that opened it may change it: with these functions, or with those for marks in hashed.h.
+ */
+Hashed *router_open_hashed(Router *router, const Match *grant);
+void    router_close_hashed(Router *router, Hashed *set);
+void    router_add_hashed(Router *router, Hashed *set, HashedFilter filter);
+void    router_remove_hashed(Router *router, Hashed *set, HashedFilter filter);
+void    router_sweep_hashed(Router *router, Hashed *set);
 
 /* ---- searches ---- */
 
@@ -123,6 +135,13 @@ void     router_keep_new_groups(Router *router, uint32_t last_group, Matches *ma
 void router_close_members(Router *router);
 
 /*
+ * Other nodes may have members, now or later, and the journal keeps messages for these nodes. So
+ * from now on each member is chosen with MATCH_DURABLE: if this node dies, one of those gets its
+ * messages.
+ */
+void router_keep_members(Router *router);
+
+/*
  * Replaces the contents of `out` with the match of `sink` for `topic`, if it has one. Leaves out
  * its shared filters and those with No Local.
  */
@@ -148,4 +167,4 @@ bool router_has_plain_interest(Router *router, const char *filter);
 typedef void (*RouterFilterFunc)(const char *filter, void *data);
 void router_foreach_local_interest(Router *router, RouterFilterFunc func, void *data);
 
-unsigned router_count(Router *router); /* all grants, plain and shared */
+unsigned router_count(Router *router); /* all grants: plain, shared and hashed */

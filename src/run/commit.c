@@ -15,10 +15,15 @@
 
 #define SPACE_RETRY_MS 1000
 
+/* Lazy units are written after this time, or when there are so many bytes. */
+#define LAZY_MS    1000
+#define LAZY_BYTES (UINT64_C(32) * 1024)
+
 /* What is appended while the thread writes. The thread has another one, and swaps them. */
 typedef struct {
 	GArray  *units;         /* of Buf */
 	uint64_t bytes;         /* of the units */
+	int64_t  due_ms;        /* they may wait until then; 0: not at all */
 	uint64_t n[WORKER_MAX]; /* how many units each worker has appended since the start */
 } Pending;
 
@@ -34,42 +39,75 @@ static Pending         pending;
 static bool            is_stopping, is_woken;
 static GQueue          written = G_QUEUE_INIT; /* of Written; workers have not been told of them */
 static uint64_t        copied = COMMIT_NO_COPY;
+static uint64_t        told_end, disk_end; /* both together are n_safe */
 static uint64_t        told[WORKER_MAX]; /* how many of its units each worker knows to be safe */
 
 static CommitOps        ops;
 static VmqCounter       times; /* a histogram */
 static pthread_t        thread;
+static _Atomic bool     skips_disk;
 static _Atomic uint64_t n_appended, n_safe; /* bytes, counted since the start */
 
-void
-commit_append(Buf *unit)
+/* Only the thread uses these. */
+static uint64_t on_disk[WORKER_MAX]; /* how many units of each worker */
+static bool     has_given_up;        /* some units are lost, so no later one may be written */
+
+static void
+append(Buf *unit, int64_t due_ms)
 {
 	size_t size = buf_size(unit);
 
 	atomic_fetch_add_explicit(&n_appended, size, memory_order_relaxed);
 	pthread_mutex_lock(&lock);
-
-	bool is_first = pending.units->len == 0;
-
-	g_array_append_val(pending.units, *unit);
 	pending.bytes += size;
+	if (pending.bytes >= LAZY_BYTES)
+		due_ms = 0;
+
+	bool is_earlier = pending.units->len == 0 || due_ms < pending.due_ms;
+
+	if (is_earlier)
+		pending.due_ms = due_ms;
+	g_array_append_val(pending.units, *unit);
 	pending.n[vmq_worker_here()]++;
 	pthread_mutex_unlock(&lock);
 	*unit = (Buf){0};
-	if (is_first)
+	if (is_earlier)
 		pthread_cond_signal(&changed);
+}
+
+void
+commit_append(Buf *unit)
+{
+	append(unit, 0);
+}
+
+void
+commit_append_lazily(Buf *unit)
+{
+	append(unit, clock_monotonic_ms() + LAZY_MS);
+}
+
+void
+commit_hurry(void)
+{
+	pthread_mutex_lock(&lock);
+	pending.due_ms = 0;
+	pthread_mutex_unlock(&lock);
+	pthread_cond_signal(&changed);
 }
 
 uint64_t
 commit_safe_bytes(void)
 {
-	return atomic_load_explicit(&n_safe, memory_order_relaxed);
+	return atomic_load_explicit(&n_safe, memory_order_acquire);
 }
 
 uint64_t
 commit_unsafe_bytes(void)
 {
-	return atomic_load_explicit(&n_appended, memory_order_relaxed) - commit_safe_bytes();
+	uint64_t safe = commit_safe_bytes(); /* first: it may pass an earlier reading of the other */
+
+	return atomic_load_explicit(&n_appended, memory_order_relaxed) - safe;
 }
 
 static void
@@ -96,7 +134,8 @@ tell_workers(void)
 		if (last->n[i] > told[i])
 			news[i] = told[i] = last->n[i];
 	if (last != NULL)
-		atomic_store_explicit(&n_safe, last->end, memory_order_relaxed);
+		told_end = last->end;
+	atomic_store_explicit(&n_safe, MIN(told_end, disk_end), memory_order_release);
 	pthread_mutex_unlock(&lock);
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		if (news[i] != 0)
@@ -110,6 +149,13 @@ commit_set_copied(uint64_t end)
 	copied = end;
 	pthread_mutex_unlock(&lock);
 	tell_workers();
+}
+
+void
+commit_skip_disk(void)
+{
+	skips_disk = true;
+	commit_wake();
 }
 
 void
@@ -148,32 +194,56 @@ wait_for_space(void)
 	return goes_on;
 }
 
-/* Returns false if the process must end. */
-static bool
-write_all(const Pending *taken, uint64_t end)
+static VmqBytes *
+get_bytes(const GArray *bufs)
 {
-	size_t               n_units = taken->units->len;
-	g_autofree VmqBytes *units = g_new(VmqBytes, n_units);
+	VmqBytes *units = g_new(VmqBytes, bufs->len);
 
-	for (size_t i = 0; i < n_units; i++)
-		units[i] = buf_bytes(&g_array_index(taken->units, Buf, i));
-	if (ops.copy != NULL)
-		ops.copy(units, n_units, end);
+	for (size_t i = 0; i < bufs->len; i++)
+		units[i] = buf_bytes(&g_array_index(bufs, Buf, i));
+	return units;
+}
+
+/* Returns false if the thread has to stop, and there is no space even at a last attempt. */
+static bool
+write_all(const GArray *bufs)
+{
+	size_t               n_units = bufs->len;
+	g_autofree VmqBytes *units = get_bytes(bufs);
+	bool                 may_wait = true;
+
 	for (size_t done = 0, n; done < n_units; done += n) {
 		int64_t began_ns = clock_monotonic_ns();
 
 		n = n_units - done;
 		if (!ops.write(ops.data, units + done, &n))
-			return false;
+			_Exit(EXIT_FAILURE);
 		if (n > 0)
 			metrics_add_time(times, clock_monotonic_ns() - began_ns);
-		if (n == 0 && !wait_for_space()) {
-			vmq_error("journal", "there is no space for what was not acknowledged yet: "
-			                     "it is lost, because the broker stops");
+		else if (!may_wait)
 			return false;
-		}
+		else
+			may_wait = wait_for_space();
 	}
 	return true;
+}
+
+/* To lose what nobody relies on is no failure: the next start finds what it would after a crash. */
+static void
+give_up(void)
+{
+	for (unsigned i = 0; ops.get_promised != NULL && i < vmq_workers(); i++)
+		if (ops.get_promised(i) > on_disk[i]) {
+			vmq_error(
+				"journal",
+				"the broker stops, and the disk has no space for what was "
+				"acknowledged in the last second before it was full: that is lost");
+			_Exit(EXIT_FAILURE);
+		}
+	vmq_warn("journal",
+	         "the broker stops, and the disk has no space for the last changes. What "
+	         "was acknowledged is safe, but messages and wills may be delivered again");
+	has_given_up = true;
 }
 
 /* Waits until something may be written, or it is `work_ms`, or the thread has to stop. */
@@ -181,8 +251,8 @@ static void
 wait_for_units(int64_t not_before_ms, int64_t work_ms)
 {
 	while (!is_stopping && !is_woken) {
-		bool    has_units = pending.units->len > 0;
-		int64_t until_ms = has_units ? MIN(not_before_ms, work_ms) : work_ms;
+		int64_t due_ms = MAX(not_before_ms, pending.due_ms);
+		int64_t until_ms = pending.units->len > 0 ? MIN(due_ms, work_ms) : work_ms;
 
 		if (clock_monotonic_ms() >= until_ms)
 			break;
@@ -202,7 +272,7 @@ take(Pending *taken, int64_t not_before_ms, int64_t work_ms)
 	bool goes_on = pending.units->len > 0 || !is_stopping;
 
 	is_woken = false;
-	if (is_stopping || clock_monotonic_ms() >= not_before_ms) {
+	if (is_stopping || clock_monotonic_ms() >= MAX(not_before_ms, pending.due_ms)) {
 		*taken = pending;
 		pending.units = empty;
 		pending.bytes = 0;
@@ -211,15 +281,7 @@ take(Pending *taken, int64_t not_before_ms, int64_t work_ms)
 	return goes_on;
 }
 
-static void
-clear(Pending *taken)
-{
-	taken->bytes = 0;
-	for (guint i = 0; i < taken->units->len; i++)
-		buf_free(&g_array_index(taken->units, Buf, i));
-	g_array_set_size(taken->units, 0);
-}
-
+/* Workers are told when the copy has it, too. */
 static void
 add_written(const Pending *taken, uint64_t end)
 {
@@ -230,34 +292,74 @@ add_written(const Pending *taken, uint64_t end)
 	pthread_mutex_lock(&lock);
 	g_queue_push_tail(&written, news);
 	pthread_mutex_unlock(&lock);
-	tell_workers();
+}
+
+/* Gives the units to the copy, and moves them to those that the disk does not have yet. */
+static void
+pass_on(Pending *taken, uint64_t end, GArray *unwritten)
+{
+	if (ops.copy != NULL) {
+		g_autofree VmqBytes *units = get_bytes(taken->units);
+
+		ops.copy(units, taken->units->len, end);
+	}
+	g_array_append_vals(unwritten, taken->units->data, taken->units->len);
+	g_array_set_size(taken->units, 0);
+	taken->bytes = 0;
+}
+
+/* `taken` is the last of what the units came with. */
+static void
+write_out(GArray *unwritten, const Pending *taken, uint64_t end)
+{
+	if (!has_given_up && !write_all(unwritten))
+		give_up();
+	if (!has_given_up) {
+		memcpy(on_disk, taken->n, sizeof(on_disk));
+		pthread_mutex_lock(&lock);
+		disk_end = end;
+		pthread_mutex_unlock(&lock);
+		add_written(taken, end);
+		tell_workers();
+	}
+	for (guint i = 0; i < unwritten->len; i++)
+		buf_free(&g_array_index(unwritten, Buf, i));
+	g_array_set_size(unwritten, 0);
 }
 
 static void *
 run_thread(void *unused)
 {
-	Pending  taken = {.units = g_array_new(FALSE, FALSE, sizeof(Buf))};
+	Pending taken = {.units = g_array_new(FALSE, FALSE, sizeof(Buf))};
+	g_autoptr(GArray) unwritten = g_array_new(FALSE, FALSE, sizeof(Buf));
 	uint64_t end = 0;
 	int64_t  next_ms = 0, work_ms = INT64_MAX;
 
 	(void) unused;
-	while (take(&taken, next_ms, work_ms)) {
+	while (take(&taken, skips_disk ? 0 : next_ms,
+	            unwritten->len > 0 ? MIN(work_ms, next_ms) : work_ms)) {
 		if (taken.units->len > 0) {
-			next_ms = clock_monotonic_ms() + ops.interval_ms;
 			end += taken.bytes;
-			if (!write_all(&taken, end))
-				_Exit(EXIT_FAILURE);
-			add_written(&taken, end);
-			clear(&taken);
+			pass_on(&taken, end, unwritten);
+			if (skips_disk) {
+				add_written(&taken, end);
+				tell_workers();
+			}
+		}
+		if (unwritten->len > 0 && (!skips_disk || clock_monotonic_ms() >= next_ms)) {
+			next_ms = clock_monotonic_ms() + ops.interval_ms;
+			write_out(unwritten, &taken, end);
 		}
 		work_ms = INT64_MAX;
-		if (ops.maintain != NULL) {
+		if (ops.maintain != NULL && !has_given_up) {
 			unsigned in_ms = ops.maintain(ops.data);
 
 			if (in_ms != COMMIT_IDLE)
 				work_ms = clock_monotonic_ms() + in_ms;
 		}
 	}
+	if (unwritten->len > 0)
+		write_out(unwritten, &taken, end);
 	g_array_unref(taken.units);
 	return NULL;
 }
@@ -294,5 +396,7 @@ commit_stop(void)
 	g_queue_clear_full(&written, g_free);
 	memset(told, 0, sizeof(told));
 	copied = COMMIT_NO_COPY;
-	n_appended = n_safe = 0;
+	n_appended = n_safe = told_end = disk_end = 0;
+	memset(on_disk, 0, sizeof(on_disk));
+	skips_disk = has_given_up = false;
 }

@@ -44,15 +44,29 @@ typedef struct {
 	/* Called on a worker: the first `n` units that it has appended are safe. */
 	void (*on_safe)(uint64_t n);
 
+	/*
+	 * Called on the thread if it has to stop while there is no space: how many units of this worker
+	 * somebody relies on. If one of them is not written, the process ends at once with a failure.
+	 * NULL: only those that on_safe() was told of.
+	 */
+	uint64_t (*get_promised)(unsigned worker);
+
 	/* The shortest time between two commits; 0: write at once. */
 	unsigned interval_ms;
 } CommitOps;
 
 void commit_start(const CommitOps *ops); /* copies */
-void commit_stop(void); /* writes everything that was appended, and ends the thread */
+void commit_stop(void); /* writes all that was appended and finds space, and ends the thread */
 
 /* Takes the memory of `unit`, and leaves it empty. */
 void commit_append(Buf *unit);
+
+/*
+ * The same for a unit that nobody waits for. Each commit costs a disk a whole block, so it waits
+ * for others: for a second at most, and not beyond commit_append() or commit_hurry().
+ */
+void commit_append_lazily(Buf *unit);
+void commit_hurry(void);
 
 /*
  * The copy has everything up to this position. COMMIT_NO_COPY, as at the start: nobody waits for it.
@@ -60,6 +74,12 @@ void commit_append(Buf *unit);
  */
 #define COMMIT_NO_COPY UINT64_MAX
 void commit_set_copied(uint64_t end);
+
+/*
+ * From now on the copy gets units at once, and workers are told of them when it has them. The disk
+ * gets them as late as `interval_ms` says. Control.
+ */
+void commit_skip_disk(void);
 
 /* Calls `maintain` soon, though nothing may have been appended. Any worker. */
 void commit_wake(void);

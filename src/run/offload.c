@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* offload.c - the threads behind vmq_offload(), which run jobs that may block */
+/* offload.c - the threads behind vmq_offload() and VmqSerial, which run jobs that may block */
 #include "run/offload.h"
 
 #include <pthread.h>
@@ -69,4 +69,100 @@ offload_stop(void)
 		pthread_join(threads[i], NULL);
 	n_threads = 0;
 	stopping = false;
+}
+
+/* ---- a thread for jobs that keep their order ---- */
+
+struct VmqSerial {
+	pthread_t       thread;
+	pthread_mutex_t lock; /* protects all that follows */
+	pthread_cond_t  has_job, has_done;
+	GQueue          jobs;
+	uint64_t        n_added, n_done;
+	bool            is_stopping;
+};
+
+/* NULL: the thread has to end. */
+static Job *
+take_job(VmqSerial *serial)
+{
+	pthread_mutex_lock(&serial->lock);
+	while (serial->jobs.length == 0 && !serial->is_stopping)
+		pthread_cond_wait(&serial->has_job, &serial->lock);
+
+	Job *job = g_queue_pop_head(&serial->jobs);
+
+	pthread_mutex_unlock(&serial->lock);
+	return job;
+}
+
+static void *
+run_serial(void *data)
+{
+	VmqSerial *serial = data;
+
+	for (Job *job; (job = take_job(serial)) != NULL; g_free(job)) {
+		job->work(job->data);
+		if (job->done != NULL)
+			vmq_invoke(job->worker, job->done, job->data, job->done);
+		pthread_mutex_lock(&serial->lock);
+		serial->n_done++;
+		pthread_cond_broadcast(&serial->has_done);
+		pthread_mutex_unlock(&serial->lock);
+	}
+	return NULL;
+}
+
+VmqSerial *
+vmq_serial_new(void)
+{
+	VmqSerial *serial = g_new0(VmqSerial, 1);
+
+	pthread_mutex_init(&serial->lock, NULL);
+	pthread_cond_init(&serial->has_job, NULL);
+	pthread_cond_init(&serial->has_done, NULL);
+	if (pthread_create(&serial->thread, NULL, run_serial, serial) != 0)
+		g_error("pthread_create failed");
+	return serial;
+}
+
+void
+vmq_serial_free(VmqSerial *serial)
+{
+	if (serial == NULL)
+		return;
+	pthread_mutex_lock(&serial->lock);
+	serial->is_stopping = true;
+	pthread_cond_signal(&serial->has_job);
+	pthread_mutex_unlock(&serial->lock);
+	pthread_join(serial->thread, NULL);
+	pthread_cond_destroy(&serial->has_done);
+	pthread_cond_destroy(&serial->has_job);
+	pthread_mutex_destroy(&serial->lock);
+	g_free(serial);
+}
+
+uint64_t
+vmq_serial_add(VmqSerial *serial, VmqInvokeFunc work, VmqInvokeFunc done, void *data)
+{
+	Job *job = g_new(Job, 1);
+
+	*job = (Job){work, done, data, done != NULL ? vmq_worker_here() : 0};
+	pthread_mutex_lock(&serial->lock);
+	g_queue_push_tail(&serial->jobs, job);
+
+	uint64_t number = ++serial->n_added;
+
+	pthread_mutex_unlock(&serial->lock);
+	pthread_cond_signal(&serial->has_job);
+	return number;
+}
+
+void
+vmq_serial_wait(VmqSerial *serial, uint64_t job)
+{
+	pthread_mutex_lock(&serial->lock);
+	while (serial->n_done < job)
+		pthread_cond_wait(&serial->has_done, &serial->lock);
+	pthread_mutex_unlock(&serial->lock);
 }

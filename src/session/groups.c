@@ -41,7 +41,7 @@ add_keeper(const SessionOwner *owner)
 	session_write_state(keeper);
 	session_add_filter(keeper, &request);
 	session_write_subscribe(keeper, &request);
-	vmq_debug("session", "%s keeps messages from now on while no member is connected",
+	vmq_debug("session", "group=%s keeps messages from now on while no member is connected",
 	          owner->client_id);
 }
 

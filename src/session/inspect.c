@@ -2,8 +2,8 @@
 /* inspect.c - what operators see of sessions, and can do to them */
 #include "session/inspect.h"
 
-#include "base/clock.h"
 #include "core/trace.h"
+#include "journal/steady.h"
 #include "run/worker.h"
 #include "session/session_priv.h"
 
@@ -48,7 +48,7 @@ session_inspect(const Session *session)
 	return (SessionInfo){
 		.owner = session->owner,
 		.client = session->client,
-		.away_ms = is_connected ? 0 : clock_wall_ms() - (int64_t) session->left_ms,
+		.away_ms = is_connected ? 0 : steady_now_ms() - (int64_t) session->left_ms,
 		.expiry_s = session->expiry_s,
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,
@@ -152,4 +152,14 @@ session_kick(Session *session, bool ends)
 		session_set_expiry(session, 0);
 	session->outlet->close(session->conn, VMQ_REASON_ADMINISTRATIVE_ACTION,
 	                       "an operator has closed the connection");
+}
+
+void
+session_expel(Session *session, const char *why)
+{
+	if (session->will != NULL) {
+		g_clear_pointer(&session->will, will_free);
+		session_write_will(session);
+	}
+	session->outlet->close(session->conn, VMQ_REASON_ADMINISTRATIVE_ACTION, why);
 }

@@ -65,3 +65,6 @@ const SessionDrop *session_get_drop(const Session *session, unsigned i);
 
 /* Closes the connection with Administrative action. `ends`: and ends the session, connected or not. */
 void session_kick(Session *session, bool ends);
+
+/* The same for a client that is connected and banned: without its will. `why` is a static string. */
+void session_expel(Session *session, const char *why);

@@ -4,11 +4,17 @@ libsession_la_SOURCES = src/session/delivery.h src/session/groups.c src/session/
 	src/session/receive.c src/session/received.c src/session/received.h \
 	src/session/retained_scan.c src/session/retained_scan.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h \
-	src/session/subscriptions.c src/session/will.c src/session/will.h \
+	src/session/subscriptions.c src/session/late_will.c src/session/will.c src/session/will.h \
 	src/session/merge.c src/session/move.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
+	src/session/rights.c src/session/rights.h src/session/withhold.c \
+	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
 	src/session/window.c src/session/window.h \
 	src/session/write.c
 libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
+
+dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
+dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
+EXTRA_DIST += tests/lib/users.py
 
 if HAVE_CHECK
 SESSION_TEST_LIBS = libsession.la $(UNIT_LIBS)
@@ -18,13 +24,17 @@ check_PROGRAMS += tests/unit/test-group tests/unit/test-queue tests/unit/test-re
 tests_unit_test_session_table_SOURCES = tests/unit/test-session_table.c tests/fake/clock.c tests/fake/outlet.c
 tests_unit_test_session_table_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_session_table_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-rights
+tests_unit_test_rights_SOURCES = tests/unit/test-rights.c tests/fake/clock.c tests/fake/outlet.c
+tests_unit_test_rights_LDADD = $(SESSION_TEST_LIBS)
+tests_unit_test_rights_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_queue_SOURCES = tests/unit/test-queue.c
 tests_unit_test_queue_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_queue_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_received_SOURCES = tests/unit/test-received.c
 tests_unit_test_received_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_received_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_group_SOURCES = tests/unit/test-group.c src/plugin_api.c tests/fake/clock.c tests/fake/outlet.c
+tests_unit_test_group_SOURCES = tests/unit/test-group.c src/plugin/plugin_api.c tests/fake/clock.c tests/fake/outlet.c
 tests_unit_test_group_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_group_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_redispatch_SOURCES = tests/unit/test-redispatch.c tests/fake/clock.c tests/fake/outlet.c

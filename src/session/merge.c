@@ -7,18 +7,18 @@
  */
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "core/core.h"
 #include "core/deliver.h"
+#include "journal/steady.h"
 #include "route/router.h"
 
 #include <vibemq/log.h>
 
-/* Since the Unix epoch. */
-static uint64_t
+/* A steady time. */
+static int64_t
 end_ms(uint64_t left_ms, uint64_t expiry_s)
 {
-	return expiry_s == UINT32_MAX ? UINT64_MAX : left_ms + expiry_s * 1000;
+	return expiry_s == UINT32_MAX ? INT64_MAX : (int64_t) (left_ms + expiry_s * 1000);
 }
 
 /* The client of the other session may have left later, or have asked for more time. */
@@ -26,10 +26,11 @@ static void
 take_terms(Session *session, const ImageSession *stored)
 {
 	Record   settings = image_read(stored->settings);
-	uint64_t now_ms = (uint64_t) clock_wall_ms();
+	uint64_t now_ms = (uint64_t) steady_now_ms();
 	uint64_t left_ms = settings.time_ms != 0 ? settings.time_ms : now_ms;
 
-	if (stored->will != NULL && session->will == NULL && left_ms > session->left_ms)
+	if (stored->will != NULL && session->will == NULL &&
+	    (int64_t) left_ms > (int64_t) session->left_ms)
 		session_take_will(session, stored->will, left_ms);
 	if (end_ms(left_ms, settings.interval_s) <= end_ms(session->left_ms, session->expiry_s))
 		return;
@@ -41,10 +42,15 @@ take_terms(Session *session, const ImageSession *stored)
 void
 merge_begin(Session *session, const ImageSession *stored)
 {
-	vmq_info_limited(1000, "session",
-	                 "client=%s has a second session from another node: the two are merged, "
-	                 "and the client may get messages twice",
-	                 session->owner.client_id);
+	Record settings = image_read(stored->settings);
+
+	if (!session_is_keeper(session))
+		vmq_info_limited(1000, "session",
+		                 "client=%s has a second session from another node: the two are "
+		                 "merged, and the client may get messages twice",
+		                 session->owner.client_id);
+	session->used = MAX(session->used, settings.stamp);
+	session->cleaned = MAX(session->cleaned, settings.message);
 	/* A session that ends with its connection gets only what its client has asked for. */
 	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
 	if (session->outlet == NULL) {

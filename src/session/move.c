@@ -2,12 +2,13 @@
 /* move.c - a session moves to another node: functions of <vibemq/move.h> */
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "journal/journal.h"
+#include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/movers.h"
 
 #include <vibemq/log.h>
 
@@ -38,6 +39,7 @@ session_stop_moving(Session *session)
 
 	if (move == NULL)
 		return;
+	movers_note(session);
 	move->ops->on_end(move->data);
 	g_free(move);
 }
@@ -47,6 +49,7 @@ start_moving(Session *session, const VmqMoveOps *ops, void *data)
 {
 	session->move = g_new(SessionMove, 1);
 	*session->move = (SessionMove){ops, data};
+	movers_note(session);
 }
 
 static Session *
@@ -95,6 +98,22 @@ vmq_sessions_foreach(VmqSessionFunc func, void *data)
 	each_session.n_keepers = 0;
 	sessions_foreach(name_session);
 	return each_session.n_keepers;
+}
+
+static void
+name_keeper(Session *session)
+{
+	if (session_is_keeper(session))
+		each_session.func(session->owner.client_id, session->owner.mount,
+		                  each_session.data);
+}
+
+void
+vmq_keepers_foreach(VmqSessionFunc func, void *data)
+{
+	each_session.func = func;
+	each_session.data = data;
+	sessions_foreach(name_keeper);
 }
 
 /* ---- the old node ---- */
@@ -169,9 +188,12 @@ find(const VmqSessionOwner *given, Session **session)
 	*session = session_find(&owner);
 	if (*session == NULL || (*session)->outlet != NULL)
 		return VMQ_LEAVE_NO_SESSION;
-	if (!given->is_left_over && g_strcmp0((*session)->owner.username, owner.username) != 0)
+	if (given->is_left_over || session_has_user(*session, owner.username))
+		return VMQ_LEAVE_DONE;
+	if (!rights_may_replace(*session))
 		return VMQ_LEAVE_OTHER_USER;
-	return VMQ_LEAVE_DONE;
+	session_replace(g_steal_pointer(session), owner.username);
+	return VMQ_LEAVE_NO_SESSION;
 }
 
 VmqLeaveResult
@@ -184,9 +206,11 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 	if (result != VMQ_LEAVE_DONE)
 		return result;
 	*addr = session->addr;
-	if (session->move != NULL)
+	if (session->move != NULL || session->n_pins > 0)
 		return VMQ_LEAVE_ARRIVING;
-	if (!ops->has_room(data,
+	/* What is sent of it would wait for the journal, and its client could connect nowhere. */
+	if (journal_is_stalled() ||
+	    !ops->has_room(data,
 	                   session->queue.bytes + session->window.bytes + session->filter_bytes))
 		return VMQ_LEAVE_FULL;
 	if (!given->is_left_over) /* the client is back [MQTT-3.1.3-9] */
@@ -206,6 +230,66 @@ vmq_session_end(const VmqSessionOwner *given)
 	if (result == VMQ_LEAVE_DONE)
 		session_end(session);
 	return result;
+}
+
+VmqLeaveResult
+vmq_session_end_before(const VmqSessionOwner *given, VmqStamp stamp, VmqStamp *newer)
+{
+	SessionOwner owner = to_owner(given);
+	Session     *session = session_find(&owner);
+
+	if (session == NULL || !session_has_user(session, owner.username))
+		return vmq_session_end(given);
+	if (session->used >= stamp) {
+		*newer = session->used;
+		return VMQ_LEAVE_NO_SESSION;
+	}
+	if (session->outlet == NULL) {
+		session_end(session);
+		return VMQ_LEAVE_DONE;
+	}
+	session_set_expiry(session, 0);
+	session_write_state(session);
+	return VMQ_LEAVE_NO_SESSION;
+}
+
+bool
+vmq_session_precedes(const VmqSessionOwner *given, VmqStamp stamp)
+{
+	SessionOwner   owner = to_owner(given);
+	const Session *session = session_find(&owner);
+
+	return session != NULL && !session_has_user(session, owner.username) &&
+	       session->cleaned < stamp && !rights_may_replace(session);
+}
+
+static void
+give_way(Session *session)
+{
+	vmq_warn_limited(1000, "session",
+	                 "session of client=%s user=%s ends: it began while a node did not answer, "
+	                 "where the client identifier belongs to another user name",
+	                 session->owner.client_id,
+	                 session->owner.username != NULL ? session->owner.username : "(none)");
+	if (session->outlet == NULL) {
+		session_end(session);
+		return;
+	}
+	session_prepare_takeover(session, true);
+	session->outlet->evict(session->conn);
+}
+
+bool
+vmq_session_give_way(const VmqSessionOwner *given, VmqStamp stamp)
+{
+	SessionOwner owner = to_owner(given);
+	Session     *session = session_find(&owner);
+
+	if (session == NULL)
+		return false;
+	if (session_has_user(session, owner.username) && stamp != 0 && session->cleaned == stamp)
+		give_way(session);
+	return true;
 }
 
 static void
@@ -239,16 +323,20 @@ vmq_session_pack(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant, VmqRecordsFun
 
 /* Passes on what has come since the broker was started. */
 static void
-pass_queue(Session *session, VmqRecordsFunc each, void *data)
+pass_queue(Session *session, VmqRecordsFunc each, void *each_data, const VmqMoveOps *ops, void *data)
 {
 	Delivery delivery;
 
 	while (queue_pop(&session->queue, &delivery)) {
 		VmqGrant grant = delivery_grant(&delivery);
 
-		if (delivery.qos > 0)
+		grant.qos = delivery.qos;
+		grant.flags = delivery.retain ? VMQ_GRANT_RETAIN_AS_PUBLISHED : 0;
+		if (delivery.qos > 0 && each == NULL)
+			ops->on_message(data, delivery.msg, &grant);
+		else if (delivery.qos > 0)
 			pack(session, delivery.msg, &grant, delivery.qos, delivery.retain, each,
-			     data);
+			     each_data);
 		session_write_drop(session, &delivery);
 		delivery_clear(&delivery);
 	}
@@ -264,9 +352,18 @@ vmq_session_leave_again(const char *move, const VmqMoveOps *ops, void *data, Vmq
 		return false;
 	*addr = session->addr;
 	worker_stop_timer(worker_here(), &session->expiry);
-	pass_queue(session, each, each_data);
+	pass_queue(session, each, each_data, ops, data);
 	start_moving(session, ops, data);
 	return true;
+}
+
+void
+vmq_session_forget(const char *move)
+{
+	Session *session = session_find_left(move);
+
+	if (session != NULL && session->move == NULL)
+		session_forget(session);
 }
 
 /* ---- the new node ---- */
@@ -286,9 +383,8 @@ get_only_session(const Image *image)
 	               : NULL;
 }
 
-/* NULL if the records are not those of one session. `stored` belongs to the image. */
-static Image *
-read_records(VmqBytes records, const ImageSession **stored)
+Image *
+session_read_records(VmqBytes records, const ImageSession **stored)
 {
 	Image         *image = image_new();
 	GHashTableIter iter;
@@ -302,6 +398,7 @@ read_records(VmqBytes records, const ImageSession **stored)
 		image_free(image);
 		return NULL;
 	}
+	image_set_clock(image, steady_now_ms(), steady_skew_ms());
 	image_finish_copy(image);
 	durable_restore(image);
 	g_hash_table_iter_init(&iter, image->messages);
@@ -310,8 +407,8 @@ read_records(VmqBytes records, const ImageSession **stored)
 	return image;
 }
 
-static void
-free_records(Image *image)
+void
+session_free_records(Image *image)
 {
 	durable_release(image);
 	image_free(image);
@@ -327,6 +424,8 @@ is_arriving(const Session *session)
 static void
 add_message(Session *session, const ImageDelivery *stored)
 {
+	if (session != NULL && session_is_keeper(session)) /* a member may be connected */
+		session = NULL;
 	if (!is_arriving(session)) {
 		merge_add_message(session, stored);
 		return;
@@ -356,9 +455,9 @@ add_message(Session *session, const ImageDelivery *stored)
 		session_write_id(session, RECORD_ACCEPTED, (uint16_t) stored->key);
 }
 
-static void
-add_filter(Session *session, const char *filter, const ImageRecord *stored,
-           const ImageRecord *progress)
+void
+session_take_filter(Session *session, const char *filter, const ImageRecord *stored,
+                    const ImageRecord *progress)
 {
 	session_restore_filter(session, filter, stored, progress);
 
@@ -366,12 +465,13 @@ add_filter(Session *session, const char *filter, const ImageRecord *stored,
 		session_read_filter(g_tree_lookup_node(session->filters, filter));
 
 	session_write_subscribe(session, &request);
+	rights_doubt(session);
 	session_update_group(session, filter);
 }
 
 /* A client that is connected already was not checked for this filter. */
-static bool
-takes_filter(Session *session, const char *filter, const ImageRecord *stored)
+bool
+session_takes_filter(Session *session, const char *filter, const ImageRecord *stored)
 {
 	if (session->client != NULL && !session_may_subscribe(session->client, filter)) {
 		session->merge = MERGE_SUBSCRIBED;
@@ -392,8 +492,9 @@ add_records(Session *session, const ImageSession *stored)
 	if (session != NULL && stored->filters != NULL) {
 		g_hash_table_iter_init(&iter, stored->filters);
 		while (g_hash_table_iter_next(&iter, &key, &value))
-			if (takes_filter(session, key, value))
-				add_filter(session, key, value, image_progress(stored, key));
+			if (session_takes_filter(session, key, value))
+				session_take_filter(session, key, value,
+				                    image_progress(stored, key));
 	}
 	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
@@ -414,16 +515,16 @@ session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms)
 {
 	int64_t delay_ms;
 
-	session_restore_will(session, stored, clock_stamp_at((int64_t) left_ms));
+	session_restore_will(session, stored, steady_stamp_at((int64_t) left_ms));
 	session_write_will(session);
 	delay_ms = (int64_t) will_delay_s(session->will) * 1000;
 	worker_set_timer(
 		worker_here(), &session->will_delay,
-		vmq_now_ms() + CLAMP((int64_t) left_ms + delay_ms - clock_wall_ms(), 0, delay_ms));
+		vmq_now_ms() + CLAMP((int64_t) left_ms + delay_ms - steady_now_ms(), 0, delay_ms));
 }
 
-static Session *
-make_session(const SessionOwner *owner, const ImageSession *stored, const Record *settings)
+Session *
+session_make(const SessionOwner *owner, const ImageSession *stored, const Record *settings)
 {
 	Session         *session = session_add(owner);
 	g_autofree char *listener = record_dup(settings->listener);
@@ -431,19 +532,56 @@ make_session(const SessionOwner *owner, const ImageSession *stored, const Record
 	session->listener = g_intern_string(listener);
 	session->is_durable = journal_is_open();
 	session->expiry_s = (uint32_t) settings->interval_s;
-	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) clock_wall_ms();
-	session_await_client(session, clock_wall_ms() - (int64_t) session->left_ms);
+	session->used = settings->stamp;
+	session->cleaned = settings->message;
+	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) steady_now_ms();
+	session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 	session_write_state(session);
 	if (stored->will != NULL)
 		session_take_will(session, stored->will, settings->time_ms);
 	return session;
 }
 
+/* Whether a session was last used before the Clean Start of another one. */
+static bool
+is_outdated(VmqStamp used, VmqStamp cleaned)
+{
+	return used != 0 && used < cleaned;
+}
+
+/*
+ * Returns the client's session here, unless that ends: as an older one of another user that can be
+ * replaced, because of a Clean Start that this node has missed, or because its own Clean Start would have
+ * been refused if the other session had been known.
+ */
+static Session *
+make_way(const SessionOwner *owner, const Record *settings)
+{
+	Session *session = session_find(owner);
+
+	if (session != NULL && session_has_user(session, owner->username) &&
+	    session->outlet == NULL && is_outdated(session->used, settings->message)) {
+		session_end(session);
+		return NULL;
+	}
+	if (session != NULL && !session_has_user(session, owner->username) &&
+	    settings->message < session->cleaned) {
+		give_way(session);
+		return NULL;
+	}
+	if (session == NULL || session_has_user(session, owner->username) ||
+	    session->outlet != NULL || (int64_t) settings->time_ms < (int64_t) session->left_ms ||
+	    !rights_may_replace(session))
+		return session;
+	session_replace(session, owner->username);
+	return NULL;
+}
+
 bool
 vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr *addr)
 {
 	const ImageSession *stored;
-	Image              *image = read_records(records, &stored);
+	Image              *image = session_read_records(records, &stored);
 
 	*addr = VMQ_ADDR_NONE;
 	if (image == NULL)
@@ -454,20 +592,25 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 	SessionOwner     owner = {.client_id = stored->client_id,
 	                          .mount = g_intern_string(stored->mount),
 	                          .username = username};
-	Session         *session = session_find(&owner);
+	Session         *session = make_way(&owner, &settings);
 	bool             is_new = session == NULL;
-	bool is_other_user = !is_new && g_strcmp0(session->owner.username, username) != 0;
+	bool             is_other_user = !is_new && !session_has_user(session, username);
 
 	if (is_other_user) {
 		vmq_warn("session",
 		         "session of client=%s user=%s has come from another node and is dropped: "
 		         "the client identifier is in use here by another user name",
 		         owner.client_id, username != NULL ? username : "(none)");
-		free_records(image);
+		session_free_records(image);
+		return false;
+	}
+	if (!is_new && is_outdated(settings.stamp, session->cleaned)) {
+		add_records(NULL, stored);
+		session_free_records(image);
 		return false;
 	}
 	if (is_new)
-		session = make_session(&owner, stored, &settings);
+		session = session_make(&owner, stored, &settings);
 	else
 		merge_begin(session, stored);
 
@@ -477,7 +620,7 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 		start_moving(session, ops, data);
 	*addr = session->addr;
 	add_records(session, stored);
-	free_records(image);
+	session_free_records(image);
 	return moves;
 }
 
@@ -554,13 +697,24 @@ void
 vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
-	Image              *image = read_records(records, &stored);
+	Image              *image = session_read_records(records, &stored);
 	Session            *session = find_at(addr);
 
 	if (image == NULL)
 		return;
 	add_records(session != NULL && session->left == NULL ? session : NULL, stored);
-	free_records(image);
+	session_free_records(image);
+}
+
+void
+vmq_session_pin(VmqAddr addr, bool is_pinned)
+{
+	Session *session = find_at(addr);
+
+	if (session != NULL && is_pinned)
+		session->n_pins++;
+	else if (session != NULL && session->n_pins > 0)
+		session->n_pins--;
 }
 
 static VmqMsg *

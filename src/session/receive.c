@@ -13,7 +13,8 @@
 static VmqReason
 submit(Session *session, const VmqDraft *draft)
 {
-	if (topic_is_sys(draft->topic) || !publish_is_allowed(draft, session->client)) {
+	if (topic_is_sys(draft->topic) || session_is_revoked(session) ||
+	    !publish_is_allowed(draft, session->client)) {
 		vmq_counter_add(core.counters.publishes_refused, 1);
 		if (trace_is_on())
 			trace(&(TraceEvent){.client = session->owner.client_id,
@@ -26,7 +27,8 @@ submit(Session *session, const VmqDraft *draft)
 	}
 
 	uint64_t  n_written = journal_bytes();
-	VmqReason reason = publish_submit(draft);
+	VmqReason reason = draft->qos == 2 && session->is_durable ? publish_submit_once(draft)
+	                                                          : publish_submit(draft);
 
 	if (journal_bytes() != n_written)
 		session->unit = journal_unit();
@@ -49,11 +51,14 @@ session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id
 	if (is_known)
 		return VMQ_REASON_SUCCESS; /* it was published the first time [MQTT-4.3.3-10] */
 
+	uint64_t  n_written = journal_bytes();
 	VmqReason reason = submit(session, draft);
 
 	if (!vmq_reason_is_failure(reason)) {
 		received_add(&session->received, packet_id);
 		session_write_id(session, RECORD_INCOMING, packet_id);
+		if (journal_bytes() != n_written)
+			session->promised = session->unit;
 	}
 	return reason;
 }

@@ -4,10 +4,10 @@
 
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/durable.h"
+#include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
 
@@ -96,8 +96,10 @@ restore_session(const Image *image, const ImageSession *stored)
 	session->is_durable = true;
 	session->merge = settings.flags & RECORD_MERGED ? MERGE_SUBSCRIBED : MERGE_NONE;
 	session->expiry_s = (uint32_t) settings.interval_s;
+	session->used = settings.stamp;
+	session->cleaned = settings.message;
 	/* A client that was connected at a crash has left now. */
-	session->left_ms = settings.time_ms != 0 ? settings.time_ms : (uint64_t) clock_wall_ms();
+	session->left_ms = settings.time_ms != 0 ? settings.time_ms : (uint64_t) steady_now_ms();
 	session_write_state(session); /* with its new address */
 	if (stored->note != NULL) {
 		VmqBytes note = image_read(stored->note).payload;
@@ -112,7 +114,7 @@ restore_session(const Image *image, const ImageSession *stored)
 		session_restore_will(session, stored->will,
 		                     settings.time_ms == 0
 		                             ? image->newest + 1
-		                             : clock_stamp_at((int64_t) settings.time_ms));
+		                             : steady_stamp_at((int64_t) settings.time_ms));
 	if (stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
 		while (g_hash_table_iter_next(&iter, &key, NULL))
@@ -210,7 +212,7 @@ restore_timers(Session *session)
 	if (session->expiry_s == 0)
 		session_end(session);
 	else
-		session_await_client(session, clock_wall_ms() - (int64_t) session->left_ms);
+		session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 }
 
 /* ---- all sessions ---- */

@@ -31,10 +31,20 @@ typedef struct {
 	guint           own_at;      /* the place of this process begins there: it comes last */
 } Scan;
 
+/* Numbers of retained messages: those above `after`, up to `last`. */
+typedef struct {
+	uint64_t after, last;
+} Span;
+
+/* Of more connections, the oldest ones count as one. */
+#define MAX_SPANS 32
+
 struct RetainedScans {
 	GQueue      queue; /* of Scan; only the first has begun */
 	GHashTable *by_filter;
 	const char *client_id;
+	GArray     *heard; /* of Span: what was stored during earlier connections of the client */
+	uint64_t    hears_after; /* the same for the present one */
 };
 
 RetainedScans *
@@ -44,6 +54,7 @@ retained_scans_new(const char *client_id)
 
 	scans->by_filter = g_hash_table_new(vmq_str_hash, g_str_equal);
 	scans->client_id = client_id;
+	scans->heard = g_array_new(FALSE, FALSE, sizeof(Span));
 	return scans;
 }
 
@@ -109,6 +120,7 @@ retained_scans_free(RetainedScans *scans)
 	while (first(scans) != NULL)
 		retained_scans_remove(scans, first(scans)->filter);
 	g_hash_table_unref(scans->by_filter);
+	g_array_unref(scans->heard);
 	g_free(scans);
 }
 
@@ -158,11 +170,27 @@ retained_scans_continue(RetainedScans *scans)
 	return SCAN_COMPLETE;
 }
 
+static void
+note_heard(RetainedScans *scans)
+{
+	Span span = {scans->hears_after, retained_newest(core.retained)};
+
+	if (span.last == span.after)
+		return;
+	if (scans->heard->len == MAX_SPANS) {
+		g_array_index(scans->heard, Span, 1).after =
+			g_array_index(scans->heard, Span, 0).after;
+		g_array_remove_index(scans->heard, 0);
+	}
+	g_array_append_val(scans->heard, span);
+}
+
 void
 retained_scans_pause(RetainedScans *scans)
 {
 	Scan *scan = first(scans);
 
+	note_heard(scans);
 	if (scan == NULL || scan->cursor == NULL)
 		return;
 	if (scan->next < scan->messages->len)
@@ -177,6 +205,7 @@ retained_scans_resume(RetainedScans *scans)
 {
 	uint64_t newest = retained_newest(core.retained);
 
+	scans->hears_after = newest;
 	for (GList *link = scans->queue.head; link != NULL; link = link->next) {
 		Scan *scan = link->data;
 
@@ -284,11 +313,19 @@ was_sent_before(const Scan *scan, const VmqMsg *msg)
 
 /* Whether the message is also delivered to the client directly, or queued for it. */
 static bool
-was_delivered(const Scan *scan, const VmqMsg *msg)
+was_delivered(const RetainedScans *scans, const Scan *scan, const VmqMsg *msg)
 {
-	return MIN(msg->qos, scan->grant.qos) > 0 &&
-	       (retained_is_later(msg, scan->newest) || msg->name > scan->newest_name ||
-	        msg->stamp > scan->newest_stamp);
+	bool is_later = retained_is_later(msg, scan->newest);
+
+	if (MIN(msg->qos, scan->grant.qos) > 0)
+		return is_later || msg->name > scan->newest_name || msg->stamp > scan->newest_stamp;
+	for (guint i = 0; is_later && i < scans->heard->len; i++) {
+		const Span *span = &g_array_index(scans->heard, Span, i);
+
+		if (retained_is_later(msg, span->after) && !retained_is_later(msg, span->last))
+			return true;
+	}
+	return false;
 }
 
 /* limits.check_retain_source: the rules may have changed since the message was published. */
@@ -313,12 +350,19 @@ is_still_allowed(const VmqMsg *msg)
 	if (hooks_authorize(&access) != VMQ_DENY)
 		return true;
 	vmq_counter_add(core.counters.retained_withheld, 1);
-	vmq_info_limited(10000, "session",
-	                 "retained message on %s is not sent to new subscribers: client=%s, which "
-	                 "published it, is not allowed to publish there any more "
-	                 "(limits.check_retain_source)",
-	                 topic, publisher.id);
+	vmq_info_limited(
+		10000, "session",
+		"retained message on topic=%s is not sent to new subscribers: client=%s, which "
+		"published it, is not allowed to publish there any more "
+		"(limits.check_retain_source)",
+		topic, publisher.id);
 	return false;
+}
+
+bool
+vmq_msg_is_withheld(const VmqMsg *msg)
+{
+	return !is_still_allowed(msg);
 }
 
 /* Includes messages that the client published in an earlier session. */
@@ -342,7 +386,7 @@ why_not_sent(const RetainedScans *scans, const Scan *scan, const VmqMsg *msg)
 		return "the client published it, and subscribed with No Local";
 	if (!retained_is_current(msg))
 		return "it was replaced or deleted meanwhile";
-	if (was_delivered(scan, msg))
+	if (was_delivered(scans, scan, msg))
 		return "it was published after the client subscribed, and is delivered directly";
 	if (scan->old_places > 0 && was_sent_before(scan, msg))
 		return "it was sent before a restart, or at another node";
@@ -367,7 +411,7 @@ retained_scans_next(RetainedScans *scans, const char **filter, VmqGrant *grant)
 
 		VmqBytes topic = msg_topic(msg);
 
-		vmq_debug("session", "retained message on %.*s is not sent to client=%s: %s",
+		vmq_debug("session", "retained message on topic=%.*s is not sent to client=%s: %s",
 		          (int) topic.size, (const char *) topic.data, scans->client_id, why_not);
 	}
 	return NULL;

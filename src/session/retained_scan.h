@@ -77,6 +77,7 @@ void retained_scans_pause(RetainedScans *scans);
 
 /*
  * The client has connected again. Messages with QoS 0 that were published in between were not
- * queued for it, so the scans now also find those that were retained.
+ * queued for it, so the scans now also find those that were retained. They leave out what was published
+ * while the client was connected.
  */
 void retained_scans_resume(RetainedScans *scans);

@@ -5,6 +5,7 @@
 #include "session/session_priv.h"
 
 #include "core/durable.h"
+#include "core/registry.h"
 #include "core/retained.h"
 #include "core/sink.h"
 #include "journal/follow.h"
@@ -34,6 +35,8 @@ static struct {
 	TurnTask        copy_retained, report_retained;
 	Timer           pause;
 	RetainedCursor *cursor;
+	char           *last_key; /* of the registry: the last one that was written; NULL: none */
+	bool            has_entries; /* all of them are written */
 } whole;
 
 static bool
@@ -209,7 +212,7 @@ copy_sessions(void *unused)
 	worker_at_turn_end(worker_here(), TURN_WORK, &part.copy);
 }
 
-/* ---- retained messages ---- */
+/* ---- retained messages, and the registry ---- */
 
 static void
 unref_msg(void *msg)
@@ -238,11 +241,27 @@ copy_some_retained(uint64_t first)
 	return true;
 }
 
+/* Returns whether all are written. Those that are added meanwhile are written anyway. */
+static bool
+copy_some_entries(uint64_t first)
+{
+	while (!whole.has_entries && !has_written_enough(first)) {
+		const VmqEntry *entry = vmq_registry_next("", whole.last_key);
+
+		g_free(whole.last_key);
+		whole.last_key = entry != NULL ? g_strdup(entry->key) : NULL;
+		whole.has_entries = entry == NULL;
+		if (entry != NULL)
+			registry_write(entry);
+	}
+	return whole.has_entries;
+}
+
 static void
 on_copy_retained(TurnTask *task)
 {
 	uint64_t first = journal_bytes();
-	bool     is_done = copy_some_retained(first);
+	bool     is_done = copy_some_entries(first) && copy_some_retained(first);
 
 	journal_count_copied(journal_bytes() - first);
 	if (!is_done) {
@@ -271,6 +290,7 @@ on_begun(void *unused)
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, copy_sessions, NULL, NULL);
 	whole.cursor = retained_cursor_new(NULL, RETAINED_ALL);
+	whole.has_entries = false;
 	whole.copy_retained.run = on_copy_retained;
 	whole.pause.func = on_retained_pause;
 	worker_at_turn_end(worker_here(), TURN_WORK, &whole.copy_retained);
@@ -285,5 +305,6 @@ round_begin(void)
 void
 round_stop(void)
 {
+	g_clear_pointer(&whole.last_key, g_free);
 	g_clear_pointer(&whole.cursor, retained_cursor_free);
 }

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/inspect.h"
+#include "session/rights.h"
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "core/core.h"
+#include "core/crowd.h"
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/trace.h"
+#include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
 
@@ -80,12 +82,27 @@ drop_too_large(Session *session, InFlight *flight)
 	session_complete(session, flight);
 }
 
+static void
+note_qos(Session *session, uint8_t qos)
+{
+	if (qos == 2 && session->qos2_maximum != 0)
+		session->client_receive_maximum =
+			MIN(session->client_receive_maximum, session->qos2_maximum);
+}
+
+static bool
+may_read(Session *session, const VmqMsg *msg)
+{
+	return rights_may_read(session, msg_topic(msg), false);
+}
+
 /* Sends a QoS 1 or 2 message for the first time. Takes the delivery. */
 static void
 send_new(Session *session, Delivery delivery)
 {
 	InFlight *flight = window_add(&session->window, delivery);
 
+	note_qos(session, delivery.qos);
 	if (session_is_written(session, flight))
 		session_write_sent(session, flight);
 	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, false) ==
@@ -101,6 +118,10 @@ send_again(Session *session, InFlight *flight)
 {
 	OutletResult result = OUTLET_SENT;
 
+	if (flight->delivery.msg != NULL && !may_read(session, flight->delivery.msg) &&
+	    !withhold_sent(session, flight))
+		return;
+	note_qos(session, flight->delivery.qos);
 	if (flight->delivery.msg == NULL)
 		session->outlet->pubrel(session->conn, flight->packet_id);
 	else
@@ -148,7 +169,7 @@ session_get_max_queued(const Session *session)
 
 	if (limits->is_queue_default && hooks_has_claim() &&
 	    (session->outlet != NULL || session->move != NULL ||
-	     clock_wall_ms() - (int64_t) session->left_ms < BACKLOG_MS))
+	     steady_now_ms() - (int64_t) session->left_ms < BACKLOG_MS))
 		return BACKLOG_MESSAGES;
 	return limits->max_queued_messages;
 }
@@ -159,7 +180,7 @@ find_exceeded_limit(const Session *session, const Limits *limits, size_t size)
 {
 	const Queue *queue = &session->queue;
 
-	if (memory_is_short())
+	if (memory_is_exhausted())
 		return (QueueLimit){"limits.memory_limit", core.counters.dropped_memory};
 	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages &&
 	    queue->n >= session_get_max_queued(session))
@@ -187,6 +208,7 @@ count_drop(Session *session, const Delivery *dropped, const char *which, QueueLi
 	vmq_counter_add(limit.counter, 1);
 	session_note_drop(session, dropped->msg, limit.name);
 	session->n_dropped++;
+	crowd_update(session->addr, false);
 	/* If the line is suppressed now, one of the next drops of this client is logged. */
 	if (session->is_full_logged ||
 	    !vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
@@ -195,6 +217,21 @@ count_drop(Session *session, const Delivery *dropped, const char *which, QueueLi
 	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s",
 	         session->owner.client_id, session->client != NULL ? session->client->address : "-",
 	         which, limit.name);
+}
+
+/* See crowd.h. */
+static bool
+is_crowded(const Session *session)
+{
+	const Limits *limits = core_limits();
+
+	if (session->outlet == NULL || session->n_dropped > 0)
+		return false;
+	return (limits->max_queued_messages != 0 &&
+	        session->queue.n > limits->max_queued_messages / 2 &&
+	        session->queue.n > session_get_max_queued(session) / 2) ||
+	       (limits->max_queued_bytes != 0 &&
+	        session->queue.bytes > limits->max_queued_bytes / 2);
 }
 
 /* Takes the delivery. If a limit is exceeded, limits.drop_policy chooses the message to drop. */
@@ -207,7 +244,7 @@ enqueue(Session *session, Delivery delivery)
 
 	while ((limit = find_exceeded_limit(session, limits, delivery_bytes(&delivery))).name !=
 	       NULL) {
-		bool drops_oldest = limits->drop_policy == DROP_OLDEST && !memory_is_short();
+		bool drops_oldest = limits->drop_policy == DROP_OLDEST && !memory_is_exhausted();
 
 		if (!drops_oldest || !queue_pop(&session->queue, &oldest)) {
 			count_drop(session, &delivery, "newest", limit);
@@ -231,6 +268,8 @@ enqueue(Session *session, Delivery delivery)
 		                    .payload_size = delivery.msg->payload_size});
 	session_write_delivery(session, &delivery);
 	queue_push(&session->queue, delivery);
+	if (msg_origin(delivery.msg) != NULL && is_crowded(session))
+		crowd_join(session->addr);
 }
 
 /*
@@ -271,6 +310,13 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	uint8_t qos = MIN(msg->qos, grant->qos);
 	bool    retain = msg->retain && grant->flags & VMQ_GRANT_RETAIN_AS_PUBLISHED;
 
+	if (!session_is_trusted(session) && !may_read(session, msg)) {
+		Delivery delivery = delivery_new(msg, grant, qos, retain);
+
+		delivery.is_written = is_written;
+		withhold_new(session, delivery);
+		return;
+	}
 	if (qos == 0 && session->outlet != NULL && !has_to_wait(session, qos)) {
 		/* Borrows the message, so that its reference count need not change. */
 		Delivery delivery = {.msg = msg, .n_ids = grant->n_ids, .retain = retain};
@@ -301,7 +347,9 @@ session_receive(Session *session, Delivery delivery)
 {
 	bool may_send = session->outlet != NULL && !has_to_wait(session, delivery.qos);
 
-	if (delivery.qos == 0 && may_send) {
+	if (session->outlet != NULL && !may_read(session, delivery.msg)) {
+		withhold_waiting(session, delivery);
+	} else if (delivery.qos == 0 && may_send) {
 		send_qos0(session, &delivery);
 		delivery_clear(&delivery);
 	} else if (delivery.qos == 0 && session->outlet == NULL && !core_limits()->queue_qos0) {
@@ -310,6 +358,8 @@ session_receive(Session *session, Delivery delivery)
 		send_new(session, delivery);
 	} else {
 		enqueue(session, delivery);
+		if (session->outlet == NULL && rights_get_epoch() != 0)
+			session->rights.n_unchecked = session->queue.n;
 	}
 }
 
@@ -409,7 +459,7 @@ send_retained(Session *session)
 	       session_find_retained(session)) {
 		VmqMsg *msg = retained_scans_next(session->scans, &filter, &grant);
 
-		if (msg != NULL) {
+		if (msg != NULL && (session_is_trusted(session) || may_read(session, msg))) {
 			uint8_t qos = MIN(msg->qos, grant.qos);
 
 			if (qos > 0)
@@ -433,9 +483,17 @@ send_queue(Session *session)
 
 	while ((session->scans == NULL || is_half_full(session)) && has_room_for_new(session) &&
 	       queue_pop(&session->queue, &delivery)) {
-		send_waiting(session, delivery);
+		bool is_checked = session->rights.n_unchecked == 0;
+
+		session->rights.n_unchecked -= !is_checked;
+		if (is_checked || may_read(session, delivery.msg))
+			send_waiting(session, delivery);
+		else
+			withhold_waiting(session, delivery);
 		has_sent = true;
 	}
+	if (has_sent)
+		crowd_update(session->addr, is_crowded(session));
 	if (session->n_dropped > 0 && session->queue.n == 0 &&
 	    vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
 		log_drops(session);
@@ -445,7 +503,7 @@ send_queue(Session *session)
 void
 session_pump(Session *session)
 {
-	if (session->outlet == NULL || session->is_held)
+	if (session->outlet == NULL || session->is_held || session_is_revoked(session))
 		return;
 	for (InFlight *flight; has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)

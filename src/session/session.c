@@ -2,11 +2,12 @@
 /* session.c - the sessions of a worker: creating, attaching a connection, detaching it, ending */
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "base/container.h"
 #include "core/core.h"
 #include "core/deliver.h"
+#include "core/durable.h"
 #include "journal/journal.h"
+#include "journal/steady.h"
 #include "run/worker.h"
 
 #include <vibemq/broker.h>
@@ -65,7 +66,25 @@ session_unit(const Session *session)
 	return session->unit;
 }
 
+uint64_t
+session_promised(const Session *session)
+{
+	return session->promised;
+}
+
+uint64_t
+session_unit_of_qos2(const Session *session, bool is_shared)
+{
+	return session->is_durable || (is_shared && session->is_known) ? session->unit : 0;
+}
+
 /* ---- memory ---- */
+
+size_t
+session_in_flight_bytes(const Session *session)
+{
+	return session->window.bytes;
+}
 
 size_t
 session_transient_bytes(const Session *session)
@@ -97,13 +116,14 @@ disconnected_bytes(const Session *session)
 static void
 publish_will(Session *session)
 {
+	if (session->will == NULL || session_is_revoked(session))
+		return;
+
 	Will *will = g_steal_pointer(&session->will);
 
-	if (will == NULL)
-		return;
 	session_write_will(session); /* that there is none any more */
 	will_publish(will, session->owner.username, session->addr,
-	             session->is_durable || session->has_kept_will);
+	             (session->is_durable || session->has_kept_will) && session->late_will == NULL);
 	will_free(will);
 }
 
@@ -112,6 +132,7 @@ session_free(Session *session)
 {
 	g_assert(session->outlet == NULL);
 	session_stop_moving(session);
+	session_forget_late_will(session);
 	vmq_counter_add(core.counters.sessions, -1);
 	worker_stop_timer(worker_here(), &session->expiry);
 	worker_stop_timer(worker_here(), &session->will_delay);
@@ -321,6 +342,7 @@ sessions_free(void)
 	GHashTable *both[] = {g_steal_pointer(&sessions), g_steal_pointer(&hollow)};
 
 	g_clear_pointer(&mounts, g_ptr_array_unref);
+	rights_stop_worker();
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(both); i++) {
 		GHashTableIter iter;
@@ -333,6 +355,7 @@ sessions_free(void)
 			session_free(session);
 		g_hash_table_unref(both[i]);
 	}
+	movers_stop_worker();
 }
 
 /* ---- creating a session ---- */
@@ -368,6 +391,13 @@ on_continue_scans(TurnTask *task)
 	session_pump(session);
 }
 
+/* Journals may have sessions with an empty user name. */
+static const char *
+none_if_empty(const char *username)
+{
+	return username != NULL && *username != '\0' ? username : NULL;
+}
+
 static Session *
 session_new(const SessionOwner *owner)
 {
@@ -375,12 +405,13 @@ session_new(const SessionOwner *owner)
 
 	session->owner = (SessionOwner){.client_id = g_strdup(owner->client_id),
 	                                .mount = owner->mount,
-	                                .username = g_strdup(owner->username)};
+	                                .username = g_strdup(none_if_empty(owner->username))};
 	session->expiry.func = on_expiry;
 	session->will_delay.func = on_will_delay;
 	session->continue_scans.run = on_continue_scans;
 	vmq_counter_add(core.counters.sessions, 1);
 	session->addr = slots_add(worker_slots(worker_here()), session, &session_sink_ops);
+	rights_begin(session);
 	return session;
 }
 
@@ -439,13 +470,45 @@ sessions_foreach(void (*func)(Session *session))
 }
 
 bool
-session_needs_disk(const SessionOwner *owner, bool clean_start, uint32_t expiry_s, bool has_will)
+session_has_user(const Session *session, const char *username)
 {
-	const Session *session = clean_start ? NULL : session_find(owner);
+	return g_strcmp0(session->owner.username, none_if_empty(username)) == 0;
+}
 
-	if (!journal_is_open() || (expiry_s == 0 && (session == NULL || !session->is_durable)))
+void
+session_replace(Session *session, const char *username)
+{
+	vmq_info_limited(
+		1000, "session",
+		"session of client=%s user=%s ends with %u messages that waited: the client "
+		"has user=%s now, and the old name cannot log in or is not checked",
+		session->owner.client_id,
+		session->owner.username != NULL ? session->owner.username : "-",
+		session->queue.n + session->window.n_in_flight, username != NULL ? username : "-");
+	session_end(session);
+}
+
+static bool
+is_prolonged(const Session *session, uint32_t expiry_s)
+{
+	return MIN(expiry_s, core_limits()->session_expiry_max_s) > session->expiry_s;
+}
+
+bool
+session_needs_disk(const SessionOwner *owner, bool clean_start, uint32_t expiry_s)
+{
+	const Session *session = session_find(owner);
+
+	if (!journal_is_open())
 		return false;
-	return session == NULL || has_will;
+	if (session == NULL || !session->is_durable)
+		return expiry_s > 0;
+	if (!session_has_user(session, owner->username) && !clean_start)
+		return true;
+	if (!journal_is_stalled())
+		return clean_start && expiry_s > 0;
+	return clean_start || is_prolonged(session, expiry_s) ||
+	       !journal_is_safe(session->promised) || durable_is_overrun();
 }
 
 bool
@@ -453,8 +516,8 @@ session_is_claimable(const SessionOwner *owner, bool *is_present)
 {
 	const Session *session = session_find(owner);
 
-	*is_present = session != NULL;
-	return session == NULL || g_strcmp0(session->owner.username, owner->username) == 0;
+	*is_present = session != NULL && session_has_user(session, owner->username);
+	return session == NULL || *is_present || rights_may_replace(session);
 }
 
 Session *
@@ -462,8 +525,9 @@ session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 {
 	Session *session = session_find(owner);
 	uint64_t n_written = journal_bytes();
+	bool     was_durable = session != NULL && session->is_durable;
 
-	if (session != NULL && g_strcmp0(session->owner.username, owner->username) != 0)
+	if (!session_is_claimable(owner, is_present))
 		return NULL;
 	if (session != NULL && session->outlet != NULL) {
 		vmq_info_limited(1000, "session",
@@ -474,7 +538,10 @@ session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 		/* The session may have ended with its connection. */
 		session = session_find(owner);
 	}
-	if (session != NULL && clean_start) {
+	if (session != NULL && !session_has_user(session, owner->username)) {
+		session_replace(session, owner->username);
+		session = NULL;
+	} else if (session != NULL && clean_start) {
 		session_end(session);
 		session = NULL;
 	}
@@ -484,6 +551,8 @@ session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 		session = session_add(owner);
 	if (journal_bytes() != n_written) /* the end of the older session, for example */
 		session->unit = journal_unit();
+	if (was_durable && !*is_present)
+		session->promised = session->unit;
 	return session;
 }
 
@@ -497,6 +566,8 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	worker_stop_timer(worker_here(), &session->will_delay);
 
 	bool has_will = session->will != NULL || terms->will != NULL;
+	bool        is_longer = is_prolonged(session, terms->expiry_s);
+	const char *was_at = session->listener;
 
 	will_free(session->will); /* the client has returned before its delay [MQTT-3.1.3-9] */
 	session->will = terms->will;
@@ -505,16 +576,22 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	session->client = terms->client;
 	session->listener = terms->client->listener;
 	session->client_receive_maximum = terms->receive_maximum;
+	session->qos2_maximum = terms->qos2_maximum;
 	session->server_receive_maximum = core_limits()->receive_maximum;
+	session->used = terms->stamp;
+	if (terms->is_clean)
+		session->cleaned = terms->stamp;
 	session->conn = conn;
 	session->outlet = outlet;
 	session_set_expiry(session, terms->expiry_s);
 	session->is_durable |= journal_is_open() && session->expiry_s > 0;
-	session->has_kept_will = !session->is_durable && session->will != NULL &&
-	                         journal_is_open() && !journal_is_full();
+	session_place_will(session);
 	session_write_state(session);
+	if (is_longer)
+		session->promised = session->unit;
 	if (has_will)
 		session_write_will(session);
+	rights_attach(session, was_at);
 	session->is_held = !journal_is_safe(session->unit);
 	window_rewind(&session->window);
 	received_rewind(&session->received);
@@ -570,7 +647,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 	session->outlet = NULL;
 	session->conn = NULL;
 	session->client = NULL;
-	session->left_ms = (uint64_t) clock_wall_ms();
+	session->left_ms = (uint64_t) steady_now_ms();
 	if (session->will != NULL)
 		will_set_newest(session->will, newest);
 
@@ -584,6 +661,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 	}
 
 	session_write_state(session);
+	rights_detach(session);
 	if (session->scans != NULL)
 		retained_scans_pause(session->scans);
 	session_update_groups(session);

@@ -53,7 +53,7 @@ typedef struct {
 
 /*
  * Identifies the client of a session. The same client identifier at another mount point is another
- * client. With another user name it is not allowed to use the session.
+ * client. With another user name it never gets the session, but may replace it: see rights.h.
  */
 typedef struct {
 	const char *client_id;
@@ -67,16 +67,16 @@ unsigned session_worker_for(const char *client_id);
 
 /*
  * Whether a connection would have to be refused because the disk is full: it begins a session that
- * has to survive a restart, or brings a will for one. Others are welcome: they take messages.
+ * has to survive a restart; or the journal is stalled, and it ends or prolongs one, or finds one whose
+ * session_promised() is not safe. Others are welcome: they take messages.
  */
-bool session_needs_disk(const SessionOwner *owner, bool clean_start, uint32_t expiry_s,
-                        bool has_will);
+bool session_needs_disk(const SessionOwner *owner, bool clean_start, uint32_t expiry_s);
 
 /*
  * Returns the session for a client that was accepted. If an older connection is attached, it is
  * closed with Session taken over [MQTT-3.1.4-3]. With `clean_start` an older session ends and a new
  * one begins [MQTT-3.1.2-4]. `is_present` says whether the session existed before. Returns NULL if
- * the session belongs to another user name; then nothing has changed.
+ * the session belongs to another user name and may not be replaced; then nothing has changed.
  */
 Session *session_claim(const SessionOwner *owner, bool clean_start, bool *is_present);
 
@@ -94,7 +94,7 @@ unsigned sessions_count(void);
  */
 Session *sessions_next_of(const char *client_id, uint64_t *position);
 
-/* Whether session_claim() would return a session. `is_present` says whether there is one already. */
+/* Whether session_claim() would return a session. `is_present` says whether the user has one already. */
 bool session_is_claimable(const SessionOwner *owner, bool *is_present);
 
 /* Memory for the subscriptions and the will, roughly. */
@@ -127,6 +127,21 @@ VmqAddr session_addr(const Session *session);
  */
 uint64_t session_unit(const Session *session);
 
+/*
+ * Of these, the last one with something that the client has asked for and will rely on: the beginning
+ * and expiry of the session, its subscriptions, a message with QoS 2. Not among them are its will, that
+ * it is connected, and what it has received.
+ */
+uint64_t session_promised(const Session *session);
+
+/* The last one that the steps of a QoS 2 exchange need, or those for a message of a shared group. */
+uint64_t session_unit_of_qos2(const Session *session, bool is_shared);
+
+/* Whether it has this subscription, and a stalled journal could not keep a change of it. */
+bool session_is_frozen(const Session *session, const char *filter);
+
+size_t session_in_flight_bytes(const Session *session);
+
 /* The bytes of messages queued and in flight, if the session ends with its connection; else 0. */
 size_t session_transient_bytes(const Session *session);
 
@@ -137,6 +152,10 @@ typedef struct {
 	uint32_t         expiry_s; /* UINT32_MAX: the session never expires [MQTT-3.1.2-23] */
 	uint16_t         receive_maximum; /* the client's [MQTT-3.1.2-24]; MQTT 3: 65,535 */
 	Will            *will;            /* the session frees it; NULL: none */
+	uint16_t
+		qos2_maximum; /* a lower receive_maximum from the first QoS 2 message on; 0: none */
+	VmqStamp stamp;    /* of VmqClaim.get_stamp; 0: none */
+	bool     is_clean; /* Clean Start */
 } SessionTerms;
 
 void session_attach(Session *session, void *conn, const SessionOutlet *outlet,

@@ -6,7 +6,7 @@
  * and UNSUBSCRIBE, receive.c other packets from the client, and send.c messages to the client.
  * groups.c keeps messages for shared groups. write.c writes what changes into the journal, and
  * restore.c reads it after a restart. move.c moves sessions to other nodes and back, and
- * merge.c merges two sessions of a client.
+ * merge.c merges two sessions of a client. rights.c and withhold.c apply rights that have changed.
  */
 #pragma once
 
@@ -19,6 +19,7 @@
 #include "session/session.h"
 #include "session/window.h"
 
+#include <stdatomic.h>
 #include <vibemq/move.h>
 
 /* A session that moves to another node, or has come from one. */
@@ -41,6 +42,24 @@ typedef struct {
 	uint32_t per_s;
 } SessionRate;
 
+/* rights.h describes the states. */
+typedef enum {
+	RIGHTS_WHOLE,      /* the client may read all that its subscriptions match */
+	RIGHTS_UNREVIEWED, /* the session waits for the worker's task */
+	RIGHTS_IN_REVIEW,
+	RIGHTS_PARTIAL,
+	RIGHTS_REVOKED, /* its user cannot log in any more */
+} RightsState;
+
+typedef struct {
+	uint32_t n_unchecked;         /* messages at the front of the queue, from before `epoch` */
+	uint16_t epoch;               /* to which `state` belongs */
+	uint8_t  state;               /* RightsState */
+	bool     has_left_groups : 1; /* the router lacks some of its shared subscriptions */
+	bool     is_provisional  : 1; /* the next connection may have other rights */
+	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
+} Rights;
+
 /* The fields that each delivery reads come first, so that they share cache lines. */
 struct Session {
 	const SessionOutlet *outlet; /* NULL: the client is not connected */
@@ -50,6 +69,7 @@ struct Session {
 	SessionMove         *move; /* NULL: it does not move, or no plugin goes on with that yet */
 	uint32_t             n_no_local; /* filters with No Local */
 	uint16_t             client_receive_maximum;
+	uint16_t trusted_in; /* the epoch in which its rights are RIGHTS_WHOLE; else 0 */
 	Queue                queue;
 	Window               window;
 
@@ -67,19 +87,26 @@ struct Session {
 	GPtrArray *groups_to_update; /* filters of shared groups; see session_update_groups() */
 	TurnTask   update_groups;
 
+	/* In a cluster: the stamps of its last connection, and of its Clean Start; 0: not known. */
+	VmqStamp used, cleaned;
+
 	uint64_t unit;       /* session_unit() */
-	uint64_t left_ms;    /* since the Unix epoch: when the client disconnected */
+	uint64_t promised;   /* session_promised() */
+	uint64_t left_ms;    /* when the client disconnected: see journal/steady.h */
 	bool     is_durable; /* the journal has it until it ends, even if its expiry is 0 by now */
 	bool     is_known;   /* the journal may have messages of shared groups for it */
 	bool     has_kept_will; /* the journal has its will, although it is not durable */
 	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
 
 	SessionMerge merge;
+	Rights       rights;
+	uint16_t     qos2_maximum; /* of SessionTerms */
 
 	Received received;
 	uint32_t server_receive_maximum; /* sent in CONNACK */
 
 	Will    *will;
+	GList   *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer    will_delay;
 	Timer    expiry;
 	uint32_t expiry_s;
@@ -87,6 +114,7 @@ struct Session {
 	uint32_t n_throttles;    /* receivers because of which the client is throttled */
 	uint32_t n_dropped;      /* messages since the last log line about them */
 	bool     is_full_logged; /* a log line about the full queue was written */
+	uint16_t             n_pins;         /* see vmq_session_pin() */
 	SessionRate          rate;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
 };
@@ -96,6 +124,12 @@ struct Session {
 /* A new session, in the table of this worker. */
 Session *session_add(const SessionOwner *owner);
 Session *session_find(const SessionOwner *owner); /* NULL: there is none */
+
+/* Whether the session belongs to this user name. NULL and "" are none. */
+bool session_has_user(const Session *session, const char *username);
+
+/* Ends a session without a connection, because a client with this other user name wants its place. */
+void session_replace(Session *session, const char *username);
 
 /* Publishes its will, gives messages of shared groups to other members, and frees the session. */
 void session_end(Session *session);
@@ -123,6 +157,12 @@ void session_set_expiry_timer(Session *session, int64_t away_ms); /* only that o
 
 /* Calls `func` for every session of this worker. It may end that session, but no other. */
 void sessions_foreach(void (*func)(Session *session));
+
+/* ---- late_will.c ---- */
+
+/* The client has brought its will, or none: decides whether the journal gets it now or later. */
+void session_place_will(Session *session);
+void session_forget_late_will(Session *session);
 
 /*
  * ---- write.c ----
@@ -176,7 +216,7 @@ void session_note_drop(Session *session, const VmqMsg *msg, const char *why);
 /* Subscribes without asking a plugin. */
 void session_add_filter(Session *session, const SubscribeRequest *request);
 
-/* Whether no plugin denies the filter to the client. */
+/* Whether the plugins accept the filter from the client. */
 bool session_may_subscribe(const VmqClient *client, const char *filter);
 
 uint32_t session_count_filters(const Session *session);
@@ -201,6 +241,66 @@ void session_update_groups(Session *session);
 /* The same for one filter, if it is that of a shared group. */
 void session_update_group(Session *session, const char *filter);
 
+/* ---- rights.c ---- */
+
+extern _Atomic uint16_t rights_epoch; /* 0: no plugin reviews anything */
+
+static inline uint16_t
+rights_get_epoch(void)
+{
+	return atomic_load_explicit(&rights_epoch, memory_order_acquire);
+}
+
+/* False: rights_may_read() has to be asked about a message for the session. */
+static inline bool
+session_is_trusted(const Session *session)
+{
+	return G_LIKELY(session->trusted_in == rights_get_epoch());
+}
+
+/* Enters the present epoch, which may revoke the session. Returns its state. */
+RightsState rights_update(Session *session);
+
+static inline bool
+session_is_revoked(Session *session)
+{
+	return !session_is_trusted(session) && rights_update(session) == RIGHTS_REVOKED;
+}
+
+void rights_begin(Session *session); /* a new session */
+void rights_doubt(Session *session); /* its subscriptions have to be reviewed */
+
+/* The session has a connection now. `was_at` is the listener of the one before it. */
+void rights_attach(Session *session, const char *was_at);
+
+void rights_detach(Session *session); /* its connection has ended */
+
+/* The session is about to unsubscribe from this filter, which it has. */
+void rights_leave(Session *session, const char *filter);
+
+/* Whether the session belongs in the group of this shared subscription, which it has. */
+bool rights_may_join(Session *session, const char *filter);
+
+/*
+ * Whether a client with another user name may end the session and have a new one: its user cannot log
+ * in any more, or anybody could use that name.
+ */
+bool rights_may_replace(const Session *session);
+
+void rights_stop_worker(void);
+
+/* ---- withhold.c: messages that the client may not read; those of shared groups go to others ---- */
+
+/* These take the delivery: one that was routed to the session just now, and one that has waited. */
+void withhold_new(Session *session, Delivery delivery);
+void withhold_waiting(Session *session, Delivery delivery);
+
+/* One from an earlier connection. True: it stays in flight, for a PUBREL. */
+bool withhold_sent(Session *session, InFlight *flight);
+
+/* All of shared groups, which must not wait for a client that may never return. */
+void withhold_shared(Session *session);
+
 /* ---- restore.c ---- */
 
 /* `stamp` is that of the will if it is retained. */
@@ -221,6 +321,22 @@ void session_stop_moving(Session *session);
 
 /* The node of a client that has left was stopped during the delay of its will. */
 void session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms);
+
+/*
+ * The steps by which records from elsewhere become a session. session_read_records() returns NULL if
+ * they are not those of one session; `stored` belongs to the image.
+ */
+Image   *session_read_records(VmqBytes records, const ImageSession **stored);
+void     session_free_records(Image *image);
+Session *session_make(const SessionOwner *owner, const ImageSession *stored,
+                      const Record *settings);
+bool     session_takes_filter(Session *session, const char *filter, const ImageRecord *stored);
+void     session_take_filter(Session *session, const char *filter, const ImageRecord *stored,
+                             const ImageRecord *progress);
+
+/* ---- movers.c ---- */
+
+void movers_stop_worker(void);
 
 /* ---- merge.c ---- */
 

@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "core/core.h"
+#include "core/durable.h"
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "journal/journal.h"
@@ -42,10 +43,72 @@ count_filter(Session *session, const char *filter, int step)
 		vmq_counter_add(core.counters.shared_subscriptions, step);
 }
 
+static bool
+has(const Session *session, const char *filter)
+{
+	return session->filters != NULL && g_tree_lookup_node(session->filters, filter) != NULL;
+}
+
+/* ---- the router ---- */
+
+static VmqGrant
+grant_of(const SubscribeRequest *request)
+{
+	return (VmqGrant){.qos = request->qos,
+	                  .flags = request->flags,
+	                  .n_ids = request->id != 0,
+	                  .ids = &request->id};
+}
+
+static void
+route(const Session *session, const SubscribeRequest *request)
+{
+	VmqGrant grant = grant_of(request);
+
+	if (session->is_durable)
+		grant.flags |= MATCH_DURABLE;
+	if (session_is_keeper(session))
+		grant.flags |= MATCH_KEEPER;
+	if (router_add(core.router, request->filter, session->addr, &grant))
+		hooks_filter_changed(request->filter);
+	if (is_shared(request->filter))
+		hooks_group_changed(request->filter);
+}
+
+static void
+unroute(const Session *session, const char *filter)
+{
+	if (router_remove(core.router, filter, session->addr))
+		hooks_filter_changed(filter);
+	if (is_shared(filter))
+		hooks_group_changed(filter);
+}
+
 /* ---- shared groups: is the client connected? ---- */
 
 /* A change of the router takes the locks of all workers, so it counts as several steps. */
 #define STEPS_PER_GROUP 10
+
+/* A session that may not read the messages of a group must not take them from its other members. */
+static void
+update_group(Session *session, const char *filter)
+{
+	if (!rights_may_join(session, filter)) {
+		session->rights.has_left_groups = true;
+		unroute(session, filter);
+		return;
+	}
+	if (session->rights.has_left_groups) {
+		SubscribeRequest request =
+			session_read_filter(g_tree_lookup_node(session->filters, filter));
+
+		route(session, &request);
+	}
+	router_set_connected(core.router, filter, session->addr, session->outlet != NULL);
+	hooks_group_changed(filter);
+	if (session->outlet != NULL)
+		group_joined(filter);
+}
 
 static void
 on_update_groups(TurnTask *task)
@@ -56,10 +119,8 @@ on_update_groups(TurnTask *task)
 	while (filters->len > 0 && worker_steps_left(worker_here()) > 0) {
 		const char *filter = filters->pdata[filters->len - 1];
 
-		router_set_connected(core.router, filter, session->addr, session->outlet != NULL);
-		hooks_group_changed(filter);
-		if (session->outlet != NULL)
-			group_joined(filter);
+		if (has(session, filter))
+			update_group(session, filter);
 		g_ptr_array_set_size(filters, (gint) filters->len - 1);
 		worker_take_steps(worker_here(), STEPS_PER_GROUP);
 	}
@@ -83,10 +144,9 @@ session_update_groups(Session *session)
 	if (session->filters == NULL)
 		return;
 	session->groups_to_update = g_ptr_array_new_with_free_func(g_free);
-	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
-	     node = g_tree_node_next(node))
-		if (is_shared(g_tree_node_key(node)))
-			g_ptr_array_add(session->groups_to_update, g_strdup(g_tree_node_key(node)));
+	for (GTreeNode *node = g_tree_lower_bound(session->filters, "$share/");
+	     node != NULL && is_shared(g_tree_node_key(node)); node = g_tree_node_next(node))
+		g_ptr_array_add(session->groups_to_update, g_strdup(g_tree_node_key(node)));
 	session->update_groups.run = on_update_groups;
 	on_update_groups(&session->update_groups);
 }
@@ -105,12 +165,6 @@ session_update_group(Session *session, const char *filter)
 }
 
 /* ---- SUBSCRIBE ---- */
-
-static bool
-has(const Session *session, const char *filter)
-{
-	return session->filters != NULL && g_tree_lookup_node(session->filters, filter) != NULL;
-}
 
 /*
  * The options of a subscription in the 32 bits that a pointer has everywhere: two flags, the QoS,
@@ -160,15 +214,6 @@ is_full(const Session *session)
 	       (most != 0 && n >= most);
 }
 
-static VmqGrant
-grant_of(const SubscribeRequest *request)
-{
-	return (VmqGrant){.qos = request->qos,
-	                  .flags = request->flags,
-	                  .n_ids = request->id != 0,
-	                  .ids = &request->id};
-}
-
 void
 session_add_scan(Session *session, const SubscribeRequest *request)
 {
@@ -189,17 +234,7 @@ compare_filters(gconstpointer one, gconstpointer other, gpointer unused)
 void
 session_add_filter(Session *session, const SubscribeRequest *request)
 {
-	VmqGrant grant = grant_of(request);
-
-	if (session->is_durable)
-		grant.flags |= MATCH_DURABLE;
-	if (session_is_keeper(session))
-		grant.flags |= MATCH_KEEPER;
-	if (router_add(core.router, request->filter, session->addr, &grant))
-		hooks_filter_changed(request->filter);
-	if (is_shared(request->filter))
-		hooks_group_changed(request->filter);
-
+	route(session, request);
 	if (!has(session, request->filter))
 		count_filter(session, request->filter, 1);
 	if (session->filters == NULL)
@@ -217,7 +252,7 @@ session_may_subscribe(const VmqClient *client, const char *filter)
 	                    .client = client,
 	                    .topic = vmq_filter_strip_share(filter, &group_size)};
 
-	return hooks_authorize(&access) != VMQ_DENY;
+	return hooks_authorize(&access) != VMQ_DENY || access.is_tolerated;
 }
 
 const char *
@@ -232,6 +267,19 @@ session_find_forbidden(const Session *session, const VmqClient *client)
 	return NULL;
 }
 
+static bool
+has_same(const Session *session, const SubscribeRequest *request)
+{
+	return has(session, request->filter) &&
+	       g_tree_lookup(session->filters, request->filter) == pack_options(request);
+}
+
+bool
+session_is_frozen(const Session *session, const char *filter)
+{
+	return session->is_durable && journal_is_stalled() && has(session, filter);
+}
+
 VmqReason
 session_subscribe(Session *session, const SubscribeRequest *request)
 {
@@ -241,10 +289,13 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 	                    .client = session->client,
 	                    .topic = vmq_filter_strip_share(request->filter, &group_size),
 	                    .qos = request->qos};
+	bool      is_denied = hooks_authorize(&access) == VMQ_DENY;
+	bool      is_change = session->is_durable && !has_same(session, request);
 
-	if (hooks_authorize(&access) == VMQ_DENY)
+	if ((is_denied && !access.is_tolerated) || session_is_revoked(session))
 		return VMQ_REASON_NOT_AUTHORIZED;
-	if (is_new && is_full(session))
+	if ((is_new && is_full(session)) ||
+	    (session_is_frozen(session, request->filter) && (is_change || durable_is_overrun())))
 		return VMQ_REASON_QUOTA_EXCEEDED;
 
 	/* [MQTT-3.3.1-9..11]; a shared subscription gets no retained messages (MQTT 5.0, 4.8.2). */
@@ -254,7 +305,9 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 	bool is_first = session->scans == NULL;
 
 	session_add_filter(session, request);
-	if (is_shared(request->filter))
+	if (is_denied)
+		rights_doubt(session);
+	else if (is_shared(request->filter))
 		group_joined(request->filter);
 	if (needs_scan)
 		session_add_scan(session, request);
@@ -266,6 +319,8 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 	if (is_first)
 		session_find_retained(session);
 	session_write_subscribe(session, request);
+	if (is_change)
+		session->promised = session->unit;
 	return (VmqReason) request->qos;
 }
 
@@ -274,10 +329,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 static void
 leave(Session *session, const char *filter)
 {
-	if (router_remove(core.router, filter, session->addr))
-		hooks_filter_changed(filter);
-	if (is_shared(filter))
-		hooks_group_changed(filter);
+	unroute(session, filter);
 	count_filter(session, filter, -1);
 }
 
@@ -286,8 +338,11 @@ session_unsubscribe(Session *session, const char *filter)
 {
 	if (!has(session, filter))
 		return VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
+	rights_leave(session, filter);
 	leave(session, filter);
 	session_write_unsubscribe(session, filter);
+	if (session->is_durable)
+		session->promised = session->unit;
 	if (is_shared(filter))
 		group_left(filter);
 	if (session->scans != NULL)

@@ -33,6 +33,8 @@ write_state(Session *session, RecordFlags flags)
 	                      .listener = record_string(session->left != NULL ? session->left
 	                                                                      : session->listener),
 	                      .interval_s = session->expiry_s,
+	                      .stamp = session->used,
+	                      .message = session->cleaned,
 	                      .time_ms = session->outlet != NULL ? 0 : session->left_ms});
 }
 
@@ -50,7 +52,7 @@ session_write_will(Session *session)
 
 	if (!is_kept(session))
 		return;
-	if (session->will != NULL) {
+	if (session->will != NULL && (session->late_will == NULL || journal_is_copying())) {
 		const VmqDraft *draft = will_draft(session->will);
 
 		record.topic = draft->topic;

@@ -6,6 +6,7 @@ with "host:port" of each node, and `pids`. Where possible, brokers are configure
 and to have the same number of messages in flight to a client.
 """
 import atexit
+import contextlib
 import functools
 import os
 import re
@@ -16,8 +17,11 @@ import subprocess
 import tempfile
 
 from confine import confine
+from lib import packet
 from lib.cluster import Cluster, free_port
+from lib.control import ask
 from lib.daemon import BUILD, Daemon, die_with_parent
+from lib.pair import Secured
 from lib.secure import Authority
 from lib.wait import wait_until
 
@@ -115,6 +119,29 @@ class Nodes(Broker):
 
     def version(self):
         return our_version(self.workers)
+
+
+class Replicated(Nodes):
+    """Three nodes with failover: a journal and its replica are on the disk before each acknowledgement."""
+
+    def __init__(self, workers=1):
+        super().__init__(3, workers)
+        self.name = "3 nodes, replicas"
+
+    def __enter__(self):
+        self.cluster = Secured(secured=True, n=self.n, settings={"workers": self.workers, "limits": LIMITS})
+        for node in self.cluster.nodes:
+            node.settings["plugins"].insert(0, {"name": "persist", "path": os.path.join(node.dir, "journal")})
+        with contextlib.ExitStack() as stack:
+            nodes = stack.enter_context(self.cluster).nodes
+            wait_until(lambda: not any(line.get("hold_text") for line in ask(nodes[0], "status")), 60, nodes[0].log)
+            stack.pop_all()
+        self.addresses = ["%s:%d" % node.addresses[0] for node in nodes]
+        self.pids = [node.process.pid for node in nodes]
+        return self
+
+    def version(self):
+        return super().version() + "; a secret, and persist with sync: always"
 
 
 class Peer(Broker):
@@ -239,6 +266,56 @@ listen {
         return version_of([self.path, "--version"]) + "; 1 thread, TCP_NODELAY, large queues"
 
 
+class Nats(Broker):
+    """Three nodes of nats-server. JetStream keeps messages with QoS 1 on all three disks."""
+    name = "NATS, 3 nodes"
+    template = """server_name: node{i}
+listen: 127.0.0.1:-1
+jetstream {{ store_dir: "{dir}/store{i}" }}
+cluster {{ name: bench, listen: 127.0.0.1:{route}, routes: [{routes}] }}
+mqtt {{ listen: 127.0.0.1:{port}, max_ack_pending: 512 }}
+"""
+
+    def __init__(self, path):
+        self.path = path
+
+    def __enter__(self):
+        ports = set()
+        while len(ports) < 6:
+            ports.add(free_port(socket.SOCK_STREAM))
+        ports, routes = sorted(ports)[:3], sorted(ports)[3:]
+        self.addresses, self.pids = ["127.0.0.1:%d" % port for port in ports], []
+        with contextlib.ExitStack() as stack:
+            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="nats-"))
+            for i, port in enumerate(ports):
+                conf = os.path.join(folder, "conf%d" % i)
+                with open(conf, "w", encoding="utf-8") as file:
+                    file.write(self.template.format(i=i, dir=folder, port=port, route=routes[i], routes=", ".join(
+                        '"nats://127.0.0.1:%d"' % route for route in routes)))
+                process = stack.enter_context(subprocess.Popen(
+                    [self.path, "-c", conf, "-l", conf + ".log"], preexec_fn=die_with_parent))
+                stack.callback(process.kill)
+                self.pids.append(process.pid)
+            for port in ports:
+                wait_until(functools.partial(self.lets_in, port), 120, "a session at each node of nats-server")
+            self.stack = stack.pop_all()
+        return self
+
+    @staticmethod
+    def lets_in(port):
+        """It refuses clients until JetStream has a leader."""
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), 10) as probe:
+            probe.sendall(packet.connect(4, "probe%d" % port))
+            return probe.recv(4) == b"\x20\2\0\0"
+        return False
+
+    def __exit__(self, *_):
+        self.stack.close()
+
+    def version(self):
+        return version_of([self.path, "--version"]) + "; JetStream with three replicas, which does not wait for fsync"
+
+
 class Floor(Peer):
     """tests/bench/floor.c, which moves the same bytes and does nothing else."""
 
@@ -257,6 +334,12 @@ def find_mosquitto(is_durable=False):
     """An empty list if it is not installed."""
     path = shutil.which("mosquitto", path=os.environ["PATH"] + ":/usr/sbin")
     return [Mosquitto(path, is_durable)] if path else []
+
+
+def find_nats():
+    """An empty list if it is not installed."""
+    path = shutil.which("nats-server", path=os.environ["PATH"] + ":/usr/sbin")
+    return [Nats(path)] if path else []
 
 
 def find_flashmq():

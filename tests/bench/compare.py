@@ -14,7 +14,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from brokers import Durable, Floor, Nodes, Peer, Vibemqd, encryption_of, find_flashmq, find_mosquitto
+from brokers import (Durable, Floor, Nodes, Peer, Replicated, Vibemqd, encryption_of, find_flashmq, find_mosquitto,
+                     find_nats)
 from lib.daemon import BUILD
 from machine import Others
 from perf import instructions
@@ -58,7 +59,8 @@ def read_options():
                                      epilog="\n".join(list_scenarios()) + "\n" + OTHER,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help="one of those below (all)")
-    parser.add_argument("--cluster", action="store_true", help="1, 2 and 3 nodes of vibemqd instead of peers")
+    parser.add_argument("--cluster", action="store_true", help="3 nodes of vibemqd with disks and replicas, 1 to 3"
+                        " without them, and 3 of nats-server")
     parser.add_argument("--durable", action="store_true", help="brokers that keep messages on a disk, and vibemqd"
                         " without one")
     parser.add_argument("--tls", action="store_true", help="run each scenario over TCP, and then over TLS"
@@ -102,7 +104,7 @@ def read_options():
 def choose_brokers(options):
     workers = [int(w) if w.isdigit() else w for w in options.workers.split(",")]
     if options.cluster:
-        return [Nodes(n, workers[0]) for n in (1, 2, 3)]
+        return [Replicated(workers[0]), *(Nodes(n, workers[0]) for n in (1, 2, 3)), *find_nats()]
     if options.durable:
         return [Durable(workers[0]), Vibemqd(workers[0]), *find_mosquitto(is_durable=True)]
     ours = [Vibemqd(w, len(workers) == 1, options.share) for w in workers]

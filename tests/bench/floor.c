@@ -176,7 +176,7 @@ collect(Conn *conn, const uint8_t *packet, size_t size)
 
 /*
  * Of filters with wildcards only those of the scenario "subscriptions" are known (see
- * src/bench/topics.c): x/+/y, +/x/y and x/y/# after a common prefix, with numbers below SIDE. No
+ * src/tools/bench/topics.c): x/+/y, +/x/y and x/y/# after a common prefix, with numbers below SIDE. No
  * two filters of a shape are the same, so that a table has the subscriber of each.
  */
 #define SIDE        512

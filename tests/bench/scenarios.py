@@ -74,7 +74,9 @@ DURABLE = (
 )
 
 # If there are several nodes, subscribers are not on the node of their publishers.
+# Few clients connect at a time, because nats-server takes long for each subscription.
 CLUSTER = (
-    Scenario("r", "QoS 1, 100 pairs, window 16, across nodes", args("pairs -q 1 -w 16"), THROUGHPUT),
-    Scenario("r2", "QoS 1, 100 pairs, 1000 messages/s, across nodes", args("pairs -q 1 -r 10"), LATENCY),
+    Scenario("r", "QoS 1, 100 pairs, window 16, across nodes", args("pairs -q 1 -w 16 --dialing 5"), THROUGHPUT),
+    Scenario("r2", "QoS 1, 100 pairs, 1000 messages/s, across nodes", args("pairs -q 1 -r 10 --dialing 5"),
+             (*LATENCY, CPU)),
 )

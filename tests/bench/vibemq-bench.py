@@ -308,6 +308,11 @@ def handshakes_of_tls_are_counted_and_idle_connections_measured():
 def clients_can_have_a_certificate():
     with with_listener(tls={"require_client_cert": True}) as (daemon, authority):
         authority.certificate("client")
+        for name in ("ca.pem", "client.pem", "client.key"):     # as PowerShell saves them
+            with open(authority.path(name), encoding="ascii") as file:
+                text = file.read()
+            with open(authority.path(name), "w", encoding="utf-16", newline="\r\n") as file:
+                file.write(text)
         options = ("connect", "-C", "3", "--cafile", authority.path("ca.pem"))
         bench(address_of(daemon), *options, "--cert", authority.path("client.pem"), "--key",
               authority.path("client.key"))

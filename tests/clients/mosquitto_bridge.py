@@ -4,6 +4,7 @@
 "Near" is mosquitto with its clients, "far" is vibemqd.
 """
 import contextlib
+import signal
 import socket
 
 from lib import daemon, packet as p
@@ -70,6 +71,25 @@ def play_all(broker, *lines):
 @within(90)
 def messages_of_each_quality_go_both_ways(broker):
     play_all(broker)
+
+
+@test
+@within(180)
+def a_burst_with_qos_2_arrives_whole_with_mqtt_3(broker):
+    """There mosquitto cannot say that it takes only 20 at a time, and discards the others."""
+    payloads = [b"%d" % n for n in range(200)]
+    with bridges(broker, *ONE_WAY_EACH, protocols=("mqttv31", "mqttv311")) as all_of_them:
+        for bridge in all_of_them:
+            near, far = bridge.client("near"), broker.client("far-" + bridge.name, 4)
+            near.subscribed("in/a")
+            bridge.process.send_signal(signal.SIGSTOP)      # so that all wait for it
+            try:
+                for payload in payloads:
+                    far.published(bridge.name + "/in/a", payload, 2)
+            finally:
+                bridge.process.send_signal(signal.SIGCONT)
+            for payload in payloads:
+                near.expect_publish("in/a", payload)
 
 
 @test

@@ -2,8 +2,7 @@
 """mosquitto_files.py - the broker mosquitto and the auth plugin decide the same with the same files
 
 Both get the same password file and the same acl_file. Then clients connect, publish and subscribe in the same way,
-and each broker's decisions are written down. A subscription to a single topic is compared with what mosquitto
-delivers, because mosquitto accepts every subscription.
+and each broker's decisions are written down. Both accept every subscription, so what they deliver is compared.
 """
 import contextlib
 import itertools
@@ -79,23 +78,21 @@ def may_publish(client, topic):
 
 
 def find_readable(client, observer):
-    """The topics that the client may subscribe to, and those of which it gets messages."""
-    client.subscribe(*TOPICS)
-    reasons = receive(client, p.SUBACK)[0].reasons
+    """The topics of which the client gets messages."""
+    client.subscribe("#", "$x/#", *TOPICS[::2])
+    assert set(receive(client, p.SUBACK)[0].reasons) == {0}
     for topic in TOPICS:
         assert may_publish(observer, topic), topic
     client.send(p.PINGREQ_BYTES)
-    received = receive(client, p.PINGRESP)[1]
-    return {topic for topic, reason in zip(TOPICS, reasons) if reason == 0}, received
+    return receive(client, p.PINGRESP)[1]
 
 
-def decide(connect, delivers):
-    """What each client may do. `delivers`: its messages tell what a client may read, not SUBACK."""
+def decide(connect):
+    """What each client may do."""
     decisions = {}
     for client_id, username in CLIENTS:
         client = connect(client_id, username)
-        granted, received = find_readable(client, connect("observer", "observer"))
-        may_read = received if delivers else granted
+        may_read = find_readable(client, connect("observer", "observer"))
         for topic in TOPICS:
             decisions[client_id, username, topic] = (topic in may_read, may_publish(client, topic))
         leave(client)
@@ -112,7 +109,7 @@ class Files:
     def __init__(self, _):
         if not PROGRAM or not PASSWD:
             skip("mosquitto is not installed")
-        self.daemon = Daemon()
+        self.daemon = Daemon({"workers": 1})    # so messages come before the answer to a later ping
         self.passwd, self.acl = (os.path.join(self.daemon.dir, name) for name in ("passwd", "acl"))
 
     def __enter__(self):
@@ -131,10 +128,10 @@ class Files:
         self.daemon.settings["plugins"] = [{"name": "auth", "users": self.passwd, "acl": self.acl,
                                             "allow_anonymous": True}]
         with Mosquitto("allow_anonymous true", "password_file " + self.passwd, "acl_file " + self.acl) as theirs:
-            expected = decide(lambda id, name: theirs.client(id, 5, **credentials(name)), True)
+            expected = decide(lambda id, name: theirs.client(id, 5, **credentials(name)))
         self.daemon.start()
         try:
-            found = decide(lambda id, name: self.daemon.client(id, 5, **credentials(name)), False)
+            found = decide(lambda id, name: self.daemon.client(id, 5, **credentials(name)))
         finally:
             self.daemon.stop()
         differences = ["%s: mosquitto %s, vibemqd %s" % (key, expected[key], found[key])

@@ -26,6 +26,7 @@ def command(broker, program, version, *arguments):
 def publish(broker, version, *arguments, data=b""):
     subprocess.run(command(broker, "mosquitto_pub", version, *arguments), input=data, check=True,
                    timeout=DEADLINE * PATIENCE)
+    broker.await_idle()     # with QoS 0 the program may end before the broker has read its message
 
 
 class Running:

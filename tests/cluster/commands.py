@@ -1,16 +1,25 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """commands.py - commands of operators that all nodes run"""
+import contextlib
+import http.client
+
+from lib.cluster import await_whole
 from lib.control import Operator, ask, vibemqctl, with_control
 from lib.pair import Secured
-from lib.tap import run, test
+from lib.tap import config, run, test, within
+from lib.users import write
 from lib.wait import wait_until
+from lib.web import TOKEN
 
 
-def for_test(_):
+def for_test(one):
     cluster = Secured(secured=True)
     for node in cluster.nodes:
         with_control(node)
+    if one.config.get("has_http"):
+        cluster[1].settings["plugins"].append(
+            {"name": "http", "address": "127.0.0.1:0", "token_file": write(cluster[1], "token", TOKEN)})
     return cluster
 
 
@@ -40,11 +49,41 @@ def a_client_is_kicked_where_it_is(cluster):
 
 
 @test
-def the_status_says_for_which_node_another_one_stands_in(cluster):
+@within(90)
+@config(has_http=True)
+def a_request_that_all_nodes_refuse_is_a_bad_one_over_http_and_in_the_log(cluster):
+    node = cluster.nodes[0]
+
+    def post(command):
+        connection = http.client.HTTPConnection(node.logged(r"http://([\d.]+:\d+)").group(1), timeout=60)
+        with contextlib.closing(connection):
+            connection.request("POST", "/api/" + command, headers={"Authorization": "Bearer " + TOKEN})
+            return connection.getresponse().status
+
+    for command in "kick", "kick?address=x", "clients?queued=x", "find?by=x", "trace", "retained?filter=a/%23/b":
+        assert post(command) == 400, command
+    assert node.logged(r'audit: \S+ at \S+ kick: refused at "node\d": ')
+    cluster[3].freeze()
+    try:
+        watching = Operator(node)
+        watching.send("trace", topic="silent")
+        assert any(line["type"] == "error" for line in ask(node, "kick", client="c"))
+        assert node.logged(r'audit: \S+ kick --client "c": failed in part at "node\d"')
+        assert watching.line()["type"] == "error"       # it is not held back until the end
+        watching.close()
+    finally:
+        cluster[3].thaw()
+
+
+@test
+@within(90)
+def after_a_failover_the_others_answer_and_the_map_names_the_dead_node(cluster):
     nodes = cluster.nodes
     nodes[2].kill()
-    wait_until(lambda: {line["node"]: line.get("state") for line in ask(nodes[0], "status")} == {
-        "node1": "ready", "node2": "ready", "node3": "dead; another node stands in"}, 30, nodes[0].log)
+    await_whole(nodes[:2])
+    lines = ask(nodes[0], "status")
+    assert {line["node"] for line in lines if line["type"] == "status"} == {"node1", "node2"}, lines
+    assert "node3 does not answer" in vibemqctl(nodes[0], "cluster")
 
 
 @test

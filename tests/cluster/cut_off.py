@@ -1,21 +1,23 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""cut_off.py - a node that is cut off from the others, while they go on with its sessions
+"""cut_off.py - a node that is cut off from the others, while its journal fails over
 
 In a network namespace of its own, the system drops what the node sends: it runs as another user.
 """
+import functools
 import os
-import re
+import shutil
 import subprocess
 
 from lib import cluster, dns, packet as p
-from lib.daemon import die_with_parent
-from lib.pair import Secured
+from lib.daemon import BUILD, die_with_parent
+from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
 from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
-SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
 USER = 1001
+TSAN_OPTIONS = os.environ.get("TSAN_OPTIONS", "")
+OPEN_FOLDER = "/var/local"      # every system has it, and the tests need nothing there
 
 
 def is_root():
@@ -28,18 +30,28 @@ def ip(*words):
     subprocess.run(["ip", *words], check=True)
 
 
-def become_user():
+def become_user(user=USER):
     os.setgroups([])
-    os.setresgid(USER, USER, USER)
-    os.setresuid(USER, USER, USER)
+    os.setresgid(user, user, user)
+    os.setresuid(user, user, user)
     die_with_parent()
 
 
-def run_as_user(node):
+def run_as_user(node, user=USER):
     for path in (node.dir, node.options["secret_file"]):
-        os.chown(path, USER, USER)
+        os.chown(path, user, user)
     spawn = node.spawn
-    node.spawn = lambda: spawn(prepare=become_user)
+    node.spawn = lambda: spawn(prepare=functools.partial(become_user, user))
+
+
+def reach_build_tree(node):
+    """A folder above the build tree may be closed to other users. The mount ends with the test's namespace."""
+    if not os.path.samefile(BUILD, OPEN_FOLDER):
+        subprocess.run(["mount", "--bind", BUILD, OPEN_FOLDER], check=True)
+    node.binary, node.plugin_dir = OPEN_FOLDER + "/vibemqd", OPEN_FOLDER + "/.libs"
+    os.chmod(node.dir, 0o755)
+    suppressions = shutil.copy(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "tests", "tsan.supp"), node.dir)
+    os.environ["TSAN_OPTIONS"] = TSAN_OPTIONS + " suppressions=" + suppressions
 
 
 def can_cut_off(node):
@@ -57,13 +69,13 @@ def can_cut_off(node):
 def for_test(one):
     if not dns.is_in_namespace() or not is_root():
         skip("only root can run a node as another user in a network namespace")
-    how = {"takeover_after": "3s", **one.config}
-    nodes = Secured(secured=True, move_sessions=True, copy=True, takeover=True, **how)
-    nodes[1].options["takeover_after"] = "3s"
-    nodes[3].settings["plugins"].append({"name": "persist", "path": os.path.join(nodes[3].dir, "journal")})
+    nodes = Nodes(**{"on_disk": True, "takeover_after": "6s", "first": {"takeover_after": "6s"}, **one.config})
+    reach_build_tree(nodes[1])
     if not can_cut_off(nodes[1]):
         skip("this system cannot drop what another user sends, or that user cannot read the build tree")
     run_as_user(nodes[1])
+    reach_build_tree(nodes[2])
+    run_as_user(nodes[2], USER + 1)
     return nodes
 
 
@@ -77,120 +89,78 @@ def heal():
     ip("rule", "del", "pref", "2")
 
 
-def let_others_go_on(nodes, is_killed):
-    """Node1 has a session, and is cut off. Messages for the session come to the process that stands in for it."""
-    client = nodes[1].client("c", **SESSION)
-    client.subscribed(("a", 2), ("known", 0))
-    client.disconnect()
-    publisher = nodes[2].client("p")
-    cluster.await_interest(publisher, "known")
+def fail_over(nodes, is_killed):
+    """Node1 has a session and is cut off. Its journal fails over, and more messages come for the session."""
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
     cut_off(cluster.address(1))
     if is_killed:
         nodes[1].kill()
-    wait_until(lambda: re.search(r"\[node1\] peer node3 has a copy", nodes[2].log()), 60, nodes[2].log)
-    for i in range(1, 6):
-        assert publisher.published("a", b"%d" % i, 2).reason == 0
+    else:
+        cluster.await_hold(nodes[1], "fenced")
+    cluster.await_map(nodes[2], lambda map: map.is_served_by(nodes.without(nodes[1])))
+    publish(nodes[2], b"2")
 
 
 def take_messages(nodes):
-    """Node1 can reach the others, begins anew, and has what was done for it."""
-    wait_until(lambda: re.search("begins anew(.|\n)*broker: ready", nodes[1].log()), 60, nodes[1].log)
-    nodes[1].await_ready()
-    nodes[1].addresses = nodes[1].addresses[-1:]        # it has a new port
-    client = nodes[1].client("c", session_present=1, **SESSION)
-    for i in range(1, 6):
-        client.expect_publish("a", b"%d" % i, qos=2)
-    for node in nodes.nodes:        # a node that stops would wait for others that stop, too
-        node.kill()
+    cluster.await_whole(nodes.nodes)
+    take(find_session(nodes[1].await_ready(), "c"), b"1", b"2")
 
 
 @test
-@within(120)
-def what_others_have_done_for_it_is_not_lost(nodes):
-    let_others_go_on(nodes, is_killed=False)
-    heal()
+@within(180)
+def it_is_fenced_and_what_others_have_done_for_it_is_not_lost(nodes):
+    try:
+        fail_over(nodes, is_killed=False)
+    finally:
+        heal()
+    take_messages(nodes)
+
+
+@test
+@within(180)
+def it_serves_nobody_if_it_is_started_while_it_is_cut_off(nodes):
+    try:
+        fail_over(nodes, is_killed=True)
+        cluster.await_hold(nodes[1].spawn(), "map")
+        assert not nodes[1].logged("listening on"), nodes[1].log()
+    finally:
+        heal()
     take_messages(nodes)
 
 
 @test
 @within(120)
-@config(takeover_after="1h")        # of the others: it would notice a stand-in
-def a_node_that_hears_the_others_and_is_not_heard_is_cut_off_too(nodes):
+@config(takeover_after="1h")        # of the others
+def a_node_that_hears_the_others_and_is_not_heard_is_fenced_too(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    writer = nodes[1].client("")
     ip("rule", "add", "pref", "1", "uidrange", "%d-%d" % (USER, USER), "blackhole")
     try:
-        wait_until(lambda: nodes[1].logged("this node has been cut off"), 60, nodes[1].log)
+        writer.publish("a", b"1", 2)
+        cluster.await_hold(nodes[1], "fenced")
     finally:
         ip("rule", "del", "pref", "1")
-    for node in nodes.nodes:
-        node.kill()
-
-
-def start_alone(nodes):
-    """Node1 is started while it is still cut off."""
-    let_others_go_on(nodes, is_killed=True)
-    nodes[1].spawn()
-    wait_until(lambda: nodes[1].logged("listening on"), 60, nodes[1].log)
-
-
-def take_all_messages(nodes, publishers):
-    """Messages come all the time while node1 finds the others, and its session gets each that was acknowledged."""
-    heal()
-    n = 6
-    while n < 50 or not re.search("begins anew(.|\n)*broker: ready", nodes[1].log()):
-        publishers[n % len(publishers)].published("a", b"%d" % n, 2)
-        n += 1
-    nodes[1].await_ready()
-    nodes[1].addresses = nodes[1].addresses[-1:]        # it has a new port
-    client, got = nodes[1].client("c", session_present=1, **SESSION), set()
-    while len(got) < n - 1:
-        packet = client.receive()
-        if packet.type == p.PUBLISH:
-            got.add(int(packet.payload))
-        client.ack(p.PUBREC if packet.type == p.PUBLISH else p.PUBCOMP, packet.id)
-    for node in nodes.nodes:
-        node.kill()
+    writer.expect(p.PUBREC, 60, reason=0)
+    take(find_session(nodes[2], "c"), b"1")
 
 
 @test
-@within(120)
-@config(settings={"limits": {"max_queued_messages": 0, "max_queued_bytes": 0}})     # publishers may be fast
-def nor_if_it_was_started_while_it_was_cut_off(nodes):
-    start_alone(nodes)
-    take_all_messages(nodes, [nodes[2].client("p2"), nodes[3].client("p3")])
-
-
-@test
-@within(120)
-@config(settings={"limits": {"max_queued_messages": 0, "max_queued_bytes": 0}})
-def nor_if_the_node_that_has_gone_on_for_it_has_died_since(nodes):
-    start_alone(nodes)
-    publisher = nodes[3].client("p3")
-    nodes[2].kill()
-    take_all_messages(nodes, [publisher])
-
-
-@test
-@within(120)
-@config(settings={"log": {"level": "debug"}})
-def it_does_not_go_on_for_a_node_that_is_back_at_the_others(nodes):
-    client = nodes[3].client("c", **SESSION)
-    client.subscribed(("a", 2), ("known", 0))
-    client.disconnect()
-    cluster.await_interest(nodes[2].client(""), "known")
-    nodes[3].kill()
-    wait_until(lambda: nodes[1].logged("peer node3: dialling .* refused"), 20, nodes[1].log)
-    cut_off(cluster.address(1))
-    nodes[3].start()
-    publisher = nodes[3].client("p")
-    for i in range(1, 6):
-        publisher.published("a", b"%d" % i, 2)
-    wait_until(lambda: nodes[1].logged("node node2 no longer gossips"), 60, nodes[1].log)
-    assert not nodes[1].logged("stands in"), nodes[1].log()
-    heal()
-    cluster.await_mesh(nodes.nodes)
-    client = nodes[3].client("c", session_present=1, **SESSION)
-    for i in range(1, 6):
-        client.expect_publish("a", b"%d" % i, qos=2)
+@within(180)
+def of_two_members_that_do_not_reach_each_other_one_gives_way(nodes):
+    for node in nodes[1], nodes[2]:
+        leave_session(node, node.name, qos=2)
+    publish(nodes[3], b"1")
+    for i, user in ((1, USER + 1), (2, USER)):
+        ip("rule", "add", "pref", str(i), "uidrange", "%d-%d" % (user, user), "to", cluster.address(i), "blackhole")
+    try:
+        wait_until(lambda: any(nodes[i].status().get("hold") == "cut" for i in (1, 2)), 60, nodes[1].log)
+        publish(nodes[3], b"2")
+        for name in ("node1", "node2"):
+            take(find_session(nodes[3], name), b"1", b"2")
+    finally:
+        heal()
+    cluster.await_whole(nodes.nodes)
 
 
 dns.in_namespace()

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """filters.py - what nodes tell each other about the subscriptions of their clients"""
+import os
+
 from interop import wire
 from lib import cluster
+from lib.control import ask
 from lib.fake_peer import CAPS, PUSHED, FakePeer
 from lib.pair import Pair
 from lib.tap import config, figure, run, test, within
@@ -98,13 +101,14 @@ def a_node_with_too_many_filters_is_sent_everything_until_its_next_link(nodes):
     cluster.await_interest(publisher, filters[-1])
     subscriber.taken(filters[-1], b"")
     assert publisher.published("other", b"", 1).reason == 0x10
-    subscriber.subscribed(*["many/%d" % i for i in range(200)], qos=1)
+    many = ["many/%d" % i for i in range(2000)]
+    subscriber.subscribed(*many, qos=1)
     cluster.await_interest(publisher, "other")
     assert nodes[1].logged("peer node2 is sent every message from now on: .*max_filter_bytes"), nodes[1].log()
-    for topic in (filters[0], "many/0", "many/199"):
+    for topic in (filters[0], many[0], many[-1]):
         publisher.published(topic, b"x", 1)
         subscriber.taken(topic, b"x")
-    subscriber.unsubscribed(*["many/%d" % i for i in range(200)])
+    subscriber.unsubscribed(*many)
     nodes[1].stop()
     nodes[1].start()
     cluster.await_mesh(nodes.nodes)
@@ -113,6 +117,55 @@ def a_node_with_too_many_filters_is_sent_everything_until_its_next_link(nodes):
     cluster.await_interest(publisher, filters[0])
     subscriber.taken(filters[0], b"")
     assert publisher.published("other", b"", 1).reason == 0x10
+
+
+def count_filters(node):
+    return sum(line["filters"] for line in ask(node, "peers", node=node.name))
+
+
+@test
+@config(behind_proxy=())
+def filters_of_any_shape_are_counted_and_matched(nodes):
+    """Of most, the other node keeps only hashes. It has no room for so many shapes, or such long filters."""
+    filters = ["devices/%d/commands/#" % i for i in range(300)] + ["shape/" + "+/" * i + "end" for i in range(40)]
+    filters += ["$things/1/+", "long/" + "x" * 2000]
+    publisher, subscriber = nodes[1].client("p"), nodes[2].client("s")
+    subscriber.subscribed(*filters, qos=1)
+    wait_until(lambda: count_filters(nodes[1]) == len(filters), what="all filters")
+    for filter in filters[290:]:
+        topic = filter.replace("+", "a").replace("#", "b/c")
+        assert publisher.published(topic, b"x", 1).reason == 0, topic
+        subscriber.taken(topic, b"x")
+    assert publisher.published("devices/300/commands", b"", 1).reason == 0x10
+    subscriber.unsubscribed(*filters[1:])
+    wait_until(lambda: count_filters(nodes[1]) == 1, what="the end of the filters")
+    assert publisher.published("devices/299/commands/b/c", b"", 1).reason == 0x10
+
+
+@test
+@within(120)
+@config(behind_proxy=(), join_timeout="100ms")
+def after_a_restart_messages_are_kept_for_the_many_filters_of_an_absent_node(nodes):
+    for node in nodes.nodes:
+        node.stop()
+        node.settings["plugins"].insert(0, {"name": "persist", "path": os.path.join(node.dir, "journal")})
+    for node in nodes.nodes:
+        node.start()
+    cluster.await_mesh(nodes.nodes)
+    subscriber = nodes[2].client("s", version=4, clean=False)
+    subscriber.subscribed(*["devices/%d/commands/#" % i for i in range(500)], qos=1)
+    wait_until(lambda: count_filters(nodes[1]) == 500, what="all filters")
+    subscriber.drop()
+    nodes[2].stop()
+    nodes[1].stop()
+    nodes[1].start()
+    cluster.await_settled(nodes[1])
+    publisher = nodes[1].client("p")
+    assert publisher.published("devices/499/telemetry", b"", 1).reason == 0x10
+    assert publisher.published("devices/499/commands/reboot", b"now", 1).reason == 0
+    nodes[2].start()
+    nodes[2].client("s", version=4, clean=False, session_present=1).taken("devices/499/commands/reboot", b"now")
+    wait_until(lambda: publisher.published("devices/500/commands", b"", 1).reason == 0x10, what="the exact filters")
 
 
 run(given=lambda one: Pair(**one.config))

@@ -5,7 +5,7 @@ import contextlib
 import os
 
 from lib import packet as p, tiny
-from lib.cluster import Cluster, await_interest, drain, holder
+from lib.cluster import Cluster, await_interest, drain
 from lib.dead_nodes import crash
 from lib.pair import Secured
 from lib.tap import config, run, test, within
@@ -21,13 +21,13 @@ def nodes_with_a_journal(one):
     cluster = Secured(**{"n": 2, "secured": True, **one.config}) if one.config else Cluster(2)
     journal = os.path.join(cluster[2].dir, "journal")
     cluster[2].settings["plugins"].append(tiny.section("journal", "journal", word=journal))
-    cluster.full = journal + ".full"
+    cluster.full, cluster.stalled = journal + ".full", journal + ".stalled"
     with cluster:
         yield cluster
 
 
-def is_refused(client, topic):
-    id = client.publish(topic, b"local", 1)
+def is_refused(client, topic, payload=b"local"):
+    id = client.publish(topic, payload, 1)
     return client.expect(p.PUBACK, id=id).reason == QUOTA_EXCEEDED
 
 
@@ -53,6 +53,27 @@ def messages_for_a_node_with_a_full_disk_arrive_when_it_has_room(cluster):
 
 
 @test
+def a_message_that_is_too_large_for_a_nearly_full_disk_waits_at_its_node(cluster):
+    small, large = cluster.full.replace(".full", ".small"), bytes(20000)
+    reader = cluster[2].client("reader", **SESSION)
+    for topic in "ab":
+        reader.subscribed(topic, qos=1)
+    reader.disconnect()
+    writer, local = cluster[1].client("writer"), cluster[2].client("local")
+    await_interest(writer, "a", b"first")
+    open(small, "w", encoding="utf-8").close()
+    wait_until(lambda: is_refused(local, "b", large), 10, "a refusal")
+    writer.published("a", large, 1)
+    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
+    os.remove(small)
+    reader = cluster[2].client("reader", session_present=1, **SESSION)
+    while True:
+        packet = reader.acknowledged(reader.expect(p.PUBLISH))
+        if (packet.topic, packet.payload) == ("a", large):
+            break
+
+
+@test
 def messages_for_a_shared_group_wait_too(cluster):
     member = cluster[2].client("member", **SESSION)
     member.subscribed("$share/g/a", qos=1)
@@ -71,7 +92,6 @@ def messages_for_a_shared_group_wait_too(cluster):
 
 def fill_disk(cluster):
     """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
-    wait_until(lambda: holder(cluster[1]), 20, cluster[1].log)
     reader = cluster[2].client("reader", **SESSION)
     reader.subscribed("a", qos=2)
     writer = cluster[1].client("writer")
@@ -138,7 +158,6 @@ def a_client_whose_session_is_there_is_refused_elsewhere_and_loses_nothing(clust
 @within(120)
 @config(claim_timeout="60s", takeover=False)
 def if_it_stops_it_keeps_the_sessions_for_which_messages_wait(cluster):
-    wait_until(lambda: holder(cluster[2]), 20, cluster[2].log)
     fill_disk(cluster)
     cluster[2].stop()
     os.remove(cluster.full)
@@ -175,16 +194,55 @@ def the_other_node_logs_that_too_many_messages_wait(cluster):
 @test
 @within(120)
 @config(n=3, claim_timeout="60s")
-def a_node_that_has_room_goes_on_for_a_dead_one(cluster):
+def the_sessions_of_a_dead_node_go_to_one_that_has_room(cluster):
     cluster[1].client("c", **SESSION).disconnect()
     fill_disk(cluster)
     wait_until(lambda: cluster[3].logged("the disk of peer node2 is full"), 20, cluster[3].log)
     cluster[1].kill()
-    wait_until(lambda: cluster[3].logged("stands in for it"), 20, cluster[3].log)
+    wait_until(lambda: any(line.get("client") == "c" for line in cluster[3].answer("clients")), 60, cluster[3].log)
     cluster[3].client("c", session_present=1, timeout=60, **SESSION)
-    assert not cluster[2].logged("stands in for it"), cluster[2].log()
     crash(cluster[3])
-    cluster[2].kill()
+    crash(cluster[2])
+
+
+# ---- the disk takes no write at all
+
+def stall(cluster):
+    cluster[2].await_idle()
+    probe = cluster[2].client("probe")
+    probe.published("probe", b"all before is safe", 1, retain=True)
+    open(cluster.stalled, "w", encoding="utf-8").close()
+    probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
+    cluster[2].await_idle()
+
+
+def try_to_connect(node, name):
+    client = node.open()
+    client.connect(name, **SESSION)
+    return client.expect(p.CONNACK, 60).reason
+
+
+@test
+@within(120)
+@config(claim_timeout="50s")
+def a_session_stays_on_a_node_that_cannot_write_and_its_client_is_served_there(cluster):
+    cluster[2].client("c", **SESSION).disconnect()
+    stall(cluster)
+    assert try_to_connect(cluster[1], "c") == SERVER_BUSY
+    cluster[2].client("c", session_present=1, **SESSION).disconnect()
+    os.remove(cluster.stalled)
+    wait_until(lambda: try_to_connect(cluster[1], "c") == 0, 60, cluster[2].log)
+
+
+@test
+@within(120)
+@config(n=3, claim_timeout="50s")
+def a_clean_start_that_a_node_cannot_write_does_not_lock_its_client_out(cluster):
+    cluster[2].client("c")
+    stall(cluster)
+    cluster[1].open().connect("c")
+    wait_until(lambda: try_to_connect(cluster[3], "c") == 0, 8, cluster[2].log)
+    os.remove(cluster.stalled)
 
 
 run(given=nodes_with_a_journal)

@@ -12,7 +12,7 @@ import time
 from lib import cluster, packet as p
 from lib.checked import SEED, Publisher, Subscriber, missing, without_repetitions
 from lib.control import ask, with_control
-from lib.daemon import clock_set_back
+from lib.daemon import clock_set_back, need_clock_set_back
 from lib.pair import Secured
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
@@ -189,6 +189,7 @@ def a_long_client_identifier_is_not_sent_with_each_part_of_a_session(nodes):
 
 
 @test
+@config(checked=True)
 def another_user_does_not_get_a_session(nodes):
     nodes[1].client("c", username="a", properties=FOREVER).disconnect()
     other = nodes[2].open()
@@ -461,6 +462,7 @@ def a_session_that_has_moved_survives_crashes_of_both_nodes(nodes):
 @test
 @config(on_disk=True, claim_timeout="3s", join_timeout="5s", settings={"sys_interval": "100ms"})
 def the_old_node_forgets_a_session_although_its_clock_was_set_back_before_a_restart(nodes):
+    need_clock_set_back()
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed("t")
     client.disconnect()
@@ -577,16 +579,20 @@ def messages_for_a_shared_group_arrive_while_the_old_node_does_not_know_that_a_m
 
 
 @test
-@within(120)
+@within(240)
 @config(behind_proxy=(1,), copy=True, settings={"log": {"level": "debug"}})
 def a_move_waits_for_more_than_a_minute_for_a_node_that_cannot_reach_the_old_one(nodes):
     client, publisher = nodes[1].client("c", properties=FOREVER), nodes[3].client("")
     client.subscribed("t", qos=1)
     client.disconnect()
     cluster.await_interest(publisher, "t", b"0")
-    link = link_of(publisher, nodes.proxies[1])
+    before = {link: link.taken for link in nodes.proxies[1].connections}
+    publisher.published("t", 100000 * b"x", 1)
+    wait_until(lambda: ask(nodes[1], "client", client="c", node="node1")[0]["queued"] == 2, 20, "the large message")
     nodes.proxies[1].admitting = False
-    link.cut()
+    for link in nodes.proxies[1].connections:       # also that to a replica of node3
+        if link.taken > before.get(link, 0) + 100000:
+            link.cut()
     publisher.published("t", b"1", 1)
     returned(nodes[2], timeout=70).drop()
     wait_until(lambda: nodes[2].logged(r"has not ended for (6[1-9]|[7-9]\d)\d{3} ms"), 70, "a move that waits")

@@ -7,7 +7,7 @@ import signal
 
 from lib import packet as p
 from lib.cluster import Cluster, await_interest, await_mesh, await_settled, drain, retained
-from lib.daemon import clock_set_back
+from lib.daemon import clock_set_back, need_clock_set_back
 from lib.pair import Pair
 from lib.tap import config, run, test
 from lib.wait import wait_until
@@ -141,6 +141,7 @@ def messages_that_wait_for_a_new_member_survive_a_crash(nodes):
 @config(behind_proxy=(1,))
 def a_message_arrives_once_although_the_clock_was_set_back_before_a_restart(nodes):
     """The other node knows later numbers than the journal of the restarted one."""
+    need_clock_set_back()
     reader = subscribed(nodes[2], "reader", "+")
     publisher = nodes[1].client("p")
     known(publisher, "a")

@@ -32,7 +32,7 @@ class Secured(cluster.Cluster):
     """All its nodes have a secret from the start, unless there are no keys."""
 
     def __init__(self, n=3, keys=(OLD,), **how):
-        super().__init__(n, **how)
+        super().__init__(n, **{"takeover_after": "1h", **how})
         for node in self.nodes if keys else ():
             give(node, *keys)
 
@@ -130,7 +130,7 @@ def a_key_is_replaced_while_messages_are_published(nodes):
     change(nodes, traffic, NEW)
     traffic.check()
     assert_connected(nodes.nodes)
-    stranger = Node(4)
+    stranger = Node(4, copy=False)      # with a map it would wait for its seeds
     give(stranger, OLD)
     with stranger:
         await_refusal(nodes[1], stranger)
@@ -185,7 +185,7 @@ def a_node_without_the_secret_learns_nothing_and_is_not_heard(nodes):
     for i, keys in ((4, ()), (5, (FOREIGN,))):
         # It even knows the name of a node, and all addresses.
         stranger = Node(i, seeds=(1, 2, 3), settings={"log": {"level": "debug"}}, gossip_interval="100ms",
-                        join_timeout="1s")
+                        join_timeout="1s", copy=False)
         if keys:
             give(stranger, *keys)
         with stranger:

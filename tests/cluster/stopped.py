@@ -4,81 +4,90 @@
 import signal
 
 from lib import cluster, packet as p
-from lib.pair import Secured
+from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
+                            with_and_without_disks)
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}, "timeout": 20}
-NOTHING = "nothing is left on this node"
-STANDS_IN = "stands in for it"
 
 
 def for_test(one):
-    return Secured(**{"secured": True, **one.config})
+    """On a busy machine a stop may take long."""
+    return Nodes(**{**one.config, "settings": {"drain_timeout": "100s", **one.config.get("settings", {})}})
 
 
-def await_copies(nodes):
-    for node in nodes.nodes:
-        wait_until(lambda node=node: cluster.holder(node), 20, node.log)
-
-
-@test
-def nobody_goes_on_for_a_node_that_has_left_nothing(nodes):
-    await_copies(nodes)
+@with_and_without_disks
+@within(120)
+def a_stop_leaves_nothing_and_the_node_can_return_and_die(nodes):
     for name in "ab":
-        client = nodes[1].client(name, **SESSION)
-        client.subscribed("t", qos=2)
-        client.disconnect()
-    nodes[1].client("").published("t", b"1", 2)
+        leave_session(nodes[1], name, qos=2)
+    publish(nodes[1], b"1")
     nodes[1].stop()
-    for i, name in ((2, "a"), (3, "b")):
-        nodes[i].client(name, session_present=1, **SESSION).taken("t", b"1", qos=2)
-        nodes[i].client("new at " + nodes[i].name, **SESSION).disconnect()
-    for node in (nodes[2], nodes[3]):
-        wait_until(lambda node=node: node.logged("peer node1 is gone"), 20, node.log)
-        assert not node.logged(STANDS_IN), node.log()
-
-
-@test
-def a_node_that_has_left_nothing_can_return_and_die(nodes):
-    await_copies(nodes)
-    nodes[1].stop()
+    await_no_remains(nodes.without(nodes[1]))
+    assert not nodes.on_disk or not replica_folders(nodes[1])
+    for node, name in ((nodes[2], "a"), (nodes[3], "b")):
+        cluster.await_map(node, lambda map: set(map.members) == {"node2", "node3"})
+        take(find_session(node, name), b"1")
+        assert not node.logged("stands in"), node.log()
     nodes[1].start()
-    await_copies(nodes)
-    client = nodes[1].client("c", **SESSION)
-    client.subscribed("t", qos=1)
-    client.disconnect()
+    cluster.await_whole(nodes.nodes)
+    take(find_session(nodes[1], "a"))
+    publish(nodes[1], b"2")
     nodes[1].kill()
-    nodes[3].client("c", session_present=1, **SESSION)
-    assert nodes[2].logged(STANDS_IN), nodes[2].log()
+    take(find_session(nodes[3], "b"), b"2")
+    find_session(nodes[3], "a").expect_publish("a", b"2", timeout=40)
 
 
 @test
+@within(180)
+@config(on_disk=True)
+def all_nodes_stop_and_start_again_together_or_in_turn(nodes):
+    for node in nodes.nodes:
+        leave_session(node, node.name, qos=2)
+    publish(nodes[1], b"1")
+    cluster.stop_together(*nodes.nodes)
+    cluster.start_together(*nodes.nodes)
+    cluster.await_whole(nodes.nodes)
+    publish(nodes[2], b"2")
+    for node in nodes.nodes:
+        node.stop()
+    cluster.start_together(*nodes.nodes)
+    await_no_remains(nodes.nodes)
+    for node in nodes.nodes:
+        take(find_session(node, node.name), b"1", b"2")
+
+
+@test
+@within(120)
+@config(settings={"drain_timeout": "8s"})
+def nothing_is_lost_if_a_stop_cannot_finish_because_another_node_is_silent(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    nodes[3].freeze()
+    nodes[1].stop()
+    nodes[3].thaw()
+    await_no_remains(nodes.without(nodes[1]))
+    take(find_session(nodes[3], "c"), b"1")
+
+
+@test
+@within(90)
 @config(settings={"limits": {"durable_groups": True}})
-def something_is_left_on_a_node_that_keeps_messages_for_a_group(nodes):
-    await_copies(nodes)
+def the_messages_of_a_group_without_members_move_too(nodes):
     client = nodes[1].client("c", **SESSION)
     client.subscribed("$share/g/t", qos=1)
     client.disconnect()
     nodes[1].client("").published("t", b"1", 1)
     nodes[1].stop()
-    assert not nodes[1].logged(NOTHING), nodes[1].log()
+    cluster.await_whole(nodes.without(nodes[1]))
     member = nodes[3].client("new")
     member.subscribed("$share/g/t", qos=1)
     member.taken("t", b"1", timeout=20)
 
 
 @test
-def something_may_be_left_while_another_node_is_silent(nodes):
-    await_copies(nodes)
-    nodes[3].freeze()
-    nodes[1].stop()
-    assert not nodes[1].logged(NOTHING), nodes[1].log()
-    nodes[3].thaw()
-
-
-@test
-@config(copy=False)
+@within(120)
 def two_nodes_that_stop_at_once_give_their_sessions_to_the_third(nodes):
     names = ["c%d" % i for i in range(100)]
     for i, name in enumerate(names):
@@ -88,10 +97,11 @@ def two_nodes_that_stop_at_once_give_their_sessions_to_the_third(nodes):
     for node in nodes.nodes[:2]:
         node.wait_exit()
     for name in names:
-        nodes[3].client(name, session_present=1, **SESSION).disconnect()
+        find_session(nodes[3], name).disconnect()
 
 
 @test
+@within(90)
 def a_will_is_still_delayed_when_its_node_is_stopped(nodes):
     reader = nodes[3].client("r")
     reader.subscribed("will/+")

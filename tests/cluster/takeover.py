@@ -83,6 +83,7 @@ def after_a_partition_the_later_connection_is_left(nodes):
 
 
 @test
+@config(checked=True)
 def another_user_is_refused_while_a_client_is_connected(nodes):
     client = nodes[1].client("c", username="a")
     other = nodes[2].open()

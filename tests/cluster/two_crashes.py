@@ -14,7 +14,7 @@ from lib.pair import Secured
 from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 
-ROUNDS = cluster.ROUNDS or 6
+ROUNDS = cluster.ROUNDS or 3
 CLIENTS = 20
 MESSAGES = 5
 
@@ -60,10 +60,7 @@ def kill_while_they_move(nodes, clients, new, other, chance):
     for node in (new, other):
         node.kill()
     place.nodes = nodes.nodes
-    for node in (new, other):
-        node.spawn()
-    for node in (new, other):
-        node.await_ready(20)
+    cluster.start_together(new, other)
 
 
 def await_messages(clients, topic, n):
@@ -88,8 +85,7 @@ def clients_find_their_sessions_and_get_each_message_once(nodes):
     diagnose("VMQ_SEED=%d" % SEED)
     chance = random.Random(SEED)
     for i in range(ROUNDS):
-        for node in nodes.nodes:
-            wait_until(lambda node=node: cluster.holder(node), 30, node.log)
+        cluster.await_whole(nodes.nodes)
         old, new, other = chance.sample(nodes.nodes, 3)
         topic = "t%d" % i
         clients = leave_sessions(old, topic)

@@ -17,7 +17,7 @@ EVE = {"username": "eve", "properties": FOREVER}
 
 
 def for_test(one):
-    return Secured(**{"secured": True, "n": 2, **one.config})
+    return Secured(**{"secured": True, "checked": True, "n": 2, **one.config})
 
 
 def ask(node, user, name="c", clean=False):
@@ -89,8 +89,6 @@ def a_session_moves_with_its_user_while_another_one_tries_at_all_nodes(nodes):
 @test
 @config(n=3, takeover=True)
 def another_user_does_not_get_the_client_identifier_because_a_node_is_dead(nodes):
-    for node in nodes.nodes:
-        wait_until(lambda node=node: cluster.holder(node), 20, node.log)
     for name in ("stays", "leaves"):
         nodes[1].client(name, **ALICE)
     nodes[1].kill()
@@ -115,7 +113,8 @@ def messages_of_a_session_do_not_go_to_another_user(nodes):
         client = node.client("c", **user)
         client.subscribed("t", qos=1)
         client.disconnect()
-    nodes[1].client("").published("t", b"for alice", 1)
+        if user is ALICE:       # before gossip can tell node1 that eve has subscribed, too
+            node.client("").published("t", b"for alice", 1)
     for proxy in nodes.proxies.values():
         proxy.open()
     cluster.await_mesh(nodes.nodes)

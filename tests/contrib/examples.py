@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 
 from lib.daemon import BUILD
+from lib.secure import Authority
 from lib.tap import run, skip, test
 
 try:
@@ -21,7 +22,8 @@ CLUSTER = os.path.join(TOP, "contrib", "cluster")
 LABEL = {"app": "vibemq"}
 SECRET = "/run/secrets/vibemq/cluster.secret"
 JOURNAL = "/var/lib/vibemq"     # the default of the plugin persist
-MADE_LATER = {SECRET: "x" * 44, "/etc/vibemq/cluster.secret": "x" * 44, "/etc/vibemq/passwd": ""}
+MADE_LATER = {SECRET: "x" * 44, "/etc/vibemq/cluster.secret": "x" * 44, "/etc/vibemq/passwd": "",
+              "/run/secrets/vibemq/console.token": "x" * 44}
 
 
 def documents(name):
@@ -53,7 +55,7 @@ def host_ports(service):
     ports = set()
     for port in service.get("ports", ()):
         protocol = port.partition("/")[2] or "tcp"
-        first, _, last = port.partition(":")[0].partition("-")
+        first, _, last = port.split(":")[-2].partition("-")
         ports |= {(n, protocol) for n in range(int(first), int(last or first) + 1)}
     return ports
 
@@ -108,12 +110,12 @@ def compose_makes_a_secret_once_that_the_nodes_can_read():
     maker = services["secret"]
     assert os.path.join(maker["working_dir"], "cluster.secret") == SECRET, maker
     for name in ("node1", "node2", "node3"):
-        assert "secret" in services[name]["depends_on"], name
+        assert ("node1" if name == "node2" else "secret") in services[name]["depends_on"], name
         assert "secret:%s:ro" % maker["working_dir"] in services[name]["volumes"], name
     with tempfile.TemporaryDirectory() as folder:
-        command = maker["entrypoint"] + maker["command"]
-        assert run_with_fake_chgrp(folder, command) == b"1883 new\n"
-        assert os.listdir(folder) == ["cluster.secret"]
+        command = maker["entrypoint"] + [maker["command"][0].replace("$$", "$")]
+        assert run_with_fake_chgrp(folder, command) == b"1883 new\n" * 2
+        assert sorted(os.listdir(folder)) == ["cluster.secret", "console.token"]
         path = os.path.join(folder, "cluster.secret")
         with open(path, "rb") as file:
             secret = file.read()
@@ -129,8 +131,12 @@ def no_two_nodes_of_compose_share_a_journal():
     volumes = [volume for service in services.values() for volume in service.get("volumes", ())
                if volume.endswith(JOURNAL)]
     assert volumes == ["journal%d:%s" % (i, JOURNAL) for i in (1, 3)], volumes
-    with open(os.path.join(TOP, "contrib", "docker", "Dockerfile"), encoding="utf-8") as file:
-        assert "VOLUME " + JOURNAL in file.read(), "the replicas of node2 need volumes of their own"
+
+
+@test
+def the_node_that_changes_its_name_has_no_disk_and_stops_first():
+    assert [plugin["name"] for plugin in documents("node2.yaml")[0]["plugins"]] == ["cluster"]
+    assert documents("compose.yaml")[0]["services"]["node2"]["depends_on"].keys() == {"node1", "node3"}
 
 
 @test
@@ -138,7 +144,7 @@ def compose_publishes_no_port_of_the_cluster():
     """Nobody but the nodes needs them, and the ports that Docker publishes bypass the firewall."""
     for name, service in documents("compose.yaml")[0]["services"].items():
         for port in service.get("ports", ()):
-            assert str(port).endswith(":1883"), (name, port)
+            assert port.endswith(":1883") or port.startswith("127.0.0.1:") and port.endswith(":9883"), (name, port)
 
 
 @test
@@ -178,7 +184,13 @@ def container(objects):
 
 @test
 def the_configuration_for_kubernetes_is_accepted():
-    assert_accepted(by_kind()["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"], POD_IP="192.0.2.1")
+    """What a pod would provide is named here. The check connects to no server."""
+    config = yaml.safe_load(by_kind()["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"])
+    with Authority() as authority:
+        config["plugins"][0]["kubernetes"].update(api_server="https://127.0.0.1:1", namespace="test",
+                                                  token_file=SECRET, ca_file=authority.path("ca.pem"))
+        for address in ("192.0.2.1", "2001:db8::1"):
+            assert_accepted(yaml.safe_dump(config), POD_IP=address)
 
 
 @test
@@ -206,13 +218,25 @@ def pods_find_each_other_by_the_headless_service():
 
 
 @test
-def pods_reach_the_process_that_stands_in_for_a_dead_one():
-    """It chooses its ports itself, as takeover_port is not set."""
+def pods_may_reach_the_config_map_with_the_cluster_map():
     objects = by_kind()
     config = yaml.safe_load(objects["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"])
-    assert "takeover_port" not in config["plugins"][0], config
-    rules = objects["NetworkPolicy", "vibemq"]["spec"]["ingress"]
-    assert {"from": [{"podSelector": {"matchLabels": LABEL}}]} in rules, rules
+    name = config["plugins"][0]["kubernetes"]["config_map"]
+    assert objects["Role", "vibemq"]["rules"][1]["resourceNames"] == [name], name
+
+
+@test
+def only_pods_reach_the_ports_for_gossip_and_links_and_nothing_else_is_open():
+    def opened(rule):
+        return {numbers[port["port"], port.get("protocol", "TCP")] for port in rule["ports"]}
+
+    objects = by_kind()
+    numbers = {(port["name"], port.get("protocol", "TCP")): (port["containerPort"], port.get("protocol", "TCP"))
+               for port in container(objects)["ports"]}
+    for_all, for_pods = objects["NetworkPolicy", "vibemq"]["spec"]["ingress"]
+    assert opened(for_all) == {(1883, "TCP")}, for_all
+    assert opened(for_pods) == {(7946, "UDP"), (7947, "TCP")}, for_pods
+    assert for_pods["from"] == [{"podSelector": {"matchLabels": LABEL}}], for_pods
 
 
 @test
@@ -228,7 +252,7 @@ def ports_volumes_and_probes_of_a_pod_exist():
     volumes |= {claim["metadata"]["name"] for claim in spec["volumeClaimTemplates"]}
     mounts = {mount["name"]: mount["mountPath"] for mount in one["volumeMounts"]}
     assert mounts.keys() == volumes
-    assert mounts["secret"] == os.path.dirname(SECRET)
+    assert mounts["secret-vibemq"] == os.path.dirname(SECRET)
     assert mounts["journal"] == JOURNAL
     assert one["readinessProbe"]["exec"] != one["livenessProbe"]["exec"], "the probes must differ"
     with open(os.path.join(TOP, "contrib", "docker", "Dockerfile"), encoding="utf-8") as file:

@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from lib import daemon
+from lib.control import ask, with_control
 from lib.tap import config, run, skip, test
 from lib.wait import wait_until
 
@@ -108,6 +109,19 @@ def given(one):
                       check=False).stderr.find("No such file") >= 0:
         skip("this bash has no /dev/tcp")
     return ProbedDaemon(one.config)
+
+
+@test
+def the_hook_before_a_stop_sends_all_clients_away(broker):
+    broker.stop()
+    with_control(broker).start()
+    clients = [broker.client("c%d" % i) for i in range(3)]
+    environment = dict(os.environ, VIBEMQ_CONTROL=broker.control, VIBEMQ_DRAIN_DELAY="0",
+                       PATH=daemon.BUILD + ":" + os.environ["PATH"])
+    subprocess.run(["bash", os.path.join(os.path.dirname(HEALTH), "drain"), "1"], env=environment, check=True)
+    for client in clients:
+        client.expect_closed(0x8B)
+    assert ask(broker, "status")[0]["state"] == "draining"
 
 
 run(given=given)

@@ -1,73 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """mosquitto2vibemq.py - translates configurations of mosquitto, and lets the daemon check the result"""
-import contextlib
-import importlib.machinery
 import os
 import re
-import shutil
-import subprocess
 import sys
-import tempfile
-import types
 
+from contrib.mosquitto_translation import PROGRAM, TOP, Translation, assert_equal, example_files, write
 from lib.cluster import free_port
-from lib.daemon import BUILD, Daemon
+from lib.daemon import Daemon
 from lib.secure import Authority
 from lib.tap import run, test
 
-TOP = os.environ.get("VMQ_TOP_SRCDIR", os.getcwd())
-PROGRAM = os.path.join(TOP, "contrib/mosquitto2vibemq/mosquitto2vibemq")
-FILES = os.path.join(TOP, "tests/contrib/mosquitto")
-
-NO_LOG = "vibemqd logs to standard error, from where the service manager writes to its journal"
-NO_SUBJECT = "the user name can be the Common Name, with use_identity_as_username, but not the whole subject"
-NO_PLUGIN = "plugins of mosquitto do not work with vibemqd; see vibemq_plugin(3)"
-UNCHECKED = ("%s accepted every user name and password, because it has no password_file; the auth plugin refuses "
-             "users that are not in a password file")
-
-
-class Translation:
-    """The result of translating a file in a folder."""
-
-    def __init__(self, conf, folder):
-        done = subprocess.run([sys.executable, PROGRAM, conf], cwd=folder, text=True, timeout=60,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False)
-        self.status, self.yaml, self.messages = done.returncode, done.stdout, done.stderr.splitlines()
-
-    def check(self, folder):
-        """The daemon accepts the result, with empty password files, no other files, and addresses of this machine."""
-        path = os.path.join(folder, "vibemqd.yaml")
-        write(folder, "passwd", "")
-        text = re.sub(r"(?m)^( +users: ).*", r"\g<1>%s/passwd" % folder, self.yaml)
-        text = re.sub(r"192\.0\.2\.10|\[2001:db8::5\]", "127.0.0.1", re.sub(r"(?m)^ +ca_file: .*\n", "", text))
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-        done = subprocess.run([os.path.join(BUILD, "vibemqd"), "--check-config", "-c", path], text=True, timeout=60,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
-                              env=dict(os.environ, VMQ_PLUGIN_DIR=os.path.join(BUILD, ".libs")))
-        assert done.returncode == 0, done.stdout + self.yaml
-
-
-@contextlib.contextmanager
-def example_files(_):
-    """Gives each test a folder with copies of the example files."""
-    with tempfile.TemporaryDirectory(prefix="vibemq-") as name:
-        shutil.copytree(FILES, name, dirs_exist_ok=True, copy_function=shutil.copyfile)
-        os.chmod(name, 0o755)
-        yield name
-
-
-def write(where, name, text):
-    os.makedirs(os.path.dirname(os.path.join(where, name)), exist_ok=True)
-    with open(os.path.join(where, name), "w", encoding="utf-8") as file:
-        file.write(text)
-
-
-def assert_equal(found, wanted):
-    """Compares two texts without their comments."""
-    found = [l for l in found.splitlines() if not l.lstrip().startswith("#")]
-    wanted = [l for l in wanted.strip("\n").splitlines()]
-    assert found == wanted, "\n".join(["found:"] + found + ["wanted:"] + wanted)
+NO_LOG = "note: vibemqd logs to standard error, from where the service manager writes to its journal"
+PACKETS = "%s: note: as in mosquitto 2.0, max_packet_size is 256 MB; that of 2.1 is 2 MB"
+UNCHECKED = ("%s accepted every user name and password, because it has no password_file; now it accepts only clients "
+             "without a user name")
 
 
 # ---- files
@@ -80,14 +26,13 @@ def a_small_file_is_translated_completely(folder):
 listeners:
   - address: 192.0.2.10:1883
 limits:
-  max_inflight: 20
   max_queued_messages: 500
 sys_interval: 30s
 log:
   level: warn
   connections: false
 """)
-    assert result.messages == [], result.messages
+    assert result.messages == [PACKETS % "home.conf"], result.messages
     assert result.status == 0
 
 
@@ -100,30 +45,17 @@ def the_configuration_of_debian_and_its_include_dir_are_translated(folder):
     result.check(folder)
     assert_equal(result.yaml, """
 listeners:
-  - address: 0.0.0.0:1883
+  - address: "[::]:1883"
 limits:
   max_queued_messages: 0
 plugins:
   - name: persist
 """)
-    assert '# mosquitto listens on IPv4 and IPv6; for both write "[::]:1883"' in result.yaml
     assert result.messages == [
-        "debian.conf:6: pid_file: vibemqd runs in the foreground, so the service manager knows its process",
+        "debian.conf:6: pid_file: note: vibemqd runs in the foreground, so the service manager knows its process",
         "debian.conf:8: persistence: note: mosquittodb2vibemq translates the sessions and messages of mosquitto",
-        "debian.conf:11: log_dest: " + NO_LOG], result.messages
-    assert result.status == 1
-
-
-@test
-def a_comment_says_that_a_listener_for_ipv6_accepts_ipv4_too(folder):
-    write(folder, "m.conf", "listener 1883\nsocket_domain ipv6\nallow_anonymous true\n")
-    result = Translation("m.conf", folder)
-    result.check(folder)
-    assert_equal(result.yaml, """
-listeners:
-  - address: "[::]:1883"
-""")
-    assert "# mosquitto accepts only IPv6 here, but vibemqd accepts IPv4, too" in result.yaml, result.yaml
+        "debian.conf:11: log_dest: " + NO_LOG, PACKETS % "debian.conf"], result.messages
+    assert result.status == 0
 
 
 @test
@@ -134,20 +66,19 @@ def listeners_with_settings_of_their_own_are_translated(folder):
 listeners:
   - address: 127.0.0.1:1883
     max_connections: 0
-  - address: 0.0.0.0:1884
+  - address: "[::]:1884"
+    allow_empty_client_id: false
     max_connections: 1000
     max_qos: 1
     topic_alias_maximum: 50
     mount_point: tenant1/
-    allow_empty_client_id: false
     allow_anonymous: false
   - address: "[2001:db8::5]:1885"
-    mount_point: tenant2/
     assigned_id_prefix: t2-
+    mount_point: tenant2/
     protocol_versions: [3.1.1, 5.0]
     allow_anonymous: false
 limits:
-  max_packet_size: 256KiB
   max_inflight: 65535
   max_inflight_bytes: 1MiB
   max_queued_bytes: 8MiB
@@ -157,21 +88,20 @@ limits:
   queue_qos0: true
   retained_available: true
   check_retain_source: false
+  max_packet_size: 129KiB
 plugins:
   - name: auth
     allow_anonymous: true
     listeners:
-      - address: 0.0.0.0:1884
+      - address: "[::]:1884"
         users: /etc/mosquitto/passwd
         acl: %s/factory.acl
       - address: "[2001:db8::5]:1885"
         users: /etc/mosquitto/passwd
         acl: %s/factory.acl
 """ % (folder, folder))
-    untranslated = [l for l in result.messages if ": note: " not in l]
-    assert untranslated == [
-        "factory.conf:4: message_size_limit: limits.max_packet_size has its value from max_packet_size",
-        "factory.conf:17: listener: " + UNCHECKED % "127.0.0.1:1883"], untranslated
+    assert result.changed() == ["message_size_limit", "max_keepalive", "listener"], result.messages
+    assert "factory.conf:17: listener: " + UNCHECKED % "127.0.0.1:1883" in result.messages
     assert result.status == 1
 
 
@@ -190,13 +120,13 @@ def a_message_says_that_an_acl_file_alone_excludes_clients_with_a_user_name(fold
     write(folder, "m.conf", "acl_file factory.acl\n")
     result = Translation("m.conf", folder)
     result.check(folder)
-    assert "m.conf:1: acl_file: " + UNCHECKED % "127.0.0.1:1883" in result.messages, result.messages
+    assert "m.conf: " + UNCHECKED % "127.0.0.1:1883" in result.messages, result.messages
     assert result.status == 1
 
 
 @test
 def listeners_keep_their_own_password_files_and_acl_files(folder):
-    """What the first two have in common is not repeated. The last one is left out, also in the section auth."""
+    """What the first two have in common is not repeated. The last one is left out."""
     write(folder, "m.conf", "per_listener_settings true\n"
           "listener 1 ::1\npassword_file a\n"
           "listener 2 ::1\npassword_file a\n"
@@ -215,7 +145,7 @@ def listeners_keep_their_own_password_files_and_acl_files(folder):
         users: /a
         acl: /factory.acl
 """)
-    assert '\n      # - address: "[::1]:5"\n' in result.yaml, result.yaml
+    assert '\n  # - address: "[::1]:5"\n' in result.yaml, result.yaml
     assert len([l for l in result.messages if ": note: " not in l]) == 1, result.messages
 
 
@@ -224,45 +154,19 @@ def if_all_listeners_with_files_of_their_own_are_left_out_the_result_is_valid(fo
     write(folder, "m.conf", "per_listener_settings true\nlistener 1 ::1\nlistener 2 ::1\npassword_file a\npsk_hint x\n")
     result = Translation("m.conf", folder)
     result.check(folder)
-    assert result.yaml.endswith("\n      []\n"), result.yaml
+    assert result.yaml.endswith("\n  - name: auth\n"), result.yaml
 
 
 @test
 def a_message_names_each_line_that_cannot_be_translated(folder):
     result = Translation("edge.conf", folder)
     result.check(folder)
-    assert_equal(result.yaml, """
-listeners:
-  - address: 127.0.0.1:1883
-    max_connections: 50
-    allow_anonymous: false
-  - address: 0.0.0.0:9001
-    websocket:
-      path: /mqtt
-    allow_anonymous: false
-plugins:
-  - name: auth
-    users: "/etc/mosquitto/pa$$$$wd"
-  - name: bridge
-    remotes:
-      - name: centre
-        address: mqtts://centre.example.org:8883
-        protocol_version: 3.1.1
-        username: edge
-        ca_file: /etc/mosquitto/ca.crt
-        topics:
-          - {out: "sensors/#", qos: 1}
-""")
-    assert "so this listener is left out:\n  # - address: 0.0.0.0:8883" in result.yaml, result.yaml
-    assert result.messages == [
-        "edge.conf:7: use_username_as_clientid: the client id is always the one that the client gives",
-        'edge.conf:8: log_type: there is no log level for "none"',
-        "edge.conf:9: log_timestamp_format: " + NO_LOG,
-        "edge.conf:15: use_subject_as_username: " + NO_SUBJECT,
-        "edge.conf:26: plugin: " + NO_PLUGIN,
-        "edge.conf:27: plugin_opt_config_file: " + NO_PLUGIN,
-        "edge.conf:28: max_qos: 7 is out of range, which is 0 to 2",
-        "edge.conf:29: mount_pont: unknown option, see mosquitto.conf(5)"], "\n".join(result.messages)
+    assert_equal(result.yaml, "listeners: []\nlog:\n  level: error\nplugins:\n  - name: auth")
+    assert [m.split(": ")[:2] for m in result.messages if ": note: " not in m] == [
+        ["edge.conf:7", "use_username_as_clientid"], ["edge.conf:15", "use_subject_as_username"],
+        ["edge.conf:26", "plugin"], ["edge.conf:28", "max_qos"], ["edge.conf:29", "mount_pont"]], result.messages
+    assert ("edge.conf:29: mount_pont: unknown option, perhaps mount_point; all listeners and bridges are left out"
+            in result.messages)
     assert result.status == 1
 
 
@@ -272,6 +176,8 @@ def bridges_are_translated_with_their_topics(folder):
           "connection a\naddress 192.0.2.1\ntopic # both 2 here/ there/\ntopic \"\" in 0 x/y z/w\ntopic plain\n"
           "bridge_protocol_version mqttv50\ncleansession true\nkeepalive_interval 30\nremote_clientid site1\n"
           "connection b\naddress b.example.org:8883 c.example.org:8883\ntopic #\nbridge_capath /etc/ssl/certs\n"
+          "notifications_local_only true\nbridge_alpn mqtt\nbridge_outgoing_retain false\ntry_private false\n"
+          "bridge_max_packet_size 131072\n"
           "connection c\nbridge_psk 0123\naddress c.example.org\ntopic #\n")
     result = Translation("m.conf", folder)
     result.check(folder)
@@ -279,11 +185,12 @@ def bridges_are_translated_with_their_topics(folder):
   - name: bridge
     remotes:
       - name: a
-        address: mqtt://192.0.2.1
+        address: mqtt://192.0.2.1:1883
         protocol_version: 5.0
         clean_session: true
         keep_alive: 30s
         client_id: site1
+        state_topic: "$$SYS/broker/connection/site1/state"
         topics:
           - {both: "#", qos: 2, prefix: there/, local_prefix: here/}
           - {in: "", qos: 0, prefix: z/w, local_prefix: x/y}
@@ -291,11 +198,14 @@ def bridges_are_translated_with_their_topics(folder):
       - name: b
         address: mqtts://b.example.org:8883
         protocol_version: 3.1.1
+        alpn: mqtt
+        retain: false
+        try_private: false
+        max_packet_size: 128KiB
         topics:
           - {out: "#", qos: 0}
 """)
-    assert [m.split(": ")[1] for m in result.messages if ": note: " not in m] == \
-        ["address", "bridge_capath", "bridge_psk"], result.messages
+    assert result.changed() == ["address", "bridge_psk"], result.messages
 
 
 # ---- TLS, WebSocket and the PROXY protocol
@@ -337,22 +247,24 @@ listeners:
     tls:
       cert: /tls/server.pem
       key: /tls/server.key
-    websocket:
-      path: /mqtt
+    websocket: {}
 """)
-    assert "# vibemqd does not read the cafile here" in result.yaml and result.status == 0, result.messages
+    assert "cafile: note: clients show no certificates" in result.messages[0] and result.status == 0, result.messages
 
 
 @test
 def listeners_with_pre_shared_keys_are_translated(folder):
     write(folder, "keys", "device:0123456789abcdef\n")
-    result = listeners_of(folder, "psk_file keys\nlistener 1 ::1\npsk_hint x\nuse_identity_as_username true\n")
+    result = listeners_of(folder, "psk_file keys\nlistener 1 ::1\npsk_hint x\nuse_identity_as_username true\n"
+                          "ciphers PSK-AES128-CCM8:DEFAULT\nciphers_tls1.3 TLS_AES_128_GCM_SHA256\n")
     assert_equal(result.yaml, """
 listeners:
   - address: "[::1]:1"
     tls:
       psk_file: %s/keys
       identity: cn
+      ciphers: PSK-AES128-CCM8:DEFAULT
+      ciphers_tls13: TLS_AES_128_GCM_SHA256
 """ % folder)
     assert result.status == 0
 
@@ -366,48 +278,22 @@ def listeners_for_browsers_and_proxies_are_translated(folder):
 listeners:
   - address: "[::1]:1"
     websocket:
-      path: /mqtt
       origins: [https://a.example.org, https://b.example.org:8443]
   - address: "[::1]:2"
     proxy_protocol: true
 """)
-    assert "m.conf:6: http_dir: vibemqd has no HTTP server" in result.messages and result.status == 1
+    assert "m.conf:6: http_dir: vibemqd serves no files" in result.messages and result.status == 1
 
 
 @test
 def unix_sockets_are_translated(folder):
-    result = listeners_of(folder, "listener 0 /run/mosquitto/m.sock\nlistener 0 m.sock\n")
+    result = listeners_of(folder, "listener 0 /run/mosquitto/m.sock\nlistener 0 m.sock\nlistener 0\n")
     assert_equal(result.yaml, """
 listeners:
   - address: unix:/run/mosquitto/m.sock
-""")
-    assert "m.conf:3: listener: port 0 needs the path of a Unix socket, which begins with /" in result.messages
-
-
-@test
-def a_listener_that_would_be_less_secure_is_left_out(folder):
-    for conf, why in (("certfile a\n", "TLS needs a certfile and a keyfile"),
-                      ("certfile a\nkeyfile b\ncapath c\nrequire_certificate true\n",
-                       "certificates of clients cannot be checked without a cafile"),
-                      ("psk_hint x\n", "psk_hint is useless without a psk_file"),
-                      ("tls_keyform engine\n", "vibemqd reads private keys from files only"),
-                      ("protocol http_api\n", 'the protocol "http_api" is not supported'),
-                      ("enable_proxy_protocol 2\nrequire_certificate true\n", "TLS needs a certfile and a keyfile")):
-        result = listeners_of(folder, "listener 1 ::1\n" + conf)
-        assert_equal(result.yaml, "listeners:\n  []")
-        assert "# %s, so this listener is left out" % why in result.yaml and result.status == 1, result.yaml
-        assert [l for l in result.messages if l.endswith(": " + why)], result.messages
-
-
-@test
-def options_before_the_first_listener_make_a_listener_at_port_1883(folder):
-    result = listeners_of(folder, "max_connections 5\nlistener 1 ::1\n")
-    assert_equal(result.yaml, """
-listeners:
-  - address: 0.0.0.0:1883
-    max_connections: 5
-  - address: "[::1]:1"
-""")
+  - address: unix:%s/m.sock
+""" % folder)
+    assert "m.conf:4: listener: port 0 needs the path of a Unix socket; the listener is left out" in result.messages
 
 
 # ---- single lines
@@ -420,6 +306,8 @@ def without_a_listener_only_this_machine_can_connect(folder):
     assert_equal(result.yaml, """
 listeners:
   - address: 127.0.0.1:1883
+    topic_alias_maximum: 3
+  - address: "[::1]:1883"
     topic_alias_maximum: 3
 """)
     assert result.status == 0
@@ -439,13 +327,6 @@ def the_default_of_allow_anonymous_is_that_of_mosquitto_2(folder):
 
 
 @test
-def a_mount_point_without_a_slash_at_its_end_is_not_translated(folder):
-    write(folder, "m.conf", "listener 1 ::1\nallow_anonymous true\nmount_point a\n")
-    result = Translation("m.conf", folder)
-    assert result.messages == ['m.conf:3: mount_point: "a": a mount point must end with a slash'] and result.status == 1
-
-
-@test
 def values_are_converted_without_a_change_of_meaning(folder):
     write(folder, "m.conf", "max_packet_size 0\npersistent_client_expiration 36h\nmax_keepalive 0\nlog_type all\n"
           "allow_anonymous true\nlistener 1 ::1\nauto_id_prefix a b\n")
@@ -456,7 +337,6 @@ listeners:
   - address: "[::1]:1"
     assigned_id_prefix: "a b"
 limits:
-  max_packet_size: 256MiB
   session_expiry_max: 36h
   keep_alive_max: 0s
 log:
@@ -474,19 +354,15 @@ def a_missing_file_is_an_error(folder):
 
 @test
 def the_table_in_the_manual_lists_all_translated_options_and_no_unknown_ones(_):
-    loader = importlib.machinery.SourceFileLoader("mosquitto2vibemq", PROGRAM)
-    module = types.ModuleType(loader.name)
-    loader.exec_module(module)
-    with open(os.path.join(TOP, "man/vibemqd.yaml.5"), encoding="utf-8") as file:
-        manual = file.read().partition(".Sh FOR USERS OF MOSQUITTO")[2].partition(".Sh FILES")[0]
-    rows = set(re.findall(r"^\.It Cm (\S+) Ta ", manual, re.M))
-    special = {m[3:] for m in vars(module.Conversion) if m.startswith("on_")}
-    translated = special | set(module.LIMITS) | set(module.LISTENER) | set(module.TLS) | set(module.SECURITY) | \
-        set(module.BRIDGE)
-    refused = set(module.UNSUPPORTED) | set(module.FIXED) | set(module.REQUIRED) | set(module.IGNORED) | \
-        set(module.NOT_OF_BRIDGES)
-    assert translated <= rows, translated - rows
-    unknown = {r for r in rows if not r.endswith("*")} - translated - refused - {"include_dir"}
+    sys.path.insert(0, os.path.dirname(PROGRAM))
+    from translator import bridges, broker, conversion, listeners
+    with open(os.path.join(TOP, "docs/from-mosquitto.md"), encoding="utf-8") as file:
+        table = file.read().partition("## Options")[2].partition("\n## ")[0]
+    theirs = re.sub(r"^\|[^|]*\||→ `[^`]*`", "", table, flags=re.M)       # without the first column, and our names
+    rows = set(re.findall(r"`([^`]+)`", theirs))
+    others = {*broker.HARMLESS, *broker.ALWAYS_OFF, *listeners.IMPOSSIBLE, *bridges.HARMLESS, *bridges.IMPOSSIBLE}
+    assert conversion.OPTIONS - others <= rows, conversion.OPTIONS - others - rows
+    unknown = rows - conversion.OPTIONS
     assert not unknown, unknown
 
 

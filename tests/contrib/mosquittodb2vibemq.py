@@ -155,6 +155,22 @@ def sessions_belong_to_the_listener_with_the_mount_point_of_their_subscriptions(
 
 
 @test
+def messages_that_are_left_out_are_reported(broker):
+    """mosquitto stores the session of a bridge with an interval of 0."""
+    client = broker.client("local.bridge", 4, clean=False)
+    client.subscribed("a", qos=1)
+    client.disconnect()
+    broker.client("writer", 4).published("a", b"x", 1)
+    broker.stop()
+    with open(broker.path("mosquitto.db"), "r+b") as file:
+        file.seek(file.read().index(b"local.bridge") - 16)
+        file.write(bytes(4))
+    done = subprocess.run([sys.executable, PROGRAM, broker.path("mosquitto.db")], capture_output=True, text=True,
+                          check=True)
+    assert '1 messages for "local.bridge" are left out' in done.stderr and "local.bridge" not in done.stdout, done
+
+
+@test
 def a_file_that_cannot_be_read_is_refused(broker):
     write(broker)
     broker.stop()

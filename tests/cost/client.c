@@ -34,9 +34,23 @@ listener_options(const Listener *given)
 }
 
 bool
+listener_has_key(const Listener *given, const TlsKey *key)
+{
+	(void) given, (void) key;
+	return false;
+}
+
+bool
 listener_has_proxy(const Listener *given)
 {
 	(void) given;
+	return false;
+}
+
+bool
+listener_trusts_forwarder(const Listener *given, const char *address)
+{
+	(void) given, (void) address;
 	return false;
 }
 

@@ -33,7 +33,8 @@
 
 #define FACTOR 4
 
-static const Cost *const tables[] = {cost_filters, cost_gossip, cost_messages, cost_sessions};
+static const Cost *const tables[] = {cost_filters, cost_gossip, cost_journal, cost_messages,
+                                     cost_sessions};
 
 /* ---- counting ---- */
 

@@ -27,7 +27,7 @@ typedef struct {
 	CostScope   scope;
 } Cost;
 
-extern const Cost cost_filters[], cost_gossip[], cost_messages[], cost_sessions[];
+extern const Cost cost_filters[], cost_gossip[], cost_journal[], cost_messages[], cost_sessions[];
 
 void cost_start(void);
 void cost_stop(void);

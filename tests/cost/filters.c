@@ -5,6 +5,8 @@
 #include "core/core.h"
 #include "journal/image.h"
 
+#include <vibemq/sink.h>
+
 /* ---- clients and their filters ---- */
 
 static const Login login = {.client_id = "client"}, other_login = {.client_id = "other"};
@@ -265,7 +267,38 @@ read_subscriptions(unsigned n)
 	image_free(image);
 }
 
+/* ---- filters of another node ---- */
+
+static void
+tell_list(VmqAddr peer, const GPtrArray *filters)
+{
+	vmq_bulk_begin_list(peer);
+	for (guint i = 0; i < filters->len; i++)
+		g_assert_true(vmq_bulk_subscribe(peer, filters->pdata[i]));
+	vmq_bulk_end_list(peer);
+}
+
+static void
+link_again(unsigned n)
+{
+	static const VmqSinkOps ops = {0};
+	g_autoptr(GPtrArray) old = cost_names("old/", n, "/commands/#");
+	g_autoptr(GPtrArray) new = cost_names("new/", n, "/commands/#");
+	VmqAddr peer = vmq_sink_open(&ops, NULL);
+
+	cost_start();
+	tell_list(peer, old);
+	tell_list(peer, new);
+	g_assert_cmpuint(vmq_bulk_count(peer), ==, n);
+	for (guint i = 0; i < new->len; i++)
+		vmq_bulk_unsubscribe(peer, new->pdata[i]);
+	cost_stop();
+	vmq_sink_close(peer);
+}
+
 const Cost cost_filters[] = {
+	{"peer-filters", 1000, link_again,
+         "another node tells n filters, replaces them over a new link, and removes them"},
 	{"subscribe", 1000, subscribe_many, "n filters for a client that has n others"},
 	{"subscribe-turn", 4000, subscribe_many, "the same", COST_TURN},
 	{"subscribe-again", 1000, subscribe_again,

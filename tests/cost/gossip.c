@@ -2,7 +2,7 @@
 /* gossip.c - the cost of gossip datagrams, from nodes of the cluster and from others */
 #include "cost/cost.h"
 
-#include "cover.h"
+#include "relay/cover.h"
 #include "gossip_setup.h"
 
 #define SECOND 1000

@@ -9,6 +9,7 @@ tests_cost_cost_SOURCES += tests/cost/cost.c
 tests_cost_cost_SOURCES += tests/cost/cost.h
 tests_cost_cost_SOURCES += tests/cost/filters.c
 tests_cost_cost_SOURCES += tests/cost/gossip.c
+tests_cost_cost_SOURCES += tests/cost/journal.c
 tests_cost_cost_SOURCES += tests/cost/messages.c
 tests_cost_cost_SOURCES += tests/cost/sessions.c
 tests_cost_cost_SOURCES += tests/unit/gossip_setup.h

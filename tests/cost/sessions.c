@@ -3,6 +3,8 @@
 #include "cost/cost.h"
 
 #include "core/core.h"
+#include "core/registry.h"
+#include "net/bans.h"
 #include "route/router.h"
 
 static const Login login = {.client_id = "client", .persists = true};
@@ -49,6 +51,30 @@ connect_equal_hashes(unsigned n)
 	cost_start();
 	for (unsigned i = 0; i < n; i++) {
 		client_login(&client, &(Login){.client_id = ids->pdata[i], .persists = true});
+		client_close(&client);
+	}
+	cost_stop();
+}
+
+/* The plugin auth finds the user of each client in the same way. */
+static void
+connect_among_users(unsigned n)
+{
+	Client client;
+	g_autoptr(GPtrArray) users = cost_equal_hashes("user/", n);
+
+	bans_start();
+	registry_open();
+	for (unsigned i = 0; i < n; i++)
+		if (!vmq_registry_add(users->pdata[i], "", 0, NULL) ||
+		    !bans_add(&(Ban){.kind = BAN_CLIENT, .name = users->pdata[i]}, NULL))
+			g_assert_not_reached();
+	client_login(&client, &login_once);
+	client_close(&client);
+	cost_start();
+	for (unsigned i = 0; i < n; i += 16) {
+		g_assert(vmq_registry_find("", users->pdata[i]) != NULL);
+		client_login(&client, &login_once);
 		client_close(&client);
 	}
 	cost_stop();
@@ -168,6 +194,8 @@ const Cost cost_sessions[] = {
          "CONNECT with n user properties and a will with n"},
 	{"connect-equal", 512, connect_equal_hashes,
          "n clients with ids that have the same g_str_hash()"},
+	{"connect-users", 1024, connect_among_users,
+         "n / 16 logins among n users and n bans with the same g_str_hash()"},
 	{"return-filters", 1000, return_to_filters, "a client with n filters reconnects"},
 	{"return-groups", 1000, return_to_groups,
          "a client with n shared groups on one filter reconnects"},

@@ -17,10 +17,8 @@ import glob
 import os
 import re
 import subprocess
-import sys
 import tempfile
 from collections import defaultdict, namedtuple
-from concurrent.futures import ThreadPoolExecutor
 
 from lib.tap import diagnose, run, skip, test, within
 
@@ -28,8 +26,6 @@ COST = os.path.join(os.environ["VMQ_TOP_BUILDDIR"], "tests", "cost", "cost")
 MAX_RATIO = 5.0     # of the instructions with 4 n to those with n
 
 Operation = namedtuple("Operation", "name n scope description")
-
-pool = ThreadPoolExecutor(os.cpu_count())
 
 
 def read_operations():
@@ -74,10 +70,10 @@ def cannot_count():
     return None
 
 
-def judge(operation, counts):
+def judge(operation):
     if cannot_count():
         skip(cannot_count())
-    few, many = counts.result()
+    few, many = count(operation)
     diagnose("%-20s %5d %14s %14s %6.1f  %s%s" % (
         operation.name, operation.n, "{:,}".format(few), "{:,}".format(many), many / few, operation.description,
         "; the longest turn" if operation.scope == "turn" else ""))
@@ -86,12 +82,8 @@ def judge(operation, counts):
 
 def main():
     diagnose("%-20s %5s %14s %14s %6s" % ("operation", "n", "with n", "with 4 n", "ratio"))
-    parts = sys.argv[1:]
     for operation in read_operations():
-        if parts and not any(part in operation.name for part in parts):
-            continue        # run() would skip it, too, but counting begins here
-        counts = None if cannot_count() else pool.submit(count, operation)
-        one = functools.partial(judge, operation, counts)
+        one = functools.partial(judge, operation)
         one.__name__ = "%s grows linearly" % operation.name
         test(within(600)(one))
     run()

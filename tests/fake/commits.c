@@ -30,6 +30,18 @@ commit_append(Buf *unit)
 	*unit = (Buf){0};
 }
 
+/* The test decides when units are written. */
+void
+commit_append_lazily(Buf *unit)
+{
+	commit_append(unit);
+}
+
+void
+commit_hurry(void)
+{
+}
+
 const GArray *
 fake_commits_pending(void)
 {
@@ -132,4 +144,10 @@ commit_set_copied(uint64_t end)
 void
 commit_wake(void)
 {
+}
+
+void
+commit_skip_disk(void)
+{
+	g_assert_not_reached(); /* answers wait for this disk */
 }

@@ -15,9 +15,23 @@ listener_options(const Listener *listener)
 }
 
 bool
+listener_has_key(const Listener *listener, const TlsKey *key)
+{
+	(void) listener, (void) key;
+	return false;
+}
+
+bool
 listener_has_proxy(const Listener *listener)
 {
 	(void) listener;
+	return false;
+}
+
+bool
+listener_trusts_forwarder(const Listener *listener, const char *address)
+{
+	(void) listener, (void) address;
 	return false;
 }
 

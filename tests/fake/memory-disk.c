@@ -9,7 +9,7 @@ typedef struct {
 	GRand     *random;
 	GPtrArray *files; /* of DiskFile */
 	uint64_t   n_free;
-	FakeCalls  failing;
+	FakeCalls  failing, lacking_space;
 	unsigned   n_until_failure;
 	unsigned   n_until_full; /* 0: never */
 	bool       has_failed;
@@ -56,6 +56,8 @@ works(FakeDisk *fake, FakeCalls call, GError **error)
 		fake->n_free = 0;
 	if (!fake->has_failed && (fake->failing & call) != 0 && fake->n_until_failure-- == 0)
 		fake->has_failed = true;
+	if (fake->lacking_space & call)
+		return fail(error, G_FILE_ERROR_NOSPC);
 	return !fake->has_failed || fail(error, G_FILE_ERROR_IO);
 }
 
@@ -117,6 +119,17 @@ static void
 copy_sector(GByteArray *to, const GByteArray *from, unsigned sector, unsigned size)
 {
 	memcpy(to->data + sector * SECTOR_BYTES, from->data + sector * SECTOR_BYTES, size);
+}
+
+/* The first dirty sector from this one on, or the number of all. */
+static unsigned
+find_dirty(const DiskFile *file, unsigned from)
+{
+	const GByteArray *map = file->is_dirty;
+	const uint8_t    *at =
+		from < map->len ? memchr(map->data + from, true, map->len - from) : NULL;
+
+	return at != NULL ? (unsigned) (at - map->data) : map->len;
 }
 
 /* ---- the functions of a disk ---- */
@@ -223,8 +236,9 @@ on_sync(DiskFile *file, GError **error)
 	FakeDisk *fake = file->fake;
 	bool      is_off = fake->has_failed, is_safe = works(fake, FAKE_SYNC, error);
 
-	for (unsigned i = 0; i < file->is_dirty->len && !is_off; i++) {
-		if (file->is_dirty->data[i] && (is_safe || chance(fake, 2)))
+	for (unsigned i = find_dirty(file, 0); i < file->is_dirty->len && !is_off;
+	     i = find_dirty(file, i)) {
+		if (is_safe || chance(fake, 2))
 			copy_sector(file->content, file->cache, i, get_sector_size(file, i));
 		file->is_dirty->data[i] = false;
 	}
@@ -320,6 +334,12 @@ void
 fake_disk_fill_at(Disk *disk, unsigned number)
 {
 	((FakeDisk *) disk)->n_until_full = number + 1;
+}
+
+void
+fake_disk_lack_space(Disk *disk, FakeCalls calls)
+{
+	((FakeDisk *) disk)->lacking_space = calls;
 }
 
 void

@@ -33,6 +33,9 @@ void fake_disk_restart(Disk *disk, bool is_power_cut);
 /* Before the call with this number, another program takes all free space. */
 void fake_disk_fill_at(Disk *disk, unsigned number);
 
+/* These calls fail with G_FILE_ERROR_NOSPC, as on a full disk that copies on write. 0: none. */
+void fake_disk_lack_space(Disk *disk, FakeCalls calls);
+
 /* No more than this can be written to files behind their ends. */
 void fake_disk_set_free_bytes(Disk *disk, uint64_t n);
 

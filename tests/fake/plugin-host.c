@@ -133,6 +133,8 @@ write_line(VmqLogLevel level, const char *area, const char *format, va_list args
 {
 	static const char *const names[] = {"error", "warn", "info", "debug"};
 
+	if (fake_host.log == NULL)
+		fake_host.log = g_string_new(NULL);
 	g_string_append_printf(fake_host.log, "%s %s: ", names[level], area);
 	g_string_append_vprintf(fake_host.log, format, args);
 	g_string_append_c(fake_host.log, '\n');

@@ -5,8 +5,8 @@
  * An input is a datagram. It is opened as it is, and with the beginning of a true envelope, so that
  * the decryption is reached. One receiver knows the sender of that envelope, and the other does not.
  */
-#include "datagram.h"
-#include "envelope.h"
+#include "gossip/datagram.h"
+#include "gossip/envelope.h"
 
 /* So much of the true envelope is used: nothing, up to the key's name, or what is not encrypted. */
 static const size_t true_sizes[] = {0, 3 + SECRET_ID_BYTES,

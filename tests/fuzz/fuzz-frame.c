@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz-frame.c - decodes a stream of frames from a peer */
-#include "frame.h"
+#include "link/frame.h"
 
 #include <glib.h>
 
@@ -50,6 +50,23 @@ write_publish(const Frame *frame)
 }
 
 static void
+write_for_map(const Frame *frame)
+{
+	g_autoptr(GByteArray) out = g_byte_array_new();
+	Frame       again;
+	const char *why;
+
+	if (frame->type == FRAME_AGENT)
+		frame_put_agent(out, frame->payload);
+	else
+		frame_put_version(out, frame->number);
+	g_assert(frame_decode((VmqBytes){out->data + FRAME_HEAD_BYTES, out->len - FRAME_HEAD_BYTES},
+	                      &again, &why));
+	g_assert(again.type == frame->type && again.number == frame->number &&
+	         again.payload.size == frame->payload.size);
+}
+
+static void
 read_frame(VmqBytes body)
 {
 	Frame       frame;
@@ -67,6 +84,8 @@ read_frame(VmqBytes body)
 		g_assert(group.name.size <= body.size);
 	if (frame.type == FRAME_PUBLISH)
 		write_publish(&frame);
+	if (frame.type == FRAME_AGENT || frame.type == FRAME_VERSION)
+		write_for_map(&frame);
 }
 
 int

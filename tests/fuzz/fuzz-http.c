@@ -5,6 +5,8 @@
  * The input is read anew after each piece of it, as a request may arrive in pieces of any length.
  * Once there is a result, further pieces must not change it.
  */
+#include "net/forwarded.h"
+
 #include <vibemq/http.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -39,6 +41,20 @@ check_fields(const VmqHttpRequest *request)
 	}
 }
 
+/* Whatever proxies say, the address of the client is one that limits can count. */
+static void
+check_forwarded(const VmqHttpRequest *request)
+{
+	static const char *const texts[] = {"0.0.0.0/1", "::/1", NULL};
+	Networks                *trusted = networks_new(texts, NULL);
+	char                     address[ADDRESS_TEXT_BYTES] = "127.0.0.1:1";
+	Address                  parsed;
+
+	forwarded_find_client(request, trusted, address);
+	g_assert(address_parse(address, &parsed, NULL));
+	networks_unref(trusted);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -46,12 +62,16 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size_t         head = 0, final_head = 0;
 	VmqHttpResult  final = vmq_http_parse((VmqBytes){data, size}, &request, &final_head);
 	bool           is_decided = false;
+	VmqBytes       host;
 
 	if (final == VMQ_HTTP_COMPLETE) {
 		g_assert(final_head <= MIN(size, VMQ_HTTP_HEAD_MAX));
 		check_inside(request.method, (VmqBytes){data, final_head});
 		check_inside(request.target, (VmqBytes){data, final_head});
 		check_fields(&request);
+		check_forwarded(&request);
+		if (vmq_http_get_host(&request, &host))
+			check_inside(host, (VmqBytes){data, final_head});
 		vmq_http_has_token(&request, "Connection", "Upgrade");
 	}
 	for (size_t n = 0; n < size; n += data[n] % 32 + 1U) {

@@ -2,7 +2,7 @@
 /*
  * fuzz-jwt.c - arbitrary tokens, and arbitrary claims
  *
- * The input is tried as a password, and as the claims of a token whose signature was right.
+ * The input is tried as a password, as the claims of a token whose signature was right, and as a set of keys.
  */
 #include "claims.h"
 #include "jwt.h"
@@ -15,13 +15,12 @@ static void
 try_token(VmqBytes token)
 {
 	g_autoptr(Keys) keys = keys_new();
-	const char *why = NULL;
-	int64_t     expires_s;
-	bool        is_token = jwt_is_token(token);
-	g_autoptr(JsonObject) claims = jwt_verify(keys, token, 0, &expires_s, &why);
+	JwtResult result;
+	bool      is_token = jwt_is_token(token);
+	g_autoptr(JsonObject) claims = jwt_verify(keys, token, 0, &result);
 
-	g_assert(claims == NULL && why != NULL);
-	g_assert(is_token || strstr(why, "signed JSON Web Token") != NULL ||
+	g_assert(claims == NULL && result.why != NULL);
+	g_assert(is_token || strstr(result.why, "signed JSON Web Token") != NULL ||
 	         token.size > JWT_MAX_BYTES);
 }
 
@@ -41,6 +40,16 @@ try_claims(VmqBytes text)
 	}
 }
 
+static void
+try_keys(VmqBytes text)
+{
+	g_autoptr(Keys) keys = keys_new();
+	g_autoptr(GError) error = NULL;
+	bool is_set = keys_add_public_set(keys, text, "set", &error);
+
+	g_assert(is_set == (error == NULL));
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -48,5 +57,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	try_token(input);
 	try_claims(input);
+	try_keys(input);
 	return 0;
 }

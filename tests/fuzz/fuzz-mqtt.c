@@ -29,6 +29,7 @@ decode(const Talk *talk, VmqBytes in, MqttPacket *packet, size_t *used)
 			: mqtt_decode(in, talk->protocol, 0, packet, used, &reason);
 
 	g_assert(status != MQTT_BAD || vmq_reason_is_failure(reason));
+	g_assert(status != MQTT_BAD || (*packet->fault.part != 0 && *packet->fault.problem != 0));
 	return status;
 }
 

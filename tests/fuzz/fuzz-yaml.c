@@ -2,7 +2,7 @@
 /* fuzz-yaml.c - reads any text as YAML, and checks it as a configuration of the broker */
 #include "conf/conf.h"
 #include "conf/yaml.h"
-#include "settings.h"
+#include "daemon/settings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

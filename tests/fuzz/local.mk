@@ -14,16 +14,25 @@ EXTRA_DIST += tests/fuzz/replay.c
 # unpacks them into the folder corpus of the build tree.
 FUZZ_CORPORA = \
 	tests/fuzz/corpus/acl.tar.xz \
+	tests/fuzz/corpus/catalog.tar.xz \
+	tests/fuzz/corpus/backup.tar.xz \
 	tests/fuzz/corpus/envelope.tar.xz \
+	tests/fuzz/corpus/form.tar.xz \
 	tests/fuzz/corpus/frame.tar.xz \
 	tests/fuzz/corpus/gossip.tar.xz \
 	tests/fuzz/corpus/http.tar.xz \
 	tests/fuzz/corpus/jwt.tar.xz \
+	tests/fuzz/corpus/line.tar.xz \
+	tests/fuzz/corpus/map.tar.xz \
 	tests/fuzz/corpus/mqtt.tar.xz \
 	tests/fuzz/corpus/passwd.tar.xz \
 	tests/fuzz/corpus/proxy.tar.xz \
+	tests/fuzz/corpus/record.tar.xz \
 	tests/fuzz/corpus/scram.tar.xz \
+	tests/fuzz/corpus/text.tar.xz \
+	tests/fuzz/corpus/toml.tar.xz \
 	tests/fuzz/corpus/topic.tar.xz \
+	tests/fuzz/corpus/verdict.tar.xz \
 	tests/fuzz/corpus/wal.tar.xz \
 	tests/fuzz/corpus/websocket.tar.xz \
 	tests/fuzz/corpus/yaml.tar.xz

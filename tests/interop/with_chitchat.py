@@ -305,4 +305,5 @@ for one in (all_versions_of_chitchat_form_one_cluster, a_node_with_protocol_vers
 missing = None if "--list" in sys.argv else prepare()
 if missing:
     diagnose("SKIPPED: " + missing)
-run(given=Meeting)
+if "--build" not in sys.argv:
+    run(given=Meeting)

@@ -6,16 +6,18 @@ the same two ports, which were free on all addresses when the test began.
 
 With VIBEMQD_SECRET=FILE in the environment all nodes have that secret. Tests that forge links or gossip then fail.
 
-This module reads "cluster: peer NAME up" and "cluster: peer NAME down" in the log.
+Each node has a control socket, at which this module asks for its peers and for the cluster map.
 """
 import contextlib
 import os
 import random
 import re
+import signal
 import socket
 
-from lib import packet as p
-from lib.daemon import Daemon
+from lib import packet as p, tap
+from lib.control import ask, with_control
+from lib.daemon import TROUBLE, Daemon
 from lib.wait import wait_until
 
 ROUNDS = int(os.environ.get("VMQ_ROUNDS", "0"))     # how often tests repeat something; 0: as they choose
@@ -62,17 +64,101 @@ class Node(Daemon):
             self.options["secret_file"] = os.environ["VIBEMQD_SECRET"]
         self.options.update(options)
         super().__init__(dict({"plugins": [self.options]}, **(settings or {})), "node%d" % i)
+        with_control(self)
 
     def move(self, i):
         """Changes its address from the next start on."""
         self.options.update(gossip_addr=gossip_address(i), peer_addr=peer_address(i))
 
+    def has_map(self):
+        options = self.options
+        return ("secret_file" in options and options.get("secret_mode", "enforce") == "enforce"
+                and options.get("copy", True) and options.get("move_sessions", True))
+
+    def await_ready(self, timeout=30):
+        return super().await_ready(timeout)
+
+    def find_addresses(self):
+        """A node that was taken for dead starts its program again, so the last addresses in its log count."""
+        return re.findall(r"listening on (127\.[\d.]+):(\d+)", self.log())[-len(self.settings["listeners"]):]
+
+    def is_ready(self):
+        """With a map it says what it waits for before it has a journal, and listeners."""
+        return super().is_ready() and (not self.has_map() or self.logged("(?s)listening on.*broker: (ready|waiting)"))
+
+    def wait_exit(self, timeout=60):
+        return super().wait_exit(timeout)
+
+    def check_log(self):
+        """Also that of its earlier processes and of its stand-ins, whose exit status no test sees."""
+        super().check_log()
+        log = self.whole_log()
+        trouble = TROUBLE.search(log) or re.search("Bail out!", log)
+        assert not trouble, "%s reports trouble: %s" % (self.name, log[max(0, trouble.start() - 2000):][:8000])
+
+    def answer(self, command):
+        """Its own lines for a command; none if it has not begun yet, has ended, or starts again."""
+        try:
+            return ask(self, command, node=self.options.get("node_id", socket.gethostname()))
+        except (FileNotFoundError, ConnectionError):
+            return []
+
     def peers(self):
-        """The names of the peers whose link is up, according to the log."""
-        up = set()
-        for name, state in re.findall(r"cluster: peer (\S+) (up|down)\b", self.log()):
-            (up.add if state == "up" else up.discard)(name)
-        return up
+        """The names of the peers whose link is up, as `vibemqctl peers` shows them."""
+        lines = self.answer("peers")
+        assert all(line["type"] == "peer" for line in lines), lines
+        return {line["peer"] for line in lines if "connected_for_s" in line}
+
+    def status(self):
+        return next(iter(self.answer("status")), {})
+
+    def map(self):
+        return Map(self.answer("cluster"))
+
+
+class Map:
+    """What `vibemqctl cluster` shows at one node. It is empty while that has no map."""
+
+    def __init__(self, lines):
+        self.lines = lines
+        self.summary = next((line for line in lines if line["type"] == "cluster"), {})
+        self.members = {line["member"]: line for line in lines if line["type"] == "member"}
+        self.journals = [line for line in lines if line["type"] == "journal"]
+
+    def journal(self, origin, state="active"):
+        return next((one for one in self.journals if (one["origin"], one["state"]) == (origin, state)), None)
+
+    def replicas(self, origin, state="active"):
+        """The names of the nodes that have a listed copy beside the writer's."""
+        journal = self.journal(origin, state)
+        return set(journal["copies"].split()) - {journal["writer"]} if journal else set()
+
+    def is_served_by(self, nodes):
+        """Whether each of these nodes writes one journal, and there is no other one."""
+        return sorted((one["writer"], one["state"]) for one in self.journals) == sorted(
+            (node.name, "active") for node in nodes)
+
+
+def await_map(node, condition, timeout=60):
+    """Returns the first true value of the condition, which gets the node's map."""
+    return wait_until(lambda: condition(node.map()), timeout, lambda: "at %s: %s" % (node.name, node.map().lines))[0]
+
+
+def await_hold(node, *holds):
+    """Waits until this is the reason why the node holds acknowledgements, and returns its status."""
+    def status():
+        line = node.status()
+        return line if line.get("hold") in holds else None
+    return wait_until(status, 60, lambda: "%s at %s: %s" % (holds, node.name, node.status()))[0]
+
+
+def await_whole(nodes):
+    """Waits until only these nodes have journals, all serve, and they would survive a loss if they ever can."""
+    can_survive = len(nodes) > 2 and all(node.options.get("takeover", True) for node in nodes)
+    for node in nodes:
+        await_map(node, lambda map: map.is_served_by(nodes) and (map.summary["survives"] or not can_survive))
+    for node in nodes:
+        wait_until(lambda: (node.status().get("state"), node.status().get("hold")) == ("ready", "none"), 60, node.status)
 
 
 def is_mesh(nodes):
@@ -106,12 +192,6 @@ def await_interest(publisher, topic, payload=b"", timeout=10):
                       "interest in %s where %s is" % (topic, publisher.socket.getpeername()))[1]
 
 
-def holder(node):
-    """The number of the peer that has a copy of the node's journal now; None: there is none."""
-    last = re.findall(r"cluster: peer \S*node(\d) (has a copy|has no copy|has not taken)", node.log())
-    return int(last[-1][0]) if last and last[-1][1] == "has a copy" else None
-
-
 def drain(client):
     """Sends a ping and returns all packets that come before its answer."""
     client.send(p.PINGREQ_BYTES)
@@ -139,6 +219,20 @@ def retained(node, topic):
     return all_retained(node, topic).get(topic)
 
 
+def start_together(*nodes):
+    for node in nodes:
+        node.spawn()
+    for node in nodes:
+        node.await_ready(60)
+
+
+def stop_together(*nodes):
+    for node in nodes:
+        node.signal(signal.SIGTERM)
+    for node in nodes:
+        assert node.wait_exit() == 0, "%s ended with %d" % (node.name, node.process.returncode)
+
+
 class Cluster:
     def __init__(self, n=3, **how):
         self.nodes = [Node(i + 1, **how) for i in range(n)]
@@ -149,11 +243,10 @@ class Cluster:
 
     def __enter__(self):
         try:
-            for node in self.nodes:
-                node.spawn()
-            for node in self.nodes:
-                node.await_ready()
+            start_together(*self.nodes)
             await_mesh(self.nodes)
+            if all(node.has_map() for node in self.nodes):
+                await_whole(self.nodes)
             for node in self.nodes:
                 await_settled(node)
             return self
@@ -165,15 +258,28 @@ class Cluster:
         """Stops all nodes, which also checks their logs, and raises the first failure."""
         first = None
         try:
+            if kind in (None, tap.Skipped):
+                for node in self.nodes:
+                    if node.is_running():
+                        node.thaw()     # a skip can come anywhere
+                first = self.stop_members()
             for node in self.nodes:
                 try:
-                    node.__exit__(kind, error, trace)
+                    node.__exit__(kind or (first and AssertionError), error, trace)
                 except AssertionError as failure:
                     first = first or failure
         finally:
             self.close()        # also if the time of the test was over meanwhile: the next one needs the addresses
-        if first is not None and kind is None:
+        if first is not None and kind in (None, tap.Skipped):
             raise first
+
+    def stop_members(self):
+        """One after the other, each would hand everything over to the next. Returns what has failed."""
+        try:
+            stop_together(*(node for node in self.nodes if node.has_map() and node.is_running()))
+        except AssertionError as failure:
+            return failure
+        return None
 
     def close(self):
         for node in self.nodes:

@@ -5,6 +5,7 @@ import os
 import socket
 import subprocess
 
+from lib.daemon import Daemon
 from lib.tap import PATIENCE
 
 
@@ -19,6 +20,8 @@ class Operator:
     """A connection to the control socket."""
 
     def __init__(self, daemon):
+        if isinstance(daemon, Daemon):      # others only have the path of a socket
+            daemon.await_deliveries()
         self.socket = socket.socket(socket.AF_UNIX)
         self.socket.settimeout(20 * PATIENCE)
         self.socket.connect(daemon.control)
@@ -38,7 +41,10 @@ class Operator:
             self.socket.settimeout(20 * PATIENCE)
 
     def line(self):
-        return json.loads(self.lines.readline())
+        line = self.lines.readline()
+        if not line:
+            raise ConnectionResetError("the daemon has closed the control socket")
+        return json.loads(line)
 
     def rest(self):
         """The lines of an answer, up to its end."""

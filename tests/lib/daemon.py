@@ -8,6 +8,7 @@ A test that fails prints the end of the log, or all of it with VMQ_WHOLE_LOGS in
 """
 import contextlib
 import ctypes
+import functools
 import glob
 import os
 import re
@@ -15,10 +16,11 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 
-from lib import tap
+from lib import idle, tap
 from lib.mqtt import Conversation
-from lib.wait import wait_until
+from lib.wait import is_polling, wait_until
 
 BUILD = os.environ.get("VMQ_TOP_BUILDDIR", os.getcwd())
 TROUBLE = re.compile(r"AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|Assertion|CRITICAL|WARNING \*\*")
@@ -27,16 +29,25 @@ PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)
 
 
+@functools.cache
 def is_sanitized():
     with open(os.path.join(BUILD, "vibemqd"), "rb") as file:
         binary = file.read()
     return b"__asan_init" in binary or b"__tsan_init" in binary
 
 
+@functools.cache
 def shadow():
     """How many times more memory the daemon takes because of the thread sanitizer."""
     with open(os.path.join(BUILD, "vibemqd"), "rb") as file:
         return 4 if b"__tsan_init" in file.read() else 1
+
+
+def share_plugin(name, folder):
+    """Opens the folder to other users, and copies a plugin there: they may be unable to enter the build tree."""
+    os.chmod(folder, 0o755)
+    os.chmod(shutil.copy(os.path.join(BUILD, ".libs", name + ".so"), folder), 0o755)
+    return folder
 
 
 def yaml(value, indent=0):
@@ -62,13 +73,20 @@ def die_with_parent():
     libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+def need_clock_set_back():
+    """The first line of a test with clock_set_back(): later, daemons may be in no state for a clean stop."""
+    if is_sanitized():
+        tap.skip("a sanitizer must be loaded first")
+
+
 @contextlib.contextmanager
 def clock_set_back():
     """Daemons that are started meanwhile believe that it is an hour earlier."""
-    if is_sanitized():
-        tap.skip("a sanitizer must be loaded first")
     os.environ["LD_PRELOAD"] = os.path.join(BUILD, "tests", "fake", ".libs", "clock_back.so")
     try:
+        # The loader only warns about a library that is missing.
+        behind = time.time() - int(subprocess.run(["date", "+%s"], stdout=subprocess.PIPE, check=True).stdout)
+        assert behind > 3000, "%s does not set the clock back" % os.environ["LD_PRELOAD"]
         yield
     finally:
         del os.environ["LD_PRELOAD"]
@@ -89,6 +107,7 @@ class Daemon:
         self.addresses = []
         self.is_open = False            # whether the running process has these addresses
         self.conversations = []
+        self.last_publisher = None      # a conversation whose message may still be on its way to other workers
 
     # -- running
 
@@ -98,13 +117,15 @@ class Daemon:
             file.write(yaml(self.settings))
         return config
 
+    asan_bounds = ASAN_BOUNDS
+
     def spawn(self, arguments=(), prepare=die_with_parent):
         """`prepare` runs in the new process, before the daemon."""
         config = self.write_settings()
         # The address sanitizer keeps freed memory in a quarantine, and up to a MiB of stack frames for each
         # thread and frame size. Both are limited, so that resident_kib() is still useful.
         environment = dict(os.environ, VMQ_PLUGIN_DIR=self.plugin_dir,
-                           ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ASAN_BOUNDS)
+                           ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + self.asan_bounds)
         self.is_open = False
         self.log_start = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
@@ -115,10 +136,12 @@ class Daemon:
 
     def await_ready(self, timeout=10):
         wait_until(self.is_ready, timeout, lambda: "%s ready; its log: %s" % (self.name, self.log()))
-        found = re.findall(r"listening on (127\.0\.0\.1):(\d+)", self.log())
-        self.addresses = [(host, int(port)) for host, port in found]
+        self.addresses = [(host, int(port)) for host, port in self.find_addresses()]
         self.is_open = True
         return self
+
+    def find_addresses(self):
+        return re.findall(r"listening on (127\.0\.0\.1):(\d+)", self.log())
 
     def is_ready(self):
         assert self.process.poll() is None, "%s ended: %s" % (self.name, self.log())
@@ -139,6 +162,7 @@ class Daemon:
 
     def stop(self):
         """Sends SIGTERM. The daemon must end with status 0 and have no errors in its log."""
+        self.await_idle()
         if self.is_running():
             self.signal(signal.SIGTERM)
             status = self.wait_exit()
@@ -158,7 +182,8 @@ class Daemon:
 
     def is_frozen(self):
         for stat in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
-            with open(stat, encoding="utf-8") as file:
+            # A thread may end meanwhile.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(stat, encoding="utf-8") as file:
                 if file.read().rpartition(")")[2].split()[0] != "T":
                     return False
         return True
@@ -168,8 +193,21 @@ class Daemon:
 
     # -- observing
 
+    def await_idle(self):
+        """Waits until all workers have handled what they were sent. Timers and other processes do not count."""
+        self.last_publisher = None
+        if self.is_running():
+            idle.await_idle(self.process.pid)
+
+    def await_deliveries(self, asking=None):
+        """An acknowledgement does not say that other workers have the message. Its own client need not wait for it."""
+        if self.last_publisher not in (None, asking):
+            self.await_idle()
+
     def log(self):
-        """The log of the running process."""
+        """The log of the running process. A worker may log after it has answered, so a single look waits for that."""
+        if not is_polling.get():
+            self.await_idle()
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             file.seek(self.log_start)
             return file.read()
@@ -195,6 +233,7 @@ class Daemon:
 
     def descriptors(self):
         """The number of open file descriptors."""
+        self.await_idle()
         return len(os.listdir("/proc/%d/fd" % self.process.pid))
 
     # -- clients
@@ -208,7 +247,7 @@ class Daemon:
 
     def open(self, version=5, at=0):
         """A new connection to the listener with the number `at`. Nothing has been sent on it."""
-        self.conversations.append(Conversation(self.addresses[at], version))
+        self.conversations.append(Conversation(self.addresses[at], version, self))
         return self.conversations[-1]
 
     def client(self, client_id="", version=5, at=0, **how):
@@ -222,6 +261,7 @@ class Daemon:
         n = len(re.findall(r"\breloaded$", self.log(), re.M))
         self.signal(signal.SIGHUP)
         wait_until(lambda: len(re.findall(r"\breloaded$", self.log(), re.M)) > n, 10, self.log)
+        self.await_idle()
 
     # -- as a context
 
@@ -234,7 +274,7 @@ class Daemon:
 
     def __exit__(self, kind, error, trace):
         for conversation in self.conversations:
-            conversation.drop()
+            conversation.socket.close()
         failed = kind not in (None, tap.Skipped)
         try:
             if not failed:

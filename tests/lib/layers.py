@@ -3,7 +3,6 @@
 import contextlib
 
 from lib.daemon import Daemon
-from lib.mqtt import Conversation
 from lib.secure import Authority
 from lib.wait import wait_until
 
@@ -25,8 +24,7 @@ def certified(authority, name="server", **more):
 
 def conversation(broker, *layers, version=5):
     """A conversation with listener 1, over a socket that each of the layers wraps."""
-    talk = Conversation(broker.addresses[1], version)
-    broker.conversations.append(talk)
+    talk = broker.open(version, at=1)
     for layer in layers:
         talk.socket = layer(talk.socket)
     return talk

@@ -4,6 +4,9 @@
 subscribe(), publish() and other verbs only send a packet. subscribed(), published() and other participles also
 check the broker's answer. expect() receives the next packet and checks it. Nothing is sent automatically, not
 even an acknowledgement.
+
+A conversation that knows its daemon waits until that is idle (idle.py) where a test would otherwise race with a worker:
+after drop(), before expect_quiet(), and before it sends something if another conversation has just published().
 """
 import socket
 import time
@@ -31,8 +34,8 @@ def connect_to(address):
 
 
 class Conversation:
-    def __init__(self, address, version=5):
-        self.version = version
+    def __init__(self, address, version=5, daemon=None):
+        self.version, self.daemon = version, daemon
         self.socket = connect_to(address)
         self.unread = b""
         self.next_id = 0
@@ -41,6 +44,11 @@ class Conversation:
     # -- bytes and packets
 
     def send(self, data):
+        if self.daemon is not None:
+            self.daemon.await_deliveries(self)
+        self.send_at_once(data)
+
+    def send_at_once(self, data):
         self.socket.settimeout(DEADLINE * PATIENCE)
         self.socket.sendall(data)
 
@@ -131,7 +139,12 @@ class Conversation:
 
     def expect_quiet(self):
         """The broker has sent no packet: the answer to a ping comes first."""
+        self.await_idle()
         self.pinged()
+
+    def await_idle(self):
+        if self.daemon is not None:
+            self.daemon.await_idle()
 
     # -- verbs: these only send
 
@@ -166,11 +179,12 @@ class Conversation:
         """Sends DISCONNECT. The broker must close the connection."""
         self.send(p.disconnect(self.version, reason, properties))
         self.expect_closed()
-        self.drop()
+        self.socket.close()
 
     def drop(self):
-        """Closes the connection without a DISCONNECT."""
+        """Closes the connection without a DISCONNECT, and lets the broker notice it."""
         self.socket.close()
+        self.await_idle()
 
     # -- participles: these also check the answer
 
@@ -193,15 +207,13 @@ class Conversation:
     def published(self, topic, payload=b"", qos=0, id=None, **how):
         """Completes the exchange of the QoS. QoS 0 has no answer, so a ping follows instead."""
         id = self.publish(topic, payload, qos, id, **how)
-        if qos == 0:
-            self.pinged()
-        elif qos == 1:
-            return self.expect_ack(p.PUBACK, id)
-        else:
-            first = self.expect_ack(p.PUBREC, id)
+        first = self.expect_ack(p.PUBACK if qos == 1 else p.PUBREC, id) if qos else self.pinged()
+        if qos == 2:
             self.ack(p.PUBREL, id)
             self.expect(p.PUBCOMP, id=id, reason=0)
-            return first
+        if self.daemon is not None:
+            self.daemon.last_publisher = self
+        return first
 
     def expect_ack(self, kind, id):
         packet = self.expect(kind, id=id)
@@ -218,7 +230,7 @@ class Conversation:
 
     def acknowledged(self, packet):
         if packet.qos == 1:
-            self.ack(p.PUBACK, packet.id)
+            self.send_at_once(p.ack(p.PUBACK, self.version, packet.id))
         elif packet.qos == 2:
             self.ack(p.PUBREC, packet.id)
             self.expect(p.PUBREL, id=packet.id, reason=0)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """service.py - an HTTP service that is asked about users, and that can misbehave in many ways
 
-The user name says how it answers: "200" is a status, and a name in ANSWERS is another behaviour.
+The user name says how it answers: "200" is a status, "200 text" also has a body, and a name in ANSWERS is another behaviour.
 """
 import json
 import threading
@@ -49,11 +49,13 @@ class Handler(BaseHTTPRequestHandler):
         if username in ANSWERS:
             ANSWERS[username](self)
             return
-        self.send_response(int(username))
+        status, has_body, text = username.partition(" ")
+        body = text.encode() if has_body else b"ok"
+        self.send_response(int(status))
         self.send_header("Location", "/elsewhere")
-        self.send_header("Content-Length", "2")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(b"ok")
+        self.wfile.write(body)
 
     def log_message(self, *_):
         pass

@@ -13,7 +13,7 @@ The names of test functions are sentences:
 context fails, the test fails, too.
 
 Arguments on the command line select tests by a part of their name. --list prints the statements that each test
-covers.
+covers. Processes with the same --claims=FOLDER share the tests: each test runs in the one that comes to it first.
 """
 import contextlib
 import functools
@@ -133,6 +133,17 @@ def nothing(_):
     return contextlib.nullcontext()
 
 
+def claim(name):
+    """Whether this process is the first of those that share the tests to ask for this name."""
+    folder = next((a.partition("=")[2] for a in sys.argv[1:] if a.startswith("--claims=")), None)
+    try:
+        if folder is not None:
+            os.close(os.open(os.path.join(folder, name), os.O_CREAT | os.O_EXCL))
+    except FileExistsError:
+        return False
+    return True
+
+
 def run(given=nothing):
     wanted = [a for a in sys.argv[1:] if not a.startswith("--")]
     chosen = [t for t in tests if not wanted or any(w in t.name for w in wanted)]
@@ -142,7 +153,10 @@ def run(given=nothing):
         return
     print("1..%d" % len(chosen), flush=True)
     failed = 0
+    claim("of-%d" % len(chosen))
     for number, one in enumerate(chosen, 1):
+        if not claim(str(number)):
+            continue
         passed, directive = attempt(one, given)
         failed += not passed
         print("%s %d - %s%s" % ("ok" if passed else "not ok", number, one.name, directive), flush=True)

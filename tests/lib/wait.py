@@ -1,9 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """wait.py - waits for a condition instead of a time, and repeats steps for which a busy machine was too slow"""
 import contextlib
+import contextvars
 import time
 
 from lib.tap import PATIENCE, diagnose
+
+is_polling = contextvars.ContextVar("is_polling", default=False)    # whether a condition is being asked
+
+
+def ask_once(condition):
+    token = is_polling.set(True)
+    try:
+        return condition()
+    finally:
+        is_polling.reset(token)
 
 
 def wait_until(condition, timeout=5.0, what=None):
@@ -12,13 +23,13 @@ def wait_until(condition, timeout=5.0, what=None):
     deadline = started + timeout * PATIENCE
     while True:
         is_last = time.monotonic() > deadline
-        value = condition()
+        value = ask_once(condition)
         if value:
             return value, time.monotonic() - started
         if is_last:
             text = what() if callable(what) else what or getattr(condition, "__name__", "it")
             raise AssertionError("not within %.1f s: %s" % (timeout * PATIENCE, text))
-        time.sleep(0.002)
+        time.sleep(min(0.002 + (time.monotonic() - started) / 20, 0.2))     # many tests wait at once
 
 
 class TooLate(Exception):

@@ -149,6 +149,7 @@ class Session:
         self.is_durable |= expiry > 0
         self.was_v3 |= version < 5
         self.most = min(receive_maximum, self.broker.limits["max_inflight"])
+        self.least = min(self.most, 20) if version < 5 and self.broker.is_inflight_default else self.most  # QoS 2
         for flight in self.flights.values():
             flight.counts = False
         self.to_repeat = {id: flight for id, flight in self.flights.items() if flight.state == SENT}
@@ -237,13 +238,13 @@ class Session:
 
     def is_ready(self):
         """Nothing keeps the broker from sending all that waits."""
-        return self.connection and len(self.flights) < self.most
+        return self.connection and len(self.flights) < self.least
 
     def missing(self):
         if not self.connection:
             return []
         again = [f for f in self.flights.values() if f.connection != self.connection]
-        if again and sum(f.counts for f in self.flights.values()) >= self.most:
+        if again and sum(f.counts for f in self.flights.values()) >= self.least:
             again = [f for f in again if f.state != SENT]       # PUBREL needs no room
         if not self.is_ready():
             return again
@@ -263,6 +264,7 @@ class Session:
 class Broker:
     def __init__(self, limits, has_journal=False):
         self.has_journal, self.is_stopping = has_journal, False
+        self.is_inflight_default = "max_inflight" not in limits
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
         self.sessions, self.retained, self.counted = {}, {}, 0
         self.expired = set()            # topics whose retained message has expired; the broker still counts it
@@ -322,16 +324,13 @@ class Broker:
             delivery.must = False
         self.publish_will(session)
 
-    def may_connect(self, name, user):
-        return name not in self.sessions or self.sessions[name].user == user
-
     def connect(self, name, node, user, version, clean, expiry, receive_maximum, will, will_delay):
         """Returns whether there was a session that goes on."""
         session = self.sessions.get(name)
         if session and session.connection:
             self.disconnect(session)
             session = self.sessions.get(name)
-        if session and clean:
+        if session and (clean or session.user != user):     # nobody checks user names
             self.end(session)
             session = None
         present = session is not None

@@ -21,7 +21,7 @@ from model.client import DEADLINE, Client, Closed, Wire
 from model.offences import offences
 from model.script import Step
 
-TAKEN_OVER, INVALID_ID, SHUTTING_DOWN = 0x8E, 0x85, 0x8B
+TAKEN_OVER, SHUTTING_DOWN = 0x8E, 0x8B
 MARKER = "$quiet"       # wildcards do not match it
 
 
@@ -319,10 +319,6 @@ class Play:
         if cut is not None:
             client.send(data[:min(cut, len(data) - 1)])
             client.wire.socket.shutdown(socket.SHUT_WR)
-            return client.await_end()
-        if not self.model.may_connect(name, user):
-            client.send(data)
-            client.expect(p.CONNACK, None, INVALID_ID if version == 5 else 2)
             return client.await_end()
         client.send(data)
         old = self.clients.pop(name, None)

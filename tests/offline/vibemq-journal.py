@@ -179,7 +179,8 @@ def a_wrong_line_is_named_and_nothing_is_loaded(folders):
     message = {"type": "message", "message": 1, "topic": "a"}
     session = {"type": "session", "session": 1, "client_id": "c"}
     wrong = [
-        ("{", "Parse error"),
+        ("{", "ends within its object"),
+        ("{:}", "Parse error"),
         ({"type": "start"}, "a journal cannot be made from lines of this type"),
         (dict(message, message=2, topic="a/+"), "topic is not valid"),
         (dict(message, message=2, payload="a\0b"), "needs base64"),

@@ -2,7 +2,7 @@
 /* micro_cluster.c - relayed messages and gossip between nodes */
 #include "micro.h"
 
-#include "frame.h"
+#include "link/frame.h"
 #include "simulation.h"
 
 #define N_NODES 20

@@ -92,7 +92,7 @@ BY_FILE = (
     ("deliver, session", "deliver delivery batch backlog session session_send session_priv window queue sink slots core"
                          " hooks stock"),
     ("encode", "encode writer"),
-    ("conn", "conn conn_in conn_out conn_priv"),
+    ("conn", "conn conn_held conn_in conn_out conn_priv"),
     ("stream, loop", "stream buf worker mailbox timer loop tally"),
 )
 OTHER = "other"

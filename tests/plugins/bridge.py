@@ -362,7 +362,7 @@ def one_node_of_a_cluster_has_the_connection_and_another_one_goes_on():
     with Mosquitto("allow_anonymous true") as far:
         remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % far.port, "topics": list(ONE_WAY_EACH),
                   "client_id": "site1"}
-        nodes = Secured(secured=True, takeover_after="2s")
+        nodes = Secured(secured=True)
         for node in nodes.nodes:
             node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
         with nodes:

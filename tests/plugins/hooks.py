@@ -119,6 +119,7 @@ def a_client_is_closed_if_its_ticket_is_not_answered(broker):
     client = broker.open()
     client.connect("waits", username="a=pending")
     client.expect_closed()
+    broker.reload(limits={"connect_timeout": "1h"})
     broker.client("other").pinged()
 
 
@@ -127,13 +128,16 @@ def a_client_is_closed_if_its_ticket_is_not_answered(broker):
 def unanswered_tickets_are_logged_and_counted(broker):
     silent = broker.open()                          # it sends nothing, so no plugin is to blame
     for user in ("a=next b=pending", "a=later-next b=pending"):
+        broker.freeze()                             # its timeout begins when its CONNECT is there
         client = broker.open()
         client.connect("waits", username=user)
+        broker.thaw()
         client.expect_end()
+    silent.expect_end()
+    broker.reload(limits={"connect_timeout": "1h"})
     gone = broker.open()
     gone.connect("gone", username="a=pending")      # the plugin might still have answered
     gone.drop()
-    silent.expect_end()
     assert broker.logged(r"warn +plugin: b has not answered within limits.connect_timeout: client=waits at 127"), \
         broker.log()
     totals = counted(broker)
@@ -223,7 +227,7 @@ def a_plugin_that_claims_a_client_decides_later(broker, version):
 
 
 @test
-@config(**pair("on_claim"))
+@config(**plugins(section("on_connect", "users"), section("on_claim", "a")))
 def a_session_of_another_user_is_not_claimed(broker):
     broker.client("c", username="a=allow", clean=False, properties={"session_expiry_interval": 100})
     client = broker.open()

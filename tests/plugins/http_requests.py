@@ -1,70 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """http_requests.py - the plugin http: metrics, health checks, commands over HTTP, and who may use them"""
-import http.client
 import json
 import os
 import re
 import shutil
 import socket
 import subprocess
-import urllib.parse
 
 from lib import packet as p
-from lib.daemon import Daemon
-from lib.tap import PATIENCE, config, run, test
+from lib.tap import config, run, skip, test
 from lib.wait import wait_until
-
-TOKEN, OTHER_TOKEN = "a token that has 32 characters, or more", "another token that has 32 characters"
-
-
-class Broker(Daemon):
-    def __init__(self, has_token=False, address="127.0.0.1:0", **settings):
-        super().__init__(settings)
-        self.token_file = os.path.join(self.dir, "tokens")
-        self.write_tokens(TOKEN)
-        self.options = {"name": "http", "address": address}
-        if has_token:
-            self.options["token_file"] = self.token_file
-        self.settings["plugins"] = [self.options]
-
-    def write_tokens(self, *tokens):
-        with open(self.token_file, "w", encoding="ascii") as file:
-            file.write("# for the tests\n\n" + "".join(token + "\n" for token in tokens))
-        os.chmod(self.token_file, 0o644)
-
-    def address(self):
-        return "127.0.0.1", int(self.logged(r"http://127\.0\.0\.1:(\d+)").group(1))
-
-    def connect(self):
-        return http.client.HTTPConnection(*self.address(), timeout=20 * PATIENCE)
-
-    def ask(self, path, method="GET", token=None, **fields):
-        """Returns the status and the text of an answer."""
-        connection = self.connect()
-        if token is not None:
-            fields["Authorization"] = "Bearer " + token
-        connection.request(method, path, headers=fields)
-        answer = connection.getresponse()
-        try:
-            return answer.status, answer.read().decode()
-        finally:
-            connection.close()
-
-    def lines(self, command, method="GET", token=None, **arguments):
-        """The lines with which a command is answered."""
-        query = urllib.parse.urlencode(arguments, quote_via=urllib.parse.quote)
-        status, text = self.ask("/api/%s?%s" % (command, query), method, token)
-        lines = [json.loads(line) for line in text.splitlines()]
-        assert lines.pop() == {"type": "end", "format": 1}
-        assert status == (400 if lines and lines[0]["type"] == "error" else 200), (status, text)
-        return lines
-
-    def talk(self, request):
-        """What is answered to these bytes until the connection is closed."""
-        with socket.create_connection(self.address(), 20 * PATIENCE) as talk:
-            talk.sendall(request)
-            return b"".join(iter(lambda: talk.recv(65536), b""))
+from lib.web import OTHER_TOKEN, TOKEN, Broker
 
 
 def given(one):
@@ -83,9 +30,10 @@ def metrics_have_every_counter_and_the_connections_of_each_listener(broker):
     for line in broker.lines("counters"):
         kind = "counter" if line["counter"].endswith("_total") else "gauge"
         assert "\n# TYPE %s %s\n%s " % (line["counter"], kind, line["counter"]) in text, line
-    if shutil.which("promtool"):
-        checked = subprocess.run(["promtool", "check", "metrics"], input=text, text=True, capture_output=True, check=False)
-        assert checked.returncode == 0 and not checked.stderr, checked
+    if not shutil.which("promtool"):
+        skip("promtool is not installed")
+    checked = subprocess.run(["promtool", "check", "metrics"], input=text, text=True, capture_output=True, check=False)
+    assert checked.returncode == 0 and not checked.stderr, checked
 
 
 def read_histogram(broker, name):
@@ -212,7 +160,7 @@ def with_a_token_file_a_token_is_needed(broker):
 
 @test
 @config(has_token=True)
-def tokens_can_be_replaced_but_not_removed_by_a_reload(broker):
+def a_reload_replaces_tokens_and_does_not_open_the_door_without_them(broker):
     broker.write_tokens(OTHER_TOKEN, TOKEN)
     broker.reload()
     assert broker.ask("/metrics", token=OTHER_TOKEN)[0] == broker.ask("/metrics", token=TOKEN)[0] == 200
@@ -221,7 +169,8 @@ def tokens_can_be_replaced_but_not_removed_by_a_reload(broker):
     assert broker.ask("/metrics", token=TOKEN)[0] == 401
     del broker.options["token_file"]
     broker.reload()
-    assert broker.ask("/metrics")[0] == 401 and broker.logged("only a restart can add or remove token_file")
+    assert broker.ask("/metrics")[0] == broker.ask("/metrics", token=OTHER_TOKEN)[0] == 401
+    assert broker.logged("no token is left")
 
 
 @test
@@ -305,14 +254,24 @@ def whoever_leaves_in_the_middle_of_an_answer_leaves_nothing_behind(broker):
 
 
 @test
-def the_dashboard_needs_nothing_from_elsewhere(broker):
+@config(has_token=True)
+def the_console_needs_nothing_from_elsewhere(broker):
     connection = broker.connect()
     connection.request("GET", "/")
     answer = connection.getresponse()
     text = answer.read().decode()
     connection.close()
     assert "default-src 'none'" in answer.getheader("Content-Security-Policy")
-    assert set(re.findall(r"https?://[\w.]+", text)) <= {"http://www.w3.org"} and text.rstrip().endswith("</script>")
+    seen, waiting = set(), set(re.findall(r'"console/([\w.]+)"', text))
+    while waiting:
+        seen.add(name := waiting.pop())
+        status, content = broker.ask("/console/" + name)
+        assert status == 200, name
+        waiting |= set(re.findall(r"from '\./([\w.]+)'", content)) - seen
+        text += content
+    assert seen | {"index.html"} == set(os.listdir(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "plugins/http/console")))
+    assert set(re.findall(r"https?://[\w.]+", text)) <= {"http://www.w3.org"}
+    assert [broker.ask("/console/" + name)[0] for name in ("", "index.html", "../http.c", "main.js/")] == [404] * 4
 
 
 run(given)

@@ -3,7 +3,9 @@
  * journal.c - keeps the journal in the file `word`: each unit with its size in front
  *
  * It does not sync: its tests end the process, not the machine. While there is a file with the same
- * name and ".slow" behind it, nothing is written. ".full" makes the journal full.
+ * name and ".slow" behind it, nothing is written. ".full" makes the journal full, and
+ * ".small" leaves it room for 10,000 bytes. With ".stalled" no commit finds space. At the start, ".draft"
+ * makes it begin with a round, and with ".lazy" acknowledgements do not wait for it.
  */
 #include "tiny.h"
 
@@ -30,13 +32,22 @@ size_of(const File *file)
 }
 
 static bool
+has_flag(const File *file, const char *suffix)
+{
+	g_autofree char *path = g_strconcat(file->tiny->word, suffix, NULL);
+
+	return access(path, F_OK) == 0;
+}
+
+static bool
 commit(void *store, const VmqBytes *units, size_t *n)
 {
-	const File      *file = store;
-	g_autofree char *slow = g_strconcat(file->tiny->word, ".slow", NULL);
+	const File *file = store;
 
-	while (access(slow, F_OK) == 0)
+	while (has_flag(file, ".slow"))
 		g_usleep(1000);
+	if (has_flag(file, ".stalled"))
+		*n = 0;
 	for (size_t i = 0; i < *n; i++) {
 		uint32_t size = (uint32_t) units[i].size;
 
@@ -63,6 +74,13 @@ round_begin(void *store)
 	file->round = size_of(file);
 }
 
+static bool
+starts_with_round(void *store)
+{
+	round_begin(store);
+	return has_flag(store, ".draft");
+}
+
 /* Replaces the file by a new one with all that was written since the round began. */
 static void
 round_end(void *store)
@@ -87,7 +105,9 @@ maintain(void *store)
 {
 	const File      *file = store;
 	g_autofree char *full = g_strconcat(file->tiny->word, ".full", NULL);
+	g_autofree char *small = g_strconcat(file->tiny->word, ".small", NULL);
 
+	vmq_journal_set_room(file->tiny->host, access(small, F_OK) == 0 ? 10000 : UINT64_MAX, 0);
 	vmq_journal_set_full(file->tiny->host, access(full, F_OK) == 0);
 	return false;
 }
@@ -96,6 +116,7 @@ static const VmqJournalOps ops = {.commit = commit,
                                   .round_is_due = round_is_due,
                                   .round_begin = round_begin,
                                   .round_end = round_end,
+                                  .starts_with_round = starts_with_round,
                                   .maintain = maintain};
 
 /*
@@ -136,7 +157,7 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 	whole = replay(file->tiny);
 	file->fd = open(file->tiny->word, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	g_assert(file->fd >= 0 && ftruncate(file->fd, whole) == 0);
-	g_assert(vmq_journal_open(host, &ops, file, 0));
+	g_assert(vmq_journal_open(host, &ops, file, has_flag(file, ".lazy") ? 1000 : 0));
 	return file;
 }
 

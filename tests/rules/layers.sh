@@ -55,6 +55,17 @@ search_code()
 
 # ---- layers ----
 
+# Each of them uses only those before it. calls.sh reads this line, too.
+cluster_folders='gossip link store relay ownership migration replication failover'
+
+# cluster_folders_up_to FILE: its own folder in plugins/cluster, and those before it.
+cluster_folders_up_to()
+{
+	own=${1#plugins/cluster/}
+	own=${own%%/*}
+	echo " $cluster_folders " | sed -n "s/ $own .*/ $own/p"
+}
+
 # allowed_folders FILE: the folders whose headers it may include in quotes; "." is its own folder.
 allowed_folders()
 {
@@ -69,14 +80,17 @@ allowed_folders()
 	src/session/*) echo session core journal route mqtt run base ;;
 	src/net/*) echo net session core journal route mqtt run base ;;
 	src/control/*) echo control net session core journal route mqtt run base ;;
-	src/ctl/*) echo ctl ;;
-	src/passwd/*) echo passwd . ;; # "." is plugins/auth, which has the hash functions
-	src/bench/*) echo bench mqtt base ;;
-	src/offline/*) echo offline journal mqtt base . ;; # "." is plugins/persist, which has the log
-	src/*/*) ;;
-	src/*) echo . control net session core journal route mqtt run conf base ;;
+	src/tools/ctl/*) echo tools/ctl tools/passwd journal ;;
+	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
+	src/tools/bench/*) echo tools/bench mqtt base ;;
+	src/tools/offline/*) echo tools/offline journal mqtt base . ;; # "." is plugins/persist, which has the log
+	src/plugin/*) echo plugin control net session core journal route mqtt run conf base ;;
+	src/daemon/*) echo daemon plugin control net session core journal route mqtt run conf base ;;
+	src/*) ;;
 	include/*) ;;
 	plugins/bridge/*) echo mqtt base . ;; # the codec is compiled into it
+	plugins/cluster/*/*) cluster_folders_up_to "$1" ;;
+	plugins/cluster/*) echo . "$cluster_folders" ;;
 	plugins/* | contrib/*) echo . ;;
 	esac
 }
@@ -87,8 +101,12 @@ no_file_includes_a_higher_layer()
 		sed -n 's/^[ \t]*#[ \t]*include[ \t]*"\([^"]*\)".*/\1/p' "$file" | while read -r header; do
 			case $header in
 			*..*) folder=elsewhere ;;
+			tools/*/*) folder=${header%/*} ;;
 			*/*) folder=${header%%/*} ;;
 			*) folder=. ;;
+			esac
+			case $folder:$file in
+			.:plugins/cluster/*/*) [ ! -f "${file%/*}/$header" ] || continue ;;
 			esac
 			case " $(allowed_folders "$file") " in
 			*" $folder "*) ;;
@@ -102,9 +120,11 @@ no_file_includes_a_higher_layer()
 no_files_include_each_other_in_a_circle()
 {
 	sources src plugins | while read -r file; do
-		folder=${file%/*} name=${file%.*}
+		name=${file%.*}
 		sed -n 's/^[ \t]*#[ \t]*include[ \t]*"\([^"]*\)[.]h".*/\1/p' "$file" | while read -r header; do
+			folder=${file%/*}
 			[ -f "src/$header.h" ] && folder=src
+			case $file in plugins/cluster/*) [ -f "$folder/$header.h" ] || folder=plugins/cluster ;; esac
 			echo "${name%_priv} $folder/${header%_priv}"
 		done
 	done | awk '$1 != $2' | tsort 2>&1 >"$dir/sorted" |
@@ -132,10 +152,10 @@ the_codec_does_no_input_or_output_and_reads_no_clock()
 	done
 }
 
-# src/bench is a program of its own.
+# src/tools/bench is a program of its own.
 threads_and_locks_are_only_in_src_run()
 {
-	sources include src plugins contrib | grep -v '^src/run/\|^src/bench/' | while read -r file; do
+	sources include src plugins contrib | grep -v '^src/run/\|^src/tools/bench/' | while read -r file; do
 		search_code 'pthread|<threads[.]h>|<semaphore[.]h>|(thrd|mtx|cnd|sem)_[a-z]+ *[(]|G(Rec|Static)?Mutex|GRWLock|GCond|GThread|GAsyncQueue|g_(rec_)?mutex_|g_rw_lock_|g_cond_|g_thread_|g_once|g_bit_lock|g_async_queue_' "$file"
 	done
 }
@@ -236,8 +256,14 @@ echo '#include "core/router.h"' | example plugins/x/ours.c
 echo '#include "../y/y.h"' | example plugins/x/neighbour.c
 printf '#include "x.h"\n#include <vibemq/plugin.h>\n' | example plugins/x/right.c
 printf '#include "base/buf.h"\n#include "mqtt/decode.h"\n#include "run/worker.h"\n' | example src/core/right.c
+echo '#include "ownership/claims.h"' | example plugins/cluster/relay/up.c
+echo '#include "options.h"' | example plugins/cluster/failover/top.c
+echo '#include "gossip/state.h"' | example plugins/cluster/unknown/folder.c
+printf '#include "gossip/state.h"\n#include "relay/peer.h"\n' | example plugins/cluster/relay/right.c
+printf '#include "options.h"\n#include "failover/program.h"\n' | example plugins/cluster/right.c
 check no_file_includes_a_higher_layer src/run/up.c src/mqtt/sideways.c src/net/main.c src/core/conf.c \
-	include/vibemq/quoted.h plugins/x/ours.c plugins/x/neighbour.c
+	include/vibemq/quoted.h plugins/x/ours.c plugins/x/neighbour.c plugins/cluster/relay/up.c \
+	plugins/cluster/failover/top.c plugins/cluster/unknown/folder.c
 
 echo '#include "net/b.h"' | example src/net/a.c
 echo '#include "net/c.h"' | example src/net/b.c
@@ -246,7 +272,10 @@ echo '#include "net/a.h"' | example src/net/above.c
 echo '#pragma once' | example src/net/a.h
 echo '#pragma once' | example src/net/b.h
 echo '#pragma once' | example src/net/c.h
-check no_files_include_each_other_in_a_circle src/net/a src/net/b src/net/c
+echo '#include "relay/e.h"' | example plugins/cluster/relay/d.c
+echo '#include "relay/d.h"' | example plugins/cluster/relay/e.c
+check no_files_include_each_other_in_a_circle src/net/a src/net/b src/net/c plugins/cluster/relay/d \
+	plugins/cluster/relay/e
 
 echo '#pragma once' | example include/vibemq/there.h
 echo '#pragma once' | example src/core/router.h

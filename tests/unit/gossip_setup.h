@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "gossip.h"
+#include "gossip/gossip.h"
 
 #include <string.h>
 

@@ -43,17 +43,18 @@ typedef struct {
 	ClaimsPeer *claims;
 } Neighbour;
 
-static const char *const names[N_NODES] = {"a", "b", "c"};
+static const char *const names[N_NODES + 1] = {"a", "b", "c", "absent"};
 
 static GRand     *dice;
 static Line       links[N_NODES][N_NODES];
 static Neighbour  neighbours[N_NODES][N_NODES];
+static Neighbour  absent = {.other = N_NODES};
 static Client     clients[N_CLIENTS];
 static GArray    *visits;
 static char      *fault;
 static SpoolLoad *load;        /* of all peers */
 static bool       is_stopping; /* the first node */
-static bool       has_slow_links;
+static bool       has_slow_links, has_map, had_absent;
 
 unsigned
 moving_roll(unsigned below)
@@ -81,6 +82,8 @@ static void G_GNUC_PRINTF(1, 2) note_fault(const char *format, ...)
 void
 on_warning(const char *text)
 {
+	if (had_absent && (strstr(text, "has not ended") != NULL || strstr(text, "is refused") != NULL))
+		return;
 	note_fault("%s", text);
 }
 
@@ -360,24 +363,10 @@ static void
 tell_arrival(void *data, const VmqMsg *msg)
 {
 	const Neighbour *peer = data;
-	Line            *link = &links[peer->other][here->i];
+	Line            *link = peer != &absent ? &links[peer->other][here->i] : NULL;
 
-	if (link->is_accepted && link->is_whole)
+	if (link != NULL && link->is_accepted && link->is_whole)
 		push(&link->back, (Parcel){ARRIVED, .msg = vmq_msg_ref((VmqMsg *) msg)});
-}
-
-static void
-on_answers(Cluster *cluster)
-{
-	takeover_schedule(cluster->takeover);
-}
-
-static void
-when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data)
-{
-	(void) peer;
-	(void) number;
-	func(data);
 }
 
 static bool
@@ -387,17 +376,25 @@ never(const void *peer)
 	return false;
 }
 
+static bool
+is_listed(const void *peer)
+{
+	(void) peer;
+	return has_map;
+}
+
 static const MovesOps moves_ops = {
-	.get_name = get_name,
+	.get_key = get_name,
 	.get_claims = get_claims,
 	.get_sink = get_peer_sink,
 	.get_load = get_load,
 	.sets_marks = is_there,
 	.publishes = is_there,
 	.is_stopping = never,
+	.is_listed = is_listed,
 	.tell_arrival = tell_arrival,
-	.when_received = when_received,
-	.on_answers = on_answers,
+	.when_received = host_when_received,
+	.on_answers = host_on_answers,
 };
 
 static void
@@ -612,6 +609,25 @@ hand_over(void)
 	host_end_turn();
 }
 
+/* Not all nodes have heard of it. */
+void
+moving_add_absent(void)
+{
+	had_absent = true;
+	for (unsigned i = 0; i < N_NODES; i++)
+		if (moving_roll(4) > 0)
+			g_hash_table_insert(brokers[i].cluster.peers, (char *) names[N_NODES], &absent);
+}
+
+static void
+retire(unsigned node)
+{
+	run_on(node, 0);
+	if (g_hash_table_remove(here->cluster.peers, names[N_NODES]))
+		moves_forget(here->cluster.moves, &absent);
+	host_end_turn();
+}
+
 void
 moving_act(const Chances *chances)
 {
@@ -635,6 +651,8 @@ moving_act(const Chances *chances)
 			break_link(&links[i][j]);
 	} else if (what < chances->connect + chances->publish + chances->cut + chances->hand_over) {
 		hand_over();
+	} else if (what >= 1000 - chances->retire) {
+		retire(moving_roll(N_NODES));
 	} else {
 		moving_step();
 	}
@@ -652,6 +670,8 @@ start_node(unsigned i)
 	node->cluster = (Cluster){.node_id = (char *) names[i],
 	                          .gossip_interval_ms = 1000,
 	                          .claim_timeout_ms = CLAIM_TIMEOUT_MS};
+	g_strlcpy(node->cluster.key, names[i], sizeof(node->cluster.key));
+	node->cluster.has_map = has_map;
 	node->cluster.link.process = i + 1;
 	node->cluster.peers = g_hash_table_new(g_str_hash, g_str_equal);
 	node->cluster.takeover = takeover_new(&node->cluster);
@@ -664,13 +684,17 @@ start_node(unsigned i)
 		*peer = (Neighbour){node, j, NULL};
 		peer->claims = claims_peer_new(takeover_get_claims(node->cluster.takeover),
 		                               names[j], &claims_ops, peer);
+		if (has_map)
+			claims_peer_list(peer->claims);
 		g_hash_table_insert(node->cluster.peers, (char *) names[j], peer);
 	}
 }
 
 void
-moving_begin(guint32 seed, bool is_slow)
+moving_begin(guint32 seed, bool is_slow, bool is_agreed)
 {
+	has_map = is_agreed;
+	had_absent = false;
 	dice = g_rand_new_with_seed(seed);
 	load = g_atomic_rc_box_new0(SpoolLoad);
 	is_stopping = false;
@@ -692,6 +716,8 @@ moving_begin(guint32 seed, bool is_slow)
 void
 moving_heal(void)
 {
+	for (unsigned i = 0; i < N_NODES; i++)
+		retire(i);
 	/* Links break only in moving_act(). */
 	for (unsigned client = 0; client < N_CLIENTS; client++)
 		for (guint i = 0; i < visits->len; i++)

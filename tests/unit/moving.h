@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "moves.h"
-#include "takeover.h"
+#include "migration/moves.h"
+#include "ownership/takeover.h"
 
 #include <vibemq/move.h>
 
@@ -23,10 +23,12 @@
 /* How often something happens, of a thousand steps. */
 typedef struct {
 	unsigned connect, publish, cut, hand_over;
+	unsigned retire; /* see moving_add_absent() */
 } Chances;
 
 /* Every client has subscribed, and nothing is under way. */
-void     moving_begin(guint32 seed, bool has_slow_links);
+void     moving_begin(guint32 seed, bool has_slow_links, bool has_map);
+void     moving_add_absent(void); /* a journal without links, until it retires at each node */
 void     moving_act(const Chances *chances);
 void     moving_heal(void);       /* links do not break any more */
 bool     moving_step(void);       /* false: nothing is left to do */
@@ -52,6 +54,7 @@ typedef struct {
 	const VmqMoveOps *move;   /* NULL: it does not move */
 	void             *move_data;
 	bool              has_left;
+	unsigned          n_pins;
 } Sink;
 
 typedef struct {
@@ -79,6 +82,10 @@ Sink      *host_find_session(unsigned client); /* on this node; NULL: none */
 Sink      *host_add_session(unsigned client);
 bool       host_has_interest(const Broker *node, unsigned client);
 VmqClient *host_client_new(unsigned client);
+
+/* For MovesOps. */
+void host_on_answers(Cluster *cluster);
+void host_when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data);
 
 /* Runs the first timer that is due until then. False: there is none. */
 bool host_run_timer(int64_t until_ms);

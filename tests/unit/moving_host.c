@@ -432,7 +432,7 @@ vmq_session_leave(const VmqSessionOwner *owner, const char *move, const VmqMoveO
 	if (session == NULL || session->visit >= 0)
 		return VMQ_LEAVE_NO_SESSION;
 	*addr = find_addr(session);
-	if (session->move != NULL)
+	if (session->move != NULL || session->n_pins > 0)
 		return VMQ_LEAVE_ARRIVING;
 	if (!ops->has_room(data, G_MAXINT))
 		return VMQ_LEAVE_FULL;
@@ -466,6 +466,38 @@ VmqLeaveResult
 vmq_session_end(const VmqSessionOwner *owner)
 {
 	(void) owner;
+	g_assert_not_reached();
+}
+
+VmqLeaveResult
+vmq_session_end_before(const VmqSessionOwner *owner, VmqStamp stamp, VmqStamp *newer)
+{
+	(void) stamp;
+	*newer = 0;
+	return vmq_session_end(owner);
+}
+
+/* All clients have the same user name. */
+bool
+vmq_session_precedes(const VmqSessionOwner *owner, VmqStamp stamp)
+{
+	(void) owner;
+	(void) stamp;
+	return false;
+}
+
+bool
+vmq_session_give_way(const VmqSessionOwner *owner, VmqStamp stamp)
+{
+	(void) owner;
+	(void) stamp;
+	g_assert_not_reached();
+}
+
+void
+vmq_session_forget(const char *move)
+{
+	(void) move;
 	g_assert_not_reached();
 }
 
@@ -560,6 +592,12 @@ vmq_session_give(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 }
 
 void
+vmq_session_pin(VmqAddr addr, bool is_pinned)
+{
+	get_sink(addr)->n_pins += is_pinned ? 1u : -1u;
+}
+
+void
 vmq_session_end_move(VmqAddr addr)
 {
 	Sink *session = get_sink(addr);
@@ -645,54 +683,20 @@ host_client_new(unsigned client)
 	return made;
 }
 
-/* ---- settings, counters, the log ---- */
+/* ---- functions of MovesOps that need no link ---- */
 
-bool
-vmq_journal_exists(void)
+void
+host_on_answers(Cluster *cluster)
 {
-	return false;
-}
-
-VmqCounter
-vmq_counter_register(const char *name, const char *help)
-{
-	(void) name;
-	(void) help;
-	return 0;
+	takeover_schedule(cluster->takeover);
 }
 
 void
-vmq_counter_add(VmqCounter counter, int64_t amount)
+host_when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data)
 {
-	(void) counter;
-	(void) amount;
-}
-
-bool
-vmq_log_wants_debug(const char *area)
-{
-	(void) area;
-	return false;
-}
-
-void
-vmq_log(VmqLogLevel level, const char *area, const char *format, ...)
-{
-	(void) level;
-	(void) area;
-	(void) format;
-}
-
-void
-vmq_log_limited(VmqLogLimit *limit, unsigned interval_ms, VmqLogLevel level, const char *area,
-                const char *format, ...)
-{
-	(void) limit;
-	(void) interval_ms;
-	(void) area;
-	(void) format;
-	if (level == VMQ_LOG_WARN)
-		on_warning(format);
+	(void) peer;
+	(void) number;
+	func(data);
 }
 
 /* ---- life ---- */

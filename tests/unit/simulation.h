@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "gossip.h"
+#include "gossip/gossip.h"
 
 #define SIM_INTERVAL_MS 1000
 

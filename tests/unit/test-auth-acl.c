@@ -263,6 +263,16 @@ START_TEST(denials_of_mosquitto_come_before_grants_of_the_same_kind)
 }
 END_TEST
 
+START_TEST(blanks_and_line_ends_do_not_change_a_file_of_mosquitto)
+{
+	g_autoptr(Acl) acl =
+		load(" \r\n  # comment\r\n\tuser\talice \r\n topic\tread\ta b\t\r\n", NULL);
+
+	ck_assert_ptr_nonnull(acl);
+	assert_allowed(acl, "alice", SUBSCRIBE, "a b");
+}
+END_TEST
+
 START_TEST(errors_in_a_file_of_mosquitto_name_the_line)
 {
 	static const char *const wrong[][2] = {
@@ -271,8 +281,11 @@ START_TEST(errors_in_a_file_of_mosquitto_name_the_line)
 	         ":3: \"reed\" is not read, write, readwrite or deny"},
 		{"topic a\ntopic \n", ":2: the topic is missing"},
 		{"topic a\nuser \n", ":2: the user name is missing"},
-		{"topic a\n  # no comment\n",
-	         ":2: \"#\": a line begins with user, topic, pattern or #"},
+		{"topic #\ntopic deny a/b\xC2\xA0\n", ":2: the line has a no-break space"},
+		{"user\xC2\xA0"
+	         "alice\n",
+	         ":1: the line has a no-break space"},
+		{"topic a\nuser m\xFCller\n", ":2: the line is not UTF-8"},
 		{"topic a\nroles: []\n", ":2: \"roles:\": a line begins with"},
 	};
 
@@ -295,4 +308,5 @@ UNIT_MAIN("auth-acl", the_example_file_grants_what_its_comments_say,
           topics_of_mosquitto_belong_to_the_user_above_them,
           patterns_of_mosquitto_apply_to_all_clients,
           denials_of_mosquitto_come_before_grants_of_the_same_kind,
+          blanks_and_line_ends_do_not_change_a_file_of_mosquitto,
           errors_in_a_file_of_mosquitto_name_the_line)

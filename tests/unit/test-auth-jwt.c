@@ -142,12 +142,11 @@ load_key(EVP_PKEY *key)
 static const char *
 try_token(const Keys *keys, const char *token)
 {
-	const char *why = "";
-	int64_t     expires_s;
-	g_autoptr(JsonObject) claims = jwt_verify(keys, vmq_bytes(token), NOW, &expires_s, &why);
+	JwtResult result;
+	g_autoptr(JsonObject) claims = jwt_verify(keys, vmq_bytes(token), NOW, &result);
 
-	ck_assert_int_eq(claims != NULL, why == NULL);
-	return claims != NULL ? "" : why;
+	ck_assert_int_eq(claims != NULL, result.why == NULL);
+	return claims != NULL ? "" : result.why;
 }
 
 #define assert_refused(keys, token, reason)                                                       \
@@ -393,7 +392,7 @@ START_TEST(unusable_files_of_keys_are_errors)
 {
 	static const char *const wrong[][2] = {
 		{"", "neither a PEM file nor a JSON Web Key Set"},
-		{"{\"keys\":[]}", "it has no key for RS256, ES256 or HS256"},
+		{"{\"keys\":[]}", "it has no key for signatures of a known algorithm"},
 		{"{\"keys\":[7]}", "key 1: it is not an object"},
 		{"{\"keys\":[{\"kty\":\"oct\",\"k\":\"AAAA\"}]}",
 	         "key 1: a secret needs at least 32"},
@@ -402,10 +401,10 @@ START_TEST(unusable_files_of_keys_are_errors)
 	         "at least 2048 bits"},
 		{"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "no public key"},
 	};
-	EVP_PKEY         *other = EVP_EC_gen("P-384");
+	EVP_PKEY         *other = EVP_EC_gen("secp256k1");
 	g_autofree char  *curve = public_pem(other), *pem = public_pem(ec_key());
 	g_autofree char  *two = g_strconcat(pem, pem, NULL);
-	const char *const files[][2] = {{curve, "only RSA keys and keys of the curve P-256"},
+	const char *const files[][2] = {{curve, "only keys of RSA, P-256"},
 	                                {two, "several keys need a JSON Web Key Set"}};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(wrong) + G_N_ELEMENTS(files); i++) {

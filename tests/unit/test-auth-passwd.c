@@ -28,6 +28,9 @@
 	"$wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="                                \
 	"$wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="
 
+/* Salt and digest of "password" with m=256, t=2 and p=2. */
+#define ARGON2_END "$c29tZXNhbHQ$bQk8UB/VmZZF4Oo79iDXuL5/0ttZwg2f/5U52iv1cDc"
+
 static Passwd *
 parse(const char *text, GError **error)
 {
@@ -88,6 +91,34 @@ START_TEST(comments_and_empty_lines_are_ignored_and_crlf_is_accepted)
 }
 END_TEST
 
+START_TEST(marks_and_spaces_are_no_part_of_names_and_hashes)
+{
+	g_autoptr(Passwd) passwd = parse("\xef\xbb\xbf"
+	                                 "alice:" ALICE " \r \t\r  # users\r\tbob : " BOB "\t",
+	                                 NULL);
+
+	ck_assert_uint_eq(passwd_count(passwd), 2);
+	ck_assert_str_eq(passwd_find(passwd, "alice"), ALICE);
+	ck_assert_str_eq(passwd_find(passwd, "bob"), BOB);
+}
+END_TEST
+
+START_TEST(hashes_of_argon2_are_verified)
+{
+	static const char *const hashes[] = {
+		"$argon2id$v=19$m=256,t=2,p=2" ARGON2_END,
+		"$argon2id$v=19$m=256,p=2,t=2" ARGON2_END,
+		"$argon2i$m=256,t=2,p=1$c29tZXNhbHQ$/U3YPXYsSb3q9XxHvc0MLxur+GP960kN9j7emXX8zwY",
+	};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(hashes); i++) {
+		ck_assert(hash_is_known(hashes[i]));
+		ck_assert(hash_verify(hashes[i], "password"));
+		ck_assert(!hash_verify(hashes[i], "passwore") && !hash_verify(hashes[i], ""));
+	}
+}
+END_TEST
+
 START_TEST(one_invalid_line_makes_the_file_invalid_and_is_named)
 {
 	static const char *const wrong[][2] = {
@@ -97,6 +128,19 @@ START_TEST(one_invalid_line_makes_the_file_invalid_and_is_named)
 		{"alice:\n", "passwd:1: the text after the colon is not a hash"},
 		{"# no hash\nalice:topsecret\n",
 	         "passwd:2: the text after the colon is not a hash"},
+		{"alice:PBKDF2$sha512$100000$c2FsdA==$topsecret\n",
+	         "passwd:1: the text after the colon is not a hash of a known kind; if it is one "
+	         "of"},
+		{"alice:" ALICE " # topsecret\n", "passwd:1: there is more text after the hash"},
+		{"alice:" ALICE "\xc2\xa0\n", "passwd:1: there is a no-break space"},
+		{"alice\xe2\x80\x8b:" ALICE "\n",
+	         "passwd:1: the user name begins or ends with a zero"},
+		{"alice:$argon2id$v=19$m=262145,t=1,p=1" ARGON2_END,
+	         "passwd:1: the hash of Argon2 costs"},
+		{"alice:$argon2id$v=19$m=65536,t=33,p=1" ARGON2_END,
+	         "passwd:1: the hash of Argon2 costs"},
+		{"alice:$argon2id$v=19$m=256,t=2" ARGON2_END,
+	         "passwd:1: the hash of Argon2 is not"},
 		{"al\tice:" ALICE "\n", "passwd:1: the user name contains a control character"},
 		{"al\xFFice:" ALICE "\n", "passwd:1: the user name is not UTF-8"},
 		{"alice:" ALICE "\nbob:" BOB "\nalice:" BOB "\n",
@@ -120,7 +164,7 @@ START_TEST(a_line_with_a_nul_byte_is_invalid)
 
 	ck_assert_ptr_null(
 		passwd_parse((VmqBytes){(const uint8_t *) text, sizeof text - 1}, "p", &error));
-	ck_assert_str_eq(error->message, "p:1: the line contains a NUL byte");
+	ck_assert(g_str_has_prefix(error->message, "p:1: the line contains a NUL byte"));
 }
 END_TEST
 
@@ -158,12 +202,14 @@ START_TEST(a_file_written_by_vibemq_passwd_is_accepted)
 	g_autofree char *file = g_build_filename(dir, "passwd", NULL);
 	g_autofree char *tool =
 		g_build_filename(g_getenv("VMQ_TOP_BUILDDIR"), "vibemq-passwd", NULL);
-	const char *argv[] = {tool, "-cb", file, "alice", "correct horse", NULL};
+	const char *emulator = g_getenv("VMQ_EMULATOR"); /* set by ./dev emulate */
+	const char *argv[] = {emulator, tool, "-cb", "passwd", "alice", "correct horse", NULL};
 	g_autoptr(GError) error = NULL;
 	int status = -1;
 
-	ck_assert_msg(g_spawn_sync(NULL, (char **) argv, NULL, G_SPAWN_STDERR_TO_DEV_NULL, NULL,
-	                           NULL, NULL, NULL, &status, &error),
+	ck_assert_msg(g_spawn_sync(dir, (char **) argv + (emulator == NULL), NULL,
+	                           G_SPAWN_SEARCH_PATH | G_SPAWN_STDERR_TO_DEV_NULL, NULL, NULL,
+	                           NULL, NULL, &status, &error),
 	              "%s", error != NULL ? error->message : "");
 	ck_assert_int_eq(status, 0);
 
@@ -180,6 +226,7 @@ END_TEST
 UNIT_MAIN("auth-passwd", users_are_found_with_their_hashes,
           a_user_without_a_scram_verifier_always_gets_the_same_mock,
           comments_and_empty_lines_are_ignored_and_crlf_is_accepted,
+          marks_and_spaces_are_no_part_of_names_and_hashes, hashes_of_argon2_are_verified,
           one_invalid_line_makes_the_file_invalid_and_is_named, a_line_with_a_nul_byte_is_invalid,
           an_unknown_user_always_gets_the_same_decoy, a_missing_file_is_named_in_the_error,
           a_file_written_by_vibemq_passwd_is_accepted)

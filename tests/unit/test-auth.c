@@ -639,7 +639,7 @@ START_TEST(without_users_only_tls_can_let_clients_in_and_a_warning_says_so)
 {
 	setup();
 
-	g_autoptr(VmqConf) conf = make_conf("", "roles: []\n", "");
+	g_autoptr(VmqConf) conf = make_conf("", "roles: []\n", "cluster_users: false\n");
 
 	ck_assert(vmq_plugin.hooks->on_check(conf, NULL));
 	assert_logged("warn auth: only clients that TLS identifies can connect");

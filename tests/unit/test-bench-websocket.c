@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "bench/websocket.h"
+#include "tools/bench/websocket.h"
 #include "unit.h"
 
 #include <string.h>

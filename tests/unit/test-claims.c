@@ -6,7 +6,7 @@
  * as devices do that change their network. Frames, and messages between the threads of a node, take
  * random times, but keep their order.
  */
-#include "claims.h"
+#include "ownership/claims.h"
 #include "unit.h"
 
 #define N_NODES     4
@@ -284,7 +284,7 @@ start_node(unsigned i)
 	static const char *const names[N_NODES] = {"a", "b", "c", "d"};
 	static unsigned          n_starts;
 	Node                    *node = &nodes[i];
-	ClaimsConfig config = {names[i], (uint64_t) ++n_starts << 32, TIMEOUT_MS, PATIENCE_MS};
+	ClaimsConfig config = {names[i], (uint64_t) ++n_starts << 32, TIMEOUT_MS, PATIENCE_MS, false};
 
 	node->i = i;
 	node->claims = claims_new(&config, &claims_events, node);

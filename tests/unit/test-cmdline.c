@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cmdline.h"
+#include "daemon/cmdline.h"
 #include "unit.h"
 
 #include <string.h>

@@ -177,6 +177,38 @@ START_TEST(units_are_safe_when_they_are_written_and_copied)
 }
 END_TEST
 
+static void
+append_lazily(const char *text)
+{
+	Buf unit = {0};
+
+	buf_append(&unit, text, strlen(text));
+	commit_append_lazily(&unit);
+}
+
+START_TEST(lazy_units_keep_their_place_and_wait_a_second_for_others)
+{
+	int64_t began_us;
+
+	setup(true);
+	append_lazily("a");
+	append("b");
+	append_lazily("c");
+	commit_hurry();
+	TURN_UNTIL(n_safe[0] == 3);
+	began_us = g_get_monotonic_time();
+	append_lazily("d");
+	TURN_UNTIL(n_safe[0] == 4);
+	ck_assert_int_ge(g_get_monotonic_time() - began_us, 999000);
+	append_lazily("e");
+	commit_stop();
+	ck_assert_str_eq(copied->str, "abcde");
+	ck_assert(g_str_has_suffix(written->str, "c.d.e."));
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("commit", what_is_appended_during_a_commit_is_the_next_one,
           stopping_writes_what_was_appended, what_finds_no_space_is_written_when_there_is_some,
-          maintenance_goes_on_while_there_is_work, units_are_safe_when_they_are_written_and_copied)
+          maintenance_goes_on_while_there_is_work, units_are_safe_when_they_are_written_and_copied,
+          lazy_units_keep_their_place_and_wait_a_second_for_others)

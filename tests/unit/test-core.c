@@ -87,7 +87,7 @@ START_TEST(a_restored_message_has_its_worker)
 	Buf    unit = {0};
 
 	journal_copy_to(&unit);
-	durable_retain(msg);
+	durable_retain(msg, false);
 	journal_copy_to(NULL);
 	ck_assert(image_apply(image, buf_bytes(&unit)));
 	image_finish_copy(image);

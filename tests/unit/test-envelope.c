@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "datagram.h"
-#include "envelope.h"
+#include "gossip/datagram.h"
+#include "gossip/envelope.h"
 #include "unit.h"
 
 #define OLD   "the old key, with 32 characters.."

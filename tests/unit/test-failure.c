@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-failure.c - phi for known intervals (PROTOCOL.md, 4.1) */
-#include "failure.h"
+#include "gossip/failure.h"
 #include "unit.h"
 
 #include <math.h>

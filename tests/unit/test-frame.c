@@ -231,6 +231,48 @@ START_TEST(copies_are_decoded_as_they_were_encoded)
 }
 END_TEST
 
+START_TEST(messages_of_agents_and_versions_are_decoded_as_they_were_encoded)
+{
+	g_autoptr(GByteArray) bytes = g_byte_array_new();
+
+	frame_put_agent(bytes, vmq_bytes("abc"));
+
+	Frame frame = decode_whole(bytes);
+
+	ck_assert_int_eq(frame.type, FRAME_AGENT);
+	ck_assert_uint_eq(frame.payload.size, 3);
+	ck_assert_mem_eq(frame.payload.data, "abc", 3);
+	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
+		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
+	g_byte_array_set_size(bytes, 0);
+	frame_put_version(bytes, UINT64_MAX);
+	frame = decode_whole(bytes);
+	ck_assert_int_eq(frame.type, FRAME_VERSION);
+	ck_assert_uint_eq(frame.number, UINT64_MAX);
+	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
+		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
+}
+END_TEST
+
+START_TEST(pauses_and_portions_are_decoded_as_they_were_encoded)
+{
+	g_autoptr(GByteArray) bytes = g_byte_array_new();
+	Frame frame;
+
+	frame_put_paused(bytes, true);
+	frame = decode_whole(bytes);
+	ck_assert(frame.type == FRAME_PAUSED && frame.is_first);
+	ck_assert_uint_eq(bytes->data[FRAME_HEAD_BYTES], 219);
+	g_byte_array_set_size(bytes, 0);
+	frame_put_portion(bytes, (FramePortion){300, UINT64_MAX});
+	frame = decode_whole(bytes);
+	ck_assert_int_eq(frame.type, FRAME_PORTION);
+	ck_assert(frame.portion.messages == 300 && frame.portion.bytes == UINT64_MAX);
+	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
+		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
+}
+END_TEST
+
 /*
  * The length of the payload is a number of each encoded size, with its lowest and highest values.
  */
@@ -351,5 +393,7 @@ UNIT_MAIN("frame", checksums_of_retained_messages_are_decoded_as_they_were_encod
           payloads_of_every_size_are_decoded_as_they_were_encoded,
           a_trailer_is_decoded_as_it_was_encoded_and_changes_nothing_before_it,
           groups_are_decoded_as_they_were_encoded, copies_are_decoded_as_they_were_encoded,
+          messages_of_agents_and_versions_are_decoded_as_they_were_encoded,
+          pauses_and_portions_are_decoded_as_they_were_encoded,
           an_empty_group_is_not_the_same_as_none, unknown_trailers_and_records_are_ignored,
           capabilities_are_part_of_hello)

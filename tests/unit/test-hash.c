@@ -94,7 +94,22 @@ START_TEST(strings_and_bytes_have_hash_functions)
 }
 END_TEST
 
-UNIT_MAIN("hash", the_key_does_not_change, every_byte_and_the_length_change_the_hash,
+START_TEST(machines_with_32_bits_have_the_same_hashes)
+{
+	const uint64_t key[2] = {UINT64_C(0x9e3779b97f4a7c15), UINT64_C(0xd1b54a32d192ed03)};
+	uint64_t       a = key[0], b = key[1];
+
+	ck_assert_uint_eq(hash_fold_by_halves(UINT64_MAX, UINT64_MAX), UINT64_MAX);
+	ck_assert_uint_eq(hash_fold_by_halves(a, b), UINT64_C(0xd6cb8892a926a943));
+	ck_assert_uint_eq(hash_bytes_with(key, (VmqBytes){(const uint8_t *) "devices/7/state", 15}),
+	                  UINT64_C(0xb9896e51fb33a157));
+	for (unsigned i = 0; i < 1000; i++, a = a * key[1] + 1, b = b * key[0] + i)
+		ck_assert(hash_fold_by_halves(a, b) == hash_fold(a, b));
+}
+END_TEST
+
+UNIT_MAIN("hash", machines_with_32_bits_have_the_same_hashes,
+          the_key_does_not_change, every_byte_and_the_length_change_the_hash,
           numbered_topics_are_spread_evenly_over_a_table,
           strings_that_collide_with_g_str_hash_do_not_collide,
           strings_and_bytes_have_hash_functions)

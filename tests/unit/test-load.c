@@ -102,6 +102,7 @@ START_TEST(files_in_conf_d_are_merged_in_the_order_of_their_names)
 	write_file("conf.d/10-a.yaml", "workers: 3\nlimits: {drop_policy: oldest}\n"
 	                               "plugins: [{name: cluster}]\n");
 	write_file("conf.d/30-c.yml", "workers: 5\n");
+	write_file("conf.d/35-c.yaml.txt", "workers: 8\n");
 	write_file("conf.d/.hidden.yaml", "workers: 6\n");
 	write_file("conf.d/40-d.yaml~", "workers: 7\n");
 
@@ -109,7 +110,7 @@ START_TEST(files_in_conf_d_are_merged_in_the_order_of_their_names)
 	const VmqConf *limits = vmq_conf_get(root, "limits"),
 		      *plugins = vmq_conf_get(root, "plugins");
 
-	ck_assert_int_eq(vmq_conf_get_int(root, "workers"), 4);
+	ck_assert_int_eq(vmq_conf_get_int(root, "workers"), 5);
 	ck_assert_int_eq(vmq_conf_get_int(limits, "max"), 3);
 	ck_assert_str_eq(vmq_conf_get_string(limits, "drop_policy"), "oldest");
 	ck_assert_uint_eq(vmq_conf_length(plugins), 2);
@@ -147,7 +148,7 @@ START_TEST(reading_a_file_without_end_stops)
 	g_autoptr(GError) error = NULL;
 
 	ck_assert_ptr_null(conf_load_all("/dev/zero", &error));
-	ck_assert_str_eq(error->message, "/dev/zero: the file has more than 4194304 bytes");
+	ck_assert_str_eq(error->message, "/dev/zero: it is larger than 4 MiB");
 }
 END_TEST
 

@@ -5,17 +5,32 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Collects what is written to standard error between begin() and end(). */
 static int saved, pipe_ends[2];
+
+/* As systemd does: then a line has no time, and can be compared. */
+static void
+become_journal(void)
+{
+	struct stat status;
+	char        stream[48];
+
+	dup2(pipe_ends[1], STDERR_FILENO);
+	ck_assert_int_eq(fstat(STDERR_FILENO, &status), 0);
+	g_snprintf(stream, sizeof(stream), "%ju:%ju", (uintmax_t) status.st_dev,
+	           (uintmax_t) status.st_ino);
+	g_setenv("JOURNAL_STREAM", stream, TRUE);
+}
 
 static void
 begin(void)
 {
 	ck_assert_int_eq(pipe2(pipe_ends, O_NONBLOCK), 0);
 	saved = dup(STDERR_FILENO);
-	dup2(pipe_ends[1], STDERR_FILENO);
+	become_journal();
 }
 
 static char *
@@ -34,8 +49,8 @@ end(void)
 
 START_TEST(a_line_has_its_time_its_level_and_its_area)
 {
-	g_unsetenv("JOURNAL_STREAM");
 	begin();
+	g_setenv("JOURNAL_STREAM", "8:1", TRUE); /* of another stream */
 	vmq_info("router", "%d filters", 7);
 	const char *line = end();
 
@@ -48,7 +63,6 @@ END_TEST
 
 START_TEST(under_systemd_a_line_has_a_priority_instead)
 {
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	begin();
 	vmq_error("a", "1");
 	vmq_warn("a", "2");
@@ -61,7 +75,6 @@ END_TEST
 
 START_TEST(lines_below_the_level_are_not_written)
 {
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	log_set_level(VMQ_LOG_WARN);
 	begin();
 	vmq_info("a", "no");
@@ -87,10 +100,31 @@ END_TEST
 
 START_TEST(control_characters_are_replaced)
 {
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	begin();
-	vmq_info("a", "client=%s", "x\n<3>forged: \x1b[2J\x7f");
-	ck_assert_str_eq(end(), "<6>a: client=x?<3>forged: ?[2J?\n");
+	vmq_info("a", "file %s", "x\n<3>forged: \x1b[2J\x7f");
+	ck_assert_str_eq(end(), "<6>a: file x?<3>forged: ?[2J?\n");
+}
+END_TEST
+
+START_TEST(a_client_cannot_imitate_fields)
+{
+	begin();
+	vmq_info("a", "%d%%: client=%s user=%s topic=%.*s path=%s", 7, "x user=\"root\"\n\\",
+	         "Jörg\xe2\x80\x8b\u2028\u00a0\xff", 3, "a b c", "d e");
+	ck_assert_str_eq(end(), "<6>a: 7%: client=x\\x20user\\x3d\\x22root\\x22\\x0a\\x5c "
+	                        "user=Jörg\\xe2\\x80\\x8b\\xe2\\x80\\xa8\\xc2\\xa0\\xff "
+	                        "topic=a\\x20b path=d e\n");
+}
+END_TEST
+
+START_TEST(a_client_cannot_push_fields_out_of_a_line)
+{
+	g_autofree char *many = g_strnfill(65535, ' ');
+
+	begin();
+	vmq_info("a", "client=%s user=%s topic=%s filter=%s group=%s at %s", many, many, many, many,
+	         many, "here");
+	ck_assert(g_str_has_suffix(end(), "\\x20\\... at here\n"));
 }
 END_TEST
 
@@ -133,7 +167,6 @@ lose_lines(void)
 	static char      text[4096];
 	g_autofree char *padding = g_strnfill(200, 'x');
 
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	fcntl(pipe_ends[0], F_SETFL, O_NONBLOCK);
 	fcntl(pipe_ends[1], F_SETFL, 0);
 	for (unsigned i = 0; i < N_LINES; i++)
@@ -166,7 +199,7 @@ START_TEST(a_full_socket_loses_lines_and_counts_them)
 	close(pipe_ends[0]);
 	close(pipe_ends[1]);
 	ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pipe_ends), 0);
-	dup2(pipe_ends[1], STDERR_FILENO);
+	become_journal();
 	lose_lines();
 }
 END_TEST
@@ -190,7 +223,6 @@ START_TEST(a_line_has_the_number_of_suppressed_lines)
 {
 	VmqLogLimit limit = {0};
 
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	begin();
 	for (unsigned i = 0; i < 3; i++)
 		vmq_log_limited(&limit, 3600000, VMQ_LOG_WARN, "a", "full: %u", i);
@@ -204,7 +236,6 @@ START_TEST(a_burst_is_written_and_then_one_line_in_each_interval)
 {
 	LogBurst burst = {.most = 2, .interval_ms = 3600000};
 
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	begin();
 	for (unsigned i = 0; i < 4; i++)
 		log_burst(&burst, "a", "%u", i);
@@ -223,7 +254,6 @@ START_TEST(a_line_can_be_a_json_object)
 {
 	g_autofree char *many = g_strnfill(10000, '"');
 
-	g_setenv("JOURNAL_STREAM", "8:1", TRUE);
 	log_set_json(true);
 	begin();
 	vmq_info("a", "%s", "\"\\\n\xff\xc3\xa4");
@@ -246,6 +276,7 @@ END_TEST
 UNIT_MAIN("log", a_line_has_its_time_its_level_and_its_area,
           under_systemd_a_line_has_a_priority_instead, lines_below_the_level_are_not_written,
           debug_lines_are_chosen_by_area, control_characters_are_replaced,
+          a_client_cannot_imitate_fields, a_client_cannot_push_fields_out_of_a_line,
           a_long_line_is_cut_and_ends_with_a_line_feed, a_full_pipe_loses_lines_and_counts_them,
           a_full_socket_loses_lines_and_counts_them,
           a_rate_limit_allows_one_line_and_counts_the_others,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lookups.h"
+#include "ownership/lookups.h"
 #include "unit.h"
 
 static uint64_t

@@ -9,7 +9,7 @@
  * The session is at one *place* after the other. It is at the old one, too, until all marks have
  * come.
  */
-#include "marks.h"
+#include "migration/marks.h"
 #include "unit.h"
 
 #define N_NODES    4
@@ -590,6 +590,39 @@ START_TEST(marks_are_the_same_after_they_were_packed)
 }
 END_TEST
 
-UNIT_MAIN("marks", marks_are_the_same_after_they_were_packed,
+START_TEST(a_mark_stands_for_the_workers_that_its_node_does_not_have)
+{
+	char   message[] = "m";
+	Marks *first = marks_new(NULL), *marks = marks_new(NULL);
+	g_autoptr(GByteArray) packed = g_byte_array_new();
+
+	/* Of four workers, one has set its mark. Then there are two. */
+	marks_expect(first, "a", 4);
+	marks_set(first, "a", 0);
+	marks_set_rest(first, "a", 4);
+	ck_assert(marks_pass(first, "a", 0) == NULL);
+	ck_assert(marks_pass_rest(first, "a", 4) == NULL);
+	ck_assert_int_eq(marks_place(first, "a", 3), MARKS_BEFORE);
+	marks_set(first, "a", 1);
+	marks_set_rest(first, "a", 2);
+	marks_pack(first, packed);
+	ck_assert(marks_unpack(marks, (VmqBytes){packed->data, packed->len}));
+	ck_assert_int_eq(marks_place(marks, "a", 2), MARKS_HOLD);
+	ck_assert_int_eq(marks_place(marks, "a", 4), MARKS_AFTER);
+	marks_hold(marks, "a", 3, message);
+	ck_assert(marks_pass(marks, "a", 1) == NULL);
+	ck_assert(!marks_are_complete(marks, NULL));
+
+	g_autoptr(GPtrArray) held = marks_pass_rest(marks, "a", 2);
+
+	ck_assert(held->len == 1 && held->pdata[0] == message);
+	ck_assert(marks_are_complete(marks, NULL));
+	marks_free(first);
+	marks_free(marks);
+}
+END_TEST
+
+UNIT_MAIN("marks", a_mark_stands_for_the_workers_that_its_node_does_not_have,
+          marks_are_the_same_after_they_were_packed,
           a_client_that_roams_gets_each_message_once_and_in_order, each_rule_is_needed,
           nothing_is_held_after_the_old_node_was_given_up, a_node_that_has_ended_needs_no_marks)

@@ -5,6 +5,9 @@
 #include "run/offload.h"
 #include "unit.h"
 
+#include <sys/wait.h>
+#include <unistd.h>
+
 static void
 teardown(void)
 {
@@ -137,7 +140,38 @@ START_TEST(a_large_allocation_causes_a_measurement)
 }
 END_TEST
 
+START_TEST(a_child_process_makes_memory_short_but_not_exhausted)
+{
+	g_autofree char *block = take();
+	int              fds[2];
+	char             byte;
+
+	ck_assert_int_eq(pipe(fds), 0);
+
+	uint64_t alone = memory_now();
+	pid_t    child = fork();
+
+	ck_assert_int_ge(child, 0);
+	if (child == 0) { /* it has the block, too */
+		close(fds[1]);
+		_exit((int) read(fds[0], &byte, 1));
+	}
+	fixture_start(1);
+	limit_to(alone + TAKEN / 4 * 3);
+	ck_assert(memory_is_short() && !memory_is_exhausted());
+	limit_to(1024);
+	ck_assert(memory_is_exhausted());
+	close(fds[0]);
+	close(fds[1]);
+	ck_assert_int_eq(waitpid(child, NULL, 0), child);
+	limit_to(alone + TAKEN / 4 * 3);
+	ck_assert(!memory_is_short() && !memory_is_exhausted());
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("memory", the_maximum_is_at_least_the_present_size, allocated_memory_is_measured,
           memory_is_short_above_the_limit_only, memory_is_short_until_5_percent_are_free,
           memory_is_measured_every_100_ms_while_there_is_a_limit,
-          a_large_allocation_causes_a_measurement)
+          a_large_allocation_causes_a_measurement,
+          a_child_process_makes_memory_short_but_not_exhausted)

@@ -7,7 +7,7 @@
  * peer get lost. At the end each client must have got each message once, and those of each worker in
  * their order; and it must always have found its session.
  */
-#include "move.h"
+#include "migration/move.h"
 #include "moving.h"
 #include "unit.h"
 
@@ -17,11 +17,16 @@ static const Chances calm = {.connect = 10, .publish = 20};
 static const Chances hasty = {.connect = 60, .publish = 20};
 static const Chances broken_links = {.connect = 10, .publish = 20, .cut = 5};
 static const Chances everything = {.connect = 40, .publish = 20, .cut = 10, .hand_over = 20};
+static const Chances retiring = {.connect = 10, .publish = 20, .cut = 5, .retire = 10};
+
+static bool has_map;
 
 static void
 roam(guint32 seed, const Chances *chances, bool has_slow_links)
 {
-	moving_begin(seed, has_slow_links);
+	moving_begin(seed, has_slow_links, has_map);
+	if (chances->retire > 0)
+		moving_add_absent();
 	for (unsigned n = 200u << moving_roll(5); n > 0; n--)
 		moving_act(chances);
 	moving_heal();
@@ -66,6 +71,25 @@ START_TEST(nor_when_links_are_slow)
 {
 	for (guint32 seed = unit_seed(), end = seed + unit_rounds(500); seed != end; seed++)
 		roam(seed, &everything, true);
+}
+END_TEST
+
+/* Sessions that leave together share their marks, and no peer is given up. */
+START_TEST(nor_between_journals_of_a_map)
+{
+	has_map = true;
+	for (guint32 seed = unit_seed(), end = seed + unit_rounds(200); seed != end; seed++)
+		roam(seed, seed % 3 == 0 ? &hasty : &everything, seed % 2 == 0);
+	has_map = false;
+}
+END_TEST
+
+START_TEST(moves_wait_for_an_absent_journal_and_end_when_it_has_retired)
+{
+	has_map = true;
+	for (guint32 seed = unit_seed(), end = seed + unit_rounds(30); seed != end; seed++)
+		roam(seed, &retiring, seed % 2 == 0);
+	has_map = false;
 }
 END_TEST
 
@@ -130,5 +154,6 @@ UNIT_MAIN("moves", a_move_is_freed_once_if_the_broker_stops_when_the_session_has
           a_move_that_waits_is_freed_if_the_broker_stops,
           a_client_that_roams_gets_each_message_once_and_in_order,
           a_client_that_moves_on_at_once_finds_its_session, nothing_is_lost_when_links_break,
-          nor_when_both_happen, nor_when_links_are_slow,
+          nor_when_both_happen, nor_when_links_are_slow, nor_between_journals_of_a_map,
+          moves_wait_for_an_absent_journal_and_end_when_it_has_retired,
           answers_that_were_lost_with_a_link_are_not_taken_for_given)

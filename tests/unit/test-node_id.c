@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node_id.h"
+#include "gossip/node_id.h"
 #include "unit.h"
 
 START_TEST(a_parsed_address_is_formatted_to_the_same_text)
@@ -97,7 +97,25 @@ START_TEST(an_id_is_found_in_a_table_wherever_its_name_is_in_memory)
 }
 END_TEST
 
-UNIT_MAIN("node_id", loopback_addresses_are_recognized,
+START_TEST(the_hash_folds_the_whole_product)
+{
+	static const uint64_t rows[][3] = {
+		{0x0000000000000000, 0xffffffffffffffff, 0x0000000000000000},
+		{0xffffffffffffffff, 0xffffffffffffffff, 0xffffffffffffffff},
+		{0x0000000100000000, 0x0000000100000000, 0x0000000000000001},
+		{0x00000000ffffffff, 0xffffffffffffffff, 0xffffffffffffffff},
+		{0x9e3779b97f4a7c16, 0xd1b54a32d192ed03, 0xa89d7d6ddfd59e3f},
+		{0xffffffff00000001, 0x00000001ffffffff, 0x0000000300000002},
+	};
+
+	for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+		ck_assert_uint_eq(node_id_fold(rows[i][0], rows[i][1]), rows[i][2]);
+		ck_assert_uint_eq(node_id_fold(rows[i][1], rows[i][0]), rows[i][2]);
+	}
+}
+END_TEST
+
+UNIT_MAIN("node_id", the_hash_folds_the_whole_product, loopback_addresses_are_recognized,
           a_parsed_address_is_formatted_to_the_same_text, other_texts_are_not_parsed,
           the_unspecified_address_and_port_zero_are_not_usable,
           ids_are_equal_only_if_all_their_parts_are,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "bench/plan.h"
 #include "mqtt/packet.h"
+#include "tools/bench/plan.h"
 #include "unit.h"
 
 #include <arpa/inet.h>

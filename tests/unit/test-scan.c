@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/buf.h"
-#include "bench/scan.h"
 #include "mqtt/encode.h"
+#include "tools/bench/scan.h"
 #include "unit.h"
 
 static Buf buf;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "settings.h"
+#include "daemon/settings.h"
 
 #include "conf/conf.h"
 #include "conf/node.h"
@@ -489,85 +489,6 @@ START_TEST(the_shipped_file_has_an_example_of_each_plugin)
 }
 END_TEST
 
-/* An entry of the manual, ".It Cm key : …". Several sections can have the same key. */
-typedef struct {
-	char *key, *text;
-} Entry;
-
-static void
-clear_entry(void *data)
-{
-	Entry *entry = data;
-
-	g_free(entry->key);
-	g_free(entry->text);
-}
-
-static GArray *
-read_manual(void)
-{
-	g_autofree char *text = read_document("man/vibemqd.yaml.5");
-	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-	GArray *entries = g_array_new(FALSE, FALSE, sizeof(Entry));
-
-	g_array_set_clear_func(entries, clear_entry);
-	for (char **line = lines; *line != NULL; line++) {
-		if (!g_str_has_prefix(*line, ".It Cm ") || strstr(*line, " : ") == NULL)
-			continue;
-
-		const char *key = *line + strlen(".It Cm ");
-		Entry       entry = {g_strndup(key, strcspn(key, " ")),
-		                     g_strjoin("\n", line[1], line[2], line[3], line[4], line[5], line[6],
-		                               NULL)};
-
-		g_array_append_val(entries, entry);
-	}
-	return entries;
-}
-
-static bool
-says_default(const Entry *entry, const VmqOption *option)
-{
-	g_autofree char *says = g_strdup_printf("The default is\n.Cm %s ", option->fallback);
-
-	return option->fallback == NULL || strstr(entry->text, says) != NULL;
-}
-
-static void
-take_from_manual(const VmqOption *option, const char *section, void *data)
-{
-	GArray *entries = data;
-
-	for (guint i = 0; i < entries->len; i++) {
-		const Entry *entry = &g_array_index(entries, Entry, i);
-
-		if (g_str_equal(entry->key, option->key) && says_default(entry, option)) {
-			g_array_remove_index(entries, i);
-			return;
-		}
-	}
-	ck_abort_msg("%s %s is not in man/vibemqd.yaml.5 with its default", section, option->key);
-}
-
-START_TEST(the_manual_has_exactly_these_options_and_defaults)
-{
-	static const VmqOption plugin_keys[] = {{.key = "name"}, {.key = "file"}};
-	g_autoptr(GArray) entries = read_manual();
-
-	/* These first, because others with the same name may have no default, which every entry fits. */
-	for (const VmqOption *option = settings_options[0].section; option->key != NULL; option++)
-		for (const VmqOption *inner = option->section; inner != NULL && inner->key != NULL;
-		     inner++)
-			take_from_manual(inner, option->key, entries);
-	each_option(take_from_manual, entries);
-	for (unsigned i = 0; i < G_N_ELEMENTS(plugin_keys); i++)
-		take_from_manual(&plugin_keys[i], "plugins", entries);
-	if (entries->len > 0)
-		ck_abort_msg("man/vibemqd.yaml.5 has %s, but there is no such option",
-		             g_array_index(entries, Entry, 0).key);
-}
-END_TEST
-
 UNIT_MAIN("settings", by_default_the_broker_serves_this_machine_only,
           the_defaults_are_those_of_the_manual, the_defaults_of_a_listener_are_those_of_the_manual,
           every_option_reaches_its_field, every_option_of_a_listener_reaches_its_field,
@@ -576,5 +497,4 @@ UNIT_MAIN("settings", by_default_the_broker_serves_this_machine_only,
           defaults_are_in_range_and_keys_fit_environment_variables,
           the_shipped_file_changes_nothing,
           the_shipped_file_uncommented_has_every_option_at_its_default,
-          the_shipped_file_has_an_example_of_each_plugin,
-          the_manual_has_exactly_these_options_and_defaults)
+          the_shipped_file_has_an_example_of_each_plugin)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "spool.h"
+#include "relay/spool.h"
 
 #include "messages.h"
-#include "move_message.h"
+#include "link/move_message.h"
 #include "unit.h"
 
 static unsigned

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test-state.c - keys, digests and deltas by the rules of PROTOCOL.md, 3.7 to 3.13 */
-#include "state.h"
+#include "gossip/state.h"
 #include "unit.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "bench/load.h"
 #include "mqtt/encode.h"
+#include "tools/bench/load.h"
 #include "unit.h"
 
 #include <sys/socket.h>

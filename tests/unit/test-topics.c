@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "bench/topics.h"
 #include "mqtt/topic.h"
+#include "tools/bench/topics.h"
 #include "unit.h"
 
 static Topics topics;

@@ -131,8 +131,8 @@ expect_proxied(const void *header, size_t size, const char *address)
 static const char v2_tcp4[] = "\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c"
 			      "\xc0\0\2\1\xc6\x33\x64\7\xc0\0\7\x5b";
 static const char v2_tcp6[] =
-	"\r\n\r\n\0\r\nQUIT\n\x21\x21\0\x26\x20\1\x0d\xb8\0\0\0\0\0\0\0\0\0\0\0\1"
-	"\x20\1\x0d\xb8\0\0\0\0\0\0\0\0\0\0\0\2\x12\x34\7\x5b\4\0";
+	"\r\n\r\n\0\r\nQUIT\n\x21\x21\0\x27\x20\1\x0d\xb8\0\0\0\0\0\0\0\0\0\0\0\1"
+	"\x20\1\x0d\xb8\0\0\0\0\0\0\0\0\0\0\0\2\x12\x34\7\x5b\4\0\0";
 static const char v2_local[] = "\r\n\r\n\0\r\nQUIT\n\x20\0\0\0";
 
 START_TEST(a_proxy_tells_the_address_of_the_client)
@@ -184,7 +184,7 @@ END_TEST
 static void
 wrap(const char *const *origins)
 {
-	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins);
+	WebsocketSettings *settings = websocket_settings_new("/mqtt", origins, NULL);
 
 	stream_wrap(stream, websocket_accept, settings);
 	websocket_settings_unref(settings);

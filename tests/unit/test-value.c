@@ -36,9 +36,10 @@ assert_refused(VmqOptionType type, const char *const *texts, const char *complai
 
 START_TEST(there_are_six_words_for_booleans)
 {
-	static const Reading     good[] = {{"true", 1},  {"yes", 1}, {"on", 1},
-	                                   {"false", 0}, {"no", 0},  {"off", 0}};
-	static const char *const bad[] = {"", "1", "0", "True", "truee", "y", NULL};
+	static const Reading     good[] = {{"true", 1},  {"yes", 1},   {"on", 1},
+	                                   {"false", 0}, {"no", 0},    {"off", 0},
+	                                   {"True", 1},  {"FALSE", 0}, {"Off", 0}};
+	static const char *const bad[] = {"", "1", "0", "truee", "y", NULL};
 
 	assert_read(VMQ_OPTION_BOOL, good, G_N_ELEMENTS(good));
 	assert_refused(VMQ_OPTION_BOOL, bad, "write true or false");
@@ -47,11 +48,9 @@ END_TEST
 
 START_TEST(numbers_are_whole_and_decimal)
 {
-	static const Reading     good[] = {{"0", 0},
-	                                   {"42", 42},
-	                                   {"-7", -7},
-	                                   {"010", 10},
-	                                   {"9223372036854775806", INT64_MAX - 1}};
+	static const Reading good[] = {
+		{"0", 0},    {"42", 42},          {"-7", -7},
+		{"010", 10}, {"100_000", 100000}, {"9223372036854775806", INT64_MAX - 1}};
 	static const char *const bad[] = {"",
 	                                  "x",
 	                                  "1.5",
@@ -63,6 +62,8 @@ START_TEST(numbers_are_whole_and_decimal)
 	                                  "-",
 	                                  "--1",
 	                                  "1s",
+	                                  "1_",
+	                                  "1,000",
 	                                  "99999999999999999999",
 	                                  "-99999999999999999999",
 	                                  NULL};
@@ -74,11 +75,23 @@ END_TEST
 
 START_TEST(durations_have_a_unit)
 {
-	static const Reading     good[] = {{"250ms", 250},    {"30s", 30000},    {"5m", 300000},
-	                                   {"24h", 86400000}, {"7d", 604800000}, {"0", 0},
-	                                   {"0s", 0}};
-	static const char *const bad[] = {"30",  "s",  "1 s", "1min",  "1.5s",
-	                                  "-1s", "-0", "1S",  "1h30m", "9223372036854775806d",
+	static const Reading     good[] = {{"250ms", 250},
+	                                   {"30s", 30000},
+	                                   {"5m", 300000},
+	                                   {"24h", 86400000},
+	                                   {"7d", 604800000},
+	                                   {"0", 0},
+	                                   {"0s", 0},
+	                                   {"1 s", 1000},
+	                                   {"1min", 60000},
+	                                   {"1.5s", 1500},
+	                                   {"0.250S", 250},
+	                                   {"1h30m", 5400000},
+	                                   {"1 day 2 hours", 93600000},
+	                                   {"2w", 1209600000}};
+	static const char *const bad[] = {"30",   "s",     "-1s",   "-0",   "1M",
+	                                  "1h30", "30m1h", "1s1s",  "1,5s", "1.500s",
+	                                  "1.s",  "1s ",   "0.1ms", "",     "9223372036854775806d",
 	                                  NULL};
 
 	assert_read(VMQ_OPTION_DURATION, good, G_N_ELEMENTS(good));
@@ -89,14 +102,24 @@ END_TEST
 
 START_TEST(sizes_are_bytes_or_have_a_unit)
 {
-	static const Reading good[] = {
-		{"512", 512},       {"512B", 512},    {"64KiB", 65536},           {"1MiB", 1048576},
-		{"2kB", 2000},      {"3MB", 3000000}, {"2GiB", INT64_C(1) << 31}, {"0", 0},
-		{"1GB", 1000000000}};
-	static const char *const bad[] = {"1K",  "1mib",  "1KB",
-	                                  "-1",  "-1MiB", "1.5MiB",
-	                                  "MiB", "1 MiB", "9223372036854775806KiB",
-	                                  NULL};
+	static const Reading     good[] = {{"512", 512},
+	                                   {"512B", 512},
+	                                   {"64KiB", 65536},
+	                                   {"1MiB", 1048576},
+	                                   {"2kB", 2000},
+	                                   {"3MB", 3000000},
+	                                   {"2GiB", INT64_C(1) << 31},
+	                                   {"0", 0},
+	                                   {"1GB", 1000000000},
+	                                   {"10 MB", 10000000},
+	                                   {"1.5MiB", 1572864},
+	                                   {"16Mi", 16777216},
+	                                   {"1mib", 1048576},
+	                                   {"0.1KiB", 102}};
+	static const char *const bad[] = {
+		"1K",  "1KB",    "10M",     "10mb", "1Mb",  "-1",       "-1MiB",
+		"MiB", "1,5MiB", "1.500MB", "1.5",  "0.1B", "1MiB2KiB", "9223372036854775806KiB",
+		NULL};
 
 	assert_read(VMQ_OPTION_SIZE, good, G_N_ELEMENTS(good));
 	assert_refused(VMQ_OPTION_SIZE, bad,

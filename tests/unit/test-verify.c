@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "bench/verify.h"
+#include "tools/bench/verify.h"
 #include "unit.h"
 
 #include <glib.h>

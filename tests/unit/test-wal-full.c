@@ -75,8 +75,9 @@ maintain(Broker *broker)
 	bool is_done;
 	g_autoptr(GError) error = NULL;
 
-	ck_assert_msg(wal_maintain(broker->wal, &is_done, &error), "%s",
-	              error != NULL ? error->message : "");
+	/* Each ck_assert() costs a system call. */
+	if (!wal_maintain(broker->wal, &is_done, &error))
+		ck_abort_msg("%s", error->message);
 }
 
 static void
@@ -132,7 +133,7 @@ write_unit(Broker *broker, size_t size)
 	static const uint8_t data[DISK_BYTES];
 	VmqBytes             unit = {data, size};
 
-	ck_assert_uint_le(size, sizeof(data));
+	g_assert_cmpuint(size, <=, sizeof(data));
 	g_array_append_val(broker->units, unit);
 }
 
@@ -193,8 +194,8 @@ commit(Broker *broker)
 		g_autoptr(GError) error = NULL;
 
 		n = wal_fit(broker->wal, units + i, broker->units->len - i);
-		ck_assert_msg(wal_commit(broker->wal, units + i, n, &error), "%s",
-		              error != NULL ? error->message : "");
+		if (!wal_commit(broker->wal, units + i, n, &error))
+			ck_abort_msg("%s", error->message);
 	}
 	wal_round_copied(broker->wal, broker->n_copied);
 	broker->n_copied = 0;

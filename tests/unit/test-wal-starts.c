@@ -55,7 +55,8 @@ on_unit(uint64_t number, VmqBytes unit, void *data)
 
 		size_t size = HEAD_BYTES + 1 + (unit.data[0] == PUT ? values[1] : 0);
 
-		ck_assert_uint_ge(unit.size, size);
+		if (unit.size < size)
+			ck_abort_msg("a unit is cut off");
 		unit.data += size;
 		unit.size -= size;
 	}
@@ -131,8 +132,9 @@ forget_units(Broker *broker)
 static bool
 check(const Broker *broker, bool is_done, GError *const *error)
 {
-	ck_assert_msg(is_done || fake_disk_has_failed(broker->disk), "after %u kills: %s",
-	              broker->n_kills, *error != NULL ? (*error)->message : "");
+	if (!is_done && !fake_disk_has_failed(broker->disk))
+		ck_abort_msg("after %u kills: %s", broker->n_kills,
+		             *error != NULL ? (*error)->message : "");
 	return is_done;
 }
 
@@ -214,9 +216,10 @@ start(Broker *broker)
 	broker->wal = wal_open(broker->disk, &config, &events, broker, &error);
 	if (!check(broker, broker->wal != NULL, &error))
 		return false;
-	for (unsigned i = 0; i < MESSAGES; i++) /* what was not safe yet may be there, or not */
-		ck_assert(broker->read[i] == broker->safe[i] ||
-		          broker->read[i] == broker->sizes[i]);
+	/* What was not safe yet may be there, or not. Each ck_assert() costs a system call. */
+	for (unsigned i = 0; i < MESSAGES; i++)
+		if (broker->read[i] != broker->safe[i] && broker->read[i] != broker->sizes[i])
+			ck_abort_msg("message %u has changed", i);
 	memcpy(broker->sizes, broker->read, sizeof(broker->sizes));
 	if (wal_is_draft(broker->wal)) {
 		broker->n_drafts++;
@@ -371,6 +374,38 @@ START_TEST(a_full_disk_stands_any_number_of_starts_and_kills)
 }
 END_TEST
 
+/* The disk has space for larger files, until other programs take it. */
+START_TEST(a_log_whose_files_grow_stands_them_too)
+{
+	unsigned n_grown = 0;
+
+	config = (WalConfig){.segment_bytes = 256 * KIB,
+	                     .round_bytes = 256 * KIB,
+	                     .first_segment_bytes = 64 * KIB};
+	for (uint32_t seed = unit_seed(); seed < unit_seed() + 8; seed++) {
+		Broker *broker = new_broker(seed);
+
+		ck_assert(start(broker));
+		end(broker, false);
+		fake_disk_fill_at(broker->disk, 200 + 150 * (seed % 8));
+		while (broker->n_kills < 80)
+			run_until_killed(broker, 10, 1);
+		ck_assert(start(broker));
+		for (unsigned i = 0; i < 1000; i++)
+			ck_assert(turn(broker, 0, 10));
+		ck_assert_int_eq(wal_get_space(broker->wal), WAL_ROOMY);
+
+		g_autoptr(GPtrArray) names = broker->disk->list(broker->disk, NULL);
+		const char *newest = names->pdata[names->len - 1];
+
+		n_grown += fake_disk_get(broker->disk, newest)->len == config.segment_bytes;
+		end(broker, false);
+		free_broker(broker);
+	}
+	ck_assert_uint_gt(n_grown, 0);
+}
+END_TEST
+
 /* Clients would have to wait until everything is written again. */
 START_TEST(while_the_disk_has_space_a_start_writes_nothing_again)
 {
@@ -466,5 +501,6 @@ START_TEST(a_start_writes_no_draft_that_does_not_fit)
 END_TEST
 
 UNIT_MAIN("wal-starts", a_full_disk_stands_any_number_of_starts_and_kills,
+          a_log_whose_files_grow_stands_them_too,
           while_the_disk_has_space_a_start_writes_nothing_again,
           damage_behind_a_draft_does_not_cost_the_draft, a_start_writes_no_draft_that_does_not_fit)

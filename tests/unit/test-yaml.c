@@ -156,7 +156,8 @@ static const struct {
 	{"? {a: 1}\n: b\n", "f.yaml:1:3: a key must be plain text"},
 	{"a: \"x\\0y\"\n", "f.yaml:1:4: NUL bytes are not allowed"},
 	{"\"a\\0b\": 1\n", "f.yaml:1:1: NUL bytes are not allowed"},
-	{"a: 1\n b: 2\n", "f.yaml:2:3: there cannot be a key here: indent the line as the others of its section, or "
+	{"a: 1\n b: 2\n",
+         "f.yaml:2:3: there cannot be a key here: indent the line as the others of its section, or "
          "put a value that contains \": \" into quotes"},
 	{"a: [1, 2\nb: 3\n", "f.yaml:2:2: did not find expected ',' or ']' while parsing a flow "
                              "sequence"},
@@ -165,7 +166,7 @@ static const struct {
 	{"- a: [2001:db8::1]:1883\n",
          "f.yaml:1:19: an address with brackets needs quotes, as in \"[::]:1883\""},
 	{"a:\n\t- b\n", "f.yaml:2:1: the line is indented by a tab: write spaces instead"},
-	{"a: 1\nb: \xff\n", "f.yaml:2:4: invalid leading UTF-8 octet"},
+	{"a: 1\nb: \xff\n", "f.yaml:2:4: this is not UTF-8: save the file as UTF-8"},
 	{"a: 1\nb: x\x01\n", "f.yaml:2:5: control characters are not allowed"},
 	{"a: ${VMQ_TEST_UNSET}\n",
          "f.yaml:1:4: the environment variable VMQ_TEST_UNSET is not set: set it, or write "

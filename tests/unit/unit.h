@@ -8,7 +8,59 @@
 #pragma once
 
 #include <check.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+
+#if __has_include(<sys/single_threaded.h>)
+#include <sys/single_threaded.h>
+#define UNIT_HAS_ONE_THREAD() (__libc_single_threaded != 0)
+#else
+#define UNIT_HAS_ONE_THREAD() false
+#endif
+
+/*
+ * For each assertion that holds, Check writes its place to a file, so that it can say where a test
+ * has crashed. In loops that takes most of the time, so only some of the later ones are written.
+ */
+static inline void
+unit_mark_point(const char *file, int line)
+{
+	static unsigned n;
+
+	if (!UNIT_HAS_ONE_THREAD() || ++n < 1000 || n % 1009 == 0)
+		_mark_point(file, line);
+}
+
+#define _mark_point(file, line) unit_mark_point(file, line)
+
+/*
+ * The tests that have started no thread and no copy of their process; the processes of all tests
+ * share this number. If these are all, the thread sanitizer has nothing to find, and
+ * tests/runner/choice.py leaves the program out there.
+ */
+static unsigned *unit_n_alone;
+static bool      unit_has_forked;
+
+static inline void
+unit_on_fork(void)
+{
+	unit_has_forked = true;
+}
+
+static inline void
+unit_before_test(void)
+{
+	pthread_atfork(unit_on_fork, NULL, NULL);
+}
+
+static inline void
+unit_after_test(void)
+{
+	*unit_n_alone += UNIT_HAS_ONE_THREAD() && !unit_has_forked;
+}
 
 static inline int
 unit_run(const char *noun, const TTest *const *tests)
@@ -20,6 +72,11 @@ unit_run(const char *noun, const TTest *const *tests)
 	tcase_set_timeout(tcase, 900);
 	for (; *tests != NULL; tests++)
 		tcase_add_test(tcase, *tests);
+	unit_n_alone = mmap(NULL, sizeof(*unit_n_alone), PROT_READ | PROT_WRITE,
+	                    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (unit_n_alone == MAP_FAILED)
+		abort();
+	tcase_add_checked_fixture(tcase, unit_before_test, unit_after_test);
 	suite_add_tcase(suite, tcase);
 
 	SRunner *runner = srunner_create(suite);
@@ -28,6 +85,8 @@ unit_run(const char *noun, const TTest *const *tests)
 
 	int failed = srunner_ntests_failed(runner);
 
+	if (*unit_n_alone == (unsigned) srunner_ntests_run(runner))
+		printf("# no test has started a thread\n");
 	srunner_free(runner);
 	return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,8 +2,8 @@
 /* wire_text.h - datagrams and frames as the text of the captures: tests/data/README.md */
 #pragma once
 
-#include "datagram.h"
-#include "frame.h"
+#include "gossip/datagram.h"
+#include "link/frame.h"
 
 /* A block of a delta: its size in the datagram, and when it is decompressed. */
 typedef struct {

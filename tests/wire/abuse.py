@@ -206,9 +206,9 @@ def half_open_connections_are_closed_after_the_keep_alive(broker):
 
 
 @test
-@config(limits={"connect_timeout": "1s"})
 def connections_without_a_complete_connect_are_closed(broker):
     near = Neighbours(broker)
+    broker.reload(limits={"connect_timeout": "1s"})
     silent = [raw_connection(broker, p.connect(4, "x")[:i % 10]) for i in range(100)]
     for one in silent:
         wait_closed(one)

@@ -70,7 +70,7 @@ def a_trace_has_the_beginning_of_long_names(broker):
 
 @test
 def a_reload_during_the_start_is_refused(_):
-    """With a secret, a node asks the others for its journal first."""
+    """With a secret, a new node waits for its seeds, or for the word to found a cluster."""
     node = with_control(Daemon())
     secret = os.path.join(node.dir, "secret")
     with open(secret, "w", encoding="ascii", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
@@ -82,7 +82,8 @@ def a_reload_during_the_start_is_refused(_):
     node.spawn()
     wait_until(lambda: os.path.exists(node.control), 20, node.log)
     lines = ask(node, "reload")
-    assert "the broker is starting" in lines[0].get("error", "") or node.logged("listening on"), lines
+    assert "the broker is starting" in lines[0].get("error", ""), lines
+    wait_until(lambda: "error" not in ask(node, "cluster-found")[0] or node.logged("listening on"), 20, node.log)
     node.await_ready(20)
     node.client("").disconnect()
     node.close()
@@ -92,13 +93,16 @@ def a_reload_during_the_start_is_refused(_):
 @config(workers=1)
 def an_alias_of_a_long_topic_keeps_nobody_waiting(broker):
     """Each packet has 8 bytes, and costs as much as its topic is long. The broker serves others in between."""
-    busy, other = broker.client("busy"), broker.client("other")
-    busy.publish(LONG, b"", properties={"topic_alias": 1})
+    operator, busy, other = Operator(broker), broker.client("busy"), broker.client("other")
+    busy.published(LONG, b"", properties={"topic_alias": 1})
     n = 20000
+    broker.freeze()     # so it does not matter how fast this test is
     busy.send(p.publish(5, "", b"", properties={"topic_alias": 1}) * n)
     other.send(p.PINGREQ_BYTES)
+    operator.send("client", client="busy")
+    broker.thaw()
     other.expect(p.PINGRESP)
-    received = ask(broker, "client", client="busy")[0]["received"]
+    received = operator.rest()[0]["received"]
     assert received < n, "all packets of the busy client came first"
 
 

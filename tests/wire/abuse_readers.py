@@ -67,12 +67,13 @@ def a_client_that_never_reads_fills_only_its_own_queue(broker, version):
     near.tell("%d messages of QoS 1 and 2 to a client that never reads" % n, 12000)
     assert broker.logged("queue full: client=deaf")
 
-    in_flight = [one.receive() for _ in range(32)]      # limits.max_inflight
+    window = 32 if version == 5 else 20                 # limits.max_inflight; with QoS 2, MQTT 3 gets fewer
+    in_flight = [one.receive() for _ in range(window)]
     one.expect(p.PINGRESP)
     one.expect(p.PUBACK, id=77)
     seen = numbered(in_flight) + numbered(receive_and_acknowledge_all(one, in_flight))
     assert seen == list(range(len(seen))), "the first ones, in order"
-    assert len(seen) == 32 + 500, len(seen)             # limits.max_queued_messages
+    assert len(seen) == window + 500, len(seen)         # limits.max_queued_messages
 
 
 def receive_and_acknowledge_all(client, waiting):

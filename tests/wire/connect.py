@@ -3,7 +3,8 @@
 import time
 
 from lib import daemon, packet as p
-from lib.tap import config, covers, run, test, versions, within
+from lib.mqtt import DEADLINE
+from lib.tap import PATIENCE, config, covers, run, test, versions, within
 
 
 @test
@@ -50,7 +51,7 @@ def an_unknown_protocol_level_is_refused_with_a_reason(broker):
     for level in (0, 2, 6, 255):
         conversation = broker.open(5)
         conversation.connect("level", level=level)
-        conversation.fill(4, time.monotonic() + 5)
+        conversation.fill(4, time.monotonic() + DEADLINE * PATIENCE)
         assert conversation.unread in (bytes.fromhex("20020001"), bytes.fromhex("2003008400")), conversation.unread
         conversation.unread = b""
         conversation.expect_end()

@@ -57,8 +57,8 @@ def clients_are_listed_with_what_waits_for_them(broker):
 def one_client_is_told_with_its_subscriptions(broker):
     leave_session(broker, "away", "a/#", "$share/g/b")
     lines = ask(broker, "client", client="away")
-    assert types(lines) == ["client", "subscription", "subscription"], lines
-    assert {line["filter"] for line in lines[1:]} == {"a/#", "$share/g/b"}
+    assert types(lines) == ["client", "subscription", "subscription", "connection"], lines
+    assert {line["filter"] for line in lines[1:3]} == {"a/#", "$share/g/b"}
     assert ask(broker, "subscriptions", filter="*share*")[0]["client"] == "away"
     assert "has no session" in vibemqctl(broker, "client", "nobody", status=1)
 
@@ -294,7 +294,8 @@ def the_shell_completes_what_the_broker_knows(broker):
         leave_session(broker, name, "a")
     assert complete(broker, "vibemqctl cl") == ["client", "clients"]
     assert complete(broker, "vibemqctl --js") == ["--json"] and "kick" in complete(broker, "vibemqctl --json ")
-    assert complete(broker, "vibemqctl kick --") == ["--end-session", "--json", "--node", "--sort"]
+    assert complete(broker, "vibemqctl kick --") == ["--address", "--end-session", "--json", "--node", "--sort",
+                                                     "--user"]
     assert complete(broker, "vibemqctl why x --t") == ["--to"]
     assert complete(broker, "vibemqctl why x --to b") == [r"b\ c"] == complete(broker, r"vibemqctl client b\ ")
     assert complete(broker, "vibemqctl kick a:b:") == ["1", "2"]    # Readline has the rest

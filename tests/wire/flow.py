@@ -2,7 +2,7 @@
 """flow.py - the steps of QoS 1 and 2, packet identifiers, and flow control (MQTT 2.2.1, 4.3, 4.4, 4.9)"""
 from lib import daemon, packet as p
 from lib.tap import config, covers, run, test, versions, within
-from lib.wait import wait_until
+from lib.wait import in_less_than, wait_until, with_enough_time
 
 
 def persistent_client(broker, name, version=5, properties=None, **how):
@@ -118,19 +118,24 @@ def a_message_that_the_client_refuses_is_completed_and_not_sent_again(broker):
 
 
 @test
+@within(60)
 @covers("MQTT-4.3.3-7")
 def a_message_that_was_sent_does_not_expire(broker):
-    client = persistent_client(broker, "c", properties={"receive_maximum": 2})
-    client.subscribed("a", qos=2)
-    other = broker.client("o")
-    for i in range(4):
-        other.published("a", b"%d" % i, 1 + i % 2, properties={"message_expiry_interval": 1})
-    first = [client.expect_publish("a", b"%d" % i) for i in range(2)]
-    wait_for_expiry(broker, 1)
-    client = reconnect(broker, client, "c", {"receive_maximum": 2})
-    for i in range(2):      # the two messages that were not sent have expired
-        assert client.taken("a", b"%d" % i, id=first[i].id, dup=1).properties["message_expiry_interval"] == 0
-    client.expect_quiet()
+    def attempt(expiry):
+        name = "for %d s" % expiry
+        client = persistent_client(broker, name, properties={"receive_maximum": 2})
+        client.subscribed("a", qos=2)
+        other = broker.client("o")
+        with in_less_than(expiry):
+            for i in range(4):
+                other.published("a", b"%d" % i, 1 + i % 2, properties={"message_expiry_interval": expiry})
+            first = [client.expect_publish("a", b"%d" % i, timeout=expiry) for i in range(2)]
+        wait_for_expiry(broker, expiry)
+        client = reconnect(broker, client, name, {"receive_maximum": 2})
+        for i in range(2):      # the two messages that were not sent have expired
+            assert client.taken("a", b"%d" % i, id=first[i].id, dup=1).properties["message_expiry_interval"] == 0
+        client.expect_quiet()
+    with_enough_time(attempt, 1, 5, 25)
 
 
 @test

@@ -81,7 +81,8 @@ def each_line_can_be_a_json_object(broker):
     for line in lines:
         assert list(line) == ["time", "level", "area", "message"], line
         assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line["time"]), line
-    assert [line["area"] for line in lines if 'client=a "quoted\\ name? at' in line["message"]] == ["conn"], lines
+    name = r"client=a\x20\x22quoted\x5c\x20name\x0a at"
+    assert [line["area"] for line in lines if name in line["message"]] == ["conn"], lines
 
 
 run(daemon.for_test)

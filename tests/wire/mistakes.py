@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 
 from lib import tiny
-from lib.daemon import BUILD, Daemon
+from lib.daemon import BUILD, Daemon, share_plugin
 from lib.tap import run, skip, test
 from lib.wait import wait_until
 
@@ -31,6 +31,8 @@ CLUSTER = "plugins:\n  - name: cluster\n    "
 
 class Broker:
     """Runs the daemon with configurations, in a folder with some files."""
+
+    plugin_dir = Daemon.plugin_dir
 
     def __init__(self, _):
         self.folder = tempfile.TemporaryDirectory(prefix="vibemq-")
@@ -53,7 +55,7 @@ class Broker:
         """Returns the exit status and the last line of output."""
         self.write("v.yaml", text.replace("HERE", self.folder.name))
         done = subprocess.run([os.path.join(BUILD, "vibemqd"), "-c", self.config, *arguments], text=True, timeout=60,
-                              env=dict(os.environ, VMQ_PLUGIN_DIR=os.path.join(BUILD, ".libs")), check=False,
+                              env=dict(os.environ, VMQ_PLUGIN_DIR=self.plugin_dir), check=False,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.output = done.stdout.replace(self.folder.name + "/", "")
         return done.returncode, self.output.splitlines()[-1]
@@ -260,7 +262,7 @@ def the_check_opens_addresses_and_looks_up_seeds(broker):
 def root_checks_with_the_rights_of_the_service(broker):
     if os.geteuid() != 0:
         skip("needs root")
-    os.chmod(broker.folder.name, 0o755)
+    broker.plugin_dir = share_plugin("auth", broker.folder.name)
     text = LISTENER + AUTH + "HERE/good\n"
     assert broker.run(text, "--check-config", "--user", "nobody") == (
         0, "v.yaml: the configuration is valid (checked as the user nobody)"), broker.output

@@ -25,6 +25,8 @@ class Guarded(daemon.Daemon):
     def __init__(self, one):
         options = dict(one.config)
         super().__init__({"log": {"level": "debug"}, "workers": options.pop("workers", 1)})
+        if options.pop("is_measured", False):   # the sanitizer's quarantine would count as the daemon's memory
+            self.asan_bounds += ":quarantine_size_mb=1"
         passwd = os.path.join(self.dir, "passwd")
         open(os.open(passwd, os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="utf-8").close()
         subprocess.run([TOOL, passwd, "alice"], input=b"secret", check=True)
@@ -97,7 +99,7 @@ def max_pending_per_address_limits_the_passwords_that_wait(broker):
 
 @test
 @within(120)
-@config(max_pending=50, max_pending_per_address=50, workers=2)
+@config(max_pending=50, max_pending_per_address=50, workers=2, is_measured=True)
 def clients_that_wait_for_a_password_check_need_little_memory(broker):
     """Each client has a will of 60 kB. The broker refuses clients above the limit at once, although all of them have
     come while it could not run."""

@@ -67,10 +67,17 @@ def messages_of_one_publisher_stay_in_order(broker, version):
     publisher = broker.client("p", version)
     for qos in (0, 1, 2):
         subscriber.subscribed("o%d" % qos, qos=qos)
-        for i in range(200):
-            publisher.publish("o%d" % qos, b"%d" % i, min(qos, 1))
-        for i in range(200):
-            subscriber.taken("o%d" % qos, b"%d" % i)
+        for first in range(0, 200, 20):     # no more at once than either side may have in flight
+            numbers = range(first, first + 20)
+            ids = [publisher.publish("o%d" % qos, b"%d" % i, qos) for i in numbers]
+            packets = [subscriber.expect_publish("o%d" % qos, b"%d" % i, qos=qos) for i in numbers]
+            for packet in packets:
+                subscriber.acknowledged(packet)
+            for id in ids if qos else ():
+                publisher.expect_ack(p.PUBREC if qos == 2 else p.PUBACK, id)
+            for id in ids if qos == 2 else ():
+                publisher.ack(p.PUBREL, id)
+                publisher.expect(p.PUBCOMP, id=id, reason=0)
 
 
 @test

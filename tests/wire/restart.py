@@ -628,13 +628,7 @@ def a_session_and_its_messages_expire_although_the_broker_has_crashed(broker):
     persistent_client(broker, "short", session_present=0)
 
 
-# ---- a slow disk, a full disk
-
-def refuses(client):
-    """Whether the broker refuses a message that has to survive a crash."""
-    id = client.publish("a", b"x", 1)
-    return client.expect(p.PUBACK, id=id).reason == 0x97
-
+# ---- a slow disk
 
 @contextlib.contextmanager
 def disk(broker, how):
@@ -738,61 +732,6 @@ def publishers_are_throttled_if_the_disk_is_slow(broker):
         wait_until(lambda: broker.logged("throttled, because the disk"), 10, broker.log)
     for i in range(n):
         writer.expect_ack(p.PUBACK, i + 1)
-
-
-@test
-def a_full_disk_refuses_messages_but_not_acknowledgements(broker):
-    reader = persistent_client(broker, "sub")
-    reader.subscribed("a", qos=1)
-    writer, local = broker.client("pub"), broker.client("local")
-    local.subscribed("b")
-    with disk(broker, "full"):
-        wait_until(lambda: refuses(writer), 10, "a refusal")
-        writer.published("b", b"no session needs this on a disk", 1)
-        local.taken("b", b"no session needs this on a disk")
-        reader.taken("a", b"x", qos=1)
-        reader.expect(p.SUBACK, id=reader.subscribe("c"), reasons=[0x97])
-        old = broker.client("old", 4)
-        old.publish("a", b"x", 1)
-        old.expect_end()
-    wait_until(lambda: not refuses(writer), 10, "room again")
-    assert broker.logged("a message was refused, because the disk of the journal is full")
-
-
-@test
-def a_full_disk_refuses_new_sessions_and_wills_that_it_would_have_to_keep(broker):
-    persistent_client(broker, "old").disconnect()
-    writer = broker.client("pub")
-    persistent_client(broker, "sub").subscribed("a", qos=1)
-    will = p.Will("will", b"x", 1)
-    how = {"clean": False, "properties": {"session_expiry_interval": 1000}}
-    with disk(broker, "full"):
-        wait_until(lambda: refuses(writer), 10, "a refusal")
-        for name, its_will in (("new", None), ("old", will)):
-            client = broker.open()
-            client.connect(name, will=its_will, **how)
-            client.expect(p.CONNACK, reason=0x97)
-            client.expect_end()
-        persistent_client(broker, "old", session_present=1)
-        broker.client("short", will=will)
-
-
-@test
-def wills_that_were_accepted_are_published_although_the_disk_is_full(broker):
-    witness = persistent_client(broker, "witness")
-    witness.subscribed("will/+", qos=1)
-    witness.disconnect()
-    writer = broker.client("pub")
-    persistent_client(broker, "sub").subscribed("a", qos=1)
-    clients = [broker.client("short", will=p.Will("will/short", b"x", 1)),
-               persistent_client(broker, "old", will=p.Will("will/old", b"x", 1, retain=True))]
-    with disk(broker, "full"):
-        wait_until(lambda: refuses(writer), 10, "a refusal")
-        for client in clients:
-            client.drop()
-        witness = persistent_client(broker, "witness", session_present=1)
-        wills = [witness.acknowledged(witness.expect(p.PUBLISH)).topic for _ in clients]
-        assert sorted(wills) == ["will/old", "will/short"], wills
 
 
 run(given=broker_with_a_journal)

@@ -2,6 +2,7 @@
 """retain.py - which retained messages are kept, and when they are delivered (MQTT 3.3.1.3, 3.8.3.1)"""
 from lib import daemon, packet as p
 from lib.tap import config, covers, run, test, versions
+from lib.wait import wait_until
 
 NO_LOCAL, AS_PUBLISHED, IF_NEW, NEVER = 4, 8, 0x10, 0x20
 
@@ -100,8 +101,7 @@ def a_retained_message_expires(broker):
     publisher.published("short", b"x", 1, retain=True, properties={"message_expiry_interval": 1})
     publisher.published("none", b"x", 1, retain=True, properties={"message_expiry_interval": 0})
     assert "none" not in receive_retained(broker)
-    while "short" in receive_retained(broker):
-        pass
+    wait_until(lambda: "short" not in receive_retained(broker), 10, "the end of the message")
     client = broker.client("c")
     client.subscribed("+")
     left = client.expect_publish("long", b"x").properties["message_expiry_interval"]

@@ -45,7 +45,7 @@ def a_retained_message_is_not_delivered_while_its_publisher_lacks_the_permission
     acl.allow(broker, "keep/#")
     assert receive_retained(broker) == {"keep/x"}
     assert receive_retained(broker, "lose/x") == set()
-    assert broker.logged("retained message on (lose|will)/x is not sent to new subscribers: client=writer")
+    assert broker.logged("retained message on topic=(lose|will)/x is not sent to new subscribers: client=writer")
     acl.allow(broker, "lose/#")
     assert receive_retained(broker) == {"lose/x"}
 

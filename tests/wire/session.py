@@ -4,7 +4,7 @@ import time
 
 from lib import daemon, packet as p
 from lib.tap import config, covers, run, test, versions
-from lib.wait import wait_until
+from lib.wait import in_less_than, wait_until, with_enough_time
 
 FOREVER = {"session_expiry_interval": 0xFFFFFFFF}
 
@@ -202,17 +202,20 @@ def a_session_of_a_clean_start_ends_with_its_connection(broker, version):
 @test
 @covers("MQTT-4.1.0-1", "MQTT-4.1.0-2", v311="MQTT-4.1.0-1 MQTT-4.1.0-2")
 def a_session_does_not_expire_while_its_client_is_connected(broker):
-    short = broker.client("short", properties={"session_expiry_interval": 1})
-    short.subscribed("a", qos=1)
-    gone = broker.client("gone", properties={"session_expiry_interval": 1})
-    gone.subscribed("b", qos=1)
-    gone.disconnect()
-    other = broker.client("other")
-    wait_until(lambda: other.published("b", b"", 1).reason == 0x10, 10, "the end of the other session")
-    other.published("a", b"x", 1)
-    short.taken("a", b"x")
-    short.drop()
-    broker.open().connected("short", clean=False, session_present=1)
+    def attempt(expiry):
+        short = broker.client("short", properties={"session_expiry_interval": expiry})
+        short.subscribed("a", qos=1)
+        gone = broker.client("gone", properties={"session_expiry_interval": expiry})
+        gone.subscribed("b", qos=1)
+        gone.disconnect()
+        other = broker.client("other")
+        wait_until(lambda: other.published("b", b"", 1).reason == 0x10, expiry + 10, "the end of the other session")
+        other.published("a", b"x", 1)
+        short.taken("a", b"x")
+        with in_less_than(expiry):
+            short.drop()
+            broker.open().connected("short", clean=False, session_present=1)
+    with_enough_time(attempt, 1, 5, 25)
 
 
 @test

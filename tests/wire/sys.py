@@ -76,7 +76,7 @@ def the_values_follow_the_state_of_the_broker(broker):
         writer.published("kept/%d" % i, b"y" * 100, retain=True)
     watcher.wait_for(publish__messages__received=10, publish__bytes__received=550)
     watcher.wait_until_values(lambda values: values["retained messages/count"] == b"5", "5 are retained")
-    assert int(watcher.values["store/messages/count"]) >= 10
+    watcher.wait_until_values(lambda values: int(values["store/messages/count"]) >= 10, "10 are stored")
     watcher.wait_until_values(lambda values: float(values["load/publish/received/1min"]) > 0, "a load")
     one = broker.client("one", 4, clean=False, session_present=1)
     ids = [one.expect(p.PUBLISH).id for _ in range(5)]

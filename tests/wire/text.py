@@ -51,7 +51,8 @@ def topic_names_of_65535_bytes_are_accepted(broker, version):
 
 @test
 @versions(3, 4, 5)
-def discouraged_characters_are_accepted(broker, version):
+@config(limits={"allow_control_characters": True})
+def discouraged_characters_can_be_allowed(broker, version):
     """These are control characters and the noncharacters of Unicode."""
     topic = "\u0001\u001f\u007f\u009f/\ufdd0\uffff\U0010ffff"
     client = broker.client("c\u0001\uffff", version, username="\u0007", password="x")

@@ -1,0 +1,60 @@
+{{/* vibemqd.yaml. Each file that may change while the pod runs is among the watch_files. */}}
+{{- define "vibemq.config" -}}
+{{- $v := .Values -}}
+{{- $watched := list "/run/secrets/vibemq/cluster.secret" -}}
+
+{{- /* The probes connect to port 1883. */ -}}
+{{- $listeners := list (dict "address" ($v.mqtt.enabled | ternary "[::]:1883" "127.0.0.1:1883")) -}}
+{{- $tls := mergeOverwrite (dict "cert" "/run/secrets/tls/tls.crt" "key" "/run/secrets/tls/tls.key") (deepCopy $v.tls.options) -}}
+{{- range $name, $port := omit (include "vibemq.ports" . | fromYaml) "mqtt" -}}
+  {{- $listener := dict "address" (printf "[::]:%d" (int $port)) -}}
+  {{- if ne $name "ws" }}{{ $_ := set $listener "tls" $tls }}{{ end -}}
+  {{- if ne $name "mqtts" }}{{ $_ := set $listener "websocket" $v.websocket.options }}{{ end -}}
+  {{- $listeners = append $listeners $listener -}}
+{{- end -}}
+{{- if $v.tls.secretName }}{{ $watched = concat $watched (list $tls.cert $tls.key) }}{{ end -}}
+{{- range compact (values (pick $tls "client_ca" "crl" "psk_file") | sortAlpha) }}{{ $watched = append $watched . }}{{ end -}}
+
+{{- $plugins := list -}}
+{{- if $v.auth.enabled -}}
+  {{- $auth := dict "name" "auth" "allow_anonymous" $v.auth.allowAnonymous -}}
+  {{- if not $v.auth.options.sources }}{{ $_ := set $auth "users" "/run/secrets/users/passwd" }}{{ end -}}
+  {{- $watched = append $watched "/run/secrets/users/passwd" -}}
+  {{- if $v.auth.acl -}}
+    {{- $_ := set $auth "acl" "/etc/vibemq/acl.yaml" -}}
+    {{- $watched = append $watched $auth.acl -}}
+  {{- end -}}
+  {{- $plugins = append $plugins (mergeOverwrite $auth (deepCopy $v.auth.options)) -}}
+{{- end -}}
+
+{{- $cluster := dict "name" "cluster" "gossip_advertise_addr" "${POD_IP}:7946" "peer_advertise_addr" "${POD_IP}:7947" -}}
+{{- $_ := set $cluster "seeds" (list (print (include "vibemq.name" .) "-headless:7946")) -}}
+{{- $_ := set $cluster "seeds_refresh" "10s" -}}
+{{- $_ := set $cluster "secret_file" "/run/secrets/vibemq/cluster.secret" -}}
+{{- $_ := set $cluster "replicas" (int $v.cluster.replicas) -}}
+{{- $_ := set $cluster "zone" "${ZONE:-unknown}" -}}
+{{- $_ := set $cluster "coordinator" (include "vibemq.coordinator" .) -}}
+{{- if eq $cluster.coordinator "kubernetes" -}}
+  {{- $_ := set $cluster "kubernetes" (dict "config_map" (include "vibemq.configMap" .)) -}}
+{{- end -}}
+{{- $plugins = append $plugins (mergeOverwrite $cluster (deepCopy $v.cluster.options)) -}}
+
+{{- if $v.persistence.enabled }}{{ $plugins = append $plugins (dict "name" "persist") }}{{ end -}}
+
+{{- if eq $v.console.access "token" -}}
+  {{- $admin := dict "name" "admin" "file" "/run/secrets/console/token" "rights" (list "read" "change" "payloads") -}}
+  {{- $metrics := dict "name" "metrics" "file" "/run/secrets/console/metrics" "rights" (list "read") -}}
+  {{- $plugins = append $plugins (dict "name" "http" "address" "[::]:9883" "tokens" (list $admin $metrics)) -}}
+  {{- $watched = concat $watched (list $admin.file $metrics.file) -}}
+{{- else -}}
+  {{- $plugins = append $plugins (dict "name" "http" "address" "127.0.0.1:9883") -}}
+{{- end -}}
+
+{{- $more := deepCopy ($v.config | default dict) -}}
+{{- $config := dict "control" (dict "path" "/run/vibemq/control.sock") "drain_timeout" (printf "%ds" (int $v.drain.handoverSeconds)) -}}
+{{- $config = mergeOverwrite $config $more -}}
+{{- range $key, $own := dict "listeners" $listeners "plugins" $plugins "watch_files" $watched -}}
+  {{- $_ := set $config $key (concat $own (get $more $key | default list)) -}}
+{{- end -}}
+{{- toYaml $config -}}
+{{- end }}

@@ -1,0 +1,194 @@
+# SPDX-License-Identifier: Apache-2.0
+"""broker.py - the options of the whole broker: limits, the log and persistence"""
+import re
+from collections.abc import Callable
+from typing import Optional
+
+from . import values
+from .output import Section
+from .reading import Line
+from .report import Report
+from .values import KIB, LARGEST_PACKET, MIB, Untranslatable
+
+NO_LOG = "vibemqd logs to standard error, from where the service manager writes to its journal"
+LONGEST_EXPIRY_S = 4294967294
+MOST_BYTES = 1024 * 1024 * MIB
+
+
+def expiration(line: Line) -> str:
+    match = re.fullmatch(r"([0-9]{1,20})([shdwmy])", values.word(line))
+    if not match or int(match[1]) == 0:
+        raise Untranslatable('"%s" is not a number above 0 followed by s, h, d, w, m or y' % values.word(line))
+    hours = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}.get(match[2])
+    seconds = min(int(match[1]) * (hours * 3600 if hours else 1), LONGEST_EXPIRY_S)
+    return next("%d%s" % (seconds // n, unit) for n, unit in ((86400, "d"), (3600, "h"), (1, "s")) if seconds % n == 0)
+
+
+# Options that become an option in `limits`.
+LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
+    "check_retain_source": ("check_retain_source", values.boolean),
+    "max_inflight_bytes": ("max_inflight_bytes", lambda line: values.size(values.limit(line, MOST_BYTES))),
+    "max_inflight_messages": ("max_inflight", lambda line: values.limit(line, 65535) or 65535),
+    "max_queued_bytes": ("max_queued_bytes", lambda line: values.size(values.limit(line, MOST_BYTES))),
+    "max_queued_messages": ("max_queued_messages", lambda line: values.limit(line, 100000000)),
+    "persistent_client_expiration": ("session_expiry_max", expiration),
+    "queue_qos0_messages": ("queue_qos0", values.boolean),
+    "retain_available": ("retained_available", values.boolean),
+}
+
+# The limits of mosquitto where those of vibemqd differ.
+DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_queued_bytes": 0, "max_topic_levels": 200}
+
+# Options that no client notices, and the note about them; None: there is nothing to say.
+HARMLESS: dict[str, Optional[str]] = {
+    "autosave_interval": None,
+    "autosave_on_changes": None,
+    "ffdc_output": None,
+    "log_facility": NO_LOG,
+    "log_timestamp": None,
+    "log_timestamp_format": "the log has times as in ISO 8601",
+    "max_log_entries": None,
+    "packet_buffer_size": None,
+    "persistence_file": None,
+    "persistence_location": None,
+    "pid_file": "vibemqd runs in the foreground, so the service manager knows its process",
+    "retain_expiry_interval": None,
+    "retry_interval": None,
+    "set_tcp_nodelay": None,
+    "store_clean_interval": None,
+    "trace_level": None,
+    "trace_output": None,
+    "user": "vibemqd does not change its user; set User= in its systemd unit",
+    "websockets_headers_size": "the request of a WebSocket client may have 8 KiB",
+    "websockets_log_level": None,
+}
+
+# Switches that are always off in vibemqd, and what is different then.
+ALWAYS_OFF = {
+    "allow_duplicate_messages": "vibemqd delivers a message once, even if several subscriptions match",
+    "enable_control_api": "vibemqd has no $CONTROL API; see vibemqctl(1) and vibemq-http(7)",
+    "upgrade_outgoing_qos": "vibemqd never raises the QoS of a message to that of the subscription",
+}
+
+LOG_LEVELS = ["error", "warn", "info", "debug"]
+LOG_TYPES = {"none": "error", "error": "error", "warning": "warn", "notice": "info", "information": "info",
+             "debug": "debug", "subscribe": "debug", "unsubscribe": "debug", "websockets": "debug",
+             "internal": "debug", "all": "debug"}
+
+
+class Broker:
+    def __init__(self, report: Report, version: str) -> None:
+        self.report, self.version = report, version
+        self.limits: Section = {}
+        self.top: Section = {}
+        self.log: Section = {}
+        self.packet_sizes: dict[str, int] = {}      # by option; the least one counts
+        self.connections: dict[str, int] = {}       # the same
+        self.is_persistent = False
+
+    @staticmethod
+    def options() -> set[str]:
+        return {*LIMITS, *HARMLESS, *ALWAYS_OFF, *(name[3:] for name in vars(Broker) if name.startswith("on_"))}
+
+    def translate(self, line: Line) -> None:
+        if line.option in LIMITS:
+            key, convert = LIMITS[line.option]
+            self.limits[key] = convert(line)
+        elif line.option in HARMLESS:
+            if note := HARMLESS[line.option]:
+                self.report.note(line, note)
+        elif line.option in ALWAYS_OFF:
+            if values.boolean(line):
+                self.report.change(line, ALWAYS_OFF[line.option])
+        else:
+            getattr(self, "on_" + line.option)(line)
+
+    # -- limits
+
+    def on_max_packet_size(self, line: Line) -> None:
+        n = values.limit(line, LARGEST_PACKET) or LARGEST_PACKET
+        if n < KIB:
+            raise Untranslatable("vibemqd cannot limit packets to less than %d bytes" % KIB)
+        self.packet_sizes[line.option] = n
+
+    def on_message_size_limit(self, line: Line) -> None:
+        n = values.limit(line, LARGEST_PACKET)
+        self.packet_sizes[line.option] = min(n + KIB, LARGEST_PACKET) if n else LARGEST_PACKET
+        if 0 < n < LARGEST_PACKET:
+            self.report.change(line, "max_packet_size limits whole packets, so 1 KiB was added for the topic and the "
+                                     "properties; a larger packet ends its connection")
+
+    def on_global_max_connections(self, line: Line) -> None:
+        self.connections[line.option] = values.limit(line, 10000000)
+
+    def on_global_max_clients(self, line: Line) -> None:
+        self.on_global_max_connections(line)
+        if self.connections[line.option]:
+            self.report.change(line, "limits.max_connections does not count sessions without a connection")
+
+    def on_max_keepalive(self, line: Line) -> None:
+        n = values.number(line, 0, 65535)
+        self.limits["keep_alive_max"] = "%ds" % n
+        if 0 < n < 65535:
+            self.report.change(line, "clients of MQTT 3 that ask for a longer keep alive are not refused")
+
+    def on_memory_limit(self, line: Line) -> None:
+        n = values.limit(line, MOST_BYTES)
+        self.limits["memory_limit"] = values.size(n)
+        if 0 < n < 16 * MIB:
+            self.report.change(line, "vibemqd counts the memory of the whole process, and needs 16MiB or more")
+        elif n:
+            self.report.note(line, "vibemqd counts the memory of the whole process, not only the heap")
+
+    def on_clientid_prefixes(self, _: Line) -> None:
+        raise Untranslatable("vibemqd cannot refuse clients by their identifiers; roles can use them, see "
+                             "vibemq-auth(7)")
+
+    # -- other options
+
+    def on_include_dir(self, line: Line) -> None:
+        if line.problem:
+            raise Untranslatable(line.problem)
+        if line.is_included:
+            self.report.note(line, "it is ignored, as mosquitto reads it only in the main file")
+
+    def on_sys_interval(self, line: Line) -> None:
+        self.top["sys_interval"] = "%ds" % values.number(line, 0, 65535)
+
+    def on_persistence(self, line: Line) -> None:
+        self.is_persistent = values.boolean(line)
+        if self.is_persistent:
+            self.report.note(line, "mosquittodb2vibemq translates the sessions and messages of mosquitto")
+
+    on_retained_persistence = on_persistence
+
+    def on_connection_messages(self, line: Line) -> None:
+        self.log["connections"] = values.boolean(line)
+
+    def on_log_dest(self, line: Line) -> None:
+        if values.word(line) == "topic":
+            self.report.change(line, "vibemqd does not publish its log at $SYS/broker/log")
+        elif values.word(line) != "stderr":
+            self.report.note(line, NO_LOG)
+
+    def on_log_type(self, line: Line) -> None:
+        level = LOG_TYPES.get(values.word(line))
+        if level is None:
+            self.report.note(line, 'there is no log level for "%s"' % values.word(line))
+        else:
+            self.log["level"] = max(level, str(self.log.get("level", level)), key=LOG_LEVELS.index)
+
+    def finish(self) -> None:
+        if "max_packet_size" not in self.packet_sizes:
+            if self.version == "2.1":
+                self.packet_sizes["max_packet_size"] = 2000000
+            elif min(self.packet_sizes.values(), default=LARGEST_PACKET) == LARGEST_PACKET:
+                self.report.note(None, "as in mosquitto 2.0, max_packet_size is 256 MB; that of 2.1 is 2 MB")
+        self.limits["max_packet_size"] = values.size(min(self.packet_sizes.values(), default=LARGEST_PACKET))
+        if any(self.connections.values()):
+            self.limits["max_connections"] = min(filter(None, self.connections.values()))
+        for key, value in DEFAULT_LIMITS.items():
+            self.limits.setdefault(key, value)
+
+    def sections(self) -> Section:
+        return {"limits": self.limits, **self.top, **({"log": self.log} if self.log else {})}

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""report.py - collects the messages about differences between the original and the result"""
+from typing import Optional
+
+from .reading import Line
+
+
+class Report:
+    def __init__(self, file: str) -> None:
+        self.file = file
+        self.has_changes = False
+        self.found: dict[str, float] = {}       # the messages, with the positions of their lines
+
+    def add(self, line: Optional[Line], text: str) -> None:
+        place = "%s:%d: %s" % (line.file, line.number, line.option[:60]) if line else self.file
+        self.found["%s: %s" % (place, text)] = line.position if line else float("inf")
+
+    def note(self, line: Optional[Line], text: str) -> None:
+        """A difference that no client notices, or something to check."""
+        self.add(line, "note: " + text)
+
+    def change(self, line: Optional[Line], text: str) -> None:
+        """A difference that clients can notice."""
+        self.has_changes = True
+        self.add(line, text)
+
+    def messages(self) -> list[str]:
+        return sorted(self.found, key=self.found.__getitem__)

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * accounts.h - the users and roles that operators make for the whole cluster
+ *
+ * They are entries of the registry (<vibemq/registry.h>), with lists that are separated by commas:
+ *
+ *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles
+ *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST
+ *
+ * Threads: any worker reads them; accounts_start() and accounts_stop() are for worker 0.
+ * Memory:  what is returned is valid until the end of the turn.
+ */
+#pragma once
+
+#include "acl.h"
+
+#include <vibemq/registry.h>
+
+#define ACCOUNTS_USER "user/"
+#define ACCOUNTS_ROLE "role/"
+
+#define ACCOUNTS_MAX_ROLES 32u /* of one user */
+
+/* VmqEntry.object of a user. That of a role is Rights. */
+typedef struct {
+	char  *hash;
+	char **roles;      /* NULL at the end */
+	bool   is_limited; /* it may do only what is granted, also with no role and no acl */
+} Account;
+
+void accounts_start(void);
+void accounts_stop(void);
+
+/* NULL: there is no such user. */
+const Account *accounts_find(const char *username);
+
+/* Whether there is a user now. Worker 0. */
+bool accounts_exist(void);
+
+/* The hash of some user, as passwd_decoy(); NULL: there has never been one. */
+const char *accounts_get_decoy(void);
+
+/* The items of a list, without spaces around them and without empty ones. `list` may be NULL. */
+char **accounts_split(const char *list);
+
+/* The rights of a user's roles. A name may be that of a role here, and of one in the file. */
+typedef struct {
+	GPtrArray all; /* for Acl.given; no function of GLib may be called with it */
+	gpointer  rights[2 * ACCOUNTS_MAX_ROLES];
+} AccountRights;
+
+/* False: one of the roles is missing here or not understood, so nobody knows what it denies. */
+bool accounts_get_rights(const Account *account, const Acl *acl, AccountRights *rights);

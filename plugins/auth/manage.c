@@ -1,0 +1,516 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "manage.h"
+
+#include "accounts.h"
+#include "hash.h"
+#include "roles.h"
+#include "wipe.h"
+
+#include <vibemq/plugin.h>
+
+#include <stdatomic.h>
+
+/* The most entries that are looked at for one part. */
+#define LOOK_AT_ONCE 2000
+
+static const char *const lists_of_roles[] = {"publish", "subscribe", "deny"};
+
+/* Always returns false. */
+static bool G_GNUC_PRINTF(2, 3) refuse(GError **error, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	g_propagate_error(error,
+	                  g_error_new_valist(G_FILE_ERROR, G_FILE_ERROR_INVAL, format, arguments));
+	va_end(arguments);
+	return false;
+}
+
+/* NULL: there is none, or only its tombstone. */
+static const VmqEntry *
+find_live(const char *prefix, const char *name)
+{
+	const VmqEntry *entry = vmq_registry_find(prefix, name);
+
+	return entry != NULL && entry->value != NULL ? entry : NULL;
+}
+
+/* ---- the steps of a change ---- */
+
+typedef enum { STEP_CHECK, STEP_HASH, STEP_APPLY, STEP_CONFIRM } Step;
+
+/* Reference-counted: the command holds a reference, and so does the job that hashes. */
+typedef struct {
+	Step            step;
+	const Settings *settings; /* valid in this turn */
+	const char     *name;     /* of the user or role; belongs to the request */
+	char           *password, *hash;
+	char           *after;  /* the last user that role-remove has looked at */
+	const char     *result; /* "added", "changed" or "removed" */
+	VmqSaving       saving;
+} Change;
+
+typedef struct {
+	const char *what; /* "user" or "role": also the argument with the name */
+	bool        needs_hash;
+
+	/* Called before a password is hashed, and again afterwards. NULL: nothing to check. */
+	bool (*check)(const Change *change, const VmqRequest *request, GError **error);
+
+	/* Sets `result`, or is called again. */
+	bool (*apply)(Change *change, const VmqRequest *request, GError **error);
+} Action;
+
+static void
+change_clear(void *data)
+{
+	Change *change = data;
+
+	wipe_free(change->password);
+	g_free(change->hash);
+	g_free(change->after);
+}
+
+static void
+end_change(G_GNUC_UNUSED void *state, uint64_t position)
+{
+	if (position != 0)
+		g_rc_box_release_full((Change *) (uintptr_t) position, change_clear);
+}
+
+static void
+on_hash(void *data)
+{
+	Change *change = data;
+
+	change->hash = hash_make(change->password, NULL);
+}
+
+static void
+on_hashed(void *data)
+{
+	Change *change = data;
+
+	g_assert(change->step == STEP_HASH);
+	change->step = STEP_APPLY;
+	g_rc_box_release_full(change, change_clear);
+}
+
+static bool
+begin_hash(Change *change, const VmqRequest *request, GError **error)
+{
+	const char *password = vmq_request_get(request, "password");
+	const char *hash = vmq_request_get(request, "hash");
+
+	if ((password == NULL) == (hash == NULL))
+		return refuse(error, "give either the argument password or the argument hash");
+	if (hash != NULL && (!hash_is_known(hash) || strchr(hash, '\n') != NULL))
+		return refuse(error, "the hash is not of a kind that vibemq-auth(7) lists");
+	if (hash != NULL) {
+		change->hash = g_strdup(hash);
+		return true;
+	}
+	if (*password == '\0' || strlen(password) >= HASH_MAX_PASSWORD)
+		return refuse(error, "a password has 1 to %u bytes", HASH_MAX_PASSWORD - 1);
+	change->password = g_strdup(password);
+	change->step = STEP_HASH;
+	vmq_offload(on_hash, on_hashed, g_rc_box_acquire(change));
+	return true;
+}
+
+static bool
+go_on(Change *change, const Action *action, const VmqRequest *request, GError **error)
+{
+	if (action->check != NULL && !action->check(change, request, error))
+		return false;
+	if (change->step == STEP_CHECK) {
+		change->step = STEP_APPLY;
+		if (action->needs_hash && !begin_hash(change, request, error))
+			return false;
+		if (change->step == STEP_HASH)
+			return true;
+	}
+	if (action->needs_hash && change->hash == NULL)
+		return refuse(error, "the password cannot be hashed: the node may lack memory");
+	if (!action->apply(change, request, error))
+		return false;
+	if (change->result == NULL)
+		return true;
+	change->step = STEP_CONFIRM;
+	if (g_str_equal(action->what, "user"))
+		vmq_info("auth", "user=%s was %s by an operator", change->name, change->result);
+	else
+		vmq_info("auth", "role \"%s\" was %s by an operator", change->name, change->result);
+	return true;
+}
+
+/* At some listener. `account` may be NULL. */
+static bool
+may_use_every_topic(const Settings *settings, const Account *account)
+{
+	for (unsigned i = 0; account != NULL && !account->is_limited && i < settings->all->len;
+	     i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->accounts_at != 0 && !policy->has_acl)
+			return true;
+	}
+	return false;
+}
+
+static void
+warn_if_unlimited(const Change *change, VmqAnswer *answer)
+{
+	if (!may_use_every_topic(change->settings, accounts_find(change->name)))
+		return;
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning",
+	                "this user has no roles and no acl is set, so it may use every topic");
+}
+
+static VmqAnswerState
+run_action(const Action *action, void *state, const VmqRequest *request, VmqAnswer *answer,
+           uint64_t *position)
+{
+	g_autoptr(GError) error = NULL;
+
+	if (*position == 0)
+		*position = (uintptr_t) g_rc_box_new0(Change);
+
+	Change *change = (Change *) (uintptr_t) *position;
+
+	change->settings = atomic_load((_Atomic(Settings *) *) state);
+	change->name = vmq_request_get(request, action->what);
+	if ((change->step == STEP_CHECK || change->step == STEP_APPLY) &&
+	    !go_on(change, action, request, &error)) {
+		vmq_answer_error(answer, "%s", error->message);
+		return VMQ_ANSWER_DONE;
+	}
+	if (change->step != STEP_CONFIRM)
+		return change->step == STEP_HASH ? VMQ_ANSWER_LATER : VMQ_ANSWER_MORE;
+	if (vmq_registry_confirm(&change->saving, answer, action->what, change->name,
+	                         change->result) != VMQ_ANSWER_DONE)
+		return VMQ_ANSWER_LATER;
+	if (g_str_equal(action->what, "user"))
+		warn_if_unlimited(change, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+/* Appends "field=a,b". */
+static bool
+append_list(GString *value, const char *field, const char *list, GError **error)
+{
+	g_auto(GStrv) items = accounts_split(list);
+	g_autofree char *joined = g_strjoinv(",", items);
+
+	if (strpbrk(joined, "\r\n") != NULL)
+		return refuse(error, "%s: separate the items with commas, not with lines", field);
+	g_string_append_printf(value, "%s=%s\n", field, joined);
+	return true;
+}
+
+/* ---- users ---- */
+
+static bool
+is_in_a_file(const Settings *settings, const char *username)
+{
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy->accounts_at != 0 &&
+		    policy_has_user(policy, policy->accounts_at - 1, username))
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_role(const Settings *settings, const char *name)
+{
+	for (unsigned i = 0; i < settings->all->len; i++)
+		if (g_hash_table_contains(((const Policy *) settings->all->pdata[i])->acl->roles,
+		                          name))
+			return true;
+	return find_live(ACCOUNTS_ROLE, name) != NULL;
+}
+
+static bool
+check_roles(const Change *change, const VmqRequest *request, GError **error)
+{
+	g_auto(GStrv) roles = accounts_split(vmq_request_get(request, "roles"));
+
+	for (char **role = roles; *role != NULL; role++)
+		if (!is_role(change->settings, *role))
+			return refuse(error, "there is no role \"%s\": \"role set\" makes it",
+			              *role);
+	return true;
+}
+
+static bool
+check_new_user(const Change *change, const VmqRequest *request, GError **error)
+{
+	bool is_used = false;
+
+	for (unsigned i = 0; i < change->settings->all->len; i++)
+		is_used |= ((const Policy *) change->settings->all->pdata[i])->accounts_at != 0;
+	if (!is_used)
+		return refuse(error, "no listener would accept this user: cluster_users is off");
+	if (find_live(ACCOUNTS_USER, change->name) != NULL)
+		return refuse(error, "this user exists already: \"user passwd\" and \"user roles\" "
+		                     "change it");
+	if (is_in_a_file(change->settings, change->name))
+		return refuse(error, "a password file has this user, and would decide about it: "
+		                     "remove it there first, and reload");
+	return check_roles(change, request, error);
+}
+
+static bool
+check_old_user(const Change *change, const VmqRequest *request, GError **error)
+{
+	if (find_live(ACCOUNTS_USER, change->name) != NULL)
+		return check_roles(change, request, error);
+	return refuse(error, is_in_a_file(change->settings, change->name)
+	                             ? "this user is in a password file: use vibemq-passwd"
+	                             : "there is no such user; \"user list\" lists them");
+}
+
+/* Adds a user, or changes what the request has. */
+static bool
+put_user(Change *change, const VmqRequest *request, GError **error)
+{
+	const VmqEntry  *old = find_live(ACCOUNTS_USER, change->name);
+	const Account   *account = old != NULL ? old->object : NULL;
+	const char      *roles = vmq_request_get(request, "roles");
+	g_autofree char *key = g_strconcat(ACCOUNTS_USER, change->name, NULL);
+	g_autofree char *old_hash = old != NULL ? vmq_registry_get_field(old->value, "hash") : NULL;
+	g_autofree char *old_roles =
+		old != NULL ? vmq_registry_get_field(old->value, "roles") : NULL;
+	const char *hash = change->hash != NULL ? change->hash : old_hash;
+	g_autoptr(GString) value = g_string_new(NULL);
+
+	g_string_printf(value, "hash=%s\n", hash != NULL ? hash : "");
+	/* Whoever takes the last role away does not mean to allow everything. */
+	if (roles != NULL || (old != NULL && (account == NULL || account->is_limited)))
+		g_string_append(value, "limited=true\n");
+	change->result = old != NULL ? "changed" : "added";
+	return append_list(value, "roles", roles != NULL ? roles : old_roles, error) &&
+	       (old != NULL ? vmq_registry_change(old, value->str, error)
+	                    : vmq_registry_add(key, value->str, 0, error));
+}
+
+static bool
+remove_user(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
+{
+	change->result = "removed";
+	return vmq_registry_change(find_live(ACCOUNTS_USER, change->name), NULL, error);
+}
+
+/* ---- roles ---- */
+
+/* A file gets a warning for these. Here somebody waits for the answer, and can correct it. */
+static bool
+check_filters(G_GNUC_UNUSED const Change *change, const VmqRequest *request, GError **error)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++) {
+		g_auto(GStrv) filters = accounts_split(vmq_request_get(request, lists_of_roles[i]));
+
+		for (char **filter = filters; *filter != NULL; filter++)
+			if (roles_find_doubt(*filter) != NULL)
+				return refuse(error, "%s: %s", lists_of_roles[i],
+				              roles_find_doubt(*filter));
+	}
+	return true;
+}
+
+static bool
+put_role(Change *change, const VmqRequest *request, GError **error)
+{
+	const VmqEntry  *old = find_live(ACCOUNTS_ROLE, change->name);
+	g_autofree char *key = g_strconcat(ACCOUNTS_ROLE, change->name, NULL);
+	g_autoptr(GString) value = g_string_new(NULL);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(lists_of_roles); i++)
+		if (!append_list(value, lists_of_roles[i],
+		                 vmq_request_get(request, lists_of_roles[i]), error))
+			return false;
+	change->result = old != NULL ? "changed" : "added";
+	return old != NULL ? vmq_registry_change(old, value->str, error)
+	                   : vmq_registry_add(key, value->str, 0, error);
+}
+
+/* Not while a user has it: the role may deny what another one grants. */
+static bool
+remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
+{
+	const VmqEntry  *role = find_live(ACCOUNTS_ROLE, change->name);
+	g_autofree char *last = g_steal_pointer(&change->after);
+	const char      *after = last;
+
+	if (role == NULL)
+		return refuse(error, "there is no such role; \"role list\" lists them");
+	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
+		const VmqEntry *user = vmq_registry_next(ACCOUNTS_USER, after);
+		const Account  *account = user != NULL ? user->object : NULL;
+
+		if (user == NULL) {
+			change->result = "removed";
+			return vmq_registry_change(role, NULL, error);
+		}
+		if (account != NULL &&
+		    g_strv_contains((const char *const *) account->roles, change->name))
+			return refuse(error,
+			              "the user \"%s\" has this role: \"user roles\" changes that",
+			              user->key + strlen(ACCOUNTS_USER));
+		after = user->key;
+	}
+	change->after = g_strdup(after);
+	return true;
+}
+
+#define DEFINE_RUN(name_, ...)                                                                 \
+	static VmqAnswerState name_(void *state, const VmqRequest *request, VmqAnswer *answer, \
+	                            uint64_t *position)                                        \
+	{                                                                                      \
+		return run_action(&(Action){__VA_ARGS__}, state, request, answer, position);   \
+	}
+
+DEFINE_RUN(run_user_add, "user", true, check_new_user, put_user)
+DEFINE_RUN(run_user_passwd, "user", true, check_old_user, put_user)
+DEFINE_RUN(run_user_roles, "user", false, check_old_user, put_user)
+DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
+DEFINE_RUN(run_role_set, "role", false, check_filters, put_role)
+DEFINE_RUN(run_role_remove, "role", false, NULL, remove_role)
+
+/* ---- lists ---- */
+
+static void
+put_field(VmqAnswer *answer, const VmqEntry *entry, const char *field)
+{
+	g_autofree char *text = vmq_registry_get_field(entry->value, field);
+
+	vmq_answer_text(answer, field, text != NULL ? text : "");
+}
+
+static void
+put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const char *name,
+          const VmqEntry *entry)
+{
+	vmq_answer_line(answer, what);
+	vmq_answer_text(answer, what, name);
+	if (g_str_equal(what, "user"))
+		put_field(answer, entry, "roles");
+	if (g_str_equal(what, "user") && may_use_every_topic(settings, entry->object))
+		vmq_answer_switch(answer, "every_topic", true);
+	for (size_t i = 0; g_str_equal(what, "role") && i < G_N_ELEMENTS(lists_of_roles); i++)
+		put_field(answer, entry, lists_of_roles[i]);
+	vmq_answer_number(answer, "changed_s", (int64_t) (entry->stamp >> 16) / 1000);
+}
+
+/* `position` is the last key that was looked at. */
+static VmqAnswerState
+list(const char *what, void *state, const VmqRequest *request, VmqAnswer *answer,
+     uint64_t *position)
+{
+	const Settings  *settings = atomic_load((_Atomic(Settings *) *) state);
+	const char      *pattern = vmq_request_get(request, what);
+	const char      *after = vmq_request_get(request, "after");
+	g_autofree char *prefix = g_strconcat(what, "/", NULL);
+	g_autofree char *last =
+		*position != 0 ? (char *) (uintptr_t) *position : g_strconcat(prefix, after, NULL);
+
+	*position = 0;
+	after = last;
+	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+		const VmqEntry *entry = vmq_registry_next(prefix, after);
+
+		if (entry == NULL)
+			return VMQ_ANSWER_DONE;
+
+		const char *name = entry->key + strlen(prefix);
+
+		if (entry->value != NULL &&
+		    (pattern == NULL || g_pattern_match_simple(pattern, name)))
+			put_entry(answer, settings, what, name, entry);
+		after = entry->key;
+	}
+	*position = (uintptr_t) g_strdup(after);
+	return VMQ_ANSWER_MORE;
+}
+
+static VmqAnswerState
+run_user_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	return list("user", state, request, answer, position);
+}
+
+static VmqAnswerState
+run_role_list(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	return list("role", state, request, answer, position);
+}
+
+static void
+end_list(G_GNUC_UNUSED void *state, uint64_t position)
+{
+	g_free((char *) (uintptr_t) position);
+}
+
+/* ---- the table ---- */
+
+/* clang-format off */
+#define NAME_OF(what_) \
+	{.name = (what_), .value = "NAME", .help = "the name of the " what_, .is_first = true, \
+	 .is_required = true}
+#define SECRET \
+	{.name = "password", .value = "PASSWORD", \
+	 .help = "vibemqctl asks for it, or reads a line of its standard input"}, \
+	{.name = "hash", .value = "HASH", .help = "instead of a password: its hash, as in a password file"}
+#define ROLES(is_required_) \
+	{.name = "roles", .value = "ROLE,...", .help = "all roles of the user", .is_required = (is_required_)}
+#define LIKE(what_) \
+	{.name = (what_), .value = "PATTERN", .is_first = true, \
+	 .help = "only names that are like this: * stands for any text, ? for a character"}, \
+	{.name = "after", .value = "NAME", .help = "only names that come after this one"}
+#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES)
+
+static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
+static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};
+static const VmqArgument of_user_roles[] = {NAME_OF("user"), ROLES(true), {.name = NULL}};
+static const VmqArgument of_user_remove[] = {NAME_OF("user"), {.name = NULL}};
+static const VmqArgument of_user_list[] = {LIKE("user"), {.name = NULL}};
+static const VmqArgument of_role_remove[] = {NAME_OF("role"), {.name = NULL}};
+static const VmqArgument of_role_list[] = {LIKE("role"), {.name = NULL}};
+static const VmqArgument of_role_set[] = {
+	NAME_OF("role"),
+	{.name = "publish", .value = "FILTER,...", .help = "the topics that it may publish to"},
+	{.name = "subscribe", .value = "FILTER,...", .help = "the filters that it may subscribe to"},
+	{.name = "deny", .value = "FILTER,...", .help = "the topics that are forbidden"},
+	{.name = NULL},
+};
+
+static const VmqCommand commands[] = {
+	{"user-add", "makes a user for all nodes", of_user_add, CHANGES, run_user_add, end_change},
+	{"user-passwd", "gives such a user another password", of_user_passwd, CHANGES,
+	 run_user_passwd, end_change},
+	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES, run_user_roles,
+	 end_change},
+	{"user-remove", "removes such a user, and disconnects its clients", of_user_remove, CHANGES,
+	 run_user_remove, end_change},
+	{"user-list", "lists these users, but not those of password files", of_user_list,
+	 VMQ_COMMAND_ONE_NODE, run_user_list, end_list},
+	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,
+	 CHANGES, run_role_set, end_change},
+	{"role-remove", "removes such a role, if no user has it", of_role_remove, CHANGES,
+	 run_role_remove, end_change},
+	{"role-list", "lists these roles, but not those of files", of_role_list,
+	 VMQ_COMMAND_ONE_NODE, run_role_list, end_list},
+	{.name = NULL},
+};
+/* clang-format on */
+
+void
+manage_start(VmqHost *host, _Atomic(Settings *) *settings)
+{
+	vmq_commands_add(host, commands, settings);
+}

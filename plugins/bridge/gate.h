@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * gate.h - when the messages of one direction are sent
+ *
+ * Messages pass in their order. The first one waits while the broker that gets them has no room, while
+ * its rate is used up, and around a trial (refusals.h). The gate knows which messages are on their way:
+ * those with QoS 1 and 2 until they are acknowledged, and retained ones with QoS 0 until a later PINGREQ
+ * is answered. It keeps nothing when the connections end, since the brokers send these again.
+ *
+ * Pure: it writes into the relay, and the caller passes the time.
+ * Threads: control.
+ */
+#pragma once
+
+#include "refusals.h"
+
+typedef struct Gate Gate;
+
+/* The broker has taken a message that has a `key`. `is_retained`: with the retain flag. */
+typedef void (*GateTakenFunc)(void *data, SideName from, const char *key, Digest payload,
+                              bool is_retained);
+
+Gate *gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, void *data);
+void  gate_free(Gate *gate); /* accepts NULL */
+
+/* Sends the message or keeps a copy. The gate chooses the packet identifier of an own message. */
+void gate_put(Gate *gate, const Message *message, int64_t now_ms);
+
+/* PUBACK, PUBREC or PUBCOMP of the broker that gets messages, or PUBREL. Returns as relay_receive(). */
+const char *gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms);
+
+/* While it is paused nothing is sent. */
+void gate_pause(Gate *gate, bool is_paused);
+
+/* Sends what may be sent now. Call it after packets have come, and while messages wait. */
+void gate_pump(Gate *gate, int64_t now_ms);
+
+/* About once a second. Returns NULL, or why the connections must be closed. */
+const char *gate_check(Gate *gate, int64_t now_ms);
+
+/* The connections have ended. Returns whether a message may be the reason. */
+bool gate_end(Gate *gate, Blame blame, int64_t now_ms);
+
+size_t   gate_get_waiting_bytes(const Gate *gate);
+unsigned gate_count_open(const Gate *gate);  /* with QoS 1 and 2: waiting or on their way */
+bool     gate_is_answered(const Gate *gate); /* the broker has answered all that was sent */
+bool     gate_awaits_pubrel(const Gate *gate);

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handshake.c - CONNECT, CONNACK and DISCONNECT of a bridge */
+#include "handshake.h"
+
+#include "mqtt/encode.h"
+
+/*
+ * The most messages with QoS 1 and 2 that are on their way to the other broker. With more, mosquitto closes
+ * the connection, and it can tell that only clients of MQTT 5. Other brokers may accept fewer.
+ */
+#define WINDOW 20
+
+/* The closed connections before the first probe, and the same if the level of bridges has worked. */
+#define CLOSES          2
+#define CLOSES_IF_KNOWN 10
+
+#define PROOFS 2
+
+/* After this time, the next connection tries the level of bridges again. */
+#define PLAIN_MS 3600000
+
+/* What the services document; 0: no limit. The rate is for each connection. */
+typedef struct {
+	RemoteLimits limits;
+	uint32_t     topic_size, topic_levels;
+	uint16_t     keep_alive_s;
+	uint8_t      max_qos;
+} ServiceLimits;
+
+#define KIB 1024
+
+static const ServiceLimits services[] = {
+	[SERVICE_AUTO] = {.max_qos = 2},
+	[SERVICE_AWS] = {{.payload_size = 128 * KIB, .rate = 100}, 256, 8, 1200, 1},
+	[SERVICE_AZURE] = {{.packet_size = 512 * KIB, .rate = 1000}, 256, 0, 1160, 1},
+	[SERVICE_OTHER] = {.max_qos = 2},
+};
+
+/* AWS IoT Core announces this Maximum Packet Size, also under the domain of a customer. */
+#define AWS_PACKET_SIZE 149504
+
+static bool
+is_cloud(Service service)
+{
+	return service == SERVICE_AWS || service == SERVICE_AZURE;
+}
+
+/* The stricter one of two limits, of which 0 is none. */
+static uint32_t
+stricter(uint32_t one, uint32_t other)
+{
+	return one == 0 || other == 0 ? one + other : MIN(one, other);
+}
+
+/* ---- the protocol level ---- */
+
+static bool
+has_choice(const RemoteSettings *settings)
+{
+	return settings->protocol < MQTT_V5 && settings->tries_private &&
+	       !is_cloud(settings->service);
+}
+
+void
+handshake_choose_level(Level *level, const RemoteSettings *settings, int64_t now_ms)
+{
+	if (!has_choice(settings))
+		level->kind = LEVEL_PLAIN;
+	else if (level->kind == LEVEL_PLAIN && now_ms - level->plain_ms >= PLAIN_MS)
+		*level = (Level){.kind = LEVEL_BRIDGE};
+}
+
+void
+handshake_closed(Level *level, const RemoteSettings *settings)
+{
+	if (!has_choice(settings))
+		return;
+	if (level->kind == LEVEL_PROBE) /* so it is the network */
+		*level = (Level){.kind = LEVEL_BRIDGE, .is_known = level->is_known};
+	else if (level->kind == LEVEL_BRIDGE &&
+	         ++level->n_closes >= (level->is_known ? CLOSES_IF_KNOWN : CLOSES))
+		level->kind = LEVEL_PROBE;
+}
+
+bool
+handshake_answered(Level *level, const RemoteSettings *settings, VmqReason reason, int64_t now_ms)
+{
+	bool is_unknown = reason == VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION;
+
+	if (!has_choice(settings))
+		return false;
+	if (level->kind == LEVEL_BRIDGE) {
+		*level = (Level){.kind = is_unknown ? LEVEL_PLAIN : LEVEL_BRIDGE,
+		                 .is_known = !is_unknown,
+		                 .plain_ms = now_ms};
+		return is_unknown;
+	}
+	if (is_unknown) {
+		*level = (Level){.kind = LEVEL_BRIDGE};
+	} else if (level->kind == LEVEL_PROBE) {
+		level->kind = ++level->n_proofs >= PROOFS ? LEVEL_PLAIN : LEVEL_BRIDGE;
+		level->plain_ms = now_ms;
+		return level->kind == LEVEL_BRIDGE && !vmq_reason_is_failure(reason);
+	}
+	return false;
+}
+
+/* ---- CONNECT ---- */
+
+/* Frees the properties. */
+static void
+encode(Buf *out, MqttConnect *connect, Buf *properties)
+{
+	if (!connect->clean_start)
+		mqtt_property_append_u32(properties, MQTT_PROP_SESSION_EXPIRY, UINT32_MAX);
+	connect->properties.raw = buf_bytes(properties);
+	mqtt_encode_connect(out, connect);
+	buf_free(properties);
+}
+
+void
+handshake_connect_here(Buf *out, const char *name, bool is_clean)
+{
+	g_autofree char *id = g_strconcat(LOCAL_ID_PREFIX, name, NULL);
+	MqttConnect      connect = {
+		     .level = MQTT_V5, .clean_start = is_clean, .client_id = vmq_bytes(id)};
+	Buf properties = {0};
+
+	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, WINDOW);
+	encode(out, &connect, &properties);
+}
+
+static uint16_t
+get_keep_alive_s(const RemoteSettings *settings)
+{
+	return (uint16_t) stricter(settings->keep_alive_s,
+	                           services[settings->service].keep_alive_s);
+}
+
+void
+handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *level,
+                        const BrokerTerms *here)
+{
+	MqttConnect connect = {.level = settings->protocol,
+	                       .is_bridge = level->kind == LEVEL_BRIDGE,
+	                       .clean_start = settings->is_clean,
+	                       .client_id = vmq_bytes(settings->client_id),
+	                       .keep_alive_s = get_keep_alive_s(settings),
+	                       .has_will = settings->state_topic != NULL,
+	                       .has_username = settings->username != NULL,
+	                       .has_password = settings->password != NULL};
+	Buf         properties = {0};
+
+	if (connect.has_will)
+		connect.will = (MqttWill){.topic = vmq_bytes(settings->state_topic),
+		                          .payload = vmq_bytes("0"),
+		                          .qos = MIN(settings->max_qos, 1),
+		                          .retain = settings->may_retain};
+	if (connect.has_username)
+		connect.username = vmq_bytes(settings->username);
+	if (connect.has_password)
+		connect.password = vmq_bytes(settings->password);
+	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, here->receive_maximum);
+	mqtt_property_append_u32(&properties, MQTT_PROP_MAXIMUM_PACKET_SIZE, here->max_packet_size);
+	encode(out, &connect, &properties);
+}
+
+/* ---- CONNACK ---- */
+
+static BrokerTerms
+read_terms(const MqttConnack *connack, uint8_t protocol)
+{
+	const MqttProperties *properties = &connack->properties;
+	BrokerTerms           terms = {.protocol = protocol,
+	                               .max_qos = 2,
+	                               .may_retain = true,
+	                               .has_session = connack->session_present,
+	                               .receive_maximum = UINT16_MAX,
+	                               .max_packet_size = UINT32_MAX};
+
+	if (protocol < MQTT_V5)
+		return terms;
+	if (mqtt_has(properties, MQTT_PROP_MAXIMUM_QOS))
+		terms.max_qos = properties->maximum_qos;
+	if (mqtt_has(properties, MQTT_PROP_RETAIN_AVAILABLE))
+		terms.may_retain = properties->retain_available;
+	if (mqtt_has(properties, MQTT_PROP_RECEIVE_MAXIMUM))
+		terms.receive_maximum = properties->receive_maximum;
+	if (mqtt_has(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE))
+		terms.max_packet_size = properties->maximum_packet_size;
+	if (mqtt_has(properties, MQTT_PROP_SERVER_KEEP_ALIVE))
+		terms.keep_alive_s = properties->server_keep_alive_s;
+	return terms;
+}
+
+BrokerTerms
+handshake_terms_here(const MqttConnack *connack)
+{
+	return read_terms(connack, MQTT_V5);
+}
+
+BrokerTerms
+handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings,
+                      const Level *level)
+{
+	BrokerTerms terms = read_terms(connack, settings->protocol);
+	Service     service = settings->service;
+
+	if (service == SERVICE_AUTO && terms.max_packet_size == AWS_PACKET_SIZE &&
+	    terms.max_qos == 1)
+		service = SERVICE_AWS;
+
+	const ServiceLimits *known = &services[service];
+
+	/* Services, which have no QoS 2, need not list retained messages for a filter with wildcards. */
+	terms.max_qos = MIN(terms.max_qos, known->max_qos);
+	terms.lists_retained = terms.max_qos == 2;
+	terms.max_qos = MIN(terms.max_qos, settings->max_qos);
+	terms.may_retain &= settings->may_retain;
+	terms.echoes = settings->protocol < MQTT_V5 && level->kind != LEVEL_BRIDGE;
+	terms.receive_maximum = MIN(terms.receive_maximum, WINDOW);
+	terms.keep_alive_s = (uint16_t) stricter(terms.keep_alive_s, get_keep_alive_s(settings));
+	terms.max_packet_size =
+		stricter(terms.max_packet_size,
+	                 stricter(settings->limits.packet_size, known->limits.packet_size));
+	terms.max_payload_size =
+		stricter(settings->limits.payload_size, known->limits.payload_size);
+	terms.max_topic_size = known->topic_size;
+	terms.max_topic_levels = known->topic_levels;
+	terms.max_rate = settings->has_max_rate ? settings->limits.rate : known->limits.rate;
+	return terms;
+}
+
+/* ---- DISCONNECT ---- */
+
+Blame
+handshake_blame(VmqReason reason)
+{
+	switch (reason) {
+	case VMQ_REASON_MALFORMED_PACKET:
+	case VMQ_REASON_TOPIC_NAME_INVALID:
+	case VMQ_REASON_PACKET_TOO_LARGE:
+	case VMQ_REASON_PAYLOAD_FORMAT_INVALID:
+	case VMQ_REASON_RETAIN_NOT_SUPPORTED:
+	case VMQ_REASON_QOS_NOT_SUPPORTED:
+		return BLAME_NAMED;
+	case VMQ_REASON_QUOTA_EXCEEDED:
+		return BLAME_QUOTA;
+	case VMQ_REASON_SERVER_BUSY:
+	case VMQ_REASON_SERVER_SHUTTING_DOWN:
+	case VMQ_REASON_SERVER_UNAVAILABLE:
+	case VMQ_REASON_KEEP_ALIVE_TIMEOUT:
+	case VMQ_REASON_SESSION_TAKEN_OVER:
+	case VMQ_REASON_RECEIVE_MAXIMUM_EXCEEDED:
+	case VMQ_REASON_MESSAGE_RATE_TOO_HIGH:
+	case VMQ_REASON_ADMINISTRATIVE_ACTION:
+	case VMQ_REASON_USE_ANOTHER_SERVER:
+	case VMQ_REASON_SERVER_MOVED:
+	case VMQ_REASON_CONNECTION_RATE_EXCEEDED:
+	case VMQ_REASON_MAXIMUM_CONNECT_TIME:
+		return BLAME_NONE;
+	default: /* such as "Not authorized", which may be about a topic, or about the user */
+		return BLAME_CLOSED;
+	}
+}

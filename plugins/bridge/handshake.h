@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * handshake.h - CONNECT, CONNACK and DISCONNECT of a bridge
+ *
+ * Pure: the caller passes the time.
+ * Threads: control.
+ */
+#pragma once
+
+#include "refusals.h"
+#include "settings.h"
+
+/* The client identifier of a bridge at this broker is this and its name. */
+#define LOCAL_ID_PREFIX "bridge."
+
+/*
+ * With MQTT 3.1.1, loop protection needs the protocol level of bridges. Some brokers refuse it by
+ * closing the connection, as a bad network does. So the plain level is only used if it has worked twice
+ * while that of bridges has failed before and between.
+ */
+typedef enum {
+	LEVEL_BRIDGE,
+	LEVEL_PROBE, /* the plain level, only to see whether that is accepted */
+	LEVEL_PLAIN,
+} LevelKind;
+
+typedef struct {
+	LevelKind kind;
+	unsigned  n_closes; /* with LEVEL_BRIDGE, since the last CONNACK */
+	unsigned  n_proofs; /* probes that were accepted, in a row */
+	bool      is_known; /* LEVEL_BRIDGE has worked */
+	int64_t   plain_ms; /* when LEVEL_PLAIN was chosen */
+} Level;
+
+/* Before each attempt. */
+void handshake_choose_level(Level *level, const RemoteSettings *settings, int64_t now_ms);
+
+/* The connection was closed between CONNECT and CONNACK. */
+void handshake_closed(Level *level, const RemoteSettings *settings);
+
+/* CONNACK has come. True: the connection is not to be used, and another attempt follows soon. */
+bool handshake_answered(Level *level, const RemoteSettings *settings, VmqReason reason,
+                        int64_t now_ms);
+
+/* `is_clean` ends the session. */
+void handshake_connect_here(Buf *out, const char *name, bool is_clean);
+
+/* `here` are the terms of this broker. */
+void handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *level,
+                             const BrokerTerms *here);
+
+BrokerTerms handshake_terms_here(const MqttConnack *connack);
+BrokerTerms handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings,
+                                  const Level *level);
+
+/* What the reason in a DISCONNECT says about the packets before it. */
+Blame handshake_blame(VmqReason reason);

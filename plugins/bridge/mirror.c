@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mirror.c - what a bridge knows of the retained messages at the other broker */
+#include "mirror.h"
+
+#include <vibemq/hash.h>
+
+/* Entries of messages that are gone are removed when the table has this size, and has doubled. */
+#define MIN_SWEEP 1000
+
+/* The clocks of other nodes can move stamps so far ahead of this one. */
+#define MAX_SKEW_MS 60000
+
+/* Stands for all connections before the mirror began. */
+#define EARLIER 1
+
+/* The members that end in _on have the number of a connection; 0: never. */
+typedef struct {
+	Digest   agreed; /* the last one that came from there, or was taken there */
+	Digest   sent;   /* the last one that went there */
+	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
+	bool     has_agreed;
+	bool     is_unconfirmed; /* `sent` may have arrived or not */
+	bool     is_plain;       /* it was taken without the retain flag */
+	bool     expires;
+
+	/* It was seen in the store here, and cannot expire. Only then does its absence mean "cleared". */
+	bool was_stored;
+} Entry;
+
+struct Mirror {
+	VmqHost    *host;
+	GHashTable *entries;
+	guint       sweep_at;
+	int64_t     start_ms; /* of this object; monotonic */
+	uint32_t    connection;
+	uint32_t    valid_from;   /* what was taken on this connection or later is still there */
+	uint32_t    session_from; /* the connection with which the session there began */
+};
+
+Mirror *
+mirror_new(VmqHost *host)
+{
+	Mirror *mirror = g_new0(Mirror, 1);
+
+	mirror->host = host;
+	mirror->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	mirror->sweep_at = MIN_SWEEP;
+	mirror->start_ms = g_get_monotonic_time() / 1000;
+	mirror->connection = mirror->valid_from = mirror->session_from = EARLIER;
+	return mirror;
+}
+
+void
+mirror_free(Mirror *mirror)
+{
+	if (mirror == NULL)
+		return;
+	g_hash_table_unref(mirror->entries);
+	g_free(mirror);
+}
+
+static void
+keep_found(VmqMsg *msg, void *found)
+{
+	if (*(VmqMsg **) found == NULL)
+		*(VmqMsg **) found = vmq_msg_ref(msg);
+}
+
+VmqMsg *
+mirror_look_up(const Mirror *mirror, const char *key)
+{
+	VmqRetainedScan *scan = vmq_retained_scan_new(mirror->host, key);
+	VmqMsg          *found = NULL;
+
+	while (found == NULL && vmq_retained_scan_part(scan, keep_found, &found))
+		continue;
+	vmq_retained_scan_free(scan);
+	return found;
+}
+
+static bool
+is_stored(const Mirror *mirror, const char *key)
+{
+	g_autoptr(VmqMsg) msg = mirror_look_up(mirror, key);
+
+	return msg != NULL;
+}
+
+void
+mirror_begin(Mirror *mirror, bool has_session, bool is_resumed)
+{
+	mirror->connection++;
+	if (!has_session)
+		mirror->session_from = mirror->connection;
+	if (!has_session || !is_resumed)
+		mirror->valid_from = mirror->connection;
+}
+
+/* ---- messages that pass ---- */
+
+static gboolean
+is_gone(void *key, void *entry, void *mirror)
+{
+	return !((const Entry *) entry)->was_stored && !is_stored(mirror, key);
+}
+
+static Entry *
+entry_of(Mirror *mirror, const char *key)
+{
+	Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry != NULL)
+		return entry;
+	if (g_hash_table_size(mirror->entries) >= mirror->sweep_at) {
+		g_hash_table_foreach_remove(mirror->entries, is_gone, mirror);
+		mirror->sweep_at = MAX(MIN_SWEEP, 2 * g_hash_table_size(mirror->entries));
+	}
+	entry = g_new0(Entry, 1);
+	g_hash_table_insert(mirror->entries, g_strdup(key), entry);
+	return entry;
+}
+
+static void
+check_store(const Mirror *mirror, Entry *entry, const char *key)
+{
+	entry->was_stored = !entry->expires && (entry->was_stored || is_stored(mirror, key));
+}
+
+static void
+agree(Entry *entry, Digest payload)
+{
+	entry->agreed = payload;
+	entry->has_agreed = true;
+}
+
+void
+mirror_sent(Mirror *mirror, const Message *message)
+{
+	Entry *entry = entry_of(mirror, message->key);
+
+	entry->sent = message_digest(message->payload);
+	entry->sent_on = mirror->connection;
+	entry->taken_on = 0;
+	entry->is_unconfirmed = true;
+	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
+	/* What a client has cleared stays cleared, even if the connection is lost now. */
+	entry->was_stored |= entry->sent == 0;
+	check_store(mirror, entry, message->key);
+}
+
+void
+mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_retained)
+{
+	Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry == NULL)
+		return;
+	agree(entry, payload);
+	if (payload != entry->sent)
+		return;
+	entry->taken_on = mirror->connection;
+	entry->is_unconfirmed = false;
+	entry->is_plain = !is_retained;
+	entry->was_stored &= payload != 0; /* so it is swept away */
+}
+
+void
+mirror_received(Mirror *mirror, const Message *message)
+{
+	Entry *entry = entry_of(mirror, message->key);
+
+	agree(entry, message_digest(message->payload));
+	entry->received_on = mirror->connection;
+	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
+	entry->was_stored &= !entry->expires && entry->agreed != 0;
+}
+
+void
+mirror_taken_here(Mirror *mirror, const char *key)
+{
+	Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry != NULL && entry->agreed != 0)
+		check_store(mirror, entry, key);
+}
+
+/* ---- messages from before a restart ---- */
+
+bool
+mirror_has_earlier_session(const Mirror *mirror)
+{
+	return mirror->session_from == EARLIER;
+}
+
+void
+mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
+{
+	if (g_hash_table_contains(mirror->entries, key) ||
+	    vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY)
+		return;
+
+	Entry *entry = entry_of(mirror, key);
+
+	agree(entry, message_digest(vmq_msg_get_payload(msg)));
+	entry->received_on = EARLIER;
+	entry->was_stored = true;
+}
+
+/* ---- comparing ---- */
+
+/*
+ * Whether it was published since the mirror began. The clock may have been set meanwhile, or may still
+ * be behind the stamps of the journal, which then tell nothing.
+ */
+static bool
+is_recent(const Mirror *mirror, const VmqMsg *msg)
+{
+	int64_t age_ms = g_get_real_time() / 1000 - (int64_t) (vmq_msg_get_stamp(msg) >> 16);
+
+	return age_ms >= -MAX_SKEW_MS && age_ms <= g_get_monotonic_time() / 1000 - mirror->start_ms;
+}
+
+/* The brokers differ. Whether the other one still has what it had before this one changed. */
+static bool
+is_outdated(const Mirror *mirror, const Entry *entry, Digest there, const VmqMsg *here)
+{
+	if (here == NULL && !entry->was_stored)
+		return false;
+	if (entry->is_unconfirmed && there == entry->sent)
+		return true;
+	if (entry->has_agreed)
+		return there == entry->agreed;
+	return here != NULL && is_recent(mirror, here);
+}
+
+Listed
+mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_first)
+{
+	Entry *entry = entry_of(mirror, message->key);
+	Digest there = message_digest(message->payload);
+	g_autoptr(VmqMsg) here = mirror_look_up(mirror, message->key);
+
+	/* What was forwarded on this connection may not be in the store yet. */
+	bool is_received = entry->received_on == mirror->connection;
+	bool is_same = is_received
+	                       ? there == entry->agreed
+	                       : here != NULL && there == message_digest(vmq_msg_get_payload(here));
+
+	*is_first = entry->listed_on != mirror->connection;
+	entry->listed_on = mirror->connection;
+	if (is_same && *is_first) {
+		mirror_received(mirror, message);
+		check_store(mirror, entry, message->key);
+		return LISTED_SAME;
+	}
+	if (is_same || is_received || !goes_out || !is_outdated(mirror, entry, there, here))
+		return LISTED_NEW;
+	return LISTED_OUTDATED;
+}
+
+bool
+mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload)
+{
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (payload == 0 && (entry == NULL || !entry->was_stored))
+		return false;
+	if (entry == NULL)
+		return true;
+	/* If messages have crossed, the other broker has the one that was sent. */
+	if (entry->sent_on == mirror->connection || entry->taken_on >= mirror->valid_from ||
+	    (entry->is_plain && !entry->is_unconfirmed))
+		return payload != entry->sent;
+	/* A broker that has kept the session has not lost its own message, even if it lists it not. */
+	if (payload != entry->agreed)
+		return true;
+	return entry->received_on <
+	       (entry->sent_on == 0 ? mirror->session_from : mirror->connection);
+}
+
+/* A broker need not list what the bridge itself has published [MQTT-3.8.3-3]. */
+static bool
+is_unlisted(const Mirror *mirror, const Entry *entry)
+{
+	return entry->was_stored && entry->sent_on == 0 &&
+	       entry->received_on >= mirror->session_from &&
+	       entry->received_on != mirror->connection && entry->listed_on != mirror->connection;
+}
+
+bool
+mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload)
+{
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	return entry != NULL && is_unlisted(mirror, entry) && payload == entry->agreed;
+}
+
+void
+mirror_found_here(Mirror *mirror, const char *key)
+{
+	Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry != NULL)
+		entry->found_on = mirror->connection;
+}
+
+void
+mirror_list_doubts(const Mirror *mirror, GPtrArray *keys)
+{
+	GHashTableIter all;
+	void          *key, *value;
+
+	g_hash_table_iter_init(&all, mirror->entries);
+	while (g_hash_table_iter_next(&all, &key, &value)) {
+		const Entry *entry = value;
+
+		if (entry->was_stored && entry->found_on != mirror->connection)
+			g_ptr_array_add(keys, g_strdup(key));
+	}
+}

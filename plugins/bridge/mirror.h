@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * mirror.h - what a bridge knows of the retained messages at the other broker
+ *
+ * For each topic it remembers the payload on which both brokers last agreed. After an outage that tells
+ * which of them has changed or cleared the message. If both have, the other broker wins.
+ *
+ * A `key` is a topic as this broker names it. The Digest 0 stands for no message.
+ *
+ * Threads: control.
+ * Memory:  an entry for each retained message that has passed, while the process runs.
+ */
+#pragma once
+
+#include "message.h"
+
+#include <vibemq/broker.h>
+
+typedef struct Mirror Mirror;
+
+Mirror *mirror_new(VmqHost *host);
+void    mirror_free(Mirror *mirror); /* accepts NULL */
+
+/* The retained message of this broker, as a reference; NULL: there is none. */
+VmqMsg *mirror_look_up(const Mirror *mirror, const char *key);
+
+/*
+ * A new connection. `has_session`: the other broker has kept it. `is_resumed`: what it has taken on the
+ * last connection is still there, so that a comparison which was interrupted need not start again.
+ */
+void mirror_begin(Mirror *mirror, bool has_session, bool is_resumed);
+
+/* A retained message with a key is forwarded to the other broker, or from it. */
+void mirror_sent(Mirror *mirror, const Message *message);
+void mirror_received(Mirror *mirror, const Message *message);
+
+/* The broker that got it has taken it. */
+void mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_retained);
+void mirror_taken_here(Mirror *mirror, const char *key);
+
+/* Whether the session at the other broker is older than the mirror. */
+bool mirror_has_earlier_session(const Mirror *mirror);
+
+/* The bridge has brought this stored message, perhaps before the mirror began. */
+void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
+
+typedef enum {
+	LISTED_NEW,      /* it is to be forwarded */
+	LISTED_SAME,     /* this broker has it */
+	LISTED_OUTDATED, /* this broker has changed it since */
+} Listed;
+
+/*
+ * The other broker sends a message while it answers the subscriptions with its retained messages.
+ * `goes_out`: the topic is forwarded both ways. *is_first: it has not listed this topic before.
+ */
+Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_first);
+
+/* Whether the other broker may lack what this one has now. */
+bool mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload);
+
+/* Whether the message that is here came from there, and the other broker has not listed it. */
+bool mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload);
+
+/* This broker has a retained message with this key, as a scan has found. */
+void mirror_found_here(Mirror *mirror, const char *key);
+
+/* Adds copies of the keys for which one of the two questions above may be true, though no scan found them. */
+void mirror_list_doubts(const Mirror *mirror, GPtrArray *keys);

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* subscriptions.c - the subscriptions of a bridge at one broker */
+#include "subscriptions.h"
+
+#include "mqtt/encode.h"
+
+#include <vibemq/log.h>
+
+/* The other broker has this time for SUBACK. */
+#define ANSWER_MS 10000
+
+/* With so many failures a filter is tried with QoS 1, or counts as refused. Silence is as many. */
+#define FAILURES 4
+
+/* The time until a refused filter is asked for again doubles from the first to the second. */
+#define RETRY_MIN_MS 2000
+#define RETRY_MAX_MS 60000
+
+/* The same if asking costs the connection, or holds up messages. QoS 2 is tried again as seldom. */
+#define COSTLY_MIN_MS 30000
+#define COSTLY_MAX_MS 3600000
+
+typedef enum { FILTER_IDLE, FILTER_DUE, FILTER_ASKED, FILTER_REFUSED, N_FILTER_STATES } FilterState;
+
+typedef struct {
+	const Topic *topic;
+	FilterState  state;
+	unsigned     n_failures; /* closed connections and silences since the last SUBACK */
+	int64_t      at_ms;      /* FILTER_ASKED: its deadline; FILTER_REFUSED: its next try */
+	int64_t      retry_ms;   /* 0: it was not refused since it was granted */
+	int64_t      lowered_until_ms; /* it is asked for with QoS 1 */
+	uint8_t      qos;              /* as it was asked for */
+} Filter;
+
+struct Subscriptions {
+	Relay   *relay;
+	SideName side;
+	Filter  *filters;
+	unsigned n_filters, n_in_state[N_FILTER_STATES];
+};
+
+Subscriptions *
+subscriptions_new(Relay *relay, SideName side)
+{
+	Subscriptions *subscriptions = g_new0(Subscriptions, 1);
+
+	subscriptions->relay = relay;
+	subscriptions->side = side;
+	subscriptions->filters = g_new0(Filter, relay->topics->len);
+	for (guint i = 0; i < relay->topics->len; i++) {
+		const Topic *topic = relay->topics->pdata[i];
+
+		if (topic->is_from[side])
+			subscriptions->filters[subscriptions->n_filters++].topic = topic;
+	}
+	subscriptions->n_in_state[FILTER_IDLE] = subscriptions->n_filters;
+	return subscriptions;
+}
+
+void
+subscriptions_free(Subscriptions *subscriptions)
+{
+	if (subscriptions == NULL)
+		return;
+	g_free(subscriptions->filters);
+	g_free(subscriptions);
+}
+
+static void
+set_state(Subscriptions *subscriptions, Filter *filter, FilterState next)
+{
+	static const unsigned may_follow[N_FILTER_STATES] = {
+		[FILTER_IDLE] = 1u << FILTER_DUE,
+		[FILTER_DUE] = 1u << FILTER_ASKED | 1u << FILTER_IDLE,
+		[FILTER_ASKED] = 1u << FILTER_IDLE | 1u << FILTER_DUE | 1u << FILTER_REFUSED,
+		[FILTER_REFUSED] = 1u << FILTER_DUE,
+	};
+
+	g_assert(may_follow[filter->state] & 1u << next);
+	subscriptions->n_in_state[filter->state]--;
+	subscriptions->n_in_state[next]++;
+	filter->state = next;
+}
+
+/* ---- asking ---- */
+
+void
+subscriptions_renew(Subscriptions *subscriptions, int64_t now_ms)
+{
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		Filter *filter = &subscriptions->filters[i];
+
+		if (filter->state == FILTER_IDLE ||
+		    (filter->state == FILTER_REFUSED &&
+		     (filter->n_failures == 0 || now_ms >= filter->at_ms)))
+			set_state(subscriptions, filter, FILTER_DUE);
+	}
+}
+
+void
+subscriptions_retry_now(Subscriptions *subscriptions)
+{
+	for (unsigned i = 0; i < subscriptions->n_filters; i++)
+		if (subscriptions->filters[i].state == FILTER_REFUSED)
+			subscriptions->filters[i].at_ms = 0;
+}
+
+/* Packet identifiers count down from the highest, and those of messages begin with the lowest. */
+static void
+ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
+{
+	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
+	Filter    *filter = &subscriptions->filters[i];
+	bool       is_local = subscriptions->side == SIDE_LOCAL;
+	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
+	uint8_t    max_qos = is_local ? 2 : side->terms.max_qos;
+	Buf        filters = {0};
+
+	filter->qos = MIN(filter->topic->qos, max_qos);
+	if (now_ms < filter->lowered_until_ms)
+		filter->qos = MIN(filter->qos, 1);
+	mqtt_subscribe_append(
+		&filters, protocol,
+		&(MqttSubscription){.filter =
+	                                    vmq_bytes(filter->topic->filters[subscriptions->side]),
+	                            .qos = filter->qos,
+	                            .retain_handling = is_local ? 1 : 0,
+	                            .no_local = true,
+	                            .retain_as_published = true});
+	mqtt_encode_subscribe(&side->out, protocol,
+	                      &(MqttSubscribe){.packet_id = (uint16_t) (UINT16_MAX - i),
+	                                       .filters = buf_bytes(&filters)});
+	buf_free(&filters);
+	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
+	set_state(subscriptions, filter, FILTER_ASKED);
+}
+
+/* ---- refusals ---- */
+
+static void
+refuse(Subscriptions *subscriptions, Filter *filter, const char *why, int64_t now_ms)
+{
+	Relay      *relay = subscriptions->relay;
+	const char *text = filter->topic->filters[subscriptions->side];
+	const char *who = relay_side_name(subscriptions->side);
+	bool        is_costly = filter->n_failures > 0;
+
+	if (filter->retry_ms == 0)
+		vmq_error("bridge",
+		          "%s: %s refuses the subscription to %s: %s; its messages are not "
+		          "forwarded, and the bridge keeps asking",
+		          relay->name, who, text, why);
+	g_free(relay->problem);
+	relay->problem = g_strdup_printf("%s refuses the subscription to %s: %s", who, text, why);
+	filter->retry_ms = is_costly ? CLAMP(2 * filter->retry_ms, COSTLY_MIN_MS, COSTLY_MAX_MS)
+	                             : CLAMP(2 * filter->retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
+	filter->at_ms = now_ms + filter->retry_ms;
+	filter->lowered_until_ms = 0;
+	set_state(subscriptions, filter, FILTER_REFUSED);
+}
+
+/* The filter has got no SUBACK. It goes to the state `otherwise` if it is not refused by that. */
+static void
+fail(Subscriptions *subscriptions, Filter *filter, unsigned n_failures, FilterState otherwise,
+     int64_t now_ms)
+{
+	filter->n_failures = MIN(filter->n_failures + n_failures, FAILURES);
+	if (filter->n_failures == FAILURES && filter->qos < 2) {
+		refuse(subscriptions, filter, "it closes the connection, or does not answer",
+		       now_ms);
+		return;
+	}
+	if (filter->n_failures == FAILURES)
+		filter->lowered_until_ms = now_ms + COSTLY_MAX_MS;
+	set_state(subscriptions, filter, otherwise);
+}
+
+void
+subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_ms)
+{
+	bool has_doubt = false;
+
+	if (subscriptions->n_in_state[FILTER_IDLE] == subscriptions->n_filters)
+		return;
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		Filter *filter = &subscriptions->filters[i];
+
+		if (filter->state == FILTER_ASKED && now_ms >= filter->at_ms)
+			fail(subscriptions, filter, FAILURES, FILTER_DUE, now_ms);
+		if (filter->state == FILTER_REFUSED && now_ms >= filter->at_ms)
+			set_state(subscriptions, filter, FILTER_DUE);
+		has_doubt |= filter->n_failures > 0 &&
+		             (filter->state == FILTER_DUE || filter->state == FILTER_ASKED);
+	}
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		if (has_doubt && (!is_line_free || subscriptions->n_in_state[FILTER_ASKED] > 0))
+			return;
+		if (subscriptions->filters[i].state == FILTER_DUE)
+			ask(subscriptions, i, now_ms);
+	}
+}
+
+void
+subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int64_t now_ms)
+{
+	unsigned i = UINT16_MAX - suback->packet_id;
+
+	if (i >= subscriptions->n_filters || suback->reasons.size == 0 ||
+	    subscriptions->filters[i].state != FILTER_ASKED)
+		return;
+
+	Filter     *filter = &subscriptions->filters[i];
+	VmqReason   reason = suback->reasons.data[0];
+	const char *text = filter->topic->filters[subscriptions->side];
+
+	filter->n_failures = 0;
+	if (vmq_reason_is_failure(reason)) {
+		refuse(subscriptions, filter, vmq_reason_name(reason), now_ms);
+		return;
+	}
+	if (now_ms < filter->lowered_until_ms)
+		vmq_warn_limited(
+			COSTLY_MAX_MS, "bridge",
+			"%s: the other broker took the subscription to %s only with QoS 1; "
+			"if it has no QoS 2, set max_qos: 1",
+			subscriptions->relay->name, text);
+	if (filter->retry_ms != 0)
+		vmq_info("bridge", "%s: %s now accepts the subscription to %s",
+		         subscriptions->relay->name, relay_side_name(subscriptions->side), text);
+	filter->retry_ms = 0;
+	set_state(subscriptions, filter, FILTER_IDLE);
+}
+
+bool
+subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
+{
+	bool has_suspect = is_closed && subscriptions->n_in_state[FILTER_ASKED] > 0;
+
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		Filter *filter = &subscriptions->filters[i];
+
+		if (filter->state == FILTER_ASKED && is_closed)
+			fail(subscriptions, filter, 1, FILTER_IDLE, now_ms);
+		else if (filter->state == FILTER_ASKED || filter->state == FILTER_DUE)
+			set_state(subscriptions, filter, FILTER_IDLE);
+	}
+	return has_suspect;
+}
+
+/* ---- questions ---- */
+
+bool
+subscriptions_are_none(const Subscriptions *subscriptions)
+{
+	return subscriptions->n_filters == 0;
+}
+
+bool
+subscriptions_are_busy(const Subscriptions *subscriptions)
+{
+	return subscriptions->n_in_state[FILTER_DUE] + subscriptions->n_in_state[FILTER_ASKED] > 0;
+}
+
+unsigned
+subscriptions_count_refused(const Subscriptions *subscriptions)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < subscriptions->n_filters; i++)
+		n += subscriptions->filters[i].retry_ms != 0;
+	return n;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * subscriptions.h - the subscriptions of a bridge at one broker
+ *
+ * Each filter has a SUBSCRIBE of its own: services limit their number in a packet, and a refusal then
+ * concerns one filter only. A broker refuses with SUBACK, by closing the connection, or with silence.
+ * In the last two cases the filter is tried with QoS 1. What is refused is asked for again, ever less
+ * often.
+ *
+ * Pure: it writes into the relay, and the caller passes the time.
+ * Threads: control.
+ */
+#pragma once
+
+#include "relay.h"
+
+typedef struct Subscriptions Subscriptions;
+
+Subscriptions *subscriptions_new(Relay *relay, SideName side);
+void           subscriptions_free(Subscriptions *subscriptions); /* accepts NULL */
+
+/* All filters are to be asked for, but those that would cost the connection before their time. */
+void subscriptions_renew(Subscriptions *subscriptions, int64_t now_ms);
+
+/* The time of all refused filters has come. */
+void subscriptions_retry_now(Subscriptions *subscriptions);
+
+/*
+ * Sends what is due. A filter that has failed is only sent if `is_line_free`, and alone, so that the
+ * end of the connection can be blamed on it.
+ */
+void subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_ms);
+
+void subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int64_t now_ms);
+
+/* The connection has ended, by the broker if `is_closed`. Returns whether a filter may be the reason. */
+bool subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms);
+
+bool     subscriptions_are_none(const Subscriptions *subscriptions);
+bool     subscriptions_are_busy(const Subscriptions *subscriptions); /* due, or not answered */
+unsigned subscriptions_count_refused(const Subscriptions *subscriptions);

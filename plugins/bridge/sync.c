@@ -1,0 +1,467 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sync.c - makes the retained messages of both brokers agree, once on each connection */
+#include "sync.h"
+
+#include "handshake.h"
+#include "mirror.h"
+
+#define POLL_MS 100
+
+/* The queue of the other broker is waited for at most so long: on a busy line it never seems empty. */
+#define QUEUE_MS 10000
+
+/* MQTT does not say when all retained messages are listed. They are when no new one comes for so long. */
+#define QUIET_MS 2000
+
+/*
+ * Brokers leave out retained messages that do not fit into the queue of the session, which by default
+ * has room for 100 or 1000. So only a shorter list shows what was cleared.
+ */
+#define COMPLETE_WITH_QOS 100
+#define COMPLETE          1000
+
+/* If the connection ends so soon after the last message, that may be the reason. */
+#define LINGER_MS 2000
+
+#define KEYS_AT_ONCE 1000
+
+/* In the order of sync.h. */
+typedef enum {
+	SYNC_OFF,
+	SYNC_QUEUE_THERE,
+	SYNC_LIST,
+	SYNC_SCAN,
+	SYNC_QUEUE_HERE,
+	SYNC_SEND,
+	SYNC_LINGER,
+	SYNC_DONE,
+} Phase;
+
+/*
+ * Finds out whether a broker has sent its queue. It sends as long as it has room. So its queue is empty
+ * if up to a PINGRESP it has sent nothing, or less than it has shown to have room for.
+ */
+typedef struct {
+	uint64_t ping;   /* 0: none is on its way */
+	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
+	unsigned most;
+	unsigned n_empty; /* results in a row */
+	int64_t  next_ms;
+} Probe;
+
+#define EMPTY_PROBES 2
+
+struct Sync {
+	VmqHost       *host;
+	Relay         *relay;
+	Gate          *gates[N_SIDES];
+	Subscriptions *remote;
+	Mirror        *mirror;
+	Phase          phase;
+	int64_t        since_ms; /* the phase began, or in SYNC_LIST the last new topic came */
+	Probe          probes[N_SIDES];
+	unsigned       n_listed, n_listed_with_qos;
+	bool           is_list_complete;
+	bool is_interrupted; /* SYNC_SEND has sent something, and SYNC_DONE is not reached */
+	VmqRetainedScan *scan;
+	guint       next; /* SYNC_SCAN: of the topics; SYNC_SEND: of `found`, and then `doubts` */
+	GPtrArray  *found, *doubts; /* VmqMsg that the scan has found; keys that it has not */
+	GByteArray *topic;          /* only used during a call */
+};
+
+Sync *
+sync_new(VmqHost *host, Relay *relay, Gate *const gates[N_SIDES], Subscriptions *remote)
+{
+	Sync *sync = g_new0(Sync, 1);
+
+	sync->host = host;
+	sync->relay = relay;
+	memcpy((void *) sync->gates, (const void *) gates, sizeof(sync->gates));
+	sync->remote = remote;
+	sync->mirror = mirror_new(host);
+	sync->topic = g_byte_array_new();
+	return sync;
+}
+
+void
+sync_free(Sync *sync)
+{
+	if (sync == NULL)
+		return;
+	sync_end(sync);
+	mirror_free(sync->mirror);
+	g_byte_array_unref(sync->topic);
+	g_free(sync);
+}
+
+static void
+enter(Sync *sync, Phase phase, int64_t now_ms)
+{
+	g_assert(phase == sync->phase + 1);
+	sync->phase = phase;
+	sync->since_ms = now_ms;
+	sync->next = 0;
+	for (SideName side = 0; side < N_SIDES; side++)
+		sync->probes[side] = (Probe){.most = sync->probes[side].most};
+}
+
+static void
+begin_list(Sync *sync, int64_t now_ms)
+{
+	enter(sync, SYNC_LIST, now_ms);
+	sync->n_listed = sync->n_listed_with_qos = 0;
+	sync->is_list_complete = false;
+	subscriptions_renew(sync->remote, now_ms);
+}
+
+void
+sync_begin(Sync *sync, bool has_session, int64_t now_ms)
+{
+	memset(sync->probes, 0, sizeof(sync->probes));
+	mirror_begin(sync->mirror, has_session, sync->is_interrupted);
+	enter(sync, SYNC_QUEUE_THERE, now_ms);
+	if (!has_session || subscriptions_are_none(sync->remote))
+		begin_list(sync, now_ms);
+}
+
+static void
+free_lists(Sync *sync)
+{
+	g_clear_pointer(&sync->scan, vmq_retained_scan_free);
+	g_clear_pointer(&sync->found, g_ptr_array_unref);
+	g_clear_pointer(&sync->doubts, g_ptr_array_unref);
+}
+
+void
+sync_end(Sync *sync)
+{
+	free_lists(sync);
+	sync->phase = SYNC_OFF;
+}
+
+void
+sync_forget(Sync *sync)
+{
+	g_assert(sync->phase == SYNC_OFF);
+	mirror_free(sync->mirror);
+	sync->mirror = mirror_new(sync->host);
+	sync->is_interrupted = false;
+}
+
+void
+sync_inherit(Sync *sync, Sync *old)
+{
+	Mirror *unused = sync->mirror;
+
+	g_assert(sync->phase == SYNC_OFF && old->phase == SYNC_OFF);
+	sync->mirror = old->mirror;
+	old->mirror = unused;
+}
+
+/* ---- messages that pass ---- */
+
+/* False: this broker needs it not. */
+static bool
+take_listed(Sync *sync, const Message *message, int64_t now_ms)
+{
+	bool   goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(message->key));
+	bool   is_first;
+	Listed listed = mirror_listed(sync->mirror, message, goes_out, &is_first);
+
+	sync->n_listed++;
+	sync->n_listed_with_qos += message->qos > 0;
+	if (is_first) {
+		sync->since_ms = now_ms;
+		sync->probes[SIDE_REMOTE].n_empty = 0;
+	}
+	return listed == LISTED_NEW;
+}
+
+bool
+sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
+{
+	sync->probes[from].n_open += message->qos > 0 || message->retain;
+	if (message->key == NULL)
+		return true;
+	if (from == SIDE_LOCAL) {
+		mirror_sent(sync->mirror, message);
+		return true;
+	}
+	if (sync->phase == SYNC_LIST && !message->dup && message->payload.size > 0 &&
+	    !take_listed(sync, message, now_ms))
+		return false;
+	mirror_received(sync->mirror, message);
+	return true;
+}
+
+void
+sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_retained)
+{
+	if (from == SIDE_LOCAL)
+		mirror_taken_there(sync->mirror, key, payload, is_retained);
+	else
+		mirror_taken_here(sync->mirror, key);
+}
+
+/* ---- the phases ---- */
+
+static bool
+is_queue_empty(Sync *sync, SideName side, int64_t now_ms)
+{
+	Probe *probe = &sync->probes[side];
+
+	if (probe->ping != 0 && relay_has_passed(sync->relay, side, probe->ping)) {
+		bool is_empty =
+			probe->n_open == 0 || (probe->n_open < probe->most &&
+		                               gate_get_waiting_bytes(sync->gates[side]) == 0);
+
+		probe->n_empty = is_empty ? probe->n_empty + 1 : 0;
+		probe->most = MAX(probe->most, gate_count_open(sync->gates[side]));
+		probe->ping = 0;
+		probe->next_ms = now_ms + POLL_MS / 2;
+	}
+	if (probe->n_empty >= EMPTY_PROBES)
+		return true;
+	if (probe->ping == 0 && now_ms >= probe->next_ms) {
+		probe->ping = relay_ping(sync->relay, side);
+		probe->n_open = gate_count_open(sync->gates[side]);
+	}
+	return false;
+}
+
+static bool
+is_list_over(Sync *sync, int64_t now_ms)
+{
+	if (subscriptions_are_none(sync->remote))
+		return true;
+	if (subscriptions_are_busy(sync->remote))
+		sync->since_ms = now_ms;
+	if (now_ms - sync->since_ms < QUIET_MS)
+		return false;
+	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms))
+		return now_ms - sync->since_ms >= QUIET_MS + QUEUE_MS;
+	sync->is_list_complete = sync->relay->sides[SIDE_REMOTE].terms.lists_retained &&
+	                         subscriptions_count_refused(sync->remote) == 0 &&
+	                         sync->n_listed < COMPLETE &&
+	                         sync->n_listed_with_qos < COMPLETE_WITH_QOS;
+	return true;
+}
+
+static char *
+key_of(const VmqMsg *msg)
+{
+	VmqBytes topic = vmq_msg_get_topic(msg);
+
+	return g_strndup((const char *) topic.data, topic.size);
+}
+
+static bool
+was_brought(const Sync *sync, const VmqMsg *msg)
+{
+	const char *id = vmq_msg_get_client_id(msg);
+
+	return id != NULL && g_str_has_prefix(id, LOCAL_ID_PREFIX) &&
+	       g_str_equal(id + strlen(LOCAL_ID_PREFIX), sync->relay->name);
+}
+
+/*
+ * After a restart only the store tells what the bridge has brought. That is of no use for a topic that
+ * also goes out: the bridge may have sent the message back, and then it need not be listed.
+ */
+static void
+on_found(VmqMsg *msg, void *data)
+{
+	Sync            *sync = data;
+	g_autofree char *key = key_of(msg);
+
+	if (!topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key))) {
+		if (was_brought(sync, msg))
+			mirror_adopt(sync->mirror, key, msg);
+		return;
+	}
+	mirror_found_here(sync->mirror, key);
+	g_ptr_array_add(sync->found, vmq_msg_ref(msg));
+}
+
+/* A part of the scan. True: it is over. */
+static bool
+scan_some(Sync *sync)
+{
+	const GPtrArray *topics = sync->relay->topics;
+	bool adopts = sync->is_list_complete && mirror_has_earlier_session(sync->mirror);
+
+	if (sync->found == NULL)
+		sync->found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+	for (; sync->scan == NULL && sync->next < topics->len; sync->next++) {
+		const Topic *topic = topics->pdata[sync->next];
+
+		if (topic->is_from[SIDE_LOCAL] || adopts)
+			sync->scan = vmq_retained_scan_new(sync->host, topic->filters[SIDE_LOCAL]);
+	}
+	if (sync->scan == NULL) {
+		sync->doubts = g_ptr_array_new_with_free_func(g_free);
+		mirror_list_doubts(sync->mirror, sync->doubts);
+		return true;
+	}
+	if (!vmq_retained_scan_part(sync->scan, on_found, sync))
+		g_clear_pointer(&sync->scan, vmq_retained_scan_free);
+	return false;
+}
+
+/* The highest QoS with which this topic of this broker is forwarded. */
+static uint8_t
+find_qos(const GPtrArray *topics, const char *key)
+{
+	uint8_t qos = 0;
+
+	for (guint i = 0; i < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (vmq_filter_matches(topic->filters[SIDE_LOCAL], vmq_bytes(key)))
+			qos = MAX(qos, topic->qos);
+	}
+	return qos;
+}
+
+/* Without `msg` it clears the topic. */
+static void
+send_own(Sync *sync, SideName from, const char *key, const VmqMsg *msg, int64_t now_ms)
+{
+	uint8_t qos = MIN(find_qos(sync->relay->topics, key), 1);
+	Message message = {.topic = vmq_bytes(key),
+	                   .key = key,
+	                   .expiry_s = VMQ_NO_EXPIRY,
+	                   .qos = qos,
+	                   .retain = true,
+	                   .is_own = true};
+
+	if (from == SIDE_LOCAL) {
+		if (!topics_translate(sync->relay->topics, from, message.topic, sync->topic))
+			return;
+		message.topic = (VmqBytes){sync->topic->data, sync->topic->len};
+	}
+	if (msg != NULL) {
+		message.payload = vmq_msg_get_payload(msg);
+		message.properties = vmq_msg_get_properties(msg);
+		message.expiry_s = vmq_msg_get_expiry_s(msg);
+		message.qos = MIN(vmq_msg_get_qos(msg), qos);
+	}
+	if (from == SIDE_LOCAL)
+		mirror_sent(sync->mirror, &message);
+	else
+		mirror_received(sync->mirror, &message);
+	sync->is_interrupted = true;
+	gate_put(sync->gates[from], &message, now_ms);
+}
+
+/* What has come in may only go back to the topic that it came from. */
+static bool
+would_stray(Sync *sync, const char *key, const VmqMsg *msg)
+{
+	const GPtrArray *topics = sync->relay->topics;
+
+	if (!was_brought(sync, msg))
+		return false;
+
+	g_autoptr(GByteArray) back = g_byte_array_new();
+
+	return !topics_translate(topics, SIDE_LOCAL, vmq_bytes(key), sync->topic) ||
+	       !topics_translate(topics, SIDE_REMOTE,
+	                         (VmqBytes){sync->topic->data, sync->topic->len}, back) ||
+	       back->len != strlen(key) || memcmp(back->data, key, back->len) != 0;
+}
+
+/* `found` is what the scan has found. A message that has replaced it goes the usual way. */
+static void
+compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
+{
+	g_autoptr(VmqMsg) msg = mirror_look_up(sync->mirror, key);
+	Digest payload = msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
+
+	if (msg != NULL && sync->is_list_complete &&
+	    mirror_is_cleared_there(sync->mirror, key, payload))
+		send_own(sync, SIDE_REMOTE, key, NULL, now_ms);
+	else if (msg == found && mirror_is_missing_there(sync->mirror, key, payload) &&
+	         (msg == NULL || (!would_stray(sync, key, msg) && !vmq_msg_is_withheld(msg))))
+		send_own(sync, SIDE_LOCAL, key, msg, now_ms);
+}
+
+static bool
+is_blocked(const Sync *sync)
+{
+	return gate_get_waiting_bytes(sync->gates[SIDE_LOCAL]) > 0 ||
+	       gate_get_waiting_bytes(sync->gates[SIDE_REMOTE]) > 0;
+}
+
+/* True: all are compared. */
+static bool
+send_some(Sync *sync, int64_t now_ms)
+{
+	for (unsigned n = 0; n < KEYS_AT_ONCE && !is_blocked(sync); n++, sync->next++) {
+		if (sync->next < sync->found->len) {
+			g_autofree char *key = key_of(sync->found->pdata[sync->next]);
+
+			compare(sync, key, sync->found->pdata[sync->next], now_ms);
+		} else if (sync->next - sync->found->len < sync->doubts->len) {
+			compare(sync, sync->doubts->pdata[sync->next - sync->found->len], NULL,
+			        now_ms);
+		} else {
+			free_lists(sync);
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Whether the present phase is over. */
+static bool
+work(Sync *sync, int64_t now_ms)
+{
+	switch (sync->phase) {
+	case SYNC_QUEUE_THERE:
+		return is_queue_empty(sync, SIDE_REMOTE, now_ms) ||
+		       now_ms - sync->since_ms >= QUEUE_MS;
+	case SYNC_LIST:
+		return is_list_over(sync, now_ms);
+	case SYNC_SCAN:
+		return scan_some(sync);
+	case SYNC_QUEUE_HERE:
+		return sync->found->len + sync->doubts->len == 0 ||
+		       is_queue_empty(sync, SIDE_LOCAL, now_ms);
+	case SYNC_SEND:
+		return send_some(sync, now_ms);
+	case SYNC_LINGER:
+		return !sync->is_interrupted || now_ms - sync->since_ms >= LINGER_MS;
+	default:
+		return false;
+	}
+}
+
+int
+sync_step(Sync *sync, int64_t now_ms)
+{
+	while (work(sync, now_ms)) {
+		if (sync->phase == SYNC_QUEUE_THERE)
+			begin_list(sync, now_ms);
+		else
+			enter(sync, sync->phase + 1, now_ms);
+		sync->is_interrupted &= sync->phase != SYNC_DONE;
+	}
+	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
+		return -1;
+	return sync->phase == SYNC_SCAN || (sync->phase == SYNC_SEND && !is_blocked(sync))
+	               ? 0
+	               : POLL_MS;
+}
+
+bool
+sync_has_subscribed(const Sync *sync)
+{
+	return sync->phase > SYNC_QUEUE_THERE;
+}
+
+bool
+sync_is_done(const Sync *sync)
+{
+	return sync->phase >= SYNC_LINGER;
+}

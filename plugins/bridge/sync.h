@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * sync.h - makes the retained messages of both brokers agree, once on each connection
+ *
+ * Queues do not suffice for that: they leave out QoS 0, they overflow, and a broker may lose its
+ * retained messages. What is queued is older than what is retained, so it has to come first:
+ *
+ *	1. The other broker sends what it has queued.
+ *	2. The bridge subscribes again, and so that broker lists its retained messages. Those that differ
+ *	   are forwarded, unless this broker has changed them since (mirror.h).
+ *	3. The store of this broker is scanned, and this broker sends what it has queued.
+ *	4. Retained messages that the other broker may lack are sent, and those that one broker has
+ *	   cleared are cleared at the other one.
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "gate.h"
+#include "subscriptions.h"
+
+#include <vibemq/broker.h>
+
+typedef struct Sync Sync;
+
+/* `gates` has one for each side that messages come from. `remote` are the subscriptions there. */
+Sync *sync_new(VmqHost *host, Relay *relay, Gate *const gates[N_SIDES], Subscriptions *remote);
+void  sync_free(Sync *sync); /* accepts NULL */
+
+void sync_begin(Sync *sync, bool has_session, int64_t now_ms);
+void sync_end(Sync *sync);
+void sync_forget(Sync *sync); /* another node runs the bridge, so what is known here gets old */
+
+/* Takes what `old` knows of retained messages. Both have the same brokers and topics, and are ended. */
+void sync_inherit(Sync *sync, Sync *old);
+
+/* Every message of a broker. False: it is not to be forwarded. */
+bool sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms);
+
+/* As GateTakenFunc. */
+void sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_retained);
+
+/* Does what can be done now. Returns the time after which it wants to be called again, or -1. */
+int sync_step(Sync *sync, int64_t now_ms);
+
+bool sync_has_subscribed(const Sync *sync); /* step 1 is over */
+bool sync_is_done(const Sync *sync);

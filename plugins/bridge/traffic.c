@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* traffic.c - all that a bridge sends and receives after both brokers have accepted it */
+#include "traffic.h"
+
+/* How often messages that wait for their rate are looked at. */
+#define RATE_POLL_MS 50
+
+static void
+on_taken(void *data, SideName from, const char *key, Digest payload, bool is_retained)
+{
+	sync_taken(((Traffic *) data)->sync, from, key, payload, is_retained);
+}
+
+Traffic *
+traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
+{
+	Traffic *traffic = g_new0(Traffic, 1);
+
+	traffic->settings = settings;
+	traffic->relay = relay;
+	for (SideName side = 0; side < N_SIDES; side++) {
+		traffic->gates[side] = gate_new(relay, side, on_taken, traffic);
+		traffic->subscriptions[side] = subscriptions_new(relay, side);
+	}
+	traffic->sync = sync_new(host, relay, traffic->gates, traffic->subscriptions[SIDE_REMOTE]);
+	return traffic;
+}
+
+void
+traffic_free(Traffic *traffic)
+{
+	if (traffic == NULL)
+		return;
+	sync_free(traffic->sync);
+	for (SideName side = 0; side < N_SIDES; side++) {
+		gate_free(traffic->gates[side]);
+		subscriptions_free(traffic->subscriptions[side]);
+	}
+	g_free(traffic);
+}
+
+void
+traffic_subscribe_here(Traffic *traffic, int64_t now_ms)
+{
+	subscriptions_renew(traffic->subscriptions[SIDE_LOCAL], now_ms);
+	subscriptions_pump(traffic->subscriptions[SIDE_LOCAL], true, now_ms);
+}
+
+void
+traffic_begin(Traffic *traffic, int64_t now_ms)
+{
+	bool has_session = !traffic->relay->sides[SIDE_REMOTE].was_lost;
+
+	relay_begin(traffic->relay);
+	traffic->has_subscribed &= has_session;
+	sync_begin(traffic->sync, has_session, now_ms);
+}
+
+void
+traffic_announce(Traffic *traffic, int64_t now_ms)
+{
+	if (traffic->settings->state_topic != NULL)
+		gate_put(traffic->gates[SIDE_LOCAL],
+		         &(Message){.topic = vmq_bytes(traffic->settings->state_topic),
+		                    .payload = vmq_bytes("1"),
+		                    .expiry_s = VMQ_NO_EXPIRY,
+		                    .qos = 1,
+		                    .retain = true,
+		                    .is_own = true},
+		         now_ms);
+}
+
+/* A copy of the state here would get old, and then overwrite the state there. */
+static bool
+is_own_state(const Traffic *traffic, SideName from, VmqBytes topic)
+{
+	const char *state = traffic->settings->state_topic;
+
+	return from == SIDE_REMOTE && state != NULL && strlen(state) == topic.size &&
+	       memcmp(state, topic.data, topic.size) == 0;
+}
+
+static void
+on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t now_ms)
+{
+	Relay           *relay = traffic->relay;
+	Message          message = message_from_publish(publish);
+	g_autofree char *key = NULL;
+
+	if (!relay_wants(relay, from, &message) || is_own_state(traffic, from, message.topic)) {
+		relay_skip(relay, from, &message);
+		return;
+	}
+	if (message.retain && from == SIDE_LOCAL)
+		key = g_strndup((const char *) message.topic.data, message.topic.size);
+	else if (message.retain)
+		key = g_strndup((const char *) relay->topic->data, relay->topic->len);
+	message.key = key;
+	if (sync_pass(traffic->sync, from, &message, now_ms))
+		gate_put(traffic->gates[from], &message, now_ms);
+	else
+		relay_skip(relay, from, &message);
+}
+
+const char *
+traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64_t now_ms)
+{
+	switch (packet->type) {
+	case MQTT_PUBLISH:
+		on_publish(traffic, from, &packet->publish, now_ms);
+		return NULL;
+	case MQTT_PUBREL:
+		return gate_answer(traffic->gates[from], packet, now_ms);
+	case MQTT_PUBACK:
+	case MQTT_PUBREC:
+	case MQTT_PUBCOMP:
+		return gate_answer(traffic->gates[1 - from], packet, now_ms);
+	case MQTT_SUBACK:
+		subscriptions_answer(traffic->subscriptions[from], &packet->suback, now_ms);
+		return NULL;
+	default:
+		return relay_receive(traffic->relay, from, packet);
+	}
+}
+
+/* No message is sent while a SUBSCRIBE is open, so it is clear which of them ends a connection. */
+static void
+pump_subscriptions(Traffic *traffic, int64_t now_ms)
+{
+	Subscriptions *there = traffic->subscriptions[SIDE_REMOTE];
+	Gate          *out = traffic->gates[SIDE_LOCAL];
+
+	subscriptions_pump(traffic->subscriptions[SIDE_LOCAL], true, now_ms);
+	subscriptions_pump(there, gate_is_answered(out), now_ms);
+	gate_pause(out, subscriptions_are_busy(there));
+	traffic->has_subscribed |=
+		sync_has_subscribed(traffic->sync) && !subscriptions_are_busy(there);
+}
+
+int
+traffic_pump(Traffic *traffic, int64_t now_ms)
+{
+	pump_subscriptions(traffic, now_ms);
+	for (SideName side = 0; side < N_SIDES; side++)
+		gate_pump(traffic->gates[side], now_ms);
+
+	int next_ms = sync_step(traffic->sync, now_ms);
+
+	pump_subscriptions(traffic, now_ms);
+	if (next_ms != 0 && traffic->relay->sides[SIDE_REMOTE].terms.max_rate != 0 &&
+	    gate_get_waiting_bytes(traffic->gates[SIDE_LOCAL]) > 0)
+		return RATE_POLL_MS;
+	return next_ms;
+}
+
+const char *
+traffic_check(Traffic *traffic, int64_t now_ms)
+{
+	if (traffic->relay->echoes != NULL)
+		echoes_age(traffic->relay->echoes, now_ms);
+	gate_check(traffic->gates[SIDE_REMOTE], now_ms);
+	return gate_check(traffic->gates[SIDE_LOCAL], now_ms);
+}
+
+bool
+traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms)
+{
+	bool is_closed_there = side == SIDE_REMOTE && blame != BLAME_NONE;
+	bool has_suspect =
+		subscriptions_end(traffic->subscriptions[SIDE_REMOTE], is_closed_there, now_ms);
+
+	subscriptions_end(traffic->subscriptions[SIDE_LOCAL], false, now_ms);
+	has_suspect |= gate_end(traffic->gates[1 - side], blame, now_ms);
+	has_suspect |= gate_end(traffic->gates[side], BLAME_NONE, now_ms);
+	sync_end(traffic->sync);
+	for (SideName name = 0; name < N_SIDES; name++)
+		buf_clear(&traffic->relay->sides[name].out);
+	return has_suspect;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * traffic.h - all that a bridge sends and receives after both brokers have accepted it
+ *
+ * It has no sockets. What is to be sent is in the buffers of its relay.
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "settings.h"
+#include "sync.h"
+
+typedef struct {
+	const RemoteSettings *settings;
+	Relay                *relay;
+	Gate                 *gates[N_SIDES]; /* by the side that messages come from */
+	Subscriptions        *subscriptions[N_SIDES];
+	Sync                 *sync;
+	bool has_subscribed; /* the session there has the filters of these settings */
+} Traffic;
+
+/* `settings` and `relay` must live as long. */
+Traffic *traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay);
+void     traffic_free(Traffic *traffic); /* accepts NULL */
+
+/* Directly behind CONNECT, so that this broker queues messages even if the other one is never reached. */
+void traffic_subscribe_here(Traffic *traffic, int64_t now_ms);
+
+/* The relay has the terms of both brokers. */
+void traffic_begin(Traffic *traffic, int64_t now_ms);
+
+/* Publishes "1" at the state topic, if there is one. */
+void traffic_announce(Traffic *traffic, int64_t now_ms);
+
+/* Any packet but CONNACK and DISCONNECT. Returns NULL, or why the connections must be closed. */
+const char *traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet,
+                            int64_t now_ms);
+
+/* Sends what may be sent now. Returns the time after which it wants to be called again, or -1. */
+int traffic_pump(Traffic *traffic, int64_t now_ms);
+
+/* About once a second. Returns as traffic_receive(). */
+const char *traffic_check(Traffic *traffic, int64_t now_ms);
+
+/* The connection to `side` has ended, and so does the other one. Returns whether there is a suspect. */
+bool traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms);

@@ -1,0 +1,460 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* agent_journals.c - the agent opens, closes and deletes journals as the saved map says */
+#include "failover/agent_priv.h"
+
+/* A node that is heard, but does not take a copy, gets no other one for so many ack_timeout. */
+#define SHUNNED_FOR 5
+
+static Holding *
+find_holding(const Agent *agent, uint64_t journal)
+{
+	return plan_find_holding(agent->holdings, journal);
+}
+
+static Holding *
+add_holding(Agent *agent, uint64_t journal, bool has_copy, uint64_t epoch)
+{
+	Holding *holding = g_new0(Holding, 1);
+
+	holding->journal = journal;
+	holding->useful_ms = agent->roster.now_ms;
+	holding->replica =
+		replica_new(journal, has_copy, epoch, &agent->replica_host, agent->roster.now_ms);
+	g_ptr_array_add(agent->holdings, holding);
+	return holding;
+}
+
+static void
+free_holding(void *data)
+{
+	Holding *holding = data;
+
+	writer_free(holding->writer);
+	replica_free(holding->replica);
+	g_free(holding);
+}
+
+static const MapJournal *
+find_entry(const Agent *agent, uint64_t journal)
+{
+	return agent->map != NULL ? map_find_journal(agent->map, journal) : NULL;
+}
+
+/* ---- what the writers and replicas do ---- */
+
+static bool
+on_part(void *data, uint64_t process, const StreamPart *part)
+{
+	Agent *agent = data;
+
+	g_byte_array_set_size(agent->out, 0);
+	stream_put_part(agent->out, part);
+	return agent->ops->send(agent->data, process, wire_view_array(agent->out), true);
+}
+
+static void
+on_receipt(void *data, uint64_t process, const StreamReceipt *receipt)
+{
+	Agent *agent = data;
+
+	g_byte_array_set_size(agent->out, 0);
+	stream_put_receipt(agent->out, receipt);
+	agent->ops->send(agent->data, process, wire_view_array(agent->out), false);
+}
+
+static void
+on_snapshot(void *data, uint64_t journal)
+{
+	Agent *agent = data;
+
+	agent->ops->snapshot(agent->data, journal);
+}
+
+static void
+on_release(void *data, uint64_t journal, uint64_t position)
+{
+	Agent *agent = data;
+
+	agent->ops->release(agent->data, journal, position);
+}
+
+static void
+on_overflow(void *data, uint64_t disk)
+{
+	const Agent     *agent = data;
+	const MapMember *member = map_find_disk(agent->map, disk);
+
+	if (member != NULL)
+		agent_log(agent, AGENT_LOG_WARN,
+		          "the replica on %s lacks more than max_copy_backlog, and begins anew: "
+		          "check "
+		          "its link and its disk",
+		          member->name);
+}
+
+static uint64_t
+find_process(void *data, uint64_t disk)
+{
+	const Agent   *agent = data;
+	const Contact *contact = roster_find_disk(&agent->roster, agent->map->cluster, disk);
+
+	return contact != NULL ? contact->process : 0;
+}
+
+void
+agent_init_journals(Agent *agent, const AgentSetup *setup)
+{
+	agent->holdings = g_ptr_array_new_with_free_func(free_holding);
+	agent->writer_config = (WriterConfig){setup->ack_timeout_ms, setup->max_backlog};
+	agent->replica_host = (ReplicaHost){&agent->ops->copies, agent->data, on_receipt, agent};
+	if (setup->state == NULL && setup->old_journal != 0)
+		add_holding(agent, setup->old_journal, true, 0);
+
+	/* No copy is of a later epoch than the saved map. */
+	for (unsigned i = 0; i < setup->n_copies; i++) {
+		const MapJournal *entry =
+			agent->latest != NULL ? map_find_journal(agent->latest, setup->copies[i])
+					      : NULL;
+
+		add_holding(agent, setup->copies[i], true, entry != NULL ? entry->epoch : 0);
+	}
+}
+
+/* ---- following the map ---- */
+
+static bool
+may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
+{
+	if (entry->writer == agent->self.process)
+		return true;
+
+	/*
+	 * Nobody else can become the writer, unless an operator has overruled this disk: so it first
+	 * listens for a later map. A draining journal may be about to retire.
+	 */
+	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1)
+		return false;
+	return (holding != NULL && holding->writer != NULL) ||
+	       (entry->state == MAP_ACTIVE && agent->adding_in <= agent->map->version &&
+	        map_find_disk(agent->map, agent->self.disk) != NULL &&
+	        (agent->is_settled || agent->map->n_members == 1));
+}
+
+static void
+write_journal(Agent *agent, const MapJournal *entry)
+{
+	static const WriterOps ops = {on_part, on_snapshot, on_release, on_overflow};
+	Holding               *holding = find_holding(agent, entry->id);
+	int64_t                now_ms = agent->roster.now_ms;
+
+	if (holding == NULL)
+		holding = add_holding(agent, entry->id, false, entry->epoch);
+	if (holding->writer == NULL) {
+		holding->writer = writer_new(entry, &agent->writer_config, &ops, agent);
+		holding->state = MAP_ACTIVE;
+		agent->has_adopted |= entry->id == agent->adopted.id;
+		agent->ops->open(agent->data, entry, replica_has_copy(holding->replica));
+	}
+	replica_take_over(holding->replica, entry->epoch, now_ms);
+	writer_set_entry(holding->writer, entry, agent->map != NULL ? agent->map->version : 0,
+	                 now_ms);
+	if (entry->state == MAP_DRAINING && holding->state == MAP_ACTIVE) {
+		holding->state = MAP_DRAINING;
+		agent->ops->drain(agent->data, entry->id);
+	}
+}
+
+/* A journal that is on its way into the map. The saved map may be older than that knowledge. */
+static bool
+is_arriving(const Agent *agent, uint64_t journal)
+{
+	return journal == agent->carried.id || journal == agent->adopted.id ||
+	       (agent->latest != NULL && map_find_journal(agent->latest, journal) != NULL);
+}
+
+void
+agent_follow_map(Agent *agent)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		Holding          *holding = agent->holdings->pdata[i];
+		const MapJournal *entry = find_entry(agent, holding->journal);
+
+		if (holding->writer == NULL ||
+		    (entry != NULL ? may_write(agent, entry, holding)
+		                   : is_arriving(agent, holding->journal)))
+			continue;
+		g_clear_pointer(&holding->writer, writer_free);
+		holding->is_empty = false;
+		holding->wanted = (MapCopies){0};
+		agent->ops->close(agent->data, holding->journal);
+	}
+	for (unsigned i = 0; agent->map != NULL && i < agent->map->n_journals; i++) {
+		const MapJournal *entry = &agent->map->journals[i];
+
+		if (may_write(agent, entry, find_holding(agent, entry->id)))
+			write_journal(agent, entry);
+
+		Holding *holding = find_holding(agent, entry->id);
+
+		if (holding != NULL)
+			holding->is_only = entry->state == MAP_ACTIVE && entry->in_sync.n == 1 &&
+			                   entry->writer_disk == agent->self.disk &&
+			                   agent->adding_in <= agent->map->version;
+	}
+	if (find_entry(agent, agent->adopted.id) != NULL)
+		agent->adopted.id = 0;
+	if (agent->carried.id != 0 && find_entry(agent, agent->carried.id) == NULL)
+		write_journal(agent, &(MapJournal){.id = agent->carried.id,
+		                                   .state = MAP_ACTIVE,
+		                                   .epoch = agent->carried.epoch,
+		                                   .writer_disk = agent->self.disk,
+		                                   .in_sync = {1, {agent->self.disk}}});
+}
+
+static void
+tend_writer(Agent *agent, Holding *holding, const MapJournal *entry)
+{
+	const Roster *roster = &agent->roster;
+
+	/* Streams need an epoch that belongs to this process. */
+	if (entry == NULL || entry->writer != agent->self.process)
+		return;
+	for (unsigned i = 0; i < holding->wanted.n; i++) {
+		uint64_t disk = holding->wanted.disks[i];
+		Contact *contact = roster_find_disk(roster, agent->map->cluster, disk);
+
+		if (contact != NULL &&
+		    writer_get_silence_ms(holding->writer, disk, roster->now_ms) >=
+		            roster->ack_timeout_ms)
+			contact->shunned_ms = roster->now_ms + SHUNNED_FOR * roster->ack_timeout_ms;
+	}
+	holding->wanted = placement_choose(&agent->self, agent->map, entry, holding->writer);
+	writer_set_feeds(holding->writer, &holding->wanted, roster->now_ms);
+	writer_tick(holding->writer, find_process, agent, roster->now_ms);
+}
+
+/* Whether the copy may be deleted. An unlisted one is kept while it could be the last. */
+static bool
+tend_copy(Agent *agent, Holding *holding, const MapJournal *entry)
+{
+	const Roster *roster = &agent->roster;
+
+	if (entry == NULL)
+		return !is_arriving(agent, holding->journal);
+	holding->useful_ms = MAX(holding->useful_ms, replica_get_fed_ms(holding->replica));
+	if (map_copies_has(&entry->in_sync, agent->self.disk) ||
+	    !roster_is_heard(roster, roster_find(roster, entry->writer)))
+		holding->useful_ms = roster->now_ms;
+	holding->is_stray = roster->now_ms - holding->useful_ms >=
+	                    (agent->phase == AGENT_LEAVING ? roster->ack_timeout_ms
+	                                                   : roster->takeover_after_ms);
+	return holding->is_stray && entry->epoch > replica_get_epoch(holding->replica);
+}
+
+void
+agent_tend_journals(Agent *agent)
+{
+	for (unsigned i = agent->holdings->len; agent->map != NULL && i-- > 0;) {
+		Holding          *holding = agent->holdings->pdata[i];
+		const MapJournal *entry = find_entry(agent, holding->journal);
+
+		if (holding->writer != NULL) {
+			tend_writer(agent, holding, entry);
+		} else if (tend_copy(agent, holding, entry) &&
+		           !replica_is_syncing(holding->replica)) {
+			agent->ops->discard(agent->data, holding->journal,
+			                    holding->is_only ||
+			                            map_is_overruled(agent->map, holding->journal,
+			                                             agent->self.disk));
+			g_ptr_array_remove_index(agent->holdings, i);
+		}
+	}
+}
+
+bool
+agent_has_orphan(const Agent *agent)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding    *holding = agent->holdings->pdata[i];
+		const MapJournal *entry = find_entry(agent, holding->journal);
+
+		if (entry != NULL && replica_has_copy(holding->replica) &&
+		    map_is_orphan(agent->map, entry))
+			return true;
+	}
+	return false;
+}
+
+/* ---- events ---- */
+
+bool
+agent_take_part(Agent *agent, uint64_t process, Reader *in)
+{
+	StreamPart part;
+
+	if (!stream_take_part(in, &part))
+		return false;
+
+	const MapJournal *entry = find_entry(agent, part.journal);
+	Holding          *holding = find_holding(agent, part.journal);
+
+	if (entry == NULL || (holding == NULL && process != entry->writer))
+		return true;
+	if (holding == NULL)
+		holding = add_holding(agent, part.journal, false, 0);
+	replica_receive(holding->replica, entry, process, &part, agent->roster.now_ms);
+	return true;
+}
+
+bool
+agent_take_receipt(Agent *agent, uint64_t process, Reader *in)
+{
+	StreamReceipt receipt;
+
+	if (!stream_take_receipt(in, &receipt))
+		return false;
+
+	const Holding *holding = find_holding(agent, receipt.journal);
+
+	if (holding != NULL && holding->writer != NULL)
+		writer_receive(holding->writer, process, &receipt, agent->roster.now_ms);
+	return true;
+}
+
+void
+agent_continue(Agent *agent, uint64_t process)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding *holding = agent->holdings->pdata[i];
+
+		if (holding->writer != NULL)
+			writer_continue(holding->writer, process);
+	}
+}
+
+void
+agent_synced(Agent *agent, uint64_t journal, int64_t now_ms)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	g_assert(holding != NULL);
+	roster_set_time(&agent->roster, now_ms);
+	replica_synced(holding->replica, find_entry(agent, journal));
+}
+
+void
+agent_sync_failed(Agent *agent, uint64_t journal)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	g_assert(holding != NULL);
+	replica_fail(holding->replica);
+}
+
+static Writer *
+find_writer(const Agent *agent, uint64_t journal)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	return holding != NULL ? holding->writer : NULL;
+}
+
+void
+agent_renew(Agent *agent, uint64_t journal)
+{
+	Holding *holding = find_holding(agent, journal);
+
+	if (holding != NULL && holding->writer != NULL)
+		writer_renew(holding->writer, agent->roster.now_ms);
+}
+
+uint64_t
+agent_get_lag(const Agent *agent, uint64_t journal)
+{
+	const Writer *writer = find_writer(agent, journal);
+
+	return writer != NULL ? writer_get_lag(writer, agent->roster.now_ms) : 0;
+}
+
+unsigned
+agent_count_replicas(const Agent *agent, uint64_t journal)
+{
+	const Writer *writer = find_writer(agent, journal);
+
+	return writer != NULL ? writer_count_following(writer, agent->roster.now_ms) : 0;
+}
+
+unsigned
+agent_count_listed(const Agent *agent, uint64_t journal)
+{
+	const MapJournal *entry =
+		agent->latest != NULL ? map_find_journal(agent->latest, journal) : NULL;
+
+	return entry != NULL && map_copies_has(&entry->in_sync, agent->self.disk) ? entry->in_sync.n
+	                                                                          : 0;
+}
+
+bool
+agent_end_stream(Agent *agent, uint64_t journal)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	return holding != NULL && replica_end_stream(holding->replica);
+}
+
+bool
+agent_adopt(Agent *agent, uint64_t journal, const char *origin)
+{
+	g_assert(agent->adopted.id == 0);
+	if (is_arriving(agent, journal) || find_holding(agent, journal) != NULL)
+		return false;
+	g_free(agent->adopted.origin);
+	agent->adopted = (MapJournal){.id = journal, .origin = g_strdup(origin)};
+	agent->has_adopted = false;
+	add_holding(agent, journal, true, 0);
+	return true;
+}
+
+bool
+agent_is_adopting(const Agent *agent)
+{
+	return agent->adopted.id != 0;
+}
+
+bool
+agent_has_adopted(const Agent *agent)
+{
+	return agent->has_adopted;
+}
+
+void
+agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms)
+{
+	const Holding *holding = find_holding(agent, journal);
+
+	if (holding != NULL && holding->writer != NULL)
+		writer_append(holding->writer, units, end, now_ms);
+}
+
+void
+agent_drained(Agent *agent, uint64_t journal)
+{
+	Holding *holding = find_holding(agent, journal);
+
+	if (holding == NULL || holding->writer == NULL)
+		return;
+	g_assert(holding->state == MAP_DRAINING);
+	holding->is_empty = true;
+}
+
+uint64_t
+agent_get_journal(const Agent *agent)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding *holding = agent->holdings->pdata[i];
+
+		if (holding->writer != NULL && holding->state == MAP_ACTIVE)
+			return holding->journal;
+	}
+	return 0;
+}

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * agent_state.c - what the agent saves, and what waits for that
+ *
+ *	"VMQN", the format (one byte: 1), the disk, adding_in, the carried journal and its epoch,
+ *	the name, the latest map, the vote in the built-in store, a checksum (store/wire.h)
+ */
+#include "failover/agent_priv.h"
+#include "store/map_codec.h"
+
+#define MAGIC       "VMQN"
+#define MAGIC_BYTES 4
+#define FORMAT      1
+
+/* A vote or a swap, which must not leave before the changes that came before it are saved. */
+typedef struct {
+	uint64_t n_changes;
+	uint64_t process; /* 0: all */
+	GBytes  *vote;
+	Map     *swap;
+} Letter;
+
+static GBytes *
+pack(const Agent *agent)
+{
+	g_autoptr(GByteArray) vote = g_byte_array_sized_new(64);
+	GByteArray *out = g_byte_array_sized_new(1024);
+	uint64_t    numbers[] = {agent->self.disk, agent->adding_in, agent->carried.id,
+	                         agent->carried.epoch};
+
+	g_byte_array_append(out, (const uint8_t *) MAGIC, MAGIC_BYTES);
+	wire_put(out, FORMAT, 1);
+	wire_put_numbers(out, numbers, G_N_ELEMENTS(numbers));
+	wire_put_bytes(out, vmq_bytes(agent->self.name));
+	wire_put_bytes(out, wire_view(agent->latest != NULL ? agent->latest->encoded : NULL));
+	if (agent->builtin != NULL)
+		builtin_pack(agent->builtin, vote);
+	wire_put_bytes(out, wire_view_array(vote));
+	wire_put_checksum(out);
+	return g_byte_array_free_to_bytes(out);
+}
+
+static bool
+refuse(GError **error, MapError code, const char *why)
+{
+	g_set_error(error, MAP_ERROR, (int) code, "the cluster state of this node %s", why);
+	return false;
+}
+
+#define DAMAGED "is damaged: move its folder away, so that it joins as a new node"
+
+bool
+agent_restore(Agent *agent, GBytes *state, GError **error)
+{
+	Reader in = {.rest = wire_view(state)};
+
+	if (!wire_take_checksum(&in.rest) || in.rest.size <= MAGIC_BYTES ||
+	    memcmp(reader_take(&in, MAGIC_BYTES).data, MAGIC, MAGIC_BYTES) != 0)
+		return refuse(error, MAP_ERROR_DAMAGED, DAMAGED);
+	if (reader_take_le(&in, 1) != FORMAT)
+		return refuse(error, MAP_ERROR_LATER_VERSION,
+		              "was written by a later version of vibemq: upgrade this node");
+	agent->self.disk = wire_take(&in);
+	agent->adding_in = wire_take(&in);
+	agent->carried.id = wire_take(&in);
+	agent->carried.epoch = wire_take(&in);
+
+	VmqBytes name = wire_take_bytes(&in);
+	VmqBytes map = wire_take_bytes(&in);
+	VmqBytes vote = wire_take_bytes(&in);
+
+	if (in.why != NULL || agent->self.disk == 0 || !wire_is_name(name, MAP_MAX_NAME))
+		return refuse(error, MAP_ERROR_DAMAGED, DAMAGED);
+	if (!agent->may_be_renamed && (name.size != strlen(agent->self.name) ||
+	                               memcmp(name.data, agent->self.name, name.size) != 0)) {
+		g_set_error(error, AGENT_ERROR, AGENT_ERROR_OTHER_NODE,
+		            "this folder belongs to node %.*s, not to %s: give the node that name "
+		            "again, or an empty folder if this one was copied",
+		            (int) name.size, (const char *) name.data, agent->self.name);
+		return false;
+	}
+	if (map.size > 0 && (agent->latest = map_decode(map, error)) == NULL)
+		return false;
+
+	/* Two stores would each choose a next version. */
+	if (agent->latest != NULL && (vote.size > 0) != agent->self.is_builtin) {
+		g_set_error(
+			error, AGENT_ERROR, AGENT_ERROR_OTHER_STORE,
+			"the cluster of this node keeps its map in %s store: set `coordinator` as "
+			"it was",
+			vote.size > 0 ? "the built-in" : "an external");
+		return false;
+	}
+	agent_open_store(agent, agent->store);
+	return agent->builtin == NULL || vote.size == 0 ||
+	       builtin_unpack(agent->builtin, vote, error);
+}
+
+GQuark
+agent_error_quark(void)
+{
+	return g_quark_from_static_string("vibemq-agent-error");
+}
+
+static void
+post(Agent *agent, Letter letter)
+{
+	letter.n_changes = agent->n_changes;
+	g_queue_push_tail(&agent->outbox, g_memdup2(&letter, sizeof(letter)));
+}
+
+void
+agent_post(Agent *agent, uint64_t process, VmqBytes vote)
+{
+	post(agent, (Letter){.process = process, .vote = g_bytes_new(vote.data, vote.size)});
+}
+
+void
+agent_post_swap(Agent *agent, const Map *next)
+{
+	post(agent, (Letter){.swap = map_ref(next)});
+}
+
+static void
+free_letter(void *data)
+{
+	Letter *letter = data;
+
+	g_bytes_unref(letter->vote);
+	map_unref(letter->swap);
+	g_free(letter);
+}
+
+void
+agent_clear_outbox(Agent *agent)
+{
+	g_queue_clear_full(&agent->outbox, free_letter);
+}
+
+static void
+deliver(Agent *agent, const Letter *letter)
+{
+	Reader in = {.rest = wire_view(letter->vote)};
+
+	if (letter->swap != NULL) {
+		agent->store->ops->swap(agent->store, letter->swap);
+		return;
+	}
+	if (letter->process == 0) {
+		agent_send_to_all(agent, in.rest);
+	} else if (letter->process != agent->self.process) {
+		agent->ops->send(agent->data, letter->process, in.rest, false);
+		return;
+	}
+	reader_take(&in, 1);
+	builtin_receive(agent->builtin, agent->self.process, &in);
+}
+
+void
+agent_flush(Agent *agent)
+{
+	const Letter *first;
+
+	while ((first = g_queue_peek_head(&agent->outbox)) != NULL &&
+	       first->n_changes <= agent->n_saved) {
+		Letter *letter = g_queue_pop_head(&agent->outbox);
+
+		deliver(agent, letter);
+		free_letter(letter);
+	}
+	if (agent->n_saving != agent->n_saved || agent->n_changes == agent->n_saved)
+		return;
+
+	g_autoptr(GBytes) state = pack(agent);
+
+	agent->n_saving = agent->n_changes;
+	agent->saving_ms = agent->roster.now_ms;
+	map_set(&agent->saving, agent->latest);
+	agent->ops->save(agent->data, state);
+}
+
+static void
+forget_removed(const Agent *agent, GArray *disks)
+{
+	for (unsigned i = disks->len; i-- > 0;) {
+		uint64_t disk = g_array_index(disks, uint64_t, i);
+
+		if (map_find_disk(agent->map, disk) == NULL ||
+		    roster_find_disk(&agent->roster, agent->map->cluster, disk) != NULL)
+			g_array_remove_index(disks, i);
+	}
+}
+
+void
+agent_forget_removals(Agent *agent)
+{
+	forget_removed(agent, agent->removed);
+	forget_removed(agent, agent->forced);
+}
+
+void
+agent_saved(Agent *agent, int64_t now_ms)
+{
+	g_autoptr(Map) old = map_ref(agent->map);
+	bool is_first = agent->n_saved == 0;
+
+	g_assert(agent->n_saving > agent->n_saved);
+	roster_set_time(&agent->roster, now_ms);
+	agent->n_saved = agent->n_saving;
+	map_set(&agent->map, agent->saving);
+	if (agent->map != old) {
+		roster_update(&agent->roster, agent->map);
+		agent_forget_removals(agent);
+		agent_log_changes(agent, old, agent->map);
+	}
+	if (agent->map != old || is_first) {
+		agent_follow_map(agent);
+		agent_tend_journals(agent);
+		agent_update_status(agent);
+		if (agent->ops->on_changed != NULL)
+			agent->ops->on_changed(agent->data);
+	}
+	agent_flush(agent);
+}

@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* agent_status.c - the phase of a node, the one reason why it holds acknowledgements, and the log */
+#include "failover/agent_priv.h"
+
+#define BIT(n) (1u << (n))
+
+void
+agent_log(const Agent *agent, AgentLevel level, const char *format, ...)
+{
+	va_list args;
+
+	if (agent->ops->log == NULL)
+		return;
+	va_start(args, format);
+
+	g_autofree char *text = g_strdup_vprintf(format, args);
+
+	va_end(args);
+	agent->ops->log(agent->data, level, text);
+}
+
+static const char *
+get_name(const Map *map, uint64_t disk)
+{
+	const MapMember *member = map_find_disk(map, disk);
+
+	return member != NULL ? member->name : "a former member";
+}
+
+static void
+log_journal(const Agent *agent, const Map *map, const MapJournal *was)
+{
+	const MapJournal *is = map_find_journal(map, was->id);
+
+	if (map_is_overruled(map, was->id, was->writer_disk) &&
+	    (is == NULL || is->writer_disk != was->writer_disk))
+		agent_log(
+			agent, AGENT_LOG_ERROR,
+			"all listed copies of the journal of %s are gone, and %s; a disk that "
+			"returns will set its copy aside",
+			was->origin,
+			is != NULL
+				? "it continues from another one, which may lack the last messages"
+				: "its sessions and messages are lost");
+	else if (is == NULL)
+		agent_log(agent, AGENT_LOG_INFO, "the journal of %s has retired", was->origin);
+	else if (is->writer_disk != was->writer_disk)
+		agent_log(agent, AGENT_LOG_WARN, "failover: %s has taken over the journal of %s",
+		          get_name(map, is->writer_disk), was->origin);
+	else if (is->writer == agent->self.process && is->in_sync.n == 1 && was->in_sync.n > 1)
+		agent_log(agent, AGENT_LOG_WARN,
+		          "the journal of %s has no listed replica, so it cannot fail over: add a "
+		          "node",
+		          was->origin);
+}
+
+void
+agent_log_changes(const Agent *agent, const Map *old, const Map *map)
+{
+	if (old == NULL || old->cluster != map->cluster) {
+		agent_log(agent, AGENT_LOG_INFO,
+		          "this node's cluster is %016" G_GINT64_MODIFIER "x", map->cluster);
+		return;
+	}
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (map_find_disk(old, map->members[i].disk) == NULL)
+			agent_log(agent, AGENT_LOG_INFO, "%s has joined the cluster",
+			          map->members[i].name);
+	for (unsigned i = 0; i < old->n_members; i++)
+		if (map_find_name(map, old->members[i].name) == NULL)
+			agent_log(agent, AGENT_LOG_INFO, "%s is no member any more",
+			          old->members[i].name);
+	for (unsigned i = 0; i < old->n_journals; i++)
+		log_journal(agent, map, &old->journals[i]);
+}
+
+/* ---- the phase ---- */
+
+static void
+set_phase(Agent *agent, AgentPhase next, const char *why)
+{
+	static const unsigned may_follow[] = {
+		[AGENT_JOINING] = BIT(AGENT_SERVING) | BIT(AGENT_STOPPING),
+		[AGENT_SERVING] = BIT(AGENT_JOINING) | BIT(AGENT_STOPPING),
+		[AGENT_STOPPING] = BIT(AGENT_LEAVING) | BIT(AGENT_STOPPED),
+		[AGENT_LEAVING] = BIT(AGENT_STOPPED),
+		[AGENT_STOPPED] = 0,
+	};
+
+	g_assert((may_follow[agent->phase] & BIT(next)) != 0);
+	agent->phase = next;
+	agent_log(agent, next == AGENT_JOINING ? AGENT_LOG_WARN : AGENT_LOG_INFO, "this node %s",
+	          why);
+	if (agent->ops->on_changed != NULL)
+		agent->ops->on_changed(agent->data);
+}
+
+bool
+agent_hears_most_voters(const Agent *agent, uint64_t saved_version)
+{
+	const Map *map = agent->map;
+	unsigned   n = 0, n_heard = 0;
+
+	for (unsigned i = 0; agent->builtin != NULL && i < map->n_members; i++) {
+		const MapMember *member = &map->members[i];
+		const Contact   *contact =
+			roster_find_disk(&agent->roster, map->cluster, member->disk);
+
+		n += member->votes;
+		n_heard += member->votes &&
+		           (member->disk == agent->self.disk ||
+		            (contact != NULL && contact->hello.saved_version >= saved_version));
+	}
+	return agent->builtin == NULL || n_heard > n / 2;
+}
+
+static bool
+has_heir(const Agent *agent)
+{
+	const Map *map = agent->map;
+
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const MapMember *member = &map->members[i];
+		const Contact   *contact =
+			roster_find_disk(&agent->roster, map->cluster, member->disk);
+
+		if (contact != NULL && (contact->hello.flags & HELLO_STOPPING) == 0 &&
+		    !member->is_leaving && (member->has_disk || !agent->self.has_disk))
+			return true;
+	}
+	return false;
+}
+
+static void
+continue_stop(Agent *agent)
+{
+	const MapMember *own =
+		agent->map != NULL ? map_find_disk(agent->map, agent->self.disk) : NULL;
+	bool is_member = own != NULL && own->process == agent->self.process;
+
+	if (agent->phase == AGENT_LEAVING && !is_member) {
+		g_assert(agent->map != NULL);
+		if (agent_hears_most_voters(agent, agent->map->version))
+			set_phase(agent, AGENT_STOPPED, "has left the cluster");
+	} else if (!is_member) {
+		set_phase(agent, AGENT_STOPPED, "stops before it has joined");
+	} else if (agent->roster.now_ms - agent->stop_ms < agent->roster.ack_timeout_ms &&
+	           agent->map->n_members > 1) {
+		return;
+	} else if (!has_heir(agent)) {
+		set_phase(agent, AGENT_STOPPED,
+		          "keeps its sessions and remains a member, as no other one can take them");
+	} else if (agent->phase == AGENT_STOPPING) {
+		set_phase(agent, AGENT_LEAVING,
+		          "hands over its vote, its replicas and its sessions");
+	}
+}
+
+void
+agent_stop(Agent *agent, int64_t now_ms)
+{
+	if (agent->phase >= AGENT_STOPPING)
+		return;
+	roster_set_time(&agent->roster, now_ms);
+	agent->stop_ms = now_ms;
+	set_phase(agent, AGENT_STOPPING, "stops");
+	agent_greet(agent, 0);
+}
+
+AgentPhase
+agent_get_phase(const Agent *agent)
+{
+	return agent->phase;
+}
+
+/* ---- the hold ---- */
+
+static bool
+has_lasted(const Agent *agent, int64_t since_ms)
+{
+	return agent->roster.now_ms - since_ms >= agent->roster.ack_timeout_ms;
+}
+
+/* A listed copy that is not heard counts before anything has been written. */
+static uint64_t
+find_obstacle(const Agent *agent, const Holding *own)
+{
+	const MapJournal *entry =
+		agent->map != NULL ? map_find_journal(agent->map, own->journal) : NULL;
+
+	for (unsigned i = 0; entry != NULL && i < entry->in_sync.n; i++) {
+		uint64_t disk = entry->in_sync.disks[i];
+
+		if (disk != agent->self.disk &&
+		    roster_find_disk(&agent->roster, agent->map->cluster, disk) == NULL)
+			return disk;
+	}
+	return writer_get_obstacle(own->writer, agent->roster.now_ms);
+}
+
+static AgentHold
+find_hold(Agent *agent)
+{
+	const Holding *own = plan_find_holding(agent->holdings, agent_get_journal(agent));
+
+	agent->obstacle = own != NULL ? find_obstacle(agent, own) : 0;
+	if (own != NULL && agent->obstacle == 0)
+		return HOLD_NONE;
+	if (own == NULL && agent->phase >= AGENT_STOPPING)
+		return HOLD_STOPPING;
+	if (agent->n_saving != agent->n_saved && has_lasted(agent, agent->saving_ms))
+		return HOLD_DISK;
+	if (agent->map == NULL)
+		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
+	if (own == NULL && plan_find_apart(&agent->self, agent->map, 0, UINT64_MAX) != NULL &&
+	    plan_find_rival(&agent->self, agent->map) == NULL)
+		return HOLD_CUT;
+	if (own == NULL)
+		return plan_find_rival(&agent->self, agent->map) != NULL ? HOLD_NAME_IN_USE
+		                                                         : HOLD_MAP;
+	if (agent->store_problem == NULL && agent_hears_most_voters(agent, 0) &&
+	    (agent->n_swaps == 0 || !has_lasted(agent, agent->asking_ms)))
+		return HOLD_REPLICA;
+	return agent->roster.now_ms - agent->flowing_ms >= agent->roster.takeover_after_ms
+	               ? HOLD_FENCED
+	               : HOLD_MAP;
+}
+
+static void
+set_hold(Agent *agent, AgentHold next)
+{
+	g_assert(next != HOLD_NONE || agent_get_journal(agent) != 0);
+	g_assert(next != HOLD_FOUNDING || agent->map == NULL);
+	if (next == HOLD_NONE)
+		agent->flowing_ms = agent->roster.now_ms;
+	if (next == agent->hold)
+		return;
+	agent->hold = next;
+	if (agent->ops->on_changed != NULL)
+		agent->ops->on_changed(agent->data);
+}
+
+/* Every start passes through some holds, which ask nothing of the operator unless they last. */
+static void
+log_hold(Agent *agent)
+{
+	if (!has_lasted(agent, agent->started_ms) || agent->ops->log == NULL ||
+	    (agent->hold == agent->logged_hold &&
+	     (agent->hold != HOLD_FOUNDING || agent->founding == agent->logged_founding)))
+		return;
+
+	g_autofree char *text = agent_get_hold_text(agent);
+	bool             is_usual = agent->hold == HOLD_NONE || agent->hold == HOLD_STOPPING;
+
+	agent->logged_hold = agent->hold;
+	agent->logged_founding = agent->founding;
+	agent->ops->log(agent->data, is_usual ? AGENT_LOG_INFO : AGENT_LOG_WARN, text);
+}
+
+static void
+check_way(Agent *agent)
+{
+	const MapMember *apart = agent->map != NULL
+	                                 ? plan_find_apart(&agent->self, agent->map,
+	                                                   agent->roster.takeover_after_ms,
+	                                                   agent->self.disk)
+	                                 : NULL;
+
+	if (apart != NULL && !agent->gives_way && agent_get_journal(agent) != 0)
+		agent_log(agent, AGENT_LOG_WARN,
+		          "this node does not reach %s, although others do, so its journal fails over "
+		          "if it can: check the network between the two",
+		          apart->name);
+	agent->gives_way = apart != NULL;
+}
+
+void
+agent_update_status(Agent *agent)
+{
+	bool has_journal = agent_get_journal(agent) != 0;
+
+	if (agent->phase == AGENT_JOINING && has_journal)
+		set_phase(agent, AGENT_SERVING, "has its journal");
+	else if (agent->phase == AGENT_SERVING && !has_journal)
+		set_phase(agent, AGENT_JOINING,
+		          "was taken for dead and has lost its journal: it joins with a new one");
+	else if (agent->phase == AGENT_STOPPING || agent->phase == AGENT_LEAVING)
+		continue_stop(agent);
+	check_way(agent);
+	set_hold(agent, find_hold(agent));
+	log_hold(agent);
+}
+
+AgentHold
+agent_get_hold(const Agent *agent)
+{
+	return agent->hold;
+}
+
+const char *
+agent_get_hold_name(AgentHold hold)
+{
+	static const char *const names[] = {"none",    "founding", "name_in_use", "disk",
+	                                    "replica", "map",      "fenced",      "cut",
+	                                    "stopping"};
+
+	G_STATIC_ASSERT(G_N_ELEMENTS(names) == HOLD_STOPPING + 1);
+	return names[hold];
+}
+
+static void
+explain_founding(const Agent *agent, GString *text)
+{
+	const Roster *roster = &agent->roster;
+
+	g_string_append(text, "this node knows no cluster, and waits for");
+	if (agent->founding == FOUNDING_WAITS_FOR_NAMES) {
+		g_string_append(text, " the names of its seeds to resolve");
+	} else if (agent->founding == FOUNDING_WAITS_FOR_SEEDS) {
+		g_string_append(text, " an answer from its seeds");
+		for (unsigned i = 0; i < agent->seeds->len; i++) {
+			const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
+
+			if (!seed->is_old &&
+			    !roster_is_heard(roster, roster_find(roster, seed->process)))
+				g_string_append_printf(text, " %s", seed->address);
+		}
+	} else {
+		g_string_append(text, " the map of another node");
+	}
+	g_string_append(text, ": check `seeds`, or run `vibemqctl cluster found`");
+}
+
+static void
+explain_map(const Agent *agent, GString *text)
+{
+	const Map *map = agent->map;
+
+	g_string_append(text, agent->hold == HOLD_FENCED
+	                              ? "this node is fenced until it can change the cluster map: "
+	                              : "clients wait for a change of the cluster map: ");
+	if (agent->store_problem != NULL) {
+		g_string_append(text, agent->store_problem);
+	} else if (map == NULL || agent_hears_most_voters(agent, 0)) {
+		g_string_append(text, "the store has not answered yet; check it if this lasts");
+	} else {
+		g_string_append(text, "there is no majority without");
+		for (unsigned i = 0; i < map->n_members; i++)
+			if (map->members[i].votes && map->members[i].disk != agent->self.disk &&
+			    roster_find_disk(&agent->roster, map->cluster, map->members[i].disk) ==
+			            NULL)
+				g_string_append_printf(text, " %s", map->members[i].name);
+		g_string_append(
+			text, "; start or reconnect them, or see `vibemqctl cluster remove`");
+	}
+}
+
+static void
+explain_cut(const Agent *agent, GString *text)
+{
+	const MapMember *apart = plan_find_apart(&agent->self, agent->map, 0, UINT64_MAX);
+
+	g_string_printf(text,
+	                "this node takes no clients until it reaches %s, as other nodes do: check "
+	                "the network between the two",
+	                apart != NULL ? apart->name : "all members");
+}
+
+char *
+agent_get_hold_text(const Agent *agent)
+{
+	GString *text = g_string_new(NULL);
+
+	switch (agent->hold) {
+	case HOLD_NONE:
+		g_string_append(text, "acknowledgements flow");
+		break;
+	case HOLD_FOUNDING:
+		explain_founding(agent, text);
+		break;
+	case HOLD_NAME_IN_USE:
+		g_string_printf(
+			text,
+			"another process is the member %s, and is not known to be dead: stop it, "
+			"or give this node a name and a folder of its own",
+			agent->self.name);
+		break;
+	case HOLD_DISK:
+		g_string_append(text,
+		                "clients wait until this node has saved the cluster map: check "
+		                "its disk");
+		break;
+	case HOLD_REPLICA:
+		g_string_printf(
+			text,
+			"acknowledgements wait until the replica on %s is renewed or replaced; "
+			"check that node if this lasts",
+			get_name(agent->map, agent->obstacle));
+		break;
+	case HOLD_MAP:
+	case HOLD_FENCED:
+		explain_map(agent, text);
+		break;
+	case HOLD_CUT:
+		explain_cut(agent, text);
+		break;
+	case HOLD_STOPPING:
+		g_string_append(text, "this node stops: clients have to use another one");
+		break;
+	}
+	return g_string_free(text, false);
+}

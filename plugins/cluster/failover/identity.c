@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* identity.c - decides at the start whether this node's disk is still the one that the map knows */
+#include "failover/identity.h"
+
+#include "relay/directory.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include <vibemq/log.h>
+
+uint64_t
+identity_draw(void)
+{
+	uint64_t number = 0;
+
+	while (directory_is_named(number))
+		if (getentropy(&number, sizeof(number)) != 0)
+			g_error("the system has no random numbers: %s", g_strerror(errno));
+	return number;
+}
+
+uint64_t
+identity_of_old_journal(const char *name)
+{
+	g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, name, -1);
+
+	sum[8] = '\0';
+	return MAX(g_ascii_strtoull(sum, NULL, 16), 1);
+}
+
+static void
+on_sink(const char *name, void *data)
+{
+	if (g_str_has_prefix(name, CLUSTER_JOURNAL_PREFIX))
+		*(uint64_t *) data = g_ascii_strtoull(name + strlen(CLUSTER_JOURNAL_PREFIX), NULL, 16);
+}
+
+static Identity
+look_at_journal(VmqHost *host, const Keeper *keeper, const char *name)
+{
+	Identity identity = {0};
+	uint64_t expected = keeper_get_own(keeper);
+
+	vmq_journal_list_sinks(host, on_sink, &identity.found);
+	identity.is_marked = identity.found != 0;
+	if (identity.is_marked || vmq_journal_get_found(host) == VMQ_JOURNAL_EMPTY)
+		return identity;
+
+	/* The mark may be what the damage has hit; a named journal gets it when it is first opened. */
+	if (expected != 0 &&
+	    (directory_is_named(expected) || vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED))
+		identity.found = expected;
+	else
+		identity.found = identity_of_old_journal(name);
+	return identity;
+}
+
+/* Why the disk is not what it was; NULL: it is. */
+static const char *
+find_loss(VmqHost *host, const Keeper *keeper, const Agent *agent, const Identity *identity)
+{
+	uint64_t expected = keeper_get_own(keeper);
+
+	if (keeper_get_lost(keeper)->len > 0)
+		return "a replica on its disk is missing or damaged";
+	if (identity->found != 0 && !identity->is_marked && identity->found != expected)
+		return "its journal was written without a cluster map";
+	if (expected != 0 && expected != identity->found && !keeper_has_replica(keeper, expected))
+		return "its journal is missing";
+	if (identity->found != 0 && !keeper_has_replica(keeper, identity->found) &&
+	    vmq_journal_get_found(host) == VMQ_JOURNAL_DAMAGED &&
+	    agent_count_listed(agent, identity->found) > 1)
+		return "its journal is damaged, and another node has a whole one";
+	return NULL;
+}
+
+Agent *
+identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops, void *data,
+                    Identity *identity, GError **error)
+{
+	g_autoptr(GArray) copies = g_array_copy((GArray *) keeper_get_whole(keeper));
+
+	*identity = look_at_journal(host, keeper, setup->name);
+	setup->state = keeper_get_state(keeper);
+	if (setup->state != NULL) {
+		bool is_superseded = keeper_has_replica(keeper, identity->found);
+
+		if (identity->found != 0 && !is_superseded)
+			g_array_append_val(copies, identity->found);
+		setup->copies = (const uint64_t *) (void *) copies->data;
+		setup->n_copies = copies->len;
+
+		Agent      *agent = agent_new(setup, ops, data, vmq_now_ms(), error);
+		const char *loss = agent != NULL ? find_loss(host, keeper, agent, identity) : NULL;
+
+		if (agent != NULL && loss == NULL && (is_superseded || identity->found == 0)) {
+			identity->found = 0;
+			keeper_set_own(keeper, 0);
+		}
+		if (loss == NULL)
+			return agent;
+		vmq_warn("cluster", "this node joins as a new disk, because %s", loss);
+		agent_free(agent);
+	}
+	keeper_renew(keeper);
+	keeper_set_own(keeper, identity->found);
+	setup->state = NULL;
+	setup->copies = NULL;
+	setup->n_copies = 0;
+	setup->disk = identity_draw();
+	setup->old_journal = identity->found;
+	return agent_new(setup, ops, data, vmq_now_ms(), error);
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* introductions.c - what the agent learns from gossip */
+#include "failover/introductions.h"
+
+/*
+ * A node that has no other seeds founds no cluster before this time. If it has lost its disk, the
+ * members that it has left are dialling it.
+ */
+#define LISTEN_MS 700
+
+/* A node without a map that is silent for so long is not waited for. */
+#define OLD_SILENT_MS 60000
+
+typedef struct {
+	NodeAddress address, sender; /* the second one is in the identity of its node */
+} Seed;
+
+struct Introductions {
+	Cluster *cluster;
+	GArray  *seeds;
+	char   **unknown; /* NULL: the names have not been looked up yet */
+	int64_t  began_ms;
+};
+
+static Seed *
+find_seed(const GArray *seeds, const NodeAddress *address)
+{
+	for (guint i = 0; i < seeds->len; i++)
+		if (node_address_equal(&g_array_index(seeds, Seed, i).address, address))
+			return &g_array_index(seeds, Seed, i);
+	return NULL;
+}
+
+/* A name may have addresses of both versions of IP, and its node answers at one of them. */
+void
+introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
+                        char *const *unknown)
+{
+	g_autoptr(GArray) former = introductions->seeds;
+	uint8_t version = introductions->cluster->gossip_address.address.ip_version;
+	bool    has_version = false;
+
+	introductions->seeds = g_array_new(FALSE, FALSE, sizeof(Seed));
+	for (unsigned i = 0; i < n; i++)
+		has_version |= seeds[i].ip_version == version;
+	for (unsigned i = 0; i < n; i++) {
+		const Seed *known = find_seed(former, &seeds[i]);
+		Seed        seed = {seeds[i], known != NULL ? known->sender : seeds[i]};
+
+		if ((seeds[i].ip_version == version || !has_version) &&
+		    find_seed(introductions->seeds, &seeds[i]) == NULL)
+			g_array_append_val(introductions->seeds, seed);
+	}
+	g_strfreev(introductions->unknown);
+	introductions->unknown = g_strdupv((char **) unknown);
+}
+
+void
+introductions_note_sender(Introductions *introductions, const NodeAddress *from,
+                          const NodeAddress *sender)
+{
+	Seed *seed = find_seed(introductions->seeds, from);
+
+	if (seed != NULL)
+		seed->sender = *sender;
+}
+
+static uint64_t
+get_process(const Node *node)
+{
+	VmqBytes         value = node_get(node, CLUSTER_KEY_AGENT);
+	g_autofree char *text = g_strndup((const char *) value.data, value.size);
+	guint64          process = 0;
+
+	if (text != NULL)
+		g_ascii_string_to_unsigned(text, 16, 1, UINT64_MAX, &process, NULL);
+	return process;
+}
+
+static bool
+is_old(const Node *node)
+{
+	VmqBytes caps = node_get(node, "x.caps");
+
+	return caps.data != NULL && !link_caps_have(caps, CLUSTER_CAP_MAP);
+}
+
+static const Node *
+find_latest_at(const State *state, const NodeAddress *address)
+{
+	const Node *latest = NULL;
+
+	for (unsigned i = 1; i < state_count(state); i++) {
+		const Node *node = state_at(state, i);
+
+		if (node_address_equal(&node->id.address, address) &&
+		    (latest == NULL || node->id.generation > latest->id.generation))
+			latest = node;
+	}
+	return latest;
+}
+
+void
+introductions_tell_seeds(const Introductions *introductions, Agent *agent)
+{
+	const Cluster *cluster = introductions->cluster;
+	g_autoptr(GArray) seeds = g_array_new(FALSE, TRUE, sizeof(AgentSeed));
+	g_autoptr(GPtrArray) texts = g_ptr_array_new_with_free_func(g_free);
+
+	for (guint i = 0; i < introductions->seeds->len; i++) {
+		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
+		const Node *node = find_latest_at(gossip_state(cluster->gossip), &seed->sender);
+		char        text[NODE_ADDRESS_BYTES];
+
+		if (node_address_equal(&seed->sender, &cluster->gossip_address.address))
+			continue;
+		node_address_format(&seed->address, text);
+		g_ptr_array_add(texts, g_strdup(text));
+
+		AgentSeed told = {texts->pdata[texts->len - 1], node != NULL ? get_process(node) : 0,
+		                  node != NULL && is_old(node) && node->received_ms != 0};
+
+		g_array_append_val(seeds, told);
+	}
+
+	/* The name of a node that is not started yet counts as a seed that does not answer. */
+	for (char **name = introductions->unknown; name != NULL && *name != NULL; name++) {
+		AgentSeed told = {.address = *name};
+
+		g_array_append_val(seeds, told);
+	}
+
+	bool are_resolved = introductions->unknown != NULL &&
+	                    (introductions->seeds->len > 0 || seeds->len == 0) &&
+	                    (seeds->len > 0 || vmq_now_ms() - introductions->began_ms >= LISTEN_MS);
+
+	agent_set_seeds(agent, are_resolved, (const AgentSeed *) (void *) seeds->data, seeds->len);
+}
+
+void
+introductions_meet(const Node *node, Contacts *contacts)
+{
+	VmqBytes value = node_get(node, "peer_addr");
+	uint64_t process = get_process(node);
+
+	if (process == 0 || value.data == NULL)
+		return;
+
+	g_autofree char *address = g_strndup((const char *) value.data, value.size);
+
+	contacts_meet(contacts, process, node->id.name, address);
+}
+
+void
+introductions_meet_all(const Introductions *introductions, Contacts *contacts)
+{
+	const Cluster *cluster = introductions->cluster;
+	const State   *state = gossip_state(cluster->gossip);
+
+	for (unsigned i = 1; i < state_count(state); i++) {
+		const Node *node = state_at(state, i);
+
+		if (node->is_live || (node->received_ms != 0 && vmq_now_ms() - node->received_ms <
+		                                                        2 * cluster->gossip_interval_ms))
+			introductions_meet(node, contacts);
+	}
+}
+
+bool
+introductions_list(const Introductions *introductions, GArray *processes)
+{
+	const Cluster *cluster = introductions->cluster;
+	const State   *state = gossip_state(cluster->gossip);
+
+	for (unsigned i = 1; i < state_count(state); i++) {
+		const Node *node = state_at(state, i);
+		uint64_t    process = get_process(node);
+
+		if (process != 0 && !gossip_has_later(cluster->gossip, node, false) &&
+		    !g_str_equal(node->id.name, cluster->node_id) &&
+		    !link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
+			g_array_append_val(processes, process);
+	}
+	for (guint i = 0; i < introductions->seeds->len; i++) {
+		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
+		const Node *node = find_latest_at(state, &seed->sender);
+
+		if (!node_address_equal(&seed->sender, &cluster->gossip_address.address) &&
+		    (node == NULL || (get_process(node) == 0 && !is_old(node))))
+			return false;
+	}
+	return introductions->unknown != NULL && introductions->unknown[0] == NULL;
+}
+
+const char *
+introductions_find_old(const Introductions *introductions)
+{
+	const Gossip *gossip = introductions->cluster->gossip;
+	const State  *state = gossip_state(gossip);
+
+	for (unsigned i = 1; i < state_count(state); i++) {
+		const Node *node = state_at(state, i);
+		const char *name = node->id.name;
+
+		if (!is_old(node) || gossip_has_later(gossip, node, false) ||
+		    g_str_equal(name, introductions->cluster->node_id) ||
+		    link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
+			continue;
+		if (gossip_is_present(gossip, name) ||
+		    (node->received_ms != 0 && vmq_now_ms() - node->received_ms < OLD_SILENT_MS))
+			return name;
+	}
+	return NULL;
+}
+
+Introductions *
+introductions_new(Cluster *cluster)
+{
+	Introductions *introductions = g_new0(Introductions, 1);
+
+	introductions->cluster = cluster;
+	introductions->seeds = g_array_new(FALSE, FALSE, sizeof(Seed));
+	introductions->began_ms = vmq_now_ms();
+	return introductions;
+}
+
+void
+introductions_free(Introductions *introductions)
+{
+	if (introductions == NULL)
+		return;
+	g_array_unref(introductions->seeds);
+	g_strfreev(introductions->unknown);
+	g_free(introductions);
+}

@@ -1,0 +1,619 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member.c - this node as a member of the cluster map: gives the agent links, a disk and journals */
+#include "failover/member.h"
+
+#include "failover/absent.h"
+#include "failover/adoption.h"
+#include "failover/identity.h"
+#include "failover/own_journal.h"
+#include "failover/roll.h"
+#include "failover/stand_ins.h"
+#include "relay/directory.h"
+
+#include <sysexits.h>
+#include <unistd.h>
+
+#include <vibemq/log.h>
+
+struct Member {
+	Cluster       *cluster;
+	MemberConfig   config;
+	uint64_t       process;
+	uint64_t       version; /* of the journal that the broker has read */
+	Introductions *introductions;
+
+	/* NULL until the broker has read its journal. */
+	Keeper     *keeper;
+	Agent      *agent;
+	Contacts   *contacts; /* NULL again when the agent has ended */
+	OwnJournal *own;
+	StandIns   *stand_ins;
+	Absent     *absent;
+	Adoption   *adoption;
+
+	VmqTimer   *timer;
+	int64_t     ticked_ms;
+	bool        is_stale; /* the directory or the hold may have changed */
+	bool        is_tending;
+	const char *old_node; /* interned */
+	RollStatus  status;
+	void (*on_stopped)(Cluster *cluster);
+};
+
+static bool
+is_running(const Member *member)
+{
+	return member->contacts != NULL;
+}
+
+static bool
+is_deposed(const Member *member)
+{
+	return own_journal_get_state(member->own) >= OWN_DEPOSED;
+}
+
+/* The next tick comes at once, so that a change of the map is answered without delay. */
+static void
+hurry(Member *member)
+{
+	member->is_stale = true;
+	vmq_timer_set(member->timer, 0);
+}
+
+/* ---- after each event ---- */
+
+static void
+tell_stopped(Member *member)
+{
+	void (*on_stopped)(Cluster *cluster) = member->on_stopped;
+
+	member->on_stopped = NULL;
+	if (on_stopped != NULL)
+		on_stopped(member->cluster);
+}
+
+static void
+publish(Member *member)
+{
+	member->is_stale = false;
+	if (roll_publish(member->cluster, member->agent, member->contacts))
+		stand_ins_tell_directory(member->stand_ins);
+}
+
+static void
+tend(Member *member)
+{
+	if (!is_running(member) || member->is_tending || is_deposed(member))
+		return;
+	member->is_tending = true;
+	if (member->is_stale)
+		publish(member);
+	if (adoption_lets_start(member->adoption, member->own))
+		own_journal_tend(member->own);
+	stand_ins_tend(member->stand_ins);
+	member->is_tending = false;
+}
+
+/* For the others this is a crash. The journal that it has written must not be opened here again. */
+static void
+give_up(Member *member)
+{
+	g_clear_pointer(&member->contacts, contacts_free);
+	stand_ins_kill(member->stand_ins);
+	if (member->on_stopped != NULL || member->cluster->stopping)
+		tell_stopped(member);
+	else
+		own_journal_begin_anew(member->own);
+}
+
+/*
+ * A process that has stood still may have been deposed, and then it ends as soon as it hears that. So a
+ * silent peer is no reason yet to let a client in, which would get a part of what is published again.
+ */
+static void
+note_standstill(Member *member)
+{
+	const MemberConfig *config = &member->config;
+	int64_t             now_ms = vmq_now_ms();
+	int64_t dead_ms = MAX(config->takeover_after_ms - config->ack_timeout_ms, config->ack_timeout_ms);
+
+	if (member->ticked_ms != 0 && now_ms - member->ticked_ms >= dead_ms)
+		member->cluster->doubts_until_ms = now_ms + config->takeover_after_ms;
+	member->ticked_ms = now_ms;
+}
+
+static void
+on_timer(void *data)
+{
+	Member *member = data;
+
+	if (is_deposed(member)) {
+		if (is_running(member))
+			give_up(member);
+		return;
+	}
+	vmq_timer_set(member->timer, AGENT_TICK_MS);
+	note_standstill(member);
+	contacts_tick(member->contacts);
+	if (agent_get_map(member->agent) == NULL)
+		introductions_tell_seeds(member->introductions, member->agent);
+	agent_tick(member->agent, vmq_now_ms());
+	if (is_deposed(member))
+		return;
+	member->is_stale = true;
+	tend(member);
+	stand_ins_tick(member->stand_ins);
+	absent_tend(member->absent);
+	adoption_tend(member->adoption, member->old_node == NULL);
+	roll_tell_status(member->cluster, member->agent, member->keeper, &member->status,
+	                 member->config.n_replicas);
+	if (agent_get_phase(member->agent) == AGENT_STOPPED)
+		tell_stopped(member);
+}
+
+/* ---- the agent's links ---- */
+
+static void
+on_link_up(void *data, uint64_t process)
+{
+	Member *member = data;
+
+	if (!is_deposed(member))
+		agent_link_up(member->agent, process, vmq_now_ms());
+	hurry(member);
+}
+
+static void
+on_link_down(void *data, uint64_t process, bool has_ended)
+{
+	Member *member = data;
+
+	agent_link_down(member->agent, process, has_ended, vmq_now_ms());
+}
+
+static void
+on_link_drained(void *data, uint64_t process)
+{
+	Member *member = data;
+
+	if (!is_deposed(member))
+		agent_continue(member->agent, process);
+}
+
+static bool
+on_message(void *data, uint64_t process, VmqBytes message)
+{
+	Member *member = data;
+	bool    is_valid = is_deposed(member) ||
+	                (adoption_receive(member->adoption, process, message) &&
+	                 agent_receive(member->agent, process, message, vmq_now_ms()));
+
+	tend(member);
+	return is_valid;
+}
+
+static bool
+is_needed(void *data, uint64_t process)
+{
+	const Map *map = agent_get_map(((const Member *) data)->agent);
+
+	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
+		if (map->members[i].process == process)
+			return true;
+	return false;
+}
+
+static const ContactsEvents contacts_events = {on_link_up, on_link_down, on_link_drained, on_message,
+                                               is_needed};
+
+static bool
+on_send(void *data, uint64_t process, VmqBytes message, bool is_bulk)
+{
+	const Member *member = data;
+
+	return is_running(member) && contacts_send(member->contacts, process, message, is_bulk);
+}
+
+/* ---- its disk ---- */
+
+static void
+on_saved(void *data)
+{
+	Member *member = data;
+
+	if (is_deposed(member))
+		return;
+	agent_saved(member->agent, vmq_now_ms());
+	tend(member);
+}
+
+static void
+on_save(void *data, GBytes *state)
+{
+	Member *member = data;
+
+	if (own_journal_get_state(member->own) != OWN_SAVING)
+		keeper_save(member->keeper, state, on_saved, member);
+}
+
+static void
+on_begin(void *data, uint64_t journal)
+{
+	Member *member = data;
+
+	own_journal_vacate(member->own, journal, true);
+	keeper_begin(member->keeper, journal);
+}
+
+static ReplicaProgress
+on_add(void *data, uint64_t journal, VmqBytes units)
+{
+	return keeper_add(((const Member *) data)->keeper, journal, units);
+}
+
+static void
+on_replace(void *data, uint64_t journal)
+{
+	keeper_replace(((const Member *) data)->keeper, journal);
+}
+
+static void
+on_synced(void *data, uint64_t journal, bool has_failed)
+{
+	Member *member = data;
+
+	if (is_deposed(member))
+		return;
+	if (has_failed)
+		agent_sync_failed(member->agent, journal);
+	else
+		agent_synced(member->agent, journal, vmq_now_ms());
+}
+
+static void
+on_sync(void *data, uint64_t journal)
+{
+	keeper_sync(((const Member *) data)->keeper, journal, on_synced, data);
+}
+
+/* The disk of a deposed process stays as it is: its next start decides. */
+static void
+on_discard(void *data, uint64_t journal, bool sets_aside)
+{
+	Member *member = data;
+
+	if (!is_deposed(member))
+		own_journal_discard(member->own, journal, sets_aside);
+}
+
+/* ---- its journals ---- */
+
+static bool
+is_own(const Member *member, uint64_t journal)
+{
+	return own_journal_get_id(member->own) == journal;
+}
+
+static void
+on_open(void *data, const MapJournal *entry, bool has_copy)
+{
+	Member *member = data;
+
+	(void) has_copy;
+	if (is_deposed(member))
+		return;
+	if (entry->state == MAP_ACTIVE) {
+		own_journal_open(member->own, entry);
+	} else {
+		own_journal_vacate(member->own, entry->id, false);
+		stand_ins_open(member->stand_ins, entry);
+	}
+	hurry(member);
+}
+
+static void
+on_drain(void *data, uint64_t journal)
+{
+	Member *member = data;
+
+	if (is_own(member, journal) && !is_deposed(member))
+		own_journal_drain(member->own);
+}
+
+static void
+on_close(void *data, uint64_t journal)
+{
+	Member *member = data;
+
+	if (is_own(member, journal))
+		own_journal_close(member->own);
+	else
+		stand_ins_close(member->stand_ins, journal);
+	hurry(member);
+}
+
+static void
+on_snapshot(void *data, uint64_t journal)
+{
+	Member *member = data;
+
+	if (is_own(member, journal))
+		own_journal_snapshot(member->own);
+	else
+		stand_ins_snapshot(member->stand_ins, journal);
+}
+
+static void
+on_release(void *data, uint64_t journal, uint64_t position)
+{
+	Member *member = data;
+
+	if (is_own(member, journal))
+		own_journal_release(member->own, position);
+	else
+		stand_ins_release(member->stand_ins, journal, position);
+}
+
+static uint64_t
+on_random(void *data)
+{
+	(void) data;
+	return identity_draw();
+}
+
+/* Nodes without a map know a journal only by the name of its node, if no other one has that. */
+static uint64_t
+on_draw_journal(void *data)
+{
+	const Member *member = data;
+	const Map    *map = agent_get_map(member->agent);
+	bool          is_named = introductions_find_old(member->introductions) != NULL;
+
+	for (unsigned i = 0; map != NULL && i < map->n_journals; i++)
+		is_named &= !directory_is_named(map->journals[i].id) ||
+		            !g_str_equal(map->journals[i].origin, member->cluster->node_id);
+	return is_named ? identity_draw() >> 32 : identity_draw();
+}
+
+static void
+on_changed(void *data)
+{
+	hurry(data);
+}
+
+static void
+on_log(void *data, AgentLevel level, const char *text)
+{
+	static const VmqLogLevel levels[] = {VMQ_LOG_INFO, VMQ_LOG_WARN, VMQ_LOG_ERROR};
+
+	(void) data;
+	vmq_log(levels[level], "cluster", "%s", text);
+}
+
+static const AgentOps agent_ops = {
+	.send = on_send,
+	.save = on_save,
+	.random = on_random,
+	.draw_journal = on_draw_journal,
+	.open = on_open,
+	.drain = on_drain,
+	.close = on_close,
+	.snapshot = on_snapshot,
+	.release = on_release,
+	.discard = on_discard,
+	.copies = {on_begin, on_add, on_replace, on_sync},
+	.on_changed = on_changed,
+	.log = on_log,
+};
+
+/* ---- the broker's journal ---- */
+
+static void
+on_take(void *data, VmqBytes units, uint64_t end)
+{
+	Member *member = data;
+
+	own_journal_take(member->own, units, end);
+	tend(member);
+}
+
+static bool
+begin(Member *member, GError **error)
+{
+	Cluster            *cluster = member->cluster;
+	const MemberConfig *config = &member->config;
+	Identity            identity;
+
+	member->keeper = keeper_new(cluster->host, error);
+	if (member->keeper == NULL)
+		return false;
+	cluster->has_disk = keeper_has_disk(member->keeper);
+
+	AgentSetup setup = {.name = cluster->node_id,
+	                    .zone = config->zone,
+	                    .has_disk = cluster->has_disk,
+	                    .takes_over = config->takes_over,
+	                    .may_be_renamed = !config->is_name_chosen,
+	                    .n_replicas = config->n_replicas,
+	                    .ack_timeout_ms = config->ack_timeout_ms,
+	                    .takeover_after_ms = config->takeover_after_ms,
+	                    .join_timeout_ms = cluster->join_timeout_ms,
+	                    .max_backlog = config->max_backlog,
+	                    .store = config->store,
+	                    .process = member->process,
+	                    .wall_ms = (uint64_t) g_get_real_time() / 1000};
+
+	member->agent = identity_make_agent(cluster->host, member->keeper, &setup, &agent_ops, member,
+	                                    &identity, error);
+	if (member->agent == NULL)
+		return false;
+	member->own = own_journal_new(cluster, member->keeper, member->agent, identity.found,
+	                              identity.is_marked);
+	member->stand_ins =
+		stand_ins_new(cluster, member->keeper, member->agent, config->ack_timeout_ms);
+	member->absent = absent_new(cluster, member->keeper, member->agent);
+	member->contacts = contacts_new(cluster, member->process, config->ack_timeout_ms,
+	                                &contacts_events, member);
+	member->adoption = adoption_new(cluster, member->keeper, member->agent, member->contacts);
+	if (identity.found != 0 && !identity.is_marked)
+		adoption_recall(member->adoption, member->introductions, member->version);
+	return true;
+}
+
+/* Not in on_fetch(): there vmq_now_ms() is still the time before the disk was read. */
+static void
+on_first_turn(void *data)
+{
+	Member  *member = data;
+	Cluster *cluster = member->cluster;
+	g_autoptr(GError) error = NULL;
+	g_autofree char *process = g_strdup_printf("%" G_GINT64_MODIFIER "x", member->process);
+
+	if (!begin(member, &error)) {
+		vmq_error("cluster", "%s", error->message);
+		_exit(EX_CONFIG);
+	}
+	gossip_set(cluster->gossip, "x.caps", "1 " GOSSIP_RESTORING " " CLUSTER_CAP_MAP, vmq_now_ms());
+	gossip_set(cluster->gossip, CLUSTER_KEY_AGENT, process, vmq_now_ms());
+	cluster->gossips = true;
+	vmq_timer_set(cluster->gossip_timer, 0);
+	hurry(member);
+}
+
+static void
+on_fetch(void *data, uint64_t version)
+{
+	((Member *) data)->version = version;
+	vmq_invoke(0, on_first_turn, data, NULL);
+}
+
+static const VmqFollowerOps follower_ops = {.take = on_take, .fetch = on_fetch};
+
+/* ---- the cluster ---- */
+
+Agent *
+member_get_agent(const Member *member)
+{
+	return is_running(member) && !is_deposed(member) ? member->agent : NULL;
+}
+
+Introductions *
+member_get_introductions(const Member *member)
+{
+	return member->introductions;
+}
+
+bool
+member_has_replica(const Member *member, uint64_t journal)
+{
+	return member->keeper != NULL && keeper_has_replica(member->keeper, journal);
+}
+
+const char *
+member_get_old_node(const Member *member)
+{
+	return member->old_node;
+}
+
+/* A stand-in could neither get the messages that such a node has kept, nor deliver to it. */
+static void
+check_old_nodes(Member *member)
+{
+	const char *old = introductions_find_old(member->introductions);
+
+	if (old != NULL && member->old_node == NULL)
+		vmq_warn("cluster",
+		         "node %s has no cluster map, so nothing fails over: upgrade it, and give it "
+		         "the same secret_mode, copy and move_sessions",
+		         old);
+	member->old_node = g_intern_string(old);
+	agent_set_takes_over(member->agent, member->config.takes_over && old == NULL);
+}
+
+void
+member_note_gossip(Member *member, const Node *node)
+{
+	if (!is_running(member))
+		return;
+	if (node != NULL) {
+		introductions_meet(node, member->contacts);
+		return;
+	}
+	introductions_meet_all(member->introductions, member->contacts);
+	check_old_nodes(member);
+}
+
+bool
+member_accept(Member *member, Link *link, VmqBytes hello)
+{
+	if (!is_running(member) || link_get_key_name(link) == NULL)
+		return false;
+	if (link_get_number(link, CLUSTER_CAP_AGENT) == 0)
+		return stand_ins_accept(member->stand_ins, link_get_number(link, CLUSTER_CAP_TO), link,
+		                        hello);
+	contacts_accept(member->contacts, link);
+	return true;
+}
+
+void
+member_reload(Member *member, bool has_new_secret)
+{
+	if (!is_running(member))
+		return;
+	stand_ins_reload(member->stand_ins);
+	if (has_new_secret)
+		contacts_renew(member->contacts);
+}
+
+void
+member_stop(Member *member, void (*on_stopped)(Cluster *cluster))
+{
+	member->on_stopped = on_stopped;
+	if (member_get_agent(member) != NULL)
+		agent_stop(member->agent, vmq_now_ms());
+	else if (!is_running(member))
+		tell_stopped(member);
+}
+
+bool
+member_has_left(const Member *member)
+{
+	return member->own != NULL && own_journal_get_state(member->own) == OWN_RETIRED;
+}
+
+bool
+member_is_flowing(const Member *member)
+{
+	return member_get_agent(member) != NULL && agent_get_hold(member->agent) == HOLD_NONE;
+}
+
+Member *
+member_new(Cluster *cluster, const MemberConfig *config)
+{
+	Member *member = g_new0(Member, 1);
+
+	member->cluster = cluster;
+	member->config = *config;
+	member->process = identity_draw();
+	member->introductions = introductions_new(cluster);
+	member->timer = vmq_timer_new(on_timer, member);
+	vmq_journal_follow(cluster->host, &follower_ops, member);
+	return member;
+}
+
+void
+member_free(Member *member)
+{
+	if (member == NULL)
+		return;
+	contacts_free(member->contacts);
+	keeper_free(member->keeper);
+	stand_ins_free(member->stand_ins);
+	absent_free(member->absent);
+	adoption_free(member->adoption);
+	own_journal_free(member->own);
+	agent_free(member->agent);
+	introductions_free(member->introductions);
+	vmq_timer_free(member->timer);
+	g_free(member);
+}

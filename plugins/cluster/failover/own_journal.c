@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* own_journal.c - the journal of this process's broker, as the agent opens and closes it */
+#include "failover/own_journal.h"
+
+#include "failover/drain.h"
+#include "failover/program.h"
+#include "failover/tap.h"
+#include "relay/directory.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <vibemq/log.h>
+
+#define VACATE_AGAIN_MS 2000
+
+#define BIT(n) (1u << (n))
+
+struct OwnJournal {
+	Cluster *cluster;
+	Keeper  *keeper;
+	OwnState state;
+	Tap      tap;
+	uint64_t mark;     /* when this is safe, the disk has the journal's identity */
+	bool     is_noted; /* see keeper_set_own() */
+
+	uint64_t found;     /* 0: the broker's disk has nothing that is needed */
+	bool     is_marked; /* it says itself which journal it is */
+	GBytes  *packed;    /* of `found`, while that becomes a replica (cluster->vacating) */
+	int64_t  again_ms;  /* when that is tried again; 0: the keeper is at work */
+	bool     has_stream; /* its present writer sends it, too */
+};
+
+static void
+set_state(OwnJournal *own, OwnState next)
+{
+	static const unsigned may_follow[] = {
+		[OWN_NONE] = BIT(OWN_OPENED),
+		[OWN_OPENED] = BIT(OWN_NONE) | BIT(OWN_RUNNING),
+		[OWN_RUNNING] = BIT(OWN_RETIRED) | BIT(OWN_DEPOSED),
+		[OWN_RETIRED] = 0,
+		[OWN_DEPOSED] = BIT(OWN_SAVING),
+		[OWN_SAVING] = 0,
+	};
+
+	g_assert((may_follow[own->state] & BIT(next)) != 0);
+	own->state = next;
+}
+
+OwnState
+own_journal_get_state(const OwnJournal *own)
+{
+	return own->state;
+}
+
+uint64_t
+own_journal_get_id(const OwnJournal *own)
+{
+	return own->tap.journal;
+}
+
+/* ---- the journal that was found ---- */
+
+static void
+forget_found(OwnJournal *own)
+{
+	own->found = own->cluster->vacating = 0;
+	own->again_ms = 0;
+	g_clear_pointer(&own->packed, g_bytes_unref);
+	keeper_set_own(own->keeper, 0);
+}
+
+static void
+on_vacated(void *data, uint64_t journal, bool has_failed)
+{
+	OwnJournal *own = data;
+
+	if (own->cluster->vacating != journal)
+		return;
+	if (!has_failed || (own->is_marked && agent_count_listed(own->tap.agent, journal) == 0)) {
+		forget_found(own);
+		return;
+	}
+	own->again_ms = vmq_now_ms() + VACATE_AGAIN_MS;
+	vmq_warn_limited(60000, "cluster",
+	                 "this node cannot start, because its former journal cannot be kept as a "
+	                 "replica: free some space on its disk");
+}
+
+static void
+write_replica(OwnJournal *own)
+{
+	keeper_begin(own->keeper, own->found);
+	keeper_add(own->keeper, own->found, wire_view(own->packed));
+	keeper_replace(own->keeper, own->found);
+}
+
+static void
+pack_found(OwnJournal *own)
+{
+	VmqJournalCopy *copy = vmq_journal_take_copy(own->cluster->host);
+
+	own->packed = vmq_journal_copy_pack(copy);
+	vmq_journal_copy_free(copy);
+}
+
+void
+own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
+{
+	if (journal == 0 || journal != own->found)
+		return;
+	own->has_stream = is_for_stream;
+	if (own->packed != NULL)
+		return;
+	pack_found(own);
+	own->cluster->vacating = journal;
+	write_replica(own);
+	keeper_sync(own->keeper, journal, on_vacated, own);
+}
+
+/* A stream must not be disturbed, and its copy is as good. */
+static void
+vacate_again(OwnJournal *own)
+{
+	bool has_replica = keeper_has_replica(own->keeper, own->found);
+
+	if (own->has_stream && !has_replica)
+		return;
+	own->again_ms = 0;
+	if (!own->has_stream)
+		write_replica(own);
+	keeper_sync(own->keeper, own->found, on_vacated, own);
+}
+
+void
+own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
+{
+	bool is_found = journal == own->found;
+
+	/* It may have been written without a map, which then knows nothing of its content. */
+	sets_aside |= is_found && !own->is_marked;
+	if (is_found && sets_aside && own->packed == NULL) {
+		pack_found(own);
+		write_replica(own);
+	}
+	keeper_discard(own->keeper, journal, sets_aside);
+	if (is_found)
+		forget_found(own);
+}
+
+/* ---- the agent ---- */
+
+void
+own_journal_open(OwnJournal *own, const MapJournal *entry)
+{
+	g_assert(entry->state == MAP_ACTIVE);
+	set_state(own, OWN_OPENED);
+	own->tap.journal = entry->id;
+}
+
+static void
+on_empty(void *data)
+{
+	const OwnJournal *own = data;
+
+	if (own->state == OWN_RUNNING)
+		agent_drained(own->tap.agent, own->tap.journal);
+}
+
+void
+own_journal_drain(OwnJournal *own)
+{
+	drain_begin(own->cluster, on_empty, own);
+}
+
+void
+own_journal_close(OwnJournal *own)
+{
+	const Map *map = agent_get_map(own->tap.agent);
+
+	if (own->state == OWN_OPENED) {
+		set_state(own, OWN_NONE);
+		own->tap.journal = 0;
+		return;
+	}
+	set_state(own, own->cluster->is_drained && map_find_journal(map, own->tap.journal) == NULL
+	                       ? OWN_RETIRED
+	                       : OWN_DEPOSED);
+	vmq_journal_follow_end(own->cluster->host, VMQ_FOLLOW_HOLD);
+	if (own->state == OWN_RETIRED)
+		keeper_set_own(own->keeper, 0);
+}
+
+void
+own_journal_snapshot(OwnJournal *own)
+{
+	if (own->state == OWN_RUNNING) /* else it begins with one */
+		vmq_journal_follow_round(own->cluster->host);
+}
+
+void
+own_journal_release(OwnJournal *own, uint64_t position)
+{
+	tap_release(&own->tap, position);
+	if (own->tap.released > 0)
+		vmq_journal_follow_safe(own->cluster->host, own->tap.released, VMQ_FOLLOW_SAFE);
+}
+
+/* ---- the start ---- */
+
+static void
+restore(OwnJournal *own, const MapJournal *entry, VmqJournalCopy *later)
+{
+	VmqHost *host = own->cluster->host;
+	bool     is_found = own->found == entry->id;
+
+	g_assert(own->packed == NULL && (is_found || !keeper_has_replica(own->keeper, entry->id)));
+	set_state(own, OWN_RUNNING);
+	own->found = 0;
+	own->cluster->was_restored = is_found;
+	directory_set_own(own->cluster, entry->id, entry->writer_disk, entry->origin);
+	vmq_journal_follow_safe(host, 0, VMQ_FOLLOW_HOLD);
+	vmq_journal_follow_begin(host);
+	if (is_found)
+		vmq_journal_restore(host, later);
+	else
+		vmq_journal_restore_empty(host);
+}
+
+static void
+try_to_start(OwnJournal *own)
+{
+	const Map        *map = agent_get_map(own->tap.agent);
+	const MapJournal *entry = map != NULL ? map_find_journal(map, own->tap.journal) : NULL;
+
+	if (entry == NULL)
+		return;
+	if (own->found == entry->id || own->found == 0)
+		restore(own, entry, NULL);
+	else if (own->packed == NULL)
+		own_journal_vacate(own, own->found, false);
+}
+
+bool
+own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
+{
+	if (own->found != own->tap.journal)
+		return false;
+	restore(own, map_find_journal(agent_get_map(own->tap.agent), own->found), copy);
+	return true;
+}
+
+static void
+note_identity(OwnJournal *own)
+{
+	if (own->cluster->stage == CLUSTER_RESTORING || !keeper_has_disk(own->keeper))
+		return;
+	if (own->mark == 0)
+		own->mark = vmq_journal_mark();
+	own->is_noted = vmq_journal_is_safe(own->mark);
+	if (own->is_noted)
+		keeper_set_own(own->keeper, own->tap.journal);
+}
+
+void
+own_journal_tend(OwnJournal *own)
+{
+	if (own->again_ms != 0 && vmq_now_ms() >= own->again_ms)
+		vacate_again(own);
+	if (own->state == OWN_OPENED)
+		try_to_start(own);
+	if (own->state != OWN_RUNNING)
+		return;
+	vmq_journal_follow_pace(own->cluster->host, tap_get_pace(&own->tap));
+	if (own->tap.released > 0)
+		cluster_note_release(own->cluster);
+	if (!own->is_noted)
+		note_identity(own);
+}
+
+/* ---- the end ---- */
+
+static void
+restart(const OwnJournal *own)
+{
+	/* The program would not know any more that it was told to stop. */
+	if (vmq_stop_is_requested())
+		_exit(EXIT_SUCCESS);
+	keeper_bequeath(own->keeper);
+	program_restart();
+	vmq_error("cluster", "the program cannot be started again: %s", g_strerror(errno));
+	_exit(EXIT_FAILURE);
+}
+
+/* The map may still list this node's copy, and the node that has taken over may fail. */
+void
+own_journal_begin_anew(OwnJournal *own)
+{
+	vmq_warn("cluster",
+	         "this node was taken for dead, and another one has taken over its sessions: it "
+	         "closes all connections, and joins again");
+	if (keeper_has_disk(own->keeper) || agent_count_listed(own->tap.agent, own->tap.journal) == 0)
+		restart(own);
+	set_state(own, OWN_SAVING);
+	keeper_begin(own->keeper, own->tap.journal);
+	vmq_journal_follow_pace(own->cluster->host, vmq_journal_follow_begin(own->cluster->host));
+}
+
+void
+own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end)
+{
+	if (own->state == OWN_SAVING) {
+		vmq_journal_follow_pace(own->cluster->host, end);
+		if (keeper_add(own->keeper, own->tap.journal, units) != REPLICA_COMPLETE)
+			return;
+		keeper_replace(own->keeper, own->tap.journal);
+		restart(own);
+	}
+	g_assert(own->state == OWN_RUNNING);
+	tap_append(&own->tap, units, end);
+}
+
+/* ---- life ---- */
+
+OwnJournal *
+own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, uint64_t found, bool is_marked)
+{
+	OwnJournal *own = g_new0(OwnJournal, 1);
+
+	own->cluster = cluster;
+	own->keeper = keeper;
+	own->tap.agent = agent;
+	own->found = found;
+	own->is_marked = is_marked;
+	return own;
+}
+
+void
+own_journal_free(OwnJournal *own)
+{
+	if (own == NULL)
+		return;
+	tap_clear(&own->tap);
+	g_clear_pointer(&own->packed, g_bytes_unref);
+	g_free(own);
+}

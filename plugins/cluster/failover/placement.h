@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * placement.h - which disks should have a journal, and which of them the map should list
+ *
+ * Replicas go to live members that do not stop: first to another zone, then to a node with a disk. One
+ * that works stays where it is, unless there is a better place by these two.
+ *
+ * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
+ * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
+ * same, but the writer goes on alone when it is silent, and nobody fails over.
+ *
+ * A silent replica is dropped in the step that lists its successor, so nothing is acknowledged with
+ * one copy. The last one is dropped only if no other node can take its place.
+ *
+ * Pure.
+ */
+#pragma once
+
+#include "failover/roster.h"
+#include "replication/writer.h"
+
+/* What a node knows about itself and the others. */
+typedef struct {
+	const char   *name, *zone;
+	uint64_t      disk, process;
+	bool          has_disk;
+	bool          is_builtin; /* the store */
+	bool          takes_over;
+	unsigned      n_replicas;
+	const Roster *roster;
+} Viewpoint;
+
+/* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
+MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
+                           const Writer *writer);
+
+/* The in-sync set to propose on the way to `wanted`. A new journal lists them at once. */
+MapCopies placement_list(const Viewpoint *self, const Map *map, const MapJournal *entry,
+                         const Writer *writer, const MapCopies *wanted);
+
+/* How many live copies come before this node when the writer is dead; -1: it may not take over. */
+int placement_get_turn(const Viewpoint *self, const Map *map, const MapJournal *entry);

@@ -1,0 +1,441 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plan.c - who proposes what */
+#include "failover/plan.h"
+
+#include "store/voters.h"
+
+typedef struct {
+	const PlanInput *in;
+	const Viewpoint *self;
+	const Map       *map; /* the draft, once there is one */
+	Map             *draft;
+} Plan;
+
+static Map *
+edit(Plan *plan)
+{
+	if (plan->draft == NULL)
+		plan->map = plan->draft = map_edit(plan->in->map);
+	return plan->draft;
+}
+
+static MapJournal *
+edit_journal(Plan *plan, const MapJournal *entry)
+{
+	MapJournal *next = map_find_journal(edit(plan), entry->id);
+
+	next->epoch = entry->epoch + 1;
+	return next;
+}
+
+static bool
+has_disk(const GArray *disks, uint64_t disk)
+{
+	for (unsigned i = 0; i < disks->len; i++)
+		if (g_array_index(disks, uint64_t, i) == disk)
+			return true;
+	return false;
+}
+
+static const Contact *
+find_heard(const Plan *plan, uint64_t disk)
+{
+	return roster_find_disk(plan->self->roster, plan->map->cluster, disk);
+}
+
+Holding *
+plan_find_holding(const GPtrArray *holdings, uint64_t journal)
+{
+	for (unsigned i = 0; i < holdings->len; i++)
+		if (((Holding *) holdings->pdata[i])->journal == journal)
+			return holdings->pdata[i];
+	return NULL;
+}
+
+/* ---- members ---- */
+
+const MapMember *
+plan_find_rival(const Viewpoint *self, const Map *map)
+{
+	const MapMember *member = map_find_disk(map, self->disk);
+
+	/* Normally that is the last process of this node; if it is heard, the folder was copied. */
+	if (member != NULL)
+		return member->process != self->process &&
+		                       roster_is_heard(self->roster,
+		                                       roster_find(self->roster, member->process))
+		               ? member
+		               : NULL;
+	member = map_find_name(map, self->name);
+	return member != NULL && !roster_is_member_dead(self->roster, map, member) ? member : NULL;
+}
+
+const MapMember *
+plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t below_disk)
+{
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapMember *writer = map_find_disk(map, map->journals[i].writer_disk);
+
+		if (writer != NULL && writer->disk < below_disk && writer->disk != self->disk &&
+		    roster_is_apart(self->roster, writer->process, for_ms))
+			return writer;
+	}
+	return NULL;
+}
+
+const MapJournal *
+plan_find_dependent(const Map *map, uint64_t disk)
+{
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapCopies *copies = &map->journals[i].in_sync;
+		unsigned         n_members = 0;
+
+		for (unsigned k = 0; k < copies->n; k++)
+			n_members += map_find_disk(map, copies->disks[k]) != NULL;
+		if (n_members == 1 && map_copies_has(copies, disk))
+			return &map->journals[i];
+	}
+	return NULL;
+}
+
+/* Whether all members are heard, or there was time for that. */
+static bool
+knows_who_is_there(const Plan *plan)
+{
+	for (unsigned i = 0; i < plan->map->n_members && !plan->in->is_settled; i++)
+		if (strcmp(plan->map->members[i].name, plan->self->name) != 0 &&
+		    find_heard(plan, plan->map->members[i].disk) == NULL)
+			return false;
+	return true;
+}
+
+/* False: this process is no member, and cannot become one now. */
+static bool
+enter(Plan *plan)
+{
+	const Viewpoint *self = plan->self;
+	MapMember       *member = map_find_name(plan->map, self->name);
+
+	if (member != NULL && member->process == self->process)
+		return true;
+	if (plan->in->goal != PLAN_STAY || plan_find_rival(self, plan->map) != NULL)
+		return false;
+
+	/* The others would know if the store had gone back. */
+	if (!self->is_builtin && !knows_who_is_there(plan))
+		return false;
+
+	const MapMember *former = map_find_disk(plan->map, self->disk);
+
+	/* A disk that has got another name waits until no other member has that. */
+	if (former != NULL && member != NULL && former != member)
+		return false;
+	member = former != NULL ? map_find_disk(edit(plan), self->disk)
+	                        : map_find_name(edit(plan), self->name);
+	if (member == NULL)
+		member = map_add_member(plan->draft, self->name, self->zone);
+	g_ref_string_release(member->name);
+	member->name = g_ref_string_new(self->name);
+	g_ref_string_release(member->zone);
+	member->zone = g_ref_string_new(self->zone);
+	member->disk = self->disk;
+	member->process = self->process;
+	member->has_disk = self->has_disk;
+	member->is_leaving = false;
+	plan->draft->was_shared = plan->draft->was_shared || plan->draft->n_members > 1;
+	return true;
+}
+
+static bool
+is_needed(const Map *map, const MapMember *member)
+{
+	for (unsigned i = 0; i < map->n_journals; i++)
+		if (map_copies_has(&map->journals[i].in_sync, member->disk))
+			return true;
+	return member->votes;
+}
+
+/* Whether this node has a copy that it will be able to delete soon. */
+static bool
+has_copy_to_delete(const Plan *plan)
+{
+	for (unsigned i = 0; i < plan->in->holdings->len; i++) {
+		const Holding    *holding = plan->in->holdings->pdata[i];
+		const MapJournal *entry = map_find_journal(plan->in->map, holding->journal);
+
+		if (entry == NULL || find_heard(plan, entry->writer_disk) != NULL)
+			return true;
+	}
+	return false;
+}
+
+static bool
+should_go(const Plan *plan, const MapMember *member)
+{
+	if (member->disk == plan->self->disk)
+		return plan->in->goal == PLAN_LEAVE && !is_needed(plan->map, member) &&
+		       !has_copy_to_delete(plan);
+	if (has_disk(plan->in->removed, member->disk))
+		return has_disk(plan->in->forced, member->disk) ||
+		       plan_find_dependent(plan->map, member->disk) == NULL;
+	return roster_is_member_dead(plan->self->roster, plan->map, member) &&
+	       !is_needed(plan->map, member);
+}
+
+static void
+remove_members(Plan *plan)
+{
+	for (unsigned i = plan->map->n_members; i-- > 0;) {
+		if (!should_go(plan, &plan->map->members[i]))
+			continue;
+
+		Map *draft = edit(plan);
+
+		map_remove_member(draft, &draft->members[i]);
+	}
+}
+
+static bool
+is_heard(const Plan *plan, const MapMember *member)
+{
+	return member->disk == plan->self->disk || find_heard(plan, member->disk) != NULL;
+}
+
+static bool
+is_writer(const Map *map, const MapMember *member)
+{
+	for (unsigned i = 0; i < map->n_journals; i++)
+		if (map->journals[i].writer_disk == member->disk)
+			return true;
+	return false;
+}
+
+/*
+ * With fewer than three voters no journal can fail over. If those who stay are too few, a voter that
+ * leaves counts as staying until its journals have retired: it may be killed before.
+ */
+static void
+postpone_leaving(const Plan *plan, Map *view)
+{
+	unsigned n_heard = 0, n_possible = 0;
+
+	for (unsigned i = 0; i < view->n_members; i++) {
+		const MapMember *member = &view->members[i];
+
+		n_heard += !member->is_leaving && is_heard(plan, member);
+		n_possible += member->is_leaving ? member->votes && is_writer(view, member)
+		                                 : member->votes || is_heard(plan, member);
+	}
+	for (unsigned i = 0; i < view->n_members && n_heard < 3 && n_possible >= 3; i++)
+		if (view->members[i].votes && is_writer(view, &view->members[i]))
+			view->members[i].is_leaving = false;
+}
+
+static void
+choose_voters(Plan *plan)
+{
+	bool is_alive[MAP_MAX_MEMBERS], votes[MAP_MAX_MEMBERS];
+	bool does_voter_leave = false;
+
+	if (!plan->self->is_builtin || plan->map->n_members > MAP_MAX_MEMBERS)
+		return;
+
+	g_autofree MapMember *members =
+		g_memdup2(plan->map->members, plan->map->n_members * sizeof(MapMember));
+	Map view = *plan->map;
+
+	view.members = members;
+	postpone_leaving(plan, &view);
+	for (unsigned i = 0; i < view.n_members; i++)
+		does_voter_leave |= members[i].votes && members[i].is_leaving;
+
+	/* A silent voter has the benefit of the doubt, unless the voters are about to become fewer. */
+	for (unsigned i = 0; i < view.n_members; i++)
+		is_alive[i] = is_heard(plan, &members[i]) ||
+		              (members[i].votes && !does_voter_leave &&
+		               !roster_is_dead(plan->self->roster, members[i].process, 0));
+	if (!voters_choose(&view, is_alive, votes))
+		return;
+	for (unsigned i = 0; i < view.n_members; i++)
+		edit(plan)->members[i].votes = votes[i];
+}
+
+/* ---- journals ---- */
+
+static void
+plan_as_writer(Plan *plan, const MapJournal *entry, const Holding *holding)
+{
+	if (holding->is_empty) {
+		MapJournal *retired = edit_journal(plan, entry);
+
+		map_remove_journal(plan->draft, retired);
+		return;
+	}
+
+	MapCopies next =
+		placement_list(plan->self, plan->in->map, entry, holding->writer, &holding->wanted);
+
+	if (!map_copies_equal(&next, &entry->in_sync))
+		edit_journal(plan, entry)->in_sync = next;
+	if (plan->in->goal == PLAN_LEAVE && entry->state == MAP_ACTIVE)
+		edit_journal(plan, entry)->state = MAP_DRAINING;
+}
+
+static MapJournal *
+take_over(Plan *plan, const MapJournal *entry)
+{
+	MapJournal *next = edit_journal(plan, entry);
+
+	if (entry->writer_disk != plan->self->disk)
+		next->state = MAP_DRAINING;
+	next->writer = plan->self->process;
+	next->writer_disk = plan->self->disk;
+	map_copies_add(&next->in_sync, plan->self->disk);
+	return next;
+}
+
+static bool
+should_take_over(const Plan *plan, const MapJournal *entry)
+{
+	const Viewpoint *self = plan->self;
+
+	if (entry->writer_disk == self->disk)
+		return true;
+
+	const Contact *writer = find_heard(plan, entry->writer_disk);
+	int            turn = placement_get_turn(self, plan->map, entry);
+
+	if (plan->in->goal == PLAN_STOP || turn < 0)
+		return false;
+	if (writer != NULL)
+		return (writer->hello.flags & HELLO_GIVES_WAY) != 0 && self->takes_over &&
+		       plan_find_apart(self, plan->map, 0, UINT64_MAX) == NULL;
+	return map_find_disk(plan->map, entry->writer_disk) == NULL ||
+	       (self->takes_over &&
+	        roster_is_dead(self->roster, entry->writer, turn * self->roster->ack_timeout_ms));
+}
+
+/* Whether all other members know this map, and have no copy of any orphan. */
+static bool
+has_nobody_a_copy(const Plan *plan)
+{
+	const Map *map = plan->in->map;
+
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const Contact *contact = find_heard(plan, map->members[i].disk);
+
+		if (map->members[i].disk != plan->self->disk &&
+		    (contact == NULL || contact->hello.saved_version != map->version ||
+		     (contact->hello.flags & HELLO_HAS_ORPHAN) != 0))
+			return false;
+	}
+	return true;
+}
+
+static void
+plan_orphan(Plan *plan, const MapJournal *entry, const Holding *holding)
+{
+	if (holding != NULL && replica_has_copy(holding->replica)) {
+		take_over(plan, entry)->in_sync = (MapCopies){1, {plan->self->disk}};
+	} else if (has_nobody_a_copy(plan)) {
+		MapJournal *ended = edit_journal(plan, entry);
+
+		map_remove_journal(plan->draft, ended);
+	} else {
+		return;
+	}
+	for (unsigned i = 0; i < entry->in_sync.n; i++)
+		map_overrule(plan->draft, entry->id, entry->in_sync.disks[i]);
+}
+
+static void
+plan_journal(Plan *plan, const MapJournal *entry)
+{
+	const Holding *holding = plan_find_holding(plan->in->holdings, entry->id);
+
+	if (entry->writer == plan->self->process)
+		plan_as_writer(plan, entry, holding);
+	else if (should_take_over(plan, entry))
+		take_over(plan, entry);
+	else if (map_is_orphan(plan->in->map, entry) && map_is_orphan(plan->map, entry))
+		plan_orphan(plan, entry, holding);
+	else if (holding != NULL && holding->is_stray &&
+	         replica_get_epoch(holding->replica) >= entry->epoch)
+		edit_journal(plan, entry);
+}
+
+static bool
+needs_journal(const Plan *plan)
+{
+	for (unsigned i = 0; i < plan->map->n_journals; i++)
+		if (plan->map->journals[i].writer_disk == plan->self->disk &&
+		    plan->map->journals[i].state == MAP_ACTIVE)
+			return false;
+	return plan->in->goal == PLAN_STAY && knows_who_is_there(plan) &&
+	       plan_find_apart(plan->self, plan->map, 0, UINT64_MAX) == NULL;
+}
+
+/* Only an empty journal can list copies that have confirmed nothing yet. */
+static void
+add_journal(Plan *plan)
+{
+	const MapJournal *carried = plan->in->carried;
+	MapJournal       *entry = map_add_journal(
+		      edit(plan), carried != NULL ? carried->id : plan->in->fresh_id, plan->self->name);
+	MapCopies wanted = {0};
+
+	entry->writer = plan->self->process;
+	entry->writer_disk = plan->self->disk;
+	if (carried != NULL)
+		entry->epoch = carried->epoch + 1;
+	else
+		wanted = placement_choose(plan->self, plan->map, entry, NULL);
+	entry->in_sync = placement_list(plan->self, plan->map, entry, NULL, &wanted);
+}
+
+static void
+adopt(Plan *plan, const MapJournal *adopted)
+{
+	MapJournal *entry = map_add_journal(edit(plan), adopted->id, adopted->origin);
+
+	entry->state = MAP_DRAINING;
+	entry->writer = plan->self->process;
+	entry->writer_disk = plan->self->disk;
+	entry->in_sync = (MapCopies){1, {plan->self->disk}};
+}
+
+static Map *
+make(Plan *plan)
+{
+	const PlanInput *in = plan->in;
+
+	if (!enter(plan))
+		return NULL;
+	if (in->goal == PLAN_LEAVE && !map_find_disk(plan->map, in->self->disk)->is_leaving)
+		map_find_disk(edit(plan), in->self->disk)->is_leaving = true;
+	for (unsigned i = 0; i < in->map->n_journals; i++)
+		plan_journal(plan, &in->map->journals[i]);
+	remove_members(plan);
+	choose_voters(plan);
+	if (needs_journal(plan))
+		add_journal(plan);
+	if (in->adopted != NULL && in->goal == PLAN_STAY &&
+	    map_find_journal(plan->map, in->adopted->id) == NULL)
+		adopt(plan, in->adopted);
+	return in->needs_version ? edit(plan) : plan->draft;
+}
+
+Map *
+plan_next(const PlanInput *input)
+{
+	return make(&(Plan){input, input->self, input->map});
+}
+
+Map *
+plan_first(const PlanInput *input)
+{
+	Map *first = map_new(input->map->cluster, input->map->founded_ms);
+
+	g_assert(input->map->n_members == 0 && input->goal == PLAN_STAY);
+	return make(&(Plan){input, input->self, first, first});
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* roll.c - tells the rest of the node what the agent knows: the journals, and why clients wait */
+#include "failover/roll.h"
+
+#include "relay/directory.h"
+
+/* ---- the directory ---- */
+
+/* The advertised address may be one that only other machines reach. */
+static const char *
+get_local_address(const Cluster *cluster)
+{
+	NodeAddress address;
+	char        text[NODE_ADDRESS_BYTES];
+
+	node_address_parse(vmq_acceptor_get_address(cluster->acceptor), &address);
+	if (node_address_is_usable(&address))
+		node_address_format(&address, text);
+	else
+		g_snprintf(text, sizeof(text), address.ip_version == 4 ? "127.0.0.1:%u" : "[::1]:%u",
+		           address.port);
+	return g_intern_string(text);
+}
+
+static bool
+is_full(const Cluster *cluster, const char *name)
+{
+	const Node *node = gossip_newest(cluster->gossip, name);
+	VmqBytes    value = node != NULL ? node_get(node, CLUSTER_KEY_FULL) : (VmqBytes){0};
+
+	return value.size == 1 && value.data[0] == '1';
+}
+
+static void
+describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluster, const Agent *agent,
+         const Contacts *contacts)
+{
+	const MapMember *host = map_find_disk(agent_get_map(agent), journal->writer_disk);
+	const char      *address =
+		contacts_get_address(contacts, agent_find_process(agent, journal->writer_disk));
+	bool is_here = host != NULL && host->disk == agent_get_disk(agent);
+
+	entry->journal = journal->id;
+	entry->disk = journal->writer_disk;
+	entry->key = directory_make_key(journal->id, journal->origin);
+	entry->is_draining = journal->state == MAP_DRAINING;
+	entry->host = g_intern_string(host != NULL ? host->name : journal->origin);
+	entry->name = entry->is_draining ? g_intern_string(journal->origin) : entry->host;
+	entry->address = is_here ? get_local_address(cluster)
+	                         : g_intern_string(address != NULL ? address : "");
+	entry->has_disk = host != NULL && host->has_disk;
+	entry->is_full = !entry->is_draining && (is_here ? vmq_journal_is_full()
+	                                                 : is_full(cluster, entry->host));
+}
+
+bool
+roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
+{
+	const Map *map = agent_get_map(agent);
+
+	if (map == NULL)
+		return false;
+
+	g_autoptr(GArray) entries = g_array_new(FALSE, TRUE, sizeof(DirectoryEntry));
+	const GArray *told = cluster->directory;
+
+	g_array_set_size(entries, map->n_journals);
+	for (unsigned i = 0; i < map->n_journals; i++)
+		describe(&g_array_index(entries, DirectoryEntry, i), &map->journals[i], cluster, agent,
+		         contacts);
+	if (told != NULL && cluster->directory_version == map->version && told->len == entries->len &&
+	    (told->len == 0 ||
+	     memcmp(told->data, entries->data, told->len * sizeof(DirectoryEntry)) == 0))
+		return false;
+	directory_set(cluster, map->version, entries);
+	return true;
+}
+
+/* ---- the status ---- */
+
+/* What a node that starts waits for. */
+static const char *
+get_awaited(AgentHold hold)
+{
+	static const char *const awaited[] = {
+		[HOLD_NONE] = NULL,
+		[HOLD_FOUNDING] = "a cluster to join",
+		[HOLD_NAME_IN_USE] = "the end of another process with its name",
+		[HOLD_DISK] = "its disk",
+		[HOLD_REPLICA] = "a replica of its journal",
+		[HOLD_MAP] = "the cluster map",
+		[HOLD_FENCED] = "the cluster map",
+		[HOLD_CUT] = "links with all members",
+		[HOLD_STOPPING] = NULL,
+	};
+
+	return awaited[hold];
+}
+
+static void
+set_gauge(VmqCounter counter, int64_t *told, int64_t value)
+{
+	vmq_counter_add(counter, value - *told);
+	*told = value;
+}
+
+void
+roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, RollStatus *told,
+                 unsigned n_replicas)
+{
+	const Map       *map = agent_get_map(agent);
+	AgentHold        hold = agent_get_hold(agent);
+	g_autofree char *text = agent_get_hold_text(agent);
+	bool             has_copy = agent_count_replicas(agent, cluster->journal) > 0;
+	bool             lacks_copy = !has_copy && n_replicas > 0 && map != NULL && map->n_members > 1;
+	int64_t          n_copies = 0;
+
+	for (unsigned i = 0; map != NULL && i < map->n_journals; i++)
+		n_copies += keeper_has_replica(keeper, map->journals[i].id);
+	set_gauge(cluster->counters.has_copy, &told->has_copy, has_copy);
+	set_gauge(cluster->counters.copies, &told->n_copies, n_copies);
+	vmq_set_hold(agent_get_hold_name(hold), hold != HOLD_NONE ? text : NULL);
+	if (hold != told->hold && told->hold == HOLD_NONE && cluster->stage == CLUSTER_STARTED &&
+	    hold != HOLD_STOPPING)
+		vmq_counter_add(cluster->counters.copy_behind, 1);
+
+	/* Clients that were sent away come back only when acknowledgements flow. */
+	if (cluster->is_fenced != (hold == HOLD_FENCED || (cluster->is_fenced && hold != HOLD_NONE))) {
+		cluster->is_fenced = !cluster->is_fenced;
+		vmq_set_cut_off(cluster->is_fenced);
+	}
+	told->hold = hold;
+	if (cluster->awaited == get_awaited(hold) && cluster->lacks_copy == lacks_copy)
+		return;
+	cluster->awaited = get_awaited(hold);
+	cluster->lacks_copy = lacks_copy;
+	cluster->on_peer_changed(cluster);
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * roll.h - tells the rest of the node what the agent knows: the journals, and why clients wait
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "failover/agent.h"
+#include "failover/contacts.h"
+#include "replication/keeper.h"
+
+/* What was told last. All zeros at first. */
+typedef struct {
+	AgentHold hold;
+	int64_t   has_copy, n_copies; /* as the counters have them */
+} RollStatus;
+
+/* Sets the directory of the cluster if it has changed, and returns whether it has. */
+bool roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts);
+
+/* For the readiness, the status, and the metrics. */
+void roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, RollStatus *told,
+                      unsigned n_replicas);

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* roster.c - the other processes, and guesses about which of them are dead */
+#include "failover/roster.h"
+
+/* A hello names at most so many processes that are heard, and as many that have ended. */
+#define MAX_NAMED (2 * MAP_MAX_MEMBERS)
+
+void
+roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms, int64_t takeover_after_ms,
+            int64_t now_ms)
+{
+	*roster = (Roster){ack_timeout_ms, takeover_after_ms, now_ms, own_process,
+	                   .contacts = g_ptr_array_new_with_free_func(g_free)};
+}
+
+void
+roster_clear(Roster *roster)
+{
+	g_clear_pointer(&roster->contacts, g_ptr_array_unref);
+}
+
+void
+roster_set_time(Roster *roster, int64_t now_ms)
+{
+	int64_t pause_ms = now_ms - roster->now_ms;
+
+	roster->now_ms = now_ms;
+	for (unsigned i = 0; pause_ms > roster->ack_timeout_ms && i < roster->contacts->len; i++)
+		((Contact *) roster->contacts->pdata[i])->sign_ms += pause_ms;
+}
+
+Contact *
+roster_find(const Roster *roster, uint64_t process)
+{
+	for (unsigned i = 0; i < roster->contacts->len; i++)
+		if (((Contact *) roster->contacts->pdata[i])->process == process)
+			return roster->contacts->pdata[i];
+	return NULL;
+}
+
+static Contact *
+get_contact(Roster *roster, uint64_t process)
+{
+	Contact *contact = roster_find(roster, process);
+
+	if (contact == NULL) {
+		contact = g_new(Contact, 1);
+		*contact =
+			(Contact){process, .sign_ms = roster->now_ms, .shunned_ms = roster->now_ms};
+		g_ptr_array_add(roster->contacts, contact);
+	}
+	return contact;
+}
+
+bool
+roster_is_heard(const Roster *roster, const Contact *contact)
+{
+	return contact != NULL && contact->hello.disk != 0 && !contact->has_ended &&
+	       roster->now_ms - contact->heard_ms < roster->ack_timeout_ms;
+}
+
+Contact *
+roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk)
+{
+	Contact *best = NULL;
+
+	for (unsigned i = 0; i < roster->contacts->len; i++) {
+		Contact *contact = roster->contacts->pdata[i];
+
+		if (contact->hello.disk == disk && contact->hello.cluster.id == cluster &&
+		    roster_is_heard(roster, contact) &&
+		    (best == NULL || contact->heard_ms > best->heard_ms))
+			best = contact;
+	}
+	return best;
+}
+
+Contact *
+roster_find_last(const Roster *roster, uint64_t disk)
+{
+	Contact *last = NULL;
+
+	for (unsigned i = 0; i < roster->contacts->len; i++) {
+		Contact *contact = roster->contacts->pdata[i];
+
+		if (contact->hello.disk == disk && (last == NULL || contact->heard_ms > last->heard_ms))
+			last = contact;
+	}
+	return last;
+}
+
+static bool
+is_dead(const Roster *roster, const Contact *contact, int64_t for_ms)
+{
+	int64_t silent_ms = roster->now_ms - contact->sign_ms - for_ms;
+
+	if (contact->has_ended || contact->is_said_to_have_ended)
+		return silent_ms >= roster->ack_timeout_ms;
+	return silent_ms >= roster->takeover_after_ms * (roster->is_minority ? 2 : 1);
+}
+
+bool
+roster_is_dead(const Roster *roster, uint64_t process, int64_t for_ms)
+{
+	const Contact *contact = roster_find(roster, process);
+
+	return contact != NULL && is_dead(roster, contact, for_ms);
+}
+
+bool
+roster_is_member_dead(const Roster *roster, const Map *map, const MapMember *member)
+{
+	return roster_is_dead(roster, member->process, 0) &&
+	       roster_find_disk(roster, map->cluster, member->disk) == NULL;
+}
+
+bool
+roster_is_apart(const Roster *roster, uint64_t process, int64_t for_ms)
+{
+	const Contact *contact = roster_find(roster, process);
+
+	return contact != NULL && contact->apart_ms != 0 &&
+	       roster->now_ms - contact->apart_ms >= for_ms;
+}
+
+static void
+note_apart(const Roster *roster, Contact *contact)
+{
+	if (roster_is_heard(roster, contact) || contact->vouched_ms == 0 ||
+	    roster->now_ms - contact->vouched_ms >= roster->ack_timeout_ms)
+		contact->apart_ms = 0;
+	else if (contact->apart_ms == 0)
+		contact->apart_ms = roster->now_ms;
+}
+
+static bool
+is_in_map(const Map *map, uint64_t process)
+{
+	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
+		if (map->members[i].process == process)
+			return true;
+	return false;
+}
+
+void
+roster_update(Roster *roster, const Map *map)
+{
+	unsigned n_members = map != NULL ? map->n_members : 0, n_heard = 0;
+
+	for (unsigned i = 0; i < n_members; i++) {
+		uint64_t process = map->members[i].process;
+
+		n_heard += process == roster->own_process ||
+		           roster_is_heard(roster, get_contact(roster, process));
+	}
+	roster->is_minority = 2 * n_heard < n_members;
+	for (unsigned i = roster->contacts->len; i-- > 0;) {
+		Contact *contact = roster->contacts->pdata[i];
+
+		note_apart(roster, contact);
+		if (!contact->is_linked && is_dead(roster, contact, roster->takeover_after_ms) &&
+		    !is_in_map(map, contact->process))
+			g_ptr_array_remove_index(roster->contacts, i);
+	}
+}
+
+void
+roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ended)
+{
+	Contact *contact = get_contact(roster, process);
+
+	contact->is_linked = is_up;
+	contact->has_ended = has_ended;
+}
+
+static void
+put_processes(const Roster *roster, bool have_ended, GByteArray *out)
+{
+	uint64_t list[1 + MAX_NAMED];
+	size_t   n = 0;
+
+	for (unsigned i = 0; i < roster->contacts->len && n < MAX_NAMED; i++) {
+		const Contact *contact = roster->contacts->pdata[i];
+
+		if (have_ended ? contact->has_ended : roster_is_heard(roster, contact))
+			list[++n] = contact->process;
+	}
+	list[0] = n;
+	wire_put_numbers(out, list, 1 + n);
+}
+
+void
+roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out)
+{
+	uint64_t numbers[] = {own->disk,
+	                      own->cluster.id,
+	                      own->cluster.founded_ms,
+	                      own->cluster.was_shared,
+	                      own->version,
+	                      own->saved_version,
+	                      own->flags};
+
+	wire_put(out, WIRE_HELLO, 1);
+	wire_put_numbers(out, numbers, G_N_ELEMENTS(numbers));
+	put_processes(roster, false, out);
+	put_processes(roster, true, out);
+}
+
+static Reader
+take_processes(Reader *in)
+{
+	uint64_t n = wire_take(in);
+
+	if (n > MAX_NAMED)
+		reader_refuse(in, "too many processes");
+	return (Reader){.rest = reader_take(in, in->why == NULL ? 8 * n : 0)};
+}
+
+const Contact *
+roster_take_hello(Roster *roster, uint64_t process, Reader *in)
+{
+	Hello    hello;
+	Contact *contact;
+
+	hello.disk = wire_take(in);
+	hello.cluster.id = wire_take(in);
+	hello.cluster.founded_ms = wire_take(in);
+	hello.cluster.was_shared = wire_take(in) != 0;
+	hello.version = wire_take(in);
+	hello.saved_version = wire_take(in);
+	hello.flags = wire_take(in);
+
+	Reader heard = take_processes(in);
+	Reader ended = take_processes(in);
+
+	if (in->why != NULL || hello.disk == 0)
+		return NULL;
+	while (heard.rest.size > 0) {
+		if ((contact = roster_find(roster, wire_take(&heard))) == NULL)
+			continue;
+		contact->sign_ms = contact->vouched_ms = roster->now_ms;
+		contact->is_said_to_have_ended = false;
+	}
+	while (ended.rest.size > 0)
+		if ((contact = roster_find(roster, wire_take(&ended))) != NULL)
+			contact->is_said_to_have_ended = true;
+	contact = get_contact(roster, process);
+	contact->hello = hello;
+	contact->heard_ms = contact->sign_ms = roster->now_ms;
+	contact->has_ended = contact->is_said_to_have_ended = false;
+	return contact;
+}

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stand_in.c - this process finishes the stop that a dead node could not do */
+#include "failover/stand_in.h"
+
+#include "failover/channel.h"
+#include "failover/drain.h"
+#include "relay/directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include <vibemq/log.h>
+
+#define READ_BYTES ((size_t) 256 * 1024)
+
+enum { SETUP_JOURNAL, SETUP_DISK, SETUP_HAS_DISK, SETUP_HAS_COPY, SETUP_N };
+
+struct StandIn {
+	Cluster *cluster;
+	Channel *channel;
+	bool     has_copy;
+};
+
+/* ---- the journal ---- */
+
+static VmqJournalCopy *
+read_copy(void)
+{
+	VmqJournalCopy     *copy = vmq_journal_copy_new();
+	g_autofree uint8_t *bytes = g_malloc(READ_BYTES);
+	ssize_t             n;
+
+	while ((n = read(CHANNEL_COPY_FD, bytes, READ_BYTES)) > 0 &&
+	       vmq_journal_copy_add(copy, (VmqBytes){bytes, (size_t) n}))
+		continue;
+	if (n != 0 || !vmq_journal_copy_is_complete(copy)) {
+		vmq_error("cluster", "the replica of the journal cannot be restored: %s",
+		          n < 0 ? g_strerror(errno) : "it is damaged, or from a later version");
+		_exit(EX_DATAERR);
+	}
+	close(CHANNEL_COPY_FD);
+	return copy;
+}
+
+static void
+on_empty(void *data)
+{
+	channel_send(((const StandIn *) data)->channel, CHANNEL_EMPTY, 0, (VmqBytes){0});
+}
+
+static void
+on_fetch(void *data, uint64_t version)
+{
+	StandIn *stand_in = data;
+	VmqHost *host = stand_in->cluster->host;
+
+	(void) version;
+	vmq_journal_follow_safe(host, 0, VMQ_FOLLOW_HOLD);
+	vmq_journal_follow_begin(host);
+	drain_begin(stand_in->cluster, on_empty, stand_in);
+	vmq_journal_restore(host, stand_in->has_copy ? read_copy() : NULL);
+}
+
+static void
+on_take(void *data, VmqBytes units, uint64_t end)
+{
+	channel_send(((const StandIn *) data)->channel, CHANNEL_UNITS, end, units);
+}
+
+static const VmqFollowerOps follower_ops = {.take = on_take, .fetch = on_fetch};
+
+/* ---- the node ---- */
+
+static void
+on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
+{
+	Cluster *cluster = ((const StandIn *) data)->cluster;
+
+	if (type == CHANNEL_DIRECTORY) {
+		g_autoptr(GArray) entries = channel_unpack_directory(bytes);
+
+		directory_set(cluster, number, entries);
+	} else if (type == CHANNEL_RELEASE) {
+		vmq_journal_follow_safe(cluster->host, number, VMQ_FOLLOW_SAFE);
+		cluster_note_release(cluster);
+	} else if (type == CHANNEL_PACE) {
+		vmq_journal_follow_pace(cluster->host, number);
+	} else if (type == CHANNEL_SNAPSHOT) {
+		vmq_journal_follow_round(cluster->host);
+	}
+}
+
+static void
+on_closed(void *data)
+{
+	(void) data;
+	_exit(EXIT_SUCCESS);
+}
+
+static const ChannelEvents channel_events = {on_message, on_closed};
+
+/* ---- life ---- */
+
+/* If memory does not suffice for both, the kernel must not end the node, which has clients. */
+static void
+prefer_as_victim(void)
+{
+	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	if (fd < 0 || write(fd, "1000", 4) != 4)
+		vmq_debug("cluster", "/proc/self/oom_score_adj: %s", g_strerror(errno));
+	if (fd >= 0)
+		close(fd);
+}
+
+static bool
+read_setup(guint64 numbers[SETUP_N], GError **error)
+{
+	const char *text = g_getenv(CHANNEL_SETUP);
+	g_auto(GStrv) words = g_strsplit(text != NULL ? text : "", " ", -1);
+
+	if (g_strv_length(words) < SETUP_N) {
+		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
+		                    "this process was started as a stand-in by another version of "
+		                    "vibemqd: restart that node");
+		return false;
+	}
+	for (unsigned i = 0; i < SETUP_N; i++)
+		if (!g_ascii_string_to_unsigned(words[i], 16, 0, UINT64_MAX, &numbers[i], error))
+			return false;
+	return true;
+}
+
+StandIn *
+stand_in_new(Cluster *cluster, const char *address, GError **error)
+{
+	guint64 setup[SETUP_N];
+
+	if (!read_setup(setup, error))
+		return NULL;
+
+	StandIn *stand_in = g_new0(StandIn, 1);
+
+	prefer_as_victim();
+	stand_in->cluster = cluster;
+	stand_in->has_copy = setup[SETUP_HAS_COPY] != 0;
+	stand_in->channel = channel_new(STDIN_FILENO, &channel_events, stand_in);
+	cluster->has_disk = setup[SETUP_HAS_DISK] != 0;
+	cluster->is_ready = true;
+	directory_set_own(cluster, setup[SETUP_JOURNAL], setup[SETUP_DISK], cluster->node_id);
+	cluster_add_capability(cluster, CLUSTER_CAP_STAND_IN);
+	channel_send(stand_in->channel, CHANNEL_ADDRESS, 0, vmq_bytes(address));
+	vmq_journal_follow(cluster->host, &follower_ops, stand_in);
+	return stand_in;
+}
+
+void
+stand_in_free(StandIn *stand_in)
+{
+	if (stand_in == NULL)
+		return;
+	channel_free(stand_in->channel);
+	g_free(stand_in);
+}

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* map_commands.c - operators look at the cluster map, and tell what only they know */
+#include "map_commands.h"
+
+#include "failover/member.h"
+#include "store/voters.h"
+
+#include <vibemq/control.h>
+
+/* How long commands wait until the map has changed. */
+#define PATIENCE_MS 20000
+
+static Agent *
+get_agent(const Cluster *cluster, VmqAnswer *answer)
+{
+	Agent *agent = cluster->member != NULL ? member_get_agent(cluster->member) : NULL;
+
+	if (cluster->member == NULL)
+		vmq_answer_error(answer, "this node has no cluster map, so no replicas and no "
+		                         "failover: that needs secret_file");
+	else if (agent == NULL)
+		vmq_answer_error(answer, "this node is starting: try again");
+	return agent;
+}
+
+static const Map *
+get_map(const Agent *agent, VmqAnswer *answer)
+{
+	if (agent != NULL && agent_get_map(agent) == NULL) {
+		g_autofree char *text = agent_get_hold_text(agent);
+
+		vmq_answer_error(answer, "%s", text);
+	}
+	return agent != NULL ? agent_get_map(agent) : NULL;
+}
+
+static void
+put_id(VmqAnswer *answer, const char *key, uint64_t id)
+{
+	g_autofree char *text = g_strdup_printf("%016" G_GINT64_MODIFIER "x", id);
+
+	vmq_answer_text(answer, key, text);
+}
+
+/* ---- cluster ---- */
+
+static const char *
+get_name(const Map *map, uint64_t disk)
+{
+	const MapMember *member = map_find_disk(map, disk);
+
+	return member != NULL ? member->name : "(gone)";
+}
+
+static char *
+find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
+{
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP)
+			return g_strdup_printf("%s does not answer: start it, or add another node",
+			                       map->members[i].name);
+	if (map->n_members == 1)
+		return g_strdup("it has one node");
+	for (unsigned i = 0; cluster->store == NULL && i < map->n_members; i++)
+		if (!voters_can_spare(map, map->members[i].disk))
+			return g_strdup_printf(
+				"there is no majority without %s, so its sessions would wait for it. A "
+				"third node gives automatic failover (it needs no listeners, but a disk if "
+				"the others have one), and so does another coordinator",
+				map->members[i].name);
+	return NULL;
+}
+
+/* Why the loss of some node would not be survived, to be freed; NULL: it would. */
+static char *
+find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
+{
+	char *weakness = find_weak_member(cluster, agent, map);
+
+	if (agent_get_store_problem(agent) != NULL) {
+		g_free(weakness);
+		return g_strdup(agent_get_store_problem(agent));
+	}
+	if (weakness != NULL)
+		return weakness;
+	if (member_get_old_node(cluster->member) != NULL)
+		return g_strdup_printf("%s has no cluster map: upgrade it",
+		                       member_get_old_node(cluster->member));
+	if (agent_get_hold(agent) != HOLD_NONE)
+		return agent_get_hold_text(agent);
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapJournal *journal = &map->journals[i];
+
+		if (journal->state == MAP_DRAINING)
+			return g_strdup_printf("the journal of %s is still draining", journal->origin);
+		if (journal->in_sync.n == 1)
+			return g_strdup_printf("the journal of %s has no listed replica: if that lasts, "
+			                       "check `takeover` and the log of that node",
+			                       journal->origin);
+	}
+	return NULL;
+}
+
+static void
+put_summary(VmqAnswer *answer, const Cluster *cluster, const Agent *agent, const Map *map)
+{
+	g_autofree char *weakness = find_weakness(cluster, agent, map);
+	g_autofree char *verdict =
+		weakness != NULL
+			? g_strconcat("the cluster may not survive the loss of a node: ", weakness, NULL)
+			: g_strdup("the cluster survives the loss of any one node");
+
+	vmq_answer_line(answer, "cluster");
+	put_id(answer, "cluster", map->cluster);
+	vmq_answer_number(answer, "version", (int64_t) map->version);
+	vmq_answer_text(answer, "coordinator", cluster->coordinator);
+	vmq_answer_switch(answer, "survives", weakness == NULL);
+	vmq_answer_text(answer, "verdict", verdict);
+}
+
+static void
+put_member(VmqAnswer *answer, const Agent *agent, const MapMember *member)
+{
+	static const char *const states[] = {"up", "silent", "dead"};
+	AgentGuess               guess = agent_guess(agent, member);
+
+	vmq_answer_line(answer, "member");
+	vmq_answer_text(answer, "member", member->name);
+	vmq_answer_text(answer, "zone", member->zone);
+	vmq_answer_text(answer, "state",
+	                guess == AGENT_MEMBER_UP && member->is_leaving ? "leaving" : states[guess]);
+	vmq_answer_switch(answer, "votes", member->votes);
+	vmq_answer_switch(answer, "disk", member->has_disk);
+}
+
+static void
+put_journal(VmqAnswer *answer, const Map *map, const MapJournal *journal)
+{
+	g_autoptr(GString) copies = g_string_new(NULL);
+
+	for (unsigned i = 0; i < journal->in_sync.n; i++)
+		g_string_append_printf(copies, "%s%s", i > 0 ? " " : "",
+		                       get_name(map, journal->in_sync.disks[i]));
+	vmq_answer_line(answer, "journal");
+	put_id(answer, "journal", journal->id);
+	vmq_answer_text(answer, "origin", journal->origin);
+	vmq_answer_text(answer, "state", journal->state == MAP_ACTIVE ? "active" : "draining");
+	vmq_answer_number(answer, "epoch", (int64_t) journal->epoch);
+	vmq_answer_text(answer, "writer", get_name(map, journal->writer_disk));
+	vmq_answer_text(answer, "copies", copies->str);
+}
+
+static VmqAnswerState
+run_cluster(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const Agent *agent = get_agent(state, answer);
+	const Map   *map = get_map(agent, answer);
+
+	(void) request;
+	(void) position;
+	if (map == NULL)
+		return VMQ_ANSWER_DONE;
+	put_summary(answer, state, agent, map);
+	for (unsigned i = 0; i < map->n_members; i++)
+		put_member(answer, agent, &map->members[i]);
+	for (unsigned i = 0; i < map->n_journals; i++)
+		put_journal(answer, map, &map->journals[i]);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- cluster-remove ---- */
+
+static bool
+may_remove(const Agent *agent, const char *name, bool force, VmqAnswer *answer)
+{
+	switch (agent_check_removal(agent, name, force)) {
+	case AGENT_REMOVING:
+		return true;
+	case AGENT_NO_SUCH_MEMBER:
+		vmq_answer_error(answer, "%s is no member: see `vibemqctl cluster`", name);
+		break;
+	case AGENT_MEMBER_ANSWERS:
+		vmq_answer_error(answer,
+		                 "%s answers, or has done so within takeover_after: stop it instead, and "
+		                 "it hands everything over",
+		                 name);
+		break;
+	case AGENT_HAS_LAST_COPY:
+		vmq_answer_error(answer,
+		                 "%s has the only listed copy of a journal, so acknowledged messages and "
+		                 "sessions may be lost without it. If it never returns, add --force",
+		                 name);
+		break;
+	case AGENT_NO_MAJORITY:
+		vmq_answer_error(answer,
+		                 "this node reaches no majority of the voters. If the others still run, "
+		                 "removing them splits the cluster, and what only they have is lost. If "
+		                 "they are gone for good, name all of them, with commas, and add --force");
+		break;
+	}
+	return false;
+}
+
+/* All of them or none: a command that was refused must have given up no disk. */
+static bool
+begin_removal(Agent *agent, char **names, bool force, VmqAnswer *answer)
+{
+	if (*names == NULL) {
+		vmq_answer_error(answer, "name a member: see `vibemqctl cluster`");
+		return false;
+	}
+	for (char **name = names; *name != NULL; name++)
+		if (!may_remove(agent, *name, force, answer))
+			return false;
+	for (char **name = names; *name != NULL; name++)
+		agent_remove(agent, *name, force);
+	return true;
+}
+
+static VmqAnswerState
+run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	Agent      *agent = get_agent(state, answer);
+	const Map  *map = get_map(agent, answer);
+	const char *list = vmq_request_get(request, "member");
+	bool        is_first = *position == 0, is_any_left = false;
+
+	if (map == NULL)
+		return VMQ_ANSWER_DONE;
+
+	g_auto(GStrv) names = g_strsplit(list, ",", map_find_name(map, list) != NULL ? 1 : -1);
+
+	if (is_first &&
+	    !begin_removal(agent, names, vmq_request_get(request, "force") != NULL, answer))
+		return VMQ_ANSWER_DONE;
+	if (is_first)
+		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;
+	for (char **name = names; *name != NULL; name++)
+		is_any_left |= map_find_name(map, *name) != NULL;
+	if (is_any_left && (uint64_t) vmq_now_ms() < *position)
+		return VMQ_ANSWER_LATER;
+	if (is_any_left) {
+		vmq_answer_error(answer, "the map has not changed yet, and this node goes on trying: "
+		                         "every other member has to answer, or to be removed, too");
+		return VMQ_ANSWER_DONE;
+	}
+	vmq_answer_line(answer, "removed");
+	vmq_answer_text(answer, "removed", list);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- cluster-found ---- */
+
+static VmqAnswerState
+run_found(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	Agent *agent = get_agent(state, answer);
+
+	(void) request;
+	if (agent == NULL)
+		return VMQ_ANSWER_DONE;
+	if (*position == 0 && !agent_found(agent)) {
+		vmq_answer_error(answer, "this node knows a cluster, or hears a node that does: see "
+		                         "`vibemqctl cluster`");
+		return VMQ_ANSWER_DONE;
+	}
+	if (*position == 0)
+		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;
+	if (agent_get_map(agent) == NULL && (uint64_t) vmq_now_ms() < *position)
+		return VMQ_ANSWER_LATER;
+	if (get_map(agent, answer) != NULL) {
+		vmq_answer_line(answer, "founded");
+		put_id(answer, "founded", agent_get_map(agent)->cluster);
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- cluster-restore ---- */
+
+static VmqAnswerState
+run_restore(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	static const char *const refusals[] = {
+		[AGENT_STORE_IS_BUILTIN] = "the nodes keep the map themselves: this command is for "
+					   "the coordinators etcd and kubernetes",
+		[AGENT_STORE_IS_SOUND] = "this node has found nothing wrong with the store",
+		[AGENT_LATER_MAP_IS_KNOWN] =
+			"another node knows a later map: run the command there",
+		[AGENT_MEMBER_IS_SILENT] = "a member does not answer (see `vibemqctl cluster`). If "
+	                                   "it knows a later map, "
+					   "acknowledged messages may be lost: start it, or if it "
+	                                   "is gone for good, add "
+					   "--force",
+	};
+	Agent     *agent = get_agent(state, answer);
+	const Map *map = get_map(agent, answer);
+
+	if (map == NULL)
+		return VMQ_ANSWER_DONE;
+	if (*position == 0) {
+		AgentRestore result =
+			agent_restore_store(agent, vmq_request_get(request, "force") != NULL);
+
+		if (result != AGENT_RESTORING) {
+			vmq_answer_error(answer, "%s", refusals[result]);
+			return VMQ_ANSWER_DONE;
+		}
+		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;
+	}
+	if (agent_get_store_problem(agent) == NULL) {
+		vmq_answer_line(answer, "map");
+		vmq_answer_number(answer, "version", (int64_t) map->version);
+	} else if ((uint64_t) vmq_now_ms() < *position) {
+		return VMQ_ANSWER_LATER;
+	} else {
+		vmq_answer_error(answer, "the map was not put back: %s",
+		                 agent_get_store_problem(agent));
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument restore_arguments[] = {
+	{.name = "force", .help = "also if a member does not answer"},
+	{.name = NULL},
+};
+
+static const VmqArgument remove_arguments[] = {
+	{.name = "member",
+         .value = "NODE",
+         .help = "its name; or several, separated by commas",
+         .is_first = true,
+         .is_required = true},
+	{.name = "force", .help = "also if acknowledged messages may be lost"},
+	{.name = NULL},
+};
+
+static const VmqCommand table[] = {
+	{.name = "cluster",
+         .help = "shows members, journals and copies, and whether a loss would be survived",
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
+         .run = run_cluster},
+	{.name = "cluster-remove",
+         .help = "says that a node is gone for good",
+         .arguments = remove_arguments,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_remove},
+	{.name = "cluster-found",
+         .help = "founds a cluster on a node that waits for its seeds",
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_found},
+	{.name = "cluster-restore",
+         .help = "puts the map back into etcd or Kubernetes, which has lost it or has an older one",
+         .arguments = restore_arguments,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_restore},
+	{.name = NULL},
+};
+
+void
+map_commands_add(Cluster *cluster)
+{
+	vmq_commands_add(cluster->host, table, cluster);
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * map_commands.h - the commands "cluster", "cluster-remove" and "cluster-found"
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "relay/shared.h"
+
+void map_commands_add(Cluster *cluster); /* in init() */

@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* peer_moves.c - another node: sessions move to it and come from it */
+#include "migration/peer_moves.h"
+
+#include "ownership/peer_claims.h"
+#include "ownership/takeover.h"
+#include "relay/peer_priv.h"
+
+/* A node that stops waits so long for a peer that is not listed, and does not say whether a session comes from there. */
+#define ANSWER_MS 1000
+
+/* ---- functions for moves.h ---- */
+
+static const char *
+get_key(const void *peer)
+{
+	return peer_get_key(peer);
+}
+
+static ClaimsPeer *
+get_claims(const void *peer)
+{
+	return ((const Peer *) peer)->claims;
+}
+
+static VmqAddr
+get_sink(const void *peer)
+{
+	return ((const Peer *) peer)->sink;
+}
+
+static SpoolLoad *
+get_load(const void *peer)
+{
+	return spool_get_load(((const Peer *) peer)->spool);
+}
+
+static bool
+publishes(const void *peer)
+{
+	return peer_publishes(peer);
+}
+
+/* Also one that was just started, and has only one of its two links. Its messages may be on their way. */
+static bool
+sets_marks(const void *data)
+{
+	const Peer *peer = data;
+
+	if (peer_is_listed(peer))
+		return true;
+	return publishes(peer) &&
+	       (peer->can_move || (peer->up_ms != 0 && peer_can_move_over(peer, peer->dialled)) ||
+	        (peer->accepted->len > 0 && peer_can_move_over(peer, peer->accepted->pdata[0])));
+}
+
+static bool
+returns(const void *peer)
+{
+	return peer_returns(peer);
+}
+
+static bool
+is_listed(const void *peer)
+{
+	return peer_is_listed(peer);
+}
+
+static int64_t
+get_silence_ms(const void *data)
+{
+	const Peer *peer = data;
+
+	if (peer->cluster->gossip == NULL) /* this is a stand-in */
+		return peer_has_links(peer) ? 0 : vmq_now_ms() - peer->last_link_ms;
+	return vmq_now_ms() - gossip_get_last_sign(peer->cluster->gossip, peer->name);
+}
+
+static bool
+is_stopping(const void *peer)
+{
+	return ((const Peer *) peer)->is_stopping || peer_is_draining(peer);
+}
+
+bool
+peer_has_links(const Peer *peer)
+{
+	return peer->up_ms != 0 && peer->accepted->len > 0;
+}
+
+bool
+peer_takes_sessions(const Peer *peer)
+{
+	return peer->can_move && publishes(peer) && !peer->is_dead && !peer->is_full &&
+	       !is_stopping(peer) && peer_has_links(peer);
+}
+
+/* As a message that is neither kept nor acknowledged. */
+static GByteArray *
+make_frame(const Peer *peer, const VmqMsg *msg)
+{
+	GByteArray  *frame = g_byte_array_new();
+	FramePublish publish = {.topic = vmq_msg_get_topic(msg),
+	                        .payload = vmq_msg_get_payload(msg),
+	                        .origin = peer->cluster->key};
+	g_autoptr(VmqMsg) translated = peer_translate_sent(peer, &publish);
+
+	frame_put_publish(frame, &publish, NULL);
+	return frame;
+}
+
+static void
+tell_arrival(void *data, const VmqMsg *msg)
+{
+	const Peer *peer = data;
+	g_autoptr(GByteArray) frame = make_frame(peer, msg);
+
+	for (guint i = 0; i < peer->accepted->len; i++) {
+		Link *link = peer->accepted->pdata[i];
+
+		/* One that does not know the whole interest yet is told later. */
+		if (peer_can_move_over(peer, link) && link_get_told(link) == NULL)
+			link_send(link, frame);
+	}
+}
+
+static void
+when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data)
+{
+	peer_when_received(peer, number, func, data);
+}
+
+static void *
+find_former(const Cluster *cluster, const char *key)
+{
+	return peer_find_former(cluster, key);
+}
+
+static void
+on_answers(Cluster *cluster)
+{
+	takeover_schedule(cluster->takeover);
+}
+
+const MovesOps peer_moves_ops = {
+	.get_key = get_key,
+	.get_claims = get_claims,
+	.get_sink = get_sink,
+	.get_load = get_load,
+	.sets_marks = sets_marks,
+	.publishes = publishes,
+	.returns = returns,
+	.is_listed = is_listed,
+	.get_silence_ms = get_silence_ms,
+	.is_stopping = is_stopping,
+	.tell_arrival = tell_arrival,
+	.when_received = when_received,
+	.find_former = find_former,
+	.on_answers = on_answers,
+};
+
+/* ---- a node that stops ---- */
+
+static void
+tell(const Peer *peer, const MoveMessage *message)
+{
+	g_autoptr(VmqMsg) msg = move_message_new(message);
+	g_autoptr(GByteArray) frame = make_frame(peer, msg);
+
+	link_send(peer->dialled, frame);
+}
+
+bool
+peer_may_send_sessions(Peer *peer)
+{
+	if (!peer_has_links(peer))
+		return peer_is_listed(peer);
+	if (peer->sends_none || !peer->can_move)
+		return false;
+	if (peer->answered_ms == 0)
+		peer->answered_ms = vmq_now_ms();
+	if (link_get_unsent(peer->dialled) < peer->cluster->max_unsent_bytes)
+		tell(peer, &(MoveMessage){.type = MOVE_STOPPING});
+	return peer_is_listed(peer) || vmq_now_ms() - peer->answered_ms < ANSWER_MS;
+}
+
+static void
+find_part(VmqMsg *msg, uint64_t number, bool is_sent, void *is_found)
+{
+	MoveMessage message;
+
+	(void) number;
+	(void) is_sent;
+	if (move_message_is(vmq_msg_get_topic(msg)) &&
+	    move_message_read(vmq_msg_get_payload(msg), &message) &&
+	    (message.type == MOVE_STATE || message.type == MOVE_MESSAGE ||
+	     message.type == MOVE_CLEAN))
+		*(bool *) is_found = true;
+}
+
+/* What was passed on may wait in the spool after the end of its move. It would be lost if the journal retired. */
+static bool
+sends_sessions(const Peer *peer)
+{
+	bool is_found = moves_go_to(peer->cluster->moves, peer_get_key(peer));
+
+	if (!is_found && peer_is_listed(peer))
+		spool_foreach(peer->spool, false, find_part, &is_found);
+	return is_found;
+}
+
+/* The answer does not stay in order with messages. Returns false if this is another message. */
+static bool
+hear_of_stop(Peer *peer, VmqBytes payload)
+{
+	MoveMessage message;
+
+	if (!move_message_read(payload, &message))
+		return false;
+	if (message.type == MOVE_STOPPING) {
+		peer->is_stopping = true;
+		if (peer->up_ms != 0)
+			tell(peer, &(MoveMessage){.type = MOVE_COMING,
+			                          .flags = sends_sessions(peer) ? 0 : MOVE_NONE});
+		return true;
+	}
+	if (message.type != MOVE_COMING)
+		return false;
+	peer->answered_ms = vmq_now_ms();
+	peer->sends_none = message.flags & MOVE_NONE;
+	return true;
+}
+
+/* ---- events of peers ---- */
+
+static void
+on_move(Peer *peer, uint64_t number, VmqBytes payload, void *moves)
+{
+	if (!hear_of_stop(peer, payload))
+		moves_receive(moves, peer, number, payload);
+}
+
+static void
+on_interest_told(Peer *peer, void *moves)
+{
+	moves_tell_arrivals(moves, peer);
+}
+
+static void
+on_ended(Peer *peer, void *moves)
+{
+	moves_give_up(moves, peer);
+}
+
+static void
+on_expected(Peer *peer, void *moves)
+{
+	if (peer_is_listed(peer))
+		moves_expect(moves, peer);
+}
+
+/* All peers are freed at the end of the process, and then the moves must stay in the journal. */
+static void
+on_freed(Peer *peer, void *moves)
+{
+	if (peer->cluster->has_map && !peer->cluster->stopping)
+		moves_forget(moves, peer);
+}
+
+void
+peer_moves_observe(Observers *observers, Moves *moves)
+{
+	observers_handle_moves(observers, on_move, moves);
+	observers_add(observers, PEER_EVENT_INTEREST_TOLD, on_interest_told, moves);
+	observers_add(observers, PEER_EVENT_ENDED, on_ended, moves);
+	observers_add(observers, PEER_EVENT_EXPECTED, on_expected, moves);
+	observers_add(observers, PEER_EVENT_FREED, on_freed, moves);
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * peer_moves.h - connects the sessions that move (moves.h) with the links of peers
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "migration/moves.h"
+#include "relay/peer.h"
+
+extern const MovesOps peer_moves_ops;
+
+void peer_moves_observe(Observers *observers, Moves *moves);
+
+bool peer_has_links(const Peer *peer); /* both ways */
+
+/* Whether sessions can move to the peer now. */
+bool peer_takes_sessions(const Peer *peer);
+
+/*
+ * This node stops, and takes no sessions any more: tells the peer. Returns whether one may still come from
+ * there; call this again then. A listed peer must have said over its present links that none does.
+ */
+bool peer_may_send_sessions(Peer *peer);

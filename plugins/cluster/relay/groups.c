@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* groups.c - shared groups that have members on several nodes */
+#include "relay/groups.h"
+
+#include "relay/peer_priv.h"
+
+#include <vibemq/hash.h>
+
+/* Messages without a member are tried again after this time, VMQ_MAX_REFUSALS times at most. */
+#define RETRY_MS 100
+
+/* While a journal is absent they are tried without end, and each try writes them again. */
+#define ABSENT_RETRY_MS 1000
+
+/* The first frame replaces what the peer knew, and has this many bytes of names at most. */
+#define FIRST_BYTES (8 * 1024 * 1024)
+
+/* The frames after it add the other groups. */
+#define NEXT_BYTES (32 * 1024)
+
+#define LOG_INTERVAL_MS 10000
+
+struct Groups {
+	Cluster    *cluster;
+	GroupsTellFunc tell;
+	GHashTable *told;    /* name -> VmqMembers: what the peers know */
+	Spool      *waiting; /* messages without a member */
+	VmqAddr sink; /* gets no messages; the journal keeps those that are waiting as its own */
+	VmqTimer   *timer;   /* runs while there are any */
+};
+
+/* ---- the members on this node ---- */
+
+static void
+send_part(Link *link, bool is_first, GArray *part)
+{
+	g_autoptr(GByteArray) frame = g_byte_array_new();
+
+	frame_put_groups(frame, is_first, (const FrameGroup *) part->data, part->len);
+	link_send(link, frame);
+	g_array_set_size(part, 0);
+}
+
+void
+groups_send_all(const Groups *groups, Link *link)
+{
+	g_autoptr(GArray) part = g_array_new(FALSE, FALSE, sizeof(FrameGroup));
+	size_t         bytes = 0;
+	bool           is_first = true;
+	GHashTableIter iter;
+	gpointer       name, members;
+
+	if (!link_can(link, "groups"))
+		return;
+	g_hash_table_iter_init(&iter, groups->told);
+	while (g_hash_table_iter_next(&iter, &name, &members)) {
+		FrameGroup group = {vmq_bytes(name), *(const VmqMembers *) members};
+
+		g_array_append_val(part, group);
+		bytes += group.name.size;
+		if (bytes >= (is_first ? FIRST_BYTES : NEXT_BYTES)) {
+			send_part(link, is_first, part);
+			is_first = false;
+			bytes = 0;
+		}
+	}
+	if (is_first || part->len > 0)
+		send_part(link, is_first, part);
+}
+
+void
+groups_update(Groups *groups, const char *name)
+{
+	VmqMembers        now = vmq_group_count(groups->cluster->host, name);
+	const VmqMembers *before = g_hash_table_lookup(groups->told, name);
+	FrameGroup        group = {vmq_bytes(name), now};
+	g_autoptr(GByteArray) frame = g_byte_array_new();
+
+	if (before != NULL ? before->n_connected == now.n_connected && before->n_away == now.n_away
+	                   : now.n_connected + now.n_away == 0)
+		return;
+	if (now.n_connected + now.n_away > 0)
+		g_hash_table_insert(groups->told, g_strdup(name), g_memdup2(&now, sizeof(now)));
+	else
+		g_hash_table_remove(groups->told, name);
+	frame_put_groups(frame, false, &group, 1);
+	groups->tell(groups->cluster, frame);
+}
+
+/* ---- messages ---- */
+
+VmqMsg *
+groups_copy(const VmqMsg *msg, const char *group, unsigned n_refusals)
+{
+	VmqDraft draft = {.topic = vmq_msg_get_topic(msg),
+	                  .payload = vmq_msg_get_payload(msg),
+	                  .properties = vmq_msg_get_properties(msg),
+	                  .expiry_s = vmq_msg_get_expiry_s(msg),
+	                  .qos = vmq_msg_get_qos(msg),
+	                  .retain = vmq_msg_get_retain(msg),
+	                  .group = group,
+	                  .n_refusals = (uint8_t) MIN(n_refusals, VMQ_MAX_REFUSALS),
+	                  .publisher = vmq_msg_get_publisher(msg)};
+
+	return vmq_msg_new(&draft);
+}
+
+static void
+count_lost(const Cluster *cluster, const char *group, unsigned n)
+{
+	vmq_counter_add(cluster->counters.dropped_without_member, n);
+	vmq_info_limited(LOG_INTERVAL_MS, "cluster",
+	                 "%u messages for group=%s are lost: its last member has left", n, group);
+}
+
+/* A journal of the map that has not told its groups over its present link may have got a member. */
+static bool
+knows_all_members(const Cluster *cluster)
+{
+	GHashTableIter iter;
+	gpointer       value;
+
+	g_hash_table_iter_init(&iter, cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &value)) {
+		const Peer *peer = value;
+
+		if (peer->journal != 0 && (!peer->groups_received || peer->accepted->len == 0))
+			return false;
+	}
+	return true;
+}
+
+void
+groups_choose_again(Groups *groups, VmqMsg *msg)
+{
+	const char *group = vmq_msg_get_group(msg);
+	unsigned    n_refusals = vmq_msg_get_refusals(msg), n_dropped;
+
+	if (vmq_msg_get_expiry_s(msg) == 0)
+		return;
+	if (n_refusals == VMQ_MAX_REFUSALS) {
+		count_lost(groups->cluster, group, 1);
+		return;
+	}
+	if (vmq_group_deliver(groups->cluster->host, group, msg))
+		return;
+
+	bool is_sure = knows_all_members(groups->cluster);
+	g_autoptr(VmqMsg) later = groups_copy(msg, group, n_refusals + is_sure);
+
+	if (!groups_are_waiting(groups))
+		vmq_timer_set(groups->timer, is_sure ? RETRY_MS : ABSENT_RETRY_MS);
+	n_dropped = spool_add(groups->waiting, later, NULL);
+	if (n_dropped > 0)
+		count_lost(groups->cluster, group, n_dropped);
+}
+
+static Spool *
+new_spool(const Groups *groups)
+{
+	Spool *spool =
+		spool_new(groups->cluster->max_spool_messages, groups->cluster->max_spool_bytes);
+
+	spool_keep(spool, groups->sink, 0);
+	return spool;
+}
+
+static void
+on_timer(void *data)
+{
+	Groups  *groups = data;
+	Spool   *waiting = groups->waiting;
+	VmqMsg  *msg;
+	uint64_t number;
+
+	groups->waiting = new_spool(groups);
+	while ((msg = spool_send(waiting, &number)) != NULL)
+		groups_choose_again(groups, msg);
+	spool_clear(waiting);
+	spool_free(waiting);
+}
+
+bool
+groups_are_waiting(const Groups *groups)
+{
+	return spool_get_length(groups->waiting) > 0;
+}
+
+/* ---- the journal ---- */
+
+static VmqMsg *
+on_get_message(void *data, unsigned i, uint64_t *number)
+{
+	return spool_get_message(((const Groups *) data)->waiting, i, number);
+}
+
+static const VmqSinkOps sink_ops = {.get_message = on_get_message};
+
+void
+groups_restore(Groups *groups, const VmqKeptSink *kept)
+{
+	for (unsigned i = 0; i < kept->n_messages; i++)
+		spool_restore(groups->waiting, kept->messages[i], 0);
+}
+
+void
+groups_start(Groups *groups)
+{
+	groups->sink = vmq_sink_open(&sink_ops, groups);
+	vmq_sink_keep(groups->sink, GROUPS_NAME);
+	spool_keep(groups->waiting, groups->sink, 0);
+	if (groups_are_waiting(groups))
+		vmq_timer_set(groups->timer, RETRY_MS);
+}
+
+/* ---- life ---- */
+
+Groups *
+groups_new(Cluster *cluster, GroupsTellFunc tell)
+{
+	Groups *groups = g_new0(Groups, 1);
+
+	groups->cluster = cluster;
+	groups->tell = tell;
+	groups->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	groups->sink = VMQ_ADDR_NONE;
+	groups->waiting = new_spool(groups);
+	groups->timer = vmq_timer_new(on_timer, groups);
+	return groups;
+}
+
+void
+groups_free(Groups *groups)
+{
+	if (groups == NULL)
+		return;
+	vmq_timer_free(groups->timer);
+	spool_free(groups->waiting);
+	if (!vmq_addr_is_none(groups->sink))
+		vmq_sink_close(groups->sink);
+	g_hash_table_unref(groups->told);
+	g_free(groups);
+}

@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* spool.c - messages that a peer has not acknowledged yet */
+#include "relay/spool.h"
+
+#include "link/move_message.h"
+
+#include <vibemq/journal.h>
+
+/* The memory that a message takes besides its topic, properties and payload. */
+#define OVERHEAD_BYTES 128
+
+#define FIRST_ROOM 16
+
+typedef struct {
+	VmqMsg  *msg;
+	uint64_t number;
+	uint64_t mark;        /* it may be sent when this is safe: see vmq_journal_mark() */
+	bool     is_recorded; /* the journal has its number */
+	bool     is_skipped;  /* it was not sent, but would have been */
+	bool     is_move;     /* the limits do not count it: see move_message_must_arrive() */
+} Entry;
+
+struct Spool {
+	Entry   *ring;
+	unsigned room; /* a power of 2 */
+	unsigned head, n;
+	unsigned n_sent, n_restored; /* the first ones */
+	size_t   bytes, unsent_bytes;
+	uint64_t next_number;
+	uint64_t first_number;      /* since this process was started */
+	uint64_t n_acknowledged;    /* ever */
+	uint64_t last_dropped_sent; /* the last message that was dropped after it had been sent, */
+	uint64_t n_dropped_sent;    /* and how many were */
+	unsigned max_messages;
+	size_t   max_bytes;
+	VmqAddr  sink; /* none: the journal does not keep the messages */
+
+	/* Entries with `is_move`. */
+	unsigned   n_moves;
+	size_t     move_bytes;
+	SpoolLoad *load;
+};
+
+static size_t
+size_of(const VmqMsg *msg)
+{
+	return OVERHEAD_BYTES + vmq_msg_get_topic(msg).size + vmq_msg_get_properties(msg).size +
+	       vmq_msg_get_payload(msg).size;
+}
+
+static Entry *
+entry_at(const Spool *spool, unsigned i)
+{
+	return &spool->ring[(spool->head + i) & (spool->room - 1)];
+}
+
+static void
+grow(Spool *spool)
+{
+	unsigned room = spool->room * 2;
+	Entry   *ring = g_new(Entry, room);
+
+	for (unsigned i = 0; i < spool->n; i++)
+		ring[i] = *entry_at(spool, i);
+	g_free(spool->ring);
+	spool->ring = ring;
+	spool->room = room;
+	spool->head = 0;
+}
+
+static bool
+is_kept(const Spool *spool)
+{
+	return !vmq_addr_is_none(spool->sink);
+}
+
+static void
+count_move(Spool *spool, const Entry *entry, int step)
+{
+	if (!entry->is_move)
+		return;
+	spool->n_moves += (unsigned) step;
+	spool->move_bytes += step > 0 ? size_of(entry->msg) : -size_of(entry->msg);
+	g_atomic_int_set(&spool->load->n_here, (gint) (spool->move_bytes / 1024));
+}
+
+/* Returns whether the message had still to be sent. */
+static bool
+drop(Spool *spool, unsigned i)
+{
+	Entry entry = *entry_at(spool, i);
+	bool  is_unsent = spool->n_sent <= i;
+
+	spool->n_restored -= i < spool->n_restored;
+	for (; i > 0; i--)
+		*entry_at(spool, i) = *entry_at(spool, i - 1);
+	spool->head = (spool->head + 1) & (spool->room - 1);
+	spool->n--;
+	spool->bytes -= size_of(entry.msg);
+	count_move(spool, &entry, -1);
+	if (is_unsent)
+		spool->unsent_bytes -= size_of(entry.msg);
+	else
+		spool->n_sent--;
+	if (is_kept(spool))
+		vmq_sink_done(spool->sink, entry.msg, entry.is_recorded ? entry.number : 0);
+	vmq_msg_unref(entry.msg);
+	return is_unsent;
+}
+
+static void
+drop_first(Spool *spool)
+{
+	drop(spool, 0);
+}
+
+/* ---- adding messages ---- */
+
+/* Returns how many unsent messages were dropped. */
+static unsigned
+limit(Spool *spool)
+{
+	unsigned n_dropped = 0, oldest = 0;
+
+	while (spool->n - spool->n_moves > spool->max_messages ||
+	       spool->bytes - spool->move_bytes > spool->max_bytes) {
+		while (entry_at(spool, oldest)->is_move)
+			oldest++;
+
+		uint64_t number = entry_at(spool, oldest)->number;
+
+		if (drop(spool, oldest)) {
+			n_dropped++;
+		} else {
+			spool->last_dropped_sent = number;
+			spool->n_dropped_sent++;
+		}
+	}
+	return n_dropped;
+}
+
+/* As a message that must still be sent. */
+static Entry *
+append(Spool *spool, VmqMsg *msg, uint64_t number)
+{
+	if (spool->n == spool->room)
+		grow(spool);
+
+	Entry *entry = entry_at(spool, spool->n++);
+
+	*entry = (Entry){.msg = vmq_msg_ref(msg),
+	                 .number = number,
+	                 .is_move = move_message_must_arrive(msg)};
+	count_move(spool, entry, 1);
+	spool->bytes += size_of(msg);
+	spool->unsent_bytes += size_of(msg);
+	spool->next_number = number + 1;
+	return entry;
+}
+
+static bool
+needs_record(const Spool *spool, const VmqMsg *msg)
+{
+	return is_kept(spool) && spool->first_number != 0 && vmq_msg_get_qos(msg) == 2;
+}
+
+/* The message must not leave before the journal has its number. */
+static void
+record_number(Spool *spool, Entry *entry)
+{
+	if (!needs_record(spool, entry->msg))
+		return;
+	entry->is_recorded = true;
+	vmq_sink_number(spool->sink, entry->msg, entry->number);
+	entry->mark = vmq_journal_mark();
+}
+
+/*
+ * After a restart, messages without a number follow all others. But those that were published before a mark must
+ * stay before it (marks.h), so the journal gets their numbers now.
+ */
+static void
+record_earlier(Spool *spool)
+{
+	for (unsigned i = spool->n - 1; i-- > 0;) {
+		Entry *entry = entry_at(spool, i);
+
+		if (move_message_is(vmq_msg_get_topic(entry->msg)))
+			return; /* it has done this for those before it */
+		if (!entry->is_recorded)
+			vmq_sink_number(spool->sink, entry->msg, entry->number);
+		entry->is_recorded = true;
+	}
+}
+
+static void
+record_place(Spool *spool, Entry *last)
+{
+	if (needs_record(spool, last->msg) && move_message_is(vmq_msg_get_topic(last->msg)))
+		record_earlier(spool);
+	record_number(spool, last);
+}
+
+static void
+append_new(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
+{
+	Entry *entry = append(spool, msg, spool->next_number);
+
+	if (is_kept(spool))
+		vmq_sink_accept(spool->sink, msg, grant);
+	record_place(spool, entry);
+}
+
+unsigned
+spool_add(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
+{
+	append_new(spool, msg, grant);
+	return limit(spool);
+}
+
+bool
+spool_has_room(const Spool *spool, const VmqMsg *msg)
+{
+	return spool->n - spool->n_sent < spool->max_messages &&
+	       spool->unsent_bytes + size_of(msg) <= spool->max_bytes;
+}
+
+bool
+spool_can_pass(const Spool *spool, const VmqMsg *msg)
+{
+	return spool->n_sent == spool->n && !needs_record(spool, msg);
+}
+
+static void
+count_as_sent(Spool *spool)
+{
+	spool->unsent_bytes -= size_of(entry_at(spool, spool->n_sent)->msg);
+	spool->n_sent++;
+}
+
+void
+spool_add_sent(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
+{
+	g_assert(spool_can_pass(spool, msg));
+	append_new(spool, msg, grant);
+	count_as_sent(spool);
+	limit(spool);
+}
+
+uint64_t
+spool_next_number(const Spool *spool)
+{
+	return spool->next_number;
+}
+
+/* ---- sending ---- */
+
+VmqMsg *
+spool_send(Spool *spool, uint64_t *number)
+{
+	if (spool->n_sent == spool->n)
+		return NULL;
+
+	const Entry *entry = entry_at(spool, spool->n_sent);
+
+	if (!vmq_journal_is_safe(entry->mark))
+		return NULL;
+	count_as_sent(spool);
+	*number = entry->number;
+	return entry->msg;
+}
+
+static void
+drop_skipped(Spool *spool)
+{
+	while (spool->n_sent > 0 && entry_at(spool, 0)->is_skipped) {
+		drop_first(spool);
+		spool->n_acknowledged++;
+	}
+}
+
+void
+spool_skip(Spool *spool)
+{
+	entry_at(spool, spool->n_sent - 1)->is_skipped = true;
+	drop_skipped(spool);
+}
+
+/* ---- acknowledgements ---- */
+
+static void
+acknowledge(Spool *spool, uint64_t number)
+{
+	while (spool->n > 0 && entry_at(spool, 0)->number <= number) {
+		drop_first(spool);
+		spool->n_acknowledged++;
+	}
+	if (number >= spool->last_dropped_sent)
+		spool->n_dropped_sent = 0;
+	drop_skipped(spool);
+}
+
+static uint64_t
+last_sent(const Spool *spool)
+{
+	if (spool->n_sent > 0)
+		return entry_at(spool, spool->n_sent - 1)->number;
+	return (spool->n > 0 ? entry_at(spool, 0)->number : spool->next_number) - 1;
+}
+
+void
+spool_acknowledge(Spool *spool, uint64_t number)
+{
+	if (number <= last_sent(spool))
+		acknowledge(spool, number);
+}
+
+uint64_t
+spool_resume(Spool *spool, uint64_t number)
+{
+	/* Before a restart, messages may have had numbers that the journal does not know. */
+	bool     is_known = number <= last_sent(spool) || number < spool->first_number;
+	uint64_t n_lost = is_known && spool->last_dropped_sent > number
+	                          ? MIN(spool->last_dropped_sent - number, spool->n_dropped_sent)
+	                          : 0;
+
+	if (is_known)
+		acknowledge(spool, number);
+	spool->last_dropped_sent = spool->n_dropped_sent = 0;
+	spool->n_sent = 0;
+	spool->unsent_bytes = spool->bytes;
+	for (unsigned i = 0; i < spool->n; i++)
+		entry_at(spool, i)->is_skipped = false;
+	return n_lost;
+}
+
+uint64_t
+spool_take_dropped(Spool *spool)
+{
+	uint64_t n = spool->n_dropped_sent;
+
+	spool->n_dropped_sent = 0;
+	return n;
+}
+
+void
+spool_drop_sent(Spool *spool)
+{
+	spool_acknowledge(spool, last_sent(spool));
+	spool->last_dropped_sent = spool->n_dropped_sent = 0;
+}
+
+void
+spool_clear(Spool *spool)
+{
+	while (spool->n > 0)
+		drop_first(spool);
+}
+
+/* ---- the journal ---- */
+
+void
+spool_number_from(Spool *spool, uint64_t number)
+{
+	spool->next_number = MAX(spool->next_number, number);
+}
+
+void
+spool_keep(Spool *spool, VmqAddr sink, uint64_t first_number)
+{
+	spool->sink = sink;
+	spool->first_number = first_number;
+	spool_number_from(spool, first_number);
+}
+
+void
+spool_restore(Spool *spool, VmqMsg *msg, uint64_t number)
+{
+	if (number != 0) {
+		Entry *entry = append(spool, msg, number);
+
+		entry->is_recorded = true;
+		entry->mark = vmq_journal_mark(); /* the disk has it, but perhaps no copy does */
+		spool->next_number = MAX(number + 1, spool->first_number);
+	} else {
+		record_place(spool, append(spool, msg, spool->next_number));
+	}
+	spool->n_restored = spool->n;
+}
+
+bool
+spool_sends_restored(const Spool *spool)
+{
+	return spool->n_sent < spool->n_restored;
+}
+
+bool
+spool_has_restored(const Spool *spool)
+{
+	return spool->n_restored > 0;
+}
+
+VmqMsg *
+spool_get_message(const Spool *spool, unsigned i, uint64_t *number)
+{
+	if (i >= spool->n)
+		return NULL;
+
+	const Entry *entry = entry_at(spool, i);
+
+	*number = entry->is_recorded ? entry->number : 0;
+	return entry->msg;
+}
+
+/* ---- */
+
+void
+spool_foreach(const Spool *spool, bool only_sent, SpoolFunc func, void *data)
+{
+	for (unsigned i = 0; i < (only_sent ? spool->n_sent : spool->n); i++) {
+		const Entry *entry = entry_at(spool, i);
+
+		func(entry->msg, entry->number, i < spool->n_sent, data);
+	}
+}
+
+SpoolLoad *
+spool_get_load(const Spool *spool)
+{
+	return g_atomic_rc_box_acquire(spool->load);
+}
+
+unsigned
+spool_get_length(const Spool *spool)
+{
+	return spool->n;
+}
+
+size_t
+spool_get_unsent(const Spool *spool)
+{
+	return spool->unsent_bytes;
+}
+
+uint64_t
+spool_get_acknowledged(const Spool *spool)
+{
+	return spool->n_acknowledged;
+}
+
+Spool *
+spool_new(unsigned max_messages, size_t max_bytes)
+{
+	Spool *spool = g_new0(Spool, 1);
+
+	spool->ring = g_new(Entry, FIRST_ROOM);
+	spool->room = FIRST_ROOM;
+	spool->load = g_atomic_rc_box_new0(SpoolLoad);
+	spool->next_number = 1;
+	spool->max_messages = max_messages;
+	spool->max_bytes = max_bytes;
+	spool->sink = VMQ_ADDR_NONE;
+	return spool;
+}
+
+void
+spool_free(Spool *spool)
+{
+	if (spool == NULL)
+		return;
+	/* What the journal has stays there. */
+	spool->sink = VMQ_ADDR_NONE;
+	spool_clear(spool);
+	g_atomic_rc_box_release(spool->load);
+	g_free(spool->ring);
+	g_free(spool);
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * spool.h - messages that a peer has not acknowledged yet
+ *
+ * A queue of numbered messages. Some at its end may still have to be sent. Those that have been
+ * sent stay until the peer acknowledges them; if the link breaks before that, they are sent again.
+ * The number of messages and their size are limited, and the oldest are dropped first. What moves
+ * sessions does not count, and is never dropped: move.c limits it.
+ *
+ * If the broker has a journal, the spool survives a restart. A QoS 2 message must then have the
+ * same number as before, because the peer may have got it already. So it is not sent before the
+ * journal has its number.
+ *
+ * Owner:   a peer, or early.c.        Threads: control.
+ * Memory:  holds a reference to each message.
+ */
+#pragma once
+
+#include <vibemq/sink.h>
+
+typedef struct Spool Spool;
+
+Spool *spool_new(unsigned max_messages, size_t max_bytes);
+void   spool_free(Spool *spool); /* accepts NULL */
+
+/*
+ * Numbers go on with this one or a higher one. For a peer that was forgotten and comes back: it may
+ * still acknowledge older numbers.
+ */
+void spool_number_from(Spool *spool, uint64_t number);
+
+/*
+ * The journal keeps the messages as those of `sink`, for which vmq_sink_keep() was called. Numbers
+ * go on with `first_number`, which must be higher than all numbers before a restart.
+ */
+void spool_keep(Spool *spool, VmqAddr sink, uint64_t first_number);
+
+/* Puts a message back that the journal has. The lowest numbers come first, then those without. */
+void spool_restore(Spool *spool, VmqMsg *msg, uint64_t number);
+
+/*
+ * Appends a message to be sent later. Returns how many unsent messages were dropped for it. `grant`
+ * is that of deliver(); NULL: the message comes from another spool.
+ */
+unsigned spool_add(Spool *spool, VmqMsg *msg, const VmqGrant *grant);
+
+/* Whether spool_add() is sure to drop no message that has still to be sent. */
+bool spool_has_room(const Spool *spool, const VmqMsg *msg);
+
+/*
+ * Whether a message could be sent at once, because none has to be sent before it, and the journal
+ * needs not have it first.
+ */
+bool spool_can_pass(const Spool *spool, const VmqMsg *msg);
+
+/* Appends such a message, which the caller sends now, with the number of spool_next_number(). */
+void     spool_add_sent(Spool *spool, VmqMsg *msg, const VmqGrant *grant);
+uint64_t spool_next_number(const Spool *spool); /* numbers begin with 1 */
+
+/*
+ * Returns the next message that must be sent, and counts it as sent. NULL: there is none, or it has
+ * to wait for the journal.
+ */
+VmqMsg *spool_send(Spool *spool, uint64_t *number);
+
+/*
+ * The message that spool_send() returned last is not sent after all: it has expired, or the peer
+ * takes none as large. It counts as acknowledged when those before it are.
+ */
+void spool_skip(Spool *spool);
+
+/* The peer has processed all messages up to `number`. Ignored if fewer have been sent. */
+void spool_acknowledge(Spool *spool, uint64_t number);
+
+/*
+ * The link is new, and the peer has processed all messages up to `number`: the others must be sent
+ * again. Returns how many of those had been dropped. If fewer messages than `number` have been
+ * sent, it was the number of another sender, and all messages that are still here must be sent
+ * again.
+ */
+uint64_t spool_resume(Spool *spool, uint64_t number);
+
+/*
+ * How many messages were dropped after they had been sent, and are not acknowledged. spool_resume()
+ * does not count these again.
+ */
+uint64_t spool_take_dropped(Spool *spool);
+
+/* Drops the messages that have been sent, because the process that got them has ended. */
+void spool_drop_sent(Spool *spool);
+void spool_clear(Spool *spool);
+
+/* Whether a message from before the start of this process is not acknowledged yet. */
+bool spool_has_restored(const Spool *spool);
+bool spool_sends_restored(const Spool *spool); /* the next one to be sent is one of these */
+
+/* For VmqSinkOps.get_message. */
+VmqMsg *spool_get_message(const Spool *spool, unsigned i, uint64_t *number);
+
+/* Calls `func` for each message that has been sent, or for all. It must not change the spool. */
+typedef void (*SpoolFunc)(VmqMsg *msg, uint64_t number, bool is_sent, void *data);
+void spool_foreach(const Spool *spool, bool only_sent, SpoolFunc func, void *data);
+
+/*
+ * How much waits here of sessions that move, for other threads, which add to `n_coming` what they are
+ * sending. Both in KiB. An atomic reference-counted box.
+ */
+typedef struct {
+	gint n_here, n_coming;
+} SpoolLoad;
+
+SpoolLoad *spool_get_load(const Spool *spool); /* a new reference */
+
+unsigned spool_get_length(const Spool *spool);       /* messages */
+size_t   spool_get_unsent(const Spool *spool);       /* bytes that must be sent; 0: no message */
+uint64_t spool_get_acknowledged(const Spool *spool); /* messages, ever */

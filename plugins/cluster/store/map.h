@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * map.h - the cluster map: who is a member, who writes each journal, and which disks have it
+ *
+ * All nodes agree on each version of this document, because it changes only by compare-and-swap of
+ * the whole (store.h). Identities are random numbers, and never 0. A *disk* is the state of a node
+ * that survives a restart; a node without one draws a new identity for it at each start.
+ *
+ * A map is a *draft* from map_new() or map_edit() until map_seal(). Afterwards it never changes.
+ *
+ * Threads: one.        Memory: counted references; a map owns all that it points to.
+ */
+#pragma once
+
+#include <vibemq/types.h>
+
+#define MAP_MAX_BYTES     (512 * 1024) /* in base 64 it still fits into a ConfigMap */
+#define MAP_MAX_MEMBERS   256
+#define MAP_MAX_JOURNALS  1024
+#define MAP_MAX_COPIES    8 /* of one journal, with that of the writer */
+#define MAP_MAX_NAME      255
+#define MAP_MAX_OVERRULED 64 /* older entries are forgotten */
+
+#define MAP_ERROR map_error_quark()
+GQuark map_error_quark(void);
+
+typedef enum { MAP_ERROR_DAMAGED, MAP_ERROR_TOO_LARGE, MAP_ERROR_LATER_VERSION } MapError;
+
+/* A set of disks. */
+typedef struct {
+	unsigned n;
+	uint64_t disks[MAP_MAX_COPIES];
+} MapCopies;
+
+typedef struct {
+	char    *name, *zone; /* GRefString */
+	uint64_t disk;
+	uint64_t process; /* the last one that has entered itself */
+	bool     has_disk;
+	bool     votes;      /* in the built-in store */
+	bool     is_leaving; /* it hands everything over, and gets nothing new */
+	GBytes  *unknown;    /* fields of later versions, which are passed on; may be NULL */
+} MapMember;
+
+/* An active journal takes new sessions. A draining one gives them away, and then leaves the map. */
+typedef enum { MAP_ACTIVE = 1, MAP_DRAINING } MapState;
+
+typedef struct {
+	uint64_t  id;
+	char     *origin; /* GRefString: the name of the node that has begun it */
+	MapState  state;
+	uint64_t  epoch;       /* raised by each change of this entry; below 2^32 */
+	uint64_t  writer;      /* a process */
+	uint64_t  writer_disk; /* one of in_sync */
+	MapCopies in_sync;     /* each of them has every unit that was acknowledged */
+	GBytes   *unknown;
+} MapJournal;
+
+/* A listed copy that was declared lost. If the disk returns, the copy is set aside, not deleted. */
+typedef struct {
+	uint64_t journal, disk;
+} MapOverruled;
+
+typedef struct {
+	uint64_t    cluster;
+	uint64_t    version;    /* the first one is 1 */
+	uint64_t    founded_ms; /* since 1970 */
+	bool        was_shared; /* it has had several members, so it never joins another cluster */
+	unsigned    n_members, n_journals, n_overruled;
+	MapMember  *members;
+	MapJournal *journals;
+	MapOverruled *overruled;
+	GBytes       *unknown;
+	GBytes       *encoded; /* NULL in a draft */
+} Map;
+
+Map *map_new(uint64_t cluster, uint64_t founded_ms); /* an empty draft of version 1 */
+Map *map_edit(const Map *map);                       /* a draft of the next version */
+Map *map_ref(const Map *map);                        /* accepts NULL */
+void map_unref(Map *map);                            /* accepts NULL */
+void map_set(Map **place, const Map *map);           /* replaces a reference; accepts NULL */
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Map, map_unref)
+
+/* NULL: there is none. The result may be changed only in a draft. */
+MapMember  *map_find_disk(const Map *map, uint64_t disk);
+MapMember  *map_find_name(const Map *map, const char *name);
+MapJournal *map_find_journal(const Map *map, uint64_t id);
+
+bool map_is_overruled(const Map *map, uint64_t journal, uint64_t disk);
+
+/* Whether none of the listed disks of a journal is a member any more. */
+bool map_is_orphan(const Map *map, const MapJournal *journal);
+
+/* For drafts. Pointers to other members, or to other journals, become invalid. */
+MapMember  *map_add_member(Map *draft, const char *name, const char *zone);
+void        map_remove_member(Map *draft, MapMember *member);
+MapJournal *map_add_journal(Map *draft, uint64_t id, const char *origin);
+void        map_remove_journal(Map *draft, MapJournal *journal);
+void        map_overrule(Map *draft, uint64_t journal, uint64_t disk);
+
+bool map_copies_has(const MapCopies *copies, uint64_t disk);
+bool map_copies_add(MapCopies *copies, uint64_t disk); /* false: it is full */
+bool map_copies_equal(const MapCopies *a, const MapCopies *b);

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * voters.h - which members vote in the built-in store
+ *
+ * Up to five vote: both of two, otherwise an odd number. Those without a disk are no majority if any
+ * member has one. A death does not lower their number: a dead voter stays until a live member can take
+ * its place. A member that leaves does lower it, and then dead voters go first. Most of those who are
+ * chosen are always alive; otherwise the voters stay as they are. They are spread over the zones.
+ *
+ * Any choice is safe, as each version of the map has voters of its own. Pure.
+ */
+#pragma once
+
+#include "store/map.h"
+
+#define VOTERS_MAX 5
+
+/* Both arrays have an entry for each member. Returns whether `votes` differs from the map. */
+bool voters_choose(const Map *map, const bool *is_alive, bool *votes);
+
+/* Whether the voters other than this disk are a majority. */
+bool voters_can_spare(const Map *map, uint64_t disk);

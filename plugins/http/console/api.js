@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* api.js - asks the broker, with the token that this browser keeps */
+
+const STORED = 'vibemq token';
+const PATIENCE_MS = 30000;
+
+/* What the broker has said about the token, and the commands that it has. */
+export const me = {name: '', has_token: false, rights: [], commands: new Set()};
+
+export const may = (right) => me.rights.includes(right);
+export const has = (command) => me.commands.has(command);
+
+export const has_token = () => localStorage.getItem(STORED) !== null;
+export const set_token = (token) => token === null ? localStorage.removeItem(STORED) : localStorage.setItem(STORED, token);
+
+/* Arguments that are false or missing are left out. An empty text is a value. */
+export const query = (values) => Object.entries(values || {}).filter(([, value]) => value != null && value !== false)
+	.map(([name, value]) => name + '=' + encodeURIComponent(value)).join('&');
+
+export const link = (page, values) => '#/' + page + (query(values) && '?' + query(values));
+
+/* A field takes bytes, and a token may have any character. */
+const as_bytes = (text) => String.fromCharCode(...new TextEncoder().encode(text));
+
+async function send(path, options) {
+	const headers = {...options?.headers};
+	if (has_token())
+		headers.Authorization = 'Bearer ' + as_bytes(localStorage.getItem(STORED));
+	const response = await fetch(path, {signal: AbortSignal.timeout(PATIENCE_MS), ...options, headers});
+	if (response.status === 401)
+		dispatchEvent(new Event('unauthorized'));
+	if (!response.ok && response.headers.get('Content-Type') !== 'application/x-ndjson')
+		throw new Error(response.status === 413 ? 'This is too long: a request has at most 64 KiB.' : (await response.text()).trim());
+	return response;
+}
+
+const parse = (text) => text.split('\n').filter(Boolean).map((line) => JSON.parse(line));
+
+async function read(response) {
+	const lines = parse(await response.text());
+	if (lines.pop()?.type !== 'end')
+		throw new Error('The answer of the broker was cut off.');
+	const of = (type) => lines.filter((line) => line.type === type);
+	return {lines, of, errors: of('error')};
+}
+
+export const describe = (error) => (error.node ? error.node + ': ' : '') + error.error;
+
+/* The lines of an answer, errors included: some nodes may have answered. A command that is missing has no lines. */
+export async function ask(command, values) {
+	if (command !== 'commands' && !has(command))
+		return {lines: [], of: () => [], errors: []};
+	return read(await send('api/' + command + '?' + query(values)));
+}
+
+/* Throws if a node reports an error. The arguments are in no URL, as they may be passwords. */
+export async function change(command, values) {
+	const answer = await read(await send('api/' + command,
+		{method: 'POST', body: query(values), headers: {'Content-Type': 'application/x-www-form-urlencoded'}}));
+	if (answer.errors.length)
+		throw new Error(describe(answer.errors[0]));
+	return answer;
+}
+
+/* Passes lines to `take` as they come, until the answer ends or `signal` says so. */
+export async function follow(command, values, signal, take) {
+	const response = await send('api/' + command + '?' + query(values), {signal});
+	const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+	for (let rest = '', part; !(part = await reader.read()).done;) {
+		const text = rest + part.value, end = text.lastIndexOf('\n') + 1;
+		rest = text.slice(end);
+		take(parse(text.slice(0, end)));
+	}
+}
+
+export async function introduce() {
+	Object.assign(me, await (await send('whoami')).json());
+	me.commands = new Set((await ask('commands')).of('command').map((line) => line.command));
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* client.js - the page of one client, which can be disconnected or banned there */
+import {ask, change, has, link, may} from './api.js';
+import {ask_to_ban} from './bans.js';
+import {ask_first} from './dialogs.js';
+import {h, patch} from './dom.js';
+import {ago, bytes, count, duration, number} from './format.js';
+import {button, errors, facts, field, heading, note, pill, section, table} from './parts.js';
+import {poll} from './poll.js';
+
+/* A client may have any number of subscriptions. */
+const MAX_LINES = 500;
+
+function ask_to_kick(client, then) {
+	ask_first({title: `Disconnect ${client}?`, text: 'It may connect again. A ban keeps it out.', action: 'Disconnect', is_harmful: true, then,
+		fields: field('End its session, too: its subscriptions and queued messages are lost', 'end_session', {type: 'checkbox', value: 'true'}),
+		run: (values) => change('kick', {client, ...values}),
+		done: (answer) => answer.of('kicked').length ? `${client} was disconnected.` : `${client} had gone already.`});
+}
+
+function ask_to_end(client, then) {
+	ask_first({title: `End the session of ${client}?`, text: 'Its subscriptions and queued messages are lost.', action: 'End session',
+		is_harmful: true, then, run: () => change('kick', {client, end_session: true}), done: () => `${client} has no session any more.`});
+}
+
+const describe = (one) => h('div.card', facts({
+	State: one.connected ? pill('good', 'connected for ' + duration(one.connected_for_s)) : pill('idle', 'away for ' + duration(one.away_s)),
+	User: one.user, Node: one.node, Address: one.address, Listener: one.listener, 'Mount point': one.mount_point, MQTT: one.protocol,
+	'Messages in': one.connected && number(one.received), 'Messages out': one.connected && number(one.sent),
+	Queued: number(one.queued) + (one.queued_max ? ' of ' + number(one.queued_max) : '') + (one.queue_bytes ? ', ' + bytes(one.queue_bytes) : ''),
+	'In flight': number(one.in_flight) + (one.in_flight_max ? ' of ' + number(one.in_flight_max) : ''),
+	Dropped: number(one.dropped),
+	Session: one.expires_after_s === 0 ? 'ends with the connection' : one.expires_after_s ? 'kept for ' + duration(one.expires_after_s) : 'kept for ever',
+	'Survives a restart': one.survives_restart ? 'yes' : 'no', Will: one.has_will ? 'yes' : 'no',
+	Trouble: one.reads === false ? pill('warn', 'does not read') : one.throttled && pill('warn', 'throttled'),
+}));
+
+const list = (title, lines, columns) => lines.length > 0 && section(title, null, h('div.card.list', table(columns, lines)));
+
+const lists = (answer) => [
+	list('Subscriptions', answer.of('subscription'), [
+		{title: 'Filter', kind: 'main.code', get: (line) => line.filter},
+		{title: 'Options', kind: 'soft', get: (line) =>
+			[line.no_local && 'No Local', line.retain_as_published && 'Retain As Published', line.id && 'identifier ' + line.id].filter(Boolean).join(', ')},
+		{title: 'QoS', kind: 'number', get: (line) => String(line.qos)}]),
+	list('The last messages that it did not get', answer.of('dropped'), [
+		{title: 'Topic', kind: 'main.code', get: (line) => line.topic},
+		{title: 'Why', kind: 'text', get: (line) => line.why},
+		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}]),
+	list('Earlier connections', answer.of('connection').sort((a, b) => a.ago_s - b.ago_s), [
+		{title: 'Why it ended', kind: 'main.plain', get: (line) => line.why},
+		{title: 'Address', kind: 'soft', get: (line) => line.address},
+		{title: 'User', kind: 'text', get: (line) => line.user},
+		{title: 'Lasted', get: (line) => line.lasted_s == null ? 'refused' : duration(line.lasted_s)},
+		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}])];
+
+export function show({id = ''}, signal) {
+	const root = h('div.loads');
+	const update = poll(signal, 3000, async () => {
+		const answer = await ask('client', {client: id, limit: MAX_LINES}), sessions = answer.of('client'), one = sessions[0];
+		patch(root, heading(h('span.name', id), null,
+			h('a.button', {href: link('trace', {client: id})}, 'Trace'), h('a.button', {href: link('why', {to: id})}, 'Why'),
+			may('change') && one &&
+				(one.connected ? button('Disconnect', () => ask_to_kick(id, update)) : button('End session', () => ask_to_end(id, update))),
+			may('change') && has('ban') &&
+				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address}, update))),
+		errors(answer), one ? sessions.map(describe) : note('idle', 'This client is not connected, and has no session.'), lists(answer),
+		answer.lines.length === MAX_LINES && note('idle', `Only the first of ${count(one?.subscriptions, 'subscription')} are shown.`));
+	});
+	return [h('a.back', {href: link('clients')}, '← Clients'), root];
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* clients.js - the page that searches, sorts and pages through all clients */
+import {ask, link} from './api.js';
+import {h, patch} from './dom.js';
+import {count, duration, number, sum} from './format.js';
+import {Paging} from './paging.js';
+import {client_link, errors, heading, search, select, table} from './parts.js';
+import {poll} from './poll.js';
+
+const amount = (key) => (line) => line[key] > 0 && number(line[key]);
+
+/* By the names that the command find has for them. */
+const COLUMNS = {
+	client: {title: 'Client', kind: 'main', get: (line) =>
+		[h(line.connected ? 'i.dot.good' : 'i.dot.idle'), client_link(line.client), line.mount_point && h('small.soft', ' in ' + line.mount_point)]},
+	user: {title: 'User', kind: 'text', get: (line) => line.user},
+	address: {title: 'Address', kind: 'soft', get: (line) => line.address},
+	node: {title: 'Node', kind: 'soft', get: (line) => line.node},
+	connected: {title: 'Connected', kind: 'soft.bare', get: (line) => line.connected ? duration(line.connected_for_s) : 'away for ' + duration(line.away_s)},
+	subscriptions: {title: 'Filters', kind: 'number', get: amount('subscriptions')},
+	received: {title: 'In', kind: 'number', get: amount('received')},
+	sent: {title: 'Out', kind: 'number', get: amount('sent')},
+	queued: {title: 'Queued', kind: 'number', get: amount('queued')},
+	dropped: {title: 'Dropped', kind: 'number', get: amount('dropped')},
+};
+
+export function show({text, state, by, reverse}, signal) {
+	const view = {text, state, by: Object.hasOwn(COLUMNS, by) ? by : 'client', reverse: reverse === 'true'};
+	const paging = new Paging(50), list = h('div.card.list'), total = h('span'), trouble = h('div');
+
+	function choose(changes) {
+		Object.assign(view, changes);
+		if (!signal.aborted)
+			history.replaceState(null, '', link('clients', view));
+		order.value = view.by;
+		paging.reset();
+		update();
+	}
+	const sortable = ([name, column]) => ({...column, head: h('button.sort',
+		{onclick: () => choose({by: name, reverse: view.by === name && !view.reverse})}, column.title,
+		view.by === name && h('b', (column.kind === 'number') === view.reverse ? ' ↑' : ' ↓'))});
+	/* A column that is empty on this page has no head to click. */
+	const order = select({'aria-label': 'Order', onchange: () => choose({by: order.value, reverse: false})},
+		Object.fromEntries(Object.entries(COLUMNS).map(([name, column]) => [name, 'By ' + column.title.toLowerCase()])), view.by);
+
+	const update = poll(signal, 5000, async () => {
+		const asked = {...view, after: paging.after, count: paging.count};
+		const answer = await ask('find', asked), n = sum(answer.of('page'), 'total');
+		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
+		patch(total, count(n, 'client'), asked.text ? ' found' : '');
+		patch(trouble, errors(answer));
+		patch(list, table(Object.entries(COLUMNS).map(sortable), page.rows,
+			asked.text ? `No identifier, user or address contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
+	});
+	return [heading('Clients', total, search('Identifier, user or address', text, (text) => choose({text})),
+		select({'aria-label': 'State', onchange: (event) => choose({state: event.target.value})}, {any: 'All', connected: 'Connected', away: 'Away'}, state),
+		order), trouble, list];
+}

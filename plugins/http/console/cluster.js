@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cluster.js - the page of the nodes: how each one is, where the copies are, and whether a loss would be survived */
+import {ask} from './api.js';
+import {add_up, history_chart} from './chart.js';
+import {h, patch} from './dom.js';
+import {by, bytes, duration, number, sentence} from './format.js';
+import {examine, is_held} from './health.js';
+import {sign} from './icons.js';
+import {NODE, errors, facts, pill, section, table} from './parts.js';
+import {poll} from './poll.js';
+
+const MEMBER_LEVELS = {up: 'good', leaving: 'warn'};
+
+function verdict({nodes, peers}, map) {
+	const line = map.of('cluster')[0];
+	const head = (level, title, ...texts) =>
+		h('header.verdict', sign(level), h('div', h('h1', title), texts.map((text) => h('p.soft', text))));
+	if (line?.survives)
+		return head('good', 'The cluster survives the loss of any one node', 'Each journal has a copy on another node.');
+	if (line)
+		return head('warn', 'The cluster may not survive the loss of a node', sentence(line.verdict.replace(/^the cluster may not [^:]*: /, '')));
+	if (nodes.length === 1 && !peers.length)
+		return head('warn', 'This broker runs alone', 'No other node has a copy of its sessions and messages.');
+	return head('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => sentence(error.error)));
+}
+
+function node_card(name, {nodes, peers, history}, member) {
+	const node = nodes.find((node) => (node.node || '') === name);
+	const trouble = peers.find((peer) => peer.peer === name && peer.state !== 'connected')?.state;
+	const level = trouble || !node || is_held(node) ? 'bad' : node.state === 'ready' ? 'good' : 'warn';
+	const head = h('header', h('h3.name', name || 'This broker'),
+		pill(level, trouble || (node && is_held(node) ? 'on hold' : node?.state) || member?.state || 'does not answer'));
+	if (!node)
+		return h('article.card.node', head);
+	const own = history.filter((line) => line.node === node.node), last = own.at(-1) || node, limit = node.memory_limit_bytes;
+	const links = peers.filter((peer) => peer.node === node.node);
+	return h('article.card.node', head, history_chart(add_up(own, 'received_per_s', 'sent_per_s'), 'accent'),
+		facts({Clients: number(node.clients), Received: number(last.received_per_s) + '/s', Sent: number(last.sent_per_s) + '/s'}),
+		h('div.spread.soft', h('small', 'Memory ', bytes(node.memory_bytes), limit && ' of ' + bytes(limit)), h('small', 'up for ', duration(node.uptime_s))),
+		limit && h('meter', {max: limit, high: .9 * limit, value: node.memory_bytes, 'aria-label': 'Memory'}),
+		links.length > 0 && h('footer', h('small.soft', 'Links'), links.map((peer) => h('small', {title: peer.state},
+			h(peer.state === 'connected' ? 'i.dot.good' : 'i.dot.bad'), peer.peer,
+			peer.unacknowledged > 0 && h('span.soft', ` ${number(peer.unacknowledged)} waiting`)))));
+}
+
+function map_sections(map, members) {
+	const line = map.of('cluster')[0];
+	const journals = map.of('journal').sort(by('origin'));
+	const level_of = (name) => MEMBER_LEVELS[members.find((member) => member.member === name)?.state] || 'bad';
+	return line && [
+		section('Members', `coordinator: ${line.coordinator} · map version ${line.version}`, h('div.card.list.members', table([
+			{title: 'Member', kind: 'main', get: (member) => member.member},
+			{title: 'State', kind: 'bare', get: (member) => pill(level_of(member.member), member.state)},
+			{title: 'Zone', get: (member) => member.zone},
+			{title: 'Votes', get: (member) => member.votes ? 'yes' : 'no'},
+			{title: 'Storage', get: (member) => member.disk ? 'disk' : 'memory'},
+		], members, 'The map has no members yet.'))),
+		section('Copies', 'a journal has the sessions and messages of one node', h('div.card.list.journals', table([
+			{title: 'Journal of', kind: 'main', get: (journal) => h('span', {title: journal.journal}, journal.origin)},
+			{title: 'State', kind: 'bare', get: (journal) => pill(journal.state === 'active' ? 'good' : 'warn', journal.state)},
+			{title: 'Written by', get: (journal) => journal.writer},
+			{title: 'Copies on', kind: 'text', get: (journal) =>
+				(journal.copies || '').split(' ').filter(Boolean).map((name) => h('span.copy', h('i.dot.' + level_of(name)), name))},
+			{title: 'Epoch', kind: 'number', get: (journal) => String(journal.epoch)},
+		], journals, 'There are no journals yet.')))];
+}
+
+const listeners = (lines) => section('Listeners', null, h('div.card.list', table([
+	{title: 'Address', kind: 'main', get: (line) => line.listener}, NODE,
+	{title: 'Certificate', get: ({certificate_expires_s: s}) => s != null && (s < 0 ? pill('bad', 'expired') : 'expires in ' + duration(s))},
+	{title: 'Connections', kind: 'number', get: (line) => number(line.connections)},
+], lines, 'There are no listeners.')));
+
+export function show(_, signal) {
+	const root = h('div.loads');
+	poll(signal, 3000, async () => {
+		const [state, map] = await Promise.all([examine(), ask('cluster')]);
+		const members = map.of('member').sort(by('member'));
+		const names = [...new Set([...state.nodes.map((node) => node.node || ''), ...state.peers.map((peer) => peer.peer),
+			...members.map((member) => member.member)])].sort((a, b) => a.localeCompare(b, 'en', {numeric: true}));
+		patch(root, verdict(state, map), errors(state.status),
+			section('Nodes', null,
+				h('div.nodes', names.map((name) => node_card(name, state, members.find((member) => member.member === name))))),
+			map_sections(map, members), listeners(state.listeners));
+	});
+	return root;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* dialogs.js - asks before a change, and says afterwards what has happened */
+import {h} from './dom.js';
+import {button, form} from './parts.js';
+
+const TOAST_MS = 6000;
+
+export function toast(level, text) {
+	const element = h('p.toast.' + level, {onclick: () => element.remove()}, text);
+	document.getElementById('toasts').append(element);
+	if (level === 'good')
+		setTimeout(() => element.remove(), TOAST_MS);
+}
+
+/*
+ * run(values) makes the change, and returns the answer. done(answer) returns a text about it. The dialog stays open
+ * if run() throws.
+ */
+export function ask_first({title, text, fields, action, is_harmful, run, done, then}) {
+	async function submit(values) {
+		const answer = await run(values);
+		dialog.close();
+		toast('good', done(answer, values));
+		for (const line of answer.of('warning'))
+			toast('warn', line.warning);
+		then?.();
+	}
+	const dialog = h('dialog.card', {onclose: () => dialog.remove()}, form('stack', submit,
+		h('h2.name', title), text && h('p.soft', text), fields,
+		h('footer', button('Cancel', () => dialog.close()), h(is_harmful ? 'button.harmful' : 'button.primary', action))));
+	document.body.append(dialog);
+	dialog.showModal();
+}

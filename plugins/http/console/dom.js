@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* dom.js - makes and renews elements. A text is only ever text: nothing here parses HTML. */
+
+const SVG = new Set(['svg', 'path', 'circle']);
+
+const present = (children) => children.flat(Infinity).filter((child) => child != null && child !== false);
+
+/* h('a.button.small', {href, onclick}, 'text', …). The attributes may be left out; `key` is for patch(). */
+export function h(selector, ...children) {
+	const [tag, ...classes] = selector.split('.');
+	const element = SVG.has(tag) ? document.createElementNS('http://www.w3.org/2000/svg', tag) : document.createElement(tag);
+	const attributes = children[0]?.constructor === Object ? children.shift() : {};
+	for (const [name, value] of Object.entries(attributes)) {
+		if (name === 'key' || name.startsWith('on'))
+			element[name] = value;
+		else if (value != null && value !== false)
+			element.setAttribute(name, value === true ? '' : value);
+	}
+	for (const name of classes.filter(Boolean))
+		element.classList.add(name);
+	element.append(...present(children));
+	return element;
+}
+
+function renew(old, next) {
+	if (old.nodeType === Node.TEXT_NODE) {
+		if (old.data !== next.data)
+			old.data = next.data;
+		return;
+	}
+	for (const name of old.getAttributeNames())
+		if (!next.hasAttribute(name))
+			old.removeAttribute(name);
+	for (const {name, value} of next.attributes)
+		if (old.getAttribute(name) !== value)
+			old.setAttribute(name, value);
+	old.onclick = next.onclick;
+	patch(old, [...next.childNodes]);
+}
+
+/*
+ * Gives an element these children, and keeps those that it has where it can: so the focus and selected text outlast
+ * an update. An element with another `key` is replaced. Not for inputs.
+ */
+export function patch(parent, ...children) {
+	const wanted = present(children).map((child) => child instanceof Node ? child : new Text(child));
+	const had = [...parent.childNodes];
+	wanted.forEach((next, i) => {
+		if (!had[i])
+			parent.append(next);
+		else if (had[i].nodeName === next.nodeName && had[i].key === next.key)
+			renew(had[i], next);
+		else
+			had[i].replaceWith(next);
+	});
+	for (const old of had.slice(wanted.length))
+		old.remove();
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* main.js - the frame around the pages: the token, the menu, and alarms that every page shows */
+import {ask, has_token, introduce, link, may, me, set_token} from './api.js';
+import * as bans from './bans.js';
+import * as bridges from './bridges.js';
+import * as client from './client.js';
+import * as clients from './clients.js';
+import * as cluster from './cluster.js';
+import {h, patch} from './dom.js';
+import {by, sentence} from './format.js';
+import {is_held} from './health.js';
+import {icon, sign} from './icons.js';
+import * as overview from './overview.js';
+import {button, field, form} from './parts.js';
+import {poll} from './poll.js';
+import * as publish from './publish.js';
+import * as roles from './roles.js';
+import * as topics from './topics.js';
+import * as trace from './trace.js';
+import * as users from './users.js';
+import * as why from './why.js';
+
+/* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
+const PAGES = new Map(Object.entries({overview, cluster, clients, client, topics, publish, why, trace, users, roles, bans, bridges}));
+const MENU = [['overview', 'cluster'], ['clients', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'], ['bridges']];
+
+const $ = (selector) => document.querySelector(selector);
+const title_of = (name) => name[0].toUpperCase() + name.slice(1);
+
+const signed_in = new AbortController();
+let page = new AbortController();
+
+/* ---- alarms ---- */
+
+const failures = new Map();     /* of polls, since each one last worked */
+let nodes = [];
+
+function show_alarms() {
+	if (signed_in.signal.aborted)
+		return;
+	const alarm = (title, text) => h('div.alarm', sign('bad'), h('div', h('b', title), h('p', text)));
+	const [failure] = failures.values();
+	patch($('#alarms'),
+		failure && alarm('The broker does not answer', `What is below may be old. (${failure.message})`),
+		nodes.filter(is_held).map((node) => alarm(`${node.node || 'The broker'} is on hold`, sentence(node.hold_text || node.hold))));
+	const colour = failure || nodes.some(is_held) ? 'c8313b' : nodes.some((node) => node.state !== 'ready') ? 'd08a1d' : '16855a';
+	$('link[rel=icon]').href =
+		`data:image/svg+xml,<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><circle cx="8" cy="8" r="7" fill="%23${colour}"/></svg>`;
+}
+
+function on_polled({detail}) {
+	if (detail.error)
+		failures.set(detail.poll, detail.error);
+	else
+		failures.delete(detail.poll);
+	show_alarms();
+}
+
+/* ---- pages ---- */
+
+function show_page() {
+	const [, wanted, rest] = location.hash.match(/^#\/(\w*)\??(.*)$/) || [];
+	const name = PAGES.has(wanted) ? wanted : 'overview';
+	page.abort();
+	page = new AbortController();
+	$('dialog')?.close();
+	document.title = title_of(name) + ' · vibemq';
+	patch($('nav'), MENU.map((group) => h('div', group.map((item) =>
+		h('a', {href: link(item), 'aria-current': (item === name || item === name + 's') && 'page'}, icon(item), title_of(item))))));
+	$('main').replaceChildren(h('div.page.' + name, PAGES.get(name).show(Object.fromEntries(new URLSearchParams(rest)), page.signal)));
+	$('nav [aria-current]').scrollIntoView({block: 'nearest', inline: 'center'});
+	scrollTo(0, 0);
+}
+
+/* ---- the token ---- */
+
+function use_token(token) {
+	set_token(token);
+	location.reload();
+}
+
+function show_login() {
+	if (signed_in.signal.aborted)
+		return;
+	signed_in.abort();
+	page.abort();
+	$('dialog')?.close();
+	$('aside').hidden = true;
+	patch($('#alarms'));
+	$('main').replaceChildren(form('card.stack.login', ({token}) => use_token(token.trim()),
+		h('h1', 'vibemq'), has_token() && h('p.note.bad', 'This token is not valid.'),
+		field('Token', 'token', {type: 'password', required: true, hint: 'A line of a file that the option token_file or tokens of the plugin http names.'}),
+		h('button.primary', 'Sign in')));
+	$('input').focus();
+}
+
+/* A link may bring the token, which must not stay in the history. */
+function take_token() {
+	const token = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B')).get('token');
+	if (!location.hash.startsWith('#token='))
+		return false;
+	set_token(token);
+	history.replaceState(null, '', '#/');
+	return true;
+}
+
+async function start() {
+	try {
+		await introduce();
+	} catch (error) {
+		if (!signed_in.signal.aborted) {
+			on_polled({detail: {poll: start, error}});
+			setTimeout(start, 3000);
+		}
+		return;
+	}
+	failures.delete(start);
+	patch($('#account'), h('div', me.has_token && h('b.name', me.name),
+		h('small.soft', may('change') ? 'may change' : 'may only read', may('payloads') ? '' : ', no payloads')),
+	me.has_token && button('Sign out', () => use_token(null), 'small'));
+	$('aside').hidden = false;
+	addEventListener('hashchange', show_page, {signal: signed_in.signal});
+	poll(signed_in.signal, 5000, async () => nodes = (await ask('status')).of('status').sort(by('node')));
+	show_page();
+}
+
+addEventListener('unauthorized', show_login);
+addEventListener('polled', on_polled);
+addEventListener('hashchange', () => take_token() && location.reload());
+take_token();
+start();

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* overview.js - the first page: whether all is well, how busy the broker is, and where messages wait or are lost */
+import {ask, link} from './api.js';
+import {add_up, history_chart} from './chart.js';
+import {h, patch} from './dom.js';
+import {count, duration, number, sum} from './format.js';
+import {examine, is_held} from './health.js';
+import {sign} from './icons.js';
+import {Paging} from './paging.js';
+import {NODE, client_link, section, table} from './parts.js';
+import {poll} from './poll.js';
+
+function verdict({nodes, problems}) {
+	const n_held = nodes.filter(is_held).length, n = problems.length + n_held;
+	const level = n_held || problems.some((problem) => problem.level === 'bad') ? 'bad' : n ? 'warn' : 'good';
+	return [
+		h('header.verdict', sign(level), h('div',
+			h('h1', n === 0 ? 'All is well' : n === 1 ? 'One thing needs attention' : n + ' things need attention'),
+			h('p.soft', [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
+				count(sum(nodes, 'subscriptions'), 'subscription'),
+				'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ')))),
+		h('div.problems', problems.map(({level, node, text, page}) =>
+			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)))];
+}
+
+function figures({nodes, history, dropped}) {
+	const figure = (title, key, value, unit, colour) => {
+		const totals = add_up(history, key);
+		return h('div.card.figure', h('span.soft', title), h('strong', number(value ?? totals.at(-1) ?? 0)), h('small.soft', unit),
+			history_chart(totals, colour));
+	};
+	return h('div.figures',
+		figure('Messages received', 'received_per_s', null, 'per second', 'accent'),
+		figure('Messages sent', 'sent_per_s', null, 'per second', 'good'),
+		figure('Messages dropped', 'dropped', dropped, 'in five minutes', dropped ? 'bad' : 'idle'),
+		figure('Clients', 'clients', sum(nodes, 'clients'), 'of ' + count(sum(nodes, 'sessions'), 'session'), 'accent'));
+}
+
+async function queues() {
+	const paging = new Paging(8);
+	const {rows} = paging.merge((await ask('find', {by: 'queued', count: paging.count})).of('client'), []);
+	return table([
+		{title: 'Client', kind: 'main', get: (line) => client_link(line.client)}, NODE,
+		{title: 'State', kind: 'soft', get: (line) => line.connected ? 'connected' : 'away for ' + duration(line.away_s)},
+		{title: 'Queued', kind: 'number', get: (line) => number(line.queued)},
+	], rows.filter((line) => line.queued), 'No messages wait for clients.');
+}
+
+async function drops() {
+	const reasons = new Map();
+	for (const line of (await ask('counters', {counter: '*_dropped_*'})).of('counter'))
+		reasons.set(line.help, (reasons.get(line.help) || 0) + line.value);
+	return table([
+		{title: 'Reason', kind: 'main.plain', get: ([help]) => help.replace(/^(QoS 0 )?[Mm]essages (dropped )?(because )?/, '')},
+		{title: 'Messages', kind: 'number', get: ([, n]) => number(n)},
+	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No message was dropped.');
+}
+
+export function show(_, signal) {
+	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops');
+	poll(signal, 5000, async () => {
+		const state = await examine();
+		patch(top, verdict(state), figures(state));
+	});
+	poll(signal, 10000, async () => patch(waiting, await queues()));
+	poll(signal, 10000, async () => patch(lost, await drops()));
+	return [top, h('div.halves', section('Longest queues', null, waiting), section('Dropped messages', 'since the start', lost))];
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* payload.js - shows a payload: JSON indented and in colours, text as it is, other bytes in hexadecimal */
+import {h} from './dom.js';
+import {bytes} from './format.js';
+
+const HEX_BYTES = 512;
+const MAX_INDENT = 20;
+const MAX_SERIES = 12;
+const TOKENS = /"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]+/g;
+
+function parse(line) {
+	try {
+		return line.value_is_cut ? undefined : JSON.parse(line.value);
+	} catch {
+		return undefined;
+	}
+}
+
+/* From the text, and not from its values: those would round long numbers, and lose keys that come twice. */
+function indent(json) {
+	const tokens = json.match(TOKENS);
+	let depth = 0;
+	const new_line = (step) => '\n' + '  '.repeat(Math.min(depth += step, MAX_INDENT));
+	return tokens.map((token, i) => {
+		if (token === '{' || token === '[')
+			return token + new_line(1);
+		if (token === '}' || token === ']')
+			return new_line(-1) + token;
+		if (token === ',' || token === ':')
+			return token + (token === ',' ? new_line(0) : ' ');
+		return h(tokens[i + 1] === ':' ? 'span.key' : token[0] === '"' ? 'span.string' : 'span.literal', token);
+	});
+}
+
+const hex = (base64, most) => [...atob(base64).slice(0, most)].map((c) => c.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
+
+/* Whether the line has the payload, which needs a right. */
+export const has_value = (line) => 'value' in line || 'value_base64' in line;
+
+/* For one line of a list. */
+export function preview(line) {
+	if (!line.payload_bytes || !has_value(line))
+		return h('i', line.payload_bytes ? bytes(line.payload_bytes) : 'empty');
+	return line.value ?? hex(line.value_base64, 24);
+}
+
+export function payload(line) {
+	if (!line.payload_bytes)
+		return h('p.soft', 'The message is empty.');
+	if (!has_value(line))
+		return h('p.soft', 'Values are hidden: they need the right “payloads”.');
+	const is_text = 'value' in line, value = is_text ? parse(line) : undefined;
+	const is_cut = line.value_is_cut || (!is_text && line.payload_bytes > HEX_BYTES);
+	return [h('pre.payload.' + (typeof value === 'number' ? 'large' : ''), {tabindex: 0},
+		!is_text ? hex(line.value_base64, HEX_BYTES) : value instanceof Object ? indent(line.value) : line.value),
+	(is_cut || !is_text) && h('small.soft', is_text ? '' : 'Not text. ', is_cut && 'This is the beginning of ' + bytes(line.payload_bytes) + '.')];
+}
+
+/* The numbers in a payload by their paths, such as "air.humidity". A plain number has the path "". */
+export function numbers(line) {
+	const found = new Map(), waiting = [['', 'value' in line ? parse(line) : undefined]];
+	for (const [path, value] of waiting) {
+		if (Number.isFinite(value) && found.size < MAX_SERIES)
+			found.set(path, value);
+		else if (value instanceof Object && waiting.length < 20 * MAX_SERIES)
+			waiting.push(...Object.entries(value).slice(0, 10 * MAX_SERIES).map(([key, part]) => [path ? path + '.' + key : key, part]));
+	}
+	return found;
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* topics.js - the page with the tree of topics. Only the branches that are open are asked for. */
+import {link} from './api.js';
+import {Branch} from './branch.js';
+import {h, patch} from './dom.js';
+import {number, rate} from './format.js';
+import {icon} from './icons.js';
+import {empty, errors, heading, note, search} from './parts.js';
+import {preview} from './payload.js';
+import {poll} from './poll.js';
+import {show_topic} from './topic.js';
+
+function draw_row(view, branch, row) {
+	const name = branch.text ? row.topic : row.topic.slice(row.topic.lastIndexOf('/') + 1);
+	const message = row.live || row.retained, child = branch.open.get(row.topic), can_open = row.below > 0 && !branch.text;
+	const toggle = () => view.toggle(branch, row.topic);
+	function on_name() {
+		if (can_open && (!child || !message))
+			toggle();
+		view.choose(row.topic, Boolean(message));
+	}
+	return h('li', {key: row.topic},
+		h('div.row', {'aria-current': row.topic === view.chosen && 'true'},
+			can_open ? h('button.toggle', {'aria-expanded': String(Boolean(child)), 'aria-label': 'Open ' + name, onclick: toggle}, icon('open')) :
+				h('span.toggle'),
+			h('button.pick', {onclick: on_name},
+				h('span.name', name || h('i.soft', 'empty level')),
+				can_open && h('span.below', {title: 'Topics below it'}, row.is_estimate ? '~' : '', number(row.below)),
+				h('span.value.' + (row.live?.ago_s < 2 && row.live.per_minute < 60 ? 'fresh' : ''), {key: row.live?.messages}, message && preview(message)),
+				row.retained && h('span.kept', {title: 'It has a retained message'}, 'R'),
+				h('span.rate', rate(row.per_minute)))),
+		can_open && child && draw_branch(view, child));
+}
+
+function draw_branch(view, branch) {
+	if (!branch.page)
+		return h('ul', h('li.soft.loading', 'Loading …'));
+	const buttons = branch.paging.buttons(branch.page, null, view.update);
+	return h('ul', branch.page.rows.map((row) => draw_row(view, branch, row)), buttons && h('li', {key: null}, buttons));
+}
+
+function draw(view) {
+	const root = view.found || view.root;
+	if (!root.page)
+		return;
+	patch(view.notes, errors(...root.answers), root.left_out > 0 &&
+		note('warn', 'Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.'));
+	patch(view.tree, root.page.rows.length || root.paging.after ? draw_branch(view, root) :
+		empty(root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
+}
+
+export function show({topic}, signal) {
+	const side = h('div.side'), split = h('div.split');
+	let detail = new AbortController();
+	const view = {
+		root: new Branch(), found: null, tree: h('div.card.tree'), notes: h('div'),
+		toggle(branch, topic) {
+			branch.toggle(topic);
+			draw(view);
+			view.update();
+		},
+		/* On a phone the details cover the tree, so there they only open for a topic with a message. */
+		choose(topic, is_in_front) {
+			view.chosen = topic || undefined;
+			history.replaceState(null, '', link('topics', {topic: view.chosen}));
+			detail.abort();
+			detail = new AbortController();
+			split.classList.toggle('in-front', is_in_front);
+			side.replaceChildren(topic ? show_topic(topic, detail.signal, on_cleared, () => view.choose(undefined, false)) :
+				h('div.card.hint', empty('Choose a topic to see its value.')));
+			draw(view);
+		},
+		update: poll(signal, 1000, async () => {
+			await (view.found || view.root).update();
+			draw(view);
+		}),
+	};
+	function on_cleared() {
+		view.root.forget_retained();
+		view.found?.forget_retained();
+		view.update();
+	}
+	function on_search(text) {
+		view.found = text ? new Branch(undefined, text) : null;
+		view.update();
+	}
+	signal.addEventListener('abort', () => detail.abort());
+	view.root.reveal(topic || '');
+	view.choose(topic, Boolean(topic));
+	split.append(view.tree, side);
+	return [heading('Topics', 'Retained messages, and what is published while you watch.', search('Find a topic', null, on_search)), view.notes, split];
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* users.js - the page of the users that all nodes share */
+import {ask, change, has, may} from './api.js';
+import {ask_first} from './dialogs.js';
+import {h, patch} from './dom.js';
+import {ago} from './format.js';
+import {Paging} from './paging.js';
+import {button, errors, field, heading, note, pill, search, table} from './parts.js';
+import {poll} from './poll.js';
+
+const password = () => field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'});
+const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas.'});
+const tidy = (list) => (list || '').split(',').map((name) => name.trim()).filter(Boolean).join(',');
+
+function ask_to_add(then) {
+	ask_first({title: 'Add a user', action: 'Add', then, fields: [field('Name', 'user', {required: true}), password(), roles()],
+		run: (values) => change('user-add', {...values, roles: tidy(values.roles) || undefined}), done: (_, {user}) => `${user} can log in now.`});
+}
+
+const actions = ({user, roles: had}, then) => [
+	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(),
+		run: (values) => change('user-passwd', {user, ...values}), done: () => `${user} has a new password.`}), 'small'),
+	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: roles(had),
+		run: (values) => change('user-roles', {user, roles: tidy(values.roles)}), done: () => `The roles of ${user} were saved.`}), 'small'),
+	button('Remove', () => ask_first({title: `Remove ${user}?`, text: 'Its clients are disconnected.', action: 'Remove', is_harmful: true, then,
+		run: () => change('user-remove', {user}), done: () => `${user} was removed.`}), 'small')];
+
+export function show(_, signal) {
+	if (!has('user-list'))
+		return [heading('Users'), note('idle', 'Users and roles need the plugin auth, which this broker does not have. See vibemq-auth(7).')];
+	const paging = new Paging(25), list = h('div.card.list.people'), trouble = h('div');
+	let text;
+	const update = poll(signal, 10000, async () => {
+		const answer = await ask('user-list', {user: text && `*${text}*`, after: paging.after, limit: paging.count + 1});
+		const page = paging.cut(answer.of('user'), (line) => line.user);
+		patch(trouble, errors(answer));
+		patch(list, table([
+			{title: 'User', kind: 'main', get: (line) => h('span.name', line.user)},
+			{title: 'Roles', kind: 'text.bare', get: (line) => line.every_topic ? pill('warn', 'may use every topic') :
+				line.roles && line.roles.split(',').map((role) => pill('accent', role))},
+			{title: 'Changed', kind: 'soft', get: (line) => ago(Date.now() / 1000 - line.changed_s)},
+			{title: '', kind: 'actions', get: (line) => may('change') && actions(line, update)},
+		], page.rows, text ? `No name contains “${text}”.` : 'No user has been added yet.'),
+		paging.buttons(page, null, update));
+	});
+	function on_search(typed) {
+		text = typed;
+		paging.reset();
+		update();
+	}
+	return [heading('Users', 'For all nodes. Those in password files are not listed here.', search('Find a user', null, on_search),
+		may('change') && button('Add a user', () => ask_to_add(update), 'primary')), trouble, list];
+}

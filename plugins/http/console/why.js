@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* why.js - the page that asks whether a client would get a message, and why not */
+import {ask, link} from './api.js';
+import {h, patch} from './dom.js';
+import {sentence} from './format.js';
+import {sign} from './icons.js';
+import {errors, field, form, heading, note} from './parts.js';
+
+const LEVELS = {good: 'good', maybe: 'warn', bad: 'bad'};
+const TITLES = {good: 'The client would get it', maybe: 'It depends', bad: 'The client would not get it'};
+
+/* The checks of each session end with its result. The lines of several nodes may alternate. */
+function draw(answer, to) {
+	const cards = [], checks = new Map();
+	for (const line of answer.of('check')) {
+		const earlier = checks.get(line.node) || [];
+		checks.set(line.node, line.check === 'result' ? [] : [...earlier, line]);
+		if (line.check === 'result')
+			cards.push(h('article.card.result',
+				h('header.verdict', sign(LEVELS[line.result]), h('div', h('h2', TITLES[line.result]),
+					h('p.soft', sentence(line.detail), line.node && ` Its session is on ${line.node}.`))),
+				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check), h('span.name', check.detail))))));
+	}
+	return [errors(answer), cards, !answer.lines.length && note('bad', `${to} is not connected, and has no session. So it gets nothing.`)];
+}
+
+export function show(values, signal) {
+	const result = h('div.stack');
+	async function submit(values) {
+		const answer = await ask('why', values);
+		if (!signal.aborted)
+			history.replaceState(null, '', link('why', values));
+		patch(result, draw(answer, values.to));
+	}
+	const question = form('card.stack', submit,
+		h('div.inline',
+			field('Topic', 'topic', {value: values.topic, required: true, class: 'code', placeholder: 'home/kitchen/light'}),
+			field('To the client', 'to', {value: values.to, required: true})),
+		h('div.inline',
+			field('From the client', 'from', {value: values.from, placeholder: 'any'}),
+			field('Its user, if it has gone', 'user', {value: values.user}),
+			field('Published with', 'qos', {value: values.qos ?? '', choices: {0: 'QoS 0', 1: 'QoS 1', 2: 'QoS 2', '': 'any QoS'}}),
+			h('button.primary', 'Check')));
+	if (values.topic && values.to)
+		queueMicrotask(() => question.requestSubmit());
+	return [heading('Why', 'Follows a message through the broker, without sending one.'), question, result];
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "conf/doubt.h"
+
+#include <vibemq/log.h>
+#include <vibemq/text.h>
+
+#include <string.h>
+
+static void
+warn(VmqConf *node, const VmqOption *option, const char *what, const char *more)
+{
+	g_autofree char *place = node_place_text(node->place);
+
+	if (!node->is_told)
+		vmq_warn("settings", "%s: %s: %s%s", place, option->key, what, more);
+	node->is_told = true;
+}
+
+/* Within a word such a character may be meant. Beside punctuation it was to be a space. */
+char *
+doubt_find_lookalike(const char *text)
+{
+	if (*text != '\0' && g_utf8_strchr("“”„‘’‚«»", -1, g_utf8_get_char(text)) != NULL)
+		return g_strdup("YAML does not know this typographic quote: write \" instead");
+	for (const char *at = text, *next; *at != '\0'; at = next) {
+		next = g_utf8_next_char(at);
+
+		const char *name = vmq_text_find_invisible(
+			(VmqBytes){(const uint8_t *) at, (size_t) (next - at)});
+
+		if (name != NULL &&
+		    (at == text || strchr(":,- ", at[-1]) != NULL || strchr("# ", *next) != NULL))
+			return g_strdup_printf("there is %s: write a plain space instead, or put "
+			                       "the value into quotes if it is meant",
+			                       name);
+	}
+	return NULL;
+}
+
+static bool
+check_text(VmqConf *node, const VmqOption *option, GError **error)
+{
+	const char *text = node->text, *odd = vmq_text_find_invisible(vmq_bytes(text));
+	bool is_free_text = option->type == VMQ_OPTION_STRING || option->type == VMQ_OPTION_LIST;
+
+	if (odd != NULL && !is_free_text) {
+		node_set_error(node->place, error, "%s: the value has %s: remove it", option->key,
+		               odd);
+		return false;
+	}
+	if (odd != NULL)
+		warn(node, option, "a part of this value is ", odd);
+	if (option->type != VMQ_OPTION_LIST)
+		return true;
+	if (node->is_plain && (strstr(text, ", ") != NULL || strstr(text, "; ") != NULL)) {
+		node_set_error(node->place, error,
+		               "%s: write several values as a list: [a, b]; if this is one value, "
+		               "put it into quotes",
+		               option->key);
+		return false;
+	}
+	if (node->has_bare_hash && g_str_has_suffix(text, "/"))
+		warn(node, option, "the \"#\" is a comment",
+		     "; for the wildcard, remove the space");
+	else if (strchr(text, '\n') != NULL || strstr(text, ", ") != NULL)
+		warn(node, option, "this counts as one value", "; write several as a list: [a, b]");
+	else if (*text != '\0' && (g_ascii_isspace(*text) || g_ascii_isspace(strchr(text, 0)[-1])))
+		warn(node, option, "a part of this value is ", "a space at its beginning or end");
+	else if (node->is_plain && (strpbrk(text, ",; \t") != NULL || *text == '-'))
+		warn(node, option, "this counts as one value",
+		     "; write several as a list: [a, b], or put it into quotes and brackets");
+	return true;
+}
+
+bool
+doubt_check(VmqConf *value, const VmqOption *option, GError **error)
+{
+	if (option->type == VMQ_OPTION_LIST && value->kind == NODE_SEQUENCE) {
+		for (unsigned i = 0; i < node_length(value); i++) {
+			VmqConf *item = node_entry(value, i)->value;
+
+			if (item->text != NULL && !check_text(item, option, error))
+				return false;
+		}
+	}
+	if (value->kind != NODE_SCALAR || option->type >= VMQ_OPTION_SECTION)
+		return true;
+	if (value->text != NULL && !check_text(value, option, error))
+		return false;
+	/* Quotes alone do not show that a comma is meant: a filter with # has them anyway. */
+	if (value->text != NULL && option->type == VMQ_OPTION_LIST &&
+	    strpbrk(value->text, ",;") != NULL)
+		warn(value, option, "this counts as one value",
+		     "; write several as a list: [a, b], or this one in brackets: [\"a,b\"]");
+	if (value->text != NULL)
+		return true;
+	if (option->type != VMQ_OPTION_STRING && option->type != VMQ_OPTION_LIST)
+		return true;
+	if (value->has_bare_hash) {
+		node_set_error(value->place, error, HASH_NEEDS_QUOTES);
+		return false;
+	}
+	/* Without a default, no value means no file of rights, no token, no list of what is denied. */
+	if (option->fallback == NULL && !option->required)
+		warn(value, option, "there is no value, so this has no effect",
+		     value->is_cut ? "; a value that begins with \"#\" needs quotes"
+		                   : "; write one, or remove the key");
+	return true;
+}

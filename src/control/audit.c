@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
+#include "control/audit.h"
+
+#include <json-glib/json-glib.h>
+#include <vibemq/log.h>
+
+/* Longer values are cut. */
+#define VALUE_BYTES 120
+
+struct Audit {
+	GString *line; /* who, and the command */
+	bool     has_right;
+	bool     has_effect; /* some node has answered with something else than an error */
+	GString *error;      /* the first one, with its node; NULL: none */
+};
+
+/* The kinds of values (VmqArgument.value) that are known not to be secret. */
+static const char *const public_kinds[] = {
+	"AREAS",   "DURATION", "FILTER",  "FILTER,...", "ID",   "N",     "NAME",
+	"NETWORK", "NODE",     "PATTERN", "ROLE,...",   "TEXT", "TOPIC", NULL};
+
+/* In quotes and in ASCII, so that no value can imitate other arguments or lines. */
+static void
+add_text(GString *line, const char *value)
+{
+	g_autofree char *start = g_strndup(value, VALUE_BYTES);
+	g_autofree char *escaped = g_strescape(start, NULL);
+
+	g_string_append_printf(line, " \"%s\"%s", escaped,
+	                       strlen(value) > VALUE_BYTES ? "..." : "");
+}
+
+static void
+add_value(GString *line, const char *name, const char *value)
+{
+	g_string_append_printf(line, " --%s", name);
+	add_text(line, value);
+}
+
+Audit *
+audit_new(const char *who, const VmqRequest *request, bool has_right)
+{
+	const VmqCommand *command = request->command->command;
+	GString          *line = g_string_new(NULL);
+
+	g_string_printf(line, "%s: %s", who, command->name);
+	if (request->node != NULL)
+		add_value(line, "node", request->node);
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		const char *value = vmq_request_get(request, at->name);
+
+		if (value == NULL)
+			continue;
+		if (at->value == NULL)
+			g_string_append_printf(line, " --%s", at->name);
+		else if (g_strv_contains(public_kinds, at->value))
+			add_value(line, at->name, value);
+		else
+			g_string_append_printf(line, " --%s (not logged)", at->name);
+	}
+	return g_memdup2(&(Audit){.line = line, .has_right = has_right}, sizeof(Audit));
+}
+
+void
+audit_begin(const Audit *audit)
+{
+	if (audit != NULL)
+		vmq_info("audit", "%s: asked", audit->line->str);
+}
+
+static GString *
+describe_error(VmqBytes line)
+{
+	g_autofree char *text = g_strndup((const char *) line.data, line.size);
+	g_autoptr(JsonNode) json = json_from_string(text, NULL);
+	GString *error = g_string_new(NULL);
+
+	if (json == NULL)
+		return error;
+
+	JsonObject *object = json_node_get_object(json);
+	const char *node = json_object_get_string_member_with_default(object, "node", NULL);
+
+	if (node != NULL) {
+		g_string_append(error, " at");
+		add_text(error, node);
+	}
+	g_string_append_c(error, ':');
+	add_text(error, json_object_get_string_member_with_default(object, "error", ""));
+	return error;
+}
+
+void
+audit_take(Audit *audit, VmqBytes lines, bool is_last)
+{
+	if (audit == NULL)
+		return;
+
+	VmqBytes error = answer_find_error(lines);
+
+	audit->has_effect |= error.size < lines.size || (is_last && error.size == 0);
+	if (error.size > 0 && audit->error == NULL)
+		audit->error = describe_error(error);
+}
+
+void
+audit_end(Audit *audit, bool is_complete)
+{
+	if (audit == NULL)
+		return;
+	if (!is_complete)
+		g_string_append(audit->line, ": cancelled, and perhaps done");
+	else if (audit->error == NULL)
+		g_string_append(audit->line, ": done");
+	else
+		g_string_append_printf(audit->line, ": %s%s",
+		                       audit->has_effect ? "failed in part" : "refused",
+		                       audit->error->str);
+	if (audit->has_right)
+		vmq_info("audit", "%s", audit->line->str);
+	else
+		vmq_info_limited(1000, "audit", "%s", audit->line->str);
+	if (audit->error != NULL)
+		g_string_free(audit->error, TRUE);
+	g_string_free(audit->line, TRUE);
+	g_free(audit);
+}

@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backup.c - the commands with which vibemqctl reads a backup from a node */
+#include "control/backup.h"
+
+#include "core/core.h"
+#include "core/durable.h"
+#include "core/retained.h"
+#include "session/movers.h"
+#include "session/snapshot.h"
+
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+#include <vibemq/registry.h>
+
+/* The most data in a line, and so in a part of the answer. */
+#define LINE_BYTES (48 * 1024)
+
+/* The most sessions, or nodes of the tree of topics, that one part visits: about a millisecond. */
+#define STEPS_AT_ONCE 1000
+
+static VmqAnswerState
+run_watch(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	(void) unused;
+	(void) request;
+	if (*position == 0) {
+		*position = 1;
+		movers_watch();
+		vmq_info("control", "an operator takes a backup");
+		vmq_answer_line(answer, "watching");
+	}
+	return VMQ_ANSWER_LATER;
+}
+
+static void
+end_watch(void *unused, uint64_t position)
+{
+	(void) unused;
+	if (position != 0)
+		movers_unwatch();
+}
+
+/* ---- reading ---- */
+
+/* How far the answer of a worker has come. */
+typedef struct {
+	Buf      unsent;
+	bool     has_all; /* nothing is added to `unsent` any more */
+	unsigned n_steps; /* in this part */
+	uint64_t n_seen;  /* messages or sessions since the last line, for the progress bar */
+
+	char           *after; /* the key of the last setting */
+	RetainedCursor *cursor;
+	uint64_t        slot;
+	bool            has_visited; /* all slots */
+	unsigned        n_keys;      /* that have been answered */
+	char          **keys;
+	Snapshot       *snapshot; /* of which parts are left */
+} Reading;
+
+/* Each of these adds a little to the answer or to `unsent`, and returns false if there is no more. */
+typedef bool (*ReadFunc)(Reading *reading, VmqAnswer *answer);
+
+static bool
+read_setting(Reading *reading, VmqAnswer *answer)
+{
+	const VmqEntry *entry =
+		vmq_worker_here() == 0 ? vmq_registry_next("", reading->after) : NULL;
+
+	(void) answer;
+	if (entry == NULL)
+		return false;
+	g_free(reading->after);
+	reading->after = g_strdup(entry->key);
+	if (entry->value != NULL)
+		backup_put_setting(&reading->unsent,
+		                   &(BackupSetting){entry->key, entry->value, entry->forget_ms});
+	return true;
+}
+
+static bool
+is_worth_keeping(const VmqMsg *msg)
+{
+	return msg->payload_size > 0 && !topic_is_sys(msg_topic(msg)) &&
+	       !msg_is_expired(msg, vmq_now_ms());
+}
+
+/* So many nodes of the tree are visited with one lock. */
+#define TOPICS_AT_ONCE 50
+
+static bool
+read_retained(Reading *reading, VmqAnswer *answer)
+{
+	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+	Buf unit = {0};
+
+	(void) answer;
+	if (vmq_worker_here() != 0)
+		return false;
+	if (reading->cursor == NULL)
+		reading->cursor = retained_cursor_new(NULL, RETAINED_ALL);
+
+	unsigned n = retained_cursor_go_on(core.retained, reading->cursor, TOPICS_AT_ONCE, found);
+
+	reading->n_steps += n;
+	for (unsigned i = 0; i < found->len; i++) {
+		if (!is_worth_keeping(found->pdata[i]))
+			continue;
+		buf_clear(&unit);
+		journal_copy_to(&unit);
+		durable_write(found->pdata[i]);
+		journal_copy_to(NULL);
+		backup_put(&reading->unsent, BACKUP_RETAINED, buf_bytes(&unit));
+		reading->n_seen++;
+	}
+	buf_free(&unit);
+	return n > 0;
+}
+
+static void
+put_mover(VmqAnswer *answer, const char *key, const Mover *mover)
+{
+	vmq_answer_line(answer, "mover");
+	vmq_answer_text(answer, "key", key);
+	vmq_answer_switch(answer, "moving", mover->is_moving);
+	vmq_answer_number(answer, "notes", mover->n_notes);
+}
+
+/* The list comes last, so it has all that have left before they were visited. */
+static bool
+read_session(Reading *reading, VmqAnswer *answer)
+{
+	const Session *session =
+		reading->has_visited ? NULL : snapshot_next_session(&reading->slot);
+
+	if (session != NULL) {
+		reading->n_seen++;
+		if (movers_has(session))
+			movers_note(session);
+		else if (snapshot_is_needed(session))
+			reading->snapshot = snapshot_new(session);
+		return true;
+	}
+	reading->has_visited = true;
+
+	const char *key = movers_get_key(reading->n_keys++);
+
+	if (key == NULL)
+		return false;
+
+	Mover mover = movers_find(key);
+
+	put_mover(answer, key, &mover);
+	return true;
+}
+
+static bool
+read_mover(Reading *reading, VmqAnswer *answer)
+{
+	const char *key = reading->keys[reading->n_keys];
+
+	if (key == NULL)
+		return false;
+	reading->n_keys++;
+
+	Mover mover = movers_find(key);
+
+	if (mover.at_rest != NULL && snapshot_is_needed(mover.at_rest))
+		reading->snapshot = snapshot_new(mover.at_rest);
+	else if (mover.n_notes > 0)
+		put_mover(answer, key, &mover);
+	return true;
+}
+
+static bool
+read_key(Reading *reading, VmqAnswer *answer)
+{
+	const Session *session = snapshot_next_session(&reading->slot);
+
+	if (session != NULL && snapshot_is_needed(session)) {
+		BackupKey key = snapshot_get_key(session);
+
+		vmq_answer_line(answer, "session");
+		vmq_answer_text(answer, "key", key.text);
+	}
+	return session != NULL;
+}
+
+static const struct {
+	const char *what;
+	ReadFunc    read;
+	bool        needs_watch;
+} readers[] = {
+	{"settings", read_setting, false}, {"retained", read_retained, false},
+	{"sessions", read_session, true},  {"movers", read_mover, true},
+	{"keys", read_key, false},
+};
+
+/* NULL: the answer has an error. */
+static ReadFunc
+choose_reader(const char *what, VmqAnswer *answer)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(readers); i++) {
+		if (!g_str_equal(readers[i].what, what))
+			continue;
+		if (!readers[i].needs_watch || (movers_are_watched() && !movers_are_too_many()))
+			return readers[i].read;
+		if (movers_are_watched())
+			vmq_answer_error(
+				answer,
+				"more sessions have moved during the backup than "
+				"limits.max_backup_moves; try again when the cluster is calmer");
+		else
+			vmq_answer_error(answer, "this node was restarted or disconnected during "
+			                         "the backup; try again");
+		return NULL;
+	}
+	vmq_answer_error(answer, "what: there is no \"%s\" in a backup of this version", what);
+	return NULL;
+}
+
+static void
+put_data(Reading *reading, VmqAnswer *answer)
+{
+	VmqBytes bytes = buf_bytes(&reading->unsent);
+	size_t   size = MIN(bytes.size, LINE_BYTES);
+
+	if (size == 0)
+		return;
+
+	g_autofree char *text = g_base64_encode(bytes.data, size);
+
+	vmq_answer_line(answer, "data");
+	vmq_answer_text(answer, "data", text);
+	vmq_answer_number(answer, "seen", (int64_t) reading->n_seen);
+	reading->n_seen = 0;
+	buf_consume(&reading->unsent, size);
+}
+
+static Reading *
+go_on(const VmqRequest *request, uint64_t *position)
+{
+	Reading *reading = (Reading *) (uintptr_t) *position;
+
+	if (reading == NULL) {
+		const char *keys = vmq_request_get(request, "keys");
+
+		reading = g_new0(Reading, 1);
+		reading->keys = g_strsplit(keys != NULL ? keys : "", ",", -1);
+		*position = (uintptr_t) reading;
+	}
+	reading->n_steps = 0;
+	return reading;
+}
+
+static VmqAnswerState
+run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	ReadFunc read = choose_reader(vmq_request_get(request, "what"), answer);
+
+	(void) unused;
+	if (read == NULL)
+		return VMQ_ANSWER_DONE;
+
+	Reading *reading = go_on(request, position);
+
+	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
+	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
+		if (reading->snapshot == NULL)
+			reading->has_all = !read(reading, answer);
+		else if (!snapshot_put_part(reading->snapshot, &reading->unsent))
+			g_clear_pointer(&reading->snapshot, snapshot_free);
+	}
+	put_data(reading, answer);
+	return reading->has_all && buf_size(&reading->unsent) == 0 ? VMQ_ANSWER_DONE
+	                                                           : VMQ_ANSWER_MORE;
+}
+
+static void
+end_read(void *unused, uint64_t position)
+{
+	Reading *reading = (Reading *) (uintptr_t) position;
+
+	(void) unused;
+	if (reading == NULL)
+		return;
+	buf_free(&reading->unsent);
+	g_free(reading->after);
+	retained_cursor_free(reading->cursor);
+	g_strfreev(reading->keys);
+	snapshot_free(reading->snapshot);
+	g_free(reading);
+}
+
+static const VmqArgument arguments_of_read[] = {
+	{.name = "what", .value = "WHAT", .is_required = true, .help = "what is to be read"},
+	{.name = "keys", .value = "KEYS", .help = "the keys of sessions, with commas between them"},
+	{.name = NULL},
+};
+
+const VmqCommand backup_commands[] = {
+	{.name = "backup-watch",
+         .help = "notes which sessions move, until it is cancelled",
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_LIVE,
+         .run = run_watch,
+         .end = end_watch},
+	{.name = "backup-read",
+         .help = "reads a part of a backup",
+         .arguments = arguments_of_read,
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
+         .run = run_read,
+         .end = end_read},
+	{.name = NULL},
+};

@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* banning.c - the commands ban, unban and bans */
+#include "control/banning.h"
+
+#include "base/clock.h"
+#include "net/bans.h"
+#include "net/subnet.h"
+
+#include <vibemq/conf.h>
+#include <vibemq/log.h>
+
+/* The most entries that are looked at for one part. */
+#define LOOK_AT_ONCE 2000
+
+#define MAX_REASON 500
+#define MAX_FOR_MS (INT64_C(36500) * 24 * 3600 * 1000)
+
+/* A command that changes a ban. */
+typedef struct {
+	Ban       ban; /* owns its name, but not its reason */
+	VmqSaving saving;
+} Change;
+
+static void
+end_change(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	Change *change = (Change *) (uintptr_t) position;
+
+	if (change != NULL)
+		g_free(change->ban.name);
+	g_free(change);
+}
+
+/* Always returns false. */
+static bool
+refuse(GError **error, const char *why)
+{
+	g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, why);
+	return false;
+}
+
+static bool
+read_name(const VmqRequest *request, Ban *ban, GError **error)
+{
+	const char *name = NULL;
+	unsigned    n = 0;
+	char        text[SUBNET_TEXT_BYTES];
+	Subnet      subnet;
+
+	for (BanKind kind = 0; kind < BAN_N_KINDS; kind++) {
+		if (vmq_request_get(request, bans_kind_names[kind]) == NULL)
+			continue;
+		name = vmq_request_get(request, bans_kind_names[kind]);
+		ban->kind = kind;
+		n++;
+	}
+	if (n != 1)
+		return refuse(error, "give exactly one of the arguments client, user and address");
+	if (ban->kind == BAN_ADDRESS) {
+		if (!subnet_parse(name, &subnet, error))
+			return false;
+		subnet_format(&subnet, text);
+		name = text;
+	}
+	ban->name = g_strdup(name);
+	return true;
+}
+
+static bool
+read_terms(const VmqRequest *request, Ban *ban, GError **error)
+{
+	const char *duration = vmq_request_get(request, "for");
+	const char *reason = vmq_request_get(request, "reason");
+	int64_t     for_ms = 0;
+
+	if (duration != NULL &&
+	    (!vmq_parse_duration(duration, &for_ms) || for_ms <= 0 || for_ms > MAX_FOR_MS))
+		return refuse(error,
+		              "for: write a duration with its unit, such as 90s, 30m, 12h or "
+		              "7d; without one, the ban lasts until unban");
+	if (reason != NULL && (strlen(reason) > MAX_REASON || strpbrk(reason, "\r\n") != NULL))
+		return refuse(error, "reason: write one line of at most 500 bytes");
+	ban->until_ms = duration != NULL ? clock_wall_ms() + for_ms : 0;
+	ban->reason = reason != NULL && *reason != '\0' ? (char *) reason : NULL;
+	return true;
+}
+
+static void
+log_change(const Ban *ban, const char *what)
+{
+	if (ban->kind == BAN_CLIENT)
+		vmq_info("control", "client=%s was %s by an operator", ban->name, what);
+	else if (ban->kind == BAN_USER)
+		vmq_info("control", "user=%s was %s by an operator", ban->name, what);
+	else
+		vmq_info("control", "address %s was %s by an operator", ban->name, what);
+}
+
+static bool
+add_ban(const VmqRequest *request, Ban *ban, GError **error)
+{
+	if (!read_terms(request, ban, error) || !bans_add(ban, error))
+		return false;
+	log_change(ban, "banned");
+	return true;
+}
+
+static bool
+remove_ban(G_GNUC_UNUSED const VmqRequest *request, Ban *ban, GError **error)
+{
+	const VmqEntry *entry = bans_find(ban->kind, ban->name);
+
+	if (bans_get(entry) == NULL)
+		return refuse(error, "there is no such ban; \"bans\" lists them");
+	if (!vmq_registry_change(entry, NULL, error))
+		return false;
+	log_change(ban, "unbanned");
+	return true;
+}
+
+static VmqAnswerState
+run_change(const VmqRequest *request, VmqAnswer *answer, uint64_t *position,
+           bool (*apply)(const VmqRequest *request, Ban *ban, GError **error), const char *result)
+{
+	Change *change = (Change *) (uintptr_t) *position;
+	g_autoptr(GError) error = NULL;
+
+	if (change == NULL) {
+		change = g_new0(Change, 1);
+		*position = (uintptr_t) change;
+		if (!read_name(request, &change->ban, &error) ||
+		    !apply(request, &change->ban, &error)) {
+			vmq_answer_error(answer, "%s", error->message);
+			return VMQ_ANSWER_DONE;
+		}
+	}
+	return vmq_registry_confirm(&change->saving, answer, "ban", change->ban.name, result);
+}
+
+static VmqAnswerState
+run_ban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+        uint64_t *position)
+{
+	return run_change(request, answer, position, add_ban, "added");
+}
+
+static VmqAnswerState
+run_unban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+          uint64_t *position)
+{
+	return run_change(request, answer, position, remove_ban, "removed");
+}
+
+/* ---- the list ---- */
+
+static void
+put_ban(VmqAnswer *answer, const Ban *ban, VmqStamp added)
+{
+	vmq_answer_line(answer, "ban");
+	vmq_answer_text(answer, "kind", bans_kind_names[ban->kind]);
+	vmq_answer_text(answer, "name", ban->name);
+	vmq_answer_number(answer, "since_s", (int64_t) (added >> 16) / 1000);
+	if (ban->until_ms != 0)
+		vmq_answer_number(answer, "left_s", (ban->until_ms - clock_wall_ms() + 999) / 1000);
+	vmq_answer_switch(answer, "automatic", ban->is_automatic);
+	vmq_answer_text(answer, "reason", ban->reason);
+}
+
+/* `position` is the last key that was looked at. */
+static VmqAnswerState
+run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         uint64_t *position)
+{
+	const char      *pattern = vmq_request_get(request, "name");
+	g_autofree char *last =
+		*position != 0 ? (char *) (uintptr_t) *position
+			       : g_strconcat(BANS_PREFIX, vmq_request_get(request, "after"), NULL);
+	const char      *after = last;
+
+	*position = 0;
+	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+		const VmqEntry *entry = vmq_registry_next(BANS_PREFIX, after);
+		const Ban      *ban = bans_get(entry);
+
+		if (entry == NULL)
+			return VMQ_ANSWER_DONE;
+		if (ban != NULL && (pattern == NULL || g_pattern_match_simple(pattern, ban->name)))
+			put_ban(answer, ban, entry->added);
+		after = entry->key;
+	}
+	*position = (uintptr_t) g_strdup(after);
+	return VMQ_ANSWER_MORE;
+}
+
+static void
+end_bans(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	g_free((char *) (uintptr_t) position);
+}
+
+/* ---- the table ---- */
+
+/* clang-format off */
+#define WHOM \
+	{.name = "client", .value = "NAME", .is_first = true, .help = "a client identifier"}, \
+	{.name = "user", .value = "NAME", .help = "a user name"}, \
+	{.name = "address", .value = "NETWORK", .help = "an IP address, or a network like 10.0.0.0/8"}
+/* clang-format on */
+
+static const VmqArgument arguments_of_ban[] = {
+	WHOM,
+	{.name = "for",
+         .value = "DURATION",
+         .help = "how long, such as 30m or 7d; by default until unban"},
+	{.name = "reason", .value = "TEXT", .help = "a note that \"bans\" shows"},
+	{.name = NULL},
+};
+
+static const VmqArgument arguments_of_unban[] = {WHOM, {.name = NULL}};
+
+static const VmqArgument arguments_of_bans[] = {
+	{.name = "name",
+         .value = "PATTERN",
+         .is_first = true,
+         .help = "only names that are like this: * stands for any text, ? for a character"},
+	{.name = "after",
+         .value = "KIND/NAME",
+         .help = "only bans that come after this one, such as user/ann"},
+	{.name = NULL},
+};
+
+static const VmqCommand commands[] = {
+	{.name = "ban",
+         .help = "disconnects and refuses a client, a user or a network, on all nodes",
+         .arguments = arguments_of_ban,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_ban,
+         .end = end_change},
+	{.name = "unban",
+         .help = "ends a ban",
+         .arguments = arguments_of_unban,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_unban,
+         .end = end_change},
+	{.name = "bans",
+         .help = "lists the bans that are in force",
+         .arguments = arguments_of_bans,
+         .flags = VMQ_COMMAND_ONE_NODE,
+         .run = run_bans,
+         .end = end_bans},
+	{.name = NULL},
+};
+
+void
+banning_start(void)
+{
+	bans_start();
+	vmq_commands_add(NULL, commands, NULL);
+}

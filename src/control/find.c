@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* find.c - the command find: clients, searched and sorted, a page at a time */
+#include "control/find.h"
+
+#include "base/clock.h"
+#include "control/clients.h"
+#include "control/paging.h"
+#include "core/core.h"
+
+#include <vibemq/loop.h>
+
+/* The most sessions that are looked at for one part: about a millisecond. */
+#define LOOK_AT_ONCE 2000
+
+/* A client with long names counts as one more for each of so many bytes. */
+#define LOOK_BYTES 64
+
+typedef enum {
+	BY_CLIENT,
+	BY_USER,
+	BY_ADDRESS,
+	BY_NODE,
+	BY_CONNECTED,
+	BY_SUBSCRIPTIONS,
+	BY_QUEUED,
+	BY_DROPPED,
+	BY_RECEIVED,
+	BY_SENT,
+} Column;
+
+static const char *const columns[] = {"client",    "user",          "address", "node",
+                                      "connected", "subscriptions", "queued",  "dropped",
+                                      "received",  "sent",          NULL};
+
+typedef enum { STATE_ANY, STATE_CONNECTED, STATE_AWAY } State;
+
+static const char *const states[] = {"any", "connected", "away", NULL};
+
+typedef struct {
+	Paging  *paging; /* of VmqAddr */
+	Column   column;
+	State    state;
+	uint64_t position; /* of sessions_next() */
+	bool     has_seen_all;
+} Search;
+
+/* The place of the argument's value among the choices, 0 without one; -1: it is none of them. */
+static int
+choose(const VmqRequest *request, VmqAnswer *answer, const char *name, const char *const *choices)
+{
+	const char *value = vmq_request_get(request, name);
+
+	for (int i = 0; choices[i] != NULL; i++)
+		if (value == NULL || g_str_equal(value, choices[i]))
+			return i;
+
+	g_autofree char *all = g_strjoinv(", ", (char **) choices);
+
+	vmq_answer_error(answer, "%s: \"%s\" is none of %s", name, value, all);
+	return -1;
+}
+
+static Search *
+search_new(const VmqRequest *request, VmqAnswer *answer)
+{
+	int     column = choose(request, answer, "by", columns);
+	int     state = column >= 0 ? choose(request, answer, "state", states) : -1;
+	Paging *paging = state >= 0 ? paging_new(request, answer) : NULL;
+	Search  search = {.paging = paging, .column = (Column) column, .state = (State) state};
+
+	return paging != NULL ? g_memdup2(&search, sizeof(search)) : NULL;
+}
+
+static void
+key_text(Paging *paging, const char *text)
+{
+	paging_key_text(paging, vmq_bytes(text != NULL ? text : ""));
+}
+
+/* In seconds of the wall clock, which nodes can compare; 0: it is not connected. */
+static uint64_t
+connected_at_s(const VmqClient *client)
+{
+	if (client == NULL)
+		return 0;
+	return (uint64_t) (clock_wall_ms() - clock_monotonic_ms() + client->connected_ms) / 1000;
+}
+
+static void
+key_column(Paging *paging, Column column, const SessionInfo *info)
+{
+	const VmqClient *client = info->client;
+
+	switch (column) {
+	case BY_CLIENT:
+		break;
+	case BY_USER:
+		key_text(paging, info->owner.username);
+		break;
+	case BY_ADDRESS:
+		key_text(paging, client != NULL ? client->address : NULL);
+		break;
+	case BY_NODE:
+		key_text(paging, core.node_id);
+		break;
+	case BY_CONNECTED:
+		paging_key_number(paging, connected_at_s(client));
+		break;
+	case BY_SUBSCRIPTIONS:
+		paging_key_number(paging, info->n_filters);
+		break;
+	case BY_QUEUED:
+		paging_key_number(paging, info->n_queued);
+		break;
+	case BY_DROPPED:
+		paging_key_number(paging, info->n_dropped);
+		break;
+	case BY_RECEIVED:
+		paging_key_number(paging, client != NULL ? client->n_received : 0);
+		break;
+	case BY_SENT:
+		paging_key_number(paging, client != NULL ? client->n_sent : 0);
+		break;
+	}
+}
+
+static bool
+is_wanted(const Search *search, const SessionInfo *info, const char *text)
+{
+	if (search->state != STATE_ANY && (search->state == STATE_AWAY) != (info->client == NULL))
+		return false;
+	return paging_matches(info->owner.client_id, text) ||
+	       paging_matches(info->owner.username, text) ||
+	       (info->client != NULL && paging_matches(info->client->address, text));
+}
+
+/* Returns the steps that it took. */
+static size_t
+look_at(Search *search, const Session *session, const char *text)
+{
+	SessionInfo info = session_inspect(session);
+	VmqAddr     addr = session_addr(session);
+	size_t      size = strlen(info.owner.client_id) +
+	              (info.owner.username != NULL ? strlen(info.owner.username) : 0);
+
+	if (is_wanted(search, &info, text)) {
+		key_column(search->paging, search->column, &info);
+		key_text(search->paging, info.owner.client_id);
+		key_text(search->paging, info.owner.mount);
+		key_text(search->paging, core.node_id);
+		if (paging_wants(search->paging))
+			paging_add(search->paging, g_memdup2(&addr, sizeof(addr)));
+	}
+	return 1 + size / LOOK_BYTES;
+}
+
+static VmqAnswerState
+put_page(Search *search, VmqAnswer *answer)
+{
+	while (!vmq_answer_is_full(answer)) {
+		const VmqAddr *addr = paging_next(search->paging);
+
+		if (addr == NULL) {
+			paging_put_total(search->paging, answer);
+			return VMQ_ANSWER_DONE;
+		}
+
+		const Session *session = session_at(*addr);
+
+		if (session != NULL) {
+			SessionInfo info = session_inspect(session);
+
+			clients_put(answer, "client", &info);
+			paging_put_key(search->paging, answer);
+		}
+	}
+	return VMQ_ANSWER_MORE;
+}
+
+static VmqAnswerState
+run_find(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         uint64_t *position)
+{
+	const char *text = vmq_request_get(request, "text");
+
+	if (*position == 0)
+		*position = (uintptr_t) search_new(request, answer);
+
+	Search *search = (Search *) (uintptr_t) *position;
+
+	if (search == NULL)
+		return VMQ_ANSWER_DONE;
+	for (size_t n = 0; n < LOOK_AT_ONCE && !search->has_seen_all;) {
+		const Session *session = sessions_next(&search->position);
+
+		search->has_seen_all = session == NULL;
+		if (session != NULL)
+			n += look_at(search, session, text);
+	}
+	return search->has_seen_all ? put_page(search, answer) : VMQ_ANSWER_MORE;
+}
+
+static void
+end_find(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	Search *search = (Search *) (uintptr_t) position;
+
+	if (search != NULL)
+		paging_free(search->paging);
+	g_free(search);
+}
+
+static const VmqArgument arguments[] = {
+	{.name = "text",
+         .value = "TEXT",
+         .is_first = true,
+         .help = "only clients whose identifier, user or address has this text"},
+	{.name = "state",
+         .value = "STATE",
+         .help = "only clients that are \"connected\" or \"away\""},
+	{.name = "by",
+         .value = "COLUMN",
+         .help = "the order: client, user, address, node, connected, subscriptions, queued, "
+                 "dropped, received or sent"},
+	PAGING_ARGUMENTS,
+	{.name = NULL},
+};
+
+const VmqCommand find_commands[] = {
+	{.name = "find",
+         .help = "searches and sorts clients; each worker answers with one page",
+         .arguments = arguments,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_find,
+         .end = end_find},
+	{.name = NULL},
+};

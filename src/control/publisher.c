@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* publisher.c - the first half of the way of a message: may this client publish it, and where? */
+#include "control/publisher.h"
+
+#include "control/hold.h"
+#include "core/core.h"
+#include "core/hooks.h"
+#include "route/router.h"
+#include "session/inspect.h"
+
+#include <json-glib/json-glib.h>
+
+#include <vibemq/hash.h>
+
+/* ---- the command ---- */
+
+const char *
+publisher_get_prefix(const char *mount)
+{
+	return g_strcmp0(mount, INSIDE_MOUNT) != 0 ? mount : NULL;
+}
+
+static const char *
+refuse(const VmqClient *client, const char *topic, bool is_absent)
+{
+	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH,
+	                    .client = client,
+	                    .topic = topic,
+	                    .is_question = true,
+	                    .is_review = is_absent,
+	                    .is_absent = is_absent};
+
+	if (topic_is_sys(vmq_bytes(topic)))
+		return "only the broker publishes below $SYS";
+	if (hooks_authorize(&access) != VMQ_DENY)
+		return NULL;
+	return access.why != NULL ? access.why : "a plugin denies it";
+}
+
+const char *
+publisher_refuse_absent(const char *client_id, const char *username, const char *topic)
+{
+	return refuse(&(VmqClient){.id = client_id, .username = username, .address = "-"}, topic,
+	              true);
+}
+
+static void
+put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
+{
+	const char *refusal = info->client != NULL
+	                              ? refuse(info->client, topic, false)
+	                              : publisher_refuse_absent(info->owner.client_id,
+	                                                        info->owner.username, topic);
+
+	vmq_answer_line(answer, "publisher");
+	vmq_answer_text(answer, "client", info->owner.client_id);
+	vmq_answer_text(answer, "mount_point", publisher_get_prefix(info->owner.mount));
+	vmq_answer_switch(answer, "connected", info->client != NULL);
+	vmq_answer_text(answer, "topic", topic);
+	vmq_answer_switch(answer, "allowed", refusal == NULL);
+	vmq_answer_text(answer, "why", refusal);
+	vmq_answer_text(answer, "hold_text", hold_explain());
+}
+
+/* The most groups that are looked at for one part. */
+#define GROUPS_AT_ONCE 1000
+
+typedef struct {
+	uint64_t position; /* of sessions_next_of() */
+	Matches  matches;  /* with the groups that are still to be listed */
+} Progress;
+
+/* These groups do not let the message go to other nodes. */
+static void
+put_groups(VmqAnswer *answer, Matches *matches)
+{
+	for (unsigned i = 0;
+	     i < GROUPS_AT_ONCE && matches->n_groups > 0 && !vmq_answer_is_full(answer); i++) {
+		g_autofree char *group =
+			router_name_group(core.router, matches->groups[--matches->n_groups]);
+		uint32_t n =
+			group != NULL ? router_count_members(core.router, group).n_connected : 0;
+
+		if (n == 0)
+			continue;
+		vmq_answer_line(answer, "group");
+		vmq_answer_text(answer, "group", group);
+		vmq_answer_number(answer, "connected_members", n);
+	}
+}
+
+static VmqAnswerState
+run_may_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+                uint64_t *position)
+{
+	const char *given = vmq_request_get(request, "topic");
+
+	if (!vmq_topic_is_valid(vmq_bytes(given))) {
+		vmq_answer_error(answer, "\"%s\" is not a topic name", given);
+		return VMQ_ANSWER_DONE;
+	}
+	if (*position == 0)
+		*position = (uintptr_t) g_new0(Progress, 1);
+
+	Progress *progress = (Progress *) (uintptr_t) *position;
+
+	if (progress->matches.n_groups > 0) {
+		put_groups(answer, &progress->matches);
+		return VMQ_ANSWER_MORE;
+	}
+
+	const Session *session =
+		sessions_next_of(vmq_request_get(request, "client"), &progress->position);
+
+	if (session == NULL)
+		return VMQ_ANSWER_DONE;
+
+	SessionInfo      info = session_inspect(session);
+	const char      *prefix = publisher_get_prefix(info.owner.mount);
+	g_autofree char *topic = g_strconcat(prefix != NULL ? prefix : "", given, NULL);
+
+	put_publisher(answer, &info, topic);
+	if (vmq_topic_is_valid(vmq_bytes(topic))) /* it may be too long now */
+		router_match(core.router, vmq_bytes(topic), 0, &progress->matches);
+	return VMQ_ANSWER_MORE;
+}
+
+static void
+end_may_publish(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	Progress *progress = (Progress *) (uintptr_t) position;
+
+	if (progress != NULL)
+		matches_free(&progress->matches);
+	g_free(progress);
+}
+
+static const VmqArgument arguments[] = {
+	{.name = "topic",
+         .value = "TOPIC",
+         .is_first = true,
+         .is_required = true,
+         .help = "the topic of a message"},
+	{.name = "client", .value = "ID", .is_required = true, .help = "the client identifier"},
+	{.name = NULL},
+};
+
+const VmqCommand publisher_commands[] = {
+	{.name = "may-publish",
+         .help = "tells whether a client may publish to a topic",
+         .arguments = arguments,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_may_publish,
+         .end = end_may_publish},
+	{.name = NULL},
+};
+
+/* ---- asking all nodes ---- */
+
+struct PublisherAsk {
+	VmqAsk   *ask; /* NULL: all have answered */
+	Publisher publisher;
+};
+
+static const char *
+get_text(JsonObject *line, const char *key)
+{
+	return json_object_get_string_member_with_default(line, key, NULL);
+}
+
+static void
+set_text(char **text, JsonObject *line, const char *key)
+{
+	g_free(*text);
+	*text = g_strdup(get_text(line, key));
+}
+
+/* Of several sessions, one with a connection counts. */
+static void
+take_publisher(Publisher *publisher, JsonObject *line)
+{
+	PublisherState state = json_object_get_boolean_member_with_default(line, "connected", FALSE)
+	                               ? PUBLISHER_CONNECTED
+	                               : PUBLISHER_AWAY;
+
+	publisher->n_found++;
+	if (state <= publisher->state)
+		return;
+	publisher->state = state;
+	set_text(&publisher->node, line, "node");
+	set_text(&publisher->mount, line, "mount_point");
+	set_text(&publisher->refusal, line, "why");
+	set_text(&publisher->hold, line, "hold_text");
+	g_hash_table_remove_all(publisher->groups);
+}
+
+static void
+take_line(Publisher *publisher, const char *text)
+{
+	g_autoptr(JsonNode) node = *text != '\0' ? json_from_string(text, NULL) : NULL;
+
+	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
+		return;
+
+	JsonObject *line = json_node_get_object(node);
+	const char *name = get_text(line, "node"), *error = get_text(line, "error");
+
+	if (g_strcmp0(get_text(line, "type"), "publisher") == 0)
+		take_publisher(publisher, line);
+	else if (get_text(line, "group") != NULL && g_strcmp0(name, publisher->node) == 0)
+		g_hash_table_add(publisher->groups, g_strdup(get_text(line, "group")));
+	else if (error != NULL && publisher->trouble == NULL)
+		publisher->trouble = g_strdup_printf("%s: %s", name != NULL ? name : "-", error);
+}
+
+static void
+on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
+{
+	PublisherAsk    *asking = data;
+	g_autofree char *all =
+		g_strndup(lines.size > 0 ? (const char *) lines.data : "", lines.size);
+	g_auto(GStrv) texts = g_strsplit(all, "\n", -1);
+
+	for (char **text = texts; *text != NULL; text++)
+		take_line(&asking->publisher, *text);
+	if (is_last)
+		g_clear_pointer(&asking->ask, vmq_ask_free);
+	else
+		vmq_ask_next(ask);
+}
+
+PublisherAsk *
+publisher_ask(const char *client_id, const char *topic)
+{
+	PublisherAsk *asking = g_new0(PublisherAsk, 1);
+	g_autoptr(JsonObject) request = json_object_new();
+	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
+
+	json_object_set_string_member(request, "command", "may-publish");
+	json_object_set_string_member(request, "client", client_id);
+	json_object_set_string_member(request, "topic", topic);
+	json_node_set_object(node, request);
+
+	g_autofree char *text = json_to_string(node, FALSE);
+
+	asking->publisher.groups = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	asking->ask = vmq_ask_new(NULL, vmq_bytes(text), 0, on_lines, asking);
+	return asking;
+}
+
+const Publisher *
+publisher_get(const PublisherAsk *asking)
+{
+	return asking->ask == NULL ? &asking->publisher : NULL;
+}
+
+void
+publisher_ask_free(PublisherAsk *asking)
+{
+	if (asking == NULL)
+		return;
+	vmq_ask_free(asking->ask);
+	g_free(asking->publisher.node);
+	g_free(asking->publisher.mount);
+	g_free(asking->publisher.refusal);
+	g_free(asking->publisher.hold);
+	g_free(asking->publisher.trouble);
+	g_hash_table_unref(asking->publisher.groups);
+	g_free(asking);
+}

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore.c - the commands with which vibemqctl loads a backup into a node */
+#include "control/restore.h"
+
+#include "base/clock.h"
+#include "control/commands.h"
+#include "core/core.h"
+#include "core/memory.h"
+#include "core/publish.h"
+#include "core/retained.h"
+#include "journal/journal.h"
+#include "net/listener.h"
+#include "run/commit.h"
+#include "session/snapshot.h"
+
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+#include <vibemq/registry.h>
+
+/* A batch is dropped if its next piece does not come within this time. */
+#define PIECE_MS 60000
+
+/*
+ * Every node is given every retained message, with the same stamp and this origin. So their stores
+ * are equal, and none passes the messages on.
+ */
+#define ORIGIN "(backup)"
+
+static VmqAnswerState
+run_look(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	g_autofree char *stamp = g_strdup_printf("%" G_GUINT64_FORMAT, clock_stamp_new());
+	ListenerInfo     listener;
+
+	(void) unused;
+	(void) request;
+	(void) position;
+	vmq_answer_line(answer, "target");
+	vmq_answer_switch(answer, "has_listeners", listeners_get(0, &listener));
+	vmq_answer_switch(answer, "has_journal", journal_outlives_broker());
+	vmq_answer_number(answer, "max_retained", retained_get_max(core.retained));
+	vmq_answer_number(answer, "max_settings", core_limits()->max_registry_entries);
+	vmq_answer_text(answer, "stamp", stamp);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- batches ---- */
+
+static struct {
+	char       *name; /* NULL: no batch is incomplete */
+	GByteArray *bytes;
+	VmqTimer   *timer;
+} pieces;
+
+void
+restore_stop(void)
+{
+	g_clear_pointer(&pieces.name, g_free);
+	g_clear_pointer(&pieces.bytes, g_byte_array_unref);
+	g_clear_pointer(&pieces.timer, vmq_timer_free);
+}
+
+static void
+on_abandoned(void *unused)
+{
+	(void) unused;
+	restore_stop();
+}
+
+/* An argument that is missing is 0. */
+static bool
+read_number(const VmqRequest *request, const char *name, uint64_t most, guint64 *number)
+{
+	const char *text = vmq_request_get(request, name);
+
+	*number = 0;
+	return text == NULL || g_ascii_string_to_unsigned(text, 10, 0, most, number, NULL);
+}
+
+/* Returns the batch if this piece completes it. */
+static GBytes *
+add_piece(const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *name = vmq_request_get(request, "batch");
+	gsize       size;
+	guchar     *data = g_base64_decode(vmq_request_get(request, "data"), &size);
+	g_autoptr(GBytes) piece = g_bytes_new_take(data, size);
+	guint64 offset, total;
+
+	if (name == NULL)
+		return g_steal_pointer(&piece);
+	if (!read_number(request, "size", 2 * (uint64_t) BACKUP_MAX_BYTES, &total) ||
+	    !read_number(request, "offset", total, &offset) || size > total - offset) {
+		vmq_answer_error(answer, "the piece does not lie within its batch");
+		return NULL;
+	}
+	if (offset == 0) {
+		restore_stop();
+		pieces.name = g_strdup(name);
+		pieces.bytes = g_byte_array_new();
+		pieces.timer = vmq_timer_new(on_abandoned, NULL);
+	}
+	if (g_strcmp0(pieces.name, name) != 0 || pieces.bytes->len != offset) {
+		vmq_answer_error(answer, "a piece is missing: is another restore running?");
+		return NULL;
+	}
+	g_byte_array_append(pieces.bytes, data, (guint) size);
+	vmq_timer_set(pieces.timer, PIECE_MS);
+	if (pieces.bytes->len < total)
+		return NULL;
+
+	GBytes *batch = g_byte_array_free_to_bytes(g_steal_pointer(&pieces.bytes));
+
+	restore_stop();
+	return batch;
+}
+
+static VmqBytes
+bytes_of(GBytes *batch)
+{
+	gsize          size;
+	const uint8_t *data = g_bytes_get_data(batch, &size);
+
+	return (VmqBytes){data, size};
+}
+
+static bool
+check_batch(GBytes *batch, VmqAnswer *answer)
+{
+	VmqBytes     rest = bytes_of(batch);
+	BackupCounts counts = {0};
+	BackupEntry  entry;
+	const char  *fault = NULL;
+
+	while (fault == NULL && rest.size > 0)
+		fault = backup_cut(&rest, &entry) ? backup_check(&entry, &counts)
+		                                  : "its last entry is cut off";
+	if (fault != NULL)
+		vmq_answer_error(answer, "this node cannot read the backup: %s", fault);
+	return fault == NULL;
+}
+
+/* ---- entries: each function returns false if the answer has an error ---- */
+
+static bool
+has_room(const BackupEntry *entry, VmqAnswer *answer)
+{
+	if (memory_is_short())
+		vmq_answer_error(answer, "limits.memory_limit is reached");
+	else if (journal_is_open() && !journal_has_room(entry->content.size, false))
+		vmq_answer_error(answer, "the disk of the journal is full");
+	return !answer->has_error;
+}
+
+static bool
+load_setting(const VmqRequest *request, const BackupEntry *entry, VmqAnswer *answer)
+{
+	BackupSetting setting = backup_read_setting(entry);
+	g_autoptr(GError) error = NULL;
+
+	if (setting.forget_ms != 0 && setting.forget_ms <= clock_wall_ms())
+		return true;
+	if (vmq_request_get(request, "merge") != NULL && vmq_registry_find(setting.key, "") != NULL)
+		return true;
+	if (vmq_request_get(request, "check") != NULL
+	            ? vmq_registry_check(setting.key, setting.value, &error)
+	            : vmq_registry_add(setting.key, setting.value, setting.forget_ms, &error))
+		return true;
+
+	g_autofree char *key = g_strescape(setting.key, NULL);
+
+	vmq_answer_error(answer, "%s: %s", key, error->message);
+	return false;
+}
+
+static VmqReason
+publish_retained(const Record *record, VmqStamp stamp, uint32_t expiry_s)
+{
+	g_autofree char *client_id = record_dup(record->client_id);
+	g_autofree char *username = record_dup(record->username);
+	g_autofree char *listener = record_dup(record->listener);
+	VmqClient        source = {.id = client_id,
+	                           .username = username,
+	                           .address = "-",
+	                           .listener = listener,
+	                           .has_lost_data = record->flags & RECORD_LOST_DATA};
+
+	return publish_submit(&(VmqDraft){.topic = record->topic,
+	                                  .payload = record->payload,
+	                                  .properties = record->properties,
+	                                  .expiry_s = expiry_s,
+	                                  .qos = (uint8_t) record->qos,
+	                                  .retain = true,
+	                                  .repeat = VMQ_REPEAT_DELIVER,
+	                                  .origin = ORIGIN,
+	                                  .stamp = stamp != 0 ? stamp : record->stamp,
+	                                  .client = client_id != NULL ? &source : NULL});
+}
+
+static bool
+load_retained(const VmqRequest *request, const BackupEntry *entry, VmqAnswer *answer)
+{
+	Record   record = backup_first_record(entry);
+	uint64_t now_ms = (uint64_t) clock_wall_ms(), expiry_s = VMQ_NO_EXPIRY;
+	guint64  stamp;
+
+	if (!read_number(request, "stamp", UINT64_MAX, &stamp)) {
+		vmq_answer_error(answer, "stamp: this is not a number");
+		return false;
+	}
+	if (topic_is_sys(record.topic) || (record.time_ms != 0 && record.time_ms <= now_ms))
+		return true;
+	if (record.time_ms != 0)
+		expiry_s = MIN((record.time_ms - now_ms - 1) / 1000 + 1, VMQ_NO_EXPIRY - 1);
+	if (!has_room(entry, answer))
+		return false;
+
+	VmqReason reason = publish_retained(&record, stamp, (uint32_t) expiry_s);
+
+	if (reason == VMQ_REASON_QUOTA_EXCEEDED)
+		vmq_answer_error(answer,
+		                 "limits.max_retained_messages or limits.memory_limit is reached");
+	else if (reason == VMQ_REASON_SERVER_BUSY)
+		vmq_answer_error(answer, "the disk of the journal is full");
+	else if (reason != VMQ_REASON_SUCCESS && reason != VMQ_REASON_NO_MATCHING_SUBSCRIBERS)
+		vmq_answer_error(answer, "a retained message is refused with the reason 0x%02x",
+		                 (unsigned) reason);
+	return !answer->has_error;
+}
+
+static bool
+load_session(const BackupEntry *entry, VmqAnswer *answer)
+{
+	g_autofree char *client_id = record_dup(backup_first_record(entry).client_id);
+
+	if (session_worker_for(client_id) != vmq_worker_here())
+		return true;
+	if (!has_room(entry, answer))
+		return false;
+
+	const char *why = snapshot_load(entry);
+
+	if (why != NULL) {
+		vmq_answer_line(answer, "skipped");
+		vmq_answer_text(answer, "client", client_id);
+		vmq_answer_text(answer, "why", why);
+	}
+	return true;
+}
+
+static void
+load_batch(const VmqRequest *request, VmqAnswer *answer)
+{
+	VmqBytes    rest = bytes_of(request->carried);
+	bool        is_control = vmq_worker_here() == 0, goes_on = true;
+	BackupEntry entry;
+
+	if (is_control && vmq_request_get(request, "check") == NULL)
+		vmq_info_limited(60000, "control", "an operator restores a backup");
+	while (goes_on && backup_cut(&rest, &entry)) {
+		if (entry.kind == BACKUP_SETTING && is_control)
+			goes_on = load_setting(request, &entry, answer);
+		else if (vmq_request_get(request, "check") != NULL)
+			continue;
+		else if (entry.kind == BACKUP_RETAINED && is_control)
+			goes_on = load_retained(request, &entry, answer);
+		else if (entry.kind == BACKUP_SESSION || entry.kind == BACKUP_MORE)
+			goes_on = load_session(&entry, answer);
+	}
+}
+
+/* The next batch waits while the journal is behind, as publishers do. */
+static VmqAnswerState
+run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	uint64_t most = core_limits()->max_journal_bytes;
+
+	(void) unused;
+	if (*position == 0 && vmq_worker_here() == 0) {
+		((VmqRequest *) request)->carried = add_piece(request, answer);
+		if (request->carried != NULL && !check_batch(request->carried, answer))
+			return VMQ_ANSWER_DONE;
+	}
+	if (*position == 0 && request->carried != NULL)
+		load_batch(request, answer);
+	*position = 1;
+	return journal_is_open() && most != 0 && commit_unsafe_bytes() > most ? VMQ_ANSWER_LATER
+	                                                                      : VMQ_ANSWER_DONE;
+}
+
+static VmqAnswerState
+run_sync(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	(void) unused;
+	(void) request;
+	(void) answer;
+	if (*position == 0)
+		*position = vmq_journal_mark();
+	return vmq_journal_is_safe(*position) ? VMQ_ANSWER_DONE : VMQ_ANSWER_LATER;
+}
+
+static const VmqArgument arguments_of_write[] = {
+	{.name = "data", .value = "BASE64", .is_required = true, .help = "a batch, or a piece"},
+	{.name = "batch", .value = "NAME", .help = "the same for all pieces of a batch"},
+	{.name = "size", .value = "BYTES", .help = "the size of that batch"},
+	{.name = "offset", .value = "BYTES", .help = "where the piece begins in it"},
+	{.name = "stamp", .value = "STAMP", .help = "for retained messages, instead of their own"},
+	{.name = "merge", .help = "users, roles and bans that exist, or were removed, stay so"},
+	{.name = "check", .help = "only check the batch"},
+	{.name = NULL},
+};
+
+const VmqCommand restore_commands[] = {
+	{.name = "restore-look",
+         .help = "tells what a node can take",
+         .flags = VMQ_COMMAND_INTERNAL,
+         .run = run_look},
+	{.name = "restore-write",
+         .help = "loads a part of a backup",
+         .arguments = arguments_of_write,
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES,
+         .run = run_write},
+	{.name = "restore-sync",
+         .help = "waits until the journal is safe",
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
+         .run = run_sync},
+	{.name = NULL},
+};

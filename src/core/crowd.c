@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* crowd.c - connected clients whose queue fills with messages of other nodes */
+#include "core/crowd.h"
+
+#include "core/core.h"
+#include "run/worker.h"
+
+#include <stdatomic.h>
+
+#include <vibemq/client.h>
+#include <vibemq/loop.h>
+
+typedef struct {
+	VmqAddr session;
+	int64_t read_ms; /* when it joined, or last took messages */
+	GList   link;    /* in `by_time` */
+} Member;
+
+typedef struct {
+	GHashTable     *by_slot; /* number of the slot -> Member; NULL: there is none */
+	GQueue          by_time; /* of Member, in the order of read_ms */
+	_Atomic int64_t read_ms; /* of the last one, for other workers; 0: there is none */
+} Crowd;
+
+static Crowd crowds[WORKER_MAX];
+
+static gpointer
+key_of(VmqAddr session)
+{
+	return GUINT_TO_POINTER((guint) session.slot);
+}
+
+/* The member may be a session that has ended, and had the same slot. */
+static Member *
+find(const Crowd *crowd, VmqAddr session)
+{
+	return crowd->by_slot != NULL ? g_hash_table_lookup(crowd->by_slot, key_of(session)) : NULL;
+}
+
+static void
+wait_for(Crowd *crowd, Member *member)
+{
+	member->read_ms = vmq_now_ms();
+	g_queue_push_tail_link(&crowd->by_time, &member->link);
+	atomic_store(&crowd->read_ms, member->read_ms);
+}
+
+static void
+leave(Crowd *crowd, Member *member)
+{
+	g_queue_unlink(&crowd->by_time, &member->link);
+	g_hash_table_remove(crowd->by_slot, key_of(member->session));
+
+	const Member *last = g_queue_peek_tail(&crowd->by_time);
+
+	atomic_store(&crowd->read_ms, last != NULL ? last->read_ms : 0);
+	if (last == NULL)
+		g_clear_pointer(&crowd->by_slot, g_hash_table_unref);
+}
+
+void
+crowd_join(VmqAddr session)
+{
+	Crowd  *crowd = &crowds[session.worker];
+	Member *member = find(crowd, session);
+
+	if (member != NULL && vmq_addr_equal(member->session, session))
+		return; /* more messages for a client that takes none are no reason to wait longer */
+	if (member != NULL)
+		leave(crowd, member);
+	if (crowd->by_slot == NULL)
+		crowd->by_slot = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+	member = g_new0(Member, 1);
+	member->session = session;
+	member->link.data = member;
+	g_hash_table_insert(crowd->by_slot, key_of(session), member);
+	wait_for(crowd, member);
+}
+
+void
+crowd_update(VmqAddr session, bool is_crowded)
+{
+	Crowd  *crowd = &crowds[session.worker];
+	Member *member = find(crowd, session);
+
+	if (member == NULL)
+		return;
+	if (is_crowded && vmq_addr_equal(member->session, session)) {
+		g_queue_unlink(&crowd->by_time, &member->link);
+		wait_for(crowd, member);
+	} else {
+		leave(crowd, member);
+	}
+}
+
+VmqRoom
+vmq_clients_get_room(unsigned stuck_timeout_ms)
+{
+	const Limits *limits = core_limits();
+	VmqRoom       room = {UINT64_MAX, UINT64_MAX};
+
+	for (unsigned i = 0; i < vmq_workers(); i++) {
+		int64_t read_ms = atomic_load(&crowds[i].read_ms);
+
+		if (read_ms != 0 && vmq_now_ms() - read_ms < stuck_timeout_ms)
+			return (VmqRoom){0};
+	}
+	/* The default does not apply to connected clients in a cluster: session_get_max_queued(). */
+	if (limits->max_queued_messages != 0 && !limits->is_queue_default)
+		room.messages = MAX(limits->max_queued_messages / 2, 1);
+	if (limits->max_queued_bytes != 0)
+		room.bytes = MAX(limits->max_queued_bytes / 2, 1);
+	return room;
+}

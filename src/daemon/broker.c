@@ -1,0 +1,793 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * broker.c - starts the broker, reloads its configuration, and stops it
+ *
+ * broker_run(), at the end of the file, calls start(), turns the loop of the main thread until the
+ * broker has stopped, and calls tear_down(). Meanwhile signals call reload() and stop(), and
+ * plugins decide when the broker is ready and when it may end.
+ */
+#include "daemon/broker.h"
+
+#include "base/control_group.h"
+#include "base/log.h"
+#include "conf/conf.h"
+#include "control/control.h"
+#include "core/core.h"
+#include "core/deliver.h"
+#include "core/durable.h"
+#include "core/hooks.h"
+#include "core/memory.h"
+#include "core/retained.h"
+#include "core/sink.h"
+#include "core/sys.h"
+#include "core/throttle.h"
+#include "daemon/drain.h"
+#include "daemon/notify.h"
+#include "daemon/operate.h"
+#include "daemon/relief.h"
+#include "net/address.h"
+#include "net/admission.h"
+#include "net/conn.h"
+#include "net/listener.h"
+#include "net/stream.h"
+#include "plugin/plugin.h"
+#include "route/cache.h"
+#include "route/router.h"
+#include "run/offload.h"
+#include "run/worker.h"
+#include "session/restore.h"
+#include "session/rights.h"
+#include "session/round.h"
+#include "session/session.h"
+
+#include <errno.h>
+#include <gio/gio.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/signalfd.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+/* How often old tombstones and expired retained messages are removed. */
+#define SWEEP_MS (60 * 1000)
+#define SWEEPS_PER_DAY (24 * 60)
+
+/* If the broker waits this long for one thing, it logs the name of that thing. */
+#define LONG_WAIT_MS 1000
+
+/*
+ * A service manager ends a service that takes too long to start. A plugin may wait longer than
+ * that, so until the broker is ready it keeps asking the manager for more time.
+ */
+#define EXTEND_MS       30000
+#define EXTEND_EVERY_MS 5000
+
+/* The time that stopping may take in addition to drain_timeout. */
+#define STOP_MARGIN_MS 10000
+
+/*
+ * The share of a control group's memory that the process may fill. The kernel also counts other
+ * memory, such as socket buffers, and the process grows between two measurements.
+ */
+#define MEMORY_SHARE_PERCENT 80
+
+typedef enum {
+	BROKER_STARTING,
+	BROKER_WAITING, /* clients are served, but a plugin waits for something */
+	BROKER_READY,
+	BROKER_CLOSING_CLIENTS,
+	BROKER_MOVING_SESSIONS, /* plugins may do so */
+	BROKER_ENDING_SESSIONS,
+	BROKER_STOPPING_PLUGINS,
+} BrokerState;
+
+static struct {
+	BrokerState state;
+	VmqConf    *conf;
+	GPtrArray  *old_confs; /* replaced by reloads; plugins may still use them */
+	Settings    settings;
+	BrokerLoad  load;
+	int         signal_fd;
+	int         early_fd;       /* for signals during the start; 0: it is over */
+	bool        is_interrupted; /* by such a signal */
+	VmqWatch   *signal_watch;
+	VmqTimer   *sweep_timer, *extend_timer, *long_wait_timer, *drain_timer;
+	unsigned    n_sweeps;
+	unsigned    n_restored;  /* of restore_steps */
+	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
+	bool        hooks_are_idle;
+	bool        is_cut_off;      /* see vmq_set_cut_off() */
+	bool        is_half_drained; /* half of drain_timeout is over */
+} broker;
+
+/* Returns the limits in `settings`. For memory_limit: auto it chooses one and logs it. */
+static Limits
+limits_of(const Settings *settings)
+{
+	static uint64_t logged_group; /* so that reloads do not repeat the line */
+	Limits          limits = settings->limits;
+
+	if (limits.memory_limit != SETTINGS_AUTO) {
+		logged_group = 0;
+		return limits;
+	}
+
+	uint64_t group = control_group_memory("/");
+	bool     is_logged = group == logged_group;
+
+	logged_group = group;
+	if (group == CONTROL_GROUP_NO_LIMIT) {
+		limits.memory_limit = 0;
+		if (!is_logged)
+			vmq_info("broker",
+			         "limits.memory_limit: auto: there is no limit, because no control "
+			         "group sets one");
+		return limits;
+	}
+	limits.memory_limit = group / 100 * MEMORY_SHARE_PERCENT;
+	if (!is_logged)
+		vmq_info("broker",
+		         "limits.memory_limit: auto: the limit is %" G_GUINT64_FORMAT
+		         " KiB, %d %% of the %" G_GUINT64_FORMAT " KiB of the control group",
+		         limits.memory_limit / 1024, MEMORY_SHARE_PERCENT, group / 1024);
+	return limits;
+}
+
+/* ---- readiness: the broker is ready when no plugin waits for anything ---- */
+
+/* Asks the service manager for more time, again and again while the broker is not ready. */
+static void
+on_extend(void *unused)
+{
+	(void) unused;
+	if (broker.state > BROKER_WAITING)
+		return;
+	notify_extend(EXTEND_MS);
+	vmq_timer_set(broker.extend_timer, EXTEND_EVERY_MS);
+}
+
+static void
+on_long_wait(void *unused)
+{
+	(void) unused;
+	if (broker.state == BROKER_WAITING)
+		vmq_info("broker", "waiting for %s%s", broker.waiting_for,
+		         broker.settings.n_listeners > 0 ? "; the listeners are open" : "");
+}
+
+static const char *
+name_ready_state(void)
+{
+	return broker.is_cut_off ? "cut off from the other nodes" : "ready";
+}
+
+void
+vmq_set_cut_off(bool is_cut_off)
+{
+	broker.is_cut_off = is_cut_off;
+	conns_set_cut_off(is_cut_off);
+	if (broker.state == BROKER_READY)
+		notify_status(name_ready_state());
+}
+
+static void
+update_readiness(void)
+{
+	const char *waiting_for = plugins_waiting();
+
+	if (waiting_for == NULL) {
+		broker.state = BROKER_READY;
+		notify_status(name_ready_state());
+		hooks_ready();
+		vmq_info("broker", "ready");
+		notify_send("READY=1");
+		return;
+	}
+	if (g_strcmp0(waiting_for, broker.waiting_for) == 0)
+		return;
+
+	/* A normal start waits for several things, each briefly: log only the first at once. */
+	bool             is_first = broker.waiting_for == NULL;
+	g_autofree char *status = g_strdup_printf("waiting for %s", waiting_for);
+
+	broker.waiting_for = waiting_for;
+	notify_status(status);
+	if (is_first)
+		on_long_wait(NULL);
+	else
+		vmq_timer_set(broker.long_wait_timer, LONG_WAIT_MS);
+}
+
+/* For operators. */
+static const char *
+get_state(void)
+{
+	static char text[256];
+
+	if (broker.state < BROKER_CLOSING_CLIENTS && drain_is_on())
+		return "draining";
+	if (broker.state == BROKER_READY && g_getenv(BROKER_STAND_IN) != NULL)
+		return "dead; another node stands in";
+	if (broker.state == BROKER_READY || broker.state >= BROKER_CLOSING_CLIENTS)
+		return broker.state == BROKER_READY ? name_ready_state() : "stopping";
+	g_snprintf(text, sizeof(text), "waiting for %s",
+	           broker.waiting_for != NULL ? broker.waiting_for : "its journal");
+	return text;
+}
+
+/* ---- reload ---- */
+
+/* If this fails, listeners_discard() undoes it. */
+static bool
+prepare_listeners(const Settings *settings, GError **error)
+{
+	for (unsigned i = 0; i < settings->n_listeners; i++)
+		if (!settings_prepare_listener(settings, i, error))
+			return false;
+	return true;
+}
+
+/* Options that need a restart keep their old values, and the log names them. */
+static void
+apply(VmqConf *conf, Settings *settings)
+{
+	g_autoptr(GPtrArray) unchanged = g_ptr_array_new_with_free_func(g_free);
+
+	settings_keep_until_restart(&broker.settings, settings, unchanged);
+
+	Limits limits = limits_of(settings);
+
+	core_set_limits(&limits);
+	memory_watch();
+	retained_set_max(core.retained, settings->max_retained_messages);
+	log_set_level(settings->log_level);
+	log_set_json(settings->logs_json);
+	notify_set_file(settings->status_file);
+	sys_publish_every(settings->sys_interval_ms);
+	plugins_reload(conf, unchanged);
+	operate_apply(settings);
+	listeners_apply(conn_accept); /* now, as plugins have their new rules */
+	conns_check_keys();
+	listeners_check_certificates();
+	g_ptr_array_add(broker.old_confs, broker.conf);
+	broker.conf = conf;
+	broker.settings = *settings;
+	if (unchanged->len > 0) {
+		g_ptr_array_add(unchanged, NULL);
+
+		g_autofree char *names = g_strjoinv(", ", (char **) unchanged->pdata);
+		vmq_warn("broker", "only a restart can change these, which stay as they are: %s",
+		         names);
+	}
+	vmq_info("broker", "configuration reloaded");
+}
+
+/* If anything in the new configuration is wrong, nothing of it is applied. */
+static bool
+reload(GError **error)
+{
+	Settings settings;
+
+	/* A reload ends by sending READY=1, which must not be sent before the broker is ready. */
+	bool was_ready = broker.state == BROKER_READY;
+
+	if (broker.state >= BROKER_CLOSING_CLIENTS) {
+		g_set_error_literal(error, G_IO_ERROR, G_IO_ERROR_CLOSED, "the broker is stopping");
+		return false;
+	}
+	if (broker.state == BROKER_STARTING) {
+		g_set_error_literal(error, G_IO_ERROR, G_IO_ERROR_BUSY,
+		                    "the broker is starting: try again when it listens");
+		return false;
+	}
+	if (was_ready)
+		notify_reloading();
+
+	VmqConf *conf = broker.load(&settings, error);
+	bool     is_valid = conf != NULL && plugins_check_reload(conf, error) &&
+	                prepare_listeners(&settings, error);
+
+	if (is_valid) {
+		drain_end();
+		apply(conf, &settings);
+	} else {
+		listeners_discard();
+		vmq_counter_add(core.counters.reloads_failed, 1);
+		vmq_error("broker", "reload failed, the old configuration stays in use: %s",
+		          (*error)->message);
+		vmq_conf_free(conf);
+	}
+	if (was_ready)
+		notify_send("READY=1");
+	return is_valid;
+}
+
+/* ---- stopping: first the clients, then their sessions, the plugins and the workers ---- */
+
+/* These run on each worker. */
+
+static void
+close_clients(void *reason)
+{
+	conns_close_all((VmqReason) GPOINTER_TO_UINT(reason));
+}
+
+static void
+end_own_sessions(void *unused)
+{
+	(void) unused;
+	sessions_end_all();
+}
+
+static void
+end_if_plugins_are_done(void)
+{
+	if (!plugins_delay_stop())
+		workers_quit();
+}
+
+static void
+on_wills_delivered(void *unused)
+{
+	(void) unused;
+	hooks_stopping();
+	/*
+	 * Not earlier, because a plugin that is done at once could otherwise end the broker before
+	 * the other plugins are told that it stops.
+	 */
+	broker.state = BROKER_STOPPING_PLUGINS;
+	end_if_plugins_are_done();
+}
+
+/*
+ * Every worker has ended its sessions and that turn, so the wills for other workers are in
+ * their mailboxes. Mail is processed in order: after another round the wills have been delivered.
+ */
+static void
+on_sessions_ended(void *unused)
+{
+	(void) unused;
+	vmq_retire(NULL, on_wills_delivered);
+}
+
+static void
+end_sessions_if_plugins_are_done(void)
+{
+	if (plugins_delay_stop())
+		return;
+	broker.state = BROKER_ENDING_SESSIONS;
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, end_own_sessions, NULL, NULL);
+	vmq_retire(NULL, on_sessions_ended);
+}
+
+static void
+on_clients_closed(void *unused)
+{
+	(void) unused;
+	hooks_clients_closed();
+	broker.state = BROKER_MOVING_SESSIONS; /* as in on_wills_delivered() */
+	end_sessions_if_plugins_are_done();
+}
+
+/* It is set for half of the time, and then again. */
+static void
+on_drain_timeout(void *unused)
+{
+	(void) unused;
+	if (!broker.is_half_drained) {
+		broker.is_half_drained = true;
+		vmq_timer_set(broker.drain_timer, broker.settings.drain_timeout_ms / 2);
+		if (broker.state != BROKER_MOVING_SESSIONS)
+			return;
+		vmq_warn("broker", "half of drain_timeout is over: sessions that have not moved to "
+		                   "other nodes end here, unless they are on a disk");
+		plugins_stop_done();
+		end_sessions_if_plugins_are_done();
+		return;
+	}
+	vmq_warn("broker", "drain_timeout is over: the broker ends now, and messages that plugins "
+	                   "still had to send are lost");
+	workers_quit();
+}
+
+static VmqReason
+get_reason(void)
+{
+	const Settings *settings = &broker.settings;
+
+	return settings->limits.server_reference == NULL ? VMQ_REASON_SERVER_SHUTTING_DOWN
+	       : settings->server_moved                  ? VMQ_REASON_SERVER_MOVED
+	                                                 : VMQ_REASON_USE_ANOTHER_SERVER;
+}
+
+static void
+drain(unsigned per_second)
+{
+	drain_begin(per_second, get_reason());
+}
+
+static void
+stop(const char *signal_name)
+{
+	const Settings *settings = &broker.settings;
+
+	if (broker.state >= BROKER_CLOSING_CLIENTS)
+		return;
+	broker.state = BROKER_CLOSING_CLIENTS;
+	atomic_store(&core.is_stopping, true);
+	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name,
+	         admission_count());
+	notify_status("stopping");
+	notify_send("STOPPING=1");
+	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);
+	vmq_timer_set(broker.drain_timer, settings->drain_timeout_ms / 2);
+	vmq_timer_stop(broker.sweep_timer); /* it looks at the listeners */
+	drain_end();
+	listeners_close();
+	router_close_members(core.router);
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, close_clients, GUINT_TO_POINTER(get_reason()), NULL);
+	vmq_retire(NULL, on_clients_closed);
+}
+
+/* ---- events ---- */
+
+/* plugins_waiting() or plugins_delay_stop() may have changed. */
+static void
+on_plugins_changed(void)
+{
+	if (broker.state == BROKER_STARTING && broker.early_fd > 0 && plugins_waiting() != NULL) {
+		broker.waiting_for = plugins_waiting(); /* it has no journal before that */
+		notify_status(get_state());
+		on_extend(NULL);
+	}
+	if (broker.state == BROKER_WAITING)
+		update_readiness();
+	else if (broker.state == BROKER_MOVING_SESSIONS)
+		end_sessions_if_plugins_are_done();
+	else if (broker.state == BROKER_STOPPING_PLUGINS)
+		end_if_plugins_are_done();
+}
+
+static void
+on_signal(int fd, VmqIo ready, void *unused)
+{
+	struct signalfd_siginfo info;
+
+	(void) ready;
+	(void) unused;
+	while (read(fd, &info, sizeof(info)) == sizeof(info)) {
+		g_autoptr(GError) error = NULL; /* reload() has logged it */
+
+		if (info.ssi_signo == SIGHUP)
+			reload(&error);
+		else if (info.ssi_signo == SIGTERM || info.ssi_signo == SIGINT)
+			stop(info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
+		else
+			vmq_info("broker",
+			         "signal %u (%s) ignored; SIGHUP reloads the configuration, "
+			         "SIGTERM stops the broker",
+			         info.ssi_signo, g_strsignal((int) info.ssi_signo));
+	}
+}
+
+static void
+on_sweep(void *unused)
+{
+	(void) unused;
+	if (++broker.n_sweeps % SWEEPS_PER_DAY == 0)
+		listeners_check_certificates();
+	retained_sweep(core.retained, broker.settings.retained_tombstone_ttl_ms);
+	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
+}
+
+static const Operations operations = {.get_state = get_state, .reload = reload, .drain = drain};
+
+/* ---- start and end ---- */
+
+/* Before any thread is made, because threads inherit the mask: signals arrive at signal_fd only. */
+static void
+block_signals(void)
+{
+	sigset_t set;
+
+	signal(SIGPIPE, SIG_IGN);
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	/* Operators send these to other daemons. By default they would end the process. */
+	sigaddset(&set, SIGUSR1);
+	sigaddset(&set, SIGUSR2);
+	sigaddset(&set, SIGALRM);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	broker.signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+	g_assert(broker.signal_fd >= 0);
+}
+
+/*
+ * Until clients are served, nothing has to be finished: the journal survives any end. stop() is for
+ * later, when plugins have started, too.
+ */
+static void
+on_early_signal(int fd, VmqIo ready, void *unused)
+{
+	struct signalfd_siginfo info;
+
+	(void) ready;
+	(void) unused;
+	if (read(fd, &info, sizeof(info)) != sizeof(info))
+		return;
+	vmq_info("broker", "told to stop before the start was complete");
+	notify_status("stopping");
+	notify_send("STOPPING=1");
+	broker.is_interrupted = true;
+	workers_quit();
+}
+
+/* Other signals wait until the start is complete. */
+static void
+watch_early_signals(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	broker.early_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+	g_assert(broker.early_fd >= 0);
+	broker.signal_watch = vmq_watch_new(broker.early_fd, VMQ_IO_READ, on_early_signal, NULL);
+}
+
+static void
+unwatch_signals(void)
+{
+	vmq_watch_free(broker.signal_watch);
+	if (broker.early_fd > 0)
+		close(broker.early_fd);
+	broker.early_fd = 0;
+}
+
+static void
+restore_timers(void *unused)
+{
+	(void) unused;
+	sessions_restore_timers();
+}
+
+/*
+ * Clients may have connected already, and wait for a worker to accept them. First, each worker ends the
+ * sessions that did not outlive the broker, and publishes the wills that are due: after on_started, as
+ * plugins send nothing before that. Workers read their mail in order, so none is accepted earlier.
+ */
+static void
+open_to_clients(void)
+{
+	journal_set_round(round_begin);
+	unwatch_signals();
+	broker.signal_watch = vmq_watch_new(broker.signal_fd, VMQ_IO_READ, on_signal, NULL);
+	sys_publish_every(broker.settings.sys_interval_ms);
+	operate_apply(&broker.settings);
+	hooks_started();
+	sinks_end_restore();
+	for (unsigned i = 1; i < vmq_workers(); i++)
+		vmq_invoke(i, restore_timers, NULL, NULL);
+	restore_timers(NULL);
+	listeners_apply(conn_accept);
+	listeners_check_certificates();
+	broker.state = BROKER_WAITING;
+	broker.waiting_for = NULL;
+	update_readiness();
+	on_extend(NULL);
+}
+
+static void
+on_settled(void)
+{
+	if (!broker.is_interrupted)
+		open_to_clients();
+}
+
+/* ---- restoring what the journal has ---- */
+
+static void
+restore_sessions(void *image)
+{
+	sessions_restore(image);
+}
+
+static void
+restore_messages(void *image)
+{
+	sessions_restore_messages(image);
+}
+
+/* Runs on each worker. Every step begins when the one before it has ended on all of them. */
+static const VmqInvokeFunc restore_steps[] = {restore_sessions, restore_messages};
+
+static void
+restore_next(void *data)
+{
+	Image *image = data;
+
+	if (broker.n_restored == G_N_ELEMENTS(restore_steps) || broker.is_interrupted) {
+		durable_release(image);
+		image_free(image);
+		if (broker.is_interrupted)
+			return;
+		vmq_info("broker", "restored: %" G_GINT64_FORMAT " sessions, %u retained messages",
+		         vmq_counter_read(core.counters.sessions), retained_count(core.retained));
+		journal_settle(round_begin, on_settled);
+		return;
+	}
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, restore_steps[broker.n_restored], image, NULL);
+	broker.n_restored++;
+	vmq_retire(image, restore_next);
+}
+
+/* Clients can connect when everything is there again. */
+static void
+restore(void)
+{
+	Image *image = journal_take_image();
+
+	if (broker.is_interrupted) {
+		image_free(image);
+		return;
+	}
+	if (image == NULL) {
+		journal_settle(round_begin, on_settled);
+		return;
+	}
+	durable_restore(image);
+	sinks_restore(image);
+	restore_next(image);
+}
+
+/* If this fails, tear_down() frees everything that was created until then. */
+static bool
+start(GError **error)
+{
+	const Settings *settings = &broker.settings;
+	Limits          limits = limits_of(settings);
+	unsigned        n_workers =
+                settings->workers != 0 ? settings->workers : control_group_usable_cores();
+
+	n_workers = CLAMP(n_workers, 1, WORKER_MAX);
+	operate_raise_file_limit();
+	core_start(n_workers, &limits, settings->max_retained_messages);
+	admission_start();
+	if (!prepare_listeners(settings, error))
+		return false;
+	workers_start(n_workers);
+	vmq_info("broker", "%u worker%s", n_workers, n_workers == 1 ? "" : "s");
+	broker.sweep_timer = vmq_timer_new(on_sweep, NULL);
+	broker.extend_timer = vmq_timer_new(on_extend, NULL);
+	broker.long_wait_timer = vmq_timer_new(on_long_wait, NULL);
+	broker.drain_timer = vmq_timer_new(on_drain_timeout, NULL);
+	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
+	memory_set_relief(relief_free);
+	throttle_client = session_set_throttled;
+	deliver_kept = sessions_deliver_kept;
+	memory_watch();
+	control_start();
+	operate_start(&operations);
+	if (!plugins_init(on_plugins_changed, error))
+		return false;
+	if (settings->control_path != NULL &&
+	    !control_listen(settings->control_path, settings->control_mode, error))
+		return false;
+	watch_early_signals();
+	journal_prepare(restore);
+	return true;
+}
+
+static void
+on_hooks_idle(void *unused)
+{
+	(void) unused;
+	broker.hooks_are_idle = true;
+	workers_quit();
+}
+
+/* Runs on each worker when there are no connections any more. */
+static void
+free_worker_state(void *unused)
+{
+	(void) unused;
+	sessions_free();
+	route_cache_clear();
+	streams_cut(0);
+}
+
+/* Undoes start(), in reverse order. */
+static void
+tear_down(void)
+{
+	operate_stop();
+	control_stop();
+	if (vmq_workers() > 0) {
+		/*
+		 * Before a plugin's exit(), everything that uses its state must end: its hooks,
+		 * then its calls of vmq_invoke() and jobs of vmq_offload().
+		 */
+		hooks_close();
+		offload_stop();
+		journal_stop();
+		vmq_retire(NULL, on_hooks_idle);
+		while (!broker.hooks_are_idle)
+			workers_run();
+		journal_close();
+		round_stop();
+		sinks_end_restore();
+		plugins_exit();
+		offload_stop(); /* a finished job may have started another */
+
+		sys_stop();
+		memory_unwatch();
+		vmq_timer_free(broker.drain_timer);
+		vmq_timer_free(broker.long_wait_timer);
+		vmq_timer_free(broker.extend_timer);
+		vmq_timer_free(broker.sweep_timer);
+		unwatch_signals();
+		for (unsigned i = 1; i < vmq_workers(); i++)
+			vmq_invoke(i, free_worker_state, NULL, NULL);
+		free_worker_state(NULL);
+		workers_stop();
+	}
+	listeners_free();
+	admission_stop();
+	rights_stop();
+	plugins_unload();
+	core_stop();
+	close(broker.signal_fd);
+	g_ptr_array_unref(broker.old_confs);
+	vmq_conf_free(broker.conf);
+}
+
+/*
+ * EX_CONFIG tells systemd not to start the broker again. Any other failure, such as an address that
+ * is in use, may be gone a moment later.
+ */
+int
+broker_exit_status(const GError *error)
+{
+	bool is_configuration = error->domain == CONF_ERROR ||
+	                        g_error_matches(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT) ||
+	                        g_error_matches(error, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED);
+
+	return is_configuration ? EX_CONFIG : EXIT_FAILURE;
+}
+
+int
+broker_run(VmqConf *conf, const Settings *settings, BrokerLoad load)
+{
+	g_autoptr(GError) error = NULL;
+
+	broker.conf = conf;
+	broker.old_confs = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_conf_free);
+	broker.settings = *settings;
+	broker.load = load;
+	block_signals();
+	notify_set_file(settings->status_file);
+	notify_status("starting");
+
+	bool has_started = start(&error);
+	bool is_interrupted = g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_INTR);
+
+	if (has_started)
+		workers_run();
+	else if (is_interrupted)
+		vmq_info("broker", "told to stop before the start was complete: %s",
+		         error->message);
+	else
+		vmq_error("broker", "%s", error->message);
+	notify_status(NULL);
+	tear_down();
+	if (!has_started && !is_interrupted)
+		return broker_exit_status(error);
+	vmq_info("broker", "stopped");
+	return EXIT_SUCCESS;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* drain.c - sends the clients away a few at a time */
+#include "daemon/drain.h"
+
+#include "core/core.h"
+#include "net/conn.h"
+#include "net/listener.h"
+
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+#define TICK_MS 100
+
+static struct {
+	VmqTimer *timer; /* NULL: the broker is not draining */
+	unsigned  per_second;
+	unsigned  n_due; /* connections to close, in thousandths */
+	unsigned  next;  /* the worker that closes the next one */
+
+	_Atomic VmqReason reason; /* workers read it */
+} drain;
+
+static void
+close_some(void *n)
+{
+	conns_close_oldest(GPOINTER_TO_UINT(n), drain.reason);
+}
+
+static void
+on_tick(void *unused)
+{
+	unsigned n_workers = vmq_workers(), n;
+
+	(void) unused;
+	drain.n_due += drain.per_second * TICK_MS;
+	n = drain.n_due / 1000;
+	drain.n_due %= 1000;
+	for (unsigned i = 0; i < n_workers; i++)
+		vmq_invoke((drain.next + i) % n_workers, close_some,
+		           GUINT_TO_POINTER((n + n_workers - 1 - i) / n_workers), NULL);
+	drain.next = (drain.next + n) % n_workers;
+	vmq_timer_set(drain.timer, TICK_MS);
+}
+
+void
+drain_begin(unsigned per_second, VmqReason reason)
+{
+	if (drain.timer != NULL && per_second != drain.per_second)
+		vmq_info("broker", "draining: now %u clients are disconnected in each second",
+		         per_second);
+	drain.per_second = per_second;
+	drain.reason = reason;
+	if (drain.timer != NULL)
+		return;
+	vmq_info("broker", "draining: no more clients are accepted, and %u are disconnected in each second",
+	         per_second);
+	listeners_close();
+	drain.timer = vmq_timer_new(on_tick, NULL);
+	vmq_timer_set(drain.timer, TICK_MS);
+}
+
+void
+drain_end(void)
+{
+	g_clear_pointer(&drain.timer, vmq_timer_free);
+}
+
+bool
+drain_is_on(void)
+{
+	return drain.timer != NULL;
+}

@@ -1,0 +1,38 @@
+# src/daemon: the daemon vibemqd
+sbin_PROGRAMS += vibemqd
+noinst_LTLIBRARIES += libsettings.la
+libsettings_la_SOURCES = src/daemon/cmdline.c src/daemon/cmdline.h src/daemon/settings.c src/daemon/settings.h
+libsettings_la_LIBADD = libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
+vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
+	src/daemon/broker.c src/daemon/broker.h \
+	src/daemon/check_config.c src/daemon/check_config.h \
+	src/daemon/drain.c src/daemon/drain.h \
+	src/daemon/file_watch.c src/daemon/file_watch.h \
+	src/daemon/notify.c src/daemon/notify.h \
+	src/daemon/operate.c src/daemon/operate.h \
+	src/daemon/relief.c src/daemon/relief.h \
+	src/daemon/main.c
+# Plugins may call functions that the daemon itself does not use. So it is linked with all object files:
+# from a library, the linker would take only those that the daemon needs.
+vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_OBJECTS) $(libsession_la_OBJECTS) $(libcore_la_OBJECTS) $(libroute_la_OBJECTS) \
+	$(libjournal_la_OBJECTS) \
+	$(librun_la_OBJECTS) $(libmqtt_la_OBJECTS) $(libconf_la_OBJECTS) $(libbase_la_OBJECTS) \
+	$(YAML_LIBS) $(GLIB_LIBS) $(JSON_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
+vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
+dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
+
+if HAVE_CHECK
+SETTINGS_TEST_LIBS = libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(UNIT_LIBS)
+check_PROGRAMS += tests/unit/test-cmdline tests/unit/test-settings
+tests_unit_test_cmdline_SOURCES = tests/unit/test-cmdline.c
+tests_unit_test_cmdline_LDADD = $(SETTINGS_TEST_LIBS)
+tests_unit_test_cmdline_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_settings_SOURCES = tests/unit/test-settings.c
+tests_unit_test_settings_LDADD = $(SETTINGS_TEST_LIBS)
+tests_unit_test_settings_CFLAGS = $(UNIT_CFLAGS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz-yaml
+tests_fuzz_fuzz_yaml_SOURCES = tests/fuzz/fuzz-yaml.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_yaml_LDADD = libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* main.c - vibemqd: from the command line to a running broker */
+#include "base/log.h"
+#include "conf/conf.h"
+#include "daemon/broker.h"
+#include "daemon/check_config.h"
+#include "daemon/cmdline.h"
+#include "daemon/file_watch.h"
+#include "daemon/settings.h"
+#include "plugin/plugin.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sysexits.h>
+
+static Cmdline cmdline;
+static char   *port_address; /* the address that -p stands for, or NULL */
+
+/*
+ * A process that stands in for a dead node has no listeners, and no other plugin.
+ */
+static const char *const plugins_of_stand_in[] = {"cluster", NULL};
+
+/* Reads the configuration, at the start and for each reload. */
+static VmqConf *
+load(Settings *settings, GError **error)
+{
+	file_watch_note_reading();
+
+	const char *stand_in = g_getenv(BROKER_STAND_IN);
+	g_autoptr(VmqConf) conf = conf_load_all(cmdline.config_file, error);
+
+	if (conf != NULL && stand_in != NULL && node_find(conf, "plugins") != NULL)
+		node_keep(node_find(conf, "plugins")->value, plugins_of_stand_in);
+	if (conf == NULL || !settings_read(conf, settings, error))
+		return NULL;
+	if (port_address != NULL) {
+		settings->listeners[0].address = port_address;
+		settings->listeners[0].conf = NULL;
+		settings->n_listeners = 1;
+		settings->has_default_listener = false;
+	}
+	if (stand_in != NULL) {
+		settings->limits.memory_limit = 0; /* its node counts its memory */
+		settings->n_listeners = 0;
+		settings->has_default_listener = false;
+		settings->control_path = settings->status_file = NULL;
+	}
+	return g_steal_pointer(&conf);
+}
+
+static int
+fail(VmqConf *conf, const GError *error)
+{
+	/* Under systemd, the priority of an error. */
+	fprintf(stderr, "%svibemqd: %s\n", log_goes_to_journal() ? "<3>" : "", error->message);
+	plugins_unload();
+	vmq_conf_free(conf);
+	return EX_CONFIG;
+}
+
+static int
+run(void)
+{
+	g_autoptr(GError) error = NULL;
+	Settings settings;
+	VmqConf *conf;
+
+	log_set_name(g_getenv(BROKER_STAND_IN));
+	conf = load(&settings, &error);
+	if (conf == NULL || !plugins_load(conf, &error))
+		return fail(conf, error);
+	log_set_level(settings.log_level);
+	log_set_json(settings.logs_json);
+	if (cmdline.debug != NULL)
+		log_set_debug(cmdline.debug);
+	vmq_info("broker", "vibemqd " PACKAGE_VERSION ", configuration: %s",
+	         cmdline.config_file != NULL ? cmdline.config_file : "no file");
+	if (!plugins_check(conf, false, &error))
+		return fail(conf, error);
+	if (settings.has_default_listener)
+		vmq_info("broker",
+		         "only clients on this machine can connect, at " SETTINGS_DEFAULT_ADDRESS
+		         "; to let others connect, write \"listeners: [{address: 0.0.0.0:1883}]\" "
+		         "into %s",
+		         cmdline.config_file != NULL ? cmdline.config_file
+		                                     : "a file and start with -c FILE");
+	return broker_run(conf, &settings, load);
+}
+
+int
+main(int argc, char **argv)
+{
+	g_autoptr(GError) error = NULL;
+	int status = EXIT_SUCCESS;
+
+	if (!cmdline_parse(&argc, &argv, &cmdline, &error)) {
+		fprintf(stderr, "vibemqd: %s\n", error->message);
+		return EX_USAGE;
+	}
+	if (cmdline.port != 0)
+		port_address = g_strdup_printf("127.0.0.1:%d", cmdline.port);
+
+	if (cmdline.version)
+		printf("vibemqd %s\n", PACKAGE_VERSION);
+	else
+		status = cmdline.check_config
+		                 ? check_config(cmdline.config_file, cmdline.user, load)
+		                 : run();
+	cmdline_clear(&cmdline);
+	g_free(port_address);
+	return status;
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* operate.c - the commands that concern the whole broker */
+#include "daemon/operate.h"
+
+#include "base/log.h"
+#include "control/facts.h"
+#include "control/hold.h"
+#include "core/core.h"
+#include "core/memory.h"
+#include "core/retained.h"
+#include "core/sys.h"
+#include "daemon/file_watch.h"
+#include "net/listener.h"
+#include "session/rights.h"
+
+#include <errno.h>
+#include <sys/resource.h>
+
+#include <vibemq/control.h>
+#include <vibemq/loop.h>
+#include <vibemq/metrics.h>
+
+static int64_t started_ms;
+static const Operations *broker;
+
+static int64_t
+count(VmqCounter counter)
+{
+	return vmq_counter_read(counter);
+}
+
+/* The two counters are not read at the same moment. */
+static int64_t
+count_clients(void)
+{
+	return MAX(0, count(core.counters.connects) - count(core.counters.disconnects));
+}
+
+static VmqAnswerState
+run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const CoreCounters *counters = &core.counters;
+
+	(void) unused;
+	(void) request;
+	(void) position;
+	vmq_answer_line(answer, "status");
+	vmq_answer_text(answer, "state", broker->get_state());
+	hold_put(answer);
+	vmq_answer_text(answer, "version", PACKAGE_VERSION);
+	vmq_answer_number(answer, "uptime_s", (vmq_now_ms() - started_ms) / 1000);
+	vmq_answer_number(answer, "clients", count_clients());
+	vmq_answer_number(answer, "sessions", count(counters->sessions));
+	vmq_answer_number(answer, "subscriptions", count(counters->subscriptions));
+	vmq_answer_number(answer, "retained", retained_count(core.retained));
+	vmq_answer_number(answer, "received_per_s",
+	                  (int64_t) (sys_get_rate("load/publish/received") + 0.5));
+	vmq_answer_number(answer, "sent_per_s",
+	                  (int64_t) (sys_get_rate("load/publish/sent") + 0.5));
+	vmq_answer_number(answer, "memory_bytes", (int64_t) memory_now());
+	if (core_limits()->memory_limit != 0)
+		vmq_answer_number(answer, "memory_limit_bytes",
+		                  (int64_t) core_limits()->memory_limit);
+	facts_put(answer);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- listeners ---- */
+
+static VmqAnswerState
+run_listeners(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	ListenerInfo info;
+
+	(void) unused;
+	(void) request;
+	(void) position;
+	for (unsigned i = 0; listeners_get(i, &info); i++) {
+		vmq_answer_line(answer, "listener");
+		vmq_answer_text(answer, "listener", info.address);
+		vmq_answer_number(answer, "connections", info.n_connections);
+		if (info.expires_s != INT64_MAX)
+			vmq_answer_number(answer, "certificate_expires_s", info.expires_s);
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- counters ---- */
+
+typedef struct {
+	VmqAnswer  *answer;
+	const char *pattern; /* NULL: all */
+} Counters;
+
+static void
+put_counter(const char *name, const char *help, int64_t value, void *data)
+{
+	const Counters *to = data;
+
+	if (to->pattern != NULL && !g_pattern_match_simple(to->pattern, name))
+		return;
+	vmq_answer_line(to->answer, "counter");
+	vmq_answer_text(to->answer, "counter", name);
+	vmq_answer_number(to->answer, "value", value);
+	vmq_answer_text(to->answer, "help", help);
+}
+
+static VmqAnswerState
+run_counters(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	Counters to = {answer, vmq_request_get(request, "counter")};
+
+	(void) unused;
+	(void) position;
+	vmq_counter_foreach(put_counter, &to);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- changes ---- */
+
+static VmqAnswerState
+run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	g_autoptr(GError) error = NULL;
+
+	(void) unused;
+	(void) request;
+	(void) position;
+	if (broker->reload(&error)) {
+		vmq_answer_line(answer, "reloaded");
+		vmq_answer_text(answer, "configuration", "reloaded");
+		vmq_answer_text(answer, "state", broker->get_state());
+	} else {
+		vmq_answer_error(answer, "the old configuration stays in use: %s", error->message);
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+#define DRAIN_PER_SECOND 500
+
+static VmqAnswerState
+run_drain(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const char *rate = vmq_request_get(request, "rate");
+	guint64     per_second = DRAIN_PER_SECOND;
+
+	(void) unused;
+	(void) position;
+	if (rate != NULL && !g_ascii_string_to_unsigned(rate, 10, 1, 1000000, &per_second, NULL)) {
+		vmq_answer_error(answer,
+		                 "\"%s\" is not a rate: write clients per second, such as 500",
+		                 rate);
+		return VMQ_ANSWER_DONE;
+	}
+	broker->drain((unsigned) per_second);
+	vmq_answer_line(answer, "draining");
+	vmq_answer_number(answer, "clients", count_clients());
+	vmq_answer_number(answer, "takes_s", count_clients() / (int64_t) per_second + 1);
+	return VMQ_ANSWER_DONE;
+}
+
+static VmqAnswerState
+run_log(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const char *areas = vmq_request_get(request, "debug");
+
+	(void) unused;
+	(void) position;
+	log_set_debug(areas);
+	vmq_answer_line(answer, "log");
+	vmq_answer_text(answer, "debug", areas != NULL ? areas : "none");
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument arguments_of_drain[] = {
+	{.name = "rate",
+         .value = "N",
+         .help = "how many clients are disconnected in each second; default: 500"},
+	{.name = NULL},
+};
+
+static const VmqArgument arguments_of_log[] = {
+	{.name = "debug",
+         .value = "AREAS",
+         .is_first = true,
+         .help = "the areas whose debug lines are written, such as \"conn,session\"; by default "
+                 "none"},
+	{.name = NULL},
+};
+
+static const VmqArgument arguments_of_counters[] = {
+	{.name = "counter",
+         .value = "PATTERN",
+         .is_first = true,
+         .help = "only counters whose name is like this: * stands for any text"},
+	{.name = NULL},
+};
+
+static const VmqCommand commands[] = {
+	{.name = "status", .help = "tells how each node is", .run = run_status},
+	{.name = "counters",
+         .help = "lists everything that is counted since the start",
+         .arguments = arguments_of_counters,
+         .run = run_counters},
+	{.name = "reload",
+         .help = "reads the configuration again, as SIGHUP does",
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_reload},
+	{.name = "drain",
+         .help = "accepts no more clients, and disconnects the others a few at a time, before a "
+                 "node is stopped",
+         .arguments = arguments_of_drain,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .run = run_drain},
+	{.name = "log",
+         .help = "chooses which debug lines are written",
+         .arguments = arguments_of_log,
+         .flags = VMQ_COMMAND_CHANGES,
+         .run = run_log},
+	{.name = "listeners",
+         .help = "lists the addresses at which clients connect",
+         .run = run_listeners},
+	{.name = NULL},
+};
+
+void
+operate_start(const Operations *operations)
+{
+	broker = operations;
+	started_ms = vmq_now_ms();
+	vmq_commands_add(NULL, commands, NULL);
+}
+
+void
+operate_apply(const Settings *settings)
+{
+	GArray *listeners = g_array_new(FALSE, FALSE, sizeof(RightsListener));
+
+	for (unsigned i = 0; i < settings->n_listeners; i++) {
+		const SettingsListener *one = &settings->listeners[i];
+		RightsListener          listener = {
+				 .address = g_intern_string(one->address),
+				 .identifies = one->layers.has_tls &&
+		                               one->layers.tls.identity != TLS_IDENTITY_NONE,
+				 .allows_anonymous = one->options.allow_anonymous,
+                };
+
+		g_array_append_val(listeners, listener);
+	}
+	rights_renew(listeners);
+	file_watch_apply(settings, broker->reload);
+}
+
+void
+operate_stop(void)
+{
+	file_watch_stop();
+}
+
+void
+operate_raise_file_limit(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
+		return;
+	limit.rlim_cur = limit.rlim_max;
+	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
+		vmq_warn("broker",
+		         "cannot raise the limit of open files, which limits connections: %s",
+		         g_strerror(errno));
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relief.c - frees memory when it is short */
+#include "daemon/relief.h"
+
+#include "core/core.h"
+#include "core/hooks.h"
+#include "core/retained.h"
+#include "net/conn.h"
+#include "session/session.h"
+
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+static int64_t n_shed_before; /* connections_shed, when memory was last found to be short */
+
+/* Runs on each worker. */
+static void
+end_sessions(void *bytes)
+{
+	sessions_end_disconnected(GPOINTER_TO_SIZE(bytes));
+}
+
+/*
+ * Every worker has run conns_shed(). Sessions end only if none had a connection to close: otherwise
+ * a worker would end its sessions because of connections that another one has. A node of a cluster keeps
+ * its sessions, because it may have just taken them over from a dead one.
+ */
+static void
+on_connections_shed(void *bytes)
+{
+	if (hooks_has_claim() || vmq_counter_read(core.counters.connections_shed) != n_shed_before)
+		return;
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, end_sessions, bytes, NULL);
+}
+
+void
+relief_free(uint64_t bytes)
+{
+	void *share = GSIZE_TO_POINTER(bytes / vmq_workers() + 1); /* of each worker */
+
+	vmq_warn_limited(60000, "memory",
+	                 "%" G_GUINT64_FORMAT " KiB above limits.memory_limit: closing the "
+	                 "connections that use most memory; %u retained messages stay (see "
+	                 "limits.max_retained_messages), with %" G_GINT64_FORMAT
+	                 " sessions and %" G_GINT64_FORMAT " KiB of payload in all messages",
+	                 bytes / 1024, retained_count(core.retained),
+	                 vmq_counter_read(core.counters.sessions),
+	                 vmq_counter_read(core.counters.message_bytes) / 1024);
+	n_shed_before = vmq_counter_read(core.counters.connections_shed);
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, conns_shed, share, NULL);
+	vmq_retire(share, on_connections_shed);
+}

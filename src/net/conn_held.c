@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * conn_held.c - packets that wait for the journal
+ *
+ * Normally an answer waits for all that concerns its session, and for the answers before it
+ * [MQTT-4.6.0-2..4]. While the journal is stalled (journal/stall.h), only its own promise counts. If that
+ * is not safe:
+ *
+ *	CONNACK, PUBACK of MQTT 5	become refusals
+ *	PUBLISH, PUBREL, PUBCOMP	wait, as these steps of QoS 2 cannot be refused; others pass them
+ *	all others			close the connection, so that the client asks again
+ *
+ * PUBREC is no refusal because subscribers may have the message, which the client could then repeat.
+ */
+#include "net/conn_priv.h"
+
+#include "core/core.h"
+#include "session/rights.h"
+
+#include <vibemq/log.h>
+
+/* Before each packet in Conn.held. */
+typedef struct {
+	uint64_t unit; /* the packet may leave when this one is safe */
+	Promise  promise;
+	size_t   size;
+	uint16_t epoch; /* of the rights that allowed a PUBLISH */
+} HeldHead;
+
+static const char no_space[] = "the disk is full";
+
+static bool
+is_closing(const Conn *conn)
+{
+	return conn->close_reason != VMQ_REASON_SUCCESS;
+}
+
+static MqttType
+type_of(VmqBytes packet)
+{
+	return (MqttType) (packet.data[0] >> 4);
+}
+
+static bool
+can_only_wait(VmqBytes packet)
+{
+	MqttType type = type_of(packet);
+
+	return type == MQTT_PUBLISH || type == MQTT_PUBREL || type == MQTT_PUBCOMP;
+}
+
+/* Takes the first packet of `held`. False: there is none. */
+static bool
+take(VmqBytes *held, HeldHead *head, VmqBytes *packet)
+{
+	if (held->data == NULL || held->size == 0)
+		return false;
+	memcpy(head, held->data, sizeof(*head));
+	*packet = (VmqBytes){held->data + sizeof(*head), head->size};
+	held->data += sizeof(*head) + head->size;
+	held->size -= sizeof(*head) + head->size;
+	return true;
+}
+
+static void
+keep(Conn *conn, const HeldHead *head, VmqBytes packet)
+{
+	buf_append(&conn->held, head, sizeof(*head));
+	buf_append_bytes(&conn->held, packet);
+	journal_wait(&conn->wait);
+}
+
+/* If rights have changed meanwhile, it may hold another packet instead. */
+static void
+release(Conn *conn, const HeldHead *head, VmqBytes packet)
+{
+	if (type_of(packet) == MQTT_PUBLISH &&
+	    !rights_may_release(conn->session, head->epoch, head->promise.packet_id,
+	                        head->promise.is_new))
+		return;
+	journal_note_promise(head->promise.unit);
+	buf_append_bytes(stream_out(conn->stream), packet);
+}
+
+/* ---- while the journal is stalled ---- */
+
+static void
+refuse(Conn *conn, const HeldHead *head, VmqBytes packet)
+{
+	vmq_counter_add(core.counters.journal_refused, 1);
+	vmq_warn_limited(
+		10000, "conn",
+		"client=%s at %s gets no %s that confirms its request, because the disk of "
+		"the journal is full",
+		conn->client.id, conn->client.address, mqtt_type_name(type_of(packet)));
+	if (type_of(packet) == MQTT_PUBACK && conn->client.protocol == MQTT_V5) {
+		conn_send_ack(conn, MQTT_PUBACK, (Promise){.packet_id = head->promise.packet_id},
+		              VMQ_REASON_QUOTA_EXCEEDED, no_space);
+		return;
+	}
+	if (type_of(packet) == MQTT_CONNACK) {
+		conn_send_refusal(conn, VMQ_REASON_QUOTA_EXCEEDED);
+		conn->normal_end = true; /* without its will: it was never connected */
+		if (head->promise.is_new)
+			session_set_expiry(conn->session, 0);
+	}
+	keep(conn, head, packet); /* for conn_holds_connack() */
+	conn_close_later(conn, VMQ_REASON_QUOTA_EXCEEDED, no_space);
+}
+
+static void
+decide(Conn *conn, const HeldHead *head, VmqBytes packet)
+{
+	if (!conn_has_to_wait(conn, head->promise))
+		release(conn, head, packet);
+	else if (is_closing(conn) || can_only_wait(packet))
+		keep(conn, head, packet);
+	else
+		refuse(conn, head, packet);
+}
+
+static void
+decide_all(Conn *conn)
+{
+	Buf      all = conn->held;
+	HeldHead head;
+
+	conn->held = (Buf){0};
+	journal_wait_stop(&conn->wait);
+	for (VmqBytes left = buf_bytes(&all), packet; take(&left, &head, &packet);)
+		decide(conn, &head, packet);
+	buf_free(&all);
+}
+
+/* ---- holding and releasing ---- */
+
+bool
+conn_has_to_wait(const Conn *conn, Promise promise)
+{
+	bool waits = journal_is_stalled() ? is_closing(conn) || !journal_is_safe(promise.unit)
+	                                  : buf_size(&conn->held) > 0 ||
+	                                            !journal_is_safe(session_unit(conn->session));
+
+	if (!waits)
+		journal_note_promise(promise.unit);
+	return waits;
+}
+
+void
+conn_hold(Conn *conn, VmqBytes packet, Promise promise)
+{
+	HeldHead head = {session_unit(conn->session), promise, packet.size, 0};
+
+	if (type_of(packet) == MQTT_PUBLISH)
+		head.epoch = rights_get_applied(conn->session);
+	if (journal_is_stalled())
+		decide(conn, &head, packet);
+	else
+		keep(conn, &head, packet);
+}
+
+bool
+conn_holds_connack(const Conn *conn)
+{
+	VmqBytes held = buf_bytes(&conn->held), packet;
+	HeldHead head;
+
+	return take(&held, &head, &packet) && type_of(packet) == MQTT_CONNACK;
+}
+
+bool
+conn_release_held(Conn *conn)
+{
+	HeldHead head;
+
+	if (is_closing(conn))
+		return false;
+	if (journal_is_stalled()) {
+		decide_all(conn);
+		return !is_closing(conn);
+	}
+	for (VmqBytes left = buf_bytes(&conn->held), packet; take(&left, &head, &packet);
+	     left = buf_bytes(&conn->held)) {
+		if (!journal_is_safe(head.unit))
+			return false;
+		release(conn, &head, packet);
+		buf_consume(&conn->held, sizeof(head) + head.size);
+	}
+	buf_free(&conn->held);
+	journal_wait_stop(&conn->wait);
+	return true;
+}
+
+void
+conn_return_held(const Conn *conn, Session *session)
+{
+	HeldHead head;
+
+	for (VmqBytes left = buf_bytes(&conn->held), packet; take(&left, &head, &packet);)
+		if (type_of(packet) == MQTT_PUBLISH && head.promise.is_new)
+			session_not_sent(session, head.promise.packet_id);
+}

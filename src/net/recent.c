@@ -1,0 +1,377 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* recent.c - the last connections of clients, and which clients connect again and again */
+#include "net/recent.h"
+
+#include "base/clock.h"
+#include "core/core.h"
+#include "core/memory.h"
+#include "core/registry.h"
+#include "net/bans.h"
+#include "net/subnet.h"
+#include "run/worker.h"
+
+#include <vibemq/hash.h>
+#include <vibemq/log.h>
+
+/* Clients choose their names. Only so much is kept of each text. */
+#define TEXT_BYTES 120
+#define KEY_BYTES  (TEXT_BYTES + sizeof("...12345678"))
+
+/* An IPv6 host normally has all addresses of a network of this size. */
+#define HOST_BITS 64
+
+/* What is remembered of a client, or of an address. */
+typedef struct {
+	GList      link;
+	RecentEnd *ends[RECENT_ENDS]; /* the newest first; NULL: there are no more */
+	int64_t    window_ms;         /* when the present window began */
+	unsigned   n_now, n_before;   /* disconnects in it, and in the one just before it */
+	char       key[];
+} Past;
+
+typedef struct {
+	GHashTable *by_key; /* NULL: it was never needed */
+	GQueue      order;  /* the newest first */
+} Pasts;
+
+/* Anybody can be refused. These have a table of their own, so that they displace no others. */
+static Pasts connected[WORKER_MAX], refused[WORKER_MAX], addresses;
+
+/* ---- tables ---- */
+
+static const char *
+make_key(const char *name, char key[KEY_BYTES])
+{
+	if (strlen(name) <= TEXT_BYTES)
+		return name;
+	g_snprintf(key, KEY_BYTES, "%.*s...%08x", TEXT_BYTES, name, vmq_str_hash(name));
+	return key;
+}
+
+static Past *
+find(const Pasts *pasts, const char *name)
+{
+	char key[KEY_BYTES];
+
+	return pasts->by_key != NULL ? g_hash_table_lookup(pasts->by_key, make_key(name, key))
+	                             : NULL;
+}
+
+static void
+forget_oldest(Pasts *pasts)
+{
+	Past *past = g_queue_pop_tail_link(&pasts->order)->data;
+
+	g_hash_table_remove(pasts->by_key, past->key);
+	for (unsigned i = 0; i < RECENT_ENDS; i++)
+		g_free(past->ends[i]);
+	g_free(past);
+}
+
+static Past *
+past_new(Pasts *pasts, const char *name)
+{
+	char        buffer[KEY_BYTES];
+	const char *key = make_key(name, buffer);
+	Past       *past = g_malloc0(sizeof(Past) + strlen(key) + 1);
+
+	past->link.data = past;
+	g_stpcpy(past->key, key);
+	if (pasts->by_key == NULL)
+		pasts->by_key = g_hash_table_new(vmq_str_hash, g_str_equal);
+	g_hash_table_insert(pasts->by_key, past->key, past);
+	return past;
+}
+
+/* Takes `end`. The table keeps `most` names, and at least this one. */
+static Past *
+add(Pasts *pasts, const char *name, RecentEnd *end, unsigned most)
+{
+	Past *past = find(pasts, name);
+
+	if (past != NULL)
+		g_queue_unlink(&pasts->order, &past->link);
+	else
+		past = past_new(pasts, name);
+	for (unsigned i = 0; i < 2 && pasts->order.length >= MAX(most, 1); i++)
+		forget_oldest(pasts); /* two, as a reload may have lowered the limit */
+	g_queue_push_head_link(&pasts->order, &past->link);
+	g_free(past->ends[RECENT_ENDS - 1]);
+	for (unsigned i = RECENT_ENDS - 1; i > 0; i--)
+		past->ends[i] = past->ends[i - 1];
+	past->ends[0] = end;
+	return past;
+}
+
+static size_t
+measure(const char *text)
+{
+	return text != NULL ? strnlen(text, TEXT_BYTES) + 1 : 0;
+}
+
+static const char *
+append(char **at, const char *text)
+{
+	char *copy = *at;
+
+	if (text == NULL)
+		return NULL;
+	*at += measure(text);
+	g_strlcpy(copy, text, measure(text));
+	return copy;
+}
+
+/* One block of memory with its texts. */
+static RecentEnd *
+end_new(const VmqClient *client, int64_t lasted_ms, const char *why)
+{
+	RecentEnd *end = g_malloc(sizeof(RecentEnd) + measure(client->address) + measure(why) +
+	                          measure(client->username));
+	char      *at = (char *) (end + 1);
+
+	*end = (RecentEnd){.at_ms = vmq_now_ms(), .lasted_ms = lasted_ms};
+	end->address = append(&at, client->address);
+	end->why = append(&at, why);
+	end->username = append(&at, client->username);
+	return end;
+}
+
+/* ---- flapping ---- */
+
+static void
+move_window(Past *past)
+{
+	int64_t window_ms = core_limits()->flapping_window_ms;
+	int64_t passed_ms = vmq_now_ms() - past->window_ms;
+
+	if (past->window_ms != 0 && passed_ms < window_ms)
+		return;
+	past->n_before = passed_ms < 2 * window_ms ? past->n_now : 0;
+	past->window_ms = past->n_before > 0 ? past->window_ms + window_ms : vmq_now_ms();
+	past->n_now = 0;
+}
+
+static bool
+is_flapping(const Past *past)
+{
+	uint32_t least = core_limits()->flapping_count;
+
+	return least != 0 && MAX(past->n_now, past->n_before) >= least;
+}
+
+static void
+free_ban(void *data)
+{
+	Ban *ban = data;
+
+	g_free(ban->name);
+	g_free(ban);
+}
+
+/* On control. Clients cause these bans, so half of the registry is kept for operators. */
+static void
+add_ban(void *data)
+{
+	Ban     *ban = data;
+	uint32_t most = core_limits()->max_registry_entries;
+	g_autoptr(GError) error = NULL;
+
+	if (most != 0 && registry_count() >= most / 2) {
+		vmq_counter_add(core.counters.entries_refused, 1);
+		vmq_warn_limited(10000, "conn",
+		                 "a flapping client is not banned: half of "
+		                 "limits.max_registry_entries is reached");
+	} else if (bans_get(bans_find(ban->kind, ban->name)) == NULL && !bans_add(ban, &error)) {
+		vmq_warn_limited(10000, "conn", "a flapping client is not banned: %s",
+		                 error->message);
+	}
+	free_ban(ban);
+}
+
+static void
+ban_later(BanKind kind, const char *name)
+{
+	Ban ban = {.kind = kind,
+	           .name = g_strdup(name),
+	           .reason = (char *) "it has connected again and again",
+	           .until_ms = clock_wall_ms() + core_limits()->flapping_ban_time_ms,
+	           .is_automatic = true};
+
+	vmq_invoke(0, add_ban, g_memdup2(&ban, sizeof(ban)), free_ban);
+}
+
+/* connect.c has a better warning for two devices with one client identifier. */
+static bool
+has_rival(const Past *past)
+{
+	for (unsigned i = 0; i < RECENT_ENDS; i++)
+		if (past->ends[i] == NULL || !past->ends[i]->was_taken_over)
+			return false;
+	return true;
+}
+
+static void
+warn(const Past *past, BanKind kind, const char *name)
+{
+	const Limits    *limits = core_limits();
+	const RecentEnd *last = past->ends[0];
+	g_autofree char *what = g_strdup_printf(
+		"has connected %u times within %u s, last from %s (%s): %s", past->n_now,
+		limits->flapping_window_ms / 1000, last->address, last->why,
+		limits->flapping_ban_time_ms != 0
+			? "it is banned for limits.flapping_ban_time; \"vibemqctl unban\" ends that"
+			: "check the device and its network, or set limits.flapping_ban_time");
+
+	if (kind == BAN_CLIENT)
+		vmq_warn("conn", "client=%s %s", name, what);
+	else
+		vmq_warn("conn", "address %s %s", name, what);
+}
+
+static void
+count(Past *past, BanKind kind, const char *name)
+{
+	const Limits *limits = core_limits();
+	bool          bans = limits->flapping_ban_time_ms != 0, was_flapping;
+
+	move_window(past);
+	was_flapping = is_flapping(past);
+	past->n_now++;
+	if (!is_flapping(past) || past->n_now < limits->flapping_count)
+		return;
+	if (!was_flapping) {
+		vmq_counter_add(core.counters.flapping, 1);
+		if (bans || !has_rival(past))
+			warn(past, kind, name);
+	}
+	/* A client that was unbanned may connect as often again. */
+	if (bans && past->n_now % limits->flapping_count == 0)
+		ban_later(kind, name);
+}
+
+/* On control. */
+static void
+count_address(void *data)
+{
+	RecentEnd *end = data;
+	char       name[SUBNET_TEXT_BYTES];
+	Subnet     host;
+
+	if (!subnet_of_client(end->address, &host)) {
+		g_free(end);
+		return;
+	}
+	host = subnet_widen(&host, MIN(host.n_bits, HOST_BITS));
+	subnet_format(&host, name);
+	count(add(&addresses, name, end, core_limits()->max_recent_clients), BAN_ADDRESS, name);
+}
+
+/* ---- connections that end ---- */
+
+static bool
+is_remembered(const VmqClient *client)
+{
+	return core_limits()->max_recent_clients != 0 && !core.is_stopping && !memory_is_short() &&
+	       !client_is_inside(client);
+}
+
+void
+recent_note_end(const VmqClient *client, VmqReason reason, const char *why)
+{
+	if (!is_remembered(client))
+		return;
+
+	const Limits *limits = core_limits();
+	RecentEnd    *end = end_new(client, vmq_now_ms() - client->connected_ms, why);
+	Past         *past = add(&connected[vmq_worker_here()], client->id, end,
+	                         limits->max_recent_clients / vmq_workers());
+
+	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
+	/* If a network fails, all clients behind one address go at once, and none is at fault. */
+	if (end->lasted_ms > limits->flapping_window_ms ||
+	    reason == VMQ_REASON_ADMINISTRATIVE_ACTION)
+		return;
+	if (limits->flapping_by_address)
+		vmq_invoke(0, count_address, end_new(client, end->lasted_ms, why), g_free);
+	else
+		count(past, BAN_CLIENT, client->id);
+}
+
+void
+recent_note_refusal(const VmqClient *client, const char *why)
+{
+	if (is_remembered(client))
+		add(&refused[vmq_worker_here()], client->id, end_new(client, -1, why),
+		    core_limits()->max_recent_clients / 4 / vmq_workers());
+}
+
+/* ---- questions ---- */
+
+static int
+by_age(gconstpointer a, gconstpointer b)
+{
+	const RecentEnd *x = *(const RecentEnd *const *) a, *y = *(const RecentEnd *const *) b;
+
+	return (x->at_ms < y->at_ms) - (x->at_ms > y->at_ms);
+}
+
+void
+recent_collect(const char *client_id, GPtrArray *ends)
+{
+	const Past *pasts[] = {find(&refused[vmq_worker_here()], client_id),
+	                       find(&connected[vmq_worker_here()], client_id)};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(pasts); i++)
+		for (unsigned k = 0; pasts[i] != NULL && k < RECENT_ENDS; k++)
+			if (pasts[i]->ends[k] != NULL)
+				g_ptr_array_add(ends, pasts[i]->ends[k]);
+	g_ptr_array_sort(ends, by_age);
+}
+
+static void
+visit(Pasts *pasts, void (*each)(const Flapping *flapping, void *data), void *data)
+{
+	int64_t oldest_ms = vmq_now_ms() - 2 * (int64_t) core_limits()->flapping_window_ms;
+
+	for (const GList *link = pasts->order.head; link != NULL; link = link->next) {
+		Past            *past = link->data;
+		const RecentEnd *last = past->ends[0];
+
+		if (last->at_ms < oldest_ms)
+			return;
+		if (is_flapping(past))
+			move_window(past);
+		if (is_flapping(past))
+			each(&(Flapping){.client_id = pasts != &addresses ? past->key : NULL,
+			                 .address = pasts != &addresses ? last->address : past->key,
+			                 .n_connects = MAX(past->n_now, past->n_before),
+			                 .last = last},
+			     data);
+	}
+}
+
+void
+recent_foreach_flapping(void (*each)(const Flapping *flapping, void *data), void *data)
+{
+	visit(&connected[vmq_worker_here()], each, data);
+	if (vmq_worker_here() == 0)
+		visit(&addresses, each, data);
+}
+
+static void
+clear(Pasts *pasts)
+{
+	while (pasts->order.length > 0)
+		forget_oldest(pasts);
+	g_clear_pointer(&pasts->by_key, g_hash_table_unref);
+}
+
+void
+recent_stop(void)
+{
+	for (unsigned i = 0; i < WORKER_MAX; i++) {
+		clear(&connected[i]);
+		clear(&refused[i]);
+	}
+	clear(&addresses);
+}

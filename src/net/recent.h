@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * recent.h - the last connections of clients, and which clients connect again and again
+ *
+ * Each worker remembers the clients whose connections have ended last, also those without a session. A
+ * client is *flapping* from its limits.flapping_count-th disconnect within one limits.flapping_window, until
+ * a window passes with fewer. That is logged once, and with limits.flapping_ban_time the client is banned.
+ * With limits.flapping_by_address, control counts the disconnects of each address instead.
+ *
+ * Threads: each worker has its own clients.
+ * Memory:  bounded by limits.max_recent_clients. What is returned is valid until the end of the turn.
+ */
+#pragma once
+
+#include "core/client.h"
+
+/* The most connections that are remembered of a client. */
+#define RECENT_ENDS 5
+
+typedef struct {
+	int64_t     at_ms;     /* as vmq_now_ms() */
+	int64_t     lasted_ms; /* -1: the client was refused */
+	bool        was_taken_over;
+	const char *address, *why;
+	const char *username; /* NULL: none */
+} RecentEnd;
+
+/* A connection has ended; or a client that has sent CONNECT was refused. */
+void recent_note_end(const VmqClient *client, VmqReason reason, const char *why);
+void recent_note_refusal(const VmqClient *client, const char *why);
+
+/* Appends the RecentEnd that this worker has of a client, the newest first. */
+void recent_collect(const char *client_id, GPtrArray *ends);
+
+typedef struct {
+	const char      *client_id; /* NULL: an address is flapping */
+	const char      *address;
+	unsigned         n_connects; /* within one window */
+	const RecentEnd *last;
+} Flapping;
+
+void recent_foreach_flapping(void (*each)(const Flapping *flapping, void *data), void *data);
+
+/* When the workers have ended. */
+void recent_stop(void);

@@ -1,0 +1,495 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plugin.c - loads plugins, checks that they fit this broker, and starts and ends them */
+#include "plugin/plugin.h"
+
+#include "conf/conf.h"
+#include "core/hooks.h"
+#include "plugin/abi3.h"
+#include "plugin/deprecated.h"
+
+#include <gio/gio.h>
+#include <gmodule.h>
+
+#define MAX_PLUGINS 32
+
+struct VmqHost {
+	const VmqPlugin *plugin;
+	const char      *name; /* from the configuration */
+	GModule         *module;
+	const char      *file;
+	VmqOption       *options;     /* those of the plugin, and `path` if that names the file */
+	Abi3Plugin       abi3;        /* used if the plugin has that version */
+	VmqConf         *section;     /* at the start; broker.c keeps that configuration */
+	void            *state;       /* NULL before init() and after exit() */
+	const char      *waiting_for; /* vmq_set_waiting() */
+	bool             delays_stop; /* vmq_stop_hold() */
+};
+
+static VmqHost  hosts[MAX_PLUGINS];
+static unsigned n_hosts;
+static void (*on_change)(void);
+static const VmqConf *whole_conf; /* during on_check and on_reload */
+static bool           checks_all;
+
+/* ---- loading ---- */
+
+static const char *
+require_name(const VmqConf *section, GError **error)
+{
+	const char *name = conf_text(section, "name");
+
+	if (name == NULL)
+		vmq_conf_set_error(section, error, NULL, "a plugin needs a name: \"- name: auth\"");
+	return name;
+}
+
+static bool
+is_known_abi(const VmqPlugin *plugin)
+{
+	return plugin->abi == VMQ_ABI_VERSION || plugin->abi == ABI3_VERSION;
+}
+
+static bool
+has_option(const VmqPlugin *plugin, const char *key)
+{
+	for (const VmqOption *o = plugin->options; o != NULL && o->key != NULL; o++)
+		if (g_str_equal(o->key, key))
+			return true;
+	return false;
+}
+
+/* Whether `file` is a plugin that has an option `key` of its own. */
+static bool
+file_has_option(const char *file, const char *key)
+{
+	GModule *module = g_module_open(file, G_MODULE_BIND_LAZY | G_MODULE_BIND_LOCAL);
+	gpointer symbol = NULL;
+
+	if (module == NULL)
+		return false;
+	g_module_symbol(module, "vmq_plugin", &symbol);
+
+	const VmqPlugin *plugin = symbol;
+	bool has = plugin != NULL && is_known_abi(plugin) && plugin->size >= sizeof(VmqPlugin) &&
+	           has_option(plugin, key);
+
+	g_module_close(module);
+	return has;
+}
+
+/*
+ * Whether `path` was meant as the file of the plugin, rather than being a mistaken option.
+ * g_module_open() adds the suffix if it is left out.
+ */
+static bool
+is_name_of_module(const char *path, const char *usual)
+{
+	g_autofree char *longer = g_strconcat(path, "." G_MODULE_SUFFIX, NULL);
+
+	return g_str_has_suffix(path, "." G_MODULE_SUFFIX) ||
+	       strstr(path, "." G_MODULE_SUFFIX ".") != NULL ||
+	       g_file_test(longer, G_FILE_TEST_IS_REGULAR) ||
+	       (g_file_test(path, G_FILE_TEST_IS_REGULAR) && !g_file_test(usual, G_FILE_TEST_EXISTS));
+}
+
+/*
+ * `file` names the file of a plugin, and so does `path`, its earlier name. But a plugin may have
+ * either as an option of its own, as persist has `path`. Returns an interned string.
+ */
+static const char *
+find_file(const VmqConf *section, const char *name)
+{
+	const char      *dir = g_getenv("VMQ_PLUGIN_DIR");
+	g_autofree char *base = g_strconcat(name, "." G_MODULE_SUFFIX, NULL);
+	g_autofree char *usual = g_build_filename(dir != NULL ? dir : PLUGINDIR, base, NULL);
+	const char      *file = conf_text(section, "file"), *path = conf_text(section, "path");
+	const char      *found = usual;
+
+	if (path != NULL && is_name_of_module(path, usual) && !file_has_option(usual, "path"))
+		found = path;
+	if (file != NULL && !file_has_option(found, "file"))
+		found = file;
+	return g_intern_string(found);
+}
+
+/* The table against which the section of a plugin is checked. The caller frees it. */
+static VmqOption *
+make_options(const VmqPlugin *plugin, const VmqConf *section, const char *file)
+{
+	static const VmqOption path = {.key = "path",
+	                               .type = VMQ_OPTION_STRING,
+	                               .help = "the earlier name of file",
+	                               .reload = true}; /* note_options() compares the files */
+	GArray                *options = g_array_new(TRUE, TRUE, sizeof(VmqOption));
+
+	for (const VmqOption *o = plugin->options; o != NULL && o->key != NULL; o++)
+		g_array_append_vals(options, o, 1);
+	if (g_strcmp0(conf_text(section, "path"), file) == 0 && !has_option(plugin, "path"))
+		g_array_append_vals(options, &path, 1);
+	return (VmqOption *) (void *) g_array_free(options, FALSE);
+}
+
+/* If `file` does not exist: "; the plugins in that folder are: auth, cluster". Otherwise "". */
+static char *
+list_alternatives(const char *file)
+{
+	g_autofree char *folder = g_path_get_dirname(file);
+	g_autoptr(GDir) dir =
+		g_file_test(file, G_FILE_TEST_EXISTS) ? NULL : g_dir_open(folder, 0, NULL);
+	GString *text = g_string_new(NULL);
+
+	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;)
+		if (g_str_has_suffix(name, "." G_MODULE_SUFFIX))
+			g_string_append_printf(
+				text, "%s%.*s",
+				text->len == 0 ? "; the plugins in that folder are: " : ", ",
+				(int) (strlen(name) - strlen("." G_MODULE_SUFFIX)), name);
+	return g_string_free(text, FALSE);
+}
+
+static GModule *
+open_module(const VmqConf *section, const char *file, GModuleFlags flags, GError **error)
+{
+	GModule *module = g_module_open(file, flags | G_MODULE_BIND_LOCAL);
+
+	if (module == NULL) {
+		g_autofree char *alternatives = list_alternatives(file);
+		const char      *name = conf_text(section, "name");
+		bool             is_missing = conf_text(section, "file") == NULL &&
+		                  g_strcmp0(conf_text(section, "path"), file) != 0 &&
+		                  !g_file_test(file, G_FILE_TEST_EXISTS);
+
+		vmq_conf_set_error(
+			section, error, "name", "cannot load plugin \"%s\": %s%s%s%s", name,
+			g_module_error(), alternatives,
+			is_missing ? "; if it is part of vibemq, install the package vibemq-" : "",
+			is_missing ? name : "");
+	}
+	return module;
+}
+
+/* Returns the VmqPlugin of an open file, or NULL with `error` set if this broker cannot use it. */
+static const VmqPlugin *
+find_plugin(const VmqConf *section, const char *file, GModule *module, GError **error)
+{
+	gpointer symbol = NULL;
+
+	if (!g_module_symbol(module, "vmq_plugin", &symbol)) {
+		vmq_conf_set_error(section, error, "name",
+		                   "%s is not a vibemq plugin: it has no symbol vmq_plugin", file);
+		return NULL;
+	}
+
+	const VmqPlugin *plugin = symbol;
+
+	if (!is_known_abi(plugin))
+		vmq_conf_set_error(section, error, "name",
+		                   "%s was built for plugin ABI %u, this vibemqd has ABI %u: "
+		                   "rebuild the plugin or install its matching version",
+		                   file, plugin->abi, VMQ_ABI_VERSION);
+	else if (plugin->size < sizeof(VmqPlugin))
+		vmq_conf_set_error(section, error, "name",
+		                   "%s has a VmqPlugin of %u bytes, this vibemqd expects %zu: "
+		                   "rebuild the plugin",
+		                   file, plugin->size, sizeof(VmqPlugin));
+	else if (plugin->init == NULL)
+		vmq_conf_set_error(section, error, "name", "%s has no init()", file);
+	else
+		return plugin;
+	return NULL;
+}
+
+static bool
+open_plugin(VmqHost *host, VmqConf *section, GError **error)
+{
+	const char *name = require_name(section, error);
+
+	if (name == NULL)
+		return false;
+
+	/*
+	 * A plugin for another ABI may call functions that this broker does not have. So the file
+	 * is first opened without resolving them, to read its ABI number and explain the problem.
+	 */
+	const char *file = find_file(section, name);
+	GModule    *module = open_module(section, file, G_MODULE_BIND_LAZY, error);
+
+	if (module == NULL)
+		return false;
+
+	bool is_usable = find_plugin(section, file, module, error) != NULL;
+
+	g_module_close(module);
+	module = is_usable ? open_module(section, file, 0, error) : NULL;
+	if (module == NULL)
+		return false;
+
+	const VmqPlugin      *plugin = find_plugin(section, file, module, error);
+	g_autofree VmqOption *options = plugin != NULL ? make_options(plugin, section, file) : NULL;
+
+	if (plugin == NULL || !conf_check_section(section, options, error)) {
+		g_module_close(module);
+		return false;
+	}
+	*host = (VmqHost){.plugin = plugin,
+	                  .name = g_intern_string(name),
+	                  .module = module,
+	                  .file = file,
+	                  .options = g_steal_pointer(&options),
+	                  .section = section};
+	return true;
+}
+
+bool
+plugins_load(VmqConf *conf, GError **error)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		if (n_hosts == MAX_PLUGINS) {
+			vmq_conf_set_error(list, error, NULL, "more than %d plugins", MAX_PLUGINS);
+			return false;
+		}
+		if (!open_plugin(&hosts[n_hosts], (VmqConf *) vmq_conf_at(list, i), error))
+			return false;
+		n_hosts++;
+	}
+	return true;
+}
+
+bool
+vmq_has_listener(const char *address)
+{
+	const VmqConf *list = whole_conf != NULL ? vmq_conf_get(whole_conf, "listeners") : NULL;
+
+	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
+		if (g_strcmp0(conf_text(vmq_conf_at(list, i), "address"), address) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool
+vmq_checks_all(void)
+{
+	return checks_all;
+}
+
+static bool
+call_on_check(const VmqHost *host, const VmqConf *conf, const VmqConf *section, GError **error)
+{
+	const VmqHooks *hooks = host->plugin->hooks;
+
+	/* A plugin that was built with older headers has a shorter table, without on_check. */
+	if (hooks == NULL ||
+	    hooks->size < G_STRUCT_OFFSET(VmqHooks, on_check) + sizeof(hooks->on_check) ||
+	    hooks->on_check == NULL)
+		return true;
+	whole_conf = conf;
+
+	bool is_valid = hooks->on_check(section, error);
+
+	whole_conf = NULL;
+	return is_valid;
+}
+
+bool
+plugins_check(const VmqConf *conf, bool is_all, GError **error)
+{
+	checks_all = is_all;
+	for (unsigned i = 0; i < n_hosts; i++)
+		if (!call_on_check(&hosts[i], conf, hosts[i].section, error))
+			return false;
+	return true;
+}
+
+bool
+plugins_has_abi3(const VmqHost *host)
+{
+	return host != NULL && host->plugin->abi == ABI3_VERSION;
+}
+
+/* ---- start and end ---- */
+
+bool
+plugins_init(void (*on_change_)(void), GError **error)
+{
+	on_change = on_change_;
+	deprecated_register_counters();
+	for (unsigned i = 0; i < n_hosts; i++) {
+		VmqHost         *host = &hosts[i];
+		const VmqPlugin *plugin = host->plugin;
+
+		host->state = plugin->init(host, host->section, error);
+		if (host->state == NULL) {
+			if (*error == NULL)
+				g_set_error(error, G_IO_ERROR, G_IO_ERROR_FAILED,
+				            "plugin \"%s\" did not start and gave no reason",
+				            host->name);
+			if ((*error)->domain != CONF_ERROR)
+				conf_prefix_place(host->section, NULL, error);
+			return false;
+		}
+		if (plugins_has_abi3(host))
+			hooks_add(host->name, abi3_adapt(&host->abi3, plugin->hooks, host->state),
+			          &host->abi3);
+		else
+			hooks_add(host->name, plugin->hooks, host->state);
+		vmq_info("plugin", "%s: %s", host->name,
+		         plugin->summary != NULL ? plugin->summary : plugin->name);
+	}
+	hooks_open();
+	return true;
+}
+
+void
+plugins_exit(void)
+{
+	for (unsigned i = n_hosts; i-- > 0;) {
+		void *state = g_steal_pointer(&hosts[i].state);
+
+		if (state != NULL && hosts[i].plugin->exit != NULL)
+			hosts[i].plugin->exit(state);
+	}
+}
+
+void
+plugins_unload(void)
+{
+	while (n_hosts > 0) {
+		VmqHost *host = &hosts[--n_hosts];
+
+		g_module_close(host->module);
+		g_clear_pointer(&host->options, g_free);
+	}
+}
+
+/* ---- reload ---- */
+
+/* The configuration may use one plugin several times, but each time with another name. */
+static VmqHost *
+find_host(const VmqConf *section)
+{
+	const char *name = conf_text(section, "name");
+
+	for (unsigned i = 0; i < n_hosts && name != NULL; i++)
+		if (g_str_equal(hosts[i].name, name))
+			return &hosts[i];
+	return NULL;
+}
+
+bool
+plugins_check_reload(VmqConf *conf, GError **error)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		VmqConf *section = (VmqConf *) vmq_conf_at(list, i);
+		VmqHost *host = find_host(section);
+
+		if (require_name(section, error) == NULL)
+			return false;
+		if (host != NULL && (!conf_check_section(section, host->options, error) ||
+		                     !call_on_check(host, conf, section, error)))
+			return false;
+	}
+	return true;
+}
+
+static void G_GNUC_PRINTF(2, 3) note(GPtrArray *unchanged, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	g_ptr_array_add(unchanged, g_strdup_vprintf(format, args));
+	va_end(args);
+}
+
+/* Compares with the section at the start of the plugin, so each reload repeats what differs. */
+static void
+note_options(const VmqHost *host, const VmqConf *section, GPtrArray *unchanged)
+{
+	const VmqOption *option = host->plugin->options;
+
+	if (!g_str_equal(host->file, find_file(section, host->name)))
+		note(unchanged, "%s.file", host->name);
+	for (; option != NULL && option->key != NULL; option++)
+		if (!option->reload && !conf_is_same(host->section, section, option->key))
+			note(unchanged, "%s.%s", host->name, option->key);
+}
+
+void
+plugins_reload(VmqConf *conf, GPtrArray *unchanged)
+{
+	const VmqConf *list = vmq_conf_get(conf, "plugins");
+	bool           is_listed[MAX_PLUGINS] = {false};
+	const VmqHost *previous = NULL;
+
+	for (unsigned i = 0; i < vmq_conf_length(list); i++) {
+		VmqConf *section = (VmqConf *) vmq_conf_at(list, i);
+		VmqHost *host = find_host(section);
+
+		if (host == NULL) {
+			note(unchanged, "plugins (%s is new)", conf_text(section, "name"));
+			continue;
+		}
+		if (previous != NULL && host < previous)
+			note(unchanged, "plugins (%s has another place)", host->name);
+		is_listed[host - hosts] = true;
+		previous = host;
+		note_options(host, section, unchanged);
+		whole_conf = conf;
+		hooks_reload((unsigned) (host - hosts), section);
+		whole_conf = NULL;
+	}
+	for (unsigned i = 0; i < n_hosts; i++)
+		if (!is_listed[i])
+			note(unchanged, "plugins (%s was removed)", hosts[i].name);
+}
+
+/* ---- waiting for plugins when the broker starts and stops ---- */
+
+void
+vmq_set_waiting(VmqHost *host, const char *reason)
+{
+	host->waiting_for = reason;
+	on_change();
+}
+
+const char *
+plugins_waiting(void)
+{
+	for (unsigned i = 0; i < n_hosts; i++)
+		if (hosts[i].waiting_for != NULL)
+			return hosts[i].waiting_for;
+	return NULL;
+}
+
+void
+vmq_stop_hold(VmqHost *host)
+{
+	host->delays_stop = true;
+}
+
+void
+vmq_stop_done(VmqHost *host)
+{
+	host->delays_stop = false;
+	on_change();
+}
+
+void
+plugins_stop_done(void)
+{
+	for (unsigned i = 0; i < n_hosts; i++)
+		hosts[i].delays_stop = false;
+}
+
+bool
+plugins_delay_stop(void)
+{
+	for (unsigned i = 0; i < n_hosts; i++)
+		if (hosts[i].delays_stop)
+			return true;
+	return false;
+}

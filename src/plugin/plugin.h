@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * plugin.h - loads plugins, checks that they fit this broker, and starts and ends them
+ *
+ * A plugin is a shared object with one symbol, vmq_plugin. The file is <name>.so in $VMQ_PLUGIN_DIR
+ * or else in the directory that was configured at build time, unless its section has a `file`.
+ *
+ * Owner:   main.c calls plugins_load() and plugins_check(), broker.c the rest.
+ * Threads: control.
+ * Fails:   with file:line:column of the section or of the key that is wrong.
+ */
+#pragma once
+
+#include <vibemq/plugin.h>
+
+/*
+ * Opens the plugins that the configuration names and checks their ABI and options. If it fails,
+ * plugins_unload() closes those that have been opened.
+ */
+bool plugins_load(VmqConf *conf, GError **error);
+
+/*
+ * Lets each plugin check its section of `conf`, so that mistakes are found before the start. `is_all`: the
+ * broker will not start, see vmq_checks_all().
+ */
+bool plugins_check(const VmqConf *conf, bool is_all, GError **error);
+
+/*
+ * Calls init() of each plugin in the order of the configuration, then enables the hooks. If one
+ * fails, plugins_exit() ends those before it. `on_change` is called when the result of
+ * plugins_waiting() or plugins_delay_stop() may have changed.
+ */
+bool plugins_init(void (*on_change)(void), GError **error);
+
+/* Whether the plugin was compiled with the structs of abi3.h. */
+bool plugins_has_abi3(const VmqHost *host);
+
+/* The name of something that a plugin waits for before the broker is ready; NULL: nothing. */
+const char *plugins_waiting(void);
+
+/* Whether a plugin has called vmq_stop_hold() and not yet vmq_stop_done(). */
+bool plugins_delay_stop(void);
+
+/* Waits no longer for those that have. */
+void plugins_stop_done(void);
+
+/*
+ * A reload: if the new configuration passes the check, each plugin gets its section. `unchanged` gets the
+ * names of what only a restart can change.
+ */
+bool plugins_check_reload(VmqConf *conf, GError **error);
+void plugins_reload(VmqConf *conf, GPtrArray *unchanged);
+
+void plugins_exit(void);   /* calls exit() in reverse order; after hooks_close() */
+void plugins_unload(void); /* after the workers have ended */

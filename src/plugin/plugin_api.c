@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plugin_api.c - functions of <vibemq/broker.h> and <vibemq/group.h> that call the core */
+#include <vibemq/broker.h>
+#include <vibemq/group.h>
+
+#include "core/core.h"
+#include "core/deliver.h"
+#include "core/publish.h"
+#include "core/retained.h"
+#include "mqtt/packet.h"
+#include "mqtt/property.h"
+#include "mqtt/topic.h"
+#include "plugin/abi3.h"
+#include "plugin/plugin.h"
+#include "route/router.h"
+
+#include <signal.h>
+
+/* Subscribers get topic and properties unchanged, so they are checked as if from a client. */
+VmqReason
+vmq_publish(VmqHost *host, const VmqDraft *draft)
+{
+	VmqDraft translated;
+
+	if (plugins_has_abi3(host)) {
+		translated = abi3_read_draft(draft);
+		draft = &translated;
+	}
+	if (!mqtt_topic_is_valid(draft->topic))
+		return VMQ_REASON_TOPIC_NAME_INVALID;
+	if (draft->properties.size > 0) {
+		MqttProperties properties;
+		VmqReason      reason =
+			mqtt_properties_read(draft->properties, MQTT_PUBLISH, &properties);
+
+		if (reason != VMQ_REASON_SUCCESS)
+			return reason;
+		if ((properties.present & ~MQTT_PROPS_FORWARDED) != 0)
+			return VMQ_REASON_PROTOCOL_ERROR;
+	}
+	return publish_submit(draft);
+}
+
+bool
+vmq_has_local_interest(VmqHost *host, const char *filter)
+{
+	(void) host;
+	return router_has_local_interest(core.router, filter);
+}
+
+bool
+vmq_has_plain_interest(VmqHost *host, const char *filter)
+{
+	(void) host;
+	return router_has_plain_interest(core.router, filter);
+}
+
+void
+vmq_local_filters_foreach(VmqHost *host, VmqFilterEach each, void *data)
+{
+	(void) host;
+	router_foreach_local_interest(core.router, each, data);
+}
+
+VmqMembers
+vmq_group_count(VmqHost *host, const char *group)
+{
+	(void) host;
+	return router_count_members(core.router, group);
+}
+
+char *
+vmq_group_name(VmqHost *host, uint32_t number)
+{
+	(void) host;
+	return router_name_group(core.router, number);
+}
+
+bool
+vmq_group_deliver(VmqHost *host, const char *group, VmqMsg *msg)
+{
+	(void) host;
+	return deliver_to_member(msg, router_find_group(core.router, group), 0);
+}
+
+void
+vmq_group_deliver_new(VmqHost *host, VmqMsg *msg)
+{
+	(void) host;
+	deliver_to_new_groups(msg);
+}
+
+/* The most steps of one call of vmq_retained_scan_part(): about a millisecond. */
+#define SCAN_STEPS 5000
+
+struct VmqRetainedScan {
+	RetainedCursor *cursor;
+	bool            without_sys; /* each node has its own $SYS */
+};
+
+VmqRetainedScan *
+vmq_retained_scan_new(VmqHost *host, const char *filter)
+{
+	VmqRetainedScan *scan = g_new0(VmqRetainedScan, 1);
+
+	(void) host;
+	scan->cursor = retained_cursor_new(filter, RETAINED_ALL);
+	scan->without_sys = filter == NULL;
+	return scan;
+}
+
+void
+vmq_retained_scan_free(VmqRetainedScan *scan)
+{
+	if (scan != NULL)
+		retained_cursor_free(scan->cursor);
+	g_free(scan);
+}
+
+bool
+vmq_retained_scan_part(VmqRetainedScan *scan, VmqMsgEach each, void *data)
+{
+	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+	unsigned n_steps = retained_cursor_go_on(core.retained, scan->cursor, SCAN_STEPS, found);
+
+	for (guint i = 0; i < found->len; i++)
+		if (!scan->without_sys || !topic_is_sys(vmq_msg_get_topic(found->pdata[i])))
+			each(found->pdata[i], data);
+	return n_steps > 0;
+}
+
+unsigned
+vmq_retained_part(VmqBytes topic)
+{
+	return retained_part(topic);
+}
+
+uint64_t
+vmq_retained_newest(void)
+{
+	return retained_newest(core.retained);
+}
+
+/* The signals are blocked, and broker.c takes them when it has started. */
+bool
+vmq_stop_is_requested(void)
+{
+	sigset_t pending;
+
+	if (atomic_load(&core.is_stopping))
+		return true;
+	return sigpending(&pending) == 0 &&
+	       (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+}
+
+void
+vmq_retained_sums(VmqHost *host, uint64_t sums[VMQ_RETAINED_PARTS])
+{
+	(void) host;
+	retained_sums(core.retained, sums);
+}
+
+void
+vmq_set_node_id(VmqHost *host, const char *node_id)
+{
+	(void) host;
+	core.node_id = g_intern_string(node_id);
+}
+
+void
+vmq_set_copy_prefix(VmqHost *host, const char *prefix)
+{
+	(void) host;
+	core.copy_prefix = g_intern_string(prefix);
+}
+
+uint32_t
+vmq_max_packet_size(VmqHost *host)
+{
+	(void) host;
+	return core_limits()->max_packet_size;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * movers.h - which sessions have moved to or from this worker while a backup runs
+ *
+ * A backup visits one node after the other, so a session that moves could be seen twice or never.
+ * While a backup watches, each worker lists the sessions whose moves begin or end there. The backup
+ * leaves these out of its visit, and then asks all nodes for each until one has it at rest.
+ *
+ * Threads: the worker of the sessions, unless a function says otherwise.
+ */
+#pragma once
+
+#include "journal/backup.h"
+#include "session/session.h"
+
+/* Calls nest. The lists are dropped when nobody watches any more. Control. */
+void movers_watch(void);
+void movers_unwatch(void);
+bool movers_are_watched(void);
+
+/* A move of the session begins, goes on, or ends. Does nothing unless somebody watches. */
+void movers_note(const Session *session);
+
+/* Whether the session is leaving or arriving, or has been noted. */
+bool movers_has(const Session *session);
+
+/* More than limits.max_backup_moves: the list is not complete, and the backup fails. */
+bool movers_are_too_many(void);
+
+/* The key with the number `i`, in the order in which they were listed; NULL: there are no more. */
+const char *movers_get_key(unsigned i);
+
+typedef struct {
+	const Session *at_rest; /* it is here, with all its messages; NULL: it is not */
+	bool           is_moving;
+	unsigned       n_notes; /* rises whenever a move begins or ends; 0: it is not listed */
+} Mover;
+
+Mover movers_find(const char *key);

@@ -1,0 +1,539 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rights.c - applies the present users and rights to sessions that exist already */
+#include "session/rights.h"
+
+#include "session/inspect.h"
+#include "session/session_priv.h"
+
+#include "core/core.h"
+#include "core/hooks.h"
+#include "run/worker.h"
+
+#include <vibemq/broker.h>
+#include <vibemq/log.h>
+#include <vibemq/registry.h>
+
+/* A question to the plugins costs about as much as visiting so many objects. */
+#define STEPS_PER_QUESTION 4
+
+_Atomic uint16_t rights_epoch;
+
+static _Atomic(GArray *) listeners; /* of RightsListener; NULL before the start is complete */
+
+/* The reviews of a worker. */
+static _Thread_local struct {
+	TurnTask task;
+	GArray  *waiting; /* the VmqAddr of sessions */
+	guint    n_taken; /* from the front of `waiting` */
+	VmqAddr  current;
+	char    *filter;     /* of the current session: the last one that was allowed */
+	bool     is_walking; /* not all sessions have entered the epoch yet */
+	uint64_t position;   /* of sessions_next() */
+} reviews;
+
+static void on_review(TurnTask *task);
+
+/* ---- what the listeners say ---- */
+
+typedef struct {
+	unsigned              n, n_identifying, n_anonymous;
+	const RightsListener *own; /* NULL: it was removed, or is at another node */
+} Census;
+
+static Census
+count_listeners(const char *own)
+{
+	const GArray *all = atomic_load(&listeners);
+	Census        census = {.n = all != NULL ? all->len : 0};
+
+	for (unsigned i = 0; i < census.n; i++) {
+		const RightsListener *listener = &g_array_index(all, RightsListener, i);
+
+		census.n_identifying += listener->identifies;
+		census.n_anonymous += listener->allows_anonymous;
+		if (listener->address == own)
+			census.own = listener;
+	}
+	return census;
+}
+
+/* ---- questions to the plugins ---- */
+
+/* The client, or what is known of it while it is away. */
+static const VmqClient *
+get_client(const Session *session, VmqClient *absent)
+{
+	if (session->client != NULL)
+		return session->client;
+	*absent = (VmqClient){.id = session->owner.client_id,
+	                      .username = session->owner.username,
+	                      .address = "-"};
+	if (count_listeners(session->listener).own != NULL)
+		absent->listener = session->listener;
+	return absent;
+}
+
+static VmqVerdict
+ask_about_user(const Session *session)
+{
+	VmqClient absent;
+
+	return hooks_review(get_client(session, &absent), session->client == NULL);
+}
+
+static bool
+ask(const Session *session, VmqAccess *access)
+{
+	VmqClient absent;
+
+	access->client = get_client(session, &absent);
+	access->is_review = access->is_question = true;
+	access->is_absent = session->client == NULL;
+
+	bool is_allowed = hooks_authorize(access) != VMQ_DENY;
+
+	access->client = NULL;
+	return is_allowed;
+}
+
+static VmqAccess
+access_of(const SubscribeRequest *subscription)
+{
+	size_t group_size;
+
+	return (VmqAccess){.kind = VMQ_ACCESS_SUBSCRIBE,
+	                   .topic = vmq_filter_strip_share(subscription->filter, &group_size),
+	                   .qos = subscription->qos};
+}
+
+/* Keepers, plugins, and what is left of a session that has moved. */
+static bool
+has_no_user(const Session *session)
+{
+	return session->left != NULL || session_is_keeper(session) ||
+	       g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+}
+
+/* Not if TLS may have given the name to a client that is away. */
+static bool
+is_user_gone(const Session *session)
+{
+	const RightsListener *own = count_listeners(session->listener).own;
+
+	if (session->client == NULL &&
+	    (own == NULL || (own->identifies && session->owner.username != NULL)))
+		return false;
+	return ask_about_user(session) == VMQ_DENY;
+}
+
+/* ---- states ---- */
+
+static void
+set_state(Session *session, RightsState next)
+{
+	Rights *rights = &session->rights;
+
+	g_assert(next != RIGHTS_IN_REVIEW || rights->state == RIGHTS_UNREVIEWED);
+	g_assert(next != RIGHTS_PARTIAL || rights->state == RIGHTS_IN_REVIEW);
+	rights->state = (uint8_t) next;
+	session->trusted_in = next == RIGHTS_WHOLE ? rights->epoch : 0;
+}
+
+static void
+schedule(void)
+{
+	reviews.task.run = on_review;
+	worker_at_turn_end(worker_here(), TURN_WORK, &reviews.task);
+}
+
+static void
+await_review(Session *session, RightsState next)
+{
+	if (session->rights.state != RIGHTS_UNREVIEWED) { /* else it is in the list */
+		if (reviews.waiting == NULL)
+			reviews.waiting = g_array_new(FALSE, FALSE, sizeof(VmqAddr));
+		g_array_append_val(reviews.waiting, session->addr);
+		schedule();
+	}
+	set_state(session, next);
+}
+
+static void
+drop_will(Session *session)
+{
+	if (session->will == NULL)
+		return;
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	g_clear_pointer(&session->will, will_free);
+	session_write_will(session);
+}
+
+static void
+revoke_user(Session *session)
+{
+	if (session->rights.state != RIGHTS_REVOKED)
+		vmq_info_limited(1000, "session",
+		                 "client=%s user=%s cannot log in any more: %s gets no messages",
+		                 session->owner.client_id,
+		                 session->owner.username != NULL ? session->owner.username : "-",
+		                 session->outlet != NULL ? "it is disconnected, and"
+		                                         : "its session");
+	await_review(session, RIGHTS_REVOKED);
+	drop_will(session);
+	if (session->outlet != NULL)
+		session->outlet->close(session->conn, VMQ_REASON_NOT_AUTHORIZED,
+		                       "its user cannot log in any more");
+}
+
+static void
+enter(Session *session, uint16_t epoch)
+{
+	session->rights.has_left_denied &= session->rights.epoch == epoch;
+	session->rights.epoch = epoch;
+	if (has_no_user(session)) {
+		set_state(session, RIGHTS_WHOLE);
+		return;
+	}
+	session->rights.n_unchecked = session->queue.n;
+	session->rights.is_provisional |= session->client == NULL;
+	if (is_user_gone(session))
+		revoke_user(session);
+	else
+		await_review(session, RIGHTS_UNREVIEWED);
+}
+
+RightsState
+rights_update(Session *session)
+{
+	uint16_t epoch = rights_get_epoch();
+
+	if (session->rights.epoch != epoch)
+		enter(session, epoch);
+	return session->rights.state;
+}
+
+void
+rights_begin(Session *session)
+{
+	session->rights.epoch = rights_get_epoch();
+	set_state(session, RIGHTS_WHOLE);
+}
+
+void
+rights_attach(Session *session, const char *was_at)
+{
+	Rights  *rights = &session->rights;
+	uint16_t epoch = rights_get_epoch();
+	bool     has_data = session->client->data != NULL; /* a token has rights of its own */
+	bool     is_empty = session_count_filters(session) == 0 && session->queue.n == 0;
+	bool     may_differ = rights->is_provisional || has_data || was_at != session->listener;
+
+	if (epoch == 0)
+		return;
+	if (rights->epoch != epoch || rights->state == RIGHTS_REVOKED || (may_differ && !is_empty))
+		enter(session, epoch);
+	else if (!has_no_user(session) && is_user_gone(session)) /* during its password's check */
+		revoke_user(session);
+	rights->is_provisional = has_data;
+}
+
+/* The connection was refused by its own source, but the user may log in with another one. */
+void
+rights_detach(Session *session)
+{
+	if (session->rights.state == RIGHTS_REVOKED)
+		enter(session, rights_get_epoch());
+}
+
+/* Messages that were routed for the filter may still come, from other workers and nodes. */
+void
+rights_leave(Session *session, const char *filter)
+{
+	if (rights_update(session) == RIGHTS_WHOLE)
+		return;
+
+	VmqAccess access = access_of(&(SubscribeRequest){.filter = filter});
+
+	access.qos = session_read_filter(g_tree_lookup_node(session->filters, filter)).qos;
+	session->rights.has_left_denied |= !ask(session, &access);
+}
+
+void
+rights_doubt(Session *session)
+{
+	if (rights_get_epoch() == 0 || has_no_user(session))
+		return;
+	session->rights.is_provisional |= session->client == NULL;
+	await_review(session,
+	             rights_update(session) == RIGHTS_REVOKED ? RIGHTS_REVOKED : RIGHTS_UNREVIEWED);
+}
+
+/* ---- messages ---- */
+
+bool
+rights_may_read(Session *session, VmqBytes topic, bool is_question)
+{
+	if (rights_get_epoch() == 0 || has_no_user(session))
+		return true;
+	if (rights_update(session) == RIGHTS_REVOKED)
+		return false;
+	session->rights.is_provisional |= session->client == NULL;
+
+	/* Hooks need a string. Only a long topic needs an allocation for it. */
+	char             on_stack[256];
+	g_autofree char *on_heap = topic.size >= sizeof(on_stack) ? g_malloc(topic.size + 1) : NULL;
+	char            *name = on_heap != NULL ? on_heap : on_stack;
+
+	memcpy(name, topic.data, topic.size);
+	name[topic.size] = '\0';
+	return ask(session, &(VmqAccess){.kind = VMQ_ACCESS_SUBSCRIBE,
+	                                 .topic = name,
+	                                 .is_delivery = !is_question});
+}
+
+uint16_t
+rights_get_applied(const Session *session)
+{
+	return session->rights.epoch;
+}
+
+bool
+rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new)
+{
+	if (applied == rights_get_epoch())
+		return true;
+
+	InFlight *flight = window_find(&session->window, packet_id);
+
+	if (flight == NULL || flight->delivery.msg == NULL)
+		return false; /* the client has answered it already */
+	if (!flight->is_sent) /* it has not waited: the session is still sending it */
+		return true;
+	if (rights_may_read(session, msg_topic(flight->delivery.msg), false))
+		return true;
+	flight->is_unsent = is_new;
+	if (!session_is_revoked(session) && withhold_sent(session, flight))
+		session->outlet->pubrel(session->conn, packet_id);
+	return false;
+}
+
+bool
+rights_may_join(Session *session, const char *filter)
+{
+	RightsState      state = rights_update(session);
+	SubscribeRequest subscription =
+		session_read_filter(g_tree_lookup_node(session->filters, filter));
+	VmqAccess access = access_of(&subscription);
+
+	if (state == RIGHTS_WHOLE || has_no_user(session))
+		return true;
+	return state != RIGHTS_REVOKED && (ask(session, &access) || access.is_partial);
+}
+
+/* ---- reviews ---- */
+
+/* A will is checked when it is published, but not by a process that stands in for this node. */
+static void
+review_will(Session *session)
+{
+	if (session->will == NULL || !hooks_has_claim())
+		return;
+
+	const VmqDraft  *will = will_draft(session->will);
+	g_autofree char *topic = g_strndup((const char *) will->topic.data, will->topic.size);
+
+	if (!ask(session, &(VmqAccess){.kind = VMQ_ACCESS_PUBLISH,
+	                               .topic = topic,
+	                               .qos = will->qos,
+	                               .retain = will->retain}))
+		drop_will(session);
+}
+
+static void
+end_review(Session *session, RightsState result)
+{
+	reviews.current = VMQ_ADDR_NONE;
+	set_state(session, result);
+	review_will(session);
+	if (result != RIGHTS_WHOLE || session->rights.has_left_groups)
+		session_update_groups(session);
+	if (result != RIGHTS_WHOLE)
+		withhold_shared(session);
+}
+
+static void
+review_next_filter(Session *session)
+{
+	SubscribeRequest subscription;
+
+	if (!session_next_filter(session, reviews.filter, &subscription)) {
+		end_review(session,
+		           session->rights.has_left_denied ? RIGHTS_PARTIAL : RIGHTS_WHOLE);
+		return;
+	}
+
+	VmqAccess access = access_of(&subscription);
+
+	g_free(reviews.filter);
+	reviews.filter = g_strdup(subscription.filter);
+	if (ask(session, &access))
+		return;
+	if (!access.is_tolerated)
+		vmq_info_limited(
+			1000, "session",
+			"client=%s may no longer subscribe to filter=%s, and gets only the "
+			"messages that it may read",
+			session->owner.client_id, subscription.filter);
+	end_review(session, RIGHTS_PARTIAL);
+}
+
+static void
+begin_review(Session *session)
+{
+	if (session == NULL || session->left != NULL)
+		return;
+	if (session->rights.state == RIGHTS_REVOKED) {
+		end_review(session, RIGHTS_REVOKED);
+	} else if (session->rights.state == RIGHTS_UNREVIEWED) {
+		reviews.current = session->addr;
+		g_clear_pointer(&reviews.filter, g_free);
+		set_state(session, RIGHTS_IN_REVIEW);
+	}
+}
+
+static VmqAddr
+take_waiting(void)
+{
+	VmqAddr addr = g_array_index(reviews.waiting, VmqAddr, reviews.n_taken++);
+
+	if (reviews.n_taken > reviews.waiting->len / 2) {
+		g_array_remove_range(reviews.waiting, 0, reviews.n_taken);
+		reviews.n_taken = 0;
+	}
+	return addr;
+}
+
+/* False: nothing is left to do. */
+static bool
+review_a_little(void)
+{
+	Session *session = reviews.is_walking ? sessions_next(&reviews.position) : NULL;
+
+	if (session != NULL) { /* first, as it disconnects users that are gone */
+		rights_update(session);
+		return true;
+	}
+	reviews.is_walking = false;
+	session = session_at(reviews.current);
+	if (session != NULL && session->left == NULL &&
+	    rights_update(session) == RIGHTS_IN_REVIEW) {
+		review_next_filter(session);
+	} else if (reviews.waiting != NULL && reviews.n_taken < reviews.waiting->len) {
+		begin_review(session_at(take_waiting()));
+	} else {
+		return false;
+	}
+	return true;
+}
+
+static void
+on_review(G_GNUC_UNUSED TurnTask *task)
+{
+	while (worker_steps_left(worker_here()) > 0) {
+		if (!review_a_little()) {
+			rights_stop_worker();
+			return;
+		}
+		worker_take_steps(worker_here(), STEPS_PER_QUESTION);
+	}
+	schedule();
+}
+
+static void
+begin_walk(G_GNUC_UNUSED void *unused)
+{
+	reviews.is_walking = true;
+	reviews.position = 0;
+	schedule();
+}
+
+/* Before the first rights_renew() there is nothing to do: that reviews all sessions. */
+void
+vmq_review_sessions(void)
+{
+	uint16_t epoch = rights_get_epoch();
+
+	if (atomic_load(&listeners) == NULL || !hooks_has_review())
+		return;
+	atomic_store(&rights_epoch, epoch == UINT16_MAX ? 1 : epoch + 1);
+	for (unsigned i = 0; i < vmq_workers(); i++)
+		vmq_invoke(i, begin_walk, NULL, NULL);
+}
+
+void
+rights_renew(GArray *all)
+{
+	GArray *old = atomic_exchange(&listeners, all);
+
+	if (old != NULL)
+		vmq_retire(old, (GDestroyNotify) g_array_unref);
+	vmq_review_sessions();
+}
+
+void
+rights_stop_worker(void)
+{
+	worker_cancel(worker_here(), &reviews.task);
+	g_clear_pointer(&reviews.waiting, g_array_unref);
+	g_clear_pointer(&reviews.filter, g_free);
+	reviews.n_taken = 0;
+	reviews.is_walking = false;
+}
+
+void
+rights_stop(void)
+{
+	GArray *old = atomic_exchange(&listeners, NULL);
+
+	if (old != NULL)
+		g_array_unref(old);
+}
+
+/* ---- another user name ---- */
+
+/* Whether nothing speaks against it if no plugin checks the name. */
+static bool
+is_open_to_all(const Census *census, const char *username)
+{
+	return username != NULL || census->n_anonymous == census->n;
+}
+
+bool
+rights_is_unchecked(const VmqClient *client)
+{
+	Census census = count_listeners(client->listener);
+
+	return !client->is_certified && is_open_to_all(&census, client->username) &&
+	       hooks_review(client, false) == VMQ_NEXT;
+}
+
+bool
+rights_may_replace(const Session *session)
+{
+	const char *username = session->owner.username;
+	Census      census = count_listeners(session->listener);
+	bool identifies = census.own != NULL ? census.own->identifies : census.n_identifying > 0;
+
+	/* A process without listeners, such as a stand-in, has no plugin that knows users. */
+	if (census.n == 0 || (session->client != NULL ? session->client->is_certified
+	                                              : identifies && username != NULL))
+		return false;
+	if ((session->rights.state == RIGHTS_REVOKED &&
+	     session->rights.epoch == rights_get_epoch()) ||
+	    (username == NULL && census.n_anonymous == 0 && session->client == NULL))
+		return true;
+
+	VmqVerdict verdict = ask_about_user(session);
+
+	return verdict == VMQ_DENY || (verdict == VMQ_NEXT && is_open_to_all(&census, username));
+}

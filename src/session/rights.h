@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * rights.h - applies the present users and rights to sessions that exist already
+ *
+ * The plugins are asked about a subscription when it is made. Each reload begins a new *epoch* of
+ * rules, in which every session is *reviewed*: the plugins are asked again about its user and its
+ * subscriptions. A worker does that in steps. Until a session has its turn, and afterwards if a
+ * subscription matches more than its client may read, they are asked about each message for it.
+ * That lasts for the epoch even if the client unsubscribes, because messages may be on their way.
+ *
+ *	UNREVIEWED -> IN_REVIEW -> WHOLE or PARTIAL	by the worker's task
+ *	any -> UNREVIEWED or REVOKED			a new epoch, or another connection
+ *	all but REVOKED -> UNREVIEWED			other subscriptions
+ *
+ * No subscription is removed, and messages that wait are checked only when they would be sent. So
+ * a mistake in the rules loses only what is published or sent until it is corrected. But a session
+ * takes no messages from others: it is no member of shared groups that it may not read.
+ *
+ * Nothing of this is in the journal, because the start begins an epoch, too.
+ *
+ * Threads: the session's worker, but for rights_renew().
+ */
+#pragma once
+
+#include "session/session.h"
+
+/* What a listener says about the names of its clients. */
+typedef struct {
+	const char *address;    /* as configured, interned */
+	bool        identifies; /* TLS can give the user name, which no plugin has to know */
+	bool        allows_anonymous;
+} RightsListener;
+
+/*
+ * Begins an epoch: when the sessions are restored, and after each reload of the plugins. Takes the
+ * array of RightsListener, which is empty in a process without clients. Control thread.
+ */
+void rights_renew(GArray *all);
+
+void rights_stop(void); /* when the workers have ended */
+
+/* Whether the client may get messages with this topic. `is_question`: it is not about to get one. */
+bool rights_may_read(Session *session, VmqBytes topic, bool is_question);
+
+/* The epoch whose rules were applied to the messages that the session sends now. */
+uint16_t rights_get_applied(const Session *session);
+
+/*
+ * A PUBLISH that was made in the epoch `applied` has waited in the connection. Whether it may still
+ * leave; if not, the session has dealt with its message. `is_new`: the client cannot have it yet.
+ */
+bool rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new);
+
+/* Whether the client's user name, or that it has none, proves nothing. Its worker. */
+bool rights_is_unchecked(const VmqClient *client);

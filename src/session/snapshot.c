@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshot.c - a session as it is at one moment, for a backup, and back */
+#include "session/snapshot.h"
+
+#include "session/session_priv.h"
+
+#include "core/core.h"
+#include "core/durable.h"
+#include "route/router.h"
+#include "run/worker.h"
+
+/* A part has about so many bytes, without the names of its client. */
+#define PART_BYTES (32 * 1024)
+
+typedef struct {
+	Delivery delivery;
+	uint16_t packet_id; /* 0: it was not sent yet */
+} Held;
+
+struct Snapshot {
+	VmqAddr  addr;
+	Buf      start;    /* what each part begins with: the version and the SESSION record */
+	Buf      settings; /* the records that are not in a part yet, except those of messages */
+	GArray  *messages; /* of Held */
+	unsigned n_put;    /* messages */
+	bool     has_begun;
+};
+
+const Session *
+snapshot_next_session(uint64_t *position)
+{
+	const Slots *table = worker_slots(worker_here());
+
+	while (*position < table->n_slots) {
+		const Slot *slot = &table->slots[(*position)++];
+
+		if (slot->owner != NULL && slot->kind == &session_sink_ops)
+			return slot->owner;
+	}
+	return NULL;
+}
+
+bool
+snapshot_is_needed(const Session *session)
+{
+	return session->expiry_s > 0;
+}
+
+BackupKey
+snapshot_get_key(const Session *session)
+{
+	return backup_key(vmq_bytes(session->owner.client_id), record_string(session->owner.mount));
+}
+
+/* ---- taking one ---- */
+
+static void
+hold(Snapshot *snapshot, const Delivery *delivery, uint16_t packet_id)
+{
+	Held held = {.packet_id = packet_id};
+
+	if (delivery->msg != NULL) {
+		VmqGrant grant = delivery_grant(delivery);
+
+		held.delivery =
+			delivery_new(delivery->msg, &grant, delivery->qos, delivery->retain);
+	}
+	g_array_append_val(snapshot->messages, held);
+}
+
+/* Writing marks what has been written, so it gets a copy of the session, without the messages. */
+static void
+describe(Snapshot *snapshot, const Session *session)
+{
+	Session bare = *session;
+	Record  first;
+
+	bare.queue = (Queue){0};
+	bare.window = (Window){0};
+	bare.will = NULL;
+	bare.is_durable = true;
+	journal_copy_to(&snapshot->start);
+	session_write_state(&bare);
+	journal_copy_to(&snapshot->settings);
+	session_write_copy(&bare);
+	journal_copy_to(NULL);
+
+	/* `start` has the version and the first record. */
+	VmqBytes rest = buf_bytes(&snapshot->settings);
+
+	rest = (VmqBytes){rest.data + 1, rest.size - 1};
+	record_decode(&rest, &first);
+	buf_consume(&snapshot->settings, buf_size(&snapshot->settings) - rest.size);
+}
+
+Snapshot *
+snapshot_new(const Session *session)
+{
+	Snapshot    *snapshot = g_new0(Snapshot, 1);
+	const Queue *queue = &session->queue;
+	uint32_t     i = 0;
+
+	g_assert(session->move == NULL && session->left == NULL && session->note == NULL);
+	snapshot->addr = session->addr;
+	snapshot->messages =
+		g_array_sized_new(FALSE, FALSE, sizeof(Held), session->window.n + queue->n);
+	describe(snapshot, session);
+	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		hold(snapshot, &flight->delivery, flight->packet_id);
+	for (i = 0; i < queue->n; i++) {
+		const Delivery *delivery = &queue->ring[(queue->head + i) & (queue->room - 1)];
+
+		if (delivery->qos > 0)
+			hold(snapshot, delivery, 0);
+	}
+	return snapshot;
+}
+
+void
+snapshot_free(Snapshot *snapshot)
+{
+	if (snapshot == NULL)
+		return;
+	for (unsigned i = snapshot->n_put; i < snapshot->messages->len; i++)
+		delivery_clear(&g_array_index(snapshot->messages, Held, i).delivery);
+	g_array_unref(snapshot->messages);
+	buf_free(&snapshot->start);
+	buf_free(&snapshot->settings);
+	g_free(snapshot);
+}
+
+static void
+move_setting(Snapshot *snapshot, Buf *part)
+{
+	VmqBytes all = buf_bytes(&snapshot->settings), rest = all;
+	Record   record;
+
+	g_assert(all.data != NULL);
+	record_decode(&rest, &record);
+	buf_append(part, all.data, all.size - rest.size);
+	buf_consume(&snapshot->settings, all.size - rest.size);
+}
+
+static void
+write_message(const Snapshot *snapshot, const Held *held)
+{
+	const Delivery  *delivery = &held->delivery;
+	VmqGrant         grant = delivery_grant(delivery);
+	Record           sent = {.type = RECORD_ACCEPTED,
+	                         .session = record_addr(snapshot->addr),
+	                         .packet_id = held->packet_id};
+	g_autofree char *filter = NULL;
+
+	if (delivery->msg != NULL) {
+		durable_receive(snapshot->addr, delivery->msg, &grant, delivery->qos,
+		                delivery->retain);
+		filter = grant.group != 0 ? router_name_group(core.router, grant.group) : NULL;
+		sent.type = RECORD_SENT;
+		sent.message = durable_name(delivery->msg);
+		sent.flags = grant.group != 0 ? RECORD_SHARED : 0;
+		sent.filter = record_string(filter);
+	}
+	if (held->packet_id != 0)
+		journal_write(&sent);
+}
+
+/* Without the version that journal_copy_to() puts in front. */
+static void
+move_messages(Snapshot *snapshot, Buf *part, size_t most)
+{
+	Buf records = {0};
+
+	journal_copy_to(&records);
+	while (snapshot->n_put < snapshot->messages->len &&
+	       buf_size(part) + buf_size(&records) < most) {
+		Held *held = &g_array_index(snapshot->messages, Held, snapshot->n_put++);
+
+		write_message(snapshot, held);
+		delivery_clear(&held->delivery);
+	}
+	journal_copy_to(NULL);
+	g_assert(records.data != NULL);
+	buf_consume(&records, 1);
+	buf_append_bytes(part, buf_bytes(&records));
+	buf_free(&records);
+}
+
+bool
+snapshot_put_part(Snapshot *snapshot, Buf *out)
+{
+	size_t most = buf_size(&snapshot->start) + PART_BYTES;
+	Buf    part = {0};
+
+	g_assert(snapshot->start.data != NULL);
+	buf_append_bytes(&part, buf_bytes(&snapshot->start));
+	while (buf_size(&snapshot->settings) > 0 && buf_size(&part) < most)
+		move_setting(snapshot, &part);
+	move_messages(snapshot, &part, most);
+	backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION, buf_bytes(&part));
+	buf_free(&part);
+	snapshot->has_begun = true;
+	return buf_size(&snapshot->settings) > 0 || snapshot->n_put < snapshot->messages->len;
+}
+
+/* ---- loading one ---- */
+
+/* As after a restart, the limits of queues do not apply: the message was accepted before. */
+static void
+load_message(Session *session, const ImageDelivery *stored)
+{
+	uint16_t packet_id = stored->is_sent ? (uint16_t) stored->key : 0;
+	Delivery delivery = session_restore_delivery(stored);
+
+	delivery.is_written = false;
+	if (packet_id != 0 && window_find(&session->window, packet_id) == NULL) {
+		window_restore(&session->window, delivery, packet_id);
+		if (delivery.msg != NULL)
+			session_write_sent(session, window_find(&session->window, packet_id));
+		else
+			session_write_id(session, RECORD_ACCEPTED, packet_id);
+	} else if (delivery.msg != NULL) {
+		session_write_delivery(session, &delivery);
+		queue_push(&session->queue, delivery);
+		if (rights_get_epoch() != 0)
+			session->rights.n_unchecked = session->queue.n;
+	}
+}
+
+/* A retained scan begins again, as the retained messages of a restore have new stamps. */
+static void
+load_records(Session *session, const ImageSession *stored)
+{
+	bool           is_merged = session->merge != MERGE_NONE || session->outlet != NULL;
+	const GQueue  *queues[] = {&stored->in_flight, &stored->waiting};
+	GHashTableIter iter;
+	gpointer       key, value;
+
+	if (stored->filters != NULL) {
+		g_hash_table_iter_init(&iter, stored->filters);
+		while (g_hash_table_iter_next(&iter, &key, &value))
+			if (!is_merged || session_takes_filter(session, key, value))
+				session_take_filter(session, key, value, NULL);
+	}
+	if (stored->incoming != NULL && !is_merged) {
+		g_hash_table_iter_init(&iter, stored->incoming);
+		while (g_hash_table_iter_next(&iter, &key, NULL)) {
+			uint16_t packet_id = (uint16_t) GPOINTER_TO_UINT(key);
+
+			received_add(&session->received, packet_id);
+			session_write_id(session, RECORD_INCOMING, packet_id);
+		}
+	}
+	for (unsigned i = 0; i < G_N_ELEMENTS(queues); i++)
+		for (const GList *link = queues[i]->head; link != NULL; link = link->next)
+			(is_merged ? merge_add_message : load_message)(session, link->data);
+}
+
+static const char *
+load_session(const ImageSession *stored, bool is_first)
+{
+	Record           settings = image_read(stored->settings);
+	g_autofree char *username = record_dup(settings.username);
+	SessionOwner     owner = {.client_id = stored->client_id,
+	                          .mount = g_intern_string(stored->mount),
+	                          .username = username};
+	Session         *session = session_find(&owner);
+
+	if (session == NULL && !is_first)
+		return "its client has taken it away or ended it during the restore";
+	if (session != NULL && !session_has_user(session, username))
+		return "its client identifier is in use by another user name";
+	if (session != NULL && session->expiry_s == 0)
+		return "its client is connected, and has asked for no session";
+	if (session == NULL)
+		session = session_make(&owner, stored, &settings);
+	else if (is_first && !session_is_keeper(session)) /* each node had a queue for the group */
+		merge_begin(session, stored);
+	load_records(session, stored);
+	if (session_is_keeper(session) &&
+	    router_count_members(core.router, owner.client_id).n_connected > 0)
+		sessions_deliver_kept(owner.client_id);
+	return NULL;
+}
+
+const char *
+snapshot_load(const BackupEntry *part)
+{
+	const ImageSession *stored;
+	Image              *image = session_read_records(part->content, &stored);
+
+	if (image == NULL)
+		return "its records are malformed";
+
+	const char *why = load_session(stored, part->kind == BACKUP_SESSION);
+
+	session_free_records(image);
+	return why;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * snapshot.h - a session as it is at one moment, for a backup, and back
+ *
+ * A snapshot holds references to the messages of its session, which goes on meanwhile. It has what
+ * the journal would have, except for the will. Its parts are the entries of journal/backup.h.
+ *
+ * Threads: the worker of the session; snapshot_free() on any.
+ */
+#pragma once
+
+#include "journal/backup.h"
+#include "session/session.h"
+
+typedef struct Snapshot Snapshot;
+
+/*
+ * As sessions_next(), but also with the queues of shared groups, and with what is left of sessions
+ * that have moved away.
+ */
+const Session *snapshot_next_session(uint64_t *position);
+
+/* Whether the session outlives its connection. A backup has only these. */
+bool      snapshot_is_needed(const Session *session);
+BackupKey snapshot_get_key(const Session *session);
+
+Snapshot *snapshot_new(const Session *session);
+void      snapshot_free(Snapshot *snapshot); /* accepts NULL */
+
+/* Appends the next part. Returns whether there are more. */
+bool snapshot_put_part(Snapshot *snapshot, Buf *out);
+
+/*
+ * Makes a session from its first part, or adds a further one. If the client has a session here
+ * already, the two are merged. Returns why the part was left out, or NULL.
+ */
+const char *snapshot_load(const BackupEntry *part);

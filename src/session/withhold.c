@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* withhold.c - what becomes of messages that a client may not read */
+#include "session/rights.h"
+#include "session/session_priv.h"
+
+#include "core/core.h"
+#include "core/deliver.h"
+#include "core/hooks.h"
+#include "core/trace.h"
+#include "route/router.h"
+#include "run/worker.h"
+
+static const char unreadable[] = "the client may not read it";
+
+/* A copy counts the refusals, also from node to node, because perhaps no member may read it. */
+static void
+pass_on(const Delivery *delivery)
+{
+	const VmqMsg    *msg = delivery->msg;
+	g_autofree char *group = router_name_group(core.router, delivery->group);
+
+	if (group == NULL || msg_is_expired(msg, vmq_now_ms()) ||
+	    vmq_msg_get_refusals(msg) >= VMQ_MAX_REFUSALS)
+		return;
+
+	VmqDraft draft = {.topic = msg_topic(msg),
+	                  .payload = msg_payload(msg),
+	                  .properties = msg_properties(msg),
+	                  .expiry_s = msg_expiry_s(msg, vmq_now_ms()),
+	                  .qos = msg->qos,
+	                  .retain = msg->retain,
+	                  .group = group,
+	                  .n_refusals = (uint8_t) (vmq_msg_get_refusals(msg) + 1),
+	                  .publisher = msg->publisher};
+	g_autoptr(VmqMsg) copy = msg_freeze(&draft, vmq_now_ms());
+
+	deliver_to_group(copy, delivery->group);
+}
+
+/* Whether the group of a delivery can choose somebody else. */
+static bool
+has_other_member(const Session *session, const Delivery *delivery)
+{
+	g_autofree char *group = router_name_group(core.router, delivery->group);
+	VmqMembers       members = {0};
+
+	if (group != NULL)
+		members = router_count_members(core.router, group);
+	return hooks_has_claim() || session->rights.has_left_groups ||
+	       members.n_connected + members.n_away > 1;
+}
+
+static void
+discard(Session *session, Delivery delivery)
+{
+	session_write_drop(session, &delivery);
+	if (delivery.is_shared && has_other_member(session, &delivery))
+		pass_on(&delivery);
+	delivery_clear(&delivery);
+}
+
+/* For a wide subscription this is normal, so it is not among the session's drops. */
+void
+withhold_new(Session *session, Delivery delivery)
+{
+	if (trace_is_on())
+		trace(&(TraceEvent){.client = session->owner.client_id,
+		                    .what = "dropped",
+		                    .topic = msg_topic(delivery.msg),
+		                    .qos = delivery.qos,
+		                    .payload_size = delivery.msg->payload_size,
+		                    .detail = unreadable});
+	discard(session, delivery);
+}
+
+void
+withhold_waiting(Session *session, Delivery delivery)
+{
+	session_note_drop(session, delivery.msg, unreadable);
+	discard(session, delivery);
+}
+
+/*
+ * The client may have a message with QoS 2. Then it would discard the next one with this identifier, and
+ * no other member may get it [MQTT-4.8.2-5].
+ */
+bool
+withhold_sent(Session *session, InFlight *flight)
+{
+	const Delivery *sent = &flight->delivery;
+
+	if (sent->qos == 2 && !flight->is_unsent) {
+		session_note_drop(session, sent->msg, unreadable);
+		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
+		window_release_msg(&session->window, flight);
+		return true;
+	}
+
+	VmqGrant grant = delivery_grant(sent);
+	Delivery again = delivery_new(sent->msg, &grant, sent->qos, sent->retain);
+
+	session_complete(session, flight);
+	withhold_waiting(session, again);
+	return false;
+}
+
+/* Without another member, a message is better off here: the rights may come back. */
+static bool
+has_taker(Session *session, const Delivery *delivery)
+{
+	g_autofree char *group = router_name_group(core.router, delivery->group);
+
+	if (group == NULL)
+		return false;
+
+	VmqMembers members = router_count_members(core.router, group);
+	bool       is_member = session->filters != NULL &&
+	                 g_tree_lookup_node(session->filters, group) != NULL &&
+	                 rights_may_join(session, group);
+
+	return core_limits()->durable_groups || members.n_connected + members.n_away > is_member;
+}
+
+static bool
+is_for_others(Session *session, const Delivery *delivery)
+{
+	return delivery->is_shared && !rights_may_read(session, msg_topic(delivery->msg), true) &&
+	       has_taker(session, delivery);
+}
+
+void
+withhold_shared(Session *session)
+{
+	g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(uint16_t));
+	bool     is_leaving = session->outlet == NULL || session->rights.state == RIGHTS_REVOKED;
+	uint32_t i = 0;
+	Delivery delivery;
+
+	worker_take_steps(worker_here(), session->window.n + session->queue.n);
+	for (InFlight *flight; is_leaving && (flight = window_next(&session->window, &i)) != NULL;)
+		if (flight->delivery.qos == 1 && is_for_others(session, &flight->delivery))
+			g_array_append_val(ids, flight->packet_id);
+	for (i = 0; i < ids->len; i++)
+		withhold_sent(session,
+		              window_find(&session->window, g_array_index(ids, uint16_t, i)));
+	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
+		if (is_for_others(session, &delivery))
+			withhold_waiting(session, delivery);
+		else
+			queue_push(&session->queue, delivery);
+	}
+}

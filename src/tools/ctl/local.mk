@@ -1,0 +1,20 @@
+# src/tools/ctl: the program vibemqctl
+bin_PROGRAMS += vibemqctl
+vibemqctl_SOURCES = src/tools/ctl/connection.c src/tools/ctl/connection.h src/tools/ctl/main.c src/tools/ctl/table.c src/tools/ctl/table.h \
+	src/tools/ctl/password.c src/tools/ctl/password.h src/tools/ctl/warnings.c src/tools/ctl/warnings.h \
+	src/tools/passwd/prompt.c \
+	src/tools/ctl/top.c src/tools/ctl/top.h
+vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/ctl/arguments.c src/tools/ctl/arguments.h \
+	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
+	src/tools/ctl/report.h src/tools/ctl/restore.c
+vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/auth
+vibemqctl_LDADD = libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS)
+
+dist_check_SCRIPTS += tests/cluster/backup.py tests/wire/backup.py
+EXTRA_DIST += tests/lib/backups.py
+
+check_PROGRAMS += tests/fuzz/fuzz-backup
+tests_fuzz_fuzz_backup_SOURCES = tests/fuzz/fuzz-backup.c src/tools/ctl/archive.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_backup_LDADD = libjournal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_backup_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)

@@ -1,0 +1,381 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * vibemqctl - looks into a broker that is running, and gives it commands
+ *
+ * The broker tells which commands there are, so plugins can add some, and this program need not know them. Only
+ * the answer of "top" is shown in a way of its own, and "backup" and "restore" run here.
+ */
+#include "tools/ctl/arguments.h"
+#include "tools/ctl/backup.h"
+#include "tools/ctl/connection.h"
+#include "tools/ctl/password.h"
+#include "tools/ctl/table.h"
+#include "tools/ctl/top.h"
+#include "tools/ctl/warnings.h"
+
+#include <limits.h>
+#include <locale.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DEFAULT_SOCKET "/run/vibemq/control.sock"
+
+static struct {
+	char    *socket, *node, *sort;
+	gboolean is_json, is_version, is_help;
+} options;
+
+static const GOptionEntry entries[] = {
+	{"socket", 's', 0, G_OPTION_ARG_FILENAME, &options.socket,
+         "The control socket; default: $VIBEMQ_CONTROL, or " DEFAULT_SOCKET, "PATH"},
+	{"node", 'n', 0, G_OPTION_ARG_STRING, &options.node, "Ask only this node of the cluster",
+         "NAME"},
+	{"sort", 0, 0, G_OPTION_ARG_STRING, &options.sort,
+         "Sort the table by this column, the highest values first", "COLUMN"},
+	{"json", 0, 0, G_OPTION_ARG_NONE, &options.is_json, "Print the answer as lines of JSON",
+         NULL},
+	{"version", 'V', 0, G_OPTION_ARG_NONE, &options.is_version, "Show the version", NULL},
+	{NULL},
+};
+
+/* What the broker tells of the command that was given. */
+typedef struct {
+	const char *name;
+	bool        is_found, is_record, is_live;
+	JsonArray  *arguments;
+	GString    *verbs; /* with the name "user": "add, list" for user-add and user-list */
+} Command;
+
+static const char *
+get_text(JsonObject *line, const char *key)
+{
+	return json_object_get_string_member_with_default(line, key, "");
+}
+
+static bool
+get_switch(JsonObject *line, const char *key)
+{
+	return json_object_get_boolean_member_with_default(line, key, FALSE);
+}
+
+/* ---- the command line ---- */
+
+/* Lists a command, or notes that it is one of the group that was named. */
+static void
+note_command(Command *command, JsonObject *line)
+{
+	g_autofree char *words = g_strdelimit(g_strdup(get_text(line, "command")), "-", ' ');
+	g_autofree char *group = g_strconcat(command->name != NULL ? command->name : "", " ", NULL);
+
+	if (command->name == NULL)
+		printf("  %-14s %s\n", words, get_text(line, "help"));
+	else if (g_str_has_prefix(words, group))
+		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
+		                       words + strlen(group));
+}
+
+/* Asks for all commands, and prints them if the command is NULL. */
+static bool
+learn_command(Connection *connection, Command *command, GError **error)
+{
+	g_autoptr(JsonObject) request = json_object_new();
+	GError     *problem = NULL;
+	JsonObject *line;
+
+	json_object_set_string_member(request, "command", "commands");
+	if (!connection_ask(connection, request, error))
+		return false;
+	while ((line = connection_read(connection, NULL, &problem)) != NULL) {
+		bool is_command = g_str_equal(get_text(line, "type"), "command");
+		bool is_ours = g_strcmp0(get_text(line, "command"), command->name) == 0;
+
+		if (is_command)
+			note_command(command, line);
+		if (is_ours && is_command) {
+			command->is_found = true;
+			command->is_record = get_switch(line, "record");
+			command->is_live = get_switch(line, "live");
+		} else if (is_ours) {
+			json_array_add_object_element(command->arguments, json_object_ref(line));
+		}
+	}
+	if (problem != NULL)
+		g_propagate_error(error, problem);
+	else if (command->name == NULL)
+		printf("  %-14s %s\n  %-14s %s\n", "backup", BACKUP_HELP, "restore", RESTORE_HELP);
+	return problem == NULL;
+}
+
+static void
+print_arguments(const Command *command)
+{
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
+		JsonObject      *argument = json_array_get_object_element(command->arguments, i);
+		const char      *value = get_text(argument, "value");
+		g_autofree char *name =
+			g_strdelimit(g_strdup(get_text(argument, "argument")), "_", '-');
+		g_autofree char *text = get_switch(argument, "first") ? g_strdup(value)
+		                        : g_str_equal(value, PASSWORD_VALUE)
+		                                ? g_strdup("(password)")
+		                                : g_strdup_printf("--%s %s", name, value);
+
+		printf("  %-22s %s\n", text, get_text(argument, "help"));
+	}
+}
+
+/* The argument with this name, or the one that needs none if `name` is NULL. */
+static JsonObject *
+find_argument(const Command *command, const char *name)
+{
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
+		JsonObject *argument = json_array_get_object_element(command->arguments, i);
+
+		if (name == NULL ? get_switch(argument, "first")
+		                 : g_str_equal(get_text(argument, "argument"), name))
+			return argument;
+	}
+	return NULL;
+}
+
+static bool
+fail(GError **error, const char *what, const char *why)
+{
+	g_set_error(error, G_OPTION_ERROR, G_OPTION_ERROR_BAD_VALUE, "%s: %s", what, why);
+	return false;
+}
+
+/* A list that is given again gets longer. Any other second value would hide the first one. */
+static bool
+set_value(JsonObject *request, JsonObject *argument, const char *value, GError **error)
+{
+	const char      *name = get_text(argument, "argument");
+	g_autofree char *list = g_strconcat(get_text(request, name), ",", value, NULL);
+	bool             is_again = json_object_has_member(request, name);
+
+	if (is_again && !g_str_has_suffix(get_text(argument, "value"), ",..."))
+		return fail(error, name, "is given twice; \"--help\" lists the arguments");
+	json_object_set_string_member(request, name, is_again ? list : value);
+	return true;
+}
+
+/* Takes a word, and perhaps the value behind it. */
+static bool
+take_word(const Command *command, char ***words, JsonObject *request, GError **error)
+{
+	const char      *word = *(*words)++;
+	bool             has_name = g_str_has_prefix(word, "--");
+	g_autofree char *name = has_name ? g_strdelimit(g_strdup(word + 2), "-", '_') : NULL;
+	JsonObject      *argument = find_argument(command, name);
+
+	if (name != NULL && g_str_has_prefix(name, "password") &&
+	    find_argument(command, "password") != NULL)
+		return fail(error, "--password",
+		            "other users could see it in the list of processes: leave it out, and "
+		            "type it when asked, or write it to the standard input");
+	if (argument == NULL)
+		return fail(error, word, "the command has no such argument");
+	if (!json_object_has_member(argument, "value")) {
+		json_object_set_boolean_member(request, name, TRUE);
+		return true;
+	}
+	if (has_name && **words == NULL)
+		return fail(error, word, "needs a value");
+	return set_value(request, argument, has_name ? *(*words)++ : word, error);
+}
+
+/* ---- answers ---- */
+
+static bool
+asks_for_client(const Command *command)
+{
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++)
+		if (g_str_equal(get_text(json_array_get_object_element(command->arguments, i),
+		                         "value"),
+		                "ID"))
+			return true;
+	return false;
+}
+
+/* Returns the exit status. */
+static int
+print_answer(Connection *connection, const Command *command, GError **error)
+{
+	Table      *table = table_new(options.sort, UINT_MAX);
+	GError     *problem = NULL;
+	int         status = EXIT_SUCCESS;
+	unsigned    n = 0;
+	const char *text, *first_type = NULL;
+	g_autoptr(Warnings) warnings = warnings_new();
+	JsonObject *line;
+
+	while ((line = connection_read(connection, &text, &problem)) != NULL) {
+		const char *type = get_text(line, "type");
+
+		if (options.is_json)
+			n += fputs(text, stdout) > 0;
+		if (g_str_equal(type, "error")) {
+			const char *node = get_text(line, "node");
+
+			fprintf(stderr, "vibemqctl: %s%s%s\n", node, *node != '\0' ? ": " : "",
+			        get_text(line, "error"));
+			status = EXIT_FAILURE;
+		} else if (warnings_take(warnings, line)) {
+			continue;
+		} else if (command->is_live) {
+			table_print_live(line);
+		} else if (!options.is_json) {
+			/* Of a client without a session, only a table of connections is left. */
+			if (first_type == NULL && !g_str_equal(type, "connection"))
+				first_type = g_intern_string(type);
+			table_add(table, line,
+			          command->is_record && g_strcmp0(type, first_type) == 0);
+		}
+	}
+	n += table_end(table, problem == NULL ? &problem : NULL);
+	warnings_print(warnings);
+	if (problem != NULL) {
+		g_propagate_error(error, problem);
+		return EXIT_FAILURE;
+	}
+	if (n == 0 && status == EXIT_SUCCESS) {
+		fprintf(stderr, "vibemqctl: %s\n",
+		        asks_for_client(command) ? "this client is not connected, and has no session"
+		                                 : "nothing found");
+		return EXIT_FAILURE;
+	}
+	return status;
+}
+
+/* As learn_command(). "user add" is the command user-add, and `words` then loses its first one. */
+static bool
+learn_words(Connection *connection, Command *command, char ***words, GError **error)
+{
+	const char *group = command->name;
+
+	if (!learn_command(connection, command, error))
+		return false;
+
+	g_auto(GStrv) verbs = g_strsplit(command->verbs->str, ", ", -1);
+
+	if (**words == NULL || !g_strv_contains((const char *const *) verbs, **words))
+		return true;
+
+	g_autofree char *name = g_strconcat(group, "-", *(*words)++, NULL);
+
+	/* The group may be a command itself, with arguments of its own. */
+	json_array_unref(command->arguments);
+	command->arguments = json_array_new();
+	command->name = g_intern_string(name);
+	return learn_command(connection, command, error);
+}
+
+static int
+run(Connection *connection, Command *command, char **words, GError **error)
+{
+	g_autoptr(JsonObject) request = json_object_new();
+
+	if (!learn_words(connection, command, &words, error))
+		return EXIT_FAILURE;
+	if (!command->is_found) {
+		g_autofree char *verbs =
+			g_strconcat("add one of these: ", command->verbs->str, NULL);
+
+		fail(error, command->name,
+		     command->verbs->len > 0 ? verbs
+		     : g_str_equal(command->name, "user") || g_str_equal(command->name, "role")
+		             ? "there is no such command without the plugin auth"
+		             : "there is no such command; \"vibemqctl\" lists them");
+		return EXIT_USAGE;
+	}
+	if (*words != NULL && g_str_equal(*words, "--help")) {
+		print_arguments(command);
+		return EXIT_SUCCESS;
+	}
+	if (g_str_equal(command->name, "top") && !options.is_json && *words == NULL)
+		return top_run(connection, options.node, error) ? EXIT_SUCCESS : EXIT_FAILURE;
+	json_object_set_string_member(request, "command", command->name);
+	if (options.node != NULL)
+		json_object_set_string_member(request, "node", options.node);
+	while (*words != NULL)
+		if (!take_word(command, &words, request, error))
+			return EXIT_USAGE;
+	if (!password_add(command->arguments, request, error))
+		return EXIT_FAILURE;
+	return connection_ask(connection, request, error) ? print_answer(connection, command, error)
+	                                                  : EXIT_FAILURE;
+}
+
+/* Takes the options of this program out of the words. What is left is the command and its arguments. */
+static bool
+parse(int *argc, char ***argv, GError **error)
+{
+	g_autoptr(GOptionContext) context = g_option_context_new("[COMMAND [ARGUMENT…]]");
+
+	g_option_context_set_summary(context,
+	                             "Looks into a broker that is running, and gives it commands. "
+	                             "Without a command, it lists them; COMMAND --help lists the "
+	                             "arguments of one.");
+	g_option_context_add_main_entries(context, entries, NULL);
+	g_option_context_set_ignore_unknown_options(context, TRUE);
+	g_option_context_set_help_enabled(context, FALSE); /* a command has a help of its own */
+	if (!g_option_context_parse(context, argc, argv, error))
+		return false;
+	options.is_help =
+		*argc > 1 && (g_str_equal((*argv)[1], "--help") || g_str_equal((*argv)[1], "-h"));
+	if (options.is_help) {
+		g_autofree char *help = g_option_context_get_help(context, TRUE, NULL);
+
+		fputs(help, stdout);
+	}
+	return true;
+}
+
+int
+main(int argc, char **argv)
+{
+	g_autoptr(GError) error = NULL;
+	Command     command = {0};
+	const char *path = g_getenv("VIBEMQ_CONTROL");
+	int         status = EXIT_SUCCESS;
+
+	setlocale(LC_ALL, "");
+	signal(SIGPIPE, SIG_DFL);
+	if (!parse(&argc, &argv, &error)) {
+		fprintf(stderr, "vibemqctl: %s\n", error->message);
+		return EXIT_USAGE;
+	}
+	if (options.is_help)
+		return EXIT_SUCCESS;
+	if (options.is_version) {
+		printf("vibemqctl %s\n", PACKAGE_VERSION);
+		return EXIT_SUCCESS;
+	}
+	if (options.socket != NULL || path == NULL)
+		path = options.socket != NULL ? options.socket : DEFAULT_SOCKET;
+
+	BackupOptions of_backup = {path, options.node, options.is_json};
+
+	if (g_strcmp0(argv[1], "backup") == 0)
+		return backup_run(&of_backup, argv + 2);
+	if (g_strcmp0(argv[1], "restore") == 0)
+		return restore_run(&of_backup, argv + 2);
+
+	Connection *connection = connection_open(path, &error);
+
+	command.name = argv[1];
+	command.arguments = json_array_new();
+	command.verbs = g_string_new(NULL);
+	if (connection == NULL)
+		status = EXIT_FAILURE;
+	else if (command.name == NULL)
+		status = learn_command(connection, &command, &error) ? EXIT_SUCCESS : EXIT_FAILURE;
+	else
+		status = run(connection, &command, argv + 2, &error);
+	if (error != NULL)
+		fprintf(stderr, "vibemqctl: %s\n", error->message);
+	connection_close(connection);
+	json_array_unref(command.arguments);
+	g_string_free(command.verbs, TRUE);
+	return status;
+}

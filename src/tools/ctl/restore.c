@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * restore.c - the command restore
+ *
+ * Nothing changes before the file and the nodes have been checked. Then one node gets the users and
+ * bans, and passes them on; every node gets the retained messages; and each session goes to one.
+ */
+#include "tools/ctl/backup.h"
+
+#include "tools/ctl/arguments.h"
+#include "tools/ctl/nodes.h"
+#include "tools/ctl/report.h"
+
+#include <signal.h>
+#include <stdlib.h>
+
+/* A request has 64 KiB at most, and these bytes are in base64 there. */
+#define PIECE_BYTES (44 * 1024)
+
+/* A node loads a batch in one turn. */
+#define BATCH_ENTRIES 200
+
+typedef enum {
+	PART_USERS = 1, /* with roles and bans */
+	PART_RETAINED = 2,
+	PART_SESSIONS = 4,
+	PART_ALL = PART_USERS | PART_RETAINED | PART_SESSIONS,
+} Parts;
+
+typedef struct {
+	const char *node; /* interned; NULL: all */
+	Buf         entries;
+	unsigned    n;
+} Batch;
+
+typedef enum {
+	RESTORE_CHECKING, /* nothing has changed yet */
+	RESTORE_LOADING,
+} RestoreState;
+
+typedef struct {
+	Nodes          nodes;
+	FILE          *file;
+	ArchiveSummary summary;
+	Parts          parts;
+	bool           merges;
+	RestoreState   state;
+
+	uint64_t    stamp;    /* later than all that the nodes knew */
+	GArray     *homes;    /* of Batch: for the nodes that take sessions */
+	GHashTable *existing; /* the key of each session that is there -> its node, interned */
+	Batch       shared;   /* what is not a session */
+	BackupKind  kind;     /* of the entries there */
+	GHashTable *skipped;  /* a set of the clients whose sessions were left out */
+	bool        is_only_in_memory;
+} Restore;
+
+/* ---- the nodes ---- */
+
+static uint64_t
+count_settings(const Restore *restore)
+{
+	const BackupCounts *counts = &restore->summary.counts;
+
+	return restore->parts & PART_USERS ? counts->users + counts->roles + counts->bans : 0;
+}
+
+/* `key` is the member of the line that has the value of the option. */
+static bool
+fits(JsonObject *line, const char *key, const char *option, uint64_t n, GError **error)
+{
+	const char *node = line_text(line, "node");
+	uint64_t    most = (uint64_t) line_number(line, key);
+
+	return most == 0 || n <= most ||
+	       nodes_fail(error,
+	                  "%s%s%s is %" G_GUINT64_FORMAT
+	                  ", and the backup needs %" G_GUINT64_FORMAT,
+	                  option, *node != '\0' ? " of " : "", node, most, n);
+}
+
+static bool
+on_target(JsonObject *line, void *data, GError **error)
+{
+	Restore    *restore = data;
+	const char *node = line_text(line, "node");
+	uint64_t    stamp = g_ascii_strtoull(line_text(line, "stamp"), NULL, 10);
+	uint64_t n_retained = restore->parts & PART_RETAINED ? restore->summary.counts.retained : 0;
+
+	if (!fits(line, "max_retained", "limits.max_retained_messages", n_retained, error) ||
+	    !fits(line, "max_settings", "limits.max_registry_entries", count_settings(restore),
+	          error))
+		return false;
+	restore->stamp = MAX(restore->stamp, stamp);
+	restore->is_only_in_memory &= !line_switch(line, "has_journal");
+	if (line_switch(line, "has_listeners"))
+		g_array_append_val(restore->homes, ((Batch){.node = g_intern_string(node)}));
+	return true;
+}
+
+static bool
+on_session(JsonObject *line, void *data, GError **error)
+{
+	const Restore *restore = data;
+
+	(void) error;
+	g_hash_table_insert(restore->existing, g_strdup(line_text(line, "key")),
+	                    (char *) g_intern_string(line_text(line, "node")));
+	return true;
+}
+
+static bool
+check_nodes(Restore *restore, GError **error)
+{
+	Nodes      *nodes = &restore->nodes;
+	int64_t     n_retained = 0;
+	JsonObject *request;
+
+	if (!nodes_find(nodes, error) ||
+	    !nodes_ask(nodes, nodes_request("restore-look", NULL), on_target, restore, error))
+		return false;
+	if (!(restore->parts & PART_SESSIONS))
+		return true;
+	if (restore->homes->len == 0)
+		return nodes_fail(error, "no node accepts clients, so none can take sessions");
+	request = nodes_request("backup-read", NULL);
+	json_object_set_string_member(request, "what", "keys");
+	if (!nodes_ask(nodes, request, on_session, restore, error))
+		return false;
+	for (unsigned i = 0; i < nodes->found->len; i++)
+		n_retained = MAX(n_retained, nodes_get(nodes, i)->n_retained);
+	if (restore->merges || (n_retained == 0 && g_hash_table_size(restore->existing) == 0))
+		return true;
+	return nodes_fail(error,
+	                  "the broker is not empty (sessions: %u, retained messages: "
+	                  "%" G_GINT64_FORMAT "); use --only retained, --only users, or --merge",
+	                  g_hash_table_size(restore->existing), n_retained);
+}
+
+/* ---- batches ---- */
+
+/* Clients choose their identifiers, which must not steer the terminal. */
+static bool
+on_skipped(JsonObject *line, void *data, GError **error)
+{
+	const Restore *restore = data;
+
+	(void) error;
+	if (!line_is(line, "skipped") ||
+	    !g_hash_table_add(restore->skipped, g_strdup(line_text(line, "client"))))
+		return true;
+
+	g_autofree char *client = g_strescape(line_text(line, "client"), NULL);
+
+	report_end_progress();
+	fprintf(stderr, "vibemqctl: the session of \"%s\" is left out: %s\n", client,
+	        line_text(line, "why"));
+	return true;
+}
+
+static JsonObject *
+new_write(const Restore *restore, const Batch *batch, VmqBytes piece)
+{
+	JsonObject      *request = nodes_request("restore-write", batch->node);
+	g_autofree char *data = g_base64_encode(piece.data, piece.size);
+	g_autofree char *stamp = g_strdup_printf("%" G_GUINT64_FORMAT, restore->stamp);
+
+	json_object_set_string_member(request, "data", data);
+	if (restore->merges)
+		json_object_set_boolean_member(request, "merge", TRUE);
+	else
+		json_object_set_string_member(request, "stamp", stamp);
+	if (restore->state == RESTORE_CHECKING)
+		json_object_set_boolean_member(request, "check", TRUE);
+	return request;
+}
+
+static bool
+send_batch(Restore *restore, Batch *batch, GError **error)
+{
+	VmqBytes         all = buf_bytes(&batch->entries);
+	g_autofree char *name = g_uuid_string_random();
+
+	for (size_t offset = 0; offset < all.size; offset += PIECE_BYTES) {
+		VmqBytes    piece = {all.data + offset, MIN(all.size - offset, PIECE_BYTES)};
+		JsonObject *request = new_write(restore, batch, piece);
+
+		if (piece.size < all.size) {
+			json_object_set_string_member(request, "batch", name);
+			json_object_set_int_member(request, "size", (gint64) all.size);
+			json_object_set_int_member(request, "offset", (gint64) offset);
+		}
+		if (!nodes_ask(&restore->nodes, request, on_skipped, restore, error))
+			return false;
+	}
+	buf_clear(&batch->entries);
+	batch->n = 0;
+	return true;
+}
+
+static bool
+add_entry(Restore *restore, Batch *batch, const BackupEntry *entry, GError **error)
+{
+	size_t size = buf_size(&batch->entries) + BACKUP_HEAD_BYTES + entry->content.size;
+
+	if ((size > PIECE_BYTES || batch->n == BATCH_ENTRIES) && !send_batch(restore, batch, error))
+		return false;
+	backup_put(&batch->entries, entry->kind, entry->content);
+	batch->n++;
+	return true;
+}
+
+/* Sessions of one client come to the same node, which merges them. */
+static Batch *
+choose_home(const Restore *restore, const BackupEntry *entry)
+{
+	Record      first = backup_first_record(entry);
+	BackupKey   key = backup_key(first.client_id, first.mount);
+	const char *node = g_hash_table_lookup(restore->existing, key.text);
+
+	g_assert(restore->homes->len > 0);
+	for (unsigned i = 0; node != NULL && i < restore->homes->len; i++)
+		if (g_array_index(restore->homes, Batch, i).node == node)
+			return &g_array_index(restore->homes, Batch, i);
+	return &g_array_index(restore->homes, Batch, g_str_hash(key.text) % restore->homes->len);
+}
+
+static bool
+is_wanted(const Restore *restore, BackupKind kind)
+{
+	if (kind == BACKUP_SETTING)
+		return restore->parts & PART_USERS;
+	if (kind == BACKUP_TIMES || restore->state == RESTORE_CHECKING)
+		return false;
+	return restore->parts & (kind == BACKUP_RETAINED ? PART_RETAINED : PART_SESSIONS);
+}
+
+/* Retained messages are stored before there are sessions, which would get them as new ones. */
+static bool
+on_entry(const BackupEntry *entry, uint64_t offset, void *data, GError **error)
+{
+	Restore *restore = data;
+
+	report_progress(restore->state == RESTORE_CHECKING ? "checking" : "restoring", offset,
+	                restore->summary.size, offset);
+	if (entry->kind != restore->kind && !send_batch(restore, &restore->shared, error))
+		return false;
+	restore->kind = entry->kind;
+	if (!is_wanted(restore, entry->kind))
+		return true;
+	if (entry->kind == BACKUP_SESSION || entry->kind == BACKUP_MORE)
+		return add_entry(restore, choose_home(restore, entry), entry, error);
+	restore->shared.node = entry->kind == BACKUP_SETTING ? restore->nodes.nearest->name : NULL;
+	return add_entry(restore, &restore->shared, entry, error);
+}
+
+/* ---- all of it ---- */
+
+static bool
+load(Restore *restore, const char *socket, GError **error)
+{
+	restore->nodes.connection = connection_open(socket, error);
+	if (restore->nodes.connection == NULL)
+		return false;
+	connection_set_timeout(restore->nodes.connection, NODES_PATIENCE_S);
+	if (!check_nodes(restore, error))
+		return false;
+	/* Only the broker knows which users, roles and bans it accepts. */
+	if (count_settings(restore) > 0 &&
+	    !archive_foreach(restore->file, on_entry, restore, error))
+		return false;
+	restore->state = RESTORE_LOADING;
+	if (!archive_foreach(restore->file, on_entry, restore, error))
+		return false;
+	for (unsigned i = 0; i < restore->homes->len; i++)
+		if (!send_batch(restore, &g_array_index(restore->homes, Batch, i), error))
+			return false;
+	return nodes_ask(&restore->nodes, nodes_request("restore-sync", NULL), NULL, NULL, error);
+}
+
+static void
+report(const Restore *restore, bool is_json)
+{
+	ArchiveSummary summary = restore->summary;
+	BackupCounts  *counts = &summary.counts;
+
+	if (!(restore->parts & PART_USERS))
+		counts->users = counts->roles = counts->bans = 0;
+	if (!(restore->parts & PART_RETAINED))
+		counts->retained = 0;
+	if (!(restore->parts & PART_SESSIONS))
+		counts->sessions = counts->subscriptions = counts->messages = 0;
+	report_summary(stdout, "Restored from", "restored", &summary, is_json);
+	fflush(stdout);
+	if (restore->is_only_in_memory)
+		fputs("vibemqctl: the broker has no journal, so all this is lost when it ends; see "
+		      "vibemq-persist(7)\n",
+		      stderr);
+	if (g_hash_table_size(restore->skipped) > 0)
+		fprintf(stderr, "vibemqctl: of these sessions, %u were left out\n",
+		        g_hash_table_size(restore->skipped));
+}
+
+static void
+clear_batch(void *data)
+{
+	buf_free(&((Batch *) data)->entries);
+}
+
+/* The file has been checked. Returns the exit status. */
+static int
+restore_file(Restore *restore, const BackupOptions *options)
+{
+	g_autoptr(GError) error = NULL;
+
+	restore->is_only_in_memory = true;
+	restore->homes = g_array_new(FALSE, FALSE, sizeof(Batch));
+	g_array_set_clear_func(restore->homes, clear_batch);
+	restore->existing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	restore->skipped = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+	signal(SIGPIPE, SIG_IGN); /* there is an error for that */
+
+	bool is_loaded = load(restore, options->socket, &error);
+	bool is_whole = is_loaded && g_hash_table_size(restore->skipped) == 0;
+
+	report_end_progress();
+	if (is_loaded)
+		report(restore, options->is_json);
+	else if (restore->state == RESTORE_CHECKING)
+		fprintf(stderr, "vibemqctl: nothing was restored: %s\n", error->message);
+	else
+		fprintf(stderr, "vibemqctl: only a part was restored: %s\n", error->message);
+	connection_close(restore->nodes.connection);
+	nodes_clear(&restore->nodes);
+	clear_batch(&restore->shared);
+	g_array_unref(restore->homes);
+	g_hash_table_unref(restore->existing);
+	g_hash_table_unref(restore->skipped);
+	return is_whole ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* 0: a word is wrong. */
+static Parts
+read_parts(char *const *only)
+{
+	unsigned parts = only == NULL ? PART_ALL : 0;
+
+	for (; only != NULL && *only != NULL; only++) {
+		if (!g_str_equal(*only, "retained") && !g_str_equal(*only, "users"))
+			return 0;
+		parts |= g_str_equal(*only, "users") ? PART_USERS : PART_RETAINED;
+	}
+	return (Parts) parts;
+}
+
+int
+restore_run(const BackupOptions *options, char **words)
+{
+	g_auto(GStrv) only = NULL;
+	gboolean           merges = FALSE, only_checks = FALSE;
+	const GOptionEntry entries[] = {
+		{"only", 0, 0, G_OPTION_ARG_STRING_ARRAY, &only,
+	         "only \"retained\" messages, or \"users\" with roles and bans", "PART"},
+		{"merge", 0, 0, G_OPTION_ARG_NONE, &merges,
+	         "into a broker that is in use: keep what it has, and merge sessions", NULL},
+		{"check", 0, 0, G_OPTION_ARG_NONE, &only_checks,
+	         "only check the file, and tell what it holds", NULL},
+		{NULL},
+	};
+	int              status;
+	g_autofree char *path = arguments_read("restore", words, entries, &status);
+	Restore          restore = {.parts = read_parts(only), .merges = merges};
+	g_autoptr(GError) error = NULL;
+
+	if (path == NULL)
+		return status;
+	if (restore.parts == 0)
+		return arguments_refuse("restore", "--only takes \"retained\" or \"users\"");
+	if (options->node != NULL)
+		return arguments_refuse("restore", "it concerns all nodes, and takes no --node");
+	restore.file = archive_open(path, &error);
+	if (restore.file == NULL || !archive_check(restore.file, &restore.summary, &error)) {
+		fprintf(stderr, "vibemqctl: %s%s: %s\n",
+		        only_checks ? "" : "nothing was restored: ", path, error->message);
+		status = EXIT_FAILURE;
+	} else if (only_checks) {
+		report_summary(stdout, "Checked", "backup", &restore.summary, options->is_json);
+	} else {
+		status = restore_file(&restore, options);
+	}
+	if (restore.file != NULL)
+		fclose(restore.file);
+	return status;
+}

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* table.c - prints the lines of an answer for people */
+#include "tools/ctl/table.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* The widths of columns are those of so many rows. Later ones are printed as they come. */
+#define ROWS_AT_ONCE 1000
+
+#define GAP "  "
+
+struct Table {
+	const char *sort;
+	unsigned    most;
+	bool        is_sorted; /* there was a table with the column `sort` */
+	const char *type; /* of the present rows, interned */
+	GPtrArray  *rows; /* of JsonObject; not printed yet */
+	GPtrArray  *keys; /* of the columns */
+	GArray     *widths;
+	unsigned    n_printed;
+};
+
+/* ---- values ---- */
+
+static char *
+format_duration(gint64 s)
+{
+	if (s < 60)
+		return g_strdup_printf("%" G_GINT64_FORMAT " s", s);
+	if (s < 3600)
+		return g_strdup_printf("%" G_GINT64_FORMAT " min", s / 60);
+	if (s < 48 * 3600)
+		return g_strdup_printf("%" G_GINT64_FORMAT " h %" G_GINT64_FORMAT " min", s / 3600,
+		                       s / 60 % 60);
+	return g_strdup_printf("%" G_GINT64_FORMAT " days", s / 86400);
+}
+
+static char *
+format_time(gint64 ms)
+{
+	g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(ms / 1000);
+	g_autofree char *text = g_date_time_format(time, "%H:%M:%S");
+
+	return g_strdup_printf("%s.%03d", text, (int) (ms % 1000));
+}
+
+static char *
+format_date(gint64 s)
+{
+	g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(s);
+
+	return time != NULL ? g_date_time_format(time, "%Y-%m-%d %H:%M") : g_strdup("?");
+}
+
+static char *
+format_number(const char *key, gint64 number)
+{
+	if (g_str_equal(key, "at_ms"))
+		return format_time(number);
+	if (g_str_equal(key, "changed_s") || g_str_equal(key, "since_s"))
+		return format_date(number);
+	if (g_str_has_suffix(key, "_s") && !g_str_has_suffix(key, "_per_s"))
+		return format_duration(number);
+	if (g_str_has_suffix(key, "_bytes"))
+		return g_format_size_full((guint64) number, G_FORMAT_SIZE_IEC_UNITS);
+	return g_strdup_printf("%" G_GINT64_FORMAT, number);
+}
+
+/* Texts come from clients, and could move the cursor of a terminal. */
+static char *
+format_text(const char *text)
+{
+	GString *out = g_string_new(NULL);
+
+	for (; *text != '\0'; text = g_utf8_next_char(text)) {
+		gunichar c = g_utf8_get_char(text);
+
+		if (g_unichar_isprint(c))
+			g_string_append_unichar(out, c);
+		else
+			g_string_append_printf(out, "\\u%04x", c);
+	}
+	return g_string_free(out, FALSE);
+}
+
+static char *
+format_value(JsonObject *row, const char *key)
+{
+	JsonNode *node = json_object_get_member(row, key);
+
+	if (node == NULL)
+		return g_strdup("-");
+	switch (json_node_get_value_type(node)) {
+	case G_TYPE_INT64:
+		return format_number(key, json_node_get_int(node));
+	case G_TYPE_BOOLEAN:
+		return g_strdup(json_node_get_boolean(node) ? "yes" : "no");
+	default:
+		return format_text(json_node_get_string(node));
+	}
+}
+
+/* "away_s" becomes "away", and "queue_bytes" "queue". */
+static char *
+format_key(const char *key)
+{
+	char *text;
+
+	if (g_str_has_suffix(key, "_per_s"))
+		text = g_strdup_printf("%.*s/s", (int) (strlen(key) - strlen("_per_s")), key);
+	else
+		text = g_strdup(key);
+	if (g_str_has_suffix(text, "_s"))
+		text[strlen(text) - strlen("_s")] = '\0';
+	else if (g_str_has_suffix(text, "_bytes"))
+		text[strlen(text) - strlen("_bytes")] = '\0';
+	return g_strdelimit(text, "_", ' ');
+}
+
+static bool
+is_number(JsonObject *row, const char *key)
+{
+	JsonNode *node = json_object_get_member(row, key);
+
+	return node != NULL && json_node_get_value_type(node) == G_TYPE_INT64;
+}
+
+/* ---- rows ---- */
+
+static int
+compare_rows(gconstpointer a, gconstpointer b, gpointer key)
+{
+	JsonObject *one = *(JsonObject *const *) a, *other = *(JsonObject *const *) b;
+
+	if (is_number(one, key) && is_number(other, key)) {
+		gint64 first = json_object_get_int_member(one, key);
+		gint64 second = json_object_get_int_member(other, key);
+
+		return first > second ? -1 : first < second;
+	}
+	g_autofree char *first = format_value(one, key), *second = format_value(other, key);
+
+	return g_utf8_collate(first, second);
+}
+
+static bool
+is_column(const char *key, const char *name)
+{
+	g_autofree char *heading = format_key(key);
+
+	return g_str_equal(key, name) || g_str_equal(heading, name);
+}
+
+/* The key of the column with this key or heading; NULL: no row has it. */
+static const char *
+find_key(const Table *table, const char *name)
+{
+	for (unsigned i = 0; i < table->rows->len; i++) {
+		g_autoptr(GList) members = json_object_get_members(table->rows->pdata[i]);
+
+		for (const GList *link = members; link != NULL; link = link->next)
+			if (is_column(link->data, name))
+				return link->data;
+	}
+	return NULL;
+}
+
+/* By node if no column was chosen, because nodes answer in any order. */
+static void
+sort_rows(Table *table)
+{
+	const char *key = table->sort != NULL ? find_key(table, table->sort) : "node";
+
+	if (key == NULL || (table->sort == NULL && table->keys->len > 0))
+		return;
+	g_ptr_array_sort_with_data(table->rows, compare_rows, (gpointer) key);
+	if (table->sort == NULL)
+		return;
+	table->is_sorted = true;
+	if (table->rows->len > table->most)
+		g_ptr_array_set_size(table->rows, (int) table->most);
+}
+
+static void
+print_padded(const char *text, int width, bool is_right, bool is_last)
+{
+	int padding = MAX(0, width - (int) g_utf8_strlen(text, -1));
+
+	printf("%*s%s%*s%s", is_right ? padding : 0, "", text, is_right || is_last ? 0 : padding,
+	       "", is_last ? "\n" : GAP);
+}
+
+static bool
+has_key(const GPtrArray *keys, const char *key)
+{
+	return g_ptr_array_find_with_equal_func((GPtrArray *) keys, key, g_str_equal, NULL);
+}
+
+/* The columns are the keys of all rows, in the order in which they come first. */
+static void
+find_columns(Table *table)
+{
+	for (unsigned i = 0; i < table->rows->len; i++) {
+		g_autoptr(GList) members = json_object_get_members(table->rows->pdata[i]);
+		unsigned at = 0;
+
+		for (const GList *link = members; link != NULL; link = link->next, at++)
+			if (!g_str_equal(link->data, "type") && !has_key(table->keys, link->data))
+				g_ptr_array_insert(table->keys,
+				                   MIN((int) at, (int) table->keys->len),
+				                   g_strdup(link->data));
+	}
+	for (unsigned k = 0; k < table->keys->len; k++) {
+		const char      *key = table->keys->pdata[k];
+		g_autofree char *head = format_key(key);
+		int              width = (int) g_utf8_strlen(head, -1);
+
+		for (unsigned i = 0; i < table->rows->len; i++) {
+			g_autofree char *text = format_value(table->rows->pdata[i], key);
+
+			width = MAX(width, (int) g_utf8_strlen(text, -1));
+		}
+		g_array_append_val(table->widths, width);
+	}
+}
+
+static void
+print_head(const Table *table)
+{
+	if (table->n_printed > 0)
+		puts("");
+	for (unsigned k = 0; k < table->keys->len; k++) {
+		g_autofree char *head = format_key(table->keys->pdata[k]);
+
+		print_padded(head, g_array_index(table->widths, int, k),
+		             is_number(table->rows->pdata[0], table->keys->pdata[k]),
+		             k + 1 == table->keys->len);
+	}
+}
+
+static void
+print_rows(Table *table)
+{
+	if (table->rows->len == 0)
+		return;
+	sort_rows(table);
+	if (table->keys->len == 0) {
+		find_columns(table);
+		print_head(table);
+	}
+	for (unsigned i = 0; i < table->rows->len; i++)
+		for (unsigned k = 0; k < table->keys->len; k++) {
+			const char      *key = table->keys->pdata[k];
+			g_autofree char *text = format_value(table->rows->pdata[i], key);
+
+			print_padded(text, g_array_index(table->widths, int, k),
+			             is_number(table->rows->pdata[i], key),
+			             k + 1 == table->keys->len);
+		}
+	table->n_printed += table->rows->len;
+	g_ptr_array_set_size(table->rows, 0);
+}
+
+static void
+print_record(Table *table, JsonObject *line)
+{
+	g_autoptr(GList) members = json_object_get_members(line);
+	int width = 0;
+
+	if (table->n_printed++ > 0)
+		puts("");
+	for (const GList *link = members; link != NULL; link = link->next)
+		width = MAX(width, (int) strlen(link->data));
+	for (const GList *link = members; link != NULL; link = link->next) {
+		g_autofree char *head = format_key(link->data),
+				*text = format_value(line, link->data);
+
+		if (g_str_equal(link->data, "type"))
+			continue;
+		print_padded(head, width, false, false);
+		puts(text);
+	}
+}
+
+/* ---- */
+
+Table *
+table_new(const char *sort, unsigned most)
+{
+	Table *table = g_new0(Table, 1);
+
+	table->sort = sort;
+	table->most = most;
+	table->rows = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
+	table->keys = g_ptr_array_new_with_free_func(g_free);
+	table->widths = g_array_new(FALSE, FALSE, sizeof(int));
+	return table;
+}
+
+static void
+begin_table(Table *table)
+{
+	print_rows(table);
+	g_ptr_array_set_size(table->keys, 0);
+	g_array_set_size(table->widths, 0);
+}
+
+void
+table_add(Table *table, JsonObject *line, bool is_record)
+{
+	const char *type = g_intern_string(json_object_get_string_member(line, "type"));
+
+	if (is_record) {
+		begin_table(table);
+		print_record(table, line);
+		return;
+	}
+	if (type != table->type)
+		begin_table(table);
+	table->type = type;
+	g_ptr_array_add(table->rows, json_object_ref(line));
+	if (table->sort == NULL && table->rows->len == ROWS_AT_ONCE)
+		print_rows(table);
+}
+
+void
+table_print_live(JsonObject *line)
+{
+	g_autoptr(GList) members = json_object_get_members(line);
+
+	for (const GList *link = members; link != NULL; link = link->next) {
+		const char      *key = link->data;
+		g_autofree char *head = format_key(key), *text = format_value(line, key);
+
+		if (g_str_equal(key, "type"))
+			continue;
+		/* Numbers mean nothing without their name. */
+		if (is_number(line, key) && !g_str_equal(key, "at_ms"))
+			printf("%s %s" GAP, head, text);
+		else
+			printf("%s" GAP, text);
+	}
+	puts("");
+	fflush(stdout);
+}
+
+unsigned
+table_end(Table *table, GError **error)
+{
+	unsigned n = 0;
+
+	print_rows(table);
+	n = table->n_printed;
+	if (table->sort != NULL && !table->is_sorted && n > 0)
+		g_set_error(error, G_OPTION_ERROR, G_OPTION_ERROR_BAD_VALUE,
+		            "--sort %s: there is no such column", table->sort);
+	g_ptr_array_unref(table->rows);
+	g_ptr_array_unref(table->keys);
+	g_array_unref(table->widths);
+	g_free(table);
+	return n;
+}

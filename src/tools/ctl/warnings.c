@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* warnings.c - what is printed on standard error, below an answer */
+#include "tools/ctl/warnings.h"
+
+#include <stdio.h>
+
+static const struct {
+	const char *member, *files;
+} digests[] = {{"password_files", "password files"}, {"acl_files", "ACL files"}};
+
+struct Warnings {
+	GString *texts;
+
+	/* For each digest: "node1 0a1b2c3d, node2 none", the first value, and whether another one came. */
+	struct {
+		GString *nodes;
+		char    *first;
+		bool     differs;
+	} seen[G_N_ELEMENTS(digests)];
+};
+
+static const char *
+get_text(JsonObject *line, const char *key)
+{
+	return json_object_get_string_member_with_default(line, key, "");
+}
+
+Warnings *
+warnings_new(void)
+{
+	Warnings *warnings = g_new0(Warnings, 1);
+
+	warnings->texts = g_string_new(NULL);
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++)
+		warnings->seen[i].nodes = g_string_new(NULL);
+	return warnings;
+}
+
+void
+warnings_free(Warnings *warnings)
+{
+	g_string_free(warnings->texts, TRUE);
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
+		g_string_free(warnings->seen[i].nodes, TRUE);
+		g_free(warnings->seen[i].first);
+	}
+	g_free(warnings);
+}
+
+static void
+take_digests(Warnings *warnings, JsonObject *status)
+{
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
+		const char *digest = get_text(status, digests[i].member);
+		GString    *nodes = warnings->seen[i].nodes;
+
+		if (*digest == '\0')
+			continue;
+		if (warnings->seen[i].first == NULL)
+			warnings->seen[i].first = g_strdup(digest);
+		warnings->seen[i].differs |= !g_str_equal(digest, warnings->seen[i].first);
+		g_string_append_printf(nodes, "%s%s %s", nodes->len > 0 ? ", " : "",
+		                       get_text(status, "node"), digest);
+		json_object_remove_member(status, digests[i].member);
+	}
+}
+
+/* Names of nodes come from other machines, and must not control the terminal. */
+static void
+append_line(GString *texts, const char *text)
+{
+	g_string_append(texts, "vibemqctl: warning: ");
+	for (; *text != '\0'; text = g_utf8_next_char(text))
+		g_string_append_unichar(texts, g_unichar_iscntrl(g_utf8_get_char(text))
+		                                       ? '?'
+		                                       : g_utf8_get_char(text));
+	g_string_append_c(texts, '\n');
+}
+
+bool
+warnings_take(Warnings *warnings, JsonObject *line)
+{
+	if (g_str_equal(get_text(line, "type"), "status"))
+		take_digests(warnings, line);
+	if (!g_str_equal(get_text(line, "type"), "warning"))
+		return false;
+	append_line(warnings->texts, get_text(line, "warning"));
+	return true;
+}
+
+void
+warnings_print(const Warnings *warnings)
+{
+	g_autoptr(GString) texts = g_string_new(warnings->texts->str);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
+		g_autofree char *text = g_strdup_printf(
+			"the nodes have different %s (%s): copy the same ones to all, and reload",
+			digests[i].files, warnings->seen[i].nodes->str);
+
+		if (warnings->seen[i].differs)
+			append_line(texts, text);
+	}
+	fflush(stdout);
+	fputs(texts->str, stderr);
+}

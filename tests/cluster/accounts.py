@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""accounts.py - users, roles and bans that are made at one node, and are in force on all"""
+import os
+import subprocess
+
+from lib.accounts import ADMINISTRATIVE, BAD_PASSWORD, BANNED, LET_IN, NOT_AUTHORIZED, add, change, try_login, users
+from lib.control import ask, start_vibemqctl, vibemqctl
+from lib.pair import Secured
+from lib.tap import run, test
+from lib.users import login, roles, write, write_users
+from lib.wait import wait_until
+
+
+def for_test(one):
+    """There are no replicas and no failover, so a node can start alone."""
+    name = one.function.__name__
+    cluster = Secured(secured="not_encrypted" not in name, n=3 if "all_nodes" in name else 2, copy=False,
+                      behind_proxy=(1, 2) if "cut" in name else ())
+    for node in cluster.nodes:
+        node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True, "users": write_users(node, "ann")},
+                                     {"name": "persist", "path": os.path.join(node.dir, "journal")}]
+        node.options["join_timeout"] = "1h"
+    return cluster
+
+
+def start_alone(node):
+    """It has no seeds, and does not wait for other nodes."""
+    node.options.update(seeds=[], join_timeout="100ms")
+    node.start()
+
+
+@test
+def a_change_at_any_node_is_in_force_on_all_nodes(cluster):
+    change(cluster[1], "role-set", role="r", publish="a")
+    add(cluster[1], "eve", roles="r")
+    wait_until(lambda: all(users(node) == ["eve"] for node in cluster.nodes), 30)
+    eve, other = login(cluster[3], "eve"), cluster[2].client("c")
+    change(cluster[2], "user-remove", user="eve")
+    eve.expect_closed(NOT_AUTHORIZED)
+    change(cluster[3], "ban", client="c")
+    other.expect_closed(ADMINISTRATIVE)
+    wait_until(lambda: try_login(cluster[1], None, client_id="c") == BANNED, 30)
+
+
+@test
+def a_removal_wins_over_a_later_change_at_a_node_that_was_away(cluster):
+    for user in "eve", "max":
+        add(cluster[1], user)
+    wait_until(lambda: users(cluster[2]) == ["eve", "max"], 30)
+    cluster[2].stop()
+    change(cluster[1], "user-remove", user="eve")
+    add(cluster[1], "one")
+    cluster[1].stop()
+    seeds = cluster[2].options["seeds"]
+    start_alone(cluster[2])
+    change(cluster[2], "user-roles", user="eve", roles="")
+    change(cluster[2], "user-remove", user="max")
+    add(cluster[2], "max")
+    add(cluster[2], "two")
+    eve = login(cluster[2], "eve")
+    cluster[1].options["seeds"] = seeds + [cluster[2].options["gossip_addr"]]
+    cluster[1].start()
+    eve.expect_closed(NOT_AUTHORIZED, timeout=60)
+    wait_until(lambda: all(users(node) == ["max", "one", "two"] for node in cluster.nodes), 30)
+    assert all(try_login(node, "eve") == BAD_PASSWORD for node in cluster.nodes)
+
+
+@test
+def changes_on_both_sides_of_a_cut_are_merged(cluster):
+    add(cluster[1], "eve")
+    wait_until(lambda: users(cluster[2]) == ["eve"], 30)
+    eve, other = login(cluster[2], "eve"), cluster[1].client("c")
+    for proxy in cluster.proxies.values():
+        proxy.disconnect()
+    change(cluster[1], "user-remove", user="eve")
+    add(cluster[2], "max")
+    change(cluster[2], "ban", client="c")
+    for proxy in cluster.proxies.values():
+        proxy.admitting = True
+    eve.expect_closed(NOT_AUTHORIZED, timeout=60)
+    other.expect_closed(ADMINISTRATIVE, timeout=60)
+    wait_until(lambda: all(users(node) == ["max"] for node in cluster.nodes), 30)
+
+
+@test
+def a_node_without_a_journal_has_all_users_when_it_is_ready(cluster):
+    cluster[2].stop()
+    names = ["%03d" % i + "x" * 8000 for i in range(40)]        # more than a link is given at once
+    for name in names:
+        add(cluster[1], name)
+    cluster[2].settings["plugins"][-2:] = [{"name": "auth"}]
+    cluster[2].start()
+    wait_until(lambda: cluster[2].logged("broker: ready"), 60, cluster[2].log)
+    assert users(cluster[2]) == names and not cluster[2].logged("only clients that TLS identifies")
+
+
+@test
+def a_command_of_two_words_is_found_beside_one_with_its_first_word(cluster):
+    assert "--force" in vibemqctl(cluster[1], "cluster", "remove", "--help")
+    assert "no such argument" in vibemqctl(cluster[1], "cluster", "frobnicate", status=2)
+
+
+@test
+def nothing_is_sent_over_links_that_are_not_encrypted(cluster):
+    reader = cluster[2].client("reader")
+    reader.subscribed("#")
+    assert "secret_file" in add(cluster[1], "eve")[0]
+    writer = login(cluster[1], "eve")
+    writer.published("later", b"x", 1, retain=True)      # over the same link
+    reader.expect_publish("later", b"x")
+    assert not users(cluster[2]) and try_login(cluster[1], "eve") == LET_IN
+
+
+@test
+def the_status_says_when_password_or_acl_files_differ(cluster):
+    def get_warnings():
+        with start_vibemqctl(cluster[1], "status", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            return process.communicate(timeout=200)[1]
+
+    assert "different" not in get_warnings()
+    write_users(cluster[2], "ann", "bob")
+    cluster[2].reload()
+    assert len({line["password_files"] for line in ask(cluster[1], "status")}) == 2
+    warnings = get_warnings()
+    assert "different password files" in warnings and "node2" in warnings and "ACL" not in warnings
+    cluster[2].settings["plugins"][-2]["acl"] = write(cluster[2], "acl", roles(ann=["#"]))
+    cluster[2].reload()
+    assert "different ACL files" in get_warnings()
+
+
+run(for_test)

@@ -1,0 +1,165 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""backup.py - the backup of a cluster, and its restore into another one"""
+import contextlib
+import os
+import subprocess
+import tempfile
+
+from lib import backups, packet as p
+from lib.backups import persistent, session, summary
+from lib.cluster import all_retained, await_interest, retained
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.pair import Secured
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+BALLAST = b"ballast!" * 12000
+
+
+def cluster_with_users(n, **settings):
+    cluster = Secured(secured=True, n=n, claim_timeout="60s", settings=dict(settings, limits=backups.LIMITS))
+    for node in cluster.nodes:
+        backups.with_users(node)
+    return cluster
+
+
+def away(node, client_id, *payloads):
+    client = persistent(node, client_id)
+    client.subscribed("to/" + client_id, qos=1)
+    client.disconnect()
+    publisher = node.client("")
+    for payload in payloads:
+        publisher.published("to/" + client_id, payload, 1)
+
+
+def move(client_id, node):
+    """The client acknowledges nothing, so its messages stay."""
+    persistent(node, client_id, 1).drop()
+    wait_until(lambda: (session(node, client_id) or {}).get("node") == node.name, 20)
+
+
+@contextlib.contextmanager
+def paused_at_node2(cluster, path):
+    """A backup that has read node1 and not node3, and waits for its pipe until the context ends."""
+    away(cluster[2], "heavy", *[BALLAST] * 4)
+    with start_vibemqctl(cluster[1], "backup", "-", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        content = b""
+        while b"ballast!" not in content:
+            more = process.stdout.buffer.read1()
+            assert more, process.stderr.read()
+            content += more
+        yield process
+        backups.write(*os.path.split(path), content + process.stdout.buffer.read())
+        process.said = process.stderr.read()
+
+
+@test
+@within(120)
+def a_cluster_is_destroyed_and_restored_into_one_of_another_size(path):
+    counts = backups.COUNTS | backups.USER_COUNTS
+    with cluster_with_users(3) as old:
+        backups.fill_users(old[3])
+        backups.check_users(old.nodes)
+        backups.fill(old.nodes)
+        assert summary(old[2], "backup", path).items() >= counts.items()
+    with cluster_with_users(2, workers=3) as new:
+        assert summary(new[1], "restore", path).items() >= counts.items()
+        assert {line["node"] for line in ask(new[1], "clients")} == {"node1", "node2"}
+        backups.check(new.nodes)
+        backups.check_users(new.nodes)
+        vibemqctl(new[2], "retained", "kept/1", "--clear")
+        wait_until(lambda: retained(new[1], "kept/1") is None)
+        vibemqctl(new[1], "restore", path, "--only", "retained")
+        assert all(all_retained(node, "kept/#") == backups.RETAINED for node in new.nodes)
+
+
+@test
+@within(120)
+def sessions_that_move_meanwhile_are_saved_once(path):
+    with Secured(secured=True, claim_timeout="60s") as cluster:
+        for name, i in (("ahead", 1), ("behind", 3), ("twice", 3), ("ends", 3)):
+            away(cluster[i], name, name.encode())
+        with paused_at_node2(cluster, path) as process:
+            for name, i in (("ahead", 3), ("behind", 1), ("twice", 1), ("twice", 3), ("ends", 1)):
+                move(name, cluster[i])
+            vibemqctl(cluster[1], "kick", "ends", "--end-session")
+        assert process.returncode == 0, process.said
+    with with_control(Daemon()) as broker:
+        line = summary(broker, "restore", path)
+        assert (line["sessions"], line["queued"]) == (4, 7), line
+        for name in ("ahead", "behind", "twice"):
+            assert [one.payload for one in backups.take_all(persistent(broker, name, 1), 1)] == [name.encode()]
+
+
+@test
+@within(120)
+def more_moves_than_the_limit_make_the_backup_fail_and_are_counted(path):
+    settings = {"workers": 1, "limits": {"max_backup_moves": 1}}
+    with Secured(secured=True, claim_timeout="60s", settings=settings) as cluster:
+        for name in "a", "b":
+            away(cluster[1], name)
+        with paused_at_node2(cluster, path) as process:
+            for name in "a", "b":
+                move(name, cluster[3])
+        assert process.returncode == 1 and "limits.max_backup_moves" in process.said, process.said
+        assert ask(cluster[3], "counters", node="node3", counter="vibemq_backup_moves_exceeded_total")[0]["value"] == 1
+        assert cluster[3].logged("raise limits.max_backup_moves")
+        assert summary(cluster[1], "backup", path)["sessions"] == 3
+
+
+@test
+@within(120)
+def messages_on_their_way_between_nodes_are_saved(path):
+    with Secured(secured=True, n=2) as cluster:
+        away(cluster[2], "c")
+        publisher = cluster[1].client("")
+        await_interest(publisher, "to/c")
+        ids = [publisher.publish("to/c", b"x" * 5000, 1) for _ in range(50)]
+        for id in ids:
+            publisher.expect_ack(p.PUBACK, id)
+        assert summary(cluster[1], "backup", path)["queued"] == 51
+        assert ask(cluster[1], "peers", node="node1")[0]["acknowledged"] >= 51
+
+
+@test
+@within(120)
+def a_node_that_fails_meanwhile_makes_the_backup_fail(path):
+    with Secured(secured=True) as cluster:
+        wait_until(lambda: any(line.get("survives") for line in ask(cluster[1], "cluster")), 60)
+        away(cluster[3], "orphan")
+        with paused_at_node2(cluster, path) as process:
+            cluster[3].kill()
+        assert process.returncode == 1 and "no backup was made" in process.said and "node3" in process.said
+        assert "cut off" in vibemqctl(cluster[1], "restore", path, "--check", status=1)
+        wait_until(lambda: cluster[1].peers() == {"node2"} and len(ask(cluster[1], "peers")) == 2, 60)
+        assert summary(cluster[1], "backup", path)["sessions"] == 2     # after the failover
+
+
+@test
+@within(120)
+def a_node_that_cannot_be_asked_is_left_out_only_on_request(path):
+    with Secured(secured=False, n=2) as cluster:
+        away(cluster[1], "here")
+        away(cluster[2], "there")
+        error = vibemqctl(cluster[1], "backup", path, status=1)
+        assert "node2: commands need an encrypted link" in error, error
+        assert not os.listdir(os.path.dirname(path))
+        assert summary(cluster[1], "-n", "node1", "backup", path)["sessions"] == 1
+        cluster[2].kill()
+        wait_until(lambda: ask(cluster[1], "peers", node="node1")[0]["state"] == "dead", 60)
+        assert "node2: this node does not answer" in vibemqctl(cluster[1], "backup", path, status=1)
+        assert "node2: this node does not answer" in vibemqctl(cluster[1], "restore", path, "--merge", status=1)
+        assert summary(cluster[1], "backup", path, "--without", "node2")["sessions"] == 1
+        error = vibemqctl(cluster[1], "backup", path, "--without", "node2", "--without", "typo", status=1)
+        assert 'no node "typo"' in error, error
+
+
+@contextlib.contextmanager
+def a_path(_):
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as folder:
+        yield os.path.join(folder, "backup")
+
+
+run(given=a_path)

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""memory.py - a node above limits.memory_limit refuses new sessions, and keeps and takes those that there are"""
+from lib import packet as p
+from lib.mqtt import Closed
+from lib.pair import Secured
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+KEPT = {"version": 4, "clean": False}
+
+
+@test
+@within(120)
+def a_full_node_refuses_only_new_sessions(nodes):
+    for i, name in ((1, "here"), (2, "there")):
+        client = nodes[i].client(name, **KEPT)
+        client.subscribed(name, qos=1)
+        client.drop()
+    nodes[1].reload(limits={"memory_limit": "1MiB"})
+    wait_until(lambda: nodes[1].logged("above limits.memory_limit: closing"), 30, "an attempt to free memory")
+    for clean in (True, False):
+        wait_until(lambda: answer(nodes[1], "new", clean=clean) == (0x97, 0), 30, "a refusal")
+    wait_until(lambda: nodes[1].logged("client=new .*takes no new sessions"), what="the reason")
+    for name in ("here", "there"):
+        wait_until(lambda: answer(nodes[1], name, **KEPT) == (0, 1), 30, "the session " + name)
+    nodes[1].reload(limits={"memory_limit": 0})
+    nodes[1].client("new")
+
+
+def answer(node, name, version=5, **how):
+    """None: the node has closed the connection, as it does with unfinished handshakes while memory is short."""
+    client = node.open(version)
+    try:
+        client.connect(name, **how)
+        connack = client.receive()
+    except (Closed, ConnectionError):
+        return None
+    finally:
+        client.drop()
+    return (connack.reason, connack.session_present) if connack.type == p.CONNACK else None
+
+
+run(given=lambda one: Secured(secured=True, n=2))

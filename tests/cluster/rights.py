@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""rights.py - users and rights of sessions that move, and devices that come to another node with another name"""
+from lib import cluster
+from lib.pair import Secured
+from lib.tap import config, run, test
+from lib.users import PASSWORD, login, resume, roles, take, write, write_users
+from lib.wait import wait_until
+
+ALL = roles(admin=["#"], ann=["a/#"], bob=["a/#"]) + "anonymous: [admin]\n"     # for the start of the cluster
+LESS = roles(admin=["#"], ann=["a/open"], bob=["a/#"])
+
+
+def for_test(one):
+    nodes = Secured(secured=True, n=2, copy=False, claim_timeout="60s")
+    for node in nodes.nodes if one.config.get("auth") else ():
+        node.settings["plugins"].append(
+            {"name": "auth", "users": write_users(node, "admin", "ann", "bob"), "acl": write(node, "acl", ALL),
+             "allow_anonymous": True})
+    return nodes
+
+
+def leave_messages(node, *topics):
+    """The client "c" of ann is away, and these wait for it."""
+    ann = resume(node, "ann", 0, "c")
+    ann.subscribed("a/#", qos=1)
+    ann.disconnect()
+    admin = login(node, "admin")
+    for topic in topics:
+        admin.published(topic, topic.encode(), 1)
+
+
+def ask_as_bob(node):
+    client = node.open()
+    client.connect("c", clean=False, username="bob", password=PASSWORD)
+    return client, client.receive(20)
+
+
+@test
+@config(auth=True)
+def a_session_that_moves_gets_the_rights_of_its_new_node(nodes):
+    leave_messages(nodes[1], "a/secret", "a/open")
+    write(nodes[2], "acl", LESS)
+    nodes[2].reload()
+    take(resume(nodes[2], "ann", 1, "c"), "a/open")
+
+
+@test
+@config(auth=True)
+def the_session_of_a_removed_user_at_another_node_locks_nobody_out(nodes):
+    leave_messages(nodes[1], "a/for ann")
+    assert ask_as_bob(nodes[2])[1].reason == 0x85
+    for node in nodes.nodes:
+        write_users(node, "admin", "bob")
+        node.reload()
+    client, answer = ask_as_bob(nodes[2])
+    assert (answer.reason, answer.session_present) == (0, 0), answer
+    client.expect_quiet()
+    wait_until(lambda: nodes[1].logged("session of client=c user=ann ends with 1 messages"), 10, nodes[1].log)
+
+
+@test
+def without_a_check_of_names_a_connection_of_another_one_is_taken_over(nodes):
+    cluster.await_mesh(nodes.nodes)
+    older = resume(nodes[1], "ann", 0, "c")
+    for node, user in (nodes[2], "bob"), (nodes[2], "ann"), (nodes[1], "bob"):
+        newer = resume(node, user, 0, "c")
+        older.expect_closed(0x8E)
+        older = newer
+
+
+run(for_test)

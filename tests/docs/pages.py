@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""pages.py - the log lines, source files and pages that the documents name exist"""
+import os
+import pathlib
+import re
+
+from lib.tap import run, test
+
+TOP = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"])
+STRING = r'"((?:[^"\\\n]|\\.)*)"'
+
+
+def read(path):
+    return (TOP / path).read_text(encoding="utf-8")
+
+
+def strings_of(code):
+    """Adjacent literals are joined, as the compiler does."""
+    code = re.sub(r"/\*.*?\*/|'\\?.'", "", code, flags=re.S)
+    return ["".join(re.findall(STRING, literals[0])) for literals in re.finditer(r"(?:%s\s*)+" % STRING, code)]
+
+
+def is_written(line, strings):
+    """In `line`, … stands for a conversion such as %s."""
+    pattern = re.compile(r"%\w+".join(map(re.escape, line.split("…"))))
+    return any(map(pattern.search, strings))
+
+
+@test
+def each_log_line_of_the_troubleshooting_page_is_in_the_source():
+    strings = [string for folder in ("src", "plugins") for path in (TOP / folder).rglob("*.c")
+               for string in strings_of(read(path))]
+    rows = re.findall(r"^\| (`.*?`) \|", read("docs/troubleshooting.md").partition("## Log lines")[2], re.M)
+    lines = re.findall(r"`([^`]+)`", " ".join(rows))
+    assert lines
+    gone = [line for line in lines if not is_written(line, strings)]
+    assert not gone, "docs/troubleshooting.md quotes what the broker does not log: %s" % gone
+
+
+@test
+def a_line_is_found_across_literals_but_not_in_a_comment():
+    strings = strings_of('/* "disk full" */ warn("peer %s is "\n\t"gone", name);')
+    assert is_written("peer … is gone", strings)
+    assert not is_written("disk full", strings) and not is_written("peer … was gone", strings)
+
+
+@test
+def each_source_file_that_the_guides_for_developers_name_exists():
+    pages = ["ARCHITECTURE.md", "HACKING.md", *TOP.glob("docs/internals-*.md")]
+    named = {(str(page), path) for page in pages
+             for path in re.findall(r"(?<![\w/.*<-])(?:[a-z]+/)+[\w-]+\.(?:c|h|py|sh)\b", read(page))}
+    assert named
+    gone = sorted((page, path) for page, path in named
+                  if not any((TOP / folder / path).exists() for folder in (".", "src", "plugins", "plugins/cluster")))
+    assert not gone, gone
+
+
+@test
+def each_link_leads_to_a_file():
+    pages = [*TOP.glob("*.md"), *TOP.glob("docs/*.md")]
+    links = [(page, target) for page in pages for target in re.findall(r"\]\(([^):#]+)[#)]", read(page))]
+    assert links
+    broken = ["%s: %s" % (page.name, target) for page, target in links if not (page.parent / target).exists()]
+    assert not broken, broken
+
+
+@test
+def each_page_is_installed_and_in_the_table_of_the_readme():
+    missing = [(page.name, index) for page in TOP.glob("docs/*.md") for index in ("README.md", "docs/local.mk")
+               if "docs/" + page.name not in read(index)]
+    assert not missing, missing
+
+
+run()

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* registry.c - an empty registry and no commands, for the plugin auth without a broker */
+#include "manage.h"
+
+#include <vibemq/registry.h>
+
+const VmqEntry *
+vmq_registry_find(G_GNUC_UNUSED const char *prefix, G_GNUC_UNUSED const char *name)
+{
+	return NULL;
+}
+
+const VmqEntry *
+vmq_registry_next(G_GNUC_UNUSED const char *prefix, G_GNUC_UNUSED const char *after)
+{
+	return NULL;
+}
+
+char *
+vmq_registry_get_field(G_GNUC_UNUSED const char *value, G_GNUC_UNUSED const char *field)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_registry_add_kind(G_GNUC_UNUSED const VmqRegistryKind *kind, G_GNUC_UNUSED void *state)
+{
+}
+
+void
+vmq_registry_remove_kind(G_GNUC_UNUSED const VmqRegistryKind *kind)
+{
+}
+
+void
+vmq_review_sessions(void)
+{
+	g_assert_not_reached();
+}
+
+void
+vmq_status_set(G_GNUC_UNUSED const char *key, G_GNUC_UNUSED const char *value)
+{
+}
+
+uint16_t
+vmq_client_get_checked_by(G_GNUC_UNUSED const VmqClient *client)
+{
+	return 0;
+}
+
+void
+manage_start(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED _Atomic(Settings *) *settings)
+{
+}

@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: Apache-2.0
+"""chart.py - the Helm chart, kubernetes.yaml and the Kubernetes store, against a real API server
+
+`./dev kubernetes` runs this. The tests share the server, and each has a namespace of its own.
+"""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import socket
+import subprocess
+
+import yaml
+
+from api_server import CHART, TOP, ApiServer, Failed
+from pod import Pods
+from lib import cluster, coordinated
+from lib.control import ask
+from lib.daemon import BUILD
+from lib.secure import Websocket
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+MANIFEST = os.path.join(TOP, "contrib/cluster/kubernetes.yaml")
+OPEN = {"auth": {"enabled": False}}
+LIKE_MANIFEST = {**OPEN, "cluster": {"existingSecret": "vibemq-cluster"}, "console": {"access": "loopback"},
+                 "autoscaling": {"enabled": True}}
+EVERYTHING = {
+    "auth": {"users": [{"name": "alice", "password": "a: \"b\" $c"}],
+             "acl": {"roles": [{"name": "all", "publish": ["#"], "subscribe": ["#"]}], "authenticated": ["all"]}},
+    "tls": {"secretName": "tls"}, "websocket": {"enabled": True}, "autoscaling": {"enabled": True},
+    "service": {"type": "LoadBalancer", "spec": {"externalTrafficPolicy": "Local"}},
+    "console": {"ingress": {"enabled": True, "host": "mq.example.org", "tlsSecretName": "web", "className": "nginx"}},
+    "config": {"watch_interval": "100ms", "limits": {"max_queued_messages": 10000000}},
+    "podLabels": {"team": "blue"}, "tolerations": [{"operator": "Exists"}], "image": {"pullSecrets": ["registry"]}}
+MONITORED = {"metrics": {"serviceMonitor": {"enabled": True}, "alerts": {"enabled": True}}}
+MACHINES = {"m1": {"topology.kubernetes.io/zone": "east"}, "m2": {"topology.kubernetes.io/zone": "west"}, "m3": {}}
+
+
+def by_name(text):
+    return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(text) if one}
+
+
+def secret(server, namespace, name, key):
+    return base64.b64decode(server.get(namespace, "secret", name)["data"][key]).decode()
+
+
+def install(server, namespace, values):
+    return server.helm("upgrade", "--install", "-n", namespace, "vibemq", CHART, values=values)
+
+
+def set_certificate(server, namespace, name):
+    pair = server.authority.certificate(name, name)
+    text = server.kubectl("create", "secret", "tls", "tls", "--cert", pair["cert"], "--key", pair["key"],
+                          "--dry-run=client", "-o", "yaml")
+    server.kubectl("-n", namespace, "apply", "-f", "-", stdin=text)
+
+
+@test
+@within(300)
+def the_store_passes_its_tests_with_this_server(server):
+    folder = server.authority.path("for-tests")
+    os.mkdir(folder)
+    shutil.copy(server.ca_file, folder + "/ca.crt")
+    server.add_namespace("test")
+    server.kubectl("-n", "test", "create", "serviceaccount", "store")
+    server.kubectl("-n", "test", "create", "role", "store", "--verb=get,create,update,delete", "--resource=configmaps")
+    server.kubectl("-n", "test", "create", "rolebinding", "store", "--role=store", "--serviceaccount=test:store")
+    for name in ("token", "token2"):
+        server.write("for-tests/" + name, server.make_token("test", "store"))
+    done = subprocess.run([os.path.join(BUILD, "tests/unit/test-remote")], capture_output=True, text=True, check=False,
+                          env=dict(os.environ, VMQ_KUBE_URL=server.url, VMQ_KUBE_FOLDER=folder, CK_VERBOSITY="normal"))
+    assert done.returncode == 0 and "100%" in done.stdout, done.stdout + done.stderr
+
+
+@test
+def helm_lint_accepts_the_chart(server):
+    for values in ({}, LIKE_MANIFEST, {**EVERYTHING, **MONITORED}):
+        server.helm("lint", "--strict", CHART, values=values)
+
+
+@test
+def wrong_values_are_refused_by_name(server):
+    for values, words in (({"replicas": 3}, "replicas"), ({"cluster": {"replicas": 0}}, "replicas"),
+                          ({"auth": {"users": [{"name": "a"}]}}, "password"),
+                          ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
+                          ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
+                          ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
+                          ({"mqtt": {"enabled": False}}, "no client could connect"),
+                          ({"console": {"ingress": {"enabled": True}}}, "needs console.ingress.host"),
+                          ({**MONITORED, "console": {"access": "loopback"}}, "need console.access: token")):
+        try:
+            server.helm("template", CHART, values=values)
+        except Failed as failure:
+            assert words in str(failure), failure
+        else:
+            raise AssertionError("accepted: %s" % values)
+
+
+@test
+def the_manifest_is_accepted_and_agrees_with_the_chart(server):
+    def essence(one):
+        if one["kind"] == "ConfigMap":
+            return yaml.safe_load(one["data"]["vibemqd.yaml"])
+        if one["kind"] == "StatefulSet":
+            one["spec"]["template"]["metadata"].pop("annotations", None)
+        return {key: value for key, value in one.items() if key != "metadata"}
+
+    server.kubectl("-n", server.add_namespace("manifest"), "apply", "-f", MANIFEST)
+    with open(MANIFEST, encoding="utf-8") as file:
+        written = by_name(file.read())
+    rendered = by_name(server.helm("template", "vibemq", CHART, values=LIKE_MANIFEST))
+    assert written.keys() == rendered.keys(), written.keys() ^ rendered.keys()
+    for name in written:
+        assert essence(written[name]) == essence(rendered[name]), (written[name], rendered[name])
+
+
+@test
+def the_alerts_are_valid_and_concern_only_their_release(server):
+    objects = by_name(server.helm("template", "-n", "home", "mq", CHART, values=MONITORED))
+    rules = objects["PrometheusRule", "mq-vibemq"]["spec"]
+    subprocess.run(["promtool", "check", "rules", server.write("rules.yaml", yaml.safe_dump(rules))], check=True,
+                   capture_output=True)
+    for rule in rules["groups"][0]["rules"]:
+        assert rule["expr"].count('{job="mq-vibemq-console",namespace="home"') >= max(1, rule["expr"].count("vibemq_"))
+    monitor = objects["ServiceMonitor", "mq-vibemq"]["spec"]
+    chosen = [name for (kind, name), one in objects.items()
+              if kind == "Service" and monitor["selector"]["matchLabels"].items() <= one["metadata"]["labels"].items()]
+    credentials = monitor["endpoints"][0]["authorization"]["credentials"]
+    assert chosen == ["mq-vibemq-console"] and credentials["key"] in objects["Secret", credentials["name"]]["data"]
+
+
+@test
+def generated_secrets_survive_an_upgrade_and_the_cluster_secret_a_new_installation(server):
+    namespace = server.add_namespace("upgrade")
+    install(server, namespace, {})
+    first = secret(server, namespace, "vibemq-cluster", "cluster.secret")
+    tokens = server.get(namespace, "secret", "vibemq-console")["data"]
+    install(server, namespace, {"replicaCount": 5})
+    assert server.get(namespace, "secret", "vibemq-console")["data"] == tokens
+    server.helm("uninstall", "-n", namespace, "vibemq")
+    install(server, namespace, {})
+    assert secret(server, namespace, "vibemq-cluster", "cluster.secret") == first and len(first) >= 32
+
+
+def connect_securely(server, pod, port):
+    plain = socket.create_connection((cluster.address(pod.i), port))
+    return server.authority.context().wrap_socket(plain, server_hostname="localhost")
+
+
+def shown_name(server, pod):
+    with connect_securely(server, pod, 8883) as secure:
+        return secure.getpeercert()["subject"][0][0][1]
+
+
+def status_of(pod, path, token, method="GET"):
+    with contextlib.closing(http.client.HTTPConnection(cluster.address(pod.i), 9883)) as connection:
+        connection.request(method, path, headers={"Authorization": "Bearer " + token})
+        return connection.getresponse().status
+
+
+@test
+@within(300)
+def pods_of_the_chart_have_users_tls_websocket_a_console_and_zones(server):
+    namespace = server.add_namespace("everything")
+    set_certificate(server, namespace, "first")
+    install(server, namespace, EVERYTHING)
+    with Pods(server, namespace, "vibemq", MACHINES) as pods:
+        coordinated.await_copies(pods)
+        zones = {line["member"]: line["zone"] for line in ask(pods[1], "cluster") if line["type"] == "member"}
+        assert zones == {"vibemq-0": "east", "vibemq-1": "west", "vibemq-2": "m3"}, zones
+        anonymous = pods[1].open()
+        anonymous.connect("anonymous")
+        anonymous.expect_refused(0x87, 5)
+        alice = {"username": "alice", "password": EVERYTHING["auth"]["users"][0]["password"].encode()}
+        reader = pods[1].client("reader", **alice)
+        reader.subscribed("a")
+        pods[2].client("writer", **alice).published("a", b"1", 1, retain=True)
+        reader.expect_publish("a", b"1")
+        Websocket(connect_securely(server, pods[1], 8084)).close()
+        Websocket(socket.create_connection((cluster.address(1), 8083))).close()
+        tokens = {key: secret(server, namespace, "vibemq-console", key) for key in ("token", "metrics")}
+        assert status_of(pods[1], "/metrics", tokens["metrics"]) == 200
+        assert status_of(pods[1], "/api/status", tokens["token"]) == 200
+        assert status_of(pods[1], "/api/status", "x" * 44) == 401
+        assert status_of(pods[1], "/api/log", tokens["metrics"], "POST") == 403
+
+        assert shown_name(server, pods[1]) == "first"
+        set_certificate(server, namespace, "second")
+        pods[1].mount()
+        wait_until(lambda: shown_name(server, pods[1]) == "second", 30, pods[1].log)
+        reader.pinged()
+
+
+class ConfigMap:
+    """For lib/coordinated.py."""
+
+    def __init__(self, server, namespace):
+        self.server, self.namespace = server, namespace
+        self.kill, self.start = server.kill, server.start
+
+    def kubectl(self, *words, stdin=""):
+        return self.server.kubectl("-n", self.namespace, *words, stdin=stdin)
+
+    def read(self):
+        return base64.b64decode(self.kubectl("get", "configmap", "vibemq-map", "--ignore-not-found",
+                                             "-o", "jsonpath={.binaryData.map}")) or None
+
+    def exchange(self, value):
+        old = self.read()
+        entries = {"binaryData": {"map": base64.b64encode(value or b"").decode()}}
+        if value is None:
+            self.kubectl("delete", "configmap", "vibemq-map")
+        elif old is None:
+            self.server.create(self.namespace, {"kind": "ConfigMap", "metadata": {"name": "vibemq-map"}, **entries})
+        else:
+            self.kubectl("patch", "configmap", "vibemq-map", "-p", json.dumps(entries))
+        return old
+
+
+@test
+@within(600)
+def pods_of_the_manifest_fail_over_and_outlast_the_faults_of_the_store(server):
+    namespace = server.add_namespace("faults")
+    server.kubectl("-n", namespace, "create", "secret", "generic", "vibemq-cluster",
+                   "--from-literal=cluster.secret=" + "x" * 44)
+    server.kubectl("-n", namespace, "apply", "-f", MANIFEST)
+    with Pods(server, namespace, "vibemq", MACHINES) as pods:
+        coordinated.live_through_faults(pods, ConfigMap(server, namespace))
+
+
+@test
+@within(600)
+def two_pods_without_volumes_fail_over_with_a_new_token_and_after_their_role_was_missing(server):
+    namespace = server.add_namespace("tokens")
+    values = {**OPEN, "persistence": {"enabled": False}}
+    install(server, namespace, values)
+    with Pods(server, namespace, "vibemq", ("m1", "m2")) as pods:
+        coordinated.await_copies(pods)
+        with coordinated.problem(pods, "Unauthorized; check that the pod's service account exists"):
+            server.kubectl("-n", namespace, "delete", "serviceaccount", "vibemq")
+        with coordinated.recovery(pods):
+            install(server, namespace, values)
+            for pod in pods.nodes:
+                pod.renew_token()
+        with coordinated.problem(pods, "bind a Role"):
+            server.kubectl("-n", namespace, "delete", "rolebinding", "vibemq")
+        with coordinated.recovery(pods):
+            install(server, namespace, values)
+        coordinated.check_failover(pods[2], pods[1])
+
+
+with ApiServer() as shared:
+    for machine, labels in MACHINES.items():
+        shared.create("default", {"kind": "Node", "metadata": {"name": machine, "labels": labels}})
+    run(given=lambda _: contextlib.nullcontext(shared))

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""web.py - a daemon with the plugin http"""
+import http.client
+import json
+import os
+import socket
+import urllib.parse
+
+from lib.daemon import Daemon
+from lib.tap import PATIENCE
+from lib.users import write
+
+TOKEN, OTHER_TOKEN = "a token that has 32 characters, or more", "another token that has 32 characters"
+
+
+class Broker(Daemon):
+    def __init__(self, has_token=False, address="127.0.0.1:0", **settings):
+        super().__init__(settings)
+        self.token_file = os.path.join(self.dir, "tokens")
+        self.write_tokens(TOKEN)
+        self.options = {"name": "http", "address": address}
+        if has_token:
+            self.options["token_file"] = self.token_file
+        self.settings["plugins"] = [self.options]
+
+    def write_tokens(self, *tokens):
+        with open(self.token_file, "w", encoding="ascii") as file:
+            file.write("# for the tests\n\n" + "".join(token + "\n" for token in tokens))
+        os.chmod(self.token_file, 0o644)
+
+    def add_token(self, name, *rights):
+        """Adds an item to the option tokens, and returns its token."""
+        token = "the token of %s, which is long enough" % name
+        self.options.setdefault("tokens", []).append(
+            {"name": name, "file": write(self, name, token), "rights": list(rights)})
+        return token
+
+    def address(self):
+        return "127.0.0.1", int(self.logged(r"https?://127\.0\.0\.1:(\d+)").group(1))
+
+    def connect(self):
+        return http.client.HTTPConnection(*self.address(), timeout=20 * PATIENCE)
+
+    def ask(self, path, method="GET", token=None, **fields):
+        """Returns the status and the text of an answer."""
+        connection = self.connect()
+        if token is not None:
+            fields["Authorization"] = "Bearer " + token
+        connection.request(method, path, headers=fields)
+        answer = connection.getresponse()
+        try:
+            return answer.status, answer.read().decode()
+        finally:
+            connection.close()
+
+    def lines(self, command, method="GET", token=None, **arguments):
+        """The lines with which a command is answered."""
+        query = urllib.parse.urlencode(arguments, quote_via=urllib.parse.quote)
+        status, text = self.ask("/api/%s?%s" % (command, query), method, token)
+        lines = [json.loads(line) for line in text.splitlines()]
+        assert lines.pop() == {"type": "end", "format": 1}
+        assert status == (400 if lines and lines[0]["type"] == "error" else 200), (status, text)
+        return lines
+
+    def talk(self, request):
+        """What is answered to these bytes until the connection is closed."""
+        with socket.create_connection(self.address(), 20 * PATIENCE) as talk:
+            talk.sendall(request)
+            return b"".join(iter(lambda: talk.recv(65536), b""))

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""bridge_operation.py - what operators see of a bridge, and what a reload does to it"""
+import contextlib
+import http.client
+import json
+import os
+
+from lib import cluster, control
+from lib.bridges import Site
+from lib.cloud import Cloud, Line
+from lib.daemon import Daemon
+from lib.mosquitto import Mosquitto
+from lib.tap import run, test, versions, within
+
+OUT = {"out": "out/#"}
+
+
+def get(site, path):
+    connection = http.client.HTTPConnection("127.0.0.1", int(site.logged(r"http://127\.0\.0\.1:(\d+)").group(1)))
+    with contextlib.closing(connection):
+        connection.request("GET", path)
+        return connection.getresponse().read().decode()
+
+
+@test
+@versions(4, 5)
+@within(90)
+def the_state_topic_at_the_other_broker_follows_the_connection(version):
+    with Mosquitto("allow_anonymous true") as far, Line(far.port) as line, \
+            Site(line.port, {"both": "#"}, state_topic="site/state",
+                 protocol_version="5.0" if version == 5 else "3.1.1") as site:
+        def await_state(state):
+            site.until(lambda: cluster.retained(far, "site/state") == state)
+
+        await_state(b"1")
+        line.cut()
+        await_state(b"0")
+        line.mend()
+        site.await_bridge(retained_synced=True)
+        await_state(b"1")
+        assert cluster.retained(site, "site/state") is None
+        site.stop()
+        await_state(b"0")
+
+
+@test
+@within(90)
+def operators_see_the_state_the_backlog_and_the_last_error():
+    with Cloud() as cloud, Line(cloud.port) as line:
+        site = Site(line.port, OUT, address="mqtt://user:secret@127.0.0.1:%d" % line.port)
+        site.settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
+        with site:
+            site.await_bridge()
+            assert "last_error" not in site.bridge()
+            assert 'vibemq_bridge_up{bridge="far"} 1\n' in get(site, "/metrics")
+            site.client("bridge.far", clean=False).subscribed("out/#", qos=1)     # this one is no bridge
+            line.cut()
+            site.await_outage()
+            writer = site.client("writer")
+            for _ in range(30):
+                writer.published("out/a", b"x", 1)
+            site.await_bridge(backlog=30, sent=0, address="127.0.0.1:%d" % line.port)
+            assert site.bridge()["last_error"]
+            table = control.vibemqctl(site, "bridges")
+            assert "far" in table and "30" in table and "secret" not in table, table
+            metrics = get(site, "/metrics")
+            assert 'vibemq_bridge_up{bridge="far"} 0\n' in metrics
+            assert 'vibemq_bridge_backlog_messages{bridge="far"} 30\n' in metrics
+            assert json.loads(get(site, "/api/bridges").splitlines()[0])["backlog"] == 30
+            line.mend()
+            site.await_bridge(state="connected", backlog=0, sent=30, dropped=0)
+
+
+@test
+@within(60)
+def a_reload_connects_only_those_bridges_again_that_have_changed():
+    with Cloud() as first, Cloud() as second:
+        site = Site(first.port, OUT)
+        word = os.path.join(site.dir, "word")
+        other = {"name": "other", "address": "mqtt://127.0.0.1:%d" % second.port, "topics": [OUT], "username": "u",
+                 "password_file": word}
+        remotes = site.settings["plugins"][0]["remotes"]
+        remotes.append(other)
+
+        def write_password(text):
+            with open(word, "w", encoding="ascii") as file:
+                file.write(text)
+
+        def check(n_second):
+            site.reload()
+            for name in ("far", "other"):
+                site.await_bridge(name)
+            assert (len(first.attempts), len(second.attempts)) == (1, n_second)
+
+        write_password("one\n")
+        with site:
+            check(1)
+            remotes.reverse()
+            check(1)
+            write_password("two\n")
+            check(2)
+            other["topics"] = [dict(OUT, qos=1)]
+            check(3)
+            other["max_rate"] = 5
+            check(4)
+            site.client("writer").published("out/a", b"x", 1)
+            site.until(lambda: first.payloads() == second.payloads() == [b"x"])
+
+
+@test
+@within(60)
+def the_password_file_may_be_saved_by_any_editor():
+    for content in ("pass word".encode("utf-16"), b"\xef\xbb\xbfpass word\r\n", b"\npass word\n"):
+        with Cloud() as cloud:
+            site = Site(cloud.port, OUT, username="u")
+            site.remote["password_file"] = os.path.join(site.dir, "word")
+            with open(site.remote["password_file"], "wb") as file:
+                file.write(content)
+            with site:
+                site.await_bridge()
+                assert cloud.connects[0].body.endswith(b"\0\x01u\0\x09pass word"), cloud.connects[0]
+
+
+@test
+def mistakes_in_the_options_for_the_other_broker_are_found():
+    right = {"address": "mqtt://a", "topics": [OUT]}
+    for wrong, why in (({"alpn": "mqtt"}, "alpn: it needs an address with mqtts://"),
+                       ({"state_topic": "a/#"}, "state_topic: .* is not a topic"),
+                       ({"max_qos": 3}, "max_qos"), ({"service": "google"}, "service")):
+        broker = Daemon({"plugins": [{"name": "bridge", "remotes": [dict(right, **wrong)]}]})
+        try:
+            assert broker.spawn(["--check-config"]).wait_exit() != 0
+            assert broker.logged(why), broker.log()
+        finally:
+            broker.close()
+
+
+run(lambda one: contextlib.nullcontext())

@@ -1,0 +1,325 @@
+# SPDX-License-Identifier: Apache-2.0
+"""bridge_retained.py - after an outage of a bridge, the retained messages of both brokers agree again"""
+import contextlib
+import os
+import socket
+
+from lib import acl, cluster
+from lib.bridges import Site
+from lib.cloud import Cloud, Line
+from lib.daemon import Daemon
+from lib.mosquitto import Mosquitto
+from lib.tap import run, test, versions, within
+
+TOPICS = ({"out": "t/out/#", "prefix": "far/"}, {"in": "t/in/#", "prefix": "far/"},
+          {"both": "t/both/#", "prefix": "far/"})
+
+
+class Pair:
+    """A site, and the broker that its line leads to. Topics are given without their prefixes."""
+
+    def __init__(self, site, line, far):
+        self.site, self.line, self.far = site, line, far
+
+    def retain(self, broker, messages, qos=0):
+        writer = broker.client("writer", 5)
+        for topic, payload in messages.items():
+            writer.published(("far/t/" if broker is self.far else "t/") + topic, payload, qos, retain=True)
+        writer.disconnect()
+
+    def retained(self, broker):
+        prefix = "far/t/" if broker is self.far else "t/"
+        return {topic[len(prefix):]: payload for topic, payload in cluster.all_retained(broker, prefix + "#").items()}
+
+    def agree_on(self, messages):
+        self.site.await_bridge(retained_synced=True, backlog=0)
+        self.site.until(lambda: self.retained(self.site) == self.retained(self.far) == messages)
+
+    @contextlib.contextmanager
+    def outage(self):
+        self.line.cut()
+        self.site.await_outage()
+        yield
+        self.line.mend()
+        self.site.reload()      # it tries at once
+
+
+@contextlib.contextmanager
+def paired(far, version=5, **options):
+    with far:
+        port = far.port if isinstance(far, Mosquitto) else far.addresses[0][1]
+        with Line(port) as line, \
+                Site(line.port, *TOPICS, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
+            site.await_bridge()
+            yield Pair(site, line, far)
+
+
+def mosquitto():
+    return Mosquitto("allow_anonymous true")
+
+
+def vibemqd():
+    return Daemon({"listeners": [{"address": "127.0.0.1:%d" % cluster.free_port(socket.SOCK_STREAM)}]}, name="far")
+
+
+def each(way, payload, names=("same", "changed", "cleared")):
+    return {"%s/%s" % (way, name): payload for name in names}
+
+
+def changes_of(way):
+    return {way + "/changed": b"new", way + "/cleared": b"", way + "/added": b"new"}
+
+
+def check_changes(pair):
+    here, there = ("out", "both/here"), ("in", "both/there")
+    expected = {}
+    for broker, ways in (pair.site, here), (pair.far, there):
+        for way in ways:
+            pair.retain(broker, each(way, b"old"))
+            expected.update(each(way, b"old"))
+    pair.agree_on(expected)
+    with pair.outage():
+        for broker, ways in (pair.site, here), (pair.far, there):
+            for way in ways:
+                pair.retain(broker, changes_of(way))
+                expected.update(changes_of(way))
+    pair.agree_on({topic: payload for topic, payload in expected.items() if payload})
+
+
+@test
+@versions(4, 5)
+@within(120)
+def changes_with_qos_0_during_an_outage_reach_mosquitto_and_come_from_it(version):
+    with paired(mosquitto(), version) as pair:
+        check_changes(pair)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def changes_with_qos_0_during_an_outage_reach_vibemqd_and_come_from_it(version):
+    with paired(vibemqd(), version) as pair:
+        check_changes(pair)
+
+
+@test
+@within(120)
+def with_clean_sessions_the_broker_that_has_changed_a_message_wins():
+    with paired(mosquitto(), clean_session=True) as pair:
+        pair.retain(pair.site, {"both/a": b"old", "both/b": b"old"}, 1)
+        pair.agree_on({"both/a": b"old", "both/b": b"old"})
+        with pair.outage():
+            pair.retain(pair.site, {"both/a": b"here"}, 1)
+            pair.retain(pair.far, {"both/b": b"there"}, 1)
+        pair.agree_on({"both/a": b"here", "both/b": b"there"})
+
+
+@test
+@within(120)
+def what_is_queued_does_not_overwrite_a_later_message_with_qos_0():
+    for make in (mosquitto, vibemqd):
+        with paired(make()) as pair:
+            with pair.outage():
+                for broker, topic in (pair.site, "out/a"), (pair.far, "in/a"):
+                    for n in range(100):
+                        pair.retain(broker, {topic: b"%d" % n}, 1)
+                    pair.retain(broker, {topic: b"last"})
+            pair.agree_on({"out/a": b"last", "in/a": b"last"})
+
+
+@test
+@within(120)
+def messages_that_cross_do_not_leave_the_brokers_swapped():
+    for make in (mosquitto, vibemqd):
+        with paired(make()) as pair:
+            with pair.outage():
+                for qos in range(3):
+                    pair.retain(pair.site, {"both/%d" % qos: b"here"}, qos)
+                    pair.retain(pair.far, {"both/%d" % qos: b"there"}, qos)
+            pair.site.await_bridge(retained_synced=True, backlog=0)
+            pair.site.until(lambda: pair.retained(pair.site) == pair.retained(pair.far))
+            assert len(pair.retained(pair.site)) == 3
+
+
+@test
+@versions(4, 5)
+@within(120)
+def a_broker_that_has_lost_everything_gets_it_back(version):
+    with paired(mosquitto(), version) as pair:
+        mine = {"out/%d" % n: b"x" for n in range(300)}
+        pair.retain(pair.site, {**mine, "both/a": b"here"}, 1)
+        pair.retain(pair.far, {"both/b": b"there"}, 1)
+        expected = {**mine, "both/a": b"here", "both/b": b"there"}
+        pair.agree_on(expected)
+        with pair.outage():
+            pair.far.stop()
+            pair.far.start()
+        pair.agree_on(expected)
+
+
+@test
+@within(120)
+def a_broker_that_has_kept_the_session_but_lost_a_message_gets_it_back():
+    with paired(mosquitto()) as pair:
+        pair.retain(pair.site, {"out/a": b"x"}, 2)
+        pair.agree_on({"out/a": b"x"})
+        with pair.outage():
+            pair.retain(pair.far, {"out/a": b""})
+        pair.agree_on({"out/a": b"x"})
+
+
+@test
+@versions(4, 5)
+@within(120)
+def this_broker_gets_everything_back_after_a_restart(version):
+    with paired(mosquitto(), version) as pair:
+        expected = {"in/a": b"1", "both/a": b"2"}
+        pair.retain(pair.far, expected)
+        pair.agree_on(expected)
+        pair.site.stop()
+        pair.site.start()
+        pair.agree_on(expected)
+
+
+def add_journal(site):
+    site.stop()
+    site.settings["plugins"].append({"name": "persist", "path": os.path.join(site.dir, "journal"),
+                                     "file_size": "64KiB"})
+    site.start().await_bridge()
+
+
+@test
+@versions(4, 5)
+@within(120)
+def after_a_restart_only_what_the_bridge_has_brought_is_cleared_here(version):
+    with paired(mosquitto(), version) as pair:
+        add_journal(pair.site)
+        theirs = each("in", b"old", ("same", "changed", "cleared", "replaced"))
+        pair.retain(pair.far, theirs, 1)
+        pair.agree_on(theirs)
+        mine = {"in/replaced": b"old", "in/mine": b"x"}
+        with pair.outage():
+            pair.retain(pair.far, {**changes_of("in"), "in/replaced": b""})
+            pair.retain(pair.site, mine, 1)
+            pair.site.stop()
+            pair.site.start()
+        pair.site.await_bridge(retained_synced=True, backlog=0)
+        expected = {"in/same": b"old", "in/changed": b"new", "in/added": b"new", **mine}
+        pair.site.until(lambda: pair.retained(pair.site) == expected)
+
+
+@test
+@within(120)
+def after_a_restart_nothing_is_cleared_for_a_broker_that_has_lost_everything():
+    with paired(mosquitto()) as pair:
+        add_journal(pair.site)
+        pair.retain(pair.far, {"in/a": b"x"}, 1)
+        pair.agree_on({"in/a": b"x"})
+        with pair.outage():
+            for broker in pair.far, pair.site:
+                broker.stop()
+                broker.start()
+        pair.site.await_bridge(retained_synced=True)
+        pair.retain(pair.far, {"in/end": b"x"}, 1)
+        pair.site.until(lambda: pair.retained(pair.site) == {"in/a": b"x", "in/end": b"x"})
+
+
+@test
+@within(120)
+def subscribers_get_no_message_twice_that_was_queued_or_is_unchanged():
+    with paired(mosquitto()) as pair:
+        here, there = pair.site.client("reader"), pair.far.client("reader", 5)
+        here.subscribed("t/in/#")
+        there.subscribed("far/t/out/#")
+        pair.retain(pair.far, {"in/same": b"1"}, 2)
+        here.expect_publish("t/in/same", b"1")
+        with pair.outage():
+            pair.retain(pair.far, {"in/queued": b"2"}, 2)
+            pair.retain(pair.site, {"out/queued": b"3"}, 2)
+        pair.agree_on({"in/same": b"1", "in/queued": b"2", "out/queued": b"3"})
+        pair.retain(pair.far, {"in/same": b"1"}, 1)     # but a message that is published again is a new one
+        pair.retain(pair.site, {"out/end": b"4"}, 1)
+        for reader, topic, payload in ((here, "t/in/queued", b"2"), (here, "t/in/same", b"1"),
+                                       (there, "far/t/out/queued", b"3"), (there, "far/t/out/end", b"4")):
+            reader.expect_publish(topic, payload)
+
+
+@test
+@within(120)
+def what_this_broker_cannot_store_is_not_cleared_at_the_other_one():
+    with paired(mosquitto(), settings={"limits": {"retained_available": False}}) as pair:
+        reader = pair.site.client("reader")
+        reader.subscribed("t/both/a")
+        pair.retain(pair.far, {"both/a": b"x"}, 1)
+        reader.expect_publish("t/both/a", b"x")
+        with pair.outage():
+            pass
+        pair.site.await_bridge(retained_synced=True)
+        pair.site.client("writer").published("t/out/end", b"", 1)
+        pair.site.await_bridge(backlog=0)
+        assert pair.retained(pair.far) == {"both/a": b"x"}
+
+
+@test
+@within(120)
+def a_reload_with_other_options_does_not_forget_which_broker_has_changed():
+    with paired(mosquitto()) as pair:
+        pair.retain(pair.site, {"both/a": b"old", "both/b": b"old"})
+        pair.agree_on({"both/a": b"old", "both/b": b"old"})
+        with pair.outage():
+            pair.retain(pair.site, {"both/a": b"new", "both/b": b""})
+            pair.site.remote["keep_alive"] = "30s"
+            pair.site.reload()
+        pair.agree_on({"both/a": b"new"})
+
+
+@test
+@within(120)
+def the_message_of_a_client_that_has_lost_its_right_is_not_sent_again():
+    with paired(mosquitto()) as pair:
+        pair.site.stop()
+        pair.site.settings["plugins"].insert(0, acl.plugin(pair.site))
+        pair.site.start().await_bridge()
+        pair.retain(pair.site, {"out/kept": b"x", "out/lost": b"x"}, 1)
+        pair.agree_on({"out/kept": b"x", "out/lost": b"x"})
+        with pair.outage():
+            acl.allow(pair.site, "t/out/kept")
+            pair.far.stop()
+            pair.far.start()
+        pair.agree_on({"out/kept": b"x"})
+
+
+@test
+@within(120)
+def what_the_other_broker_has_cleared_in_a_long_list_is_not_brought_back():
+    with paired(mosquitto()) as pair:
+        theirs = {"both/%d" % n: b"x" for n in range(120)}
+        pair.retain(pair.far, theirs, 1)
+        pair.agree_on(theirs)
+        with pair.outage():
+            pair.retain(pair.far, {"both/0": b""})
+        pair.site.await_bridge(retained_synced=True)
+        pair.site.client("writer").published("t/out/end", b"", 1)
+        pair.site.await_bridge(backlog=0)
+        assert "both/0" not in pair.retained(pair.far)
+
+
+@test
+@within(120)
+def what_has_come_in_does_not_go_out_under_another_name():
+    cloud = Cloud({"maximum_qos": 1})
+    with cloud, Site(cloud.port, {"out": "#", "prefix": "sites/1/"},
+                     {"in": "#", "prefix": "commands/1/", "local_prefix": "cloud/"}, clean_session=True) as site:
+        site.await_bridge(retained_synced=True)
+        cloud.publish("commands/1/door", b"open", 1, id=1, retain=True)
+        site.until(lambda: cloud.acks)
+        cloud.connects.clear()      # so it has no session
+        cloud.close_connections()
+        site.until(lambda: cloud.connects)
+        site.await_bridge(retained_synced=True)
+        site.client("writer").published("end", b"", 1)
+        site.until(lambda: cloud.messages)
+        assert [message.topic for message in cloud.messages] == ["sites/1/end"]
+
+
+run(lambda one: contextlib.nullcontext())

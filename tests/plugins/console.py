@@ -1,0 +1,377 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""console.py - each page of the console in Chromium, with names, topics and payloads that are HTML
+
+All tests of a process share one browser. With VMQ_SCREENSHOTS=FOLDER they save what they see.
+"""
+import atexit
+import contextlib
+import functools
+import json
+import os
+import socket
+import urllib.parse
+
+from lib import packet as p
+from lib.accounts import add, change
+from lib.browser import DESK, PHONE, Browser
+from lib.cluster import free_port
+from lib.control import ask, with_control
+from lib.daemon import Daemon
+from lib.pair import Secured
+from lib.tap import config, run, test, within
+from lib.users import LASTING, PASSWORD, login, write_users
+from lib.wait import wait_until
+from lib.web import Broker
+
+HTML = "<img src=x onerror=alert(1)>\"'&amp;"
+
+# Notes what the page asks for, and adds members to the lines of status.
+SPY = """{
+const real = fetch;
+window.asked = [];
+window.fetch = async (path, options) => {
+    asked.push(path);
+    const response = await real(path, options);
+    if (!path.startsWith('api/status') || !window.status_has)
+        return response;
+    return new Response((await response.text()).trim().split('\\n')
+        .map((line) => JSON.stringify({...JSON.parse(line), ...status_has})).join('\\n'), response);
+};
+}"""
+
+
+@functools.cache
+def get_browser():
+    browser = Browser()
+    atexit.register(browser.close)
+    browser.attach(SPY)
+    return browser
+
+
+@contextlib.contextmanager
+def given(one):
+    settings = dict(one.config)
+    if settings.pop("is_cluster", False):
+        site = Secured(secured=True)
+        site.nodes[0].settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
+    else:
+        site = with_control(Broker(**settings))
+        site.token, site.reader = site.add_token("anna", "change", "payloads"), site.add_token("reader", "read")
+    with site:
+        try:
+            yield site
+            assert not get_browser().exceptions, get_browser().exceptions
+        finally:
+            get_browser().leave()
+
+
+def open_page(broker, page, token=None):
+    browser, token = get_browser(), token or getattr(broker, "token", "")
+    browser.open(broker.logged(r"http://[\d.]+:\d+").group() + "/#token=" + urllib.parse.quote(token))
+    browser.click("nav a", page)
+    browser.sees("nav [aria-current]", page)
+    return browser
+
+
+def look(browser, name):
+    """No text has become an element, no script has failed, and the page is not wider than a desk or a phone."""
+    assert browser.evaluate("document.querySelectorAll('img').length") == 0
+    assert not browser.texts(".alarm", "The broker does not answer"), browser.texts(".alarm")
+    for size, scheme in (PHONE, "dark"), (DESK, "light"):
+        browser.resize(size, scheme)
+        assert browser.evaluate("document.documentElement.scrollWidth") <= size[0], (name, size)
+        if "VMQ_SCREENSHOTS" in os.environ:
+            browser.screenshot(os.path.join(os.environ["VMQ_SCREENSHOTS"], "%s-%s.png" % (name, scheme)))
+
+
+def leave_session(broker, name, topic):
+    client = broker.client(name, clean=False, properties=LASTING)
+    client.subscribed(topic, qos=1)
+    client.disconnect()
+    broker.await_idle()
+
+
+def restart_with(broker, plugin):
+    broker.stop()
+    broker.settings["plugins"].append(plugin)
+    broker.start()
+
+
+@test
+@within(240)
+def a_token_is_asked_for_and_decides_what_is_offered(broker):
+    broker.client("c").published("a", b"secret", 1, retain=True)
+    browser = open_page(broker, "Overview")
+    assert "token" not in browser.evaluate("location.href")
+    browser.click("#account button", "Sign out")
+    browser.submit(".login", token="wrong")
+    browser.sees(".login", "not valid")
+    look(browser, "login")
+    browser.submit(".login", token=broker.reader)
+    browser.sees("#account", "may only read, no payloads")
+    browser.click("nav a", "Topics")
+    browser.click(".pick", "6 B")
+    assert "need the right" in browser.sees(".topic", "Retained") and not browser.texts("main", "secret")
+    assert browser.texts(".topic footer > *") == ["Trace", "Why"]
+    browser.click("nav a", "Publish")
+    browser.sees("main", "needs a token with the right")
+
+
+@test
+@within(240)
+@config(limits={"max_queued_messages": 2})
+def the_overview_shows_queues_drops_holds_and_a_broker_that_has_gone(broker):
+    leave_session(broker, HTML, "a")
+    publisher = broker.client("publisher")
+    for _ in range(5):
+        publisher.published("a", b"", 1)
+    browser = open_page(broker, "Overview")
+    browser.sees(".verdict", "1 client · 1 subscription")
+    assert browser.sees(".queues tbody tr", HTML).endswith("\t2")
+    assert browser.sees(".drops tbody tr", "the queue of their client was full").endswith("\t3")
+    browser.evaluate("window.status_has = " + json.dumps({"hold": "replica", "hold_text": HTML}))
+    browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    assert HTML in browser.sees(".alarm", "is on hold")
+    browser.sees(".verdict", "attention")
+    look(browser, "overview")
+    broker.stop()
+    browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    browser.sees(".alarm", "The broker does not answer")
+
+
+@test
+@within(240)
+@config(is_cluster=True)
+def the_cluster_page_shows_each_node_and_one_that_has_died(cluster):
+    browser = open_page(cluster.nodes[0], "Cluster")
+    browser.lists(".node h3", ["node1", "node2", "node3"])
+    browser.lists(".node .pill.good", ["ready"] * 3)
+    browser.sees(".verdict", "survives the loss of any one node")
+    browser.lists(".members .pill", ["up"] * 3)
+    browser.lists(".journals td.main", ["node1", "node2", "node3"])
+    look(browser, "cluster")
+    cluster.nodes[2].kill()
+    browser.sees(".node:has(.pill.bad) h3", "node3")
+    browser.sees(".verdict", "may not survive")
+
+
+@test
+@within(240)
+def clients_are_searched_sorted_paged_and_disconnected(broker):
+    names = ["sensor%d" % i for i in range(60)]
+    for name in names:
+        broker.client(name)
+    odd = broker.client(HTML, username=HTML + "u")
+    odd.subscribed(HTML + "/#")
+    browser = open_page(broker, "Clients")
+    browser.lists("td a", [HTML] + names[:49])
+    look(browser, "clients")
+    browser.click(".pager button", "Next")
+    browser.lists("td a", names[49:])
+    browser.fill("[aria-label=Order]", "subscriptions")     # this page has no such column
+    browser.lists("td a", [HTML] + names[:49])
+    for expected in [HTML] + names[:49], names[:9:-1]:
+        browser.click("th button", "Client")
+        browser.lists("td a", expected)
+    browser.fill("input[type=search]", "SOR5")
+    browser.lists("td a", names[:49:-1] + ["sensor5"])
+    browser.fill("input[type=search]", "&amp;u")
+    browser.click("td a", HTML)
+    browser.sees("h1", HTML)
+    browser.sees("td", HTML + "/#")
+    browser.click("button", "Disconnect")
+    look(browser, "client")
+    browser.submit("dialog")
+    odd.expect(p.DISCONNECT, timeout=60, reason=0x98)
+    browser.sees("main", "not connected, and has no session")
+    assert broker.logged(r"audit: anna at \S+ kick")
+
+
+@test
+@within(240)
+def the_tree_loads_open_branches_and_shows_live_values(broker):
+    publisher = broker.client("p")
+    publisher.send(b"".join(p.publish(5, "many/%d" % i, b"x", retain=True) for i in range(500)))
+    publisher.published(HTML + "/kept", HTML.encode(), 1, retain=True)
+    browser = open_page(broker, "Topics")
+    browser.sees(".pick", "500")
+    assert not any("branch=" in path for path in browser.evaluate("asked"))
+    browser.click(".pick", "many")
+    browser.lists("ul ul .name", [str(i) for i in range(50)])
+    browser.click(".pager button", "Next")
+    browser.lists("ul ul .name", [str(i) for i in range(50, 100)])
+    browser.click(".toggle[aria-expanded=true]")
+    publisher.published(HTML + "/live", b'{"%s":"<img>","id":12345678901234567890,"t":1}' % b"<img src=x>", 1)
+    browser.click(".pick", HTML)
+    browser.click(".pick", "live")
+    assert browser.sees(".payload") == '{\n  "<img src=x>": "<img>",\n  "id": 12345678901234567890,\n  "t": 1\n}'
+    publisher.published(HTML + "/live", b'{"t":2.5}', 1)
+    browser.sees(".series", "from 1 to 2.5")
+    look(browser, "topics")
+    publisher.published(HTML + "/live", b"\0\xff", 1)
+    browser.sees(".payload", "00 ff")
+    browser.fill("input[type=search]", "KEPT")
+    browser.click(".pick", HTML + "/kept")
+    browser.sees(".payload", HTML)
+    browser.click(".topic button", "Clear retained")
+    browser.submit("dialog")
+    browser.sees(".toast", "1 retained message cleared")
+    assert len(ask(broker, "retained", filter="#")) == 500
+
+
+@test
+@within(240)
+def a_message_is_published_and_mistakes_are_named(broker):
+    reader = broker.client("reader")
+    reader.subscribed("#", qos=1)
+    browser = open_page(broker, "Publish")
+    browser.submit("form", topic="a/#")
+    browser.sees("form .note", "not a topic name")
+    browser.submit("form", topic=HTML, payload=HTML + " + ä\n%41", qos="1")
+    browser.sees("tr", "has subscribers")
+    reader.expect_publish(HTML, (HTML + " + ä\n%41").encode(), qos=1)
+    look(browser, "publish")
+
+
+@test
+@within(240)
+def why_explains_each_step_and_a_session_is_ended(broker):
+    leave_session(broker, HTML, HTML)
+    browser = open_page(broker, "Why")
+    browser.submit("form", topic=HTML, to=HTML)
+    assert HTML + ", with QoS 1" in browser.sees(".result", "It depends")
+    look(browser, "why")
+    browser.submit("form", qos="0")
+    browser.sees(".result", "would not get it")
+    browser.submit("form", to="nobody")
+    browser.sees(".note", "nobody is not connected")
+    browser.click("nav a", "Clients")
+    browser.click("td a", HTML)
+    browser.click("button", "End session")
+    browser.submit("dialog")
+    browser.sees("main", "has no session")
+
+
+@test
+@within(240)
+def a_trace_shows_events_and_keeps_only_the_last(broker):
+    publisher = broker.client(HTML)
+    browser = open_page(broker, "Trace")
+    browser.submit("form")
+    browser.sees(".note", "needs a client, a topic")
+    browser.sees("form button", "Start")
+    browser.submit("form", topic="#")
+    browser.until(lambda: publisher.published(HTML + "/t", b"", 1) and browser.texts("td", HTML + "/t"), "an event")
+    look(browser, "trace")
+    publisher.send(b"".join(p.publish(5, "n/%d" % i, b"") for i in range(300)))
+    browser.sees("tbody tr", "n/299")
+    assert len(browser.texts("tbody tr")) == 200
+    browser.click("form button", "Stop")
+    browser.sees("form button", "Start")
+
+
+@test
+@within(240)
+def roles_and_users_are_added_changed_and_removed(broker):
+    restart_with(broker, {"name": "auth", "users": write_users(broker, "admin")})
+    browser, name = open_page(broker, "Roles"), "<img/src=x>&amp;"
+    browser.click("button", "Add a role")
+    browser.submit("dialog", role="sensors", publish="<img>/#\nb", subscribe="c")
+    browser.lists(".rights code", ["<img>/#", "b", "c"])
+    look(browser, "roles")
+    browser.click("nav a", "Users")
+    browser.click("button", "Add a user")
+    browser.submit("dialog", user=name, password="hunter2", roles="sensors")
+    browser.sees(".people tr:has(.pill)", name)
+    browser.click(".people button", "Password")
+    look(browser, "users")
+    browser.submit("dialog", password=PASSWORD)
+    browser.sees(".toast", "has a new password")
+    client = login(broker, name, "c")
+    client.published("<img>/x", b"", 1)
+    assert not broker.logged("hunter2|" + PASSWORD) and not any(PASSWORD in path for path in browser.evaluate("asked"))
+    assert broker.logged(r'audit: anna at \S+ role-set --role "sensors" --publish "<img>/#,b"')
+    browser.click("nav a", "Roles")
+    browser.click(".rights button", "Remove")
+    browser.submit("dialog")
+    browser.sees("dialog .note", name)
+    browser.click("dialog button", "Cancel")
+    browser.click("nav a", "Users")
+    browser.click(".people button", "Remove")
+    browser.submit("dialog")
+    browser.sees(".people", "No user")
+    client.expect(p.DISCONNECT, timeout=60)
+
+
+@test
+@within(240)
+def a_client_is_banned_and_let_in_again(broker):
+    client = broker.client(HTML)
+    browser = open_page(broker, "Clients")
+    browser.click("td a", HTML)
+    browser.click("button", "Ban")
+    browser.fill("dialog [name=kind]", "address")
+    assert browser.evaluate("document.querySelector('[name=who]').value") == "127.0.0.1"
+    browser.submit("dialog", kind="client", reason=HTML + "!")
+    client.expect(p.DISCONNECT, timeout=60)
+    browser.sees(".toast", "is banned")
+    browser.click("nav a", "Bans")
+    browser.sees(".banned tr", HTML + "!")
+    look(browser, "bans")
+    browser.click("button", "Lift")
+    browser.submit("dialog")
+    browser.sees(".banned", "Nobody is banned")
+    broker.client(HTML)
+
+
+@test
+@within(240)
+def users_roles_and_bans_are_paged_and_searched(broker):
+    restart_with(broker, {"name": "auth"})
+    names = ["n%02d" % i for i in range(30)]
+    for name in names:
+        add(broker, name)
+        change(broker, "role-set", role=name)
+        change(broker, "ban", **{"client" if name < "n27" else "user": name})
+    browser = open_page(broker, "Overview")
+    for page, card, what in ("Users", ".people", "user"), ("Roles", ".rights", "role"), ("Bans", ".banned", "ban"):
+        browser.click("nav a", page)
+        browser.lists(card + " td .name", names[:25])
+        browser.click(card + " .pager button", "Next")
+        browser.lists(card + " td .name", names[25:])
+        browser.fill("[placeholder='Find a %s']" % what, "7")
+        browser.lists(card + " td .name", names[7::10])
+
+
+@test
+@within(240)
+@config(limits={"flapping_count": 3, "flapping_window": "1h"})
+def a_client_that_reconnects_again_and_again_is_named_on_the_first_page(broker):
+    for _ in range(3):
+        broker.client(HTML).disconnect()
+    wait_until(lambda: ask(broker, "flapping"), 60)
+    browser = open_page(broker, "Overview")
+    browser.click(".problems a", HTML + " reconnects again and again")
+    browser.click(".flapping td a", HTML)
+    browser.sees("td", "127.0.0.1:")
+
+
+@test
+@within(240)
+def bridges_show_their_states_and_errors(broker):
+    browser = open_page(broker, "Bridges")
+    browser.sees("main", "There are no bridges")
+    browser.leave()
+    with Daemon() as far:
+        restart_with(broker, {"name": "bridge", "remotes": [
+            {"name": name, "address": "mqtt://127.0.0.1:%d" % port, "topics": [{"out": name}]}
+            for name, port in (("far", far.addresses[0][1]), ("gone", free_port(socket.SOCK_STREAM)))]})
+        open_page(broker, "Bridges")
+        browser.sees("article:has(.pill.good)", "far")
+        browser.sees("article:has(.note.bad)", "gone")
+        look(browser, "bridges")
+        broker.stop()
+
+
+run(given)

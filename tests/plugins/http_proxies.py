@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""http_proxies.py - the plugin http behind a proxy, the forms of a request, and files of tokens"""
+import contextlib
+import http.client
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+
+from lib.daemon import Daemon, die_with_parent
+from lib.tap import PATIENCE, run, test
+from lib.wait import wait_until
+
+TOKEN = "0123456789abcdefghijklmnopqrstuvwxyz"
+NGINX = """daemon off; master_process off; pid nginx.pid; events {}
+http {
+    access_log off;
+    client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+    server { listen unix:%s; location / { proxy_pass http://127.0.0.1:%d; %s } }
+}"""
+
+
+def daemon(tokens=None, **options):
+    broker = Daemon({"plugins": [{"name": "http", "address": "127.0.0.1:0", **options}]})
+    if tokens is not None:
+        path = broker.settings["plugins"][0]["token_file"] = os.path.join(broker.dir, "tokens")
+        pathlib.Path(path).write_bytes(tokens)
+    return broker
+
+
+def port(broker):
+    return int(broker.logged(r"http://127\.0\.0\.1:(\d+)").group(1))
+
+
+def ask(address, head):
+    """The status, the fields and the body of the answer."""
+    with socket.socket(socket.AF_UNIX if isinstance(address, str) else socket.AF_INET) as talk:
+        talk.settimeout(20 * PATIENCE)
+        talk.connect(address)
+        talk.sendall(head.encode() + b"\r\n\r\n")
+        with http.client.HTTPResponse(talk) as answer:
+            answer.begin()
+            return answer.status, answer.headers, answer.read()
+
+
+def status(broker, head):
+    return ask(("127.0.0.1", port(broker)), head)[0]
+
+
+@contextlib.contextmanager
+def nginx(broker, directives):
+    with tempfile.TemporaryDirectory() as folder:
+        path = os.path.join(folder, "socket")
+        pathlib.Path(folder, "conf").write_text(NGINX % (path, port(broker), directives), encoding="ascii")
+        with subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", "conf", "-e", "log"],
+                              preexec_fn=die_with_parent) as process:
+            try:
+                wait_until(lambda: os.path.exists(os.path.join(folder, "nginx.pid")), 10, "nginx")
+                yield lambda target, fields="": ask(path, "GET %s HTTP/1.1\r\nHost: example.org%s" % (target, fields))
+            finally:
+                process.kill()
+
+
+@test
+def nginx_passes_nothing_on_without_a_token():
+    with daemon() as broker:
+        broker.client("secret").pinged()
+        for directives in ("", "proxy_http_version 1.1;", 'proxy_http_version 1.1; proxy_set_header Connection "";'):
+            with nginx(broker, directives) as get:
+                for target in ("/api/clients", "/metrics"):
+                    code, _, body = get(target)
+                    assert code in (403, 500) and b"secret" not in body and b"vibemq_" not in body, (directives, body)
+                assert get("/health/ready")[0] == 200
+        assert broker.logged("a request through a proxy was refused")
+
+
+@test
+def nginx_passes_answers_on_with_a_token_or_if_it_is_trusted():
+    for broker in (daemon(TOKEN.encode()), daemon(trust_proxies=True)):
+        with broker, nginx(broker, "") as get:
+            broker.client("lamp").pinged()
+            assert b'"lamp"' in get("/api/clients", "\r\nAuthorization: Bearer " + TOKEN)[2]
+
+
+@test
+def other_proxies_are_recognized_by_their_fields():
+    with daemon() as broker:
+        for field in ("X-Forwarded-For: 192.0.2.1", "forwarded: for=192.0.2.1", "Via: 1.1 caddy", "X-Real-IP: ::1"):
+            assert status(broker, "GET /api/clients HTTP/1.1\r\nHost: localhost\r\n" + field) == 403, field
+        for head in ("1.0", "1.0\r\nHost: localhost", "1.1\r\nHost: localhost\r\nConnection: close"):
+            code, fields, _ = ask(("127.0.0.1", port(broker)), "GET /api/clients HTTP/" + head)
+            assert code == 200 and fields["X-Accel-Buffering"] == "no", head
+
+
+@test
+def a_target_may_be_a_whole_url_whose_host_counts():
+    with daemon() as broker:
+        for line, host, expected in (
+                ("GET http://localhost/api/clients?x", "localhost", 400), ("GET HTTP://[::1]:80/metrics", "a", 200),
+                ("GET http://localhost", "localhost", 200), ("\r\nGET /metrics", "localhost", 200),
+                ("GET http://example.org/metrics", "localhost", 403), ("GET http:///metrics", "localhost", 400),
+                ("GET http://localhost:1@example.org/metrics", "localhost", 400)):
+            assert status(broker, "%s HTTP/1.1\r\nHost: %s" % (line, host)) == expected, line
+
+
+@test
+def tokens_are_read_however_they_were_saved():
+    for data in (TOKEN.encode("utf-8-sig"), ("# ours\r\n\r\n %s \r\n" % TOKEN).encode("utf-16")):
+        with daemon(data) as broker:
+            assert status(broker, "GET /metrics HTTP/1.1\r\nAuthorization: Bearer  " + TOKEN) == 200
+    broker = daemon(("\n%s\u00a0\n" % TOKEN).encode())
+    broker.spawn().wait_exit()
+    assert broker.logged("tokens:2: this token has a no-break space"), broker.log()
+    broker.close()
+
+
+run()

@@ -1,0 +1,249 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""journals.py - the journals that a release has written open whole
+
+Each archive has the folders of brokers that were killed, and for each journal in them what `vibemq-journal dump` of
+the release has printed. Each test first reads that again, and then lets clients fetch what was kept for them.
+"""
+import contextlib
+import glob
+import json
+import os
+import shutil
+import tarfile
+import tempfile
+
+from lib import cluster, packet as p
+from lib.cluster import Node
+from lib.daemon import Daemon
+from lib.dead_nodes import crash
+from lib.journal import run_program
+from lib.tap import run
+from lib.wait import wait_until
+from released.releases import RECORD, for_releases, path, unpack
+
+FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
+PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
+              "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
+
+
+def connect(broker, name, **how):
+    return broker.client(name, clean=False, username="user", properties={"session_expiry_interval": FOREVER},
+                         timeout=35, **how)
+
+
+def persist(folder):
+    return {"name": "persist", "path": folder, "file_size": "64KiB"}
+
+
+# ---- archives ----
+
+def journals_in(folder):
+    return sorted({os.path.dirname(file) for file in glob.glob(os.path.join(folder, "**", "*.wal"), recursive=True)})
+
+
+def record(release, name, write):
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as folder:
+        write(folder)
+        for journal in journals_in(folder):
+            dump = run_program("dump", journal)
+            os.unlink(os.path.join(journal, "lock"))
+            with open(os.path.join(folder, os.path.relpath(journal, folder).replace("/", "+") + ".json"), "w",
+                      encoding="utf-8") as file:
+                file.write(dump)
+        with tarfile.open(path(release, name), "w:xz") as archive:
+            for entry in sorted(os.listdir(folder)):
+                archive.add(os.path.join(folder, entry), entry)
+
+
+def restore(release, name, folder, write):
+    """Unpacks the journals. Today's dump must have every line of the release, perhaps with more members."""
+    if RECORD:
+        record(release, name, write)
+    unpack(release, name, folder)
+    for entry in glob.glob(os.path.join(folder, "**"), recursive=True):
+        os.chown(entry, os.getuid(), os.getgid())
+    dumps = glob.glob(os.path.join(folder, "*.json"))
+    assert dumps and len(dumps) == len(journals_in(folder)), dumps
+    for dump in dumps:
+        journal = os.path.join(folder, *os.path.basename(dump)[:-len(".json")].split("+"))
+        run_program("check", journal)
+        with open(dump, encoding="utf-8") as file:
+            text = file.read()
+        assert_has_all(run_program("dump", journal), text)
+        with tempfile.TemporaryDirectory(prefix="vibemq-") as loaded:
+            run_program("load", loaded, text)
+            assert_has_all(run_program("dump", loaded), text)
+
+
+def assert_has_all(dump, expected):
+    lines = [json.loads(line) for line in dump.splitlines()]
+    for line in map(json.loads, expected.splitlines()):
+        assert any(line.items() <= other.items() for other in lines), (line, dump)
+
+
+# ---- a session with something in every state ----
+
+def leave_session(broker, name):
+    writer, reader = connect(broker, name + "-writer"), connect(broker, name)
+    reader.subscribed(name + "/+", "$share/group/s/" + name, "gone", qos=2, properties={"subscription_identifier": 7})
+    reader.unsubscribed("gone")
+    writer.published("kept/" + name, b"old", 1, retain=True)
+    writer.published("kept/" + name, b"new", 1, retain=True, properties=PROPERTIES)
+    writer.published("kept/cleared", b"x", 1, retain=True)
+    writer.published("kept/cleared", b"", 1, retain=True)
+    for i in range(4):
+        writer.published("%s/%d" % (name, i), b"%d" % i, 1 + i % 2, properties=PROPERTIES)
+        reader.expect_publish("%s/%d" % (name, i), b"%d" % i, id=i + 1)
+    reader.ack(p.PUBACK, 1)
+    reader.ack(p.PUBREC, 2)
+    reader.expect(p.PUBREL, id=2)
+    reader.disconnect()
+    writer.published(name + "/waits", b"\xff" * 5000, 1, properties={"message_expiry_interval": DECADES})
+    writer.expect_ack(p.PUBREC, writer.publish(name + "/twice", b"once", 2, id=9))
+    writer.disconnect()
+
+
+def find_session(broker, name, **more):
+    """Returns the client, which has got what leave_session() has left, and `more` topics below its name."""
+    reader = connect(broker, name, session_present=1)
+    packets = [reader.receive(30) for _ in range(5 + len(more))]    # those with QoS 2 may come later than others
+    assert [packet.id for packet in packets if packet.type == p.PUBREL] == [2]
+    got = {packet.topic.replace(name + "/", "", 1): packet for packet in packets if packet.type == p.PUBLISH}
+    expected = {"2": (1, b"2"), "3": (2, b"3"), "waits": (1, b"\xff" * 5000), "twice": (2, b"once")}
+    expected.update({topic: (1, payload) for topic, payload in more.items()})
+    assert {topic: (packet.qos, packet.payload) for topic, packet in got.items()} == expected, got.keys()
+    for i in (2, 3):
+        packet = got[str(i)]
+        assert (packet.dup, packet.id) == (1, i + 1), vars(packet)
+        assert packet.properties == dict(PROPERTIES, subscription_identifier=[7]), packet.properties
+    assert 0 < got["waits"].properties["message_expiry_interval"] <= DECADES
+    writer = connect(broker, name + "-writer", session_present=1)
+    writer.publish(name + "/twice", b"once", 2, id=9, dup=True)
+    writer.expect_ack(p.PUBREC, 9)
+    return reader
+
+
+def await_retained(broker, *names):
+    expected = {"kept/" + name: b"new" for name in names}
+    wait_until(lambda: cluster.all_retained(broker, "kept/#") == expected, 20, "the retained messages")
+
+
+# ---- a broker alone ----
+
+def alone(folder):
+    listeners = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "mount_point": "tenant/"}]
+    return Daemon({"listeners": listeners, "plugins": [persist(os.path.join(folder, "node"))]})
+
+
+def write_node(folder):
+    with alone(folder) as broker:
+        leave_session(broker, "a")
+        mounted = connect(broker, "a", at=1)
+        mounted.subscribed("m", qos=1)
+        mounted.disconnect()
+        publisher = connect(broker, "dies", will=p.Will("tenant/m", b"will", 1))
+        publisher.published("s/a", b"shared", 1)
+        broker.kill()
+
+
+@for_releases("node.tar.xz")
+def the_journal_of_a_node_opens_whole(folder, release):
+    restore(release, "node.tar.xz", folder, write_node)
+    with alone(folder) as broker:
+        reader = find_session(broker, "a", **{"s/a": b"shared"})
+        broker.client().published("a/later", b"", 1)
+        reader.expect_publish("a/later", qos=1)
+        broker.client().published("gone", b"", 1)
+        reader.expect_quiet()
+        connect(broker, "a", session_present=1, at=1).taken("m", b"will", qos=1)
+        await_retained(broker, "a")
+
+
+# ---- three nodes ----
+
+@contextlib.contextmanager
+def three_nodes(folder):
+    nodes = [Node(i, seeds=(1, 2, 3), takeover_after="1h") for i in (1, 2, 3)]
+    with contextlib.ExitStack() as stack:
+        for node in nodes:
+            stack.callback(node.close)
+            node.options["secret_file"] = secret = os.path.join(node.dir, "secret")
+            with open(secret, "w", encoding="ascii", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+                file.write("the only key of the test cluster: 1\n")
+            node.settings["plugins"].append(persist(os.path.join(folder, node.name)))
+            node.spawn()
+            stack.callback(crash, node)
+        try:
+            for node in nodes:
+                node.await_ready(30)
+            cluster.await_mesh(nodes)
+            yield nodes
+            for node in nodes:
+                node.check_log()
+        except Exception as error:
+            raise AssertionError("".join("\n%s:\n%s" % (node.name, node.log()[-2000:]) for node in nodes)) from error
+
+
+def leave_sessions(nodes):
+    for node in nodes:
+        cluster.await_settled(node)
+        wait_until(lambda node=node: node.logged("has a copy") or node.map().summary.get("survives"), 20, node.log)
+    for node, name in zip(nodes, "abc"):
+        leave_session(node, name)
+    for node in nodes:
+        await_retained(node, *"abc")
+
+
+def write_cluster(folder):
+    """The last message is only in the journal of node1, for a node that has not got it."""
+    with three_nodes(folder) as nodes:
+        leave_sessions(nodes)
+        nodes[2].freeze()
+        nodes[0].client().published("c/spooled", b"for node3", 1)
+        for node in nodes[:2]:
+            node.freeze()
+
+
+@for_releases("cluster.tar.xz")
+def the_journals_of_a_cluster_open_whole(folder, release):
+    restore(release, "cluster.tar.xz", folder, write_cluster)
+    with three_nodes(folder) as nodes:
+        readers = [find_session(nodes[0], "b"), find_session(nodes[1], "a"),
+                   find_session(nodes[2], "c", spooled=b"for node3")]
+        for node, reader in zip(nodes, readers):
+            reader.expect_quiet()
+            await_retained(node, *"abc")
+
+
+def write_stand_in(folder):
+    """The last message is only in the journal of the stand-in for node1."""
+    with three_nodes(folder) as nodes:
+        leave_sessions(nodes)
+        nodes[0].kill()
+        wait_until(lambda: nodes[1].logged(r"\[node1\] peer node3 has a copy"), 40, nodes[1].log)
+        (journal,) = glob.glob(os.path.join(folder, "node2", "stand-in-*"))
+        nodes[1].client().published("a/meanwhile", b"for node1", 1)
+
+        def is_only_there():
+            with tempfile.TemporaryDirectory(prefix="vibemq-") as copy:
+                shutil.copytree(os.path.dirname(journal), copy, dirs_exist_ok=True)
+                return ["a/meanwhile" in run_program("dump", one) for one in journals_in(copy)] == [False, True]
+
+        wait_until(is_only_there, 20, "the message in the journal of the stand-in")
+        for node in nodes[1:]:
+            node.freeze()
+
+
+@for_releases("stand-in.tar.xz")
+def the_journal_of_a_stand_in_opens_whole(folder, release):
+    restore(release, "stand-in.tar.xz", folder, write_stand_in)
+    with three_nodes(folder) as nodes:
+        readers = [find_session(nodes[0], "a", meanwhile=b"for node1"), find_session(nodes[1], "b"),
+                   find_session(nodes[2], "c")]
+        for node, reader in zip(nodes, readers):
+            reader.expect_quiet()
+            await_retained(node, *"abc")
+
+
+run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

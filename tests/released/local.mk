@@ -1,0 +1,14 @@
+# tests/released: what worked with a release still works; see README.md there
+dist_check_SCRIPTS += tests/released/backups.py
+dist_check_SCRIPTS += tests/released/configurations.py
+dist_check_SCRIPTS += tests/released/journals.py
+dist_check_SCRIPTS += tests/released/names.py
+dist_check_SCRIPTS += tests/released/plugins.py
+
+EXTRA_DIST += tests/released/README.md tests/released/releases.py tests/released/renamed.c
+EXTRA_DIST += tests/released/9fd5fe8/names.txt tests/released/9fd5fe8/options.yaml \
+	tests/released/9fd5fe8/source.tar.xz
+EXTRA_DIST += tests/released/881887f/names.txt tests/released/881887f/options.yaml \
+	tests/released/881887f/source.tar.xz tests/released/881887f/cluster.tar.xz \
+	tests/released/881887f/node.tar.xz tests/released/881887f/stand-in.tar.xz
+EXTRA_DIST += tests/released/7881177/backup.xz

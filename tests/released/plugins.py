@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""plugins.py - plugins that were written or compiled for a release still work"""
+import glob
+import os
+import re
+import subprocess
+import tempfile
+
+from lib import packet as p
+from lib.daemon import BUILD, Daemon
+from lib.tap import run, test, within
+from lib.wait import wait_until
+from released.releases import HERE, SOURCE, for_releases, unpack
+
+TODAY = os.path.join(SOURCE, "include")
+
+
+def call(*arguments):
+    done = subprocess.run(arguments, text=True, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    assert done.returncode == 0, "%s\n%s" % (" ".join(arguments), done.stdout)
+    return done.stdout
+
+
+def cc(headers, *arguments):
+    with open(os.path.join(BUILD, "Makefile"), encoding="utf-8") as file:
+        made = dict(re.findall(r"^(CC|SANITIZE|GLIB_CFLAGS|GLIB_LIBS) *= *(.*)$", file.read(), re.M))
+    return call(*" ".join((made["CC"], made["SANITIZE"], made["GLIB_CFLAGS"])).split(), "-I" + headers,
+                "-std=c11", "-Wall", "-Wextra", "-Werror", *arguments, *made["GLIB_LIBS"].split())
+
+
+def compiled(folder, source, headers):
+    built = os.path.join(folder, os.path.basename(source)[:-1] + "so")
+    cc(headers, "-fPIC", "-shared", "-fvisibility=hidden", "-o", built, source)
+    return built
+
+
+def headers_of(release, folder):
+    return os.path.join(unpack(release, "source.tar.xz", folder), "include")
+
+
+def check_hello(folder, headers):
+    built = compiled(folder, os.path.join(folder, "contrib", "hello", "hello.c"), headers)
+    section = {"name": "hello", "file": built, "greeting": "Welcome"}
+    with Daemon({"plugins": [section]}) as broker:
+        witness = broker.client("witness")
+        witness.subscribed("hello")
+        client = broker.client("anna")
+        witness.expect_publish("hello", b"Welcome, anna!")
+        client.disconnect()
+        witness.expect_publish("hello", b"Goodbye, anna!")
+        broker.reload(plugins=[dict(section, greeting="Ciao")])
+        broker.client("berta")
+        witness.expect_publish("hello", b"Ciao, berta!")
+        broker.stop()
+        assert broker.logged("hello: 3 clients were greeted"), broker.log()
+
+
+@for_releases("source.tar.xz")
+def hello_works_with_the_headers_of_today(folder, release):
+    unpack(release, "source.tar.xz", folder)
+    check_hello(folder, TODAY)
+
+
+@for_releases("source.tar.xz")
+def hello_works_as_it_was_compiled(folder, release):
+    check_hello(folder, headers_of(release, folder))
+
+
+# ---- every declaration of the headers ----
+
+def read_headers(headers):
+    """The lines that include all headers, and their text without comments."""
+    includes, text = "", ""
+    for name in sorted(glob.glob(os.path.join(headers, "vibemq", "*.h"))):
+        includes += "#include <vibemq/%s>\n" % os.path.basename(name)
+        with open(name, encoding="utf-8") as file:
+            text += re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
+    return includes, text
+
+
+def members_of(text):
+    """(struct, member) of all structs, but for bit fields."""
+    bodies = re.findall(r"^typedef struct \{(.*?)^\} (\w+);", text, re.M | re.S)
+    bodies += [(body, name) for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", text, re.M | re.S)]
+    for body, struct in bodies:
+        for declaration in re.sub(r"union \{|\};|VMQ_DEPRECATED_FOR\(\w+\)", "", body).split(";")[:-1]:
+            function = re.search(r"\(\*(\w+)\)", declaration)
+            names = [function[1]] if function else re.findall(r"(\w+)\s*(?:\[.*?\])?\s*(?:,|$)", declaration)
+            yield from ((struct, name) for name in names if ":" not in declaration)
+
+
+def write(folder, text):
+    source = os.path.join(folder, "check.c")
+    with open(source, "w", encoding="utf-8") as file:
+        file.write(text)
+    return source
+
+
+@for_releases("source.tar.xz")
+def every_function_is_there_with_the_same_type(folder, release):
+    includes, text = read_headers(headers_of(release, folder))
+    prototypes = re.findall(r"^VMQ_EXPORT [^(;]*\([^;]*;", text, re.M)
+    names = {re.search(r"(\w+)\s*\(", prototype)[1] for prototype in prototypes}
+    uses = "void use(void) {\n%s}\n" % "".join("(void) %s;\n" % name for name in sorted(names))
+    cc(TODAY, "-fsyntax-only", write(folder, includes + uses + "\n".join(prototypes)))
+    there = set(call("nm", "-D", "--defined-only", "-P", Daemon.binary).split())
+    assert len(names) > 60 and names <= there, (len(names), sorted(names - there))
+
+
+@for_releases("source.tar.xz")
+def no_member_has_moved_and_no_constant_has_changed(folder, release):
+    headers = headers_of(release, folder)
+    includes, text = read_headers(headers)
+    # src/plugin/abi3.c translates these two; their members must still be there.
+    translated = ("VmqDraft", "VmqAccess") if "VMQ_ABI_VERSION 3u" in text else ()
+    members = list(members_of(text))
+    values = ["sizeof(((%s *) 0)->%s)" % member for member in members]
+    values += ["offsetof(%s, %s)" % member for member in members if member[0] not in translated]
+    values += re.findall(r"\bVMQ_\w+", "".join(re.findall(r"^typedef enum \{.*?\}", text, re.M | re.S)))
+    values += re.findall(r"^#define (?!VMQ_ABI_VERSION)(VMQ_\w+) +(?:\d|UINT)", text, re.M)
+    # Plugins allocate these without saying how large they are, so they cannot grow unnoticed.
+    values += ["sizeof(%s)" % struct for struct in ("VmqOption", "VmqGrant", "VmqStreamEvents", "VmqPlugin", "VmqDraft")
+               if struct not in translated]
+    lines = "".join('printf("%s = %%lld\\n", (long long) (%s));\n' % (value, value) for value in values)
+    source = write(folder, "%s#include <stdio.h>\nint main(void) {\n%s}\n" % (includes, lines))
+    program, printed = os.path.join(folder, "check"), []
+    for one in (headers, TODAY):
+        cc(one, "-o", program, source)
+        printed.append(set(call(program).splitlines()))
+    assert len(printed[0]) > 150 and printed[0] == printed[1], sorted(printed[0] ^ printed[1])
+
+
+# ---- the names that only 9fd5fe8 had ----
+
+def check_hooks(broker):
+    client = broker.open()
+    client.connect("anna", properties={"authentication_method": "twice"})
+    client.expect(p.AUTH)
+    client.send(p.auth(0x18, {"authentication_method": "twice"}))
+    client.expect(p.CONNACK, reason=0)
+    wait_until(lambda: broker.logged("renamed: forgot twice"), 10, broker.log)
+    client.expect(p.PUBACK, id=client.publish("secret", b"", 1), reason=0x87)
+    client.subscribed("anna")
+    client.publish("rewrite", b"original")
+    client.expect_publish("anna", b"not a plugin")
+
+
+def check_functions(broker):
+    witness, other = broker.client("witness"), broker.client("other")
+    witness.subscribed("answer")
+    other.published("kept/a", b"x", 1, retain=True)
+    other.published("elsewhere", b"x", 1, retain=True)
+    for what, answers in ((b"retained", [b"kept/a"]), (b"gate", [b"open"]), (b"gate", [b"shut"]),
+                          (b"count", [b"vibemq_held_back_total 5", b"vibemq_held_up_total 7"]), (b"hold", [b"held"])):
+        other.publish("do", what)
+        for answer in answers:
+            witness.expect_publish("answer", answer)
+    witness.pinged()        # there is one worker, and it has had a turn in which to hold the client
+    witness.pinged()
+    other.publish("answer", b"read at last")
+    witness.expect_quiet()
+    witness.expect_quiet()
+    witness.publish("do", b"let go")
+    witness.expect_publish("answer", b"let go")
+    witness.expect_publish("answer", b"read at last")
+
+
+def check_renamed(folder, headers):
+    built = compiled(folder, os.path.join(HERE, "renamed.c"), headers)
+    section = {"name": "renamed", "path": built, "file": "not a plugin"}
+    with Daemon({"workers": 1, "plugins": [section]}) as broker:
+        check_hooks(broker)
+        check_functions(broker)
+
+
+@test
+@within(90)
+def the_earlier_names_work_with_the_headers_of_today(folder):
+    check_renamed(folder, TODAY)
+
+
+@test
+@within(90)
+def the_earlier_names_work_as_they_were_compiled(folder):
+    check_renamed(folder, headers_of("9fd5fe8", folder))
+
+
+@test
+def a_reload_may_replace_path_by_file(_):
+    built = os.path.join(Daemon.plugin_dir, "sparkplug.so")
+    with Daemon({"plugins": [{"name": "other", "path": built}]}) as broker:
+        broker.reload(plugins=[{"name": "other", "file": built}])
+        assert not broker.logged(r"other\.(file|path)"), broker.log()
+
+
+@test
+def the_path_of_persist_is_its_folder_whatever_its_name(folder):
+    journal = os.path.join(folder, "journal.so")
+    with Daemon({"plugins": [{"name": "persist", "path": journal, "file_size": "64KiB"}]}):
+        assert glob.glob(os.path.join(journal, "*.wal"))
+
+
+run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

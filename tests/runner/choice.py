@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""choice.py - which test program runs in which build
+
+The release build runs everything. The other builds run what can tell something new there, which is everything that
+is not named here: a new test runs in all builds.
+"""
+import fnmatch
+import os
+import subprocess
+
+# They read files, run scripts, or measure what a sanitizer would change.
+ONCE = (
+    "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
+    "tests/contrib/examples.py", "tests/contrib/mosquitto*", "tests/plugins/console.py",
+)
+
+# Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of
+# tests/unit/unit.h if they have already run in the release build.
+ONE_THREAD = ("tests/offline/*", "tests/passwd/*")
+NO_THREAD_STARTED = "# no test has started a thread\n"
+
+# For ./dev test quick: one broker, the rules and the first scenarios of a cluster, without the programs that take long.
+QUICK = ("tests/unit/*", "tests/fuzz/*", "tests/rules/*", "tests/sim/test-life", "tests/wire/*",
+         "tests/cluster/scenarios.py", "tests/docs/*")
+NOT_QUICK = (
+    *("tests/unit/test-" + name for name in (
+        "claims", "cleaning", "exactly-once", "forged", "gossip", "moves", "remote", "wal-*")),
+    *("tests/wire/%s.py" % name for name in ("abuse*", "crashes", "restart", "small_machine")),
+)
+
+# They wait most of the time, so they begin first, and compilers and other tests use the cores meanwhile.
+WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*")
+
+
+def matches(name, patterns):
+    return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
+
+
+def is_script(name):
+    return name.endswith((".py", ".sh"))
+
+
+def can_start_threads(path):
+    """True also for a program that was not built, as nothing is known about it."""
+    if not os.path.exists(path):
+        return True
+    symbols = subprocess.run(["nm", "--undefined-only", path], stdout=subprocess.PIPE, text=True, check=True).stdout
+    return any(name in symbols for name in ("pthread_create", "g_thread_new", "g_thread_try_new", "g_thread_pool"))
+
+
+def has_run_alone(log):
+    """False also for a program that has not ended yet."""
+    if not os.path.exists(log):
+        return False
+    with open(log, encoding="utf-8", errors="replace") as file:
+        return file.read().endswith(NO_THREAD_STARTED)
+
+
+def needs_threads(name, release_tree):
+    if is_script(name):
+        return not matches(name, ONE_THREAD)
+    return not has_run_alone(os.path.join(release_tree, "logs", "release", name + ".log")) and \
+        can_start_threads(os.path.join(release_tree, name))
+
+
+def runs_in(kind, name, release_tree):
+    if kind == "release":
+        return True
+    if kind == "quick":
+        return matches(name, QUICK) and not matches(name, NOT_QUICK)
+    if matches(name, ONCE):
+        return False
+    return kind != "tsan" or needs_threads(name, release_tree)
+
+
+def choose(kind, names, release_tree):
+    """The programs of a build, in the order in which they begin. Those in C come first in the release build, as
+    their output decides about the thread sanitizer."""
+    def place(name):
+        return kind == "release" and is_script(name), not matches(name, WAITING), not is_script(name)
+    return sorted((name for name in dict.fromkeys(names) if runs_in(kind, name, release_tree)), key=place)

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""jobs.py - what the schedule runs: steps such as a build, and test programs"""
+import functools
+import os
+import shutil
+import subprocess
+import sys
+import time
+
+from runner.results import Result, read_tap
+from runner.schedule import Process
+
+IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+
+
+@functools.cache
+def isolation():
+    """Without the right to make a network namespace, tests share the machine's: each has ports of its own."""
+    works = shutil.which("unshare") and subprocess.run(IN_NAMESPACE + ["true"], capture_output=True).returncode == 0
+    return IN_NAMESPACE if works else []
+
+
+class Step:
+    """A command that counts as one test. `then` is called at its end, with whether it has passed."""
+
+    def __init__(self, report, kind, name, command, folder, environment, then):
+        self.report, self.kind, self.name, self.then = report, kind, name, then
+        self.how = (command, folder, environment)
+        self.processes = []
+
+    def start(self):
+        self.processes.append(Process(*self.how, self.report.log_path(self)))
+        return self.processes[0]
+
+    def spare_seconds(self):
+        return 0
+
+    def results(self):
+        process, = self.processes
+        tail = "".join(process.output().splitlines(True)[-60:])
+        return [Result(self.name, "failed" if process.status else "passed", "", tail)]
+
+    def finish(self):
+        results = self.results()
+        self.report.add(self, results)
+        self.then(all(result.outcome != "failed" for result in results))
+
+
+class Program(Step):
+    """A program that prints TAP. If it uses lib/tap.py, several processes can share its tests."""
+
+    def __init__(self, report, kind, name, environment, then=lambda _: None):
+        top, build = environment["VMQ_TOP_SRCDIR"], environment["VMQ_TOP_BUILDDIR"]
+        interpreter = {".py": sys.executable, ".sh": "sh"}.get(os.path.splitext(name)[1])
+        command = [interpreter, os.path.join(top, name)] if interpreter else [os.path.join(build, name)]
+        super().__init__(report, kind, name, isolation() + command, build, environment, then)
+        self.claims = report.log_path(self) + ".claims"
+
+    def start(self):
+        command, folder, environment = self.how
+        if not self.processes:
+            os.makedirs(self.claims)
+        if command[-1].endswith(".py"):
+            command = command + ["--claims=" + self.claims]
+        self.processes.append(Process(command, folder, environment, self.report.log_path(self, len(self.processes))))
+        return self.processes[-1]
+
+    def spare_seconds(self):
+        """An estimate from the tests so far. It is 0 until the last process that was added has shown its effect."""
+        names = os.listdir(self.claims)
+        total = next((int(name[3:]) for name in names if name.startswith("of-")), None)
+        if total is None or time.monotonic() - self.processes[-1].started < 1:
+            return 0
+        claimed = max(len(names) - 1, 1)
+        each = sum(process.seconds for process in self.processes) / claimed
+        return (total - claimed) * each / max(sum(process.status is None for process in self.processes), 1)
+
+    def results(self):
+        shutil.rmtree(self.claims)
+        return read_tap([(process.output(), process.status) for process in self.processes])

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""main.py - what ./dev test does once the packages are installed
+
+    main.py PART ... [tests/PATTERN ...]
+
+A part is release, asan, tsan, quick, lint, armhf or distcheck. They are built one after the other, with ./dev, and
+the tests of each build run beside the next build. Patterns select test programs by the beginning of their path.
+"""
+import enum
+import os
+import shutil
+import signal
+import subprocess
+import sys
+
+from runner import choice
+from runner.jobs import Program, Step
+from runner.results import Report
+from runner.schedule import Schedule
+
+TOP = os.environ["VMQ_TOP_SRCDIR"]
+TREES = {"release": "build-test", "quick": "build-test", "lint": "build-test", "asan": "build-asan",
+         "tsan": "build-tsan"}
+OTHER_PARTS = ("armhf", "distcheck")
+CHITCHAT = "tests/interop/with_chitchat.py"
+
+Cargo = enum.Enum("Cargo", "NOT_STARTED RUNNING ENDED")
+
+
+def folder_in_memory():
+    """Where tests write, if it has enough room. Else a disk that is busy for seconds could decide a test."""
+    memory = "/dev/shm"
+    return memory if os.access(memory, os.W_OK) and shutil.disk_usage(memory).free >= 2 << 30 else "/tmp"
+
+
+def test_environment(kind):
+    environment = {
+        "TMPDIR": folder_in_memory(),
+        "VMQ_PATIENCE": "5",    # the machine may be busy
+        **os.environ,
+        "VMQ_TOP_BUILDDIR": os.path.join(TOP, TREES[kind]),
+        "VMQ_CARGO_DIR": os.path.join(TOP, "build-test", "cargo"),
+        "PYTHONPYCACHEPREFIX": os.path.join(TOP, "build-test", "pycache"),
+        "CK_TAP_LOG_FILE_NAME": "-",
+    }
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    if kind != "release":
+        environment["VMQ_ROUNDS"] = "2"     # tests repeat less
+    if kind in ("asan", "tsan"):
+        # Before version 2.76 GLib has an allocator of its own, which hides leaks and looks like a data race.
+        environment["G_SLICE"] = "always-malloc"
+    return environment
+
+
+class Run:
+    def __init__(self, parts, patterns):
+        self.parts, self.patterns = list(parts), [pattern + "*" for pattern in patterns] or ["*"]
+        self.report = Report(os.path.join(TOP, "build-test", "logs"))
+        self.schedule, self.chosen = Schedule(), set()      # the programs of all builds so far
+        self.cargo, self.waiting_for_cargo = Cargo.NOT_STARTED, []
+
+    def step(self, kind, name, words, then):
+        """Runs ./dev with these words, ahead of all tests that wait."""
+        self.schedule.add(Step(self.report, kind, name, ["./dev", *words], TOP, os.environ, then), first=True)
+
+    def next_part(self, _=None):
+        if not self.parts:
+            return
+        kind = self.parts.pop(0)
+        self.report.say(kind)
+        if kind in OTHER_PARTS:
+            self.step(kind, kind, [kind], self.next_part)
+        else:
+            self.step(kind, "configure", ["make", TREES[kind], "Makefile"],
+                      lambda passed: self.configured(kind) if passed else self.next_part())
+
+    def configured(self, kind):
+        if kind == "lint":
+            self.schedule.add(Program(self.report, kind, "tests/rules/lint.py", test_environment(kind), self.next_part),
+                              first=True)
+            return
+        every = subprocess.run(["make", "-s", "list-tests"], cwd=os.path.join(TOP, TREES[kind]), check=True,
+                               stdout=subprocess.PIPE, text=True).stdout.split()
+        names = choice.choose(kind, [name for name in every if choice.matches(name, self.patterns)],
+                              os.path.join(TOP, TREES["release"]))
+        self.chosen.update(names)
+        for pattern in self.patterns:
+            if not any(choice.matches(name, [pattern]) for name in self.chosen):
+                self.report.add_failure(kind, "no program of this build is named " + pattern)
+        targets = ["--keep-going", "test-support"] + [name for name in names if not choice.is_script(name)]
+        self.step(kind, "build", ["make", TREES[kind], *targets], lambda passed: self.built(kind, names * passed))
+
+    def built(self, kind, names):
+        for name in names:
+            program = Program(self.report, kind, name, test_environment(kind))
+            if name == CHITCHAT:
+                self.after_cargo(program)
+            else:
+                self.schedule.add(program)
+        self.next_part()
+
+    def after_cargo(self, program):
+        """cargo needs the network, which tests do not have. It builds once for all kinds."""
+        if self.cargo is Cargo.NOT_STARTED:
+            self.cargo = Cargo.RUNNING
+            self.schedule.add(Step(self.report, program.kind, "cargo", [sys.executable, CHITCHAT, "--build"], TOP,
+                                   test_environment(program.kind), self.cargo_has_ended))
+        if self.cargo is Cargo.RUNNING:
+            self.waiting_for_cargo.append(program)
+        else:
+            self.schedule.add(program)
+
+    def cargo_has_ended(self, _):
+        self.cargo = Cargo.ENDED
+        for program in self.waiting_for_cargo:
+            self.schedule.add(program)
+
+
+def main():
+    patterns = [word for word in sys.argv[1:] if word.startswith("tests/")]
+    parts = [word for word in sys.argv[1:] if word not in patterns]
+    for part in parts:
+        if part not in TREES and part not in OTHER_PARTS:
+            sys.exit("./dev test: %s is no part (%s) and no path below tests/" % (
+                part, ", ".join([*TREES, *OTHER_PARTS])))
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    run = Run(parts or ["release"], patterns)
+    run.next_part()
+    try:
+        run.schedule.run()
+    except KeyboardInterrupt:
+        run.report.write_times()
+        return 130
+    return 0 if run.report.finish() else 1
+
+
+sys.exit(main())

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""results.py - reads TAP, judges skips, and reports"""
+import collections
+import os
+import re
+import shutil
+import time
+
+# outcome: "passed", "failed" or "skipped"; reason: of a skip; text: what the test has printed
+Result = collections.namedtuple("Result", "name outcome reason text")
+
+# A skip is a failure unless it is here: the pattern of its reason, and where it is allowed.
+ALLOWED_SKIPS = (
+    # The crate chitchat and a cargo for it are not in Debian 12. Traffic that was recorded from it is tested anyway.
+    (r"cargo is not installed|cargo \S+ or later is needed|crates cannot be fetched", lambda kind: True),
+    # ./dev test does not make itself root. CI is root.
+    (r"only root |needs root|it takes root|needs a mount namespace|not allowed to choose a scheduler",
+     lambda kind: os.geteuid() != 0),
+    # A sanitizer has clocks of its own, and must be the first library. The release build runs these tests.
+    (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
+)
+
+MOST_PRINTED = 16000    # characters of a failure; its log has the rest
+MOST_REPEATED, REPEATED_LINES = 4, 60   # failures whose last lines end the output; lines of all of them
+RESULT = re.compile(r"(not ok|ok) (\d+)(?: -)? ?(.*?)(?: *# *(SKIP|TODO)\S* *(.*))?$", re.I)
+
+
+def read_tap(runs):
+    """The results of one program. `runs` has the output and the exit status of each process that shared its tests."""
+    results, numbers, plans = [], [], set()
+    for output, status in runs:
+        text, n_before = [], len(results)
+        for line in output.splitlines():
+            if plan := re.match(r"1\.\.(\d+)", line):
+                plans.add(int(plan.group(1)))
+            elif match := RESULT.match(line):
+                word, number, name, directive, reason = match.groups()
+                outcome = "failed" if word != "ok" else "skipped" if directive else "passed"
+                results.append(Result(name, outcome, reason or "", "\n".join(text)))
+                numbers.append(int(number))
+                text = []
+            elif line.startswith("Bail out!"):
+                results.append(Result(line, "failed", "", "\n".join(text)))
+            else:
+                text.append(line)
+        own = results[n_before:]
+        if own and text:        # some programs explain a result after it
+            results[-1] = own[-1]._replace(text="\n".join([own[-1].text] + text[-60:]))
+        if status != 0 and all(result.outcome != "failed" for result in own):
+            results.append(Result("it ends with status %d" % status, "failed", "", "\n".join(text[-60:])))
+    planned = plans.pop() if len(plans) == 1 else 0
+    is_whole = planned > 0 and sorted(numbers) == list(range(1, planned + 1))
+    if not is_whole and all(result.outcome != "failed" for result in results):
+        results.append(Result("it plans %d tests and reports %d" % (planned, len(numbers)), "failed", "", ""))
+    return results
+
+
+def judge_skip(result, kind):
+    if result.outcome != "skipped" or any(re.search(pattern, result.reason) and where(kind)
+                                          for pattern, where in ALLOWED_SKIPS):
+        return result
+    return result._replace(outcome="failed", text="It was skipped: %s\nInstall what it needs in ./dev, or give the "
+                           "reason in ALLOWED_SKIPS of tests/runner/results.py." % result.reason)
+
+
+class Report:
+    """Prints failures as they come. `folder` is emptied, and gets all output and times.tsv."""
+
+    def __init__(self, folder):
+        self.folder, self.started = folder, time.monotonic()
+        self.counts = collections.defaultdict(collections.Counter)      # by kind, then by outcome
+        self.skips, self.failures, self.times = collections.Counter(), [], []
+        shutil.rmtree(folder, ignore_errors=True)
+        os.makedirs(folder)
+
+    def log_path(self, job, n=0):
+        return os.path.join(self.folder, job.kind, job.name + (".%d.log" % n if n else ".log"))
+
+    def clock(self):
+        return "%d:%02d" % divmod(time.monotonic() - self.started, 60)
+
+    def say(self, text):
+        print("%6s %s" % (self.clock(), text), flush=True)
+
+    def add(self, job, results):
+        self.times.append((sum(one.cpu_seconds for one in job.processes), sum(one.seconds for one in job.processes),
+                           len(results), job.kind, job.name))
+        for result in (judge_skip(one, job.kind) for one in results):
+            self.counts[job.kind][result.outcome] += 1
+            if result.outcome == "skipped":
+                self.skips[result.reason] += 1
+            if result.outcome == "failed":
+                self.print_failure("%s: %s: %s" % (job.kind, job.name, result.name), result.text)
+
+    def add_failure(self, kind, what):
+        self.counts[kind]["failed"] += 1
+        self.print_failure("%s: %s" % (kind, what), "")
+
+    def print_failure(self, what, text):
+        self.failures.append((what, text))
+        self.say("FAIL %s\n%s" % (what, text[-MOST_PRINTED:]))
+
+    def write_times(self):
+        with open(os.path.join(self.folder, "times.tsv"), "w", encoding="utf-8") as file:
+            file.write("CPU seconds\tseconds\ttests\tbuild\tprogram\n")
+            file.writelines("%.1f\t%.1f\t%d\t%s\t%s\n" % row for row in sorted(self.times, reverse=True))
+
+    def repeat_failures(self):
+        """For readers who get only the end of the output. The log of a daemon comes before the traceback."""
+        for what, text in self.failures[:MOST_REPEATED]:
+            lines = [line[:200] for line in text.splitlines() if line.strip("# ^~")]
+            print("\nFAIL " + what, *lines[-REPEATED_LINES // min(len(self.failures), MOST_REPEATED):], sep="\n")
+        for what, _ in self.failures:
+            print("FAIL " + what)
+
+    def finish(self):
+        """Returns whether all is well."""
+        self.write_times()
+        print()
+        for kind, counts in self.counts.items():
+            print("%-10s %5d tests, %d failures, %4d s of CPU time" % (
+                kind, counts.total(), counts["failed"], sum(row[0] for row in self.times if row[3] == kind)))
+        for reason, n in self.skips.items():
+            print("skipped %d: %s" % (n, reason))
+        self.repeat_failures()
+        print("It took %s minutes. Logs and times are in %s." % (self.clock(), os.path.relpath(self.folder)))
+        total = sum(self.counts.values(), collections.Counter())
+        print("%d passed, %d failed, %d skipped" % (total["passed"], total["failed"], total["skipped"]))
+        return total["passed"] > 0 and total["failed"] == 0

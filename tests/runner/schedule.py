@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""schedule.py - runs as many processes at once as keep the cores busy
+
+Most tests wait for timeouts of the broker most of the time, and a compiler never waits. So no fixed number of
+processes is right: another one is started whenever few threads of the machine are waiting for a core.
+"""
+import contextlib
+import os
+import signal
+import subprocess
+import time
+
+CORES = len(os.sched_getaffinity(0))
+FEWEST, MOST = 2 * CORES, 16 * CORES    # processes; the fewest run however busy the machine is
+RUNNABLE = 2.5 * CORES                  # threads; with more of them nothing is gained, and tests are late
+SPARE_KIB = 1 << 20
+TICK_S = 0.04
+LIMIT_S = 45 * 60                       # for a process that hangs; tests have shorter timeouts of their own
+
+
+def number_after(word, path):
+    with open(path, encoding="ascii") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith(word))
+
+
+class Process:
+    """A command in a process group of its own, with its output in a file."""
+
+    def __init__(self, command, folder, environment, log):
+        self.log, self.started = log, time.monotonic()
+        self.status, self.seconds, self.cpu_seconds = None, 0.0, 0.0
+        os.makedirs(os.path.dirname(log), exist_ok=True)
+        with open(log, "wb") as file:
+            self.popen = subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL,
+                                          stdout=file, stderr=file, process_group=0)
+
+    def has_ended(self):
+        self.seconds = time.monotonic() - self.started
+        # Until it is reaped, no other process can get the number of its group.
+        if not os.waitid(os.P_PID, self.popen.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) and self.seconds < LIMIT_S:
+            return False
+        self.end()
+        return True
+
+    def end(self):
+        """Also ends what the command has left behind."""
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.popen.pid, signal.SIGKILL)
+        _, status, usage = os.wait4(self.popen.pid, 0)
+        self.status = self.popen.returncode = os.waitstatus_to_exitcode(status)
+        self.cpu_seconds = usage.ru_utime + usage.ru_stime
+
+    def output(self):
+        with open(self.log, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+
+class Schedule:
+    """A job has start(), which returns a Process; spare_seconds(), the work that another process could take from it;
+    and finish(), which is called when all its processes have ended."""
+
+    def __init__(self):
+        self.waiting, self.running = [], {}     # jobs; the job of each process
+        self.runnable = 0.0
+
+    def add(self, job, first=False):
+        self.waiting.insert(0 if first else len(self.waiting), job)
+
+    def has_room(self):
+        others = number_after("procs_running", "/proc/stat") - 1
+        self.runnable += (others - self.runnable) / 4
+        if len(self.running) < FEWEST:
+            return True
+        return len(self.running) < MOST and max(others, self.runnable) < RUNNABLE and \
+            number_after("MemAvailable", "/proc/meminfo") > SPARE_KIB
+
+    def next_job(self):
+        """A long job gets help before new ones begin, or it would be the only one in the end."""
+        spare, longest = max(((job.spare_seconds(), job) for job in set(self.running.values())),
+                             key=lambda pair: pair[0], default=(0, None))
+        if spare > (30 if self.waiting else 2):
+            return longest
+        return self.waiting.pop(0) if self.waiting else None
+
+    def reap(self):
+        for process in [one for one in self.running if one.has_ended()]:
+            job = self.running.pop(process)
+            if job not in self.running.values():
+                job.finish()
+
+    def run(self):
+        try:
+            while self.waiting or self.running:
+                job = self.has_room() and self.next_job()
+                if job:
+                    self.running[job.start()] = job
+                time.sleep(TICK_S)
+                self.reap()
+        finally:
+            for process in self.running:
+                process.end()

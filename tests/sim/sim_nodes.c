@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sim_nodes.c - simulated processes: their start and end, their links and their saved state */
+#include "sim_priv.h"
+#include "store/wire.h"
+
+#define GRACE_MS        (20 * SECONDS)
+#define JOIN_TIMEOUT_MS (5 * SECONDS)
+
+/* ---- links ---- */
+
+static void
+on_message(Sim *sim, const Event *event)
+{
+	if (!agent_receive(event->node->agent, event->a, wire_view(event->bytes), sim->now_ms))
+		g_error("%s has refused a message as malformed", event->node->name);
+}
+
+static void
+transmit(Node *node, Node *to, VmqBytes message)
+{
+	Sim     *sim = node->sim;
+	int64_t *last_ms = &node->arrival_ms[to->index];
+	int64_t  at_ms = MAX(*last_ms, sim->now_ms + 1 + sim_below(sim, 4));
+
+	if (node->delay_ms > sim->now_ms)
+		at_ms += sim_below(sim, sim_below(sim, 8) == 0 ? 6000 : 300);
+	else
+		*last_ms = at_ms;
+	sim_schedule(sim, at_ms - sim->now_ms,
+	             (Event){.func = on_message,
+	                     .node = to,
+	                     .a = node->process,
+	                     .bytes = g_bytes_new(message.data, message.size)});
+}
+
+static void
+on_room(Sim *sim, const Event *event)
+{
+	(void) sim;
+	agent_continue(event->node->agent, event->a);
+}
+
+static bool
+on_send(void *data, uint64_t process, VmqBytes message, bool is_bulk)
+{
+	Node    *node = data;
+	Sim     *sim = node->sim;
+	unsigned i = 0;
+
+	while (i < SIM_NODES && node->links[i] != process)
+		i++;
+	if (i == SIM_NODES || (is_bulk && node->clog_ms > sim->now_ms))
+		return false;
+	if (is_bulk && sim_below(sim, 32) == 0) {
+		sim_schedule(sim, sim_below(sim, 20),
+		             (Event){.func = on_room, .node = node, .a = process});
+		return false;
+	}
+	if (sim->nodes[i].process != process || node->cut_ms[i] > sim->now_ms)
+		return true;
+	transmit(node, &sim->nodes[i], message);
+	if (node->delay_ms > sim->now_ms && sim_below(sim, 4) == 0)
+		transmit(node, &sim->nodes[i], message);
+	return true;
+}
+
+static void
+tend_link(Sim *sim, Node *node, const Node *other)
+{
+	uint64_t *link = &node->links[other->index];
+	bool      is_cut = node->cut_ms[other->index] > sim->now_ms;
+
+	if (*link != 0 && (*link != other->process || is_cut)) {
+		uint64_t process = *link;
+		bool     is_refused = is_cut ? node->reject_ms[other->index] > sim->now_ms
+		                             : other->process != 0 || !other->is_silent;
+
+		/* A silent link times out after some seconds. */
+		if (is_refused || sim_below(sim, 80) == 0) {
+			*link = 0;
+			agent_link_down(node->agent, process, is_refused, sim->now_ms);
+		}
+	}
+	if (*link == 0 && sim_is_reachable(sim, node, other)) {
+		*link = other->process;
+		agent_link_up(node->agent, *link, sim->now_ms);
+	}
+}
+
+/* The seeds are a name that resolves to all nodes, also those that are down. */
+static void
+tell_seeds(Sim *sim, const Node *node)
+{
+	AgentSeed seeds[SIM_NODES];
+	unsigned  n = 0;
+
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (sim->nodes[i].exists && i != node->index)
+			seeds[n++] = (AgentSeed){sim->nodes[i].name, node->links[i]};
+	agent_set_seeds(node->agent, sim->no_dns_ms <= sim->now_ms, seeds, n);
+}
+
+/* ---- the saved state ---- */
+
+static void
+keep_state(Node *node)
+{
+	if (node->state != NULL && node->sim->config.broken == BREAK_FORGET_SEAL)
+		g_ptr_array_add(node->older_states, g_bytes_ref(node->state));
+	g_bytes_unref(node->state);
+	node->state = g_steal_pointer(&node->saving);
+}
+
+static void
+on_saved(Sim *sim, const Event *event)
+{
+	Node *node = event->node;
+
+	keep_state(node);
+	agent_saved(node->agent, sim->now_ms);
+	if (agent_get_map(node->agent) != NULL)
+		node->saved_version = agent_get_map(node->agent)->version;
+}
+
+static void
+on_save(void *data, GBytes *state)
+{
+	Node *node = data;
+
+	g_assert(node->saving == NULL);
+	node->saving = g_bytes_ref(state);
+	sim_schedule(node->sim, sim_get_disk_ms(node), (Event){.func = on_saved, .node = node});
+}
+
+/* ---- the life of a process ---- */
+
+static uint64_t
+on_random(void *data)
+{
+	return sim_random(((Node *) data)->sim);
+}
+
+static void
+on_learned(void *data, const Map *map)
+{
+	sim_note_map(((Node *) data)->sim, map);
+}
+
+static void
+on_log(void *data, AgentLevel level, const char *text)
+{
+	const Node *node = data;
+
+	(void) level;
+	sim_trace(node->sim, "%s: %s", node->name, text);
+	if (node->sim->log != NULL)
+		g_string_append_printf(node->sim->log, "%s: %s\n", node->name, text);
+}
+
+static const AgentOps *
+get_ops(const Sim *sim)
+{
+	static AgentOps ops[2];
+	bool            logs = sim->is_tracing || sim->log != NULL;
+
+	ops[logs] = (AgentOps){.send = on_send,
+	                       .save = on_save,
+	                       .random = on_random,
+	                       .on_learned = on_learned,
+	                       .log = logs ? on_log : NULL};
+	sim_fill_journal_ops(&ops[logs]);
+	return &ops[logs];
+}
+
+static void
+draw_identities(Sim *sim, Node *node)
+{
+	SimBreak broken = sim->config.broken;
+
+	node->process = broken == BREAK_SAME_EPOCH && node->state != NULL ? node->last_process
+	                                                                  : sim_random(sim);
+	if (node->state == NULL)
+		node->disk = broken == BREAK_BY_NAME && node->last_disk != 0 ? node->last_disk
+		                                                             : sim_random(sim);
+	node->life++;
+	node->last_process = node->process;
+	node->last_disk = node->disk;
+}
+
+static void
+start(Sim *sim, Node *node)
+{
+	const SimConfig *config = &sim->config;
+	g_autoptr(GError) error = NULL;
+	g_autofree uint64_t *copies = g_new(uint64_t, node->copies->len + 1);
+	g_autofree char     *zone = NULL;
+
+	if (config->n_zones > 0)
+		zone = g_strdup_printf("zone%u", node->index % config->n_zones);
+	for (unsigned i = 0; i < node->copies->len; i++)
+		copies[i] = ((Copy *) node->copies->pdata[i])->journal;
+	draw_identities(sim, node);
+
+	AgentSetup setup = {.name = node->name,
+	                    .zone = zone,
+	                    .has_disk = node->has_disk,
+	                    .takes_over = !config->never_takes_over,
+	                    .n_replicas = config->n_replicas,
+	                    .ack_timeout_ms = SIM_ACK_TIMEOUT_MS,
+	                    .takeover_after_ms = SIM_TAKEOVER_AFTER_MS,
+	                    .join_timeout_ms = JOIN_TIMEOUT_MS,
+	                    .max_backlog = config->max_backlog,
+	                    .store = config->is_external ? &node->store : NULL,
+	                    .process = node->process,
+	                    .wall_ms = (uint64_t) sim->now_ms,
+	                    .state = node->state,
+	                    .copies = copies,
+	                    .n_copies = node->state != NULL ? node->copies->len : 0,
+	                    .disk = node->disk,
+	                    .old_journal = node->old_journal};
+
+	sim_trace(sim, "START %s in place %u", node->name, node->index);
+	memset(node->links, 0, sizeof(node->links));
+	node->kill_ms = FOREVER;
+	node->agent = agent_new(&setup, get_ops(sim), node, sim->now_ms, &error);
+	g_assert_no_error(error);
+	sim_tick_node(sim, node);
+}
+
+static void
+destroy_disk(Sim *sim, Node *node)
+{
+	g_clear_pointer(&node->state, g_bytes_unref);
+	g_ptr_array_set_size(node->older_states, 0);
+	g_ptr_array_set_size(node->copies, 0);
+	node->disk = node->saved_version = node->old_journal = 0;
+	for (unsigned i = 0; i < sim->journals->len; i++)
+		sim_check_journal(sim, sim->journals->pdata[i]);
+}
+
+static void
+end_process(Sim *sim, Node *node, SimEnd how)
+{
+	sim_trace(sim, "END %s (%d)", node->name, how);
+	g_clear_pointer(&node->agent, agent_free);
+	node->process = 0;
+	node->life++;
+	node->frozen_ms = 0;
+	node->is_silent = how == SIM_POWER || how == SIM_WIPE;
+	if (node->saving != NULL && sim_below(sim, 2) == 0)
+		keep_state(node);
+	g_clear_pointer(&node->saving, g_bytes_unref);
+
+	/* The disk has only claimed to sync. */
+	for (unsigned n = node->older_states->len > 0 ? sim_below(sim, 8) : 0;
+	     n > 0 && node->older_states->len > 1; n--) {
+		g_bytes_unref(node->state);
+		node->state =
+			g_ptr_array_steal_index(node->older_states, node->older_states->len - 1);
+	}
+	if (how == SIM_WIPE || !node->has_disk)
+		destroy_disk(sim, node);
+	else
+		sim_crash_journals(node, how == SIM_POWER);
+}
+
+/* The place is free for another node. */
+static void
+vacate(Sim *sim, Node *node, SimEnd how)
+{
+	end_process(sim, node, how);
+	destroy_disk(sim, node);
+	node->exists = node->is_leaving_for_good = false;
+	node->last_disk = 0;
+}
+
+void
+sim_tick_node(Sim *sim, Node *node)
+{
+	if (node->process == 0) {
+		if (node->exists && node->down_ms <= sim->now_ms)
+			start(sim, node);
+		return;
+	}
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (i != node->index)
+			tend_link(sim, node, &sim->nodes[i]);
+	if (agent_get_map(node->agent) == NULL)
+		tell_seeds(sim, node);
+	agent_tick(node->agent, sim->now_ms);
+	sim_tick_journals(node);
+	if (agent_get_phase(node->agent) != AGENT_STOPPED && node->kill_ms > sim->now_ms)
+		return;
+
+	/* A node that is still a member keeps its volume, and is started again. */
+	const Map *map = agent_get_map(node->agent);
+
+	if (node->is_leaving_for_good && map != NULL && map_find_disk(map, node->disk) == NULL)
+		vacate(sim, node, SIM_KILL);
+	else
+		end_process(sim, node, SIM_KILL);
+	node->is_leaving_for_good = false;
+}
+
+static void
+create(Sim *sim, Node *node)
+{
+	g_snprintf(node->name, sizeof(node->name), "node%u", sim->n_names++);
+	node->exists = true;
+}
+
+void
+sim_start(Sim *sim, unsigned nodes)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if ((nodes & NODE(i)) != 0 && !sim->nodes[i].exists)
+			create(sim, &sim->nodes[i]);
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if ((nodes & NODE(i)) != 0 && sim->nodes[i].process == 0)
+			start(sim, &sim->nodes[i]);
+}
+
+void
+sim_start_twin(Sim *sim, unsigned place, unsigned of)
+{
+	g_assert(!sim->nodes[place].exists);
+	create(sim, &sim->nodes[place]);
+	g_strlcpy(sim->nodes[place].name, sim->nodes[of].name, sizeof(sim->nodes[of].name));
+	start(sim, &sim->nodes[place]);
+}
+
+void
+sim_start_upgraded(Sim *sim, unsigned place)
+{
+	g_assert(!sim->nodes[place].exists);
+	create(sim, &sim->nodes[place]);
+	sim_add_old_journal(&sim->nodes[place]);
+	start(sim, &sim->nodes[place]);
+}
+
+void
+sim_end(Sim *sim, unsigned nodes, SimEnd how, int64_t ms)
+{
+	for (Node *node = sim->nodes; node < sim->nodes + SIM_NODES; node++) {
+		if ((nodes & NODE(node->index)) == 0 || node->process == 0)
+			continue;
+		node->down_ms = sim->now_ms + ms;
+		if (how != SIM_STOP) {
+			end_process(sim, node, how);
+		} else if (node->frozen_ms <= sim->now_ms) {
+			node->kill_ms = MIN(node->kill_ms, sim->now_ms + GRACE_MS);
+			agent_stop(node->agent, sim->now_ms);
+		}
+	}
+}
+
+void
+sim_scale_down(Sim *sim, unsigned nodes)
+{
+	sim_end(sim, nodes, SIM_STOP, FOREVER);
+	for (Node *node = sim->nodes; node < sim->nodes + SIM_NODES; node++)
+		if ((nodes & NODE(node->index)) != 0 && node->process != 0 &&
+		    node->kill_ms != FOREVER)
+			node->is_leaving_for_good = true;
+}
+
+void
+sim_destroy(Sim *sim, unsigned nodes)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if ((nodes & NODE(i)) != 0 && sim->nodes[i].exists)
+			vacate(sim, &sim->nodes[i], SIM_WIPE);
+}
+
+void
+sim_clear_node(Node *node)
+{
+	agent_free(node->agent);
+	g_bytes_unref(node->state);
+	g_bytes_unref(node->saving);
+	g_ptr_array_unref(node->older_states);
+	g_ptr_array_unref(node->copies);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* moving_log.c - the counters and the log of the nodes of moving.h and crashing.h */
+#include "moving.h"
+
+#include <vibemq/log.h>
+
+VmqCounter
+vmq_counter_register(const char *name, const char *help)
+{
+	(void) name;
+	(void) help;
+	return 0;
+}
+
+void
+vmq_counter_add(VmqCounter counter, int64_t amount)
+{
+	(void) counter;
+	(void) amount;
+}
+
+bool
+vmq_log_wants_debug(const char *area)
+{
+	(void) area;
+	return false;
+}
+
+void
+vmq_log(VmqLogLevel level, const char *area, const char *format, ...)
+{
+	(void) level;
+	(void) area;
+	(void) format;
+}
+
+void
+vmq_log_limited(VmqLogLimit *limit, unsigned interval_ms, VmqLogLevel level, const char *area,
+                const char *format, ...)
+{
+	(void) limit;
+	(void) interval_ms;
+	(void) area;
+	(void) format;
+	if (level == VMQ_LOG_WARN)
+		on_warning(format);
+}

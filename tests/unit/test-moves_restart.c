@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test-moves_restart.c - a session moves between journals of the map, while nodes crash and join
+ *
+ * At the end all moves must be over, and the session must have each acknowledged message once, and those of
+ * each worker in their order unless its own node has crashed. Sessions that were merged must have each at least once.
+ */
+#include "crashing.h"
+#include "unit.h"
+
+static void
+play(Chances chances, unsigned n)
+{
+	chances.publish = 60;
+	chances.move = 60;
+	chances.n_sessions = MAX(chances.n_sessions, 1);
+	for (guint32 seed = unit_seed(), end = seed + unit_rounds(n); seed != end; seed++) {
+		g_autofree char *fault = crashing_play(seed, &chances);
+
+		ck_assert_msg(fault == NULL, "seed %u: %s", seed, fault);
+	}
+}
+
+START_TEST(messages_of_a_node_that_joins_come_once)
+{
+	play((Chances){.join = 2}, 1000);
+}
+END_TEST
+
+START_TEST(so_do_messages_of_nodes_that_crash)
+{
+	play((Chances){.crash = 8}, 400);
+}
+END_TEST
+
+START_TEST(also_if_they_return_with_more_or_fewer_workers)
+{
+	play((Chances){.crash = 8, .changes_workers = true, .join = 3}, 400);
+}
+END_TEST
+
+START_TEST(sessions_that_are_merged_lose_nothing)
+{
+	play((Chances){.n_sessions = 3, .join = 3}, 200);
+}
+END_TEST
+
+START_TEST(their_moves_end_although_nodes_crash)
+{
+	play((Chances){.n_sessions = 3, .crash = 8, .changes_workers = true}, 400);
+}
+END_TEST
+
+START_TEST(a_clean_start_is_answered_when_the_session_cannot_come_back_or_says_that_it_can)
+{
+	for (guint32 seed = unit_seed(), end = seed + unit_rounds(100); seed != end; seed++) {
+		g_autofree char *fault = crashing_play_clean_start(seed, seed % 4 == 3);
+
+		ck_assert_msg(fault == NULL, "seed %u: %s", seed, fault);
+	}
+}
+END_TEST
+
+UNIT_MAIN("moves_restart", messages_of_a_node_that_joins_come_once,
+          so_do_messages_of_nodes_that_crash, also_if_they_return_with_more_or_fewer_workers,
+          sessions_that_are_merged_lose_nothing, their_moves_end_although_nodes_crash,
+          a_clean_start_is_answered_when_the_session_cannot_come_back_or_says_that_it_can)

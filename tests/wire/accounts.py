@@ -1,0 +1,199 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""accounts.py - users and roles that an operator makes with commands"""
+import os
+import subprocess
+
+from lib import packet as p
+from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, refusal, try_login, users
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.tap import run, test
+from lib.users import HASH, Guarded, login, roles, write_users
+from lib.wait import wait_until
+
+
+def for_test(_):
+    return with_control(Guarded(roles(admin=["#", "$SYS/#"], ann=["ann/#"])))
+
+
+def type_password(broker, text, *words):
+    with start_vibemqctl(broker, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                         stderr=subprocess.STDOUT) as process:
+        output = process.communicate(text, timeout=200)[0]
+    return process.returncode, output
+
+
+def may_publish(client, topic):
+    return client.expect(p.PUBACK, id=client.publish(topic, b"x", 1)).reason != NOT_AUTHORIZED
+
+
+@test
+def a_password_comes_from_standard_input_and_is_shown_nowhere(broker):
+    status, output = type_password(broker, "fïrst one\n", "user", "add", "eve")
+    assert status == 0 and "added" in output, output
+    assert try_login(broker, "eve", "fïrst one") == LET_IN
+    assert type_password(broker, "second one\n", "user", "passwd", "eve")[0] == 0
+    assert try_login(broker, "eve", "fïrst one") == BAD_PASSWORD and try_login(broker, "eve", "second one") == LET_IN
+    shown = output + broker.log() + vibemqctl(broker, "--json", "user", "list")
+    assert "rst one" not in shown and "second one" not in shown and "$y$" not in shown
+    for words in ["--password", "x"], ["--password=x"]:
+        assert "list of processes" in vibemqctl(broker, "user", "add", "max", *words, status=2)
+    assert "given twice" in vibemqctl(broker, "user", "add", "max", "password", status=2)
+    assert "a password has" in type_password(broker, "", "user", "add", "max")[1]
+    assert "add, passwd" in vibemqctl(broker, "user", status=2) and "user add" in vibemqctl(broker)
+
+
+@test
+def mistakes_are_refused_and_change_nothing(broker):
+    add(broker, "eve")
+    for command, arguments, advice in (
+            ("user-add", {"user": "eve", "hash": HASH}, "exists already"),
+            ("user-add", {"user": "ann", "hash": HASH}, "a password file has"),
+            ("user-add", {"user": "", "hash": HASH}, "empty"),
+            ("user-add", {"user": "a\nb", "hash": HASH}, "control character"),
+            ("user-add", {"user": "x" * 9000, "hash": HASH}, "too long"),
+            ("user-add", {"user": "max"}, "either"),
+            ("user-add", {"user": "max", "hash": "secret"}, "not of a kind"),
+            ("user-add", {"user": "max", "hash": HASH + "\nroles=admin"}, "not of a kind"),
+            ("user-add", {"user": "max", "password": "x" * 512}, "511 bytes"),
+            ("user-add", {"user": "max", "hash": HASH, "roles": "nope"}, "no role"),
+            ("user-roles", {"user": "eve", "roles": "ann," * 33}, "at most 32"),
+            ("user-remove", {"user": "ann"}, "vibemq-passwd"),
+            ("user-passwd", {"user": "max", "hash": HASH}, "no such user"),
+            ("role-set", {"role": "a,b"}, "no comma"),
+            ("role-set", {"role": "r", "deny": "a/*"}, "no wildcard"),
+            ("role-set", {"role": "r", "deny": "a/#/b"}, "deny: "),
+            ("role-set", {"role": "r", "publish": "a\nsubscribe=#"}, "commas"),
+            ("role-remove", {"role": "r"}, "no such role")):
+        assert advice in refusal(broker, command, **arguments), arguments
+    assert users(broker) == ["eve"] and not ask(broker, "role-list")
+
+
+@test
+def roles_of_commands_and_of_the_file_apply_to_connected_clients(broker):
+    vibemqctl(broker, "role", "set", "own", "--publish", "a/%u/#", "--publish", "b, c", "--subscribe", "news/#",
+              "--deny", "ann/secret")
+    assert ask(broker, "role-list")[0]["publish"] == "a/%u/#,b,c"
+    add(broker, "eve", roles="own, ann")
+    eve, admin = login(broker, "eve"), login(broker, "admin")
+    eve.subscribed("news/#")
+    assert [topic for topic in ("a/eve/x", "a/max", "c", "ann/x", "ann/secret", "d") if may_publish(eve, topic)] == [
+        "a/eve/x", "c", "ann/x"]
+    assert "eve" in refusal(broker, "role-remove", role="own")
+    change(broker, "role-set", role="own", subscribe="news/open")
+    admin.published("news/closed", b"", 1)
+    admin.published("news/open", b"", 1)
+    eve.expect_publish("news/open")
+    assert not may_publish(eve, "c")
+    change(broker, "user-roles", user="eve", roles="")
+    change(broker, "role-remove", role="own")
+    assert not may_publish(eve, "ann/x")
+
+
+@test
+def a_user_with_a_role_that_is_gone_may_do_nothing(broker):
+    add(broker, "eve", roles="admin,ann")
+    eve = login(broker, "eve")
+    assert may_publish(eve, "a")
+    broker.change_acl(roles(admin=["#"]))
+    assert not may_publish(eve, "a")
+
+
+@test
+def without_an_acl_only_users_with_roles_are_limited(broker):
+    del broker.auth["acl"]
+    broker.reload()
+    change(broker, "role-set", role="r", publish="a")
+    assert "every topic" in add(broker, "free")[0] and not add(broker, "bound", roles="r")
+    bound = login(broker, "bound")
+    assert may_publish(login(broker, "free"), "b") and may_publish(bound, "a") and not may_publish(bound, "b")
+    assert not change(broker, "user-roles", user="bound", roles="") and not add(broker, "blank", roles="")
+    change(broker, "user-passwd", user="bound", hash=HASH)
+    assert not may_publish(bound, "a") and not may_publish(bound, "b")
+    broker.restart()
+    assert [user for user in users(broker) if may_publish(login(broker, user), "b")] == ["free"]
+    assert [line["user"] for line in ask(broker, "user-list") if line.get("every_topic")] == ["free"]
+
+
+@test
+def the_log_warns_of_missing_users_only_while_there_are_none(broker):
+    warning = "only clients that TLS identifies"
+    broker.change_users()
+    assert broker.logged(warning)
+    add(broker, "eve")
+    broker.restart()
+    broker.reload()
+    assert not broker.logged(warning)
+    change(broker, "user-remove", user="eve")
+    broker.restart()
+    assert broker.logged(warning + ".*vibemqctl user add")
+
+
+@test
+def a_removed_user_is_disconnected_and_stays_away_after_a_crash(broker):
+    for user in "eve", "max":
+        add(broker, user, roles="ann")
+    eve = login(broker, "eve")
+    change(broker, "user-remove", user="eve")
+    eve.expect_closed(NOT_AUTHORIZED)
+    broker.kill()
+    broker.start()
+    assert try_login(broker, "eve") == BAD_PASSWORD and may_publish(login(broker, "max"), "ann/x")
+    add(broker, "eve")
+    assert try_login(broker, "eve") == LET_IN
+
+
+@test
+def users_survive_compaction_and_an_export_and_are_no_messages(broker):
+    broker.settings["plugins"][1]["clean_after"] = "64KiB"
+    broker.restart()
+    names = ["u%02d" % i for i in range(20)]
+    for name in names:
+        add(broker, name)
+    admin = login(broker, "admin")
+
+    def is_compacted():
+        admin.published("big", bytes(50000), 1, retain=True)
+        return ask(broker, "counters", counter="vibemq_persist_cleaned_total")[0]["value"] >= 3
+
+    wait_until(is_compacted, 60)
+    admin.published("big", b"", 1, retain=True)
+    broker.stop()
+    program, old = os.path.join(os.path.dirname(broker.binary), "vibemq-journal"), broker.settings["plugins"][1]["path"]
+    lines = subprocess.run([program, "dump", old], stdout=subprocess.PIPE, check=True).stdout
+    broker.settings["plugins"][1]["path"] = new = old + "2"
+    os.mkdir(new)
+    subprocess.run([program, "load", new], input=lines, stdout=subprocess.PIPE, check=True)
+    broker.start()
+    assert users(broker) == names and users(broker, user="u1*", after="u12", limit=2) == ["u13", "u14"]
+    admin = login(broker, "admin")
+    admin.subscribed("#")
+    admin.expect_quiet()
+    assert not ask(broker, "retained")
+
+
+@test
+def a_listener_with_users_of_its_own_accepts_the_others_only_if_asked(_):
+    broker = with_control(Daemon({"listeners": [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:00"}]}))
+    own = {"address": "127.0.0.1:00", "users": write_users(broker, "ann")}
+    auth = {"name": "auth", "listeners": [own]}
+    broker.settings["plugins"] = [auth]
+    with broker:
+        assert "only in memory" in add(broker, "eve")[0]
+        assert [try_login(broker, "eve", at=at) for at in (0, 1)] == [LET_IN, BAD_PASSWORD]
+        own["cluster_users"], auth["cluster_users"] = True, False
+        broker.reload()
+        assert [try_login(broker, "eve", at=at) for at in (0, 1)] == [BAD_PASSWORD, LET_IN]
+
+
+@test
+def the_limit_refuses_new_entries_only(broker):
+    broker.reload(limits={"max_registry_entries": 1})
+    add(broker, "eve")
+    assert "max_registry_entries" in refusal(broker, "user-add", user="max", hash=HASH)
+    change(broker, "user-remove", user="eve")
+    assert ask(broker, "counters", counter="vibemq_registry_refused_total")[0]["value"] == 1
+
+
+run(for_test)

@@ -1,0 +1,303 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""backup.py - vibemqctl backup and restore with one broker: the file, its checks, and the kinds of restore"""
+import contextlib
+import http.client
+import os
+import pty
+import resource
+import stat
+import struct
+import subprocess
+
+from lib import backups, packet as p
+from lib.accounts import add, change, users
+from lib.backups import END_BYTES, START, entry, persistent, read, sealed, summary, write
+from lib.cluster import all_retained
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.tap import PATIENCE, config, run, test, within
+from lib.wait import wait_until
+
+
+def new_broker(**settings):
+    return with_control(Daemon(settings))
+
+
+def saved(broker):
+    path = os.path.join(broker.dir, "backup")
+    vibemqctl(broker, "backup", path)
+    return path
+
+
+def queue(broker, client_id, *payloads, topic="a"):
+    client = persistent(broker, client_id)
+    client.subscribed(topic, qos=1)
+    client.disconnect()
+    publisher = broker.client("")
+    for payload in payloads:
+        publisher.published(topic, payload, 1)
+    publisher.disconnect()
+    wait_until(lambda: backups.session(broker, client_id)["queued"] == len(payloads))
+
+
+def retain(broker, **payloads):
+    publisher = broker.client("")
+    for topic, payload in payloads.items():
+        publisher.published(topic, payload, 1, retain=True)
+
+
+def is_empty(broker):
+    return ask(broker, "status")[0]["retained"] == 0 and ask(broker, "clients") == []
+
+
+def no_part_is_left(folder):
+    return not [name for name in os.listdir(folder) if ".part-" in name]
+
+
+@test
+@within(90)
+@config(limits=backups.LIMITS)
+def a_restored_broker_has_everything_also_after_a_crash(broker):
+    backups.fill([broker])
+    path = os.path.join(broker.dir, "backup")
+    line = summary(broker, "backup", path)
+    assert line.items() >= backups.COUNTS.items() and line["size_bytes"] == os.path.getsize(path)
+    assert stat.S_IMODE(os.stat(path).st_mode) == 0o600
+    assert summary(broker, "-s", "/nowhere", "restore", path, "--check") == line
+    other = new_broker(workers=3, limits=dict(backups.LIMITS, max_queued_messages=2))
+    other.settings["plugins"] = [{"name": "persist", "path": os.path.join(other.dir, "journal")}]
+    with other:
+        assert summary(other, "restore", path) == dict(line, type="restored")
+        other.kill()
+        other.settings["limits"] = backups.LIMITS
+        backups.check([other.start()])
+
+
+@test
+@config(limits={"max_inflight": 1})
+def a_long_queue_is_saved_as_it_was_while_its_client_reads_on(broker):
+    payloads = [b"%03d" % i * 10000 for i in range(60)]
+    queue(broker, "reader", *payloads)
+    with start_vibemqctl(broker, "backup", "-", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        content = process.stdout.buffer.read(10000)     # and then it has to wait
+        client = persistent(broker, "reader", 1)
+        for payload in payloads:
+            client.taken("a", payload)
+        content += process.stdout.buffer.read()
+        assert "Saved" in process.stderr.read() and process.wait() == 0
+    with new_broker() as other, start_vibemqctl(other, "restore", "-", stdin=subprocess.PIPE,
+                                                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+        process.stdin.buffer.write(content)
+        assert "has no journal" in process.communicate(timeout=20 * PATIENCE)[1] and process.returncode == 0
+        assert [one.payload for one in backups.take_all(persistent(other, "reader", 1), 60)] == payloads
+
+
+@test
+@config(limits={"max_name_size": 60000})
+def thousands_of_subscriptions_and_an_identifier_of_60_kb_come_back(broker):
+    name, filters = "x" * 60000, {"f/%d/%s" % (i, "y" * 40) for i in range(2000)}
+    persistent(broker, name).subscribed(*filters)
+    with new_broker(limits=broker.settings["limits"]) as other:
+        assert summary(other, "restore", saved(broker))["subscriptions"] == 2000
+        client = persistent(other, name, 1)
+        client.unsubscribed(*filters)       # each reason says that the subscription has existed
+
+
+@test
+def a_damaged_cut_or_later_file_changes_nothing(broker):
+    retain(broker, first=b"1")
+    queue(broker, "c", b"the last message")
+    good = read(saved(broker))
+    body, times = good[:-END_BYTES - 21], good[-END_BYTES - 21:-END_BYTES]
+    flipped = good.replace(b"the last", b"the lost")
+    bad = [(b"", "is empty"), (b"listeners: []\n" * 9, "not a backup"), (flipped, "checksum is wrong"),
+           (good + b"\n", "appended"), (good.replace(b"\n", b"\r\n"), "not a backup"),
+           (good[:14] + struct.pack(">I", 2) + good[18:], "format 2 of a later version"),
+           (sealed(body + entry(99, b"") + times), "unknown kind"),
+           (sealed(body + entry(3, b"\x7f") + times), "records are those of a later version"),
+           (sealed(body + entry(3, b"\x02\x01") + times), "does not begin"),
+           (sealed(body + b"\x03\xff\xff\xff\xff" + times), "size is wrong"),
+           (sealed(body + body[len(START):] + times), "wrong place"),
+           (sealed(body.replace(b"first", b"fir#t") + times), "topic is not valid"),
+           (sealed(body), "when it was taken")]
+    bad += [(good[:size], "cut off") for size in (5, 17, 60, len(body), len(good) - END_BYTES, len(good) - 1)]
+    with new_broker() as other:
+        for content, why in bad:
+            error = vibemqctl(other, "restore", write(other.dir, "bad", content), status=1)
+            assert "nothing was restored" in error and why in error, (why, error)
+        assert "cannot open" in vibemqctl(other, "restore", other.dir + "/none", status=1)
+        assert "neither a file" in vibemqctl(other, "restore", other.dir, status=1)
+        assert is_empty(other)
+
+
+@test
+def a_broker_that_cannot_take_the_backup_is_left_alone(broker):
+    retain(broker, a=b"1", b=b"2")
+    path = saved(broker)
+    assert "not empty (sessions: 0, retained messages: 2)" in vibemqctl(broker, "restore", path, status=1)
+    with new_broker(limits={"max_retained_messages": 1}) as other:
+        error = vibemqctl(other, "restore", path, status=1)
+        assert "limits.max_retained_messages is 1, and the backup needs 2" in error
+        assert is_empty(other)
+        retain(other, c=b"3")
+        other.reload(limits={"max_retained_messages": 2})
+        error = vibemqctl(other, "restore", path, "--only", "retained", status=1)
+        assert "only a part was restored: limits.max_retained_messages" in error
+    with new_broker() as other:
+        queue(other, "c")
+        assert "not empty (sessions: 1, retained messages: 0)" in vibemqctl(other, "restore", path, status=1)
+
+
+@test
+def retained_messages_alone_come_back_into_a_running_broker(broker):
+    retain(broker, cleared=b"old", changed=b"old", same=b"old")
+    queue(broker, "c", b"x")
+    path = saved(broker)
+    vibemqctl(broker, "kick", "c", "--end-session")
+    retain(broker, cleared=b"", changed=b"new", added=b"new")
+    watcher = broker.client("watcher")
+    watcher.subscribed(("#", 2 << 4))       # without retained messages
+    line = summary(broker, "restore", path, "--only", "retained")
+    assert (line["retained"], line["sessions"]) == (3, 0) and backups.session(broker, "c") is None
+    assert all_retained(broker, "#") == {"cleared": b"old", "changed": b"old", "same": b"old", "added": b"new"}
+    assert {watcher.expect(p.PUBLISH, payload=b"old").topic for _ in range(2)} == {"cleared", "changed"}
+    watcher.expect_quiet()
+
+
+@test
+def a_merge_keeps_what_is_newer_and_names_the_sessions_that_it_leaves_out(broker):
+    retain(broker, changed=b"old", missing=b"old")
+    for name in ("merged", "stranger", "clean"):
+        queue(broker, name, b"old", topic="to/" + name)
+    path = saved(broker)
+    with new_broker() as other:
+        retain(other, changed=b"new")
+        queue(other, "merged", b"new", topic="new")
+        persistent(other, "stranger", username="somebody")
+        other.client("clean")
+        error = vibemqctl(other, "restore", path, "--merge", status=1)
+        assert "\"stranger\" is left out: its client identifier is in use by another user" in error
+        assert "\"clean\" is left out" in error and "2 were left out" in error
+        assert all_retained(other, "#") == {"changed": b"new", "missing": b"old"}
+        assert [one.topic for one in backups.take_all(persistent(other, "merged", 1), 2)] == ["new", "to/merged"]
+
+
+@test
+def users_alone_come_back_and_a_merge_keeps_later_changes(_):
+    with backups.with_users(new_broker()) as broker:
+        backups.fill_users(broker)
+        retain(broker, a=b"old")
+        path = saved(broker)
+        retain(broker, a=b"new")
+        change(broker, "user-remove", user="eve")
+        change(broker, "unban", client="intruder")
+        vibemqctl(broker, "restore", path, "--only", "users", "--merge")
+        assert users(broker) == [] and len(ask(broker, "bans")) == 1
+        assert summary(broker, "restore", path, "--only", "users").items() >= backups.USER_COUNTS.items()
+        backups.check_users([broker])
+        assert all_retained(broker, "#") == {"a": b"new"}
+
+
+@test
+def a_user_that_the_broker_would_refuse_stops_the_restore_before_it_begins(_):
+    with backups.with_users(new_broker()) as broker, backups.with_users(new_broker()) as other:
+        for user in "ann", "eve":
+            add(broker, user)
+        good = read(saved(broker))
+        at = good.rindex(b"$6$")
+        bad = write(other.dir, "bad", sealed(good[:at] + b"$?$" + good[at + 3:-END_BYTES]))
+        assert "nothing was restored: user/eve: " in vibemqctl(other, "restore", bad, status=1)
+        other.reload(limits={"max_registry_entries": 1})
+        assert "limits.max_registry_entries is 1" in vibemqctl(other, "restore", saved(broker), status=1)
+        assert users(other) == []
+
+
+@test
+def what_has_expired_since_the_backup_is_not_delivered(broker):
+    queue(broker, "c")
+    publisher = broker.client("")
+    publisher.published("a", b"x", 1, retain=True, properties={"message_expiry_interval": 1})
+    publisher.published("a", b"stays", 1)
+    wait_until(lambda: backups.session(broker, "c")["queued"] == 2)
+    path = saved(broker)
+    wait_until(lambda: not all_retained(broker, "#"), 10)
+    with new_broker() as other:
+        vibemqctl(other, "restore", path)
+        wait_until(lambda: not all_retained(other, "#"), 10)    # intervals are rounded up
+        assert [one.payload for one in backups.take_all(persistent(other, "c", 1), 1)] == [b"stays"]
+
+
+@test
+def a_backup_that_fails_leaves_the_old_file(broker):
+    path = saved(broker)
+    old = read(path)
+    retain(broker, large=backups.LARGE)
+    with start_vibemqctl(broker, "backup", path, stderr=subprocess.PIPE,
+                         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (50000, 50000))) as process:
+        assert "no backup was made: %s: cannot write" % path in process.stderr.read() and process.wait() == 1
+    assert read(path) == old and no_part_is_left(broker.dir)
+    settings = broker.write_settings()
+    assert "exists and is no backup" in vibemqctl(broker, "backup", settings, status=1)
+    assert "not a file" in vibemqctl(broker, "backup", broker.dir, status=1)
+    assert "No such file" in vibemqctl(broker, "backup", broker.dir + "/no/folder", status=1)
+    os.symlink(path, path + ".link")
+    vibemqctl(broker, "backup", path + ".link")
+    assert os.path.islink(path + ".link") and backups.LARGE in read(path)
+
+
+@test
+def mistakes_in_the_command_line_are_named(broker):
+    for words, why in [(["backup"], "name one FILE"), (["restore", "a", "b"], "name one FILE"),
+                       (["backup", "a", "--all"], "--all"), (["restore", "a", "--only", "sessions"], "--only takes"),
+                       (["-n", "node1", "restore", "a"], "takes no --node")]:
+        assert why in vibemqctl(broker, *words, status=2)
+    assert "--only PART" in vibemqctl(broker, "restore", "--help")
+    listed = [line.split()[0] for line in vibemqctl(broker).splitlines()]
+    assert [name for name in listed if name.startswith(("backup", "restore"))] == ["backup", "restore"]
+
+
+@test
+def a_terminal_shows_a_bar_and_gets_no_backup(broker):
+    ours, theirs = pty.openpty()
+    try:
+        with start_vibemqctl(broker, "backup", "-", stdout=theirs, stderr=subprocess.PIPE) as process:
+            assert "not written to a terminal" in process.stderr.read() and process.wait() == 1
+        with start_vibemqctl(broker, "backup", broker.dir + "/b", stdout=subprocess.DEVNULL, stderr=theirs) as process:
+            assert process.wait() == 0
+        shown = b""
+        while not shown.endswith(b"\r\033[K") or b"%" not in shown:
+            shown += os.read(ours, 4096)
+        assert b"]   0%" in shown
+    finally:
+        os.close(ours)
+        os.close(theirs)
+
+
+@test
+def the_steps_refuse_what_they_do_not_understand(broker):
+    for command, arguments, why in [
+            ("backup-read", {"what": "all"}, "there is no"), ("backup-read", {"what": "sessions"}, "try again"),
+            ("restore-write", {"data": "AAAA"}, "cut off"), ("restore-write", {"data": "YwAAAAA="}, "unknown kind"),
+            ("restore-write", {"data": "AAAA", "batch": "b", "size": 2}, "within its batch"),
+            ("restore-write", {"data": "AAAA", "batch": "b", "size": 9, "offset": 3}, "piece is missing")]:
+        assert why in ask(broker, command, **arguments)[0]["error"]
+    assert ask(broker, "restore-write", data="AAAA", batch="b", size=9) == [] and is_empty(broker)
+
+
+@test
+def no_backup_is_read_or_loaded_over_http(_):
+    token, broker = "0123456789abcdef" * 2, new_broker()
+    tokens = write(broker.dir, "tokens", token.encode())
+    os.chmod(tokens, 0o600)
+    broker.settings["plugins"] = [{"name": "http", "address": "127.0.0.1:0", "token_file": tokens}]
+    with broker:
+        port = int(broker.logged(r"http://127\.0\.0\.1:(\d+)")[1])
+        for path in ("backup-read?what=retained", "backup-watch", "restore-write?data=AAAA"):
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=20 * PATIENCE)) as server:
+                server.request("POST", "/api/" + path, headers={"Authorization": "Bearer " + token})
+                answer = server.getresponse()
+                assert answer.status == 400 and b"only at the control socket" in answer.read()
+
+
+run(given=lambda one: new_broker(**one.config))

@@ -1,0 +1,232 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""config_spellings.py - a configuration works as it was meant, or a message names the place and the cause"""
+import contextlib
+import os
+import pathlib
+import subprocess
+import tempfile
+
+from lib.daemon import BUILD
+from lib.tap import run, test
+
+EX_CONFIG = 78
+ROLE = "roles:\n  - name: r\n    publish: ['#', 厨房/灯/😀]\n    "
+AUTH = "plugins:\n  - name: auth\n    allow_anonymous: true\n    "
+TOML = """\
+# VibeMQ
+[server]
+bind = "127.0.0.1:1884"  # plain
+ws_bind = '127.0.0.1:8083'
+workers = 0
+[limits]
+max_connections = 100_000
+retry_interval = 30
+[session]
+max_keep_alive = 600
+[auth]
+enabled = true
+users = [{ username = "ann", password = "topsecret", role = "device" }]
+[acl]
+enabled = true
+[[acl.roles]]
+name = "device"
+publish = [
+  "a/#",  # all
+  "$SYS/x",
+]
+[[bridge]]
+name = "cloud"
+address = "127.0.0.1:1885"
+[[bridge.forwards]]
+local_topic = "sensors/#"
+remote_topic = "edge/sensors/#"
+qos = 1
+[[cluster]]
+enabled = true
+node_id = "one"
+seeds = ["127.0.0.1:7946"]
+"""
+YAML = """\
+listeners:
+  - address: "127.0.0.1:1884"
+  - address: "127.0.0.1:8083"
+    websocket:
+      path: /mqtt
+workers: auto
+limits:
+  max_connections: 100_000
+  keep_alive_max: 600s
+plugins:
+  - name: auth
+    allow_anonymous: false
+    acl: /etc/vibemq/acl.yaml
+    users: /etc/vibemq/passwd
+  - name: bridge
+    remotes:
+      - address: "mqtt://127.0.0.1:1885"
+        name: cloud
+        topics:
+          - out: "sensors/#"
+            qos: 1
+            prefix: edge/
+  - name: cluster
+    enabled: true
+    node_id: one
+    seeds: ["127.0.0.1:7946"]
+"""
+ACL = """\
+#roles:
+#  - name: device
+#    publish: ["a/#", "$SYS/x"]
+#  - name: without-role
+#anonymous: [without-role]
+#users:
+#  - name: ann
+#    roles: device
+"""
+
+
+@contextlib.contextmanager
+def new_folder(_):
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as name:
+        os.chmod(name, 0o755)
+        yield pathlib.Path(name)
+
+
+def check(folder, content, status=0, **environment):
+    """What --check-config writes to the standard error."""
+    (folder / "v.yaml").write_bytes(content.encode() if isinstance(content, str) else content)
+    done = subprocess.run([os.path.join(BUILD, "vibemqd"), "--check-config", "-c", "v.yaml"], cwd=folder, check=False,
+                          env=dict(os.environ, VMQ_PLUGIN_DIR=os.path.join(BUILD, ".libs"), **environment),
+                          capture_output=True, text=True)
+    assert done.returncode == status, (content, done)
+    return done.stderr
+
+
+def check_role(folder, line, status):
+    (folder / "acl").write_text(ROLE + line + "\nanonymous: r\n")
+    return check(folder, AUTH + "acl: acl\n", status)
+
+
+@test
+def every_encoding_has_the_same_values_and_lines(folder):
+    text = "# für alle\nlog: {level: WARN, format: Text}\nlimits:\n  max_qos: 3\n"
+    for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"):
+        for end in ("\r\n", "\r"):
+            found = check(folder, text.replace("\n", end).encode(encoding), EX_CONFIG)
+            assert found.startswith("v.yaml:4:12: max_qos: 3 is out of range"), (encoding, found)
+    assert "v.yaml:1: this is UTF-32" in check(folder, text.encode("utf-32"), EX_CONFIG)
+    assert "v.yaml:1:4: this is not UTF-8" in check(folder, text.encode("latin-1"), EX_CONFIG)
+
+
+@test
+def characters_that_look_like_others_are_named(folder):
+    for text, why in (("limits:\n\u00a0\u00a0max_qos: 1\n", ":2:1: there is a no-break space"),
+                      ("limits:\n  max_qos:\u00a01\n  max_inflight: 1\n", ":2:3: there is a no-break space"),
+                      ("limits:\n  max_packet_size: 1\u202fMB\n", ":2:20: max_packet_size: the value has a narrow"),
+                      ("status_file: a\u200b\n", ":1:14: there is a zero width space"),
+                      ("status_file: “a”\n", ":1:14: YAML does not know this typographic quote")):
+        assert "v.yaml" + why in check(folder, text, EX_CONFIG), text
+    assert check(folder, "# a\u00a0comment\nworkers: 1\n") == ""
+    assert "value is a control character" in check(folder, "", VIBEMQ__SERVER_REFERENCE="a\r")
+
+
+@test
+def a_denial_that_would_deny_nothing_is_told(folder):
+    for line, why in (("deny: #", "with the quotes"), ("deny: # # all", "with the quotes"),
+                      ("deny: [#]", "with the quotes"), ("deny: [a, #]", "with the quotes"),
+                      ("deny: a, b", "as a list"), ("deny: [a,\u00a0b]", "no-break space")):
+        found = check_role(folder, line, EX_CONFIG)
+        assert "acl:4:" in found and why in found, (line, found)
+    for line in ("deny:\n      - a\n      - #", "deny:\n      - a\n      - # all"):
+        assert "acl:6:" in (found := check_role(folder, line, EX_CONFIG)) and "quotes" in found, found
+    for line, why in (("deny:", "no value"), ("deny: ~", "no value"), ("deny: ${UNSET:-}", "no value"),
+                      ("deny: #/a", "needs quotes"), ("deny: a,b", "one value"), ("deny: a\n      b", "one value"),
+                      ("deny: ['a, b']", "one value"), ("deny: |\n      a\n", "one value"), ("deny: 'a '", "a space"),
+                      ("deny: a/*", "no wildcard"), ("deny: a/b*", "no wildcard"), ("deny: a/ #", "remove the space"),
+                      ("deny: a/{username}/#", "%u"), ('deny: "a,b"', "one value"), ("deny: 'a;b'", "one value")):
+        found = check_role(folder, line, 0)
+        assert found.count("acl:4:") == 1 and why in found, (line, found)
+    for line in ("deny: []", "deny: '#'", "deny: a/#", "deny: ['living room/#']", "deny: #\n      - a",
+                 "deny: a/ # with the slash", "deny: ['a,b']"):
+        assert "acl:" not in check_role(folder, line, 0), line
+
+
+@test
+def a_line_of_an_acl_file_that_means_something_else_is_told(folder):
+    def check_line(line):
+        (folder / "acl").write_text("pattern #\n" + line + "\n")
+        return check(folder, AUTH + "acl: acl\n")
+
+    for line, why in (("user ann # guest", "a comment"), ('user "ann"', "quotes"), ("user ann, bob", "one"),
+                      ("topic deny", "missing"), ("pattern read", "missing"), ("topic deny a/*", "no wildcard"),
+                      ("topic deny 'a'", "quotes"), ("pattern deny a, b", "one"), ("topic deny a/%u/#", "pattern"),
+                      ("pattern deny a/${clientid}", "%c"), ("topic deny a*", "no wildcard"),
+                      ("topic deny a,b", "one")):
+        found = check_line(line)
+        assert found.count("acl:2:") == 1 and why in found.partition("acl:2:")[2], (line, found)
+    for line in ("user ann#1", "user CN=ann, O=works", "topic deny living room/#", "pattern deny %u", "topic read deny",
+                 "topic 5*3", "topic 100%"):
+        assert "acl:" not in check_line(line), line
+
+
+@test
+def keys_of_an_issuer_without_an_audience_are_told(folder):
+    jwt = AUTH + "sources: [jwt: {keys: 'https://127.0.0.1:1/keys'%s}]\n"
+    assert "set audience" in check(folder, jwt % "")
+    assert "set audience" not in check(folder, jwt % ", audience: mqtt")
+
+
+@test
+def a_restriction_without_a_value_is_told(folder):
+    assert check(folder, AUTH + "acl:\n").count("v.yaml:4:9: acl: there is no value") == 1
+    assert "__ACL: acl: there is no value" in check(folder, AUTH, VIBEMQ__PLUGINS__AUTH__ACL="")
+    assert check(folder, "limits: # none\nlog:\n  level: # default\n") == ""
+
+
+@test
+def an_empty_comment_is_one_where_no_topic_can_be_meant(folder):
+    assert check(folder, "limits: #\nlog:\n  level: #\nplugins: #\n#  - name: auth\n") == ""
+
+
+@test
+def no_file_in_conf_d_is_ignored_in_silence(folder):
+    (folder / "conf.d").mkdir()
+    for name in (".hidden", "a.yaml~", "a.yaml.dpkg-old", "README", "a.yaml.txt", "b.conf"):
+        (folder / "conf.d" / name).write_text("nonsense: 1\n")
+    found = check(folder, "")
+    assert found.count("is not read") == 2 and "a.yaml.txt is" in found and "b.conf is" in found, found
+    for name in ("b.yml", "a.YAML"):
+        (folder / "conf.d" / name).write_text("nonsense: 1\n")
+        assert name + ":1:1: unknown key" in check(folder, "", EX_CONFIG)
+        (folder / "conf.d" / name).unlink()
+
+
+@test
+def a_port_is_a_part_of_an_address(folder):
+    assert '"listeners: [{address: 127.0.0.1:1884}]"' in check(folder, "port: 1884\n", EX_CONFIG)
+    assert '"address: 127.0.0.1:1883"' in check(folder, "listeners:\n  - host: a\n", EX_CONFIG)
+
+
+@test
+def toml_is_answered_with_yaml_that_is_valid_and_has_no_password(folder):
+    first, answer = check(folder, TOML, EX_CONFIG).split("\n", 1)
+    assert first.startswith("v.yaml:2: this is TOML"), first
+    assert "".join(line for line in answer.splitlines(True) if not line.lstrip().startswith("#")) == YAML, answer
+    assert ACL in answer and "topsecret" not in answer, answer
+    assert answer.count("not translated") == 1 and "Line 8 is not translated: limits.retry_interval" in answer
+    (folder / "passwd").write_text("")
+    (folder / "acl.yaml").write_text(ACL[1:].replace("\n#", "\n"))
+    check(folder, answer.replace("/etc/vibemq/", ""))
+    assert "v.yaml:2: this file is TOML" in check(folder, "[log]\nlevel = 'info\n", EX_CONFIG)
+
+
+@test
+def a_mosquitto_conf_is_answered_with_its_converter(folder):
+    found = check(folder, "# edge\nconnection a\naddress b:1883\nremote_password c: d\n", EX_CONFIG)
+    assert found.startswith("v.yaml:2: ") and "mosquitto2vibemq" in found, found
+    assert "mosquitto" not in check(folder, "workers 1\nlog: {level: info}\n", EX_CONFIG)
+
+
+run(given=new_folder)

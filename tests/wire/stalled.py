@@ -1,0 +1,328 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""stalled.py - a journal that cannot be written at all: each client gets service or a refusal"""
+import contextlib
+import os
+import signal
+
+from lib import packet as p
+from lib.cluster import all_retained
+from lib.journal import broker_with_a_journal
+from lib.tap import config, run, test, versions
+from lib.users import resume, roles, write, write_users
+from lib.wait import wait_until
+
+QUOTA_EXCEEDED, UNAVAILABLE = 0x97, 3
+
+
+def session(version=5, expiry=1000):
+    return {"clean": False, "properties": {"session_expiry_interval": expiry} if version == 5 else None}
+
+
+def flag(broker, name):
+    open("%s.%s" % (broker.journal, name), "w", encoding="utf-8").close()
+
+
+def unflag(broker, name):
+    os.remove("%s.%s" % (broker.journal, name))
+
+
+def reason_for(client, topic, payload=b"x", **how):
+    return client.expect(p.PUBACK, id=client.publish(topic, payload, 1, **how)).reason
+
+
+@contextlib.contextmanager
+def stalling(broker):
+    """What clients send in the block is accepted, and then finds no space. Afterwards all workers know that."""
+    probe = broker.client("probe")
+    probe.published("probe", b"all before is safe", 1, retain=True)
+    flag(broker, "slow")
+    yield
+    id = probe.publish("probe", b"x", 1, retain=True)
+    flag(broker, "stalled")
+    unflag(broker, "slow")
+    probe.expect(p.PUBACK, id=id, reason=QUOTA_EXCEEDED)
+    broker.await_idle()
+
+
+def stall(broker):
+    with stalling(broker):
+        pass
+
+
+def give_space(broker):
+    unflag(broker, "stalled")
+    probe = broker.client("probe")
+    wait_until(lambda: reason_for(probe, "probe", b"", retain=True) != QUOTA_EXCEEDED, 10, broker.log)
+    broker.await_idle()
+
+
+def leave_session(broker, name, *filters, qos=1, version=5):
+    client = broker.client(name, version, **session(version))
+    client.subscribed(*filters, qos=qos)
+    client.disconnect()
+
+
+def expect_refusal(broker, name, version=5, **how):
+    client = broker.open(version)
+    client.connect(name, **how)
+    client.expect_refused(QUOTA_EXCEEDED, UNAVAILABLE)
+
+
+@test
+def acknowledgements_that_waited_become_refusals_unless_they_promise_nothing(broker):
+    leave_session(broker, "away", "kept")
+    reader, writer, old = broker.client("reader"), broker.client("writer"), broker.client("old", 4)
+    reader.subscribed("live", qos=2)
+    writer.published("state", b"on", 1, retain=True)
+    with stalling(broker):
+        ids = [writer.publish("kept", b"1", 1), writer.publish("live", b"2", 1),
+               writer.publish("state", b"", 1, retain=True)]
+        suback = writer.subscribe("own", qos=2)
+        writer.pinged()
+        old.publish("kept", b"3", 1)
+        old.pinged()
+    for id, reason in zip(ids, (QUOTA_EXCEEDED, 0, QUOTA_EXCEEDED)):
+        writer.expect(p.PUBACK, id=id, reason=reason)
+    writer.expect(p.SUBACK, id=suback, reasons=[2])
+    old.expect_end()
+    reader.taken("live", b"2", qos=1)
+    writer.published("live", b"4", 2)
+    reader.taken("live", b"4", qos=2)
+    reader.published("own", b"5", 2)
+    writer.taken("own", b"5", qos=2)
+
+
+@test
+def a_retained_message_is_not_cleared_with_an_acknowledgement(broker):
+    writer = broker.client("writer")
+    for topic in "ab":
+        writer.published(topic, b"on", 1, retain=True)
+    stall(broker)
+    assert reason_for(writer, "a", b"", retain=True) == QUOTA_EXCEEDED
+    writer.published("b", b"", retain=True)
+    assert reason_for(writer, "live") == 0x10
+    assert all_retained(broker, "a") == {"a": b"on"} and not all_retained(broker, "b")
+
+
+@test
+@versions(4, 5)
+def a_device_resumes_its_session_and_subscribes_again(broker, version):
+    leave_session(broker, "device", "command", version=version)
+    writer = broker.client("writer")
+    writer.subscribed("status")
+    writer.published("command", b"queued", 1)
+    stall(broker)
+    device = broker.client("device", version, session_present=1, will=p.Will("status", b"gone", 1), **session(version))
+    device.taken("command", b"queued", qos=1)
+    device.subscribed("command", qos=1)
+    writer.publish("command", b"live")
+    device.taken("command", b"live")
+    device.published("status", b"here", 1)
+    writer.taken("status", b"here")
+    device.drop()
+    writer.taken("status", b"gone")
+
+
+@test
+def the_client_whose_connection_finds_the_disk_full_is_served_or_refused(broker):
+    leave_session(broker, "known", "a")
+    witness, known, new = broker.client("witness"), broker.open(), broker.open()
+    witness.subscribed("will")
+    with stalling(broker):
+        known.connect("known", **session())
+        new.connect("new", will=p.Will("will", b"x"), **session())
+        broker.await_idle()
+    known.expect(p.CONNACK, reason=0, session_present=1)
+    known.pinged()
+    new.expect_refused(QUOTA_EXCEEDED, UNAVAILABLE)
+    witness.expect_quiet()
+    give_space(broker)
+    broker.client("new", session_present=0, **session())
+
+
+@test
+def what_would_change_a_session_is_refused_and_changes_nothing(broker):
+    for name, version in (("five", 5), ("four", 4)):
+        leave_session(broker, name, "a", version=version)
+    stall(broker)
+    expect_refusal(broker, "five", clean=True)
+    expect_refusal(broker, "five", **session(expiry=2000))
+    expect_refusal(broker, "new", 4, **session(4))
+    five, four = (broker.client(name, v, session_present=1, **session(v)) for name, v in (("five", 5), ("four", 4)))
+    five.expect(p.SUBACK, id=five.subscribe(("a", 2), ("b", 0), ("a", 1)), reasons=[QUOTA_EXCEEDED, QUOTA_EXCEEDED, 1])
+    five.expect(p.UNSUBACK, id=five.unsubscribe("a", "b"), reasons=[0x83, 0x11])
+    five.expect(p.PUBREC, id=five.publish("live", b"x", 2), reason=QUOTA_EXCEEDED)
+    four.unsubscribe("a")
+    four.expect_end()
+    four = broker.client("four", 4, session_present=1, **session(4))
+    broker.client("writer").publish("a", b"still")
+    for client in (five, four):
+        client.taken("a", b"still")
+
+
+@test
+def a_client_whose_request_is_half_done_is_refused_until_that_is_safe(broker):
+    leave_session(broker, "away", "once", qos=2)
+    subscriber, publisher = broker.client("subscriber", **session()), broker.client("publisher", **session())
+    with stalling(broker):
+        subscriber.subscribe("a")
+        id = publisher.publish("once", b"x", 2)
+        for client in (subscriber, publisher):
+            client.pinged()
+    for name, client in (("subscriber", subscriber), ("publisher", publisher)):
+        client.expect_closed(QUOTA_EXCEEDED)
+        expect_refusal(broker, name, **session())
+    give_space(broker)
+    broker.client("publisher", session_present=1, **session()).published("once", b"x", 2, id=id, dup=True)
+    away = broker.client("away", session_present=1, **session())
+    away.taken("once", b"x", qos=2)
+    away.expect_quiet()
+
+
+@test
+@config(limits={"max_unsent_bytes": "64KiB"})
+def steps_of_qos_2_wait_for_space_and_hold_up_nothing(broker):
+    leave_session(broker, "device", "once", "live", qos=2)
+    writer, large = broker.client("writer"), bytes(100000)
+    writer.published("once", large, 2)
+    other = broker.client("other", **session())
+    id = other.publish("nobody", b"x", 2)
+    other.expect_ack(p.PUBREC, id)
+    stall(broker)
+    other.ack(p.PUBREL, id)
+    device = broker.client("device", session_present=1, **session())
+    device.published("nobody", b"x", 1)
+    other.published("nobody", b"x", 1)
+    writer.publish("live", b"now")
+    device.taken("live", b"now")
+    give_space(broker)
+    other.expect(p.PUBCOMP, id=id, reason=0)
+    device.taken("once", large, qos=2)
+
+
+def let_ann_read(broker, *filters):
+    return write(broker, "acl", roles(admin=["#"], ann=list(filters)) + "anonymous: [admin]\n")
+
+
+def subscribe_ann(broker):
+    broker.stop()
+    broker.settings["plugins"].append({"name": "auth", "users": write_users(broker, "ann", "admin"),
+                                       "allow_anonymous": True, "acl": let_ann_read(broker, "a", "b")})
+    broker.start()
+    ann = resume(broker, "ann", 0)
+    ann.subscribed("a", "b", qos=2)
+    return ann
+
+
+@test
+def messages_that_wait_for_space_need_the_right_when_they_leave(broker):
+    ann, writer = subscribe_ann(broker), broker.client("writer")
+    ann.disconnect()
+    broker.await_idle()
+    for topic in "a", "b":
+        writer.published(topic, b"x", 2)
+    stall(broker)
+    ann = resume(broker, "ann", 1)
+    ann.pinged()
+    let_ann_read(broker, "b")
+    broker.reload()
+    give_space(broker)
+    ann.taken("b", b"x", qos=2)
+    ann.disconnect()
+    let_ann_read(broker, "a", "b")
+    broker.reload()
+    resume(broker, "ann", 1).expect_quiet()
+
+
+@test
+def a_repetition_that_has_lost_its_right_while_it_waited_is_only_released(broker):
+    ann, writer = subscribe_ann(broker), broker.client("writer")
+    writer.published("a", b"x", 2)
+    first = ann.expect_publish("a", b"x")
+    writer.published("b", b"x", 2)
+    second = ann.expect_publish("b", b"x")
+    with stalling(broker):
+        ann.ack(p.PUBREC, second.id)
+        ann.pinged()
+    ann.disconnect()
+    ann = resume(broker, "ann", 1)
+    ann.pinged()
+    let_ann_read(broker, "b")
+    broker.reload()
+    give_space(broker)
+    assert {ann.expect(p.PUBREL).id for _ in range(2)} == {first.id, second.id}
+    ann.expect_quiet()
+
+
+@test
+def steps_of_qos_2_that_were_under_way_go_on_waiting(broker):
+    device = broker.client("device", **session())
+    id = device.publish("nobody", b"x", 2)
+    device.expect_ack(p.PUBREC, id)
+    with stalling(broker):
+        device.ack(p.PUBREL, id)
+        device.pinged()
+    device.published("nobody", b"x", 1)
+    give_space(broker)
+    device.expect(p.PUBCOMP, id=id, reason=0)
+
+
+@test
+@config(limits={"max_journal_bytes": "64KiB"})
+def changes_pile_up_only_to_a_limit_and_nobody_is_throttled(broker):
+    leave_session(broker, "device", "a")
+    writer = broker.client("writer")
+    with stalling(broker):
+        id = writer.publish("a", bytes(100000), 1)
+        broker.await_idle()
+    writer.expect(p.PUBACK, id=id, reason=QUOTA_EXCEEDED)
+    for i in range(100):
+        topic = "%d/%s" % (i, "x" * 1000)
+        writer.publish(topic, b"x", retain=True)
+        writer.published(topic, b"", retain=True)
+    assert broker.logged("limits.max_journal_bytes wait for space"), broker.log()
+    expect_refusal(broker, "device", **session())
+    give_space(broker)
+    broker.client("device", session_present=1, **session())
+
+
+@test
+def a_stop_is_no_failure_and_loses_nothing_that_was_acknowledged(broker):
+    broker.client("writer").published("a", b"safe", 1, retain=True)
+    stall(broker)
+    broker.stop()
+    assert broker.logged("the disk has no space for the last changes"), broker.log()
+    assert all_retained(broker.start(), "a") == {"a": b"safe"}
+
+
+@test
+def a_stop_is_a_failure_if_acknowledgements_did_not_wait_for_what_it_loses(broker):
+    flag(broker, "lazy")
+    flag(broker, "slow")
+    broker.kill()
+    writer = broker.start().client("writer")
+    writer.published("a", b"lost", 1, retain=True)
+    flag(broker, "stalled")
+    unflag(broker, "slow")
+    broker.signal(signal.SIGTERM)
+    assert broker.wait_exit() == 1 and broker.logged("acknowledged in the last second"), broker.log()
+
+
+@test
+def a_start_whose_round_finds_no_space_serves_clients(broker):
+    leave_session(broker, "device", "a")
+    broker.client("writer").published("a", b"queued", 1)
+    broker.kill()
+    flag(broker, "draft")
+    flag(broker, "stalled")
+    device = broker.start().client("device", session_present=1, **session())
+    device.taken("a", b"queued", qos=1)
+    assert reason_for(device, "b", retain=True) == QUOTA_EXCEEDED
+    give_space(broker)
+    device.published("b", b"safe", 1, retain=True)
+    broker.kill()
+    assert all_retained(broker.start(), "b") == {"b": b"safe"}
+
+
+run(given=broker_with_a_journal)
