@@ -8,7 +8,9 @@ work returns. So once all threads sleep at the same time, the process has handle
 import os
 import time
 
-BUSY_NS = 20_000_000    # a process that has computed for so long has work without end, such as a flood
+# A process that has computed for so long has work without end, such as a flood. A sanitizer makes it ten times slower,
+# and a virtual machine may count time in which it had no core.
+BUSY_NS = 100_000_000
 CPUCLOCK_SCHED = 2
 
 
