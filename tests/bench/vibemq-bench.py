@@ -20,6 +20,7 @@ from lib.cluster import Cluster
 from lib.daemon import BUILD, Daemon
 from lib.secure import Authority
 from lib.tap import PATIENCE, figure, run, skip, test, within
+from lib.wait import TooLate, with_enough_time
 
 LOST, USAGE, BROKEN, WRONG = 1, 2, 3, 4
 NO_LIMITS = {"limits": {"max_queued_messages": 0, "max_queued_bytes": 0}}
@@ -197,17 +198,27 @@ def without_json_the_report_is_text():
 @within(120)
 def a_comparison_of_brokers_writes_a_table_and_a_plot():
     twin = "twin=%s --port {port}" % os.path.join(BUILD, "vibemqd")
-    with tempfile.TemporaryDirectory() as report:
+
+    def compare(seconds):
         done = subprocess.run([sys.executable, os.path.join(HERE, "compare.py"), "c", "--rounds", "1", "--seconds",
-                               "0.2", "--peer", twin, "--report", report], capture_output=True, text=True)
+                               str(seconds), "--peer", twin, "--report", report], capture_output=True, text=True)
         assert done.returncode == 0, done
+        with open(os.path.join(report, "runs.json"), encoding="utf-8") as file:
+            runs = [one for one, in json.load(file)["c"].values()]
+        assert not any(one.get("failure") for one in runs), runs
+        if not all(one["delivered_per_s"] and one["broker"]["cpu_s"] for one in runs):
+            raise TooLate       # a process stood still during the whole measurement
+        return seconds
+
+    with tempfile.TemporaryDirectory() as report:
+        seconds = with_enough_time(compare, 0.2, 2, 10)
         with open(os.path.join(report, "report.md"), encoding="utf-8") as file:
             lines = file.readlines()
         rows = [line for line in lines if line.startswith("| c ")]
         columns = rows[0].split("|")[4:-1]
         assert len(rows) == 2 and len(columns) >= 2 and all(re.search(r"[1-9]", c) for c in columns), rows
         assert all(re.search(r"\(\d", c) for c in columns[1:]) and "(" not in columns[0], rows
-        for fact in ("cores", "Other programs used", "1 round of 0.2 seconds", "twin: "):
+        for fact in ("cores", "Other programs used", "1 round of %g seconds" % seconds, "twin: "):
             assert any(fact in line for line in lines), (fact, lines)
         plot = xml.etree.ElementTree.parse(os.path.join(report, "report.svg"))
         assert "twin" in [e.text for e in plot.iter("{http://www.w3.org/2000/svg}text")]

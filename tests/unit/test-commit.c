@@ -127,7 +127,7 @@ START_TEST(what_finds_no_space_is_written_when_there_is_some)
 	setup(true);
 	space = 0;
 	append("a");
-	TURN_UNTIL(n_begun == 1);
+	TURN_UNTIL(n_begun >= 1); /* it tries again each second */
 	append("b");
 	append("c");
 	ck_assert_uint_eq(n_safe[0], 0);

@@ -80,8 +80,11 @@ def a_reload_during_the_start_is_refused(_):
         "peer_addr": "127.0.0.1:%d" % free_port(socket.SOCK_STREAM), "secret_file": secret, "join_timeout": "5s",
         "seeds": ["127.0.0.1:%d" % free_port(socket.SOCK_DGRAM)]}]
     node.spawn()
-    wait_until(lambda: os.path.exists(node.control), 20, node.log)
-    lines = ask(node, "reload")
+
+    def answer():
+        with contextlib.suppress(FileNotFoundError, ConnectionRefusedError):    # the file comes before listen()
+            return ask(node, "reload")
+    lines, _ = wait_until(answer, 20, node.log)
     assert "the broker is starting" in lines[0].get("error", ""), lines
     wait_until(lambda: "error" not in ask(node, "cluster-found")[0] or node.logged("listening on"), 20, node.log)
     node.await_ready(20)

@@ -273,6 +273,7 @@ def a_broker_that_cannot_write_ends(broker):
     saved = broker.folder + ".saved"
     client = broker.client()
     client.published("a", b"safe", 1, retain=True)
+    broker.await_idle()     # it may add files after the commit
     shutil.copytree(broker.folder, saved)
     shutil.rmtree(broker.folder)        # the open file can still be written to, but no other one opened
     with contextlib.suppress(AssertionError, Closed, OSError):

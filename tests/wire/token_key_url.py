@@ -100,6 +100,7 @@ def a_key_that_the_issuer_removes_stops_working(issuer):
         assert try_token(broker, token) == 0
         issuer.publish()
         wait_until(lambda: broker.logged("has no key that can be used"))
+        broker.await_idle()     # the keys are replaced after that line
         assert try_token(broker, token) == REFUSED
 
 

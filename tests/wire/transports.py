@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """transports.py - listeners with TLS, WebSocket and the PROXY protocol"""
 import contextlib
+import functools
 import os
 import shutil
 import signal
@@ -8,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import types
 
 from lib import packet as p
@@ -15,7 +17,9 @@ from lib.daemon import Daemon
 from lib.layers import brokers, certified, conversation, refused, tls
 from lib.secure import Authority, Websocket
 from lib.tap import PATIENCE, covers, run, skip, test
-from lib.wait import wait_until
+from lib.wait import TooLate, wait_until, with_enough_time
+
+LINGER_S = 0.999    # STREAM_LINGER_MS: for so long the broker reads on after its last answer
 
 
 def exchange(broker, client):
@@ -210,16 +214,25 @@ def a_request_may_arrive_in_many_records_of_tls():
 
 @test
 def a_refused_request_is_answered_although_its_body_is_large():
+    def post(broker, below, linger):
+        began, response = time.monotonic(), b""
+        talk = conversation(broker, *below)
+        try:
+            talk.send(b"POST /mqtt HTTP/1.1\r\nHost: x\r\nContent-Length: 3000000\r\n\r\n" + bytes(3000000))
+            while more := talk.socket.recv(1000):
+                response += more
+        except OSError:
+            if time.monotonic() - began < linger:
+                raise
+            raise TooLate from None
+        talk.drop()
+        return response
+
     for layers in ({"websocket": {"path": "/mqtt"}}, {"websocket": {"path": "/mqtt"}, "tls": certified}):
         with brokers(**layers) as (broker, authority):
             below = [tls(authority.context())] if "tls" in layers else []
-            talk = conversation(broker, *below)
-            talk.send(b"POST /mqtt HTTP/1.1\r\nHost: x\r\nContent-Length: 3000000\r\n\r\n" + bytes(3000000))
-            response = b""
-            while more := talk.socket.recv(1000):
-                response += more
+            response = with_enough_time(functools.partial(post, broker, below), *[LINGER_S] * 5)
             assert response.startswith(b"HTTP/1.1 405 ") and response.endswith(b"this is an MQTT broker\n"), response
-            talk.drop()
             wait_until(lambda broker=broker: broker.logged("closed: .*: this is an MQTT broker"), 10, broker.log)
 
 

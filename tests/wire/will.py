@@ -170,8 +170,11 @@ def the_properties_of_a_will_are_forwarded(broker):
     properties = {"payload_format_indicator": 1, "content_type": "t", "response_topic": "r", "correlation_data": b"\0",
                   "user_property": [("b", "1"), ("a", "2"), ("b", "1"), ("", "")]}
     will = p.Will("will", b"x", 2, properties={**properties, "message_expiry_interval": 100, "will_delay_interval": 0})
-    broker.client("c", will=will).drop()
-    assert witness.taken("will", b"x", qos=1).properties == {**properties, "message_expiry_interval": 100}
+    client, began = broker.client("c", will=will), time.monotonic()
+    client.drop()
+    found = witness.taken("will", b"x", qos=1).properties
+    assert 100 - (time.monotonic() - began) - 0.001 <= found.pop("message_expiry_interval") <= 100
+    assert found == properties, found
 
 
 @test
