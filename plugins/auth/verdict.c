@@ -31,6 +31,9 @@ static const char *const switch_keys[] = {"active", "enabled", "accepted", "appr
 static const char *const data_keys[] = {"data",       "response", "action", "effect",
                                         "permission", "login",    NULL};
 
+/* Members that hold the answer itself, while a yes beside them is about the request. */
+static const char *const answer_keys[] = {"data", "response", NULL};
+
 /* Members that refuse if they are true. */
 static const char *const refusal_keys[] = {"deny", "denied", NULL};
 
@@ -255,6 +258,9 @@ read_known(const char *key, JsonNode *value, bool is_inner)
 		return VERDICT_UNCLEAR;
 	if (is_among(key, remark_keys) || g_str_equal(key, "superuser"))
 		return is_empty(value) ? VERDICT_NONE : VERDICT_VAGUE;
+	if (is_among(key, answer_keys) && !is_inner && JSON_NODE_HOLDS_VALUE(value) &&
+	    !is_empty(value) && kind == VERDICT_UNCLEAR)
+		return kind;
 	return is_among(key, data_keys) && kind == VERDICT_NO && !JSON_NODE_HOLDS_OBJECT(value)
 	               ? VERDICT_NO
 	               : VERDICT_NONE;

@@ -78,7 +78,8 @@ YES = ["", "OK\n", "allow", "allow administrator", "true", '"allow"', "result=al
        '{"ok":true,"deny":0,"banned":0,"denied":[]}', '{"ok":true,"error":null,"active":1,"status":"active"}',
        '{"success":true,"error":false,"code":0}', '{"ok":true,"errcode":0,"errmsg":"ok","message":"welcome"}',
        '{"result":"ok","modifiers":{"max_message_size":65535,"retry_interval":20000,"mountpoint":""}}',
-       '{"ok":true,"user_code":7,"user":{"status":"new","locked":false}}']
+       '{"ok":true,"user_code":7,"user":{"status":"new","locked":false}}',
+       '{"success":true,"data":"ok"}', '{"success":true,"data":null}', '{"ok":true,"login":"a","user_data":"b"}']
 NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"result":"ignore"}\r\n', '{"ok":false}',
       '{"Ok":false,"Error":"x"}', '{"result":{"error":"not_allowed"}}', '{"result":"next"}', '{"denied":true}',
       '{"result":"allow","expire_at":1}', '{"ok":true,"result":"deny"}', '{"status":"ok","data":{"allow":false}}',
@@ -99,7 +100,9 @@ UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", 
            '{"Ok":true,"Error":"wrong password"}', '{"ok":true,"errors":["x"]}', '{"ok":true,"data":{"errno":13}}',
            '{"ok":true,"status":"pending"}', '{"ok":true,"code":40001}', '{"ok":true,"active":null}',
            '{"ok":true,"access":"read"}', '{"ok":true,"banned":"until May"}', '{"ok":true,"message":"denied"}',
-           '{"ok":true,"access_granted":false}', '{"ok":true,"account_locked":true}']
+           '{"ok":true,"access_granted":false}', '{"ok":true,"account_locked":true}',
+           '{"success":true,"data":"wrong password"}', '{"ok":true,"Response":"no such user"}',
+           '{"success":true,"data":0}']
 LIMITED = ['{"result":"ok","modifiers":{"mountpoint":"x"}}', '{"result":"ok","modifiers":{"client_id":"x"}}',
            '{"result":"ok","publish_acl":[{"pattern":"a"}]}', '{"result":"ok","subscribe_acl":[]}',
            '{"result":"allow","ACL":[1]}', '{"ok":true,"data":{"acl":["a"]}}', '{"ok":true,"allowedTopics":["a"]}',
