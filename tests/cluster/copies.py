@@ -8,14 +8,10 @@ from lib import cluster, packet as p
 from lib.cluster import await_map, await_whole, drain, start_together
 from lib.control import ask
 from lib.daemon import clock_set_back, need_clock_set_back
-from lib.dead_nodes import (connect, find_session, for_test, leave_session, publish, take, try_session,
+from lib.dead_nodes import (connect, find_session, for_test, leave_session, publish, replica_of, take, try_session,
                             with_and_without_disks)
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
-
-
-def replica_of(nodes, node):
-    return nodes.named(min(await_map(node, lambda map: map.replicas(node.name))))
 
 
 @test
@@ -27,8 +23,8 @@ def a_node_warns_of_a_clock_that_differs(nodes):
     nodes[1].spawn()
     with clock_set_back():
         nodes[2].spawn()
-    wait_until(lambda: nodes[1].logged("clock of peer node2 is (3599|36..) s behind"), 40, nodes[1].log)
-    wait_until(lambda: nodes[2].logged("clock of peer node1 is (3599|36..) s ahead"), 40, nodes[2].log)
+    wait_until(lambda: nodes[1].logged("clock of peer node2 is 3[56].. s behind"), 40, nodes[1].log)
+    wait_until(lambda: nodes[2].logged("clock of peer node1 is 3[56].. s ahead"), 40, nodes[2].log)
 
 
 @with_and_without_disks
@@ -95,8 +91,8 @@ def replicas_go_to_another_zone(nodes):
         node.options["zone"] = "east"
     start_together(nodes[1], nodes[2], nodes.add(zone="west"))
     await_whole(nodes.nodes)
-    assert {name: line["zone"] for name, line in nodes[3].map().members.items()} == {
-        "node1": "east", "node2": "east", "node3": "west"}
+    await_map(nodes[3], lambda map: {name: line["zone"] for name, line in map.members.items()} == {
+        "node1": "east", "node2": "east", "node3": "west"})
     await_map(nodes[3], lambda map: map.replicas("node1") == map.replicas("node2") == {"node3"})
 
 
@@ -191,13 +187,11 @@ def after_a_power_cut_two_of_three_nodes_have_everything(nodes):
 @config(ack_timeout="6s", takeover_after="200s")
 def no_node_hears_of_a_moved_session_before_the_replica_has_it(nodes):
     """The others would count their messages at a node that can still lose the session."""
-    def replica(node):
-        return nodes.named(*nodes[1].map().replicas(node.name))
-
     def arrivals():
         return ask(new, "counters", counter="vibemq_cluster_sessions_arrived_total", node=new.name)[0]["value"]
-    old = next(node for node in nodes.nodes if replica(replica(node)) is not node)
-    new, frozen = replica(old), replica(replica(old))
+    replica = {node: replica_of(nodes, node) for node in nodes.nodes}
+    old = next(node for node in nodes.nodes if replica[replica[node]] is not node)
+    new, frozen = replica[old], replica[replica[old]]
     leave_session(old, "c", qos=2)
     publisher = old.client("")
     frozen.freeze()

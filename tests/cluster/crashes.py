@@ -10,7 +10,7 @@ import random
 import time
 
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
-from lib.cluster import Cluster, await_interest, await_mesh
+from lib.cluster import Cluster, await_filters, await_mesh
 from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -45,8 +45,7 @@ def no_message_is_lost_and_none_arrives_twice_with_qos_2(cluster):
     for one in subscribers:
         one.start()
     wait_until(lambda: all(s.is_subscribed for s in subscribers), 10, "the subscriptions")
-    for node in cluster.nodes:
-        await_interest(node.client(""), "t/first", b"0")
+    await_filters(cluster.nodes)
     publishers = [Publisher(node, "p%d%s" % (qos, node.name), qos) for node in cluster.nodes for qos in (1, 2)]
     for one in publishers:
         one.pause = 0.005

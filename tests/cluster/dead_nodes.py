@@ -14,7 +14,7 @@ from lib import cluster, packet as p
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import await_map, await_whole
 from lib.dead_nodes import (SERVER_BUSY, SESSION, await_known, await_no_remains, find_session, for_test, leave_session,
-                            publish, stand_ins, take, with_and_without_disks)
+                            publish, replica_of, stand_ins, take, with_and_without_disks)
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -49,6 +49,7 @@ def under_traffic(nodes, disturb):
         for one in subscribers:
             one.start()
         wait_until(lambda: all(s.is_subscribed for s in subscribers), 40, "the subscriptions")
+        cluster.await_filters(nodes.nodes)
         for one in publishers:
             one.pause = 0.04
             one.start()
@@ -236,6 +237,7 @@ def wills_are_published_once_and_groups_and_retained_messages_remain(nodes):
 @config(settings={})
 def the_default_queue_has_room_for_the_messages_that_come_while_a_client_fails_over(nodes):
     leave_session(nodes[1], "c", qos=1)
+    await_known(nodes[1], nodes[3])
     publisher = nodes[3].client("")
     nodes[1].kill()
     for first in range(0, 3000, 20):
@@ -268,7 +270,7 @@ def what_had_not_left_a_dead_node_arrives_once(nodes):
 @within(120)
 @config(behind_proxy=(2, 3), ack_timeout="4s", catch_up_timeout="50s", claim_timeout="50s")
 def a_publisher_does_not_overtake_what_its_dead_node_had_kept_for_a_third_one(nodes):
-    successor = nodes.named(*await_map(nodes[1], lambda map: map.replicas("node1")))
+    successor = replica_of(nodes, nodes[1])
     third, = nodes.without(nodes[1], successor)
     reader = third.client("reader")
     reader.subscribed("a", qos=2)

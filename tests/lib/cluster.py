@@ -28,6 +28,9 @@ def address(i):
     return "127.%d.%d.%d" % (1 + pid // 250 % 250, 1 + pid % 250, i)
 
 
+given_ports = set()     # some are not bound before the next one is chosen
+
+
 def free_port(kind):
     """It stays free: the system gives later ones to connections, and to listeners that leave the choice to it."""
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
@@ -36,7 +39,9 @@ def free_port(kind):
         port = random.SystemRandom().randrange(end // 2, end)
         with contextlib.suppress(OSError), socket.socket(socket.AF_INET, kind) as probe:
             probe.bind(("0.0.0.0", port))
-            return port
+            if port not in given_ports:
+                given_ports.add(port)
+                return port
 
 
 GOSSIP_PORT, PEER_PORT = free_port(socket.SOCK_DGRAM), free_port(socket.SOCK_STREAM)
@@ -192,6 +197,13 @@ def await_interest(publisher, topic, payload=b"", timeout=10):
                       "interest in %s where %s is" % (topic, publisher.socket.getpeername()))[1]
 
 
+def await_filters(nodes):
+    """Waits until each node knows a filter of each other one. With a subscriber at its own node, no PUBACK tells that."""
+    def knows_all(node):
+        return sum(line["filters"] > 0 for line in node.answer("peers")) == len(nodes) - 1
+    wait_until(lambda: all(map(knows_all, nodes)), 20, lambda: [node.answer("peers") for node in nodes])
+
+
 def drain(client):
     """Sends a ping and returns all packets that come before its answer."""
     client.send(p.PINGREQ_BYTES)
@@ -207,8 +219,10 @@ def all_retained(node, filter):
     """The payloads of the retained messages that a new subscriber receives, by topic."""
     reader = node.client("")
     reader.subscribed(filter)
-    got = drain(reader)
-    while more := drain(reader):        # the broker sends them in several parts
+    got, more = drain(reader), True
+    while more:     # the broker sends them in several parts
+        reader.await_idle()
+        more = drain(reader)
         got += more
     reader.drop()
     return {packet.topic: packet.payload for packet in got}

@@ -91,6 +91,14 @@ def crash(node):
     node.kill()
 
 
+def replica_of(nodes, node):
+    """While its replica is replaced, the map may list two."""
+    def only_one(map):
+        names = map.replicas(node.name)
+        return len(names) == 1 and names.pop()
+    return nodes.named(cluster.await_map(node, only_one))
+
+
 def replica_folders(node):
     return sorted(name for name in os.listdir(node.folder) if name.startswith("replica-"))
 
@@ -136,11 +144,13 @@ def leave_session(node, name, qos):
     client = connect(node, name)
     client.subscribed("a", qos=qos)
     client.disconnect()
+    node.await_idle()       # it has sent the filter to its peers, which may be after the SUBACK
 
 
 def publish(node, *payloads):
     """To the sessions of leave_session(), with QoS 2."""
     client = node.client("")
+    node.await_idle()       # it has read their filters, unless a proxy is between the nodes
     for payload in payloads:
         client.published("a", payload, 2)
     client.disconnect()

@@ -24,9 +24,7 @@ def encode(data):
 class Etcd:
     def __init__(self):
         self.dir = tempfile.mkdtemp(prefix="vibemq-etcd-")
-        self.port = self.peer_port = free_port(socket.SOCK_STREAM)
-        while self.peer_port == self.port:
-            self.peer_port = free_port(socket.SOCK_STREAM)
+        self.port, self.peer_port = free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)
         self.url = "http://127.0.0.1:%d" % self.port
         self.process = None
 
