@@ -251,7 +251,7 @@ def sys_topics_are_not_relayed(nodes):
     cluster.await_mesh(nodes.nodes, 30)
     crowd[0].published("kept", b"x", 1, retain=True)
     wait_until(lambda: cluster.retained(late, "kept") == b"x", 10, "the retained message on node4")
-    assert cluster.retained(late, "$SYS/#") is None
+    assert not cluster.all_retained(late, "$SYS/#")
     for _ in range(10):
         packet = watcher.expect(p.PUBLISH)
         assert packet.topic.endswith("bytes/sent") or int(packet.payload) < 5, packet.payload

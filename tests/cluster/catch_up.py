@@ -164,7 +164,7 @@ def messages_are_sent_rather_than_dropped_when_too_many_wait(nodes):
 
 @test
 @within(60)
-@config(settings={"drain_timeout": "1s", **SHORT_QUEUES})
+@config(settings={"drain_timeout": "30s", **SHORT_QUEUES})      # less than catch_up_timeout
 def a_node_that_stops_sends_everything_at_once(nodes):
     slow, other = subscriber_at(nodes, "t"), subscriber_at(nodes, "u")
     cut(nodes)

@@ -4,7 +4,7 @@
 import contextlib
 import http.client
 
-from lib.cluster import await_whole
+from lib.cluster import await_whole, drain
 from lib.control import Operator, ask, vibemqctl, with_control
 from lib.pair import Secured
 from lib.tap import config, run, test, within
@@ -99,12 +99,21 @@ def long_answers_come_completely_from_all_nodes(cluster):
 @test
 def a_trace_shows_the_way_through_the_cluster(cluster):
     nodes = cluster.nodes
-    nodes[1].client("reader").subscribed("a/#", qos=1)
+    reader = nodes[1].client("reader")
+    reader.subscribed("a/#", qos=1)
     operator = Operator(nodes[2])
     operator.send("trace", topic="a/#")
     publisher, seen = nodes[0].client("writer"), set()
+
+    def publish():
+        """The first ones may come before any node watches. With a full window the reader would be sent nothing."""
+        for packet in drain(reader):
+            reader.acknowledged(packet)
+        publisher.published("a/b", b"", 1)
+
+    wait_until(lambda: publish() or operator.has_line(), 20, "the first line")
     while not {("node1", "writer", "received"), ("node2", "reader", "sent")} <= seen:
-        publisher.publish("a/b", b"", 1)    # the first ones may come before all nodes watch
+        publish()
         line = operator.line()
         seen.add((line["node"], line["client"], line["what"]))
     operator.close()

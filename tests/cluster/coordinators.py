@@ -21,6 +21,9 @@ for variable in [name for name in os.environ if name.startswith("KUBE")]:
 # A node that is killed is noticed at once; one that a busy machine holds up must not count as dead.
 QUICK = {"gossip_interval": "200ms", "takeover_after": "60s", "settings": {"workers": 1}}
 
+# A write that is given up may still succeed, and the tests would take that problem for the one that they have made.
+PATIENT = {"timeout": "60s"}
+
 
 def write(folder, name, text):
     with open(os.open(os.path.join(folder, name + ".new"), os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
@@ -37,13 +40,13 @@ def folder_with_secret(_):
 
 
 def in_etcd(folder, **options):
-    return {"secret_file": folder + "/secret", "coordinator": "etcd", "etcd": options}
+    return {"secret_file": folder + "/secret", "coordinator": "etcd", "etcd": {**PATIENT, **options}}
 
 
 def in_kubernetes(folder, mock, **options):
     return {"secret_file": folder + "/secret", "coordinator": "kubernetes",
             "kubernetes": {"api_server": mock.url, "ca_file": mock.ca_file, "token_file": mock.token_file,
-                           "namespace": NAMESPACE, **options}}
+                           "namespace": NAMESPACE, **PATIENT, **options}}
 
 
 @test

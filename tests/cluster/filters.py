@@ -27,6 +27,8 @@ def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_compl
             subscriber.subscribed(filter)
             if i > 0:
                 subscriber.unsubscribed(filters[i - 1])
+            if i % 10 == 0:
+                nodes[1].await_idle()   # changes must not pile up before the thread of the links
         grown = nodes[1].resident_kib() - before
     finally:
         nodes[2].thaw()
@@ -36,9 +38,10 @@ def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_compl
     subscriber.subscribed("last", qos=1)
     publisher = nodes[2].client("p")
     cluster.await_interest(publisher, "last", timeout=20)
-    wait_until(lambda: publisher.published("first", b"", 1).reason == 0x10, 10, "the end of a filter")
-    assert publisher.published(filters[-1], b"", 1).reason == 0
-    assert publisher.published(filters[0], b"", 1).reason == 0x10
+
+    def get_reasons():
+        return [publisher.published(topic, b"", 1).reason for topic in ("first", filters[0], filters[-1])]
+    wait_until(lambda: get_reasons() == [0x10, 0x10, 0], 10, get_reasons)
 
 
 @test
@@ -61,6 +64,7 @@ def take_parts(nodes, n, caps):
     subscriber = nodes[1].client("s")
     for i in range(0, len(filters), 500):
         subscriber.subscribed(*filters[i:i + 500])
+    nodes[1].await_idle()
     peer, parts = FakePeer(nodes[1], "other", caps), []
     while (kind := wire.P(body := peer.receive_body()).varint()) != PUSHED:
         frame = wire.dec_peer(body)

@@ -5,7 +5,7 @@ import contextlib
 import os
 
 from lib import packet as p, tiny
-from lib.cluster import Cluster, await_interest, drain
+from lib.cluster import Cluster, await_interest
 from lib.dead_nodes import crash
 from lib.pair import Secured
 from lib.tap import config, run, test, within
@@ -31,21 +31,30 @@ def is_refused(client, topic, payload=b"local"):
     return client.expect(p.PUBACK, id=id).reason == QUOTA_EXCEEDED
 
 
+def fill_disk(cluster, qos=2):
+    """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
+    reader = cluster[2].client("reader", **SESSION)
+    reader.subscribed("a", qos=2)
+    writer = cluster[1].client("writer")
+    await_interest(writer, "a", b"first")
+    reader.taken("a", b"first", qos=1)
+    reader.disconnect()
+    local = cluster[2].client("local", **SESSION)
+    local.subscribed("b", qos=1)
+    local.disconnect()
+    local = cluster[2].client("")
+    open(cluster.full, "w", encoding="utf-8").close()
+    wait_until(lambda: is_refused(local, "b"), 10, "a refusal")
+    for i in range(300):
+        assert writer.published("a", b"%d" % i, qos).reason == 0
+    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
+
+
 @test
 def messages_for_a_node_with_a_full_disk_arrive_when_it_has_room(cluster):
-    reader = cluster[2].client("reader", **SESSION)
-    reader.subscribed("a", qos=1)
-    reader.disconnect()
-    writer, local = cluster[1].client("writer"), cluster[2].client("local")
-    await_interest(writer, "a", b"first")
-    open(cluster.full, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local, "a"), 10, "a refusal")
-    for i in range(300):
-        writer.published("a", b"%d" % i, 1)
-    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
+    fill_disk(cluster, qos=1)
     reader = cluster[2].client("reader", session_present=1, **SESSION)
-    for packet in drain(reader):
-        assert reader.acknowledged(packet).payload in (b"first", b"local"), packet.payload
+    reader.expect_quiet()
     os.remove(cluster.full)
     for i in range(300):
         reader.taken("a", b"%d" % i, qos=1)
@@ -88,25 +97,6 @@ def messages_for_a_shared_group_wait_too(cluster):
     member = cluster[2].client("member", session_present=1, **SESSION)
     while member.acknowledged(member.expect(p.PUBLISH)).payload != b"last":
         pass
-
-
-def fill_disk(cluster):
-    """Afterwards 300 messages for the session of `reader` on node2 wait at node1. All are acknowledged."""
-    reader = cluster[2].client("reader", **SESSION)
-    reader.subscribed("a", qos=2)
-    writer = cluster[1].client("writer")
-    await_interest(writer, "a", b"first")
-    reader.taken("a", b"first", qos=1)
-    reader.disconnect()
-    local = cluster[2].client("local", **SESSION)
-    local.subscribed("b", qos=1)
-    local.disconnect()
-    local = cluster[2].client("")
-    open(cluster.full, "w", encoding="utf-8").close()
-    wait_until(lambda: is_refused(local, "b"), 10, "a refusal")
-    for i in range(300):
-        assert writer.published("a", b"%d" % i, 2).reason == 0
-    wait_until(lambda: cluster[2].logged("peer node1: its messages wait"), 10, cluster[2].log)
 
 
 def take_all(reader):

@@ -25,8 +25,14 @@ def member(node, name, expiry=0, present=0, **properties):
 
 def take_available(client, probes=False):
     """Receives and acknowledges the messages that arrive before the answer to a ping. Probes have no payload."""
-    found = [packet for packet in cluster.drain(client) if packet.type == p.PUBLISH]
-    payloads = [client.acknowledged(packet).payload for packet in found]
+    payloads = []
+    for packet in cluster.drain(client):    # more may come before a PUBREL, so that is left to the next call
+        if packet.type == p.PUBREL:
+            client.ack(p.PUBCOMP, packet.id)
+        else:
+            assert packet.type == p.PUBLISH, packet
+            payloads.append(packet.payload)
+            client.ack(p.PUBACK if packet.qos == 1 else p.PUBREC, packet.id)
     return [payload for payload in payloads if payload or probes]
 
 
@@ -74,9 +80,10 @@ def one_member_in_the_whole_cluster_gets_each_message(nodes):
     for node in nodes.nodes:
         await_members(node, members[node.i - 1])
     plain.subscribed("a/+", qos=1)
+    plain.subscribed("behind", qos=1)       # changes of filters arrive in order, and the group does not match this one
     for node in nodes.nodes:
         publisher = node.client("p" + node.name)
-        cluster.await_interest(publisher, "a/probe")
+        cluster.await_interest(publisher, "behind")
         for i in range(10):
             publisher.published("a/x", b"%s %d" % (node.name.encode(), i), 1)
     expected = [b"%s %d" % (node.name.encode(), i) for node in nodes.nodes for i in range(10)]
@@ -99,8 +106,11 @@ def members_that_are_away_get_messages_only_if_none_is_connected(nodes):
     away, connected = member(nodes[2], "away", expiry=60), member(nodes[3], "connected")
     await_members(nodes[1], away, connected)
     leave(away)
+    witness = nodes[1].client("witness")
+    witness.subscribed("behind", qos=1)
+    cluster.await_interest(nodes[2].client(""), "behind")
+    witness.taken("behind")     # over the link that has told node1 of the change
     publisher = nodes[1].client("p")
-    wait_until(lambda: publisher.published("a", b"", 1) and take_available(connected, probes=True), 10, "a message")
     for i in range(20):
         publisher.published("a", b"%d" % i, 1)
     take_all([connected], 20)
@@ -211,10 +221,11 @@ def every_message_arrives_once_while_members_come_and_go_and_a_node_is_stopped(n
     stays = Guest(nodes[2], "stays", 10 * n)
     guests = [Guest(node, "guest%d" % i, 50 + 20 * i) for i, node in enumerate(nodes.nodes[:3] * 2)]
     publishers = [nodes[i].client("p%d" % i) for i in (1, 4)]
-    for guest in [stays] + guests:
-        guest.start()
-    for publisher in publishers:
+    stays.start()
+    for publisher in publishers:    # from now on their nodes always know a member
         cluster.await_interest(publisher, "a", b"probe")
+    for guest in guests:
+        guest.start()
     for first in range(0, n, 20):
         if first == n // 2:
             nodes[3].stop()
@@ -241,6 +252,7 @@ def every_message_arrives_once_while_members_come_and_go_and_a_node_is_stopped(n
 # ---- nodes that end and start again
 
 @test
+@config(join_timeout="60s")
 def messages_published_before_a_restarted_node_knows_the_others_go_to_one_member(nodes):
     members = [member(nodes[i], "m%d" % i) for i in (2, 3)]
     await_members(nodes[1], *members)

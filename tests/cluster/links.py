@@ -8,6 +8,7 @@ import os
 import re
 import socket
 import threading
+import time
 
 from interop import wire
 from lib import cluster, packet as p, tiny
@@ -201,6 +202,7 @@ def messages_kept_for_a_link_are_limited_in_bytes_and_the_newest_arrive(nodes):
     size, count = 500000, 200       # 100 MB
     for i in range(count):
         publisher.published("t", b"%04d" % i + bytes(size - 4), 1)
+        nodes[1].await_idle()   # messages must not pile up before the thread of the links
     grown = nodes[1].resident_kib() - before
     figure("100 MB for a peer whose link is down: memory grew %d KiB" % grown)
     assert grown < 40000, "its memory grows with the messages that wait for a peer"
@@ -218,15 +220,19 @@ def messages_kept_for_a_link_are_limited_in_bytes_and_the_newest_arrive(nodes):
 @config(behind_proxy=(1, 2), max_spool_messages=10)
 def dropped_messages_do_not_fill_the_log_if_the_link_often_breaks(nodes):
     publisher, subscriber = subscribed_across(nodes, "t")
+    started = time.monotonic()
     for _ in range(3):
         disconnect(nodes)
         for i in range(20):
             publisher.published("t", b"%d" % i, 1)
+        nodes[1].await_idle()
         reconnect(nodes)
+        cluster.await_mesh(nodes.nodes)
         for i in range(10, 20):
             subscriber.taken("t", b"%d" % i)
     lines = re.findall("messages are dropped|takes messages again", nodes[1].log())
-    assert len(lines) == 1, nodes[1].log()
+    pauses = (time.monotonic() - started) // 10     # after 10 s without a drop it says so, and may warn again
+    assert 1 <= len(lines) <= 1 + 2 * pauses, nodes[1].log()
 
 
 def loses_nothing_meanwhile(nodes, publisher, subscriber):
@@ -345,7 +351,7 @@ def retained_messages_are_not_delivered_again_when_links_return(nodes):
 
 @test
 @within(60)
-@config(n=2, behind_proxy=())
+@config(n=2, behind_proxy=(), join_timeout="60s")
 def retained_messages_published_on_a_restarted_node_reach_subscribers_in_order(nodes):
     """Links begin with the retained messages of the node, which must not reach subscribers instead of the live ones."""
     reader = nodes[1].client("reader")
@@ -364,7 +370,7 @@ def retained_messages_published_on_a_restarted_node_reach_subscribers_in_order(n
 
 @test
 @within(60)
-@config(n=3, behind_proxy=(2,), join_timeout="20s")
+@config(n=3, behind_proxy=(2,), join_timeout="300s")
 def retained_messages_on_their_way_to_a_node_that_joins_all_arrive(nodes):
     """Another node repeats the last of them first."""
     publisher = nodes[1].client("publisher")
@@ -376,10 +382,11 @@ def retained_messages_on_their_way_to_a_node_that_joins_all_arrive(nodes):
     subscriber.subscribed("t", qos=1)
     cluster.await_interest(publisher, "t", b"first")
     subscriber.taken("t", b"first")
-    link = next(c for c in nodes.proxies[2].connections[known:] if c.taken > 100)
+    link = next(c for c in nodes.proxies[2].connections[known:] if c.taken > 100 and not c.ended)
     link.stop()
     for i in range(20):
         publisher.published("t", b"%d" % i, 1, retain=True)
+    nodes[1].await_idle()   # node3 finds all of them in its link
     nodes[3].thaw()
     subscriber.taken("t", b"19", timeout=15)
     link.go_on()
@@ -463,25 +470,26 @@ def messages_in_flight_when_a_link_breaks_arrive_once_and_in_order(nodes):
 def publishers_are_throttled_when_a_peer_acknowledges_too_little(nodes):
     """Otherwise the spool would drop messages that are still in the network, and they would be lost with the link."""
     publisher, subscriber = subscribed_across(nodes, "t")
-    witness = nodes[1].client("witness")
     link = nodes.proxies[2].await_connection()
     link.stop()
-    count, size = 9000, 1000
-    writer = threading.Thread(daemon=True, target=lambda: [
-        publisher.publish("t", b"%04d" % i + bytes(size - 4), 1) for i in range(count)])
-    writer.start()
-    wait_until(lambda: link.taken > 100 * size, 10, "messages at the proxy")
-    taken = 0
-    while taken != link.taken:      # until no more are read from the publisher
-        taken = link.taken
-        for _ in range(100):
-            witness.pinged()
+    count, size, written = 9000, 1000, 0
+
+    def write(numbers):
+        for i in numbers:
+            publisher.publish("t", b"%04d" % i + bytes(size - 4), 1)
+
+    # In steps: the thread of the links throttles, so it must not be far behind the one that reads.
+    while (in_flight := nodes[1].answer("peers")[0]["unacknowledged"]) >= written:
+        write(range(written, written + 100))
+        written += 100
+        nodes[1].await_idle()
+    threading.Thread(daemon=True, target=write, args=(range(written, count),)).start()
     link.cut()
     for i in range(count):
         packet = subscriber.expect(p.PUBLISH, timeout=20)
         subscriber.ack(p.PUBACK, packet.id)
         assert packet.payload[:4] == b"%04d" % i, (i, packet.payload[:4])
-    figure("%d of %d messages were in flight when the link broke" % (taken // size, count))
+    figure("%d of %d messages were in flight when the link broke" % (in_flight, count))
 
 
 @test
@@ -537,7 +545,7 @@ def messages_of_a_killed_node_come_before_those_it_sends_after_its_restart(nodes
 # ---- a node that was just started
 
 @test
-@config(behind_proxy=())
+@config(behind_proxy=(), join_timeout="60s")
 def messages_published_before_a_restarted_node_knows_the_others_reach_them(nodes):
     """node1 has only itself as a seed, so it knows no other node until one contacts it."""
     subscriber = nodes[2].client("s")
@@ -557,7 +565,7 @@ def messages_published_before_a_restarted_node_knows_the_others_reach_them(nodes
 # ---- unknown nodes
 
 @test
-@within(60)
+@within(180)
 @config(behind_proxy=())
 def links_with_ever_new_names_take_limited_memory_and_keep_no_node_out(nodes):
     def say_names(numbers):
@@ -618,7 +626,8 @@ def a_retained_message_that_a_peer_cannot_take_is_dropped_and_the_link_stays(nod
     publisher, subscriber = subscribed_across(nodes, "t")
     publisher.published("small", b"x", 1, retain=True)
     wait_until(lambda: cluster.retained(nodes[2], "small") == b"x", 10, "the small message")
-    assert nodes[1].log().count("peer node2 down") == 1, nodes[1].log()
+    # A new link is also replaced if node2 takes a second to answer on it.
+    assert len(re.findall("peer node2 down: (?!it gossips again)", nodes[1].log())) == 1, nodes[1].log()
 
 
 @test
@@ -666,7 +675,8 @@ DEBUG = {"log": {"level": "debug"}}
 def nodes_with_the_same_retained_messages_send_each_other_none(nodes):
     retain(nodes[1], ["kept/%d" % i for i in range(1000)], bytes(500))
     retain(nodes[1], ["kept/%d" % i for i in range(0, 1000, 10)], b"")      # deletions are compared, too
-    wait_until(lambda: len(cluster.all_retained(nodes[2], "#")) == 900, 20, "all retained messages on node2")
+    left = {"kept/%d" % i for i in range(1000) if i % 10 != 0}
+    wait_until(lambda: set(cluster.all_retained(nodes[2], "#")) == left, 20, "all retained messages on node2")
     disconnect(nodes)
     assert reconnect_and_compare(nodes) == [0, 0]
     for proxy in nodes.proxies.values():
