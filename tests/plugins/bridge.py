@@ -16,7 +16,7 @@ from lib.daemon import Daemon
 from lib.mosquitto import PROGRAM, Mosquitto
 from lib.pair import Secured
 from lib.secure import Authority
-from lib.tap import run, skip, test, within
+from lib.tap import PATIENCE, run, skip, test, within
 from lib.wait import wait_until
 
 # Near topics out/... and in/... are far/out/... and far/in/... at mosquitto.
@@ -208,13 +208,13 @@ def a_bridge_that_is_removed_by_a_reload_leaves_nothing_behind():
 @test
 def with_mqtt_3_a_broker_need_not_know_the_protocol_level_of_bridges():
     with socket.create_server(("127.0.0.1", 0)) as server:
-        server.settimeout(20)
+        server.settimeout(20 * PATIENCE)
         remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % server.getsockname()[1], "topics": [{"out": "a"}],
                   "protocol_version": "3.1.1"}
         with Daemon({"plugins": [{"name": "bridge", "remotes": [remote]}]}) as near:
             for level, answer in (0x84, b"\x20\x02\0\x01"), (0x04, b"\x20\x02\0\0"):
                 connection, _ = server.accept()
-                connection.settimeout(20)
+                connection.settimeout(20 * PATIENCE)
                 assert connection.recv(1000)[8] == level
                 connection.sendall(answer)
             await_state(near)
@@ -272,13 +272,17 @@ def publish_numbers(writer, topic, numbers):
 
 
 def take_numbers(reader, topic, n):
-    """What a client gets with each QoS, until the last of n numbers has come with both."""
-    found = {1: [], 2: []}
-    while not all(n - 1 in numbers for numbers in found.values()):
-        packet = reader.receive(timeout=60)
+    """What a client gets with each QoS, until all n numbers have come with both, in whatever order."""
+    found, missing = {1: [], 2: []}, {(qos, number) for qos in (1, 2) for number in range(n)}
+    while missing:
+        try:
+            packet = reader.receive(timeout=30)
+        except AssertionError as error:
+            raise AssertionError("%s; missing (QoS, number): %s" % (error, sorted(missing))) from None
         if packet.type == p.PUBLISH:
             assert packet.topic == topic, packet.topic
             found[packet.qos].append(int(packet.payload))
+            missing.discard((packet.qos, int(packet.payload)))
         if packet.type != p.PUBREL:
             reader.ack(p.PUBACK if packet.qos == 1 else p.PUBREC, packet.id)
         else:
@@ -359,15 +363,17 @@ def only_runner(nodes):
 @test
 @within(180)
 def one_node_of_a_cluster_has_the_connection_and_another_one_goes_on():
-    with Mosquitto("allow_anonymous true") as far:
+    with Mosquitto("allow_anonymous true", "max_queued_messages 0") as far:
         remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % far.port, "topics": list(ONE_WAY_EACH),
                   "client_id": "site1"}
-        nodes = Secured(secured=True)
+        nodes = Secured(secured=True, settings={"limits": {"max_queued_messages": 0}})
         for node in nodes.nodes:
             node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
         with nodes:
             there = far.client("reader", 5, properties=FOR_EVER)
-            there.subscribed("far/out/#", qos=2)
+            there.subscribed("far/out/a", qos=2)
+            for node in nodes.nodes:        # the bridge may be connected before other nodes know its filter
+                cluster.await_interest(node.client(""), "out/ready", timeout=60)
             left, n = list(nodes.nodes), 0
             while True:
                 runner, _ = wait_until(lambda: only_runner(left), 60, "one node with the connection")

@@ -120,7 +120,7 @@ def a_message_that_this_broker_refuses_does_not_stop_those_that_come_in():
         writer.published("in/too/many/levels", b"1", 1)
         writer.published("in/a", b"2", 1)
         reader.expect_publish("in/a", b"2", timeout=30)
-        assert site.bridge()["dropped"] == 1
+        site.await_bridge(dropped=1)
 
 
 @test
