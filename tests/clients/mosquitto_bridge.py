@@ -198,6 +198,8 @@ def a_bridge_of_all_topics_brings_nothing_back(broker):
             near.expect_publish("a/near", b"1")
             near.expect_publish("a/far", b"2")      # the very next one
             near.expect_quiet()
+        broker.stop()       # await_bridge() would take the session of this bridge for the next one
+        broker.start()
 
 
 def given(one):

@@ -93,13 +93,14 @@ def fingerprint(authority, name):
     return base64.b64encode(hashlib.sha256(key).digest()).decode()
 
 
-def play(broker, browser):
-    """Answers the question of the page."""
+def play(broker, site, url, *options):
+    """Opens the page, and answers its question."""
     friend = broker.client("friend")
     friend.subscribed("question", qos=1)
-    friend.taken("question", b"Who are you?", timeout=60)
-    friend.published("answer", b"a friend of yours", 1)
-    page = browser.page()
+    with Browser(site, url, *options) as browser:
+        friend.taken("question", b"Who are you?", timeout=60)
+        friend.published("answer", b"a friend of yours", 1)
+        page = browser.page()
     assert "All steps have passed." in page and "a friend of yours" in page, page
 
 
@@ -108,8 +109,7 @@ def play(broker, browser):
 def a_page_connects_over_websocket(site):
     listeners = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "websocket": {"origins": [site.origin]}}]
     with Daemon({"listeners": listeners}) as broker:
-        with Browser(site, "ws://127.0.0.1:%d/mqtt" % broker.addresses[1][1]) as browser:
-            play(broker, browser)
+        play(broker, site, "ws://127.0.0.1:%d/mqtt" % broker.addresses[1][1])
 
 
 @test
@@ -120,9 +120,7 @@ def a_page_connects_over_websocket_and_tls(site):
                      {"address": "127.0.0.1:0", "websocket": {"path": "/mqtt"}, "tls": authority.certificate("server")}]
         trust = "--ignore-certificate-errors-spki-list=" + fingerprint(authority, "server")
         with Daemon({"listeners": listeners}) as broker:
-            url = "wss://127.0.0.1:%d/mqtt" % broker.addresses[1][1]
-            with Browser(site, url, trust) as browser:
-                play(broker, browser)
+            play(broker, site, "wss://127.0.0.1:%d/mqtt" % broker.addresses[1][1], trust)
 
 
 @test

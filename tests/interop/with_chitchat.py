@@ -7,13 +7,16 @@ that arrive there show what vibemqd has understood.
 The programs are built by cargo, once for all build trees that name the same VMQ_CARGO_DIR. Without cargo,
 or where crates cannot be fetched, each test is skipped and says why.
 """
+import contextlib
 import os
+import queue
 import re
 import shutil
 import socket
 import struct
 import subprocess
 import sys
+import threading
 
 import wire
 from lib import cluster, tap
@@ -78,42 +81,56 @@ def prepare():
 # ---- links
 
 class Acceptor:
-    """Accepts a link as a node of VibeMQ does."""
+    """Accepts links as a node of VibeMQ does.
+
+    It has threads, because vibemqd replaces a link that does not answer a Ping within a second when a node gossips again.
+    """
 
     def __init__(self, address, node_id):
         host, port = address.rsplit(":", 1)
         self.node_id = node_id
         self.listener = socket.create_server((host, int(port)))
-        self.listener.settimeout(15 * PATIENCE)
-        self.link, self.unread = None, b""
+        self.links, self.hellos, self.frames = [], queue.Queue(), queue.Queue()
+        self.thread = threading.Thread(target=self.accept, daemon=True)
+        self.thread.start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                self.links.append(self.listener.accept()[0])
+                threading.Thread(target=self.serve, args=(self.links[-1],), daemon=True).start()
+
+    def serve(self, link):
+        with contextlib.suppress(OSError), link, link.makefile("rb") as stream:
+            while len(head := stream.read(4)) == 4:
+                frame = wire.dec_peer(stream.read(struct.unpack(">I", head)[0]))
+                if frame["kind"] == wire.HELLO:
+                    link.sendall(wire.peer(wire.HELLO_ACK, node_id=self.node_id, version=1))
+                    self.hellos.put(frame)
+                elif frame["kind"] == wire.PING:
+                    link.sendall(wire.peer(wire.PONG))
+                else:
+                    self.frames.put(frame)
 
     def frame(self):
-        while True:
-            while len(self.unread) < 4 or len(self.unread) < 4 + struct.unpack(">I", self.unread[:4])[0]:
-                more = self.link.recv(1 << 16)
-                assert more, "the link is closed"
-                self.unread += more
-            size, = struct.unpack(">I", self.unread[:4])
-            frame, self.unread = wire.dec_peer(self.unread[4:4 + size]), self.unread[4 + size:]
-            if frame["kind"] != wire.PING:
-                return frame
+        return self.frames.get(timeout=15 * PATIENCE)
 
-    def answer(self):
-        """Accepts one link. Returns the name in its Hello."""
-        self.link, _ = self.listener.accept()
-        self.link.settimeout(15 * PATIENCE)
-        hello = self.frame()
-        assert (hello["kind"], hello["version"]) == (wire.HELLO, 1), hello
-        self.link.sendall(wire.peer(wire.HELLO_ACK, node_id=self.node_id, version=1))
+    def await_link(self):
+        """Returns the name in its Hello."""
+        hello = self.hellos.get(timeout=15 * PATIENCE)
+        assert hello["version"] == 1, hello
         return hello["node_id"]
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        for one in (self.link, self.listener):
-            if one is not None:
-                one.close()
+        self.listener.shutdown(socket.SHUT_RDWR)    # accept() returns
+        self.thread.join()
+        self.listener.close()
+        for link in self.links:
+            with contextlib.suppress(OSError):
+                link.shutdown(socket.SHUT_RDWR)
 
 
 # ---- what a test is given
@@ -206,7 +223,7 @@ def the_chitchat_node_sees_keys_and_liveness_of_vibemqd(meeting, version):
 def vibemqd_sees_keys_and_liveness_of_the_chitchat_node(meeting, version):
     acceptor, publisher = meeting.accept_links(9), meeting.node.client("p")
     other = meeting.start(version, peer_addr=cluster.peer_address(9), subscriptions='["first/#"]')
-    assert acceptor.answer() == "node1"
+    assert acceptor.await_link() == "node1"
     meeting.await_logged("node cc is alive")
     meeting.await_logged("peer cc up at %s .VibeMQ" % re.escape(cluster.peer_address(9)))
     cluster.await_interest(publisher, "first/x", b"first")
@@ -216,11 +233,12 @@ def vibemqd_sees_keys_and_liveness_of_the_chitchat_node(meeting, version):
     other.tell("set", "subscriptions", '["second/+"]')
     cluster.await_interest(publisher, "second/x", b"second")
     assert acceptor.frame()["payload"] == b"second"
+    meeting.node.await_idle()       # the old filter may end after the new one has begun
     assert publisher.published("first/x", b"", 1).reason == 0x10
 
     elsewhere = meeting.accept_links(19)
     other.tell("set", "peer_addr", cluster.peer_address(19))
-    assert elsewhere.answer() == "node1"
+    assert elsewhere.await_link() == "node1"
     meeting.await_logged("peer cc up at %s .VibeMQ" % re.escape(cluster.peer_address(19)))
     assert publisher.published("second/y", b"moved", 1).reason == 0
     assert elsewhere.frame()["payload"] == b"moved"
@@ -244,7 +262,7 @@ def vibemqd_sees_the_other_node_die_and_return(meeting, version):
     keys = {"peer_addr": cluster.peer_address(9), "subscriptions": '["of/cc"]'}
     with Acceptor(cluster.peer_address(9), "cc") as acceptor:
         other = meeting.start(version, **keys)
-        acceptor.answer()
+        acceptor.await_link()
         meeting.await_logged("node cc is alive")
         cluster.await_interest(publisher, "of/cc")
         other.kill()
@@ -252,7 +270,7 @@ def vibemqd_sees_the_other_node_die_and_return(meeting, version):
     wait_until(lambda: publisher.published("of/cc", b"", 1).reason == 0x10, 20, "the end of its filters")
     acceptor = meeting.accept_links(9)
     meeting.start(version, **keys)
-    acceptor.answer()
+    acceptor.await_link()
     meeting.await_logged("node cc is alive", times=2)
     cluster.await_interest(publisher, "of/cc", b"again")
     while acceptor.frame()["payload"] != b"again":
@@ -265,7 +283,7 @@ def deleted_keys_are_gone_and_later_keys_are_not_lost(meeting, version):
     acceptor, publisher = meeting.accept_links(9), meeting.node.client("p")
     other = meeting.start(version, "cc", 9, "--tombstone-ms", "500", peer_addr=cluster.peer_address(9),
                           subscriptions='["first"]', gone="soon")
-    acceptor.answer()
+    acceptor.await_link()
     cluster.await_interest(publisher, "first")
     other.tell("delete", "gone")
     other.tell("setttl", "brief", "value")

@@ -12,7 +12,7 @@ from interop import wire
 from lib import cluster, packet as p
 from lib.cluster import Node
 from lib.partner import Partner
-from lib.tap import config, run, test
+from lib.tap import PATIENCE, config, run, test
 from lib.wait import wait_until
 
 INTERVAL = 0.2
@@ -181,16 +181,14 @@ def messages_from_the_python_node_reach_clients_of_vibemqd(pair):
 def a_shared_group_has_one_member_on_vibemqd_nodes_and_one_on_each_other_node(pair):
     pair.await_links()
     pair.py.tell("sub", "$share/g/a/+")
+    publisher = pair.node.client("p")
+    cluster.await_interest(publisher, "a/x")
     with Node(2, gossip_interval="%dms" % (INTERVAL * 1000)) as second:
         wait_until(lambda: second.peers() == {"node1", "py"} and "node2" in pair.node.peers(), 20, "all links")
         members = [node.client("m%d" % i) for i, node in enumerate((pair.node, second))]
         for name, client in zip(("node1", "node2"), members):
             client.subscribed("$share/g/a/+", qos=1)
             pair.py.await_event("key", lambda e, name=name: (e["node"][0], e["value"]) == (name, '["a/+"]'))
-        publisher = pair.node.client("p")
-        wait_until(lambda: publisher.published("a/x", b"", 1) and pair.py.take(
-            "frame", lambda e: e["frame"].get("topic") == "a/x"), 10, "a message for the other node")
-        cluster.drain(members[0])
         publisher.published("a/x", b"from vibemqd", 1)
         pair.await_frame("accepted", type="publish", payload=b"from vibemqd")
         members[0].taken("a/x", b"from vibemqd")
@@ -402,7 +400,7 @@ class Attacker:
         self.id = ("attacker", 1, (cluster.address(i), cluster.GOSSIP_PORT))
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.socket.bind(self.id[2])
-        self.socket.settimeout(15)
+        self.socket.settimeout(15 * PATIENCE)
 
     def send(self, kind, **fields):
         self.socket.sendto(wire.gossip(kind, **fields), (cluster.address(1), cluster.GOSSIP_PORT))
@@ -444,7 +442,7 @@ def invented_nodes_are_dialled_once(pair):
             with contextlib.suppress(BlockingIOError):
                 while True:
                     with victim.accept()[0] as connection:
-                        connection.settimeout(15)
+                        connection.settimeout(15 * PATIENCE)
                         calls.append(connection.recv(1024))
             return sum(b"node1" in hello for hello in calls)
 
