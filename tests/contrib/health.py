@@ -76,7 +76,7 @@ class DaemonWithFewDescriptors(ProbedDaemon):
 @config(limits={"connect_timeout": "1h"})       # silent connections keep their descriptors
 def without_free_descriptors_a_broker_is_live_and_healthy_but_not_ready(broker):
     """It can still open its own files, as the reload shows."""
-    with DaemonWithFewDescriptors({}) as full:
+    with DaemonWithFewDescriptors({"limits": broker.settings["limits"]}) as full:
         client = full.client("first")
         wait_until(lambda: full.open() and full.logged("a connection was refused.*raise LimitNOFILE"), 10, full.log)
         for _ in range(10):

@@ -40,14 +40,14 @@ class Home(daemon.Daemon):
         for i, user in enumerate(USERS):
             subprocess.run([TOOL, *["-c"][i:], os.path.join(self.dir, "passwd"), user], input=b"secret", stderr=subprocess.DEVNULL, check=True)
 
-    def homeassistant(self, version=4):
+    def homeassistant(self, version=4, keep_alive=60):
         will = p.Will(BIRTH, b"offline")
-        return self.client("7aGVkyh7pRzV3Wm2NHWy7z", version, keep_alive=60, will=will, username="homeassistant",
-                           password="secret")
+        return self.client("7aGVkyh7pRzV3Wm2NHWy7z", version, keep_alive=keep_alive, will=will,
+                           username="homeassistant", password="secret")
 
-    def zigbee2mqtt(self, version=4):
+    def zigbee2mqtt(self, version=4, keep_alive=60):
         will = p.Will(BRIDGE, b'{"state":"offline"}', qos=1, retain=True)
-        one = self.client("mqttjs_8b2a1f04", version, keep_alive=60, will=will, username="zigbee2mqtt",
+        one = self.client("mqttjs_8b2a1f04", version, keep_alive=keep_alive, will=will, username="zigbee2mqtt",
                           password="secret")
         one.published(BRIDGE, b'{"state":"online"}', qos=1, retain=True)
         one.subscribed("zigbee2mqtt/#")
@@ -123,7 +123,7 @@ def the_description_of_many_devices_fits_into_one_message(home):
 @test
 @within(120)
 def homeassistant_may_read_late_what_all_devices_publish_at_once(home):
-    bridge, one = home.zigbee2mqtt(), home.homeassistant()
+    bridge, one = home.zigbee2mqtt(keep_alive=0), home.homeassistant(keep_alive=0)      # they send no pings
     one.subscribed("homeassistant/#")
     topics = ["homeassistant/sensor/0x%016x/battery/config" % i for i in range(10000)]
     ids = [bridge.publish(topic, b"x" * 3000, qos=1, retain=True) for topic in topics]

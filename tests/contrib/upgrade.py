@@ -67,6 +67,7 @@ class Impatient:
     lost_at, longest_wait = None, 0
 
     def connect(self):
+        self.process = self.broker.process      # by the time that serve() begins there may be another one
         self.unless_stopped(super().connect)
         if self.lost_at is not None:
             self.longest_wait = max(self.longest_wait, time.monotonic() - self.lost_at)
@@ -83,7 +84,7 @@ class Impatient:
         try:
             act()
         except LOST as error:
-            if number is not None and number == self.broker.start_number:
+            if number is not None and number == self.broker.start_number and self.process is self.broker.process:
                 self.failure = "%s: %r although the broker was ready" % (self.name, error)
             raise
 

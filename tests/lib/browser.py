@@ -103,6 +103,7 @@ class Browser:
         self.call("Emulation.setDeviceMetricsOverride", width=size[0], height=size[1], deviceScaleFactor=1,
                   mobile=False)
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.until(lambda: self.evaluate("innerWidth") == size[0], "a width of %d" % size[0])
 
     def screenshot(self, path):
         with open(path, "wb") as file:

@@ -217,7 +217,7 @@ def the_tree_loads_open_branches_and_shows_live_values(broker):
     browser.click(".topic button", "Clear retained")
     browser.submit("dialog")
     browser.sees(".toast", "1 retained message cleared")
-    assert len(ask(broker, "retained", filter="#")) == 500
+    wait_until(lambda: len(ask(broker, "retained", filter="#")) == 500, 20, "the other 500 messages")
 
 
 @test

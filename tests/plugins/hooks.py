@@ -9,7 +9,7 @@ import signal
 from lib import daemon, packet as p
 from lib.tap import config, run, test, versions
 from lib.tiny import (await_said, clients_everywhere, counted, pair, plugins, said, section, worker_of)
-from lib.wait import wait_until
+from lib.wait import in_less_than, wait_until, with_enough_time
 
 DENIED, BANNED, NOT_AUTHORIZED = 0x86, 0x8A, 0x87
 
@@ -123,17 +123,24 @@ def a_client_is_closed_if_its_ticket_is_not_answered(broker):
     broker.client("other").pinged()
 
 
+def leave_tickets_unanswered(broker, seconds):
+    """Starts the broker again, so that it counts and logs only these clients."""
+    broker.stop()
+    broker.settings["limits"] = {"connect_timeout": "%ds" % seconds}
+    broker.start()
+    with in_less_than(seconds):
+        clients = [broker.open() for _ in range(3)]     # the last one sends nothing, so no plugin is to blame
+        for client, user in zip(clients, ("a=next b=pending", "a=later-next b=pending")):
+            client.connect("waits", username=user)
+        wait_until(lambda: asked(broker, "on_connect", "waits").count("b") == 2, seconds, broker.log)
+    for client in clients:
+        client.expect_end()
+
+
 @test
 @config(**FORGETFUL)
 def unanswered_tickets_are_logged_and_counted(broker):
-    silent = broker.open()                          # it sends nothing, so no plugin is to blame
-    for user in ("a=next b=pending", "a=later-next b=pending"):
-        broker.freeze()                             # its timeout begins when its CONNECT is there
-        client = broker.open()
-        client.connect("waits", username=user)
-        broker.thaw()
-        client.expect_end()
-    silent.expect_end()
+    with_enough_time(lambda seconds: leave_tickets_unanswered(broker, seconds), 1, 4, 16)
     broker.reload(limits={"connect_timeout": "1h"})
     gone = broker.open()
     gone.connect("gone", username="a=pending")      # the plugin might still have answered

@@ -81,6 +81,7 @@ def alerts_and_charts_use_metrics_that_exist(broker):
          "secret_file": secret},
         {"name": "persist", "path": os.path.join(broker.dir, "journal")}]
     broker.start()
+    wait_until(lambda: broker.logged("broker: ready"), 30, broker.log)      # before that it may have no journal
     there = set(re.findall(r"^# TYPE (\w+) ", broker.ask("/metrics")[1], re.M))
     for name in ("prometheus/vibemq.yaml", "grafana/vibemq.json"):
         with open(os.path.join(os.environ["VMQ_TOP_SRCDIR"], "contrib", name), encoding="utf-8") as file:

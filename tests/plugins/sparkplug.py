@@ -7,7 +7,7 @@ import os
 import time
 
 from lib import acl, packet as p
-from lib.cluster import Cluster, all_retained, await_interest, drain
+from lib.cluster import Cluster, all_retained, await_interest
 from lib.daemon import Daemon
 from lib.tap import config, figure, run, test, versions
 from lib.wait import wait_until
@@ -58,7 +58,8 @@ def a_late_host_gets_the_last_birth_certificates(broker, version):
     edge.drop()
     host = broker.client("host", version)
     host.subscribed("#", CERTIFICATES + "#", qos=1)
-    packets = drain(host)
+    packets = [host.expect(p.PUBLISH) for _ in wanted]
+    host.expect_quiet()
     assert {packet.topic: packet.payload for packet in packets} == wanted, packets
     assert all(packet.retain for packet in packets), packets
 
