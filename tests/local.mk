@@ -118,6 +118,7 @@ dist_check_SCRIPTS += tests/wire/probes.py
 dist_check_SCRIPTS += tests/wire/passwords.py
 dist_check_SCRIPTS += tests/wire/publish.py
 dist_check_SCRIPTS += tests/wire/reload.py
+dist_check_SCRIPTS += tests/wire/remedies.py
 dist_check_SCRIPTS += tests/wire/restart.py
 dist_check_SCRIPTS += tests/wire/retain.py
 dist_check_SCRIPTS += tests/wire/retain_source.py

@@ -8,7 +8,6 @@ libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/as
 	src/control/why.c src/control/why.h
 libcontrol_la_SOURCES += src/control/backup.c src/control/backup.h src/control/restore.c src/control/restore.h
 libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/find.c src/control/find.h \
-	src/control/hold.c src/control/hold.h \
 	src/control/live.c src/control/live.h src/control/paging.c src/control/paging.h \
 	src/control/publisher.c src/control/publisher.h src/control/similar.c src/control/similar.h \
 	src/control/topics.c src/control/topics.h src/control/value.c src/control/value.h

@@ -2,8 +2,8 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/publisher.h"
 
-#include "control/hold.h"
 #include "core/core.h"
+#include "core/hold.h"
 #include "core/hooks.h"
 #include "route/router.h"
 #include "session/inspect.h"

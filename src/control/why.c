@@ -10,11 +10,11 @@
 #include "control/why.h"
 
 #include "control/commands.h"
-#include "control/hold.h"
 #include "control/messages.h"
 #include "control/publisher.h"
 #include "control/similar.h"
 #include "core/core.h"
+#include "core/hold.h"
 #include "core/hooks.h"
 #include "route/router.h"
 #include "session/inspect.h"

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "core/core.h"
+#include "core/hold.h"
 #include "journal/journal.h"
 #include "run/brlock.h"
 #include "run/worker.h"
@@ -421,8 +422,15 @@ vmq_registry_check(const char *key, const char *value, GError **error)
 static bool
 check_open(GError **error)
 {
-	return (registry.is_open && !core.is_stopping) ||
-	       refuse(error, "this node is starting or stopping: try again, or at another node");
+	const char *hold = hold_explain();
+
+	if (registry.is_open && !core.is_stopping)
+		return true;
+	if (hold == NULL || core.is_stopping)
+		return refuse(error,
+		              "this node is starting or stopping: try again, or at another node");
+	g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "nothing was changed: %s", hold);
+	return false;
 }
 
 static bool

@@ -252,13 +252,7 @@ apply(VmqConf *conf, Settings *settings)
 	g_ptr_array_add(broker.old_confs, broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
-	if (unchanged->len > 0) {
-		g_ptr_array_add(unchanged, NULL);
-
-		g_autofree char *names = g_strjoinv(", ", (char **) unchanged->pdata);
-		vmq_warn("broker", "only a restart can change these, which stay as they are: %s",
-		         names);
-	}
+	operate_warn_unchanged(unchanged);
 	vmq_info("broker", "configuration reloaded");
 }
 
@@ -677,8 +671,10 @@ start(GError **error)
 	if (!plugins_init(on_plugins_changed, error))
 		return false;
 	if (settings->control_path != NULL &&
-	    !control_listen(settings->control_path, settings->control_mode, error))
+	    !control_listen(settings->control_path, settings->control_mode, error)) {
+		conf_prefix_place(settings->control, "path", error);
 		return false;
+	}
 	watch_early_signals();
 	journal_prepare(restore);
 	return true;

@@ -16,6 +16,8 @@
 /* etc/vibemqd.service, etc/sysusers.d/vibemqd.conf */
 #define SERVICE_USER "vibemq"
 
+#define IF_FOLDER_IS_MADE "this is right if the service makes the folder when it starts"
+
 /*
  * root can read files that the broker cannot. Returns the name of the user that this process has become; NULL
  * without `error`: it stays what it is.
@@ -45,7 +47,7 @@ find_excuse(const GError *error, bool is_other_user)
 	if (g_error_matches(error, G_IO_ERROR, G_IO_ERROR_ADDRESS_IN_USE))
 		return "this is right if it is the running broker";
 	if (g_error_matches(error, G_IO_ERROR, G_IO_ERROR_NOT_FOUND))
-		return "this is right if the service makes the folder when it starts";
+		return IF_FOLDER_IS_MADE;
 	if (is_other_user && g_error_matches(error, G_IO_ERROR, G_IO_ERROR_PERMISSION_DENIED))
 		return "this is right if the service has the capability";
 	return NULL;
@@ -74,6 +76,22 @@ check_listeners(const Settings *settings, bool is_other_user, GError **error)
 	return is_valid;
 }
 
+/* The socket itself is not tried: it may be that of the running broker. */
+static void
+check_control(const Settings *settings)
+{
+	if (settings->control == NULL || settings->control_path == NULL)
+		return;
+
+	g_autofree char *folder = g_path_get_dirname(settings->control_path);
+	g_autoptr(GError) problem = NULL;
+
+	if (access(folder, F_OK) == 0 || errno != ENOENT)
+		return;
+	vmq_conf_set_error(settings->control, &problem, "path", "there is no folder %s", folder);
+	fprintf(stderr, "%s; %s\n", problem->message, IF_FOLDER_IS_MADE);
+}
+
 int
 check_config(const char *file, const char *user, BrokerLoad load)
 {
@@ -87,6 +105,8 @@ check_config(const char *file, const char *user, BrokerLoad load)
 		status = check_listeners(&settings, other_user != NULL, &error)
 		                 ? EXIT_SUCCESS
 		                 : broker_exit_status(error);
+	if (status == EXIT_SUCCESS)
+		check_control(&settings);
 	plugins_unload();
 
 	g_autofree char *as = other_user != NULL

@@ -100,6 +100,8 @@ main(int argc, char **argv)
 	}
 	if (cmdline.port != 0)
 		port_address = g_strdup_printf("127.0.0.1:%d", cmdline.port);
+	plugins_set_default_listener(port_address != NULL ? port_address
+	                                                  : SETTINGS_DEFAULT_ADDRESS);
 
 	if (cmdline.version)
 		printf("vibemqd %s\n", PACKAGE_VERSION);

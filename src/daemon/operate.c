@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "control/facts.h"
-#include "control/hold.h"
 #include "core/core.h"
+#include "core/hold.h"
 #include "core/memory.h"
 #include "core/retained.h"
 #include "core/sys.h"
@@ -36,6 +36,15 @@ count_clients(void)
 	return MAX(0, count(core.counters.connects) - count(core.counters.disconnects));
 }
 
+static void
+put_hold(VmqAnswer *answer)
+{
+	const char *text;
+
+	vmq_answer_text(answer, "hold", hold_get(&text));
+	vmq_answer_text(answer, "hold_text", text);
+}
+
 static VmqAnswerState
 run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -46,7 +55,7 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	(void) position;
 	vmq_answer_line(answer, "status");
 	vmq_answer_text(answer, "state", broker->get_state());
-	hold_put(answer);
+	put_hold(answer);
 	vmq_answer_text(answer, "version", PACKAGE_VERSION);
 	vmq_answer_number(answer, "uptime_s", (vmq_now_ms() - started_ms) / 1000);
 	vmq_answer_number(answer, "clients", count_clients());
@@ -118,6 +127,23 @@ run_counters(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 
 /* ---- changes ---- */
 
+static char *restart_warning; /* of the last reload; NULL: it has applied everything */
+
+void
+operate_warn_unchanged(GPtrArray *options)
+{
+	g_clear_pointer(&restart_warning, g_free);
+	if (options->len == 0)
+		return;
+	g_ptr_array_add(options, NULL);
+
+	g_autofree char *names = g_strjoinv(", ", (char **) options->pdata);
+
+	restart_warning = g_strconcat(
+		"only a restart can change these, which stay as they are: ", names, NULL);
+	vmq_warn("broker", "%s", restart_warning);
+}
+
 static VmqAnswerState
 run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -130,6 +156,10 @@ run_reload(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		vmq_answer_line(answer, "reloaded");
 		vmq_answer_text(answer, "configuration", "reloaded");
 		vmq_answer_text(answer, "state", broker->get_state());
+		if (restart_warning != NULL) {
+			vmq_answer_line(answer, "warning");
+			vmq_answer_text(answer, "warning", restart_warning);
+		}
 	} else {
 		vmq_answer_error(answer, "the old configuration stays in use: %s", error->message);
 	}
@@ -255,6 +285,7 @@ void
 operate_stop(void)
 {
 	file_watch_stop();
+	g_clear_pointer(&restart_warning, g_free);
 }
 
 void

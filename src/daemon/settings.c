@@ -632,6 +632,7 @@ read_control(const VmqConf *conf, Settings *settings, GError **error)
 	const char      *folder = g_getenv("RUNTIME_DIRECTORY");
 	g_autofree char *fallback = NULL;
 
+	settings->control = path != NULL ? conf : NULL;
 	if (path == NULL && folder != NULL && *folder == '/' && strchr(folder, ':') == NULL) {
 		fallback = g_build_filename(folder, "control.sock", NULL);
 		path = g_intern_string(fallback);

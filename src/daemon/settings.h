@@ -56,6 +56,7 @@ typedef struct {
 	bool             has_default_listener; /* the configuration names none */
 
 	const VmqConf *watch_files; /* a list; NULL: none */
+	const VmqConf *control;     /* its section; NULL: that names no path */
 
 	unsigned    workers; /* 0: one per core */
 	VmqLogLevel log_level;

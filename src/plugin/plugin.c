@@ -30,6 +30,7 @@ static unsigned n_hosts;
 static void (*on_change)(void);
 static const VmqConf *whole_conf; /* during on_check and on_reload */
 static bool           checks_all;
+static const char    *default_listener;
 
 /* ---- loading ---- */
 
@@ -257,11 +258,19 @@ plugins_load(VmqConf *conf, GError **error)
 	return true;
 }
 
+void
+plugins_set_default_listener(const char *address)
+{
+	default_listener = address;
+}
+
 bool
 vmq_has_listener(const char *address)
 {
 	const VmqConf *list = whole_conf != NULL ? vmq_conf_get(whole_conf, "listeners") : NULL;
 
+	if (whole_conf != NULL && vmq_conf_length(list) == 0)
+		return g_strcmp0(default_listener, address) == 0;
 	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
 		if (g_strcmp0(conf_text(vmq_conf_at(list, i), "address"), address) == 0)
 			return true;

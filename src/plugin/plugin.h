@@ -19,6 +19,9 @@
  */
 bool plugins_load(VmqConf *conf, GError **error);
 
+/* Where the broker listens if the configuration names no listener. `address` is not copied. */
+void plugins_set_default_listener(const char *address);
+
 /*
  * Lets each plugin check its section of `conf`, so that mistakes are found before the start. `is_all`: the
  * broker will not start, see vmq_checks_all().

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hold.c - why this node acknowledges nothing, as vmq_set_hold() has said */
-#include "control/hold.h"
+#include "core/hold.h"
 
+#include <vibemq/broker.h>
 #include <vibemq/loop.h>
 
 #include <stdatomic.h>
@@ -42,11 +43,11 @@ hold_explain(void)
 	return hold != NULL ? hold->text : NULL;
 }
 
-void
-hold_put(VmqAnswer *answer)
+const char *
+hold_get(const char **text)
 {
 	const Hold *hold = atomic_load(&current);
 
-	vmq_answer_text(answer, "hold", hold != NULL ? hold->name : NONE);
-	vmq_answer_text(answer, "hold_text", hold != NULL ? hold->text : NULL);
+	*text = hold != NULL ? hold->text : NULL;
+	return hold != NULL ? hold->name : NONE;
 }

@@ -6,10 +6,8 @@
  */
 #pragma once
 
-#include <vibemq/control.h>
-
 /* A sentence for operators; NULL: nothing is held back. */
 const char *hold_explain(void);
 
-/* Adds the members "hold" and "hold_text" to a line. */
-void hold_put(VmqAnswer *answer);
+/* Returns the name of the hold, or "none", and sets `text` as hold_explain() would. */
+const char *hold_get(const char **text);

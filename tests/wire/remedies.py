@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""remedies.py - commands and checks tell an operator what did not happen, and why"""
+import os
+import socket
+import subprocess
+
+from lib.cluster import free_port
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.tap import PATIENCE, run, test
+from lib.users import HASH, write
+from lib.wait import wait_until
+
+EX_CONFIG = 78
+
+
+class Unstarted(Daemon):
+    def __enter__(self):
+        return self
+
+    def finish(self, *arguments):
+        """Returns the exit status."""
+        return self.spawn(arguments).wait_exit(60)
+
+
+def rules_for(address):
+    return [{"name": "auth", "listeners": [{"address": address, "allow_anonymous": True}]}]
+
+
+@test
+def the_default_listener_can_have_rules_of_its_own(broker):
+    del broker.settings["listeners"]
+    broker.settings["plugins"] = rules_for("127.0.0.1:1883")
+    assert broker.finish("--check-config") == 0, broker.log()
+    port = free_port(socket.SOCK_STREAM)
+    assert broker.finish("--check-config", "-p", str(port)) == EX_CONFIG
+    assert broker.logged("no listener has this address"), broker.log()
+    broker.settings["plugins"] = rules_for("127.0.0.1:%d" % port)
+    assert broker.finish("--check-config") == EX_CONFIG and broker.logged("no listener has this address")
+    broker.spawn(["-p", str(port)]).await_ready()
+    broker.client("c").disconnect()
+    broker.reload()
+    client = broker.client("d")
+    client.subscribed("a")
+    broker.client("e").published("a", b"1", 0)
+    client.expect_publish("a", b"1")
+
+
+@test
+def a_missing_folder_of_the_control_socket_is_named_with_its_line(broker):
+    broker.settings["control"] = {"path": os.path.join(broker.dir, "missing", "control.sock")}
+    place = r"vibemqd\.yaml:5:9: path: .*missing"
+    assert broker.finish("--check-config") == 0 and broker.logged(place), broker.log()
+    assert broker.finish() == 1 and broker.logged(place), broker.log()
+    os.mkdir(os.path.join(broker.dir, "missing"))
+    assert broker.finish("--check-config") == 0 and not broker.logged(place), broker.log()
+
+
+@test
+def a_reload_names_the_options_that_need_a_restart(broker):
+    def reload(workers):
+        broker.settings["workers"] = workers
+        broker.write_settings()
+        with start_vibemqctl(broker, "reload", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            output, warnings = process.communicate(timeout=20 * PATIENCE)
+        assert process.returncode == 0 and "reloaded" in output, (output, warnings)
+        return warnings
+
+    with_control(broker).start()
+    for _ in range(2):
+        assert reload(1) == "vibemqctl: warning: only a restart can change these, which stay as they are: workers\n"
+    assert reload(2) == ""
+
+
+@test
+def a_node_that_waits_for_its_cluster_says_so_when_it_refuses_a_change(broker):
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        seed = "127.0.0.1:%d" % silent.getsockname()[1]
+        broker.settings["plugins"] = [{"name": "auth"}, {
+            "name": "cluster", "node_id": "a", "gossip_addr": "127.0.0.1:%d" % free_port(socket.SOCK_DGRAM),
+            "peer_addr": "127.0.0.1:%d" % free_port(socket.SOCK_STREAM), "seeds": [seed],
+            "secret_file": write(broker, "secret", "the only key of the test cluster: 1\n")}]
+        with_control(broker).spawn()
+        wait_until(lambda: broker.logged("waits for an answer from its seeds"), 30, broker.log)
+        wait_until(lambda: seed in (ask(broker, "status")[0].get("hold_text") or ""), 30, broker.log)
+        for words in ("user", "add", "ann", "--hash", HASH), ("ban", "c"):
+            error = vibemqctl(broker, *words, status=1)
+            assert "nothing was changed" in error and seed in error, error
+
+
+run(given=lambda _: Unstarted())
