@@ -1,1 +1,83 @@
-../../../prometheus/vibemq.yaml
+# vibemq.yaml - alerts for brokers whose plugin http (vibemq-http(7)) is read by Prometheus in the job "vibemq"
+groups:
+  - name: vibemq
+    rules:
+      - alert: VibemqDown
+        expr: up{job="vibemq"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "The broker or its machine is down, or the token of Prometheus is wrong."
+
+      - alert: VibemqNotReady
+        expr: vibemq_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: "\"vibemqctl status\" says what the broker waits for."
+
+      - alert: VibemqPeerDown
+        expr: vibemq_peer_up == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not connected to {{ $labels.peer }}"
+          description: "Messages for clients of that node wait. \"vibemqctl peers\" shows how the nodes see each other."
+
+      - alert: VibemqNoCopy
+        expr: vibemq_cluster_has_copy == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "No other node has a copy of the journal of {{ $labels.instance }}"
+          description: "If its machine is lost, so are its sessions. Its log says why there is no copy."
+
+      - alert: VibemqPeerSlow
+        expr: vibemq_peer_waiting_messages > 10000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.peer }} is slower than {{ $labels.instance }}"
+          description: "{{ $value }} messages wait for it. When max_spool_messages is reached, some are dropped."
+
+      - alert: VibemqMessagesDropped
+        expr: >
+          increase(vibemq_dropped_queue_full_total[5m]) + increase(vibemq_dropped_all_queues_full_total[5m])
+          + increase(vibemq_dropped_memory_total[5m]) + increase(vibemq_dropped_unsent_total[5m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} drops messages"
+          description: "Clients read too slowly, or are away for too long. \"vibemqctl --sort dropped clients\" names them."
+
+      - alert: VibemqMemoryNearLimit
+        expr: vibemq_memory_bytes / vibemq_memory_limit_bytes > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory_limit"
+          description: "When the limit is reached, the broker accepts no connections and drops messages."
+
+      - alert: VibemqConnectionsRefused
+        expr: >
+          increase(vibemq_connections_refused_full_total[5m])
+          + increase(vibemq_connections_refused_memory_total[5m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections"
+          description: "max_connections or memory_limit was reached."
+
+      - alert: VibemqCertificateExpires
+        expr: vibemq_listener_certificate_seconds < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.listener }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Renew it, and reload the broker."
+
+      - alert: VibemqJournalDiskFull
+        expr: increase(vibemq_persist_disk_full_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk with the journal of {{ $labels.instance }} is full"
+          description: "The broker refuses messages and sessions that it would have to keep."
