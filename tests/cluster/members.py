@@ -9,6 +9,7 @@ from lib.cluster import await_hold, await_map, await_whole, gossip_address
 from lib.control import vibemqctl
 from lib.dead_nodes import (SERVER_UNAVAILABLE, USE_ANOTHER_SERVER, await_known, find_session, for_test, leave_session,
                             publish, take, with_and_without_disks)
+from lib.pair import await_filters
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -55,6 +56,7 @@ def a_minority_holds_acknowledgements_and_sends_persistent_clients_away(nodes):
         node.thaw()
     writer.expect(p.PUBREC, 60, reason=0)
     take(find_session(nodes[1], "c"), b"1")
+    await_whole(nodes.nodes)        # node1 may have taken the one that woke later for dead
 
 
 @test
@@ -114,16 +116,21 @@ def a_node_with_the_only_listed_copy_is_removed_by_force_and_sets_it_aside_when_
 @config(on_disk=True)
 def a_second_process_with_the_name_or_the_folder_of_a_live_member_does_not_join(nodes):
     leave_session(nodes[1], "c", qos=2)
+    await_filters(nodes[1], nodes[2])
     before = nodes[2].map().journal("node1")["journal"]
-    twin, renamed, clone = nodes.add(node_id="node1"), nodes.add(), nodes.add()
+    twin, renamed, clone = nodes.add(node_id="node1"), nodes.add(), nodes.add(ack_timeout="60s")
     del clone.options["node_id"]        # so it may have the folder of another name
     nodes[1].freeze()
     for node in renamed, clone:
         shutil.copytree(nodes[1].folder, node.folder)
     nodes[1].thaw()
     assert renamed.spawn().wait_exit() != 0 and renamed.logged("this folder belongs to node node1"), renamed.log()
-    for node in twin, clone:
+    for node, silent in (twin, []), (clone, nodes.nodes[1:3]):
+        for other in silent:        # a clone that has a quorum before it hears node1 takes itself for node1
+            other.freeze()
         status = await_hold(node.spawn(), "name_in_use")
+        for other in silent:
+            other.thaw()
         assert "a name and a folder of its own" in status["hold_text"], status
         publish(nodes[2], node.name.encode())
         assert not node.logged("listening on"), node.log()
@@ -166,6 +173,7 @@ def nodes_get_a_map_one_after_the_other_and_then_fail_over(nodes):
         del node.options["copy"]
         node.start()
         cluster.await_mesh(nodes.nodes)
+        cluster.await_settled(node)     # else its messages can come twice during a move
         find_session(nodes[1], "c").disconnect()
         move_around(nodes[1], nodes[2], nodes[3], nodes[1])
     await_whole(nodes.nodes)
@@ -180,6 +188,7 @@ def nodes_get_a_map_one_after_the_other_and_then_fail_over(nodes):
 def a_node_without_a_map_that_comes_later_exchanges_messages_and_sessions(nodes):
     old = nodes.add(copy=False, claim_timeout="30s").start()
     cluster.await_mesh(nodes.nodes)
+    cluster.await_settled(old)      # else its messages can come twice during a move
     await_map(nodes[1], lambda map: "node4 has no cluster map" in map.summary["verdict"])
     assert "has no cluster map" in vibemqctl(old, "cluster", status=1)
     leave_session(nodes[1], "c", qos=2)

@@ -184,6 +184,7 @@ def the_higher_qos_counts_and_no_local_loses_nothing(nodes):
 
 @test
 @within(90)
+@config(settings={**UNLIMITED, "drain_timeout": "60s"})
 def the_merged_session_expires_when_the_later_one_would(nodes):
     nodes[1].client("c", clean=False, properties={"session_expiry_interval": 300}).disconnect()
     with divided(nodes):
@@ -249,7 +250,9 @@ def a_client_gets_nothing_from_the_other_session_that_it_may_not_read(nodes):
         later = begin_session(nodes[2], "public/b")
         nodes.proxies[2].stop_after = 100000
     wait_until(lambda: nodes[2].logged("the two are merged"), 10, nodes[2].log)
+    wait_until(lambda: not all(link.passing.is_set() for link in nodes.proxies[2].connections), 10, "a stopped link")
     later.disconnect()
+    nodes.proxies[2].stop_after = None
     for link in nodes.proxies[2].connections:
         link.stop_after = None
         link.go_on()

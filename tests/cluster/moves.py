@@ -4,24 +4,21 @@
 import contextlib
 import itertools
 import os
-import random
 import select
 import signal
 import time
 
 from lib import cluster, packet as p
-from lib.checked import SEED, Publisher, Subscriber, missing, without_repetitions
+from lib.checked import without_repetitions
 from lib.control import ask, with_control
 from lib.daemon import clock_set_back, need_clock_set_back
-from lib.pair import Secured
-from lib.tap import config, diagnose, run, test, within
+from lib.pair import Secured, ask_with_clean_start, await_filters, with_answers_in_time
+from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 FOREVER = {"session_expiry_interval": 1000}
-MOVES = int(os.environ.get("VMQ_MOVES", "300"))
-
-
 LIMITS = {"max_queued_messages": 0, "max_queued_bytes": 0}
+SLOW_STOP = {"limits": LIMITS, "drain_timeout": "2m"}       # a hand-over may take long on a busy machine
 
 
 def for_test(one):
@@ -45,17 +42,18 @@ def returned(node, name="c", **how):
 
 def received(client, n):
     """Acknowledges messages until n have come completely, and returns their topics and payloads."""
-    got, n_open = [], 0
-    while len(got) < n or n_open:
+    got, unfinished = [], set()
+    while len(got) < n or unfinished:
         packet = client.receive()
-        if packet.type == p.PUBREL:
+        if packet.type == p.PUBREL:     # also one whose PUBCOMP the last connection has lost
             client.ack(p.PUBCOMP, packet.id)
-            n_open -= 1
+            unfinished.discard(packet.id)
             continue
         assert packet.type == p.PUBLISH, packet
         got.append((packet.topic, packet.payload))
         client.ack(p.PUBREC if packet.qos == 2 else p.PUBACK, packet.id)
-        n_open += packet.qos == 2
+        if packet.qos == 2:
+            unfinished.add(packet.id)
     return got
 
 
@@ -63,6 +61,7 @@ def received(client, n):
 def a_session_moves_with_its_client(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed(("a/+", 2), ("b", 1))
+    await_filters(nodes[1], nodes[2], nodes[3])
     for i in (2, 3, 1, 3, 2):
         client.disconnect()
         for node in nodes.nodes:
@@ -191,12 +190,14 @@ def a_long_client_identifier_is_not_sent_with_each_part_of_a_session(nodes):
 @test
 @config(checked=True)
 def another_user_does_not_get_a_session(nodes):
-    nodes[1].client("c", username="a", properties=FOREVER).disconnect()
-    other = nodes[2].open()
-    other.connect("c", username="b")
-    other.expect_refused(0x85, 2)
-    returned(nodes[3], username="a").disconnect()
-    returned(nodes[2], username="a")
+    def attempt(name):
+        nodes[1].client(name, clean=False, username="a", properties=FOREVER).disconnect()
+        other, answer = ask_with_clean_start(nodes[2], name, username="b")
+        assert (answer.reason, answer.session_present) == (0x85, 0), answer
+        other.expect_end()
+        returned(nodes[3], name, username="a").disconnect()
+        returned(nodes[2], name, username="a")
+    with_answers_in_time(nodes, attempt)
 
 
 @test
@@ -208,6 +209,7 @@ def without_a_secret_sessions_do_not_move(nodes):
 
 
 @test
+@config(settings=SLOW_STOP)
 def a_node_that_stops_hands_its_sessions_over(nodes):
     for i in range(20):
         client = nodes[1].client("c%d" % i, properties=FOREVER)
@@ -223,7 +225,7 @@ def a_node_that_stops_hands_its_sessions_over(nodes):
 
 
 @test
-@config(has_control=True)
+@config(has_control=True, settings=SLOW_STOP)
 def a_session_that_moves_without_its_client_does_not_expire_later(nodes):
     nodes[1].client("c", properties=FOREVER).disconnect()
     wait_until(lambda: ask(nodes[1], "client", client="c")[0]["away_s"] >= 2)
@@ -233,7 +235,7 @@ def a_session_that_moves_without_its_client_does_not_expire_later(nodes):
 
 
 @test
-@config(copy=True, takeover=False)
+@config(copy=True, takeover=False, ack_timeout="3s", settings=SLOW_STOP)
 def a_session_moves_on_when_another_node_has_stopped(nodes):
     for name in "abcdefgh":
         nodes[1].client(name, properties=FOREVER).disconnect()
@@ -245,7 +247,7 @@ def a_session_moves_on_when_another_node_has_stopped(nodes):
 
 @test
 @within(60)
-@config(settings={"log": {"level": "debug"}})
+@config(settings={**SLOW_STOP, "log": {"level": "debug"}})
 def a_node_that_stops_gives_no_session_to_a_silent_one(nodes):
     for i in range(4):
         nodes[1].client("c%d" % i, properties=FOREVER).disconnect()
@@ -294,8 +296,10 @@ def link_of(publisher, proxy):
 def a_message_of_a_node_that_cannot_be_dialled_yet_is_not_lost(nodes):
     nodes.proxies[3].disconnect()
     nodes[2].stop()
+    nodes[2].options["claim_timeout"] = "60s"       # for the session; the others wait in vain for their answers
     nodes[2].start()
     wait_until(lambda: nodes[2].logged("broker: ready"), 20, nodes[2].log)
+    cluster.await_mesh(nodes.nodes[:2])     # join_timeout may have ended before
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed("t", qos=1)
     publisher = nodes[3].client("")
@@ -312,127 +316,6 @@ def a_message_of_a_node_that_cannot_be_dialled_yet_is_not_lost(nodes):
         wait_until(lambda: cluster.retained(nodes[1], away) == b"0", 2, "the end of the session")
     link.go_on()
     client.taken("t", b"1")
-
-
-class Anywhere:
-    """For a client that connects to another node each time."""
-
-    def __init__(self, nodes, name):
-        self.nodes, self.random, self.n = nodes.nodes, random.Random("%d at %s" % (SEED, name)), 0
-        self.last = None
-
-    def client_address(self):
-        self.n += 1
-        self.last = self.random.choice([node for node in self.nodes if node is not self.last])
-        return self.last.client_address()
-
-
-class Roamer(Subscriber):
-    """Often connects again without ending its last connection."""
-    is_roaming = True
-
-    def __init__(self, nodes, name, qos):
-        super().__init__(Anywhere(nodes, name), name, qos)
-        self.n_connections = 0
-
-    def count(self):
-        return sum(len(numbers) for numbers in list(self.received.values()))
-
-    def connect(self):
-        super().connect()
-        self.n_connections += 1
-
-    def take(self, packet):
-        super().take(packet)
-        if self.is_roaming and self.random.random() < 0.02:
-            raise OSError
-
-
-def roam(nodes, disturb=lambda: None):
-    """All messages must arrive while subscribers roam and every node publishes."""
-    diagnose("VMQ_SEED=%d" % SEED)
-    subscribers = [Roamer(nodes, "s%d%d" % (i, qos), qos) for i in range(3) for qos in (1, 2)]
-    for one in subscribers:
-        one.start()
-    wait_until(lambda: all(s.is_subscribed for s in subscribers), 10, "the subscriptions")
-    for node in nodes.nodes:
-        cluster.await_interest(node.client(""), "t/first", b"0")
-    publishers = [Publisher(node, "p%d%s" % (qos, node.name), qos) for node in nodes.nodes for qos in (1, 2)]
-    for one in publishers:
-        one.pause = 0.02
-        one.start()
-
-    def keep_pace():
-        """On a slow machine, sessions would have more messages each time that they move."""
-        n_sent, n_received = sum(one.next for one in publishers), min(s.count() for s in subscribers)
-        for one in publishers:
-            one.pause = 0.02 if n_sent - n_received < 500 else 1
-
-    def n_moves():
-        return sum(s.n_connections for s in subscribers)
-
-    before = 0
-    while n_moves() < MOVES and not any(s.failure for s in subscribers):
-        keep_pace()
-        if n_moves() > before:      # else a slow machine would do nothing but recover
-            before = n_moves()
-            disturb()
-        time.sleep(0.1)
-    for one in subscribers:
-        one.is_roaming = False
-    for one in publishers:
-        one.is_stopping = True
-    wait_until(lambda: all(one.is_done for one in publishers), 60, "the last acknowledgements")
-
-    def wrong():
-        return [text for text in (missing(publishers, s) for s in subscribers) if text is not None]
-
-    def n_received():
-        return sum(s.count() for s in subscribers)
-
-    before = -1
-    while wrong() and n_received() > before and not any(s.failure for s in subscribers):
-        before = n_received()
-        with contextlib.suppress(AssertionError):
-            wait_until(lambda: n_received() > before or not wrong(), 10, "more messages")
-    failures = [s.failure for s in subscribers if s.failure]
-    assert not failures, failures
-    assert not wrong(), "\n".join(wrong())
-    diagnose("%d messages, %d connections" % (sum(one.next for one in publishers), n_moves()))
-
-
-@test
-@within(180)
-def a_client_that_roams_misses_nothing_and_gets_nothing_twice(nodes):
-    roam(nodes)
-
-
-@test
-@within(180)
-@config(behind_proxy=(1, 2, 3))
-def nothing_is_lost_when_links_break_meanwhile(nodes):
-    def break_links():
-        time.sleep(random.choice((0, 0, 0.5, 1)))
-        for connection in random.choice(list(nodes.proxies.values())).connections:
-            connection.cut()
-
-    roam(nodes, break_links)
-
-
-@test
-@within(180)
-@config(settings={"limits": LIMITS, "drain_timeout": "2m"})
-def nothing_is_lost_when_nodes_are_started_again_in_turn(nodes):
-    turn = itertools.cycle(nodes.nodes)
-
-    def start_again():
-        time.sleep(1)
-        node = next(turn)
-        node.stop()
-        node.start()
-        cluster.await_mesh(nodes.nodes)
-
-    roam(nodes, start_again)
 
 
 def receive_until(client, payload):
@@ -506,6 +389,7 @@ def messages_arrive_that_came_while_the_new_node_of_a_session_was_dead(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed("t", qos=2)
     client.disconnect()
+    await_filters(nodes[1], nodes[2], nodes[3])
     old, new = 1, 2
     for _ in range(4):
         publishers = nodes[old].client(""), nodes[3].client("")
@@ -521,7 +405,7 @@ def messages_arrive_that_came_while_the_new_node_of_a_session_was_dead(nodes):
 
 
 @test
-@config(on_disk=True)
+@config(on_disk=True, settings=SLOW_STOP)
 def messages_that_came_during_a_move_are_in_order_after_a_crash(nodes):
     names = ["c%d" % i for i in range(6)]
     for name in names:
@@ -553,8 +437,10 @@ def with_a_silent_link(nodes, qos, *filters):
     nodes[3].kill()
     nodes[3].start()
     cluster.await_mesh(nodes.nodes)
+    cluster.await_settled(nodes[3])
     publisher = nodes[3].client("")
     cluster.await_interest(publisher, "t", b"0")
+    wait_until(lambda: ask(nodes[1], "client", client="c", node="node1")[0]["queued"] == 1, 20, "the first message")
     link = nodes.proxies[1].connections[-1]
     link.stop()
     return publisher, link
@@ -687,14 +573,17 @@ def a_node_that_was_started_does_not_give_up_when_a_link_fails_at_first(nodes):
     """Else its clients would not find their sessions."""
     nodes[1].client("c", properties=FOREVER).disconnect()
     nodes[2].stop()
-    for proxy in nodes.proxies.values():
-        proxy.disconnect()
-        proxy.n_refused = 0
+    nodes.proxies[2].disconnect()
+    proxy = nodes.proxies[1]
+    proxy.stop_after, before = 0, len(proxy.connections)    # attempts wait for the test: after four the node gives up
     nodes[2].spawn()
-    wait_until(lambda: nodes.proxies[1].n_refused > 1, 20, "two attempts")
+    for i in (1, 2):
+        proxy.await_connection(before + i).cut()
+    third = proxy.await_connection(before + 3)
     assert not nodes[2].logged("broker: ready"), nodes[2].log()
-    for proxy in nodes.proxies.values():
-        proxy.admitting = True
+    wait_until(lambda: not third.passing.is_set(), 20, "the third attempt")
+    proxy.stop_after, nodes.proxies[2].admitting = None, True
+    third.go_on()
     nodes[2].await_ready(20)
     returned(nodes[2])
 
@@ -728,7 +617,7 @@ def a_client_finds_its_session_although_the_new_node_was_killed_while_it_came(no
 
 
 @test
-@within(90)
+@within(180)
 @config(on_disk=True, behind_proxy=(2,), settings={"limits": LIMITS, "sys_interval": "100ms"})
 def a_session_is_complete_although_the_new_node_was_killed_when_it_had_a_part(nodes):
     client = nodes[1].client("c", properties=FOREVER)

@@ -3,11 +3,10 @@
 
 As in a headless service of Kubernetes, one name has the addresses of all nodes, and they change.
 """
-import socket
 import subprocess
 
 from lib import dns
-from lib.cluster import Node, address, await_mesh, free_port, GOSSIP_PORT
+from lib.cluster import Node, address, await_mesh, GOSSIP_PORT
 from lib.tap import run, skip, test
 from lib.wait import wait_until
 
@@ -111,10 +110,9 @@ def move(new, old=None):
 @test
 def a_node_is_reached_at_the_new_address_of_its_machine(names):
     move("10.9.0.1")
-    seed = "10.8.0.1:%d" % free_port(socket.SOCK_DGRAM)
-    names.start(node(1, seeds=[], gossip_addr=seed, peer_addr="10.8.0.1:%d" % free_port(socket.SOCK_STREAM)),
-                node(2, seeds=[seed], gossip_addr="0.0.0.0:%d" % free_port(socket.SOCK_DGRAM),
-                     peer_addr="0.0.0.0:%d" % free_port(socket.SOCK_STREAM)))
+    seed = "10.8.0.1:7946"      # all ports are free in this namespace
+    names.start(node(1, seeds=[], gossip_addr=seed, peer_addr="10.8.0.1:7947"),
+                node(2, seeds=[seed], gossip_addr="0.0.0.0:7948", peer_addr="0.0.0.0:7949"))
     wait_until(lambda: names.nodes[0].logged("peer node2 up at 10.9.0.1"), 20, "the first link")
     move("10.9.0.2", "10.9.0.1")
     wait_until(lambda: names.nodes[0].logged("peer node2 up at 10.9.0.2"), 20, "a link to the new address")

@@ -43,7 +43,8 @@ def a_cluster_that_is_killed_as_a_whole_loses_nothing(cluster):
     writer = cluster[1].client("writer")
     await_interest(writer, "a/first", b"1")
     writer.published("kept", b"x", 1, retain=True)
-    wait_until(lambda: retained(cluster[2], "kept") == b"x", 10, "the retained message on node2")
+    for node in cluster.nodes:
+        wait_until(lambda node=node: retained(node, "kept") == b"x", 10, "the retained message on " + node.name)
     for node in cluster.nodes:
         kill(node)
     start(cluster.nodes)

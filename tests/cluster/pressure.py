@@ -4,6 +4,7 @@ import threading
 
 from lib import cluster, packet as p
 from lib.tap import config, figure, run, test, within
+from lib.wait import wait_until
 
 ROOM = {"limits": {"max_unsent_bytes": "1GiB", "max_queued_messages": "0", "max_queued_bytes": "0"}}
 PAYLOAD, COUNT = 32 * 1024, 4000        # 128 MB
@@ -47,7 +48,7 @@ def a_node_that_reads_nothing_throttles_no_client_for_long(nodes):
     try:
         flood(publisher)    # messages beyond the limit are dropped
         publisher.pinged()
-        assert nodes[1].logged("messages are dropped"), nodes[1].log()
+        wait_until(lambda: nodes[1].logged("messages are dropped"), 10, nodes[1].log)
     finally:
         nodes[2].thaw()
 

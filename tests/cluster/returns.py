@@ -70,7 +70,7 @@ def known(publisher, *topics):
 
 
 @test
-@config(n=3, settings={"drain_timeout": "2s"})
+@config(n=3, settings={"drain_timeout": "60s"})
 def messages_for_a_node_that_is_stopping_arrive_when_it_is_back(nodes):
     subscribed(nodes[2], "member", GROUP).disconnect()
     subscribed(nodes[2], "plain", "b").disconnect()
@@ -86,8 +86,8 @@ def messages_for_a_node_that_is_stopping_arrive_when_it_is_back(nodes):
     for topic in "ab":
         for payload in sent:
             publisher.published(topic, payload, 2)
-    nodes[2].wait_exit(20)
     nodes[3].thaw()
+    nodes[2].wait_exit()
     nodes[2].start()
     for name in ("member", "plain"):
         take(nodes[2].client(name, session_present=1, **SESSION), sent)
@@ -99,6 +99,7 @@ def a_restarted_node_knows_who_had_subscribed_on_a_node_that_is_away(nodes):
     subscribed(nodes[2], "member", GROUP).disconnect()
     subscribed(nodes[2], "plain", "b").disconnect()
     known(nodes[1].client("p"), "a", "b")
+    nodes[1].client("p").published("$test/last", b"x", 1, retain=True)      # then its journal has the filters, too
     for node in nodes.nodes:
         node.kill()
     nodes[1].start()
@@ -227,6 +228,7 @@ def a_group_gets_a_message_once_though_its_node_crashes_before_it_knows_its_peer
     nodes[1].kill()
     nodes[2].thaw()
     later = subscribed(nodes[2], "later", "$share/h/a")     # node1 does not know this group yet
+    nodes[2].await_idle()       # but is told with the first ones
     nodes[2].freeze()
     nodes[1].spawn().await_ready()
     member = nodes[1].client("member", session_present=1, **SESSION)

@@ -100,10 +100,10 @@ def messages_reach_all_nodes_after_nodes_were_added_and_stopped(nodes):
     assert sorted(sub.lines()) == ["scaled/node%d here" % i for i in range(1, 6)]
     nodes[4].stop()
     nodes[5].stop()
-    sub = Sub(nodes[2], "scaled/#", 2, "scaled/probe", [nodes[1], nodes[3]])
-    pub(nodes[1], "-t", "scaled/1", "-m", "here")
-    pub(nodes[3], "-t", "scaled/3", "-m", "here")
-    assert sorted(sub.lines()) == ["scaled/1 here", "scaled/3 here"]
+    sub = Sub(nodes[2], "fewer/#", 2, "fewer/probe", [nodes[1], nodes[3]])      # the old filter may still be known
+    pub(nodes[1], "-t", "fewer/1", "-m", "here")
+    pub(nodes[3], "-t", "fewer/3", "-m", "here")
+    assert sorted(sub.lines()) == ["fewer/1 here", "fewer/3 here"]
 
 
 @test

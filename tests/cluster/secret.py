@@ -242,7 +242,10 @@ class Relay:
                 other.sendto(datagram, address)
 
     def repeat(self, recorded):
-        for datagram, source, address in recorded:
+        """The system drops datagrams if too many wait, and those for node1 are counted."""
+        for i, (datagram, source, address) in enumerate(recorded):
+            if i % 20 == 0:
+                wait_until(lambda: is_read((cluster.address(1), cluster.GOSSIP_PORT)), 10, "node1 to read")
             source.sendto(datagram, address)
 
     def close(self):
@@ -334,8 +337,10 @@ def recorded_datagrams_that_a_restarted_node_hears_first_do_no_lasting_harm(node
 def open_ports(node):
     """All ports of the node but the one for clients, as ("tcp" or "udp", address)."""
     folder = "/proc/%d/fd" % node.process.pid
-    inodes = {os.readlink(os.path.join(folder, fd))[8:-1] for fd in os.listdir(folder)}
-    found = []
+    inodes, found = set(), []
+    for fd in os.listdir(folder):
+        with contextlib.suppress(FileNotFoundError):    # a connection may end meanwhile
+            inodes.add(os.readlink(os.path.join(folder, fd))[8:-1])
     for kind, state in (("tcp", "0A"), ("udp", "07")):
         with open("/proc/net/" + kind, encoding="utf-8") as file:
             for fields in [line.split() for line in file][1:]:

@@ -6,6 +6,7 @@ import signal
 from lib import cluster, packet as p
 from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
                             with_and_without_disks)
+from lib.pair import await_filters
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -45,6 +46,7 @@ def a_stop_leaves_nothing_and_the_node_can_return_and_die(nodes):
 def all_nodes_stop_and_start_again_together_or_in_turn(nodes):
     for node in nodes.nodes:
         leave_session(node, node.name, qos=2)
+        await_filters(node, *nodes.without(node))
     publish(nodes[1], b"1")
     cluster.stop_together(*nodes.nodes)
     cluster.start_together(*nodes.nodes)
@@ -82,12 +84,14 @@ def the_messages_of_a_group_without_members_move_too(nodes):
     nodes[1].stop()
     cluster.await_whole(nodes.without(nodes[1]))
     member = nodes[3].client("new")
-    member.subscribed("$share/g/t", qos=1)
-    member.taken("t", b"1", timeout=20)
+    member.subscribe("$share/g/t", qos=1)       # the message may come before SUBACK
+    packets = {packet.type: packet for packet in (member.receive(), member.receive())}
+    assert packets[p.SUBACK].reasons == [1] and (packets[p.PUBLISH].topic, packets[p.PUBLISH].payload) == ("t", b"1")
 
 
 @test
 @within(120)
+@config(ack_timeout="8s")       # a node that does not hear the third one for so long keeps its sessions
 def two_nodes_that_stop_at_once_give_their_sessions_to_the_third(nodes):
     names = ["c%d" % i for i in range(100)]
     for i, name in enumerate(names):

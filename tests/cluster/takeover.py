@@ -4,7 +4,8 @@ import itertools
 import re
 
 from lib import cluster, packet as p
-from lib.pair import Secured
+from lib.control import ask
+from lib.pair import Secured, await_filters
 from lib.tap import config, run, test, versions
 from lib.wait import wait_until
 
@@ -12,7 +13,7 @@ TAKEN_OVER = 0x8E
 
 
 def for_test(one):
-    """Nodes that answer late on a busy machine are waited for."""
+    """Nodes that answer late on a busy machine are waited for, but by clients with Clean Start only for two seconds."""
     return Secured(**{"claim_timeout": "60s", **one.config})
 
 
@@ -32,14 +33,15 @@ def a_will_is_published_before_the_new_connection_is_accepted(nodes):
     readers = [nodes[i].client("r%d" % i) for i in (1, 2, 3)]
     for reader in readers:
         reader.subscribed("status", qos=1)
-    writer = nodes[1].client("w")
-    cluster.await_interest(writer, "status", b"begin")
+    for node in nodes.nodes[1:]:
+        await_filters(node, nodes[1])
+    nodes[1].client("w").published("status", b"begin", 1)
     for reader in readers:
         reader.taken("status", b"begin")
     will = p.Will("status", b"offline", 1, retain=True)
-    nodes[1].client("c", will=will)
+    nodes[1].client("c", clean=False, will=will)
     for i in itertools.islice(itertools.cycle((2, 3, 1)), cluster.ROUNDS or 30):
-        client = nodes[i].client("c", will=will)
+        client = nodes[i].client("c", clean=False, will=will)
         client.published("status", b"online %d" % i, 1, retain=True)
         readers[i - 1].taken("status", b"offline")
         readers[i - 1].taken("status", b"online %d" % i)
@@ -85,9 +87,9 @@ def after_a_partition_the_later_connection_is_left(nodes):
 @test
 @config(checked=True)
 def another_user_is_refused_while_a_client_is_connected(nodes):
-    client = nodes[1].client("c", username="a")
+    client = nodes[1].client("c", clean=False, username="a")
     other = nodes[2].open()
-    other.connect("c", username="b")
+    other.connect("c", clean=False, username="b")
     other.expect_refused(0x85, 2)
     assert nodes[2].logged("client=c is refused: at peer node1 another user name"), nodes[2].log()
     client.pinged()
@@ -139,20 +141,24 @@ def answers(client):
     return client.receive().type == p.PINGRESP
 
 
+def count_timeouts(node):
+    return ask(node, "counters", counter="vibemq_cluster_claim_timeouts_total", node=node.name)[0]["value"]
+
+
 @test
-@config(claim_timeout="300ms")
+@config(n=2, claim_timeout="300ms")
 def a_node_that_hangs_delays_only_the_first_client(nodes):
-    nodes[3].freeze()
+    nodes[2].freeze()
     try:
+        nodes[1].await_idle()       # it has read the last answers
         nodes[1].client("a")
-        late = "peer node3 has not answered for 300 ms"
-        n_lines = nodes[1].log().count(late)
-        assert n_lines > 0, nodes[1].log()
+        n_timeouts = count_timeouts(nodes[1])
+        assert n_timeouts > 0 and nodes[1].logged("peer node2 has not answered for 300 ms"), nodes[1].log()
         for i in range(20):
             nodes[1].client("b%d" % i)
-        assert nodes[1].log().count(late) == n_lines, nodes[1].log()
+        assert count_timeouts(nodes[1]) == n_timeouts, nodes[1].log()
     finally:
-        nodes[3].thaw()
+        nodes[2].thaw()
 
 
 @test
@@ -171,13 +177,13 @@ def n_claiming(node):
 
 
 @test
-@config(settings={"drain_timeout": "100ms", "log": {"level": "debug"}})
+@config(settings={"log": {"level": "debug"}})
 def a_node_can_stop_while_clients_wait(nodes):
     nodes[3].freeze()
     try:
         clients, before = [nodes[1].open() for _ in range(10)], n_claiming(nodes[1])
         for i, client in enumerate(clients):
-            client.connect("c%d" % i)
+            client.connect("c%d" % i, clean=False)
         wait_until(lambda: n_claiming(nodes[1]) == before + len(clients), 10, "all clients to wait")
         nodes[1].stop()
         for client in clients:

@@ -7,9 +7,9 @@ import threading
 
 from lib import cluster
 from lib.mqtt import Closed
-from lib.pair import Secured
-from lib.tap import config, run, test
-from lib.wait import wait_until
+from lib.pair import Secured, ask_with_clean_start, with_answers_in_time
+from lib.tap import config, run, test, within
+from lib.wait import TooLate, wait_until
 
 FOREVER = {"session_expiry_interval": 1000}
 ALICE = {"username": "alice", "properties": FOREVER}
@@ -17,13 +17,13 @@ EVE = {"username": "eve", "properties": FOREVER}
 
 
 def for_test(one):
-    return Secured(**{"secured": True, "checked": True, "n": 2, **one.config})
+    return Secured(**{"secured": True, "checked": True, "n": 2, "claim_timeout": "60s", **one.config})
 
 
-def ask(node, user, name="c", clean=False):
+def ask(node, user, name="c"):
     """Connects as this user, and returns the connection and CONNACK."""
     client = node.open()
-    client.connect(name, clean=clean, **user)
+    client.connect(name, clean=False, **user)
     return client, client.receive(20)
 
 
@@ -37,16 +37,19 @@ def await_session(node, name):
 
 
 @contextlib.contextmanager
-def another_user_tries(*nodes):
+def another_user_tries(name, *nodes):
     """It connects to these nodes again and again, and must not be let in."""
-    answers, is_over = [], threading.Event()
+    answers, is_over, is_late = [], threading.Event(), threading.Event()
 
     def try_to_connect(node):
-        while not is_over.is_set():
-            with contextlib.suppress(Closed):
-                other, answer = ask(node, EVE, clean=True)
-                answers.append(answer.reason)
-                other.drop()
+        try:
+            while not (answers and is_over.is_set()):
+                with contextlib.suppress(Closed):
+                    other, answer = ask_with_clean_start(node, name, **EVE)
+                    answers.append(answer.reason)
+                    other.drop()
+        except TooLate:
+            is_late.set()
 
     threads = [threading.Thread(target=try_to_connect, args=(node,)) for node in nodes]
     for thread in threads:
@@ -57,33 +60,40 @@ def another_user_tries(*nodes):
         is_over.set()
         for thread in threads:
             thread.join()
+        if is_late.is_set():
+            raise TooLate
     assert answers and 0 not in answers, answers
 
 
 @test
 @config(copy=False)
 def a_user_keeps_the_client_identifier_while_reconnecting(nodes):
-    client = nodes[1].client("c", **ALICE)
-    with another_user_tries(nodes[2]):
-        for _ in range(cluster.ROUNDS or 50):
-            client.drop()
-            client, answer = ask(nodes[1], ALICE)
-            assert (answer.reason, answer.session_present) == (0, 1), answer
+    def attempt(name):
+        client = nodes[1].client(name, clean=False, **ALICE)
+        with another_user_tries(name, nodes[2]):
+            for _ in range(cluster.ROUNDS or 50):
+                client.drop()
+                client, answer = ask(nodes[1], ALICE, name)
+                assert (answer.reason, answer.session_present) == (0, 1), answer
+    with_answers_in_time(nodes, attempt)
 
 
 @test
+@within(90)
 @config(n=3, copy=False)
 def a_session_moves_with_its_user_while_another_one_tries_at_all_nodes(nodes):
-    nodes[1].client("c", **ALICE).disconnect()
-    n_accepted = 0
-    with another_user_tries(*nodes.nodes):
-        for node in itertools.cycle(nodes.nodes):
-            client, answer = ask(node, ALICE)
-            client.drop()
-            assert answer.reason or answer.session_present, answer
-            n_accepted += answer.reason == 0
-            if n_accepted == (cluster.ROUNDS or 50):
-                break
+    def attempt(name):
+        nodes[1].client(name, clean=False, **ALICE).disconnect()
+        n_accepted = 0
+        with another_user_tries(name, *nodes.nodes):
+            for node in itertools.cycle(nodes.nodes):
+                client, answer = ask(node, ALICE, name)
+                client.drop()
+                assert answer.reason or answer.session_present, answer
+                n_accepted += answer.reason == 0
+                if n_accepted == (cluster.ROUNDS or 50):
+                    break
+    with_answers_in_time(nodes, attempt)
 
 
 @test
@@ -104,7 +114,7 @@ def another_user_does_not_get_the_client_identifier_because_a_node_is_dead(nodes
 
 
 @test
-@config(behind_proxy=(1, 2), copy=False)
+@config(behind_proxy=(1, 2), copy=False, settings={"drain_timeout": "60s"})
 def messages_of_a_session_do_not_go_to_another_user(nodes):
     for proxy in nodes.proxies.values():
         proxy.close()
@@ -119,7 +129,7 @@ def messages_of_a_session_do_not_go_to_another_user(nodes):
         proxy.open()
     cluster.await_mesh(nodes.nodes)
     nodes[1].stop()
-    assert nodes[2].logged("session of client=c user=alice has come from another node"), nodes[2].log()
+    wait_until(lambda: nodes[2].logged("session of client=c user=alice has come from another node"), 10, nodes[2].log)
     nodes[2].client("").published("t", b"for all", 1)
     client, answer = ask(nodes[2], EVE)
     assert answer.session_present, answer

@@ -63,6 +63,7 @@ def a_node_that_was_frozen_does_not_report_a_client_offline(nodes):
 
 
 @test
+@within(90)
 @config(claim_timeout="300ms")
 def a_node_that_was_frozen_reads_first_that_the_client_has_left(nodes):
     others = [nodes[1].client("device%d" % i, will=p.Will("status/%d" % i, b"offline", 1, retain=True))

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """workers.py - members of a shared group with Clean Start: others get what one held when its node dies"""
 from lib import cluster, packet as p
+from lib.checked import without_repetitions
 from lib.pair import Secured
 from lib.tap import run, test, within
 
@@ -21,6 +22,7 @@ def worker_at(node):
 
 def await_groups_of(node, *others):
     """A message of the node reaches the others behind the members of its groups."""
+    node.await_idle()
     client = node.client("")
     for other in others:
         topic = "%s/%s" % (node.name, other.name)
@@ -38,9 +40,12 @@ def give_jobs(node, worker):
 
 
 def kill_and_take_jobs(node, worker):
+    """Returns them in the order of their first arrival: with QoS 1 they may come twice."""
     node.kill()
-    got = [worker.acknowledged(worker.expect(p.PUBLISH, timeout=20)).payload for _ in JOBS]
-    assert got == JOBS, got
+    got = []
+    while len(set(got)) < len(JOBS):
+        got.append(worker.acknowledged(worker.expect(p.PUBLISH, timeout=20)).payload)
+    return without_repetitions(got)
 
 
 @test
@@ -49,7 +54,8 @@ def a_member_on_another_node_gets_the_messages(nodes):
     first, second = worker_at(nodes[1]), worker_at(nodes[3])
     await_groups_of(nodes[3], nodes[1])
     give_jobs(nodes[1], first)
-    kill_and_take_jobs(nodes[1], second)
+    got = kill_and_take_jobs(nodes[1], second)
+    assert got == JOBS, got
 
 
 @test
@@ -60,7 +66,8 @@ def so_does_one_that_has_joined_after_they_came_from_a_third_node(nodes):
     give_jobs(nodes[2], first)
     second = worker_at(nodes[3])
     await_groups_of(nodes[3], nodes[1])
-    kill_and_take_jobs(nodes[1], second)
+    got = kill_and_take_jobs(nodes[1], second)
+    assert sorted(got) == sorted(JOBS), got     # node2 still has those that node1 had not acknowledged
 
 
 run(for_test)

@@ -1,11 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
 """pair.py - nodes whose links go through proxies, which can stop and cut them"""
+import itertools
 import os
+import time
 
 from lib import cluster, tiny
 from lib.proxy import Proxy
+from lib.tap import diagnose
+from lib.wait import TooLate
 
 PROXY = 101     # proxies have the addresses from here on
+CLEAN_START_WAITS_S = 2     # for other nodes at most, without a map
+
+numbers = itertools.count()
+
+
+def await_filters(node, *others):
+    """Waits until the others know the subscriptions that clients of the node have made.
+
+    Unlike await_interest(), it is not satisfied by a local subscriber, or by a node that still keeps all messages.
+    """
+    topic = "$known/%d" % next(numbers)
+    node.await_idle()
+    client = node.client("")
+    client.subscribed(topic)
+    for other in others:
+        publisher = other.client("")
+        cluster.await_interest(publisher, topic)
+        publisher.drop()
+    client.drop()
+
+
+def ask_with_clean_start(node, client_id, **how):
+    """Returns the connection and CONNACK. Raises TooLate if the node may have let it in without asking all others."""
+    client, started = node.open(), time.monotonic()
+    client.connect(client_id, clean=True, **how)
+    answer = client.receive()
+    if answer.reason == 0 and time.monotonic() - started >= 0.9 * CLEAN_START_WAITS_S:
+        raise TooLate
+    return client, answer
+
+
+def with_answers_in_time(nodes, attempt):
+    """Calls attempt() with a client identifier, and with another one if ask_with_clean_start() was too late."""
+    for client_id in ("c", "d", "e"):
+        for node in nodes.nodes:    # once all have answered, it waits for them again
+            node.client("asks at " + node.name, clean=False).disconnect()
+        try:
+            return attempt(client_id)
+        except TooLate:
+            diagnose("a node has answered too late")
+    raise AssertionError("this machine is too slow")
 
 
 class Pair(cluster.Cluster):
