@@ -3,7 +3,7 @@
  * limits.h - the limits that a reload can change: section `limits` of vibemqd.yaml(5)
  *
  * To add a limit, add a line here, and describe it in man/vibemqd.yaml.5 and etc/vibemqd.yaml.
- * tests/unit/test-settings.c fails if one of them lacks it or has another default.
+ * A test fails if one of them lacks it or has another default.
  */
 #pragma once
 

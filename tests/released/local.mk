@@ -11,4 +11,4 @@ EXTRA_DIST += tests/released/9fd5fe8/names.txt tests/released/9fd5fe8/options.ya
 EXTRA_DIST += tests/released/881887f/names.txt tests/released/881887f/options.yaml \
 	tests/released/881887f/source.tar.xz tests/released/881887f/cluster.tar.xz \
 	tests/released/881887f/node.tar.xz tests/released/881887f/stand-in.tar.xz
-EXTRA_DIST += tests/released/7881177/backup.xz
+EXTRA_DIST += tests/released/backup-1/backup.xz
