@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
+#include "notes.h"
 #include "remote.h"
 #include "status.h"
 
+#include <stdatomic.h>
+
+#include <vibemq/loop.h>
 #include <vibemq/plugin.h>
 
 static const VmqOption options[] = {
@@ -20,6 +24,10 @@ typedef struct {
 	GPtrArray     *remotes;
 	BridgeCounters counters;
 	StatusSource   status;
+
+	GPtrArray *_Atomic notes; /* of Notes, one for each bridge; all workers read it */
+	VmqRetainedScan   *sweep; /* for the notes of bridges that are gone; NULL: it is over */
+	VmqTimer          *sweeper;
 } Bridge;
 
 /* All of them, or NULL with `error`. */
@@ -57,6 +65,66 @@ take_remote(GPtrArray *remotes, const char *name)
 	return NULL;
 }
 
+/* ---- notes ---- */
+
+static void
+watch_topics(Bridge *bridge)
+{
+	GPtrArray *notes = g_ptr_array_new_with_free_func((GDestroyNotify) notes_free);
+
+	for (guint i = 0; i < bridge->settings->len; i++)
+		g_ptr_array_add(notes, notes_new(bridge->host, bridge->settings->pdata[i]));
+	notes = atomic_exchange(&bridge->notes, notes);
+	if (notes != NULL)
+		vmq_retire(notes, (GDestroyNotify) g_ptr_array_unref);
+}
+
+static void
+on_retained_changed(void *state, VmqMsg *msg)
+{
+	const GPtrArray *notes = atomic_load(&((Bridge *) state)->notes);
+
+	for (guint i = 0; i < notes->len; i++)
+		notes_watch(notes->pdata[i], msg);
+}
+
+static void
+sweep_one(VmqMsg *msg, void *data)
+{
+	Bridge *bridge = data;
+
+	notes_sweep(bridge->host, atomic_load(&bridge->notes), msg);
+}
+
+static void
+sweep_some(void *data)
+{
+	Bridge *bridge = data;
+
+	if (vmq_retained_scan_part(bridge->sweep, sweep_one, bridge))
+		vmq_timer_set(bridge->sweeper, 0);
+	else
+		g_clear_pointer(&bridge->sweep, vmq_retained_scan_free);
+}
+
+static void
+end_sweep(Bridge *bridge)
+{
+	g_clear_pointer(&bridge->sweeper, vmq_timer_free);
+	g_clear_pointer(&bridge->sweep, vmq_retained_scan_free);
+}
+
+static void
+begin_sweep(Bridge *bridge)
+{
+	end_sweep(bridge);
+	bridge->sweep = vmq_retained_scan_new(bridge->host, NOTES_ROOT "#");
+	bridge->sweeper = vmq_timer_new(sweep_some, bridge);
+	vmq_timer_set(bridge->sweeper, 0);
+}
+
+/* ---- the bridges ---- */
+
 static void
 start(Bridge *bridge)
 {
@@ -75,6 +143,7 @@ start(Bridge *bridge)
 		g_ptr_array_add(bridge->remotes, remote);
 	}
 	g_ptr_array_set_size(bridge->settings, 0);
+	begin_sweep(bridge);
 }
 
 static bool
@@ -99,6 +168,7 @@ on_reload(void *state, const VmqConf *conf)
 	}
 	g_ptr_array_unref(bridge->settings);
 	bridge->settings = settings;
+	watch_topics(bridge);
 	for (guint i = bridge->remotes->len; i-- > 0;) {
 		g_autofree char *name = g_strdup(remote_name(bridge->remotes->pdata[i]));
 
@@ -129,6 +199,7 @@ static void
 on_clients_closed(void *state)
 {
 	g_ptr_array_set_size(((Bridge *) state)->remotes, 0);
+	end_sweep(state);
 }
 
 static void
@@ -138,6 +209,8 @@ bridge_exit(void *state)
 
 	g_ptr_array_unref(bridge->remotes);
 	g_ptr_array_unref(bridge->settings);
+	end_sweep(bridge);
+	g_ptr_array_unref(atomic_load(&bridge->notes));
 	g_free(bridge);
 }
 
@@ -153,6 +226,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	bridge->host = host;
 	bridge->settings = settings;
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
+	watch_topics(bridge); /* wills may be published before the bridges start */
 	bridge->status = (StatusSource){host, bridge->remotes};
 	vmq_commands_add(host, status_commands, &bridge->status);
 	bridge->counters = (BridgeCounters){
@@ -175,6 +249,7 @@ static const VmqHooks hooks = {
 	.on_started = on_started,
 	.on_reload = on_reload,
 	.on_check = on_check,
+	.on_retained_changed = on_retained_changed,
 	.on_clients_closed = on_clients_closed,
 };
 

@@ -16,6 +16,7 @@ plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
+	plugins/bridge/notes.c plugins/bridge/notes.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
 	plugins/bridge/status.c plugins/bridge/status.h \

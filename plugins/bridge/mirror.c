@@ -22,13 +22,14 @@ typedef struct {
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
+	bool     is_arriving; /* it came from there, and was not seen in the store yet */
 
 	/* It was seen in the store here, and cannot expire. Only then does its absence mean "cleared". */
 	bool was_stored;
 } Entry;
 
 struct Mirror {
-	VmqHost    *host;
+	Notes      *notes;
 	GHashTable *entries;
 	guint       sweep_at;
 	int64_t     start_ms; /* of this object; monotonic */
@@ -38,11 +39,11 @@ struct Mirror {
 };
 
 Mirror *
-mirror_new(VmqHost *host)
+mirror_new(Notes *notes)
 {
 	Mirror *mirror = g_new0(Mirror, 1);
 
-	mirror->host = host;
+	mirror->notes = notes;
 	mirror->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 	mirror->sweep_at = MIN_SWEEP;
 	mirror->start_ms = g_get_monotonic_time() / 1000;
@@ -59,36 +60,31 @@ mirror_free(Mirror *mirror)
 	g_free(mirror);
 }
 
-static void
-keep_found(VmqMsg *msg, void *found)
-{
-	if (*(VmqMsg **) found == NULL)
-		*(VmqMsg **) found = vmq_msg_ref(msg);
-}
-
-VmqMsg *
-mirror_look_up(const Mirror *mirror, const char *key)
-{
-	VmqRetainedScan *scan = vmq_retained_scan_new(mirror->host, key);
-	VmqMsg          *found = NULL;
-
-	while (found == NULL && vmq_retained_scan_part(scan, keep_found, &found))
-		continue;
-	vmq_retained_scan_free(scan);
-	return found;
-}
-
 static bool
 is_stored(const Mirror *mirror, const char *key)
 {
-	g_autoptr(VmqMsg) msg = mirror_look_up(mirror, key);
+	g_autoptr(VmqMsg) msg = notes_look_up(mirror->notes, key);
 
 	return msg != NULL;
+}
+
+/* This broker confirms QoS 0 only once a second, so not for the last messages of a connection. */
+void
+mirror_end(Mirror *mirror)
+{
+	GHashTableIter all;
+	void          *key, *entry;
+
+	g_hash_table_iter_init(&all, mirror->entries);
+	while (g_hash_table_iter_next(&all, &key, &entry))
+		if (((const Entry *) entry)->is_arriving)
+			mirror_taken_here(mirror, key);
 }
 
 void
 mirror_begin(Mirror *mirror, bool has_session, bool is_resumed)
 {
+	mirror_end(mirror); /* for what was stored since */
 	mirror->connection++;
 	if (!has_session)
 		mirror->session_from = mirror->connection;
@@ -146,6 +142,7 @@ mirror_sent(Mirror *mirror, const Message *message)
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
 	entry->was_stored |= entry->sent == 0;
 	check_store(mirror, entry, message->key);
+	notes_drop_listed(mirror->notes, message->key);
 }
 
 void
@@ -153,6 +150,7 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
+	notes_settle(mirror->notes, key, payload);
 	if (entry == NULL)
 		return;
 	agree(entry, payload);
@@ -164,15 +162,35 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 	entry->was_stored &= payload != 0; /* so it is swept away */
 }
 
+static void
+receive(const Mirror *mirror, Entry *entry, const Message *message)
+{
+	agree(entry, message_digest(message->payload));
+	entry->received_on = mirror->connection;
+	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
+	entry->was_stored &= !entry->expires && entry->agreed != 0;
+}
+
 void
 mirror_received(Mirror *mirror, const Message *message)
 {
 	Entry *entry = entry_of(mirror, message->key);
 
-	agree(entry, message_digest(message->payload));
-	entry->received_on = mirror->connection;
-	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
-	entry->was_stored &= !entry->expires && entry->agreed != 0;
+	receive(mirror, entry, message);
+	entry->is_arriving = entry->agreed != 0 && !entry->expires;
+	notes_drop_pending(mirror->notes, message->key);
+	if (!entry->is_arriving)
+		notes_drop_listed(mirror->notes, message->key);
+}
+
+/* The message on which both agree is stored here. See is_unlisted() for those that were sent. */
+static void
+keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
+{
+	check_store(mirror, entry, key);
+	entry->is_arriving &= !entry->was_stored;
+	if (entry->sent_on == 0 && entry->received_on >= mirror->session_from)
+		notes_add_listed(mirror->notes, key, entry->agreed);
 }
 
 void
@@ -181,7 +199,7 @@ mirror_taken_here(Mirror *mirror, const char *key)
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
 	if (entry != NULL && entry->agreed != 0)
-		check_store(mirror, entry, key);
+		keep_agreed(mirror, entry, key);
 }
 
 /* ---- messages from before a restart ---- */
@@ -206,6 +224,13 @@ mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
 	entry->was_stored = true;
 }
 
+void
+mirror_adopt_clearing(Mirror *mirror, const char *key)
+{
+	if (notes_is_pending(mirror->notes, key, NULL) && !is_stored(mirror, key))
+		entry_of(mirror, key)->was_stored = true;
+}
+
 /* ---- comparing ---- */
 
 /*
@@ -222,15 +247,19 @@ is_recent(const Mirror *mirror, const VmqMsg *msg)
 
 /* The brokers differ. Whether the other one still has what it had before this one changed. */
 static bool
-is_outdated(const Mirror *mirror, const Entry *entry, Digest there, const VmqMsg *here)
+is_outdated(const Mirror *mirror, const char *key, Digest there, const VmqMsg *here)
 {
-	if (here == NULL && !entry->was_stored)
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+	bool         is_pending = notes_is_pending(mirror->notes, key, here);
+
+	if (here == NULL && !entry->was_stored && !is_pending)
 		return false;
 	if (entry->is_unconfirmed && there == entry->sent)
 		return true;
 	if (entry->has_agreed)
 		return there == entry->agreed;
-	return here != NULL && is_recent(mirror, here);
+	return is_pending || (here != NULL && is_recent(mirror, here) &&
+	                      !notes_is_listed(mirror->notes, key, here));
 }
 
 Listed
@@ -238,7 +267,7 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_fi
 {
 	Entry *entry = entry_of(mirror, message->key);
 	Digest there = message_digest(message->payload);
-	g_autoptr(VmqMsg) here = mirror_look_up(mirror, message->key);
+	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, message->key);
 
 	/* What was forwarded on this connection may not be in the store yet. */
 	bool is_received = entry->received_on == mirror->connection;
@@ -249,11 +278,12 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_fi
 	*is_first = entry->listed_on != mirror->connection;
 	entry->listed_on = mirror->connection;
 	if (is_same && *is_first) {
-		mirror_received(mirror, message);
-		check_store(mirror, entry, message->key);
+		receive(mirror, entry, message);
+		keep_agreed(mirror, entry, message->key);
+		notes_settle(mirror->notes, message->key, there);
 		return LISTED_SAME;
 	}
-	if (is_same || is_received || !goes_out || !is_outdated(mirror, entry, there, here))
+	if (is_same || is_received || !goes_out || !is_outdated(mirror, message->key, there, here))
 		return LISTED_NEW;
 	return LISTED_OUTDATED;
 }

@@ -3,7 +3,8 @@
  * mirror.h - what a bridge knows of the retained messages at the other broker
  *
  * For each topic it remembers the payload on which both brokers last agreed. After an outage that tells
- * which of them has changed or cleared the message. If both have, the other broker wins.
+ * which of them has changed or cleared the message. If both have, the other broker wins. What is
+ * needed after a restart, or at another node, it keeps in notes (notes.h).
  *
  * A `key` is a topic as this broker names it. The Digest 0 stands for no message.
  *
@@ -12,23 +13,19 @@
  */
 #pragma once
 
-#include "message.h"
-
-#include <vibemq/broker.h>
+#include "notes.h"
 
 typedef struct Mirror Mirror;
 
-Mirror *mirror_new(VmqHost *host);
+Mirror *mirror_new(Notes *notes); /* which must live as long */
 void    mirror_free(Mirror *mirror); /* accepts NULL */
-
-/* The retained message of this broker, as a reference; NULL: there is none. */
-VmqMsg *mirror_look_up(const Mirror *mirror, const char *key);
 
 /*
  * A new connection. `has_session`: the other broker has kept it. `is_resumed`: what it has taken on the
  * last connection is still there, so that a comparison which was interrupted need not start again.
  */
 void mirror_begin(Mirror *mirror, bool has_session, bool is_resumed);
+void mirror_end(Mirror *mirror);
 
 /* A retained message with a key is forwarded to the other broker, or from it. */
 void mirror_sent(Mirror *mirror, const Message *message);
@@ -43,6 +40,9 @@ bool mirror_has_earlier_session(const Mirror *mirror);
 
 /* The bridge has brought this stored message, perhaps before the mirror began. */
 void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
+
+/* The topic has a note of a change here. If that is a clearing, it becomes one of the doubts. */
+void mirror_adopt_clearing(Mirror *mirror, const char *key);
 
 typedef enum {
 	LISTED_NEW,      /* it is to be forwarded */

@@ -56,7 +56,9 @@ struct Sync {
 	Relay         *relay;
 	Gate          *gates[N_SIDES];
 	Subscriptions *remote;
+	Notes         *notes;
 	Mirror        *mirror;
+	bool           is_clean;
 	Phase          phase;
 	int64_t        since_ms; /* the phase began, or in SYNC_LIST the last new topic came */
 	Probe          probes[N_SIDES];
@@ -70,7 +72,8 @@ struct Sync {
 };
 
 Sync *
-sync_new(VmqHost *host, Relay *relay, Gate *const gates[N_SIDES], Subscriptions *remote)
+sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay, Gate *const gates[N_SIDES],
+         Subscriptions *remote)
 {
 	Sync *sync = g_new0(Sync, 1);
 
@@ -78,7 +81,9 @@ sync_new(VmqHost *host, Relay *relay, Gate *const gates[N_SIDES], Subscriptions 
 	sync->relay = relay;
 	memcpy((void *) sync->gates, (const void *) gates, sizeof(sync->gates));
 	sync->remote = remote;
-	sync->mirror = mirror_new(host);
+	sync->is_clean = settings->is_clean;
+	sync->notes = notes_new(host, settings);
+	sync->mirror = mirror_new(sync->notes);
 	sync->topic = g_byte_array_new();
 	return sync;
 }
@@ -90,6 +95,7 @@ sync_free(Sync *sync)
 		return;
 	sync_end(sync);
 	mirror_free(sync->mirror);
+	notes_free(sync->notes);
 	g_byte_array_unref(sync->topic);
 	g_free(sync);
 }
@@ -119,6 +125,8 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 {
 	memset(sync->probes, 0, sizeof(sync->probes));
 	mirror_begin(sync->mirror, has_session, sync->is_interrupted);
+	notes_begin(sync->notes, has_session,
+	            !sync->is_clean && sync->relay->sides[SIDE_REMOTE].terms.lists_retained);
 	enter(sync, SYNC_QUEUE_THERE, now_ms);
 	if (!has_session || subscriptions_are_none(sync->remote))
 		begin_list(sync, now_ms);
@@ -135,6 +143,8 @@ free_lists(Sync *sync)
 void
 sync_end(Sync *sync)
 {
+	if (sync->phase != SYNC_OFF)
+		mirror_end(sync->mirror);
 	free_lists(sync);
 	sync->phase = SYNC_OFF;
 }
@@ -144,7 +154,7 @@ sync_forget(Sync *sync)
 {
 	g_assert(sync->phase == SYNC_OFF);
 	mirror_free(sync->mirror);
-	sync->mirror = mirror_new(sync->host);
+	sync->mirror = mirror_new(sync->notes);
 	sync->is_interrupted = false;
 }
 
@@ -152,10 +162,13 @@ void
 sync_inherit(Sync *sync, Sync *old)
 {
 	Mirror *unused = sync->mirror;
+	Notes  *its_notes = sync->notes;
 
 	g_assert(sync->phase == SYNC_OFF && old->phase == SYNC_OFF);
 	sync->mirror = old->mirror;
+	sync->notes = old->notes;
 	old->mirror = unused;
+	old->notes = its_notes;
 }
 
 /* ---- messages that pass ---- */
@@ -265,25 +278,36 @@ was_brought(const Sync *sync, const VmqMsg *msg)
 }
 
 /*
- * After a restart only the store tells what the bridge has brought. That is of no use for a topic that
- * also goes out: the bridge may have sent the message back, and then it need not be listed.
+ * After a restart only the store tells what the bridge has brought. For a topic that also goes out, the
+ * publisher does not: the bridge may have sent the message back, and then it need not be listed.
  */
 static void
 on_found(VmqMsg *msg, void *data)
 {
 	Sync            *sync = data;
 	g_autofree char *key = key_of(msg);
+	bool             goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key));
 
-	if (!topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key))) {
-		if (was_brought(sync, msg))
-			mirror_adopt(sync->mirror, key, msg);
+	if ((!goes_out && was_brought(sync, msg)) ||
+	    (mirror_has_earlier_session(sync->mirror) && notes_is_listed(sync->notes, key, msg)))
+		mirror_adopt(sync->mirror, key, msg);
+	if (!goes_out)
 		return;
-	}
 	mirror_found_here(sync->mirror, key);
 	g_ptr_array_add(sync->found, vmq_msg_ref(msg));
 }
 
-/* A part of the scan. True: it is over. */
+static void
+on_note(VmqMsg *note, void *data)
+{
+	Sync            *sync = data;
+	g_autofree char *key = notes_read_key(sync->notes, note);
+
+	if (*key != '\0')
+		mirror_adopt_clearing(sync->mirror, key);
+}
+
+/* A part of the scan: of each topic, and then of the notes. True: it is over. */
 static bool
 scan_some(Sync *sync)
 {
@@ -298,12 +322,15 @@ scan_some(Sync *sync)
 		if (topic->is_from[SIDE_LOCAL] || adopts)
 			sync->scan = vmq_retained_scan_new(sync->host, topic->filters[SIDE_LOCAL]);
 	}
+	if (sync->scan == NULL && sync->next++ == topics->len)
+		sync->scan = notes_scan_pending(sync->notes);
 	if (sync->scan == NULL) {
 		sync->doubts = g_ptr_array_new_with_free_func(g_free);
 		mirror_list_doubts(sync->mirror, sync->doubts);
 		return true;
 	}
-	if (!vmq_retained_scan_part(sync->scan, on_found, sync))
+	if (!vmq_retained_scan_part(sync->scan, sync->next > topics->len ? on_note : on_found,
+	                            sync))
 		g_clear_pointer(&sync->scan, vmq_retained_scan_free);
 	return false;
 }
@@ -375,7 +402,7 @@ would_stray(Sync *sync, const char *key, const VmqMsg *msg)
 static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 {
-	g_autoptr(VmqMsg) msg = mirror_look_up(sync->mirror, key);
+	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
 	Digest payload = msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
 
 	if (msg != NULL && sync->is_list_complete &&

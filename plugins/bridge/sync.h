@@ -17,6 +17,7 @@
 #pragma once
 
 #include "gate.h"
+#include "settings.h"
 #include "subscriptions.h"
 
 #include <vibemq/broker.h>
@@ -24,7 +25,8 @@
 typedef struct Sync Sync;
 
 /* `gates` has one for each side that messages come from. `remote` are the subscriptions there. */
-Sync *sync_new(VmqHost *host, Relay *relay, Gate *const gates[N_SIDES], Subscriptions *remote);
+Sync *sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay,
+               Gate *const gates[N_SIDES], Subscriptions *remote);
 void  sync_free(Sync *sync); /* accepts NULL */
 
 void sync_begin(Sync *sync, bool has_session, int64_t now_ms);

@@ -22,7 +22,8 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 		traffic->gates[side] = gate_new(relay, side, on_taken, traffic);
 		traffic->subscriptions[side] = subscriptions_new(relay, side);
 	}
-	traffic->sync = sync_new(host, relay, traffic->gates, traffic->subscriptions[SIDE_REMOTE]);
+	traffic->sync = sync_new(host, settings, relay, traffic->gates,
+	                         traffic->subscriptions[SIDE_REMOTE]);
 	return traffic;
 }
 

@@ -50,9 +50,12 @@ to_steady_ms(int64_t monotonic_ms)
 	return steady_ms != 0 ? (uint64_t) steady_ms : 1;
 }
 
-/* The message that this worker has written last. */
+/*
+ * The message that this worker has written last, and the one before it in the same unit, or 0: a
+ * plugin may publish one between the retaining and the delivery of another.
+ */
 static _Thread_local struct {
-	uint64_t name, unit;
+	uint64_t name, before, unit;
 } last;
 
 static void
@@ -90,8 +93,9 @@ durable_write(VmqMsg *msg)
 {
 	uint64_t name = durable_name(msg);
 
-	if (last.name == name && last.unit == journal_unit())
+	if ((last.name == name || last.before == name) && last.unit == journal_unit())
 		return name;
+	last.before = last.unit == journal_unit() && !journal_is_copying() ? last.name : 0;
 	last.name = name;
 	last.unit = journal_unit();
 	if (!journal_is_copying())
@@ -119,6 +123,7 @@ durable_copy(VmqMsg *msg)
 		durable_write(msg);
 		return;
 	}
+	last.before = 0;
 	last.name = durable_name(msg);
 	last.unit = journal_unit();
 }

@@ -14,13 +14,17 @@ listener_of(const VmqClient *client)
 	return client->listener != NULL ? client->listener : "";
 }
 
-/* The publisher is stored with a retained message, because limits.check_retain_source needs it. */
+/*
+ * The publisher is stored with a retained message, because limits.check_retain_source needs it. A plugin's
+ * client also has to know its own clearings.
+ */
 static size_t
 source_bytes(const VmqDraft *draft)
 {
 	const VmqClient *client = draft->client;
 
-	if (!draft->retain || draft->payload.size == 0 || client == NULL)
+	if (!draft->retain || client == NULL ||
+	    (draft->payload.size == 0 && !client_is_inside(client)))
 		return 0;
 	return strlen(client->id) + 1 + strlen(listener_of(client)) + 1 +
 	       (client->username != NULL ? strlen(client->username) + 1 : 0);

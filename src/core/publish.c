@@ -314,7 +314,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	}
 	if (G_UNLIKELY(traffic_here != NULL) && !(flags & ROUTE_LOCAL_ONLY))
 		traffic_record(msg, worker_now_ms(worker_here()));
-	reason = route(msg, draft.topic, flags);
+	/* on_retained_changed may have published, and so have ended what on_rewrite gave the draft. */
+	reason = route(msg, msg_topic(msg), flags);
 	if (draft.has_copy)
 		publish_copy(&draft, msg);
 	return reason;

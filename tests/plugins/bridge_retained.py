@@ -2,17 +2,48 @@
 """bridge_retained.py - after an outage of a bridge, the retained messages of both brokers agree again"""
 import contextlib
 import os
+import re
 import socket
+import time
 
-from lib import acl, cluster
+from lib import acl, cluster, control
 from lib.bridges import Site
-from lib.cloud import Cloud, Line
+from lib.cloud import Cloud, Line, shut
 from lib.daemon import Daemon
 from lib.mosquitto import Mosquitto
-from lib.tap import run, test, versions, within
+from lib.pair import Secured
+from lib.tap import figure, run, test, versions, within
+from lib.wait import wait_until
 
 TOPICS = ({"out": "t/out/#", "prefix": "far/"}, {"in": "t/in/#", "prefix": "far/"},
           {"both": "t/both/#", "prefix": "far/"})
+HERE, THERE = ("out", "both/here"), ("in", "both/there")      # where each side publishes
+
+
+class Wire(Line):
+    """While it is mute, it loses all bytes, and nobody notices."""
+
+    is_mute = False
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                if not self.is_mute:
+                    sink.sendall(data)
+        shut(source)
+        shut(sink)
+
+
+def has_all_answers(far):
+    """Otherwise mosquitto sends old messages again after an outage, even behind newer ones."""
+    log = far.log()
+    sent = re.findall(r"Sending PUBLISH to (\S+\.far) \(d., q[12], r., m(\d+)", log)
+    return set(sent) <= set(re.findall(r"Received PUB(?:ACK|COMP) from (\S+) \(Mid: (\d+)", log))
+
+
+def notes(broker, kind):
+    """The topics, without their prefix, of which the bridge has a note of this kind."""
+    return {topic.split("/", 4)[4] for topic in cluster.all_retained(broker, "$bridge/+/%s/t/#" % kind)}
 
 
 class Pair:
@@ -34,6 +65,9 @@ class Pair:
     def agree_on(self, messages):
         self.site.await_bridge(retained_synced=True, backlog=0)
         self.site.until(lambda: self.retained(self.site) == self.retained(self.far) == messages)
+        self.site.await_bridge(backlog=0)
+        if isinstance(self.far, Mosquitto):
+            self.site.until(lambda: has_all_answers(self.far))
 
     @contextlib.contextmanager
     def outage(self):
@@ -48,7 +82,7 @@ class Pair:
 def paired(far, version=5, **options):
     with far:
         port = far.port if isinstance(far, Mosquitto) else far.addresses[0][1]
-        with Line(port) as line, \
+        with Wire(port) as line, \
                 Site(line.port, *TOPICS, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
             site.await_bridge()
             yield Pair(site, line, far)
@@ -71,15 +105,14 @@ def changes_of(way):
 
 
 def check_changes(pair):
-    here, there = ("out", "both/here"), ("in", "both/there")
     expected = {}
-    for broker, ways in (pair.site, here), (pair.far, there):
+    for broker, ways in (pair.site, HERE), (pair.far, THERE):
         for way in ways:
             pair.retain(broker, each(way, b"old"))
             expected.update(each(way, b"old"))
     pair.agree_on(expected)
     with pair.outage():
-        for broker, ways in (pair.site, here), (pair.far, there):
+        for broker, ways in (pair.site, HERE), (pair.far, THERE):
             for way in ways:
                 pair.retain(broker, changes_of(way))
                 expected.update(changes_of(way))
@@ -222,6 +255,228 @@ def after_a_restart_nothing_is_cleared_for_a_broker_that_has_lost_everything():
         pair.site.await_bridge(retained_synced=True)
         pair.retain(pair.far, {"in/end": b"x"}, 1)
         pair.site.until(lambda: pair.retained(pair.site) == {"in/a": b"x", "in/end": b"x"})
+
+
+class Story:
+    """Each side has messages, changes some of them before an event during an outage, and others after it."""
+
+    def __init__(self, pair):
+        self.pair, self.expected = pair, {}
+
+    def retain(self, broker, messages):
+        self.pair.retain(broker, messages)
+        self.expected = {topic: payload for topic, payload in {**self.expected, **messages}.items() if payload}
+
+    def begin(self):
+        names = "same", "changed", "cleared", "swapped"
+        for broker, ways in (self.pair.site, HERE), (self.pair.far, THERE):
+            self.retain(broker, {topic: b"old" for way in ways for when in ("before", "after")
+                                 for topic in each(way + "/" + when, b"old", names)})
+        self.retain(self.pair.far, {"both/there/before/dropped": b"old", "both/there/after/dropped": b"old"})
+
+    def change(self, when, site):
+        for broker, ways in (site, HERE), (self.pair.far, THERE):
+            for way in ways:
+                self.retain(broker, changes_of(way + "/" + when))
+        # Each side also changes what has come from the other one.
+        self.retain(site, {"both/there/%s/swapped" % when: b"new", "both/there/%s/dropped" % when: b""})
+        self.retain(self.pair.far, {"both/here/%s/swapped" % when: b"new"})
+
+
+def crash(site):
+    """The journal has the last second of QoS 0 only when something else had to be written."""
+    site.await_idle()
+    site.client("flusher").published("elsewhere", b"x", 1, retain=True)
+    site.kill()
+
+
+def check_restart(far, version, end):
+    with paired(far, version) as pair:
+        add_journal(pair.site)
+        story = Story(pair)
+        story.begin()
+        pair.agree_on(story.expected)
+        pair.site.until(lambda: not notes(pair.site, "out"))
+        with pair.outage():
+            story.change("before", pair.site)
+            end(pair.site)
+            pair.site.start()
+            story.change("after", pair.site)
+        pair.agree_on(story.expected)
+        pair.site.until(lambda: not notes(pair.site, "out"))
+        assert notes(pair.site, "in") <= set(story.expected)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def changes_with_qos_0_survive_a_stop_during_an_outage(version):
+    check_restart(mosquitto(), version, Site.stop)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def changes_with_qos_0_survive_a_crash_during_an_outage(version):
+    check_restart(mosquitto(), version, crash)
+
+
+@test
+@within(120)
+def changes_with_qos_0_survive_a_crash_during_an_outage_of_the_line_to_vibemqd():
+    check_restart(vibemqd(), 5, crash)
+
+
+@test
+@within(120)
+def changes_that_a_dead_line_has_swallowed_survive_a_crash():
+    with paired(mosquitto()) as pair:
+        add_journal(pair.site)
+        old = {**each("out", b"old"), **each("both", b"old")}
+        pair.retain(pair.site, old)
+        pair.agree_on(old)
+        pair.line.is_mute = True
+        changes = {**changes_of("out"), **changes_of("both")}
+        pair.retain(pair.site, changes)
+        crash(pair.site)
+        pair.line.close_connections()
+        pair.line.is_mute = False
+        pair.site.start()
+        pair.agree_on({topic: payload for topic, payload in {**old, **changes}.items() if payload})
+
+
+def runner_of(nodes, **members):
+    """The node at which the bridge has this state."""
+    return wait_until(lambda: next((node for node in nodes for line in node.answer("bridges")
+                                    if members.items() <= line.items()), None), 60, str(members))[0]
+
+
+@test
+@within(240)
+def changes_with_qos_0_survive_when_another_node_takes_the_bridge_over_during_an_outage():
+    with mosquitto() as far, Wire(far.port) as line:
+        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % line.port, "topics": list(TOPICS), "client_id": "a"}
+        nodes = Secured(secured=True)
+        for node in nodes.nodes:
+            node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
+        with nodes:
+            wait_until(lambda: sum(one.answer("bridges")[0]["state"] != "elsewhere" for one in nodes.nodes) == 1, 60)
+            runner = runner_of(nodes.nodes, retained_synced=True)
+            others = [node for node in nodes.nodes if node is not runner]
+            pair = Pair(runner, line, far)
+            story = Story(pair)
+
+            def have_it(*brokers):
+                return all(pair.retained(broker) == story.expected for broker in brokers)
+
+            def are_equal():
+                return all(cluster.all_retained(node, filter) == cluster.all_retained(runner, filter)
+                           for node in others for filter in ("t/#", "$bridge/#"))
+
+            story.begin()
+            wait_until(lambda: have_it(far, *nodes.nodes) and not notes(runner, "out"), 60, runner.log)
+            line.cut()
+            runner_of([runner], state="waiting")
+            story.change("before", runner)
+            wait_until(are_equal, 60)
+            runner.kill()
+            story.change("after", others[0])
+            runner = runner_of(others, state="waiting")
+            wait_until(are_equal, 60)
+            line.mend()
+            runner.reload()
+            wait_until(lambda: have_it(far, *others) and not notes(runner, "out"), 60, runner.log)
+
+
+@test
+@within(120)
+def a_broker_that_starts_empty_during_an_outage_clears_nothing():
+    with paired(mosquitto()) as pair:
+        pair.retain(pair.site, {"out/a": b"x", "both/a": b"x"})
+        pair.retain(pair.far, {"in/b": b"x", "both/b": b"x"})
+        both = {"both/a": b"x", "in/b": b"x", "both/b": b"x"}
+        pair.agree_on({"out/a": b"x", **both})
+        with pair.outage():
+            pair.site.kill()
+            pair.site.start()
+        pair.site.await_bridge(retained_synced=True)
+        pair.retain(pair.site, {"out/end": b"x"}, 1)
+        pair.site.until(lambda: pair.retained(pair.site) == {"out/end": b"x", **both})
+        pair.site.until(lambda: pair.retained(pair.far) == {"out/end": b"x", "out/a": b"x", **both})
+
+
+@test
+@within(120)
+def what_the_other_broker_has_lost_and_got_back_does_not_look_cleared_after_a_crash():
+    with paired(vibemqd()) as pair:     # it does not list what the bridge has published
+        add_journal(pair.site)
+        pair.retain(pair.far, {"both/a": b"x"})
+        pair.agree_on({"both/a": b"x"})
+        with pair.outage():
+            pair.far.stop()
+            pair.far.start()
+        pair.agree_on({"both/a": b"x"})
+        with pair.outage():
+            crash(pair.site)
+            pair.site.start()
+        pair.site.await_bridge(retained_synced=True)
+        pair.retain(pair.far, {"both/end": b"x"}, 1)
+        pair.agree_on({"both/a": b"x", "both/end": b"x"})
+
+
+@test
+@within(120)
+def a_clearing_that_has_passed_is_not_repeated_after_a_restart():
+    with paired(mosquitto()) as pair:
+        add_journal(pair.site)
+        pair.retain(pair.far, {"both/a": b"old", "both/b": b"old"})
+        pair.agree_on({"both/a": b"old", "both/b": b"old"})
+        pair.retain(pair.site, {"both/a": b""})
+        pair.retain(pair.far, {"both/b": b""})
+        pair.agree_on({})
+        pair.site.until(lambda: "both/a" not in notes(pair.site, "out"))
+        with pair.outage():
+            pair.retain(pair.far, {"both/a": b"new", "both/b": b"new"})
+            pair.site.stop()
+            pair.site.start()
+        pair.agree_on({"both/a": b"new", "both/b": b"new"})
+
+
+@test
+@within(120)
+def a_bridge_with_other_topics_does_not_get_the_notes_of_the_old_one():
+    with paired(mosquitto()) as pair:
+        pair.site.client("owner").published("$bridge/mine", b"x", 1, retain=True)
+        with pair.outage():
+            pair.retain(pair.site, {"out/a": b""})
+            assert notes(pair.site, "out") == {"out/a"}
+            pair.site.remote["topics"] = [{"out": "t/out/#", "prefix": "other/"}]
+            pair.site.reload()
+            pair.site.until(lambda: not notes(pair.site, "out"))
+        assert cluster.all_retained(pair.site, "$bridge/#") == {"$bridge/mine": b"x"}
+
+
+def count_writes(site):
+    return [control.ask(site, "counters", counter="vibemq_persist_%s_total" % name)[0]["value"]
+            for name in ("commits", "written_bytes")]
+
+
+@test
+@within(120)
+def ten_retained_messages_in_a_second_cause_one_write():
+    with paired(mosquitto()) as pair:
+        add_journal(pair.site)
+        pair.site.await_bridge(retained_synced=True)
+        writer = pair.site.client("writer")
+        started, before = time.monotonic(), count_writes(pair.site)
+        for n in range(50):
+            writer.published("t/both/%d" % n, b"21.5", retain=True)
+            time.sleep(0.1)
+        pair.site.until(lambda: not notes(pair.site, "out"))
+        after, seconds = count_writes(pair.site), time.monotonic() - started
+        commits, size = after[0] - before[0], after[1] - before[1]
+        figure("%d commits with %d bytes in %.1f s" % (commits, size, seconds))
+        assert commits <= seconds + 3 and size <= 8192 * (seconds + 1)
 
 
 @test

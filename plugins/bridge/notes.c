@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* notes.c - what a bridge must still know of retained messages after a restart, or at another node */
+#include "notes.h"
+
+#include "handshake.h"
+#include "topics.h"
+
+#include <string.h>
+
+#include <vibemq/hooks.h>
+
+#define ID_SIZE   16
+#define TEXT_SIZE 17
+#define CLEARED   "cleared"
+#define PENDING   "/out/"
+#define LISTED    "/in/"
+
+/* Only a short list of the other broker shows what was cleared (sync.c), so more would be of no use. */
+#define MAX_LISTED 10000
+
+struct Notes {
+	VmqHost   *host;
+	GPtrArray *topics;
+	char      *name, *client_id;
+	char      *root; /* "$bridge/ID" */
+	unsigned   n_listed;
+	bool       may_clear, is_in_cluster;
+};
+
+Notes *
+notes_new(VmqHost *host, const RemoteSettings *settings)
+{
+	Notes           *notes = g_new0(Notes, 1);
+	g_autofree char *text = g_strconcat(settings->route_checksum, settings->name, NULL);
+	g_autofree char *id = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
+
+	notes->host = host;
+	notes->topics = g_ptr_array_ref(settings->topics);
+	notes->name = g_strdup(settings->name);
+	notes->client_id = g_strconcat(LOCAL_ID_PREFIX, settings->name, NULL);
+	notes->root = g_strdup_printf(NOTES_ROOT "%.*s", ID_SIZE, id);
+	return notes;
+}
+
+void
+notes_free(Notes *notes)
+{
+	g_ptr_array_unref(notes->topics);
+	g_free(notes->name);
+	g_free(notes->client_id);
+	g_free(notes->root);
+	g_free(notes);
+}
+
+/* ---- the store ---- */
+
+static void
+keep_found(VmqMsg *msg, void *found)
+{
+	if (*(VmqMsg **) found == NULL)
+		*(VmqMsg **) found = vmq_msg_ref(msg);
+}
+
+VmqMsg *
+notes_look_up(const Notes *notes, const char *topic)
+{
+	VmqRetainedScan *scan = vmq_retained_scan_new(notes->host, topic);
+	VmqMsg          *found = NULL;
+
+	while (found == NULL && vmq_retained_scan_part(scan, keep_found, &found))
+		continue;
+	vmq_retained_scan_free(scan);
+	return found;
+}
+
+static bool
+begins_with(VmqBytes bytes, const char *text)
+{
+	return bytes.size >= strlen(text) && memcmp(bytes.data, text, strlen(text)) == 0;
+}
+
+static VmqMsg *
+find_note(const Notes *notes, const char *kind, const char *key)
+{
+	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
+
+	return strlen(topic) <= UINT16_MAX ? notes_look_up(notes, topic) : NULL;
+}
+
+static VmqRetainedScan *
+scan_notes(const Notes *notes, const char *kind)
+{
+	g_autofree char *filter = g_strconcat(notes->root, kind, "#", NULL);
+
+	return vmq_retained_scan_new(notes->host, filter);
+}
+
+static char *
+read_key(const Notes *notes, const char *kind, const VmqMsg *note)
+{
+	VmqBytes topic = vmq_msg_get_topic(note);
+	size_t   skipped = MIN(strlen(notes->root) + strlen(kind), topic.size);
+
+	return g_strndup((const char *) topic.data + skipped, topic.size - skipped);
+}
+
+/* The payload of a note about `msg`, which is NULL or empty for a clearing. */
+static VmqBytes
+describe(const VmqMsg *msg, char text[TEXT_SIZE])
+{
+	if (msg == NULL || vmq_msg_get_payload(msg).size == 0)
+		return vmq_bytes(CLEARED);
+	g_snprintf(text, TEXT_SIZE, "%016" G_GINT64_MODIFIER "x", (guint64) vmq_msg_get_stamp(msg));
+	return vmq_bytes(text);
+}
+
+/* What a client has published there is no note. */
+static bool
+is_about(const VmqMsg *note, const VmqMsg *msg)
+{
+	char     text[TEXT_SIZE];
+	VmqBytes expected = describe(msg, text);
+
+	return note != NULL && vmq_msg_get_client_id(note) == NULL &&
+	       vmq_msg_get_payload(note).size == expected.size &&
+	       memcmp(vmq_msg_get_payload(note).data, expected.data, expected.size) == 0;
+}
+
+static void
+write_note(const Notes *notes, const char *kind, const char *key, const VmqMsg *msg)
+{
+	g_autofree char *topic = g_strconcat(notes->root, kind, key, NULL);
+	char             text[TEXT_SIZE];
+	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
+
+	vmq_publish(notes->host,
+	            &(VmqDraft){.topic = vmq_bytes(topic),
+	                        .payload = describe(msg, text),
+	                        .expiry_s = is_clearing ? VMQ_NO_EXPIRY : vmq_msg_get_expiry_s(msg),
+	                        .retain = true});
+}
+
+/* With this stamp, a note that another worker or node has written meanwhile stays. */
+static void
+remove_note(VmqHost *host, const VmqMsg *note)
+{
+	vmq_publish(host, &(VmqDraft){.topic = vmq_msg_get_topic(note),
+	                              .expiry_s = VMQ_NO_EXPIRY,
+	                              .retain = true,
+	                              .stamp = vmq_msg_get_stamp(note) + 1});
+}
+
+/* Returns whether there was one. */
+static bool
+drop_note(const Notes *notes, const char *kind, const char *key)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, kind, key);
+
+	if (note != NULL)
+		remove_note(notes->host, note);
+	return note != NULL;
+}
+
+static Digest
+digest_of(const VmqMsg *msg)
+{
+	return msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
+}
+
+/* ---- out ---- */
+
+static bool
+comes_in(const Notes *notes, VmqBytes key)
+{
+	g_autoptr(GByteArray) there = g_byte_array_new();
+
+	return topics_translate(notes->topics, SIDE_LOCAL, key, there) &&
+	       topics_match(notes->topics, SIDE_REMOTE, (VmqBytes){there->data, there->len});
+}
+
+/*
+ * The node at which a message is published writes its note, as only that knows the publisher. A message
+ * that only goes out needs none: it is sent on each connection.
+ */
+void
+notes_watch(const Notes *notes, const VmqMsg *msg)
+{
+	VmqBytes topic = vmq_msg_get_topic(msg);
+
+	if (vmq_msg_get_origin(msg) != NULL || begins_with(topic, NOTES_ROOT) ||
+	    !topics_match(notes->topics, SIDE_LOCAL, topic))
+		return;
+
+	g_autofree char *key = g_strndup((const char *) topic.data, topic.size);
+	bool             is_brought = g_strcmp0(vmq_msg_get_client_id(msg), notes->client_id) == 0;
+
+	if (!is_brought && (vmq_msg_get_payload(msg).size == 0 || comes_in(notes, topic)))
+		write_note(notes, PENDING, key, msg);
+	else
+		drop_note(notes, PENDING, key);
+}
+
+bool
+notes_is_pending(const Notes *notes, const char *key, const VmqMsg *here)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
+
+	return is_about(note, here);
+}
+
+/* The note may be about a later message, which is still on its way from another node. */
+void
+notes_settle(const Notes *notes, const char *key, Digest payload)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
+
+	if (note == NULL)
+		return;
+
+	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
+
+	if (digest_of(here) == payload &&
+	    (is_about(note, here) ||
+	     (here != NULL && vmq_msg_get_stamp(note) < vmq_msg_get_stamp(here))))
+		remove_note(notes->host, note);
+}
+
+void
+notes_drop_pending(const Notes *notes, const char *key)
+{
+	drop_note(notes, PENDING, key);
+}
+
+VmqRetainedScan *
+notes_scan_pending(const Notes *notes)
+{
+	return scan_notes(notes, PENDING);
+}
+
+char *
+notes_read_key(const Notes *notes, const VmqMsg *note)
+{
+	return read_key(notes, PENDING, note);
+}
+
+/* ---- in ---- */
+
+typedef struct {
+	Notes *notes;
+	bool   has_session, has_removed;
+} Review;
+
+static void
+review_listed(VmqMsg *note, void *data)
+{
+	Review          *review = data;
+	g_autofree char *key = read_key(review->notes, LISTED, note);
+	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(review->notes, key) : NULL;
+
+	if (review->has_session && here != NULL && is_about(note, here)) {
+		review->notes->n_listed++;
+		return;
+	}
+	remove_note(review->notes->host, note);
+	review->has_removed = true;
+}
+
+void
+notes_begin(Notes *notes, bool has_session, bool may_clear)
+{
+	VmqRetainedScan *scan = scan_notes(notes, LISTED);
+	Review           review = {.notes = notes, .has_session = has_session};
+
+	notes->may_clear = may_clear;
+	notes->is_in_cluster = vmq_choose_node(notes->name) != VMQ_NEXT;
+	notes->n_listed = 0;
+	while (vmq_retained_scan_part(scan, review_listed, &review))
+		continue;
+	vmq_retained_scan_free(scan);
+	/*
+	 * After a crash, these notes would make lost messages look cleared. With QoS 1 the journal
+	 * is written at once.
+	 */
+	if (!has_session && review.has_removed)
+		vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(notes->root),
+		                                     .expiry_s = VMQ_NO_EXPIRY,
+		                                     .qos = 1,
+		                                     .retain = true});
+}
+
+/* If a topic only comes in, its message names the bridge as the publisher, but not at other nodes. */
+void
+notes_add_listed(Notes *notes, const char *key, Digest payload)
+{
+	if (!notes->may_clear ||
+	    (!notes->is_in_cluster && !topics_match(notes->topics, SIDE_LOCAL, vmq_bytes(key))))
+		return;
+
+	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
+	g_autoptr(VmqMsg) note = find_note(notes, LISTED, key);
+
+	if (here == NULL || digest_of(here) != payload || is_about(note, here) ||
+	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY ||
+	    (note == NULL && notes->n_listed >= MAX_LISTED))
+		return;
+	notes->n_listed += note == NULL;
+	write_note(notes, LISTED, key, here);
+}
+
+void
+notes_drop_listed(Notes *notes, const char *key)
+{
+	if (drop_note(notes, LISTED, key) && notes->n_listed > 0)
+		notes->n_listed--;
+}
+
+bool
+notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, LISTED, key);
+
+	return is_about(note, here);
+}
+
+/* ---- bridges that are gone ---- */
+
+/* Clients may have used other topics below NOTES_ROOT before there were notes. */
+static bool
+has_form_of_note(VmqBytes topic)
+{
+	const size_t id_at = strlen(NOTES_ROOT), kind_at = id_at + ID_SIZE;
+
+	for (size_t i = id_at; i < kind_at; i++)
+		if (i >= topic.size || !g_ascii_isxdigit(topic.data[i]))
+			return false;
+
+	VmqBytes rest = {topic.data + kind_at, topic.size - kind_at};
+
+	return begins_with(rest, PENDING) || begins_with(rest, LISTED);
+}
+
+void
+notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg)
+{
+	VmqBytes topic = vmq_msg_get_topic(msg);
+
+	for (guint i = 0; i < all->len; i++)
+		if (begins_with(topic, ((const Notes *) all->pdata[i])->root))
+			return;
+	if (has_form_of_note(topic))
+		remove_note(host, msg);
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * notes.h - what a bridge must still know of retained messages after a restart, or at another node
+ *
+ * A note is a retained message with QoS 0, so the journal and the cluster keep it as they keep the
+ * message that it is about, and nobody waits for the disk. ID stands for the bridge's name, address and
+ * topics; KEY is as in mirror.h.
+ *
+ *	$bridge/ID/out/KEY	It was changed or cleared here, and the other broker has not taken that.
+ *	$bridge/ID/in/KEY	The other broker has this message, and lists it until it is cleared there.
+ *
+ * The payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not
+ * fit what is stored means nothing. After a restart, a missing message alone does not count as cleared
+ * here, so a loss cannot spread to the other broker.
+ *
+ * Threads: control, unless a function says otherwise.
+ * Fails:   a note is left out if the store refuses it, or if its topic would be too long.
+ */
+#pragma once
+
+#include "message.h"
+#include "settings.h"
+
+#include <vibemq/broker.h>
+
+#define NOTES_ROOT "$bridge/"
+
+typedef struct Notes Notes;
+
+Notes *notes_new(VmqHost *host, const RemoteSettings *settings);
+void   notes_free(Notes *notes);
+
+/* The retained message of this broker, as a reference; NULL: there is none. Any worker. */
+VmqMsg *notes_look_up(const Notes *notes, const char *topic);
+
+/* ---- out ---- */
+
+/* As on_retained_changed. Any worker. */
+void notes_watch(const Notes *notes, const VmqMsg *msg);
+
+/* Whether `here`, the stored message or NULL, is a change that the other broker has not taken. */
+bool notes_is_pending(const Notes *notes, const char *key, const VmqMsg *here);
+
+/* The other broker has this payload. The note goes, unless this broker has another one by now. */
+void notes_settle(const Notes *notes, const char *key, Digest payload);
+
+/* A message of the other broker replaces the change. */
+void notes_drop_pending(const Notes *notes, const char *key);
+
+/* Finds the notes of changes. notes_read_key() returns a copy of the key of one. */
+VmqRetainedScan *notes_scan_pending(const Notes *notes);
+char            *notes_read_key(const Notes *notes, const VmqMsg *note);
+
+/* ---- in ---- */
+
+/* A new connection. `may_clear`: the other broker can show on the next one what was cleared. */
+void notes_begin(Notes *notes, bool has_session, bool may_clear);
+
+/* Notes the stored message if it has this payload. */
+void notes_add_listed(Notes *notes, const char *key, Digest payload);
+void notes_drop_listed(Notes *notes, const char *key);
+bool notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here);
+
+/* ---- bridges that are gone ---- */
+
+/* For a message below NOTES_ROOT: removes it if it is a note, but of none of `all`, a list of Notes. */
+void notes_sweep(VmqHost *host, const GPtrArray *all, const VmqMsg *msg);
