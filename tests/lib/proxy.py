@@ -113,6 +113,8 @@ class Proxy:
                     continue
                 # Before anybody can notice that it works.
                 self.connections.append(Connection(dialler, acceptor, self.stop_after))
+                if not self.admitting:      # disconnect() has come meanwhile
+                    self.connections[-1].cut()
                 self.connections[-1].begin()
 
     def await_connection(self, number=1):
