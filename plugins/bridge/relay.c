@@ -47,6 +47,17 @@ relay_free(Relay *relay)
 }
 
 void
+relay_forget(Relay *relay)
+{
+	for (SideName name = 0; name < N_SIDES; name++) {
+		RelaySide *side = &relay->sides[name];
+
+		side->was_lost = side->is_new = false;
+		memset(side->ids, 0, sizeof(side->ids));
+	}
+}
+
+void
 relay_set_terms(Relay *relay, SideName side, const BrokerTerms *terms)
 {
 	relay->sides[side].terms = *terms;

@@ -69,6 +69,9 @@ Relay *relay_new(const char *name, const GPtrArray *topics, const VmqCounter sen
                  VmqCounter dropped);
 void   relay_free(Relay *relay);
 
+/* Another node has run the bridge, so what is known here of sessions and identifiers is old. */
+void relay_forget(Relay *relay);
+
 /* A broker has sent its CONNACK. */
 void relay_set_terms(Relay *relay, SideName side, const BrokerTerms *terms);
 

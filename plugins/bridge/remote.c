@@ -594,8 +594,10 @@ on_timer(void *data)
 	if (!runs_here(remote)) {
 		leave_to_other_node(remote);
 	} else if (remote->stage < STAGE_LOCAL) {
-		if (remote->stage == STAGE_ELSEWHERE) /* the other node has run it until now */
+		if (remote->stage == STAGE_ELSEWHERE) { /* the other node has run it until now */
 			sync_forget(remote->traffic->sync);
+			relay_forget(remote->relay);
+		}
 		begin_attempt(remote);
 	} else if (!has_traffic(remote)) {
 		fail(remote, remote->stage == STAGE_LOCAL ? "this broker does not answer"

@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 from lib import acl, cluster, packet as p
+from lib.cloud import Cloud
 from lib.cluster import ROUNDS, free_port
 from lib.daemon import Daemon
 from lib.mosquitto import PROGRAM, Mosquitto
@@ -387,6 +388,44 @@ def one_node_of_a_cluster_has_the_connection_and_another_one_goes_on():
             found = take_numbers(there, "far/out/a", n)
             assert sorted(found[2]) == list(range(n)), found[2]
             assert set(found[1]) == set(range(n)), found[1]
+
+
+class Forgetful(Cloud):
+    """After the first message it answers no PUBREL, and counts them."""
+    n_releases = 0
+
+    def take(self, sock, first, body):
+        if first >> 4 != p.PUBREL or not self.messages:
+            return super().take(sock, first, body)
+        self.n_releases += 1
+        return True
+
+
+@test
+@within(180)
+def a_node_that_gets_a_bridge_back_releases_what_the_other_one_has_sent():
+    """When it last ran the bridge, the other broker had no session, and so nothing to release."""
+    with Forgetful() as cloud:
+        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % cloud.port, "topics": [{"out": "a"}],
+                  "client_id": "site1"}
+        nodes = Secured(secured=True)
+        for node in nodes.nodes:
+            node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
+        with nodes:
+            *others, first = nodes.nodes        # for the name of this bridge, node3 has the highest score
+            first.stop()
+            wait_until(lambda: only_runner(others), 60, "another node with the connection")
+            cloud.connects.clear()      # so it has no session
+            cloud.close_connections()
+            wait_until(lambda: cloud.connects and only_runner(others), 60, "a new connection")
+            first.start()
+            cluster.await_whole(nodes.nodes)
+            wait_until(lambda: only_runner(nodes.nodes) is first, 60, first.log)
+            first.client("writer").published("a", b"x", 2)
+            wait_until(lambda: cloud.n_releases, 60, first.log)
+            cloud.n_releases = 0
+            first.kill()
+            wait_until(lambda: cloud.n_releases, 60, "PUBREL from another node")
 
 
 run(lambda one: contextlib.nullcontext() if PROGRAM else skip("mosquitto is not installed"))

@@ -150,6 +150,17 @@ START_TEST(after_a_restart_only_a_repeated_message_may_be_known_already)
 }
 END_TEST
 
+START_TEST(after_another_node_has_run_the_bridge_any_identifier_may_be_in_use)
+{
+	setup(false, false);
+	relay_forget(relay);
+	begin(true, true);
+	check(HERE, "62 { 0001 }", THERE, "62 { 0001 }");
+	check(HERE, "3C { 'a' 0002 [ ] \"2\" }", THERE, "3C { 'x/a' 0002 [ ] \"2\" }");
+	teardown();
+}
+END_TEST
+
 START_TEST(a_broker_gets_no_higher_quality_than_it_accepts)
 {
 	setup(false, false);
@@ -214,6 +225,7 @@ UNIT_MAIN("bridge-relay", packets_are_forwarded_with_their_identifiers,
           an_identifier_of_a_lost_session_is_released_before_its_next_use,
           a_session_can_be_lost_before_an_attempt_that_fails,
           after_a_restart_only_a_repeated_message_may_be_known_already,
+          after_another_node_has_run_the_bridge_any_identifier_may_be_in_use,
           a_broker_gets_no_higher_quality_than_it_accepts, what_a_broker_will_never_take_is_dropped,
           the_first_topic_that_matches_gives_the_name,
           what_a_broker_has_no_room_for_stays_with_the_other_one)
