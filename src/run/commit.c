@@ -40,6 +40,7 @@ static bool            is_stopping, is_woken;
 static GQueue          written = G_QUEUE_INIT; /* of Written; workers have not been told of them */
 static uint64_t        copied = COMMIT_NO_COPY;
 static uint64_t        told_end, disk_end; /* both together are n_safe */
+static uint64_t        flush_end;          /* up to here the disk gets units without a delay */
 static uint64_t        told[WORKER_MAX]; /* how many of its units each worker knows to be safe */
 
 static CommitOps        ops;
@@ -94,6 +95,29 @@ commit_hurry(void)
 	pending.due_ms = 0;
 	pthread_mutex_unlock(&lock);
 	pthread_cond_signal(&changed);
+}
+
+uint64_t
+commit_flush(void)
+{
+	uint64_t end = atomic_load_explicit(&n_appended, memory_order_relaxed);
+
+	pthread_mutex_lock(&lock);
+	flush_end = MAX(flush_end, end);
+	pthread_mutex_unlock(&lock);
+	commit_wake();
+	return end;
+}
+
+bool
+commit_is_on_disk(uint64_t end)
+{
+	pthread_mutex_lock(&lock);
+
+	bool is_there = disk_end >= end;
+
+	pthread_mutex_unlock(&lock);
+	return is_there;
 }
 
 uint64_t
@@ -246,12 +270,30 @@ give_up(void)
 	has_given_up = true;
 }
 
+/* When what is pending may be taken. */
+static int64_t
+get_due_ms(int64_t not_before_ms)
+{
+	return disk_end < flush_end ? 0 : MAX(not_before_ms, pending.due_ms);
+}
+
+static bool
+is_flushing(void)
+{
+	pthread_mutex_lock(&lock);
+
+	bool is_wanted = disk_end < flush_end;
+
+	pthread_mutex_unlock(&lock);
+	return is_wanted;
+}
+
 /* Waits until something may be written, or it is `work_ms`, or the thread has to stop. */
 static void
 wait_for_units(int64_t not_before_ms, int64_t work_ms)
 {
 	while (!is_stopping && !is_woken) {
-		int64_t due_ms = MAX(not_before_ms, pending.due_ms);
+		int64_t due_ms = get_due_ms(not_before_ms);
 		int64_t until_ms = pending.units->len > 0 ? MIN(due_ms, work_ms) : work_ms;
 
 		if (clock_monotonic_ms() >= until_ms)
@@ -272,7 +314,7 @@ take(Pending *taken, int64_t not_before_ms, int64_t work_ms)
 	bool goes_on = pending.units->len > 0 || !is_stopping;
 
 	is_woken = false;
-	if (is_stopping || clock_monotonic_ms() >= MAX(not_before_ms, pending.due_ms)) {
+	if (is_stopping || clock_monotonic_ms() >= get_due_ms(not_before_ms)) {
 		*taken = pending;
 		pending.units = empty;
 		pending.bytes = 0;
@@ -346,7 +388,8 @@ run_thread(void *unused)
 				tell_workers();
 			}
 		}
-		if (unwritten->len > 0 && (!skips_disk || clock_monotonic_ms() >= next_ms)) {
+		if (unwritten->len > 0 &&
+		    (!skips_disk || clock_monotonic_ms() >= next_ms || is_flushing())) {
 			next_ms = clock_monotonic_ms() + ops.interval_ms;
 			write_out(unwritten, &taken, end);
 		}
@@ -396,7 +439,7 @@ commit_stop(void)
 	g_queue_clear_full(&written, g_free);
 	memset(told, 0, sizeof(told));
 	copied = COMMIT_NO_COPY;
-	n_appended = n_safe = told_end = disk_end = 0;
+	n_appended = n_safe = told_end = disk_end = flush_end = 0;
 	memset(on_disk, 0, sizeof(on_disk));
 	skips_disk = has_given_up = false;
 }

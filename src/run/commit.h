@@ -69,6 +69,13 @@ void commit_append_lazily(Buf *unit);
 void commit_hurry(void);
 
 /*
+ * The disk gets all that was appended without waiting for `interval_ms`. Returns the position behind
+ * it, for commit_is_on_disk(), which does not ask whether the copy has it.
+ */
+uint64_t commit_flush(void);
+bool     commit_is_on_disk(uint64_t end);
+
+/*
  * The copy has everything up to this position. COMMIT_NO_COPY, as at the start: nobody waits for it.
  * Control.
  */

@@ -9,6 +9,7 @@
 #include "core/retained.h"
 #include "core/sink.h"
 #include "journal/follow.h"
+#include "run/commit.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>
@@ -16,24 +17,35 @@
 /* About as much is written in a turn. It takes some ten microseconds. */
 #define BYTES_PER_TURN (64 * 1024)
 
-/* While the journal's follower is slow, it is looked at so often whether the round can go on. */
+/* While the disk or the follower is slow, it is looked at so often whether the round can go on. */
 #define PAUSE_MS 5
+
+/* What a round has written is in memory until the disk has it: at most this part of the limit. */
+#define MEMORY_DIVISOR 16
 
 /* The most steps of a search for retained messages at a time. */
 #define STEPS_AT_ONCE 500
 
+/* Runs a task in turn after turn, as fast as the disk and the follower take what it writes. */
+typedef struct {
+	Timer    pause; /* first, so that it leads to the others */
+	TurnTask task;
+	uint64_t n_bytes; /* that it has written, and that the disk may lack */
+	uint64_t end;     /* it waits until the disk has got so far; 0: it has not asked yet */
+} Pace;
+
 /* The part of a worker. */
 static _Thread_local struct {
-	TurnTask copy, report_done;
-	Timer    pause;
+	Pace     pace;
+	TurnTask report_done;
 	uint32_t slot;     /* the next one to look at */
 	uint32_t n_bodies; /* messages there whose content has been written */
 } part;
 
 static struct {
 	unsigned        n_left; /* parts that are not done */
-	TurnTask        copy_retained, report_retained;
-	Timer           pause;
+	Pace            pace;
+	TurnTask        report_retained;
 	RetainedCursor *cursor;
 	char           *last_key; /* of the registry: the last one that was written; NULL: none */
 	bool            has_entries; /* all of them are written */
@@ -45,14 +57,60 @@ has_written_enough(uint64_t first)
 	return journal_bytes() - first >= BYTES_PER_TURN;
 }
 
-/* Runs the task again: in the next turn, or after a pause. `pause` adds the task. */
-static void
-go_on_later(TurnTask *task, Timer *pause)
+/* Each part counts only its own bytes, so that busy publishers cannot hold it up for ever. */
+static bool
+has_used_its_share(const Pace *pace)
 {
-	if (follow_is_slow())
-		worker_set_timer(worker_here(), pause, worker_now_ms(worker_here()) + PAUSE_MS);
+	uint64_t all = core_limits()->max_journal_bytes, memory = core_limits()->memory_limit;
+
+	if (memory != 0)
+		all = MIN(all, memory / MEMORY_DIVISOR);
+	return pace->n_bytes > all / (vmq_workers() + 1);
+}
+
+static void
+pause_pace(Pace *pace)
+{
+	worker_set_timer(worker_here(), &pace->pause, worker_now_ms(worker_here()) + PAUSE_MS);
+}
+
+/* The turn in which the task has written is over, so its unit is appended. */
+static void
+on_pause(Timer *timer)
+{
+	Pace *pace = (Pace *) timer;
+
+	if (has_used_its_share(pace)) {
+		if (pace->end == 0)
+			pace->end = commit_flush();
+		if (!commit_is_on_disk(pace->end)) {
+			pause_pace(pace);
+			return;
+		}
+		pace->n_bytes = 0;
+	}
+	pace->end = 0;
+	worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
+}
+
+static void
+begin_pace(Pace *pace, void (*run)(TurnTask *task))
+{
+	pace->n_bytes = pace->end = 0;
+	pace->task.run = run;
+	pace->pause.func = on_pause;
+	worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
+}
+
+/* The task has written `n_bytes`. Runs it again: in the next turn, or after a pause. */
+static void
+go_on_later(Pace *pace, uint64_t n_bytes)
+{
+	pace->n_bytes += n_bytes;
+	if (follow_is_slow() || has_used_its_share(pace))
+		pause_pace(pace);
 	else
-		worker_at_turn_end(worker_here(), TURN_WORK, task);
+		worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
 }
 
 /* ---- the end ---- */
@@ -188,18 +246,12 @@ on_copy(TurnTask *task)
 	uint64_t first = journal_bytes();
 	bool     is_done = copy_some_sessions(first);
 
+	(void) task;
 	journal_count_copied(journal_bytes() - first);
 	if (is_done)
 		finish_part(&part.report_done);
 	else
-		go_on_later(task, &part.pause);
-}
-
-static void
-on_pause(Timer *timer)
-{
-	(void) timer;
-	worker_at_turn_end(worker_here(), TURN_WORK, &part.copy);
+		go_on_later(&part.pace, journal_bytes() - first);
 }
 
 static void
@@ -207,9 +259,7 @@ copy_sessions(void *unused)
 {
 	(void) unused;
 	part.slot = part.n_bodies = 0;
-	part.copy.run = on_copy;
-	part.pause.func = on_pause;
-	worker_at_turn_end(worker_here(), TURN_WORK, &part.copy);
+	begin_pace(&part.pace, on_copy);
 }
 
 /* ---- retained messages, and the registry ---- */
@@ -263,20 +313,14 @@ on_copy_retained(TurnTask *task)
 	uint64_t first = journal_bytes();
 	bool     is_done = copy_some_entries(first) && copy_some_retained(first);
 
+	(void) task;
 	journal_count_copied(journal_bytes() - first);
 	if (!is_done) {
-		go_on_later(task, &whole.pause);
+		go_on_later(&whole.pace, journal_bytes() - first);
 		return;
 	}
 	g_clear_pointer(&whole.cursor, retained_cursor_free);
 	finish_part(&whole.report_retained);
-}
-
-static void
-on_retained_pause(Timer *timer)
-{
-	(void) timer;
-	worker_at_turn_end(worker_here(), TURN_WORK, &whole.copy_retained);
 }
 
 /* ---- the beginning ---- */
@@ -291,9 +335,7 @@ on_begun(void *unused)
 		vmq_invoke(i, copy_sessions, NULL, NULL);
 	whole.cursor = retained_cursor_new(NULL, RETAINED_ALL);
 	whole.has_entries = false;
-	whole.copy_retained.run = on_copy_retained;
-	whole.pause.func = on_retained_pause;
-	worker_at_turn_end(worker_here(), TURN_WORK, &whole.copy_retained);
+	begin_pace(&whole.pace, on_copy_retained);
 }
 
 void

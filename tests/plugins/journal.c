@@ -6,6 +6,7 @@
  * name and ".slow" behind it, nothing is written. ".full" makes the journal full, and
  * ".small" leaves it room for 10,000 bytes. With ".stalled" no commit finds space. At the start, ".draft"
  * makes it begin with a round, and with ".lazy" acknowledgements do not wait for it.
+ * ".slow-round" makes a round due, and then becomes ".slow".
  */
 #include "tiny.h"
 
@@ -23,6 +24,7 @@ typedef struct {
 	int   fd;
 	off_t kept;  /* what the last round has left */
 	off_t round; /* where the present one began */
+	off_t most;  /* the largest commit since then */
 } File;
 
 static off_t
@@ -42,7 +44,8 @@ has_flag(const File *file, const char *suffix)
 static bool
 commit(void *store, const VmqBytes *units, size_t *n)
 {
-	const File *file = store;
+	File *file = store;
+	off_t before = size_of(file);
 
 	while (has_flag(file, ".slow"))
 		g_usleep(1000);
@@ -55,15 +58,18 @@ commit(void *store, const VmqBytes *units, size_t *n)
 		    write(file->fd, units[i].data, size) != (ssize_t) size)
 			return false;
 	}
+	file->most = MAX(file->most, size_of(file) - before);
 	return true;
 }
 
 static bool
 round_is_due(void *store)
 {
-	const File *file = store;
+	const File      *file = store;
+	g_autofree char *wish = g_strconcat(file->tiny->word, ".slow-round", NULL);
+	g_autofree char *slow = g_strconcat(file->tiny->word, ".slow", NULL);
 
-	return size_of(file) > 3 * file->kept + ROUND_BYTES;
+	return rename(wish, slow) == 0 || size_of(file) > 3 * file->kept + ROUND_BYTES;
 }
 
 static void
@@ -72,6 +78,7 @@ round_begin(void *store)
 	File *file = store;
 
 	file->round = size_of(file);
+	file->most = 0;
 }
 
 static bool
@@ -97,7 +104,7 @@ round_end(void *store)
 	close(file->fd);
 	file->fd = fd;
 	file->kept = (off_t) size;
-	vmq_info("tiny", "round: %zu bytes", size);
+	vmq_info("tiny", "round: %zu bytes, at most %zu at once", size, (size_t) file->most);
 }
 
 static bool

@@ -69,7 +69,7 @@ on_copy(const VmqBytes *units, size_t n, uint64_t end)
 }
 
 static void
-setup(bool writes)
+setup_with_interval(bool writes, unsigned interval_ms)
 {
 	written = g_string_new(NULL);
 	copied = g_string_new(NULL);
@@ -81,7 +81,14 @@ setup(bool writes)
 	                          .data = &may_write,
 	                          .copy = on_copy,
 	                          .maintain = on_maintain,
-	                          .on_safe = on_safe});
+	                          .on_safe = on_safe,
+	                          .interval_ms = interval_ms});
+}
+
+static void
+setup(bool writes)
+{
+	setup_with_interval(writes, 0);
 }
 
 static void
@@ -208,7 +215,36 @@ START_TEST(lazy_units_keep_their_place_and_wait_a_second_for_others)
 }
 END_TEST
 
+static void
+expect_flushes(bool skips_disk)
+{
+	setup_with_interval(true, 3600 * 1000);
+	commit_set_copied(0);
+	if (skips_disk)
+		commit_skip_disk();
+	append("a");
+	TURN_UNTIL(commit_is_on_disk(1));
+	append("b");
+	append_lazily("c");
+	if (skips_disk)
+		TURN_UNTIL(copied_end >= 2);
+	ck_assert(!commit_is_on_disk(2));
+	ck_assert_uint_eq(commit_flush(), 3);
+	TURN_UNTIL(commit_is_on_disk(3));
+	ck_assert_uint_eq(commit_safe_bytes(), 0);
+	commit_stop();
+	teardown();
+}
+
+START_TEST(a_flush_waits_neither_for_the_interval_nor_for_the_copy)
+{
+	expect_flushes(false);
+	expect_flushes(true);
+}
+END_TEST
+
 UNIT_MAIN("commit", what_is_appended_during_a_commit_is_the_next_one,
           stopping_writes_what_was_appended, what_finds_no_space_is_written_when_there_is_some,
           maintenance_goes_on_while_there_is_work, units_are_safe_when_they_are_written_and_copied,
-          lazy_units_keep_their_place_and_wait_a_second_for_others)
+          lazy_units_keep_their_place_and_wait_a_second_for_others,
+          a_flush_waits_neither_for_the_interval_nor_for_the_copy)
