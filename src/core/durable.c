@@ -444,6 +444,7 @@ durable_restore(Image *image)
 		if (image->open_round != 0 && message->round == image->open_round)
 			msg->round = ROUND_RESUMED;
 		message->object = msg;
+		g_clear_pointer(&message->record, g_free); /* else a start needs twice the memory */
 	}
 	g_hash_table_iter_init(&iter, image->retained);
 	while (g_hash_table_iter_next(&iter, NULL, &value))

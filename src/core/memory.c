@@ -157,6 +157,8 @@ low_mark(uint64_t limit)
 
 /* ---- returning memory to the kernel ---- */
 
+static bool may_relieve; /* it was allowed when the present trim began */
+
 static void
 on_trim(void *unused)
 {
@@ -174,7 +176,7 @@ on_trimmed(void *unused)
 	(void) unused;
 	is_trimming = false;
 	bytes -= children_bytes; /* nothing that is freed here would make them smaller */
-	if (relieve == NULL || limit == 0 || !memory_is_short() || bytes < low_mark(limit))
+	if (!may_relieve || limit == 0 || !memory_is_short() || bytes < low_mark(limit))
 		return;
 	relieve(bytes - low_mark(limit));
 }
@@ -185,6 +187,7 @@ trim(void)
 	if (is_trimming || vmq_now_ms() < next_trim_ms)
 		return;
 	is_trimming = true;
+	may_relieve = relieve != NULL;
 	next_trim_ms = vmq_now_ms() + TRIM_MS;
 	vmq_offload(on_trim, on_trimmed, NULL);
 }

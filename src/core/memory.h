@@ -25,7 +25,7 @@
  * at least `bytes`.
  */
 typedef void (*MemoryRelief)(uint64_t bytes);
-void memory_set_relief(MemoryRelief relieve); /* before memory_watch(); NULL: none */
+void memory_set_relief(MemoryRelief relieve); /* NULL: none */
 
 /* Begins to measure if there is a limit. Call it again after core_set_limits(). */
 void memory_watch(void);

@@ -559,6 +559,7 @@ static void
 open_to_clients(void)
 {
 	journal_set_round(round_begin);
+	memory_set_relief(relief_free); /* not earlier: no session may end for the memory of the image */
 	unwatch_signals();
 	broker.signal_watch = vmq_watch_new(broker.signal_fd, VMQ_IO_READ, on_signal, NULL);
 	sys_publish_every(broker.settings.sys_interval_ms);
@@ -662,7 +663,6 @@ start(GError **error)
 	broker.long_wait_timer = vmq_timer_new(on_long_wait, NULL);
 	broker.drain_timer = vmq_timer_new(on_drain_timeout, NULL);
 	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
-	memory_set_relief(relief_free);
 	throttle_client = session_set_throttled;
 	deliver_kept = sessions_deliver_kept;
 	memory_watch();

@@ -6,10 +6,18 @@
 
 /* ---- stored records ---- */
 
+/*
+ * At a start, each message that is made frees its record. The next one can only take that place if the
+ * record has room for the larger head of a message. For small records that would cost more than it saves.
+ */
+#define SPARE_BYTES 96
+#define SPARE_FROM  512
+
 ImageRecord *
 image_store(VmqBytes encoded)
 {
-	ImageRecord *record = g_malloc(sizeof(ImageRecord) + encoded.size);
+	size_t       spare = encoded.size >= SPARE_FROM ? SPARE_BYTES : 0;
+	ImageRecord *record = g_malloc(sizeof(ImageRecord) + encoded.size + spare);
 
 	record->size = encoded.size;
 	memcpy(record->bytes, encoded.data, encoded.size);

@@ -371,5 +371,33 @@ def for_test(one):
     return daemon.for_test(one) if one.config is not None else contextlib.nullcontext()
 
 
+# ---- a start
+
+def queue_and_crash(broker, folder, n, size):
+    """Leaves n messages in the queues of 50 absent clients."""
+    broker.stop()
+    broker.settings["plugins"] = [{"name": "persist", "path": folder}]
+    broker.start()
+    for i in range(50):
+        client = broker.client("absent%d" % i, 4, clean=False)
+        client.subscribed("t/%d" % i, qos=1)
+        client.disconnect()
+    writer = broker.client("writer", 4)
+    for _ in range(n // 50):
+        writer.send(b"".join(p.publish(4, "t/%d" % i, bytes(size), 1, id=i + 1) for i in range(50)))
+        for _ in range(50):
+            writer.expect(p.PUBACK)
+    broker.kill()
+
+
+@test
+@within(60)
+def a_start_does_not_hold_the_messages_twice(broker):
+    queue_and_crash(broker, broker.dir + "/journal", 16000, 4096)
+    broker.start()
+    figure("64,000 KiB of messages: %d KiB at the peak" % broker.peak_kib())
+    assert broker.peak_kib() < 64000 * 3 // 2 + SLACK_KIB, broker.peak_kib()
+
+
 allow_descriptors()
 run(given=for_test)
