@@ -712,6 +712,7 @@ tear_down(void)
 		hooks_close();
 		offload_stop();
 		journal_stop();
+		round_abandon();
 		vmq_retire(NULL, on_hooks_idle);
 		while (!broker.hooks_are_idle)
 			workers_run();

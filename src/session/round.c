@@ -99,7 +99,15 @@ begin_pace(Pace *pace, void (*run)(TurnTask *task))
 	pace->n_bytes = pace->end = 0;
 	pace->task.run = run;
 	pace->pause.func = on_pause;
-	worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
+	if (journal_is_open())
+		worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
+}
+
+static void
+end_pace(Pace *pace)
+{
+	worker_stop_timer(worker_here(), &pace->pause);
+	worker_cancel(worker_here(), &pace->task);
 }
 
 /* The task has written `n_bytes`. Runs it again: in the next turn, or after a pause. */
@@ -342,6 +350,24 @@ void
 round_begin(void)
 {
 	vmq_retire(NULL, on_begun);
+}
+
+/* The timer and the task end with the thread, so its worker must not know them any longer. */
+static void
+abandon_part(void *unused)
+{
+	(void) unused;
+	end_pace(&part.pace);
+}
+
+void
+round_abandon(void)
+{
+	g_assert(!journal_is_open());
+	end_pace(&whole.pace);
+	abandon_part(NULL);
+	for (unsigned i = 1; i < vmq_workers(); i++)
+		vmq_invoke(i, abandon_part, NULL, NULL);
 }
 
 void

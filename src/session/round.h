@@ -13,5 +13,8 @@
 /* For journal_set_round(). */
 void round_begin(void);
 
+/* Right after journal_stop(): no part of a round goes on, or begins. */
+void round_abandon(void);
+
 /* Frees what an unfinished round uses. No worker runs any more but control. */
 void round_stop(void);

@@ -134,6 +134,19 @@ commit_unsafe_bytes(void)
 	return 0;
 }
 
+/* No bytes are counted, so a round does not wait for this disk. */
+uint64_t
+commit_flush(void)
+{
+	return 0;
+}
+
+bool
+commit_is_on_disk(uint64_t end)
+{
+	return end == 0;
+}
+
 /* There is no copy elsewhere. */
 void
 commit_set_copied(uint64_t end)

@@ -186,6 +186,7 @@ void
 machine_cut(void)
 {
 	journal_stop();
+	round_abandon();
 	fixture_process_mail(); /* from now on no worker writes */
 	fake_commits_lose();
 	for (unsigned i = 0; i < vmq_workers(); i++)

@@ -101,6 +101,7 @@ static void
 stop(void)
 {
 	journal_stop();
+	round_abandon();
 	fixture_process_mail();
 	journal_close();
 	round_stop();

@@ -7,6 +7,7 @@ The journal is kept by a small plugin for tests, so these are tests of what the 
 import contextlib
 import os
 import re
+import signal
 import socket
 
 from lib import packet as p, tiny
@@ -772,6 +773,34 @@ def a_round_waits_for_a_slow_disk(broker):
 @config(workers=1)
 def a_round_takes_only_a_part_of_the_memory_limit(broker):
     expect_paced_round(broker, {"memory_limit": "16MiB"})
+
+
+@test
+@config(workers=8, limits={"max_journal_bytes": "64KiB"})
+def the_broker_can_stop_while_a_round_waits_for_the_disk(broker):
+    names = ["away%d" % i for i in range(24)]
+    writer = broker.client("writer")
+    for name in names:
+        client = persistent_client(broker, name)
+        client.subscribed(name, qos=1)
+        client.disconnect()
+        for _ in range(4):
+            writer.published(name, bytes(50000), 1)
+    writer.published("small", b"x", 1, retain=True)
+    open(broker.journal + ".slow-round", "w", encoding="utf-8").close()
+    writer.publish("small", b"", retain=True)
+    wait_until(lambda: os.path.exists(broker.journal + ".slow"), 10, broker.log)
+    writer.pinged()
+    broker.await_idle()
+    broker.signal(signal.SIGTERM)
+    wait_until(lambda: broker.logged("stopping"), 10, broker.log)
+    os.remove(broker.journal + ".slow")
+    assert broker.wait_exit() == 0, broker.log()
+    broker.start()
+    for name in names:
+        client = persistent_client(broker, name, session_present=1)
+        for _ in range(4):
+            client.taken(name, bytes(50000), qos=1)
 
 
 run(given=broker_with_a_journal)
