@@ -444,7 +444,8 @@ durable_restore(Image *image)
 		if (image->open_round != 0 && message->round == image->open_round)
 			msg->round = ROUND_RESUMED;
 		message->object = msg;
-		g_clear_pointer(&message->record, g_free); /* else a start needs twice the memory */
+		if (image->pool != NULL) /* else the holes between its objects would stay */
+			g_clear_pointer(&message->record, g_free);
 	}
 	g_hash_table_iter_init(&iter, image->retained);
 	while (g_hash_table_iter_next(&iter, NULL, &value))

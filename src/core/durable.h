@@ -56,7 +56,7 @@ void durable_copy_retained(VmqMsg *msg);
 
 /*
  * Makes the messages of an image, as ImageMessage.object, and stores those that are retained,
- * and the entries of the registry. The messages of the image have no `record` afterwards.
+ * and the entries of the registry. The messages of the image may have no `record` afterwards.
  * durable_release() drops the references of the image, when all sessions and sinks have been restored.
  * Control.
  */

@@ -58,6 +58,21 @@ unlink_delivery(Image *image, ImageDelivery *delivery)
 	}
 }
 
+static void
+free_receiver(Image *image, ImageDelivery *delivery)
+{
+	if (delivery->record != NULL)
+		pool_release(image->pool, delivery->record,
+		             sizeof(ImageRecord) + delivery->record->size);
+}
+
+static void
+free_delivery(Image *image, ImageDelivery *delivery)
+{
+	free_receiver(image, delivery);
+	pool_release(image->pool, delivery, sizeof(*delivery));
+}
+
 /* Accepts NULL. */
 static void
 remove_delivery(Image *image, ImageDelivery *delivery)
@@ -66,14 +81,13 @@ remove_delivery(Image *image, ImageDelivery *delivery)
 		return;
 	unlink_delivery(image, delivery);
 	image_unref_message(image, delivery->message);
-	g_free(delivery->record);
-	g_free(delivery);
+	free_delivery(image, delivery);
 }
 
 static ImageDelivery *
 add_delivery(Image *image, ImageSession *session, ImageMessage *message, uint64_t key)
 {
-	ImageDelivery *delivery = g_new0(ImageDelivery, 1);
+	ImageDelivery *delivery = pool_allocate(image->pool, sizeof(*delivery));
 
 	delivery->link.data = delivery;
 	delivery->session = session;
@@ -129,8 +143,10 @@ on_receiver(Image *image, ImageSession *session, const Record *record, VmqBytes 
 	if (delivery == NULL)
 		delivery = add_delivery(image, session, image_get_message(image, record->message),
 		                        record->message);
-	g_free(delivery->record);
-	delivery->record = image_store(encoded);
+	free_receiver(image, delivery);
+	delivery->record = pool_allocate(image->pool, sizeof(ImageRecord) + encoded.size);
+	delivery->record->size = encoded.size;
+	memcpy(delivery->record->bytes, encoded.data, encoded.size);
 	delivery->is_repeated = true;
 }
 
@@ -478,7 +494,7 @@ on_complete(Image *image)
 }
 
 static void
-free_deliveries(ImageSession *session)
+free_deliveries(Image *image, ImageSession *session)
 {
 	GQueue *queues[] = {&session->in_flight, &session->waiting};
 
@@ -487,8 +503,7 @@ free_deliveries(ImageSession *session)
 			ImageDelivery *delivery = link->data;
 
 			next = link->next;
-			g_free(delivery->record);
-			g_free(delivery);
+			free_delivery(image, delivery);
 		}
 		g_queue_init(queues[i]);
 	}
@@ -502,13 +517,13 @@ forget_deliveries(Image *image)
 	gpointer       session;
 
 	g_hash_table_remove_all(image->deliveries);
-	free_deliveries(&image->ownerless);
+	free_deliveries(image, &image->ownerless);
 	g_hash_table_iter_init(&iter, image->by_addr);
 	while (g_hash_table_iter_next(&iter, NULL, &session))
-		free_deliveries(session);
+		free_deliveries(image, session);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &session, NULL))
-		free_deliveries(session);
+		free_deliveries(image, session);
 }
 
 static void
@@ -697,13 +712,25 @@ image_new(void)
 	return image;
 }
 
+Image *
+image_new_for_start(void)
+{
+	Image *image = image_new();
+
+	image->pool = pool_new();
+	return image;
+}
+
 bool
 image_start_again(Image **image)
 {
 	if ((*image)->is_complete || (*image)->keeps_all || (*image)->round == 0)
 		return false;
+
+	Image *empty = (*image)->pool != NULL ? image_new_for_start() : image_new();
+
 	image_free(*image);
-	*image = image_new();
+	*image = empty;
 	(*image)->keeps_all = true;
 	return true;
 }
@@ -721,6 +748,7 @@ image_free(Image *image)
 	g_hash_table_unref(image->entries);
 	g_hash_table_unref(image->deliveries);
 	g_ptr_array_unref(image->unused);
+	pool_free(image->pool);
 	g_free(image);
 }
 

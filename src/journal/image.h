@@ -13,6 +13,7 @@
  */
 #pragma once
 
+#include "journal/pool.h"
 #include "journal/record.h"
 
 typedef struct {
@@ -85,6 +86,7 @@ typedef struct {
 	ImageSession  ownerless; /* `waiting` has messages of shared groups whose member has gone */
 	ImageSession *copied;    /* the session that the present unit writes again; NULL: none */
 	GPtrArray    *unused;    /* ImageMessage that the present unit may have left unused */
+	Pool         *pool;      /* see image_new_for_start(); NULL: none */
 	uint64_t      newest;    /* the highest name of a message, or stamp */
 	uint64_t      round;     /* the name that RECORD_ROUND gave */
 	uint64_t      last_round;  /* the same of the last one; 0: there was none */
@@ -97,6 +99,12 @@ typedef struct {
 
 Image *image_new(void);
 void   image_free(Image *image); /* accepts NULL */
+
+/*
+ * An image that will be restored and freed. Its messages and deliveries are in a pool, so the records of
+ * the messages lie side by side, and what durable_restore() makes of them can take their place.
+ */
+Image *image_new_for_start(void);
 
 /*
  * False if the unit is malformed, or was written by a later version of the broker. What came before the first bad

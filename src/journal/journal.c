@@ -481,7 +481,7 @@ vmq_journal_replay(VmqHost *host, VmqBytes unit)
 {
 	(void) host;
 	if (journal.image == NULL)
-		journal.image = image_new();
+		journal.image = image_new_for_start();
 	return image_apply(journal.image, unit);
 }
 

@@ -6,18 +6,10 @@
 
 /* ---- stored records ---- */
 
-/*
- * At a start, each message that is made frees its record. The next one can only take that place if the
- * record has room for the larger head of a message. For small records that would cost more than it saves.
- */
-#define SPARE_BYTES 96
-#define SPARE_FROM  512
-
 ImageRecord *
 image_store(VmqBytes encoded)
 {
-	size_t       spare = encoded.size >= SPARE_FROM ? SPARE_BYTES : 0;
-	ImageRecord *record = g_malloc(sizeof(ImageRecord) + encoded.size + spare);
+	ImageRecord *record = g_malloc(sizeof(ImageRecord) + encoded.size);
 
 	record->size = encoded.size;
 	memcpy(record->bytes, encoded.data, encoded.size);
@@ -58,10 +50,10 @@ is_same_message(gconstpointer a, gconstpointer b)
 }
 
 static void
-message_free(ImageMessage *message)
+message_free(Image *image, ImageMessage *message)
 {
 	g_free(message->record);
-	g_free(message);
+	pool_release(image->pool, message, sizeof(*message));
 }
 
 static void
@@ -69,7 +61,7 @@ remove_message(Image *image, ImageMessage *message)
 {
 	g_hash_table_remove(image->messages, message);
 	g_queue_unlink(&image->in_order, &message->link);
-	message_free(message);
+	message_free(image, message);
 }
 
 void
@@ -80,7 +72,7 @@ image_forget_messages(Image *image)
 	g_ptr_array_set_size(image->unused, 0);
 	for (GList *link = image->in_order.head, *next; link != NULL; link = next) {
 		next = link->next;
-		message_free(link->data);
+		message_free(image, link->data);
 	}
 	g_queue_init(&image->in_order);
 }
@@ -118,7 +110,7 @@ image_get_message(Image *image, uint64_t name)
 	ImageMessage *message = find_message(image, name);
 
 	if (message == NULL) {
-		message = g_new0(ImageMessage, 1);
+		message = pool_allocate(image->pool, sizeof(*message));
 		message->name = name;
 		message->link.data = message;
 		g_hash_table_add(image->messages, message);

@@ -399,5 +399,19 @@ def a_start_does_not_hold_the_messages_twice(broker):
     assert broker.peak_kib() < 64000 * 3 // 2 + SLACK_KIB, broker.peak_kib()
 
 
+@test
+@within(60)
+@config(limits={"max_queued_messages": 0, "max_journal_bytes": "256KiB"})
+def a_start_gives_the_memory_of_the_image_back_before_it_ends_a_session(broker):
+    """The messages take about 42 MiB, and their image 14 MiB more."""
+    queue_and_crash(broker, broker.dir + "/journal", 60000, 600)
+    broker.settings["limits"] = dict(broker.settings["limits"], memory_limit="58MiB")
+    broker.start()
+    if broker.logged("KiB is reached"):
+        wait_until(lambda: broker.logged("below limits.memory_limit again"), 10, broker.log)
+    figure("%d KiB at the peak, then %d KiB" % (broker.peak_kib(), broker.resident_kib()))
+    assert not broker.logged("above limits.memory_limit"), broker.log()
+
+
 allow_descriptors()
 run(given=for_test)
