@@ -236,6 +236,8 @@ spec:
               readOnly: true
             - name: status
               mountPath: /run/vibemq
+            - name: temporary
+              mountPath: /tmp
             - name: journal
               mountPath: /var/lib/vibemq
       volumes:
@@ -250,6 +252,9 @@ spec:
           emptyDir:
             medium: Memory
             sizeLimit: 1Mi
+        # `vibemqctl restore -` copies the backup here. In memory it would count against the broker's limit.
+        - name: temporary
+          emptyDir: {}
   # A volume for each pod. If a pod is removed and later created again, it finds its sessions there.
   volumeClaimTemplates:
     - metadata:

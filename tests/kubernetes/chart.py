@@ -118,6 +118,16 @@ def the_manifest_is_accepted_and_agrees_with_the_chart(server):
 
 
 @test
+def a_pod_has_a_folder_for_the_copy_of_a_piped_backup(server):
+    for values in ({}, {"persistence": {"enabled": False}}):
+        objects = by_name(server.helm("template", "vibemq", CHART, values=values))
+        pod = objects["StatefulSet", "vibemq"]["spec"]["template"]["spec"]
+        mounts = {mount["mountPath"]: mount for mount in pod["containers"][0]["volumeMounts"]}
+        assert "/tmp" in mounts and not mounts["/tmp"].get("readOnly"), mounts
+        assert {"name": mounts["/tmp"]["name"], "emptyDir": {}} in pod["volumes"], pod["volumes"]
+
+
+@test
 def the_alerts_are_valid_and_concern_only_their_release(server):
     objects = by_name(server.helm("template", "-n", "home", "mq", CHART, values=MONITORED))
     rules = objects["PrometheusRule", "mq-vibemq"]["spec"]

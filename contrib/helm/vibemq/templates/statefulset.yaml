@@ -138,6 +138,7 @@ spec:
             - {name: secret-{{ $folder }}, mountPath: /run/secrets/{{ $folder }}, readOnly: true}
             {{- end }}
             - {name: status, mountPath: /run/vibemq}
+            - {name: temporary, mountPath: /tmp}
             {{- if $v.persistence.enabled }}
             - {name: journal, mountPath: /var/lib/vibemq}
             {{- end }}
@@ -153,6 +154,9 @@ spec:
         {{- end }}
         - name: status
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        # `vibemqctl restore -` copies the backup here. In memory it would count against the broker's limit.
+        - name: temporary
+          emptyDir: {}
         {{- with $v.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
