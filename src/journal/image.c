@@ -6,100 +6,6 @@
 
 /* ---- deliveries ---- */
 
-static guint
-hash_delivery(gconstpointer data)
-{
-	const ImageDelivery *delivery = data;
-
-	/* Both keys and addresses lie close together, so their sums would often be equal. */
-	return image_hash(delivery->key * 2 + delivery->is_sent) +
-	       g_direct_hash(delivery->session);
-}
-
-static gboolean
-is_same_delivery(gconstpointer a, gconstpointer b)
-{
-	const ImageDelivery *x = a, *y = b;
-
-	return x->session == y->session && x->key == y->key && x->is_sent == y->is_sent;
-}
-
-static GQueue *
-queue_of(const ImageDelivery *delivery)
-{
-	ImageSession *session = delivery->session;
-
-	return delivery->is_sent ? &session->in_flight : &session->waiting;
-}
-
-/* Makes it the last one of its session. */
-static void
-link_delivery(Image *image, ImageDelivery *delivery)
-{
-	delivery->next = g_hash_table_lookup(image->deliveries, delivery);
-	g_hash_table_add(image->deliveries, delivery);
-	g_queue_push_tail_link(queue_of(delivery), &delivery->link);
-}
-
-static void
-unlink_delivery(Image *image, ImageDelivery *delivery)
-{
-	ImageDelivery *first = g_hash_table_lookup(image->deliveries, delivery);
-
-	g_queue_unlink(queue_of(delivery), &delivery->link);
-	if (first == delivery && delivery->next == NULL) {
-		g_hash_table_remove(image->deliveries, delivery);
-	} else if (first == delivery) {
-		g_hash_table_add(image->deliveries, delivery->next); /* replaces it */
-	} else {
-		while (first->next != delivery)
-			first = first->next;
-		first->next = delivery->next;
-	}
-}
-
-static void
-free_receiver(Image *image, ImageDelivery *delivery)
-{
-	if (delivery->record != NULL)
-		pool_release(image->pool, delivery->record,
-		             sizeof(ImageRecord) + delivery->record->size);
-}
-
-static void
-free_delivery(Image *image, ImageDelivery *delivery)
-{
-	free_receiver(image, delivery);
-	pool_release(image->pool, delivery, sizeof(*delivery));
-}
-
-/* Accepts NULL. */
-static void
-remove_delivery(Image *image, ImageDelivery *delivery)
-{
-	if (delivery == NULL)
-		return;
-	unlink_delivery(image, delivery);
-	image_unref_message(image, delivery->message);
-	free_delivery(image, delivery);
-}
-
-static ImageDelivery *
-add_delivery(Image *image, ImageSession *session, ImageMessage *message, uint64_t key)
-{
-	ImageDelivery *delivery = pool_allocate(image->pool, sizeof(*delivery));
-
-	delivery->link.data = delivery;
-	delivery->session = session;
-	delivery->message = message;
-	delivery->key = key;
-	delivery->is_sent = message == NULL;
-	if (message != NULL)
-		message->refs++;
-	link_delivery(image, delivery);
-	return delivery;
-}
-
 static ImageDelivery *
 find_sent(const Image *image, ImageSession *session, const Record *record)
 {
@@ -141,12 +47,9 @@ on_receiver(Image *image, ImageSession *session, const Record *record, VmqBytes 
 	ImageDelivery *delivery = is_copy ? find_waiting(image, session, record, true) : NULL;
 
 	if (delivery == NULL)
-		delivery = add_delivery(image, session, image_get_message(image, record->message),
-		                        record->message);
-	free_receiver(image, delivery);
-	delivery->record = pool_allocate(image->pool, sizeof(ImageRecord) + encoded.size);
-	delivery->record->size = encoded.size;
-	memcpy(delivery->record->bytes, encoded.data, encoded.size);
+		delivery = image_add_delivery(
+			image, session, image_get_message(image, record->message), record->message);
+	image_set_receiver(image, delivery, encoded);
 	delivery->is_repeated = true;
 }
 
@@ -157,11 +60,11 @@ on_sent(Image *image, ImageSession *session, const Record *record)
 
 	if (delivery == NULL)
 		return;
-	remove_delivery(image, find_sent(image, session, record));
-	unlink_delivery(image, delivery);
+	image_remove_delivery(image, find_sent(image, session, record));
+	image_unlink_delivery(image, delivery);
 	delivery->key = record->packet_id;
 	delivery->is_sent = true;
-	link_delivery(image, delivery);
+	image_link_delivery(image, delivery);
 }
 
 static void
@@ -171,7 +74,7 @@ on_dropped(Image *image, ImageSession *session, const Record *record)
 
 	if (delivery == NULL)
 		delivery = find_waiting(image, &image->ownerless, record, false);
-	remove_delivery(image, delivery);
+	image_remove_delivery(image, delivery);
 }
 
 /* In a round this is all that is written of such a delivery. */
@@ -181,7 +84,7 @@ on_accepted(Image *image, ImageSession *session, const Record *record)
 	ImageDelivery *delivery = find_sent(image, session, record);
 
 	if (delivery == NULL) {
-		add_delivery(image, session, NULL, record->packet_id);
+		image_add_delivery(image, session, NULL, record->packet_id);
 		return;
 	}
 	image_unref_message(image, delivery->message);
@@ -241,9 +144,9 @@ keep_for_groups(Image *image, ImageSession *session)
 		next = link->next;
 		if (!(image_read(delivery->record).flags & RECORD_SHARED))
 			continue;
-		unlink_delivery(image, delivery);
+		image_unlink_delivery(image, delivery);
 		delivery->session = &image->ownerless;
-		link_delivery(image, delivery);
+		image_link_delivery(image, delivery);
 	}
 }
 
@@ -257,7 +160,7 @@ forget_state(Image *image, ImageSession *session)
 	for (GList *link = session->waiting.head; link != NULL; link = link->next)
 		((ImageDelivery *) link->data)->is_repeated = false;
 	while (session->in_flight.head != NULL)
-		remove_delivery(image, session->in_flight.head->data);
+		image_remove_delivery(image, session->in_flight.head->data);
 	g_clear_pointer(&session->filters, g_hash_table_unref);
 	g_clear_pointer(&session->scans, g_hash_table_unref);
 	g_clear_pointer(&session->progress, g_hash_table_unref);
@@ -270,7 +173,7 @@ static void
 forget_waiting(Image *image, ImageSession *session)
 {
 	while (session->waiting.head != NULL)
-		remove_delivery(image, session->waiting.head->data);
+		image_remove_delivery(image, session->waiting.head->data);
 }
 
 static void
@@ -493,22 +396,6 @@ on_complete(Image *image)
 	image_remove_all_unused(image);
 }
 
-static void
-free_deliveries(Image *image, ImageSession *session)
-{
-	GQueue *queues[] = {&session->in_flight, &session->waiting};
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(queues); i++) {
-		for (GList *link = queues[i]->head, *next; link != NULL; link = next) {
-			ImageDelivery *delivery = link->data;
-
-			next = link->next;
-			free_delivery(image, delivery);
-		}
-		g_queue_init(queues[i]);
-	}
-}
-
 /* There may be millions, so they are not removed one by one. */
 static void
 forget_deliveries(Image *image)
@@ -517,13 +404,13 @@ forget_deliveries(Image *image)
 	gpointer       session;
 
 	g_hash_table_remove_all(image->deliveries);
-	free_deliveries(image, &image->ownerless);
+	image_free_deliveries(image, &image->ownerless);
 	g_hash_table_iter_init(&iter, image->by_addr);
 	while (g_hash_table_iter_next(&iter, NULL, &session))
-		free_deliveries(image, session);
+		image_free_deliveries(image, session);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &session, NULL))
-		free_deliveries(image, session);
+		image_free_deliveries(image, session);
 }
 
 static void
@@ -618,7 +505,7 @@ apply_to_session(Image *image, const Record *record, VmqBytes encoded)
 		on_accepted(image, session, record);
 		break;
 	case RECORD_DONE:
-		remove_delivery(image, find_sent(image, session, record));
+		image_remove_delivery(image, find_sent(image, session, record));
 		break;
 	case RECORD_DROPPED:
 		on_dropped(image, session, record);
@@ -707,7 +594,7 @@ image_new(void)
 	image->messages = image_messages_new();
 	image->retained = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	image->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
-	image->deliveries = g_hash_table_new(hash_delivery, is_same_delivery);
+	image->deliveries = image_deliveries_new();
 	image->unused = g_ptr_array_new();
 	return image;
 }
@@ -781,7 +668,7 @@ remove_unusable(Image *image, GQueue *deliveries)
 
 		next = link->next;
 		if (!is_usable(delivery))
-			remove_delivery(image, delivery);
+			image_remove_delivery(image, delivery);
 	}
 }
 

@@ -2,7 +2,8 @@
 /*
  * image_priv.h - the inside of an image, for the files that implement it
  *
- * messages.c has the messages and the retained ones, times.c the clocks, image.c everything else.
+ * messages.c has the messages and the retained ones, deliveries.c stores the deliveries, times.c has
+ * the clocks, image.c everything else.
  */
 #pragma once
 
@@ -30,6 +31,17 @@ void          image_on_retained(Image *image, const Record *record);
 /* Removes the messages that the present unit has left unused, or all that are not used. */
 void image_remove_unused(Image *image);
 void image_remove_all_unused(Image *image);
+
+GHashTable    *image_deliveries_new(void);
+ImageDelivery *image_add_delivery(Image *image, ImageSession *session, ImageMessage *message,
+                                  uint64_t key);
+void           image_set_receiver(Image *image, ImageDelivery *delivery, VmqBytes encoded);
+void           image_remove_delivery(Image *image, ImageDelivery *delivery); /* accepts NULL */
+void           image_free_deliveries(Image *image, ImageSession *session); /* not from the table */
+
+/* Around a change of its key or session. It becomes the last one of its session. */
+void image_unlink_delivery(Image *image, ImageDelivery *delivery);
+void image_link_delivery(Image *image, ImageDelivery *delivery);
 
 void image_on_time(Image *image, const Record *record); /* MESSAGE or SESSION */
 void image_on_process(Image *image);                    /* START */

@@ -6,7 +6,7 @@ libjournal_la_SOURCES = src/journal/copy.c src/journal/copy.h src/journal/follow
 	src/journal/records.c src/journal/records.h src/journal/steady.c src/journal/steady.h \
 	src/journal/timekeeper.c src/journal/timekeeper.h src/journal/times.c src/journal/waits.c
 libjournal_la_SOURCES += src/journal/backup.c src/journal/backup.h src/journal/stall.c src/journal/stall.h src/journal/waits.h
-libjournal_la_SOURCES += src/journal/pool.c src/journal/pool.h
+libjournal_la_SOURCES += src/journal/deliveries.c src/journal/pool.c src/journal/pool.h
 libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
