@@ -97,6 +97,28 @@ queue_pop(Queue *queue, Delivery *delivery)
 	return true;
 }
 
+static Delivery *
+at(const Queue *queue, uint32_t i)
+{
+	return &queue->ring[(queue->head + i) & (queue->room - 1)];
+}
+
+const Delivery *
+queue_peek(const Queue *queue, uint32_t i)
+{
+	return at(queue, i);
+}
+
+void
+queue_put_first(Queue *queue, uint32_t i)
+{
+	Delivery chosen = *at(queue, i);
+
+	for (; i > 0; i--)
+		*at(queue, i) = *at(queue, i - 1);
+	*at(queue, 0) = chosen;
+}
+
 void
 queue_clear(Queue *queue)
 {

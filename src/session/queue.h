@@ -22,6 +22,10 @@ void queue_clear(Queue *queue);
 void queue_push(Queue *queue, Delivery delivery);
 bool queue_pop(Queue *queue, Delivery *delivery); /* the oldest; false when empty */
 
+/* Number `i`, counted from the oldest. queue_put_first() moves it before all others. */
+const Delivery *queue_peek(const Queue *queue, uint32_t i);
+void            queue_put_first(Queue *queue, uint32_t i);
+
 /*
  * Whether one more delivery of `bytes` would exceed the limits for all queues of the broker
  * together, max_queued_messages_total and max_queued_bytes_total. Each worker adds its changes to
