@@ -24,15 +24,15 @@ typedef struct {
 	RemoteLimits limits;
 	uint32_t     topic_size, topic_levels;
 	uint16_t     keep_alive_s;
-	uint8_t      max_qos;
+	uint8_t      max_qos, subscriptions;
 } ServiceLimits;
 
 #define KIB 1024
 
 static const ServiceLimits services[] = {
 	[SERVICE_AUTO] = {.max_qos = 2},
-	[SERVICE_AWS] = {{.payload_size = 128 * KIB, .rate = 100}, 256, 8, 1200, 1},
-	[SERVICE_AZURE] = {{.packet_size = 512 * KIB, .rate = 1000}, 256, 0, 1160, 1},
+	[SERVICE_AWS] = {{.payload_size = 128 * KIB, .rate = 100}, 256, 8, 1200, 1, 50},
+	[SERVICE_AZURE] = {{.packet_size = 512 * KIB, .rate = 1000}, 256, 0, 1160, 1, 50},
 	[SERVICE_OTHER] = {.max_qos = 2},
 };
 
@@ -227,6 +227,7 @@ handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings
 		stricter(settings->limits.payload_size, known->limits.payload_size);
 	terms.max_topic_size = known->topic_size;
 	terms.max_topic_levels = known->topic_levels;
+	terms.max_subscriptions = known->subscriptions;
 	terms.max_rate = settings->has_max_rate ? settings->limits.rate : known->limits.rate;
 	return terms;
 }

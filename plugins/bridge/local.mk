@@ -17,6 +17,9 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
 	plugins/bridge/notes.c plugins/bridge/notes.h \
+	plugins/bridge/probe.c plugins/bridge/probe.h \
+	plugins/bridge/proof.c plugins/bridge/proof.h \
+	plugins/bridge/questions.c plugins/bridge/questions.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
@@ -48,7 +51,8 @@ tests_fuzz_fuzz_salvage_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
-EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py
+EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py
+dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

@@ -82,14 +82,19 @@ mirror_end(Mirror *mirror)
 }
 
 void
-mirror_begin(Mirror *mirror, bool has_session, bool is_resumed)
+mirror_begin(Mirror *mirror, bool is_resumed)
 {
 	mirror_end(mirror); /* for what was stored since */
 	mirror->connection++;
-	if (!has_session)
-		mirror->session_from = mirror->connection;
-	if (!has_session || !is_resumed)
+	if (!is_resumed)
 		mirror->valid_from = mirror->connection;
+}
+
+void
+mirror_lose_session(Mirror *mirror)
+{
+	mirror->session_from = mirror->valid_from = mirror->connection;
+	notes_lose_session(mirror->notes);
 }
 
 /* ---- messages that pass ---- */
@@ -315,6 +320,14 @@ is_unlisted(const Mirror *mirror, const Entry *entry)
 	return entry->was_stored && entry->sent_on == 0 &&
 	       entry->received_on >= mirror->session_from &&
 	       entry->received_on != mirror->connection && entry->listed_on != mirror->connection;
+}
+
+bool
+mirror_is_unlisted(const Mirror *mirror, const char *key)
+{
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	return entry != NULL && is_unlisted(mirror, entry);
 }
 
 bool

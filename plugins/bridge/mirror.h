@@ -21,10 +21,11 @@ Mirror *mirror_new(Notes *notes); /* which must live as long */
 void    mirror_free(Mirror *mirror); /* accepts NULL */
 
 /*
- * A new connection. `has_session`: the other broker has kept it. `is_resumed`: what it has taken on the
- * last connection is still there, so that a comparison which was interrupted need not start again.
+ * A new connection. `is_resumed`: what the other broker has taken on the last one is still there, so
+ * that a comparison which was interrupted need not start again.
  */
-void mirror_begin(Mirror *mirror, bool has_session, bool is_resumed);
+void mirror_begin(Mirror *mirror, bool is_resumed);
+void mirror_lose_session(Mirror *mirror); /* before a message has come on this connection */
 void mirror_end(Mirror *mirror);
 
 /* A retained message with a key is forwarded to the other broker, or from it. */
@@ -59,7 +60,10 @@ Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool
 /* Whether the other broker may lack what this one has now. */
 bool mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload);
 
-/* Whether the message that is here came from there, and the other broker has not listed it. */
+/* Whether a message came from there in this session, and was not listed on this connection. */
+bool mirror_is_unlisted(const Mirror *mirror, const char *key);
+
+/* The same, and it is still the one that is here. */
 bool mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload);
 
 /* This broker has a retained message with this key, as a scan has found. */

@@ -8,22 +8,23 @@
 #include <string.h>
 
 #include <vibemq/hooks.h>
+#include <vibemq/journal.h>
 
 #define ID_SIZE   16
 #define TEXT_SIZE 17
 #define CLEARED   "cleared"
 #define PENDING   "/out/"
 #define LISTED    "/in/"
-
-/* Only a short list of the other broker shows what was cleared (sync.c), so more would be of no use. */
-#define MAX_LISTED 10000
+#define OWN       "/own/"
+#define LOST      "lost"
 
 struct Notes {
 	VmqHost   *host;
 	GPtrArray *topics;
 	char      *name, *client_id;
 	char      *root; /* "$bridge/ID" */
-	unsigned   n_listed;
+	VmqStamp   lost; /* of that note; 0: there is none */
+	uint64_t   mark; /* of the journal, behind the last own note */
 	bool       may_clear, is_in_cluster;
 };
 
@@ -150,15 +151,13 @@ remove_note(VmqHost *host, const VmqMsg *note)
 	                              .stamp = vmq_msg_get_stamp(note) + 1});
 }
 
-/* Returns whether there was one. */
-static bool
+static void
 drop_note(const Notes *notes, const char *kind, const char *key)
 {
 	g_autoptr(VmqMsg) note = find_note(notes, kind, key);
 
 	if (note != NULL)
 		remove_note(notes->host, note);
-	return note != NULL;
 }
 
 static Digest
@@ -243,75 +242,125 @@ notes_read_key(const Notes *notes, const VmqMsg *note)
 	return read_key(notes, PENDING, note);
 }
 
-/* ---- in ---- */
+/* ---- own ---- */
 
-typedef struct {
-	Notes *notes;
-	bool   has_session, has_removed;
-} Review;
+VmqMsg *
+notes_get_own(const Notes *notes, const char *name)
+{
+	VmqMsg *note = find_note(notes, OWN, name);
+
+	if (note != NULL && vmq_msg_get_client_id(note) != NULL)
+		g_clear_pointer(&note, vmq_msg_unref);
+	return note;
+}
+
+/* With QoS 1 the journal is written at once, but a full one takes only QoS 0. */
+void
+notes_set_own(Notes *notes, const char *name, VmqBytes payload)
+{
+	g_autofree char *topic = g_strconcat(notes->root, OWN, name, NULL);
+	g_autoptr(VmqMsg) old = notes_look_up(notes, topic);
+
+	if (old == NULL && payload.size == 0)
+		return;
+	vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(topic),
+	                                     .payload = payload,
+	                                     .expiry_s = VMQ_NO_EXPIRY,
+	                                     .qos = vmq_journal_is_full() ? 0 : 1,
+	                                     .retain = true});
+	if (payload.size > 0)
+		notes->mark = vmq_journal_mark();
+}
+
+bool
+notes_are_safe(const Notes *notes)
+{
+	return vmq_journal_is_full() || vmq_journal_is_safe(notes->mark);
+}
+
+/* ---- in ---- */
 
 static void
 review_listed(VmqMsg *note, void *data)
 {
-	Review          *review = data;
-	g_autofree char *key = read_key(review->notes, LISTED, note);
-	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(review->notes, key) : NULL;
+	const Notes     *notes = data;
+	g_autofree char *key = read_key(notes, LISTED, note);
+	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(notes, key) : NULL;
 
-	if (review->has_session && here != NULL && is_about(note, here)) {
-		review->notes->n_listed++;
-		return;
-	}
-	remove_note(review->notes->host, note);
-	review->has_removed = true;
+	if (here == NULL || !is_about(note, here))
+		remove_note(notes->host, note);
+}
+
+static void
+remove_listed(VmqMsg *note, void *notes)
+{
+	remove_note(((const Notes *) notes)->host, note);
+}
+
+static void
+each_listed(Notes *notes, void (*func)(VmqMsg *note, void *notes))
+{
+	VmqRetainedScan *scan = scan_notes(notes, LISTED);
+
+	while (vmq_retained_scan_part(scan, func, notes))
+		continue;
+	vmq_retained_scan_free(scan);
+}
+
+static void
+read_loss(Notes *notes)
+{
+	g_autoptr(VmqMsg) note = notes_get_own(notes, LOST);
+
+	notes->lost = note != NULL ? vmq_msg_get_stamp(note) : 0;
 }
 
 void
-notes_begin(Notes *notes, bool has_session, bool may_clear)
+notes_begin(Notes *notes, bool may_clear)
 {
-	VmqRetainedScan *scan = scan_notes(notes, LISTED);
-	Review           review = {.notes = notes, .has_session = has_session};
-
 	notes->may_clear = may_clear;
 	notes->is_in_cluster = vmq_choose_node(notes->name) != VMQ_NEXT;
-	notes->n_listed = 0;
-	while (vmq_retained_scan_part(scan, review_listed, &review))
-		continue;
-	vmq_retained_scan_free(scan);
-	/*
-	 * After a crash, these notes would make lost messages look cleared. With QoS 1 the journal
-	 * is written at once.
-	 */
-	if (!has_session && review.has_removed)
-		vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(notes->root),
-		                                     .expiry_s = VMQ_NO_EXPIRY,
-		                                     .qos = 1,
-		                                     .retain = true});
+	read_loss(notes);
+	each_listed(notes, review_listed);
 }
 
-/* If a topic only comes in, its message names the bridge as the publisher, but not at other nodes. */
+void
+notes_lose_session(Notes *notes)
+{
+	each_listed(notes, remove_listed);
+	if (notes->may_clear)
+		notes_set_own(notes, LOST, vmq_bytes("1"));
+	read_loss(notes);
+}
+
+bool
+notes_is_of_session(const Notes *notes, const VmqMsg *here)
+{
+	return vmq_msg_get_stamp(here) > notes->lost;
+}
+
+/*
+ * If a topic only comes in, its message names the bridge as the publisher, but not at other nodes. Nor
+ * does it tell that a later session has listed it.
+ */
 void
 notes_add_listed(Notes *notes, const char *key, Digest payload)
 {
-	if (!notes->may_clear ||
-	    (!notes->is_in_cluster && !topics_match(notes->topics, SIDE_LOCAL, vmq_bytes(key))))
-		return;
+	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(notes, key) : NULL;
 
-	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
-	g_autoptr(VmqMsg) note = find_note(notes, LISTED, key);
-
-	if (here == NULL || digest_of(here) != payload || is_about(note, here) ||
-	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY ||
-	    (note == NULL && notes->n_listed >= MAX_LISTED))
+	if (here == NULL || digest_of(here) != payload ||
+	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY)
 		return;
-	notes->n_listed += note == NULL;
-	write_note(notes, LISTED, key, here);
+	if ((notes->is_in_cluster || !notes_is_of_session(notes, here) ||
+	     topics_match(notes->topics, SIDE_LOCAL, vmq_bytes(key))) &&
+	    !notes_is_listed(notes, key, here))
+		write_note(notes, LISTED, key, here);
 }
 
 void
 notes_drop_listed(Notes *notes, const char *key)
 {
-	if (drop_note(notes, LISTED, key) && notes->n_listed > 0)
-		notes->n_listed--;
+	drop_note(notes, LISTED, key);
 }
 
 bool
@@ -336,7 +385,7 @@ has_form_of_note(VmqBytes topic)
 
 	VmqBytes rest = {topic.data + kind_at, topic.size - kind_at};
 
-	return begins_with(rest, PENDING) || begins_with(rest, LISTED);
+	return begins_with(rest, PENDING) || begins_with(rest, LISTED) || begins_with(rest, OWN);
 }
 
 void

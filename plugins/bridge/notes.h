@@ -8,8 +8,10 @@
  *
  *	$bridge/ID/out/KEY	It was changed or cleared here, and the other broker has not taken that.
  *	$bridge/ID/in/KEY	The other broker has this message, and lists it until it is cleared there.
+ *	$bridge/ID/own/NAME	About the session there, with QoS 1: see proof.h and questions.h. The one
+ *				called "lost" has the stamp of the last loss of that session.
  *
- * The payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not
+ * Otherwise the payload is "cleared", or the stamp of the message in 16 hexadecimal digits. A note that does not
  * fit what is stored means nothing. After a restart, a missing message alone does not count as cleared
  * here, so a loss cannot spread to the other broker.
  *
@@ -54,12 +56,24 @@ char            *notes_read_key(const Notes *notes, const VmqMsg *note);
 /* ---- in ---- */
 
 /* A new connection. `may_clear`: the other broker can show on the next one what was cleared. */
-void notes_begin(Notes *notes, bool has_session, bool may_clear);
+void notes_begin(Notes *notes, bool may_clear);
+
+/* The other broker has lost the session. What has come from it so far cannot look cleared. */
+void notes_lose_session(Notes *notes);
+bool notes_is_of_session(const Notes *notes, const VmqMsg *here); /* it was stored since */
 
 /* Notes the stored message if it has this payload. */
 void notes_add_listed(Notes *notes, const char *key, Digest payload);
 void notes_drop_listed(Notes *notes, const char *key);
 bool notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here);
+
+/* ---- own ---- */
+
+VmqMsg *notes_get_own(const Notes *notes, const char *name); /* a reference; NULL: there is none */
+void notes_set_own(Notes *notes, const char *name, VmqBytes payload); /* an empty one removes it */
+
+/* Whether those that were set would survive a crash. A full disk is not waited for. */
+bool notes_are_safe(const Notes *notes);
 
 /* ---- bridges that are gone ---- */
 

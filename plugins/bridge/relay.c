@@ -84,6 +84,13 @@ relay_begin(Relay *relay)
 	relay->echoes = relay->sides[SIDE_REMOTE].terms.echoes ? echoes_new() : NULL;
 }
 
+void
+relay_doubt(Relay *relay)
+{
+	for (unsigned id = 0; id <= UINT16_MAX; id++)
+		relay->sides[SIDE_LOCAL].ids[id] &= (uint8_t) ~ID_IS_FREE;
+}
+
 const char *
 relay_side_name(SideName side)
 {

@@ -36,6 +36,7 @@ typedef struct {
 	uint32_t max_packet_size;
 	uint32_t max_payload_size, max_topic_size, max_topic_levels; /* 0: no limit */
 	uint32_t max_rate; /* messages per second; 0: no limit */
+	uint32_t max_subscriptions; /* 0: no limit */
 } BrokerTerms;
 
 /* How a message is changed for a broker that refuses it as it is. */
@@ -74,6 +75,9 @@ void relay_forget(Relay *relay);
 
 /* A broker has sent its CONNACK. */
 void relay_set_terms(Relay *relay, SideName side, const BrokerTerms *terms);
+
+/* The session at the other broker may be a new one, whatever it says. After relay_begin(). */
+void relay_doubt(Relay *relay);
 
 /* Both are connected now. */
 void relay_begin(Relay *relay);

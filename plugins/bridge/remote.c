@@ -4,6 +4,7 @@
 
 #include "handshake.h"
 #include "lookup.h"
+#include "proof.h"
 #include "traffic.h"
 
 #include <vibemq/hooks.h>
@@ -39,6 +40,7 @@ typedef enum {
 	STAGE_ELSEWHERE,   /* another node runs the bridge */
 	STAGE_LOCAL,       /* waiting for CONNACK of this broker */
 	STAGE_DIALING,     /* for the address of the other broker, and for TCP and TLS */
+	STAGE_OPEN,        /* until CONNECT may be sent (proof.h) */
 	STAGE_REMOTE,      /* for its CONNACK */
 	STAGE_SUBSCRIBING, /* for its SUBACKs; from now on messages pass */
 	STAGE_CONNECTED,
@@ -55,7 +57,8 @@ static const struct {
 	[STAGE_WAITING] = {"waiting", TO(LOCAL) | TO(ELSEWHERE)},
 	[STAGE_ELSEWHERE] = {"elsewhere", TO(LOCAL) | TO(ELSEWHERE)},
 	[STAGE_LOCAL] = {"connecting", TO(DIALING) | TO_IDLE},
-	[STAGE_DIALING] = {"connecting", TO(REMOTE) | TO_IDLE},
+	[STAGE_DIALING] = {"connecting", TO(OPEN) | TO_IDLE},
+	[STAGE_OPEN] = {"connecting", TO(REMOTE) | TO_IDLE},
 	[STAGE_REMOTE] = {"connecting", TO(SUBSCRIBING) | TO_IDLE},
 	[STAGE_SUBSCRIBING] = {"subscribing", TO(CONNECTED) | TO_IDLE},
 	[STAGE_CONNECTED] = {"connected", TO_IDLE},
@@ -76,7 +79,7 @@ struct Remote {
 	Relay                *relay;
 	Traffic              *traffic;
 	VmqTimer             *timer; /* of the stage */
-	VmqTimer             *pump;  /* for traffic_pump() */
+	VmqTimer             *pump;  /* for traffic_pump(), and in STAGE_OPEN */
 	Lookup               *lookup;
 	End                   ends[N_SIDES];
 	Stage                 stage;
@@ -194,12 +197,29 @@ on_connected(Remote *remote)
 	traffic_announce(remote->traffic, vmq_now_ms());
 }
 
+static void
+send_connect(Remote *remote)
+{
+	if (!sync_may_connect(remote->traffic->sync, vmq_now_ms())) {
+		vmq_timer_set(remote->pump, NOTES_POLL_MS);
+		return;
+	}
+	handshake_choose_level(&remote->level, remote->settings, vmq_now_ms());
+	handshake_connect_there(&remote->relay->sides[SIDE_REMOTE].out, remote->settings,
+	                        &remote->level, &remote->relay->sides[SIDE_LOCAL].terms);
+	remote->connect_ms = vmq_now_ms();
+	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
+	send_all(remote);
+}
+
 /* After each event while messages pass. */
 static void
 pump(void *data)
 {
 	Remote *remote = data;
 
+	if (remote->stage == STAGE_OPEN)
+		send_connect(remote);
 	if (!has_traffic(remote))
 		return;
 
@@ -247,7 +267,8 @@ close_ends(Remote *remote, SideName side, Blame blame)
 static unsigned
 keep_gap(const Remote *remote, unsigned wait_ms)
 {
-	int64_t gap_ms = remote->connect_ms + CONNECT_GAP_MS - vmq_now_ms();
+	int64_t gap_ms = remote->connect_ms + CONNECT_GAP_MS -
+	                 proof_get_delay_ms(remote->settings) - vmq_now_ms();
 
 	return remote->connect_ms != 0 && gap_ms > wait_ms ? (unsigned) gap_ms : wait_ms;
 }
@@ -328,6 +349,8 @@ on_connack(End *end, const MqttConnack *connack)
 	bool is_unused = !is_local && handshake_answered(&remote->level, remote->settings,
 	                                                 connack->reason, vmq_now_ms());
 
+	if (!is_local)
+		sync_answered(remote->traffic->sync, is_accepted && !connack->session_present);
 	if (is_accepted) { /* even if the connection is not used, it tells of a lost session */
 		terms = is_local ? handshake_terms_here(connack)
 		                 : handshake_terms_there(connack, remote->settings, &remote->level);
@@ -460,12 +483,8 @@ on_open(void *data)
 {
 	Remote *remote = ((End *) data)->remote;
 
-	handshake_choose_level(&remote->level, remote->settings, vmq_now_ms());
-	handshake_connect_there(&remote->relay->sides[SIDE_REMOTE].out, remote->settings,
-	                        &remote->level, &remote->relay->sides[SIDE_LOCAL].terms);
-	remote->connect_ms = vmq_now_ms();
-	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
-	send_all(remote);
+	set_stage(remote, STAGE_OPEN, ATTEMPT_MS);
+	send_connect(remote);
 }
 
 static void

@@ -106,31 +106,44 @@ subscriptions_retry_now(Subscriptions *subscriptions)
 }
 
 /* Packet identifiers count down from the highest, and those of messages begin with the lowest. */
+static uint16_t
+get_packet_id(unsigned i)
+{
+	return (uint16_t) (UINT16_MAX - i % UINT16_MAX);
+}
+
+static void
+send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos)
+{
+	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
+	bool       is_local = subscriptions->side == SIDE_LOCAL;
+	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
+	Buf        filters = {0};
+
+	mqtt_subscribe_append(&filters, protocol,
+	                      &(MqttSubscription){.filter = vmq_bytes(filter),
+	                                          .qos = qos,
+	                                          .retain_handling = is_local ? 1 : 0,
+	                                          .no_local = true,
+	                                          .retain_as_published = true});
+	mqtt_encode_subscribe(
+		&side->out, protocol,
+		&(MqttSubscribe){.packet_id = get_packet_id(i), .filters = buf_bytes(&filters)});
+	buf_free(&filters);
+}
+
 static void
 ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 {
 	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
 	Filter    *filter = &subscriptions->filters[i];
 	bool       is_local = subscriptions->side == SIDE_LOCAL;
-	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
 	uint8_t    max_qos = is_local ? 2 : side->terms.max_qos;
-	Buf        filters = {0};
 
 	filter->qos = MIN(filter->topic->qos, max_qos);
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
-	mqtt_subscribe_append(
-		&filters, protocol,
-		&(MqttSubscription){.filter =
-	                                    vmq_bytes(filter->topic->filters[subscriptions->side]),
-	                            .qos = filter->qos,
-	                            .retain_handling = is_local ? 1 : 0,
-	                            .no_local = true,
-	                            .retain_as_published = true});
-	mqtt_encode_subscribe(&side->out, protocol,
-	                      &(MqttSubscribe){.packet_id = (uint16_t) (UINT16_MAX - i),
-	                                       .filters = buf_bytes(&filters)});
-	buf_free(&filters);
+	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos);
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	set_state(subscriptions, filter, FILTER_ASKED);
 }
@@ -269,4 +282,52 @@ subscriptions_count_refused(const Subscriptions *subscriptions)
 	for (unsigned i = 0; i < subscriptions->n_filters; i++)
 		n += subscriptions->filters[i].retry_ms != 0;
 	return n;
+}
+
+unsigned
+subscriptions_count(const Subscriptions *subscriptions)
+{
+	return subscriptions->n_filters;
+}
+
+/* Of equal filters, the last one has replaced the others. */
+int
+subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter)
+{
+	for (unsigned i = subscriptions->n_filters; i-- > 0;)
+		if (g_str_equal(subscriptions->filters[i].topic->filters[subscriptions->side],
+		                filter))
+			return subscriptions->filters[i].qos;
+	return -1;
+}
+
+/* ---- further subscriptions ---- */
+
+void
+subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
+                        uint8_t qos)
+{
+	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos);
+}
+
+void
+subscriptions_remove_extra(const Subscriptions *subscriptions, unsigned number,
+                           const char *const *filters, unsigned n_filters)
+{
+	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
+	Buf        encoded = {0};
+
+	for (unsigned i = 0; i < n_filters; i++)
+		mqtt_unsubscribe_append(&encoded, vmq_bytes(filters[i]));
+	mqtt_encode_unsubscribe(
+		&side->out, side->terms.protocol,
+		&(MqttUnsubscribe){.packet_id = get_packet_id(subscriptions->n_filters + number),
+	                           .filters = buf_bytes(&encoded)});
+	buf_free(&encoded);
+}
+
+unsigned
+subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t packet_id)
+{
+	return (2u * UINT16_MAX - packet_id - subscriptions->n_filters) % UINT16_MAX;
 }

@@ -39,3 +39,17 @@ bool subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now
 bool     subscriptions_are_none(const Subscriptions *subscriptions);
 bool     subscriptions_are_busy(const Subscriptions *subscriptions); /* due, or not answered */
 unsigned subscriptions_count_refused(const Subscriptions *subscriptions);
+unsigned subscriptions_count(const Subscriptions *subscriptions);
+
+/* The QoS with which this filter was asked for; -1: it is none of them. */
+int subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter);
+
+/*
+ * Packets for further subscriptions at the other broker, whose answers the caller handles. It chooses a
+ * small `number` for each, which subscriptions_read_extra() finds in the packet identifier of the answer.
+ */
+void     subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number,
+                                 const char *filter, uint8_t qos);
+void     subscriptions_remove_extra(const Subscriptions *subscriptions, unsigned number,
+                                    const char *const *filters, unsigned n_filters);
+unsigned subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t packet_id);

@@ -3,22 +3,11 @@
 #include "sync.h"
 
 #include "handshake.h"
-#include "mirror.h"
+#include "proof.h"
+#include "questions.h"
 
-#define POLL_MS 100
-
-/* The queue of the other broker is waited for at most so long: on a busy line it never seems empty. */
-#define QUEUE_MS 10000
-
-/* MQTT does not say when all retained messages are listed. They are when no new one comes for so long. */
-#define QUIET_MS 2000
-
-/*
- * Brokers leave out retained messages that do not fit into the queue of the session, which by default
- * has room for 100 or 1000. So only a shorter list shows what was cleared.
- */
-#define COMPLETE_WITH_QOS 100
-#define COMPLETE          1000
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
 
 /* If the connection ends so soon after the last message, that may be the reason. */
 #define LINGER_MS 2000
@@ -31,45 +20,45 @@ typedef enum {
 	SYNC_QUEUE_THERE,
 	SYNC_LIST,
 	SYNC_SCAN,
+	SYNC_ASK,
 	SYNC_QUEUE_HERE,
 	SYNC_SEND,
 	SYNC_LINGER,
 	SYNC_DONE,
 } Phase;
 
-/*
- * Finds out whether a broker has sent its queue. It sends as long as it has room. So its queue is empty
- * if up to a PINGRESP it has sent nothing, or less than it has shown to have room for.
- */
-typedef struct {
-	uint64_t ping;   /* 0: none is on its way */
-	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
-	unsigned most;
-	unsigned n_empty; /* results in a row */
-	int64_t  next_ms;
-} Probe;
-
-#define EMPTY_PROBES 2
-
 struct Sync {
+	const RemoteSettings *settings;
 	VmqHost       *host;
 	Relay         *relay;
 	Gate          *gates[N_SIDES];
 	Subscriptions *remote;
 	Notes         *notes;
 	Mirror        *mirror;
-	bool           is_clean;
+	Proof                *proof;
+	Questions            *questions;
 	Phase          phase;
 	int64_t        since_ms; /* the phase began, or in SYNC_LIST the last new topic came */
 	Probe          probes[N_SIDES];
-	unsigned       n_listed, n_listed_with_qos;
-	bool           is_list_complete;
+	bool           has_queue; /* the session there may have messages from before */
+	bool           may_clear; /* what was not listed is to be asked for */
 	bool is_interrupted; /* SYNC_SEND has sent something, and SYNC_DONE is not reached */
 	VmqRetainedScan *scan;
 	guint       next; /* SYNC_SCAN: of the topics; SYNC_SEND: of `found`, and then `doubts` */
 	GPtrArray  *found, *doubts; /* VmqMsg that the scan has found; keys that it has not */
 	GByteArray *topic;          /* only used during a call */
 };
+
+/* These two know nothing that must be kept but what is in the notes. */
+static void
+make_helpers(Sync *sync)
+{
+	g_clear_pointer(&sync->proof, proof_free);
+	g_clear_pointer(&sync->questions, questions_free);
+	sync->proof = proof_new(sync->settings, sync->relay, sync->remote, sync->notes);
+	sync->questions = questions_new(sync->relay, sync->gates[SIDE_REMOTE], sync->remote,
+	                                sync->notes, sync->mirror);
+}
 
 Sync *
 sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay, Gate *const gates[N_SIDES],
@@ -81,10 +70,11 @@ sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay, Gate *cons
 	sync->relay = relay;
 	memcpy((void *) sync->gates, (const void *) gates, sizeof(sync->gates));
 	sync->remote = remote;
-	sync->is_clean = settings->is_clean;
+	sync->settings = settings;
 	sync->notes = notes_new(host, settings);
 	sync->mirror = mirror_new(sync->notes);
 	sync->topic = g_byte_array_new();
+	make_helpers(sync);
 	return sync;
 }
 
@@ -93,7 +83,9 @@ sync_free(Sync *sync)
 {
 	if (sync == NULL)
 		return;
-	sync_end(sync);
+	sync_end(sync, false);
+	proof_free(sync->proof);
+	questions_free(sync->questions);
 	mirror_free(sync->mirror);
 	notes_free(sync->notes);
 	g_byte_array_unref(sync->topic);
@@ -108,28 +100,44 @@ enter(Sync *sync, Phase phase, int64_t now_ms)
 	sync->since_ms = now_ms;
 	sync->next = 0;
 	for (SideName side = 0; side < N_SIDES; side++)
-		sync->probes[side] = (Probe){.most = sync->probes[side].most};
+		probe_restart(&sync->probes[side]);
 }
 
 static void
 begin_list(Sync *sync, int64_t now_ms)
 {
 	enter(sync, SYNC_LIST, now_ms);
-	sync->n_listed = sync->n_listed_with_qos = 0;
-	sync->is_list_complete = false;
+	sync->may_clear = false;
 	subscriptions_renew(sync->remote, now_ms);
 }
 
+bool
+sync_may_connect(Sync *sync, int64_t now_ms)
+{
+	return proof_may_connect(sync->proof, now_ms);
+}
+
 void
+sync_answered(Sync *sync, bool is_new)
+{
+	proof_answered(sync->proof, is_new);
+}
+
+bool
 sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 {
+	bool has_filters = !subscriptions_are_none(sync->remote);
+
 	memset(sync->probes, 0, sizeof(sync->probes));
-	mirror_begin(sync->mirror, has_session, sync->is_interrupted);
-	notes_begin(sync->notes, has_session,
-	            !sync->is_clean && sync->relay->sides[SIDE_REMOTE].terms.lists_retained);
+	mirror_begin(sync->mirror, sync->is_interrupted);
+	notes_begin(sync->notes, !sync->settings->is_clean && has_filters);
+	if (!has_session)
+		mirror_lose_session(sync->mirror);
+	proof_begin(sync->proof, has_session);
+	questions_begin(sync->questions, has_session, now_ms);
+	sync->has_queue = has_session && has_filters;
 	enter(sync, SYNC_QUEUE_THERE, now_ms);
-	if (!has_session || subscriptions_are_none(sync->remote))
-		begin_list(sync, now_ms);
+	return has_session && !proof_is_in_doubt(sync->proof);
 }
 
 static void
@@ -140,13 +148,17 @@ free_lists(Sync *sync)
 	g_clear_pointer(&sync->doubts, g_ptr_array_unref);
 }
 
-void
-sync_end(Sync *sync)
+bool
+sync_end(Sync *sync, bool is_closed)
 {
+	bool has_suspect = questions_end(sync->questions, is_closed);
+
+	has_suspect |= proof_end(sync->proof, is_closed);
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
 	free_lists(sync);
 	sync->phase = SYNC_OFF;
+	return has_suspect;
 }
 
 void
@@ -156,6 +168,7 @@ sync_forget(Sync *sync)
 	mirror_free(sync->mirror);
 	sync->mirror = mirror_new(sync->notes);
 	sync->is_interrupted = false;
+	make_helpers(sync);
 }
 
 void
@@ -169,6 +182,8 @@ sync_inherit(Sync *sync, Sync *old)
 	sync->notes = old->notes;
 	old->mirror = unused;
 	old->notes = its_notes;
+	make_helpers(sync);
+	make_helpers(old);
 }
 
 /* ---- messages that pass ---- */
@@ -181,8 +196,6 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 	bool   is_first;
 	Listed listed = mirror_listed(sync->mirror, message, goes_out, &is_first);
 
-	sync->n_listed++;
-	sync->n_listed_with_qos += message->qos > 0;
 	if (is_first) {
 		sync->since_ms = now_ms;
 		sync->probes[SIDE_REMOTE].n_empty = 0;
@@ -193,7 +206,16 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 bool
 sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 {
-	sync->probes[from].n_open += message->qos > 0 || message->retain;
+	probe_count(&sync->probes[from], message);
+	if (from == SIDE_REMOTE) {
+		if (sync->has_queue || sync->phase > SYNC_QUEUE_THERE) {
+			proof_settle(sync->proof);
+			if (message->key != NULL)
+				proof_mark(sync->proof, now_ms);
+		}
+		if (!questions_pass(sync->questions, message, now_ms))
+			return false;
+	}
 	if (message->key == NULL)
 		return true;
 	if (from == SIDE_LOCAL) {
@@ -205,6 +227,13 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		return false;
 	mirror_received(sync->mirror, message);
 	return true;
+}
+
+void
+sync_answer(Sync *sync, const MqttPacket *packet, int64_t now_ms)
+{
+	proof_answer(sync->proof, packet, now_ms);
+	questions_answer(sync->questions, packet);
 }
 
 void
@@ -221,25 +250,28 @@ sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_r
 static bool
 is_queue_empty(Sync *sync, SideName side, int64_t now_ms)
 {
-	Probe *probe = &sync->probes[side];
+	return probe_is_empty(&sync->probes[side], sync->relay, side, sync->gates[side], now_ms);
+}
 
-	if (probe->ping != 0 && relay_has_passed(sync->relay, side, probe->ping)) {
-		bool is_empty =
-			probe->n_open == 0 || (probe->n_open < probe->most &&
-		                               gate_get_waiting_bytes(sync->gates[side]) == 0);
-
-		probe->n_empty = is_empty ? probe->n_empty + 1 : 0;
-		probe->most = MAX(probe->most, gate_count_open(sync->gates[side]));
-		probe->ping = 0;
-		probe->next_ms = now_ms + POLL_MS / 2;
+/* A session that nothing has proved by then is a new one. */
+static bool
+is_queue_there_over(Sync *sync, int64_t now_ms)
+{
+	if (sync->has_queue && now_ms - sync->since_ms < QUEUE_MS &&
+	    (!is_queue_empty(sync, SIDE_REMOTE, now_ms) ||
+	     (proof_is_in_doubt(sync->proof) && proof_is_waiting(sync->proof, now_ms))))
+		return false;
+	if (proof_is_in_doubt(sync->proof)) {
+		vmq_info("bridge",
+		         "%s: nothing proves that the other broker has kept the session, so no "
+		         "retained "
+		         "message counts as cleared there",
+		         sync->relay->name);
+		mirror_lose_session(sync->mirror);
+		proof_settle(sync->proof);
+		sync->has_queue = false;
 	}
-	if (probe->n_empty >= EMPTY_PROBES)
-		return true;
-	if (probe->ping == 0 && now_ms >= probe->next_ms) {
-		probe->ping = relay_ping(sync->relay, side);
-		probe->n_open = gate_count_open(sync->gates[side]);
-	}
-	return false;
+	return notes_are_safe(sync->notes);
 }
 
 static bool
@@ -253,10 +285,7 @@ is_list_over(Sync *sync, int64_t now_ms)
 		return false;
 	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms))
 		return now_ms - sync->since_ms >= QUIET_MS + QUEUE_MS;
-	sync->is_list_complete = sync->relay->sides[SIDE_REMOTE].terms.lists_retained &&
-	                         subscriptions_count_refused(sync->remote) == 0 &&
-	                         sync->n_listed < COMPLETE &&
-	                         sync->n_listed_with_qos < COMPLETE_WITH_QOS;
+	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
 	return true;
 }
 
@@ -288,8 +317,9 @@ on_found(VmqMsg *msg, void *data)
 	g_autofree char *key = key_of(msg);
 	bool             goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key));
 
-	if ((!goes_out && was_brought(sync, msg)) ||
-	    (mirror_has_earlier_session(sync->mirror) && notes_is_listed(sync->notes, key, msg)))
+	if (mirror_has_earlier_session(sync->mirror) &&
+	    ((!goes_out && was_brought(sync, msg) && notes_is_of_session(sync->notes, msg)) ||
+	     notes_is_listed(sync->notes, key, msg)))
 		mirror_adopt(sync->mirror, key, msg);
 	if (!goes_out)
 		return;
@@ -312,7 +342,7 @@ static bool
 scan_some(Sync *sync)
 {
 	const GPtrArray *topics = sync->relay->topics;
-	bool adopts = sync->is_list_complete && mirror_has_earlier_session(sync->mirror);
+	bool             adopts = sync->may_clear && mirror_has_earlier_session(sync->mirror);
 
 	if (sync->found == NULL)
 		sync->found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
@@ -335,26 +365,11 @@ scan_some(Sync *sync)
 	return false;
 }
 
-/* The highest QoS with which this topic of this broker is forwarded. */
-static uint8_t
-find_qos(const GPtrArray *topics, const char *key)
-{
-	uint8_t qos = 0;
-
-	for (guint i = 0; i < topics->len; i++) {
-		const Topic *topic = topics->pdata[i];
-
-		if (vmq_filter_matches(topic->filters[SIDE_LOCAL], vmq_bytes(key)))
-			qos = MAX(qos, topic->qos);
-	}
-	return qos;
-}
-
 /* Without `msg` it clears the topic. */
 static void
 send_own(Sync *sync, SideName from, const char *key, const VmqMsg *msg, int64_t now_ms)
 {
-	uint8_t qos = MIN(find_qos(sync->relay->topics, key), 1);
+	uint8_t qos = MIN(topics_find_qos(sync->relay->topics, vmq_bytes(key)), 1);
 	Message message = {.topic = vmq_bytes(key),
 	                   .key = key,
 	                   .expiry_s = VMQ_NO_EXPIRY,
@@ -405,7 +420,7 @@ compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
 	Digest payload = msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
 
-	if (msg != NULL && sync->is_list_complete &&
+	if (msg != NULL && questions_is_absent(sync->questions, key) &&
 	    mirror_is_cleared_there(sync->mirror, key, payload))
 		send_own(sync, SIDE_REMOTE, key, NULL, now_ms);
 	else if (msg == found && mirror_is_missing_there(sync->mirror, key, payload) &&
@@ -440,18 +455,42 @@ send_some(Sync *sync, int64_t now_ms)
 	return false;
 }
 
+/* Asks for those of the next keys that may have been cleared. True: there are no more. */
+static bool
+ask_some(Sync *sync)
+{
+	guint n_found = sync->found->len,
+	      n_keys = sync->may_clear ? n_found + sync->doubts->len : 0;
+
+	for (unsigned n = 0; n < KEYS_AT_ONCE && sync->next < n_keys; n++, sync->next++) {
+		g_autofree char *key =
+			sync->next < n_found ? key_of(sync->found->pdata[sync->next])
+					     : g_strdup(sync->doubts->pdata[sync->next - n_found]);
+		g_autoptr(VmqMsg) msg = mirror_is_unlisted(sync->mirror, key)
+		                                ? notes_look_up(sync->notes, key)
+		                                : NULL;
+
+		if (msg != NULL &&
+		    mirror_is_cleared_there(sync->mirror, key,
+		                            message_digest(vmq_msg_get_payload(msg))))
+			questions_add(sync->questions, key);
+	}
+	return sync->next == n_keys;
+}
+
 /* Whether the present phase is over. */
 static bool
 work(Sync *sync, int64_t now_ms)
 {
 	switch (sync->phase) {
 	case SYNC_QUEUE_THERE:
-		return is_queue_empty(sync, SIDE_REMOTE, now_ms) ||
-		       now_ms - sync->since_ms >= QUEUE_MS;
+		return is_queue_there_over(sync, now_ms);
 	case SYNC_LIST:
 		return is_list_over(sync, now_ms);
 	case SYNC_SCAN:
 		return scan_some(sync);
+	case SYNC_ASK:
+		return ask_some(sync) && questions_are_over(sync->questions);
 	case SYNC_QUEUE_HERE:
 		return sync->found->len + sync->doubts->len == 0 ||
 		       is_queue_empty(sync, SIDE_LOCAL, now_ms);
@@ -467,6 +506,7 @@ work(Sync *sync, int64_t now_ms)
 int
 sync_step(Sync *sync, int64_t now_ms)
 {
+	questions_step(sync->questions, gate_is_answered(sync->gates[SIDE_LOCAL]), now_ms);
 	while (work(sync, now_ms)) {
 		if (sync->phase == SYNC_QUEUE_THERE)
 			begin_list(sync, now_ms);
@@ -475,10 +515,21 @@ sync_step(Sync *sync, int64_t now_ms)
 		sync->is_interrupted &= sync->phase != SYNC_DONE;
 	}
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
-		return -1;
+		return questions_hold_messages(sync->questions) ? POLL_MS : -1;
+	if (!notes_are_safe(sync->notes))
+		return NOTES_POLL_MS;
 	return sync->phase == SYNC_SCAN || (sync->phase == SYNC_SEND && !is_blocked(sync))
 	               ? 0
 	               : POLL_MS;
+}
+
+/* Without a session, answers to messages could not come back before the bridge has subscribed. */
+bool
+sync_needs_line(const Sync *sync)
+{
+	return questions_need_line(sync->questions) ||
+	       (sync->phase == SYNC_QUEUE_THERE && !subscriptions_are_none(sync->remote) &&
+	        (!sync->has_queue || proof_is_in_doubt(sync->proof)));
 }
 
 bool
@@ -490,5 +541,5 @@ sync_has_subscribed(const Sync *sync)
 bool
 sync_is_done(const Sync *sync)
 {
-	return sync->phase >= SYNC_LINGER;
+	return sync->phase >= SYNC_LINGER && !proof_is_waiting(sync->proof, vmq_now_ms());
 }

@@ -5,10 +5,11 @@
  * Queues do not suffice for that: they leave out QoS 0, they overflow, and a broker may lose its
  * retained messages. What is queued is older than what is retained, so it has to come first:
  *
- *	1. The other broker sends what it has queued.
+ *	1. The other broker sends what it has queued, and may prove that it has kept the session (proof.h).
  *	2. The bridge subscribes again, and so that broker lists its retained messages. Those that differ
  *	   are forwarded, unless this broker has changed them since (mirror.h).
- *	3. The store of this broker is scanned, and this broker sends what it has queued.
+ *	3. The store of this broker is scanned. The other broker is asked for what it has not listed
+ *	   (questions.h), and this broker sends what it has queued.
  *	4. Retained messages that the other broker may lack are sent, and those that one broker has
  *	   cleared are cleared at the other one.
  *
@@ -22,6 +23,9 @@
 
 #include <vibemq/broker.h>
 
+/* How often to look whether notes are safe. */
+#define NOTES_POLL_MS 5
+
 typedef struct Sync Sync;
 
 /* `gates` has one for each side that messages come from. `remote` are the subscriptions there. */
@@ -29,8 +33,15 @@ Sync *sync_new(VmqHost *host, const RemoteSettings *settings, Relay *relay,
                Gate *const gates[N_SIDES], Subscriptions *remote);
 void  sync_free(Sync *sync); /* accepts NULL */
 
-void sync_begin(Sync *sync, bool has_session, int64_t now_ms);
-void sync_end(Sync *sync);
+/* As proof_may_connect() and proof_answered(). */
+bool sync_may_connect(Sync *sync, int64_t now_ms);
+void sync_answered(Sync *sync, bool is_new);
+
+/* Returns whether the session is known to be the old one. */
+bool sync_begin(Sync *sync, bool has_session, int64_t now_ms);
+
+/* The connection has ended, by the broker if `is_closed`. Returns whether this may be the reason. */
+bool sync_end(Sync *sync, bool is_closed);
 void sync_forget(Sync *sync); /* another node runs the bridge, so what is known here gets old */
 
 /* Takes what `old` knows of retained messages. Both have the same brokers and topics, and are ended. */
@@ -39,11 +50,15 @@ void sync_inherit(Sync *sync, Sync *old);
 /* Every message of a broker. False: it is not to be forwarded. */
 bool sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms);
 
+void sync_answer(Sync *sync, const MqttPacket *packet,
+                 int64_t now_ms); /* SUBACK or UNSUBACK there */
+
 /* As GateTakenFunc. */
 void sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_retained);
 
 /* Does what can be done now. Returns the time after which it wants to be called again, or -1. */
 int sync_step(Sync *sync, int64_t now_ms);
 
+bool sync_needs_line(const Sync *sync);     /* no message may go to the other broker now */
 bool sync_has_subscribed(const Sync *sync); /* step 1 is over */
 bool sync_is_done(const Sync *sync);

@@ -142,3 +142,43 @@ topics_match(const GPtrArray *topics, SideName side, VmqBytes name)
 	}
 	return false;
 }
+
+uint8_t
+topics_find_qos(const GPtrArray *topics, VmqBytes name)
+{
+	uint8_t qos = 0;
+
+	for (guint i = 0; i < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (vmq_filter_matches(topic->filters[SIDE_LOCAL], name))
+			qos = MAX(qos, topic->qos);
+	}
+	return qos;
+}
+
+GPtrArray *
+topics_find_sources(const GPtrArray *topics, const char *name)
+{
+	GPtrArray *sources = g_ptr_array_new_with_free_func(g_free);
+	g_autoptr(GByteArray) here = g_byte_array_new();
+
+	for (guint i = 0; i < topics->len; i++) {
+		const Topic *topic = topics->pdata[i];
+
+		if (!topic->is_from[SIDE_REMOTE] ||
+		    !g_str_has_prefix(name, topic->prefixes[SIDE_LOCAL]))
+			continue;
+
+		g_autofree char *there =
+			g_strconcat(topic->prefixes[SIDE_REMOTE],
+		                    name + strlen(topic->prefixes[SIDE_LOCAL]), NULL);
+
+		if (vmq_topic_is_valid(vmq_bytes(there)) &&
+		    !g_ptr_array_find_with_equal_func(sources, there, g_str_equal, NULL) &&
+		    topics_translate(topics, SIDE_REMOTE, vmq_bytes(there), here) &&
+		    here->len == strlen(name) && memcmp(here->data, name, here->len) == 0)
+			g_ptr_array_add(sources, g_steal_pointer(&there));
+	}
+	return sources;
+}

@@ -34,3 +34,9 @@ bool topics_translate(const GPtrArray *topics, SideName side, VmqBytes topic, GB
 
 /* Whether the bridge subscribes to this topic at `side`. */
 bool topics_match(const GPtrArray *topics, SideName side, VmqBytes topic);
+
+/* The highest QoS with which this topic of this broker is forwarded. */
+uint8_t topics_find_qos(const GPtrArray *topics, VmqBytes topic);
+
+/* The topics of the other broker that come in under this name, as a new list of strings. */
+GPtrArray *topics_find_sources(const GPtrArray *topics, const char *name);

@@ -53,8 +53,11 @@ traffic_begin(Traffic *traffic, int64_t now_ms)
 	bool has_session = !traffic->relay->sides[SIDE_REMOTE].was_lost;
 
 	relay_begin(traffic->relay);
-	traffic->has_subscribed &= has_session;
-	sync_begin(traffic->sync, has_session, now_ms);
+	if (sync_begin(traffic->sync, has_session, now_ms))
+		return;
+	traffic->has_subscribed = false;
+	if (has_session)
+		relay_doubt(traffic->relay);
 }
 
 void
@@ -117,7 +120,11 @@ traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64
 	case MQTT_PUBCOMP:
 		return gate_answer(traffic->gates[1 - from], packet, now_ms);
 	case MQTT_SUBACK:
-		subscriptions_answer(traffic->subscriptions[from], &packet->suback, now_ms);
+	case MQTT_UNSUBACK:
+		if (packet->type == MQTT_SUBACK)
+			subscriptions_answer(traffic->subscriptions[from], &packet->suback, now_ms);
+		if (from == SIDE_REMOTE)
+			sync_answer(traffic->sync, packet, now_ms);
 		return NULL;
 	default:
 		return relay_receive(traffic->relay, from, packet);
@@ -133,7 +140,7 @@ pump_subscriptions(Traffic *traffic, int64_t now_ms)
 
 	subscriptions_pump(traffic->subscriptions[SIDE_LOCAL], true, now_ms);
 	subscriptions_pump(there, gate_is_answered(out), now_ms);
-	gate_pause(out, subscriptions_are_busy(there));
+	gate_pause(out, subscriptions_are_busy(there) || sync_needs_line(traffic->sync));
 	traffic->has_subscribed |=
 		sync_has_subscribed(traffic->sync) && !subscriptions_are_busy(there);
 }
@@ -173,7 +180,7 @@ traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms)
 	subscriptions_end(traffic->subscriptions[SIDE_LOCAL], false, now_ms);
 	has_suspect |= gate_end(traffic->gates[1 - side], blame, now_ms);
 	has_suspect |= gate_end(traffic->gates[side], BLAME_NONE, now_ms);
-	sync_end(traffic->sync);
+	has_suspect |= sync_end(traffic->sync, is_closed_there);
 	for (SideName name = 0; name < N_SIDES; name++)
 		buf_clear(&traffic->relay->sides[name].out);
 	return has_suspect;

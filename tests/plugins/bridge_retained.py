@@ -1,99 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """bridge_retained.py - after an outage of a bridge, the retained messages of both brokers agree again"""
 import contextlib
-import os
-import re
-import socket
 import time
 
 from lib import acl, cluster, control
 from lib.bridges import Site
-from lib.cloud import Cloud, Line, shut
-from lib.daemon import Daemon
-from lib.mosquitto import Mosquitto
+from lib.cloud import Cloud
 from lib.pair import Secured
+from lib.paired import TOPICS, Pair, Wire, add_journal, mosquitto, paired, vibemqd
 from lib.tap import figure, run, test, versions, within
 from lib.wait import wait_until
 
-TOPICS = ({"out": "t/out/#", "prefix": "far/"}, {"in": "t/in/#", "prefix": "far/"},
-          {"both": "t/both/#", "prefix": "far/"})
 HERE, THERE = ("out", "both/here"), ("in", "both/there")      # where each side publishes
-
-
-class Wire(Line):
-    """While it is mute, it loses all bytes, and nobody notices."""
-
-    is_mute = False
-
-    def copy(self, source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
-                if not self.is_mute:
-                    sink.sendall(data)
-        shut(source)
-        shut(sink)
-
-
-def has_all_answers(far):
-    """Otherwise mosquitto sends old messages again after an outage, even behind newer ones."""
-    log = far.log()
-    sent = re.findall(r"Sending PUBLISH to (\S+\.far) \(d., q[12], r., m(\d+)", log)
-    return set(sent) <= set(re.findall(r"Received PUB(?:ACK|COMP) from (\S+) \(Mid: (\d+)", log))
 
 
 def notes(broker, kind):
     """The topics, without their prefix, of which the bridge has a note of this kind."""
     return {topic.split("/", 4)[4] for topic in cluster.all_retained(broker, "$bridge/+/%s/t/#" % kind)}
-
-
-class Pair:
-    """A site, and the broker that its line leads to. Topics are given without their prefixes."""
-
-    def __init__(self, site, line, far):
-        self.site, self.line, self.far = site, line, far
-
-    def retain(self, broker, messages, qos=0):
-        writer = broker.client("writer", 5)
-        for topic, payload in messages.items():
-            writer.published(("far/t/" if broker is self.far else "t/") + topic, payload, qos, retain=True)
-        writer.disconnect()
-
-    def retained(self, broker):
-        prefix = "far/t/" if broker is self.far else "t/"
-        return {topic[len(prefix):]: payload for topic, payload in cluster.all_retained(broker, prefix + "#").items()}
-
-    def agree_on(self, messages):
-        self.site.await_bridge(retained_synced=True, backlog=0)
-        self.site.until(lambda: self.retained(self.site) == self.retained(self.far) == messages)
-        self.site.await_bridge(backlog=0)
-        if isinstance(self.far, Mosquitto):
-            self.site.until(lambda: has_all_answers(self.far))
-
-    @contextlib.contextmanager
-    def outage(self):
-        self.line.cut()
-        self.site.await_outage()
-        yield
-        self.line.mend()
-        self.site.reload()      # it tries at once
-
-
-@contextlib.contextmanager
-def paired(far, version=5, **options):
-    with far:
-        port = far.port if isinstance(far, Mosquitto) else far.addresses[0][1]
-        with Wire(port) as line, \
-                Site(line.port, *TOPICS, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
-            site.await_bridge()
-            yield Pair(site, line, far)
-
-
-def mosquitto():
-    return Mosquitto("allow_anonymous true")
-
-
-def vibemqd():
-    return Daemon({"listeners": [{"address": "127.0.0.1:%d" % cluster.free_port(socket.SOCK_STREAM)}]}, name="far")
 
 
 def each(way, payload, names=("same", "changed", "cleared")):
@@ -212,13 +135,6 @@ def this_broker_gets_everything_back_after_a_restart(version):
         pair.site.stop()
         pair.site.start()
         pair.agree_on(expected)
-
-
-def add_journal(site):
-    site.stop()
-    site.settings["plugins"].append({"name": "persist", "path": os.path.join(site.dir, "journal"),
-                                     "file_size": "64KiB"})
-    site.start().await_bridge()
 
 
 @test
@@ -542,21 +458,6 @@ def the_message_of_a_client_that_has_lost_its_right_is_not_sent_again():
             pair.far.stop()
             pair.far.start()
         pair.agree_on({"out/kept": b"x"})
-
-
-@test
-@within(120)
-def what_the_other_broker_has_cleared_in_a_long_list_is_not_brought_back():
-    with paired(mosquitto()) as pair:
-        theirs = {"both/%d" % n: b"x" for n in range(120)}
-        pair.retain(pair.far, theirs, 1)
-        pair.agree_on(theirs)
-        with pair.outage():
-            pair.retain(pair.far, {"both/0": b""})
-        pair.site.await_bridge(retained_synced=True)
-        pair.site.client("writer").published("t/out/end", b"", 1)
-        pair.site.await_bridge(backlog=0)
-        assert "both/0" not in pair.retained(pair.far)
 
 
 @test

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* probe.c - finds out whether a broker has sent its queue */
+#include "probe.h"
+
+#define EMPTY_PROBES 2
+
+void
+probe_restart(Probe *probe)
+{
+	*probe = (Probe){.most = probe->most};
+}
+
+void
+probe_count(Probe *probe, const Message *message)
+{
+	probe->n_open += message->qos > 0 || message->retain;
+}
+
+bool
+probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int64_t now_ms)
+{
+	if (probe->ping != 0 && relay_has_passed(relay, side, probe->ping)) {
+		bool is_empty = probe->n_open == 0 ||
+		                (probe->n_open < probe->most && gate_get_waiting_bytes(gate) == 0);
+
+		probe->n_empty = is_empty ? probe->n_empty + 1 : 0;
+		probe->most = MAX(probe->most, gate_count_open(gate));
+		probe->ping = 0;
+		probe->next_ms = now_ms + POLL_MS / 2;
+	}
+	if (probe->n_empty >= EMPTY_PROBES)
+		return true;
+	if (probe->ping == 0 && now_ms >= probe->next_ms) {
+		probe->ping = relay_ping(relay, side);
+		probe->n_open = gate_count_open(gate);
+	}
+	return false;
+}

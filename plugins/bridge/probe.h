@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * probe.h - finds out whether a broker has sent its queue
+ *
+ * It sends as long as it has room. So its queue is empty if up to a PINGRESP it has sent nothing, or
+ * less than it has shown to have room for.
+ *
+ * Pure: it writes into the relay, and the caller passes the time.
+ * Threads: control.
+ */
+#pragma once
+
+#include "gate.h"
+
+#define POLL_MS 100
+
+/* The queue of the other broker is waited for at most so long: on a busy line it never seems empty. */
+#define QUEUE_MS 10000
+
+/* MQTT does not say when all retained messages are listed. They are when no new one comes for so long. */
+#define QUIET_MS 2000
+
+/* All 0 on a new connection. */
+typedef struct {
+	uint64_t ping;   /* 0: none is on its way */
+	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
+	unsigned most;
+	unsigned n_empty; /* results in a row */
+	int64_t  next_ms;
+} Probe;
+
+void probe_restart(Probe *probe);
+void probe_count(Probe *probe, const Message *message); /* each one of that broker */
+
+/* Call it until it is true. `gate` has the messages that come from `side`. */
+bool probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int64_t now_ms);

@@ -1,0 +1,659 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* questions.c - asks the other broker for the retained messages that it has not listed */
+#include "questions.h"
+
+#include <vibemq/hash.h>
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+#define NOTE "asked"
+
+/* The topics of a round. Each closed connection halves that, as their number may be the reason. */
+#define ROUND 96u
+
+/*
+ * After so many closed connections, a topic is left out, and then all are. That is forgotten after
+ * CLOSES_MS.
+ */
+#define CLOSES_OF_TOPIC 2
+#define CLOSES          6
+#define CLOSES_MS       3600000
+
+#define MAX_HELD_BYTES ((size_t) 1024 * 1024)
+
+typedef enum {
+	STEP_IDLE,
+	STEP_DUE, /* the round waits for its note, and for its time */
+	STEP_ASKING,
+	STEP_LEAVING,
+	STEP_STUCK, /* its subscriptions stay until the next connection */
+} Step;
+
+typedef struct {
+	char *topic, *key; /* `key` is NULL if an earlier connection has asked */
+	bool  is_extra;    /* else the bridge has this filter anyway, and keeps it */
+	bool  is_open;     /* its SUBSCRIBE or UNSUBSCRIBE has no answer */
+	bool  is_refused, has_message;
+} Question;
+
+struct Questions {
+	Relay               *relay;
+	Gate                *gate;
+	const Subscriptions *remote;
+	Notes               *notes;
+	Mirror              *mirror;
+	Step                 step;
+	int64_t              since_ms; /* the step began */
+	int64_t              next_ms;  /* the rate allows the next round */
+	Probe                probe;
+	GQueue               waiting;  /* of Question */
+	GPtrArray           *round;    /* of Question */
+	GHashTable          *by_topic; /* the same */
+	GHashTable *unproven; /* key -> how many of its topics are not known to be absent */
+	unsigned    n_open;
+	bool        has_answered; /* with a message, on this connection */
+	GQueue      held;         /* of Message */
+	size_t      held_bytes;
+	unsigned    n_ripe;   /* the first of these are older than the probe */
+	Echoes     *passed;   /* messages of these topics with QoS 1 and 2 */
+	GHashTable *suspects; /* topic -> closed connections */
+	unsigned    n_closes, n_closes_leaving;
+	int64_t     closes_ms; /* since when they are counted */
+};
+
+static void
+question_free(void *data)
+{
+	Question *question = data;
+
+	if (question == NULL)
+		return;
+	g_free(question->topic);
+	g_free(question->key);
+	g_free(question);
+}
+
+Questions *
+questions_new(Relay *relay, Gate *gate, const Subscriptions *remote, Notes *notes, Mirror *mirror)
+{
+	Questions *questions = g_new0(Questions, 1);
+
+	*questions = (Questions){
+		.relay = relay,
+		.gate = gate,
+		.remote = remote,
+		.notes = notes,
+		.mirror = mirror,
+		.round = g_ptr_array_new_with_free_func(question_free),
+		.by_topic = g_hash_table_new(vmq_str_hash, g_str_equal),
+		.unproven = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL),
+		.suspects = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL),
+	};
+	return questions;
+}
+
+void
+questions_free(Questions *questions)
+{
+	questions_end(questions, false);
+	g_hash_table_unref(questions->by_topic);
+	g_ptr_array_unref(questions->round);
+	g_hash_table_unref(questions->unproven);
+	g_hash_table_unref(questions->suspects);
+	g_free(questions);
+}
+
+static const BrokerTerms *
+terms_of(const Questions *questions)
+{
+	return &questions->relay->sides[SIDE_REMOTE].terms;
+}
+
+static unsigned
+get_count(GHashTable *counts, const char *name)
+{
+	return GPOINTER_TO_UINT(g_hash_table_lookup(counts, name));
+}
+
+static void
+add_count(GHashTable *counts, const char *name, int n)
+{
+	g_hash_table_insert(counts, g_strdup(name),
+	                    GUINT_TO_POINTER(get_count(counts, name) + (unsigned) n));
+}
+
+/* ---- live messages ---- */
+
+/* Takes number `i` of those that are held, which has this link. */
+static Message *
+take_held(Questions *questions, GList *link, unsigned i)
+{
+	Message *message = link->data;
+
+	questions->held_bytes -= message_size(message);
+	questions->n_ripe -= i < questions->n_ripe;
+	g_queue_delete_link(&questions->held, link);
+	return message;
+}
+
+static bool
+are_equal(VmqBytes one, VmqBytes other)
+{
+	return one.size == other.size &&
+	       (one.size == 0 || memcmp(one.data, other.data, one.size) == 0);
+}
+
+/* The two copies of a message with QoS 0 follow each other in their topic. */
+static void
+drop_twin(Questions *questions, const Message *message)
+{
+	unsigned i = 0;
+
+	for (GList *link = questions->held.head; link != NULL; link = link->next, i++) {
+		const Message *next = link->data;
+
+		if (!are_equal(next->topic, message->topic))
+			continue;
+		if (are_equal(next->payload, message->payload))
+			g_free(take_held(questions, link, i));
+		return;
+	}
+}
+
+static void
+release_first(Questions *questions, int64_t now_ms)
+{
+	g_autofree Message *message = take_held(questions, questions->held.head, 0);
+	Relay              *relay = questions->relay;
+	g_autoptr(GByteArray) here = g_byte_array_new();
+
+	if (echoes_take(questions->passed, message->topic, message->payload))
+		return;
+	drop_twin(questions, message);
+	if (message->key != NULL)
+		mirror_received(questions->mirror, message);
+	/* With MQTT 3.1.1, mosquitto sends only the copy, whatever QoS the message has. */
+	if (terms_of(questions)->protocol < MQTT_V5 && !message->retain &&
+	    topics_translate(relay->topics, SIDE_REMOTE, message->topic, here)) {
+		message->topic = (VmqBytes){here->data, here->len};
+		message->is_own = true;
+		message->qos = MIN(topics_find_qos(relay->topics, message->topic), 1);
+	}
+	gate_put(questions->gate, message, now_ms);
+}
+
+/* A retained message passes, which those that are held must not overwrite. */
+static void
+drop_older(Questions *questions, const char *key)
+{
+	GList *link = questions->held.head;
+
+	for (unsigned i = 0; link != NULL;) {
+		GList *next = link->next;
+
+		if (g_strcmp0(((const Message *) link->data)->key, key) == 0)
+			g_free(take_held(questions, link, i));
+		else
+			i++;
+		link = next;
+	}
+}
+
+/* Returns whether it is the answer, and this broker needs it not. */
+static bool
+take_answer(Questions *questions, Question *question, const Message *message)
+{
+	bool is_first;
+
+	if (question->has_message || message->key == NULL || message->payload.size == 0 ||
+	    message->dup || question->key == NULL || (question->is_extra && message->qos > 0))
+		return false;
+	question->has_message = questions->has_answered = true;
+	return mirror_listed(
+		       questions->mirror, message,
+		       topics_match(questions->relay->topics, SIDE_LOCAL, vmq_bytes(message->key)),
+		       &is_first) != LISTED_NEW;
+}
+
+bool
+questions_pass(Questions *questions, const Message *message, int64_t now_ms)
+{
+	probe_count(&questions->probe, message);
+	if (questions->step < STEP_ASKING)
+		return true;
+
+	g_autofree char *topic = g_strndup((const char *) message->topic.data, message->topic.size);
+	Question        *question = g_hash_table_lookup(questions->by_topic, topic);
+
+	if (question != NULL && take_answer(questions, question, message))
+		return false;
+	if (question == NULL || !question->is_extra)
+		return true;
+	if (message->qos > 0) {
+		echoes_age(questions->passed, now_ms);
+		echoes_expect(questions->passed, message->topic, message->payload);
+		if (message->key != NULL)
+			drop_older(questions, message->key);
+		return true;
+	}
+	g_queue_push_tail(&questions->held, message_copy(message));
+	questions->held_bytes += message_size(message);
+	while (questions->held_bytes > MAX_HELD_BYTES)
+		release_first(questions, now_ms);
+	return false;
+}
+
+/* ---- rounds ---- */
+
+static void
+restart_probe(Questions *questions)
+{
+	probe_restart(&questions->probe);
+	questions->n_ripe = questions->held.length;
+}
+
+static void
+enter(Questions *questions, Step step, int64_t now_ms)
+{
+	questions->step = step;
+	questions->since_ms = now_ms;
+	restart_probe(questions);
+}
+
+static void
+warn(const Questions *questions, const char *why)
+{
+	Relay *relay = questions->relay;
+
+	g_free(relay->problem);
+	relay->problem = g_strdup_printf(
+		"cannot find out whether the other broker has cleared retained messages: %s", why);
+	vmq_warn_limited(10000, "bridge", "%s: %s; they stay here", relay->name, relay->problem);
+}
+
+static void
+give_up(Questions *questions, const char *why)
+{
+	warn(questions, why);
+	g_queue_clear_full(&questions->waiting, question_free);
+}
+
+static void
+add_to_round(Questions *questions, Question *question)
+{
+	question->is_open = question->is_refused = question->has_message = false;
+	g_ptr_array_add(questions->round, question);
+	g_hash_table_insert(questions->by_topic, question->topic, question);
+}
+
+static void
+clear_round(Questions *questions)
+{
+	g_hash_table_remove_all(questions->by_topic);
+	g_ptr_array_set_size(questions->round, 0);
+	g_clear_pointer(&questions->passed, echoes_free);
+	questions->step = STEP_IDLE;
+}
+
+static unsigned
+get_round_size(const Questions *questions)
+{
+	unsigned most = terms_of(questions)->max_subscriptions;
+	unsigned size = MAX(ROUND >> MIN(questions->n_closes, CLOSES), 1);
+
+	return most == 0 ? size
+	                 : MIN(size, most - MIN(most, subscriptions_count(questions->remote)));
+}
+
+static void
+prepare(Questions *questions, int64_t now_ms)
+{
+	g_autoptr(GByteArray) note = g_byte_array_new();
+	unsigned size = get_round_size(questions);
+
+	if (size == 0 || questions->n_closes >= CLOSES)
+		give_up(questions, size == 0 ? "it allows no further subscription"
+		                             : "it closes the connection when it is asked");
+	while (questions->round->len < size && questions->waiting.length > 0) {
+		Question *question = g_queue_pop_head(&questions->waiting);
+
+		if (!mirror_is_unlisted(questions->mirror, question->key)) {
+			question_free(question);
+			continue;
+		}
+		add_to_round(questions, question);
+		if (question->is_extra)
+			g_byte_array_append(note, (const guint8 *) question->topic,
+			                    (guint) strlen(question->topic) + 1);
+	}
+	notes_set_own(questions->notes, NOTE, (VmqBytes){note->data, note->len});
+	if (questions->round->len > 0)
+		enter(questions, STEP_DUE, now_ms);
+}
+
+static void
+ask(Questions *questions, int64_t now_ms)
+{
+	uint32_t rate = terms_of(questions)->max_rate;
+
+	for (guint i = 0; i < questions->round->len; i++) {
+		Question *question = questions->round->pdata[i];
+		int       qos = subscriptions_find_qos(questions->remote, question->topic);
+
+		subscriptions_add_extra(questions->remote, i + 1, question->topic,
+		                        (uint8_t) MAX(qos, 0));
+		question->is_open = true;
+	}
+	questions->n_open = questions->round->len;
+	questions->passed = echoes_new();
+	/* Half of the rate, as each topic takes two packets. */
+	questions->next_ms = rate != 0 ? now_ms + 2000 * (int64_t) questions->n_open / rate : 0;
+	enter(questions, STEP_ASKING, now_ms);
+}
+
+static void
+leave(Questions *questions, int64_t now_ms)
+{
+	questions->n_open = 0;
+	for (guint i = 0; i < questions->round->len; i++) {
+		Question *question = questions->round->pdata[i];
+
+		question->is_open = question->is_extra && !question->is_refused;
+		question->is_refused = false;
+		questions->n_open += question->is_open;
+		if (question->is_open)
+			subscriptions_remove_extra(questions->remote, i + 1,
+			                           (const char *const *) &question->topic, 1);
+	}
+	enter(questions, STEP_LEAVING, now_ms);
+}
+
+static void
+ask_again(Questions *questions, const Question *question)
+{
+	Question *again = g_new0(Question, 1);
+
+	again->topic = g_strdup(question->topic);
+	again->key = g_strdup(question->key);
+	again->is_extra = question->is_extra;
+	g_queue_push_tail(&questions->waiting, again);
+}
+
+typedef struct {
+	unsigned n_messages, n_refused, n_silent;
+} Tally;
+
+static Tally
+count_round(const Questions *questions)
+{
+	Tally tally = {0};
+
+	for (guint i = 0; i < questions->round->len; i++) {
+		const Question *question = questions->round->pdata[i];
+
+		tally.n_messages += question->has_message;
+		tally.n_refused += question->is_refused;
+		tally.n_silent += !question->is_refused && !question->has_message;
+	}
+	return tally;
+}
+
+/* A topic that is refused beside others may only have been one too many. */
+static void
+judge(Questions *questions, Tally tally)
+{
+	if (tally.n_refused == questions->round->len) {
+		warn(questions, "it refuses subscriptions to their topics");
+		return;
+	}
+	for (guint i = 0; i < questions->round->len; i++) {
+		const Question *question = questions->round->pdata[i];
+
+		if (question->has_message)
+			continue;
+		if (question->is_refused || tally.n_messages > 0)
+			ask_again(questions, question);
+		else
+			add_count(questions->unproven, question->key, -1);
+	}
+}
+
+/* Also releases the messages whose twins would have come by now. */
+static bool
+is_queue_empty(Questions *questions, int64_t now_ms)
+{
+	if (!probe_is_empty(&questions->probe, questions->relay, SIDE_REMOTE, questions->gate,
+	                    now_ms))
+		return false;
+	while (questions->n_ripe > 0)
+		release_first(questions, now_ms);
+	restart_probe(questions);
+	return true;
+}
+
+static void
+await_messages(Questions *questions, int64_t now_ms)
+{
+	Tally tally = count_round(questions);
+	bool  is_due = questions->n_open == 0 &&
+	              (tally.n_messages > 0 || now_ms - questions->since_ms >= QUIET_MS);
+	bool is_empty = (is_due || questions->held.length > 0) && is_queue_empty(questions, now_ms);
+
+	if ((is_due && is_empty) || (questions->n_open == 0 && tally.n_silent == 0))
+		judge(questions, tally);
+	else if (now_ms - questions->since_ms >= QUIET_MS + QUEUE_MS)
+		give_up(questions, questions->n_open > 0 ? "it does not answer"
+		                                         : "its queue does not become empty");
+	else
+		return;
+	leave(questions, now_ms);
+}
+
+static void
+await_leaving(Questions *questions, int64_t now_ms)
+{
+	bool is_late = now_ms - questions->since_ms >= QUEUE_MS;
+	bool is_empty = questions->held.length == 0 || is_queue_empty(questions, now_ms);
+
+	if (!is_late && (questions->n_open > 0 || !is_empty))
+		return;
+	if (questions->n_open > 0 || count_round(questions).n_refused > 0) {
+		give_up(questions, "it does not end subscriptions to their topics");
+		enter(questions, STEP_STUCK, now_ms);
+		return;
+	}
+	while (questions->held.length > 0)
+		release_first(questions, now_ms);
+	clear_round(questions);
+	if (questions->waiting.length == 0)
+		notes_set_own(questions->notes, NOTE, (VmqBytes){0});
+}
+
+void
+questions_step(Questions *questions, bool is_line_free, int64_t now_ms)
+{
+	if (questions->step == STEP_ASKING)
+		await_messages(questions, now_ms);
+	if (questions->step == STEP_LEAVING)
+		await_leaving(questions, now_ms);
+	if (questions->step == STEP_STUCK && questions->held.length > 0 &&
+	    !is_queue_empty(questions, now_ms) && now_ms - questions->since_ms >= QUIET_MS) {
+		while (questions->n_ripe > 0)
+			release_first(questions, now_ms);
+		enter(questions, STEP_STUCK, now_ms);
+	}
+	if (questions->step == STEP_IDLE && questions->waiting.length > 0)
+		prepare(questions, now_ms);
+	if (questions->step == STEP_DUE && now_ms >= questions->next_ms &&
+	    (is_line_free || questions->n_closes == 0) && notes_are_safe(questions->notes))
+		ask(questions, now_ms);
+}
+
+void
+questions_answer(Questions *questions, const MqttPacket *packet)
+{
+	unsigned i = subscriptions_read_extra(questions->remote, packet->suback.packet_id) - 1;
+	VmqBytes reasons = packet->suback.reasons;
+
+	if (i >= questions->round->len ||
+	    questions->step != (packet->type == MQTT_SUBACK ? STEP_ASKING : STEP_LEAVING))
+		return;
+
+	Question *question = questions->round->pdata[i];
+
+	if (!question->is_open)
+		return;
+	question->is_open = false;
+	question->is_refused = reasons.size > 0 && vmq_reason_is_failure(reasons.data[0]);
+	if (--questions->n_open > 0)
+		return;
+	questions->since_ms = vmq_now_ms();
+	restart_probe(questions);
+}
+
+/* ---- connections ---- */
+
+/* After a restart, or at another node, only the note has the last round. */
+static void
+add_noted(Questions *questions)
+{
+	g_autoptr(VmqMsg) note = notes_get_own(questions->notes, NOTE);
+	VmqBytes rest = note != NULL ? vmq_msg_get_payload(note) : (VmqBytes){0};
+
+	for (const uint8_t *end; rest.size > 0 && questions->round->len < ROUND &&
+	                         (end = memchr(rest.data, 0, rest.size)) != NULL;) {
+		const char *topic = (const char *) rest.data;
+
+		if (vmq_topic_is_valid(vmq_bytes(topic)) &&
+		    !g_hash_table_contains(questions->by_topic, topic) &&
+		    subscriptions_find_qos(questions->remote, topic) < 0) {
+			Question *question = g_new0(Question, 1);
+
+			*question = (Question){.topic = g_strdup(topic), .is_extra = true};
+			add_to_round(questions, question);
+		}
+		rest = (VmqBytes){end + 1, rest.size - (size_t) (end + 1 - rest.data)};
+	}
+}
+
+void
+questions_begin(Questions *questions, bool has_session, int64_t now_ms)
+{
+	if (now_ms - questions->closes_ms >= CLOSES_MS) {
+		g_hash_table_remove_all(questions->suspects);
+		questions->n_closes = questions->n_closes_leaving = 0;
+		questions->closes_ms = now_ms;
+	}
+	if (has_session)
+		add_noted(questions);
+	if (!has_session || questions->round->len == 0) {
+		clear_round(questions);
+		notes_set_own(questions->notes, NOTE, (VmqBytes){0});
+		return;
+	}
+	questions->passed = echoes_new();
+	if (questions->n_closes_leaving < CLOSES)
+		leave(questions, now_ms);
+	else
+		enter(questions, STEP_STUCK, now_ms);
+}
+
+/* Brokers answer in order, so the first SUBSCRIBE without an answer is the suspect. */
+static void
+blame(Questions *questions)
+{
+	if (questions->step == STEP_LEAVING) {
+		questions->n_closes_leaving++;
+		return;
+	}
+	questions->n_closes++;
+	for (guint i = 0; i < questions->round->len; i++) {
+		const Question *question = questions->round->pdata[i];
+
+		if (question->is_open) {
+			add_count(questions->suspects, question->topic, 1);
+			return;
+		}
+	}
+}
+
+bool
+questions_end(Questions *questions, bool is_closed)
+{
+	bool is_suspect = is_closed && questions->n_open > 0 && questions->step != STEP_STUCK;
+
+	if (is_suspect)
+		blame(questions);
+	if (questions->step == STEP_DUE)
+		clear_round(questions);
+	for (guint i = 0; i < questions->round->len; i++) {
+		Question *question = questions->round->pdata[i];
+
+		g_clear_pointer(&question->key, g_free);
+		question->is_open = question->is_refused = question->has_message = false;
+	}
+	g_queue_clear_full(&questions->waiting, question_free);
+	g_queue_clear_full(&questions->held, g_free);
+	g_clear_pointer(&questions->passed, echoes_free);
+	g_hash_table_remove_all(questions->unproven);
+	questions->step = STEP_IDLE;
+	questions->probe = (Probe){0};
+	questions->held_bytes = questions->n_ripe = questions->n_open = 0;
+	questions->has_answered = false;
+	return is_suspect;
+}
+
+/* ---- topics ---- */
+
+static void
+add_topic(Questions *questions, const char *topic, const char *key)
+{
+	Question question = {.topic = (char *) topic,
+	                     .key = (char *) key,
+	                     .is_extra = subscriptions_find_qos(questions->remote, topic) < 0};
+
+	add_count(questions->unproven, key, 1);
+	if (get_count(questions->suspects, topic) >= CLOSES_OF_TOPIC)
+		warn(questions, "it closes the connection when it is asked");
+	else if (questions->step != STEP_STUCK &&
+	         (question.is_extra || terms_of(questions)->lists_retained))
+		ask_again(questions, &question);
+}
+
+void
+questions_add(Questions *questions, const char *key)
+{
+	g_autoptr(GPtrArray) topics = topics_find_sources(questions->relay->topics, key);
+
+	for (guint i = 0; i < topics->len; i++)
+		add_topic(questions, topics->pdata[i], key);
+}
+
+bool
+questions_are_over(const Questions *questions)
+{
+	return questions->step == STEP_STUCK ||
+	       (questions->step == STEP_IDLE && questions->waiting.length == 0);
+}
+
+bool
+questions_hold_messages(const Questions *questions)
+{
+	return questions->held.length > 0;
+}
+
+bool
+questions_need_line(const Questions *questions)
+{
+	return questions->step == STEP_DUE ? questions->n_closes > 0
+	                                   : questions->step != STEP_STUCK && questions->n_open > 0;
+}
+
+/* A service has to show first that it answers such a subscription at all. */
+bool
+questions_is_absent(const Questions *questions, const char *key)
+{
+	return (terms_of(questions)->lists_retained || questions->has_answered) &&
+	       g_hash_table_contains(questions->unproven, key) &&
+	       get_count(questions->unproven, key) == 0;
+}

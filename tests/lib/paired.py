@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""paired.py - a bridge to a real broker, over a line with outages, and the retained messages of both"""
+import contextlib
+import os
+import re
+import socket
+
+from lib import cluster, packet as p
+from lib.bridges import Site
+from lib.cloud import HOST, Line, shut
+from lib.daemon import Daemon
+from lib.mosquitto import Mosquitto
+
+TOPICS = ({"out": "t/out/#", "prefix": "far/"}, {"in": "t/in/#", "prefix": "far/"},
+          {"both": "t/both/#", "prefix": "far/"})
+
+
+class Wire(Line):
+    """While it is mute, it loses all bytes, and nobody notices. It can also break before some CONNACK packets."""
+
+    is_mute, connacks_to_lose = False, 0
+    refuses = False     # while it is cut, so that the bridge knows that no CONNECT has arrived
+
+    def cut(self):
+        if self.refuses:
+            shut(self.listener)
+        super().cut()
+
+    def mend(self):
+        super().mend()
+        if self.refuses:
+            self.listener.close()
+            self.listener = socket.create_server((HOST, self.port))
+            self.__enter__()
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                if self.connacks_to_lose and data[0] == p.CONNACK << 4:
+                    self.connacks_to_lose -= 1
+                    break
+                if not self.is_mute:
+                    sink.sendall(data)
+        shut(source)
+        shut(sink)
+
+
+def has_all_answers(far):
+    """Otherwise mosquitto sends old messages again after an outage, even behind newer ones."""
+    log = far.log()
+    sent = re.findall(r"Sending PUBLISH to (\S+\.far) \(d., q[12], r., m(\d+)", log)
+    return set(sent) <= set(re.findall(r"Received PUB(?:ACK|COMP) from (\S+) \(Mid: (\d+)", log))
+
+
+class Pair:
+    """A site, and the broker that its line leads to. Topics are given without their prefixes."""
+
+    def __init__(self, site, line, far):
+        self.site, self.line, self.far = site, line, far
+
+    def retain(self, broker, messages, qos=0):
+        writer = broker.client("writer", 5)
+        for topic, payload in messages.items():
+            writer.published(("far/t/" if broker is self.far else "t/") + topic, payload, qos, retain=True)
+        writer.disconnect()
+
+    def retained(self, broker):
+        prefix = "far/t/" if broker is self.far else "t/"
+        return {topic[len(prefix):]: payload for topic, payload in cluster.all_retained(broker, prefix + "#").items()}
+
+    def agree_on(self, messages):
+        self.site.await_bridge(retained_synced=True, backlog=0)
+        self.site.until(lambda: self.retained(self.site) == self.retained(self.far) == messages)
+        self.site.await_bridge(retained_synced=True, backlog=0)
+        if isinstance(self.far, Mosquitto):
+            self.site.until(lambda: has_all_answers(self.far))
+
+    @contextlib.contextmanager
+    def outage(self):
+        self.line.cut()
+        self.site.await_outage()
+        yield
+        self.line.mend()
+        self.site.reload()      # it tries at once
+
+
+@contextlib.contextmanager
+def paired(far, version=5, **options):
+    with far:
+        port = far.port if isinstance(far, Mosquitto) else far.addresses[0][1]
+        with Wire(port) as line, \
+                Site(line.port, *TOPICS, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
+            line.refuses = version < 5
+            site.await_bridge()
+            yield Pair(site, line, far)
+
+
+def mosquitto():
+    return Mosquitto("allow_anonymous true")
+
+
+def vibemqd():
+    return Daemon({"listeners": [{"address": "127.0.0.1:%d" % cluster.free_port(socket.SOCK_STREAM)}]}, name="far")
+
+
+def add_journal(site):
+    site.stop()
+    site.settings["plugins"].append({"name": "persist", "path": os.path.join(site.dir, "journal"),
+                                     "file_size": "64KiB"})
+    site.start().await_bridge()
