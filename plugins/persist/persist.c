@@ -461,7 +461,7 @@ on_round_is_due(void *data)
 {
 	Store *store = data;
 
-	if (has_news(store) && wal_round_is_due(store->wal))
+	if (has_news(store) && (wal_round_is_due(store->wal) || wal_round_keeps_room(store->wal)))
 		return true;
 	return wal_get_space(store->wal) != WAL_ROOMY &&
 	       (has_news(store) || !store->round.is_repeated) &&

@@ -302,6 +302,24 @@ wal_round_is_due(const Wal *wal)
 	        get_room(wal).free < 2 * wal->new_room + 2 * segment + segment / 2);
 }
 
+/*
+ * All units since the last round count as needed, so a log that gets no more files becomes full even if
+ * clients have taken every message. A round prevents that. It is due when they have used half of the room
+ * that the last one has left, but not for less than this part of what it has copied, or of a segment.
+ */
+#define WORTH_PART 8
+
+bool
+wal_round_keeps_room(const Wal *wal)
+{
+	uint64_t segment = wal->config.segment_bytes;
+	uint64_t added = wal->new_room - MIN(wal->new_room, wal->copied_room);
+
+	return !wal->is_in_round && wal_get_space(wal) == WAL_TIGHT &&
+	       (int64_t) (3 * added) >= get_spare(wal) &&
+	       added >= MAX(wal->copied_room, segment) / WORTH_PART;
+}
+
 uint64_t
 wal_round_begin(Wal *wal)
 {

@@ -119,6 +119,7 @@ size_t wal_fit(const Wal *wal, const VmqBytes *units, size_t n_units);
 bool wal_maintain(Wal *wal, bool *is_done, GError **error);
 
 bool wal_round_is_due(const Wal *wal);
+bool wal_round_keeps_room(const Wal *wal); /* after wal_maintain(): else it is soon full */
 
 /* Returns the number of the first unit of the round. It and all later ones outlive the round. */
 uint64_t wal_round_begin(Wal *wal);

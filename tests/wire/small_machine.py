@@ -15,7 +15,7 @@ from lib.cluster import all_retained
 from lib.control import ask, with_control
 from lib.daemon import Daemon, die_with_parent, share_plugin
 from lib.packet import PUBACK, Will
-from lib.tap import run, test
+from lib.tap import run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
@@ -197,6 +197,22 @@ def a_burst_on_a_disk_that_has_just_been_filled_gets_all_its_answers(broker):
         kept = {topic for topic, id in ids.items() if camera.expect(PUBACK, id=id).reason != 0x97}
         crash(broker)
         assert set(all_retained(broker, "#")) == kept
+
+
+@test
+@within(120)
+def qos_2_reaches_a_persistent_session_on_a_disk_that_another_program_has_filled(broker):
+    with mounted(broker, broker.folder, "12m") as disk:
+        reader = broker.start().client("reader", **SESSION)
+        reader.subscribed("once", qos=2)
+        writer = broker.client("writer", **SESSION)
+        fill(disk)
+        for n in range(600):        # several times what the files have room for
+            payload = b"%10000d" % n
+            writer.published("once", payload, 2)
+            reader.taken("once", payload, qos=2)
+            if n % 5 == 0:
+                broker.await_idle()
 
 
 @test
