@@ -42,6 +42,24 @@ has_room_for_new(const Session *session)
 	       (max_bytes == 0 || session->window.bytes < max_bytes) && has_room(session);
 }
 
+/*
+ * It cannot leave before the journal has its packet identifier. So during a stall it stays in the queue,
+ * where it takes no room in the window, and the others pass it.
+ */
+static bool
+waits_for_disk(const Session *session, uint8_t qos)
+{
+	return journal_is_stalled() && qos == 2 && session->is_durable;
+}
+
+/* The window may stay full as long as the stall lasts, so QoS 0 must not wait for what needs room there. */
+static bool
+is_jammed(const Session *session)
+{
+	return journal_is_stalled() &&
+	       !(window_is_all_sent(&session->window) && has_room_for_new(session));
+}
+
 static const char too_large[] = "larger than the client accepts";
 
 static void
@@ -270,6 +288,8 @@ enqueue(Session *session, Delivery delivery)
 	queue_push(&session->queue, delivery);
 	if (msg_origin(delivery.msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
+	if (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2) /* it may pass */
+		worker_at_turn_end(worker_here(), TURN_WORK, &session->continue_scans);
 }
 
 /*
@@ -295,10 +315,11 @@ is_half_full(const Session *session)
 static bool
 has_to_wait(const Session *session, uint8_t qos)
 {
-	if (session->is_held || (qos == 0 ? session->queue.n_qos0 > 0 : session->queue.n > 0))
+	if (session->is_held || waits_for_disk(session, qos) ||
+	    (qos == 0 ? session->queue.n_qos0 > 0 : session->queue.n > 0))
 		return true;
 	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
-	       !is_half_full(session);
+	       !is_half_full(session) && !(qos == 0 && is_jammed(session));
 }
 
 /* ---- the sink: messages from the router ---- */
@@ -465,11 +486,61 @@ send_retained(Session *session)
 			if (qos > 0)
 				session_write_progress(session, filter);
 			/* With the RETAIN flag [MQTT-3.3.1-8]. */
-			send_waiting(session, delivery_new(msg, &grant, qos, true));
+			Delivery delivery = delivery_new(msg, &grant, qos, true);
+
+			if (waits_for_disk(session, qos))
+				enqueue(session, delivery);
+			else
+				send_waiting(session, delivery);
 		}
 		/* The scans may be complete, even if there is no room now. */
 		session_find_retained(session);
 	}
+}
+
+/* Sends number `i` of the queue. */
+static void
+send_queued(Session *session, uint32_t i)
+{
+	bool     is_checked = i >= session->rights.n_unchecked;
+	Delivery delivery;
+
+	if (i > 0)
+		queue_put_first(&session->queue, i);
+	queue_pop(&session->queue, &delivery);
+	session->rights.n_unchecked -= !is_checked;
+	if (is_checked || may_read(session, delivery.msg))
+		send_waiting(session, delivery);
+	else
+		withhold_waiting(session, delivery);
+}
+
+static bool
+is_turn_of_queue(const Session *session)
+{
+	return (session->scans == NULL || is_half_full(session)) &&
+	       window_is_all_sent(&session->window) && has_room_for_new(session);
+}
+
+/* Finds the next message that can be sent, from number *i on. Only during a stall it may pass others. */
+static bool
+find_sendable(const Session *session, uint32_t *i)
+{
+	if (session->queue.n == 0 || !journal_is_stalled())
+		return session->queue.n > 0 && is_turn_of_queue(session);
+
+	bool is_turn = is_turn_of_queue(session);
+
+	if (!is_turn && (session->queue.n_qos0 == 0 || !is_jammed(session) ||
+	                 !session->outlet->has_room(session->conn)))
+		return false;
+	for (; *i < session->queue.n; ++*i) {
+		uint8_t qos = queue_peek(&session->queue, *i)->qos;
+
+		if (qos == 0 || (is_turn && !waits_for_disk(session, qos)))
+			return true;
+	}
+	return false;
 }
 
 /* Returns whether it has sent something. */
@@ -478,20 +549,10 @@ send_queue(Session *session)
 {
 	static VmqLogLimit log_limit;
 	unsigned           n_suppressed;
-	Delivery           delivery;
 	bool               has_sent = false;
 
-	while ((session->scans == NULL || is_half_full(session)) && has_room_for_new(session) &&
-	       queue_pop(&session->queue, &delivery)) {
-		bool is_checked = session->rights.n_unchecked == 0;
-
-		session->rights.n_unchecked -= !is_checked;
-		if (is_checked || may_read(session, delivery.msg))
-			send_waiting(session, delivery);
-		else
-			withhold_waiting(session, delivery);
-		has_sent = true;
-	}
+	for (uint32_t i = 0; find_sendable(session, &i); has_sent = true)
+		send_queued(session, i);
 	if (has_sent)
 		crowd_update(session->addr, is_crowded(session));
 	if (session->n_dropped > 0 && session->queue.n == 0 &&
@@ -499,6 +560,21 @@ send_queue(Session *session)
 		log_drops(session);
 	return has_sent;
 }
+
+static _Thread_local bool was_stalled;
+
+/* A stall changes what can be sent, when it begins and when it ends. */
+static void
+on_journal(JournalWait *wait)
+{
+	(void) wait;
+	if (was_stalled == journal_is_stalled())
+		return;
+	was_stalled = !was_stalled;
+	sessions_foreach(session_pump);
+}
+
+static _Thread_local JournalWait stall_watch = {.on_safe = on_journal};
 
 void
 session_pump(Session *session)
@@ -508,8 +584,11 @@ session_pump(Session *session)
 	for (InFlight *flight; has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
 		send_again(session, flight);
-	if (!window_is_all_sent(&session->window))
+	if (!window_is_all_sent(&session->window)) {
+		if (journal_is_stalled())
+			send_queue(session);
 		return;
+	}
 	do
 		send_retained(session);
 	while (send_queue(session));
@@ -521,6 +600,10 @@ session_resume(Session *session)
 	uint32_t i = 0;
 
 	session->is_held = false;
+	if (journal_is_open()) {
+		was_stalled = journal_is_stalled();
+		journal_wait(&stall_watch);
+	}
 	if (session->n_throttles > 0)
 		session->outlet->set_throttled(session->conn, true);
 	if (session->n_dropped > 0)

@@ -201,6 +201,91 @@ def steps_of_qos_2_wait_for_space_and_hold_up_nothing(broker):
     device.taken("once", large, qos=2)
 
 
+def resume_with_room_for_two(broker):
+    return broker.client("device", session_present=1, clean=False,
+                         properties={"session_expiry_interval": 1000, "receive_maximum": 2})
+
+
+def check_passing(broker, crashes):
+    leave_session(broker, "device", "once", "other", "state/+", qos=2)
+    writer, once = broker.client("writer"), [b"%d" % n for n in range(5)]
+    writer.published("state/a", b"on", 0, retain=True)
+    for payload in once:
+        writer.published("once", payload, 2)
+        writer.published("other", payload, 1)
+    stall(broker)
+    device = resume_with_room_for_two(broker)
+    for payload in once:
+        device.taken("other", payload, qos=1)
+    device.subscribed("state/+", qos=2)
+    device.taken("state/a", b"on")
+    assert reason_for(writer, "other", b"refused") == QUOTA_EXCEEDED
+    device.taken("other", b"refused", qos=0)
+    if crashes:
+        broker.kill()
+        unflag(broker, "stalled")
+        device = broker.start().client("device", session_present=1, **session())
+    else:
+        give_space(broker)
+    got = []
+    while len(got) < len(once):
+        packet = device.receive()
+        if packet.type == p.PUBREL:
+            device.ack(p.PUBCOMP, packet.id)
+        elif packet.qos == 2:
+            got.append(packet.payload)
+            device.ack(p.PUBREC, packet.id)
+    assert got == once
+
+
+@test
+def queued_and_retained_messages_pass_more_qos_2_than_the_window_has_room_for(broker):
+    check_passing(broker, False)
+
+
+@test
+def qos_2_that_others_have_passed_arrives_once_after_a_crash(broker):
+    check_passing(broker, True)
+
+
+@test
+def qos_0_passes_a_window_that_qos_2_has_filled_before(broker):
+    leave_session(broker, "device", "once", "live", "state", qos=2)
+    writer = broker.client("writer")
+    writer.published("state", b"on", 0, retain=True)
+    for _ in range(3):
+        writer.published("once", b"x", 2)
+    device = broker.client("device", session_present=1, **session())
+    for _ in range(3):
+        device.expect_publish("once", b"x")
+    device.disconnect()
+    device = resume_with_room_for_two(broker)
+    for _ in range(2):
+        device.expect_publish("once", b"x")
+    writer.published("live", b"before")
+    stall(broker)
+    device.taken("live", b"before")
+    device.subscribed("state", qos=2)
+    writer.publish("live", b"after")
+    device.taken("live", b"after")
+
+
+@test
+def a_retained_message_with_qos_2_holds_up_no_others(broker):
+    leave_session(broker, "device", "state/+", qos=2)
+    writer = broker.client("writer")
+    device = resume_with_room_for_two(broker)
+    for n in range(6):
+        writer.published("state/%d" % n, b"x", 2 if n < 5 else 1, retain=True)
+        device.taken("state/%d" % n, b"x")
+    device.pinged()
+    stall(broker)
+    device.subscribed("state/+", qos=2)
+    device.taken("state/5", b"x", qos=1)
+    give_space(broker)
+    assert device.expect(p.PUBLISH).qos == 2
+
+
 def let_ann_read(broker, *filters):
     return write(broker, "acl", roles(admin=["#"], ann=list(filters)) + "anonymous: [admin]\n")
 
