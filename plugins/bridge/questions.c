@@ -122,6 +122,27 @@ add_count(GHashTable *counts, const char *name, int n)
 	                    GUINT_TO_POINTER(get_count(counts, name) + (unsigned) n));
 }
 
+/*
+ * A subscription with QoS 0 brings no second copy with QoS 1 or 2. But with MQTT 3.1.1 mosquitto sends one
+ * copy, for the first subscription that matches, and would lose it if that had QoS 0 and the line broke.
+ */
+static uint8_t
+choose_qos(const Questions *questions, const Question *question)
+{
+	if (!question->is_extra)
+		return (uint8_t) subscriptions_find_qos(questions->remote, question->topic);
+	if (terms_of(questions)->protocol == MQTT_V5)
+		return 0;
+	return subscriptions_match_qos(questions->remote, question->topic);
+}
+
+/* Whether a message with QoS 1 or 2 is no answer, and may come once more with QoS 0. */
+static bool
+has_weak_twin(const Questions *questions, const Question *question, const Message *message)
+{
+	return message->qos > 0 && question->is_extra && choose_qos(questions, question) == 0;
+}
+
 /* ---- live messages ---- */
 
 /* Takes number `i` of those that are held, which has this link. */
@@ -164,21 +185,12 @@ static void
 release_first(Questions *questions, int64_t now_ms)
 {
 	g_autofree Message *message = take_held(questions, questions->held.head, 0);
-	Relay              *relay = questions->relay;
-	g_autoptr(GByteArray) here = g_byte_array_new();
 
 	if (echoes_take(questions->passed, message->topic, message->payload))
 		return;
 	drop_twin(questions, message);
 	if (message->key != NULL)
 		mirror_received(questions->mirror, message);
-	/* With MQTT 3.1.1, mosquitto sends only the copy, whatever QoS the message has. */
-	if (terms_of(questions)->protocol < MQTT_V5 && !message->retain &&
-	    topics_translate(relay->topics, SIDE_REMOTE, message->topic, here)) {
-		message->topic = (VmqBytes){here->data, here->len};
-		message->is_own = true;
-		message->qos = MIN(topics_find_qos(relay->topics, message->topic), 1);
-	}
 	gate_put(questions->gate, message, now_ms);
 }
 
@@ -206,7 +218,7 @@ take_answer(Questions *questions, Question *question, const Message *message)
 	bool is_first;
 
 	if (question->has_message || message->key == NULL || message->payload.size == 0 ||
-	    message->dup || question->key == NULL || (question->is_extra && message->qos > 0))
+	    message->dup || question->key == NULL || has_weak_twin(questions, question, message))
 		return false;
 	question->has_message = questions->has_answered = true;
 	return mirror_listed(
@@ -229,9 +241,11 @@ questions_pass(Questions *questions, const Message *message, int64_t now_ms)
 		return false;
 	if (question == NULL || !question->is_extra)
 		return true;
-	if (message->qos > 0) {
+	if (has_weak_twin(questions, question, message)) {
 		echoes_age(questions->passed, now_ms);
 		echoes_expect(questions->passed, message->topic, message->payload);
+	}
+	if (message->qos > 0) {
 		if (message->key != NULL)
 			drop_older(questions, message->key);
 		return true;
@@ -338,10 +352,9 @@ ask(Questions *questions, int64_t now_ms)
 
 	for (guint i = 0; i < questions->round->len; i++) {
 		Question *question = questions->round->pdata[i];
-		int       qos = subscriptions_find_qos(questions->remote, question->topic);
 
 		subscriptions_add_extra(questions->remote, i + 1, question->topic,
-		                        (uint8_t) MAX(qos, 0));
+		                        choose_qos(questions, question));
 		question->is_open = true;
 	}
 	questions->n_open = questions->round->len;

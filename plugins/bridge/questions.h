@@ -7,9 +7,9 @@
  * round that brings no message has overflowed no queue, however small: its topics are absent. What
  * remains open in another round is asked again. A refusal, silence or a closed connection prove nothing.
  *
- * These subscriptions have QoS 0, so a broker queues nothing for them while the line is broken. They
- * are noted first, and the next connection removes them. A broker may send a live message once more for
- * them. So messages of these topics with QoS 0 are held until its queue is empty, and left out if an
+ * With MQTT 5 these subscriptions have QoS 0, so a broker queues nothing for them while the line is broken.
+ * They are noted first, and the next connection removes them. A broker may send a live message once more
+ * for them. So messages of these topics with QoS 0 are held until its queue is empty, and left out if an
  * equal one has passed.
  *
  * Threads: control.

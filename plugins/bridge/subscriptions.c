@@ -4,6 +4,7 @@
 
 #include "mqtt/encode.h"
 
+#include <vibemq/broker.h>
 #include <vibemq/log.h>
 
 /* The other broker has this time for SUBACK. */
@@ -299,6 +300,20 @@ subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter)
 		                filter))
 			return subscriptions->filters[i].qos;
 	return -1;
+}
+
+uint8_t
+subscriptions_match_qos(const Subscriptions *subscriptions, const char *topic)
+{
+	uint8_t qos = 0;
+
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		const Filter *filter = &subscriptions->filters[i];
+
+		if (vmq_filter_matches(filter->topic->filters[subscriptions->side], vmq_bytes(topic)))
+			qos = MAX(qos, filter->qos);
+	}
+	return qos;
 }
 
 /* ---- further subscriptions ---- */

@@ -44,6 +44,9 @@ unsigned subscriptions_count(const Subscriptions *subscriptions);
 /* The QoS with which this filter was asked for; -1: it is none of them. */
 int subscriptions_find_qos(const Subscriptions *subscriptions, const char *filter);
 
+/* The highest QoS of the filters that match this topic. */
+uint8_t subscriptions_match_qos(const Subscriptions *subscriptions, const char *topic);
+
 /*
  * Packets for further subscriptions at the other broker, whose answers the caller handles. It chooses a
  * small `number` for each, which subscriptions_read_extra() finds in the packet identifier of the answer.

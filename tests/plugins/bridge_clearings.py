@@ -57,7 +57,7 @@ def live_messages_of_a_topic_that_is_asked_for_arrive_once(version):
             pair.retain(pair.far, {"in/a": b""})
         reader.subscribed("t/in/#")
         reader.expect_publish("t/in/a", b"x")
-        pair.site.until(lambda: "\tfar/t/in/a (QoS 0)" in pair.far.log())
+        pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
         sent = [b"%d" % n for n in range(30)]
         for n, payload in enumerate(sent):
             writer.published("far/t/in/a", payload, n % 3)
@@ -65,6 +65,29 @@ def live_messages_of_a_topic_that_is_asked_for_arrive_once(version):
         writer.published("far/t/in/end", b"end", 2)
         got = list(iter(lambda: reader.expect(p.PUBLISH).payload, b"end"))
         assert sorted(got) == sorted(sent + [b""]), got
+
+
+@test
+@versions(4, 5)
+@within(120)
+def a_line_that_breaks_during_a_question_loses_no_message_of_that_topic(version):
+    with paired(mosquitto(), version) as pair:
+        pair.retain(pair.far, {"in/a": b"x"})
+        pair.agree_on({"in/a": b"x"})
+        reader, writer = pair.site.client("reader"), pair.far.client("live", 5)
+        with pair.outage():
+            pair.retain(pair.far, {"in/a": b""})
+        reader.subscribed("t/in/#")
+        pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
+        pair.line.is_mute = True
+        for qos in 1, 2:
+            writer.published("far/t/in/a", b"%d" % qos, qos)
+        with pair.outage():
+            pair.line.is_mute = False
+        pair.agree_on({})
+        writer.published("far/t/in/end", b"end", 2)
+        got = iter(lambda: reader.expect(p.PUBLISH).payload, b"end")
+        assert [payload for payload in got if payload.isdigit()] == [b"1", b"2"]
 
 
 class Shelf(Cloud):
