@@ -27,6 +27,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/mqtt.tar.xz \
 	tests/fuzz/corpus/passwd.tar.xz \
 	tests/fuzz/corpus/proxy.tar.xz \
+	tests/fuzz/corpus/recall.tar.xz \
 	tests/fuzz/corpus/record.tar.xz \
 	tests/fuzz/corpus/scram.tar.xz \
 	tests/fuzz/corpus/text.tar.xz \

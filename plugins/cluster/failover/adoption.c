@@ -3,6 +3,7 @@
 #include "failover/adoption.h"
 
 #include "failover/identity.h"
+#include "failover/recall.h"
 
 #include <vibemq/log.h>
 
@@ -12,17 +13,6 @@
 
 /* A journal that was recalled is not adopted until its node has had no link for so long. */
 #define LENT_MS 60000
-
-typedef enum {
-	RECALL_ASK = 1, /* for the part at `offset` of a journal that is later than `version` */
-	RECALL_PART,    /* the answer; version 0: there is none */
-	RECALL_END,     /* the journals up to `version` are not needed any more */
-} RecallType;
-
-typedef struct {
-	uint64_t type, version, offset, size;
-	VmqBytes bytes; /* PART: units. Else the name of the sender */
-} RecallMessage;
 
 typedef enum {
 	RECALL_NONE,
@@ -163,14 +153,12 @@ static bool
 send_message(const Adoption *adoption, uint64_t process, RecallMessage message)
 {
 	g_autoptr(GByteArray) out = g_byte_array_new();
-	uint64_t numbers[] = {message.type, message.version, message.offset, message.size};
+	bool is_bulk = message.bytes.size > 0;
 
-	wire_put(out, WIRE_RECALL, 1);
-	wire_put_numbers(out, numbers, G_N_ELEMENTS(numbers));
-	wire_put_bytes(out, message.type == RECALL_PART ? message.bytes
-	                                                : vmq_bytes(adoption->cluster->node_id));
-	return contacts_send(adoption->contacts, process, wire_view_array(out),
-	                     message.bytes.size > 0);
+	if (message.type != RECALL_PART)
+		message.bytes = vmq_bytes(adoption->cluster->node_id);
+	recall_encode(out, &message);
+	return contacts_send(adoption->contacts, process, wire_view_array(out), is_bulk);
 }
 
 /* NULL also if it is being adopted. */
@@ -364,17 +352,9 @@ tend_recall(Adoption *adoption)
 bool
 adoption_receive(Adoption *adoption, uint64_t process, VmqBytes bytes)
 {
-	Reader        in = {.rest = bytes};
 	RecallMessage message;
 
-	if (reader_take_le(&in, 1) != WIRE_RECALL)
-		return true;
-	message.type = wire_take(&in);
-	message.version = wire_take(&in);
-	message.offset = wire_take(&in);
-	message.size = wire_take(&in);
-	message.bytes = wire_take_bytes(&in);
-	if (in.why != NULL)
+	if (!recall_decode(bytes, &message))
 		return false;
 	if (message.type == RECALL_ASK)
 		lend(adoption, process, &message);

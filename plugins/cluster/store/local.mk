@@ -20,6 +20,7 @@ libagent_la_SOURCES = \
 	plugins/cluster/failover/agent_store.c \
 	plugins/cluster/failover/placement.c plugins/cluster/failover/placement.h \
 	plugins/cluster/failover/plan.c plugins/cluster/failover/plan.h \
+	plugins/cluster/failover/recall.c plugins/cluster/failover/recall.h \
 	plugins/cluster/failover/roster.c plugins/cluster/failover/roster.h
 libagent_la_CFLAGS = $(CLUSTER_CFLAGS)
 libagent_la_LIBADD = $(GLIB_LIBS)
@@ -77,3 +78,9 @@ tests_fuzz_fuzz_map_SOURCES = tests/fuzz/fuzz-map.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_map_LDADD = libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_map_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_map_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
+
+check_PROGRAMS += tests/fuzz/fuzz-recall
+tests_fuzz_fuzz_recall_SOURCES = tests/fuzz/fuzz-recall.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_recall_LDADD = libagent.la $(GLIB_LIBS)
+tests_fuzz_fuzz_recall_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_recall_CFLAGS = $(FUZZ_ENGINE_CFLAGS)

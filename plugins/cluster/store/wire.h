@@ -15,7 +15,7 @@ typedef enum {
 	WIRE_VOTE,      /* store/builtin.h */
 	WIRE_PART,      /* replication/stream.h */
 	WIRE_RECEIPT,
-	WIRE_RECALL, /* failover/adoption.h */
+	WIRE_RECALL, /* failover/recall.h */
 } WireType;
 
 #define WIRE_CHECKSUM_BYTES 8
