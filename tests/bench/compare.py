@@ -30,6 +30,7 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --record [NAME ...]           counts them and stores the result for later comparisons
   ./dev bench --instructions [FAN-OUT ...]  measures CPU time and instructions per message
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
+  ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
 """
 
 
