@@ -46,6 +46,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/peer.c plugins/cluster/relay/peer.h \
 	plugins/cluster/relay/peer_filters.c \
 	plugins/cluster/relay/peer_groups.c \
+	plugins/cluster/relay/peer_left.c \
 	plugins/cluster/relay/peer_pace.c \
 	plugins/cluster/relay/peer_priv.h \
 	plugins/cluster/relay/peer_receive.c \

@@ -2,6 +2,8 @@
 /* introductions.c - what the agent learns from gossip */
 #include "failover/introductions.h"
 
+#include "relay/peer.h"
+
 /*
  * A node that has no other seeds founds no cluster before this time. If it has lost its disk, the
  * members that it has left are dialling it.
@@ -204,7 +206,7 @@ introductions_find_old(const Introductions *introductions)
 
 		if (!is_old(node) || gossip_has_later(gossip, node, false) ||
 		    g_str_equal(name, introductions->cluster->node_id) ||
-		    link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
+		    peer_node_has_left(introductions->cluster, node))
 			continue;
 		if (gossip_is_present(gossip, name) ||
 		    (node->received_ms != 0 && vmq_now_ms() - node->received_ms < OLD_SILENT_MS))

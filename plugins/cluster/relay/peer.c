@@ -76,6 +76,9 @@ peer_drop_dialled(Peer *peer, VmqLogLevel level, const char *why)
 	int64_t up_ms = peer->up_ms;
 	bool    was_refused = link_was_refused(peer->dialled);
 
+	if (up_ms != 0)
+		peer->had_no_filters = peer->interest_received && !peer_has_filters(peer) &&
+		                       link_can(peer->dialled, CLUSTER_CAP_MOVES);
 	peer->up_ms = 0;
 	peer->is_resumed = peer->sends_none = peer->has_retained = false;
 	peer->interest_received = false;

@@ -110,6 +110,9 @@ bool peer_publishes(const Peer *peer);
 /* Whether the peer has stopped, and is not back. */
 bool peer_has_said_goodbye(const Peer *peer);
 
+/* Whether this process has stopped, and has left nothing behind. */
+bool peer_node_has_left(const Cluster *cluster, const Node *node);
+
 /* Whether the sessions of the peer are waited for after the end of its process. */
 bool peer_returns(const Peer *peer);
 

@@ -143,6 +143,12 @@ peer_subscribe(const Peer *peer)
 		vmq_subscribe(peer->sink, plain, &relay_grant);
 }
 
+bool
+peer_has_filters(const Peer *peer)
+{
+	return g_hash_table_size(peer->filters) > 0 || vmq_bulk_count(peer->sink) > 0;
+}
+
 /* ---- lists, which replace all filters ---- */
 
 static void

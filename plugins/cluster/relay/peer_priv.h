@@ -36,6 +36,8 @@ struct Peer {
 	bool     goodbye_sent;      /* this node stops, and the peer has been told, */
 	bool     needed_nothing;    /* and this is what peer_needs_nothing() said */
 	uint64_t left_generation;   /* of its last process that stopped and left nothing behind */
+	uint64_t empty_generation;  /* of one that did so without saying it (peer_left.c) */
+	bool     had_no_filters;    /* when the dialled link ended, and it gives sessions away */
 	int64_t  last_link_ms;      /* when a link was last there */
 
 	/* What the cluster map says. */
@@ -210,6 +212,9 @@ void peer_set_full(Peer *peer, bool is_full);
 /* Closes the sink and empties the spool if the peer has left, or has been away for too long. */
 void peer_check_lost(Peer *peer);
 
+/* Nothing waits for a peer that has stopped and has left nothing behind, until it is started again. */
+void peer_check_left(Peer *peer);
+
 /*
  * The dialled link is up, and the peer has processed the messages up to `number`; the others are
  * sent again. If the peer's process is another one than before, those that had been sent are
@@ -264,6 +269,7 @@ void peer_filters_init(Peer *peer);
 void peer_filters_clear(Peer *peer);
 
 void peer_add_filter(Peer *peer, const char *filter);
+bool peer_has_filters(const Peer *peer);
 
 /* Subscribes the sink, which was just opened, to all filters. */
 void peer_subscribe(const Peer *peer);

@@ -616,7 +616,7 @@ peer_accept_link(Peer *peer, Link *link)
 		link_set_told(link, "");
 	}
 	add_link(peer, link);
-	peer->said_goodbye = peer->is_stopping = false;
+	peer->said_goodbye = peer->is_stopping = peer->had_no_filters = false;
 	on_accepted_drained(link, peer);
 	send_retained_sums(peer, link);
 	peer_dial_now(peer);

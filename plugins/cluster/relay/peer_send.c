@@ -464,39 +464,12 @@ is_lost(const Peer *peer)
 	return vmq_now_ms() - peer->last_link_ms >= SILENCE_MS;
 }
 
-/* Nothing waits for a peer that has stopped and has left nothing behind, until it is started again. */
-static void
-check_left(Peer *peer)
-{
-	const Node *node = gossip_newest(peer->cluster->gossip, peer->name);
-
-	if (!peer->has_journal || peer->up_ms != 0 || peer->accepted->len > 0 || node == NULL ||
-	    !link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_LEFT))
-		return;
-	/*
-	 * A later process may have got sessions and died. This one can still seem to be the newest:
-	 * its last heartbeat may have come late, or gossip may never have said that the later one
-	 * has started. So if the peer has been back since this news, any later process counts.
-	 */
-	bool is_news = node->id.generation != peer->left_generation;
-
-	if (gossip_has_later(peer->cluster->gossip, node, is_news))
-		return;
-	peer->left_generation = node->id.generation;
-	vmq_info("cluster", "peer %s has stopped, and has left nothing: nobody waits for it",
-	         peer->name);
-	peer->has_journal = false;
-	peer_write_note(peer, false);
-	peer_tell(peer, PEER_EVENT_ENDED);
-	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
-}
-
 void
 peer_check_lost(Peer *peer)
 {
 	if (peer->journal != 0 || peer->cluster->gossip == NULL)
 		return;
-	check_left(peer);
+	peer_check_left(peer);
 	if (vmq_addr_is_none(peer->sink))
 		return;
 	if (is_lost(peer)) {

@@ -72,6 +72,9 @@ typedef struct Udp        Udp;
 /* A key in gossip: "1" while the journal of the node is full. */
 #define CLUSTER_KEY_FULL "x.full"
 
+/* A key of gossip: nodes without a map that have stopped and are empty (peer_left.c). */
+#define CLUSTER_KEY_EMPTY "x.empty"
+
 /* Another one: the process of its agent. */
 #define CLUSTER_KEY_AGENT "x.agent"
 
