@@ -92,6 +92,12 @@ VMQ_EXPORT bool vmq_session_leave_again(const char *move, const VmqMoveOps *ops,
 /* In place of that, if the new node is gone. Messages for shared groups go to other members. */
 VMQ_EXPORT void vmq_session_forget(const char *move);
 
+/*
+ * Or, if the new node may lack the session: it is at home here again, with its subscriptions and the messages in
+ * `records`, which had been passed on. Those that have waited follow.
+ */
+VMQ_EXPORT void vmq_session_return(const char *move, const VmqBytes *records, unsigned n);
+
 /* The client has connected to another node with Clean Start. Never returns VMQ_LEAVE_ARRIVING. */
 VMQ_EXPORT VmqLeaveResult vmq_session_end(const VmqSessionOwner *owner);
 

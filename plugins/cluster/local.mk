@@ -44,7 +44,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \
 	plugins/cluster/relay/observers.c plugins/cluster/relay/observers.h \
 	plugins/cluster/relay/peer.c plugins/cluster/relay/peer.h \
-	plugins/cluster/relay/peer_filters.c \
+	plugins/cluster/relay/peer_filters.c plugins/cluster/relay/peer_forward.c \
 	plugins/cluster/relay/peer_groups.c \
 	plugins/cluster/relay/peer_left.c \
 	plugins/cluster/relay/peer_pace.c \

@@ -9,6 +9,7 @@
 
 #include "core/core.h"
 #include "core/deliver.h"
+#include "journal/journal.h"
 #include "journal/steady.h"
 #include "route/router.h"
 
@@ -137,4 +138,70 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	else if (!delivery.is_shared && session != NULL)
 		give_if_subscribed(session, delivery.msg, delivery.retain);
 	delivery_clear(&delivery);
+}
+
+/* ---- a session that has left comes back ---- */
+
+/* NULL: the client has begun anew since, or its identifier is that of another user now. */
+static Session *
+make_home(const Session *left)
+{
+	Session *session = session_find(&left->owner);
+
+	if (session != NULL)
+		return session_has_user(session, left->owner.username) &&
+		                       session->cleaned <= left->used
+		               ? session
+		               : NULL;
+	session = session_add(&left->owner);
+	session->is_durable = journal_is_open();
+	session->expiry_s = left->expiry_s;
+	session->used = left->used;
+	session->cleaned = left->cleaned;
+	session->left_ms = left->left_ms;
+	session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
+	session_write_state(session);
+	return session;
+}
+
+static void
+copy_filters(Session *session, const Session *left)
+{
+	for (GTreeNode *node = left->filters != NULL ? g_tree_node_first(left->filters) : NULL;
+	     node != NULL; node = g_tree_node_next(node)) {
+		SubscribeRequest request = session_read_filter(node);
+
+		if (!merge_takes_filter(session, request.filter, request.qos))
+			continue;
+		session_add_filter(session, &request);
+		session_write_subscribe(session, &request);
+		session_update_group(session, request.filter);
+	}
+	rights_doubt(session);
+}
+
+void
+vmq_session_return(const char *move, const VmqBytes *records, unsigned n)
+{
+	Session *left = session_find_left(move);
+	Delivery delivery;
+
+	if (left == NULL || left->move != NULL)
+		return;
+
+	Session *session = make_home(left);
+
+	if (session != NULL)
+		copy_filters(session, left);
+	for (unsigned i = 0; i < n; i++)
+		vmq_session_add(session != NULL ? session->addr : VMQ_ADDR_NONE, records[i]);
+	while (session != NULL && queue_pop(&left->queue, &delivery)) {
+		VmqGrant grant = delivery_grant(&delivery);
+
+		session_receive(session,
+		                delivery_new(delivery.msg, &grant, delivery.qos, delivery.retain));
+		session_write_drop(left, &delivery);
+		delivery_clear(&delivery);
+	}
+	session_forget(left);
 }

@@ -111,7 +111,9 @@ find_obstacle(Drain *drain)
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
 		if (!peer_is_settled(peer))
-			return g_strdup_printf("acknowledgements between it and %s",
+			return g_strdup_printf(peer_is_out_of_reach(peer)
+			                               ? "a node that keeps the messages for %s"
+			                               : "acknowledgements between it and %s",
 			                       peer_get_name(peer));
 	return NULL;
 }
@@ -156,6 +158,10 @@ on_timer(void *data)
 	if (cluster->stage == CLUSTER_STARTED && drain->state != DRAIN_DELIVERING &&
 	    cluster->handover == NULL)
 		cluster->handover = handover_new(cluster, on_handed_over);
+	/* A node leaves the sessions that are on their way in its spools, for its stand-in. */
+	if (cluster->stage == CLUSTER_STARTED &&
+	    (cluster->stand_in != NULL || handover_is_complete(cluster->handover)))
+		peers_forward(cluster);
 
 	g_autofree char *obstacle = find_obstacle(drain);
 

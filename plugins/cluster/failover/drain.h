@@ -5,6 +5,7 @@
  * A node that stops and a stand-in do the same. The journal is empty when all sessions and the messages
  * of shared groups have moved, no session can come any more, all peers have acknowledged their
  * messages, and a journal that remains has all retained messages. From then on it takes no message.
+ * What a node without a map cannot get from here is left to such a journal, too (peers_forward()).
  * There is no time limit; the log says what it waits for.
  *
  * A stand-in first delivers what the dead node had kept for peers that answer, for catch_up_timeout at

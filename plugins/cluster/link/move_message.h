@@ -24,6 +24,7 @@ typedef enum {
 	MOVE_GONE,      /* new to old: this node sets no marks, so its end counts as one */
 	MOVE_CLEAN,     /* to a journal that has missed a Clean Start: the old session ends */
 	MOVE_OVER,      /* old to new, the answer to ARRIVED: it does not have this move any more */
+	MOVE_FORWARD,   /* a journal that drains to an heir: a message for a node without a map */
 } MoveType;
 
 typedef enum {
@@ -34,6 +35,7 @@ typedef enum {
 	MOVE_MERGED = 16, /* DONE: the old node has to wait for the marks itself */
 	MOVE_UNDO = 32,   /* CLEAN, to all: it had to be refused, so the new session ends */
 	MOVE_LEDGER = 64, /* RESTARTED, and in a note: the marks of its node remain valid */
+	MOVE_RETURNS = 128, /* FORWARD: that node has a journal */
 } MoveFlags;
 
 /* Members that a type does not need are empty. */

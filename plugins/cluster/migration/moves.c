@@ -494,6 +494,7 @@ on_arrived(void *data)
 	Move *move = data;
 	void *peer = g_hash_table_lookup(((const Moves *) move->moves)->cluster->peers, move->other);
 
+	moves_waive_unlisted(move);
 	if (!move->is_under_way)
 		moves_announce(move);
 	else if (peer != NULL) /* the old node was started again */

@@ -57,6 +57,16 @@ typedef struct {
 	/* The peer that had this key before this node had a map; NULL: none. The function may be NULL. */
 	void *(*find_former)(const Cluster *cluster, const char *key);
 
+	/*
+	 * At the start. If this process cannot reach the peer, the session that was leaving for it is at home
+	 * here again, and the result is true. The function may be NULL.
+	 */
+	bool (*take_back)(const void *peer, uint64_t number, const char *name,
+	                  const char *client_id);
+
+	/* Whether a stand-in writes the peer's journal. The function may be NULL. */
+	bool (*is_stand_in)(const void *peer);
+
 	/* Some claims can be answered. */
 	void (*on_answers)(Cluster *cluster);
 } MovesOps;
@@ -109,7 +119,7 @@ void moves_give_up(Moves *moves, const void *peer);
 /* The peer is in the map now: sessions that are arriving need its marks, too. */
 void moves_expect(Moves *moves, const void *peer);
 
-/* The peer is freed, as its journal has retired: moves to and from it end, and others go on without it. */
+/* The peer has retired, or is out of reach: moves to and from it end, and others go on without it. */
 void moves_forget(Moves *moves, const void *peer);
 
 /* Whether no session is moving from this node to another one. */

@@ -38,6 +38,21 @@ moves_waive_marks(Move *move, const char *node)
 }
 
 void
+moves_waive_unlisted(Move *move)
+{
+	const Moves   *moves = move->moves;
+	gpointer       peer = g_hash_table_lookup(moves->cluster->peers, move->other);
+	GHashTableIter iter;
+
+	if (peer == NULL || moves->ops->is_stand_in == NULL || !moves->ops->is_stand_in(peer))
+		return;
+	g_hash_table_iter_init(&iter, moves->cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer))
+		if (!moves->ops->is_listed(peer) && !moves_lack_marks_of(moves, peer))
+			moves_waive_marks(move, moves->ops->get_key(peer));
+}
+
+void
 moves_take_gone(Moves *moves, const void *peer, const MoveMessage *gone)
 {
 	g_autofree char *node = moves_dup(gone->node);

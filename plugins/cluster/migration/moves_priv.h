@@ -115,6 +115,9 @@ void moves_on_overdue(void *data); /* for MoveEvents */
 /* On the new node: that node sets no marks. Its last messages may still come by way of the old node. */
 void moves_waive_marks(Move *move, const char *node);
 
+/* On the new node: if the old one is a stand-in, no marks of nodes without a map can reach it. */
+void moves_waive_unlisted(Move *move);
+
 /* The peer may have been started again, and have lost moves that have left no trace in its journal. */
 void moves_remind(Moves *moves, const void *peer);
 

@@ -56,6 +56,9 @@ leave_again(Moves *moves, const Restored *restored)
 		           g_strdup(restored->name), g_free);
 		return;
 	}
+	if (moves->ops->take_back != NULL &&
+	    moves->ops->take_back(peer, number, restored->name, restored->client_id))
+		return;
 	move = moves_add_leaving(moves, peer, restored->client_id, restored->mount, number);
 	move->is_rest = move->is_again = true;
 	g_free(move->name); /* the journal may have the peer's former key in it */

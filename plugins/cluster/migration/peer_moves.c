@@ -136,6 +136,77 @@ find_former(const Cluster *cluster, const char *key)
 	return peer_find_former(cluster, key);
 }
 
+/* A session that was on its way to a node without a map. */
+typedef struct {
+	uint64_t   number;
+	char      *name;
+	GPtrArray *msgs;    /* of VmqMsg: what the spool has of it */
+	GArray    *records; /* of VmqBytes, in these */
+} Returning;
+
+static void
+returning_free(void *data)
+{
+	Returning *returning = data;
+
+	g_ptr_array_unref(returning->msgs);
+	g_array_unref(returning->records);
+	g_free(returning->name);
+	g_free(returning);
+}
+
+static void
+collect_records(VmqMsg *msg, uint64_t number, bool is_sent, void *data)
+{
+	const Returning *returning = data;
+	MoveMessage      message;
+
+	(void) number;
+	(void) is_sent;
+	if (!move_message_is(vmq_msg_get_topic(msg)) ||
+	    !move_message_read(vmq_msg_get_payload(msg), &message) ||
+	    message.number != returning->number || message.records.size == 0 ||
+	    (message.type != MOVE_STATE && message.type != MOVE_MESSAGE))
+		return;
+	g_ptr_array_add(returning->msgs, vmq_msg_ref(msg));
+	g_array_append_val(returning->records, message.records);
+}
+
+static void
+return_session(void *data)
+{
+	const Returning *returning = data;
+
+	vmq_session_return(returning->name, (const VmqBytes *) (void *) returning->records->data,
+	                   returning->records->len);
+	returning_free(data);
+}
+
+/* The peer may have the session, too. Then the two are merged when its client connects. */
+static bool
+take_back(const void *data, uint64_t number, const char *name, const char *client_id)
+{
+	const Peer *peer = data;
+
+	if (!peer_is_out_of_reach(peer))
+		return false;
+
+	Returning *returning = g_new(Returning, 1);
+
+	*returning = (Returning){number, g_strdup(name),
+	                         g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref),
+	                         g_array_new(FALSE, FALSE, sizeof(VmqBytes))};
+	spool_foreach(peer->spool, false, collect_records, returning);
+	vmq_invoke(vmq_client_worker(client_id), return_session, returning, returning_free);
+	return true;
+}
+
+static bool
+is_stand_in(const void *peer)
+{
+	return peer_is_listed(peer) && peer_is_stand_in(peer);
+}
+
 static void
 on_answers(Cluster *cluster)
 {
@@ -156,6 +227,8 @@ const MovesOps peer_moves_ops = {
 	.tell_arrival = tell_arrival,
 	.when_received = when_received,
 	.find_former = find_former,
+	.take_back = take_back,
+	.is_stand_in = is_stand_in,
 	.on_answers = on_answers,
 };
 
@@ -194,7 +267,7 @@ find_part(VmqMsg *msg, uint64_t number, bool is_sent, void *is_found)
 	if (move_message_is(vmq_msg_get_topic(msg)) &&
 	    move_message_read(vmq_msg_get_payload(msg), &message) &&
 	    (message.type == MOVE_STATE || message.type == MOVE_MESSAGE ||
-	     message.type == MOVE_CLEAN))
+	     message.type == MOVE_CLEAN || message.type == MOVE_FORWARD))
 		*(bool *) is_found = true;
 }
 
@@ -249,7 +322,10 @@ on_interest_told(Peer *peer, void *moves)
 static void
 on_ended(Peer *peer, void *moves)
 {
-	moves_give_up(moves, peer);
+	if (peer_is_out_of_reach(peer))
+		moves_forget(moves, peer);
+	else
+		moves_give_up(moves, peer);
 }
 
 static void

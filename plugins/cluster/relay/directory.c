@@ -16,6 +16,7 @@ directory_set_own(Cluster *cluster, uint64_t journal, uint64_t disk, const char 
 	cluster->journal = journal;
 	g_strlcpy(cluster->key, directory_make_key(journal, name), sizeof(cluster->key));
 	cluster_add_capability(cluster, caps);
+	cluster_add_capability(cluster, CLUSTER_CAP_FORWARDS);
 }
 
 static const DirectoryEntry *
@@ -55,17 +56,12 @@ retire(Cluster *cluster, Peer *peer)
 	g_hash_table_remove(cluster->peers, peer->key);
 }
 
-/*
- * A node without a map has come back with one, and with a new journal. A stand-in cannot be reached by
- * such nodes at all.
- */
+/* A node without a map has come back with one, and with a new journal. */
 static bool
 is_superseded(const Cluster *cluster, const Peer *peer)
 {
 	const DirectoryEntry *entry;
 
-	if (cluster->gossip == NULL)
-		return true;
 	if (peer->up_ms != 0 || peer->accepted->len > 0)
 		return false;
 	for (unsigned i = 0; (entry = get_entry(cluster, i)) != NULL; i++)
@@ -86,6 +82,8 @@ retire_all(Cluster *cluster)
 		if (peer->journal != 0 ? find_entry(cluster, peer->journal) == NULL
 		                       : is_superseded(cluster, peer))
 			retire(cluster, peer);
+		else if (peer_is_out_of_reach(peer))
+			peer_tell(peer, PEER_EVENT_ENDED);
 	}
 }
 

@@ -448,8 +448,8 @@ peer_is_full(const Peer *peer)
 bool
 peer_publishes(const Peer *peer)
 {
-	if (peer->journal != 0)
-		return true;
+	if (peer->journal != 0 || peer_is_out_of_reach(peer))
+		return peer->journal != 0;
 	/* Datagrams may be lost while its links work. */
 	return !vmq_addr_is_none(peer->sink) && (!peer->is_dead || peer->accepted->len > 0) &&
 	       !peer->said_goodbye && !peer->seems_ended;
@@ -458,7 +458,8 @@ peer_publishes(const Peer *peer)
 bool
 peer_returns(const Peer *peer)
 {
-	return peer->journal != 0 || (peer->cluster->has_map && peer->has_journal);
+	return peer->journal != 0 ||
+	       (peer->cluster->has_map && peer->has_journal && !peer_is_out_of_reach(peer));
 }
 
 bool

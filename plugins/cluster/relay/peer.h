@@ -35,6 +35,9 @@ bool peer_is_listed(const Peer *peer);
 bool peer_is_draining(const Peer *peer);
 bool peer_has_disk(const Peer *peer);
 
+/* This process is a stand-in, and the peer has no map: they can have no links. */
+bool peer_is_out_of_reach(const Peer *peer);
+
 /* The peer whose clients connect to the node with this name; NULL: there is none. */
 Peer *peer_find_node(const Cluster *cluster, const char *name);
 
@@ -162,6 +165,9 @@ bool peer_takes_backlog(const Peer *peer);
 
 /* Ends cluster->is_delivering, during which only such messages leave the spools. */
 void peers_end_delivering(Cluster *cluster);
+
+/* This journal drains: gives an heir some of the messages for peers without a map that it does not wait for. */
+void peers_forward(Cluster *cluster);
 
 /* This journal drains. Whether neither end has messages that the other has not acknowledged. */
 bool peer_is_settled(Peer *peer);

@@ -21,6 +21,12 @@ peer_has_disk(const Peer *peer)
 }
 
 bool
+peer_is_out_of_reach(const Peer *peer)
+{
+	return peer->journal == 0 && peer->cluster->stand_in != NULL;
+}
+
+bool
 peer_is_writer(const Peer *peer, const Link *link)
 {
 	return link_get_key_name(link) != NULL && peer->journal != 0 &&
@@ -138,8 +144,8 @@ peer_retire(Peer *peer)
 {
 	if (peer->journal == 0 && peer->has_journal && spool_get_length(peer->spool) > 0)
 		vmq_error("cluster",
-		          "node %s has no cluster map, and cannot get the %u messages that were kept "
-		          "for it: they are lost",
+		          "node %s has returned with a new journal: the %u messages that were kept "
+		          "for its old one are lost",
 		          peer->name, spool_get_length(peer->spool));
 	vmq_debug("cluster", "peer %s has retired", peer->key);
 	peer->said_goodbye = true;
@@ -180,8 +186,8 @@ bool
 peer_is_settled(Peer *peer)
 {
 	peer_send_ack(peer);
-	if (peer->journal == 0 && !peer->has_journal && peer->up_ms == 0)
-		return true;
+	if (peer->journal == 0 && peer->up_ms == 0 && !peer_returns(peer))
+		return spool_get_length(peer->spool) == 0;
 	return spool_get_length(peer->spool) == 0 && !peer->is_taking && !peer->ack_waits &&
 	       peer->n_unacknowledged == 0;
 }

@@ -163,6 +163,10 @@ void peer_send_version(const Peer *peer, Link *link);
 void peer_tell_version(const Peer *peer);
 void peer_take_version(const Peer *peer, Link *link, uint64_t version);
 
+/* ---- peer_forward.c ---- */
+
+bool peer_take_forward(const Peer *sender, VmqBytes payload); /* false: it is no MOVE_FORWARD */
+
 /* ---- peer_names.c ---- */
 
 /* The key for a name that the peer has sent. These functions change nothing if the peer knows keys. */
@@ -192,6 +196,9 @@ void peer_repeat_ack(Peer *peer);
 
 /* Calls func(data) when this node will not get the message with this number again. */
 void peer_when_received(Peer *peer, uint64_t number, VmqInvokeFunc func, void *data);
+
+/* Sets all that a Publish says, but for the origin and the group. */
+void peer_read_draft(const Frame *frame, const Trailer *trailer, VmqDraft *draft);
 
 /* Publishes a message that has come over this link. */
 void peer_receive(Peer *peer, Link *link, const Frame *frame);
@@ -239,6 +246,10 @@ void peer_stop_push(Peer *peer);
 
 /* Whether the peer has all messages that were published for it, as far as it acknowledges them. */
 bool peer_has_everything(const Peer *peer);
+
+/* The Publish for a message, without a number. Both point into it. */
+void peer_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish,
+                   Trailer *trailer);
 
 /* Sends a message now, or when the link allows it. */
 void peer_send(Peer *peer, VmqMsg *msg);

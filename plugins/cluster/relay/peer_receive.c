@@ -200,8 +200,12 @@ receive_move(Peer *peer, const Link *link, const Frame *frame, uint64_t number)
 
 	if (link == peer->dialled)
 		number = 0;
-	observers_give_move(peer->cluster->observers, peer, number, payload);
-	if (number == 0 || !vmq_journal_exists()) {
+
+	bool is_forward = peer_take_forward(peer, payload);
+
+	if (!is_forward)
+		observers_give_move(peer->cluster->observers, peer, number, payload);
+	if (number == 0 || !vmq_journal_exists() || (is_forward && !peer->is_taking)) {
 		note_received(peer, number, frame->qos, true);
 		return;
 	}
@@ -275,6 +279,21 @@ leave_at_peer(Peer *peer, Link *link)
 }
 
 void
+peer_read_draft(const Frame *frame, const Trailer *trailer, VmqDraft *draft)
+{
+	draft->publisher.worker = trailer->worker;
+	draft->topic = frame->topic;
+	draft->payload = frame->payload;
+	draft->qos = MIN(frame->qos, 2);
+	draft->retain = frame->retain;
+	draft->is_will = trailer->flags & TRAILER_WILL;
+	draft->properties = trailer->properties;
+	draft->expiry_s = trailer->expiry_s;
+	draft->stamp = trailer->stamp;
+	draft->n_refusals = (uint8_t) MIN(trailer->refusals, VMQ_MAX_REFUSALS);
+}
+
+void
 peer_receive(Peer *peer, Link *link, const Frame *frame)
 {
 	g_autofree char *origin = g_strndup((const char *) frame->origin.data, frame->origin.size);
@@ -306,20 +325,11 @@ peer_receive(Peer *peer, Link *link, const Frame *frame)
 		link_hold(link);
 		return;
 	}
-	draft.publisher.worker = trailer.worker;
-	draft.topic = frame->topic;
-	draft.payload = frame->payload;
-	draft.qos = MIN(frame->qos, 2);
-	draft.retain = frame->retain;
-	draft.is_will = trailer.flags & TRAILER_WILL;
+	peer_read_draft(frame, &trailer, &draft);
 	draft.origin = *origin != '\0' ? peer_to_key(peer, origin) : peer->key;
-	draft.properties = trailer.properties;
-	draft.expiry_s = trailer.expiry_s;
-	draft.stamp = trailer.stamp;
 	if (trailer.group.data != NULL)
 		group = g_strndup((const char *) trailer.group.data, trailer.group.size);
 	draft.group = group;
-	draft.n_refusals = (uint8_t) MIN(trailer.refusals, VMQ_MAX_REFUSALS);
 	if (trailer.flags & TRAILER_REPEATED)
 		draft.repeat = choose_repeat(peer->cluster, draft.origin);
 	if (!is_sys(frame->topic) && frame->origin.size <= LINK_MAX_NAME)

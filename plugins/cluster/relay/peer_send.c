@@ -63,29 +63,40 @@ report_drops(Peer *peer)
 	peer->n_dropped = 0;
 }
 
+void
+peer_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish, Trailer *trailer)
+{
+	const char *origin = vmq_msg_get_origin(msg), *group = vmq_msg_get_group(msg);
+
+	*publish = (FramePublish){.topic = vmq_msg_get_topic(msg),
+	                          .payload = vmq_msg_get_payload(msg),
+	                          .qos = vmq_msg_get_qos(msg),
+	                          .retain = vmq_msg_get_retain(msg),
+	                          .origin = origin != NULL ? origin : cluster->key};
+	*trailer = (Trailer){.properties = vmq_msg_get_properties(msg),
+	                     .expiry_s = vmq_msg_get_expiry_s(msg),
+	                     .stamp = vmq_msg_get_stamp(msg),
+	                     .flags = vmq_msg_is_will(msg) ? TRAILER_WILL : 0,
+	                     .group = vmq_bytes(group != NULL ? group : ""),
+	                     .refusals = vmq_msg_get_refusals(msg)};
+	if (origin == NULL)
+		trailer->worker = vmq_msg_get_publisher(msg).worker;
+}
+
 /* Makes peer->frame. `number` is 0 if no acknowledgement is needed. False: it is too large. */
 static bool
 make_frame(Peer *peer, const VmqMsg *msg, uint64_t flags, uint64_t number)
 {
-	const char  *origin = vmq_msg_get_origin(msg), *group = vmq_msg_get_group(msg);
 	size_t       max_bytes = link_get_max_frame(peer->dialled);
-	FramePublish publish = {.topic = vmq_msg_get_topic(msg),
-	                        .payload = vmq_msg_get_payload(msg),
-	                        .qos = vmq_msg_get_qos(msg),
-	                        .retain = vmq_msg_get_retain(msg),
-	                        .origin = origin != NULL ? origin : peer->cluster->key};
-	Trailer      trailer = TRAILER_INIT;
+	FramePublish publish;
+	Trailer      trailer;
+
+	peer_describe(peer->cluster, msg, &publish, &trailer);
+
 	g_autoptr(VmqMsg) translated = peer_translate_sent(peer, &publish);
 
-	trailer.properties = vmq_msg_get_properties(msg);
-	trailer.expiry_s = vmq_msg_get_expiry_s(msg);
-	trailer.stamp = vmq_msg_get_stamp(msg);
-	trailer.flags = flags | (vmq_msg_is_will(msg) ? TRAILER_WILL : 0);
+	trailer.flags |= flags;
 	trailer.number = number;
-	trailer.group = vmq_bytes(group != NULL ? group : "");
-	trailer.refusals = vmq_msg_get_refusals(msg);
-	if (origin == NULL)
-		trailer.worker = vmq_msg_get_publisher(msg).worker;
 	peer->frame->len = 0;
 	frame_put_publish(peer->frame, &publish, peer->is_vibemqd ? &trailer : NULL);
 	if (peer->frame->len - FRAME_HEAD_BYTES <= max_bytes)

@@ -59,6 +59,9 @@ typedef struct Udp        Udp;
 #define CLUSTER_CAP_ID   "id"
 #define CLUSTER_CAP_DISK "disk"
 
+/* With a map: it takes MOVE_FORWARD. */
+#define CLUSTER_CAP_FORWARDS "forwards"
+
 /* Numbers in a Hello: the journal that is dialled; the process whose agent dials, or answers. */
 #define CLUSTER_CAP_TO    "to"
 #define CLUSTER_CAP_AGENT "agent"
