@@ -12,6 +12,7 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "route/router.h"
+#include "run/worker.h"
 
 #include <vibemq/log.h>
 
@@ -40,6 +41,19 @@ take_terms(Session *session, const ImageSession *stored)
 	session_set_expiry_timer(session, (int64_t) now_ms - (int64_t) left_ms);
 }
 
+/* The client may have forgotten these identifiers, and use them for new messages. */
+static void
+forget_received(Session *session)
+{
+	if (session->outlet == NULL)
+		received_rewind(&session->received);
+
+	g_autoptr(GArray) ids = received_remove_earlier(&session->received);
+
+	for (guint i = 0; i < ids->len; i++)
+		session_write_id(session, RECORD_RELEASED, g_array_index(ids, uint16_t, i));
+}
+
 void
 merge_begin(Session *session, const ImageSession *stored)
 {
@@ -54,10 +68,12 @@ merge_begin(Session *session, const ImageSession *stored)
 	session->cleaned = MAX(session->cleaned, settings.message);
 	/* A session that ends with its connection gets only what its client has asked for. */
 	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
+	forget_received(session);
 	if (session->outlet == NULL) {
-		/* The client may have forgotten these identifiers, and use them for new messages. */
-		session_write_received(session, RECORD_RELEASED);
-		received_clear(&session->received);
+		g_autofree char *listener = record_dup(settings.listener);
+
+		if (g_strcmp0(listener, session->listener) != 0)
+			session->listener = NULL;
 		take_terms(session, stored);
 	}
 	session_write_state(session);
@@ -73,12 +89,37 @@ merge_takes_filter(Session *session, const char *filter, uint8_t qos)
 		return qos > session_read_filter(own).qos;
 	if (session->expiry_s == 0)
 		return false;
-	/* The filter was allowed at another listener: see session_find_forbidden(). */
+	/* The filter was allowed at another listener: see session_leave_forbidden(). */
 	if (session->client == NULL && session->listener != NULL) {
 		session->listener = NULL;
 		session_write_state(session);
 	}
 	return true;
+}
+
+void
+session_leave_forbidden(Session *session, const VmqClient *client)
+{
+	if (session->listener != NULL || session->filters == NULL || rights_get_epoch() == 0)
+		return;
+
+	g_autoptr(GPtrArray) forbidden = g_ptr_array_new_with_free_func(g_free);
+
+	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
+	     node = g_tree_node_next(node))
+		if (!session_may_subscribe(client, g_tree_node_key(node)))
+			g_ptr_array_add(forbidden, g_strdup(g_tree_node_key(node)));
+	if (forbidden->len == 0)
+		return;
+	vmq_warn_limited(
+		1000, "session",
+		"client=%s loses %u subscriptions of its merged session, such as filter=%s: "
+		"they are not allowed at listener %s",
+		client->id, forbidden->len, (const char *) forbidden->pdata[0], client->listener);
+	for (guint i = 0; i < forbidden->len; i++)
+		session_unsubscribe(session, forbidden->pdata[i]);
+	rights_doubt(session);
+	session->rights.has_left_denied = true; /* messages for them wait, or are on their way */
 }
 
 static void
@@ -111,10 +152,12 @@ release_id(Session *session, uint16_t packet_id)
 
 		session_receive(session, delivery_new(sent->msg, &grant, sent->qos, sent->retain));
 	}
-	if (own != NULL)
-		session_complete(session, own);
+	if (own != NULL) /* the window may have grown */
+		session_complete(session, window_find(&session->window, packet_id));
 	window_restore(&session->window, (Delivery){.qos = 2}, packet_id);
 	session_write_id(session, RECORD_ACCEPTED, packet_id);
+	if (session->outlet != NULL) /* that task sends what waits */
+		worker_at_turn_end(worker_here(), TURN_WORK, &session->continue_scans);
 }
 
 void
@@ -123,7 +166,7 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	Delivery delivery = session_restore_delivery(stored);
 	bool is_bound = stored->is_sent && delivery.qos == 2; /* to this client [MQTT-4.8.2-5] */
 
-	if (is_bound && session != NULL && session->outlet == NULL)
+	if (is_bound && session != NULL)
 		release_id(session, (uint16_t) stored->key);
 	if (delivery.msg == NULL)
 		return;

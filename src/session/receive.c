@@ -2,7 +2,9 @@
 /* receive.c - messages and acknowledgements that a client sends */
 #include "session/session_priv.h"
 
+#include "base/hash.h"
 #include "core/core.h"
+#include "core/hooks.h"
 #include "core/publish.h"
 #include "core/trace.h"
 #include "journal/journal.h"
@@ -35,11 +37,28 @@ submit(Session *session, const VmqDraft *draft)
 	return reason;
 }
 
+/*
+ * In a cluster the client may have had another session in between, and have forgotten an identifier. Its
+ * message tells that it is not repeating one. 0: there is no cluster.
+ */
+static uint32_t
+get_digest(const VmqDraft *draft)
+{
+	if (!hooks_has_claim())
+		return 0;
+	return (uint32_t) (3 * hash_bytes(draft->topic) + hash_bytes(draft->payload)) | 1;
+}
+
 VmqReason
 session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id)
 {
 	if (draft->qos < 2)
 		return submit(session, draft);
+
+	uint32_t digest = get_digest(draft);
+
+	if (received_is_other(&session->received, packet_id, digest))
+		session_recv_pubrel(session, packet_id);
 
 	bool is_known = received_has(&session->received, packet_id);
 
@@ -56,6 +75,7 @@ session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id
 
 	if (!vmq_reason_is_failure(reason)) {
 		received_add(&session->received, packet_id);
+		received_set_digest(&session->received, packet_id, digest);
 		session_write_id(session, RECORD_INCOMING, packet_id);
 		if (journal_bytes() != n_written)
 			session->promised = session->unit;
@@ -89,6 +109,8 @@ session_recv_puback(Session *session, uint16_t packet_id)
 {
 	InFlight *flight = window_find(&session->window, packet_id);
 
+	if (flight != NULL && flight->delivery.msg == NULL && session->merge != MERGE_NONE)
+		return VMQ_REASON_PACKET_ID_NOT_FOUND; /* a merge has put a PUBREL in its place */
 	if (flight != NULL && flight->delivery.qos != 1)
 		return VMQ_REASON_PROTOCOL_ERROR;
 	return complete(session, flight);

@@ -86,6 +86,12 @@ Session *session_claim(const SessionOwner *owner, bool clean_start, bool *is_pre
  */
 const char *session_find_forbidden(const Session *session, const VmqClient *client);
 
+/*
+ * Before that. A session that was merged has no one listener, so it loses only the subscriptions that the
+ * client may not have, provided that the plugins can be asked about each message.
+ */
+void session_leave_forbidden(Session *session, const VmqClient *client);
+
 unsigned sessions_count(void);
 
 /*

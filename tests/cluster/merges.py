@@ -50,6 +50,21 @@ def divided(nodes, asks=True):
         node.client("").disconnect()
 
 
+def get_counter(node, name):
+    return ask(node, "counters", counter=name, node=node.name)[0]["value"]
+
+
+@contextlib.contextmanager
+def apart(nodes):
+    """The same with a map. Two nodes list no replicas, and let in the clients that the other one did not know."""
+    for node in nodes.nodes:
+        wait_until(lambda node=node: get_counter(node, "vibemq_cluster_has_copy"), 60, "a replica")
+    with divided(nodes, asks=False):
+        for node in nodes.nodes:
+            wait_until(lambda node=node: node.logged("other clients are served"), 60, node.log)
+        yield
+
+
 def add_node(nodes, i):
     node = cluster.Node(i, **{key: nodes[1].options[key] for key in ("secret_file", "copy", "claim_timeout")})
     nodes.nodes.append(node)
@@ -224,13 +239,12 @@ def messages_on_their_way_to_the_other_session_arrive_although_the_client_moves_
 
 @test
 @within(90)
-@config(settings={**UNLIMITED, "log": {"level": "debug"}})
 def messages_on_their_way_to_both_sessions_arrive_at_a_third_node(nodes):
     leave_two_sessions(nodes, ends_earlier_connection=True)
     third = add_node(nodes, 3)
     links = publish_over_slow_links(nodes, 4, slow=[1, 2])
     client = third.client("c", session_present=1, **SESSION)
-    wait_until(lambda: any(nodes[i].logged("does not wait for the marks") for i in (1, 2)), 10, nodes[1].log)
+    wait_until(lambda: third.logged("the two are merged"), 10, third.log)
     for link in links:
         link.go_on()
     take(client, [b"early", b"late", b"slow1", b"slow2"])
@@ -262,6 +276,70 @@ def a_client_gets_nothing_from_the_other_session_that_it_may_not_read(nodes):
     for topic in ("secret", "public/b"):
         nodes[2].client("").published(topic, b"new", 1)
     later.taken("public/b", b"new")
+
+
+@test
+@within(90)
+@config(copy=True)
+def a_client_that_returns_to_its_first_side_can_use_an_identifier_again(nodes):
+    """It has forgotten its unfinished message, as the other side gave it a new session."""
+    reader = nodes[1].client("reader")
+    reader.subscribed("out", qos=1)
+    with apart(nodes):
+        earlier = begin_session(nodes[1], "early")
+        earlier.publish("out", b"1", 2, id=7)
+        earlier.expect_ack(p.PUBREC, 7)
+        earlier.drop()
+        begin_session(nodes[2], "late").disconnect()
+        client = nodes[1].client("c", session_present=1, **SESSION)
+        client.publish("out", b"2", 2, id=7)
+        client.expect_ack(p.PUBREC, 7)
+        client.drop()
+        nodes[1].client("c", session_present=1, **SESSION).published("out", b"2", 2, id=7, dup=True)
+        nodes[1].client("").published("out", b"last", 1)
+        for payload in (b"1", b"2", b"last"):
+            reader.taken("out", payload)
+
+
+def leave_identifier_with_client(node):
+    """The client has accepted a message with QoS 2, and would discard others with its identifier until PUBREL."""
+    client = begin_session(node, "late", qos=2)
+    node.client("").published("late", b"late", 2)
+    id = client.expect_publish("late", b"late").id
+    client.ack(p.PUBREC, id)
+    client.expect_ack(p.PUBREL, id)
+    client.drop()
+    return id
+
+
+@test
+@within(90)
+@config(copy=True)
+def a_client_that_is_connected_during_the_merge_is_told_to_release_its_identifiers(nodes):
+    with apart(nodes):
+        begin_session(nodes[1], "early", qos=2).disconnect()
+        id = leave_identifier_with_client(nodes[2])
+        client = nodes[1].client("c", session_present=1, **SESSION)
+    client.expect(p.PUBREL, 60, id=id)
+    nodes[1].client("").published("early", b"new", 2)
+    assert client.expect_publish("early", b"new").id != id
+
+
+@test
+@within(90)
+@config(copy=True)
+def also_of_one_that_is_in_flight_here(nodes):
+    with apart(nodes):
+        begin_session(nodes[1], "early", qos=1).disconnect()
+        id = leave_identifier_with_client(nodes[2])
+        client = nodes[1].client("c", session_present=1, **SESSION)
+        nodes[1].client("").published("early", b"early", 1)
+        client.expect_publish("early", b"early", id=id)
+    assert client.expect_publish("early", b"early", timeout=60).id != id
+    client.expect(p.PUBREL, id=id)
+    client.ack(p.PUBACK, id)
+    client.ack(p.PUBCOMP, id)
+    client.pinged()
 
 
 run(given=for_test)

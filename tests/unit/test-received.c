@@ -68,6 +68,31 @@ START_TEST(identifiers_of_earlier_connections_count_only_when_they_are_sent_agai
 }
 END_TEST
 
-UNIT_MAIN("received", an_identifier_is_there_until_it_is_released,
-          a_set_has_the_same_identifiers_as_a_table,
+START_TEST(another_message_is_recognized_only_on_a_later_connection)
+{
+	Received set = {0};
+
+	received_add(&set, 1);
+	received_add(&set, 2);
+	received_set_digest(&set, 1, 11);
+	ck_assert(!received_is_other(&set, 1, 13));
+	received_rewind(&set);
+	ck_assert(received_is_other(&set, 1, 13));
+	ck_assert(!received_is_other(&set, 1, 11) && !received_is_other(&set, 1, 0));
+	ck_assert(!received_is_other(&set, 2, 13) && !received_is_other(&set, 3, 13));
+	received_add(&set, 2);
+
+	g_autoptr(GArray) earlier = received_remove_earlier(&set);
+
+	ck_assert(earlier->len == 1 && g_array_index(earlier, uint16_t, 0) == 1);
+	ck_assert(!received_has(&set, 1) && received_has(&set, 2));
+	received_add(&set, 1);
+	received_rewind(&set);
+	ck_assert(!received_is_other(&set, 1, 13));
+	received_clear(&set);
+}
+END_TEST
+
+UNIT_MAIN("received", another_message_is_recognized_only_on_a_later_connection,
+          an_identifier_is_there_until_it_is_released, a_set_has_the_same_identifiers_as_a_table,
           identifiers_of_earlier_connections_count_only_when_they_are_sent_again)
