@@ -292,6 +292,8 @@ deny_other_user(Conn *conn)
 static bool
 end_forbidden(Conn *conn, const SessionOwner *owner)
 {
+	session_leave_forbidden(conn->session, &conn->client);
+
 	const char *filter = session_find_forbidden(conn->session, &conn->client);
 	bool        present = true;
 

@@ -280,6 +280,25 @@ def a_client_gets_nothing_from_the_other_session_that_it_may_not_read(nodes):
 
 @test
 @within(90)
+@config(has_acl=True)
+def a_forbidden_subscription_does_not_end_the_merged_session(nodes):
+    earlier = begin_session(nodes[1], "secret")
+    earlier.subscribed("public/a", qos=1)
+    earlier.disconnect()
+    for topic in ("secret", "public/a"):
+        nodes[1].client("").published(topic, b"old", 1)
+    with divided(nodes):
+        begin_session(nodes[2], "public/b").disconnect()
+        nodes[2].client("").published("public/b", b"old", 1)
+    client = nodes[2].client("c", session_present=1, **SESSION)
+    assert sorted(client.acknowledged(client.expect(p.PUBLISH)).topic for _ in range(2)) == ["public/a", "public/b"]
+    for topic in ("secret", "public/a"):
+        nodes[2].client("").published(topic, b"new", 1)
+    client.taken("public/a", b"new")
+
+
+@test
+@within(90)
 @config(copy=True)
 def a_client_that_returns_to_its_first_side_can_use_an_identifier_again(nodes):
     """It has forgotten its unfinished message, as the other side gave it a new session."""
