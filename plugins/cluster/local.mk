@@ -61,7 +61,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/move_priv.h \
 	plugins/cluster/migration/moves.c plugins/cluster/migration/moves.h \
 	plugins/cluster/migration/moves_clean.c \
-	plugins/cluster/migration/moves_ledger.c \
+	plugins/cluster/migration/moves_late.c plugins/cluster/migration/moves_ledger.c \
 	plugins/cluster/migration/moves_marks.c \
 	plugins/cluster/migration/moves_peers.c \
 	plugins/cluster/migration/moves_priv.h \
@@ -163,7 +163,7 @@ check_PROGRAMS += tests/unit/test-moves
 MOVES_TEST_SOURCES = tests/unit/moving_log.c plugins/cluster/link/move_message.c plugins/cluster/relay/taking.c \
 	plugins/cluster/migration/move.c plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/moves_ledger.c \
 	plugins/cluster/migration/moves.c plugins/cluster/migration/moves_marks.c plugins/cluster/migration/moves_restart.c \
-	plugins/cluster/migration/moves_clean.c plugins/cluster/migration/moves_peers.c plugins/cluster/migration/passes.c
+	plugins/cluster/migration/moves_clean.c plugins/cluster/migration/moves_late.c plugins/cluster/migration/moves_peers.c plugins/cluster/migration/passes.c
 tests_unit_test_moves_SOURCES = tests/unit/test-moves.c tests/unit/moving.c tests/unit/moving.h tests/unit/moving_host.c tests/unit/moving_journal.c \
 	$(MOVES_TEST_SOURCES) plugins/cluster/ownership/takeover.c
 tests_unit_test_moves_LDADD = $(ENGINE_TEST_LIBS)

@@ -4,6 +4,7 @@
 import signal
 
 from lib import cluster, packet as p
+from lib.control import ask
 from lib.dead_nodes import SESSION, UNLIMITED, Nodes, await_known, find_session, leave_session, publish, take
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
@@ -103,6 +104,34 @@ def a_stand_in_takes_back_a_session_that_was_on_its_way_there(nodes):
     client = find_session(nodes[2], "c")
     nodes[2].client("").published("a", b"after", 1)
     take_at_least(client, b"before", b"during", b"after")
+
+
+def count_sessions(node):
+    return ask(node, "counters", counter="vibemq_sessions", node=node.name)[0]["value"]
+
+
+@test
+@within(300)
+@config(behind_proxy=(1,), takeover=False)
+def what_it_has_kept_follows_a_session_that_has_moved_twice_while_it_was_down(nodes):
+    leave_session(nodes[1], "c", qos=1)
+    await_known(nodes[1], nodes[4])
+    links = list(nodes.proxies[1].connections)
+    for link in links:
+        link.stop()
+    nodes[4].client("").published("a", b"late", 1)
+    nodes[4].kill()
+    for link in links:
+        link.cut()
+    for node in nodes[2], nodes[3]:
+        find_session(node, "c").drop()
+        wait_until(lambda node=node: node.logged("client=c no longer waits until node4"), 120, node.log)
+    nodes.crash(nodes[2])       # it goes on from its ledger
+    nodes[2].start()
+    nodes[4].start()
+    take_at_least(find_session(nodes[3], "c"), b"late")
+    for node in nodes[1], nodes[2]:
+        wait_until(lambda node=node: count_sessions(node) == 0, 60, "the end of the moves at " + node.name)
 
 
 run(given=for_test)

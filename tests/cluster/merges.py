@@ -251,6 +251,39 @@ def messages_on_their_way_to_both_sessions_arrive_at_a_third_node(nodes):
 
 
 @test
+@within(120)
+def they_also_arrive_if_the_client_leaves_the_third_node_at_once(nodes):
+    """The session that comes first has all its marks, and the other one has not."""
+    leave_two_sessions(nodes, ends_earlier_connection=True)
+    third = add_node(nodes, 3)
+    links = publish_over_slow_links(nodes, 4, slow=[1, 2])
+    first, second = ([link for link in links if link in nodes.proxies[i].connections] for i in (1, 2))
+    to_second = [link for link in nodes.proxies[2].connections if link not in second]
+    for link in to_second:
+        link.stop()
+    n_sessions = get_counter(nodes[1], "vibemq_sessions")
+    client = third.open()
+    client.connect("c", **SESSION)
+    wait_until(lambda: any(line["type"] == "client" for line in ask(third, "clients", node="node3")), 30, third.log)
+    for link in to_second:
+        link.go_on()
+    wait_until(lambda: third.logged("the two are merged"), 30, third.log)
+    client.expect(p.CONNACK, 30, session_present=1)
+    client.drop()
+    for link in first:
+        link.go_on()
+    wait_until(lambda: get_counter(nodes[1], "vibemq_sessions") < n_sessions, 30, "the end of the first move")
+    client = nodes[4].open()
+    client.connect("c", **SESSION)
+    for node in nodes[4], third:
+        node.await_idle()
+    for link in second:
+        link.go_on()
+    client.expect(p.CONNACK, 30, session_present=1)
+    take(client, [b"early", b"late", b"slow1", b"slow2"])
+
+
+@test
 @within(90)
 @config(has_acl=True)
 def a_client_gets_nothing_from_the_other_session_that_it_may_not_read(nodes):

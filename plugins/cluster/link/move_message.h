@@ -25,6 +25,7 @@ typedef enum {
 	MOVE_CLEAN,     /* to a journal that has missed a Clean Start: the old session ends */
 	MOVE_OVER,      /* old to new, the answer to ARRIVED: it does not have this move any more */
 	MOVE_FORWARD,   /* a journal that drains to an heir: a message for a node without a map */
+	MOVE_LET_GO,    /* new to old: the move goes on, but the session does not wait for it */
 } MoveType;
 
 typedef enum {

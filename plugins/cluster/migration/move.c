@@ -14,10 +14,11 @@ static const unsigned may_follow[N_MOVE_PHASES] = {
 	[PHASE_SECURING] = SET_OF(PHASE_ANSWERED),
 	[PHASE_PASSING] = SET_OF(PHASE_ENDED),
 	[PHASE_COMING] = SET_OF(PHASE_RESTORING) | SET_OF(PHASE_ARRIVING) | SET_OF(PHASE_MERGING) |
-                         SET_OF(PHASE_UNCOUNTED),
+                         SET_OF(PHASE_TRAILING) | SET_OF(PHASE_UNCOUNTED),
 	[PHASE_RESTORING] = SET_OF(PHASE_ARRIVING) | SET_OF(PHASE_UNCOUNTED),
-	[PHASE_ARRIVING] = SET_OF(PHASE_ENDED),
-	[PHASE_MERGING] = SET_OF(PHASE_ENDED),
+	[PHASE_ARRIVING] = SET_OF(PHASE_TRAILING) | SET_OF(PHASE_ENDED),
+	[PHASE_MERGING] = SET_OF(PHASE_TRAILING) | SET_OF(PHASE_ENDED),
+	[PHASE_TRAILING] = SET_OF(PHASE_ENDED),
 	[PHASE_UNCOUNTED] = SET_OF(PHASE_ENDED),
 };
 
@@ -120,7 +121,7 @@ move_finish(void *data)
 
 	if (move->phase == PHASE_PASSING || move->phase == PHASE_ARRIVING)
 		vmq_session_end_move(move->session);
-	else if (move->phase == PHASE_MERGING)
+	else if (move->phase == PHASE_MERGING || move->phase == PHASE_TRAILING)
 		move_end_merge(move);
 }
 
@@ -166,7 +167,7 @@ move_stop(void *data)
 	vmq_journal_watch_free(g_steal_pointer(&move->watch));
 	if (SET_OF(move->phase) &
 	    (SET_OF(PHASE_DELAYED) | SET_OF(PHASE_SECURING) | SET_OF(PHASE_COMING) |
-	     SET_OF(PHASE_MERGING) | SET_OF(PHASE_UNCOUNTED))) {
+	     SET_OF(PHASE_MERGING) | SET_OF(PHASE_TRAILING) | SET_OF(PHASE_UNCOUNTED))) {
 		move_release(move);
 		move_free(move);
 	}

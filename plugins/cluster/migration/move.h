@@ -36,7 +36,8 @@ typedef enum {
 	PHASE_RESTORING, /* the messages that the journal has for the session are decided again */
 	PHASE_ARRIVING,  /* the marks decide about each message */
 	PHASE_MERGING, /* the session here belongs to another move or connection: marks only end this one */
-	PHASE_UNCOUNTED, /* no session takes the messages, or an old node outside the map counts the marks */
+	PHASE_TRAILING, /* likewise, but the session may move on, and what is passed on follows it */
+	PHASE_UNCOUNTED, /* no session takes the messages */
 
 	PHASE_ENDED,
 	N_MOVE_PHASES,
@@ -59,11 +60,14 @@ typedef struct {
 	/* On the new node, after that: it is safe in the journal. */
 	VmqInvokeFunc on_arrived;
 
-	/* The move takes long. Repeated until it ends, or until control calls move_finish(). */
+	/* The move takes long. Repeated until it ends. */
 	VmqInvokeFunc on_overdue;
 
 	/* Nothing needs to be passed on any more. */
 	VmqInvokeFunc on_ended;
+
+	/* On the new node, and on the worker of the client: a message for the session, wherever that is. */
+	void (*on_late)(const void *moves, const MoveMessage *message);
 } MoveEvents;
 
 struct Move {
@@ -120,6 +124,7 @@ struct Move {
 	bool    has_sink;    /* `sink` is valid */
 	bool    has_arrived; /* on the old node: the new one has said so */
 	bool    is_merged;   /* on the old node: the new one has sent MOVE_MERGED */
+	bool        is_let_go;   /* on the new node: move_let_go() was called */
 	const char *waived;  /* the last `missing` for which the move has stopped waiting */
 	GQueue  early;       /* VmqMsg: marks that came when there was no sink */
 	GSList *askers;      /* of moves.c: who wants the session meanwhile */
@@ -178,10 +183,10 @@ void move_leave_again(void *data);
 void move_send_end(const Move *move);
 void move_finish(void *data); /* the other node needs, or sends, nothing more */
 
-/* On the new node: takes a VmqMsg of the old one for a move that has ended here, and frees it. */
-void move_give_late(void *data);
-
 /* ---- the new node ---- */
+
+/* The session takes all messages from now on, and may move on. The move still ends only with all marks. */
+void move_let_go(void *data);
 
 /* After a restart: the session was arriving, and the journal has this note. Control. */
 void move_read_note(Move *move, VmqBytes note);

@@ -134,10 +134,9 @@ each_kept(void *data, VmqKeptMessageFunc func, void *func_data)
 /* ---- the end ---- */
 
 static void
-send_done(const Move *move, uint8_t flags)
+send_done(const Move *move)
 {
 	move_send(move, &(MoveMessage){.type = MOVE_DONE,
-	                               .flags = flags,
 	                               .number = move->number,
 	                               .client_id = vmq_bytes(move->client_id),
 	                               .mount = vmq_bytes(move->mount != NULL ? move->mount : "")});
@@ -149,15 +148,18 @@ on_new_end(void *data)
 	Move *move = data;
 
 	give(move, marks_release(move->marks));
-	send_done(move, 0);
+	if (move->phase == PHASE_TRAILING)
+		return;
+	send_done(move);
 	move_end(move);
 }
 
 void
 move_end_merge(Move *move)
 {
-	vmq_session_pin(move->session, false);
-	send_done(move, 0);
+	if (move->phase == PHASE_MERGING)
+		vmq_session_pin(move->session, false);
+	send_done(move);
 	move_end(move);
 }
 
@@ -200,7 +202,8 @@ write_note(const Move *move)
 static void
 write_merge(const Move *move)
 {
-	if (move->phase != PHASE_MERGING || vmq_addr_is_none(move->ledger))
+	if ((move->phase != PHASE_MERGING && move->phase != PHASE_TRAILING) ||
+	    vmq_addr_is_none(move->ledger))
 		return;
 
 	g_autoptr(VmqMsg) entry = move_message_new(
@@ -213,6 +216,29 @@ write_merge(const Move *move)
 	                       .mount = vmq_bytes(move->mount != NULL ? move->mount : "")});
 
 	vmq_sink_send_kept(move->ledger, entry);
+}
+
+static void
+send_let_go(const Move *move)
+{
+	move_send(move, &(MoveMessage){.type = MOVE_LET_GO, .number = move->number});
+}
+
+void
+move_let_go(void *data)
+{
+	Move     *move = data;
+	MovePhase phase = move->phase;
+
+	if (phase != PHASE_ARRIVING && phase != PHASE_MERGING)
+		return;
+	move_set_phase(move, PHASE_TRAILING);
+	if (phase == PHASE_ARRIVING)
+		vmq_session_end_move(move->session);
+	else
+		vmq_session_pin(move->session, false);
+	write_merge(move);
+	send_let_go(move);
 }
 
 /* Only the order can suffer. */
@@ -236,7 +262,7 @@ on_check(void *data)
 	Move   *move = data;
 	int64_t passed_ms = vmq_now_ms() - move->begin_ms;
 
-	vmq_timer_set(move->timer, MOVE_CHECK_MS);
+	vmq_timer_set(move->timer, move->phase == PHASE_TRAILING ? MOVE_END_MS : MOVE_CHECK_MS);
 	if (move->phase == PHASE_UNCOUNTED) {
 		if (passed_ms >= MOVE_END_MS && move->watch == NULL)
 			move_end(move);
@@ -300,7 +326,7 @@ begin(Move *move, VmqBytes records)
 	move->marks = marks_new(held_free);
 	if (vmq_session_arrive(records, &new_ops, move, &move->session))
 		enter(move, PHASE_ARRIVING);
-	else if (move->is_agreed && !vmq_addr_is_none(move->session))
+	else if (!vmq_addr_is_none(move->session))
 		enter(move, PHASE_MERGING);
 	else
 		enter(move, PHASE_UNCOUNTED);
@@ -323,12 +349,34 @@ static void
 report_when_safe(Move *move)
 {
 	if (move->phase == PHASE_UNCOUNTED)
-		send_done(move, vmq_addr_is_none(move->session) ? 0 : MOVE_MERGED);
+		send_done(move);
+	else if (move->phase == PHASE_TRAILING) /* one of the two nodes was started again */
+		send_let_go(move);
 	vmq_invoke(0, move->events->on_whole, move, NULL);
 	move->safe_mark = vmq_journal_mark();
 	if (move->watch == NULL)
 		move->watch = vmq_journal_watch_new(on_safe, move);
 	on_safe(move);
+}
+
+/* A part of the session, or a message for it. */
+static void
+add_records(const Move *move, const MoveMessage *message)
+{
+	if (move->phase != PHASE_TRAILING) {
+		vmq_session_add(move->session, message->records);
+		return;
+	}
+
+	MoveMessage late = {.type = MOVE_MESSAGE,
+	                    .number = move->number,
+	                    .node = message->type == MOVE_STATE ? vmq_bytes(move->other)
+	                                                        : message->node,
+	                    .client_id = vmq_bytes(move->client_id),
+	                    .mount = vmq_bytes(move->mount != NULL ? move->mount : ""),
+	                    .records = message->records};
+
+	move->events->on_late(move->moves, &late);
 }
 
 static void
@@ -337,7 +385,7 @@ take_state(Move *move, const MoveMessage *state)
 	if (move->phase == PHASE_COMING)
 		begin(move, state->records);
 	else if (state->records.size > 0)
-		vmq_session_add(move->session, state->records);
+		add_records(move, state);
 	if (state->flags & MOVE_LAST && !move->has_all) {
 		move->has_all = true;
 		write_merge(move);
@@ -367,7 +415,7 @@ take_message(Move *move, const VmqMsg *msg, uint64_t number)
 		/* An old node that was started again has forgotten this mark. */
 		if (*node == '\0' || move->marks == NULL ||
 		    !marks_has_passed(move->marks, node, message.worker))
-			vmq_session_add(move->session, message.records);
+			add_records(move, &message);
 		write_note(move);
 	} else if (message.type == MOVE_RESTARTED && move->marks != NULL) {
 		marks_forget_passed(move->marks, move->other);
@@ -420,32 +468,19 @@ move_merge_again(void *data)
 	move->begin_ms = vmq_now_ms();
 	enter(move, vmq_session_find(move->client_id, move->mount, &move->session)
 	                    ? PHASE_MERGING
-	                    : PHASE_UNCOUNTED);
+	                    : PHASE_TRAILING);
 	write_merge(move); /* likewise */
 	if (move->has_all)
 		report_when_safe(move);
 }
 
-void
-move_give_late(void *data)
+static void
+take_late(const Move *move, const VmqMsg *msg)
 {
-	g_autoptr(VmqMsg) msg = data;
 	MoveMessage message;
-	VmqAddr     session = VMQ_ADDR_NONE;
 
-	if (!move_message_read(vmq_msg_get_payload(msg), &message) || message.type != MOVE_MESSAGE)
-		return;
-
-	g_autofree char *client_id =
-		g_strndup((const char *) message.client_id.data, message.client_id.size);
-	g_autofree char *mount =
-		message.mount.size > 0
-			? g_strndup((const char *) message.mount.data, message.mount.size)
-			: NULL;
-
-	if (message.client_id.size > 0 && !(message.flags & MOVE_AGAIN))
-		vmq_session_find(client_id, mount, &session);
-	vmq_session_add(session, message.records);
+	if (move_message_read(vmq_msg_get_payload(msg), &message) && message.type == MOVE_MESSAGE)
+		move->events->on_late(move->moves, &message);
 }
 
 void
@@ -457,7 +492,7 @@ move_take(void *data)
 	if (move->phase != PHASE_ENDED && news->msg != NULL)
 		take_message(move, news->msg, news->number);
 	else if (news->msg != NULL && (news->number == 0 || news->number > move->last_taken))
-		move_give_late(vmq_msg_ref(news->msg));
+		take_late(move, news->msg);
 	for (unsigned i = 0; move->marks != NULL && news->nodes != NULL && news->nodes[i] != NULL;
 	     i++)
 		marks_expect(move->marks, news->nodes[i], 0);

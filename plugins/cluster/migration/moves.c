@@ -525,6 +525,7 @@ static const MoveEvents new_events = {
 	.on_arrived = on_arrived,
 	.on_overdue = moves_on_overdue,
 	.on_ended = on_new_ended,
+	.on_late = moves_give_late,
 };
 
 Move *
@@ -629,15 +630,9 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 	if (move == NULL && message->type == MOVE_STATE && message->client_id.size > 0 &&
 	    message->records.size > 0) /* else it began before the old node was started again, and has ended */
 		move = moves_add_arriving(moves, peer, message);
-	if (move == NULL && message->type == MOVE_MESSAGE) {
-		g_autofree char *client_id = moves_dup(message->client_id);
-
-		/* The move has ended here, but not on the old node. */
-		vmq_invoke(client_id != NULL ? vmq_client_worker(client_id) : 0, move_give_late,
-		           move_message_new(message), (VmqInvokeFunc) vmq_msg_unref);
-	}
-	if (move == NULL && message->type == MOVE_STATE && message->flags & MOVE_LAST &&
-	    moves->ops->is_listed(peer))
+	if (move == NULL && message->type == MOVE_MESSAGE) /* it has ended here, but not there */
+		moves_give_late(moves, message);
+	if (move == NULL && message->type == MOVE_STATE && message->flags & MOVE_LAST)
 		moves_tell_unknown(moves, peer, message->number);
 	if (move == NULL)
 		return;
@@ -650,8 +645,8 @@ take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *me
 }
 
 /*
- * If the new node has merged the session with one that is moving, it does not wait for marks. Then this node
- * does, as messages may still be on their way to it. After a restart it has forgotten some marks.
+ * If an earlier version has merged the session with one that is moving, it does not wait for marks. Then this
+ * node does, as messages may still be on their way to it. After a restart it has forgotten some marks.
  */
 static void
 take_done(Moves *moves, const void *peer, const MoveMessage *done)
@@ -662,6 +657,10 @@ take_done(Moves *moves, const void *peer, const MoveMessage *done)
 		send_rest(moves, peer, done);
 	if (move == NULL || !g_str_equal(move->other, moves->ops->get_key(peer)))
 		return;
+	if (done->type == MOVE_LET_GO) {
+		remove_on_way(moves, move);
+		return;
+	}
 	if (!(done->flags & MOVE_MERGED) || move->is_again) {
 		vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
 		return;
@@ -688,7 +687,7 @@ moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
 		take_mark(moves, peer, &message, payload);
 	} else if (message.type == MOVE_RESTARTED) {
 		take_restart(moves, peer, number, &message, payload);
-	} else if (message.type == MOVE_DONE) {
+	} else if (message.type == MOVE_DONE || message.type == MOVE_LET_GO) {
 		take_done(moves, peer, &message);
 	} else if (message.type == MOVE_GONE) {
 		moves_take_gone(moves, peer, &message);

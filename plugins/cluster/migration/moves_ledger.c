@@ -5,7 +5,7 @@
  * A worker sends it an entry in the unit in which it does what the entry says:
  *
  *	MOVE_MARK	a mark that this node has set for moves of its own, until their workers have written it
- *	MOVE_STATE	a move in PHASE_MERGING, until it has ended
+ *	MOVE_STATE	a move in PHASE_MERGING or PHASE_TRAILING, until it has ended
  *
  * Entries may stay longer than they are needed.
  */

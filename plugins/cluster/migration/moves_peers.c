@@ -4,10 +4,10 @@
 
 #include <vibemq/log.h>
 
-/* If a peer that is not listed has been silent for so long, it sets no marks. */
+/* No session waits for the marks of a peer that is not listed, and has been silent for so long. */
 #define SILENT_MS 60000
 
-/* A session cannot move on before its last move has ended, so it waits so long at most for such peers. */
+/* A session cannot move on while it waits, so it does that for so long at most for such peers. */
 #define LONGEST_MS (15 * 60 * 1000)
 
 static void
@@ -169,7 +169,7 @@ moves_remind(Moves *moves, const void *peer)
 	while (g_hash_table_iter_next(&iter, NULL, &value)) {
 		const Move *move = value;
 
-		if (move->is_agreed && move->is_under_way &&
+		if (move->is_under_way && !move->is_merged &&
 		    g_str_equal(move->other, moves->ops->get_key(peer)))
 			move_send_end(move);
 	}
@@ -216,26 +216,35 @@ will_marks_come(const Move *move)
 	return true;
 }
 
-/* Between two journals of the map, only the wait for a peer that is not listed can end. */
-void
-moves_on_overdue(void *data)
+/*
+ * A move waits for a node without a map for as long as messages are kept for a dead one. After MOVE_MERGED nobody
+ * asks for the marks any more.
+ */
+static bool
+is_in_vain(const Move *move)
 {
-	Move        *move = data;
 	const Moves *moves = move->moves;
-	const char  *missing = move->missing;
-	bool         is_agreed = is_listed(moves, move->other);
+	const void  *peer = g_hash_table_lookup(moves->cluster->peers, move->other);
 
-	if (will_marks_come(move) ||
-	    (is_agreed &&
-	     (missing == NULL || missing == move->waived || is_listed(moves, missing)))) {
-		vmq_warn_limited(
-			60000, "cluster",
-			"the move of client=%s between this node and %s has not ended, so the "
-			"session cannot move on: it waits for %s; look for nodes that cannot reach "
-			"each other, or whose disk is full",
-			move->client_id, move->other, missing != NULL ? missing : move->other);
-		return;
-	}
+	return move->is_merged || peer == NULL ||
+	       !vmq_addr_equal(move->peer, moves->ops->get_sink(peer)) ||
+	       vmq_now_ms() - move->made_ms >= moves->cluster->dead_grace_ms;
+}
+
+static void
+let_go(Move *move, const char *missing)
+{
+	move->is_let_go = true;
+	vmq_warn_limited(10000, "cluster",
+	                 "the session of client=%s no longer waits until %s has noticed its move "
+	                 "from %s: older messages follow it, and may come twice",
+	                 move->client_id, missing != NULL ? missing : "each node", move->other);
+	vmq_invoke(vmq_client_worker(move->client_id), move_let_go, move, NULL);
+}
+
+static void
+give_up(Move *move, const char *missing, bool is_agreed)
+{
 	vmq_warn_limited(
 		10000, "cluster",
 		"the move of client=%s between this node and %s ends before all nodes "
@@ -248,4 +257,32 @@ moves_on_overdue(void *data)
 		moves_set_last_mark(move, missing);
 	else
 		moves_waive_marks(move, missing);
+}
+
+/* Between two journals of the map, only the wait for a peer that is not listed can end. */
+void
+moves_on_overdue(void *data)
+{
+	Move        *move = data;
+	const Moves *moves = move->moves;
+	const char  *missing = move->missing;
+	bool         is_agreed = is_listed(moves, move->other);
+	bool         is_new = moves_find_arriving(moves, move->number, move->other) == move;
+	bool         waits = will_marks_come(move) ||
+	             (is_agreed &&
+	              (missing == NULL || missing == move->waived || is_listed(moves, missing)));
+
+	if (!waits && is_in_vain(move))
+		give_up(move, missing, is_agreed);
+	else if (!waits && is_new && !move->is_let_go)
+		let_go(move, missing);
+	else
+		vmq_warn_limited(
+			60000, "cluster",
+			"the move of client=%s between this node and %s has not ended%s: it waits "
+			"for %s; look for nodes that cannot reach each other, or whose disk is "
+		        "full",
+			move->client_id, move->other,
+			is_new && !move->is_let_go ? ", so the session cannot move on" : "",
+			missing != NULL ? missing : move->other);
 }

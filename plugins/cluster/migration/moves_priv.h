@@ -4,7 +4,7 @@
  *
  * moves.c has the usual way of a move. moves_marks.c sets marks, moves_restart.c goes on after a restart of this
  * node, and moves_ledger.c keeps what that needs. moves_peers.c deals with peers that come, go or take long,
- * and moves_clean.c with those that have missed a Clean Start.
+ * and moves_clean.c with those that have missed a Clean Start. moves_late.c has messages that follow a session.
  */
 #pragma once
 
@@ -96,6 +96,11 @@ void moves_set_last_mark(Move *move, const char *peer);
 void moves_set_marks_of_gone(Move *move);
 
 void moves_free_restored(Moves *moves);
+
+/* ---- moves_late.c ---- */
+
+/* A MOVE_MESSAGE that no move takes. On control, or on the worker of its client. */
+void moves_give_late(const void *moves, const MoveMessage *message);
 
 /* ---- moves_ledger.c ---- */
 
