@@ -5,7 +5,8 @@ import signal
 
 from lib import cluster, packet as p
 from lib.control import ask
-from lib.dead_nodes import SESSION, UNLIMITED, Nodes, await_known, find_session, leave_session, publish, take
+from lib.dead_nodes import (SESSION, UNLIMITED, Nodes, await_known, find_session, leave_session, publish, take,
+                            with_and_without_disks)
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -21,11 +22,11 @@ def for_test(one):
 
 def await_retired(nodes, journal):
     for node in nodes:
-        cluster.await_map(node, lambda map: map.journals and all(one["journal"] != journal for one in map.journals), 150)
+        cluster.await_map(node, lambda map: map.journals and journal not in [one["journal"] for one in map.journals])
 
 
 def leave_the_rest_to_a_stand_in(nodes):
-    """Node1 cannot finish its stop, as it has something for node4. It returns with a new journal."""
+    """Node1 cannot finish its stop, as its moves wait for node4. It returns with a new journal."""
     journal = nodes[1].map().journal("node1")["journal"]
     nodes[1].signal(signal.SIGTERM)
     cluster.await_map(nodes[2], lambda map: map.journal("node1", "draining"))
@@ -44,6 +45,7 @@ def take_at_least(client, *payloads):
 @within(240)
 def messages_for_it_survive_the_failover_of_their_journal_and_a_crash_of_all_heirs(nodes):
     leave_session(nodes[4], "c", qos=2)
+    leave_session(nodes[1], "stays until the failover", qos=1)
     await_known(nodes[4], nodes[1])
     nodes.crash(nodes[4])
     publish(nodes[1], b"1", b"2", b"3")
@@ -73,9 +75,9 @@ def they_arrive_although_it_has_got_a_map_meanwhile(nodes):
     take_at_least(find_session(nodes[4], "member"), b"1")
 
 
-@test
+@with_and_without_disks
 @within(120)
-@config(behind_proxy=(4,), on_disk=False)
+@config(behind_proxy=(4,))
 def a_node_that_stops_leaves_them_to_another_one_if_it_has_no_link(nodes):
     reader = nodes[4].client("reader")
     reader.subscribed("a", qos=2)

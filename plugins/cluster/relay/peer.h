@@ -166,7 +166,7 @@ bool peer_takes_backlog(const Peer *peer);
 /* Ends cluster->is_delivering, during which only such messages leave the spools. */
 void peers_end_delivering(Cluster *cluster);
 
-/* This journal drains: gives an heir some of the messages for peers without a map that it does not wait for. */
+/* This journal drains: gives an heir some of the messages for peers that have no map and no link. */
 void peers_forward(Cluster *cluster);
 
 /* This journal drains. Whether neither end has messages that the other has not acknowledged. */

@@ -2,8 +2,9 @@
 /*
  * peer_forward.c - a journal that drains leaves its messages for a node without a map to another journal
  *
- * Such a node knows only names, so a stand-in has no links with it. Each message goes to an heir, wrapped in
- * MOVE_FORWARD, and the heir puts it into its own spool for that node. Both steps are one unit of their journal.
+ * Such a node knows only names, so a stand-in never has a link with it. While there is none, each message goes to an
+ * heir, wrapped in MOVE_FORWARD, and the heir puts it into its own spool for that node. Each of these steps is one
+ * unit of its journal.
  */
 #include "link/move_message.h"
 #include "relay/peer_priv.h"
@@ -96,8 +97,7 @@ peers_forward(Cluster *cluster)
 	while (heir != NULL && g_hash_table_iter_next(&iter, NULL, &value)) {
 		Peer *peer = value;
 
-		if (peer->journal == 0 && peer->up_ms == 0 && !peer_returns(peer) &&
-		    spool_get_length(peer->spool) > 0)
+		if (peer->journal == 0 && peer->up_ms == 0 && spool_get_length(peer->spool) > 0)
 			forward(peer, heir);
 	}
 }
