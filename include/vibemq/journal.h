@@ -331,6 +331,22 @@ typedef enum {
 VMQ_EXPORT VmqJournalFound vmq_journal_get_found(VmqHost *host);
 
 /*
+ * How far a journal reaches: the name of the last round that has begun in it, and the units from there
+ * on, until the broker was started again. Of two copies, the one that is behind has the lower round, or
+ * fewer units. All 0: it has no round. vmq_journal_copy_pack() makes it lower.
+ */
+typedef struct {
+	uint64_t round, n_units;
+	bool     has_ended;
+} VmqJournalExtent;
+
+/* Counts the next unit. Threads: any. */
+VMQ_EXPORT void vmq_journal_extend(VmqJournalExtent *extent, VmqBytes unit);
+
+/* That of the journal when the broker was started. Threads: control, from fetch() on. */
+VMQ_EXPORT VmqJournalExtent vmq_journal_get_found_extent(VmqHost *host);
+
+/*
  * Takes what the journal had, for vmq_journal_copy_pack(); never NULL. The disk still has it until
  * fetch() is answered, which then takes a copy or vmq_journal_restore_empty().
  *

@@ -39,6 +39,20 @@ vmq_journal_ends_round(VmqBytes unit)
 	return unit.size >= 2 && unit.data[1] == RECORD_ROUND_END;
 }
 
+/* Each start writes a unit before it is known whether the broker may go on with this journal. */
+void
+vmq_journal_extend(VmqJournalExtent *extent, VmqBytes unit)
+{
+	Record record;
+
+	if (vmq_journal_begins_round(unit) &&
+	    record_decode(&(VmqBytes){unit.data + 1, unit.size - 1}, &record))
+		*extent = (VmqJournalExtent){.round = record.message};
+	else if (unit.size >= 2 && unit.data[1] == RECORD_START)
+		extent->has_ended = true;
+	extent->n_units += extent->round != 0 && !extent->has_ended;
+}
+
 /* Takes a whole unit from the start; false if there is none. */
 static bool
 take_unit(VmqBytes *bytes, VmqBytes *unit)

@@ -31,6 +31,7 @@ static struct {
 	_Atomic uint64_t      safe; /* of that, what the follower has */
 	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
 	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
+	VmqJournalExtent      found;
 } follow;
 
 static struct {
@@ -132,6 +133,12 @@ follow_exists(void)
 }
 
 void
+follow_replay(VmqBytes unit)
+{
+	vmq_journal_extend(&follow.found, unit);
+}
+
+void
 follow_fetch(uint64_t version)
 {
 	follow.ops->fetch(follow.data, version);
@@ -145,6 +152,7 @@ follow_stop(void)
 	follow.needs_round = follow.is_waited_for = false;
 	follow.end = follow.safe = follow.pace = 0;
 	follow.since_round = follow.in_round = 0;
+	follow.found = (VmqJournalExtent){0};
 }
 
 /* ---- for the plugin ---- */
@@ -155,6 +163,13 @@ vmq_journal_follow(VmqHost *host, const VmqFollowerOps *ops, void *data)
 	(void) host;
 	follow.ops = ops;
 	follow.data = data;
+}
+
+VmqJournalExtent
+vmq_journal_get_found_extent(VmqHost *host)
+{
+	(void) host;
+	return follow.found;
 }
 
 uint64_t

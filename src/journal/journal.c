@@ -482,6 +482,7 @@ vmq_journal_replay(VmqHost *host, VmqBytes unit)
 	(void) host;
 	if (journal.image == NULL)
 		journal.image = image_new_for_start();
+	follow_replay(unit);
 	return image_apply(journal.image, unit);
 }
 
