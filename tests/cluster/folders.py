@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""folders.py - the folder of a member is damaged, incomplete, of a later version, or under another name"""
+"""folders.py - the folder of a member is damaged, incomplete, old, of a later version, or under another name"""
 import glob
 import os
 import shutil
 import socket
 import struct
 
-from lib.cluster import await_map, await_whole, start_together
-from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
+from lib.cluster import await_hold, await_map, await_whole, start_together
+from lib.dead_nodes import Nodes, await_no_remains, find_session, leave_session, publish, take
 from lib.tap import diagnose, run, test, within
 
 
@@ -79,6 +79,63 @@ def nothing_is_lost_with_a_replica(nodes):
 @within(300)
 def nothing_is_lost_with_the_journal_of_a_node(nodes):
     survive(nodes, (overwrite, "*.wal", b"of node"), (remove, "*.wal"))
+
+
+HAS_MORE = "has more of the journal of node1 than this node"
+
+
+def copy_folder(nodes, to):
+    """The copy of node1's folder has the first of two messages that are acknowledged."""
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    nodes[1].freeze()
+    shutil.copytree(nodes[1].folder, to)
+    nodes[1].thaw()
+    publish(nodes[1], b"2")
+
+
+@test
+@within(180)
+def nothing_is_lost_with_a_folder_that_is_restored_from_a_backup(nodes):
+    backup = nodes[1].folder + ".backup"
+    copy_folder(nodes, backup)
+    nodes.crash(*nodes.nodes)
+    shutil.rmtree(nodes[1].folder)
+    os.rename(backup, nodes[1].folder)
+    start_together(*nodes.nodes)
+    take(find_session(nodes[1], "c"), b"1", b"2")
+    assert nodes[1].logged(HAS_MORE), nodes[1].log()
+    await_no_remains(nodes.nodes)
+
+
+@test
+@within(180)
+def nothing_is_lost_if_a_copy_of_its_folder_starts_while_a_member_stands_still(nodes):
+    clone = nodes.add(node_id="node1", seeds=[2, 3])
+    copy_folder(nodes, clone.folder)
+    nodes[1].freeze()
+    clone.start()
+    take(find_session(nodes[2], "c"), b"1", b"2")
+    assert clone.logged(HAS_MORE) and clone.logged("a folder of its own"), clone.log()
+    nodes[1].thaw()
+    await_hold(nodes[1], "name_in_use")
+    publish(nodes[2], b"3")
+    take(find_session(nodes[3], "c"), b"3")
+
+
+@test
+@within(180)
+def folders_that_have_everything_keep_their_journals_when_all_nodes_start_again(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    before = {one["journal"] for one in nodes[1].map().journals}
+    for node in nodes.nodes:
+        node.await_idle()
+    nodes.crash(*nodes.nodes)
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    assert {one["journal"] for one in nodes[1].map().journals} == before, nodes[1].log()
+    take(find_session(nodes[1], "c"), b"1")
 
 
 def crc32c(data):

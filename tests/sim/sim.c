@@ -104,12 +104,27 @@ happen(Sim *sim, const Event *event)
 	clear_event(event);
 }
 
+static bool
+is_slow(const Sim *sim, const Node *node)
+{
+	return MAX(MAX(node->frozen_ms, node->delay_ms), node->slow_disk_ms) > sim->now_ms;
+}
+
+static void
+note_trouble(Sim *sim, Node *node)
+{
+	for (const Node *other = sim->nodes; other < sim->nodes + SIM_NODES; other++)
+		if (!sim_is_reachable(sim, node, other) || is_slow(sim, node) || is_slow(sim, other))
+			node->missed_ms[other->index] = sim->now_ms;
+}
+
 static void
 on_tick(Sim *sim, const Event *event)
 {
 	Node *node = &sim->nodes[event->a];
 
 	sim_schedule(sim, AGENT_TICK_MS - sim_below(sim, 10), *event);
+	note_trouble(sim, node);
 	if (node->frozen_ms > sim->now_ms)
 		return;
 	for (unsigned i = 0; i < node->postponed->len; i++)
@@ -158,6 +173,7 @@ sim_new(const SimConfig *config)
 			.older_states =
 				g_ptr_array_new_with_free_func((GDestroyNotify) g_bytes_unref),
 			.copies = g_ptr_array_new_with_free_func(sim_free_copy),
+			.backup_copies = g_ptr_array_new_with_free_func(sim_free_copy),
 			.postponed = g_array_new(false, false, sizeof(Event)),
 		};
 		sim_schedule(sim, sim_below(sim, AGENT_TICK_MS), (Event){.func = on_tick, .a = i});

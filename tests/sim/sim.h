@@ -7,6 +7,7 @@
  * Whenever a unit is acknowledged, a copy changes or a map is chosen, it checks that
  *
  *  - each acknowledged unit is in every listed copy, also in what a power cut would leave of it;
+ *  - a copy that has gone back in time and lacks one is opened only if no whole one can be asked;
  *  - no writer acknowledges what it has written after another one has opened the journal;
  *  - each version has one map, and a journal leaves it only when it is drained or all its listed
  *    disks are destroyed.
@@ -35,7 +36,7 @@ typedef enum {
 	SIM_TWO_WRITERS,
 	SIM_WRONG_MAP, /* two maps of one version, or a change that the rules forbid */
 	SIM_STUCK,     /* after healing, service has not returned or something is left over */
-	SIM_FORGOTTEN, /* no violation: most voters, and all members that knew a map, are destroyed */
+	SIM_FORGOTTEN, /* no violation: nodes have lost their memory, and act on an old map */
 	SIM_TWO_CLUSTERS /* no violation: nodes without a map have founded a second cluster */
 } SimVerdict;
 
@@ -49,6 +50,7 @@ typedef enum {
 	BREAK_SAME_EPOCH,  /* a writer that has restarted goes on in its old epoch */
 	BREAK_BY_NAME,     /* the map lists names, so that an empty disk counts */
 	BREAK_ANY_COPY,    /* a copy that the map does not list may take over */
+	BREAK_NO_EXTENT,   /* all copies seem to reach equally far */
 } SimBreak;
 
 typedef struct {
@@ -61,6 +63,7 @@ typedef struct {
 	bool     never_takes_over;
 	bool     keeps_log;
 	uint64_t max_backlog;
+	bool     goes_back; /* sim_play() has that fault, too */
 	SimBreak broken;
 } SimConfig;
 
@@ -102,6 +105,11 @@ void sim_start(Sim *sim, unsigned nodes);
 void sim_start_twin(Sim *sim, unsigned place, unsigned of); /* with that name and an empty disk */
 void sim_start_upgraded(Sim *sim, unsigned place);          /* with a journal from before the map */
 
+/* Each node has one backup of what its disk has synced. False: it is down, or in no cluster. */
+bool sim_back_up(Sim *sim, unsigned node);
+bool sim_go_back(Sim *sim, unsigned node, int64_t ms); /* a power cut; false: it has no backup */
+void sim_start_clone(Sim *sim, unsigned place, unsigned of); /* with that name and that backup */
+
 /* The nodes never return, and their disks are destroyed: at once, or when they have left. */
 void sim_destroy(Sim *sim, unsigned nodes);
 void sim_scale_down(Sim *sim, unsigned nodes);
@@ -125,6 +133,7 @@ typedef struct {
 	uint64_t n_single;    /* acknowledged while the map listed one copy */
 	uint64_t n_destroyed; /* acknowledged units of journals that have lost all listed disks */
 	uint64_t n_faults, n_failovers, n_maps, n_snapshots, n_set_aside, n_forced;
+	uint64_t n_gone_back, n_unasked; /* disks; their copies that were opened with units missing */
 } SimCounts;
 
 SimVerdict       sim_get_verdict(const Sim *sim);

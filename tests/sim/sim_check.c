@@ -3,6 +3,7 @@
 #include "sim_priv.h"
 
 #define SETTLE_MS (90 * SECONDS)
+#define TROUBLE_MS (8 * SECONDS) /* for so long after a fault, messages may be late */
 #define QUIET_MS  (2 * SECONDS) /* without a new map */
 
 void
@@ -36,10 +37,15 @@ sim_get_journal(Sim *sim, uint64_t id)
 Node *
 sim_find_disk(Sim *sim, uint64_t disk)
 {
-	for (unsigned i = 0; i < SIM_NODES; i++)
-		if (sim->nodes[i].disk == disk)
-			return &sim->nodes[i];
-	return NULL;
+	const MapMember *member = sim->latest != NULL ? map_find_disk(sim->latest, disk) : NULL;
+	Node            *found = NULL;
+
+	/* Of a node and its clone, the one that was the member last. */
+	for (Node *node = sim->nodes; node < sim->nodes + SIM_NODES; node++)
+		if (node->disk == disk &&
+		    (found == NULL || (member != NULL && member->process == node->last_process)))
+			found = node;
+	return found;
 }
 
 bool
@@ -88,20 +94,87 @@ write_off(Sim *sim, Journal *journal)
 	}
 }
 
+static const Copy *
+get_copy(const Node *node, const Journal *journal)
+{
+	static const Copy none;
+	const Copy       *copy = sim_find_copy(node, journal->id);
+
+	return copy != NULL ? copy : &none;
+}
+
+static bool
+has_gone_back(const Node *node, const Journal *journal, const Content *content)
+{
+	return content->exists ? content->is_old : (journal->gone_back & NODE(node->index)) != 0;
+}
+
+static bool
+is_as_promised(const Node *node, const Journal *journal, const Content *content)
+{
+	return sim_has_all(&content->units, &journal->acknowledged) ||
+	       has_gone_back(node, journal, content);
+}
+
+/* Whether a listed copy that has not gone back is on a node that this one has heard for a while. */
+static bool
+could_ask(Sim *sim, const Node *node, const Journal *journal)
+{
+	for (unsigned i = 0; i < journal->listed.n; i++) {
+		const Node *other = sim_find_disk(sim, journal->listed.disks[i]);
+
+		if (other != NULL && other != node &&
+		    !has_gone_back(other, journal, &get_copy(other, journal)->written) &&
+		    other->store_fault_ms + TROUBLE_MS < sim->now_ms &&
+		    node->missed_ms[other->index] + TROUBLE_MS < sim->now_ms)
+			return true;
+	}
+	return false;
+}
+
+void
+sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry)
+{
+	Journal *journal = sim_get_journal(sim, copy->journal);
+	bool     is_old = has_gone_back(node, journal, &copy->written);
+	bool     is_alone = map_copies_equal(&journal->listed, &(MapCopies){1, {node->disk}});
+
+	if (node->forgotten_version != 0 && entry->writer != node->process && !is_alone)
+		sim_fail(sim, SIM_FORGOTTEN, "%s writes alone, by an old map", node->name);
+
+	/* A node may save the map that makes it the writer long after the next one is chosen. */
+	copy->written.is_old = is_old;
+	if (!is_old || (node->process != journal->writer && !is_alone))
+		return;
+	copy->written.is_old = false;
+	if (could_ask(sim, node, journal)) {
+		if (!sim_has_all(&copy->written.units, &journal->acknowledged))
+			sim_fail(sim, SIM_LOSS, "%s opens an old copy, though a whole one answers",
+			         node->name);
+		return;
+	}
+	sim->counts.n_unasked += !sim_has_all(&copy->written.units, &journal->acknowledged);
+	journal->void_before = copy->opening;
+	for (unsigned i = 0; i < WORDS; i++) {
+		uint64_t lost = journal->acknowledged.words[i] & ~copy->written.units.words[i];
+
+		sim->counts.n_destroyed += (unsigned) __builtin_popcountll(lost);
+		sim->destroyed.words[i] |= lost;
+		journal->acknowledged.words[i] &= ~lost;
+	}
+}
+
 void
 sim_check_journal(Sim *sim, Journal *journal)
 {
-	static const Copy none;
-
 	if (sim_are_destroyed(sim, &journal->listed))
 		write_off(sim, journal);
 	for (unsigned i = 0; i < journal->listed.n; i++) {
 		const Node *node = sim_find_disk(sim, journal->listed.disks[i]);
-		const Copy *copy = node != NULL ? sim_find_copy(node, journal->id) : NULL;
+		const Copy *copy = node != NULL ? get_copy(node, journal) : NULL;
 
-		copy = copy != NULL ? copy : &none;
-		if (node != NULL && !(sim_has_all(&copy->written.units, &journal->acknowledged) &&
-		                      sim_has_all(&copy->synced.units, &journal->acknowledged)))
+		if (node != NULL && !(is_as_promised(node, journal, &copy->written) &&
+		                      is_as_promised(node, journal, &copy->synced)))
 			sim_fail(sim, SIM_LOSS,
 			         "%s is listed for journal %04x, but lacks acknowledged units",
 			         node->name, (unsigned) (journal->id & UINT16_MAX));
@@ -155,6 +228,11 @@ judge_second_map(Sim *sim, const Map *map)
 		const Node *node = sim_find_disk(sim, base->members[i].disk);
 
 		is_forgotten = node == NULL || node->saved_version < map->version;
+	}
+	for (unsigned i = 0; base != NULL && i < base->n_members; i++) {
+		const Node *node = sim_find_disk(sim, base->members[i].disk);
+
+		is_forgotten |= node != NULL && node->forgotten_version >= map->version;
 	}
 	sim_fail(sim, is_forgotten ? SIM_FORGOTTEN : SIM_WRONG_MAP, "version %u has two maps",
 	         (unsigned) map->version);
@@ -210,6 +288,7 @@ sim_note_map(Sim *sim, const Map *map)
 	for (unsigned i = 0; i < map->n_journals; i++) {
 		Journal *journal = sim_get_journal(sim, map->journals[i].id);
 
+		journal->writer = map->journals[i].writer;
 		journal->listed = map->journals[i].in_sync;
 		journal->is_active = map->journals[i].state == MAP_ACTIVE;
 		sim_check_journal(sim, journal);

@@ -16,7 +16,7 @@ typedef enum { RECORD_UNITS, RECORD_BEGIN, RECORD_END } RecordKind;
 
 typedef struct {
 	uint32_t kind, word;
-	uint64_t mask;
+	uint64_t mask; /* RECORD_BEGIN: the name of the snapshot */
 } Record;
 
 int64_t
@@ -58,6 +58,45 @@ sim_free_copy(void *copy)
 	g_free(copy);
 }
 
+void
+sim_copy_copies(GPtrArray *to, const GPtrArray *from)
+{
+	g_ptr_array_set_size(to, 0);
+	for (unsigned i = 0; i < from->len; i++) {
+		const Copy *old = from->pdata[i];
+
+		if (!old->synced.exists)
+			continue;
+
+		Copy *copy = g_new0(Copy, 1);
+
+		copy->journal = old->journal;
+		copy->synced = old->synced;
+		copy->synced.is_old = true;
+		copy->written = copy->synced;
+		copy->waiting = g_array_new(false, false, sizeof(Waiting));
+		g_ptr_array_add(to, copy);
+	}
+}
+
+static void
+extend(Content *content, const Record *record)
+{
+	if (record->kind == RECORD_BEGIN) {
+		content->extent = (ReplicaExtent){record->mask};
+		content->is_continued = false;
+	}
+	content->extent.n_units += content->extent.round != 0 && !content->is_continued;
+}
+
+static ReplicaExtent
+on_get_extent(void *data, uint64_t journal)
+{
+	if (((Node *) data)->sim->config.broken == BREAK_NO_EXTENT)
+		return (ReplicaExtent){0};
+	return sim_find_copy(data, journal)->written.extent;
+}
+
 static void
 check(Node *node, uint64_t journal)
 {
@@ -95,7 +134,10 @@ end_sync(const Event *event)
 static void
 note_acknowledged(Node *node, Journal *journal, unsigned word, uint64_t mask)
 {
-	journal->acknowledged.words[word] |= mask;
+	if (sim_find_copy(node, journal->id)->opening < journal->void_before)
+		node->sim->destroyed.words[word] |= mask;
+	else
+		journal->acknowledged.words[word] |= mask;
 	node->sim->ever_acknowledged.words[word] |= mask;
 }
 
@@ -151,6 +193,8 @@ static void
 append(Node *node, Copy *copy, const Record *records, size_t n)
 {
 	copy->end += n * sizeof(Record);
+	for (size_t i = 0; i < n; i++)
+		extend(&copy->written, &records[i]);
 	if (!copy->is_committing)
 		begin_sync(node, copy, on_committed);
 	copy->is_committing = true;
@@ -185,7 +229,7 @@ on_snapshot_part(Sim *sim, const Event *event)
 	unsigned n_words = MIN(sim->n_units / 64 + 1, WORDS);
 
 	if (word == 0)
-		records[n++] = (Record){RECORD_BEGIN};
+		records[n++] = (Record){RECORD_BEGIN, .mask = ++sim->serial};
 	for (unsigned i = 0; i < SNAPSHOT_WORDS && word < n_words; i++, word++)
 		records[n++] = (Record){RECORD_UNITS, word, copy->written.units.words[word]};
 	if (word == n_words)
@@ -232,7 +276,8 @@ on_open(void *data, const MapJournal *entry, bool has_copy)
 	sim_trace(node->sim, "%s opens %04x", node->name, (unsigned) (entry->id & UINT16_MAX));
 	g_assert(copy->opening == 0 && has_copy == copy->written.exists);
 	copy->opening = ++node->sim->serial;
-	copy->written.exists = true;
+	sim_check_opening(node->sim, node, copy, entry);
+	copy->written.exists = copy->written.is_continued = true;
 	copy->fresh.exists = copy->is_draining = copy->is_committing = false;
 	copy->inherited = copy->written.units;
 	copy->end = copy->released = copy->committed = 0;
@@ -332,7 +377,9 @@ on_add(void *data, uint64_t journal, VmqBytes units)
 		Record record;
 
 		memcpy(&record, units.data + at, sizeof(record));
-		content->units.words[record.word] |= record.mask;
+		if (record.kind == RECORD_UNITS)
+			content->units.words[record.word] |= record.mask;
+		extend(content, &record);
 		copy->has_seen_begin |= record.kind == RECORD_BEGIN;
 		is_complete |= record.kind == RECORD_END && copy->has_seen_begin;
 	}
@@ -384,6 +431,7 @@ sim_fill_journal_ops(AgentOps *ops)
 	ops->snapshot = on_snapshot;
 	ops->release = on_release;
 	ops->discard = on_discard;
+	ops->get_extent = on_get_extent;
 	ops->copies = (ReplicaDiskOps){on_begin, on_add, on_replace, on_sync};
 }
 

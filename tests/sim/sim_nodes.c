@@ -227,13 +227,30 @@ start(Sim *sim, Node *node)
 	sim_tick_node(sim, node);
 }
 
+/* What its clone gets, this node lacks. */
+static void
+fall_behind(Sim *sim, const Node *node)
+{
+	for (unsigned i = 0; i < node->copies->len; i++) {
+		Copy *copy = node->copies->pdata[i];
+
+		copy->written.is_old = copy->synced.is_old = copy->opening == 0;
+	}
+	for (unsigned i = 0; i < sim->journals->len; i++)
+		((Journal *) sim->journals->pdata[i])->gone_back |= NODE(node->index);
+}
+
 static void
 destroy_disk(Sim *sim, Node *node)
 {
+	for (const Node *other = sim->nodes; other < sim->nodes + SIM_NODES; other++)
+		if (other != node && other->disk == node->disk && node->disk != 0)
+			fall_behind(sim, other);
 	g_clear_pointer(&node->state, g_bytes_unref);
 	g_ptr_array_set_size(node->older_states, 0);
 	g_ptr_array_set_size(node->copies, 0);
-	node->disk = node->saved_version = node->old_journal = 0;
+	g_clear_pointer(&node->backup_state, g_bytes_unref);
+	node->disk = node->saved_version = node->old_journal = node->forgotten_version = 0;
 	for (unsigned i = 0; i < sim->journals->len; i++)
 		sim_check_journal(sim, sim->journals->pdata[i]);
 }
@@ -329,6 +346,56 @@ sim_start_twin(Sim *sim, unsigned place, unsigned of)
 	start(sim, &sim->nodes[place]);
 }
 
+bool
+sim_back_up(Sim *sim, unsigned i)
+{
+	Node      *node = &sim->nodes[i];
+	const Map *map = node->agent != NULL ? agent_get_map(node->agent) : NULL;
+
+	if (map == NULL || !map->was_shared || !node->has_disk)
+		return false;
+	sim_trace(sim, "BACKUP of %s", node->name);
+	g_bytes_unref(node->backup_state);
+	node->backup_state = g_bytes_ref(node->state);
+	sim_copy_copies(node->backup_copies, node->copies);
+	return true;
+}
+
+static void
+restore_backup(Sim *sim, Node *node, const Node *of)
+{
+	sim_trace(sim, "RESTORE %s in place %u", of->name, node->index);
+	g_bytes_unref(node->state);
+	node->state = g_bytes_ref(of->backup_state);
+	node->disk = of->disk;
+	node->saved_version = 0;
+	for (unsigned i = 0; i < sim->maps->len; i++)
+		node->forgotten_version = MAX(node->forgotten_version,
+		                              ((const Map *) sim->maps->pdata[i])->version + 2);
+	sim_copy_copies(node->copies, of->backup_copies);
+	for (unsigned i = 0; i < sim->journals->len; i++)
+		((Journal *) sim->journals->pdata[i])->gone_back |= NODE(node->index);
+	sim->counts.n_gone_back++;
+}
+
+bool
+sim_go_back(Sim *sim, unsigned i, int64_t ms)
+{
+	if (sim->nodes[i].backup_state == NULL)
+		return false;
+	sim_end(sim, NODE(i), SIM_POWER, ms);
+	restore_backup(sim, &sim->nodes[i], &sim->nodes[i]);
+	return true;
+}
+
+void
+sim_start_clone(Sim *sim, unsigned place, unsigned of)
+{
+	fall_behind(sim, &sim->nodes[of]);
+	restore_backup(sim, &sim->nodes[place], &sim->nodes[of]);
+	sim_start_twin(sim, place, of);
+}
+
 void
 sim_start_upgraded(Sim *sim, unsigned place)
 {
@@ -380,4 +447,6 @@ sim_clear_node(Node *node)
 	g_bytes_unref(node->saving);
 	g_ptr_array_unref(node->older_states);
 	g_ptr_array_unref(node->copies);
+	g_bytes_unref(node->backup_state);
+	g_ptr_array_unref(node->backup_copies);
 }

@@ -183,6 +183,19 @@ call_operator(Sim *sim)
 	return has_forced;
 }
 
+/* One node makes a backup, and another one may return to its own. */
+static void
+travel_in_time(Sim *sim)
+{
+	unsigned node = sim_below(sim, SIM_NODES);
+	unsigned saved = (unsigned) g_bit_nth_lsf(pick_one(sim, get_existing(sim)), -1);
+
+	sim_back_up(sim, saved);
+	sim_run(sim, sim_below(sim, 1500));
+	if (sim_go_back(sim, node, 50 + sim_below(sim, 2000)))
+		sim_run(sim, sim_below(sim, 4000));
+}
+
 void
 sim_play(Sim *sim, unsigned n_faults)
 {
@@ -200,6 +213,8 @@ sim_play(Sim *sim, unsigned n_faults)
 			continue;
 		sim->counts.n_faults++;
 		sim_run(sim, sim_below(sim, pause_ms));
+		if (sim->config.goes_back && sim_below(sim, 2) == 0)
+			travel_in_time(sim);
 	}
 	sim_heal(sim);
 	for (int i = 0; i < 2; i++) {

@@ -12,7 +12,11 @@ typedef struct {
 
 typedef struct {
 	bool  exists;
+	bool  is_old; /* it is from a backup */
 	Units units;
+
+	ReplicaExtent extent;
+	bool          is_continued; /* by another writer, whose units count from its snapshot on */
 } Content;
 
 /* Units that wait for their acknowledgement. */
@@ -42,11 +46,13 @@ typedef struct {
 
 /* The truth about a journal. */
 typedef struct {
-	uint64_t  id;
+	uint64_t  id, writer;
 	MapCopies listed;
 	Units     acknowledged;
 	uint64_t  last_opening, opened_epoch; /* of the latest writer */
 	bool      is_active, is_drained;
+	unsigned  gone_back;   /* nodes that may have no copy for that reason */
+	uint64_t  void_before; /* what earlier openings still acknowledge is lost */
 } Journal;
 
 typedef struct {
@@ -67,6 +73,11 @@ typedef struct {
 	uint64_t   saved_version;
 	GPtrArray *copies;
 	uint64_t   n_acknowledged;
+
+	GBytes    *backup_state; /* NULL: it has no backup */
+	GPtrArray *backup_copies;
+	uint64_t   forgotten_version;  /* it may have voted for maps up to this one, and not know it */
+	int64_t    missed_ms[SIM_NODES]; /* when this process last had trouble to hear that node */
 
 	uint64_t links[SIM_NODES]; /* the process that it is connected to */
 	int64_t  arrival_ms[SIM_NODES];
@@ -135,6 +146,7 @@ void    sim_tick_journals(Node *node);
 void    sim_crash_journals(Node *node, bool loses_unsynced);
 void    sim_add_old_journal(Node *node);
 void    sim_free_copy(void *copy);
+void    sim_copy_copies(GPtrArray *to, const GPtrArray *from); /* what is synced */
 Copy   *sim_find_copy(const Node *node, uint64_t journal);
 int64_t sim_get_disk_ms(Node *node);
 
@@ -143,6 +155,7 @@ void     sim_fail(Sim *sim, SimVerdict verdict, const char *format, ...) G_GNUC_
 Journal *sim_get_journal(Sim *sim, uint64_t id);
 Node    *sim_find_disk(Sim *sim, uint64_t disk); /* NULL: it is destroyed */
 void     sim_check_journal(Sim *sim, Journal *journal);
+void     sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry);
 void     sim_note_map(Sim *sim, const Map *map);
 bool     sim_has_all(const Units *all, const Units *some);
 bool     sim_are_destroyed(Sim *sim, const MapCopies *disks);

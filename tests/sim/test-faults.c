@@ -32,6 +32,7 @@ draw_config(uint64_t seed)
 	config.is_external = g_rand_boolean(rand);
 	config.never_takes_over = g_rand_int_range(rand, 0, 16) == 0;
 	config.max_backlog = g_rand_int_range(rand, 0, 4) == 0 ? 1024 : 0;
+	config.goes_back = g_rand_int_range(rand, 0, 4) == 0;
 	return config;
 }
 
@@ -56,6 +57,8 @@ START_TEST(random_faults_lose_nothing_and_leave_nothing)
 		sum.n_acknowledged += counts->n_acknowledged;
 		sum.n_failovers += counts->n_failovers;
 		sum.n_maps += counts->n_maps;
+		sum.n_gone_back += counts->n_gone_back;
+		sum.n_unasked += counts->n_unasked;
 		sum.n_forced += counts->n_forced > 0;
 	}
 	printf("# %" G_GUINT64_FORMAT " faults in %u runs: %" G_GUINT64_FORMAT
@@ -64,6 +67,9 @@ START_TEST(random_faults_lose_nothing_and_leave_nothing)
 	printf("# beyond the promise: %" G_GUINT64_FORMAT " runs needed --force, %u forgot a map, "
 	       "%u founded a second cluster\n",
 	       sum.n_forced, verdicts[SIM_FORGOTTEN], verdicts[SIM_TWO_CLUSTERS]);
+	printf("# %" G_GUINT64_FORMAT " disks went back; %" G_GUINT64_FORMAT
+	       " old copies were opened while the whole ones were away\n",
+	       sum.n_gone_back, sum.n_unasked);
 	fflush(stdout);
 
 	/* Runs that end early must not be what makes this test pass. */
@@ -80,6 +86,7 @@ notice(SimBreak rule)
 			.seed = seed, .n_nodes = 3, .n_replicas = 1, .is_external = true};
 
 		config.broken = rule;
+		config.goes_back = rule == BREAK_NO_EXTENT;
 
 		Sim       *sim = sim_new(&config);
 		SimVerdict verdict;
@@ -144,10 +151,16 @@ START_TEST(a_takeover_by_an_unlisted_copy_is_noticed)
 }
 END_TEST
 
+START_TEST(a_writer_that_trusts_an_old_folder_is_noticed)
+{
+	notice(BREAK_NO_EXTENT);
+}
+END_TEST
+
 UNIT_MAIN("faults", random_faults_lose_nothing_and_leave_nothing,
           a_writer_that_goes_on_alone_is_noticed,
           a_writer_that_waits_only_for_listed_copies_is_noticed,
           a_successor_that_accepts_the_old_epoch_is_noticed,
           an_epoch_that_is_not_on_the_disk_is_noticed, a_restart_in_the_same_epoch_is_noticed,
           an_empty_disk_that_counts_by_its_name_is_noticed,
-          a_takeover_by_an_unlisted_copy_is_noticed)
+          a_takeover_by_an_unlisted_copy_is_noticed, a_writer_that_trusts_an_old_folder_is_noticed)

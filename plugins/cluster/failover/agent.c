@@ -112,6 +112,8 @@ agent_tick(Agent *agent, int64_t now_ms)
 	    now_ms - agent->started_ms >= agent->roster.ack_timeout_ms) {
 		agent->is_settled = true;
 		agent_follow_map(agent);
+	} else if (agent_find_compared(agent) != NULL) {
+		agent_follow_map(agent);
 	}
 	agent_tend_journals(agent);
 	agent_update_status(agent);
@@ -136,6 +138,18 @@ agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms)
 	roster_set_link(&agent->roster, process, false, has_ended);
 }
 
+/* Two processes with one folder must not both vote: each could be part of another majority. */
+static bool
+may_vote_with(const Agent *agent, uint64_t process)
+{
+	const Roster  *roster = &agent->roster;
+	const Contact *contact = roster_find(roster, process);
+
+	return !roster_is_double(roster, agent->latest, agent->self.process, agent->self.disk) &&
+	       (contact == NULL ||
+	        !roster_is_double(roster, agent->latest, process, contact->hello.disk));
+}
+
 bool
 agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms)
 {
@@ -151,7 +165,8 @@ agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms)
 		is_valid = agent_take_map(agent, &in);
 		break;
 	case WIRE_VOTE:
-		is_valid = agent->builtin == NULL || builtin_receive(agent->builtin, process, &in);
+		is_valid = agent->builtin == NULL || !may_vote_with(agent, process) ||
+		           builtin_receive(agent->builtin, process, &in);
 		break;
 	case WIRE_PART:
 		is_valid = agent_take_part(agent, process, &in);

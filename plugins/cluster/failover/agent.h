@@ -8,6 +8,8 @@
  *  - A node acts only on a map that is on its disk. So it is fenced before it reads a journal.
  *  - It writes a journal only while the map names its *process*, so a restart needs a new epoch. One
  *    case needs no store: the saved map lists only this disk, and no proposal to add a copy is open.
+ *  - It opens a copy that it has found at its start only if no listed one reaches further: the folder
+ *    may be an old one (agent_compare.c).
  *  - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
  *
  * The *host* is whoever gives the agent links, a disk and journals: the plugin, or the simulator in
@@ -47,7 +49,7 @@ typedef enum {
 	HOLD_FOUNDING,    /* it knows no cluster, and may not found one yet */
 	HOLD_NAME_IN_USE, /* another process of its name, or with its folder, still answers */
 	HOLD_DISK,        /* its state is not saved yet */
-	HOLD_REPLICA,     /* a listed copy is being renewed or replaced */
+	HOLD_REPLICA,     /* a listed copy is being compared, renewed or replaced */
 	HOLD_MAP,         /* the map has to change, and the store does not answer */
 	HOLD_FENCED, /* that has lasted for takeover_after: close persistent clients, without wills */
 	HOLD_CUT,    /* it has no journal, because it does not reach a member that others do */
@@ -101,6 +103,9 @@ typedef struct {
 	void (*discard)(void *data, uint64_t journal, bool sets_aside);
 
 	ReplicaDiskOps copies;
+
+	/* That of this node's copy, not of a new one. The journal is not open. May be NULL. */
+	ReplicaExtent (*get_extent)(void *data, uint64_t journal);
 
 	/* A later map is known, which agent_get_map() returns when it is saved. May be NULL. */
 	void (*on_learned)(void *data, const Map *map);

@@ -96,7 +96,7 @@ static uint64_t
 find_process(void *data, uint64_t disk)
 {
 	const Agent   *agent = data;
-	const Contact *contact = roster_find_disk(&agent->roster, agent->map->cluster, disk);
+	const Contact *contact = roster_find_member(&agent->roster, agent->map, disk);
 
 	return contact != NULL ? contact->process : 0;
 }
@@ -132,7 +132,8 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 	 * Nobody else can become the writer, unless an operator has overruled this disk: so it first
 	 * listens for a later map. A draining journal may be about to retire.
 	 */
-	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1)
+	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
+	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
 		return false;
 	return (holding != NULL && holding->writer != NULL) ||
 	       (entry->state == MAP_ACTIVE && agent->adding_in <= agent->map->version &&
@@ -150,6 +151,9 @@ write_journal(Agent *agent, const MapJournal *entry)
 	if (holding == NULL)
 		holding = add_holding(agent, entry->id, false, entry->epoch);
 	if (holding->writer == NULL) {
+		if (entry->in_sync.n > 1 && !agent_compare(agent, entry, holding))
+			return;
+		holding->comparison = (Comparison){0};
 		holding->writer = writer_new(entry, &agent->writer_config, &ops, agent);
 		holding->state = MAP_ACTIVE;
 		agent->has_adopted |= entry->id == agent->adopted.id;
@@ -179,6 +183,8 @@ agent_follow_map(Agent *agent)
 		Holding          *holding = agent->holdings->pdata[i];
 		const MapJournal *entry = find_entry(agent, holding->journal);
 
+		if (entry == NULL || entry->writer != agent->self.process)
+			holding->comparison = (Comparison){0};
 		if (holding->writer == NULL ||
 		    (entry != NULL ? may_write(agent, entry, holding)
 		                   : is_arriving(agent, holding->journal)))

@@ -85,6 +85,14 @@ bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
 bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 bool agent_has_orphan(const Agent *agent);
 
+/* agent_compare.c: a disk may have gone back in time */
+void agent_put_extents(const Agent *agent, GByteArray *out);
+bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding); /* true: open it */
+void agent_answer_writers(Agent *agent, const Map *old);
+
+/* A journal that is being compared; NULL: none. */
+const Holding *agent_find_compared(const Agent *agent);
+
 /* agent_status.c: the phase, the hold, and the log */
 void agent_update_status(Agent *agent);
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);

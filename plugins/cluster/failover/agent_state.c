@@ -215,6 +215,7 @@ agent_saved(Agent *agent, int64_t now_ms)
 	}
 	if (agent->map != old || is_first) {
 		agent_follow_map(agent);
+		agent_answer_writers(agent, old);
 		agent_tend_journals(agent);
 		agent_update_status(agent);
 		if (agent->ops->on_changed != NULL)

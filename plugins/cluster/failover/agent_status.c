@@ -202,6 +202,7 @@ static AgentHold
 find_hold(Agent *agent)
 {
 	const Holding *own = plan_find_holding(agent->holdings, agent_get_journal(agent));
+	const Holding *compared = agent_find_compared(agent);
 
 	agent->obstacle = own != NULL ? find_obstacle(agent, own) : 0;
 	if (own != NULL && agent->obstacle == 0)
@@ -212,6 +213,10 @@ find_hold(Agent *agent)
 		return HOLD_DISK;
 	if (agent->map == NULL)
 		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
+	if (own == NULL && compared != NULL && compared->comparison.heir == 0) {
+		agent->obstacle = compared->comparison.awaited;
+		return HOLD_REPLICA;
+	}
 	if (own == NULL && plan_find_apart(&agent->self, agent->map, 0, UINT64_MAX) != NULL &&
 	    plan_find_rival(&agent->self, agent->map) == NULL)
 		return HOLD_CUT;
@@ -356,6 +361,22 @@ explain_map(const Agent *agent, GString *text)
 }
 
 static void
+explain_replica(const Agent *agent, GString *text)
+{
+	const char *name = get_name(agent->map, agent->obstacle);
+
+	if (agent_get_journal(agent) != 0)
+		g_string_printf(text,
+		                "acknowledgements wait until the replica on %s is renewed or replaced",
+		                name);
+	else
+		g_string_printf(text,
+		                "clients wait until %s has said how much it has of this node's journal",
+		                name);
+	g_string_append(text, "; check that node if this lasts");
+}
+
+static void
 explain_cut(const Agent *agent, GString *text)
 {
 	const MapMember *apart = plan_find_apart(&agent->self, agent->map, 0, UINT64_MAX);
@@ -391,11 +412,7 @@ agent_get_hold_text(const Agent *agent)
 		                "its disk");
 		break;
 	case HOLD_REPLICA:
-		g_string_printf(
-			text,
-			"acknowledgements wait until the replica on %s is renewed or replaced; "
-			"check that node if this lasts",
-			get_name(agent->map, agent->obstacle));
+		explain_replica(agent, text);
 		break;
 	case HOLD_MAP:
 	case HOLD_FENCED:

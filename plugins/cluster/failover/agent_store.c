@@ -59,6 +59,7 @@ agent_greet(Agent *agent, uint64_t process)
 	              (agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
 	g_byte_array_set_size(agent->out, 0);
 	roster_put_hello(&agent->roster, &hello, agent->out);
+	agent_put_extents(agent, agent->out);
 	send_out(agent, process);
 }
 
@@ -79,6 +80,9 @@ agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
 	if (own.id == 0)
 		return true;
+	if (agent_find_compared(agent) != NULL ||
+	    (!was_heard && contact->hello.disk == agent->self.disk && agent->n_saved > 0))
+		agent_follow_map(agent);
 	if (other.id == own.id ? contact->hello.version < agent->latest->version
 	                       : agent->builtin != NULL && founding_gives_way(other, own))
 		send_map(agent, process);

@@ -276,6 +276,12 @@ on_sync(void *data, uint64_t journal)
 	keeper_sync(((const Member *) data)->keeper, journal, on_synced, data);
 }
 
+static ReplicaExtent
+on_get_extent(void *data, uint64_t journal)
+{
+	return own_journal_get_extent(((const Member *) data)->own, journal);
+}
+
 /* The disk of a deposed process stays as it is: its next start decides. */
 static void
 on_discard(void *data, uint64_t journal, bool sets_aside)
@@ -402,6 +408,7 @@ static const AgentOps agent_ops = {
 	.release = on_release,
 	.discard = on_discard,
 	.copies = {on_begin, on_add, on_replace, on_sync},
+	.get_extent = on_get_extent,
 	.on_changed = on_changed,
 	.log = on_log,
 };

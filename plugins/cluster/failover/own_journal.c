@@ -133,6 +133,16 @@ vacate_again(OwnJournal *own)
 	keeper_sync(own->keeper, own->found, on_vacated, own);
 }
 
+ReplicaExtent
+own_journal_get_extent(const OwnJournal *own, uint64_t journal)
+{
+	VmqJournalExtent extent = journal == own->found
+	                                  ? vmq_journal_get_found_extent(own->cluster->host)
+	                                  : keeper_get_extent(own->keeper, journal);
+
+	return (ReplicaExtent){extent.round, extent.n_units};
+}
+
 void
 own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 {

@@ -45,6 +45,9 @@ void own_journal_release(OwnJournal *own, uint64_t position);
 /* The keeper is about to be asked for this journal. If it is the one that was found, it gets it. */
 void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 
+/* AgentOps.get_extent, for any journal. */
+ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
+
 /* AgentOps.discard, for any journal. */
 void own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside);
 

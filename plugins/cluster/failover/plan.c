@@ -281,6 +281,19 @@ plan_as_writer(Plan *plan, const MapJournal *entry, const Holding *holding)
 		edit_journal(plan, entry)->state = MAP_DRAINING;
 }
 
+static void
+hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
+{
+	if (comparison->heir == 0)
+		return;
+
+	MapJournal *next = edit_journal(plan, entry);
+
+	next->state = MAP_DRAINING;
+	next->writer = comparison->heir;
+	next->writer_disk = comparison->awaited;
+}
+
 static MapJournal *
 take_over(Plan *plan, const MapJournal *entry)
 {
@@ -353,7 +366,9 @@ plan_journal(Plan *plan, const MapJournal *entry)
 {
 	const Holding *holding = plan_find_holding(plan->in->holdings, entry->id);
 
-	if (entry->writer == plan->self->process)
+	if (entry->writer == plan->self->process && holding->writer == NULL)
+		hand_over(plan, entry, &holding->comparison);
+	else if (entry->writer == plan->self->process)
 		plan_as_writer(plan, entry, holding);
 	else if (should_take_over(plan, entry))
 		take_over(plan, entry);

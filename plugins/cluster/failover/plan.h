@@ -9,6 +9,8 @@
  *	a member		a journal of its own, with its replicas, if it has no active one
  *	the writer		the in-sync set (placement.h); to drain when it leaves; to retire when empty
  *	the writer's disk	its new process as the writer, after a restart
+ *	a new writer		a listed copy as the writer, if that reaches further than the one that it
+ *				has found on its disk. The journal drains from then on.
  *	a listed copy		itself as the writer, if that is dead. The journal drains from then on.
  *	an unlisted copy	itself as the writer, if no listed disk is a member any more; a new
  *				epoch, if it is fed no more, so that it may be deleted
@@ -27,6 +29,14 @@
 #include "failover/placement.h"
 #include "replication/replica.h"
 
+/* The map names this process as the writer, but it has not opened the journal: see agent_compare.c. */
+typedef struct {
+	uint64_t version; /* of the map that has named it; 0: there is no comparison */
+	uint64_t awaited; /* a listed disk that has not answered, or reaches further */
+	uint64_t heir;    /* the process of that disk, if it is to take over; 0: not yet */
+	int64_t  waited_ms, looked_ms;
+} Comparison;
+
 /* A journal of which this node has something. */
 typedef struct {
 	uint64_t  journal;
@@ -34,6 +44,7 @@ typedef struct {
 	Writer   *writer; /* NULL: this node does not write it */
 	MapState  state;  /* what the host was told, while it is written */
 	MapCopies wanted;
+	Comparison comparison;
 	bool      is_empty; /* the host has drained it */
 	bool    is_only; /* it is active, and no other copy can be listed: nobody else drains it */
 	int64_t useful_ms; /* when the copy was last listed, fed, or without a live writer */

@@ -5,12 +5,19 @@
 /* A hello names at most so many processes that are heard, and as many that have ended. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
+static void
+free_contact(void *contact)
+{
+	g_bytes_unref(((Contact *) contact)->extents);
+	g_free(contact);
+}
+
 void
 roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms, int64_t takeover_after_ms,
             int64_t now_ms)
 {
 	*roster = (Roster){ack_timeout_ms, takeover_after_ms, now_ms, own_process,
-	                   .contacts = g_ptr_array_new_with_free_func(g_free)};
+	                   .contacts = g_ptr_array_new_with_free_func(free_contact)};
 }
 
 void
@@ -73,6 +80,28 @@ roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk)
 			best = contact;
 	}
 	return best;
+}
+
+Contact *
+roster_find_member(const Roster *roster, const Map *map, uint64_t disk)
+{
+	const MapMember *member = map_find_disk(map, disk);
+	Contact         *contact = roster_find_disk(roster, map->cluster, disk);
+
+	if (contact != NULL && member != NULL &&
+	    roster_is_heard(roster, roster_find(roster, member->process)))
+		return roster_find(roster, member->process);
+	return contact;
+}
+
+bool
+roster_is_double(const Roster *roster, const Map *map, uint64_t process, uint64_t disk)
+{
+	const MapMember *member = map != NULL ? map_find_disk(map, disk) : NULL;
+
+	return member != NULL && member->process != process &&
+	       (member->process == roster->own_process ||
+	        roster_is_heard(roster, roster_find(roster, member->process)));
 }
 
 Contact *
@@ -246,6 +275,8 @@ roster_take_hello(Roster *roster, uint64_t process, Reader *in)
 			contact->is_said_to_have_ended = true;
 	contact = get_contact(roster, process);
 	contact->hello = hello;
+	g_bytes_unref(contact->extents);
+	contact->extents = g_bytes_new(in->rest.data, in->rest.size);
 	contact->heard_ms = contact->sign_ms = roster->now_ms;
 	contact->has_ended = contact->is_said_to_have_ended = false;
 	return contact;

@@ -34,6 +34,7 @@ typedef struct {
 typedef struct {
 	uint64_t process;
 	Hello    hello; /* the last one; all 0 before the first */
+	GBytes  *extents; /* what follows the lists of that hello (agent_compare.c); may be NULL */
 	bool     is_linked;
 	bool     has_ended, is_said_to_have_ended;
 	int64_t  heard_ms;
@@ -73,6 +74,12 @@ bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts N
 /* NULL: there is none. The second one finds only a process that is heard. */
 Contact *roster_find(const Roster *roster, uint64_t process);
 Contact *roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk);
+
+/* The same as roster_find_disk(), but of two processes with one folder the one that the map names. */
+Contact *roster_find_member(const Roster *roster, const Map *map, uint64_t disk);
+
+/* Whether a process has the disk of a member which is another process, and is heard or this one. */
+bool roster_is_double(const Roster *roster, const Map *map, uint64_t process, uint64_t disk);
 
 /* The process with this disk that was heard last, however long ago; NULL: none. */
 Contact *roster_find_last(const Roster *roster, uint64_t disk);

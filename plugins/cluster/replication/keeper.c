@@ -51,6 +51,8 @@ typedef struct {
 	GByteArray *pending; /* packed units that no job has yet */
 	size_t      n_whole; /* bytes of those that are whole */
 
+	VmqJournalExtent extent, new_extent; /* of the replica, and of the new copy */
+
 	/* These belong to the lane. */
 	void *handle; /* NULL: it is not held */
 	bool  has_failed;
@@ -425,6 +427,7 @@ keeper_begin(Keeper *keeper, uint64_t journal)
 	end_stream(held);
 	held->is_refused = is_refused;
 	held->has_new_copy = true;
+	held->new_extent = (VmqJournalExtent){0};
 	held->units = UNITS_BEFORE_ROUND;
 }
 
@@ -461,6 +464,7 @@ find_whole_units(Held *held)
 		if (!keeper_take_unit(&rest, &unit))
 			return;
 		held->n_whole = held->pending->len - rest.size;
+		vmq_journal_extend(held->has_new_copy ? &held->new_extent : &held->extent, unit);
 		if (held->units == UNITS_BEFORE_ROUND && vmq_journal_begins_round(unit))
 			held->units = UNITS_IN_ROUND;
 		else if (held->units == UNITS_IN_ROUND && vmq_journal_ends_round(unit))
@@ -499,6 +503,7 @@ keeper_replace(Keeper *keeper, uint64_t journal)
 	g_assert(held->has_new_copy && held->units == UNITS_COMPLETE);
 	held->has_new_copy = false;
 	held->has_replica = true;
+	held->extent = held->new_extent;
 	start_job(keeper, held, (Job){.kind = JOB_REPLACE});
 }
 
@@ -515,6 +520,14 @@ keeper_has_replica(const Keeper *keeper, uint64_t journal)
 	const Held *held = g_hash_table_lookup(keeper->held, &journal);
 
 	return held != NULL && held->has_replica;
+}
+
+VmqJournalExtent
+keeper_get_extent(const Keeper *keeper, uint64_t journal)
+{
+	const Held *held = g_hash_table_lookup(keeper->held, &journal);
+
+	return held != NULL && held->has_replica ? held->extent : (VmqJournalExtent){0};
 }
 
 void
@@ -632,6 +645,22 @@ on_inherited(KeeperKind kind, uint64_t journal, VmqBytes content, void *data)
 
 /* ---- start and end ---- */
 
+static void
+on_found_unit(VmqBytes unit, void *data)
+{
+	vmq_journal_extend(data, unit);
+}
+
+static bool
+measure(const Keeper *keeper, Held *held, GError **error)
+{
+	void *handle = keeper->ops->hold(keeper->store, held->journal);
+	bool  is_read = keeper->ops->read(handle, on_found_unit, &held->extent, error);
+
+	keeper->ops->release(handle);
+	return is_read;
+}
+
 static bool
 load(Keeper *keeper, VmqHost *host, GError **error)
 {
@@ -648,6 +677,8 @@ load(Keeper *keeper, VmqHost *host, GError **error)
 
 		held->has_replica = true;
 		held->units = UNITS_COMPLETE;
+		if (keeper->store != NULL && !measure(keeper, held, error))
+			return false;
 	}
 	keeper->state = keeper->found.state != NULL ? g_bytes_ref(keeper->found.state) : NULL;
 	keeper->own = keeper->found.own;

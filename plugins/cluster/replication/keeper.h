@@ -61,6 +61,9 @@ void keeper_sync(Keeper *keeper, uint64_t journal, KeeperSyncFunc func, void *da
 /* Whether there is a replica, once the requests so far have taken effect. A new copy is none yet. */
 bool keeper_has_replica(const Keeper *keeper, uint64_t journal);
 
+/* How far that replica reaches. */
+VmqJournalExtent keeper_get_extent(const Keeper *keeper, uint64_t journal);
+
 /* Removes the replica and a new copy; or keeps the replica in a folder for the operator. */
 void keeper_discard(Keeper *keeper, uint64_t journal, bool sets_aside);
 

@@ -13,7 +13,7 @@ typedef struct {
 struct Replica {
 	const ReplicaHost *host;
 	uint64_t           journal, epoch;
-	bool               has_copy;
+	bool               has_copy, is_witnessed;
 	StreamState        state;
 	uint64_t           writer, stream, received;
 	Progress           syncing; /* stream 0: no sync is under way */
@@ -28,6 +28,7 @@ set_state(Replica *replica, StreamState next)
 	g_assert(next != STREAM_WHOLE || replica->state == STREAM_BUILDING);
 	replica->state = next;
 	replica->has_copy = replica->has_copy || next == STREAM_WHOLE;
+	replica->is_witnessed = replica->is_witnessed || next == STREAM_WHOLE;
 }
 
 /* A receipt names the epoch, and promises that the copy is kept until there is a later one. */
@@ -152,7 +153,7 @@ void
 replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms)
 {
 	set_state(replica, STREAM_NONE);
-	replica->has_copy = true;
+	replica->has_copy = replica->is_witnessed = true;
 	replica->epoch = epoch;
 	replica->fed_ms = now_ms;
 }
@@ -175,6 +176,12 @@ void
 replica_free(Replica *replica)
 {
 	g_free(replica);
+}
+
+bool
+replica_is_witnessed(const Replica *replica)
+{
+	return replica->is_witnessed;
 }
 
 bool

@@ -26,6 +26,14 @@
 
 typedef struct Replica Replica;
 
+/*
+ * How far a copy reaches: the name of the last snapshot that has begun in it, and the units since. Later
+ * snapshots have higher names, whoever writes them. All 0: there is no copy, or nothing is known.
+ */
+typedef struct {
+	uint64_t round, n_units;
+} ReplicaExtent;
+
 typedef enum {
 	REPLICA_UNREADABLE, /* the units are malformed or of a later version; the host has logged that */
 	REPLICA_INCOMPLETE,
@@ -75,6 +83,9 @@ void replica_fail(Replica *replica);
 
 /* This node writes the journal in this epoch, so the copy is the journal itself. */
 void replica_take_over(Replica *replica, uint64_t epoch, int64_t now_ms);
+
+/* Whether this process has got or written the copy. One that it has found may be from any time. */
+bool replica_is_witnessed(const Replica *replica);
 
 bool     replica_has_copy(const Replica *replica);
 bool     replica_is_syncing(const Replica *replica);

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * agent_compare.c - a writer compares the copy that it has found with the other listed ones
+ *
+ * A folder that was copied, restored or rolled back has the identity of a listed disk, and lacks
+ * acknowledged units. Nothing in it tells it from that of a node which has crashed. So a process that
+ * has not witnessed how its copy was made first takes the epoch, which fences the last writer, and then
+ * waits for a hello of each listed disk that has saved that map. If one reaches further, it gets the
+ * journal, and this copy is not touched. What it has more may never have been acknowledged, but nobody
+ * can know that.
+ *
+ * A listed disk that is dead cannot be asked, and the journal goes on without it, as in a failover.
+ */
+#include "failover/agent_priv.h"
+
+static ReplicaExtent
+get_extent(const Agent *agent, const Holding *holding)
+{
+	if (agent->ops->get_extent == NULL || !replica_has_copy(holding->replica))
+		return (ReplicaExtent){0};
+	return agent->ops->get_extent(agent->data, holding->journal);
+}
+
+static bool
+is_told(const Holding *holding)
+{
+	return holding->writer == NULL && replica_has_copy(holding->replica);
+}
+
+void
+agent_put_extents(const Agent *agent, GByteArray *out)
+{
+	uint64_t n = 0;
+
+	for (unsigned i = 0; i < agent->holdings->len; i++)
+		n += is_told(agent->holdings->pdata[i]);
+	wire_put_numbers(out, &n, 1);
+	for (unsigned i = 0; i < agent->holdings->len; i++) {
+		const Holding *holding = agent->holdings->pdata[i];
+
+		if (!is_told(holding))
+			continue;
+
+		ReplicaExtent extent = get_extent(agent, holding);
+
+		wire_put_numbers(out, (uint64_t[]){holding->journal, extent.round, extent.n_units}, 3);
+	}
+}
+
+/* Earlier versions tell none. */
+static ReplicaExtent
+find_extent(const Contact *contact, uint64_t journal)
+{
+	Reader in = {.rest = wire_view(contact->extents)};
+
+	for (uint64_t n = wire_take(&in); n > 0 && in.why == NULL; n--) {
+		uint64_t      id = wire_take(&in);
+		ReplicaExtent extent = {.round = wire_take(&in)};
+
+		extent.n_units = wire_take(&in);
+		if (id == journal && in.why == NULL)
+			return extent;
+	}
+	return (ReplicaExtent){0};
+}
+
+static bool
+reaches_further(ReplicaExtent a, ReplicaExtent b)
+{
+	return a.round != b.round ? a.round > b.round : a.n_units > b.n_units;
+}
+
+/* By a later map than this node's it may be the writer already, and then tells no extent. */
+static bool
+has_answered(const Agent *agent, const Contact *contact, const Comparison *comparison)
+{
+	return contact != NULL && contact->hello.saved_version >= comparison->version &&
+	       contact->hello.saved_version <= agent->map->version;
+}
+
+/* For a member that is not dead, but cannot be heard from here, or cannot save the map. */
+static bool
+has_waited_enough(const Roster *roster, Comparison *comparison)
+{
+	comparison->waited_ms += MIN(roster->now_ms - comparison->looked_ms, roster->ack_timeout_ms);
+	comparison->looked_ms = roster->now_ms;
+	return comparison->waited_ms >= roster->takeover_after_ms * (roster->is_minority ? 2 : 1);
+}
+
+static void
+choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const MapMember *best)
+{
+	const Contact *contact = roster_find_member(&agent->roster, agent->map, best->disk);
+	uint64_t       heir = contact->process == best->process ? best->process : 0;
+
+	if (heir != 0 && heir != comparison->heir)
+		agent_log(agent, AGENT_LOG_WARN,
+		          "%s has more of the journal of %s than this node, and takes it over. That is "
+		          "normal after a crash; if this node's folder is a copy of another one's, stop "
+		          "it, and give it a name and a folder of its own",
+		          best->name, entry->origin);
+	comparison->awaited = best->disk;
+	comparison->heir = heir;
+}
+
+bool
+agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
+{
+	const Roster    *roster = &agent->roster;
+	Comparison      *comparison = &holding->comparison;
+	const MapMember *best = NULL;
+
+	/* In its first epoch this process has begun the journal itself. */
+	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
+		return true;
+	if (comparison->version == 0)
+		*comparison = (Comparison){agent->map->version, .looked_ms = roster->now_ms};
+
+	ReplicaExtent furthest = get_extent(agent, holding);
+	bool          is_late = has_waited_enough(roster, comparison);
+
+	comparison->awaited = 0;
+	for (unsigned i = 0; i < entry->in_sync.n; i++) {
+		const MapMember *member = map_find_disk(agent->map, entry->in_sync.disks[i]);
+
+		if (member == NULL || member->disk == agent->self.disk ||
+		    roster_is_member_dead(roster, agent->map, member))
+			continue;
+
+		const Contact *contact = roster_find_member(roster, agent->map, member->disk);
+
+		if (contact != NULL && reaches_further(find_extent(contact, entry->id), furthest)) {
+			furthest = find_extent(contact, entry->id);
+			best = member;
+		}
+		if (!is_late && !has_answered(agent, contact, comparison))
+			comparison->awaited = member->disk;
+	}
+	if (best != NULL)
+		choose_heir(agent, entry, comparison, best);
+	else
+		comparison->heir = 0;
+	return comparison->awaited == 0;
+}
+
+const Holding *
+agent_find_compared(const Agent *agent)
+{
+	for (unsigned i = 0; i < agent->holdings->len; i++)
+		if (((const Holding *) agent->holdings->pdata[i])->comparison.version != 0)
+			return agent->holdings->pdata[i];
+	return NULL;
+}
+
+/* So that a new writer need not wait for the next regular hello. */
+void
+agent_answer_writers(Agent *agent, const Map *old)
+{
+	for (unsigned i = 0; agent->map != NULL && i < agent->map->n_journals; i++) {
+		const MapJournal *entry = &agent->map->journals[i];
+		const MapJournal *was = old != NULL ? map_find_journal(old, entry->id) : NULL;
+
+		if (entry->writer != agent->self.process && (was == NULL || was->writer != entry->writer) &&
+		    map_copies_has(&entry->in_sync, agent->self.disk))
+			agent_greet(agent, entry->writer);
+	}
+}
