@@ -194,6 +194,23 @@ START_TEST(a_journal_stays_as_it_is_while_starts_end_in_fetch)
 }
 END_TEST
 
+START_TEST(starts_that_end_in_fetch_do_not_make_a_journal_reach_further)
+{
+	make_disk();
+	put(&(Record){.type = RECORD_ROUND, .message = 7}, 1);
+	put(&(Record){.type = RECORD_ROUND_END}, 1);
+	for (unsigned i = 0; i < 3; i++) {
+		start(0);
+
+		VmqJournalExtent extent = vmq_journal_get_found_extent(NULL);
+
+		stop();
+		ck_assert(extent.round == 7 && extent.n_units == 2);
+	}
+	ck_assert_uint_eq(disk->len, 6);
+}
+END_TEST
+
 START_TEST(the_first_unit_of_an_empty_start_leaves_a_whole_and_empty_journal)
 {
 	make_disk();
@@ -304,6 +321,7 @@ START_TEST(with_a_lazy_disk_answers_wait_for_the_follower_alone)
 END_TEST
 
 UNIT_MAIN("follow", a_journal_stays_as_it_is_while_starts_end_in_fetch,
+          starts_that_end_in_fetch_do_not_make_a_journal_reach_further,
           the_first_unit_of_an_empty_start_leaves_a_whole_and_empty_journal,
           a_journal_that_has_lost_units_or_is_being_filled_is_damaged,
           the_round_of_a_start_on_a_full_disk_has_the_sinks_that_are_not_kept_again_yet,
