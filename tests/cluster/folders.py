@@ -125,6 +125,21 @@ def nothing_is_lost_if_a_copy_of_its_folder_starts_while_a_member_stands_still(n
 
 @test
 @within(180)
+def nothing_is_lost_with_the_last_second_that_a_disk_lacks(nodes):
+    nodes.crash(*nodes.nodes)
+    nodes[1].settings["plugins"][-1]["sync"] = "1s"
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1", b"2")
+    nodes.crash(*nodes.nodes)
+    start_together(*nodes.nodes)
+    take(find_session(nodes[1], "c"), b"1", b"2")
+    await_no_remains(nodes.nodes)
+
+
+@test
+@within(180)
 def folders_that_have_everything_keep_their_journals_when_all_nodes_start_again(nodes):
     leave_session(nodes[1], "c", qos=2)
     publish(nodes[1], b"1")

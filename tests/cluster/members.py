@@ -126,7 +126,7 @@ def a_second_process_with_the_name_or_the_folder_of_a_live_member_does_not_join(
     nodes[1].thaw()
     assert renamed.spawn().wait_exit() != 0 and renamed.logged("this folder belongs to node node1"), renamed.log()
     for node, silent in (twin, []), (clone, nodes.nodes[1:3]):
-        for other in silent:        # a clone that has a quorum before it hears node1 takes itself for node1
+        for other in silent:        # folders.py has a clone that gets a quorum before it hears node1
             other.freeze()
         status = await_hold(node.spawn(), "name_in_use")
         for other in silent:
