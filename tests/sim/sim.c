@@ -114,7 +114,8 @@ static void
 note_trouble(Sim *sim, Node *node)
 {
 	for (const Node *other = sim->nodes; other < sim->nodes + SIM_NODES; other++)
-		if (!sim_is_reachable(sim, node, other) || is_slow(sim, node) || is_slow(sim, other))
+		if (!sim_is_reachable(sim, node, other) || is_slow(sim, node) ||
+		    is_slow(sim, other))
 			node->missed_ms[other->index] = sim->now_ms;
 }
 
@@ -162,6 +163,9 @@ sim_new(const SimConfig *config)
 	sim->events = g_array_new(false, false, sizeof(Event));
 	sim->journals = g_ptr_array_new_with_free_func(g_free);
 	sim->maps = g_ptr_array_new_with_free_func((GDestroyNotify) map_unref);
+	sim->parents =
+		g_hash_table_new_full(g_bytes_hash, g_bytes_equal, (GDestroyNotify) g_bytes_unref,
+	                              (GDestroyNotify) g_bytes_unref);
 	sim->log = config->keeps_log ? g_string_new(NULL) : NULL;
 	broken_set(config->broken);
 	for (unsigned i = 0; i < SIM_NODES; i++) {
@@ -200,6 +204,7 @@ sim_free(Sim *sim)
 	free_events(sim->events);
 	g_ptr_array_unref(sim->journals);
 	g_ptr_array_unref(sim->maps);
+	g_hash_table_unref(sim->parents);
 	map_unref(sim->stored);
 	if (sim->log != NULL)
 		g_string_free(sim->log, true);

@@ -12,6 +12,9 @@
  *  - each version has one map, and a journal leaves it only when it is drained or all its listed
  *    disks are destroyed.
  *
+ * If voters that have lost their memory fork the map, it checks from then on only that no node goes
+ * over to another history, which would make it delete its copies.
+ *
  * The first violation is the verdict, and ends the run. Nodes are numbered from 0; a set of them is a
  * mask. The same seed gives the same run; VMQ_TRACE=1 prints it.
  */
@@ -34,9 +37,9 @@ typedef enum {
 	SIM_FINE,
 	SIM_LOSS, /* a listed copy lacks an acknowledged unit, or a unit is in no journal */
 	SIM_TWO_WRITERS,
-	SIM_WRONG_MAP, /* two maps of one version, or a change that the rules forbid */
-	SIM_STUCK,     /* after healing, service has not returned or something is left over */
-	SIM_FORGOTTEN, /* no violation: nodes have lost their memory, and act on an old map */
+	SIM_WRONG_MAP,   /* two maps of one version, or a change that the rules forbid */
+	SIM_STUCK,       /* after healing, service has not returned or something is left over */
+	SIM_FORGOTTEN,   /* no violation: nodes have lost their memory, and act on an old map */
 	SIM_TWO_CLUSTERS /* no violation: nodes without a map have founded a second cluster */
 } SimVerdict;
 
@@ -133,7 +136,8 @@ typedef struct {
 	uint64_t n_single;    /* acknowledged while the map listed one copy */
 	uint64_t n_destroyed; /* acknowledged units of journals that have lost all listed disks */
 	uint64_t n_faults, n_failovers, n_maps, n_snapshots, n_set_aside, n_forced;
-	uint64_t n_gone_back, n_unasked; /* disks; their copies that were opened with units missing */
+	uint64_t n_gone_back,
+		n_unasked; /* disks; their copies that were opened with units missing */
 } SimCounts;
 
 SimVerdict       sim_get_verdict(const Sim *sim);

@@ -11,7 +11,7 @@ sim_fail(Sim *sim, SimVerdict verdict, const char *format, ...)
 {
 	va_list args;
 
-	if (sim->verdict != SIM_FINE)
+	if (sim->verdict != SIM_FINE || sim->has_forked)
 		return;
 	va_start(args, format);
 	sim->verdict = verdict;
@@ -141,6 +141,8 @@ sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entr
 
 	if (node->forgotten_version != 0 && entry->writer != node->process && !is_alone)
 		sim_fail(sim, SIM_FORGOTTEN, "%s writes alone, by an old map", node->name);
+	if (node->forgotten_version != 0 && is_alone)
+		journal->opened_epoch = 0;
 
 	/* A node may save the map that makes it the writer long after the next one is chosen. */
 	copy->written.is_old = is_old;
@@ -234,8 +236,31 @@ judge_second_map(Sim *sim, const Map *map)
 
 		is_forgotten |= node != NULL && node->forgotten_version >= map->version;
 	}
-	sim_fail(sim, is_forgotten ? SIM_FORGOTTEN : SIM_WRONG_MAP, "version %u has two maps",
-	         (unsigned) map->version);
+	if (is_forgotten)
+		sim->has_forked = true;
+	else
+		sim_fail(sim, SIM_WRONG_MAP, "version %u has two maps", (unsigned) map->version);
+}
+
+/* The first node that learns a map has proposed it, on the one that it has saved. */
+void
+sim_check_descent(Sim *sim, const Node *node, const Map *map)
+{
+	const Map *saved = agent_get_map(node->agent);
+	GBytes    *ancestor = map->encoded;
+
+	if (saved == NULL || saved->cluster != map->cluster ||
+	    map->version - saved->version > MAP_MAX_ANCESTORS)
+		return;
+	if (saved->version + 1 == map->version && !g_hash_table_contains(sim->parents, ancestor))
+		g_hash_table_insert(sim->parents, g_bytes_ref(ancestor),
+		                    g_bytes_ref(saved->encoded));
+	for (uint64_t i = saved->version; i < map->version && ancestor != NULL; i++)
+		ancestor = g_hash_table_lookup(sim->parents, ancestor);
+	if (ancestor != NULL && g_bytes_equal(ancestor, saved->encoded))
+		return;
+	sim->has_forked = false;
+	sim_fail(sim, SIM_LOSS, "%s goes over to another history of the map", node->name);
 }
 
 static void
@@ -268,7 +293,7 @@ sim_note_map(Sim *sim, const Map *map)
 {
 	const Map *same = find_map(sim, map->cluster, map->version);
 
-	if (same != NULL && g_bytes_equal(same->encoded, map->encoded))
+	if (sim->has_forked || (same != NULL && g_bytes_equal(same->encoded, map->encoded)))
 		return;
 	if (sim->is_tracing)
 		trace_map(sim, map);
@@ -400,7 +425,9 @@ check_all_units(Sim *sim, const Map *map)
 		for (unsigned k = 0; k < WORDS; k++)
 			kept.words[k] |= copy->synced.units.words[k];
 	}
-	if (sim->counts.n_set_aside > 0 && !sim->may_overrule)
+
+	/* By its old map, a disk that has gone back may have had the only copy of a journal. */
+	if (sim->counts.n_set_aside > 0 && !sim->may_overrule && sim->counts.n_gone_back == 0)
 		sim_fail(sim, SIM_STUCK, "a copy was set aside without a reason");
 	if (!sim_has_all(&kept, &sim->ever_acknowledged))
 		sim_fail(sim, SIM_LOSS, "an acknowledged unit is in no journal");
@@ -424,7 +451,8 @@ sim_try_settling(Sim *sim, int64_t ms)
 			have_all_acknowledged &= sim->nodes[i].process == 0 ||
 			                         sim->nodes[i].n_acknowledged > before[i];
 		}
-		if (have_all_acknowledged && sim->now_ms - quiet_ms >= QUIET_MS) {
+		if (!sim->has_forked && have_all_acknowledged &&
+		    sim->now_ms - quiet_ms >= QUIET_MS) {
 			check_all_units(sim, map);
 			return true;
 		}
@@ -459,6 +487,10 @@ sim_settle(Sim *sim)
 
 	const char *fault = find_fault(sim, find_current_map(sim));
 
+	if (sim->has_forked) {
+		sim->has_forked = false;
+		sim_fail(sim, SIM_FORGOTTEN, "the map has forked");
+	}
 	if (has_two_clusters(sim) && !sim->config.is_external)
 		sim_fail(sim, SIM_TWO_CLUSTERS, "there are two clusters");
 	sim_fail(sim, SIM_STUCK, "%s", fault != NULL ? fault : "the cluster does not come to rest");

@@ -143,7 +143,11 @@ on_random(void *data)
 static void
 on_learned(void *data, const Map *map)
 {
-	sim_note_map(((Node *) data)->sim, map);
+	const Node *node = data;
+
+	sim_note_map(node->sim, map);
+	if (!node->sim->config.is_external)
+		sim_check_descent(node->sim, node, map);
 }
 
 static void

@@ -76,8 +76,8 @@ typedef struct {
 
 	GBytes    *backup_state; /* NULL: it has no backup */
 	GPtrArray *backup_copies;
-	uint64_t   forgotten_version;  /* it may have voted for maps up to this one, and not know it */
-	int64_t    missed_ms[SIM_NODES]; /* when this process last had trouble to hear that node */
+	uint64_t forgotten_version; /* it may have voted for maps up to this one, and not know it */
+	int64_t  missed_ms[SIM_NODES]; /* when this process last had trouble to hear that node */
 
 	uint64_t links[SIM_NODES]; /* the process that it is connected to */
 	int64_t  arrival_ms[SIM_NODES];
@@ -117,6 +117,8 @@ struct Sim {
 	GPtrArray *journals;
 	GPtrArray *maps; /* all that were chosen, of all clusters */
 	const Map *latest;
+	GHashTable *parents; /* of GBytes: for each encoded map, the one before it */
+	bool        has_forked;
 	Units      ever_acknowledged, destroyed;
 	bool       may_overrule, is_tracing;
 	GString   *log;
@@ -156,6 +158,7 @@ Journal *sim_get_journal(Sim *sim, uint64_t id);
 Node    *sim_find_disk(Sim *sim, uint64_t disk); /* NULL: it is destroyed */
 void     sim_check_journal(Sim *sim, Journal *journal);
 void     sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry);
+void     sim_check_descent(Sim *sim, const Node *node, const Map *map);
 void     sim_note_map(Sim *sim, const Map *map);
 bool     sim_has_all(const Units *all, const Units *some);
 bool     sim_are_destroyed(Sim *sim, const MapCopies *disks);

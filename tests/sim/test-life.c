@@ -267,6 +267,54 @@ START_TEST(voters_without_disks_that_restart_together_find_their_map_again)
 }
 END_TEST
 
+/* node3 joins while node2 is away. Then node0 and node1, which have let it in, lose their disks. */
+START_TEST(a_node_that_knows_a_forgotten_map_keeps_its_journal)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
+
+	sim_end(sim, NODE(2), SIM_POWER, FOREVER);
+	sim_start(sim, NODE(3));
+	RUN(sim, 3 * SECONDS);
+	ck_assert_uint_gt(sim_count_acknowledged(sim, 3), 0);
+
+	uint64_t journal = agent_get_journal(sim_get_agent(sim, 3));
+
+	sim_cut(sim, NODE(3), THREE, FOREVER);
+	sim_end(sim, NODE(0) | NODE(1), SIM_WIPE, FOREVER);
+	sim_start(sim, THREE);
+	RUN(sim, 30 * SECONDS);
+	ck_assert_uint_eq(find_serving(sim), THREE);
+	sim_heal(sim);
+	sim_settle(sim);
+	ck_assert_msg(sim_get_verdict(sim) == SIM_FORGOTTEN, "%s", sim_explain(sim));
+	ck_assert(sim_has_logged(sim, "the cluster map contradicts the one of this node"));
+	ck_assert_uint_eq(agent_get_journal(sim_get_agent(sim, 3)), journal);
+}
+END_TEST
+
+START_TEST(wiped_nodes_found_a_second_cluster_and_the_first_one_keeps_its_copies)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .n_replicas = 2});
+
+	sim_cut(sim, NODE(2), THREE, FOREVER);
+	sim_end(sim, NODE(0) | NODE(1), SIM_WIPE, SECONDS);
+	RUN(sim, 20 * SECONDS);
+	ck_assert_uint_eq(find_serving(sim), NODE(0) | NODE(1));
+	sim_heal(sim);
+	RUN(sim, 30 * SECONDS);
+	ck_assert(sim_has_logged(sim, "node2: a node of another cluster"));
+
+	/* With empty folders they return to the first one, which has lost nothing. */
+	sim_end(sim, NODE(0) | NODE(1), SIM_WIPE, SECONDS);
+
+	uint64_t n_of_second = sim_get_counts(sim)->n_destroyed;
+
+	sim_settle(sim);
+	RUN(sim, 0);
+	ck_assert_uint_eq(sim_get_counts(sim)->n_destroyed, n_of_second);
+}
+END_TEST
+
 /* ---- cuts ---- */
 
 START_TEST(two_nodes_that_are_cut_both_go_on_and_nobody_fails_over)
@@ -685,13 +733,17 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           after_a_power_cut_the_nodes_start_30_seconds_apart,
           with_two_replicas_two_nodes_may_be_lost_at_once, a_whole_zone_may_be_lost,
           voters_without_disks_that_restart_together_find_their_map_again,
+          a_node_that_knows_a_forgotten_map_keeps_its_journal,
+          wiped_nodes_found_a_second_cluster_and_the_first_one_keeps_its_copies,
           two_nodes_that_are_cut_both_go_on_and_nobody_fails_over,
           one_of_two_nodes_restarts_alone_again_and_again,
           a_disk_of_two_nodes_is_replaced_and_its_journal_continues_from_the_other_copy,
           two_nodes_fail_over_with_an_external_store, four_nodes_split_two_and_two,
           a_minority_acknowledges_nothing_and_says_why_even_if_a_firewall_resets,
-          a_node_is_cut_off_while_another_restarts, a_link_that_is_broken_for_a_moment_causes_no_failover,
-          a_node_is_cut_off_while_another_restarts, of_two_nodes_that_do_not_reach_each_other_one_gives_way,
+          a_node_is_cut_off_while_another_restarts,
+          a_link_that_is_broken_for_a_moment_causes_no_failover,
+          a_node_is_cut_off_while_another_restarts,
+          of_two_nodes_that_do_not_reach_each_other_one_gives_way,
           parts_that_are_lost_for_a_moment_cost_no_snapshot,
           without_takeover_nobody_fails_over_and_nobody_waits,
           a_pod_that_starts_while_dns_is_away_does_not_serve_alone,

@@ -43,7 +43,8 @@ agent_put_extents(const Agent *agent, GByteArray *out)
 
 		ReplicaExtent extent = get_extent(agent, holding);
 
-		wire_put_numbers(out, (uint64_t[]){holding->journal, extent.round, extent.n_units}, 3);
+		wire_put_numbers(out, (uint64_t[]){holding->journal, extent.round, extent.n_units},
+		                 3);
 	}
 }
 
@@ -82,7 +83,8 @@ has_answered(const Agent *agent, const Contact *contact, const Comparison *compa
 static bool
 has_waited_enough(const Roster *roster, Comparison *comparison)
 {
-	comparison->waited_ms += MIN(roster->now_ms - comparison->looked_ms, roster->ack_timeout_ms);
+	comparison->waited_ms +=
+		MIN(roster->now_ms - comparison->looked_ms, roster->ack_timeout_ms);
 	comparison->looked_ms = roster->now_ms;
 	return comparison->waited_ms >= roster->takeover_after_ms * (roster->is_minority ? 2 : 1);
 }
@@ -95,8 +97,10 @@ choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const
 
 	if (heir != 0 && heir != comparison->heir)
 		agent_log(agent, AGENT_LOG_WARN,
-		          "%s has more of the journal of %s than this node, and takes it over. That is "
-		          "normal after a crash; if this node's folder is a copy of another one's, stop "
+		          "%s has more of the journal of %s than this node, and takes it over. "
+		          "That is "
+		          "normal after a crash; if this node's folder is a copy of another one's, "
+		          "stop "
 		          "it, and give it a name and a folder of its own",
 		          best->name, entry->origin);
 	comparison->awaited = best->disk;
@@ -160,7 +164,8 @@ agent_answer_writers(Agent *agent, const Map *old)
 		const MapJournal *entry = &agent->map->journals[i];
 		const MapJournal *was = old != NULL ? map_find_journal(old, entry->id) : NULL;
 
-		if (entry->writer != agent->self.process && (was == NULL || was->writer != entry->writer) &&
+		if (entry->writer != agent->self.process &&
+		    (was == NULL || was->writer != entry->writer) &&
 		    map_copies_has(&entry->in_sync, agent->self.disk))
 			agent_greet(agent, entry->writer);
 	}

@@ -366,13 +366,15 @@ explain_replica(const Agent *agent, GString *text)
 	const char *name = get_name(agent->map, agent->obstacle);
 
 	if (agent_get_journal(agent) != 0)
-		g_string_printf(text,
-		                "acknowledgements wait until the replica on %s is renewed or replaced",
-		                name);
+		g_string_printf(
+			text,
+			"acknowledgements wait until the replica on %s is renewed or replaced",
+			name);
 	else
-		g_string_printf(text,
-		                "clients wait until %s has said how much it has of this node's journal",
-		                name);
+		g_string_printf(
+			text,
+			"clients wait until %s has said how much it has of this node's journal",
+			name);
 	g_string_append(text, "; check that node if this lasts");
 }
 

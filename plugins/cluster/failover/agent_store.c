@@ -135,22 +135,30 @@ learn(Agent *agent, const Map *map)
 
 /* Epochs go back only if the map has got a second history. */
 static bool
-check_history(Agent *agent, const Map *map)
+contradicts(const Map *map, const Map *known)
 {
-	for (unsigned i = 0; agent->latest != NULL && i < agent->latest->n_journals; i++) {
-		const MapJournal *was = &agent->latest->journals[i];
+	for (unsigned i = 0; i < known->n_journals; i++) {
+		const MapJournal *was = &known->journals[i];
 		const MapJournal *is = map_find_journal(map, was->id);
 
 		if (is != NULL && (is->epoch < was->epoch ||
-		                   (is->epoch == was->epoch && is->writer != was->writer))) {
-			set_problem(agent,
-			            "the cluster map contradicts the one of this node, as after a "
-			            "restore of the store or a forced removal: keep this node's "
-			            "folder for its messages, and start it with an empty one");
-			return false;
-		}
+		                   (is->epoch == was->epoch && is->writer != was->writer)))
+			return true;
 	}
-	return true;
+	return map_is_of_other_history(map, known);
+}
+
+/* A journal that such a map lacks has not retired, so its copies must stay. */
+static bool
+check_history(Agent *agent, const Map *map)
+{
+	if (agent->latest == NULL || !contradicts(map, agent->latest))
+		return true;
+	set_problem(agent,
+	            "the cluster map contradicts the one of this node, as after a restore, a "
+	            "forced removal or the loss of most voters: keep this node's folder for "
+	            "its messages, and start it with an empty one");
+	return false;
 }
 
 static bool
@@ -470,6 +478,8 @@ agent_ask_store(Agent *agent)
 	PlanInput input = describe(agent, agent->map);
 	g_autoptr(Map) next = should_not_swap(agent) ? NULL : plan_next(&input);
 
+	if (next != NULL && agent->builtin != NULL)
+		map_set_parent(next, agent->map);
 	if (next == NULL) {
 		agent->n_swaps = 0;
 	} else if (seal(agent, next)) {

@@ -101,6 +101,8 @@ on_request(Builtin *builtin, uint64_t from, const Vote *vote)
 		map = map_decode(vote->map, NULL);
 		if (!follows_base(builtin, map))
 			return false;
+		if (map_is_of_other_history(map, builtin->base))
+			return true;
 		map_set(&builtin->accepted, map);
 		builtin->accepted_in = vote->ballot;
 	}
@@ -159,6 +161,8 @@ on_promise(Builtin *builtin, const Vote *vote)
 
 		if (!follows_base(builtin, map))
 			return false;
+		if (map_is_of_other_history(map, builtin->base))
+			return true;
 		map_set(&builtin->value, map);
 		builtin->value_in = vote->other;
 	}

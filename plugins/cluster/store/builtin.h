@@ -11,7 +11,8 @@
  * their memory, there is no majority any more. So *all* members are a quorum as well, each by itself
  * or through another process of its name. For that, every node answers, also if it does not vote. This
  * second quorum has everybody who can still remember anything; it misses a map only if all members
- * that knew it have lost their memory.
+ * that knew it have lost their memory. One that has joined with that map may still know it: see
+ * map_set_parent().
  *
  * A proposer is IDLE, PREPARING or PROPOSING. It has no timer: each swap begins a new round. read()
  * is never answered, as the owner has the base already.

@@ -2,6 +2,10 @@
 /* map.c - the cluster map in memory */
 #include "store/map.h"
 
+#include "store/wire.h"
+
+#define SUM_BYTES 4
+
 GQuark
 map_error_quark(void)
 {
@@ -41,6 +45,7 @@ clear_map(void *data)
 	g_free(map->members);
 	g_free(map->journals);
 	g_free(map->overruled);
+	g_bytes_unref(map->ancestors);
 	g_bytes_unref(map->unknown);
 	g_bytes_unref(map->encoded);
 }
@@ -66,6 +71,7 @@ map_edit(const Map *map)
 	draft->members = g_memdup2(map->members, map->n_members * sizeof(MapMember));
 	draft->journals = g_memdup2(map->journals, map->n_journals * sizeof(MapJournal));
 	draft->overruled = g_memdup2(map->overruled, map->n_overruled * sizeof(MapOverruled));
+	ref_bytes(map->ancestors);
 	ref_bytes(map->unknown);
 	for (unsigned i = 0; i < map->n_members; i++) {
 		g_ref_string_acquire(map->members[i].name);
@@ -135,6 +141,49 @@ map_is_overruled(const Map *map, uint64_t journal, uint64_t disk)
 		if (map->overruled[i].journal == journal && map->overruled[i].disk == disk)
 			return true;
 	return false;
+}
+
+static uint64_t
+get_sum(const Map *map)
+{
+	Reader in = {.rest = wire_view(map->encoded)};
+
+	reader_take(&in, in.rest.size - WIRE_CHECKSUM_BYTES);
+	return reader_take_le(&in, SUM_BYTES);
+}
+
+static uint64_t
+find_ancestor(const Map *map, uint64_t version)
+{
+	Reader   in = {.rest = wire_view(map->ancestors)};
+	uint64_t latest = wire_take(&in);
+
+	if (version > latest || latest - version >= in.rest.size / SUM_BYTES)
+		return 0;
+	reader_take(&in, (size_t) (latest - version) * SUM_BYTES);
+	return reader_take_le(&in, SUM_BYTES);
+}
+
+void
+map_set_parent(Map *draft, const Map *parent)
+{
+	GByteArray *out = g_byte_array_new();
+
+	g_assert(draft->encoded == NULL && draft->version == parent->version + 1);
+	wire_put_numbers(out, &parent->version, 1);
+	wire_put(out, get_sum(parent), SUM_BYTES);
+	for (uint64_t back = 1; back < MIN(parent->version, MAP_MAX_ANCESTORS); back++)
+		wire_put(out, find_ancestor(parent, parent->version - back), SUM_BYTES);
+	g_bytes_unref(draft->ancestors);
+	draft->ancestors = g_byte_array_free_to_bytes(out);
+}
+
+bool
+map_is_of_other_history(const Map *later, const Map *earlier)
+{
+	uint64_t sum = find_ancestor(later, earlier->version);
+
+	return sum != 0 && sum != get_sum(earlier);
 }
 
 bool

@@ -20,6 +20,7 @@
 #define MAP_MAX_COPIES    8 /* of one journal, with that of the writer */
 #define MAP_MAX_NAME      255
 #define MAP_MAX_OVERRULED 64 /* older entries are forgotten */
+#define MAP_MAX_ANCESTORS 128
 
 #define MAP_ERROR map_error_quark()
 GQuark map_error_quark(void);
@@ -70,6 +71,7 @@ typedef struct {
 	MapMember  *members;
 	MapJournal *journals;
 	MapOverruled *overruled;
+	GBytes       *ancestors; /* see map_set_parent(); may be NULL */
 	GBytes       *unknown;
 	GBytes       *encoded; /* NULL in a draft */
 } Map;
@@ -87,6 +89,15 @@ MapMember  *map_find_name(const Map *map, const char *name);
 MapJournal *map_find_journal(const Map *map, uint64_t id);
 
 bool map_is_overruled(const Map *map, uint64_t journal, uint64_t disk);
+
+/*
+ * Voters that have lost their memory can choose a version twice. So a draft notes the checksums of the
+ * last maps before it: a version (8 bytes), and 4 bytes each from that one down. 0: not known.
+ */
+void map_set_parent(Map *draft, const Map *parent);
+
+/* Whether `later` is known not to descend from the sealed map `earlier`. */
+bool map_is_of_other_history(const Map *later, const Map *earlier);
 
 /* Whether none of the listed disks of a journal is a member any more. */
 bool map_is_orphan(const Map *map, const MapJournal *journal);

@@ -17,7 +17,8 @@ enum {
 	TOP_SHARED,
 	TOP_MEMBER,
 	TOP_JOURNAL,
-	TOP_OVERRULED
+	TOP_OVERRULED,
+	TOP_ANCESTORS = FIRST_OPTIONAL + 1
 };
 
 enum {
@@ -235,6 +236,12 @@ map_seal(Map *draft, GError **error)
 	for (unsigned i = 0; i < draft->n_overruled; i++)
 		put_numbers(&out, TOP_OVERRULED,
 		            (uint64_t[]){draft->overruled[i].journal, draft->overruled[i].disk}, 2);
+	if (draft->ancestors != NULL) {
+		size_t begin = begin_field(&out, TOP_ANCESTORS);
+
+		put_raw(&out, wire_view(draft->ancestors));
+		end_field(&out, begin);
+	}
 	put_raw(&out, wire_view(draft->unknown));
 	wire_put_checksum(out.bytes);
 	if (out.is_too_long || out.bytes->len > MAP_MAX_BYTES) {
@@ -247,9 +254,10 @@ map_seal(Map *draft, GError **error)
 
 /* ---- reading ---- */
 
-/* The next field with a tag below `n_tags`; false at the end. Optional ones go to `unknown`. */
+/* The next field with a tag below `n_tags`, or `also`; false at the end. Others go to `unknown`. */
 static bool
-next_field(Reader *in, unsigned n_tags, unsigned *tag, VmqBytes *value, GByteArray **unknown)
+next_field(Reader *in, unsigned n_tags, unsigned also, unsigned *tag, VmqBytes *value,
+           GByteArray **unknown)
 {
 	while (in->rest.size > 0) {
 		const uint8_t *begin = in->rest.data;
@@ -258,7 +266,7 @@ next_field(Reader *in, unsigned n_tags, unsigned *tag, VmqBytes *value, GByteArr
 		*value = reader_take(in, reader_take_le(in, 2));
 		if (in->why != NULL)
 			break;
-		if (*tag > 0 && *tag < n_tags)
+		if (*tag > 0 && (*tag < n_tags || *tag == also))
 			return true;
 		if (*tag < FIRST_OPTIONAL) {
 			reader_refuse(in, is_later);
@@ -279,7 +287,7 @@ take_fields(Reader *outer, VmqBytes record, VmqBytes *values, unsigned n_tags)
 	GByteArray *unknown = NULL;
 	VmqBytes    value;
 
-	for (unsigned tag; next_field(&in, n_tags, &tag, &value, &unknown);) {
+	for (unsigned tag; next_field(&in, n_tags, 0, &tag, &value, &unknown);) {
 		if (values[tag].data != NULL)
 			reader_refuse(&in, "a field occurs twice");
 		values[tag] = value;
@@ -383,7 +391,8 @@ take_map(VmqBytes bytes, Map *map)
 	reader_take(&in, MAGIC_BYTES);
 	if (reader_take_le(&in, 1) != FORMAT)
 		reader_refuse(&in, is_later);
-	for (unsigned tag; next_field(&in, TOP_OVERRULED + 1, &tag, &value, &unknown);) {
+	for (unsigned tag;
+	     next_field(&in, TOP_OVERRULED + 1, TOP_ANCESTORS, &tag, &value, &unknown);) {
 		if (tag == TOP_CLUSTER)
 			map->cluster = to_number(&in, value);
 		else if (tag == TOP_VERSION)
@@ -396,8 +405,10 @@ take_map(VmqBytes bytes, Map *map)
 			take_member(&in, value, map);
 		else if (tag == TOP_JOURNAL)
 			take_journal(&in, value, map);
-		else
+		else if (tag == TOP_OVERRULED)
 			take_overruled(&in, value, map);
+		else if (map->ancestors == NULL)
+			map->ancestors = g_bytes_new(value.data, value.size);
 	}
 	map->unknown = unknown != NULL ? g_byte_array_free_to_bytes(unknown) : NULL;
 	return in.why != NULL ? in.why : check(map);
