@@ -61,6 +61,7 @@ EXTRA_DIST += tests/tsan.supp
 dist_check_SCRIPTS += tests/bounds/clients.py
 dist_check_SCRIPTS += tests/cluster/addresses.py
 dist_check_SCRIPTS += tests/cluster/between_nodes.py
+dist_check_SCRIPTS += tests/cluster/claims.py
 dist_check_SCRIPTS += tests/cluster/commands.py
 dist_check_SCRIPTS += tests/cluster/copies.py
 dist_check_SCRIPTS += tests/cluster/crashes.py

@@ -164,6 +164,12 @@ typedef struct {
 	 * Clean Start ends only older sessions (move.h).
 	 */
 	VmqStamp (*get_stamp)(void *data);
+
+	/*
+	 * That stamp of the session's last connection, if it was to this process, and the session neither
+	 * moves nor was merged; else 0.
+	 */
+	VmqStamp last_stamp;
 } VmqClaim;
 
 /* Unused hooks are NULL. */

@@ -21,6 +21,7 @@ libengines_la_SOURCES = \
 	plugins/cluster/ownership/claims_late.c \
 	plugins/cluster/ownership/claims_peer.c \
 	plugins/cluster/ownership/claims_priv.h \
+	plugins/cluster/ownership/claims_tacit.c \
 	plugins/cluster/ownership/lookups.c plugins/cluster/ownership/lookups.h \
 	plugins/cluster/migration/marks.c plugins/cluster/migration/marks.h
 libengines_la_CFLAGS = $(CLUSTER_CFLAGS)
@@ -143,6 +144,10 @@ check_PROGRAMS += tests/unit/test-refused_claims
 tests_unit_test_refused_claims_SOURCES = tests/unit/test-refused_claims.c
 tests_unit_test_refused_claims_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_refused_claims_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-claims_tacit
+tests_unit_test_claims_tacit_SOURCES = tests/unit/test-claims_tacit.c
+tests_unit_test_claims_tacit_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_claims_tacit_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-listed_claims
 tests_unit_test_listed_claims_SOURCES = tests/unit/test-listed_claims.c
 tests_unit_test_listed_claims_LDADD = $(ENGINE_TEST_LIBS)

@@ -423,6 +423,7 @@ claim_session(Conn *conn)
 	claim->claim = (VmqClaim){.client = &conn->client,
 	                          .mount = owner.mount,
 	                          .has_session = has_session,
+	                          .last_stamp = session_get_last_stamp(&owner),
 	                          .is_unchecked = rights_is_unchecked(&conn->client)};
 	if (hooks_claim(&claim->claim, (VmqTicket){.conn = claim->addr})) {
 		worker_stop_timer(worker_here(), &conn->timer);

@@ -520,6 +520,17 @@ session_is_claimable(const SessionOwner *owner, bool *is_present)
 	return session == NULL || *is_present || rights_may_replace(session);
 }
 
+VmqStamp
+session_get_last_stamp(const SessionOwner *owner)
+{
+	const Session *session = session_find(owner);
+
+	if (session == NULL || !session->was_attached || session->merge != MERGE_NONE ||
+	    session->move != NULL || session->n_pins > 0)
+		return 0;
+	return session->used;
+}
+
 Session *
 session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 {
@@ -579,6 +590,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	session->qos2_maximum = terms->qos2_maximum;
 	session->server_receive_maximum = core_limits()->receive_maximum;
 	session->used = terms->stamp;
+	session->was_attached = true;
 	if (terms->is_clean)
 		session->cleaned = terms->stamp;
 	session->conn = conn;

@@ -103,6 +103,8 @@ Session *sessions_next_of(const char *client_id, uint64_t *position);
 /* Whether session_claim() would return a session. `is_present` says whether the user has one already. */
 bool session_is_claimable(const SessionOwner *owner, bool *is_present);
 
+VmqStamp session_get_last_stamp(const SessionOwner *owner); /* VmqClaim.last_stamp */
+
 /* Memory for the subscriptions and the will, roughly. */
 size_t session_held_bytes(const Session *session);
 

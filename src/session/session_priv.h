@@ -97,6 +97,7 @@ struct Session {
 	bool     is_known;   /* the journal may have messages of shared groups for it */
 	bool     has_kept_will; /* the journal has its will, although it is not durable */
 	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
+	bool     was_attached; /* to a connection of this process */
 
 	SessionMerge merge;
 	Rights       rights;

@@ -133,7 +133,7 @@ on_ticket(unsigned i, bool is_allowed)
 		note_fault("client %u has lost its session", visit->client);
 	if (session == NULL)
 		session = host_add_session(visit->client);
-	session->visit = (int) i;
+	host_attach(session, i, &visit->claim);
 	visit->is_attached = true;
 }
 
@@ -150,7 +150,7 @@ connect_client(unsigned client)
 	clients[client].latest = i;
 	g_array_append_val(visits, visit);
 	run_on(visit.node, vmq_client_worker(vmq_client_get_id(visit.about)));
-	get_visit(i)->claim.client = visit.about;
+	get_visit(i)->claim = host_make_claim(visit.about, client);
 	takeover_ask(here->cluster.takeover, &get_visit(i)->claim,
 	             (VmqTicket){.conn = {.worker = worker_now}, .serial = (uint64_t) i});
 	host_end_turn();

@@ -36,6 +36,8 @@ char    *moving_find_fault(void); /* NULL: none */
 void     moving_end(void);
 unsigned moving_roll(unsigned below);
 
+extern unsigned n_tacit; /* clients that were let in without asking anybody */
+
 /* ---- moving_host.c ---- */
 
 typedef struct Mail Mail; /* a call, or a message for a sink */
@@ -55,6 +57,7 @@ typedef struct {
 	void             *move_data;
 	bool              has_left;
 	unsigned          n_pins;
+	VmqStamp          used; /* by its last connection to this node */
 } Sink;
 
 typedef struct {
@@ -82,6 +85,8 @@ Sink      *host_find_session(unsigned client); /* on this node; NULL: none */
 Sink      *host_add_session(unsigned client);
 bool       host_has_interest(const Broker *node, unsigned client);
 VmqClient *host_client_new(unsigned client);
+VmqClaim   host_make_claim(const VmqClient *about, unsigned client);
+void       host_attach(Sink *session, unsigned visit, const VmqClaim *claim);
 
 /* For MovesOps. */
 void host_on_answers(Cluster *cluster);

@@ -386,6 +386,26 @@ host_add_session(unsigned client)
 	return here->sinks->pdata[here->sinks->len - 1];
 }
 
+VmqClaim
+host_make_claim(const VmqClient *about, unsigned client)
+{
+	const Sink *session = here->cluster.has_map ? host_find_session(client) : NULL;
+	bool        is_at_rest = session != NULL && session->move == NULL && session->n_pins == 0;
+
+	return (VmqClaim){about, .has_session = session != NULL,
+	                  .last_stamp = is_at_rest ? session->used : 0};
+}
+
+unsigned n_tacit;
+
+void
+host_attach(Sink *session, unsigned visit, const VmqClaim *claim)
+{
+	session->visit = (int) visit;
+	session->used = claim_get_stamp(claim->data);
+	n_tacit += claim_is_tacit(claim->data);
+}
+
 static unsigned
 client_of(const char *client_id)
 {

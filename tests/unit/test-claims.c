@@ -442,7 +442,7 @@ handle(const Event *event)
 		note_change(visit->node);
 	} else if (event->type == ON_SEND) {
 		node->is_sending = false;
-		if (claims_send(node->claims))
+		if (claims_send(node->claims, now_us / 1000))
 			note_change(event->a);
 	} else if (event->type == ON_CHECK) {
 		claims_check(node->claims, now_us / 1000);

@@ -120,7 +120,7 @@ reply(const Other *other, FrameClaimAnswer *one)
 static void
 answer_with(const Other *other, FrameClaimAnswer *one)
 {
-	while (claims_send(claims))
+	while (claims_send(claims, now_ms))
 		;
 	reply(other, one);
 }

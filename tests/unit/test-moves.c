@@ -84,6 +84,18 @@ START_TEST(nor_between_journals_of_a_map)
 }
 END_TEST
 
+START_TEST(nor_when_a_client_returns_without_asking_anybody)
+{
+	has_map = true;
+	n_tacit = 0;
+	for (guint32 seed = unit_seed(), end = seed + MAX(unit_rounds(300), 30); seed != end;
+	     seed++)
+		roam(seed, seed % 2 == 0 ? &calm : &broken_links, false);
+	ck_assert_uint_gt(n_tacit, 0);
+	has_map = false;
+}
+END_TEST
+
 START_TEST(moves_wait_for_an_absent_journal_and_end_when_it_has_retired)
 {
 	has_map = true;
@@ -155,5 +167,6 @@ UNIT_MAIN("moves", a_move_is_freed_once_if_the_broker_stops_when_the_session_has
           a_client_that_roams_gets_each_message_once_and_in_order,
           a_client_that_moves_on_at_once_finds_its_session, nothing_is_lost_when_links_break,
           nor_when_both_happen, nor_when_links_are_slow, nor_between_journals_of_a_map,
+          nor_when_a_client_returns_without_asking_anybody,
           moves_wait_for_an_absent_journal_and_end_when_it_has_retired,
           answers_that_were_lost_with_a_link_are_not_taken_for_given)

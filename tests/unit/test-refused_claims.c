@@ -83,7 +83,7 @@ answer(const Other *other, int result)
 	g_autoptr(GByteArray) bytes = g_byte_array_new();
 	FrameClaimAnswer one = {.client_id = vmq_bytes("c"), .mount = vmq_bytes("")};
 
-	claims_send(claims);
+	claims_send(claims, 0);
 	one.number = other->number;
 	one.result = (uint8_t) result;
 	frame_put_claim_answers(bytes, other->series, other->number, &one, result >= 0 ? 1 : 0);

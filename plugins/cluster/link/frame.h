@@ -80,7 +80,8 @@ typedef enum {
 	FRAME_CLAIM_ASK_AGAIN,   /* the session was on its way to a third node, which has it now */
 	FRAME_CLAIM_STAYS,       /* the sender has the session, and cannot send it now */
 	FRAME_CLAIM_CLEANED,     /* sessions that were last used before the stamp must end */
-	FRAME_CLAIM_UNSAFE, /* like CLOSED, but a crash of the sender can bring the session back */
+	FRAME_CLAIM_UNSAFE,  /* like CLOSED, but a crash of the sender can bring the session back */
+	FRAME_CLAIM_PROMISE, /* about no claim: for `number` ms the sender waits for answers */
 } FrameClaimResult;
 
 /* The answer to a claim that concerns a client of the sender. */

@@ -208,7 +208,7 @@ append(Claims *claims, Claim *claim)
 	for (guint i = 0; i < claims->peers->len; i++) {
 		ClaimsPeer *peer = claims->peers->pdata[i];
 
-		if (peer->is_connected && peer->next == NULL)
+		if (peer->is_connected && peer->next == NULL && !claim->is_tacit)
 			peer->next = claim;
 	}
 	if (!claim->is_replaced)
@@ -251,6 +251,7 @@ grant(Claim *claim)
 		return;
 	claim->was_granted = true;
 	claim->granted = ++claims->last_stamp;
+	claim_note_gaps(claim);
 	claim_end_old_sessions(claim);
 	claims->events->on_granted(claim, claim->had_older, claims->data);
 }
@@ -515,6 +516,18 @@ claim_doubt_session(Claim *claim)
 	claim->may_leave = true;
 }
 
+void
+claim_set_last_stamp(Claim *claim, VmqStamp stamp)
+{
+	claim->granted = stamp;
+}
+
+bool
+claim_is_tacit(const Claim *claim)
+{
+	return claim->is_tacit;
+}
+
 VmqStamp
 claim_get_stamp(const Claim *claim)
 {
@@ -581,6 +594,7 @@ claim_begin(Claim *claim, int64_t now_ms, int64_t wall_us)
 	claim->step = CLAIM_BEGUN;
 	if (older != NULL && claims->config.has_map)
 		claim->may_leave |= older->heir != NULL || (older->wait != NULL && older->may_leave);
+	claim->is_tacit = claim_may_be_tacit(claim, older, now_ms);
 	if (older != NULL && older->is_replaced) /* by a peer's claim, which gets this one */
 		older = NULL;
 	claim->wait = g_new0(Wait, 1);
@@ -598,6 +612,7 @@ claim_begin(Claim *claim, int64_t now_ms, int64_t wall_us)
 	                          vmq_bytes(claim->username != NULL ? claim->username : ""));
 	claims->last_stamp = MAX(claims->last_stamp + 1, make_stamp(wall_us));
 	claim->stamp = claims->last_stamp;
+	claim->wait->begin_ms = now_ms;
 	claim->wait->due_ms = now_ms + claims->config.timeout_ms - claims->postponed_ms;
 	if ((claims->config.has_map || !claim_needs_session(claim)) &&
 	    claims->config.patience_ms < claims->config.timeout_ms) {
@@ -606,6 +621,8 @@ claim_begin(Claim *claim, int64_t now_ms, int64_t wall_us)
 		claim->wait->early = claims->early.tail;
 	}
 	append(claims, claim);
+	if (claim->is_tacit)
+		claim_settle(claim);
 	claims_settle(claims);
 	return true;
 }

@@ -22,6 +22,7 @@
  *
  * A peer of the cluster map is *listed*. A client whose session may be there is never let in without
  * its answer, but refused when the time is over. Other clients do not wait for it when it is *silent*.
+ * A client that returns to its session is often let in without asking listed peers: see claims_tacit.c.
  *
  * Pure:    no loop, no sockets; the caller passes the time and the frames.
  * Memory:  a claim lives as long as the connection of its client.
@@ -132,6 +133,12 @@ void claim_set_unchecked(Claim *claim, bool is_unchecked);
 /* Before claim_begin(). The session was here, but may be about to leave. */
 void claim_doubt_session(Claim *claim);
 
+/* Before claim_begin(): VmqClaim.last_stamp. */
+void claim_set_last_stamp(Claim *claim, VmqStamp stamp);
+
+/* Whether the client was let in without asking anybody. */
+bool claim_is_tacit(const Claim *claim);
+
 /* When the client was let in: above all stamps that this node knew. Any thread, after on_granted(). */
 VmqStamp claim_get_stamp(const Claim *claim);
 
@@ -236,7 +243,7 @@ void claims_precede_marks(ClaimsPeer *peer);
 /* ---- to be called by a timer ---- */
 
 /* Sends what is due: once per turn. Returns true if some is left for a later call. */
-bool claims_send(Claims *claims);
+bool claims_send(Claims *claims, int64_t now_ms);
 
 /*
  * For `ms` milliseconds this node could let nobody in. That time does not count for clients that wait for

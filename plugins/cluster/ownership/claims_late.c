@@ -248,7 +248,7 @@ note_slow_peers(Claims *claims, uint64_t number)
 }
 
 /* It may take long to go on with the sessions of a dead node, but many clients have none there. */
-static int64_t
+static void
 check_early(Claims *claims, int64_t now_ms)
 {
 	Claim *claim;
@@ -259,8 +259,6 @@ check_early(Claims *claims, int64_t now_ms)
 		claim_let_in_early(claim);
 	}
 	claims_settle(claims);
-	claim = g_queue_peek_head(&claims->early);
-	return claim != NULL ? claim->wait->early_ms : INT64_MAX;
 }
 
 void
@@ -285,13 +283,22 @@ find_first_due(Claims *claims)
 }
 
 int64_t
+claims_get_due_ms(Claims *claims)
+{
+	const Claim *early = g_queue_peek_head(&claims->early), *first = find_first_due(claims);
+
+	return MIN(early != NULL ? early->wait->early_ms : INT64_MAX,
+	           first != NULL ? first->wait->due_ms + claims->postponed_ms : INT64_MAX);
+}
+
+int64_t
 claims_check(Claims *claims, int64_t now_ms)
 {
-	int64_t next_ms = check_early(claims, now_ms);
-	Claim  *claim;
+	Claim *claim;
 
+	check_early(claims, now_ms);
 	while ((claim = find_first_due(claims)) != NULL &&
 	       claim->wait->due_ms + claims->postponed_ms <= now_ms)
 		end_wait(claim);
-	return claim != NULL ? MIN(next_ms, claim->wait->due_ms + claims->postponed_ms) : next_ms;
+	return claims_get_due_ms(claims);
 }

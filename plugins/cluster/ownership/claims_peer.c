@@ -124,7 +124,7 @@ is_stronger(const ClaimsPeer *peer, const Claim *mine, const FrameClaim *theirs)
 static bool
 compare(ClaimsPeer *peer, Claim *mine, const FrameClaim *theirs)
 {
-	bool     is_under_way = mine->number > peer->answered;
+	bool     is_under_way = !claim_is_answered(mine, peer);
 	bool     has_won = is_under_way && is_stronger(peer, mine, theirs);
 	unsigned flags = 0;
 	Heir     heir = {.peer = peer->id,
@@ -273,6 +273,7 @@ claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult resu
 		return;
 	}
 	if (result == CLAIMS_NEWER) { /* a client that still waits is claimed with a higher stamp */
+		claims_doubt_sessions(peer->claims); /* one that does not has a second session */
 		add_refusal(peer, lookup, &key, FRAME_CLAIM_ASK_AGAIN);
 		return;
 	}
@@ -315,6 +316,7 @@ take_answer(ClaimsPeer *peer, const FrameClaimAnswer *answer)
 		claim->wait->asks_again = true;
 		claim_remove_closer(claim, peer->id, false);
 	} else if (claim != NULL && answer->result == FRAME_CLAIM_STAYS && peer->can_move) {
+		claims_doubt_sessions(claims);
 		claim_refuse_for_now(claim, peer->name);
 		claim_remove_closer(claim, peer->id, false);
 	} else if (claim != NULL && answer->result == FRAME_CLAIM_CLEANED && peer->is_listed) {
@@ -337,7 +339,10 @@ receive_answers(ClaimsPeer *peer, const Frame *frame)
 	if (frame->series != peer->series || frame->number > claims->n_claims)
 		return;
 	while (frame_next_claim_answer(&list, &answer))
-		take_answer(peer, &answer);
+		if (answer.result == FRAME_CLAIM_PROMISE)
+			claims_take_promise(peer, &answer, frame->number);
+		else
+			take_answer(peer, &answer);
 	peer->answered = MAX(peer->answered, frame->number);
 	if (peer->answered >= peer->late_until)
 		peer->is_late = false;
@@ -374,7 +379,7 @@ send_claims(ClaimsPeer *peer)
 	     peer->next = peer->next->next) {
 		const Claim *claim = peer->next;
 
-		if (claim->number <= peer->answered && !claim_has_closer(claim, peer))
+		if (claim_is_answered(claim, peer) && !claim_has_closer(claim, peer))
 			continue;
 		claims[n] = (FrameClaim){.number = claim->number,
 		                         .stamp = claim->stamp,
@@ -405,10 +410,10 @@ send_claims(ClaimsPeer *peer)
 
 /* Only the last frame says up to which number the claims are answered. */
 static void
-send_answers(ClaimsPeer *peer, GPtrArray *answers)
+send_answers(ClaimsPeer *peer, GPtrArray *answers, int64_t now_ms)
 {
 	g_autoptr(GByteArray) frames = g_byte_array_new();
-	g_autofree FrameClaimAnswer *list = g_new(FrameClaimAnswer, answers->len);
+	g_autofree FrameClaimAnswer *list = g_new(FrameClaimAnswer, answers->len + 1);
 	size_t                       bytes = 0;
 	unsigned                     n = 0;
 
@@ -421,6 +426,7 @@ send_answers(ClaimsPeer *peer, GPtrArray *answers)
 		bytes += list[n].client_id.size + list[n].mount.size;
 		n++;
 	}
+	n += claims_make_promise(peer, now_ms, &list[n]);
 	frame_put_claim_answers(frames, peer->their_series, peer->received, list, n);
 	peer->ops->send(peer->data, frames);
 	g_ptr_array_set_size(answers, 0);
@@ -452,7 +458,7 @@ claims_precede_marks(ClaimsPeer *peer)
 }
 
 bool
-claims_send(Claims *claims)
+claims_send(Claims *claims, int64_t now_ms)
 {
 	bool is_rest = false;
 
@@ -464,12 +470,12 @@ claims_send(Claims *claims)
 		if (may_send_claims(peer))
 			send_claims(peer);
 		if (peer->needs_answer)
-			send_answers(peer, peer->answers);
+			send_answers(peer, peer->answers, now_ms);
 		peer->needs_answer = false;
 		/* CLOSED must not overtake CLOSING, which may wait for other claims. */
 		if (peer->closed->len > 0 && peer->answers->len == 0 &&
 		    peer->ops->has_messages(peer->data))
-			send_answers(peer, peer->closed);
+			send_answers(peer, peer->closed, now_ms);
 		is_rest |= peer->next != NULL || peer->closed->len > 0;
 	}
 	return is_rest;
@@ -500,6 +506,7 @@ claims_peer_connect(ClaimsPeer *peer, bool can_move)
 
 	if (can_move && (!peer->is_connected || peer->is_listed))
 		claims_doubt_answers(peer->claims, peer->answered);
+	claims_forget_promise(peer);
 	peer->series = ++peer->claims->n_series;
 	peer->sent_now = 0;
 	peer->is_connected = true;
@@ -508,7 +515,7 @@ claims_peer_connect(ClaimsPeer *peer, bool can_move)
 	peer->next = NULL;
 	for (; last != NULL && last->number > peer->answered; last = last->prev) {
 		peer->next = last;
-		n += last->was_granted;
+		n += last->was_granted && !claim_is_answered(last, peer);
 	}
 	if (first != NULL && (peer->next == NULL || first->number < peer->next->number))
 		peer->next = first;
@@ -552,6 +559,7 @@ claims_peer_disconnect(ClaimsPeer *peer, bool returns)
 	returns |= peer->is_listed;
 	if (!peer->is_connected && peer->is_returning == returns)
 		return;
+	claims_forget_promise(peer);
 	if (peer->can_move)
 		claims_doubt_answers(claims, peer->answered);
 	if (peer->is_connected || !returns)
@@ -580,6 +588,7 @@ claims_peer_set_absent(ClaimsPeer *peer, GHashTable *ids)
 {
 	g_autoptr(GHashTable) former = peer->absent;
 
+	claims_forget_promise(peer);
 	peer->absent = ids != NULL ? g_hash_table_ref(ids) : NULL;
 	claims_review_silent(peer->claims);
 	claims_settle(peer->claims);
@@ -595,6 +604,7 @@ claims_peer_new(Claims *claims, const char *name, const ClaimsPeerOps *ops, void
 	peer->ops = ops;
 	peer->data = data;
 	peer->id = ++claims->n_peers;
+	peer->tacit_after = UINT64_MAX;
 	peer->answers = g_ptr_array_new_with_free_func(g_free);
 	peer->closed = g_ptr_array_new_with_free_func(g_free);
 	g_ptr_array_add(claims->peers, peer);

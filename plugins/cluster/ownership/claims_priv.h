@@ -3,7 +3,8 @@
  * claims_priv.h - the inside of claims.h
  *
  * claims.c has the claims of this node, and decides when a client may connect. claims_peer.c exchanges
- * claims and answers with the peers, and claims_late.c ends the waits that take too long.
+ * claims and answers with the peers, claims_late.c ends the waits that take too long, and claims_tacit.c
+ * knows which claims need not be sent.
  *
  * A claim *is settled* when nobody has to be waited for: all peers have answered, and what they had of
  * the client has ended or come. A newer claim that replaces this one waits for that, too: otherwise the
@@ -31,6 +32,7 @@ typedef enum {
 typedef struct {
 	WaitStage stage;
 	GList    *place; /* in the queue of that stage */
+	int64_t   begin_ms;
 	int64_t due_ms;     /* the end of the wait, without what was postponed */
 	GList  *early;      /* the place in the queue `early`; NULL: none */
 	int64_t early_ms;   /* then the client is let in, though the claim is not settled */
@@ -79,12 +81,13 @@ struct Claim {
 	Wait       *wait;        /* NULL: it is settled */
 	Heir       *heir;        /* NULL: none */
 	_Atomic uint64_t left;        /* see claim_get_left() */
-	VmqStamp         granted;     /* see claim_get_stamp() */
+	VmqStamp         granted;     /* see claim_get_stamp(); before, claim_set_last_stamp() */
 	bool             clean_start, had_older;
 	bool             has_session; /* it was here before this claim, */
 	bool             may_leave;   /* but a peer may be getting it */
 	bool             is_unchecked; /* see claim_set_unchecked() */
 	bool        was_granted;
+	bool             is_tacit;
 	bool        is_replaced; /* by a newer one */
 	bool        has_older;   /* it has replaced a claim of this node that is still there */
 	bool        has_ended;   /* the connection */
@@ -122,6 +125,12 @@ struct ClaimsPeer {
 	bool     is_slow; /* clients that need no session do not wait for it until it answers */
 	uint64_t doubted; /* claims_precede_marks() has dealt with the claims up to this number */
 
+	/* For claims_tacit.c. */
+	int64_t  promised_ms;    /* until then it lets nobody in without the answer of this node */
+	uint64_t tacit_after;    /* it is not sent tacit claims with higher numbers */
+	uint64_t n_passed;       /* clients that were let in here without its last answer, */
+	uint64_t their_n_passed; /* and there without that of this node */
+
 	/* Claims of the peer. */
 	uint64_t   their_series;
 	uint64_t   received; /* up to this number they can be answered */
@@ -149,7 +158,16 @@ struct Claims {
 	GPtrArray          *peers;
 	unsigned            n_peers; /* ever: the last id */
 	int64_t             postponed_ms; /* see claims_postpone() */
+	VmqStamp            sole_after;   /* sessions that were connected later exist only here, */
+	uint64_t            doubted_until; /* which claims up to this number do not show */
 };
+
+static inline bool
+claim_is_answered(const Claim *claim, const ClaimsPeer *peer)
+{
+	return claim->number <= peer->answered ||
+	       (claim->is_tacit && claim->number > peer->tacit_after);
+}
 
 static inline bool
 claims_peer_is_awaited(const ClaimsPeer *peer)
@@ -232,6 +250,29 @@ VmqStamp claims_find_clean(const Claims *claims, VmqBytes client_id, VmqBytes mo
 
 /* Which peers are silent, or what they may have, has changed. The caller must call claims_settle(). */
 void claims_review_silent(Claims *claims);
+
+/* When claims_check() has something to do next; INT64_MAX: never. */
+int64_t claims_get_due_ms(Claims *claims);
+
+/* ---- claims_tacit.c ---- */
+
+/* `older`: the last claim of the client here; NULL: none. */
+bool claim_may_be_tacit(const Claim *claim, const Claim *older, int64_t now_ms);
+
+/* Its client is let in, perhaps without all answers. */
+void claim_note_gaps(const Claim *claim);
+
+/* Any client may have a second session now. */
+void claims_doubt_sessions(Claims *claims);
+
+/* False: the peer is promised nothing. */
+bool claims_make_promise(const ClaimsPeer *peer, int64_t now_ms, FrameClaimAnswer *promise);
+
+/* It has come with the answers up to this number, which have not settled anything yet. */
+void claims_take_promise(ClaimsPeer *peer, const FrameClaimAnswer *promise, uint64_t answered);
+
+/* The links with the peer have changed. */
+void claims_forget_promise(ClaimsPeer *peer);
 
 /* ---- claims_peer.c ---- */
 

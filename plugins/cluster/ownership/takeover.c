@@ -74,6 +74,9 @@ on_granted(const Claim *claim, bool had_older, void *data)
 	Takeover *takeover = data;
 	VmqTicket ticket = claim_get_ticket(claim);
 
+	if (claim_is_tacit(claim))
+		vmq_debug("cluster", "client=%s returns to its session: no peer is asked",
+		          claim_get_client_id(claim));
 	if (had_older || takeover->grants_later)
 		decide_later(data, (Decision){ticket, .is_granted = true});
 	else
@@ -271,7 +274,7 @@ on_send_timer(void *data)
 	Takeover *takeover = data;
 
 	begin_resumed(takeover);
-	takeover->is_sending = claims_send(takeover->claims);
+	takeover->is_sending = claims_send(takeover->claims, vmq_now_ms());
 	if (takeover->is_sending)
 		vmq_timer_set(takeover->send_timer, RETRY_MS);
 }
@@ -355,6 +358,7 @@ takeover_ask(Takeover *takeover, VmqClaim *claim, VmqTicket ticket)
 	                        vmq_client_get_username(client), vmq_client_is_clean_start(client),
 	                        claim->has_session, ticket);
 	claim_set_unchecked(claim->data, claim->is_unchecked);
+	claim_set_last_stamp(claim->data, claim->last_stamp);
 	claim->free_data = on_connection_ended;
 	claim->get_left = get_left;
 	claim->get_stamp = takeover->cluster->has_map ? get_stamp : NULL;
