@@ -30,6 +30,7 @@ struct VmqAsk {
 	void        *data;
 	VmqRequest   request;
 	GPtrArray   *sources;
+	GQueue       waiting; /* those that have waited since the last vmq_ask_next() */
 	unsigned     n_left; /* sources that are not done */
 	Audit       *audit;  /* NULL: nothing is to be logged, or nothing more */
 
@@ -98,6 +99,8 @@ deliver(Source *source, VmqBytes lines, bool is_last)
 		return;
 	audit_take(ask->audit, lines, is_last);
 	lines = take_wanted(ask, lines);
+	if (!is_last && !source->waits)
+		g_queue_push_tail(&ask->waiting, source);
 	source->waits = !is_last;
 	source->is_done = is_last;
 	ask->n_left -= is_last;
@@ -361,8 +364,8 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 void
 vmq_ask_next(VmqAsk *ask)
 {
-	for (unsigned i = 0; i < ask->sources->len; i++) {
-		Source *source = ask->sources->pdata[i];
+	for (unsigned n = ask->waiting.length; n > 0; n--) {
+		Source *source = g_queue_pop_head(&ask->waiting);
 
 		if (!source->waits)
 			continue;
@@ -381,6 +384,7 @@ vmq_ask_free(VmqAsk *ask)
 		return;
 	audit_end(g_steal_pointer(&ask->audit), false);
 	g_clear_pointer(&ask->later, vmq_timer_free);
+	g_queue_clear(&ask->waiting);
 	g_ptr_array_set_size(ask->sources, 0);
 	ask->is_freed = true;
 	if (!ask->is_running)
