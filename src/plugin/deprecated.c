@@ -2,6 +2,7 @@
 /* deprecated.c - functions and counters of earlier releases, in terms of their successors */
 #include "plugin/deprecated.h"
 
+#include "base/hash.h"
 #include "base/metrics.h"
 #include "core/core.h"
 #include "core/throttle.h"
@@ -61,8 +62,14 @@ struct VmqHeld {
 	GHashTable *publishers; /* a set of VmqAddr */
 };
 
-/* For g_int64_hash(). */
+/* For g_int64_equal(). g_int64_hash() may use only half of the bytes. */
 G_STATIC_ASSERT(sizeof(VmqAddr) == sizeof(gint64));
+
+static guint
+hash_addr(gconstpointer addr)
+{
+	return (guint) hash_bytes((VmqBytes){addr, sizeof(VmqAddr)});
+}
 
 static void
 on_hold(void *data)
@@ -92,7 +99,7 @@ vmq_held_new(void)
 {
 	VmqHeld *held = g_new0(VmqHeld, 1);
 
-	held->publishers = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+	held->publishers = g_hash_table_new_full(hash_addr, g_int64_equal, g_free, NULL);
 	return held;
 }
 
