@@ -27,6 +27,12 @@ static Listener listener = {.options = {.topic_alias_maximum = UINT16_MAX,
                                         .max_qos = 2,
                                         .allow_anonymous = true}};
 
+bool
+listeners_get(G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED ListenerInfo *info)
+{
+	return false;
+}
+
 const ListenerOptions *
 listener_options(const Listener *given)
 {

@@ -11,10 +11,12 @@
 
 #include "base/log.h"
 #include "core/core.h"
+#include "core/registry.h"
+#include "core/throttle.h"
 #include "net/admission.h"
 #include "net/stream.h"
 #include "route/cache.h"
-#include "session/session.h"
+#include "session/session_priv.h"
 #include "turn.h"
 
 #include <stdio.h>
@@ -33,8 +35,8 @@
 
 #define FACTOR 4
 
-static const Cost *const tables[] = {cost_filters, cost_gossip, cost_journal, cost_messages,
-                                     cost_sessions};
+static const Cost *const tables[] = {cost_commands, cost_filters, cost_gossip,  cost_journal,
+                                     cost_messages, cost_nodes,   cost_sessions};
 
 /* ---- counting ---- */
 
@@ -101,6 +103,56 @@ cost_equal_hashes(const char *before, unsigned n)
 	return names;
 }
 
+/* ---- what the broker has ---- */
+
+static void
+publish_to(GPtrArray *topics, unsigned options)
+{
+	Buf    packets = {0};
+	Client client;
+
+	client_login(&client, &(Login){.client_id = "publisher"});
+	for (unsigned i = 0; i < topics->len; i++)
+		packet_publish(&packets, topics->pdata[i], options, (uint16_t) (i % UINT16_MAX + 1),
+		               0);
+	client_send(&client, &packets);
+	client_close(&client);
+	g_ptr_array_unref(topics);
+}
+
+void
+cost_leave_sessions(unsigned n)
+{
+	GPtrArray *ids = cost_names("device", n, "");
+
+	for (unsigned i = 0; i < n; i++) {
+		Session *session = session_add(&(SessionOwner){.client_id = ids->pdata[i]});
+
+		session_set_expiry(session, UINT32_MAX);
+		session_add_filter(session, &(SubscribeRequest){.filter = ids->pdata[i], .qos = 1});
+	}
+	publish_to(ids, 1);
+}
+
+void
+cost_retain(unsigned n)
+{
+	publish_to(cost_names("state/", n, ""), RETAIN);
+}
+
+void
+cost_add_users(unsigned n)
+{
+	g_autoptr(GPtrArray) users = cost_names("user/", n, "");
+	g_autofree char *value = g_strdup_printf("hash=$6$salt$%086d\n", 0);
+	g_autoptr(GError) error = NULL;
+
+	registry_open();
+	for (unsigned i = 0; i < n; i++)
+		if (!vmq_registry_add(users->pdata[i], value, 0, &error))
+			g_error("%s", error->message);
+}
+
 /* ---- the broker ---- */
 
 /* As high as possible, so that only the operation determines what is done. */
@@ -111,6 +163,8 @@ static const Limits limits = {
 	.receive_maximum = UINT16_MAX,
 	.max_handover_bytes = 1 << 30,
 	.max_unsent_bytes = 1 << 30,
+	.max_journal_bytes = 1 << 30,
+	.max_traffic_bytes = 1 << 30,
 	.max_topic_levels = UINT16_MAX,
 	.topic_alias_maximum = UINT16_MAX,
 	.session_expiry_max_s = UINT32_MAX,
@@ -123,14 +177,17 @@ static const Limits limits = {
 };
 
 static void
-run(const Cost *cost, unsigned n)
+start_broker(void)
 {
-	running = cost;
-	running_n = n;
 	core_start(1, &limits, 0);
 	admission_start();
+	throttle_client = session_set_throttled;
 	workers_start(1);
-	cost->run(n);
+}
+
+static void
+stop_broker(void)
+{
 	sessions_end_all();
 	turn_once();
 	route_cache_clear();
@@ -138,6 +195,23 @@ run(const Cost *cost, unsigned n)
 	workers_stop();
 	admission_stop();
 	core_stop();
+}
+
+void
+cost_restart(void)
+{
+	stop_broker();
+	start_broker();
+}
+
+static void
+run(const Cost *cost, unsigned n)
+{
+	running = cost;
+	running_n = n;
+	start_broker();
+	cost->run(n);
+	stop_broker();
 }
 
 /* ---- the command ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cost.h - operations that clients can trigger, for measuring how their cost grows
+ * cost.h - operations that clients, operators and nodes can trigger, for measuring how their cost grows
  *
  * An operation has a size n: both its packets and the data that the broker already has grow with n.
  * The operation prepares the broker, calls cost_start(), sends the packets to be measured, and
@@ -27,13 +27,22 @@ typedef struct {
 	CostScope   scope;
 } Cost;
 
-extern const Cost cost_filters[], cost_gossip[], cost_journal[], cost_messages[], cost_sessions[];
+extern const Cost cost_commands[], cost_filters[], cost_gossip[], cost_journal[], cost_messages[],
+	cost_nodes[], cost_sessions[];
 
 void cost_start(void);
 void cost_stop(void);
 
 /* Runs one turn of the worker. Call it to wait for the broker. */
 void cost_turn(void);
+
+/* A new broker, which has nothing. */
+void cost_restart(void);
+
+/* Sessions "device0", … whose clients are away, each with a filter and a queued message. */
+void cost_leave_sessions(unsigned n);
+void cost_retain(unsigned n);    /* "state/0", … */
+void cost_add_users(unsigned n); /* to the registry */
 
 /* "before0after", "before1after", … */
 GPtrArray *cost_names(const char *before, unsigned n, const char *after);

@@ -5,17 +5,22 @@ EXTRA_PROGRAMS += tests/cost/cost
 check_DATA += tests/cost/cost$(EXEEXT)
 tests_cost_cost_SOURCES = tests/cost/client.c
 tests_cost_cost_SOURCES += tests/cost/client.h
+tests_cost_cost_SOURCES += tests/cost/commands.c
 tests_cost_cost_SOURCES += tests/cost/cost.c
 tests_cost_cost_SOURCES += tests/cost/cost.h
 tests_cost_cost_SOURCES += tests/cost/filters.c
 tests_cost_cost_SOURCES += tests/cost/gossip.c
 tests_cost_cost_SOURCES += tests/cost/journal.c
 tests_cost_cost_SOURCES += tests/cost/messages.c
+tests_cost_cost_SOURCES += tests/cost/nodes.c
 tests_cost_cost_SOURCES += tests/cost/sessions.c
+tests_cost_cost_SOURCES += $(PLUGIN_HOST_SOURCES)
+tests_cost_cost_SOURCES += tests/fake/commits.c
 tests_cost_cost_SOURCES += tests/unit/gossip_setup.h
 tests_cost_cost_SOURCES += tests/unit/turn.h
 tests_cost_cost_CFLAGS = $(AM_CFLAGS) $(NO_LTO) -I$(top_srcdir)/tests -I$(top_srcdir)/tests/unit \
-	-I$(top_srcdir)/plugins/cluster
-tests_cost_cost_LDADD = libnet.la libengines.la $(GLIB_LIBS)
+	-I$(top_srcdir)/plugins -I$(top_srcdir)/plugins/cluster $(JSON_CFLAGS)
+# The engines come first, as libauth has a claims_free(), too.
+tests_cost_cost_LDADD = libengines.la libauth.la libcontrol.la libconf.la $(AUTH_LIBS)
 
 dist_check_SCRIPTS += tests/cost/table.py

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""table.py - checks that the cost of operations which clients can trigger grows linearly
+"""table.py - checks that the cost of what clients, operators and nodes can trigger grows linearly
 
 Each operation of tests/cost has a size n: both its packets and the data that the broker already has grow with
 n. callgrind counts the instructions of the broker with n and with 4 n. The counts do not depend on the load of
