@@ -24,15 +24,23 @@ typedef enum {
 
 typedef struct TurnTask TurnTask;
 struct TurnTask {
-	TurnTask *next, *prev;
 	void (*run)(TurnTask *task);
-	uint8_t phase_plus_1; /* 0: on no agenda */
+	uint32_t place;        /* in the list of its phase */
+	uint8_t  phase_plus_1; /* 0: on no agenda */
 };
 
+/* An array, because every connection has several tasks, and links would double their size. */
 typedef struct {
-	TurnTask *first[TURN_N_PHASES], *last[TURN_N_PHASES];
-	unsigned  n[TURN_N_PHASES];
+	TurnTask **tasks; /* from `first` to before `end`; NULL: that one was removed */
+	uint32_t   first, end, room;
+} TaskList;
+
+typedef struct {
+	TaskList lists[TURN_N_PHASES];
+	unsigned n[TURN_N_PHASES];
 } Agenda;
+
+void agenda_clear(Agenda *agenda); /* frees its memory, and does not touch the tasks */
 
 /* Does nothing if the task is already on an agenda. */
 void agenda_add(Agenda *agenda, TurnPhase phase, TurnTask *task);

@@ -323,6 +323,7 @@ worker_free(Worker *worker)
 	g_main_loop_unref(worker->loop);
 	g_main_context_unref(worker->context);
 	timers_clear(&worker->timers);
+	agenda_clear(&worker->agenda);
 	slots_clear(&worker->slots);
 	close(worker->epoll_fd);
 	g_free(worker->scratch);

@@ -33,6 +33,7 @@ static void
 teardown(void)
 {
 	g_string_free(ran, TRUE);
+	agenda_clear(&agenda);
 }
 
 static void
@@ -40,8 +41,7 @@ run_all(TurnPhase phase)
 {
 	while (agenda.n[phase] > 0)
 		agenda_run_next(&agenda, phase);
-	ck_assert_ptr_null(agenda.first[phase]);
-	ck_assert_ptr_null(agenda.last[phase]);
+	ck_assert_uint_eq(agenda.lists[phase].end, 0);
 }
 
 START_TEST(tasks_of_a_phase_run_in_the_order_in_which_they_were_added)
@@ -103,6 +103,41 @@ START_TEST(a_removed_task_does_not_run)
 }
 END_TEST
 
-UNIT_MAIN("agenda", tasks_of_a_phase_run_in_the_order_in_which_they_were_added,
+START_TEST(a_phase_that_is_never_empty_keeps_its_order_and_does_not_grow)
+{
+	setup();
+	agenda_add(&agenda, TURN_WORK, &a.task);
+	agenda_add(&agenda, TURN_WORK, &b.task);
+	for (unsigned i = 0; i < 1000; i++) {
+		agenda_add(&agenda, TURN_WORK, &c.task);
+		agenda_run_next(&agenda, TURN_WORK);
+		ck_assert_int_eq(ran->str[i], "ab"[i % 2]);
+		agenda_add(&agenda, TURN_WORK, i % 2 == 0 ? &a.task : &b.task);
+		agenda_remove(&agenda, &c.task);
+	}
+	ck_assert_uint_lt(agenda.lists[TURN_WORK].room, 100);
+	teardown();
+}
+END_TEST
+
+START_TEST(there_can_be_any_number_of_tasks)
+{
+	Task many[1000];
+
+	setup();
+	for (unsigned i = 0; i < G_N_ELEMENTS(many); i++) {
+		many[i] = (Task){.task.run = on_task, .name = (char) ('a' + i % 26)};
+		agenda_add(&agenda, TURN_FLUSH, &many[i].task);
+	}
+	run_all(TURN_FLUSH);
+	for (unsigned i = 0; i < G_N_ELEMENTS(many); i++)
+		ck_assert_int_eq(ran->str[i], many[i].name);
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("agenda", a_phase_that_is_never_empty_keeps_its_order_and_does_not_grow,
+          there_can_be_any_number_of_tasks,
+          tasks_of_a_phase_run_in_the_order_in_which_they_were_added,
           a_task_is_on_an_agenda_only_once, a_task_that_has_run_may_be_added_again,
           a_removed_task_does_not_run)
