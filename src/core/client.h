@@ -11,12 +11,13 @@ struct VmqClient {
 	uint8_t     protocol;
 	bool        clean_start;
 	bool        is_certified; /* the user name is that of its certificate */
-	int64_t     connected_ms; /* when it was let in */
-	uint64_t    n_received, n_sent; /* PUBLISH packets */
-	const char *listener;     /* its address as configured, interned; NULL: not known */
 
 	/* 1 + the number of the plugin that has let it in, or 0; and VmqConnect.checked_by. */
 	uint16_t admitted_by, checked_by;
+
+	int64_t     connected_ms;       /* when it was let in */
+	uint64_t    n_received, n_sent; /* PUBLISH packets */
+	const char *listener;           /* its address as configured, interned; NULL: not known */
 
 	/* VmqConnect.client_data, and the number of the plugin that has set it (hooks.h). */
 	void          *data;
