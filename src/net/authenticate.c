@@ -52,7 +52,7 @@ send_auth(Conn *conn, VmqReason reason, GBytes *data)
 	Buf      packet = worker_take_buf(worker_here()), properties = {0};
 
 	mqtt_property_append_string(&properties, MQTT_PROP_AUTH_METHOD,
-	                            vmq_bytes(conn->auth_method)); /* [MQTT-4.12.0-5] */
+	                            vmq_bytes(conn->rare->auth_method)); /* [MQTT-4.12.0-5] */
 	if (data != NULL)
 		mqtt_property_append_string(&properties, MQTT_PROP_AUTH_DATA, bytes_of(data));
 	auth.properties.raw = buf_bytes(&properties);
@@ -85,7 +85,7 @@ handle_answer(Conn *conn, Answer *answer)
 		conn->exchange->serial = 0; /* the ticket is not valid any more */
 	switch (answer->verdict) {
 	case VMQ_NEXT: /* no plugin has decided */
-		if (conn->auth_method == NULL)
+		if (conn->rare->auth_method == NULL)
 			succeed(conn, reply);
 		else
 			conn_deny(conn, VMQ_REASON_BAD_AUTHENTICATION_METHOD,
@@ -98,7 +98,7 @@ handle_answer(Conn *conn, Answer *answer)
 		conn_deny(conn, answer->reason, answer->why); /* [MQTT-4.12.0-4], [MQTT-4.12.1-2] */
 		break;
 	case VMQ_CONTINUE:
-		if (conn->auth_method == NULL) /* [MQTT-4.12.0-6] */
+		if (conn->rare->auth_method == NULL) /* [MQTT-4.12.0-6] */
 			conn_deny(conn, VMQ_REASON_UNSPECIFIED,
 			          "a plugin sends AUTH, but the client has named no method");
 		else if (send_auth(conn, VMQ_REASON_CONTINUE_AUTHENTICATION, reply) &&
@@ -123,7 +123,7 @@ make_question(const Conn *conn, VmqBytes auth_data)
 		.client = &conn->client,
 		.password = bytes_of(request != NULL ? request->password : NULL),
 		.will_topic = request != NULL ? request->will_topic : NULL,
-		.auth_method = conn->auth_method,
+		.auth_method = conn->rare->auth_method,
 		.auth_data = auth_data,
 		.reason = VMQ_REASON_NOT_AUTHORIZED,
 		.plugin_data = conn->exchange->plugin_data,
@@ -326,9 +326,10 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 	conn->client.id = g_steal_pointer(&request->client_id);
 	conn->client.username = g_steal_pointer(&request->username);
 	conn->client.is_certified = user != NULL;
-	conn->auth_method = g_steal_pointer(&request->auth_method);
+	if (request->auth_method != NULL)
+		conn_change_rare(conn)->auth_method = g_steal_pointer(&request->auth_method);
 	/* An authentication method may provide the user name. */
-	if (conn->client.username == NULL && conn->auth_method == NULL &&
+	if (conn->client.username == NULL && conn->rare->auth_method == NULL &&
 	    !options->allow_anonymous) {
 		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED,
 		          "no user name, and allow_anonymous of its listener is off");
@@ -356,9 +357,10 @@ conn_on_auth(Conn *conn, const MqttPacket *packet)
                 is_first ? VMQ_REASON_RE_AUTHENTICATE : VMQ_REASON_CONTINUE_AUTHENTICATION;
 
 	/* The method is that of CONNECT [MQTT-4.12.0-5], [MQTT-4.12.0-7], [MQTT-4.12.1-1]. */
-	if (conn->auth_method == NULL || !mqtt_has(&auth->properties, MQTT_PROP_AUTH_METHOD) ||
-	    method.size != strlen(conn->auth_method) ||
-	    memcmp(method.data, conn->auth_method, method.size) != 0)
+	if (conn->rare->auth_method == NULL ||
+	    !mqtt_has(&auth->properties, MQTT_PROP_AUTH_METHOD) ||
+	    method.size != strlen(conn->rare->auth_method) ||
+	    memcmp(method.data, conn->rare->auth_method, method.size) != 0)
 		return VMQ_REASON_PROTOCOL_ERROR;
 	/* [MQTT-4.12.0-3]; and the client must not send AUTH while a plugin has to answer. */
 	if (auth->reason != expected || (!is_first && conn->exchange->serial != 0))

@@ -312,6 +312,32 @@ conn_end_claim(Conn *conn)
 	g_free(ticket);
 }
 
+static const ConnRare no_rare;
+
+ConnRare *
+conn_change_rare(Conn *conn)
+{
+	if (conn->rare == &no_rare)
+		conn->rare = g_memdup2(&(ConnRare){.conn = conn}, sizeof(ConnRare));
+	return (ConnRare *) conn->rare;
+}
+
+static void
+rare_free(ConnRare *rare)
+{
+	for (unsigned i = 0; i < rare->n_aliases; i++)
+		g_free(rare->aliases[i]);
+	g_free(rare->aliases);
+	if (rare->subscribing != NULL) {
+		buf_free(&rare->subscribing->filters);
+		buf_free(&rare->subscribing->reasons);
+		g_free(rare->subscribing);
+	}
+	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
+	g_free(rare->auth_method);
+	g_free(rare);
+}
+
 /* Messages of this turn, such as a will, are on their way to other workers. */
 static void
 on_free(TurnTask *task)
@@ -319,19 +345,11 @@ on_free(TurnTask *task)
 	Conn *conn = container_of(task, Conn, later);
 
 	conn_end_claim(conn);
-	for (unsigned i = 0; i < conn->n_aliases; i++)
-		g_free(conn->aliases[i]);
-	g_free(conn->aliases);
+	if (conn->rare != &no_rare)
+		rare_free(conn_change_rare(conn));
 	buf_free(&conn->held);
 	g_clear_pointer(&conn->aliases_out, g_hash_table_unref);
-	if (conn->subscribing != NULL) {
-		buf_free(&conn->subscribing->filters);
-		buf_free(&conn->subscribing->reasons);
-		g_free(conn->subscribing);
-	}
 	connect_request_free(conn->request);
-	g_clear_pointer(&conn->auth_reply, g_bytes_unref);
-	g_free(conn->auth_method);
 	if (conn->client.data != NULL && conn->client.free_data != NULL)
 		conn->client.free_data(conn->client.data);
 	g_free((char *) conn->client.id);
@@ -412,8 +430,10 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	Session *session = g_steal_pointer(&conn->session);
 
 	worker_cancel(worker_here(), &conn->later);
-	worker_cancel(worker_here(), &conn->close_later);
-	worker_cancel(worker_here(), &conn->next_turn);
+	if (conn->rare != &no_rare) {
+		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
+		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
+	}
 	journal_wait_stop(&conn->wait);
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
@@ -446,9 +466,23 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 static void
 on_close_later(TurnTask *task)
 {
-	Conn *conn = container_of(task, Conn, close_later);
+	const ConnRare *rare = container_of(task, ConnRare, close_later);
 
-	conn_close(conn, conn->close_reason, conn->close_why);
+	conn_close(rare->conn, rare->conn->close_reason, rare->close_why);
+}
+
+void
+conn_close_later(Conn *conn, VmqReason reason, const char *why)
+{
+	if (conn->state == CONN_CLOSING)
+		return;
+
+	ConnRare *rare = conn_change_rare(conn);
+
+	conn->close_reason = (uint8_t) reason;
+	rare->close_why = why;
+	rare->close_later.run = on_close_later;
+	worker_at_turn_end(worker_here(), TURN_POST, &rare->close_later);
 }
 
 Conn *
@@ -462,7 +496,7 @@ conn_new(VmqStream *stream, Listener *listener)
 	conn->client.address = g_strdup(vmq_stream_get_address(stream));
 	conn->max_packet_size = UINT32_MAX;
 	conn->timer.func = on_timer;
-	conn->close_later.run = on_close_later;
+	conn->rare = &no_rare;
 	worker_set_timer(worker_here(), &conn->timer,
 	                 vmq_now_ms() + core_limits()->connect_timeout_ms);
 	conn_list_add(conn);
@@ -508,8 +542,8 @@ memory_of(const Conn *conn, MemoryKind kind)
 		bytes = MAX(bytes, session_transient_bytes(conn->session));
 		bytes += session_held_bytes(conn->session);
 	}
-	for (unsigned i = 0; i < conn->n_aliases; i++)
-		bytes += conn->aliases[i] != NULL ? strlen(conn->aliases[i]) : 0;
+	for (unsigned i = 0; i < conn->rare->n_aliases; i++)
+		bytes += conn->rare->aliases[i] != NULL ? strlen(conn->rare->aliases[i]) : 0;
 	return bytes;
 }
 

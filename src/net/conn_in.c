@@ -28,14 +28,16 @@ has_too_many_levels(VmqBytes topic)
 static void
 set_alias(Conn *conn, uint16_t alias, VmqBytes topic)
 {
-	if (alias > conn->n_aliases) {
-		conn->aliases = g_renew(char *, conn->aliases, alias);
-		memset(conn->aliases + conn->n_aliases, 0,
-		       (alias - conn->n_aliases) * sizeof(char *));
-		conn->n_aliases = alias;
+	ConnRare *rare = conn_change_rare(conn);
+
+	if (alias > rare->n_aliases) {
+		rare->aliases = g_renew(char *, rare->aliases, alias);
+		memset(rare->aliases + rare->n_aliases, 0,
+		       (alias - rare->n_aliases) * sizeof(char *));
+		rare->n_aliases = alias;
 	}
-	g_free(conn->aliases[alias - 1]);
-	conn->aliases[alias - 1] = g_strndup((const char *) topic.data, topic.size);
+	g_free(rare->aliases[alias - 1]);
+	rare->aliases[alias - 1] = g_strndup((const char *) topic.data, topic.size);
 }
 
 /* Finds the topic, which the packet may name by an alias. */
@@ -52,10 +54,10 @@ resolve_topic(Conn *conn, const MqttPublish *publish, VmqBytes *topic)
 		return VMQ_REASON_TOPIC_ALIAS_INVALID; /* [MQTT-3.3.2-8], [MQTT-3.3.2-9] */
 	if (topic->size > 0)
 		set_alias(conn, alias, *topic);
-	else if (alias > conn->n_aliases || conn->aliases[alias - 1] == NULL)
+	else if (alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
 		return VMQ_REASON_PROTOCOL_ERROR;
 	else
-		*topic = vmq_bytes(conn->aliases[alias - 1]);
+		*topic = vmq_bytes(conn->rare->aliases[alias - 1]);
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -346,20 +348,25 @@ subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 	return true;
 }
 
+static void on_next_turn(TurnTask *task);
+
 /* Reads nothing from the client until other clients have had their turn. */
 static void
 wait_for_next_turn(Conn *conn)
 {
+	TurnTask *task = &conn_change_rare(conn)->next_turn;
+
+	task->run = on_next_turn;
 	conn_pause(conn, PAUSE_TURN);
 	worker_take_steps(worker_here(), WORKER_STEPS); /* no task of this turn has steps left */
-	worker_at_turn_end(worker_here(), TURN_WORK, &conn->next_turn);
+	worker_at_turn_end(worker_here(), TURN_WORK, task);
 }
 
 static void
 on_next_turn(TurnTask *task)
 {
-	Conn        *conn = container_of(task, Conn, next_turn);
-	Subscribing *work = conn->subscribing;
+	Conn        *conn = container_of(task, ConnRare, next_turn)->conn;
+	Subscribing *work = conn->rare->subscribing;
 
 	if (work != NULL) {
 		VmqBytes rest = buf_bytes(&work->filters);
@@ -371,7 +378,7 @@ on_next_turn(TurnTask *task)
 			return;
 		}
 		buf_free(&work->filters);
-		g_clear_pointer(&conn->subscribing, g_free);
+		g_clear_pointer(&conn_change_rare(conn)->subscribing, g_free);
 	}
 	conn_resume(conn, PAUSE_TURN);
 }
@@ -390,7 +397,7 @@ on_subscribe(Conn *conn, const MqttPacket *packet)
 		work.id = subscribe->properties.subscription_id;
 	if (!subscribe_some(conn, &work, &rest)) {
 		buf_append_bytes(&work.filters, rest);
-		conn->subscribing = g_memdup2(&work, sizeof(work));
+		conn_change_rare(conn)->subscribing = g_memdup2(&work, sizeof(work));
 		wait_for_next_turn(conn);
 	}
 	return VMQ_REASON_SUCCESS;
@@ -776,7 +783,6 @@ conn_accept(VmqStream *stream, void *listener)
 
 	Conn *conn = conn_new(stream, listener);
 
-	conn->next_turn.run = on_next_turn;
 	vmq_stream_set_events(stream, &events, conn);
 	stream_set_on_address(stream, on_address);
 	stream_read_after_reset(stream);

@@ -82,6 +82,19 @@ typedef struct {
 
 typedef struct Conn Conn;
 
+/* What most connections never need. */
+typedef struct {
+	Conn        *conn;
+	GBytes      *auth_reply;  /* Authentication Data for CONNACK; NULL: none */
+	char        *auth_method; /* of CONNECT; NULL: none */
+	TurnTask     close_later; /* with close_reason and close_why */
+	TurnTask     next_turn;   /* ends PAUSE_TURN */
+	Subscribing *subscribing; /* NULL: no filters are left for later turns */
+	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
+	const char  *close_why;
+	uint16_t     n_aliases;
+} ConnRare;
+
 /* The fields that each delivery reads come first. */
 struct Conn {
 	VmqStream      *stream;
@@ -95,49 +108,36 @@ struct Conn {
 	Listener       *listener;
 	Session        *session;     /* of an active client */
 	ConnectRequest *request;     /* until the client is active */
-	GBytes         *auth_reply;  /* Authentication Data for CONNACK; NULL: none */
 	Exchange       *exchange;    /* NULL: no authentication is under way */
 	ClaimTicket    *claim;       /* NULL: no plugin has on_claim */
-	char           *auth_method; /* of CONNECT; NULL: none */
 	Buf             held;        /* answers that wait for the journal; see conn_held.c */
 	JournalWait     wait;        /* while there are any */
 	Timer           timer;       /* connect_timeout; once active, see next_due_ms() in conn.c */
 	TurnTask        later;       /* moves or frees the connection */
-	TurnTask        close_later; /* with close_reason and close_why */
-	TurnTask        next_turn;   /* ends PAUSE_TURN */
-	Subscribing    *subscribing; /* NULL: no filters are left for later turns */
+	const ConnRare *rare;        /* all zero until conn_change_rare() */
 	int64_t         last_seen_ms;
 	int64_t         expires_ms; /* VmqConnect.valid_ms; 0: never */
-	char          **aliases; /* topics by the client's aliases, from 1 on; NULL: none */
-	const char     *close_why;
 	uint16_t        keep_alive_s;
-	uint16_t        n_aliases;
 	int16_t         asked;  /* the plugin that answered last; it gets the client's next AUTH */
 	uint8_t         state;  /* ConnState */
 	uint8_t         paused; /* PauseReason, any number of them */
 	uint8_t         close_reason;
 	uint8_t         max_qos;       /* CONNACK has told the client the values of this and the */
 	uint32_t        max_packet_in; /* next two lines, so a reload does not change them */
-	bool            may_retain, may_use_wildcards, may_share, may_use_subscription_ids;
-	bool            wants_problem_info; /* Reason Strings */
-	bool            normal_end; /* the client sent DISCONNECT: its will is not published */
-	bool            is_probe;   /* of a load balancer or health check, not of a client */
-	bool            is_bridge;  /* MqttConnect.is_bridge */
+	bool may_retain : 1, may_use_wildcards : 1, may_share : 1, may_use_subscription_ids : 1;
+	bool wants_problem_info : 1; /* Reason Strings */
+	bool normal_end         : 1; /* the client sent DISCONNECT: its will is not published */
+	bool is_probe           : 1; /* of a load balancer or health check, not of a client */
+	bool is_bridge          : 1; /* MqttConnect.is_bridge */
 };
+
+ConnRare *conn_change_rare(Conn *conn);
 
 /*
  * Closes the connection at the end of the turn, for callers that still use it or that its session
  * calls.
  */
-static inline void
-conn_close_later(Conn *conn, VmqReason reason, const char *why)
-{
-	if (conn->state == CONN_CLOSING)
-		return;
-	conn->close_reason = (uint8_t) reason;
-	conn->close_why = why;
-	worker_at_turn_end(worker_here(), TURN_POST, &conn->close_later);
-}
+void conn_close_later(Conn *conn, VmqReason reason, const char *why);
 
 /* Refuses a client that is not connected yet, if a ban concerns it. */
 bool conn_close_if_banned(Conn *conn);

@@ -8,10 +8,10 @@ get_topic(const Conn *conn, const MqttPublish *publish)
 {
 	uint16_t alias = publish->properties.topic_alias;
 
-	if (publish->topic.size > 0 || alias == 0 || alias > conn->n_aliases ||
-	    conn->aliases[alias - 1] == NULL)
+	if (publish->topic.size > 0 || alias == 0 || alias > conn->rare->n_aliases ||
+	    conn->rare->aliases[alias - 1] == NULL)
 		return publish->topic;
-	return vmq_bytes(conn->aliases[alias - 1]);
+	return vmq_bytes(conn->rare->aliases[alias - 1]);
 }
 
 static const char *

@@ -91,12 +91,12 @@ append_properties(const Conn *conn, const ConnectRequest *request, Buf *out)
 		mqtt_property_append_u16(out, MQTT_PROP_TOPIC_ALIAS_MAXIMUM, conn->alias_maximum);
 	if (conn->keep_alive_s != request->keep_alive_s)
 		mqtt_property_append_u16(out, MQTT_PROP_SERVER_KEEP_ALIVE, conn->keep_alive_s);
-	if (conn->auth_method != NULL) /* [MQTT-4.12.0-5], [MQTT-4.12.0-6] */
+	if (conn->rare->auth_method != NULL) /* [MQTT-4.12.0-5], [MQTT-4.12.0-6] */
 		mqtt_property_append_string(out, MQTT_PROP_AUTH_METHOD,
-		                            vmq_bytes(conn->auth_method));
-	if (conn->auth_reply != NULL) {
+		                            vmq_bytes(conn->rare->auth_method));
+	if (conn->rare->auth_reply != NULL) {
 		gsize          size;
-		const uint8_t *data = g_bytes_get_data(conn->auth_reply, &size);
+		const uint8_t *data = g_bytes_get_data(conn->rare->auth_reply, &size);
 
 		mqtt_property_append_string(out, MQTT_PROP_AUTH_DATA, (VmqBytes){data, size});
 	}
@@ -116,7 +116,8 @@ send_connack(Conn *conn, const ConnectRequest *request, bool session_present)
 	connack.properties.raw = buf_bytes(&properties);
 	mqtt_encode_connack(&packet, conn->client.protocol, &connack);
 	buf_free(&properties);
-	g_clear_pointer(&conn->auth_reply, g_bytes_unref);
+	if (conn->rare->auth_reply != NULL)
+		g_clear_pointer(&conn_change_rare(conn)->auth_reply, g_bytes_unref);
 	return conn_send_connack(conn, &packet, !session_present);
 }
 
@@ -359,6 +360,7 @@ attach_session(Conn *conn)
 	set_limits(conn, request);
 	session_attach(conn->session, conn, &outlet, &terms);
 	stream_set_max_read(conn->stream, SIZE_MAX);
+	stream_forget_address(conn->stream);
 	conn_set_state(conn, CONN_ACTIVE);
 	if (!send_connack(conn, request, present)) {
 		conn_close(conn, VMQ_REASON_SUCCESS,
@@ -537,7 +539,8 @@ conn_allow(Conn *conn, GBytes *reply)
 	                                .qos = request->will_qos,
 	                                .retain = request->will_retain};
 
-	conn->auth_reply = reply;
+	if (reply != NULL)
+		conn_change_rare(conn)->auth_reply = reply;
 	if (request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
 		if (!access.is_tolerated) {
 			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");

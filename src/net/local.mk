@@ -5,7 +5,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/conn_held.c src/net/conn_in.c src/net/conn_log.c src/net/conn_out.c src/net/conn_priv.h src/net/conn_trace.c src/net/connect.c \
 	src/net/connect_request.c src/net/connect_request.h src/net/layers.c src/net/layers.h src/net/listener.c src/net/listener.h \
 	src/net/mount.c src/net/mount.h src/net/output.c src/net/output.h src/net/stream.c \
-	src/net/stream.h src/net/tcp.c src/net/tcp.h src/net/transport.h src/net/tls.c \
+	src/net/stream.h src/net/stream_priv.h src/net/tcp.c src/net/tcp.h src/net/transport.h src/net/tls.c \
 	src/net/tls.h src/net/tls_context.c src/net/tls_priv.h src/net/proxy.c src/net/proxy.h src/net/http.c \
 	src/net/forwarded.c src/net/forwarded.h src/net/tls_files.c \
 	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \

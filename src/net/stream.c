@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stream.c - a connection as a stream of bytes in each direction */
-#include "net/stream.h"
+#include "net/stream_priv.h"
 
 #include "base/clock.h"
 #include "base/container.h"
@@ -29,42 +29,6 @@
 /* worker.h: WORKER_STEPS are about a millisecond. */
 #define NS_PER_STEP (1000000 / WORKER_STEPS)
 
-typedef enum {
-	STREAM_CONNECTING,
-	STREAM_OPEN,
-	STREAM_RESET, /* nothing can be sent, but what has arrived is still read; it is not watched */
-	STREAM_FINISHING,
-	STREAM_DEAD,
-} StreamState;
-
-/* The fields that each write uses come first. */
-struct VmqStream {
-	Watch                  watch;
-	TurnTask               flush; /* sends the output */
-	Output                 output;
-	StreamState            state;
-	bool                   reading, freed, drain_wanted;
-	bool                   has_ended;    /* the other side ended the stream; bytes are unread */
-	bool                   was_refused;  /* by a transport, such as TLS */
-	bool                   closed_waits; /* on_closed() comes when the owner reads again */
-	bool                   reads_after_reset;
-	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
-	const VmqStreamEvents *events;
-	void                  *data;
-	void (*on_address)(void *data);   /* NULL: nobody wants to know */
-	Transport             *transport; /* NULL once it is closed */
-	Buf                    in;        /* bytes that the owner has not consumed */
-	size_t                 max_read;  /* of one read */
-	TurnTask               work;  /* the handshake, or reading what the transport has kept */
-	TurnTask               later; /* callbacks, or the end of the stream */
-	Timer                  deadline;       /* of the handshake, or of the end */
-	VmqTls                *tls_if_offered; /* used if the other end begins TLS, or NULL */
-	const char            *why;     /* why the connection was lost, for on_closed() */
-	char                  *address; /* of the other side */
-	char                  *socket_address; /* for transports above TCP; a proxy's stays here */
-	GList                  link;    /* in `finishing`; data NULL: it is not in there */
-};
-
 /* Streams without an owner that still send their last bytes; the oldest comes first. */
 static _Thread_local GQueue finishing = G_QUEUE_INIT;
 
@@ -85,7 +49,8 @@ close_transport(VmqStream *stream)
 	stream->transport->ops->close(g_steal_pointer(&stream->transport));
 	worker_cancel(worker_here(), &stream->flush);
 	worker_cancel(worker_here(), &stream->work);
-	worker_stop_timer(worker_here(), &stream->deadline);
+	if (stream->rare != NULL)
+		worker_stop_timer(worker_here(), &stream->rare->deadline);
 	free_output(stream);
 }
 
@@ -106,6 +71,24 @@ die(VmqStream *stream, const char *why)
 		worker_at_turn_end(worker_here(), TURN_POST, &stream->later);
 	else
 		vmq_stream_free(stream);
+}
+
+static void
+on_deadline(Timer *timer)
+{
+	VmqStream *stream = container_of(timer, StreamRare, deadline)->stream;
+
+	die(stream, stream->state == STREAM_CONNECTING ? "the TLS handshake took too long"
+	                                               : "not closed in time");
+}
+
+static StreamRare *
+need_rare(VmqStream *stream)
+{
+	if (stream->rare == NULL)
+		stream->rare = g_memdup2(&(StreamRare){stream, .deadline.func = on_deadline},
+		                         sizeof(StreamRare));
+	return stream->rare;
 }
 
 /* Nothing can be sent any more. The kernel keeps what has arrived until the socket is closed. */
@@ -380,15 +363,17 @@ receive(VmqStream *stream)
 static int
 continue_handshake(VmqStream *stream)
 {
-	if (stream->tls_if_offered != NULL) {
+	StreamRare *rare = need_rare(stream);
+
+	if (rare->tls_if_offered != NULL) {
 		uint8_t first;
 		ssize_t n = recv(stream->transport->fd, &first, 1, MSG_PEEK);
 
 		if (n <= 0)
 			return n == 0 ? ECONNRESET : errno;
 		if (first == TLS_FIRST_BYTE)
-			stream->transport = tls_accept(stream->transport, stream->tls_if_offered);
-		g_clear_pointer(&stream->tls_if_offered, vmq_tls_free);
+			stream->transport = tls_accept(stream->transport, rare->tls_if_offered);
+		g_clear_pointer(&rare->tls_if_offered, vmq_tls_free);
 	}
 	return stream->transport->ops->handshake(stream->transport);
 }
@@ -403,8 +388,8 @@ note_address(VmqStream *stream)
 		return;
 	g_free(stream->address);
 	stream->address = g_strdup(address);
-	if (stream->on_address != NULL)
-		stream->on_address(stream->data);
+	if (stream->rare->on_address != NULL)
+		stream->rare->on_address(stream->data);
 }
 
 static void
@@ -425,7 +410,7 @@ continue_connecting(VmqStream *stream)
 		die(stream, reason(stream, status));
 		return;
 	}
-	worker_stop_timer(worker_here(), &stream->deadline);
+	worker_stop_timer(worker_here(), &stream->rare->deadline);
 	stream->state = STREAM_OPEN;
 	set_events(stream);
 	if (stream->events->on_connected != NULL)
@@ -519,9 +504,12 @@ on_free(TurnTask *task)
 
 	buf_free(&stream->in);
 	buf_free(&stream->output.copied); /* written after the connection was lost */
-	vmq_tls_free(stream->tls_if_offered);
+	if (stream->rare != NULL) {
+		vmq_tls_free(stream->rare->tls_if_offered);
+		g_free(stream->rare->socket_address);
+	}
+	g_free(stream->rare);
 	g_free(stream->address);
-	g_free(stream->socket_address);
 	g_free(stream);
 }
 
@@ -583,15 +571,6 @@ on_later(TurnTask *task)
 		offer_kept(stream);
 }
 
-static void
-on_deadline(Timer *timer)
-{
-	VmqStream *stream = container_of(timer, VmqStream, deadline);
-
-	die(stream, stream->state == STREAM_CONNECTING ? "the TLS handshake took too long"
-	                                               : "not closed in time");
-}
-
 static VmqStream *
 stream_over(Transport *transport, const Address *address)
 {
@@ -603,11 +582,10 @@ stream_over(Transport *transport, const Address *address)
 	stream->flush.run = on_flush;
 	stream->work.run = on_work;
 	stream->later.run = on_later;
-	stream->deadline.func = on_deadline;
 	address_format(address, text);
 	stream->address = g_strdup(text);
 	stream->reading = true;
-	stream->max_read = SIZE_MAX;
+	stream->max_read = UINT32_MAX;
 	stream->state = STREAM_OPEN;
 	return stream;
 }
@@ -621,8 +599,9 @@ stream_new(int fd, const Address *address)
 void
 stream_wrap(VmqStream *stream, Transport *(*make)(Transport *lower, void *settings), void *settings)
 {
-	if (stream->socket_address == NULL)
-		stream->transport->address = stream->socket_address = g_strdup(stream->address);
+	if (need_rare(stream)->socket_address == NULL)
+		stream->transport->address = stream->rare->socket_address =
+			g_strdup(stream->address);
 	stream->transport = make(stream->transport, settings);
 	stream->state = STREAM_CONNECTING;
 	set_events(stream);
@@ -632,13 +611,14 @@ void
 vmq_stream_start_tls(VmqStream *stream, VmqTls *tls, VmqTlsRole role)
 {
 	if (role == VMQ_TLS_ACCEPT_OR_PLAIN) {
-		stream->tls_if_offered = tls_context_ref(tls);
+		need_rare(stream)->tls_if_offered = tls_context_ref(tls);
 		stream->state = STREAM_CONNECTING;
 		set_events(stream);
 	} else {
 		stream_wrap(stream, role == VMQ_TLS_CONNECT ? tls_connect : tls_accept, tls);
 	}
-	worker_set_timer(worker_here(), &stream->deadline, vmq_now_ms() + VMQ_TLS_HANDSHAKE_MS);
+	worker_set_timer(worker_here(), &stream->rare->deadline,
+	                 vmq_now_ms() + VMQ_TLS_HANDSHAKE_MS);
 }
 
 const char *
@@ -669,7 +649,8 @@ vmq_stream_set_events(VmqStream *stream, const VmqStreamEvents *events, void *da
 void
 stream_set_on_address(VmqStream *stream, void (*on_address)(void *data))
 {
-	stream->on_address = on_address;
+	if (stream->state == STREAM_CONNECTING)
+		need_rare(stream)->on_address = on_address;
 }
 
 void
@@ -734,6 +715,12 @@ vmq_stream_get_address(const VmqStream *stream)
 }
 
 void
+stream_forget_address(VmqStream *stream)
+{
+	g_clear_pointer(&stream->address, g_free);
+}
+
+void
 stream_count_sent(VmqStream *stream, const VmqCounter *counter)
 {
 	stream->sent_counter = counter;
@@ -742,7 +729,7 @@ stream_count_sent(VmqStream *stream, const VmqCounter *counter)
 void
 stream_set_max_read(VmqStream *stream, size_t bytes)
 {
-	stream->max_read = bytes;
+	stream->max_read = (uint32_t) MIN(bytes, UINT32_MAX);
 }
 
 void
@@ -754,9 +741,9 @@ stream_finish(VmqStream *stream)
 	}
 	worker_cancel(worker_here(), &stream->later);
 	stream->state = STREAM_FINISHING;
-	stream->link.data = stream;
-	g_queue_push_tail_link(&finishing, &stream->link);
-	worker_set_timer(worker_here(), &stream->deadline, vmq_now_ms() + STREAM_LINGER_MS);
+	need_rare(stream)->link.data = stream;
+	g_queue_push_tail_link(&finishing, &stream->rare->link);
+	worker_set_timer(worker_here(), &stream->rare->deadline, vmq_now_ms() + STREAM_LINGER_MS);
 	worker_cancel(worker_here(), &stream->flush);
 	send_output(stream);
 	if (stream->state == STREAM_FINISHING)
@@ -770,9 +757,8 @@ vmq_stream_free(VmqStream *stream)
 		return;
 	stream->freed = true;
 	stream->state = STREAM_DEAD;
-	if (stream->link.data != NULL)
-		g_queue_unlink(&finishing, &stream->link);
-	stream->link.data = NULL;
+	if (stream->rare != NULL && stream->rare->link.data != NULL)
+		g_queue_unlink(&finishing, &stream->rare->link);
 	close_transport(stream);
 	worker_cancel(worker_here(), &stream->later);
 	stream->later.run = on_free;

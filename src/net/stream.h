@@ -40,6 +40,9 @@ void stream_wrap(VmqStream *stream, Transport *(*make)(Transport *lower, void *s
  */
 void stream_set_on_address(VmqStream *stream, void (*on_address)(void *data));
 
+/* After the handshake, for an owner that has a copy: vmq_stream_get_address() returns NULL then. */
+void stream_forget_address(VmqStream *stream);
+
 /*
  * The user name that the client's certificate gives it; NULL: none. Valid until the stream is
  * closed.

@@ -47,10 +47,11 @@ typedef struct {
 
 struct Transport {
 	const TransportOps *ops;
-	int                 fd;     /* to be watched */
 	size_t              unsent; /* bytes that write() has taken and not sent yet */
+	int                 fd;     /* to be watched */
 	bool        has_unread;     /* read() has more, although the descriptor may not be ready */
 	bool        wants_room;     /* the handshake waits until the descriptor can be written to */
+	bool        has_own_address; /* this transport has found `address`, not one below it */
 	const char *why; /* of a failure, when errno does not say enough: a static string */
 
 	/*
@@ -59,7 +60,6 @@ struct Transport {
 	 */
 	const char *address; /* "192.0.2.1:49152": that of the socket, unless a proxy tells one */
 	const char *user;    /* of its certificate or pre-shared key */
-	bool        has_own_address; /* this transport has found it out, not one below it */
 
 	const TlsKey *key; /* that the client has proved */
 };

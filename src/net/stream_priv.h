@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stream_priv.h - the data of a stream, for stream.c */
+#pragma once
+
+#include "net/output.h"
+#include "net/stream.h"
+#include "net/transport.h"
+#include "run/worker.h"
+
+typedef enum {
+	STREAM_CONNECTING,
+	STREAM_OPEN,
+	STREAM_RESET, /* nothing can be sent, but what has arrived is still read; it is not watched */
+	STREAM_FINISHING,
+	STREAM_DEAD,
+} StreamState;
+
+/* What a stream needs only for a handshake or for its end. It stays once it was needed. */
+typedef struct {
+	VmqStream *stream;
+	Timer      deadline;
+	void (*on_address)(void *data); /* NULL: nobody wants to know */
+	VmqTls *tls_if_offered;         /* used if the other end begins TLS, or NULL */
+	char   *socket_address;         /* for transports above TCP; a proxy's stays here */
+	GList   link;                   /* in `finishing`; data NULL: it is not in there */
+} StreamRare;
+
+/* The fields that each write uses come first. */
+struct VmqStream {
+	Watch    watch;
+	TurnTask flush; /* sends the output */
+	Output   output;
+	uint32_t max_read; /* of one read */
+	uint8_t  state;    /* StreamState */
+	bool     reading, drain_wanted;
+	bool     freed             : 1;
+	bool     has_ended         : 1; /* the other side ended the stream; bytes are unread */
+	bool     was_refused       : 1; /* by a transport, such as TLS */
+	bool     closed_waits      : 1; /* on_closed() comes when the owner reads again */
+	bool     reads_after_reset : 1;
+
+	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
+	const VmqStreamEvents *events;
+	void                  *data;
+	Transport             *transport; /* NULL once it is closed */
+	Buf                    in;        /* bytes that the owner has not consumed */
+	TurnTask               work;    /* the handshake, or reading what the transport has kept */
+	TurnTask               later;   /* callbacks, or the end of the stream */
+	const char            *why;     /* why the connection was lost, for on_closed() */
+	char                  *address; /* of the other side */
+	StreamRare            *rare;    /* NULL: not needed yet */
+};
