@@ -55,7 +55,7 @@ session_inspect(const Session *session)
 		.n_queued = session->queue.n,
 		.n_qos0_queued = session->queue.n_qos0,
 		.queued_bytes = session->queue.bytes + session->window.bytes,
-		.n_dropped = session->drops != NULL ? session->drops->n : 0,
+		.n_dropped = session->rare->drops != NULL ? session->rare->drops->n : 0,
 		.receive_maximum = session->client_receive_maximum,
 		.has_will = session->will != NULL,
 		.is_durable = session->is_durable,
@@ -116,10 +116,10 @@ session_note_drop(Session *session, const VmqMsg *msg, const char *why)
 		                    .qos = msg->qos,
 		                    .payload_size = msg->payload_size,
 		                    .detail = why});
-	if (session->drops == NULL)
-		session->drops = g_new0(struct SessionDrops, 1);
+	if (session->rare->drops == NULL)
+		session_change_rare(session)->drops = g_new0(struct SessionDrops, 1);
 
-	SessionDrop *drop = &session->drops->last[session->drops->n++ % N_DROPS];
+	SessionDrop *drop = &session->rare->drops->last[session->rare->drops->n++ % N_DROPS];
 	size_t       size = MIN(topic.size, sizeof(drop->topic) - 1);
 
 	memcpy(drop->topic, topic.data, size);
@@ -131,7 +131,7 @@ session_note_drop(Session *session, const VmqMsg *msg, const char *why)
 const SessionDrop *
 session_get_drop(const Session *session, unsigned i)
 {
-	const struct SessionDrops *drops = session->drops;
+	const struct SessionDrops *drops = session->rare->drops;
 
 	if (drops == NULL || i >= MIN(drops->n, N_DROPS))
 		return NULL;

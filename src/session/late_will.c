@@ -23,9 +23,9 @@ static _Thread_local Timer  timer;
 void
 session_forget_late_will(Session *session)
 {
-	if (session->late_will == NULL)
+	if (session->rare->late_will == NULL)
 		return;
-	g_queue_delete_link(&late, g_steal_pointer(&session->late_will));
+	g_queue_delete_link(&late, g_steal_pointer(&session_change_rare(session)->late_will));
 	if (late.length == 0)
 		worker_stop_timer(worker_here(), &timer);
 }
@@ -74,7 +74,7 @@ session_place_will(Session *session)
 	if (late.length == 0)
 		worker_set_timer(worker_here(), &timer, vmq_now_ms() + FULL_MS);
 	g_queue_push_tail(&late, session);
-	session->late_will = late.tail;
+	session_change_rare(session)->late_will = late.tail;
 	journal_count_deferred();
 	vmq_warn_limited(
 		60000, "journal",

@@ -519,7 +519,7 @@ session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms)
 	session_write_will(session);
 	delay_ms = (int64_t) will_delay_s(session->will) * 1000;
 	worker_set_timer(
-		worker_here(), &session->will_delay,
+		worker_here(), &session_change_rare(session)->will_delay,
 		vmq_now_ms() + CLAMP((int64_t) left_ms + delay_ms - steady_now_ms(), 0, delay_ms));
 }
 

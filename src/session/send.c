@@ -461,7 +461,8 @@ session_find_retained(Session *session)
 	case SCAN_FOUND:
 		return true;
 	case SCAN_POSTPONED:
-		worker_at_turn_end(worker_here(), TURN_WORK, &session->continue_scans);
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
 		return false;
 	case SCAN_COMPLETE:
 		g_clear_pointer(&session->scans, retained_scans_free);

@@ -14,17 +14,19 @@
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 
-/* The owner of the session, compared without the user name -> Session. */
+/* A set of Session.owner, compared without the user name. */
 static _Thread_local GHashTable *sessions;
 
 /* The mount points that they have or had, interned. There are few, as listeners have them. */
 static _Thread_local GPtrArray *mounts;
 
-/* Those that have moved to another node, and still have subscriptions here: name of the move -> Session. */
+/* Those that have moved to another node, and still have subscriptions here: name of the move -> Session.owner. */
 static _Thread_local GHashTable *hollow;
 
 /* After a restart, they end after this time if no plugin goes on with them. */
 #define LEFT_END_MS (5 * 60 * 1000)
+
+static const SessionRare no_rare;
 
 static guint
 hash_client(gconstpointer key)
@@ -40,6 +42,16 @@ is_same_client(gconstpointer a, gconstpointer b)
 	const SessionOwner *one = a, *other = b;
 
 	return one->mount == other->mount && g_str_equal(one->client_id, other->client_id);
+}
+
+/* As g_hash_table_iter_next(), for `sessions`; NULL at the end. */
+static Session *
+next_session(GHashTableIter *iter)
+{
+	gpointer owner;
+
+	return g_hash_table_iter_next(iter, &owner, NULL) ? container_of(owner, Session, owner)
+	                                                  : NULL;
 }
 
 unsigned
@@ -123,8 +135,25 @@ publish_will(Session *session)
 
 	session_write_will(session); /* that there is none any more */
 	will_publish(will, session->owner.username, session->addr,
-	             (session->is_durable || session->has_kept_will) && session->late_will == NULL);
+	             (session->is_durable || session->has_kept_will) &&
+	                     session->rare->late_will == NULL);
 	will_free(will);
+}
+
+static void
+stop_timers(Session *session)
+{
+	worker_stop_timer(worker_here(), &session->expiry);
+	if (session->rare != &no_rare)
+		worker_stop_timer(worker_here(), &session_change_rare(session)->will_delay);
+}
+
+static void
+stop_scans(Session *session)
+{
+	if (session->rare != &no_rare)
+		worker_cancel(worker_here(), &session_change_rare(session)->continue_scans);
+	g_clear_pointer(&session->scans, retained_scans_free);
 }
 
 static void
@@ -134,21 +163,21 @@ session_free(Session *session)
 	session_stop_moving(session);
 	session_forget_late_will(session);
 	vmq_counter_add(core.counters.sessions, -1);
-	worker_stop_timer(worker_here(), &session->expiry);
-	worker_stop_timer(worker_here(), &session->will_delay);
-	worker_cancel(worker_here(), &session->continue_scans);
-	worker_cancel(worker_here(), &session->forget);
+	stop_timers(session);
 	session_unsubscribe_all(session);
 	slots_remove(worker_slots(worker_here()), session->addr);
 	window_clear(&session->window);
 	queue_clear(&session->queue);
 	will_free(session->will);
 	received_clear(&session->received);
-	retained_scans_free(session->scans);
-	g_free((char *) session->owner.client_id);
+	stop_scans(session);
 	g_free((char *) session->owner.username);
 	g_free(session->left);
-	g_free(session->drops);
+	if (session->rare != &no_rare) {
+		worker_cancel(worker_here(), &session_change_rare(session)->forget);
+		g_free(session->rare->drops);
+		g_free(session_change_rare(session));
+	}
 	g_clear_pointer(&session->note, g_bytes_unref);
 	g_free(session);
 }
@@ -222,7 +251,7 @@ set_left(Session *session, const char *move)
 	session->left = g_strdup(move);
 	if (hollow == NULL)
 		hollow = g_hash_table_new(vmq_str_hash, g_str_equal);
-	g_hash_table_insert(hollow, session->left, session);
+	g_hash_table_insert(hollow, session->left, &session->owner);
 }
 
 void
@@ -231,10 +260,8 @@ session_hollow(Session *session, const char *move)
 	g_hash_table_remove(sessions, &session->owner);
 	set_left(session, move);
 	session_write_left(session);
-	worker_stop_timer(worker_here(), &session->expiry);
-	worker_stop_timer(worker_here(), &session->will_delay);
-	worker_cancel(worker_here(), &session->continue_scans);
-	g_clear_pointer(&session->scans, retained_scans_free);
+	stop_timers(session);
+	stop_scans(session);
 	g_clear_pointer(&session->will, will_free);
 	window_clear(&session->window);
 	queue_clear(&session->queue);
@@ -244,13 +271,15 @@ session_hollow(Session *session, const char *move)
 Session *
 session_find_left(const char *move)
 {
-	return hollow != NULL ? g_hash_table_lookup(hollow, move) : NULL;
+	SessionOwner *found = hollow != NULL ? g_hash_table_lookup(hollow, move) : NULL;
+
+	return found != NULL ? container_of(found, Session, owner) : NULL;
 }
 
 static void
 on_forget(TurnTask *task)
 {
-	Session *session = container_of(task, Session, forget);
+	Session *session = container_of(task, SessionRare, forget)->session;
 
 	if (!session_unsubscribe_some(session)) {
 		worker_at_turn_end(worker_here(), TURN_WORK, task);
@@ -265,8 +294,7 @@ on_forget(TurnTask *task)
 void
 session_forget(Session *session)
 {
-	session->forget.run = on_forget;
-	worker_at_turn_end(worker_here(), TURN_WORK, &session->forget);
+	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->forget);
 }
 
 /* The most sessions that one call ends. More follow when memory is measured again. */
@@ -277,13 +305,13 @@ sessions_end_disconnected(size_t bytes)
 {
 	size_t         all = 0, largest = 0, found = 0;
 	GHashTableIter iter;
-	gpointer       session;
+	Session       *session;
 	g_autoptr(GPtrArray) large = g_ptr_array_new();
 
 	if (sessions == NULL)
 		return;
 	g_hash_table_iter_init(&iter, sessions);
-	while (g_hash_table_iter_next(&iter, NULL, &session)) {
+	while ((session = next_session(&iter)) != NULL) {
 		all += disconnected_bytes(session);
 		largest = MAX(largest, disconnected_bytes(session));
 	}
@@ -292,7 +320,7 @@ sessions_end_disconnected(size_t bytes)
 
 	g_hash_table_iter_init(&iter, sessions);
 	while (found < bytes && large->len < END_AT_ONCE &&
-	       g_hash_table_iter_next(&iter, NULL, &session)) {
+	       (session = next_session(&iter)) != NULL) {
 		if (disconnected_bytes(session) < largest / 2)
 			continue;
 		found += disconnected_bytes(session);
@@ -316,18 +344,18 @@ sessions_end_all(void)
 {
 	g_autoptr(GPtrArray) ended = g_ptr_array_new();
 	GHashTableIter iter;
-	gpointer       key;
+	Session       *session;
 
 	if (sessions == NULL)
 		return;
 	g_hash_table_iter_init(&iter, sessions);
-	while (g_hash_table_iter_next(&iter, NULL, &key)) {
-		if (((Session *) key)->is_durable && journal_outlives_broker())
+	while ((session = next_session(&iter)) != NULL) {
+		if (session->is_durable && journal_outlives_broker())
 			continue;
 		g_hash_table_iter_steal(&iter);
-		g_ptr_array_add(ended, key);
+		g_ptr_array_add(ended, session);
 		/* First all of them, so that none gets the messages of another one. */
-		session_unsubscribe_all(key);
+		session_unsubscribe_all(session);
 	}
 	for (guint i = 0; i < ended->len; i++) {
 		redispatch(ended->pdata[i]);
@@ -346,13 +374,13 @@ sessions_free(void)
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(both); i++) {
 		GHashTableIter iter;
-		gpointer       session;
+		gpointer       owner;
 
 		if (both[i] == NULL)
 			continue;
 		g_hash_table_iter_init(&iter, both[i]);
-		while (g_hash_table_iter_next(&iter, NULL, &session))
-			session_free(session);
+		while (g_hash_table_iter_next(&iter, NULL, &owner))
+			session_free(container_of(owner, Session, owner));
 		g_hash_table_unref(both[i]);
 	}
 	movers_stop_worker();
@@ -377,18 +405,30 @@ on_expiry(Timer *timer)
 static void
 on_will_delay(Timer *timer)
 {
-	publish_will(container_of(timer, Session, will_delay));
+	publish_will(container_of(timer, SessionRare, will_delay)->session);
 }
 
 static void
 on_continue_scans(TurnTask *task)
 {
-	Session *session = container_of(task, Session, continue_scans);
+	Session *session = container_of(task, SessionRare, continue_scans)->session;
 
 	if (session->outlet == NULL)
 		return;
 	session_find_retained(session);
 	session_pump(session);
+}
+
+SessionRare *
+session_change_rare(Session *session)
+{
+	if (session->rare == &no_rare)
+		session->rare = g_memdup2(&(SessionRare){.session = session,
+		                                         .continue_scans.run = on_continue_scans,
+		                                         .forget.run = on_forget,
+		                                         .will_delay.func = on_will_delay},
+		                          sizeof(SessionRare));
+	return (SessionRare *) session->rare;
 }
 
 /* Journals may have sessions with an empty user name. */
@@ -401,14 +441,14 @@ none_if_empty(const char *username)
 static Session *
 session_new(const SessionOwner *owner)
 {
-	Session *session = g_new0(Session, 1);
+	size_t   size = strlen(owner->client_id) + 1;
+	Session *session = g_malloc0(MAX(sizeof(Session), offsetof(Session, id) + size));
 
-	session->owner = (SessionOwner){.client_id = g_strdup(owner->client_id),
+	session->owner = (SessionOwner){.client_id = memcpy(session->id, owner->client_id, size),
 	                                .mount = owner->mount,
 	                                .username = g_strdup(none_if_empty(owner->username))};
 	session->expiry.func = on_expiry;
-	session->will_delay.func = on_will_delay;
-	session->continue_scans.run = on_continue_scans;
+	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, 1);
 	session->addr = slots_add(worker_slots(worker_here()), session, &session_sink_ops);
 	rights_begin(session);
@@ -422,7 +462,7 @@ session_add(const SessionOwner *owner)
 
 	if (sessions == NULL)
 		sessions = g_hash_table_new(hash_client, is_same_client);
-	g_hash_table_insert(sessions, &session->owner, session);
+	g_hash_table_add(sessions, &session->owner);
 	if (mounts == NULL)
 		mounts = g_ptr_array_new();
 	if (!g_ptr_array_find(mounts, owner->mount, NULL))
@@ -443,7 +483,9 @@ session_add_left(const SessionOwner *owner, const char *move)
 Session *
 session_find(const SessionOwner *owner)
 {
-	return sessions != NULL ? g_hash_table_lookup(sessions, owner) : NULL;
+	SessionOwner *found = sessions != NULL ? g_hash_table_lookup(sessions, owner) : NULL;
+
+	return found != NULL ? container_of(found, Session, owner) : NULL;
 }
 
 Session *
@@ -463,10 +505,10 @@ sessions_next_of(const char *client_id, uint64_t *position)
 void
 sessions_foreach(void (*func)(Session *session))
 {
-	g_autoptr(GList) all = sessions != NULL ? g_hash_table_get_values(sessions) : NULL;
+	g_autoptr(GList) all = sessions != NULL ? g_hash_table_get_keys(sessions) : NULL;
 
 	for (const GList *link = all; link != NULL; link = link->next)
-		func(link->data);
+		func(container_of(link->data, Session, owner));
 }
 
 bool
@@ -573,8 +615,7 @@ void
 session_attach(Session *session, void *conn, const SessionOutlet *outlet, const SessionTerms *terms)
 {
 	g_assert(session->outlet == NULL);
-	worker_stop_timer(worker_here(), &session->expiry);
-	worker_stop_timer(worker_here(), &session->will_delay);
+	stop_timers(session);
 
 	bool has_will = session->will != NULL || terms->will != NULL;
 	bool        is_longer = is_prolonged(session, terms->expiry_s);
@@ -649,7 +690,7 @@ session_await_client(Session *session, int64_t away_ms)
 	if (session->will != NULL && will_delay_s(session->will) == 0)
 		publish_will(session);
 	else if (session->will != NULL)
-		worker_set_timer(worker_here(), &session->will_delay,
+		worker_set_timer(worker_here(), &session_change_rare(session)->will_delay,
 		                 end_of(will_delay_s(session->will), away_ms));
 }
 

@@ -60,6 +60,18 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
+/* What most sessions never need. */
+typedef struct {
+	Session   *session;
+	TurnTask   continue_scans;
+	TurnTask   forget; /* see session_forget() */
+	TurnTask   update_groups;
+	GPtrArray *groups_to_update; /* filters of shared groups; see session_update_groups() */
+	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
+	Timer      will_delay;
+	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
+} SessionRare;
+
 /* The fields that each delivery reads come first, so that they share cache lines. */
 struct Session {
 	const SessionOutlet *outlet; /* NULL: the client is not connected */
@@ -81,11 +93,8 @@ struct Session {
 	char        *left;     /* the name of the move with which it has left; NULL: it is here */
 	GTree       *filters;  /* text -> options, see session_read_filter(); NULL: none */
 	size_t       filter_bytes; /* memory that the filters use, roughly */
-	TurnTask     continue_scans;
-	TurnTask     forget; /* see session_forget() */
 
-	GPtrArray *groups_to_update; /* filters of shared groups; see session_update_groups() */
-	TurnTask   update_groups;
+	const SessionRare *rare; /* all zero until session_change_rare() */
 
 	/* In a cluster: the stamps of its last connection, and of its Clean Start; 0: not known. */
 	VmqStamp used, cleaned;
@@ -98,29 +107,31 @@ struct Session {
 	bool     has_kept_will; /* the journal has its will, although it is not durable */
 	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
 	bool     was_attached; /* to a connection of this process */
+	bool     is_full_logged; /* a log line about the full queue was written */
 
-	SessionMerge merge;
-	Rights       rights;
-	uint16_t     qos2_maximum; /* of SessionTerms */
+	uint8_t  merge;        /* SessionMerge */
+	uint16_t qos2_maximum; /* of SessionTerms */
+	uint16_t n_pins;       /* see vmq_session_pin() */
+	Rights   rights;
 
-	Received received;
 	uint32_t server_receive_maximum; /* sent in CONNACK */
+	Received received;
+
+	SessionRate rate;
 
 	Will    *will;
-	GList   *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
-	Timer    will_delay;
 	Timer    expiry;
 	uint32_t expiry_s;
 
 	uint32_t n_throttles;    /* receivers because of which the client is throttled */
 	uint32_t n_dropped;      /* messages since the last log line about them */
-	bool     is_full_logged; /* a log line about the full queue was written */
-	uint16_t             n_pins;         /* see vmq_session_pin() */
-	SessionRate          rate;
-	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
+
+	char id[]; /* for `owner` */
 };
 
 /* ---- session.c ---- */
+
+SessionRare *session_change_rare(Session *session);
 
 /* A new session, in the table of this worker. */
 Session *session_add(const SessionOwner *owner);

@@ -113,8 +113,9 @@ update_group(Session *session, const char *filter)
 static void
 on_update_groups(TurnTask *task)
 {
-	Session   *session = container_of(task, Session, update_groups);
-	GPtrArray *filters = session->groups_to_update;
+	SessionRare *rare = container_of(task, SessionRare, update_groups);
+	Session     *session = rare->session;
+	GPtrArray   *filters = rare->groups_to_update;
 
 	while (filters->len > 0 && worker_steps_left(worker_here()) > 0) {
 		const char *filter = filters->pdata[filters->len - 1];
@@ -127,14 +128,36 @@ on_update_groups(TurnTask *task)
 	if (filters->len > 0)
 		worker_at_turn_end(worker_here(), TURN_WORK, task);
 	else
-		g_clear_pointer(&session->groups_to_update, g_ptr_array_unref);
+		g_clear_pointer(&rare->groups_to_update, g_ptr_array_unref);
 }
 
 static void
 stop_updating_groups(Session *session)
 {
-	worker_cancel(worker_here(), &session->update_groups);
-	g_clear_pointer(&session->groups_to_update, g_ptr_array_unref);
+	if (session->rare->groups_to_update == NULL)
+		return;
+	worker_cancel(worker_here(), &session_change_rare(session)->update_groups);
+	g_clear_pointer(&session_change_rare(session)->groups_to_update, g_ptr_array_unref);
+}
+
+static void
+note_group(Session *session, const char *filter)
+{
+	SessionRare *rare = session_change_rare(session);
+
+	if (rare->groups_to_update == NULL)
+		rare->groups_to_update = g_ptr_array_new_with_free_func(g_free);
+	g_ptr_array_add(rare->groups_to_update, g_strdup(filter));
+}
+
+static void
+update_noted_groups(Session *session)
+{
+	TurnTask *task = &session_change_rare(session)->update_groups;
+
+	worker_cancel(worker_here(), task);
+	task->run = on_update_groups;
+	on_update_groups(task);
 }
 
 void
@@ -143,12 +166,11 @@ session_update_groups(Session *session)
 	stop_updating_groups(session);
 	if (session->filters == NULL)
 		return;
-	session->groups_to_update = g_ptr_array_new_with_free_func(g_free);
 	for (GTreeNode *node = g_tree_lower_bound(session->filters, "$share/");
 	     node != NULL && is_shared(g_tree_node_key(node)); node = g_tree_node_next(node))
-		g_ptr_array_add(session->groups_to_update, g_strdup(g_tree_node_key(node)));
-	session->update_groups.run = on_update_groups;
-	on_update_groups(&session->update_groups);
+		note_group(session, g_tree_node_key(node));
+	if (session->rare->groups_to_update != NULL)
+		update_noted_groups(session);
 }
 
 void
@@ -156,12 +178,8 @@ session_update_group(Session *session, const char *filter)
 {
 	if (!is_shared(filter))
 		return;
-	worker_cancel(worker_here(), &session->update_groups);
-	if (session->groups_to_update == NULL)
-		session->groups_to_update = g_ptr_array_new_with_free_func(g_free);
-	g_ptr_array_add(session->groups_to_update, g_strdup(filter));
-	session->update_groups.run = on_update_groups;
-	on_update_groups(&session->update_groups);
+	note_group(session, filter);
+	update_noted_groups(session);
 }
 
 /* ---- SUBSCRIBE ---- */

@@ -28,6 +28,7 @@ typedef struct {
 	uint32_t  n_sent;       /* of these, sent on the present connection */
 	uint32_t  n_quota;      /* of these, counted against Receive Maximum */
 	uint32_t  first_unsent; /* all entries before this index are complete or sent */
+	uint32_t  first_position; /* counts the entries that were removed at the front */
 	size_t    bytes;        /* of the messages */
 
 	uint16_t last_id;     /* the packet identifier that was used last */
@@ -35,7 +36,6 @@ typedef struct {
 
 	/* Packet identifier -> first_position + index of the entry; NULL until it is needed. */
 	GHashTable *positions;
-	uint32_t    first_position; /* counts the entries that were removed at the front */
 } Window;
 
 void window_clear(Window *window);

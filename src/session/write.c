@@ -52,7 +52,7 @@ session_write_will(Session *session)
 
 	if (!is_kept(session))
 		return;
-	if (session->will != NULL && (session->late_will == NULL || journal_is_copying())) {
+	if (session->will != NULL && (session->rare->late_will == NULL || journal_is_copying())) {
 		const VmqDraft *draft = will_draft(session->will);
 
 		record.topic = draft->topic;

@@ -179,12 +179,12 @@ START_TEST(many_shared_groups_are_updated_in_several_turns)
 	fake_outlet_attach(&outlet, session, &terms);
 	ck_assert_uint_lt(count_chosen(), N_GROUPS);
 	fake_outlet_detach(&outlet, WILL_DROPPED);
-	TURN_UNTIL(session->groups_to_update == NULL);
+	TURN_UNTIL(session->rare->groups_to_update == NULL);
 	ck_assert_uint_eq(count_chosen(), 0);
 	ck_assert_uint_eq(count_chosen(), 0);
 
 	fake_outlet_attach(&outlet, session, &terms);
-	TURN_UNTIL(session->groups_to_update == NULL);
+	TURN_UNTIL(session->rare->groups_to_update == NULL);
 	ck_assert_uint_eq(count_chosen() + count_chosen(), N_GROUPS);
 	for (unsigned i = 0; i < N_GROUPS; i++) {
 		g_autofree char *filter = g_strdup_printf("$share/%u/t", i);
