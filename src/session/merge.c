@@ -157,7 +157,8 @@ release_id(Session *session, uint16_t packet_id)
 	window_restore(&session->window, (Delivery){.qos = 2}, packet_id);
 	session_write_id(session, RECORD_ACCEPTED, packet_id);
 	if (session->outlet != NULL) /* that task sends what waits */
-		worker_at_turn_end(worker_here(), TURN_WORK, &session->continue_scans);
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
 }
 
 void

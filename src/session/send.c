@@ -289,7 +289,8 @@ enqueue(Session *session, Delivery delivery)
 	if (msg_origin(delivery.msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
 	if (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2) /* it may pass */
-		worker_at_turn_end(worker_here(), TURN_WORK, &session->continue_scans);
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
 }
 
 /*
