@@ -12,6 +12,7 @@
 #include "session/restore.h"
 #include "session/round.h"
 
+#include <sched.h>
 #include <sys/socket.h>
 
 GPtrArray            *machine_disk;
@@ -23,6 +24,18 @@ static struct {
 } cleaning;
 
 static bool is_settled; /* the start is complete */
+
+/*
+ * Workers and TURN_UNTIL() yield after each turn, and these tests have many. Beside a busy process each
+ * sched_yield() would cost a whole time slice; a thread that has slept runs at once.
+ */
+__attribute__((visibility("default"))) int
+sched_yield(void)
+{
+	if (vmq_workers() > 1)
+		g_usleep(1);
+	return 0;
+}
 
 /* ---- the disk ---- */
 
