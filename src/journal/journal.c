@@ -291,10 +291,18 @@ journal_end_round(void)
 		write_alone(&(Record){.type = RECORD_ROUND_END}, NULL);
 }
 
+/*
+ * A store needs more room for a unit that is large for its files. What only shares a unit with others
+ * must not count so, or a round would fill the journal that it is to relieve.
+ */
+#define COPIED_UNIT_BYTES 4096
+
 void
-journal_count_copied(uint64_t n_bytes)
+journal_count_copied(uint64_t before)
 {
-	atomic_fetch_add_explicit(&journal.n_copied, n_bytes, memory_order_relaxed);
+	atomic_fetch_add_explicit(&journal.n_copied, mine.bytes - before, memory_order_relaxed);
+	if (buf_size(&mine.unit) >= COPIED_UNIT_BYTES)
+		append_now();
 }
 
 uint64_t

@@ -76,7 +76,13 @@ void journal_count_deferred(void);
  */
 void     journal_set_round(void (*begin)(void));
 void     journal_end_round(void);
-void     journal_count_copied(uint64_t n_bytes); /* that were written in a round; any worker */
+
+/*
+ * Any worker: a round has written one whole thing, since journal_bytes() was `before`. The unit may end
+ * here.
+ */
+void journal_count_copied(uint64_t before);
+
 uint32_t journal_round(void); /* the last one that has begun; 0: none */
 bool     journal_is_resumed(void); /* that one had begun before the broker was started */
 

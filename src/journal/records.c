@@ -145,7 +145,7 @@ records_foreach(const Image *image, RecordFunc func, void *data)
 
 /* ---- their size ---- */
 
-/* In a round, a record shares its unit with about as many bytes of others. */
+/* In a round, the records of a session share a unit. This is a guess at its size. */
 #define ROUND_UNIT_BYTES (64 * 1024)
 
 /* A record of a few numbers has about as much. */

@@ -201,8 +201,12 @@ copy_bodies(const Slot *slot, uint64_t first)
 			break;
 		if (has_written_enough(first))
 			return false;
+
+		uint64_t before = journal_bytes();
+
 		if (msg->qos > 0)
 			durable_copy(msg);
+		journal_count_copied(before);
 	}
 	part.n_bodies = 0;
 	return true;
@@ -240,10 +244,14 @@ copy_some_sessions(uint64_t first)
 			continue;
 		if (!copy_bodies(slot, first))
 			return false;
+
+		uint64_t before = journal_bytes();
+
 		if (slot->kind == &session_sink_ops)
 			session_write_copy(slot->owner);
 		else
 			sink_write_copy(slot);
+		journal_count_copied(before);
 	}
 	return true;
 }
@@ -255,7 +263,6 @@ on_copy(TurnTask *task)
 	bool     is_done = copy_some_sessions(first);
 
 	(void) task;
-	journal_count_copied(journal_bytes() - first);
 	if (is_done)
 		finish_part(&part.report_done);
 	else
@@ -292,9 +299,13 @@ copy_some_retained(uint64_t first)
 			return false;
 		n = retained_cursor_go_on(core.retained, whole.cursor, most, found);
 		worker_take_steps(worker_here(), n);
-		for (guint i = 0; i < found->len; i++)
+		for (guint i = 0; i < found->len; i++) {
+			uint64_t before = journal_bytes();
+
 			if (!topic_is_sys(msg_topic(found->pdata[i])))
 				durable_copy_retained(found->pdata[i]);
+			journal_count_copied(before);
+		}
 	} while (n > 0);
 	return true;
 }
@@ -305,12 +316,14 @@ copy_some_entries(uint64_t first)
 {
 	while (!whole.has_entries && !has_written_enough(first)) {
 		const VmqEntry *entry = vmq_registry_next("", whole.last_key);
+		uint64_t        before = journal_bytes();
 
 		g_free(whole.last_key);
 		whole.last_key = entry != NULL ? g_strdup(entry->key) : NULL;
 		whole.has_entries = entry == NULL;
 		if (entry != NULL)
 			registry_write(entry);
+		journal_count_copied(before);
 	}
 	return whole.has_entries;
 }
@@ -322,7 +335,6 @@ on_copy_retained(TurnTask *task)
 	bool     is_done = copy_some_entries(first) && copy_some_retained(first);
 
 	(void) task;
-	journal_count_copied(journal_bytes() - first);
 	if (!is_done) {
 		go_on_later(&whole.pace, journal_bytes() - first);
 		return;

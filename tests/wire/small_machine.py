@@ -199,13 +199,14 @@ def a_burst_on_a_disk_that_has_just_been_filled_gets_all_its_answers(broker):
         assert set(all_retained(broker, "#")) == kept
 
 
-@test
-@within(120)
-def qos_2_reaches_a_persistent_session_on_a_disk_that_another_program_has_filled(broker):
+def check_qos_2_on_a_filled_disk(broker, n_retained, size):
     with mounted(broker, broker.folder, "12m") as disk:
         reader = broker.start().client("reader", **SESSION)
         reader.subscribed("once", qos=2)
         writer = broker.client("writer", **SESSION)
+        for n in range(n_retained):
+            writer.published("state/%d" % n, bytes(size), 1, retain=True)
+        broker.await_idle()
         fill(disk)
         for n in range(600):        # several times what the files have room for
             payload = b"%10000d" % n
@@ -213,6 +214,18 @@ def qos_2_reaches_a_persistent_session_on_a_disk_that_another_program_has_filled
             reader.taken("once", payload, qos=2)
             if n % 5 == 0:
                 broker.await_idle()
+
+
+@test
+@within(120)
+def qos_2_reaches_a_persistent_session_on_a_disk_that_another_program_has_filled(broker):
+    check_qos_2_on_a_filled_disk(broker, 0, 0)
+
+
+@test
+@within(120)
+def compaction_on_a_filled_disk_does_not_make_retained_messages_count_more(broker):
+    check_qos_2_on_a_filled_disk(broker, 30, 10000)
 
 
 @test
