@@ -50,6 +50,12 @@ queue_is_total_exceeded(const Limits *limits, size_t bytes)
 
 #define ROOM_LEAST 8
 
+static Delivery *
+at(const Queue *queue, uint32_t i)
+{
+	return &queue->ring[(queue->head + i) & (queue->room - 1)];
+}
+
 static void
 grow(Queue *queue)
 {
@@ -71,6 +77,8 @@ queue_push(Queue *queue, Delivery delivery)
 
 	if (queue->n == queue->room)
 		grow(queue);
+	if (delivery.qos < 2 && queue->n > 0 && at(queue, queue->n - 1)->qos == 2)
+		queue->is_mixed = true;
 	queue->ring[(queue->head + queue->n++) & (queue->room - 1)] = delivery;
 	queue->bytes += bytes;
 	queue->n_qos0 += delivery.qos == 0;
@@ -93,14 +101,9 @@ queue_pop(Queue *queue, Delivery *delivery)
 	if (--queue->n == 0) {
 		g_clear_pointer(&queue->ring, g_free);
 		queue->room = queue->head = 0;
+		queue->is_mixed = queue->has_listed = false;
 	}
 	return true;
-}
-
-static Delivery *
-at(const Queue *queue, uint32_t i)
-{
-	return &queue->ring[(queue->head + i) & (queue->room - 1)];
 }
 
 const Delivery *
@@ -110,13 +113,20 @@ queue_peek(const Queue *queue, uint32_t i)
 }
 
 void
-queue_put_first(Queue *queue, uint32_t i)
+queue_put_first(Queue *queue, uint8_t qos)
 {
-	Delivery chosen = *at(queue, i);
+	g_autofree Delivery *others = g_new(Delivery, queue->n);
+	uint32_t             n_first = 0, n_others = 0;
 
-	for (; i > 0; i--)
-		*at(queue, i) = *at(queue, i - 1);
-	*at(queue, 0) = chosen;
+	for (uint32_t i = 0; i < queue->n; i++)
+		if (at(queue, i)->qos <= qos)
+			*at(queue, n_first++) = *at(queue, i);
+		else
+			others[n_others++] = *at(queue, i);
+	for (uint32_t i = 0; i < n_others; i++)
+		*at(queue, n_first + i) = others[i];
+	if (qos == 1)
+		queue->is_mixed = false;
 }
 
 void

@@ -14,7 +14,9 @@
 typedef struct {
 	Delivery *ring; /* `room` entries, a power of two; NULL while empty */
 	uint32_t  head, n, room;
-	uint32_t  n_qos0; /* deliveries with QoS 0 */
+	uint32_t  n_qos0     : 30; /* deliveries with QoS 0 */
+	uint32_t  is_mixed   : 1;  /* false: only QoS 2 is behind a delivery with QoS 2 */
+	uint32_t  has_listed : 1;  /* for send_retained() in send.c; reset when it becomes empty */
 	size_t    bytes;
 } Queue;
 
@@ -22,9 +24,10 @@ void queue_clear(Queue *queue);
 void queue_push(Queue *queue, Delivery delivery);
 bool queue_pop(Queue *queue, Delivery *delivery); /* the oldest; false when empty */
 
-/* Number `i`, counted from the oldest. queue_put_first() moves it before all others. */
-const Delivery *queue_peek(const Queue *queue, uint32_t i);
-void            queue_put_first(Queue *queue, uint32_t i);
+const Delivery *queue_peek(const Queue *queue, uint32_t i); /* counted from the oldest */
+
+/* Moves all deliveries with at most this QoS before the others. Both kinds keep their order. */
+void queue_put_first(Queue *queue, uint8_t qos);
 
 /*
  * Whether one more delivery of `bytes` would exceed the limits for all queues of the broker

@@ -9,11 +9,13 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/retained.h"
 #include "core/trace.h"
 #include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
 
+#include <vibemq/hash.h>
 #include <vibemq/log.h>
 
 /* ---- sending ---- */
@@ -472,13 +474,38 @@ session_find_retained(Session *session)
 	return false;
 }
 
+/* Whether the first message of the queue stays there as long as the stall lasts. */
+static bool
+is_queue_stuck(const Session *session)
+{
+	return session->queue.n > 0 && waits_for_disk(session, queue_peek(&session->queue, 0)->qos);
+}
+
+/*
+ * A retained message that has to wait, too. A queue that is half full takes only one, and whatever its
+ * limits are: the scan cannot go back, and no other message is to be dropped for it.
+ */
+static void
+enqueue_retained(Session *session, Delivery delivery)
+{
+	if (!is_half_full(session)) {
+		enqueue(session, delivery);
+		return;
+	}
+	session_write_delivery(session, &delivery);
+	queue_push(&session->queue, delivery);
+	session->queue.has_listed = true;
+}
+
 static void
 send_retained(Session *session)
 {
 	const char *filter;
 	VmqGrant    grant;
 
-	while (has_room_for_new(session) && !is_half_full(session) &&
+	while (has_room_for_new(session) &&
+	       (!is_half_full(session) ||
+	        (is_queue_stuck(session) && !session->queue.has_listed)) &&
 	       session_find_retained(session)) {
 		VmqMsg *msg = retained_scans_next(session->scans, &filter, &grant);
 
@@ -491,7 +518,7 @@ send_retained(Session *session)
 			Delivery delivery = delivery_new(msg, &grant, qos, true);
 
 			if (waits_for_disk(session, qos))
-				enqueue(session, delivery);
+				enqueue_retained(session, delivery);
 			else
 				send_waiting(session, delivery);
 		}
@@ -500,50 +527,139 @@ send_retained(Session *session)
 	}
 }
 
-/* Sends number `i` of the queue. */
-static void
-send_queued(Session *session, uint32_t i)
-{
-	bool     is_checked = i >= session->rights.n_unchecked;
-	Delivery delivery;
+/* ---- passing during a stall ---- */
 
-	if (i > 0)
-		queue_put_first(&session->queue, i);
-	queue_pop(&session->queue, &delivery);
-	session->rights.n_unchecked -= !is_checked;
-	if (is_checked || may_read(session, delivery.msg))
-		send_waiting(session, delivery);
-	else
-		withhold_waiting(session, delivery);
+/* `stored` NULL: a clearing, unless the store had no room for a message from another node. */
+static bool
+may_have_passed(const Session *session, const VmqMsg *stored, const Delivery *waiting)
+{
+	unsigned most = retained_get_max(core.retained);
+
+	if (stored == NULL)
+		return most == 0 || retained_count(core.retained) < most ||
+		       msg_origin(waiting->msg) == NULL;
+	return stored->qos < waiting->qos && stored->stamp > waiting->msg->stamp &&
+	       !vmq_msg_is_withheld(stored) &&
+	       !(session->n_no_local > 0 && vmq_addr_equal(stored->publisher, session->addr));
 }
 
-static bool
-is_turn_of_queue(const Session *session)
+/*
+ * A copy of what is retained in place of a waiting message, if that may have passed it; else NULL. It has
+ * the QoS of the waiting one, as only that keeps them in order up to the client's application.
+ */
+static VmqMsg *
+copy_successor(const Session *session, const char *topic, const Delivery *waiting)
 {
-	return (session->scans == NULL || is_half_full(session)) &&
-	       window_is_all_sent(&session->window) && has_room_for_new(session);
-}
+	if (retained_is_current(waiting->msg) || msg_is_expired(waiting->msg, vmq_now_ms()))
+		return NULL;
 
-/* Finds the next message that can be sent, from number *i on. Only during a stall it may pass others. */
-static bool
-find_sendable(const Session *session, uint32_t *i)
-{
-	if (session->queue.n == 0 || !journal_is_stalled())
-		return session->queue.n > 0 && is_turn_of_queue(session);
+	g_autoptr(GPtrArray) found = retained_collect(core.retained, topic, RETAINED_ALL);
+	const VmqMsg *stored = found->len > 0 ? found->pdata[0] : NULL;
+	VmqBytes      old = vmq_msg_get_payload(waiting->msg);
+	VmqDraft      draft = VMQ_DRAFT_INIT;
 
-	bool is_turn = is_turn_of_queue(session);
-
-	if (!is_turn && (session->queue.n_qos0 == 0 || !is_jammed(session) ||
-	                 !session->outlet->has_room(session->conn)))
-		return false;
-	for (; *i < session->queue.n; ++*i) {
-		uint8_t qos = queue_peek(&session->queue, *i)->qos;
-
-		if (qos == 0 || (is_turn && !waits_for_disk(session, qos)))
-			return true;
+	if (!may_have_passed(session, stored, waiting))
+		return NULL;
+	if (stored != NULL) {
+		draft.payload = vmq_msg_get_payload(stored);
+		draft.properties = vmq_msg_get_properties(stored);
+		draft.expiry_s = vmq_msg_get_expiry_s(stored);
+		draft.stamp = stored->stamp;
 	}
-	return false;
+	if (draft.payload.size == old.size &&
+	    (old.size == 0 || memcmp(draft.payload.data, old.data, old.size) == 0))
+		return NULL;
+	draft.topic = msg_topic(waiting->msg);
+	draft.qos = waiting->qos;
+	draft.retain = true;
+	return vmq_msg_new(&draft);
 }
+
+/* `last` has the last delivery of each topic. */
+static void
+note_retained(GHashTable *last, const Delivery *delivery)
+{
+	if (delivery->msg == NULL || !delivery->msg->retain || delivery->is_shared)
+		return;
+
+	VmqBytes topic = msg_topic(delivery->msg);
+
+	g_hash_table_insert(last, g_strndup((const char *) topic.data, topic.size),
+	                    (void *) delivery);
+}
+
+/*
+ * A retained message that a newer one has passed must not be the last word on its topic, and must not be
+ * lost either. So the newer one follows it once more. This looks at those with up to `max_qos`.
+ */
+static void
+repeat_successors(Session *session, uint8_t max_qos)
+{
+	if (session->move != NULL || session->queue.n + session->window.n_in_flight == 0)
+		return;
+
+	g_autoptr(GHashTable) last = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	g_autoptr(GArray) copies = g_array_new(false, false, sizeof(Delivery));
+	GHashTableIter all;
+	void          *topic, *value;
+	uint32_t       i = 0;
+
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		note_retained(last, &flight->delivery);
+	for (i = 0; i < session->queue.n; i++)
+		note_retained(last, queue_peek(&session->queue, i));
+	g_hash_table_iter_init(&all, last);
+	while (g_hash_table_iter_next(&all, &topic, &value)) {
+		const Delivery *waiting = value;
+		g_autoptr(VmqMsg) msg = waiting->qos > 0 && waiting->qos <= max_qos
+		                                ? copy_successor(session, topic, waiting)
+		                                : NULL;
+
+		if (msg == NULL)
+			continue;
+
+		VmqGrant grant = delivery_grant(waiting);
+		Delivery copy = delivery_new(msg, &grant, waiting->qos, waiting->retain);
+
+		g_array_append_val(copies, copy);
+	}
+	for (i = 0; i < copies->len; i++)
+		session_receive(session, g_array_index(copies, Delivery, i));
+}
+
+/* All at once, so that it costs one pass through the queue. */
+static void
+let_pass(Session *session, uint8_t qos)
+{
+	queue_put_first(&session->queue, qos);
+	if (session->rights.n_unchecked > 0)
+		session->rights.n_unchecked = session->queue.n;
+	if (qos == 0) /* QoS 1 need not wait until the stall ends */
+		repeat_successors(session, 1);
+}
+
+/* Whether the first message of the queue can be sent. During a stall, one that can is made the first. */
+static bool
+find_sendable(Session *session)
+{
+	const Queue *queue = &session->queue;
+
+	if (queue->n == 0)
+		return false;
+	if ((session->scans == NULL || is_half_full(session)) &&
+	    window_is_all_sent(&session->window) && has_room_for_new(session)) {
+		if (is_queue_stuck(session) && queue->is_mixed)
+			let_pass(session, 1);
+		return !is_queue_stuck(session);
+	}
+	if (queue->n_qos0 == 0 || !is_jammed(session) || !session->outlet->has_room(session->conn))
+		return false;
+	if (queue_peek(queue, 0)->qos > 0)
+		let_pass(session, 0);
+	return queue->n_qos0 > 0;
+}
+
+/* ---- all that waits ---- */
 
 /* Returns whether it has sent something. */
 static bool
@@ -551,10 +667,19 @@ send_queue(Session *session)
 {
 	static VmqLogLimit log_limit;
 	unsigned           n_suppressed;
+	Delivery           delivery;
 	bool               has_sent = false;
 
-	for (uint32_t i = 0; find_sendable(session, &i); has_sent = true)
-		send_queued(session, i);
+	while (find_sendable(session) && queue_pop(&session->queue, &delivery)) {
+		bool is_checked = session->rights.n_unchecked == 0;
+
+		session->rights.n_unchecked -= !is_checked;
+		if (is_checked || may_read(session, delivery.msg))
+			send_waiting(session, delivery);
+		else
+			withhold_waiting(session, delivery);
+		has_sent = true;
+	}
 	if (has_sent)
 		crowd_update(session->addr, is_crowded(session));
 	if (session->n_dropped > 0 && session->queue.n == 0 &&
@@ -565,6 +690,13 @@ send_queue(Session *session)
 
 static _Thread_local bool was_stalled;
 
+static void
+end_stall(Session *session)
+{
+	repeat_successors(session, 2);
+	session_pump(session);
+}
+
 /* A stall changes what can be sent, when it begins and when it ends. */
 static void
 on_journal(JournalWait *wait)
@@ -573,7 +705,7 @@ on_journal(JournalWait *wait)
 	if (was_stalled == journal_is_stalled())
 		return;
 	was_stalled = !was_stalled;
-	sessions_foreach(session_pump);
+	sessions_foreach(was_stalled ? session_pump : end_stall);
 }
 
 static _Thread_local JournalWait stall_watch = {.on_safe = on_journal};
@@ -602,7 +734,7 @@ session_resume(Session *session)
 	uint32_t i = 0;
 
 	session->is_held = false;
-	if (journal_is_open()) {
+	if (journal_is_open() && stall_watch.next == NULL) {
 		was_stalled = journal_is_stalled();
 		journal_wait(&stall_watch);
 	}

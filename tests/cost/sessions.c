@@ -4,8 +4,10 @@
 
 #include "core/core.h"
 #include "core/registry.h"
+#include "journal/stall.h"
 #include "net/bans.h"
 #include "route/router.h"
+#include "session/session_priv.h"
 
 static const Login login = {.client_id = "client", .persists = true};
 static const Login login_again = {.client_id = "client", .persists = true, .resumes = true};
@@ -162,6 +164,38 @@ return_to_queue(unsigned n)
 	measure_return_to_messages(n, false);
 }
 
+/* Here is no journal that would do so. */
+static void
+make_durable(Session *session)
+{
+	session->is_durable = true;
+}
+
+static void
+return_to_stall(unsigned n)
+{
+	Client client, other;
+	Buf    packets = {0};
+
+	client_login(&client, &login);
+	client_login(&other, &other_login);
+	subscribe(&client, cost_names("a", 1, ""), 2);
+	client_close(&client);
+	for (unsigned i = 0; i < 2 * n; i++)
+		packet_publish(&packets, "a0", i < n ? 2 : 1, (uint16_t) (i + 1), 0);
+	client_send(&other, &packets);
+	client_close(&other);
+	sessions_foreach(make_durable);
+	stall_here_ = STALL_NO_SPACE;
+	cost_start();
+	client_login(&client, &login_again);
+	client_wait_for(&client, n);
+	cost_stop();
+	g_assert_cmpuint(client.n_publishes, ==, n);
+	stall_here_ = STALL_NONE;
+	client_close(&client);
+}
+
 /* ---- the end of a session ---- */
 
 static void
@@ -201,6 +235,8 @@ const Cost cost_sessions[] = {
          "a client with n shared groups on one filter reconnects"},
 	{"return-window", 1000, return_to_window, "a client with n messages in flight reconnects"},
 	{"return-queue", 1000, return_to_queue, "a client with n queued messages reconnects"},
+	{"return-stall", 1000, return_to_stall,
+         "n messages pass n with QoS 2 that wait for a stalled journal"},
 	{"take-over", 1000, take_over, "a client with n shared groups on one filter is taken over"},
 	{"end-filters", 1000, end_filters, "a session with n filters ends"},
 	{"end-groups", 1000, end_groups, "a session with n shared groups on one filter ends"},

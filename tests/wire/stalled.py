@@ -286,6 +286,88 @@ def a_retained_message_with_qos_2_holds_up_no_others(broker):
     assert device.expect(p.PUBLISH).qos == 2
 
 
+def publish_many(writer, topic, n, qos):
+    for _ in range(n // 20):
+        ids = [writer.publish(topic, b"x", qos) for _ in range(20)]
+        for id in ids:
+            writer.expect(p.PUBACK if qos == 1 else p.PUBREC, id=id)
+        if qos == 2:
+            for id in ids:
+                writer.ack(p.PUBREL, id)
+            for id in ids:
+                writer.expect(p.PUBCOMP, id=id)
+
+
+def take_until(device, topic):
+    """The messages before one of that topic."""
+    got = []
+    while True:
+        packet = device.receive()
+        if packet.type == p.PUBREL:
+            device.ack(p.PUBCOMP, packet.id)
+        elif packet.topic == topic:
+            return got
+        else:
+            got.append(packet)
+            if packet.qos:
+                device.ack(p.PUBACK if packet.qos == 1 else p.PUBREC, packet.id)
+
+
+@test
+def a_retained_message_that_was_passed_by_a_newer_one_is_not_the_last_word(broker):
+    leave_session(broker, "device", "queued/+", "listed/+", "end", qos=2)
+    writer = broker.client("writer")
+    device = broker.client("device", session_present=1, **session())
+    for topic in "listed/set", "listed/cleared":
+        writer.published(topic, b"old", 2, retain=True)
+        device.taken(topic, b"old")
+    device.disconnect()
+    for topic in "set", "cleared", "kept", "passed", "followed":
+        writer.published("queued/" + topic, b"old", 2, retain=True)
+    writer.published("queued/passed", b"new", 1, retain=True)
+    writer.published("queued/followed", b"", 2, retain=True)
+    stall(broker)
+    device = broker.client("device", session_present=1, **session())
+    device.taken("queued/passed", b"new")
+    device.subscribed("listed/+", qos=2)
+    broker.await_idle()
+    for way in "queued", "listed":
+        for topic, payload in ("/set", b"new"), ("/cleared", b""):
+            writer.published(way + topic, payload, 0, retain=True)
+            device.taken(way + topic, payload)
+    give_space(broker)
+    writer.published("end", b"x", 2)
+    got = {}
+    for packet in take_until(device, "end"):
+        got.setdefault(packet.topic, []).append(packet.payload)
+    assert got == {"queued/kept": [b"old"],
+                   **dict.fromkeys(("queued/set", "listed/set", "queued/passed"), [b"old", b"new"]),
+                   **dict.fromkeys(("queued/cleared", "listed/cleared", "queued/followed"), [b"old", b""])}, got
+
+
+@test
+@config(limits={"max_queued_messages": 40})
+def retained_messages_pass_a_full_queue_of_qos_2_and_push_nothing_out(broker):
+    writer = broker.client("writer")
+    device = broker.client("device", **session())
+    device.subscribed("once", "state", "exact/+", "end", qos=2)
+    for topic, qos in [("state", 0)] + [("exact/%d" % n, 2) for n in range(5)]:
+        writer.published(topic, b"on", qos, retain=True)
+        device.taken(topic, b"on")
+    device.disconnect()
+    publish_many(writer, "once", 40, 2)
+    stall(broker)
+    device = broker.client("device", session_present=1, **session())
+    device.subscribed("state", qos=2)
+    device.taken("state", b"on")
+    device.subscribed("exact/+", qos=2)
+    broker.await_idle()
+    give_space(broker)
+    writer.published("end", b"x", 2)
+    topics = sorted(packet.topic for packet in take_until(device, "end"))
+    assert topics == ["exact/%d" % n for n in range(5)] + ["once"] * 40, topics
+
+
 def let_ann_read(broker, *filters):
     return write(broker, "acl", roles(admin=["#"], ann=list(filters)) + "anonymous: [admin]\n")
 
