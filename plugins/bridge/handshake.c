@@ -216,6 +216,10 @@ handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings
 	terms.max_qos = MIN(terms.max_qos, known->max_qos);
 	terms.lists_retained = terms.max_qos == 2;
 	terms.max_qos = MIN(terms.max_qos, settings->max_qos);
+	terms.has_ids = settings->protocol == MQTT_V5 &&
+	                (!mqtt_has(&connack->properties, MQTT_PROP_SUBSCRIPTION_ID_AVAILABLE) ||
+	                 connack->properties.subscription_id_available) &&
+	                service != SERVICE_AWS;
 	terms.may_retain &= settings->may_retain;
 	terms.echoes = settings->protocol < MQTT_V5 && level->kind != LEVEL_BRIDGE;
 	terms.receive_maximum = MIN(terms.receive_maximum, WINDOW);

@@ -13,7 +13,7 @@ probe_restart(Probe *probe)
 void
 probe_count(Probe *probe, const Message *message)
 {
-	probe->n_open += message->qos > 0 || message->retain;
+	probe->n_open += message->qos > 0;
 }
 
 bool

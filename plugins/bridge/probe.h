@@ -3,7 +3,8 @@
  * probe.h - finds out whether a broker has sent its queue
  *
  * It sends as long as it has room. So its queue is empty if up to a PINGRESP it has sent nothing, or
- * less than it has shown to have room for.
+ * less than it has shown to have room for. QoS 0 takes no room, and may never pause; so a caller that
+ * waits for retained messages restarts the probe for each one that is new to it.
  *
  * Pure: it writes into the relay, and the caller passes the time.
  * Threads: control.

@@ -167,7 +167,7 @@ proof_mark(Proof *proof, int64_t now_ms)
 {
 	if (proof->is_marked || proof->asked_ms != 0 || !may_have_mark(proof))
 		return;
-	subscriptions_add_extra(proof->remote, 0, proof->mark, 0);
+	subscriptions_add_extra(proof->remote, 0, proof->mark, 0, FOR_FILTER);
 	proof->asked_ms = now_ms;
 	proof->is_marked = true;
 }

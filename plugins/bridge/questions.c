@@ -19,7 +19,11 @@
 #define CLOSES          6
 #define CLOSES_MS       3600000
 
-#define MAX_HELD_BYTES ((size_t) 1024 * 1024)
+/* The number of an UNSUBSCRIBE that belongs to no round. */
+#define STRAY (ROUND + 1)
+
+/* The filters in one packet for a service. */
+#define SERVICE_FILTERS 8u
 
 typedef enum {
 	STEP_IDLE,
@@ -38,7 +42,7 @@ typedef struct {
 
 struct Questions {
 	Relay               *relay;
-	Gate                *gate;
+	const Gate          *gate;
 	const Subscriptions *remote;
 	Notes               *notes;
 	Mirror              *mirror;
@@ -52,10 +56,8 @@ struct Questions {
 	GHashTable *unproven; /* key -> how many of its topics are not known to be absent */
 	unsigned    n_open;
 	bool        has_answered; /* with a message, on this connection */
-	GQueue      held;         /* of Message */
-	size_t      held_bytes;
-	unsigned    n_ripe;   /* the first of these are older than the probe */
-	Echoes     *passed;   /* messages of these topics with QoS 1 and 2 */
+	bool                 has_timed_out;
+	bool                 is_removing; /* the UNSUBSCRIBE for a stray has no answer */
 	GHashTable *suspects; /* topic -> closed connections */
 	unsigned    n_closes, n_closes_leaving;
 	int64_t     closes_ms; /* since when they are counted */
@@ -74,7 +76,8 @@ question_free(void *data)
 }
 
 Questions *
-questions_new(Relay *relay, Gate *gate, const Subscriptions *remote, Notes *notes, Mirror *mirror)
+questions_new(Relay *relay, const Gate *gate, const Subscriptions *remote, Notes *notes,
+              Mirror *mirror)
 {
 	Questions *questions = g_new0(Questions, 1);
 
@@ -123,155 +126,85 @@ add_count(GHashTable *counts, const char *name, int n)
 }
 
 /*
- * A subscription with QoS 0 brings no second copy with QoS 1 or 2. But with MQTT 3.1.1 mosquitto sends one
- * copy, for the first subscription that matches, and would lose it if that had QoS 0 and the line broke.
+ * Where copies cannot be told apart, each must be as good as the other. With MQTT 3.1.1 mosquitto sends only
+ * one, for the first subscription that matches, and would lose it if that had QoS 0 and the line broke.
  */
 static uint8_t
 choose_qos(const Questions *questions, const Question *question)
 {
 	if (!question->is_extra)
 		return (uint8_t) subscriptions_find_qos(questions->remote, question->topic);
-	if (terms_of(questions)->protocol == MQTT_V5)
+	if (terms_of(questions)->has_ids)
 		return 0;
 	return subscriptions_match_qos(questions->remote, question->topic);
 }
 
-/* Whether a message with QoS 1 or 2 is no answer, and may come once more with QoS 0. */
+/* ---- messages ---- */
+
+/* What comes with a higher QoS than a question has is live. */
 static bool
-has_weak_twin(const Questions *questions, const Question *question, const Message *message)
+is_answer(const Questions *questions, const Question *question, const Message *message)
 {
-	return message->qos > 0 && question->is_extra && choose_qos(questions, question) == 0;
+	return question->key != NULL && !question->has_message && message->key != NULL &&
+	       message->payload.size > 0 && !message->dup &&
+	       message->qos <= choose_qos(questions, question);
 }
 
-/* ---- live messages ---- */
-
-/* Takes number `i` of those that are held, which has this link. */
-static Message *
-take_held(Questions *questions, GList *link, unsigned i)
-{
-	Message *message = link->data;
-
-	questions->held_bytes -= message_size(message);
-	questions->n_ripe -= i < questions->n_ripe;
-	g_queue_delete_link(&questions->held, link);
-	return message;
-}
-
-static bool
-are_equal(VmqBytes one, VmqBytes other)
-{
-	return one.size == other.size &&
-	       (one.size == 0 || memcmp(one.data, other.data, one.size) == 0);
-}
-
-/* The two copies of a message with QoS 0 follow each other in their topic. */
-static void
-drop_twin(Questions *questions, const Message *message)
-{
-	unsigned i = 0;
-
-	for (GList *link = questions->held.head; link != NULL; link = link->next, i++) {
-		const Message *next = link->data;
-
-		if (!are_equal(next->topic, message->topic))
-			continue;
-		if (are_equal(next->payload, message->payload))
-			g_free(take_held(questions, link, i));
-		return;
-	}
-}
-
-static void
-release_first(Questions *questions, int64_t now_ms)
-{
-	g_autofree Message *message = take_held(questions, questions->held.head, 0);
-
-	if (echoes_take(questions->passed, message->topic, message->payload))
-		return;
-	drop_twin(questions, message);
-	if (message->key != NULL)
-		mirror_received(questions->mirror, message);
-	gate_put(questions->gate, message, now_ms);
-}
-
-/* A retained message passes, which those that are held must not overwrite. */
-static void
-drop_older(Questions *questions, const char *key)
-{
-	GList *link = questions->held.head;
-
-	for (unsigned i = 0; link != NULL;) {
-		GList *next = link->next;
-
-		if (g_strcmp0(((const Message *) link->data)->key, key) == 0)
-			g_free(take_held(questions, link, i));
-		else
-			i++;
-		link = next;
-	}
-}
-
-/* Returns whether it is the answer, and this broker needs it not. */
+/* Returns whether this broker needs it. */
 static bool
 take_answer(Questions *questions, Question *question, const Message *message)
 {
 	bool is_first;
 
-	if (question->has_message || message->key == NULL || message->payload.size == 0 ||
-	    message->dup || question->key == NULL || has_weak_twin(questions, question, message))
-		return false;
 	question->has_message = questions->has_answered = true;
+	probe_restart(&questions->probe);
 	return mirror_listed(
 		       questions->mirror, message,
 		       topics_match(questions->relay->topics, SIDE_LOCAL, vmq_bytes(message->key)),
-		       &is_first) != LISTED_NEW;
+		       &is_first) == LISTED_NEW;
+}
+
+/* One at a time: each further message shows the others again. */
+static void
+remove_stray(Questions *questions, const char *topic)
+{
+	if (questions->is_removing || questions->n_closes_leaving >= CLOSES)
+		return;
+	subscriptions_remove_extra(questions->remote, STRAY, &topic, 1);
+	questions->is_removing = true;
 }
 
 bool
-questions_pass(Questions *questions, const Message *message, int64_t now_ms)
+questions_pass(Questions *questions, const Message *message)
 {
+	unsigned purposes = subscriptions_read_purposes(message);
+
 	probe_count(&questions->probe, message);
-	if (questions->step < STEP_ASKING)
+	if (questions->step < STEP_ASKING && !(purposes & FOR_QUESTION))
 		return true;
 
 	g_autofree char *topic = g_strndup((const char *) message->topic.data, message->topic.size);
-	Question        *question = g_hash_table_lookup(questions->by_topic, topic);
+	Question        *question = questions->step >= STEP_ASKING
+	                                    ? g_hash_table_lookup(questions->by_topic, topic)
+	                                    : NULL;
 
-	if (question != NULL && take_answer(questions, question, message))
-		return false;
-	if (question == NULL || !question->is_extra)
+	if (question != NULL && is_answer(questions, question, message))
+		return take_answer(questions, question, message);
+	if (!(purposes & FOR_QUESTION) || subscriptions_find_qos(questions->remote, topic) >= 0)
 		return true;
-	if (has_weak_twin(questions, question, message)) {
-		echoes_age(questions->passed, now_ms);
-		echoes_expect(questions->passed, message->topic, message->payload);
-	}
-	if (message->qos > 0) {
-		if (message->key != NULL)
-			drop_older(questions, message->key);
-		return true;
-	}
-	g_queue_push_tail(&questions->held, message_copy(message));
-	questions->held_bytes += message_size(message);
-	while (questions->held_bytes > MAX_HELD_BYTES)
-		release_first(questions, now_ms);
-	return false;
+	if (question == NULL)
+		remove_stray(questions, topic);
+	return purposes & FOR_FILTER || message->qos > 0;
 }
 
 /* ---- rounds ---- */
-
-static void
-restart_probe(Questions *questions)
-{
-	probe_restart(&questions->probe);
-	questions->n_ripe = questions->held.length;
-}
 
 static void
 enter(Questions *questions, Step step, int64_t now_ms)
 {
 	questions->step = step;
 	questions->since_ms = now_ms;
-	restart_probe(questions);
+	probe_restart(&questions->probe);
 }
 
 static void
@@ -305,7 +238,6 @@ clear_round(Questions *questions)
 {
 	g_hash_table_remove_all(questions->by_topic);
 	g_ptr_array_set_size(questions->round, 0);
-	g_clear_pointer(&questions->passed, echoes_free);
 	questions->step = STEP_IDLE;
 }
 
@@ -354,11 +286,11 @@ ask(Questions *questions, int64_t now_ms)
 		Question *question = questions->round->pdata[i];
 
 		subscriptions_add_extra(questions->remote, i + 1, question->topic,
-		                        choose_qos(questions, question));
+		                        choose_qos(questions, question),
+		                        question->is_extra ? FOR_QUESTION : FOR_FILTER);
 		question->is_open = true;
 	}
 	questions->n_open = questions->round->len;
-	questions->passed = echoes_new();
 	/* Half of the rate, as each topic takes two packets. */
 	questions->next_ms = rate != 0 ? now_ms + 2000 * (int64_t) questions->n_open / rate : 0;
 	enter(questions, STEP_ASKING, now_ms);
@@ -431,52 +363,37 @@ judge(Questions *questions, Tally tally)
 	}
 }
 
-/* Also releases the messages whose twins would have come by now. */
-static bool
-is_queue_empty(Questions *questions, int64_t now_ms)
-{
-	if (!probe_is_empty(&questions->probe, questions->relay, SIDE_REMOTE, questions->gate,
-	                    now_ms))
-		return false;
-	while (questions->n_ripe > 0)
-		release_first(questions, now_ms);
-	restart_probe(questions);
-	return true;
-}
-
 static void
 await_messages(Questions *questions, int64_t now_ms)
 {
 	Tally tally = count_round(questions);
-	bool  is_due = questions->n_open == 0 &&
-	              (tally.n_messages > 0 || now_ms - questions->since_ms >= QUIET_MS);
-	bool is_empty = (is_due || questions->held.length > 0) && is_queue_empty(questions, now_ms);
+	bool  is_due = tally.n_messages > 0 || now_ms - questions->since_ms >= QUIET_MS;
 
-	if ((is_due && is_empty) || (questions->n_open == 0 && tally.n_silent == 0))
+	if (questions->n_open == 0 &&
+	    (tally.n_silent == 0 ||
+	     (is_due && probe_is_empty(&questions->probe, questions->relay, SIDE_REMOTE,
+	                               questions->gate, now_ms)))) {
 		judge(questions, tally);
-	else if (now_ms - questions->since_ms >= QUIET_MS + QUEUE_MS)
+	} else if (now_ms - questions->since_ms >= QUIET_MS + QUEUE_MS) {
 		give_up(questions, questions->n_open > 0 ? "it does not answer"
 		                                         : "its queue does not become empty");
-	else
+		questions->has_timed_out = true;
+	} else {
 		return;
+	}
 	leave(questions, now_ms);
 }
 
 static void
 await_leaving(Questions *questions, int64_t now_ms)
 {
-	bool is_late = now_ms - questions->since_ms >= QUEUE_MS;
-	bool is_empty = questions->held.length == 0 || is_queue_empty(questions, now_ms);
-
-	if (!is_late && (questions->n_open > 0 || !is_empty))
+	if (questions->n_open > 0 && now_ms - questions->since_ms < QUEUE_MS)
 		return;
 	if (questions->n_open > 0 || count_round(questions).n_refused > 0) {
 		give_up(questions, "it does not end subscriptions to their topics");
 		enter(questions, STEP_STUCK, now_ms);
 		return;
 	}
-	while (questions->held.length > 0)
-		release_first(questions, now_ms);
 	clear_round(questions);
 	if (questions->waiting.length == 0)
 		notes_set_own(questions->notes, NOTE, (VmqBytes){0});
@@ -489,12 +406,6 @@ questions_step(Questions *questions, bool is_line_free, int64_t now_ms)
 		await_messages(questions, now_ms);
 	if (questions->step == STEP_LEAVING)
 		await_leaving(questions, now_ms);
-	if (questions->step == STEP_STUCK && questions->held.length > 0 &&
-	    !is_queue_empty(questions, now_ms) && now_ms - questions->since_ms >= QUIET_MS) {
-		while (questions->n_ripe > 0)
-			release_first(questions, now_ms);
-		enter(questions, STEP_STUCK, now_ms);
-	}
 	if (questions->step == STEP_IDLE && questions->waiting.length > 0)
 		prepare(questions, now_ms);
 	if (questions->step == STEP_DUE && now_ms >= questions->next_ms &&
@@ -508,6 +419,8 @@ questions_answer(Questions *questions, const MqttPacket *packet)
 	unsigned i = subscriptions_read_extra(questions->remote, packet->suback.packet_id) - 1;
 	VmqBytes reasons = packet->suback.reasons;
 
+	if (i + 1 == STRAY)
+		questions->is_removing = false;
 	if (i >= questions->round->len ||
 	    questions->step != (packet->type == MQTT_SUBACK ? STEP_ASKING : STEP_LEAVING))
 		return;
@@ -521,7 +434,7 @@ questions_answer(Questions *questions, const MqttPacket *packet)
 	if (--questions->n_open > 0)
 		return;
 	questions->since_ms = vmq_now_ms();
-	restart_probe(questions);
+	probe_restart(&questions->probe);
 }
 
 /* ---- connections ---- */
@@ -564,11 +477,29 @@ questions_begin(Questions *questions, bool has_session, int64_t now_ms)
 		notes_set_own(questions->notes, NOTE, (VmqBytes){0});
 		return;
 	}
-	questions->passed = echoes_new();
 	if (questions->n_closes_leaving < CLOSES)
 		leave(questions, now_ms);
 	else
 		enter(questions, STEP_STUCK, now_ms);
+}
+
+/* In few packets, as a broker stops reading when it cannot answer. */
+void
+questions_withdraw(Questions *questions)
+{
+	unsigned    most = terms_of(questions)->max_subscriptions != 0 ? SERVICE_FILTERS : ROUND;
+	const char *topics[ROUND];
+	unsigned    n = 0;
+
+	for (guint i = 0; questions->step == STEP_ASKING && i < questions->round->len; i++) {
+		const Question *question = questions->round->pdata[i];
+
+		if (question->is_extra)
+			topics[n++] = question->topic;
+	}
+	for (unsigned i = 0; i < n; i += most)
+		subscriptions_remove_extra(questions->remote, STRAY + i, topics + i,
+		                           MIN(most, n - i));
 }
 
 /* Brokers answer in order, so the first SUBSCRIBE without an answer is the suspect. */
@@ -597,6 +528,8 @@ questions_end(Questions *questions, bool is_closed)
 
 	if (is_suspect)
 		blame(questions);
+	else if (is_closed && questions->is_removing)
+		questions->n_closes_leaving++;
 	if (questions->step == STEP_DUE)
 		clear_round(questions);
 	for (guint i = 0; i < questions->round->len; i++) {
@@ -606,13 +539,11 @@ questions_end(Questions *questions, bool is_closed)
 		question->is_open = question->is_refused = question->has_message = false;
 	}
 	g_queue_clear_full(&questions->waiting, question_free);
-	g_queue_clear_full(&questions->held, g_free);
-	g_clear_pointer(&questions->passed, echoes_free);
-	g_hash_table_remove_all(questions->unproven);
+	questions_reset(questions);
 	questions->step = STEP_IDLE;
 	questions->probe = (Probe){0};
-	questions->held_bytes = questions->n_ripe = questions->n_open = 0;
-	questions->has_answered = false;
+	questions->n_open = 0;
+	questions->has_answered = questions->is_removing = false;
 	return is_suspect;
 }
 
@@ -650,9 +581,16 @@ questions_are_over(const Questions *questions)
 }
 
 bool
-questions_hold_messages(const Questions *questions)
+questions_have_timed_out(const Questions *questions)
 {
-	return questions->held.length > 0;
+	return questions->has_timed_out;
+}
+
+void
+questions_reset(Questions *questions)
+{
+	g_hash_table_remove_all(questions->unproven);
+	questions->has_timed_out = false;
 }
 
 bool

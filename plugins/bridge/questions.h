@@ -7,10 +7,9 @@
  * round that brings no message has overflowed no queue, however small: its topics are absent. What
  * remains open in another round is asked again. A refusal, silence or a closed connection prove nothing.
  *
- * With MQTT 5 these subscriptions have QoS 0, so a broker queues nothing for them while the line is broken.
- * They are noted first, and the next connection removes them. A broker may send a live message once more
- * for them. So messages of these topics with QoS 0 are held until its queue is empty, and left out if an
- * equal one has passed.
+ * These subscriptions are noted first, and the next connection removes them. A broker may send a live
+ * message once more for them. If it has Subscription Identifiers, such a copy is left out, and shows a
+ * subscription whose note is lost. Then they have QoS 0, so nothing is queued for them.
  *
  * Threads: control.
  */
@@ -23,7 +22,7 @@
 typedef struct Questions Questions;
 
 /* All of these must live as long. `gate` has the messages of the other broker. */
-Questions *questions_new(Relay *relay, Gate *gate, const Subscriptions *remote, Notes *notes,
+Questions *questions_new(Relay *relay, const Gate *gate, const Subscriptions *remote, Notes *notes,
                          Mirror *mirror);
 void       questions_free(Questions *questions);
 
@@ -32,11 +31,14 @@ void questions_begin(Questions *questions, bool has_session, int64_t now_ms);
 /* The connection has ended, by the broker if `is_closed`. Returns whether a question may be the reason. */
 bool questions_end(Questions *questions, bool is_closed);
 
+/* The bridge is about to end the connection, and may never make another one. */
+void questions_withdraw(Questions *questions);
+
 /* Asks for all topics of the other broker that have this key. */
 void questions_add(Questions *questions, const char *key);
 
-/* Each message of the other broker. False: it is an answer that this broker needs not, or it is held. */
-bool questions_pass(Questions *questions, const Message *message, int64_t now_ms);
+/* Each message of the other broker. False: it is an answer that this broker needs not, or a copy. */
+bool questions_pass(Questions *questions, const Message *message);
 
 void questions_answer(Questions *questions, const MqttPacket *packet); /* SUBACK or UNSUBACK */
 
@@ -44,7 +46,10 @@ void questions_answer(Questions *questions, const MqttPacket *packet); /* SUBACK
 void questions_step(Questions *questions, bool is_line_free, int64_t now_ms);
 
 bool questions_are_over(const Questions *questions);
-bool questions_hold_messages(const Questions *questions); /* so questions_step() has work */
+
+/* Whether they were given up as time ran out. questions_reset() forgets that, and all that is proven. */
+bool questions_have_timed_out(const Questions *questions);
+void questions_reset(Questions *questions);
 
 /* Nothing else should be sent, so that it is clear what ends a connection. */
 bool questions_need_line(const Questions *questions);

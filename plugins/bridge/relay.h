@@ -31,6 +31,7 @@ typedef struct {
 	bool     has_session; /* the broker had kept it */
 	bool     may_retain;
 	bool     echoes;         /* it sends the bridge its own messages */
+	bool     has_ids;        /* its messages tell which subscriptions they come for */
 	bool     lists_retained; /* every subscription gets all retained messages that match */
 	uint16_t receive_maximum, keep_alive_s;
 	uint32_t max_packet_size;

@@ -253,6 +253,8 @@ close_stream(VmqStream *stream, bool says_goodbye)
 static bool
 close_ends(Remote *remote, SideName side, Blame blame)
 {
+	if (side == SIDE_LOCAL)
+		sync_withdraw(remote->traffic->sync);
 	send_all(remote);
 	take_problem(remote);
 	lookup_cancel(g_steal_pointer(&remote->lookup));

@@ -113,23 +113,31 @@ get_packet_id(unsigned i)
 	return (uint16_t) (UINT16_MAX - i % UINT16_MAX);
 }
 
+/* Of the messages that come only for a question, only the answer has the retain flag. */
 static void
-send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos)
+send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos,
+               Purpose purpose)
 {
 	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
 	bool       is_local = subscriptions->side == SIDE_LOCAL;
 	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
-	Buf        filters = {0};
+	bool       has_id = !is_local && side->terms.has_ids;
+	Buf        filters = {0}, properties = {0};
 
-	mqtt_subscribe_append(&filters, protocol,
-	                      &(MqttSubscription){.filter = vmq_bytes(filter),
-	                                          .qos = qos,
-	                                          .retain_handling = is_local ? 1 : 0,
-	                                          .no_local = true,
-	                                          .retain_as_published = true});
-	mqtt_encode_subscribe(
-		&side->out, protocol,
-		&(MqttSubscribe){.packet_id = get_packet_id(i), .filters = buf_bytes(&filters)});
+	if (has_id)
+		mqtt_property_append_varint(&properties, MQTT_PROP_SUBSCRIPTION_ID, purpose);
+	mqtt_subscribe_append(
+		&filters, protocol,
+		&(MqttSubscription){.filter = vmq_bytes(filter),
+	                            .qos = qos,
+	                            .retain_handling = is_local ? 1 : 0,
+	                            .no_local = true,
+	                            .retain_as_published = !has_id || purpose == FOR_FILTER});
+	mqtt_encode_subscribe(&side->out, protocol,
+	                      &(MqttSubscribe){.packet_id = get_packet_id(i),
+	                                       .filters = buf_bytes(&filters),
+	                                       .properties.raw = buf_bytes(&properties)});
+	buf_free(&properties);
 	buf_free(&filters);
 }
 
@@ -144,7 +152,8 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 	filter->qos = MIN(filter->topic->qos, max_qos);
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
-	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos);
+	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
+	               FOR_FILTER);
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	set_state(subscriptions, filter, FILTER_ASKED);
 }
@@ -320,9 +329,22 @@ subscriptions_match_qos(const Subscriptions *subscriptions, const char *topic)
 
 void
 subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
-                        uint8_t qos)
+                        uint8_t qos, Purpose purpose)
 {
-	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos);
+	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose);
+}
+
+unsigned
+subscriptions_read_purposes(const Message *message)
+{
+	VmqBytes     rest = message->properties;
+	MqttProperty property;
+	unsigned     purposes = 0;
+
+	while (mqtt_property_next(&rest, &property))
+		if (property.id == MQTT_PROP_SUBSCRIPTION_ID)
+			purposes |= property.number == FOR_QUESTION ? FOR_QUESTION : FOR_FILTER;
+	return purposes;
 }
 
 void

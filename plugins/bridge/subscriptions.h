@@ -16,6 +16,12 @@
 
 typedef struct Subscriptions Subscriptions;
 
+/* Subscription Identifiers at the other broker, if it has them. It keeps them in the session. */
+typedef enum { FOR_FILTER = 1, FOR_QUESTION = 2 } Purpose;
+
+/* The purposes for which the other broker has sent a message, as bits; 0: it does not tell. */
+unsigned subscriptions_read_purposes(const Message *message);
+
 Subscriptions *subscriptions_new(Relay *relay, SideName side);
 void           subscriptions_free(Subscriptions *subscriptions); /* accepts NULL */
 
@@ -52,7 +58,7 @@ uint8_t subscriptions_match_qos(const Subscriptions *subscriptions, const char *
  * small `number` for each, which subscriptions_read_extra() finds in the packet identifier of the answer.
  */
 void     subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number,
-                                 const char *filter, uint8_t qos);
+                                 const char *filter, uint8_t qos, Purpose purpose);
 void     subscriptions_remove_extra(const Subscriptions *subscriptions, unsigned number,
                                     const char *const *filters, unsigned n_filters);
 unsigned subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t packet_id);

@@ -12,6 +12,10 @@
 /* If the connection ends so soon after the last message, that may be the reason. */
 #define LINGER_MS 2000
 
+/* Questions that have timed out are asked again after this time, which doubles up to the second. */
+#define RETRY_MIN_MS 2000
+#define RETRY_MAX_MS 3600000
+
 #define KEYS_AT_ONCE 1000
 
 /* In the order of sync.h. */
@@ -39,6 +43,7 @@ struct Sync {
 	Questions            *questions;
 	Phase          phase;
 	int64_t        since_ms; /* the phase began, or in SYNC_LIST the last new topic came */
+	int64_t        retry_ms;
 	Probe          probes[N_SIDES];
 	bool           has_queue; /* the session there may have messages from before */
 	bool           may_clear; /* what was not listed is to be asked for */
@@ -95,7 +100,7 @@ sync_free(Sync *sync)
 static void
 enter(Sync *sync, Phase phase, int64_t now_ms)
 {
-	g_assert(phase == sync->phase + 1);
+	g_assert(phase == (sync->phase == SYNC_DONE ? SYNC_SCAN : sync->phase + 1));
 	sync->phase = phase;
 	sync->since_ms = now_ms;
 	sync->next = 0;
@@ -135,6 +140,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 		mirror_lose_session(sync->mirror);
 	proof_begin(sync->proof, has_session);
 	questions_begin(sync->questions, has_session, now_ms);
+	sync->retry_ms = RETRY_MIN_MS;
 	sync->has_queue = has_session && has_filters;
 	enter(sync, SYNC_QUEUE_THERE, now_ms);
 	return has_session && !proof_is_in_doubt(sync->proof);
@@ -146,6 +152,12 @@ free_lists(Sync *sync)
 	g_clear_pointer(&sync->scan, vmq_retained_scan_free);
 	g_clear_pointer(&sync->found, g_ptr_array_unref);
 	g_clear_pointer(&sync->doubts, g_ptr_array_unref);
+}
+
+void
+sync_withdraw(Sync *sync)
+{
+	questions_withdraw(sync->questions);
 }
 
 bool
@@ -213,7 +225,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 			if (message->key != NULL)
 				proof_mark(sync->proof, now_ms);
 		}
-		if (!questions_pass(sync->questions, message, now_ms))
+		if (!questions_pass(sync->questions, message))
 			return false;
 	}
 	if (message->key == NULL)
@@ -283,8 +295,10 @@ is_list_over(Sync *sync, int64_t now_ms)
 		sync->since_ms = now_ms;
 	if (now_ms - sync->since_ms < QUIET_MS)
 		return false;
-	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms))
-		return now_ms - sync->since_ms >= QUIET_MS + QUEUE_MS;
+	/* The list need not be whole, as only questions prove something. */
+	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms) &&
+	    now_ms - sync->since_ms < QUIET_MS + QUEUE_MS)
+		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
 	return true;
 }
@@ -507,6 +521,12 @@ int
 sync_step(Sync *sync, int64_t now_ms)
 {
 	questions_step(sync->questions, gate_is_answered(sync->gates[SIDE_LOCAL]), now_ms);
+	if (sync->phase == SYNC_DONE && questions_have_timed_out(sync->questions) &&
+	    now_ms - sync->since_ms >= sync->retry_ms) {
+		sync->retry_ms = MIN(2 * sync->retry_ms, RETRY_MAX_MS);
+		questions_reset(sync->questions);
+		enter(sync, SYNC_SCAN, now_ms);
+	}
 	while (work(sync, now_ms)) {
 		if (sync->phase == SYNC_QUEUE_THERE)
 			begin_list(sync, now_ms);
@@ -515,7 +535,7 @@ sync_step(Sync *sync, int64_t now_ms)
 		sync->is_interrupted &= sync->phase != SYNC_DONE;
 	}
 	if (sync->phase == SYNC_OFF || sync->phase == SYNC_DONE)
-		return questions_hold_messages(sync->questions) ? POLL_MS : -1;
+		return -1; /* for a retry, the check of the connection each second suffices */
 	if (!notes_are_safe(sync->notes))
 		return NOTES_POLL_MS;
 	return sync->phase == SYNC_SCAN || (sync->phase == SYNC_SEND && !is_blocked(sync))
@@ -541,5 +561,6 @@ sync_has_subscribed(const Sync *sync)
 bool
 sync_is_done(const Sync *sync)
 {
-	return sync->phase >= SYNC_LINGER && !proof_is_waiting(sync->proof, vmq_now_ms());
+	return sync->phase >= SYNC_LINGER && !questions_have_timed_out(sync->questions) &&
+	       !proof_is_waiting(sync->proof, vmq_now_ms());
 }

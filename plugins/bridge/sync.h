@@ -13,6 +13,8 @@
  *	4. Retained messages that the other broker may lack are sent, and those that one broker has
  *	   cleared are cleared at the other one.
  *
+ * If questions have timed out, steps 3 and 4 are repeated later.
+ *
  * Threads: control.
  */
 #pragma once
@@ -39,6 +41,8 @@ void sync_answered(Sync *sync, bool is_new);
 
 /* Returns whether the session is known to be the old one. */
 bool sync_begin(Sync *sync, bool has_session, int64_t now_ms);
+
+void sync_withdraw(Sync *sync); /* as questions_withdraw() */
 
 /* The connection has ended, by the broker if `is_closed`. Returns whether this may be the reason. */
 bool sync_end(Sync *sync, bool is_closed);

@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """bridge_clearings.py - a bridge clears a retained message here if the other broker has provably cleared it"""
 import contextlib
+import itertools
+import os
 import socket
 
-from lib import cluster, packet as p, property as props
+from lib import cluster, packet as p, property as props, tiny
 from lib.bridges import Site
 from lib.cloud import CLOSE, Cloud, Server
 from lib.mosquitto import Mosquitto
 from lib.paired import Pair, Wire, add_journal, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
+from lib.wait import wait_until
 
 
 def check_long_list(far, version, n, qos):
@@ -88,6 +91,76 @@ def a_line_that_breaks_during_a_question_loses_no_message_of_that_topic(version)
         writer.published("far/t/in/end", b"end", 2)
         got = iter(lambda: reader.expect(p.PUBLISH).payload, b"end")
         assert [payload for payload in got if payload.isdigit()] == [b"1", b"2"]
+
+
+def ask_for_cleared_topic(pair):
+    pair.retain(pair.far, {"in/a": b"x"})
+    pair.agree_on({"in/a": b"x"})
+    with pair.outage():
+        pair.retain(pair.far, {"in/a": b""})
+    pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
+
+
+def check_arrives_once(pair, payload, **how):
+    reader, writer = pair.site.client("reader"), pair.far.client("live", 5)
+    reader.subscribed("t/in/#", qos=2)
+    writer.published("far/t/in/a", payload, 2, **how)
+    writer.published("far/t/in/end", b"end", 2)
+    got = iter(lambda: reader.expect(p.PUBLISH), None)
+    got = itertools.takewhile(lambda packet: packet.payload != b"end", got)
+    assert [packet.qos for packet in got if packet.payload == payload] == [2]
+
+
+@test
+@within(120)
+def a_large_or_retained_message_of_a_topic_that_is_asked_for_arrives_once():
+    for payload, retain in (bytes(1100000), False), (b"new", True):
+        with paired(mosquitto(), settings={"limits": {"max_packet_size": "8MiB"}}) as pair:
+            ask_for_cleared_topic(pair)
+            check_arrives_once(pair, payload, retain=retain)
+
+
+@test
+@within(120)
+def a_question_that_a_crash_without_a_journal_has_left_doubles_nothing_and_is_ended():
+    with paired(mosquitto()) as pair:
+        ask_for_cleared_topic(pair)
+        pair.site.kill()
+        pair.site.start().await_bridge(retained_synced=True)
+        check_arrives_once(pair, b"once")
+        pair.site.until(lambda: "Received UNSUBSCRIBE" in pair.far.log())
+
+
+@test
+@versions(4, 5)
+@within(120)
+def a_stop_ends_the_questions(version):
+    with paired(mosquitto(), version) as pair:
+        ask_for_cleared_topic(pair)
+        pair.site.stop()
+        wait_until(lambda: "Received UNSUBSCRIBE" in pair.far.log(), 10, pair.far.log)
+        pair.site.start()
+
+
+@test
+@within(120)
+def retained_qos_2_that_has_waited_for_a_stalled_journal_undoes_no_later_change():
+    with paired(mosquitto()) as pair:
+        site = pair.site
+        site.stop()
+        journal = os.path.join(site.dir, "journal")
+        site.settings["plugins"].append(tiny.section("journal", "journal", word=journal))
+        site.start().await_bridge(retained_synced=True)
+        with pair.outage():
+            pair.retain(site, {"out/a": b"old", "out/b": b"old"}, 2)
+            open(journal + ".stalled", "w", encoding="utf-8").close()
+            probe = site.client("probe")
+            probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True), reason=0x97)
+            pair.retain(site, {"out/a": b"new", "out/b": b""})
+        site.until(lambda: pair.retained(pair.far) == {"out/a": b"new"})
+        os.remove(journal + ".stalled")
+        site.await_bridge(backlog=0)
+        pair.agree_on({"out/a": b"new"})
 
 
 class Shelf(Cloud):
@@ -173,6 +246,39 @@ def a_broker_that_closes_for_each_further_subscription_is_left_alone():
     topics = {"t/%d" % n for n in range(10)}
     with shelved(shelf, *topics, service="azure") as site:
         await_topics(site, topics)
+
+
+class BusyShelf(Shelf):
+    """As on a slow line, a live message comes between each PINGREQ and its answer, unless `qos` is None."""
+
+    qos, n_sent = None, 0
+
+    def take(self, sock, first, body):
+        if first >> 4 == p.PINGREQ and self.qos is not None:
+            self.n_sent += 1
+            self.publish("t/live", b"%d" % self.n_sent, self.qos, retain=True, id=self.n_sent if self.qos else None)
+        return super().take(sock, first, body)
+
+
+@test
+@within(120)
+def live_retained_messages_hide_no_clearing():
+    shelf = BusyShelf()
+    with shelved(shelf, "t/gone") as site:
+        shelf.qos = 0
+        await_topics(site, {"t/live"})
+
+
+@test
+@within(240)
+def a_question_that_a_busy_line_has_left_open_is_asked_again():
+    shelf = BusyShelf()
+    with shelved(shelf, "t/gone") as site:
+        shelf.qos = 1
+        wait_until(lambda: "its queue does not become empty" in site.log(), 120, site.log)
+        assert not site.bridge()["retained_synced"]
+        shelf.qos = None
+        await_topics(site, {"t/live"})
 
 
 @test
