@@ -4,6 +4,10 @@
 
 #define EMPTY_PROBES 2
 
+/* In step with a sensor that publishes regularly, each probe would have the same result. */
+#define PAUSE_MS        50
+#define PAUSE_VARIES_MS 150
+
 void
 probe_restart(Probe *probe)
 {
@@ -23,10 +27,10 @@ probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int6
 		bool is_empty = probe->n_open == 0 ||
 		                (probe->n_open < probe->most && gate_get_waiting_bytes(gate) == 0);
 
-		probe->n_empty = is_empty ? probe->n_empty + 1 : 0;
-		probe->most = MAX(probe->most, gate_count_open(gate));
+		probe->n_empty += is_empty;
+		probe->most = MAX(probe->most, probe->n_open);
+		probe->next_ms = now_ms + PAUSE_MS + (int64_t) (probe->ping * 61 % PAUSE_VARIES_MS);
 		probe->ping = 0;
-		probe->next_ms = now_ms + POLL_MS / 2;
 	}
 	if (probe->n_empty >= EMPTY_PROBES)
 		return true;

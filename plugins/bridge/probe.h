@@ -13,7 +13,7 @@
 
 #include "gate.h"
 
-#define POLL_MS 100
+#define POLL_MS 25
 
 /* The queue of the other broker is waited for at most so long: on a busy line it never seems empty. */
 #define QUEUE_MS 10000
@@ -25,8 +25,8 @@
 typedef struct {
 	uint64_t ping;   /* 0: none is on its way */
 	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
-	unsigned most;
-	unsigned n_empty; /* results in a row */
+	unsigned most;   /* of these: the broker had room for all, as no answer passed the PINGREQ */
+	unsigned n_empty; /* results */
 	int64_t  next_ms;
 } Probe;
 

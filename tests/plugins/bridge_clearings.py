@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import socket
+import time
 
 from lib import cluster, packet as p, property as props, tiny
 from lib.bridges import Site
@@ -269,16 +270,54 @@ def live_retained_messages_hide_no_clearing():
         await_topics(site, {"t/live"})
 
 
+class UnevenShelf(Shelf):
+    """One or two live messages with QoS 1 come in each round trip, and are acknowledged before its end."""
+
+    is_busy, n_sent = False, 0
+
+    def take(self, sock, first, body):
+        if first >> 4 == p.PINGREQ and self.is_busy:
+            for _ in range(1 if self.n_sent % 5 else 2):
+                self.n_sent += 1
+                self.publish("t/live", b"%d" % self.n_sent, 1, id=self.n_sent)
+                time.sleep(0.05)
+        return super().take(sock, first, body)
+
+
+@test
+@within(120)
+def steady_messages_with_qos_1_on_a_slow_line_hide_no_clearing():
+    shelf = UnevenShelf()
+    with shelved(shelf, "t/gone") as site:
+        shelf.is_busy = True
+        await_topics(site, set())
+
+
+class BackloggedShelf(Shelf):
+    """From the first question on, it always has one message in flight, as with a window of 1 and a long queue."""
+
+    has_backlog, is_in_flight = True, False
+
+    def take(self, sock, first, body):
+        goes_on = super().take(sock, first, body)
+        if first >> 4 == p.PUBACK:
+            self.is_in_flight = False
+            time.sleep(0.01)
+        if self.has_backlog and not self.is_in_flight and (first >> 4 == p.PUBACK or self.asked()):
+            self.is_in_flight = True
+            self.publish("t/live", b"x", 1, id=1)
+        return goes_on
+
+
 @test
 @within(240)
 def a_question_that_a_busy_line_has_left_open_is_asked_again():
-    shelf = BusyShelf()
+    shelf = BackloggedShelf()
     with shelved(shelf, "t/gone") as site:
-        shelf.qos = 1
         wait_until(lambda: "its queue does not become empty" in site.log(), 120, site.log)
         assert not site.bridge()["retained_synced"]
-        shelf.qos = None
-        await_topics(site, {"t/live"})
+        shelf.has_backlog = False
+        await_topics(site, set())
 
 
 @test
