@@ -321,6 +321,19 @@ VMQ_EXPORT void vmq_journal_restore(VmqHost *host, VmqJournalCopy *copy);
  */
 VMQ_EXPORT void vmq_journal_restore_empty(VmqHost *host);
 
+/*
+ * Whether units are safe as soon as the follower has them, so that a crash may cost this node's disk
+ * the last ones. Threads: control, from fetch() on.
+ */
+VMQ_EXPORT bool vmq_journal_disk_lags(VmqHost *host);
+
+/*
+ * Makes that disk get all that is safe without a delay, and returns a position for
+ * vmq_journal_is_on_disk(). Threads: control, from fetch() on.
+ */
+VMQ_EXPORT uint64_t vmq_journal_flush(VmqHost *host);
+VMQ_EXPORT bool     vmq_journal_is_on_disk(VmqHost *host, uint64_t position);
+
 typedef enum {
 	VMQ_JOURNAL_EMPTY, /* it has no session, sink or retained message */
 	VMQ_JOURNAL_WHOLE,
@@ -333,7 +346,7 @@ VMQ_EXPORT VmqJournalFound vmq_journal_get_found(VmqHost *host);
 /*
  * How far a journal reaches: the name of the last round that has begun in it, and the units from there
  * on, until the broker was started again. Of two copies, the one that is behind has the lower round, or
- * fewer units. All 0: it has no round. vmq_journal_copy_pack() makes it lower.
+ * fewer units. All 0: it has no round. What vmq_journal_take_copy() has taken keeps it when it is packed.
  */
 typedef struct {
 	uint64_t round, n_units;

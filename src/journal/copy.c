@@ -11,10 +11,14 @@
 /* Each packed unit has about as much, so that nobody needs much memory for one. */
 #define UNIT_BYTES (256 * 1024)
 
+/* The name of the round that a packed copy seems to be. */
+#define PACKED_ROUND 1
+
 struct VmqJournalCopy {
-	Image *image;
-	Buf    rest; /* the beginning of a unit */
-	bool   is_finished;
+	Image           *image;
+	Buf              rest; /* the beginning of a unit */
+	bool             is_finished;
+	VmqJournalExtent extent; /* copy_set_extent() */
 };
 
 void
@@ -39,6 +43,21 @@ vmq_journal_ends_round(VmqBytes unit)
 	return unit.size >= 2 && unit.data[1] == RECORD_ROUND_END;
 }
 
+/* From the last unit of vmq_journal_copy_pack(). */
+static void
+unpack_extent(VmqJournalExtent *extent, VmqBytes records)
+{
+	uint64_t names[3];
+	unsigned n = 0;
+	Record   record;
+
+	while (n < G_N_ELEMENTS(names) && records.size > 0 && record_decode(&records, &record))
+		if (record.type == RECORD_ROUND)
+			names[n++] = record.message;
+	if (n == G_N_ELEMENTS(names))
+		*extent = (VmqJournalExtent){names[0], names[1], .has_ended = true};
+}
+
 /* Each start writes a unit before it is known whether the broker may go on with this journal. */
 void
 vmq_journal_extend(VmqJournalExtent *extent, VmqBytes unit)
@@ -50,6 +69,8 @@ vmq_journal_extend(VmqJournalExtent *extent, VmqBytes unit)
 		*extent = (VmqJournalExtent){.round = record.message};
 	else if (unit.size >= 2 && unit.data[1] == RECORD_START)
 		extent->has_ended = true;
+	else if (extent->round == PACKED_ROUND && vmq_journal_ends_round(unit))
+		unpack_extent(extent, (VmqBytes){unit.data + 1, unit.size - 1});
 	extent->n_units += extent->round != 0 && !extent->has_ended;
 }
 
@@ -199,6 +220,13 @@ copy_new_for(Image *image)
 	return copy;
 }
 
+VmqJournalCopy *
+copy_set_extent(VmqJournalCopy *copy, VmqJournalExtent extent)
+{
+	copy->extent = extent;
+	return copy;
+}
+
 Image *
 copy_take_image(VmqJournalCopy *copy)
 {
@@ -243,10 +271,18 @@ pack_record(const Record *record, void *data)
 		end_unit(packer);
 }
 
+static void
+pack_empty_round(Packer *packer, uint64_t name)
+{
+	pack_record(&(Record){.type = RECORD_ROUND, .message = name}, packer);
+	pack_record(&(Record){.type = RECORD_ROUND_END}, packer);
+}
+
 /*
  * This looks like a round. Its name is low, because retained messages with lower ones would be
  * ignored. The highest name that the node has used follows at the end, in an empty round. That
  * lies inside the unit which ends the first one, so that nobody drops the first one for it.
+ * Two more before it are named by the numbers of the extent, so that every version can read them.
  */
 GBytes *
 vmq_journal_copy_pack(VmqJournalCopy *copy)
@@ -256,7 +292,7 @@ vmq_journal_copy_pack(VmqJournalCopy *copy)
 	if (!copy->is_finished)
 		image_finish(copy->image);
 	copy->is_finished = true;
-	pack_record(&(Record){.type = RECORD_ROUND, .message = 1}, &packer);
+	pack_record(&(Record){.type = RECORD_ROUND, .message = PACKED_ROUND}, &packer);
 	records_foreach(copy->image, pack_record, &packer);
 	if (copy->image->clock.state == IMAGE_CLOCK_KNOWN)
 		pack_record(&(Record){.type = RECORD_CLOCK, .time_ms = copy->image->clock.wall_ms},
@@ -264,8 +300,11 @@ vmq_journal_copy_pack(VmqJournalCopy *copy)
 	if (buf_size(&packer.unit) > 0)
 		end_unit(&packer);
 	pack_record(&(Record){.type = RECORD_ROUND_END}, &packer);
-	pack_record(&(Record){.type = RECORD_ROUND, .message = copy->image->newest}, &packer);
-	pack_record(&(Record){.type = RECORD_ROUND_END}, &packer);
+	if (copy->extent.round != 0) {
+		pack_empty_round(&packer, copy->extent.round);
+		pack_empty_round(&packer, copy->extent.n_units);
+	}
+	pack_empty_round(&packer, copy->image->newest);
 	end_unit(&packer);
 	buf_free(&packer.unit);
 	return g_byte_array_free_to_bytes(packer.out);

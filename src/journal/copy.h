@@ -12,6 +12,9 @@
 
 void copy_pack_unit(GByteArray *out, VmqBytes unit);
 
+/* What vmq_journal_extend() will say of the copy when it is packed. Returns the copy. */
+VmqJournalCopy *copy_set_extent(VmqJournalCopy *copy, VmqJournalExtent extent);
+
 VmqJournalCopy *copy_new_for(Image *image); /* takes it over */
 
 /* Frees the copy, but not its image, which it returns. */

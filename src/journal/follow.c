@@ -32,6 +32,7 @@ static struct {
 	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
 	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
 	VmqJournalExtent      found;
+	bool                  disk_lags;
 } follow;
 
 static struct {
@@ -139,6 +140,13 @@ follow_replay(VmqBytes unit)
 }
 
 void
+follow_skip_disk(void)
+{
+	follow.disk_lags = true;
+	commit_skip_disk();
+}
+
+void
 follow_fetch(uint64_t version)
 {
 	follow.ops->fetch(follow.data, version);
@@ -153,6 +161,7 @@ follow_stop(void)
 	follow.end = follow.safe = follow.pace = 0;
 	follow.since_round = follow.in_round = 0;
 	follow.found = (VmqJournalExtent){0};
+	follow.disk_lags = false;
 }
 
 /* ---- for the plugin ---- */
@@ -170,6 +179,27 @@ vmq_journal_get_found_extent(VmqHost *host)
 {
 	(void) host;
 	return follow.found;
+}
+
+bool
+vmq_journal_disk_lags(VmqHost *host)
+{
+	(void) host;
+	return follow.disk_lags;
+}
+
+uint64_t
+vmq_journal_flush(VmqHost *host)
+{
+	(void) host;
+	return commit_flush();
+}
+
+bool
+vmq_journal_is_on_disk(VmqHost *host, uint64_t position)
+{
+	(void) host;
+	return commit_is_on_disk(position);
 }
 
 uint64_t

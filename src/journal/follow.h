@@ -31,3 +31,6 @@ bool follow_takes_round(bool has_own_rounds);
  * it as fast as memory can be read, and not as fast as the network is. Any worker.
  */
 bool follow_is_slow(void);
+
+/* commit_skip_disk(), and the plugin can ask for it. Control. */
+void follow_skip_disk(void);

@@ -678,7 +678,7 @@ journal_prepare(void (*go_on)(void))
 	if (follow_exists() && journal.ops == NULL)
 		vmq_journal_open(NULL, &nowhere, NULL, 0);
 	if (follow_exists() && !journal.answers_wait) {
-		commit_skip_disk();
+		follow_skip_disk();
 		journal.answers_wait = true;
 	}
 	journal.go_on = go_on;
@@ -718,10 +718,11 @@ vmq_journal_get_found(VmqHost *host)
 VmqJournalCopy *
 vmq_journal_take_copy(VmqHost *host)
 {
-	(void) host;
 	journal.is_taken = true;
-	return journal.image != NULL ? copy_new_for(g_steal_pointer(&journal.image))
-	                             : vmq_journal_copy_new_empty();
+	if (journal.image == NULL)
+		return vmq_journal_copy_new_empty();
+	return copy_set_extent(copy_new_for(g_steal_pointer(&journal.image)),
+	                       vmq_journal_get_found_extent(host));
 }
 
 /* The first START makes a reader forget everything, and the second one says that nothing follows. */

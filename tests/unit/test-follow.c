@@ -211,6 +211,37 @@ START_TEST(starts_that_end_in_fetch_do_not_make_a_journal_reach_further)
 }
 END_TEST
 
+START_TEST(a_journal_reaches_as_far_when_it_is_packed)
+{
+	VmqJournalExtent extent = {0};
+	size_t           size;
+
+	make_disk();
+	put(&(Record){.type = RECORD_ROUND, .message = 900}, 1);
+	put(&(Record){.type = RECORD_ROUND_END}, 1);
+	for (unsigned i = 0; i < 5; i++)
+		put(&(Record){.type = RECORD_CLOCK, .time_ms = 1}, 1);
+	start(0);
+
+	VmqJournalCopy *taken = vmq_journal_take_copy(NULL), *copy = vmq_journal_copy_new();
+	g_autoptr(GBytes) packed = vmq_journal_copy_pack(taken);
+	const uint8_t *units = g_bytes_get_data(packed, &size);
+
+	for (uint32_t at = 0, n; at < size; at += sizeof(n) + n) {
+		memcpy(&n, units + at, sizeof(n));
+		n = GUINT32_FROM_LE(n);
+		vmq_journal_extend(&extent, (VmqBytes){units + at + sizeof(n), n});
+	}
+	ck_assert(vmq_journal_copy_add(copy, (VmqBytes){units, size}));
+	ck_assert_uint_ge(vmq_journal_copy_get_version(copy), 900);
+	expect_sink(copy);
+	vmq_journal_copy_free(taken);
+	stop();
+	ck_assert_uint_eq(extent.round, 900);
+	ck_assert_uint_eq(extent.n_units, 7);
+}
+END_TEST
+
 START_TEST(the_first_unit_of_an_empty_start_leaves_a_whole_and_empty_journal)
 {
 	make_disk();
@@ -322,6 +353,7 @@ END_TEST
 
 UNIT_MAIN("follow", a_journal_stays_as_it_is_while_starts_end_in_fetch,
           starts_that_end_in_fetch_do_not_make_a_journal_reach_further,
+          a_journal_reaches_as_far_when_it_is_packed,
           the_first_unit_of_an_empty_start_leaves_a_whole_and_empty_journal,
           a_journal_that_has_lost_units_or_is_being_filled_is_damaged,
           the_round_of_a_start_on_a_full_disk_has_the_sinks_that_are_not_kept_again_yet,
