@@ -22,7 +22,8 @@ struct OwnJournal {
 	Keeper  *keeper;
 	OwnState state;
 	Tap      tap;
-	uint64_t mark;     /* when this is safe, the disk has the journal's identity */
+	uint64_t mark;     /* when this is safe, the journal has its identity */
+	uint64_t flushed;  /* from this position on, this node's disk has it, too; 0: not known yet */
 	bool     is_noted; /* see keeper_set_own() */
 
 	uint64_t found;     /* 0: the broker's disk has nothing that is needed */
@@ -261,14 +262,19 @@ own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy)
 	return true;
 }
 
+/* What is safe may be on the replicas only, and the next start must not miss what was never here. */
 static void
 note_identity(OwnJournal *own)
 {
+	VmqHost *host = own->cluster->host;
+
 	if (own->cluster->stage == CLUSTER_RESTORING || !keeper_has_disk(own->keeper))
 		return;
 	if (own->mark == 0)
 		own->mark = vmq_journal_mark();
-	own->is_noted = vmq_journal_is_safe(own->mark);
+	if (own->flushed == 0 && vmq_journal_is_safe(own->mark))
+		own->flushed = vmq_journal_flush(host);
+	own->is_noted = own->flushed != 0 && vmq_journal_is_on_disk(host, own->flushed);
 	if (own->is_noted)
 		keeper_set_own(own->keeper, own->tap.journal);
 }
