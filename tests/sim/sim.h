@@ -9,6 +9,7 @@
  *  - each acknowledged unit is in every listed copy, also in what a power cut would leave of it;
  *  - a copy that has gone back in time and lacks one is opened only if no whole one can be asked;
  *  - no writer acknowledges what it has written after another one has opened the journal;
+ *  - no journal goes from node to node without end;
  *  - each version has one map, and a journal leaves it only when it is drained or all its listed
  *    disks are destroyed.
  *
@@ -64,6 +65,7 @@ typedef struct {
 	unsigned n_replicas;
 	bool     is_external;
 	bool     never_takes_over;
+	bool     disks_lag; /* the agents are told so; sim_lag() makes it true */
 	bool     keeps_log;
 	uint64_t max_backlog;
 	bool     goes_back; /* sim_play() has that fault, too */
@@ -111,6 +113,7 @@ void sim_start_upgraded(Sim *sim, unsigned place);          /* with a journal fr
 /* Each node has one backup of what its disk has synced. False: it is down, or in no cluster. */
 bool sim_back_up(Sim *sim, unsigned node);
 bool sim_go_back(Sim *sim, unsigned node, int64_t ms); /* a power cut; false: it has no backup */
+void sim_lag(Sim *sim, unsigned node, int64_t ms); /* the same, but only its own journal goes back */
 void sim_start_clone(Sim *sim, unsigned place, unsigned of); /* with that name and that backup */
 
 /* The nodes never return, and their disks are destroyed: at once, or when they have left. */

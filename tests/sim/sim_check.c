@@ -6,6 +6,8 @@
 #define TROUBLE_MS (8 * SECONDS) /* for so long after a fault, messages may be late */
 #define QUIET_MS  (2 * SECONDS) /* without a new map */
 
+#define MAX_PASSES 12
+
 void
 sim_fail(Sim *sim, SimVerdict verdict, const char *format, ...)
 {
@@ -281,6 +283,9 @@ judge_change(Sim *sim, const MapJournal *was, const MapJournal *is)
 		return;
 	}
 	sim->counts.n_failovers += is->writer_disk != was->writer_disk;
+	journal->n_passes += is->writer_disk != was->writer_disk;
+	if (journal->n_passes > MAX_PASSES)
+		sim_fail(sim, SIM_STUCK, "the journal of %s goes round in a circle", was->origin);
 	if (is->epoch < was->epoch ||
 	    (is->epoch == was->epoch && (is->writer != was->writer || is->state != was->state ||
 	                                 !map_copies_equal(&is->in_sync, &was->in_sync))))

@@ -263,6 +263,7 @@ on_release(void *data, uint64_t journal, uint64_t position)
 
 	g_assert(copy->opening != 0 && position > copy->released && position <= copy->end);
 	copy->released = position;
+	sim_get_journal(((Node *) data)->sim, journal)->n_passes = 0;
 	acknowledge(data, copy);
 }
 

@@ -208,6 +208,7 @@ start(Sim *sim, Node *node)
 	AgentSetup setup = {.name = node->name,
 	                    .zone = zone,
 	                    .has_disk = node->has_disk,
+	                    .disk_lags = config->disks_lag,
 	                    .takes_over = !config->never_takes_over,
 	                    .n_replicas = config->n_replicas,
 	                    .ack_timeout_ms = SIM_ACK_TIMEOUT_MS,
@@ -390,6 +391,21 @@ sim_go_back(Sim *sim, unsigned i, int64_t ms)
 	sim_end(sim, NODE(i), SIM_POWER, ms);
 	restore_backup(sim, &sim->nodes[i], &sim->nodes[i]);
 	return true;
+}
+
+void
+sim_lag(Sim *sim, unsigned i, int64_t ms)
+{
+	Node *node = &sim->nodes[i];
+	Copy *own = sim_find_copy(node, agent_get_journal(node->agent));
+
+	sim_end(sim, NODE(i), SIM_POWER, ms);
+	for (unsigned k = 0; k < node->backup_copies->len; k++) {
+		const Copy *old = node->backup_copies->pdata[k];
+
+		if (old->journal == own->journal)
+			own->written = own->synced = old->synced;
+	}
 }
 
 void

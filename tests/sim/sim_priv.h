@@ -51,6 +51,7 @@ typedef struct {
 	Units     acknowledged;
 	uint64_t  last_opening, opened_epoch; /* of the latest writer */
 	bool      is_active, is_drained;
+	unsigned  n_passes;    /* to another disk, since a writer has last released something */
 	unsigned  gone_back;   /* nodes that may have no copy for that reason */
 	uint64_t  void_before; /* what earlier openings still acknowledge is lost */
 } Journal;

@@ -33,6 +33,7 @@ draw_config(uint64_t seed)
 	config.never_takes_over = g_rand_int_range(rand, 0, 16) == 0;
 	config.max_backlog = g_rand_int_range(rand, 0, 4) == 0 ? 1024 : 0;
 	config.goes_back = g_rand_int_range(rand, 0, 4) == 0;
+	config.disks_lag = g_rand_int_range(rand, 0, 4) == 0;
 	return config;
 }
 

@@ -4,58 +4,7 @@
  *
  * Besides what a test asserts, the simulator checks all the time that nothing is lost (sim.h).
  */
-#include "sim.h"
-#include "unit.h"
-
-#define THREE (NODE(0) | NODE(1) | NODE(2))
-
-#define RUN(sim, ms)                                                                     \
-	do {                                                                             \
-		sim_run(sim, ms);                                                        \
-		ck_assert_msg(sim_get_verdict(sim) == SIM_FINE, "%s", sim_explain(sim)); \
-	} while (0)
-
-/* All nodes that run serve, nothing is left over, and no journal has lost all its copies. */
-#define SETTLE(sim)                                                     \
-	do {                                                            \
-		sim_settle(sim);                                        \
-		RUN(sim, 0);                                            \
-		ck_assert_uint_eq(sim_get_counts(sim)->n_destroyed, 0); \
-	} while (0)
-
-static Sim *
-start(SimConfig config)
-{
-	config.seed = unit_seed();
-	config.keeps_log = true;
-	config.n_replicas = MAX(config.n_replicas, 1);
-
-	Sim *sim = sim_new(&config);
-
-	SETTLE(sim);
-	return sim;
-}
-
-static AgentHold
-get_hold(const Sim *sim, unsigned node)
-{
-	return agent_get_hold(sim_get_agent(sim, node));
-}
-
-/* Runs for four seconds, and returns the nodes that have acknowledged something. */
-static unsigned
-find_serving(Sim *sim)
-{
-	uint64_t before[SIM_NODES];
-	unsigned nodes = 0;
-
-	for (unsigned i = 0; i < SIM_NODES; i++)
-		before[i] = sim_count_acknowledged(sim, i);
-	RUN(sim, 4 * SECONDS);
-	for (unsigned i = 0; i < SIM_NODES; i++)
-		nodes |= sim_count_acknowledged(sim, i) > before[i] ? NODE(i) : 0;
-	return nodes;
-}
+#include "steps.h"
 
 static unsigned
 count_voters(const Sim *sim)
@@ -554,104 +503,6 @@ START_TEST(a_second_process_gets_a_name_only_when_the_first_one_is_dead)
 }
 END_TEST
 
-/* ---- disks that go back in time ---- */
-
-#define HAS_MORE "has more of the journal of"
-
-START_TEST(a_folder_is_restored_from_a_backup)
-{
-	for (unsigned i = 0; i < 2 * 2 * 3; i++) {
-		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .is_external = i % 2});
-		unsigned node = i / 4;
-
-		ck_assert(sim_back_up(sim, node));
-		RUN(sim, 10 * SECONDS);
-		if (i / 2 % 2 == 1)
-			sim_end(sim, THREE, SIM_POWER, 2 * SECONDS);
-		ck_assert(sim_go_back(sim, node, 100));
-		SETTLE(sim);
-		ck_assert(sim_has_logged(sim, HAS_MORE));
-	}
-}
-END_TEST
-
-START_TEST(an_old_replica_does_not_take_over_while_a_whole_one_answers)
-{
-	for (unsigned node = 1; node < 5; node++) {
-		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 5, .n_replicas = 2});
-
-		ck_assert(sim_back_up(sim, node));
-		RUN(sim, 10 * SECONDS);
-		sim_destroy(sim, NODE(0));
-		ck_assert(sim_go_back(sim, node, 100));
-		SETTLE(sim);
-	}
-}
-END_TEST
-
-START_TEST(a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has)
-{
-	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
-
-	for (unsigned i = 0; i < 9; i++) {
-		sim_end(sim, NODE(i % 3), SIM_KILL, FOREVER);
-		sim_start(sim, NODE(i % 3));
-		RUN(sim, SIM_ACK_TIMEOUT_MS);
-		ck_assert_int_eq(get_hold(sim, i % 3), HOLD_NONE);
-		SETTLE(sim);
-	}
-	ck_assert_uint_eq(sim_get_counts(sim)->n_failovers, 0);
-}
-END_TEST
-
-START_TEST(a_clone_starts_while_its_original_stands_still)
-{
-	for (unsigned i = 0; i < 2 * 3; i++) {
-		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .is_external = i % 2});
-		unsigned node = i / 2;
-
-		ck_assert(sim_back_up(sim, node));
-		RUN(sim, 10 * SECONDS);
-		sim_freeze(sim, NODE(node), 3 * SECONDS);
-		sim_start_clone(sim, 3, node);
-		RUN(sim, 10 * SECONDS);
-		ck_assert(sim_has_logged(sim, HAS_MORE));
-		ck_assert_int_eq(get_hold(sim, node), HOLD_NAME_IN_USE);
-		ck_assert_uint_eq(find_serving(sim), (THREE | NODE(3)) & ~NODE(node));
-		sim_destroy(sim, NODE(3));
-		SETTLE(sim);
-	}
-}
-END_TEST
-
-START_TEST(a_clone_of_a_member_that_answers_gets_no_journal_and_no_replica)
-{
-	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
-	SimCounts before = *sim_get_counts(sim);
-
-	ck_assert(sim_back_up(sim, 0));
-	sim_cut(sim, NODE(3), NODE(0), 10 * SECONDS);
-	sim_start_clone(sim, 3, 0);
-	RUN(sim, 20 * SECONDS);
-	ck_assert_int_eq(get_hold(sim, 3), HOLD_NAME_IN_USE);
-	ck_assert_uint_eq(find_serving(sim), THREE);
-	ck_assert_uint_eq(sim_get_counts(sim)->n_maps, before.n_maps);
-	ck_assert_uint_eq(sim_get_counts(sim)->n_snapshots, before.n_snapshots);
-}
-END_TEST
-
-START_TEST(a_clone_of_one_of_two_nodes_does_not_write_beside_it)
-{
-	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 2});
-
-	ck_assert(sim_back_up(sim, 0));
-	sim_start_clone(sim, 2, 0);
-	RUN(sim, 10 * SECONDS);
-	ck_assert_int_eq(get_hold(sim, 2), HOLD_NAME_IN_USE);
-	ck_assert_uint_eq(sim_count_acknowledged(sim, 2), 0);
-}
-END_TEST
-
 /* ---- the store, and the operator ---- */
 
 START_TEST(while_the_store_is_away_clients_notice_nothing)
@@ -750,12 +601,6 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           a_cluster_of_one_joins_a_larger_one_with_its_journal,
           journals_from_before_the_map_become_journals_of_the_map,
           a_second_process_gets_a_name_only_when_the_first_one_is_dead,
-          a_folder_is_restored_from_a_backup,
-          an_old_replica_does_not_take_over_while_a_whole_one_answers,
-          a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
-          a_clone_starts_while_its_original_stands_still,
-          a_clone_of_a_member_that_answers_gets_no_journal_and_no_replica,
-          a_clone_of_one_of_two_nodes_does_not_write_beside_it,
           while_the_store_is_away_clients_notice_nothing,
           a_store_that_has_gone_back_is_reported_and_not_written,
           removing_a_dead_voter_needs_no_force,

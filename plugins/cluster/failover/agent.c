@@ -36,6 +36,7 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 	g_assert(setup->state != NULL || (setup->disk != 0 && setup->n_copies == 0));
 	agent->ops = ops;
 	agent->may_be_renamed = setup->may_be_renamed;
+	agent->disk_lags = setup->disk_lags;
 	agent->data = data;
 	agent->self = (Viewpoint){.name = g_strdup(setup->name),
 	                          .zone = g_strdup(setup->zone != NULL ? setup->zone : setup->name),

@@ -120,6 +120,7 @@ typedef struct {
 	const char *name;
 	const char *zone; /* NULL: the name */
 	bool        has_disk;
+	bool        disk_lags; /* after a crash it may lack acknowledged units of the node's own journal */
 	bool        takes_over;
 	bool        may_be_renamed; /* the state may be that of another name */
 	unsigned    n_replicas;

@@ -9,7 +9,8 @@
  * journal, and this copy is not touched. What it has more may never have been acknowledged, but nobody
  * can know that.
  *
- * A listed disk that is dead cannot be asked, and the journal goes on without it, as in a failover.
+ * A listed disk that is dead cannot be asked, and the journal goes on without it, as in a failover. But a
+ * disk that lags is expected to lack something, so it gives even a dead one takeover_after to return.
  */
 #include "failover/agent_priv.h"
 
@@ -79,7 +80,7 @@ has_answered(const Agent *agent, const Contact *contact, const Comparison *compa
 	       contact->hello.saved_version <= agent->map->version;
 }
 
-/* For a member that is not dead, but cannot be heard from here, or cannot save the map. */
+/* For a member that cannot be heard from here, or cannot save the map. */
 static bool
 has_waited_enough(const Roster *roster, Comparison *comparison)
 {
@@ -93,9 +94,8 @@ static void
 choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const MapMember *best)
 {
 	const Contact *contact = roster_find_member(&agent->roster, agent->map, best->disk);
-	uint64_t       heir = contact->process == best->process ? best->process : 0;
 
-	if (heir != 0 && heir != comparison->heir)
+	if (best->disk != comparison->further)
 		agent_log(agent, AGENT_LOG_WARN,
 		          "%s has more of the journal of %s than this node, and takes it over. "
 		          "That is "
@@ -103,8 +103,16 @@ choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const
 		          "stop "
 		          "it, and give it a name and a folder of its own",
 		          best->name, entry->origin);
-	comparison->awaited = best->disk;
-	comparison->heir = heir;
+	comparison->awaited = comparison->further = best->disk;
+	comparison->heir = contact->process == best->process ? best->process : 0;
+}
+
+/* Replicas are synced before they are confirmed, so only the node's own journal can lag. */
+static bool
+may_lag(const Agent *agent, const MapJournal *entry)
+{
+	return agent->disk_lags &&
+	       (entry->state == MAP_ACTIVE || g_str_equal(entry->origin, agent->self.name));
 }
 
 bool
@@ -128,7 +136,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 		const MapMember *member = map_find_disk(agent->map, entry->in_sync.disks[i]);
 
 		if (member == NULL || member->disk == agent->self.disk ||
-		    roster_is_member_dead(roster, agent->map, member))
+		    (roster_is_member_dead(roster, agent->map, member) && !may_lag(agent, entry)))
 			continue;
 
 		const Contact *contact = roster_find_member(roster, agent->map, member->disk);
@@ -143,7 +151,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (best != NULL)
 		choose_heir(agent, entry, comparison, best);
 	else
-		comparison->heir = 0;
+		comparison->further = comparison->heir = 0;
 	return comparison->awaited == 0;
 }
 

@@ -17,7 +17,7 @@ struct Agent {
 	GByteArray     *out; /* the message that is being sent */
 	int64_t         started_ms, greeted_ms;
 	uint64_t        started_wall_ms;
-	bool            may_be_renamed;
+	bool            may_be_renamed, disk_lags;
 	bool            is_settled; /* it has had ack_timeout to hear the others */
 
 	/* What is saved, with the name, the disk, and the vote in the built-in store. */

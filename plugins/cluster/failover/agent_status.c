@@ -363,13 +363,19 @@ explain_map(const Agent *agent, GString *text)
 static void
 explain_replica(const Agent *agent, GString *text)
 {
-	const char *name = get_name(agent->map, agent->obstacle);
+	const char    *name = get_name(agent->map, agent->obstacle);
+	const Holding *compared = agent_find_compared(agent);
 
 	if (agent_get_journal(agent) != 0)
 		g_string_printf(
 			text,
 			"acknowledgements wait until the replica on %s is renewed or replaced",
 			name);
+	else if (compared != NULL && compared->comparison.further != 0)
+		g_string_printf(text,
+		                "clients wait until %s, which has more of this node's journal, has "
+		                "entered the cluster map and can take it over",
+		                name);
 	else
 		g_string_printf(
 			text,

@@ -439,6 +439,7 @@ begin(Member *member, GError **error)
 	AgentSetup setup = {.name = cluster->node_id,
 	                    .zone = config->zone,
 	                    .has_disk = cluster->has_disk,
+	                    .disk_lags = vmq_journal_disk_lags(cluster->host),
 	                    .takes_over = config->takes_over,
 	                    .may_be_renamed = !config->is_name_chosen,
 	                    .n_replicas = config->n_replicas,

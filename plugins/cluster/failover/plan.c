@@ -291,7 +291,7 @@ hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 
 	next->state = MAP_DRAINING;
 	next->writer = comparison->heir;
-	next->writer_disk = comparison->awaited;
+	next->writer_disk = comparison->further;
 }
 
 static MapJournal *
@@ -307,8 +307,12 @@ take_over(Plan *plan, const MapJournal *entry)
 	return next;
 }
 
+/*
+ * From a live writer only a witnessed copy takes over, which is opened without a comparison. Any other
+ * might hand the journal back, again and again.
+ */
 static bool
-should_take_over(const Plan *plan, const MapJournal *entry)
+should_take_over(const Plan *plan, const MapJournal *entry, const Holding *holding)
 {
 	const Viewpoint *self = plan->self;
 
@@ -322,6 +326,7 @@ should_take_over(const Plan *plan, const MapJournal *entry)
 		return false;
 	if (writer != NULL)
 		return (writer->hello.flags & HELLO_GIVES_WAY) != 0 && self->takes_over &&
+		       holding != NULL && replica_is_witnessed(holding->replica) &&
 		       plan_find_apart(self, plan->map, 0, UINT64_MAX) == NULL;
 	return map_find_disk(plan->map, entry->writer_disk) == NULL ||
 	       (self->takes_over &&
@@ -370,7 +375,7 @@ plan_journal(Plan *plan, const MapJournal *entry)
 		hand_over(plan, entry, &holding->comparison);
 	else if (entry->writer == plan->self->process)
 		plan_as_writer(plan, entry, holding);
-	else if (should_take_over(plan, entry))
+	else if (should_take_over(plan, entry, holding))
 		take_over(plan, entry);
 	else if (map_is_orphan(plan->in->map, entry) && map_is_orphan(plan->map, entry))
 		plan_orphan(plan, entry, holding);

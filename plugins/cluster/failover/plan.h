@@ -19,7 +19,8 @@
  *				journal of which no member has a copy
  *
  * Sessions can move only while all writers reach each other. If two do not for takeover_after, although
- * others hear both, the one with the higher disk *gives way*: its journal fails over as if it were dead.
+ * others hear both, the one with the higher disk *gives way*: its journal fails over to a copy that
+ * is witnessed (replica.h).
  * A member gets a new journal only while it hears all writers that others hear.
  *
  * Each change of a journal's entry raises its epoch. Pure.
@@ -33,6 +34,7 @@
 typedef struct {
 	uint64_t version; /* of the map that has named it; 0: there is no comparison */
 	uint64_t awaited; /* a listed disk that has not answered, or reaches further */
+	uint64_t further; /* the same, if it reaches further; else 0 */
 	uint64_t heir;    /* the process of that disk, if it is to take over; 0: not yet */
 	int64_t  waited_ms, looked_ms;
 } Comparison;
