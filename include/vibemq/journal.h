@@ -103,6 +103,9 @@ VMQ_EXPORT bool vmq_journal_replay_again(VmqHost *host);
 VMQ_EXPORT bool vmq_journal_begins_round(VmqBytes unit);
 VMQ_EXPORT bool vmq_journal_ends_round(VmqBytes unit);
 
+/* Whether nothing before this unit counts, so that it does not matter if some is lost. Threads: any. */
+VMQ_EXPORT bool vmq_journal_begins_anew(VmqBytes unit);
+
 /*
  * From now on, everything is written to this journal. `interval_ms` is the time between two
  * commits. If it is 0, the next commit begins when the last one has ended, and clients get their

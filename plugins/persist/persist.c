@@ -228,6 +228,8 @@ on_unit(uint64_t number, VmqBytes unit, void *data)
 
 	if (vmq_journal_begins_round(unit))
 		store->round.first_unit = number;
+	if (vmq_journal_begins_anew(unit))
+		store->is_damaged = false;
 	if (!store->is_unknown)
 		store->is_unknown = store->other != NULL
 		                            ? !vmq_journal_copy_add_unit(store->other, unit)

@@ -43,6 +43,16 @@ vmq_journal_ends_round(VmqBytes unit)
 	return unit.size >= 2 && unit.data[1] == RECORD_ROUND_END;
 }
 
+bool
+vmq_journal_begins_anew(VmqBytes unit)
+{
+	Record record;
+
+	return unit.size >= 2 && unit.data[1] == RECORD_START &&
+	       record_decode(&(VmqBytes){unit.data + 1, unit.size - 1}, &record) &&
+	       (record.flags & RECORD_COPY) != 0;
+}
+
 /* From the last unit of vmq_journal_copy_pack(). */
 static void
 unpack_extent(VmqJournalExtent *extent, VmqBytes records)

@@ -81,6 +81,16 @@ def nothing_is_lost_with_the_journal_of_a_node(nodes):
     survive(nodes, (overwrite, "*.wal", b"of node"), (remove, "*.wal"))
 
 
+@test
+@within(300)
+def damage_to_a_journal_that_was_replaced_since_counts_no_more(nodes):
+    survive(nodes, (overwrite, "*.wal", b"of node"))
+    nodes.crash(*nodes.nodes)
+    start_together(*nodes.nodes)
+    for node in nodes.nodes:
+        assert not node.logged("new disk"), node.log()
+
+
 HAS_MORE = "has more of the journal of node1 than this node"
 
 
