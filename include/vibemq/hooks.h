@@ -89,8 +89,7 @@ typedef struct {
 	 * which on_authorize gets in VmqAccess, and the time after which the broker disconnects the
 	 * client (0: none). The broker calls free_client_data(client_data) when the connection has
 	 * ended, on the client's worker, which may be another one than that of on_connect. Then
-	 * on_authorize is no longer asked about the client's will and retained messages: they are
-	 * allowed.
+	 * on_authorize gets has_lost_data instead, for the client's will and retained messages.
 	 */
 	void          *client_data;
 	GDestroyNotify free_client_data;
