@@ -43,7 +43,7 @@ typedef struct {
 struct Questions {
 	Relay               *relay;
 	const Gate          *gate;
-	const Subscriptions *remote;
+	Subscriptions       *remote;
 	Notes               *notes;
 	Mirror              *mirror;
 	Step                 step;
@@ -76,7 +76,7 @@ question_free(void *data)
 }
 
 Questions *
-questions_new(Relay *relay, const Gate *gate, const Subscriptions *remote, Notes *notes,
+questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes,
               Mirror *mirror)
 {
 	Questions *questions = g_new0(Questions, 1);
@@ -282,6 +282,7 @@ ask(Questions *questions, int64_t now_ms)
 {
 	uint32_t rate = terms_of(questions)->max_rate;
 
+	subscriptions_identify(questions->remote, STRAY + 1);
 	for (guint i = 0; i < questions->round->len; i++) {
 		Question *question = questions->round->pdata[i];
 

@@ -22,7 +22,7 @@
 typedef struct Questions Questions;
 
 /* All of these must live as long. `gate` has the messages of the other broker. */
-Questions *questions_new(Relay *relay, const Gate *gate, const Subscriptions *remote, Notes *notes,
+Questions *questions_new(Relay *relay, const Gate *gate, Subscriptions *remote, Notes *notes,
                          Mirror *mirror);
 void       questions_free(Questions *questions);
 

@@ -38,6 +38,7 @@ struct Subscriptions {
 	SideName side;
 	Filter  *filters;
 	unsigned n_filters, n_in_state[N_FILTER_STATES];
+	bool     has_ids; /* on this connection: see subscriptions_identify() */
 };
 
 Subscriptions *
@@ -116,12 +117,12 @@ get_packet_id(unsigned i)
 /* Of the messages that come only for a question, only the answer has the retain flag. */
 static void
 send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos,
-               Purpose purpose)
+               Purpose purpose, bool lists_again)
 {
 	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
 	bool       is_local = subscriptions->side == SIDE_LOCAL;
 	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
-	bool       has_id = !is_local && side->terms.has_ids;
+	bool       has_id = subscriptions->has_ids;
 	Buf        filters = {0}, properties = {0};
 
 	if (has_id)
@@ -130,7 +131,7 @@ send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filte
 		&filters, protocol,
 		&(MqttSubscription){.filter = vmq_bytes(filter),
 	                            .qos = qos,
-	                            .retain_handling = is_local ? 1 : 0,
+	                            .retain_handling = lists_again ? 0 : 1,
 	                            .no_local = true,
 	                            .retain_as_published = !has_id || purpose == FOR_FILTER});
 	mqtt_encode_subscribe(&side->out, protocol,
@@ -153,7 +154,7 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
 	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
-	               FOR_FILTER);
+	               FOR_FILTER, !is_local);
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	set_state(subscriptions, filter, FILTER_ASKED);
 }
@@ -259,6 +260,7 @@ subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
 {
 	bool has_suspect = is_closed && subscriptions->n_in_state[FILTER_ASKED] > 0;
 
+	subscriptions->has_ids = false;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
@@ -331,7 +333,23 @@ void
 subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
                         uint8_t qos, Purpose purpose)
 {
-	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose);
+	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose, true);
+}
+
+void
+subscriptions_identify(Subscriptions *subscriptions, unsigned number)
+{
+	if (subscriptions->has_ids || !subscriptions->relay->sides[SIDE_REMOTE].terms.has_ids)
+		return;
+	subscriptions->has_ids = true;
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		const Filter *filter = &subscriptions->filters[i];
+
+		if (filter->state != FILTER_REFUSED)
+			send_subscribe(subscriptions, subscriptions->n_filters + number + i,
+			               filter->topic->filters[SIDE_REMOTE], filter->qos, FOR_FILTER,
+			               false);
+	}
 }
 
 unsigned

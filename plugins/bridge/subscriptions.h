@@ -62,3 +62,9 @@ void     subscriptions_add_extra(const Subscriptions *subscriptions, unsigned nu
 void     subscriptions_remove_extra(const Subscriptions *subscriptions, unsigned number,
                                     const char *const *filters, unsigned n_filters);
 unsigned subscriptions_read_extra(const Subscriptions *subscriptions, uint16_t packet_id);
+
+/*
+ * Before a question: subscribes to the filters again, with identifiers if the other broker has them. Until
+ * then they have none, as a broker may fail on them. This uses the numbers from `number` on.
+ */
+void subscriptions_identify(Subscriptions *subscriptions, unsigned number);

@@ -249,6 +249,20 @@ def a_broker_that_closes_for_each_further_subscription_is_left_alone():
         await_topics(site, topics)
 
 
+@test
+def a_bridge_that_has_no_question_sends_no_subscription_identifier():
+    class Plain(Shelf):
+        def take(self, sock, first, body):
+            if first >> 4 == p.SUBSCRIBE:
+                property_sizes.append(body[2])
+            return super().take(sock, first, body)
+
+    property_sizes = []
+    with shelved(Plain()) as site:
+        await_topics(site, set())
+        assert set(property_sizes) == {0}
+
+
 class BusyShelf(Shelf):
     """As on a slow line, a live message comes between each PINGREQ and its answer, unless `qos` is None."""
 
