@@ -10,8 +10,9 @@
  * plugin has returned.
  *
  * exit() frees the state. By then no hook is running or will be called, and all calls that were
- * given to vmq_invoke() and vmq_offload() are done. Plugins are ended in the reverse order of their
- * start. A plugin is not unloaded while the broker runs.
+ * given to vmq_invoke() and vmq_offload() are done, except a job that begins while the broker ends
+ * (loop.h). Plugins are ended in the reverse order of their start. A plugin is not unloaded while
+ * the broker runs.
  *
  * Threads: init() and exit() run on the control thread, while the other workers run.
  */
