@@ -15,7 +15,7 @@
 typedef enum { RECORD_UNITS, RECORD_BEGIN, RECORD_END } RecordKind;
 
 typedef struct {
-	uint32_t kind, word;
+	uint32_t kind, word; /* RECORD_BEGIN: Content.is_old */
 	uint64_t mask; /* RECORD_BEGIN: the name of the snapshot */
 } Record;
 
@@ -229,7 +229,7 @@ on_snapshot_part(Sim *sim, const Event *event)
 	unsigned n_words = MIN(sim->n_units / 64 + 1, WORDS);
 
 	if (word == 0)
-		records[n++] = (Record){RECORD_BEGIN, .mask = ++sim->serial};
+		records[n++] = (Record){RECORD_BEGIN, copy->written.is_old, ++sim->serial};
 	for (unsigned i = 0; i < SNAPSHOT_WORDS && word < n_words; i++, word++)
 		records[n++] = (Record){RECORD_UNITS, word, copy->written.units.words[word]};
 	if (word == n_words)
@@ -381,6 +381,9 @@ on_add(void *data, uint64_t journal, VmqBytes units)
 		if (record.kind == RECORD_UNITS)
 			content->units.words[record.word] |= record.mask;
 		extend(content, &record);
+		if (record.kind == RECORD_BEGIN) /* an old copy stays old if its writer's is */
+			content->is_old = record.word != 0 &&
+			                  (copy->written.is_old || !copy->written.exists);
 		copy->has_seen_begin |= record.kind == RECORD_BEGIN;
 		is_complete |= record.kind == RECORD_END && copy->has_seen_begin;
 	}
