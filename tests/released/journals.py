@@ -235,7 +235,7 @@ def write_stand_in(folder):
             node.freeze()
 
 
-@for_releases("stand-in.tar.xz")
+@for_releases("stand-in.tar.xz", is_obsolete=True)     # with a map, stand-ins have no folder
 def the_journal_of_a_stand_in_opens_whole(folder, release):
     restore(release, "stand-in.tar.xz", folder, write_stand_in)
     with three_nodes(folder) as nodes:

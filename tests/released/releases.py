@@ -22,11 +22,16 @@ def unpack(release, name, folder):
     return folder
 
 
-def for_releases(name):
-    """Registers a test for each release that has a file with this name. Its last argument is the release."""
+def for_releases(name, is_obsolete=False):
+    """Registers a test for each release that has a file with this name. Its last argument is the release.
+
+    No new release gets a file that is obsolete.
+    """
     found = sorted(os.path.basename(os.path.dirname(file)) for file in glob.glob(path("*", name)))
     releases = [RECORD] if RECORD else found
-    assert releases, "no release has " + name
+    if is_obsolete:
+        releases = [release for release in releases if release in found]
+    assert releases or found, "no release has " + name
 
     def register(function):
         for release in releases:
