@@ -113,7 +113,7 @@ void sim_start_upgraded(Sim *sim, unsigned place);          /* with a journal fr
 /* Each node has one backup of what its disk has synced. False: it is down, or in no cluster. */
 bool sim_back_up(Sim *sim, unsigned node);
 bool sim_go_back(Sim *sim, unsigned node, int64_t ms); /* a power cut; false: it has no backup */
-void sim_lag(Sim *sim, unsigned node, int64_t ms); /* the same, but only its own journal goes back */
+void sim_lag(Sim *sim, unsigned i, int64_t ms); /* the same, but only its own journal goes back */
 void sim_start_clone(Sim *sim, unsigned place, unsigned of); /* with that name and that backup */
 
 /* The nodes never return, and their disks are destroyed: at once, or when they have left. */
