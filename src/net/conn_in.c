@@ -15,14 +15,6 @@
 
 #include <vibemq/log.h>
 
-static bool
-has_too_many_levels(VmqBytes topic)
-{
-	uint32_t most = core_limits()->max_topic_levels;
-
-	return topic.size >= most && mqtt_topic_levels(topic) > most;
-}
-
 /* ---- PUBLISH ---- */
 
 static void
@@ -106,7 +98,7 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 
 	if (part != NULL)
 		return refuse_control(conn, topic, part);
-	if (!has_too_many_levels(topic))
+	if (!conn_has_too_many_levels(topic))
 		return session_recv_publish(conn->session, draft, publish->packet_id);
 	vmq_counter_add(core.counters.publishes_refused, 1);
 	vmq_info_limited(10000, "conn", "publish refused: client=%s at %s: limits.max_topic_levels",
@@ -221,132 +213,7 @@ on_pubcomp(Conn *conn, const MqttPacket *packet)
 	return ignore_unknown_id(session_recv_pubcomp(conn->session, packet->ack.packet_id));
 }
 
-/* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
-
-/* `limit` goes into the log, and as *why into the Reason String of SUBACK. */
-static VmqReason
-refuse_filter(const Conn *conn, VmqReason reason, const char *limit, const char **why)
-{
-	vmq_counter_add(core.counters.subscribes_refused, 1);
-	vmq_info_limited(10000, "conn", "subscription refused: client=%s at %s: %s",
-	                 conn->client.id, conn->client.address, limit);
-	*why = limit;
-	return reason;
-}
-
-/* A failure if CONNACK said that such filters are not available (MQTT 5.0, 3.2.2.3.11 to 13). */
-static VmqReason
-check_availability(const Conn *conn, VmqBytes filter)
-{
-	if (!conn->may_use_wildcards && mqtt_filter_has_wildcard(filter))
-		return VMQ_REASON_WILDCARD_SUBSCRIPTIONS_NOT_SUPPORTED;
-	if (!conn->may_share && mqtt_filter_strip_share(&filter).size > 0)
-		return VMQ_REASON_SHARED_SUBSCRIPTIONS_NOT_SUPPORTED;
-	return VMQ_REASON_SUCCESS;
-}
-
-static VmqReason
-subscribe_one(Conn *conn, const MqttSubscription *asked, uint32_t id, const char **why)
-{
-	VmqReason        reason = check_availability(conn, asked->filter);
-	g_autofree char *filter = mount_filter(conn->mount, asked->filter);
-	uint8_t          flags = 0;
-
-	if (vmq_reason_is_failure(reason))
-		return reason;
-	if (filter == NULL)
-		return VMQ_REASON_TOPIC_FILTER_INVALID;
-	if (has_too_many_levels(asked->filter))
-		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
-		                     "limits.max_topic_levels", why);
-	if (!core_limits()->allow_control_characters && mqtt_utf8_has_control(asked->filter))
-		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
-		                     "its topic filter has a control character "
-		                     "(limits.allow_control_characters)",
-		                     why);
-	if (asked->no_local)
-		flags |= VMQ_GRANT_NO_LOCAL;
-	if (asked->retain_as_published)
-		flags |= VMQ_GRANT_RETAIN_AS_PUBLISHED;
-	if (conn->is_bridge) /* MQTT 3 has no such options, and mosquitto gives it the same */
-		flags |= VMQ_GRANT_NO_LOCAL | VMQ_GRANT_RETAIN_AS_PUBLISHED;
-
-	SubscribeRequest request = {
-		.filter = filter,
-		.qos = MIN(asked->qos, conn->max_qos), /* [MQTT-3.2.2-10] */
-		.flags = flags,
-		.retain_handling = asked->retain_handling,
-		.id = id,
-	};
-
-	reason = session_subscribe(conn->session, &request);
-	if (reason == VMQ_REASON_QUOTA_EXCEEDED)
-		return refuse_filter(conn, reason,
-		                     memory_is_short()   ? "limits.memory_limit"
-		                     : journal_is_full() ? "the disk is full"
-		                                         : "limits.max_subscriptions",
-		                     why);
-	return reason;
-}
-
-/*
- * A client of MQTT 5 breaks the protocol if it uses a feature that CONNACK said is not available.
- * Clients of MQTT 3 could not be told; for them only the filter fails.
- */
-static VmqReason
-check_subscribe(const Conn *conn, const MqttSubscribe *subscribe)
-{
-	VmqBytes         rest = subscribe->filters;
-	MqttSubscription asked;
-	VmqReason        reason = VMQ_REASON_SUCCESS;
-
-	if (conn->client.protocol < MQTT_V5)
-		return VMQ_REASON_SUCCESS;
-	if (!conn->may_use_subscription_ids &&
-	    mqtt_has(&subscribe->properties, MQTT_PROP_SUBSCRIPTION_ID))
-		return VMQ_REASON_SUBSCRIPTION_IDS_NOT_SUPPORTED;
-	while (!vmq_reason_is_failure(reason) &&
-	       mqtt_subscribe_next(&rest, conn->client.protocol, &asked))
-		reason = check_availability(conn, asked.filter);
-	return reason;
-}
-
-/* The most filters of a SUBSCRIBE that one turn processes, which takes about a millisecond. */
-#define FILTERS_PER_TURN 400
-
-/*
- * Subscribes to filters at the beginning of `rest`, and removes them there. Returns true when none
- * is left; then SUBACK was sent.
- */
-static bool
-subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
-{
-	MqttSubscription asked;
-
-	for (unsigned i = 0;
-	     i < FILTERS_PER_TURN && mqtt_subscribe_next(rest, conn->client.protocol, &asked);
-	     i++) {
-		VmqReason reason = subscribe_one(conn, &asked, work->id, &work->why);
-
-		if (trace_is_on())
-			conn_trace_filter(conn, asked.filter, asked.qos, reason);
-		/* SUBACK of MQTT 3.1 has no code for a failure, and expects the QoS (3.8 there). */
-		if (conn->client.protocol == MQTT_V3_1 && reason == VMQ_REASON_QUOTA_EXCEEDED &&
-		    journal_is_full())
-			conn_close_later(conn, reason, "the disk is full");
-		else if (conn->client.protocol == MQTT_V3_1)
-			reason = (VmqReason) asked.qos;
-		buf_append_u8(&work->reasons, (uint8_t) reason);
-	}
-	if (rest->size > 0)
-		return false;
-	if (conn->close_reason == VMQ_REASON_SUCCESS)
-		conn_send_suback(conn, MQTT_SUBACK, work->packet_id, buf_bytes(&work->reasons),
-		                 work->why); /* [MQTT-3.8.4-1] */
-	buf_free(&work->reasons);
-	session_pump(conn->session);
-	return true;
-}
+/* ---- SUBSCRIBE ---- */
 
 static void on_next_turn(TurnTask *task);
 
@@ -370,7 +237,7 @@ on_next_turn(TurnTask *task)
 
 	if (work != NULL) {
 		VmqBytes rest = buf_bytes(&work->filters);
-		bool     is_done = subscribe_some(conn, work, &rest);
+		bool     is_done = conn_subscribe_some(conn, work, &rest);
 
 		buf_consume(&work->filters, buf_size(&work->filters) - rest.size);
 		if (!is_done) {
@@ -388,50 +255,18 @@ on_subscribe(Conn *conn, const MqttPacket *packet)
 {
 	const MqttSubscribe *subscribe = &packet->subscribe;
 	VmqBytes             rest = subscribe->filters;
-	VmqReason            reason = check_subscribe(conn, subscribe);
+	VmqReason            reason = conn_check_subscribe(conn, subscribe);
 	Subscribing          work = {.packet_id = subscribe->packet_id};
 
 	if (vmq_reason_is_failure(reason))
 		return reason;
 	if (mqtt_has(&subscribe->properties, MQTT_PROP_SUBSCRIPTION_ID))
 		work.id = subscribe->properties.subscription_id;
-	if (!subscribe_some(conn, &work, &rest)) {
+	if (!conn_subscribe_some(conn, &work, &rest)) {
 		buf_append_bytes(&work.filters, rest);
 		conn_change_rare(conn)->subscribing = g_memdup2(&work, sizeof(work));
 		wait_for_next_turn(conn);
 	}
-	return VMQ_REASON_SUCCESS;
-}
-
-static VmqReason
-on_unsubscribe(Conn *conn, const MqttPacket *packet)
-{
-	const MqttUnsubscribe *unsubscribe = &packet->unsubscribe;
-	VmqBytes               rest = unsubscribe->filters, asked;
-	Buf                    reasons = {0};
-	const char            *why = NULL;
-
-	while (mqtt_unsubscribe_next(&rest, &asked)) {
-		g_autofree char *filter = mount_filter(conn->mount, asked);
-		VmqReason        reason = VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
-
-		if (filter != NULL && session_is_frozen(conn->session, filter)) {
-			/* UNSUBACK has no Quota exceeded, and in MQTT 3 no failure at all. */
-			reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC;
-			why = "the disk is full";
-			vmq_counter_add(core.counters.journal_refused, 1);
-		} else if (filter != NULL) {
-			reason = session_unsubscribe(conn->session, filter);
-		}
-		buf_append_u8(&reasons, (uint8_t) reason);
-	}
-	if (why != NULL && conn->client.protocol != MQTT_V5) {
-		buf_free(&reasons);
-		return VMQ_REASON_QUOTA_EXCEEDED;
-	}
-	conn_send_suback(conn, MQTT_UNSUBACK, unsubscribe->packet_id, buf_bytes(&reasons),
-	                 why); /* [MQTT-3.10.4-4] */
-	buf_free(&reasons);
 	return VMQ_REASON_SUCCESS;
 }
 
@@ -483,7 +318,7 @@ static const Handler handlers[CONN_N_STATES][MQTT_N_TYPES] = {
 	[CONN_ACTIVE][MQTT_PUBREL] = on_pubrel,
 	[CONN_ACTIVE][MQTT_PUBCOMP] = on_pubcomp,
 	[CONN_ACTIVE][MQTT_SUBSCRIBE] = on_subscribe,
-	[CONN_ACTIVE][MQTT_UNSUBSCRIBE] = on_unsubscribe,
+	[CONN_ACTIVE][MQTT_UNSUBSCRIBE] = conn_on_unsubscribe,
 	[CONN_ACTIVE][MQTT_PINGREQ] = on_pingreq,
 	[CONN_ACTIVE][MQTT_DISCONNECT] = on_disconnect,
 	[CONN_ACTIVE][MQTT_AUTH] = conn_on_auth,

@@ -10,6 +10,7 @@
  *     conn.c          states, pauses, the timer, closing
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
+ *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -289,3 +290,10 @@ void conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, c
 
 VmqReason conn_on_connect(Conn *conn, const MqttPacket *packet);
 VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
+
+/* ---- conn_filters.c ---- */
+
+bool      conn_has_too_many_levels(VmqBytes topic);
+VmqReason conn_check_subscribe(const Conn *conn, const MqttSubscribe *subscribe);
+bool      conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest);
+VmqReason conn_on_unsubscribe(Conn *conn, const MqttPacket *packet);

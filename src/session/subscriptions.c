@@ -322,6 +322,12 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 		(request->retain_handling == 0 || (request->retain_handling == 1 && is_new));
 	bool is_first = session->scans == NULL;
 
+	/* Other workers are routing, and no message may find the QoS lowered in between. */
+	if (request->is_replaced && request->qos == 0 && !is_new && !is_denied) {
+		if (needs_scan)
+			session_add_scan(session, request);
+		return VMQ_REASON_SUCCESS;
+	}
 	session_add_filter(session, request);
 	if (is_denied)
 		rights_doubt(session);

@@ -231,4 +231,24 @@ def thousands_of_filters_get_one_answer_before_later_packets_are_processed(broke
     again.expect_quiet()
 
 
+@test
+def a_qos_0_that_the_next_filter_replaces_lists_retained_messages_and_never_applies_to_others(broker):
+    """The broker takes 400 filters in a turn, so the pairs of a long packet are torn apart."""
+    client, writer, n = broker.client("c", 5), broker.client("w", 5), 200
+    writer.published("a/kept", b"x", 1, retain=True)
+    client.send(p.subscribe(5, 1, ("a/#", 1 | NEVER), ("a/#", 0), ("a/#", 1 | NEVER)))
+    client.expect(p.SUBACK, id=1, reasons=[1, 0, 1])
+    client.expect(p.PUBLISH, topic="a/kept", qos=0)
+    client.send(p.subscribe(5, 2, ("b", 0), *[("a/#", NEVER), ("a/#", 1 | NEVER)] * 20000))
+    for i in range(n):
+        writer.published("a/live", b"%d" % i, 1)
+    got = []
+    while len(got) < n:
+        packet = client.receive()
+        if packet.type == p.PUBLISH:
+            got.append(packet.qos)
+            assert packet.qos == 1, len(got)
+            client.send(p.ack(p.PUBACK, 5, packet.id))
+
+
 run(given=daemon.for_test)
