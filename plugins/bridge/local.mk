@@ -20,6 +20,7 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/probe.c plugins/bridge/probe.h \
 	plugins/bridge/proof.c plugins/bridge/proof.h \
 	plugins/bridge/questions.c plugins/bridge/questions.h \
+	plugins/bridge/relist.c plugins/bridge/relist.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
@@ -53,6 +54,7 @@ corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
 EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
+dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

@@ -293,6 +293,12 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_fi
 	return LISTED_OUTDATED;
 }
 
+void
+mirror_unlist(Mirror *mirror, const char *key)
+{
+	entry_of(mirror, key)->listed_on = 0;
+}
+
 bool
 mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload)
 {

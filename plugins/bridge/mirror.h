@@ -57,6 +57,9 @@ typedef enum {
  */
 Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_first);
 
+/* It is about to list this topic once more. */
+void mirror_unlist(Mirror *mirror, const char *key);
+
 /* Whether the other broker may lack what this one has now. */
 bool mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload);
 

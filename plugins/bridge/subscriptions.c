@@ -3,6 +3,7 @@
 #include "subscriptions.h"
 
 #include "mqtt/encode.h"
+#include "mqtt/topic.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -21,7 +22,14 @@
 #define COSTLY_MIN_MS 30000
 #define COSTLY_MAX_MS 3600000
 
-typedef enum { FILTER_IDLE, FILTER_DUE, FILTER_ASKED, FILTER_REFUSED, N_FILTER_STATES } FilterState;
+typedef enum {
+	FILTER_IDLE,
+	FILTER_DUE,
+	FILTER_ASKED,
+	FILTER_REFUSED,
+	FILTER_LISTING, /* it is granted, and subscriptions_list_all() has no answer */
+	N_FILTER_STATES
+} FilterState;
 
 typedef struct {
 	const Topic *topic;
@@ -39,6 +47,8 @@ struct Subscriptions {
 	Filter  *filters;
 	unsigned n_filters, n_in_state[N_FILTER_STATES];
 	bool     has_ids; /* on this connection: see subscriptions_identify() */
+	unsigned n_list_closes; /* connections in a row that have ended in FILTER_LISTING */
+	int64_t  no_list_until_ms;
 };
 
 Subscriptions *
@@ -72,10 +82,11 @@ static void
 set_state(Subscriptions *subscriptions, Filter *filter, FilterState next)
 {
 	static const unsigned may_follow[N_FILTER_STATES] = {
-		[FILTER_IDLE] = 1u << FILTER_DUE,
+		[FILTER_IDLE] = 1u << FILTER_DUE | 1u << FILTER_LISTING,
 		[FILTER_DUE] = 1u << FILTER_ASKED | 1u << FILTER_IDLE,
 		[FILTER_ASKED] = 1u << FILTER_IDLE | 1u << FILTER_DUE | 1u << FILTER_REFUSED,
 		[FILTER_REFUSED] = 1u << FILTER_DUE,
+		[FILTER_LISTING] = 1u << FILTER_IDLE | 1u << FILTER_DUE,
 	};
 
 	g_assert(may_follow[filter->state] & 1u << next);
@@ -114,26 +125,33 @@ get_packet_id(unsigned i)
 	return (uint16_t) (UINT16_MAX - i % UINT16_MAX);
 }
 
+typedef enum {
+	LIST_IF_NEW,
+	LIST_AGAIN,
+	LIST_WITH_QOS0,
+} Listing;
+
 /* Of the messages that come only for a question, only the answer has the retain flag. */
 static void
 send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filter, uint8_t qos,
-               Purpose purpose, bool lists_again)
+               Purpose purpose, Listing listing)
 {
 	RelaySide *side = &subscriptions->relay->sides[subscriptions->side];
 	bool       is_local = subscriptions->side == SIDE_LOCAL;
 	uint8_t    protocol = is_local ? MQTT_V5 : side->terms.protocol;
 	bool       has_id = subscriptions->has_ids;
 	Buf        filters = {0}, properties = {0};
+	MqttSubscription wanted = {.filter = vmq_bytes(filter),
+	                           .no_local = true,
+	                           .retain_as_published = !has_id || purpose == FOR_FILTER};
 
 	if (has_id)
 		mqtt_property_append_varint(&properties, MQTT_PROP_SUBSCRIPTION_ID, purpose);
-	mqtt_subscribe_append(
-		&filters, protocol,
-		&(MqttSubscription){.filter = vmq_bytes(filter),
-	                            .qos = qos,
-	                            .retain_handling = lists_again ? 0 : 1,
-	                            .no_local = true,
-	                            .retain_as_published = !has_id || purpose == FOR_FILTER});
+	if (listing == LIST_WITH_QOS0)
+		mqtt_subscribe_append(&filters, protocol, &wanted);
+	wanted.qos = qos;
+	wanted.retain_handling = listing == LIST_AGAIN ? 0 : 1;
+	mqtt_subscribe_append(&filters, protocol, &wanted);
 	mqtt_encode_subscribe(&side->out, protocol,
 	                      &(MqttSubscribe){.packet_id = get_packet_id(i),
 	                                       .filters = buf_bytes(&filters),
@@ -154,9 +172,54 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
 	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
-	               FOR_FILTER, !is_local);
+	               FOR_FILTER, is_local ? LIST_IF_NEW : LIST_AGAIN);
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
 	set_state(subscriptions, filter, FILTER_ASKED);
+}
+
+/* ---- lists with QoS 0 ---- */
+
+bool
+subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms)
+{
+	if (now_ms < subscriptions->no_list_until_ms)
+		return false;
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		Filter     *filter = &subscriptions->filters[i];
+		const char *text = filter->topic->filters[subscriptions->side];
+
+		if (filter->state != FILTER_IDLE || filter->qos == 0 ||
+		    !mqtt_filter_has_wildcard(vmq_bytes(text)) ||
+		    subscriptions_find_qos(subscriptions, text) != filter->qos)
+			continue;
+		send_subscribe(subscriptions, i, text, filter->qos, FOR_FILTER, LIST_WITH_QOS0);
+		set_state(subscriptions, filter, FILTER_LISTING);
+	}
+	return subscriptions->n_in_state[FILTER_LISTING] > 0;
+}
+
+/* Unless the last of its two subscriptions is granted, the filter is asked for in the usual way. */
+static void
+answer_list(Subscriptions *subscriptions, Filter *filter, VmqBytes reasons)
+{
+	VmqReason last = reasons.data[reasons.size - 1];
+
+	subscriptions->n_list_closes = 0;
+	set_state(subscriptions, filter,
+	          last == 0 || vmq_reason_is_failure(last) ? FILTER_DUE : FILTER_IDLE);
+}
+
+static void
+blame_list(Subscriptions *subscriptions, int64_t now_ms)
+{
+	if (++subscriptions->n_list_closes < FAILURES)
+		return;
+	subscriptions->no_list_until_ms = now_ms + COSTLY_MAX_MS;
+	vmq_warn("bridge",
+	         "%s: the other broker closes the connection when it is asked for a list with QoS "
+	         "0; "
+	         "retained messages that overflow its queue may be missing here",
+	         subscriptions->relay->name);
 }
 
 /* ---- refusals ---- */
@@ -229,8 +292,13 @@ subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int
 {
 	unsigned i = UINT16_MAX - suback->packet_id;
 
-	if (i >= subscriptions->n_filters || suback->reasons.size == 0 ||
-	    subscriptions->filters[i].state != FILTER_ASKED)
+	if (i >= subscriptions->n_filters || suback->reasons.size == 0)
+		return;
+	if (subscriptions->filters[i].state == FILTER_LISTING) {
+		answer_list(subscriptions, &subscriptions->filters[i], suback->reasons);
+		return;
+	}
+	if (subscriptions->filters[i].state != FILTER_ASKED)
 		return;
 
 	Filter     *filter = &subscriptions->filters[i];
@@ -258,15 +326,18 @@ subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int
 bool
 subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
 {
-	bool has_suspect = is_closed && subscriptions->n_in_state[FILTER_ASKED] > 0;
+	bool is_listing = subscriptions->n_in_state[FILTER_LISTING] > 0;
+	bool has_suspect = is_closed && (is_listing || subscriptions->n_in_state[FILTER_ASKED] > 0);
 
+	if (is_closed && is_listing)
+		blame_list(subscriptions, now_ms);
 	subscriptions->has_ids = false;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
 		if (filter->state == FILTER_ASKED && is_closed)
 			fail(subscriptions, filter, 1, FILTER_IDLE, now_ms);
-		else if (filter->state == FILTER_ASKED || filter->state == FILTER_DUE)
+		else if (filter->state != FILTER_IDLE && filter->state != FILTER_REFUSED)
 			set_state(subscriptions, filter, FILTER_IDLE);
 	}
 	return has_suspect;
@@ -333,7 +404,8 @@ void
 subscriptions_add_extra(const Subscriptions *subscriptions, unsigned number, const char *filter,
                         uint8_t qos, Purpose purpose)
 {
-	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose, true);
+	send_subscribe(subscriptions, subscriptions->n_filters + number, filter, qos, purpose,
+	               LIST_AGAIN);
 }
 
 void
@@ -348,7 +420,7 @@ subscriptions_identify(Subscriptions *subscriptions, unsigned number)
 		if (filter->state != FILTER_REFUSED)
 			send_subscribe(subscriptions, subscriptions->n_filters + number + i,
 			               filter->topic->filters[SIDE_REMOTE], filter->qos, FOR_FILTER,
-			               false);
+			               LIST_IF_NEW);
 	}
 }
 

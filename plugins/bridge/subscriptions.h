@@ -37,6 +37,12 @@ void subscriptions_retry_now(Subscriptions *subscriptions);
  */
 void subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_ms);
 
+/*
+ * Has the retained messages of all granted filters listed with QoS 0. One SUBSCRIBE lowers the QoS and
+ * restores it [MQTT-3.8.4-4], so no break of the line leaves it lowered. False: nothing was sent.
+ */
+bool subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms);
+
 void subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int64_t now_ms);
 
 /* The connection has ended, by the broker if `is_closed`. Returns whether a filter may be the reason. */

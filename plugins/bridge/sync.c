@@ -5,6 +5,7 @@
 #include "handshake.h"
 #include "proof.h"
 #include "questions.h"
+#include "relist.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -23,6 +24,7 @@ typedef enum {
 	SYNC_OFF,
 	SYNC_QUEUE_THERE,
 	SYNC_LIST,
+	SYNC_RELIST,
 	SYNC_SCAN,
 	SYNC_ASK,
 	SYNC_QUEUE_HERE,
@@ -41,8 +43,9 @@ struct Sync {
 	Mirror        *mirror;
 	Proof                *proof;
 	Questions            *questions;
+	Relist                relist;
 	Phase          phase;
-	int64_t        since_ms; /* the phase began, or in SYNC_LIST the last new topic came */
+	int64_t               since_ms; /* the phase began, or in a list the last new topic came */
 	int64_t        retry_ms;
 	Probe          probes[N_SIDES];
 	bool           has_queue; /* the session there may have messages from before */
@@ -116,6 +119,28 @@ begin_list(Sync *sync, int64_t now_ms)
 	subscriptions_renew(sync->remote, now_ms);
 }
 
+static const BrokerTerms *
+terms_there(const Sync *sync)
+{
+	return &sync->relay->sides[SIDE_REMOTE].terms;
+}
+
+static void
+begin_relist(Sync *sync, int64_t now_ms)
+{
+	enter(sync, SYNC_RELIST, now_ms);
+	if (relist_is_needed(&sync->relist, terms_there(sync)) &&
+	    subscriptions_list_all(sync->remote, now_ms))
+		relist_begin(&sync->relist);
+}
+
+static void
+lose_session(Sync *sync)
+{
+	mirror_lose_session(sync->mirror);
+	relist_lose_session(&sync->relist);
+}
+
 bool
 sync_may_connect(Sync *sync, int64_t now_ms)
 {
@@ -137,7 +162,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 	mirror_begin(sync->mirror, sync->is_interrupted);
 	notes_begin(sync->notes, !sync->settings->is_clean && has_filters);
 	if (!has_session)
-		mirror_lose_session(sync->mirror);
+		lose_session(sync);
 	proof_begin(sync->proof, has_session);
 	questions_begin(sync->questions, has_session, now_ms);
 	sync->retry_ms = RETRY_MIN_MS;
@@ -168,6 +193,7 @@ sync_end(Sync *sync, bool is_closed)
 	has_suspect |= proof_end(sync->proof, is_closed);
 	if (sync->phase != SYNC_OFF)
 		mirror_end(sync->mirror);
+	relist_end(&sync->relist, false);
 	free_lists(sync);
 	sync->phase = SYNC_OFF;
 	return has_suspect;
@@ -192,6 +218,7 @@ sync_inherit(Sync *sync, Sync *old)
 	g_assert(sync->phase == SYNC_OFF && old->phase == SYNC_OFF);
 	sync->mirror = old->mirror;
 	sync->notes = old->notes;
+	sync->relist = old->relist;
 	old->mirror = unused;
 	old->notes = its_notes;
 	make_helpers(sync);
@@ -204,6 +231,14 @@ sync_inherit(Sync *sync, Sync *old)
 static bool
 take_listed(Sync *sync, const Message *message, int64_t now_ms)
 {
+	if (sync->phase == SYNC_RELIST) {
+		Relisted kind = relist_take(&sync->relist, message, terms_there(sync));
+
+		if (kind != RELISTED_FIRST)
+			return kind == RELISTED_LIVE;
+		mirror_unlist(sync->mirror, message->key);
+	}
+
 	bool   goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(message->key));
 	bool   is_first;
 	Listed listed = mirror_listed(sync->mirror, message, goes_out, &is_first);
@@ -225,6 +260,8 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 			if (message->key != NULL)
 				proof_mark(sync->proof, now_ms);
 		}
+		if (sync->phase <= SYNC_LIST)
+			relist_count(&sync->relist, message, sync->phase == SYNC_LIST);
 		if (!questions_pass(sync->questions, message))
 			return false;
 	}
@@ -234,8 +271,8 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		mirror_sent(sync->mirror, message);
 		return true;
 	}
-	if (sync->phase == SYNC_LIST && !message->dup && message->payload.size > 0 &&
-	    !take_listed(sync, message, now_ms))
+	if ((sync->phase == SYNC_LIST || sync->relist.entries != NULL) && !message->dup &&
+	    message->payload.size > 0 && !take_listed(sync, message, now_ms))
 		return false;
 	mirror_received(sync->mirror, message);
 	return true;
@@ -279,7 +316,7 @@ is_queue_there_over(Sync *sync, int64_t now_ms)
 		         "retained "
 		         "message counts as cleared there",
 		         sync->relay->name);
-		mirror_lose_session(sync->mirror);
+		lose_session(sync);
 		proof_settle(sync->proof);
 		sync->has_queue = false;
 	}
@@ -300,6 +337,15 @@ is_list_over(Sync *sync, int64_t now_ms)
 	    now_ms - sync->since_ms < QUIET_MS + QUEUE_MS)
 		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
+	return true;
+}
+
+static bool
+is_relist_over(Sync *sync, int64_t now_ms)
+{
+	if (sync->relist.entries != NULL && !is_list_over(sync, now_ms))
+		return false;
+	relist_end(&sync->relist, true);
 	return true;
 }
 
@@ -501,6 +547,8 @@ work(Sync *sync, int64_t now_ms)
 		return is_queue_there_over(sync, now_ms);
 	case SYNC_LIST:
 		return is_list_over(sync, now_ms);
+	case SYNC_RELIST:
+		return is_relist_over(sync, now_ms);
 	case SYNC_SCAN:
 		return scan_some(sync);
 	case SYNC_ASK:
@@ -530,6 +578,8 @@ sync_step(Sync *sync, int64_t now_ms)
 	while (work(sync, now_ms)) {
 		if (sync->phase == SYNC_QUEUE_THERE)
 			begin_list(sync, now_ms);
+		else if (sync->phase == SYNC_LIST)
+			begin_relist(sync, now_ms);
 		else
 			enter(sync, sync->phase + 1, now_ms);
 		sync->is_interrupted &= sync->phase != SYNC_DONE;

@@ -7,7 +7,8 @@
  *
  *	1. The other broker sends what it has queued, and may prove that it has kept the session (proof.h).
  *	2. The bridge subscribes again, and so that broker lists its retained messages. Those that differ
- *	   are forwarded, unless this broker has changed them since (mirror.h).
+ *	   are forwarded, unless this broker has changed them since (mirror.h). A list that may have
+ *	   overflowed is followed by a second one (relist.h).
  *	3. The store of this broker is scanned. The other broker is asked for what it has not listed
  *	   (questions.h), and this broker sends what it has queued.
  *	4. Retained messages that the other broker may lack are sent, and those that one broker has

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * relist.h - whether the other broker has to list its retained messages again, with QoS 0
+ *
+ * Brokers put a list with QoS 1 into the client's queue, and leave out what does not fit. Questions
+ * (questions.h) only find topics that are known here. QoS 0 takes no room in that queue, so a list that
+ * may have overflowed is followed by a second one: see subscriptions_list_all().
+ *
+ * MQTT 3 cannot restore the QoS without a third list, which keeps the queue full, and so drops live
+ * messages, until the second one is read. So there it is only done if a topic can be missing: the session
+ * is new, or the queue of an outage was long enough to have overflowed, too.
+ *
+ * Pure.
+ * Threads: control.
+ * Memory:  an entry for each topic, during the second list.
+ */
+#pragma once
+
+#include "relay.h"
+
+/* All 0 at first. */
+typedef struct {
+	unsigned n_queued;   /* messages with QoS 1 or 2 before a first list, since one was whole */
+	unsigned n_beside;   /* the same during the first list of this connection */
+	unsigned n_listed;   /* those of them that are retained */
+	bool     has_lost;   /* a session was lost since a list was whole */
+	GHashTable *entries; /* key -> Entry; NULL: the second list is not asked for */
+} Relist;
+
+void relist_lose_session(Relist *relist);
+
+/* A message of the other broker, before the first list or during it. */
+void relist_count(Relist *relist, const Message *message, bool is_listing);
+
+bool relist_is_needed(const Relist *relist, const BrokerTerms *terms);
+void relist_begin(Relist *relist);
+
+typedef enum {
+	RELISTED_LIVE,  /* it is none of the list */
+	RELISTED_FIRST, /* it is what the other broker has for this topic */
+	RELISTED_COPY,  /* the third list repeats the second */
+} Relisted;
+
+/* A retained message with a payload comes after relist_begin(). */
+Relisted relist_take(Relist *relist, const Message *message, const BrokerTerms *terms);
+
+/* The lists are over, or else the connection. */
+void relist_end(Relist *relist, bool is_whole);

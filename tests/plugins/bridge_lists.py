@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""bridge_lists.py - a bridge gets retained messages that do not fit into the other broker's queue"""
+import contextlib
+
+from lib import cluster, packet as p
+from lib.bridges import Site
+from lib.cloud import CLOSE, Cloud
+from lib.mosquitto import Mosquitto
+from lib.paired import mosquitto, paired, vibemqd
+from lib.tap import run, test, versions, within
+
+
+def small_mosquitto():
+    return Mosquitto("allow_anonymous true", "max_queued_messages 30", "max_inflight_messages 5")
+
+
+def some(n, payload=b"x"):
+    return {"%s/%d" % (way, i): payload for way in ("in", "both") for i in range(n // 2)}
+
+
+def check_new_topics(far, version, n, **options):
+    with paired(far, version, **options) as pair:
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.far, some(n), 1)
+        pair.agree_on(some(n))
+        assert pair.site.bridge()["received"] == n
+
+
+@test
+@versions(4, 5)
+@within(240)
+def new_topics_that_overflow_the_queue_of_mosquitto_arrive_once(version):
+    check_new_topics(mosquitto(), version, 5000)
+
+
+@test
+@versions(4, 5)
+@within(240)
+def a_new_session_gets_a_list_that_overflows(version):
+    check_new_topics(mosquitto(), version, 5000, clean_session=True)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def the_second_list_of_vibemqd_doubles_nothing(version):
+    check_new_topics(vibemqd(), version, 200)
+
+
+@test
+@versions(4, 5)
+@within(120)
+def after_a_second_list_the_subscription_has_its_qos(version):
+    with paired(small_mosquitto(), version) as pair:
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.far, some(60), 1)
+        pair.agree_on(some(60))
+        assert "\tfar/t/in/# (QoS 0)" in pair.far.log()
+        reader = pair.site.client("reader")
+        reader.subscribed("t/in/live", qos=2)
+        with pair.outage():
+            pair.far.client("live", 5).published("far/t/in/live", b"kept", 2)
+        reader.expect(p.PUBLISH, payload=b"kept", qos=2)
+
+
+@test
+@within(120)
+def with_mqtt_3_a_short_outage_brings_no_second_list():
+    with paired(mosquitto(), 4) as pair:
+        pair.agree_on({})
+        pair.retain(pair.far, some(60), 1)
+        pair.agree_on(some(60))
+        with pair.outage():
+            pair.retain(pair.far, {"in/new": b"x"}, 1)
+        pair.agree_on({**some(60), "in/new": b"x"})
+        assert "\tfar/t/in/# (QoS 0)" not in pair.far.log()
+
+
+class Lister(Cloud):
+    """It lists 20 messages for a single filter, and gives `answer` to one that comes twice."""
+
+    def __init__(self, answer):
+        super().__init__()
+        self.answer, self.asked = answer, []
+
+    def take(self, sock, first, body):
+        n = body.count(b"t/#") if first >> 4 == p.SUBSCRIBE else 0
+        self.asked += [n] if n else []
+        if n == 2 and self.answer != CLOSE:
+            sock.sendall(p.raw(p.SUBACK << 4, body[:2] + b"\0" + self.answer))
+        if n == 2:
+            return self.answer != CLOSE
+        goes_on = super().take(sock, first, body)
+        for i in range(20 * n):
+            self.publish("t/%d" % i, b"x", 1, retain=True, id=i + 1)
+        return goes_on
+
+
+@test
+@within(120)
+def a_broker_that_keeps_the_first_of_two_equal_filters_is_asked_for_the_qos_again():
+    for answer in b"\0", b"\0\0", b"\0\x80":
+        with Lister(answer) as far, Site(far.port, {"in": "t/#"}) as site:
+            site.await_bridge(retained_synced=True)
+            assert far.asked == [1, 2, 1], far.asked
+            assert len(cluster.all_retained(site, "t/#")) == 20
+
+
+@test
+@within(180)
+def a_broker_that_closes_for_the_second_list_is_left_alone():
+    with Lister(CLOSE) as far, Site(far.port, {"in": "t/#"}) as site:
+        site.until(lambda: "when it is asked for a list with QoS 0" in site.log())
+        site.await_bridge(retained_synced=True)
+        assert far.asked == [1, 2] * 4 + [1], far.asked
+
+
+run(lambda one: contextlib.nullcontext())
