@@ -11,7 +11,29 @@
 enum {
 	ID_IS_FREE = 1,   /* no message of an earlier session has it */
 	ID_ENDS_HERE = 2, /* the message has QoS 2, but was not sent with it: the bridge answers */
+	ID_IS_RELEASING = 4, /* its message is held until PUBCOMP */
 };
+
+typedef struct {
+	uint16_t packet_id;
+	Buf      packet;
+} Held;
+
+static void
+drop_first_held(RelaySide *side)
+{
+	g_autofree Held *held = g_queue_pop_head(&side->held);
+
+	side->ids[held->packet_id] &= (uint8_t) ~ID_IS_RELEASING;
+	buf_free(&held->packet);
+}
+
+static void
+drop_all_held(RelaySide *side)
+{
+	while (side->held.length > 0)
+		drop_first_held(side);
+}
 
 Relay *
 relay_new(const char *name, const GPtrArray *topics, const VmqCounter sent[N_SIDES],
@@ -23,11 +45,8 @@ relay_new(const char *name, const GPtrArray *topics, const VmqCounter sent[N_SID
 	relay->topics = topics;
 	relay->topic = g_byte_array_new();
 	relay->n_dropped = dropped;
-	for (SideName side = 0; side < N_SIDES; side++) {
+	for (SideName side = 0; side < N_SIDES; side++)
 		relay->sides[side].n_messages = sent[side];
-		relay->sides[side].held =
-			g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify) g_bytes_unref);
-	}
 	return relay;
 }
 
@@ -37,7 +56,7 @@ relay_free(Relay *relay)
 	if (relay == NULL)
 		return;
 	for (SideName side = 0; side < N_SIDES; side++) {
-		g_hash_table_unref(relay->sides[side].held);
+		drop_all_held(&relay->sides[side]);
 		buf_free(&relay->sides[side].out);
 	}
 	echoes_free(relay->echoes);
@@ -71,7 +90,7 @@ relay_begin(Relay *relay)
 		RelaySide *side = &relay->sides[name], *other = &relay->sides[1 - name];
 
 		buf_clear(&side->out);
-		g_hash_table_remove_all(side->held); /* these are sent again */
+		drop_all_held(side); /* these are sent again */
 		side->is_new |= side->was_lost;
 		side->n_pings = side->n_pongs = 0;
 		if (side->was_lost) /* it has nothing that could be released */
@@ -171,19 +190,22 @@ relay_count_refusal(Relay *relay, SideName by, VmqReason reason)
 static void
 send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
 {
-	Buf packet = {0};
-
 	vmq_counter_add(to->n_messages, 1);
 	to->n_sent++;
-	if (!must_release) {
+	if (!must_release && (head->qos < 2 || to->held.length == 0)) {
 		mqtt_encode_publish(&to->out, head);
 		return;
 	}
-	send_ack(to, MQTT_PUBREL, head->packet_id);
-	mqtt_encode_publish(&packet, head);
-	g_hash_table_insert(to->held, GUINT_TO_POINTER(head->packet_id),
-	                    g_bytes_new(packet.data, buf_size(&packet)));
-	buf_free(&packet);
+
+	Held *held = g_new0(Held, 1);
+
+	held->packet_id = head->packet_id;
+	mqtt_encode_publish(&held->packet, head);
+	g_queue_push_tail(&to->held, held);
+	if (must_release) {
+		send_ack(to, MQTT_PUBREL, head->packet_id);
+		to->ids[head->packet_id] |= ID_IS_RELEASING;
+	}
 }
 
 /* AWS IoT Core does not count the beginning of a topic for one of its rules: "$aws/rules/NAME/". */
@@ -346,15 +368,15 @@ static void
 on_pubcomp(Relay *relay, SideName name, const MqttAck *ack)
 {
 	RelaySide *from = &relay->sides[name];
-	gpointer   id = GUINT_TO_POINTER(ack->packet_id);
-	GBytes    *held = g_hash_table_lookup(from->held, id);
+	uint8_t   *id = &from->ids[ack->packet_id];
 
-	from->ids[ack->packet_id] |= ID_IS_FREE;
-	if (held != NULL) {
-		buf_append(&from->out, g_bytes_get_data(held, NULL), g_bytes_get_size(held));
-		g_hash_table_remove(from->held, id);
-	} else {
+	if (!(*id & ID_IS_RELEASING))
 		send_ack(&relay->sides[1 - name], MQTT_PUBCOMP, ack->packet_id);
+	*id = (uint8_t) ((*id | ID_IS_FREE) & ~ID_IS_RELEASING);
+	for (const Held *held; (held = g_queue_peek_head(&from->held)) != NULL &&
+	                       !(from->ids[held->packet_id] & ID_IS_RELEASING);) {
+		buf_append_bytes(&from->out, buf_bytes(&held->packet));
+		drop_first_held(from);
 	}
 }
 

@@ -9,7 +9,8 @@
  *
  * If one broker has lost the session, it uses identifiers that the other may still know as those of
  * earlier QoS 2 messages. It would take the new messages for repetitions. So such an identifier is
- * released (PUBREL) before its first use, and the message is held until that is acknowledged.
+ * released (PUBREL) before its first use, and the message is held until that is acknowledged. Later
+ * messages with QoS 2 are held behind it [MQTT-4.6.0-6].
  *
  * Pure: bytes, but no sockets and no time.
  * Threads: control.
@@ -51,7 +52,7 @@ typedef struct {
 	VmqCounter  n_messages; /* that it was sent */
 	uint64_t    n_sent;     /* the same for this bridge alone */
 	uint64_t    n_pings, n_pongs; /* of this connection */
-	GHashTable *held;       /* packet identifier -> GBytes: PUBLISH packets, see above */
+	GQueue      held;             /* PUBLISH packets, see above */
 	uint8_t     ids[UINT16_MAX + 1]; /* flags of each packet identifier that it gets */
 } RelaySide;
 

@@ -130,6 +130,24 @@ START_TEST(an_identifier_of_a_lost_session_is_released_before_its_next_use)
 }
 END_TEST
 
+START_TEST(no_message_with_qos_2_passes_one_that_is_held)
+{
+	setup(false, true);
+	check(HERE, "62 { 0002 }", THERE, "62 { 0002 }");
+	check(THERE, "70 { 0002 }", HERE, "70 { 0002 }");
+	check(HERE, "34 { 'a' 0001 [ ] \"1\" }", THERE, "62 { 0001 }");
+	check(HERE, "34 { 'a' 0002 [ ] \"2\" }", THERE, "");
+	check(HERE, "34 { 'a' 0003 [ ] \"3\" }", THERE, "62 { 0003 }");
+	check(HERE, "34 { 'a' 0004 [ ] \"4\" }", THERE, "62 { 0004 }");
+	check(THERE, "70 { 0001 92 }", THERE,
+	      "34 { 'x/a' 0001 [ ] \"1\" } 34 { 'x/a' 0002 [ ] \"2\" }");
+	check(THERE, "70 { 0004 92 }", THERE, "");
+	check(THERE, "70 { 0003 92 }", THERE,
+	      "34 { 'x/a' 0003 [ ] \"3\" } 34 { 'x/a' 0004 [ ] \"4\" }");
+	teardown();
+}
+END_TEST
+
 START_TEST(a_session_can_be_lost_before_an_attempt_that_fails)
 {
 	setup(true, true);
@@ -223,6 +241,7 @@ END_TEST
 
 UNIT_MAIN("bridge-relay", packets_are_forwarded_with_their_identifiers,
           an_identifier_of_a_lost_session_is_released_before_its_next_use,
+          no_message_with_qos_2_passes_one_that_is_held,
           a_session_can_be_lost_before_an_attempt_that_fails,
           after_a_restart_only_a_repeated_message_may_be_known_already,
           after_another_node_has_run_the_bridge_any_identifier_may_be_in_use,
