@@ -9,13 +9,11 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/memory.h"
-#include "core/retained.h"
 #include "core/trace.h"
 #include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
 
-#include <vibemq/hash.h>
 #include <vibemq/log.h>
 
 /* ---- sending ---- */
@@ -237,6 +235,25 @@ count_drop(Session *session, const Delivery *dropped, const char *which, QueueLi
 	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s",
 	         session->owner.client_id, session->client != NULL ? session->client->address : "-",
 	         which, limit.name);
+}
+
+bool
+session_has_room_for(const Session *session, const Delivery *delivery)
+{
+	return find_exceeded_limit(session, core_limits(), delivery_bytes(delivery)).name == NULL;
+}
+
+void
+session_offer(Session *session, Delivery delivery)
+{
+	QueueLimit limit = find_exceeded_limit(session, core_limits(), delivery_bytes(&delivery));
+
+	if (limit.name == NULL) {
+		session_receive(session, delivery);
+		return;
+	}
+	count_drop(session, &delivery, "newest", limit);
+	delivery_clear(&delivery);
 }
 
 /* See crowd.h. */
@@ -529,104 +546,6 @@ send_retained(Session *session)
 
 /* ---- passing during a stall ---- */
 
-/* `stored` NULL: a clearing, unless the store had no room for a message from another node. */
-static bool
-may_have_passed(const Session *session, const VmqMsg *stored, const Delivery *waiting)
-{
-	unsigned most = retained_get_max(core.retained);
-
-	if (stored == NULL)
-		return most == 0 || retained_count(core.retained) < most ||
-		       msg_origin(waiting->msg) == NULL;
-	return stored->qos < waiting->qos && stored->stamp > waiting->msg->stamp &&
-	       !vmq_msg_is_withheld(stored) &&
-	       !(session->n_no_local > 0 && vmq_addr_equal(stored->publisher, session->addr));
-}
-
-/*
- * A copy of what is retained in place of a waiting message, if that may have passed it; else NULL. It has
- * the QoS of the waiting one, as only that keeps them in order up to the client's application.
- */
-static VmqMsg *
-copy_successor(const Session *session, const char *topic, const Delivery *waiting)
-{
-	if (retained_is_current(waiting->msg) || msg_is_expired(waiting->msg, vmq_now_ms()))
-		return NULL;
-
-	g_autoptr(GPtrArray) found = retained_collect(core.retained, topic, RETAINED_ALL);
-	const VmqMsg *stored = found->len > 0 ? found->pdata[0] : NULL;
-	VmqBytes      old = vmq_msg_get_payload(waiting->msg);
-	VmqDraft      draft = VMQ_DRAFT_INIT;
-
-	if (!may_have_passed(session, stored, waiting))
-		return NULL;
-	if (stored != NULL) {
-		draft.payload = vmq_msg_get_payload(stored);
-		draft.properties = vmq_msg_get_properties(stored);
-		draft.expiry_s = vmq_msg_get_expiry_s(stored);
-		draft.stamp = stored->stamp;
-	}
-	if (draft.payload.size == old.size &&
-	    (old.size == 0 || memcmp(draft.payload.data, old.data, old.size) == 0))
-		return NULL;
-	draft.topic = msg_topic(waiting->msg);
-	draft.qos = waiting->qos;
-	draft.retain = true;
-	return vmq_msg_new(&draft);
-}
-
-/* `last` has the last delivery of each topic. */
-static void
-note_retained(GHashTable *last, const Delivery *delivery)
-{
-	if (delivery->msg == NULL || !delivery->msg->retain || delivery->is_shared)
-		return;
-
-	VmqBytes topic = msg_topic(delivery->msg);
-
-	g_hash_table_insert(last, g_strndup((const char *) topic.data, topic.size),
-	                    (void *) delivery);
-}
-
-/*
- * A retained message that a newer one has passed must not be the last word on its topic, and must not be
- * lost either. So the newer one follows it once more. This looks at those with up to `max_qos`.
- */
-static void
-repeat_successors(Session *session, uint8_t max_qos)
-{
-	if (session->move != NULL || session->queue.n + session->window.n_in_flight == 0)
-		return;
-
-	g_autoptr(GHashTable) last = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	g_autoptr(GArray) copies = g_array_new(false, false, sizeof(Delivery));
-	GHashTableIter all;
-	void          *topic, *value;
-	uint32_t       i = 0;
-
-	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
-		note_retained(last, &flight->delivery);
-	for (i = 0; i < session->queue.n; i++)
-		note_retained(last, queue_peek(&session->queue, i));
-	g_hash_table_iter_init(&all, last);
-	while (g_hash_table_iter_next(&all, &topic, &value)) {
-		const Delivery *waiting = value;
-		g_autoptr(VmqMsg) msg = waiting->qos > 0 && waiting->qos <= max_qos
-		                                ? copy_successor(session, topic, waiting)
-		                                : NULL;
-
-		if (msg == NULL)
-			continue;
-
-		VmqGrant grant = delivery_grant(waiting);
-		Delivery copy = delivery_new(msg, &grant, waiting->qos, waiting->retain);
-
-		g_array_append_val(copies, copy);
-	}
-	for (i = 0; i < copies->len; i++)
-		session_receive(session, g_array_index(copies, Delivery, i));
-}
-
 /* All at once, so that it costs one pass through the queue. */
 static void
 let_pass(Session *session, uint8_t qos)
@@ -635,7 +554,7 @@ let_pass(Session *session, uint8_t qos)
 	if (session->rights.n_unchecked > 0)
 		session->rights.n_unchecked = session->queue.n;
 	if (qos == 0) /* QoS 1 need not wait until the stall ends */
-		repeat_successors(session, 1);
+		successors_repeat(session, 1);
 }
 
 /* Whether the first message of the queue can be sent. During a stall, one that can is made the first. */
@@ -672,12 +591,18 @@ send_queue(Session *session)
 
 	while (find_sendable(session) && queue_pop(&session->queue, &delivery)) {
 		bool is_checked = session->rights.n_unchecked == 0;
+		Delivery copy;
+		bool     has_copy =
+			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);
 
+		delivery.is_passed = false;
 		session->rights.n_unchecked -= !is_checked;
 		if (is_checked || may_read(session, delivery.msg))
 			send_waiting(session, delivery);
 		else
 			withhold_waiting(session, delivery);
+		if (has_copy)
+			session_offer(session, copy);
 		has_sent = true;
 	}
 	if (has_sent)
@@ -691,9 +616,18 @@ send_queue(Session *session)
 static _Thread_local bool was_stalled;
 
 static void
+begin_stall(Session *session)
+{
+	session->was_in_stall = session->outlet != NULL;
+	session_pump(session);
+}
+
+static void
 end_stall(Session *session)
 {
-	repeat_successors(session, 2);
+	if (session->was_in_stall)
+		successors_repeat(session, 2);
+	session->was_in_stall = false;
 	session_pump(session);
 }
 
@@ -705,7 +639,7 @@ on_journal(JournalWait *wait)
 	if (was_stalled == journal_is_stalled())
 		return;
 	was_stalled = !was_stalled;
-	sessions_foreach(was_stalled ? session_pump : end_stall);
+	sessions_foreach(was_stalled ? begin_stall : end_stall);
 }
 
 static _Thread_local JournalWait stall_watch = {.on_safe = on_journal};
@@ -734,6 +668,7 @@ session_resume(Session *session)
 	uint32_t i = 0;
 
 	session->is_held = false;
+	session->was_in_stall |= journal_is_stalled();
 	if (journal_is_open() && stall_watch.next == NULL) {
 		was_stalled = journal_is_stalled();
 		journal_wait(&stall_watch);

@@ -4,6 +4,7 @@
  *
  * session.c has the table of sessions and handles connections, subscriptions.c handles SUBSCRIBE
  * and UNSUBSCRIBE, receive.c other packets from the client, and send.c messages to the client.
+ * successors.c repeats retained messages that have passed older ones while the journal was stalled.
  * groups.c keeps messages for shared groups. write.c writes what changes into the journal, and
  * restore.c reads it after a restart. move.c moves sessions to other nodes and back, and
  * merge.c merges two sessions of a client. rights.c and withhold.c apply rights that have changed.
@@ -108,6 +109,7 @@ struct Session {
 	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
 	bool     was_attached; /* to a connection of this process */
 	bool     is_full_logged; /* a log line about the full queue was written */
+	bool     was_in_stall; /* connected during the present stall, so messages may have passed */
 
 	uint8_t  merge;        /* SessionMerge */
 	uint16_t qos2_maximum; /* of SessionTerms */
@@ -370,6 +372,14 @@ bool session_is_keeper(const Session *session);
 void group_joined(const char *filter);
 void group_left(const char *filter);
 
+/* ---- successors.c ---- */
+
+/* Repeats what may have passed the waiting retained messages with up to `max_qos`. */
+void successors_repeat(Session *session, uint8_t max_qos);
+
+/* Makes such a repetition, which the caller then owns. False: none has to follow `waiting`. */
+bool successor_copy(const Session *session, const Delivery *waiting, Delivery *copy);
+
 /* ---- send.c ---- */
 
 extern const VmqSinkOps session_sink_ops;
@@ -386,6 +396,10 @@ void session_give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *g
 
 /* The same if its QoS and its identifiers are known already. Takes the delivery. */
 void session_receive(Session *session, Delivery delivery);
+
+/* The same, but no other message makes way for it, and the client stays connected. */
+void session_offer(Session *session, Delivery delivery);
+bool session_has_room_for(const Session *session, const Delivery *delivery); /* in its queue */
 
 /* The message is not in flight any more. */
 void session_complete(Session *session, InFlight *flight);

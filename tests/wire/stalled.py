@@ -13,6 +13,7 @@ from lib.users import resume, roles, write, write_users
 from lib.wait import wait_until
 
 QUOTA_EXCEEDED, UNAVAILABLE = 0x97, 3
+NO_LOCAL = 4
 
 
 def session(version=5, expiry=1000):
@@ -343,6 +344,126 @@ def a_retained_message_that_was_passed_by_a_newer_one_is_not_the_last_word(broke
     assert got == {"queued/kept": [b"old"],
                    **dict.fromkeys(("queued/set", "listed/set", "queued/passed"), [b"old", b"new"]),
                    **dict.fromkeys(("queued/cleared", "listed/cleared", "queued/followed"), [b"old", b""])}, got
+
+
+def leave_old_states(broker, topics, *filters):
+    leave_session(broker, "device", "end", *filters, qos=2)
+    writer = broker.client("writer")
+    for topic in topics:
+        writer.published(topic, b"old", 2, retain=True)
+    return writer
+
+
+def replace_states(writer, device, topics, payload=b"new"):
+    for topic in topics:
+        writer.published(topic, payload, retain=True)
+        device.taken(topic, payload)
+
+
+def take_all(broker, device, n=0):
+    """The payloads by topic. The first `n` make room in the queue for a message that marks the end."""
+    got = []
+    while len(got) < n:
+        packet = device.receive()
+        assert packet.type in (p.PUBLISH, p.PUBREL), packet
+        device.ack(p.PUBCOMP if packet.type == p.PUBREL else p.PUBREC, packet.id)
+        got += [packet] if packet.type == p.PUBLISH else []
+    broker.client("marker").published("end", b"x", 2)
+    payloads = {}
+    for packet in got + take_until(device, "end"):
+        payloads.setdefault(packet.topic, []).append(packet.payload)
+    return payloads
+
+
+def check_full_queue(broker):
+    topics = ["state/%d" % n for n in range(10)]
+    writer = leave_old_states(broker, topics, "state/+")
+    stall(broker)
+    device = resume_with_room_for_two(broker)
+    replace_states(writer, device, topics)
+    give_space(broker)
+    got = take_all(broker, device, len(topics) + 2)
+    assert got == dict.fromkeys(topics, [b"old", b"new"]), got
+
+
+@test
+@config(limits={"max_queued_messages": 12})
+def a_repetition_waits_for_room_in_the_queue(broker):
+    check_full_queue(broker)
+
+
+@test
+@config(limits={"max_queued_messages": 10, "drop_policy": "oldest"})
+def a_repetition_pushes_nothing_out_of_the_queue(broker):
+    check_full_queue(broker)
+
+
+@test
+@config(limits={"max_queued_messages": 10, "drop_policy": "disconnect"})
+def a_repetition_disconnects_nobody(broker):
+    check_full_queue(broker)
+
+
+@test
+def only_what_a_subscription_asks_for_is_repeated(broker):
+    topics = "echo", "local/own", "local/other", "left"
+    writer = leave_old_states(broker, topics, "echo", ("local/+", 2 | NO_LOCAL), "left")
+    device = broker.client("device", session_present=1, clean=False,
+                           properties={"session_expiry_interval": 1000, "receive_maximum": 1})
+    device.expect_publish("echo", b"old")
+    device.unsubscribed("left")
+    device.disconnect()
+    stall(broker)
+    device = broker.client("device", session_present=1, **session())
+    writer.published("left", b"new", retain=True)
+    replace_states(writer, device, ["local/other"])
+    for topic in "local/own", "echo":
+        device.publish(topic, b"new", retain=True)
+    device.taken("echo", b"new")
+    give_space(broker)
+    got = take_all(broker, device)
+    assert got == {**dict.fromkeys(("echo", "local/other"), [b"old", b"new"]),
+                   **dict.fromkeys(("local/own", "left"), [b"old"])}, got
+
+
+@test
+def nothing_is_repeated_for_a_client_that_was_away_all_the_time(broker):
+    writer = leave_old_states(broker, ["state"], "state")
+    stall(broker)
+    writer.published("state", b"new", retain=True)
+    give_space(broker)
+    got = take_all(broker, broker.client("device", session_present=1, **session()))
+    assert got == {"state": [b"old"]}, got
+
+
+@test
+def repetitions_outlast_two_stalls_their_connections_and_a_crash(broker):
+    writer = leave_old_states(broker, ["state"], "state")
+    for payload in b"new", b"newer":
+        stall(broker)
+        device = broker.client("device", session_present=1, **session())
+        replace_states(writer, device, ["state"], payload)
+        device.disconnect()
+        give_space(broker)
+    writer.published("probe", b"all before is safe", 1, retain=True)
+    broker.kill()
+    got = take_all(broker, broker.start().client("device", session_present=1, **session()))
+    assert got == {"state": [b"old", b"new", b"newer"]}, got
+
+
+@test
+def qos_1_that_has_passed_is_repeated_even_if_it_is_still_in_flight(broker):
+    writer = leave_old_states(broker, ["state"], "state")
+    device = broker.client("device", session_present=1, **session())
+    device.expect_publish("state", b"old")
+    device.disconnect()
+    writer.published("state", b"new", 1, retain=True)
+    stall(broker)
+    device = broker.client("device", session_present=1, **session())
+    device.expect_publish("state", b"new")
+    give_space(broker)
+    got = take_all(broker, device)
+    assert got == {"state": [b"old", b"new"]}, got
 
 
 @test
