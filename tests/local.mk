@@ -140,6 +140,11 @@ check_LTLIBRARIES += tests/fake/clock_back.la
 tests_fake_clock_back_la_SOURCES = tests/fake/clock_back.c
 tests_fake_clock_back_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere
 
+check_LTLIBRARIES += tests/fake/dying_disk.la
+
+tests_fake_dying_disk_la_SOURCES = tests/fake/dying_disk.c
+tests_fake_dying_disk_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
+
 TESTS += $(check_PROGRAMS) $(dist_check_SCRIPTS)
 
 # cargo: what cargo built for with_chitchat.py, unless VMQ_CARGO_DIR named another folder.

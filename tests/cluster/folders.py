@@ -6,8 +6,10 @@ import os
 import shutil
 import socket
 import struct
+from unittest import mock
 
 from lib.cluster import await_hold, await_map, await_whole, start_together
+from lib.daemon import BUILD, need_clock_set_back
 from lib.dead_nodes import Nodes, await_no_remains, find_session, leave_session, publish, replica_of, take
 from lib.tap import diagnose, run, test, within
 
@@ -172,6 +174,34 @@ def a_disk_that_lacks_the_beginning_of_a_new_journal_is_no_new_disk(nodes):
         for node in nodes.nodes:
             assert "new disk" not in node.whole_log(), node.whole_log()
     take(find_session(nodes[1], "c"), *sent)
+
+
+@test
+@within(240)
+def a_crash_while_a_new_journal_replaces_the_former_one_makes_no_new_disk(nodes):
+    """The former one stays in the map, as it waits for a node that stands still. There is no room to keep it."""
+    need_clock_set_back()
+    nodes.crash(*nodes.nodes)
+    nodes.add()
+    nodes.add()
+    for node in nodes.nodes:
+        node.options["takeover_after"] = "200s"
+    start_together(*nodes.nodes)
+    await_whole(nodes.nodes)
+    leave_session(nodes[1], "c", qos=2)
+    former = await_map(nodes[1], lambda map: map.journal("node1"))["journal"]
+    still, other = nodes.without(nodes[1], replica_of(nodes, nodes[1]))[:2]
+    still.freeze()
+    nodes.crash(nodes[1])
+    await_map(other, lambda map: "node1" not in (map.journal("node1", "draining") or {"copies": "node1"})["copies"])
+    with mock.patch.dict(os.environ, VMQ_NO_FOLDER="replica-" + former,
+                         LD_PRELOAD=os.path.join(BUILD, "tests", "fake", ".libs", "dying_disk.so")):
+        nodes[1].spawn()
+    nodes[1].wait_exit(60)
+    still.thaw()
+    nodes[1].start()
+    assert not nodes[1].logged("new disk"), nodes[1].log()
+    find_session(nodes[1], "c")
 
 
 @test

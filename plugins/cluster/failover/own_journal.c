@@ -247,7 +247,8 @@ try_to_start(OwnJournal *own)
 
 	if (entry == NULL)
 		return;
-	if (own->found == entry->id || own->found == 0)
+	/* A new journal overwrites the former one, which the next start must not miss by then. */
+	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
 	else if (own->packed == NULL)
 		own_journal_vacate(own, own->found, false);

@@ -179,6 +179,12 @@ keeper_set_own(Keeper *keeper, uint64_t journal)
 	keeper->own_save = keeper->last_save;
 }
 
+bool
+keeper_is_own_saved(const Keeper *keeper)
+{
+	return keeper->safe_save >= keeper->own_save;
+}
+
 /* ---- jobs, on their lane ---- */
 
 typedef enum {

@@ -44,6 +44,7 @@ void keeper_save(Keeper *keeper, GBytes *state, VmqInvokeFunc on_saved, void *da
 
 /* Notes which journal the broker's own one is, so that the next start misses it if it is gone. */
 void keeper_set_own(Keeper *keeper, uint64_t journal);
+bool keeper_is_own_saved(const Keeper *keeper);
 
 /* As in ReplicaDiskOps. Units are packed as VmqFollowerOps.take gets them, and may be cut anywhere. */
 void            keeper_begin(Keeper *keeper, uint64_t journal);
