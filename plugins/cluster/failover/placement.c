@@ -59,11 +59,13 @@ static uint64_t
 get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
           const MapCopies *chosen, const MapMember *member)
 {
-	uint64_t score = 1, n_copies = 0;
+	const Contact *contact = find_answering(self, map, writer, member->disk);
+	uint64_t       score = 1, n_copies = 0;
 
 	for (unsigned i = 0; i < map->n_journals; i++)
 		n_copies += map_copies_has(&map->journals[i].in_sync, member->disk);
 	score = score << 1 | may_list(self, map, member->disk);
+	score = score << 1 | ((contact->hello.flags & HELLO_STOPPING) == 0);
 	score = score << 1 | is_new_zone(self, map, chosen, member->zone);
 	score = score << 1 | member->has_disk;
 	score = score << 1 | map_copies_has(&entry->in_sync, member->disk);

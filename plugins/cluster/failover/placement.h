@@ -3,7 +3,7 @@
  * placement.h - which disks should have a journal, and which of them the map should list
  *
  * Replicas go to live members that do not stop: first to another zone, then to a node with a disk. One
- * that works stays where it is, unless there is a better place by these two.
+ * that works stays where it is, unless its member stops, or there is a better place by these two.
  *
  * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
  * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the

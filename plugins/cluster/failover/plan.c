@@ -210,9 +210,49 @@ is_writer(const Map *map, const MapMember *member)
 	return false;
 }
 
+static bool
+is_stopping(const Plan *plan, const MapMember *member)
+{
+	if (member->disk == plan->self->disk)
+		return plan->in->goal != PLAN_STAY;
+
+	const Contact *contact = find_heard(plan, member->disk);
+
+	return contact != NULL && (contact->hello.flags & HELLO_STOPPING) != 0;
+}
+
 /*
- * With fewer than three voters no journal can fail over. If those who stay are too few, a voter that
- * leaves counts as staying until its journals have retired: it may be killed before.
+ * The heir of a member that leaves is also that of others that stop. Their votes move in the same version,
+ * as their time may be over before each has had a version of its own.
+ */
+static void
+foresee_leaving(const Plan *plan, Map *view)
+{
+	for (unsigned i = 0; i < plan->map->n_members; i++) {
+		const MapMember *first = &plan->map->members[i];
+
+		for (unsigned k = 0; k < view->n_members && first->is_leaving; k++)
+			view->members[k].is_leaving |=
+				is_heard(plan, first) && is_stopping(plan, &view->members[k]) &&
+				(first->has_disk || !view->members[k].has_disk);
+	}
+}
+
+/* How well a member can fill a seat for which nobody stays; 0: not at all. */
+static unsigned
+rate_stopgap(const Plan *plan, const MapMember *member)
+{
+	unsigned rate = 4 * is_heard(plan, member) + 2 * member->votes;
+
+	return rate > 0 && member->is_leaving && is_writer(plan->map, member)
+	               ? rate + member->has_disk
+	               : 0;
+}
+
+/*
+ * With fewer than three voters no journal can fail over. If those who stay are too few, writers that leave
+ * count as staying until their journals have retired, because they may be killed before. But only as many
+ * as are missing do: the others would outvote those who stay.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
@@ -223,12 +263,18 @@ postpone_leaving(const Plan *plan, Map *view)
 		const MapMember *member = &view->members[i];
 
 		n_heard += !member->is_leaving && is_heard(plan, member);
-		n_possible += member->is_leaving ? member->votes && is_writer(view, member)
+		n_possible += member->is_leaving ? rate_stopgap(plan, member) > 0
 		                                 : member->votes || is_heard(plan, member);
 	}
-	for (unsigned i = 0; i < view->n_members && n_heard < 3 && n_possible >= 3; i++)
-		if (view->members[i].votes && is_writer(view, &view->members[i]))
-			view->members[i].is_leaving = false;
+	for (; n_heard < 3 && n_possible >= 3; n_heard++) {
+		MapMember *best = view->members;
+
+		for (unsigned i = 1; i < view->n_members; i++)
+			if (rate_stopgap(plan, &view->members[i]) > rate_stopgap(plan, best))
+				best = &view->members[i];
+		if (rate_stopgap(plan, best) > 0)
+			best->is_leaving = false;
+	}
 }
 
 static void
@@ -245,6 +291,7 @@ choose_voters(Plan *plan)
 	Map view = *plan->map;
 
 	view.members = members;
+	foresee_leaving(plan, &view);
 	postpone_leaving(plan, &view);
 	for (unsigned i = 0; i < view.n_members; i++)
 		does_voter_leave |= members[i].votes && members[i].is_leaving;
