@@ -18,6 +18,7 @@ typedef struct {
 	Digest   agreed; /* the last one that came from there, or was taken there */
 	Digest   sent;   /* the last one that went there */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
+	uint32_t n_listed; /* on the connection `listed_on` */
 	bool     has_agreed;
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
@@ -31,6 +32,8 @@ typedef struct {
 struct Mirror {
 	Notes      *notes;
 	GHashTable *entries;
+	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
+	bool        has_open_list; /* one was asked for, and not read to its end */
 	guint       sweep_at;
 	int64_t     start_ms; /* of this object; monotonic */
 	uint32_t    connection;
@@ -56,6 +59,7 @@ mirror_free(Mirror *mirror)
 {
 	if (mirror == NULL)
 		return;
+	mirror_end_lists(mirror);
 	g_hash_table_unref(mirror->entries);
 	g_free(mirror);
 }
@@ -86,6 +90,11 @@ mirror_begin(Mirror *mirror, bool is_resumed)
 {
 	mirror_end(mirror); /* for what was stored since */
 	mirror->connection++;
+	if (!mirror->has_open_list) {
+		mirror_end_lists(mirror);
+		mirror->former = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
+		                                       (GDestroyNotify) g_array_unref);
+	}
 	if (!is_resumed)
 		mirror->valid_from = mirror->connection;
 }
@@ -94,6 +103,7 @@ void
 mirror_lose_session(Mirror *mirror)
 {
 	mirror->session_from = mirror->valid_from = mirror->connection;
+	mirror->has_open_list = false;
 	notes_lose_session(mirror->notes);
 }
 
@@ -134,12 +144,28 @@ agree(Entry *entry, Digest payload)
 	entry->has_agreed = true;
 }
 
+/* `entry->sent` is on its way. */
+static void
+add_former(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	GArray *payloads = g_hash_table_lookup(mirror->former, key);
+
+	if (payloads == NULL) {
+		payloads = g_array_new(FALSE, FALSE, sizeof(Digest));
+		g_array_append_val(payloads, entry->agreed);
+		g_hash_table_insert(mirror->former, g_strdup(key), payloads);
+	}
+	g_array_append_val(payloads, entry->sent);
+}
+
 void
 mirror_sent(Mirror *mirror, const Message *message)
 {
 	Entry *entry = entry_of(mirror, message->key);
 
 	entry->sent = message_digest(message->payload);
+	if (mirror->former != NULL)
+		add_former(mirror, entry, message->key);
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
 	entry->is_unconfirmed = true;
@@ -182,6 +208,8 @@ mirror_received(Mirror *mirror, const Message *message)
 	Entry *entry = entry_of(mirror, message->key);
 
 	receive(mirror, entry, message);
+	if (mirror->former != NULL)
+		g_hash_table_remove(mirror->former, message->key);
 	entry->is_arriving = entry->agreed != 0 && !entry->expires;
 	notes_drop_pending(mirror->notes, message->key);
 	if (!entry->is_arriving)
@@ -236,6 +264,55 @@ mirror_adopt_clearing(Mirror *mirror, const char *key)
 		entry_of(mirror, key)->was_stored = true;
 }
 
+/* ---- lists that are older than a change ---- */
+
+static gboolean
+is_confirmed(void *key, void *payloads, void *mirror)
+{
+	const Entry *entry = g_hash_table_lookup(((const Mirror *) mirror)->entries, key);
+
+	(void) payloads;
+	return entry == NULL || !entry->is_unconfirmed;
+}
+
+/* mosquitto stores a message with QoS 2 when it is released. */
+void
+mirror_begin_list(Mirror *mirror, bool is_released)
+{
+	if (is_released)
+		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
+	mirror->has_open_list = true;
+}
+
+void
+mirror_end_lists(Mirror *mirror)
+{
+	g_clear_pointer(&mirror->former, g_hash_table_unref);
+	mirror->has_open_list = false;
+}
+
+static bool
+is_former(const Mirror *mirror, const char *key, Digest there)
+{
+	const GArray *payloads =
+		mirror->former != NULL ? g_hash_table_lookup(mirror->former, key) : NULL;
+
+	for (guint i = 0; payloads != NULL && i < payloads->len; i++)
+		if (g_array_index(payloads, Digest, i) == there)
+			return true;
+	return false;
+}
+
+/* A client there may have published a former payload again. So what was taken before is sent once more. */
+static void
+pass_over(Entry *entry, Digest there)
+{
+	if (entry->is_unconfirmed || there == entry->sent)
+		return;
+	entry->was_stored |= entry->sent == 0;
+	entry->sent = there;
+}
+
 /* ---- comparing ---- */
 
 /*
@@ -267,8 +344,29 @@ is_outdated(const Mirror *mirror, const char *key, Digest there, const VmqMsg *h
 	                      !notes_is_listed(mirror->notes, key, here));
 }
 
+bool
+mirror_is_left_over(Mirror *mirror, const Message *message)
+{
+	Entry *entry = g_hash_table_lookup(mirror->entries, message->key);
+	Digest there = message_digest(message->payload);
+
+	if (!mirror->has_open_list || entry == NULL || there == 0)
+		return false;
+	if (is_former(mirror, message->key, there)) {
+		pass_over(entry, there);
+		return true;
+	}
+
+	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, message->key);
+
+	return there == entry->agreed && entry->received_on != mirror->connection &&
+	       notes_is_pending(mirror->notes, message->key, here) &&
+	       (here == NULL || there != message_digest(vmq_msg_get_payload(here)));
+}
+
 Listed
-mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_first)
+mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
+              bool *is_first)
 {
 	Entry *entry = entry_of(mirror, message->key);
 	Digest there = message_digest(message->payload);
@@ -282,11 +380,17 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_fi
 
 	*is_first = entry->listed_on != mirror->connection;
 	entry->listed_on = mirror->connection;
-	if (is_same && *is_first) {
+	entry->n_listed = *is_first ? 1 : entry->n_listed + 1;
+	if (is_same && entry->n_listed <= MAX(n_lists, 1)) {
 		receive(mirror, entry, message);
 		keep_agreed(mirror, entry, message->key);
 		notes_settle(mirror->notes, message->key, there);
 		return LISTED_SAME;
+	}
+	if (goes_out && is_former(mirror, message->key, there) &&
+	    (!is_same || there != entry->sent)) {
+		pass_over(entry, there);
+		return LISTED_OUTDATED;
 	}
 	if (is_same || is_received || !goes_out || !is_outdated(mirror, message->key, there, here))
 		return LISTED_NEW;

@@ -6,6 +6,10 @@
  * which of them has changed or cleared the message. If both have, the other broker wins. What is
  * needed after a restart, or at another node, it keeps in notes (notes.h).
  *
+ * A list shows the other broker as it was when it got the SUBSCRIBE, and may arrive after changes from here
+ * have been taken, even on the next connection. So until the lists are over, the mirror also remembers the
+ * *former* payloads of the topics that are changed here.
+ *
  * A `key` is a topic as this broker names it. The Digest 0 stands for no message.
  *
  * Threads: control.
@@ -45,6 +49,16 @@ void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
 /* The topic has a note of a change here. If that is a clearing, it becomes one of the doubts. */
 void mirror_adopt_clearing(Mirror *mirror, const char *key);
 
+/* A list is asked for. `is_released`: no PUBREL is missing for what the other broker has taken. */
+void mirror_begin_list(Mirror *mirror, bool is_released);
+void mirror_end_lists(Mirror *mirror); /* they were read to their end */
+
+/*
+ * A message of a topic that goes both ways comes before the list is asked for. True: it can be left from the
+ * list of an earlier connection, and this broker has changed it since.
+ */
+bool mirror_is_left_over(Mirror *mirror, const Message *message);
+
 typedef enum {
 	LISTED_NEW,      /* it is to be forwarded */
 	LISTED_SAME,     /* this broker has it */
@@ -53,9 +67,11 @@ typedef enum {
 
 /*
  * The other broker sends a message while it answers the subscriptions with its retained messages.
- * `goes_out`: the topic is forwarded both ways. *is_first: it has not listed this topic before.
+ * `goes_out`: the topic is forwarded both ways. `n_lists` have it. *is_first: it has not listed this topic
+ * before.
  */
-Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, bool *is_first);
+Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
+                     bool *is_first);
 
 /* It is about to list this topic once more. */
 void mirror_unlist(Mirror *mirror, const char *key);

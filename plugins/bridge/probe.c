@@ -20,6 +20,13 @@ probe_count(Probe *probe, const Message *message)
 	probe->n_open += message->qos > 0;
 }
 
+/* The first one may have been on its way already. */
+bool
+probe_has_results(const Probe *probe)
+{
+	return probe->n_results >= 2;
+}
+
 bool
 probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int64_t now_ms)
 {
@@ -27,6 +34,7 @@ probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int6
 		bool is_empty = probe->n_open == 0 ||
 		                (probe->n_open < probe->most && gate_get_waiting_bytes(gate) == 0);
 
+		probe->n_results++;
 		probe->n_empty += is_empty;
 		probe->most = MAX(probe->most, probe->n_open);
 		probe->next_ms = now_ms + PAUSE_MS + (int64_t) (probe->ping * 61 % PAUSE_VARIES_MS);

@@ -26,12 +26,15 @@ typedef struct {
 	uint64_t ping;   /* 0: none is on its way */
 	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
 	unsigned most;   /* of these: the broker had room for all, as no answer passed the PINGREQ */
-	unsigned n_empty; /* results */
+	unsigned n_results, n_empty;
 	int64_t  next_ms;
 } Probe;
 
 void probe_restart(Probe *probe);
 void probe_count(Probe *probe, const Message *message); /* each one of that broker */
+
+/* At least one PINGREQ has gone there and back since the results were last set to 0. */
+bool probe_has_results(const Probe *probe);
 
 /* Call it until it is true. `gate` has the messages that come from `side`. */
 bool probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int64_t now_ms);

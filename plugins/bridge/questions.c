@@ -161,7 +161,7 @@ take_answer(Questions *questions, Question *question, const Message *message)
 	return mirror_listed(
 		       questions->mirror, message,
 		       topics_match(questions->relay->topics, SIDE_LOCAL, vmq_bytes(message->key)),
-		       &is_first) == LISTED_NEW;
+		       1, &is_first) == LISTED_NEW;
 }
 
 /* One at a time: each further message shows the others again. */

@@ -9,7 +9,8 @@
 
 typedef struct {
 	Digest payload;
-	bool   has_copy;
+	unsigned n_copies;    /* that may still come */
+	bool     is_replaced; /* by a live message, so only queued copies can follow */
 } Entry;
 
 void
@@ -45,23 +46,43 @@ relist_begin(Relist *relist)
 }
 
 /* With MQTT 3 a broker may also leave out the second list, and only send the third. */
+static void
+add_entry(Relist *relist, const Message *message, bool has_third, unsigned n_filters)
+{
+	Entry *entry = g_new0(Entry, 1);
+
+	entry->payload = message_digest(message->payload);
+	entry->n_copies = n_filters * (has_third && message->qos == 0 ? 2 : 1) - 1;
+	g_hash_table_insert(relist->entries, g_strdup(message->key), entry);
+}
+
+/* A list may begin before its SUBACK, but then with QoS 0. */
 Relisted
-relist_take(Relist *relist, const Message *message, const BrokerTerms *terms)
+relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Lists lists)
 {
 	Entry *entry = g_hash_table_lookup(relist->entries, message->key);
-	Digest payload = message_digest(message->payload);
+	bool   is_other = entry != NULL && entry->payload != message_digest(message->payload);
+	bool   is_early = lists.n_unanswered == lists.n_second;
+	bool   has_third = terms->protocol < MQTT_V5;
 
-	if (terms->protocol == MQTT_V5 && (entry != NULL || message->qos > 0))
-		return RELISTED_LIVE;
+	if (is_other && is_early) { /* what was taken for the list was live */
+		g_hash_table_remove(relist->entries, message->key);
+		entry = NULL;
+	}
 	if (entry == NULL) {
-		entry = g_new(Entry, 1);
-		*entry = (Entry){.payload = payload, .has_copy = message->qos > 0};
-		g_hash_table_insert(relist->entries, g_strdup(message->key), entry);
+		if (lists.n_second == 0 || message->payload.size == 0 ||
+		    (message->qos > 0 && (is_early || !has_third)))
+			return RELISTED_LIVE;
+		add_entry(relist, message, has_third, lists.n_second);
 		return RELISTED_FIRST;
 	}
-	if (entry->has_copy || entry->payload != payload)
+	if (is_other && message->qos > 0)
+		entry->n_copies = 0;
+	entry->is_replaced |= is_other;
+	if (is_other || entry->n_copies == 0 ||
+	    (message->qos > 0 ? !has_third : entry->is_replaced))
 		return RELISTED_LIVE;
-	entry->has_copy = true;
+	entry->n_copies--;
 	return RELISTED_COPY;
 }
 

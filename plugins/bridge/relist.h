@@ -16,7 +16,7 @@
  */
 #pragma once
 
-#include "relay.h"
+#include "subscriptions.h"
 
 /* All 0 at first. */
 typedef struct {
@@ -38,11 +38,11 @@ void relist_begin(Relist *relist);
 typedef enum {
 	RELISTED_LIVE,  /* it is none of the list */
 	RELISTED_FIRST, /* it is what the other broker has for this topic */
-	RELISTED_COPY,  /* the third list repeats the second */
+	RELISTED_COPY,  /* the third list, or that of another filter, repeats it */
 } Relisted;
 
-/* A retained message with a payload comes after relist_begin(). */
-Relisted relist_take(Relist *relist, const Message *message, const BrokerTerms *terms);
+/* A retained message comes after relist_begin(). `lists` are those of its topic. */
+Relisted relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Lists lists);
 
 /* The lists are over, or else the connection. */
 void relist_end(Relist *relist, bool is_whole);

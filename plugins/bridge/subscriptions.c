@@ -179,6 +179,15 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 
 /* ---- lists with QoS 0 ---- */
 
+static bool
+can_overflow(const Subscriptions *subscriptions, const Filter *filter)
+{
+	const char *text = filter->topic->filters[subscriptions->side];
+
+	return filter->qos > 0 && mqtt_filter_has_wildcard(vmq_bytes(text)) &&
+	       subscriptions_find_qos(subscriptions, text) == filter->qos;
+}
+
 bool
 subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms)
 {
@@ -188,14 +197,30 @@ subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms)
 		Filter     *filter = &subscriptions->filters[i];
 		const char *text = filter->topic->filters[subscriptions->side];
 
-		if (filter->state != FILTER_IDLE || filter->qos == 0 ||
-		    !mqtt_filter_has_wildcard(vmq_bytes(text)) ||
-		    subscriptions_find_qos(subscriptions, text) != filter->qos)
+		if (filter->state != FILTER_IDLE || !can_overflow(subscriptions, filter))
 			continue;
 		send_subscribe(subscriptions, i, text, filter->qos, FOR_FILTER, LIST_WITH_QOS0);
 		set_state(subscriptions, filter, FILTER_LISTING);
 	}
 	return subscriptions->n_in_state[FILTER_LISTING] > 0;
+}
+
+Lists
+subscriptions_count_lists(const Subscriptions *subscriptions, VmqBytes topic)
+{
+	Lists lists = {0};
+
+	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
+		const Filter *filter = &subscriptions->filters[i];
+
+		if (filter->state == FILTER_REFUSED ||
+		    !vmq_filter_matches(filter->topic->filters[subscriptions->side], topic))
+			continue;
+		lists.n_first++;
+		lists.n_second += can_overflow(subscriptions, filter);
+		lists.n_unanswered += filter->state == FILTER_LISTING;
+	}
+	return lists;
 }
 
 /* Unless the last of its two subscriptions is granted, the filter is asked for in the usual way. */

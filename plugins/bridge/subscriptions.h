@@ -43,6 +43,14 @@ void subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t
  */
 bool subscriptions_list_all(Subscriptions *subscriptions, int64_t now_ms);
 
+/* Each filter that matches a topic has it in its list. */
+typedef struct {
+	unsigned n_first, n_second; /* the second lists are those of subscriptions_list_all() */
+	unsigned n_unanswered;      /* of the second ones */
+} Lists;
+
+Lists subscriptions_count_lists(const Subscriptions *subscriptions, VmqBytes topic);
+
 void subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int64_t now_ms);
 
 /* The connection has ended, by the broker if `is_closed`. Returns whether a filter may be the reason. */

@@ -112,11 +112,19 @@ enter(Sync *sync, Phase phase, int64_t now_ms)
 }
 
 static void
+note_list(Sync *sync)
+{
+	if (!subscriptions_are_none(sync->remote))
+		mirror_begin_list(sync->mirror, !gate_awaits_pubrel(sync->gates[SIDE_LOCAL]));
+}
+
+static void
 begin_list(Sync *sync, int64_t now_ms)
 {
 	enter(sync, SYNC_LIST, now_ms);
 	sync->may_clear = false;
 	subscriptions_renew(sync->remote, now_ms);
+	note_list(sync);
 }
 
 static const BrokerTerms *
@@ -130,8 +138,10 @@ begin_relist(Sync *sync, int64_t now_ms)
 {
 	enter(sync, SYNC_RELIST, now_ms);
 	if (relist_is_needed(&sync->relist, terms_there(sync)) &&
-	    subscriptions_list_all(sync->remote, now_ms))
+	    subscriptions_list_all(sync->remote, now_ms)) {
 		relist_begin(&sync->relist);
+		note_list(sync);
+	}
 }
 
 static void
@@ -227,26 +237,43 @@ sync_inherit(Sync *sync, Sync *old)
 
 /* ---- messages that pass ---- */
 
+static bool
+goes_out(const Sync *sync, const char *key)
+{
+	return topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key));
+}
+
+static void
+prolong_list(Sync *sync, int64_t now_ms)
+{
+	sync->since_ms = now_ms;
+	sync->probes[SIDE_REMOTE].n_results = sync->probes[SIDE_REMOTE].n_empty = 0;
+}
+
 /* False: this broker needs it not. */
 static bool
 take_listed(Sync *sync, const Message *message, int64_t now_ms)
 {
-	if (sync->phase == SYNC_RELIST) {
-		Relisted kind = relist_take(&sync->relist, message, terms_there(sync));
+	Lists lists = subscriptions_count_lists(sync->remote, message->topic);
 
+	if (sync->phase == SYNC_RELIST) {
+		Relisted kind = relist_take(&sync->relist, message, terms_there(sync), lists);
+
+		if (kind == RELISTED_COPY)
+			prolong_list(sync, now_ms);
 		if (kind != RELISTED_FIRST)
 			return kind == RELISTED_LIVE;
 		mirror_unlist(sync->mirror, message->key);
 	}
+	if (message->payload.size == 0)
+		return true;
 
-	bool   goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(message->key));
 	bool   is_first;
-	Listed listed = mirror_listed(sync->mirror, message, goes_out, &is_first);
+	Listed listed = mirror_listed(sync->mirror, message, goes_out(sync, message->key),
+	                              lists.n_first, &is_first);
 
-	if (is_first) {
-		sync->since_ms = now_ms;
-		sync->probes[SIDE_REMOTE].n_empty = 0;
-	}
+	if (is_first)
+		prolong_list(sync, now_ms);
 	return listed == LISTED_NEW;
 }
 
@@ -271,8 +298,11 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		mirror_sent(sync->mirror, message);
 		return true;
 	}
+	if (sync->phase == SYNC_QUEUE_THERE && goes_out(sync, message->key) &&
+	    mirror_is_left_over(sync->mirror, message))
+		return false;
 	if ((sync->phase == SYNC_LIST || sync->relist.entries != NULL) && !message->dup &&
-	    message->payload.size > 0 && !take_listed(sync, message, now_ms))
+	    !take_listed(sync, message, now_ms))
 		return false;
 	mirror_received(sync->mirror, message);
 	return true;
@@ -332,9 +362,10 @@ is_list_over(Sync *sync, int64_t now_ms)
 		sync->since_ms = now_ms;
 	if (now_ms - sync->since_ms < QUIET_MS)
 		return false;
-	/* The list need not be whole, as only questions prove something. */
+	/* A busy line ends it in time, as only questions prove something. A silent one does not. */
 	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms) &&
-	    now_ms - sync->since_ms < QUIET_MS + QUEUE_MS)
+	    (now_ms - sync->since_ms < QUIET_MS + QUEUE_MS ||
+	     !probe_has_results(&sync->probes[SIDE_REMOTE])))
 		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
 	return true;
@@ -346,6 +377,7 @@ is_relist_over(Sync *sync, int64_t now_ms)
 	if (sync->relist.entries != NULL && !is_list_over(sync, now_ms))
 		return false;
 	relist_end(&sync->relist, true);
+	mirror_end_lists(sync->mirror);
 	return true;
 }
 
@@ -375,13 +407,13 @@ on_found(VmqMsg *msg, void *data)
 {
 	Sync            *sync = data;
 	g_autofree char *key = key_of(msg);
-	bool             goes_out = topics_match(sync->relay->topics, SIDE_LOCAL, vmq_bytes(key));
+	bool             is_out = goes_out(sync, key);
 
 	if (mirror_has_earlier_session(sync->mirror) &&
-	    ((!goes_out && was_brought(sync, msg) && notes_is_of_session(sync->notes, msg)) ||
+	    ((!is_out && was_brought(sync, msg) && notes_is_of_session(sync->notes, msg)) ||
 	     notes_is_listed(sync->notes, key, msg)))
 		mirror_adopt(sync->mirror, key, msg);
-	if (!goes_out)
+	if (!is_out)
 		return;
 	mirror_found_here(sync->mirror, key);
 	g_ptr_array_add(sync->found, vmq_msg_ref(msg));

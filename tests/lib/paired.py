@@ -4,10 +4,11 @@ import contextlib
 import os
 import re
 import socket
+import threading
 
 from lib import cluster, packet as p
 from lib.bridges import Site
-from lib.cloud import HOST, Line, shut
+from lib.cloud import HOST, Line, read_packet, shut
 from lib.daemon import Daemon
 from lib.mosquitto import Mosquitto
 
@@ -41,6 +42,30 @@ class Wire(Line):
                     break
                 if not self.is_mute:
                     sink.sendall(data)
+        shut(source)
+        shut(sink)
+
+
+class Barrier(Wire):
+    """It stops before a chosen packet of the bridge."""
+
+    is_chosen = None
+
+    def stop_at(self, is_chosen):
+        """`is_chosen` gets the type and the body. The event `reached` is set then, and `opened` is waited for."""
+        self.reached, self.opened, self.is_chosen = threading.Event(), threading.Event(), is_chosen
+
+    def copy(self, source, sink):
+        if source not in self.sockets:
+            return super().copy(source, sink)
+        with contextlib.suppress(OSError, EOFError), source.makefile("rb") as stream:
+            while True:
+                first, body = read_packet(stream)
+                if self.is_chosen is not None and self.is_chosen(first >> 4, body):
+                    self.is_chosen, opened = None, self.opened
+                    self.reached.set()
+                    opened.wait()
+                sink.sendall(p.raw(first, body))
         shut(source)
         shut(sink)
 
@@ -85,11 +110,11 @@ class Pair:
 
 
 @contextlib.contextmanager
-def paired(far, version=5, **options):
+def paired(far, version=5, topics=TOPICS, wire=Wire, **options):
     with far:
         port = far.port if isinstance(far, Mosquitto) else far.addresses[0][1]
-        with Wire(port) as line, \
-                Site(line.port, *TOPICS, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
+        with wire(port) as line, \
+                Site(line.port, *topics, protocol_version="5.0" if version == 5 else "3.1.1", **options) as site:
             line.refuses = version < 5
             site.await_bridge()
             yield Pair(site, line, far)

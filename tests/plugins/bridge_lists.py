@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """bridge_lists.py - a bridge gets retained messages that do not fit into the other broker's queue"""
 import contextlib
+import time
 
 from lib import cluster, packet as p
 from lib.bridges import Site
 from lib.cloud import CLOSE, Cloud
 from lib.mosquitto import Mosquitto
-from lib.paired import mosquitto, paired, vibemqd
+from lib.paired import Barrier, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
 
 
 def small_mosquitto():
     return Mosquitto("allow_anonymous true", "max_queued_messages 30", "max_inflight_messages 5")
+
+
+def small_window():
+    return Mosquitto("allow_anonymous true", "max_inflight_messages 1")
 
 
 def some(n, payload=b"x"):
@@ -76,6 +81,98 @@ def with_mqtt_3_a_short_outage_brings_no_second_list():
             pair.retain(pair.far, {"in/new": b"x"}, 1)
         pair.agree_on({**some(60), "in/new": b"x"})
         assert "\tfar/t/in/# (QoS 0)" not in pair.far.log()
+
+
+BOTH = {"both": "t/both/#", "prefix": "far/"}
+OLD = {"both/%d" % i: b"old" for i in range(60)}
+
+
+def is_list(n):
+    return lambda kind, body: kind == p.SUBSCRIBE and body.count(b"far/t/both/#") == n
+
+
+@contextlib.contextmanager
+def before_list(far, version, n, *more_topics):
+    """The SUBSCRIBE for the first or second list is on its way. Both brokers have OLD."""
+    with paired(far, version, (BOTH, *more_topics), Barrier) as pair:
+        pair.agree_on({})
+        if n == 1:
+            pair.retain(pair.far, OLD, 1)
+            pair.agree_on(OLD)
+        with pair.outage():
+            if n == 2:
+                pair.retain(pair.far, OLD, 1)
+            pair.line.stop_at(is_list(n))
+        pair.site.until(pair.line.reached.is_set)
+        pair.site.until(lambda: pair.retained(pair.site) == OLD)
+        yield pair
+
+
+def check_change_here_stays(pair, changes):
+    """Nothing comes in, as nothing has changed there."""
+    received = pair.site.bridge()["received"]
+    pair.line.opened.set()
+    pair.agree_on({topic: payload for topic, payload in {**OLD, **changes}.items() if payload})
+    assert pair.site.bridge()["received"] == received
+
+
+@test
+@versions(4, 5)
+@within(180)
+def the_lists_of_overlapping_filters_double_nothing_and_undo_no_change(version):
+    for far in mosquitto, vibemqd:
+        with before_list(far(), version, 2, {"both": "t/+/7", "prefix": "far/"}) as pair:
+            pair.retain(pair.site, {"both/7": b"new"}, 1)
+            check_change_here_stays(pair, {"both/7": b"new"})
+            received = pair.site.bridge()["received"]
+            with pair.outage():
+                pass
+            pair.agree_on({**OLD, "both/7": b"new"})
+            assert pair.site.bridge()["received"] == received
+
+
+@test
+@versions(4, 5)
+@within(180)
+def qos_2_that_is_published_just_before_the_second_list_arrives_once(version):
+    for far in mosquitto, vibemqd:
+        with before_list(far(), version, 2) as pair:
+            pair.retain(pair.far, {"both/7": b"new"}, 2)
+            pair.line.opened.set()
+            pair.agree_on({**OLD, "both/7": b"new"})
+            assert pair.site.bridge()["received"] == len(OLD) + 1
+
+
+@test
+@within(180)
+def a_line_that_stands_still_does_not_end_a_list():
+    with before_list(mosquitto(), 5, 2) as pair:
+        pair.retain(pair.site, {"both/7": b"new"}, 1)
+        time.sleep(13)      # a busy line ends a list after 12 s
+        check_change_here_stays(pair, {"both/7": b"new"})
+
+
+@test
+@within(180)
+def changes_that_pass_a_list_are_not_undone():
+    changes = {"both/58": b"", "both/59": b"new"}
+    with before_list(small_window(), 4, 1) as pair:
+        pair.retain(pair.site, changes, 1)
+        check_change_here_stays(pair, changes)
+
+
+@test
+@within(180)
+def the_rest_of_a_list_that_a_broken_line_has_left_undoes_no_change():
+    for qos in 0, 1:
+        with before_list(small_window(), 4, 1) as pair:
+            opened = pair.line.opened
+            pair.line.stop_at(lambda kind, body: kind == p.PUBACK)
+            opened.set()
+            pair.site.until(pair.line.reached.is_set)
+            with pair.outage():
+                pair.retain(pair.site, {"both/58": b"", "both/59": b"new"}, qos)
+            pair.agree_on({**{topic: b"old" for topic in OLD if topic != "both/58"}, "both/59": b"new"})
 
 
 class Lister(Cloud):
