@@ -32,7 +32,7 @@ mkdir(const char *path, mode_t mode)
 }
 
 VMQ_EXPORT ssize_t
-pwrite(int fd, const void *from, size_t size, off_t offset)
+pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
 	char link[32], path[4096] = "";
 
@@ -42,5 +42,5 @@ pwrite(int fd, const void *from, size_t size, off_t offset)
 		sleep(1);
 		raise(SIGKILL);
 	}
-	return pwritev(fd, &(struct iovec){(void *) from, size}, 1, offset);
+	return pwritev(fd, &(struct iovec){(void *) buf, n}, 1, offset);
 }
