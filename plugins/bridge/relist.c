@@ -43,6 +43,7 @@ relist_begin(Relist *relist)
 {
 	g_assert(relist->entries == NULL);
 	relist->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	relist->deferred = g_hash_table_new_full(vmq_str_hash, g_str_equal, NULL, g_free);
 }
 
 /* With MQTT 3 a broker may also leave out the second list, and only send the third. */
@@ -86,11 +87,46 @@ relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Li
 	return RELISTED_COPY;
 }
 
+bool
+relist_defer(Relist *relist, const Message *message)
+{
+	relist_replace(relist, message->key);
+	if (relist->deferred == NULL || message->qos > 0 ||
+	    relist->deferred_bytes + message_size(message) > MAX_DEFERRED_BYTES)
+		return false;
+
+	Message *copy = message_copy(message);
+
+	g_hash_table_insert(relist->deferred, (void *) copy->key, copy);
+	relist->deferred_bytes += message_size(copy);
+	return true;
+}
+
+void
+relist_replace(Relist *relist, const char *key)
+{
+	const Message *deferred =
+		relist->deferred != NULL ? g_hash_table_lookup(relist->deferred, key) : NULL;
+
+	if (deferred == NULL)
+		return;
+	relist->deferred_bytes -= message_size(deferred);
+	g_hash_table_remove(relist->deferred, key);
+}
+
+GHashTable *
+relist_take_deferred(Relist *relist)
+{
+	relist->deferred_bytes = 0;
+	return g_steal_pointer(&relist->deferred);
+}
+
 void
 relist_end(Relist *relist, bool is_whole)
 {
 	g_clear_pointer(&relist->entries, g_hash_table_unref);
-	relist->n_beside = relist->n_listed = 0;
+	g_clear_pointer(&relist->deferred, g_hash_table_unref);
+	relist->deferred_bytes = relist->n_beside = relist->n_listed = 0;
 	if (is_whole)
 		*relist = (Relist){0};
 }

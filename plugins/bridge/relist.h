@@ -10,13 +10,19 @@
  * messages, until the second one is read. So there it is only done if a topic can be missing: the session
  * is new, or the queue of an outage was long enough to have overflowed, too.
  *
+ * The second list passes what is queued there. So what it brings is *deferred* until it is over, and left
+ * out if another message of its topic has come or gone by then.
+ *
  * Pure.
  * Threads: control.
- * Memory:  an entry for each topic, during the second list.
+ * Memory:  an entry for each topic, during the second list, and up to MAX_DEFERRED_BYTES.
  */
 #pragma once
 
 #include "subscriptions.h"
+
+/* Beyond this, messages are forwarded at once, and may come twice. */
+#define MAX_DEFERRED_BYTES ((size_t) 16 * 1024 * 1024)
 
 /* All 0 at first. */
 typedef struct {
@@ -25,6 +31,8 @@ typedef struct {
 	unsigned n_listed;   /* those of them that are retained */
 	bool     has_lost;   /* a session was lost since a list was whole */
 	GHashTable *entries; /* key -> Entry; NULL: the second list is not asked for */
+	GHashTable *deferred; /* key -> Message; NULL: none is deferred any more */
+	size_t      deferred_bytes;
 } Relist;
 
 void relist_lose_session(Relist *relist);
@@ -43,6 +51,14 @@ typedef enum {
 
 /* A retained message comes after relist_begin(). `lists` are those of its topic. */
 Relisted relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Lists lists);
+
+/* For a RELISTED_FIRST that this broker needs. False: it is to be forwarded now. */
+bool relist_defer(Relist *relist, const Message *message);
+
+void relist_replace(Relist *relist, const char *key); /* a message is forwarded, either way */
+
+/* The deferred messages, as in Relist, which the caller then owns; NULL: they were taken before. */
+GHashTable *relist_take_deferred(Relist *relist);
 
 /* The lists are over, or else the connection. */
 void relist_end(Relist *relist, bool is_whole);

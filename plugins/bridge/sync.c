@@ -274,7 +274,7 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 
 	if (is_first)
 		prolong_list(sync, now_ms);
-	return listed == LISTED_NEW;
+	return listed == LISTED_NEW && !relist_defer(&sync->relist, message);
 }
 
 bool
@@ -295,6 +295,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 	if (message->key == NULL)
 		return true;
 	if (from == SIDE_LOCAL) {
+		relist_replace(&sync->relist, message->key);
 		mirror_sent(sync->mirror, message);
 		return true;
 	}
@@ -304,6 +305,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 	if ((sync->phase == SYNC_LIST || sync->relist.entries != NULL) && !message->dup &&
 	    !take_listed(sync, message, now_ms))
 		return false;
+	relist_replace(&sync->relist, message->key);
 	mirror_received(sync->mirror, message);
 	return true;
 }
@@ -371,11 +373,34 @@ is_list_over(Sync *sync, int64_t now_ms)
 	return true;
 }
 
+/* Returns whether there were any. */
+static bool
+forward_deferred(Sync *sync, int64_t now_ms)
+{
+	g_autoptr(GHashTable) deferred = relist_take_deferred(&sync->relist);
+	GHashTableIter all;
+	void          *message;
+
+	if (deferred == NULL || g_hash_table_size(deferred) == 0)
+		return false;
+	g_hash_table_iter_init(&all, deferred);
+	while (g_hash_table_iter_next(&all, NULL, &message)) {
+		mirror_received(sync->mirror, message);
+		gate_put(sync->gates[SIDE_REMOTE], message, now_ms);
+	}
+	return true;
+}
+
+/* This broker is to have what was deferred before its store is scanned. */
 static bool
 is_relist_over(Sync *sync, int64_t now_ms)
 {
 	if (sync->relist.entries != NULL && !is_list_over(sync, now_ms))
 		return false;
+	if (forward_deferred(sync, now_ms)) {
+		prolong_list(sync, now_ms);
+		return false;
+	}
 	relist_end(&sync->relist, true);
 	mirror_end_lists(sync->mirror);
 	return true;

@@ -144,6 +144,20 @@ def qos_2_that_is_published_just_before_the_second_list_arrives_once(version):
 
 
 @test
+@versions(4, 5)
+@within(180)
+def qos_2_that_the_second_list_overtakes_arrives_once(version):
+    """With MQTT 3, vibemqd only sends the third list, which cannot be told from live messages."""
+    for far in (mosquitto, vibemqd) if version == 5 else (mosquitto,):
+        with before_list(far(), version, 2) as pair:
+            changes = dict.fromkeys(OLD, b"new")
+            pair.retain(pair.far, changes, 2)
+            pair.line.opened.set()
+            pair.agree_on(changes)
+            assert pair.site.bridge()["received"] == 2 * len(OLD)
+
+
+@test
 @within(180)
 def a_line_that_stands_still_does_not_end_a_list():
     with before_list(mosquitto(), 5, 2) as pair:
