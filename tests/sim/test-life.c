@@ -503,6 +503,24 @@ START_TEST(of_two_nodes_that_do_not_reach_each_other_one_gives_way)
 }
 END_TEST
 
+/* Each new writer hopes for a replica on the one node that it hears, and keeps the last writer listed. */
+START_TEST(nodes_that_take_each_other_for_dead_do_not_pass_a_journal_back_and_forth)
+{
+	for (unsigned i = 0; i < 24; i++) {
+		unsigned n = 3 + i % 3;
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = i, .n_nodes = n, .is_external = true});
+
+		sim_cut_one_way(sim, ALL_NODES, ALL_NODES, (i / 3 % 4) * 2 * SECONDS);
+		sim_cut_one_way(sim, ALL_NODES & ~NODE(0), ALL_NODES, FOREVER);
+		RUN(sim, 15 * SECONDS);
+		ck_assert_uint_le(sim_get_counts(sim)->n_failovers, 2 * n);
+		sim_heal(sim);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
 START_TEST(parts_that_are_lost_for_a_moment_cost_no_snapshot)
 {
 	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
@@ -697,8 +715,8 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           a_minority_acknowledges_nothing_and_says_why_even_if_a_firewall_resets,
           a_node_is_cut_off_while_another_restarts,
           a_link_that_is_broken_for_a_moment_causes_no_failover,
-          a_node_is_cut_off_while_another_restarts,
           of_two_nodes_that_do_not_reach_each_other_one_gives_way,
+          nodes_that_take_each_other_for_dead_do_not_pass_a_journal_back_and_forth,
           parts_that_are_lost_for_a_moment_cost_no_snapshot,
           without_takeover_nobody_fails_over_and_nobody_waits,
           a_pod_that_starts_while_dns_is_away_does_not_serve_alone,

@@ -120,6 +120,7 @@ learn(Agent *agent, const Map *map)
 	/* Only now is it certain that the journal does not have to be entered again. */
 	if (agent->carried.id != 0 && map_find_journal(map, agent->carried.id) != NULL)
 		agent->carried.id = 0;
+	roster_note_writers(&agent->roster, agent->latest, map);
 	map_set(&agent->latest, map);
 	agent->n_changes++;
 	agent->n_swaps = 0;

@@ -194,6 +194,19 @@ roster_update(Roster *roster, const Map *map)
 }
 
 void
+roster_note_writers(Roster *roster, const Map *old, const Map *map)
+{
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapJournal *entry = &map->journals[i];
+		const MapJournal *was = old != NULL ? map_find_journal(old, entry->id) : NULL;
+		Contact          *contact = roster_find(roster, entry->writer);
+
+		if (contact != NULL && (was == NULL || was->writer != entry->writer))
+			contact->sign_ms = roster->now_ms;
+	}
+}
+
+void
 roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ended)
 {
 	Contact *contact = get_contact(roster, process);

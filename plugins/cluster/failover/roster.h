@@ -38,7 +38,7 @@ typedef struct {
 	bool     is_linked;
 	bool     has_ended, is_said_to_have_ended;
 	int64_t  heard_ms;
-	int64_t  sign_ms;   /* when anybody last heard it, or this node first learned of it */
+	int64_t  sign_ms;    /* when anybody last heard it, or it was new here, or a new writer */
 	int64_t  vouched_ms; /* when another one last said that it hears it; 0: never */
 	int64_t  apart_ms;   /* since when only others have heard it; 0: that is not so */
 	int64_t shunned_ms; /* until then it gets no new replica, as it did not take the last one */
@@ -62,6 +62,12 @@ void roster_set_time(Roster *roster, int64_t now_ms);
 
 /* Begins to watch the processes of the map, which may be NULL, and forgets others that are dead. */
 void roster_update(Roster *roster, const Map *map);
+
+/*
+ * To become a writer is a sign of life. Otherwise two nodes that reach the store, but not each other, would
+ * take a journal from each other as fast as the store answers. `old` may be NULL.
+ */
+void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 
 void roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ended);
 
