@@ -8,7 +8,8 @@
  *
  *  - each acknowledged unit is in every listed copy, also in what a power cut would leave of it;
  *  - a copy that has gone back in time and lacks one is opened only if no whole one can be asked;
- *  - no writer acknowledges what it has written after another one has opened the journal;
+ *  - no writer acknowledges what it has written after another one has opened the journal, unless
+ *    that one has gone back in time and neither a quorum nor any disk remembers the failover;
  *  - no journal goes from node to node without end;
  *  - each version has one map, and a journal leaves it only when it is drained or all its listed
  *    disks are destroyed.

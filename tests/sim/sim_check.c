@@ -197,6 +197,52 @@ find_map(const Sim *sim, uint64_t cluster, uint64_t version)
 	return NULL;
 }
 
+/* Whether no disk has this map any more, and most voters that could have chosen it have lost their votes. */
+static bool
+is_forgotten_by_all(Sim *sim, const Map *map)
+{
+	const Map *base = find_map(sim, map->cluster, map->version - 1);
+	unsigned   n = 0, n_intact = 0;
+
+	for (const Node *node = sim->nodes; node < sim->nodes + SIM_NODES; node++)
+		if (node->saved_version >= map->version)
+			return false;
+	for (unsigned i = 0; i < base->n_members; i++) {
+		const Node *node = sim_find_disk(sim, base->members[i].disk);
+
+		n += base->members[i].votes;
+		n_intact += base->members[i].votes && node != NULL &&
+		            node->forgotten_version < map->version;
+	}
+	return !sim->config.is_external && n_intact <= n / 2;
+}
+
+/*
+ * A deposed writer acknowledges. It cannot know better if its successor has gone back to before the
+ * failover, of which nothing is left anywhere: for the nodes, that is a cluster in which there was none.
+ */
+void
+sim_judge_stale(Sim *sim, const Node *node, const Journal *journal)
+{
+	const Map        *map = agent_get_map(node->agent);
+	const MapJournal *entry = NULL;
+
+	while (map != NULL && (entry = map_find_journal(map, journal->id)) != NULL &&
+	       entry->writer_disk == node->disk)
+		map = find_map(sim, map->cluster, map->version + 1);
+
+	const Node *successor =
+		map != NULL && entry != NULL ? sim_find_disk(sim, entry->writer_disk) : NULL;
+
+	if (successor != NULL && successor->forgotten_version >= map->version &&
+	    is_forgotten_by_all(sim, map))
+		sim_fail(sim, SIM_FORGOTTEN, "%s goes on after a failover that all have forgotten",
+		         node->name);
+	else
+		sim_fail(sim, SIM_TWO_WRITERS, "%s acknowledges, though another writer has begun",
+		         node->name);
+}
+
 static void
 trace_map(Sim *sim, const Map *map)
 {

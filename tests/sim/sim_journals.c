@@ -164,8 +164,7 @@ acknowledge(Node *node, Copy *copy)
 
 		note_acknowledged(node, journal, waiting->word, waiting->mask);
 		if (waiting->is_stale && !sim->may_overrule)
-			sim_fail(sim, SIM_TWO_WRITERS,
-			         "%s acknowledges, though another writer has begun", node->name);
+			sim_judge_stale(sim, node, journal);
 	}
 	g_array_remove_range(copy->waiting, 0, n);
 	node->n_acknowledged += n;

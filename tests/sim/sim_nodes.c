@@ -362,6 +362,7 @@ sim_back_up(Sim *sim, unsigned i)
 	sim_trace(sim, "BACKUP of %s", node->name);
 	g_bytes_unref(node->backup_state);
 	node->backup_state = g_bytes_ref(node->state);
+	node->backup_version = node->saved_version;
 	sim_copy_copies(node->backup_copies, node->copies);
 	return true;
 }
@@ -373,7 +374,7 @@ restore_backup(Sim *sim, Node *node, const Node *of)
 	g_bytes_unref(node->state);
 	node->state = g_bytes_ref(of->backup_state);
 	node->disk = of->disk;
-	node->saved_version = 0;
+	node->saved_version = of->backup_version;
 	for (unsigned i = 0; i < sim->maps->len; i++)
 		node->forgotten_version = MAX(node->forgotten_version,
 		                              ((const Map *) sim->maps->pdata[i])->version + 2);

@@ -77,6 +77,7 @@ typedef struct {
 
 	GBytes    *backup_state; /* NULL: it has no backup */
 	GPtrArray *backup_copies;
+	uint64_t   backup_version;
 	uint64_t forgotten_version; /* it may have voted for maps up to this one, and not know it */
 	int64_t  missed_ms[SIM_NODES]; /* when this process last had trouble to hear that node */
 
@@ -159,6 +160,7 @@ Journal *sim_get_journal(Sim *sim, uint64_t id);
 Node    *sim_find_disk(Sim *sim, uint64_t disk); /* NULL: it is destroyed */
 void     sim_check_journal(Sim *sim, Journal *journal);
 void     sim_check_opening(Sim *sim, const Node *node, Copy *copy, const MapJournal *entry);
+void     sim_judge_stale(Sim *sim, const Node *node, const Journal *journal);
 void     sim_check_descent(Sim *sim, const Node *node, const Map *map);
 void     sim_note_map(Sim *sim, const Map *map);
 bool     sim_has_all(const Units *all, const Units *some);

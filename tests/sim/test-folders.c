@@ -211,6 +211,23 @@ START_TEST(a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_s
 }
 END_TEST
 
+START_TEST(a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
+	unsigned replica = find_replica(sim, 0);
+
+	ck_assert(sim_back_up(sim, replica));
+	sim_cut(sim, NODE(0), THREE, FOREVER);
+	RUN(sim, 30 * SECONDS);
+	ck_assert_uint_eq(sim_get_counts(sim)->n_failovers, 1);
+	sim_destroy(sim, NODE(3 - replica));
+	ck_assert(sim_go_back(sim, replica, 100));
+	sim_heal(sim);
+	sim_settle(sim);
+	ck_assert_msg(sim_get_verdict(sim) == SIM_FORGOTTEN, "%s", sim_explain(sim));
+}
+END_TEST
+
 UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           an_old_replica_does_not_take_over_while_a_whole_one_answers,
           a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
@@ -220,4 +237,5 @@ UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           a_journal_does_not_come_back_from_a_replica_that_has_more_and_gives_way,
           a_replica_that_has_more_stops_or_restarts_while_it_gets_the_journal,
           only_a_disk_that_lags_waits_for_a_killed_replica_and_only_for_takeover_after,
-          a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_so)
+          a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_so,
+          a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)
