@@ -6,6 +6,7 @@ librelay_la_SOURCES = \
 	plugins/bridge/gate.c plugins/bridge/gate.h \
 	plugins/bridge/handshake.c plugins/bridge/handshake.h \
 	plugins/bridge/message.c plugins/bridge/message.h \
+	plugins/bridge/probe.c plugins/bridge/probe.h \
 	plugins/bridge/refusals.c plugins/bridge/refusals.h \
 	plugins/bridge/relay.c plugins/bridge/relay.h \
 	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
@@ -17,7 +18,6 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
 	plugins/bridge/notes.c plugins/bridge/notes.h \
-	plugins/bridge/probe.c plugins/bridge/probe.h \
 	plugins/bridge/proof.c plugins/bridge/proof.h \
 	plugins/bridge/questions.c plugins/bridge/questions.h \
 	plugins/bridge/relist.c plugins/bridge/relist.h \
@@ -42,6 +42,11 @@ check_PROGRAMS += tests/unit/test-bridge-gate
 tests_unit_test_bridge_gate_SOURCES = tests/unit/test-bridge-gate.c
 tests_unit_test_bridge_gate_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
 tests_unit_test_bridge_gate_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
+
+check_PROGRAMS += tests/unit/test-bridge-probe
+tests_unit_test_bridge_probe_SOURCES = tests/unit/test-bridge-probe.c
+tests_unit_test_bridge_probe_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
+tests_unit_test_bridge_probe_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-salvage

@@ -15,9 +15,11 @@ probe_restart(Probe *probe)
 }
 
 void
-probe_count(Probe *probe, const Message *message)
+probe_count(Probe *probe, const Relay *relay, SideName side, const Message *message)
 {
-	probe->n_open += message->qos > 0;
+	/* After PINGRESP it may have had room again, although both are read at once. */
+	if (!relay_has_passed(relay, side, probe->ping))
+		probe->n_open += message->qos > 0;
 }
 
 /* The first one may have been on its way already. */

@@ -24,14 +24,17 @@
 /* All 0 on a new connection. */
 typedef struct {
 	uint64_t ping;   /* 0: none is on its way */
-	unsigned n_open; /* messages that were not acknowledged at the PINGREQ, or came since */
+	unsigned
+		n_open; /* messages that were not acknowledged at the PINGREQ, or came before its answer */
 	unsigned most;   /* of these: the broker had room for all, as no answer passed the PINGREQ */
 	unsigned n_results, n_empty;
 	int64_t  next_ms;
 } Probe;
 
 void probe_restart(Probe *probe);
-void probe_count(Probe *probe, const Message *message); /* each one of that broker */
+
+/* Each message of `side`, also one that is not forwarded: it has taken room there all the same. */
+void probe_count(Probe *probe, const Relay *relay, SideName side, const Message *message);
 
 /* At least one PINGREQ has gone there and back since the results were last set to 0. */
 bool probe_has_results(const Probe *probe);

@@ -174,12 +174,17 @@ remove_stray(Questions *questions, const char *topic)
 	questions->is_removing = true;
 }
 
+void
+questions_count(Questions *questions, const Message *message)
+{
+	probe_count(&questions->probe, questions->relay, SIDE_REMOTE, message);
+}
+
 bool
 questions_pass(Questions *questions, const Message *message)
 {
 	unsigned purposes = subscriptions_read_purposes(message);
 
-	probe_count(&questions->probe, message);
 	if (questions->step < STEP_ASKING && !(purposes & FOR_QUESTION))
 		return true;
 

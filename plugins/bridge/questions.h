@@ -37,7 +37,9 @@ void questions_withdraw(Questions *questions);
 /* Asks for all topics of the other broker that have this key. */
 void questions_add(Questions *questions, const char *key);
 
-/* Each message of the other broker. False: it is an answer that this broker needs not, or a copy. */
+void questions_count(Questions *questions, const Message *message); /* see probe_count() */
+
+/* Each message of the other broker that is wanted. False: it is an answer that this broker needs not, or a copy. */
 bool questions_pass(Questions *questions, const Message *message);
 
 void questions_answer(Questions *questions, const MqttPacket *packet); /* SUBACK or UNSUBACK */

@@ -437,6 +437,7 @@ read_packet(End *end, VmqBytes bytes)
 	if (status == MQTT_NEED_MORE)
 		return 0;
 	if (status == MQTT_DECODED) {
+		sync_count(remote->traffic->sync, end->side, &message);
 		relay_drop(remote->relay, end->side, &message, vmq_reason_name(reason));
 		return used;
 	}

@@ -277,10 +277,17 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 	return listed == LISTED_NEW && !relist_defer(&sync->relist, message);
 }
 
+void
+sync_count(Sync *sync, SideName from, const Message *message)
+{
+	probe_count(&sync->probes[from], sync->relay, from, message);
+	if (from == SIDE_REMOTE)
+		questions_count(sync->questions, message);
+}
+
 bool
 sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 {
-	probe_count(&sync->probes[from], message);
 	if (from == SIDE_REMOTE) {
 		if (sync->has_queue || sync->phase > SYNC_QUEUE_THERE) {
 			proof_settle(sync->proof);

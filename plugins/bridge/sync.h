@@ -52,7 +52,10 @@ void sync_forget(Sync *sync); /* another node runs the bridge, so what is known 
 /* Takes what `old` knows of retained messages. Both have the same brokers and topics, and are ended. */
 void sync_inherit(Sync *sync, Sync *old);
 
-/* Every message of a broker. False: it is not to be forwarded. */
+/* Every message of a broker, also an echo, or one of a topic that the bridge does not have. */
+void sync_count(Sync *sync, SideName from, const Message *message);
+
+/* Then each that is wanted. False: it is not to be forwarded. */
 bool sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms);
 
 void sync_answer(Sync *sync, const MqttPacket *packet,

@@ -91,6 +91,7 @@ on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t 
 	Message          message = message_from_publish(publish);
 	g_autofree char *key = NULL;
 
+	sync_count(traffic->sync, from, &message);
 	if (!relay_wants(relay, from, &message) || is_own_state(traffic, from, message.topic)) {
 		relay_skip(relay, from, &message);
 		return;

@@ -310,7 +310,7 @@ def steady_messages_with_qos_1_on_a_slow_line_hide_no_clearing():
 class BackloggedShelf(Shelf):
     """From the first question on, it always has one message in flight, as with a window of 1 and a long queue."""
 
-    has_backlog, is_in_flight = True, False
+    has_backlog, is_in_flight, topic = True, False, "t/live"
 
     def take(self, sock, first, body):
         goes_on = super().take(sock, first, body)
@@ -319,19 +319,31 @@ class BackloggedShelf(Shelf):
             time.sleep(0.01)
         if self.has_backlog and not self.is_in_flight and (first >> 4 == p.PUBACK or self.asked()):
             self.is_in_flight = True
-            self.publish("t/live", b"x", 1, id=1)
+            self.publish(self.topic, b"x", 1, id=1)
         return goes_on
+
+
+def check_is_asked_again(shelf):
+    with shelved(shelf, "t/gone") as site:
+        wait_until(lambda: "its queue does not become empty" in site.log() or site.bridge()["retained_synced"],
+                   120, site.log)
+        assert "t/gone" in cluster.all_retained(site, "t/#") and not site.bridge()["retained_synced"]
+        shelf.has_backlog = False
+        await_topics(site, set())
 
 
 @test
 @within(240)
 def a_question_that_a_busy_line_has_left_open_is_asked_again():
+    check_is_asked_again(BackloggedShelf())
+
+
+@test
+@within(240)
+def messages_that_the_bridge_does_not_forward_keep_a_line_busy_too():
     shelf = BackloggedShelf()
-    with shelved(shelf, "t/gone") as site:
-        wait_until(lambda: "its queue does not become empty" in site.log(), 120, site.log)
-        assert not site.bridge()["retained_synced"]
-        shelf.has_backlog = False
-        await_topics(site, set())
+    shelf.topic = "of/an/earlier/filter"
+    check_is_asked_again(shelf)
 
 
 @test
