@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mqtt/topic.h"
 #include "route/router.h"
+#include "route/tree.h"
 #include "routes.h"
 #include "run/worker.h"
 #include "unit.h"
@@ -699,7 +700,44 @@ START_TEST(random_filters_match_like_a_linear_search)
 }
 END_TEST
 
-UNIT_MAIN("router", wildcards_match_as_section_4_7_of_the_standard_says,
+/* Each of these levels may be "+" or not, and the others follow. Every second filter ends in "#". */
+static void
+check_all_match(unsigned n_open_levels, unsigned n_levels)
+{
+	g_autoptr(GString) text = g_string_new(NULL);
+	Matches  matches = {0};
+	unsigned n = 1u << n_open_levels;
+
+	setup();
+	for (unsigned i = 0; i < n; i++) {
+		g_string_truncate(text, 0);
+		for (unsigned level = 0; level < n_levels; level++)
+			g_string_append(text,
+			                level < n_open_levels && i >> level & 1 ? "+/" : "a/");
+		g_string_append(text, i % 2 ? "#" : "b");
+		add(text->str, 2 * i, 0, 0, 0);
+	}
+	g_string_truncate(text, 0);
+	for (unsigned level = 0; level < n_levels; level++)
+		g_string_append(text, "a/");
+	router_match(router, vmq_bytes(g_string_append(text, "b")->str), 0, &matches);
+	ck_assert_uint_eq(matches.n, n);
+	for (unsigned i = 0; i < n; i++)
+		ck_assert_uint_eq(matches.items[i].addr.slot, 2 * (uintmax_t) i);
+	matches_free(&matches);
+	teardown();
+}
+
+START_TEST(thousands_of_filters_can_match_one_topic)
+{
+	check_all_match(12, 12);
+	check_all_match(8, TREE_PATH_STACK_LEVELS - 1);
+	check_all_match(8, TREE_PATH_STACK_LEVELS);
+}
+END_TEST
+
+UNIT_MAIN("router", thousands_of_filters_can_match_one_topic,
+          wildcards_match_as_section_4_7_of_the_standard_says,
           wildcards_at_the_first_level_do_not_match_topics_that_begin_with_a_dollar,
           overlapping_filters_of_a_sink_become_one_match,
           no_local_remains_if_every_matching_filter_has_it, a_second_grant_replaces_the_first,
