@@ -40,14 +40,16 @@ check_availability(const Conn *conn, VmqBytes filter)
 	return VMQ_REASON_SUCCESS;
 }
 
-static bool
-is_next(const Conn *conn, VmqBytes filter, VmqBytes rest)
+static uint8_t
+find_next_qos(const Conn *conn, VmqBytes filter, VmqBytes rest)
 {
 	MqttSubscription next;
 
-	return mqtt_subscribe_next(&rest, conn->client.protocol, &next) &&
-	       next.filter.size == filter.size &&
-	       memcmp(next.filter.data, filter.data, filter.size) == 0;
+	if (!mqtt_subscribe_next(&rest, conn->client.protocol, &next) ||
+	    next.filter.size != filter.size ||
+	    memcmp(next.filter.data, filter.data, filter.size) != 0)
+		return 0;
+	return MIN(next.qos, conn->max_qos);
 }
 
 /* `rest` has the filters after this one. */
@@ -84,7 +86,7 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t
 		.flags = flags,
 		.retain_handling = asked->retain_handling,
 		.id = id,
-		.is_replaced = is_next(conn, asked->filter, rest),
+		.next_qos = find_next_qos(conn, asked->filter, rest),
 	};
 
 	reason = session_subscribe(conn->session, &request);

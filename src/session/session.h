@@ -210,7 +210,7 @@ typedef struct {
 	uint8_t     flags;           /* VmqGrantFlags */
 	uint8_t     retain_handling; /* 0..2 */
 	uint32_t    id;              /* Subscription Identifier, 0: none */
-	bool        is_replaced;     /* the next filter of its packet is the same */
+	uint8_t     next_qos; /* of the next filter of its packet if that is the same, else 0 */
 } SubscribeRequest;
 
 /* Returns the granted QoS or a failure. After SUBACK, session_pump() sends retained messages. */

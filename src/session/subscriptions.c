@@ -298,6 +298,14 @@ session_is_frozen(const Session *session, const char *filter)
 	return session->is_durable && journal_is_stalled() && has(session, filter);
 }
 
+/* Whether the next filter of the packet replaces this one's QoS 0 by a higher one. */
+static bool
+is_raised_next(const SubscribeRequest *request, VmqAccess access)
+{
+	access.qos = request->next_qos;
+	return request->qos == 0 && request->next_qos > 0 && hooks_authorize(&access) != VMQ_DENY;
+}
+
 VmqReason
 session_subscribe(Session *session, const SubscribeRequest *request)
 {
@@ -323,7 +331,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 	bool is_first = session->scans == NULL;
 
 	/* Other workers are routing, and no message may find the QoS lowered in between. */
-	if (request->is_replaced && request->qos == 0 && !is_new && !is_denied) {
+	if (!is_new && !is_denied && is_raised_next(request, access)) {
 		if (needs_scan)
 			session_add_scan(session, request);
 		return VMQ_REASON_SUCCESS;

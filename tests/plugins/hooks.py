@@ -300,6 +300,17 @@ def on_authorize_gets_all_fields_of_a_request(broker):
 
 @test
 @config(**pair("on_authorize"))
+def a_granted_qos_0_applies_if_the_same_filter_after_it_is_denied(broker):
+    client, topic = broker.client("c"), "x/a=below-2"
+    client.subscribed((topic, 1))
+    client.send(p.subscribe(5, 9, (topic, 0), (topic, 2)))
+    client.expect(p.SUBACK, id=9, reasons=[0, NOT_AUTHORIZED])
+    broker.client("writer").published(topic, b"x", 1)
+    client.expect(p.PUBLISH, topic=topic, qos=0)
+
+
+@test
+@config(**pair("on_authorize"))
 def an_invalid_verdict_denies(broker):
     client = broker.client("c")
     for word in ("pending", "continue"):

@@ -13,6 +13,8 @@ on_authorize(void *state, VmqAccess *access)
 	         access->kind == VMQ_ACCESS_PUBLISH ? "publish" : "subscribe", access->topic,
 	         access->qos, access->retain);
 	access->why = "the topic says so";
+	if (g_strcmp0(word, "below-2") == 0)
+		return access->qos < 2 ? VMQ_ALLOW : VMQ_DENY;
 	return tiny_verdict(word);
 }
 
