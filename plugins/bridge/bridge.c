@@ -240,6 +240,9 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	                                        "Messages that a bridge could not forward"),
 		.failures = vmq_counter_register("vibemq_bridge_failures_total",
 	                                         "Connections of bridges that were lost or failed"),
+		.undeferred = vmq_counter_register(
+			"vibemq_bridge_undeferred_total",
+			"Retained messages that could not wait for the end of a second list"),
 	};
 	return bridge;
 }

@@ -62,6 +62,7 @@ typedef struct {
 	RelaySide        sides[N_SIDES];
 	VmqCounter       n_dropped;
 	uint64_t         n_own_drops; /* the same for this bridge alone */
+	VmqCounter       n_undeferred; /* see MAX_DEFERRED_MIB; the owner sets it */
 	char            *problem; /* the last drop or refusal, or NULL; the caller may take it */
 	Echoes          *echoes;  /* NULL: the other broker sends none */
 	GByteArray      *topic;   /* only used during a call */

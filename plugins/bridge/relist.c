@@ -41,7 +41,8 @@ relist_is_needed(const Relist *relist, const BrokerTerms *terms)
 void
 relist_begin(Relist *relist)
 {
-	g_assert(relist->entries == NULL);
+	g_assert(relist->state == RELIST_NONE);
+	relist->state = RELIST_DEFERRING;
 	relist->entries = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 	relist->deferred = g_hash_table_new_full(vmq_str_hash, g_str_equal, NULL, g_free);
 }
@@ -57,56 +58,77 @@ add_entry(Relist *relist, const Message *message, bool has_third, unsigned n_fil
 	g_hash_table_insert(relist->entries, g_strdup(message->key), entry);
 }
 
-/* A list may begin before its SUBACK, but then with QoS 0. */
+/* A list may begin before its SUBACK, but then with QoS 0. Only a third one has a higher QoS. */
+static bool
+can_be_first(const Message *message, bool has_third, bool is_early)
+{
+	return message->payload.size > 0 && (message->qos == 0 || (has_third && !is_early));
+}
+
+static bool
+can_be_copy(const Entry *entry, const Message *message, bool has_third)
+{
+	return entry->n_copies > 0 && (message->qos > 0 ? has_third : !entry->is_replaced);
+}
+
+/* A live message that has gone through the queue has no copy behind it. */
+static void
+replace_entry(Entry *entry, const Message *live)
+{
+	entry->is_replaced = true;
+	if (live->qos > 0)
+		entry->n_copies = 0;
+}
+
 Relisted
 relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Lists lists)
 {
+	g_assert(relist->state != RELIST_NONE);
+
 	Entry *entry = g_hash_table_lookup(relist->entries, message->key);
-	bool   is_other = entry != NULL && entry->payload != message_digest(message->payload);
 	bool   is_early = lists.n_unanswered == lists.n_second;
 	bool   has_third = terms->protocol < MQTT_V5;
 
-	if (is_other && is_early) { /* what was taken for the list was live */
-		g_hash_table_remove(relist->entries, message->key);
-		entry = NULL;
-	}
-	if (entry == NULL) {
-		if (lists.n_second == 0 || message->payload.size == 0 ||
-		    (message->qos > 0 && (is_early || !has_third)))
+	if (entry != NULL && entry->payload == message_digest(message->payload)) {
+		if (!can_be_copy(entry, message, has_third))
 			return RELISTED_LIVE;
-		add_entry(relist, message, has_third, lists.n_second);
-		return RELISTED_FIRST;
+		entry->n_copies--;
+		return RELISTED_COPY;
 	}
-	if (is_other && message->qos > 0)
-		entry->n_copies = 0;
-	entry->is_replaced |= is_other;
-	if (is_other || entry->n_copies == 0 ||
-	    (message->qos > 0 ? !has_third : entry->is_replaced))
+	if (entry != NULL && !is_early) {
+		replace_entry(entry, message);
 		return RELISTED_LIVE;
-	entry->n_copies--;
-	return RELISTED_COPY;
+	}
+	g_hash_table_remove(relist->entries,
+	                    message->key); /* what was taken for the list was live */
+	if (lists.n_second == 0 || !can_be_first(message, has_third, is_early))
+		return RELISTED_LIVE;
+	add_entry(relist, message, has_third, lists.n_second);
+	return RELISTED_FIRST;
 }
 
-bool
+Deferral
 relist_defer(Relist *relist, const Message *message)
 {
 	relist_replace(relist, message->key);
-	if (relist->deferred == NULL || message->qos > 0 ||
-	    relist->deferred_bytes + message_size(message) > MAX_DEFERRED_BYTES)
-		return false;
+	if (relist->state != RELIST_DEFERRING || message->qos > 0)
+		return DEFERRAL_NEEDLESS;
+	if (relist->deferred_bytes + message_size(message) > (size_t) MAX_DEFERRED_MIB << 20)
+		return DEFERRAL_NO_ROOM;
 
 	Message *copy = message_copy(message);
 
 	g_hash_table_insert(relist->deferred, (void *) copy->key, copy);
 	relist->deferred_bytes += message_size(copy);
-	return true;
+	return DEFERRAL_KEPT;
 }
 
 void
 relist_replace(Relist *relist, const char *key)
 {
-	const Message *deferred =
-		relist->deferred != NULL ? g_hash_table_lookup(relist->deferred, key) : NULL;
+	const Message *deferred = relist->state == RELIST_DEFERRING
+	                                  ? g_hash_table_lookup(relist->deferred, key)
+	                                  : NULL;
 
 	if (deferred == NULL)
 		return;
@@ -117,6 +139,8 @@ relist_replace(Relist *relist, const char *key)
 GHashTable *
 relist_take_deferred(Relist *relist)
 {
+	g_assert(relist->state == RELIST_DEFERRING);
+	relist->state = RELIST_FORWARDED;
 	relist->deferred_bytes = 0;
 	return g_steal_pointer(&relist->deferred);
 }
@@ -124,6 +148,7 @@ relist_take_deferred(Relist *relist)
 void
 relist_end(Relist *relist, bool is_whole)
 {
+	relist->state = RELIST_NONE;
 	g_clear_pointer(&relist->entries, g_hash_table_unref);
 	g_clear_pointer(&relist->deferred, g_hash_table_unref);
 	relist->deferred_bytes = relist->n_beside = relist->n_listed = 0;

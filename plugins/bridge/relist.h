@@ -15,23 +15,30 @@
  *
  * Pure.
  * Threads: control.
- * Memory:  an entry for each topic, during the second list, and up to MAX_DEFERRED_BYTES.
+ * Memory:  an entry for each topic, during the second list, and up to MAX_DEFERRED_MIB.
  */
 #pragma once
 
 #include "subscriptions.h"
 
 /* Beyond this, messages are forwarded at once, and may come twice. */
-#define MAX_DEFERRED_BYTES ((size_t) 16 * 1024 * 1024)
+#define MAX_DEFERRED_MIB 16
+
+typedef enum {
+	RELIST_NONE,      /* no second list is asked for */
+	RELIST_DEFERRING, /* it is coming */
+	RELIST_FORWARDED, /* it is over, and this broker is taking what was deferred */
+} RelistState;
 
 /* All 0 at first. */
 typedef struct {
+	RelistState state;
 	unsigned n_queued;   /* messages with QoS 1 or 2 before a first list, since one was whole */
 	unsigned n_beside;   /* the same during the first list of this connection */
 	unsigned n_listed;   /* those of them that are retained */
 	bool     has_lost;   /* a session was lost since a list was whole */
-	GHashTable *entries; /* key -> Entry; NULL: the second list is not asked for */
-	GHashTable *deferred; /* key -> Message; NULL: none is deferred any more */
+	GHashTable *entries;    /* key -> Entry, unless RELIST_NONE */
+	GHashTable *deferred;   /* key -> Message, while RELIST_DEFERRING */
 	size_t      deferred_bytes;
 } Relist;
 
@@ -52,12 +59,15 @@ typedef enum {
 /* A retained message comes after relist_begin(). `lists` are those of its topic. */
 Relisted relist_take(Relist *relist, const Message *message, const BrokerTerms *terms, Lists lists);
 
-/* For a RELISTED_FIRST that this broker needs. False: it is to be forwarded now. */
-bool relist_defer(Relist *relist, const Message *message);
+/* All but the first are to be forwarded now. */
+typedef enum { DEFERRAL_KEPT, DEFERRAL_NEEDLESS, DEFERRAL_NO_ROOM } Deferral;
+
+/* For a listed message that this broker needs. */
+Deferral relist_defer(Relist *relist, const Message *message);
 
 void relist_replace(Relist *relist, const char *key); /* a message is forwarded, either way */
 
-/* The deferred messages, as in Relist, which the caller then owns; NULL: they were taken before. */
+/* Ends RELIST_DEFERRING. The caller then owns the messages, which are as in Relist. */
 GHashTable *relist_take_deferred(Relist *relist);
 
 /* The lists are over, or else the connection. */

@@ -659,6 +659,7 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	remote->counters = counters;
 	remote->relay =
 		relay_new(settings->name, settings->topics, counters->sent, counters->dropped);
+	remote->relay->n_undeferred = counters->undeferred;
 	remote->traffic = traffic_new(host, settings, remote->relay);
 	for (SideName side = 0; side < N_SIDES; side++)
 		remote->ends[side] = (End){.remote = remote, .side = side};

@@ -19,6 +19,7 @@
 typedef struct {
 	VmqCounter connected, sent[2], dropped,
 		failures; /* sent: to this broker, and to the others */
+	VmqCounter undeferred;
 } BridgeCounters;
 
 typedef struct Remote Remote;

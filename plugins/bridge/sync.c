@@ -250,6 +250,22 @@ prolong_list(Sync *sync, int64_t now_ms)
 	sync->probes[SIDE_REMOTE].n_results = sync->probes[SIDE_REMOTE].n_empty = 0;
 }
 
+static bool
+defer(Sync *sync, const Message *message)
+{
+	Deferral deferral = relist_defer(&sync->relist, message);
+
+	if (deferral == DEFERRAL_NO_ROOM) {
+		vmq_counter_add(sync->relay->n_undeferred, 1);
+		vmq_warn_limited(
+			10000, "bridge",
+			"%s: the second list of retained messages brings over %d MiB; the rest "
+			"is forwarded at once, so one that is also queued can arrive twice",
+			sync->relay->name, MAX_DEFERRED_MIB);
+	}
+	return deferral == DEFERRAL_KEPT;
+}
+
 /* False: this broker needs it not. */
 static bool
 take_listed(Sync *sync, const Message *message, int64_t now_ms)
@@ -274,7 +290,7 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 
 	if (is_first)
 		prolong_list(sync, now_ms);
-	return listed == LISTED_NEW && !relist_defer(&sync->relist, message);
+	return listed == LISTED_NEW && !defer(sync, message);
 }
 
 void
@@ -309,7 +325,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 	if (sync->phase == SYNC_QUEUE_THERE && goes_out(sync, message->key) &&
 	    mirror_is_left_over(sync->mirror, message))
 		return false;
-	if ((sync->phase == SYNC_LIST || sync->relist.entries != NULL) && !message->dup &&
+	if ((sync->phase == SYNC_LIST || sync->relist.state != RELIST_NONE) && !message->dup &&
 	    !take_listed(sync, message, now_ms))
 		return false;
 	relist_replace(&sync->relist, message->key);
@@ -388,23 +404,21 @@ forward_deferred(Sync *sync, int64_t now_ms)
 	GHashTableIter all;
 	void          *message;
 
-	if (deferred == NULL || g_hash_table_size(deferred) == 0)
-		return false;
 	g_hash_table_iter_init(&all, deferred);
 	while (g_hash_table_iter_next(&all, NULL, &message)) {
 		mirror_received(sync->mirror, message);
 		gate_put(sync->gates[SIDE_REMOTE], message, now_ms);
 	}
-	return true;
+	return g_hash_table_size(deferred) > 0;
 }
 
 /* This broker is to have what was deferred before its store is scanned. */
 static bool
 is_relist_over(Sync *sync, int64_t now_ms)
 {
-	if (sync->relist.entries != NULL && !is_list_over(sync, now_ms))
+	if (sync->relist.state != RELIST_NONE && !is_list_over(sync, now_ms))
 		return false;
-	if (forward_deferred(sync, now_ms)) {
+	if (sync->relist.state == RELIST_DEFERRING && forward_deferred(sync, now_ms)) {
 		prolong_list(sync, now_ms);
 		return false;
 	}

@@ -3,7 +3,7 @@
 import contextlib
 import time
 
-from lib import cluster, packet as p
+from lib import cluster, control, packet as p
 from lib.bridges import Site
 from lib.cloud import CLOSE, Cloud
 from lib.mosquitto import Mosquitto
@@ -226,6 +226,27 @@ def a_broker_that_closes_for_the_second_list_is_left_alone():
         site.until(lambda: "when it is asked for a list with QoS 0" in site.log())
         site.await_bridge(retained_synced=True)
         assert far.asked == [1, 2] * 4 + [1], far.asked
+
+
+class LargeLister(Lister):
+    """Its second list brings 20 more messages, of which 18 fit into 16 MiB."""
+
+    def take(self, sock, first, body):
+        goes_on = super().take(sock, first, body)
+        if first >> 4 == p.SUBSCRIBE and body.count(b"t/#") == 2:
+            for i in range(20):
+                self.publish("t/large/%d" % i, bytes(900000), retain=True)
+        return goes_on
+
+
+@test
+@within(180)
+def what_cannot_wait_for_the_end_of_a_second_list_arrives_and_is_counted():
+    with LargeLister(b"\0\2") as far, Site(far.port, {"in": "t/#"}) as site:
+        site.await_bridge(retained_synced=True, received=40)
+        assert site.logged("the second list of retained messages brings over 16 MiB")
+        assert control.ask(site, "counters", counter="vibemq_bridge_undeferred_total")[0]["value"] == 2
+        site.until(lambda: len(cluster.all_retained(site, "t/#")) == 40)
 
 
 run(lambda one: contextlib.nullcontext())
