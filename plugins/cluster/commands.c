@@ -36,6 +36,7 @@ typedef struct {
 struct Commands {
 	Cluster   *cluster;
 	GPtrArray *running; /* of Running */
+	GHashTable *keys;    /* label -> key of the peer that had it when find_peer() last looked */
 	uint64_t   last_number;
 	VmqTimer  *timer;
 };
@@ -59,16 +60,28 @@ get_label(const Peer *peer)
 }
 
 static const Peer *
+recall_peer(const Commands *commands, const char *label)
+{
+	const char *key = g_hash_table_lookup(commands->keys, label);
+	const Peer *peer = key != NULL ? g_hash_table_lookup(commands->cluster->peers, key) : NULL;
+
+	return peer != NULL && g_str_equal(get_label(peer), label) ? peer : NULL;
+}
+
+static const Peer *
 find_peer(const Commands *commands, const char *label)
 {
+	const Peer    *known = recall_peer(commands, label);
 	GHashTableIter iter;
-	gpointer       peer;
+	gpointer       key, peer;
 
+	if (known != NULL)
+		return known;
+	g_hash_table_remove_all(commands->keys);
 	g_hash_table_iter_init(&iter, commands->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		if (g_str_equal(get_label(peer), label))
-			return peer;
-	return NULL;
+	while (g_hash_table_iter_next(&iter, &key, &peer))
+		g_hash_table_insert(commands->keys, g_strdup(get_label(peer)), g_strdup(key));
+	return recall_peer(commands, label);
 }
 
 /* The link for commands to a peer; NULL: there is none. */
@@ -253,11 +266,13 @@ static bool
 check(Commands *commands, unsigned i)
 {
 	Running *running = commands->running->pdata[i];
-	bool     is_lost = get_link(commands, running->node) == NULL;
-	bool     is_late = !running->is_answered && vmq_now_ms() - running->asked_ms > SILENCE_MS;
 
 	if (running->is_done)
 		return false;
+
+	bool is_lost = get_link(commands, running->node) == NULL;
+	bool is_late = !running->is_answered && vmq_now_ms() - running->asked_ms > SILENCE_MS;
+
 	if (running->on_lines == NULL && is_lost)
 		g_ptr_array_remove_index_fast(commands->running, i);
 	else if (running->on_lines != NULL && (is_lost || is_late))
@@ -350,6 +365,7 @@ commands_new(Cluster *cluster)
 
 	commands->cluster = cluster;
 	commands->running = g_ptr_array_new_with_free_func(free_running);
+	commands->keys = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	commands->last_number = (uint64_t) g_get_real_time();
 	commands->timer = vmq_timer_new(on_timer, commands);
 	vmq_commands_add(cluster->host, table, commands);
@@ -366,6 +382,7 @@ commands_free(Commands *commands)
 		return;
 	vmq_set_other_nodes(commands->cluster->host, NULL, NULL);
 	g_ptr_array_unref(commands->running);
+	g_hash_table_unref(commands->keys);
 	vmq_timer_free(commands->timer);
 	g_free(commands);
 }

@@ -55,6 +55,8 @@ get_name(const Map *map, uint64_t disk)
 static char *
 find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 {
+	unsigned n_voters = voters_count(map);
+
 	for (unsigned i = 0; i < map->n_members; i++)
 		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP)
 			return g_strdup_printf("%s does not answer: start it, or add another node",
@@ -62,7 +64,7 @@ find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 	if (map->n_members == 1)
 		return g_strdup("it has one node");
 	for (unsigned i = 0; cluster->store == NULL && i < map->n_members; i++)
-		if (!voters_can_spare(map, map->members[i].disk))
+		if (!voters_can_spare(map, n_voters, map->members[i].disk))
 			return g_strdup_printf(
 				"there is no majority without %s, so its sessions would wait for it. A "
 				"third node gives automatic failover (it needs no listeners, but a disk if "

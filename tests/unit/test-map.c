@@ -169,6 +169,39 @@ START_TEST(a_map_that_contradicts_itself_is_refused)
 }
 END_TEST
 
+START_TEST(searches_follow_the_changes_of_a_draft)
+{
+	g_autoptr(Map) map = make_draft(3);
+	g_autofree char *name = g_strdup(map->members[2].name);
+	uint64_t         journal = map->journals[0].id;
+
+	ck_assert(map_seal(map, NULL));
+
+	g_autoptr(Map) draft = map_edit(map);
+
+	ck_assert_ptr_eq(map_find_disk(draft, 102), &draft->members[2]);
+	ck_assert_ptr_eq(map_find_name(draft, name), &draft->members[2]);
+	map_remove_members(draft, (bool[]){true, true, false});
+	ck_assert_ptr_null(map_find_disk(draft, 100));
+	ck_assert_ptr_eq(map_find_disk(draft, 102), &draft->members[0]);
+	ck_assert_ptr_eq(map_find_name(draft, name), &draft->members[0]);
+	map_add_member(draft, "new", "zone")->disk = 200;
+	ck_assert_ptr_eq(map_find_disk(draft, 200), &draft->members[1]);
+	draft->members[1].disk = 201;
+	map_reindex(draft);
+	ck_assert_ptr_null(map_find_disk(draft, 200));
+	ck_assert_ptr_eq(map_find_disk(draft, 201), &draft->members[1]);
+
+	map_remove_journal(draft, map_find_journal(draft, journal));
+	ck_assert_ptr_null(map_find_journal(draft, journal));
+	map_add_journal(draft, journal, "new");
+	ck_assert_ptr_eq(map_find_journal(draft, journal), &draft->journals[draft->n_journals - 1]);
+
+	ck_assert_ptr_eq(map_find_disk(map, 100), &map->members[0]);
+	ck_assert_ptr_eq(map_find_journal(map, journal), &map->journals[0]);
+}
+END_TEST
+
 /*
  * A letter for each member: d has a disk, m only memory, x has a disk and is dead, l leaves. Capitals
  * vote. In `expected`, * votes afterwards.
@@ -260,7 +293,7 @@ UNIT_MAIN("map", a_map_is_read_as_it_was_written, the_first_format_stays_readabl
           optional_fields_of_later_versions_are_passed_on,
           other_fields_and_states_of_later_versions_are_refused,
           a_map_that_is_too_large_is_neither_written_nor_read,
-          a_map_that_contradicts_itself_is_refused,
+          a_map_that_contradicts_itself_is_refused, searches_follow_the_changes_of_a_draft,
           both_of_two_vote_and_otherwise_an_odd_number_up_to_five,
           members_without_disks_are_no_majority_if_one_has_a_disk,
           a_death_does_not_lower_the_number_of_voters_but_leaving_does,

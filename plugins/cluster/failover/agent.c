@@ -83,6 +83,7 @@ agent_free(Agent *agent)
 	if (agent == NULL)
 		return;
 	agent_clear_outbox(agent);
+	g_clear_pointer(&agent->by_journal, g_hash_table_unref);
 	g_clear_pointer(&agent->holdings, g_ptr_array_unref);
 	builtin_free(agent->builtin);
 	roster_clear(&agent->roster);

@@ -8,7 +8,7 @@
 static Holding *
 find_holding(const Agent *agent, uint64_t journal)
 {
-	return plan_find_holding(agent->holdings, journal);
+	return g_hash_table_lookup(agent->by_journal, &journal);
 }
 
 static Holding *
@@ -21,6 +21,7 @@ add_holding(Agent *agent, uint64_t journal, bool has_copy, uint64_t epoch)
 	holding->replica =
 		replica_new(journal, has_copy, epoch, &agent->replica_host, agent->roster.now_ms);
 	g_ptr_array_add(agent->holdings, holding);
+	g_hash_table_insert(agent->by_journal, &holding->journal, holding);
 	return holding;
 }
 
@@ -105,6 +106,7 @@ void
 agent_init_journals(Agent *agent, const AgentSetup *setup)
 {
 	agent->holdings = g_ptr_array_new_with_free_func(free_holding);
+	agent->by_journal = g_hash_table_new(g_int64_hash, g_int64_equal);
 	agent->writer_config = (WriterConfig){setup->ack_timeout_ms, setup->max_backlog};
 	agent->replica_host = (ReplicaHost){&agent->ops->copies, agent->data, on_receipt, agent};
 	if (setup->state == NULL && setup->old_journal != 0)
@@ -272,6 +274,7 @@ agent_tend_journals(Agent *agent)
 			                    holding->is_only ||
 			                            map_is_overruled(agent->map, holding->journal,
 			                                             agent->self.disk));
+			g_hash_table_remove(agent->by_journal, &holding->journal);
 			g_ptr_array_remove_index(agent->holdings, i);
 		}
 	}

@@ -14,6 +14,7 @@ struct Agent {
 	WriterConfig    writer_config;
 	ReplicaHost     replica_host;
 	GPtrArray      *holdings;
+	GHashTable     *by_journal; /* the same */
 	GByteArray     *out; /* the message that is being sent */
 	int64_t         started_ms, greeted_ms;
 	uint64_t        started_wall_ms;

@@ -201,7 +201,8 @@ find_obstacle(const Agent *agent, const Holding *own)
 static AgentHold
 find_hold(Agent *agent)
 {
-	const Holding *own = plan_find_holding(agent->holdings, agent_get_journal(agent));
+	uint64_t       journal = agent_get_journal(agent);
+	const Holding *own = g_hash_table_lookup(agent->by_journal, &journal);
 	const Holding *compared = agent_find_compared(agent);
 
 	agent->obstacle = own != NULL ? find_obstacle(agent, own) : 0;

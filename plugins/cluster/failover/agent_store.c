@@ -304,7 +304,7 @@ describe(Agent *agent, const Map *map)
 	return (PlanInput){
 		.self = &agent->self,
 		.map = map,
-		.holdings = agent->holdings,
+		.holdings = agent->by_journal,
 		.goal = agent->phase == AGENT_LEAVING    ? PLAN_LEAVE
 	                : agent->phase == AGENT_STOPPING ? PLAN_STOP
 	                                                 : PLAN_STAY,

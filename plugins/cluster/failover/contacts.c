@@ -44,16 +44,14 @@ struct Contacts {
 	void                 *data;
 	LinkConfig            config;
 	GPtrArray            *contacts;
+	GHashTable           *by_process; /* the same */
 	GByteArray           *frame;
 };
 
 static Contact *
 find(const Contacts *all, uint64_t process)
 {
-	for (guint i = 0; i < all->contacts->len; i++)
-		if (((Contact *) all->contacts->pdata[i])->process == process)
-			return all->contacts->pdata[i];
-	return NULL;
+	return g_hash_table_lookup(all->by_process, &process);
 }
 
 static Contact *
@@ -67,6 +65,7 @@ find_or_add(Contacts *all, uint64_t process, const char *name, const char *addre
 		contact->process = process;
 		contact->name = g_strdup(name);
 		g_ptr_array_add(all->contacts, contact);
+		g_hash_table_insert(all->by_process, &contact->process, contact);
 	}
 	if (contact->best == NULL && g_strcmp0(contact->address, address) != 0) {
 		g_free(contact->address);
@@ -80,6 +79,7 @@ free_contact(void *data)
 {
 	Contact *contact = data;
 
+	g_hash_table_remove(contact->all->by_process, &contact->process);
 	link_free(contact->dialling);
 	link_free(contact->dialled);
 	link_free(contact->accepted);
@@ -369,6 +369,7 @@ contacts_new(Cluster *cluster, uint64_t process, int64_t ack_timeout_ms,
 	all->events = events;
 	all->data = data;
 	all->contacts = g_ptr_array_new_with_free_func(free_contact);
+	all->by_process = g_hash_table_new(g_int64_hash, g_int64_equal);
 	all->frame = g_byte_array_new();
 	return all;
 }
@@ -379,6 +380,7 @@ contacts_free(Contacts *all)
 	if (all == NULL)
 		return;
 	g_ptr_array_unref(all->contacts);
+	g_hash_table_unref(all->by_process);
 	g_byte_array_unref(all->frame);
 	g_free(all);
 }

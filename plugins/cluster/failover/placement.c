@@ -5,10 +5,11 @@
 #include "store/voters.h"
 
 static bool
-may_list(const Viewpoint *self, const Map *map, uint64_t disk)
+may_list(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
 {
-	return self->takes_over && (!self->is_builtin || (voters_can_spare(map, self->disk) &&
-	                                                  voters_can_spare(map, disk)));
+	return self->takes_over &&
+	       (!self->is_builtin || (voters_can_spare(map, n_voters, self->disk) &&
+	                              voters_can_spare(map, n_voters, disk)));
 }
 
 static int64_t
@@ -57,14 +58,12 @@ is_new_zone(const Viewpoint *self, const Map *map, const MapCopies *chosen, cons
 /* Higher is better. Each criterion counts only if those before it are equal. */
 static uint64_t
 get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
-          const MapCopies *chosen, const MapMember *member)
+          const MapCopies *chosen, const MapMember *member, unsigned n_voters, unsigned n_copies)
 {
 	const Contact *contact = find_answering(self, map, writer, member->disk);
-	uint64_t       score = 1, n_copies = 0;
+	uint64_t       score = 1;
 
-	for (unsigned i = 0; i < map->n_journals; i++)
-		n_copies += map_copies_has(&map->journals[i].in_sync, member->disk);
-	score = score << 1 | may_list(self, map, member->disk);
+	score = score << 1 | may_list(self, map, n_voters, member->disk);
 	score = score << 1 | ((contact->hello.flags & HELLO_STOPPING) == 0);
 	score = score << 1 | is_new_zone(self, map, chosen, member->zone);
 	score = score << 1 | member->has_disk;
@@ -78,7 +77,9 @@ MapCopies
 placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                  const Writer *writer)
 {
-	MapCopies chosen = {0};
+	g_autofree MapLoad *loads = map_count_loads(map);
+	unsigned            n_voters = voters_count(map);
+	MapCopies           chosen = {0};
 
 	while (chosen.n < self->n_replicas) {
 		uint64_t best = 0, best_score = 0;
@@ -90,7 +91,8 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 			    !is_candidate(self, map, entry, writer, member))
 				continue;
 
-			uint64_t score = get_score(self, map, entry, writer, &chosen, member);
+			uint64_t score = get_score(self, map, entry, writer, &chosen, member,
+			                           n_voters, loads[i].n_copies);
 
 			if (score > best_score) {
 				best = member->disk;
@@ -122,12 +124,13 @@ placement_list(const Viewpoint *self, const Map *map, const MapJournal *entry, c
                const MapCopies *wanted)
 {
 	MapCopies next = {1, {self->disk}};
+	unsigned  n_voters = voters_count(map);
 	bool      is_one_coming = false;
 
 	for (unsigned i = 0; i < wanted->n; i++) {
 		uint64_t disk = wanted->disks[i];
 
-		if (!may_list(self, map, disk))
+		if (!may_list(self, map, n_voters, disk))
 			continue;
 		if (writer == NULL || map_copies_has(&entry->in_sync, disk) ||
 		    writer_may_list(writer, disk))
@@ -141,7 +144,7 @@ placement_list(const Viewpoint *self, const Map *map, const MapJournal *entry, c
 	for (unsigned i = 0; i < entry->in_sync.n; i++) {
 		uint64_t disk = entry->in_sync.disks[i];
 
-		if (map_copies_has(&next, disk) || !may_list(self, map, disk))
+		if (map_copies_has(&next, disk) || !may_list(self, map, n_voters, disk))
 			continue;
 		if (is_alone ? is_one_coming || !is_given_up(self, map, writer, disk)
 		             : is_one_coming && find_answering(self, map, writer, disk) != NULL)

@@ -43,15 +43,6 @@ find_heard(const Plan *plan, uint64_t disk)
 	return roster_find_disk(plan->self->roster, plan->map->cluster, disk);
 }
 
-Holding *
-plan_find_holding(const GPtrArray *holdings, uint64_t journal)
-{
-	for (unsigned i = 0; i < holdings->len; i++)
-		if (((Holding *) holdings->pdata[i])->journal == journal)
-			return holdings->pdata[i];
-	return NULL;
-}
-
 /* ---- members ---- */
 
 const MapMember *
@@ -83,19 +74,32 @@ plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms, uint64_t 
 	return NULL;
 }
 
-const MapJournal *
-plan_find_dependent(const Map *map, uint64_t disk)
+/* `goes` has the members that do not count any more, or is NULL. */
+static const MapJournal *
+find_dependent(const Map *map, uint64_t disk, const bool *goes)
 {
 	for (unsigned i = 0; i < map->n_journals; i++) {
 		const MapCopies *copies = &map->journals[i].in_sync;
 		unsigned         n_members = 0;
 
-		for (unsigned k = 0; k < copies->n; k++)
-			n_members += map_find_disk(map, copies->disks[k]) != NULL;
-		if (n_members == 1 && map_copies_has(copies, disk))
+		if (!map_copies_has(copies, disk))
+			continue;
+		for (unsigned k = 0; k < copies->n; k++) {
+			const MapMember *member = map_find_disk(map, copies->disks[k]);
+
+			n_members +=
+				member != NULL && (goes == NULL || !goes[member - map->members]);
+		}
+		if (n_members == 1)
 			return &map->journals[i];
 	}
 	return NULL;
+}
+
+const MapJournal *
+plan_find_dependent(const Map *map, uint64_t disk)
+{
+	return find_dependent(map, disk, NULL);
 }
 
 /* Whether all members are heard, or there was time for that. */
@@ -142,26 +146,27 @@ enter(Plan *plan)
 	member->process = self->process;
 	member->has_disk = self->has_disk;
 	member->is_leaving = false;
+	map_reindex(plan->draft);
 	plan->draft->was_shared = plan->draft->was_shared || plan->draft->n_members > 1;
 	return true;
 }
 
 static bool
-is_needed(const Map *map, const MapMember *member)
+is_needed(const MapMember *member, MapLoad load)
 {
-	for (unsigned i = 0; i < map->n_journals; i++)
-		if (map_copies_has(&map->journals[i].in_sync, member->disk))
-			return true;
-	return member->votes;
+	return load.n_copies > 0 || member->votes;
 }
 
 /* Whether this node has a copy that it will be able to delete soon. */
 static bool
 has_copy_to_delete(const Plan *plan)
 {
-	for (unsigned i = 0; i < plan->in->holdings->len; i++) {
-		const Holding    *holding = plan->in->holdings->pdata[i];
-		const MapJournal *entry = map_find_journal(plan->in->map, holding->journal);
+	GHashTableIter iter;
+	gpointer       journal;
+
+	g_hash_table_iter_init(&iter, plan->in->holdings);
+	while (g_hash_table_iter_next(&iter, &journal, NULL)) {
+		const MapJournal *entry = map_find_journal(plan->in->map, *(uint64_t *) journal);
 
 		if (entry == NULL || find_heard(plan, entry->writer_disk) != NULL)
 			return true;
@@ -170,44 +175,37 @@ has_copy_to_delete(const Plan *plan)
 }
 
 static bool
-should_go(const Plan *plan, const MapMember *member)
+should_go(const Plan *plan, const MapMember *member, MapLoad load, const bool *goes)
 {
 	if (member->disk == plan->self->disk)
-		return plan->in->goal == PLAN_LEAVE && !is_needed(plan->map, member) &&
+		return plan->in->goal == PLAN_LEAVE && !is_needed(member, load) &&
 		       !has_copy_to_delete(plan);
 	if (has_disk(plan->in->removed, member->disk))
 		return has_disk(plan->in->forced, member->disk) ||
-		       plan_find_dependent(plan->map, member->disk) == NULL;
+		       find_dependent(plan->map, member->disk, goes) == NULL;
 	return roster_is_member_dead(plan->self->roster, plan->map, member) &&
-	       !is_needed(plan->map, member);
+	       !is_needed(member, load);
 }
 
 static void
 remove_members(Plan *plan)
 {
+	g_autofree MapLoad *loads = map_count_loads(plan->map);
+	g_autofree bool    *goes = g_new0(bool, plan->map->n_members);
+	bool                does_one_go = false;
+
 	for (unsigned i = plan->map->n_members; i-- > 0;) {
-		if (!should_go(plan, &plan->map->members[i]))
-			continue;
-
-		Map *draft = edit(plan);
-
-		map_remove_member(draft, &draft->members[i]);
+		goes[i] = should_go(plan, &plan->map->members[i], loads[i], goes);
+		does_one_go |= goes[i];
 	}
+	if (does_one_go)
+		map_remove_members(edit(plan), goes);
 }
 
 static bool
 is_heard(const Plan *plan, const MapMember *member)
 {
 	return member->disk == plan->self->disk || find_heard(plan, member->disk) != NULL;
-}
-
-static bool
-is_writer(const Map *map, const MapMember *member)
-{
-	for (unsigned i = 0; i < map->n_journals; i++)
-		if (map->journals[i].writer_disk == member->disk)
-			return true;
-	return false;
 }
 
 static bool
@@ -228,25 +226,34 @@ is_stopping(const Plan *plan, const MapMember *member)
 static void
 foresee_leaving(const Plan *plan, Map *view)
 {
-	for (unsigned i = 0; i < plan->map->n_members; i++) {
-		const MapMember *first = &plan->map->members[i];
+	bool does_one_leave = false, does_disk_leave = false;
 
-		for (unsigned k = 0; k < view->n_members && first->is_leaving; k++)
-			view->members[k].is_leaving |=
-				is_heard(plan, first) && is_stopping(plan, &view->members[k]) &&
-				(first->has_disk || !view->members[k].has_disk);
+	for (unsigned i = 0; i < view->n_members; i++) {
+		const MapMember *member = &view->members[i];
+
+		if (member->is_leaving && is_heard(plan, member)) {
+			does_one_leave = true;
+			does_disk_leave |= member->has_disk;
+		}
+	}
+	for (unsigned i = 0; i < view->n_members; i++) {
+		MapMember *member = &view->members[i];
+
+		member->is_leaving |= (member->has_disk ? does_disk_leave : does_one_leave) &&
+		                      is_stopping(plan, member);
 	}
 }
 
 /* How well a member can fill a seat for which nobody stays; 0: not at all. */
 static unsigned
-rate_stopgap(const Plan *plan, const MapMember *member)
+rate_stopgap(const Plan *plan, const MapMember *member, MapLoad load)
 {
+	if (!member->is_leaving || load.n_written == 0)
+		return 0;
+
 	unsigned rate = 4 * is_heard(plan, member) + 2 * member->votes;
 
-	return rate > 0 && member->is_leaving && is_writer(plan->map, member)
-	               ? rate + member->has_disk
-	               : 0;
+	return rate > 0 ? rate + member->has_disk : 0;
 }
 
 /*
@@ -257,23 +264,29 @@ rate_stopgap(const Plan *plan, const MapMember *member)
 static void
 postpone_leaving(const Plan *plan, Map *view)
 {
-	unsigned n_heard = 0, n_possible = 0;
+	g_autofree MapLoad *loads = map_count_loads(plan->map);
+	unsigned            n_heard = 0, n_possible = 0;
 
 	for (unsigned i = 0; i < view->n_members; i++) {
 		const MapMember *member = &view->members[i];
 
 		n_heard += !member->is_leaving && is_heard(plan, member);
-		n_possible += member->is_leaving ? rate_stopgap(plan, member) > 0
+		n_possible += member->is_leaving ? rate_stopgap(plan, member, loads[i]) > 0
 		                                 : member->votes || is_heard(plan, member);
 	}
 	for (; n_heard < 3 && n_possible >= 3; n_heard++) {
-		MapMember *best = view->members;
+		unsigned best = 0, best_rate = 0;
 
-		for (unsigned i = 1; i < view->n_members; i++)
-			if (rate_stopgap(plan, &view->members[i]) > rate_stopgap(plan, best))
-				best = &view->members[i];
-		if (rate_stopgap(plan, best) > 0)
-			best->is_leaving = false;
+		for (unsigned i = 0; i < view->n_members; i++) {
+			unsigned rate = rate_stopgap(plan, &view->members[i], loads[i]);
+
+			if (rate > best_rate) {
+				best = i;
+				best_rate = rate;
+			}
+		}
+		if (best_rate > 0)
+			view->members[best].is_leaving = false;
 	}
 }
 
@@ -288,9 +301,8 @@ choose_voters(Plan *plan)
 
 	g_autofree MapMember *members =
 		g_memdup2(plan->map->members, plan->map->n_members * sizeof(MapMember));
-	Map view = *plan->map;
+	Map view = {.n_members = plan->map->n_members, .members = members};
 
-	view.members = members;
 	foresee_leaving(plan, &view);
 	postpone_leaving(plan, &view);
 	for (unsigned i = 0; i < view.n_members; i++)
@@ -416,7 +428,7 @@ plan_orphan(Plan *plan, const MapJournal *entry, const Holding *holding)
 static void
 plan_journal(Plan *plan, const MapJournal *entry)
 {
-	const Holding *holding = plan_find_holding(plan->in->holdings, entry->id);
+	const Holding *holding = g_hash_table_lookup(plan->in->holdings, &entry->id);
 
 	if (entry->writer == plan->self->process && holding->writer == NULL)
 		hand_over(plan, entry, &holding->comparison);

@@ -53,14 +53,12 @@ typedef struct {
 	bool    is_stray;  /* that was long ago */
 } Holding;
 
-Holding *plan_find_holding(const GPtrArray *holdings, uint64_t journal); /* or NULL */
-
 typedef enum { PLAN_STAY, PLAN_STOP, PLAN_LEAVE } PlanGoal;
 
 typedef struct {
 	const Viewpoint *self;
 	const Map       *map;
-	const GPtrArray *holdings;
+	GHashTable      *holdings; /* journal -> Holding */
 	PlanGoal         goal;
 	bool             is_settled; /* there was time to hear the others */
 	bool     needs_version;      /* to end the doubt about a proposal, even without a change */

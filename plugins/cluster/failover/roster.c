@@ -16,13 +16,20 @@ void
 roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms, int64_t takeover_after_ms,
             int64_t now_ms)
 {
-	*roster = (Roster){ack_timeout_ms, takeover_after_ms, now_ms, own_process,
-	                   .contacts = g_ptr_array_new_with_free_func(free_contact)};
+	*roster = (Roster){ack_timeout_ms,
+	                   takeover_after_ms,
+	                   now_ms,
+	                   own_process,
+	                   .contacts = g_ptr_array_new_with_free_func(free_contact),
+	                   .by_process = g_hash_table_new(g_int64_hash, g_int64_equal),
+	                   .by_disk = g_hash_table_new(g_int64_hash, g_int64_equal)};
 }
 
 void
 roster_clear(Roster *roster)
 {
+	g_clear_pointer(&roster->by_process, g_hash_table_unref);
+	g_clear_pointer(&roster->by_disk, g_hash_table_unref);
 	g_clear_pointer(&roster->contacts, g_ptr_array_unref);
 }
 
@@ -39,10 +46,22 @@ roster_set_time(Roster *roster, int64_t now_ms)
 Contact *
 roster_find(const Roster *roster, uint64_t process)
 {
-	for (unsigned i = 0; i < roster->contacts->len; i++)
-		if (((Contact *) roster->contacts->pdata[i])->process == process)
-			return roster->contacts->pdata[i];
-	return NULL;
+	return g_hash_table_lookup(roster->by_process, &process);
+}
+
+/* After a contact has gone, or has got another disk. */
+static void
+index_disks(Roster *roster)
+{
+	g_hash_table_remove_all(roster->by_disk);
+	for (unsigned i = roster->contacts->len; i-- > 0;) {
+		Contact *contact = roster->contacts->pdata[i];
+
+		if (contact->hello.disk == 0)
+			continue;
+		contact->next_of_disk = g_hash_table_lookup(roster->by_disk, &contact->hello.disk);
+		g_hash_table_insert(roster->by_disk, &contact->hello.disk, contact);
+	}
 }
 
 static Contact *
@@ -55,6 +74,7 @@ get_contact(Roster *roster, uint64_t process)
 		*contact =
 			(Contact){process, .sign_ms = roster->now_ms, .shunned_ms = roster->now_ms};
 		g_ptr_array_add(roster->contacts, contact);
+		g_hash_table_insert(roster->by_process, &contact->process, contact);
 	}
 	return contact;
 }
@@ -71,14 +91,11 @@ roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk)
 {
 	Contact *best = NULL;
 
-	for (unsigned i = 0; i < roster->contacts->len; i++) {
-		Contact *contact = roster->contacts->pdata[i];
-
-		if (contact->hello.disk == disk && contact->hello.cluster.id == cluster &&
-		    roster_is_heard(roster, contact) &&
+	for (Contact *contact = g_hash_table_lookup(roster->by_disk, &disk); contact != NULL;
+	     contact = contact->next_of_disk)
+		if (contact->hello.cluster.id == cluster && roster_is_heard(roster, contact) &&
 		    (best == NULL || contact->heard_ms > best->heard_ms))
 			best = contact;
-	}
 	return best;
 }
 
@@ -109,12 +126,10 @@ roster_find_last(const Roster *roster, uint64_t disk)
 {
 	Contact *last = NULL;
 
-	for (unsigned i = 0; i < roster->contacts->len; i++) {
-		Contact *contact = roster->contacts->pdata[i];
-
-		if (contact->hello.disk == disk && (last == NULL || contact->heard_ms > last->heard_ms))
+	for (Contact *contact = g_hash_table_lookup(roster->by_disk, &disk); contact != NULL;
+	     contact = contact->next_of_disk)
+		if (last == NULL || contact->heard_ms > last->heard_ms)
 			last = contact;
-	}
 	return last;
 }
 
@@ -162,15 +177,6 @@ note_apart(const Roster *roster, Contact *contact)
 		contact->apart_ms = roster->now_ms;
 }
 
-static bool
-is_in_map(const Map *map, uint64_t process)
-{
-	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
-		if (map->members[i].process == process)
-			return true;
-	return false;
-}
-
 void
 roster_update(Roster *roster, const Map *map)
 {
@@ -178,19 +184,30 @@ roster_update(Roster *roster, const Map *map)
 
 	for (unsigned i = 0; i < n_members; i++) {
 		uint64_t process = map->members[i].process;
+		Contact *contact = process != roster->own_process ? get_contact(roster, process)
+		                                                  : roster_find(roster, process);
 
-		n_heard += process == roster->own_process ||
-		           roster_is_heard(roster, get_contact(roster, process));
+		n_heard += process == roster->own_process || roster_is_heard(roster, contact);
+		if (contact != NULL)
+			contact->is_in_map = true;
 	}
 	roster->is_minority = 2 * n_heard < n_members;
-	for (unsigned i = roster->contacts->len; i-- > 0;) {
-		Contact *contact = roster->contacts->pdata[i];
 
+	unsigned n_before = roster->contacts->len;
+
+	for (unsigned i = n_before; i-- > 0;) {
+		Contact *contact = roster->contacts->pdata[i];
+		bool     is_kept = contact->is_linked || contact->is_in_map;
+
+		contact->is_in_map = false;
 		note_apart(roster, contact);
-		if (!contact->is_linked && is_dead(roster, contact, roster->takeover_after_ms) &&
-		    !is_in_map(map, contact->process))
+		if (!is_kept && is_dead(roster, contact, roster->takeover_after_ms)) {
+			g_hash_table_remove(roster->by_process, &contact->process);
 			g_ptr_array_remove_index(roster->contacts, i);
+		}
 	}
+	if (roster->contacts->len != n_before)
+		index_disks(roster);
 }
 
 void
@@ -287,7 +304,12 @@ roster_take_hello(Roster *roster, uint64_t process, Reader *in)
 		if ((contact = roster_find(roster, wire_take(&ended))) != NULL)
 			contact->is_said_to_have_ended = true;
 	contact = get_contact(roster, process);
+
+	bool has_new_disk = contact->hello.disk != hello.disk;
+
 	contact->hello = hello;
+	if (has_new_disk)
+		index_disks(roster);
 	g_bytes_unref(contact->extents);
 	contact->extents = g_bytes_new(in->rest.data, in->rest.size);
 	contact->heard_ms = contact->sign_ms = roster->now_ms;

@@ -31,7 +31,7 @@ typedef struct {
 	uint64_t        flags;
 } Hello;
 
-typedef struct {
+typedef struct Contact {
 	uint64_t process;
 	Hello    hello; /* the last one; all 0 before the first */
 	GBytes  *extents; /* what follows the lists of that hello (agent_compare.c); may be NULL */
@@ -42,6 +42,9 @@ typedef struct {
 	int64_t  vouched_ms; /* when another one last said that it hears it; 0: never */
 	int64_t  apart_ms;   /* since when only others have heard it; 0: that is not so */
 	int64_t shunned_ms; /* until then it gets no new replica, as it did not take the last one */
+
+	bool            is_in_map;    /* only within roster_update() */
+	struct Contact *next_of_disk; /* a later one in `contacts` */
 } Contact;
 
 /* Only the roster changes these fields, but for `shunned_ms`. */
@@ -51,6 +54,8 @@ typedef struct {
 	uint64_t   own_process;
 	bool       is_minority;
 	GPtrArray *contacts;
+	GHashTable *by_process;
+	GHashTable *by_disk; /* the first of those whose hellos have it */
 } Roster;
 
 void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,

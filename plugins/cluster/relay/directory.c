@@ -75,11 +75,15 @@ static void
 retire_all(Cluster *cluster)
 {
 	g_autoptr(GList) peers = g_hash_table_get_values(cluster->peers);
+	g_autoptr(GHashTable) listed = g_hash_table_new(g_int64_hash, g_int64_equal);
+	const DirectoryEntry *entry;
 
+	for (unsigned i = 0; (entry = get_entry(cluster, i)) != NULL; i++)
+		g_hash_table_add(listed, (void *) &entry->journal);
 	for (const GList *link = peers; link != NULL; link = link->next) {
 		Peer *peer = link->data;
 
-		if (peer->journal != 0 ? find_entry(cluster, peer->journal) == NULL
+		if (peer->journal != 0 ? !g_hash_table_contains(listed, &peer->journal)
 		                       : is_superseded(cluster, peer))
 			retire(cluster, peer);
 		else if (peer_is_out_of_reach(peer))

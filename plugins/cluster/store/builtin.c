@@ -3,11 +3,12 @@
 #include "store/builtin.h"
 
 #include "store/map_codec.h"
+#include "store/voters.h"
 
 typedef enum { ROUND_IDLE, ROUND_PREPARING, ROUND_PROPOSING } RoundState;
 typedef enum { VOTE_PREPARE = 1, VOTE_PROMISE, VOTE_PROPOSE, VOTE_ACCEPTED, VOTE_REFUSED } VoteKind;
 
-/* Who has answered for a member in this phase. */
+/* Who has answered for a member in this phase. A later one counts for more. */
 typedef enum { BY_NOBODY, BY_ITS_NAME, BY_ITSELF } Answered;
 
 /* No process is ever started twice, so no ballot is used twice. */
@@ -32,6 +33,7 @@ struct Builtin {
 	char             *name;
 	uint64_t          disk, process;
 	Map              *base;
+	unsigned          n_voters; /* of the base */
 	const GArray     *gone;
 
 	/* as an acceptor; on the disk */
@@ -45,6 +47,7 @@ struct Builtin {
 	Ballot     value_in; /* in which somebody has accepted `value`; 0: it is this node's own */
 	Map       *value;
 	Answered   answered[MAP_MAX_MEMBERS];
+	unsigned   n_answered, n_votes; /* members that have; voters that have done so themselves */
 };
 
 static void
@@ -54,6 +57,7 @@ set_state(Builtin *builtin, RoundState next)
 	g_assert(next == ROUND_IDLE || builtin->value != NULL);
 	builtin->state = next;
 	memset(builtin->answered, 0, sizeof(builtin->answered));
+	builtin->n_answered = builtin->n_votes = 0;
 	if (next == ROUND_IDLE)
 		map_set(&builtin->value, NULL);
 }
@@ -131,26 +135,43 @@ is_gone(const Builtin *builtin, uint64_t disk)
 	return false;
 }
 
+static void
+note_answer(Builtin *builtin, const MapMember *member, Answered by)
+{
+	Answered *answered =
+		member != NULL ? &builtin->answered[member - builtin->base->members] : NULL;
+
+	if (answered == NULL || *answered >= by)
+		return;
+	builtin->n_answered += *answered == BY_NOBODY;
+	builtin->n_votes += by == BY_ITSELF && member->votes;
+	*answered = by;
+}
+
+static bool
+is_one_missing(const Builtin *builtin)
+{
+	const Map *base = builtin->base;
+
+	if (base->n_members - builtin->n_answered >
+	    (builtin->gone != NULL ? builtin->gone->len : 0))
+		return true;
+	for (unsigned i = 0; i < base->n_members; i++)
+		if (builtin->answered[i] == BY_NOBODY && !is_gone(builtin, base->members[i].disk))
+			return true;
+	return false;
+}
+
 /* Notes an answer, and tells whether there is a quorum now. */
 static bool
 count_answer(Builtin *builtin, const Vote *vote)
 {
-	unsigned n_voters = 0, n_votes = 0, n_missing = 0;
+	g_autofree char *name = g_strndup((const char *) vote->name.data, vote->name.size);
 
-	for (unsigned i = 0; i < builtin->base->n_members; i++) {
-		const MapMember *member = &builtin->base->members[i];
-		Answered        *answered = &builtin->answered[i];
-
-		if (member->disk == vote->disk)
-			*answered = BY_ITSELF;
-		else if (*answered == BY_NOBODY && strlen(member->name) == vote->name.size &&
-		         memcmp(member->name, vote->name.data, vote->name.size) == 0)
-			*answered = BY_ITS_NAME;
-		n_voters += member->votes;
-		n_votes += member->votes && *answered == BY_ITSELF;
-		n_missing += *answered == BY_NOBODY && !is_gone(builtin, member->disk);
-	}
-	return n_votes > n_voters / 2 || n_missing == 0;
+	note_answer(builtin, map_find_disk(builtin->base, vote->disk), BY_ITSELF);
+	if (strlen(name) == vote->name.size)
+		note_answer(builtin, map_find_name(builtin->base, name), BY_ITS_NAME);
+	return builtin->n_votes > builtin->n_voters / 2 || !is_one_missing(builtin);
 }
 
 static bool
@@ -278,6 +299,7 @@ builtin_set_base(Builtin *builtin, const Map *base)
 	g_assert(builtin->base == NULL || builtin->base->cluster != base->cluster ||
 	         builtin->base->version < base->version);
 	map_set(&builtin->base, base);
+	builtin->n_voters = voters_count(base);
 	map_set(&builtin->accepted, NULL);
 	builtin->promised = builtin->accepted_in = builtin->ballot = (Ballot){0};
 	set_state(builtin, ROUND_IDLE);

@@ -38,6 +38,7 @@ clear_map(void *data)
 {
 	Map *map = data;
 
+	map_reindex(map);
 	for (unsigned i = 0; i < map->n_members; i++)
 		clear_member(&map->members[i]);
 	for (unsigned i = 0; i < map->n_journals; i++)
@@ -68,6 +69,7 @@ map_edit(const Map *map)
 
 	draft->version++;
 	draft->encoded = NULL;
+	draft->by_disk = draft->by_name = draft->by_id = NULL;
 	draft->members = g_memdup2(map->members, map->n_members * sizeof(MapMember));
 	draft->journals = g_memdup2(map->journals, map->n_journals * sizeof(MapJournal));
 	draft->overruled = g_memdup2(map->overruled, map->n_overruled * sizeof(MapOverruled));
@@ -107,31 +109,79 @@ map_set(Map **place, const Map *map)
 	map_unref(old);
 }
 
+static void
+reindex_members(Map *draft)
+{
+	g_clear_pointer(&draft->by_disk, g_hash_table_unref);
+	g_clear_pointer(&draft->by_name, g_hash_table_unref);
+}
+
+static void
+reindex_journals(Map *draft)
+{
+	g_clear_pointer(&draft->by_id, g_hash_table_unref);
+}
+
+void
+map_reindex(Map *draft)
+{
+	reindex_members(draft);
+	reindex_journals(draft);
+}
+
+/* Identities are random in their low half, which is all that g_int64_hash() may use. */
 MapMember *
 map_find_disk(const Map *map, uint64_t disk)
 {
-	for (unsigned i = 0; i < map->n_members; i++)
-		if (map->members[i].disk == disk)
-			return &map->members[i];
-	return NULL;
+	if (map->by_disk == NULL) {
+		((Map *) map)->by_disk = g_hash_table_new(g_int64_hash, g_int64_equal);
+		for (unsigned i = map->n_members; i-- > 0;)
+			g_hash_table_insert(map->by_disk, &map->members[i].disk, &map->members[i]);
+	}
+	return g_hash_table_lookup(map->by_disk, &disk);
 }
 
 MapMember *
 map_find_name(const Map *map, const char *name)
 {
-	for (unsigned i = 0; i < map->n_members; i++)
-		if (strcmp(map->members[i].name, name) == 0)
-			return &map->members[i];
-	return NULL;
+	if (map->by_name == NULL) {
+		((Map *) map)->by_name = g_hash_table_new(g_str_hash, g_str_equal);
+		for (unsigned i = map->n_members; i-- > 0;)
+			g_hash_table_insert(map->by_name, map->members[i].name, &map->members[i]);
+	}
+	return g_hash_table_lookup(map->by_name, name);
 }
 
 MapJournal *
 map_find_journal(const Map *map, uint64_t id)
 {
-	for (unsigned i = 0; i < map->n_journals; i++)
-		if (map->journals[i].id == id)
-			return &map->journals[i];
-	return NULL;
+	if (map->by_id == NULL) {
+		((Map *) map)->by_id = g_hash_table_new(g_int64_hash, g_int64_equal);
+		for (unsigned i = map->n_journals; i-- > 0;)
+			g_hash_table_insert(map->by_id, &map->journals[i].id, &map->journals[i]);
+	}
+	return g_hash_table_lookup(map->by_id, &id);
+}
+
+MapLoad *
+map_count_loads(const Map *map)
+{
+	MapLoad *loads = g_new0(MapLoad, map->n_members);
+
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapJournal *journal = &map->journals[i];
+
+		for (unsigned k = 0; k < journal->in_sync.n; k++) {
+			const MapMember *member = map_find_disk(map, journal->in_sync.disks[k]);
+
+			if (member == NULL)
+				continue;
+			loads[member - map->members].n_copies++;
+			loads[member - map->members].n_written +=
+				member->disk == journal->writer_disk;
+		}
+	}
+	return loads;
 }
 
 bool
@@ -199,6 +249,7 @@ MapMember *
 map_add_member(Map *draft, const char *name, const char *zone)
 {
 	g_assert(draft->encoded == NULL);
+	reindex_members(draft);
 	draft->members = g_renew(MapMember, draft->members, draft->n_members + 1);
 	draft->members[draft->n_members] =
 		(MapMember){.name = g_ref_string_new(name), .zone = g_ref_string_new(zone)};
@@ -206,19 +257,26 @@ map_add_member(Map *draft, const char *name, const char *zone)
 }
 
 void
-map_remove_member(Map *draft, MapMember *member)
+map_remove_members(Map *draft, const bool *goes)
 {
+	unsigned n_left = 0;
+
 	g_assert(draft->encoded == NULL);
-	clear_member(member);
-	draft->n_members--;
-	memmove(member, member + 1,
-	        (size_t) (draft->members + draft->n_members - member) * sizeof(*member));
+	reindex_members(draft);
+	for (unsigned i = 0; i < draft->n_members; i++) {
+		if (goes[i])
+			clear_member(&draft->members[i]);
+		else
+			draft->members[n_left++] = draft->members[i];
+	}
+	draft->n_members = n_left;
 }
 
 MapJournal *
 map_add_journal(Map *draft, uint64_t id, const char *origin)
 {
 	g_assert(draft->encoded == NULL);
+	reindex_journals(draft);
 	draft->journals = g_renew(MapJournal, draft->journals, draft->n_journals + 1);
 	draft->journals[draft->n_journals] = (MapJournal){
 		.id = id, .origin = g_ref_string_new(origin), .state = MAP_ACTIVE, .epoch = 1};
@@ -229,6 +287,7 @@ void
 map_remove_journal(Map *draft, MapJournal *journal)
 {
 	g_assert(draft->encoded == NULL);
+	reindex_journals(draft);
 	clear_journal(journal);
 	draft->n_journals--;
 	memmove(journal, journal + 1,

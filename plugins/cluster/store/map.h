@@ -74,6 +74,7 @@ typedef struct {
 	GBytes       *ancestors; /* see map_set_parent(); may be NULL */
 	GBytes       *unknown;
 	GBytes       *encoded; /* NULL in a draft */
+	GHashTable *by_disk, *by_name, *by_id; /* each is made by the first search that needs it */
 } Map;
 
 Map *map_new(uint64_t cluster, uint64_t founded_ms); /* an empty draft of version 1 */
@@ -87,6 +88,16 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Map, map_unref)
 MapMember  *map_find_disk(const Map *map, uint64_t disk);
 MapMember  *map_find_name(const Map *map, const char *name);
 MapJournal *map_find_journal(const Map *map, uint64_t id);
+
+/* Call this after changing a name, a disk or an id in a draft that has been searched. */
+void map_reindex(Map *draft);
+
+/* The journals that list a member's disk, and those of them that it writes. */
+typedef struct {
+	unsigned n_copies, n_written;
+} MapLoad;
+
+MapLoad *map_count_loads(const Map *map); /* one for each member; to be freed */
 
 bool map_is_overruled(const Map *map, uint64_t journal, uint64_t disk);
 
@@ -104,7 +115,7 @@ bool map_is_orphan(const Map *map, const MapJournal *journal);
 
 /* For drafts. Pointers to other members, or to other journals, become invalid. */
 MapMember  *map_add_member(Map *draft, const char *name, const char *zone);
-void        map_remove_member(Map *draft, MapMember *member);
+void        map_remove_members(Map *draft, const bool *goes); /* one for each member */
 MapJournal *map_add_journal(Map *draft, uint64_t id, const char *origin);
 void        map_remove_journal(Map *draft, MapJournal *journal);
 void        map_overrule(Map *draft, uint64_t journal, uint64_t disk);

@@ -218,6 +218,7 @@ bool
 map_seal(Map *draft, GError **error)
 {
 	g_assert(draft->encoded == NULL);
+	map_reindex(draft);
 	if (!report(check(draft), error))
 		return false;
 

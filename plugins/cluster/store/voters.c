@@ -30,7 +30,8 @@ count_seats(unsigned n, unsigned n_with_disk)
 
 /* The living first, then the zone with the fewest voters, then the rank. */
 static unsigned
-find_next(const Map *map, const Rank *ranks, const bool *votes, bool may_be_diskless)
+find_next(const Map *map, const Rank *ranks, const bool *votes, const unsigned *chosen,
+          unsigned n_chosen, bool may_be_diskless)
 {
 	unsigned best = 0, lowest = UINT_MAX;
 
@@ -40,9 +41,9 @@ find_next(const Map *map, const Rank *ranks, const bool *votes, bool may_be_disk
 		if (votes[i] || ranks[i] == RANK_NEVER ||
 		    !(map->members[i].has_disk || may_be_diskless))
 			continue;
-		for (unsigned k = 0; k < map->n_members; k++)
+		for (unsigned k = 0; k < n_chosen; k++)
 			n_in_zone +=
-				votes[k] && strcmp(map->members[k].zone, map->members[i].zone) == 0;
+				strcmp(map->members[chosen[k]].zone, map->members[i].zone) == 0;
 
 		unsigned cost =
 			((ranks[i] == RANK_DEAD ? VOTERS_MAX : 0) + n_in_zone) * RANK_NEVER +
@@ -61,6 +62,7 @@ bool
 voters_choose(const Map *map, const bool *is_alive, bool *votes)
 {
 	Rank     ranks[MAP_MAX_MEMBERS];
+	unsigned chosen[VOTERS_MAX];
 	unsigned n = 0, n_with_disk = 0, n_chosen = 0, n_alive = 0;
 	bool     does_voter_leave = false, differs = false;
 
@@ -78,8 +80,9 @@ voters_choose(const Map *map, const bool *is_alive, bool *votes)
 	unsigned n_for_diskless = n_with_disk > 0 ? n_seats / 2 : n_seats;
 
 	for (; n_chosen < n_seats; n_chosen++) {
-		unsigned i = find_next(map, ranks, votes, n_for_diskless > 0);
+		unsigned i = find_next(map, ranks, votes, chosen, n_chosen, n_for_diskless > 0);
 
+		chosen[n_chosen] = i;
 		votes[i] = true;
 		n_alive += is_alive[i];
 		n_for_diskless -= !map->members[i].has_disk;
@@ -92,14 +95,20 @@ voters_choose(const Map *map, const bool *is_alive, bool *votes)
 	return differs;
 }
 
-bool
-voters_can_spare(const Map *map, uint64_t disk)
+unsigned
+voters_count(const Map *map)
 {
-	unsigned n = 0, n_others = 0;
+	unsigned n = 0;
 
-	for (unsigned i = 0; i < map->n_members; i++) {
+	for (unsigned i = 0; i < map->n_members; i++)
 		n += map->members[i].votes;
-		n_others += map->members[i].votes && map->members[i].disk != disk;
-	}
-	return n_others > n / 2;
+	return n;
+}
+
+bool
+voters_can_spare(const Map *map, unsigned n_voters, uint64_t disk)
+{
+	const MapMember *member = map_find_disk(map, disk);
+
+	return n_voters - (member != NULL && member->votes) > n_voters / 2;
 }

@@ -18,5 +18,7 @@
 /* Both arrays have an entry for each member. Returns whether `votes` differs from the map. */
 bool voters_choose(const Map *map, const bool *is_alive, bool *votes);
 
-/* Whether the voters other than this disk are a majority. */
-bool voters_can_spare(const Map *map, uint64_t disk);
+unsigned voters_count(const Map *map);
+
+/* Whether the voters other than this disk are a majority. `n_voters` is from voters_count(). */
+bool voters_can_spare(const Map *map, unsigned n_voters, uint64_t disk);
