@@ -35,8 +35,9 @@
 
 #define FACTOR 4
 
-static const Cost *const tables[] = {cost_commands, cost_filters, cost_gossip,  cost_journal,
-                                     cost_messages, cost_nodes,   cost_sessions};
+static const Cost *const tables[] = {cost_commands, cost_filters, cost_gossip,
+                                     cost_journal,  cost_map,     cost_messages,
+                                     cost_nodes,    cost_peers,   cost_sessions};
 
 /* ---- counting ---- */
 

@@ -27,8 +27,8 @@ typedef struct {
 	CostScope   scope;
 } Cost;
 
-extern const Cost cost_commands[], cost_filters[], cost_gossip[], cost_journal[], cost_messages[],
-	cost_nodes[], cost_sessions[];
+extern const Cost cost_commands[], cost_filters[], cost_gossip[], cost_journal[], cost_map[],
+	cost_messages[], cost_nodes[], cost_peers[], cost_sessions[];
 
 void cost_start(void);
 void cost_stop(void);

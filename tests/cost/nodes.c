@@ -5,7 +5,9 @@
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/registry.h"
+#include "core/sink.h"
 #include "fake/commits.h"
+#include "journal/copy.h"
 #include "journal/journal.h"
 #include "ownership/claims.h"
 #include "session/restore.h"
@@ -282,6 +284,28 @@ make_durable(Session *session)
 	session->is_durable = true;
 }
 
+static VmqMsg *
+get_no_message(G_GNUC_UNUSED void *sink, G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED uint64_t *number)
+{
+	return NULL;
+}
+
+/* The sinks of other nodes, each with a filter. */
+static VmqAddr *
+keep_peers(unsigned n)
+{
+	static const VmqSinkOps ops = {.get_message = get_no_message};
+	g_autoptr(GPtrArray) names = cost_names("cluster/node/", n, "");
+	VmqAddr *sinks = g_new(VmqAddr, n);
+
+	for (unsigned i = 0; i < n; i++) {
+		sinks[i] = vmq_sink_open(&ops, NULL);
+		vmq_sink_keep(sinks[i], names->pdata[i]);
+		vmq_subscribe(sinks[i], names->pdata[i], &(VmqGrant){.qos = 1});
+	}
+	return sinks;
+}
+
 /* The clients do not wait for the journal, as it is opened last. */
 static void
 write_round(unsigned n, bool is_measured)
@@ -292,6 +316,9 @@ write_round(unsigned n, bool is_measured)
 	cost_add_users(n);
 	sessions_foreach(make_durable);
 	open_journal();
+
+	g_autofree VmqAddr *peers = keep_peers(n);
+
 	journal_settle(round_begin, on_done);
 	commit_until_done();
 	journal_set_round(round_begin);
@@ -302,6 +329,8 @@ write_round(unsigned n, bool is_measured)
 	if (is_measured)
 		cost_stop();
 	close_journal();
+	for (unsigned i = 0; i < n; i++)
+		vmq_sink_close(peers[i]);
 	g_assert_cmpuint(disk.units->len, >, 0);
 }
 
@@ -328,16 +357,50 @@ start_again(unsigned n)
 	}
 	open_journal();
 	image = journal_take_image();
+	g_assert_cmpuint(g_hash_table_size(image->sessions), ==, 2 * n);
 	durable_restore(image);
+	sinks_restore(image);
 	sessions_restore(image);
 	sessions_restore_messages(image);
 	durable_release(image);
 	image_free(image);
 	sessions_restore_timers();
+	sinks_end_restore();
 	cost_stop();
 	g_assert_cmpuint(sessions_count(), ==, n);
 	g_assert_cmpuint(registry_count(), ==, n);
 	close_journal();
+	g_ptr_array_unref(disk.units);
+}
+
+static void
+replicate_round(unsigned n)
+{
+	VmqJournalCopy *copy = vmq_journal_copy_new();
+
+	write_round(n, false);
+	cost_start();
+	for (guint i = 0; i < disk.units->len; i++) {
+		GBytes *unit = disk.units->pdata[i];
+
+		g_assert_true(vmq_journal_copy_add_unit(
+			copy, (VmqBytes){g_bytes_get_data(unit, NULL), g_bytes_get_size(unit)}));
+	}
+
+	g_autoptr(GBytes) packed = vmq_journal_copy_pack(copy);
+
+	cost_stop();
+	vmq_journal_copy_free(copy);
+	copy = vmq_journal_copy_new();
+	g_assert_true(vmq_journal_copy_add(
+		copy, (VmqBytes){g_bytes_get_data(packed, NULL), g_bytes_get_size(packed)}));
+
+	Image *image = copy_take_image(copy);
+
+	g_assert_cmpuint(g_hash_table_size(image->sessions), ==, 2 * n);
+	g_assert_cmpuint(g_hash_table_size(image->retained), ==, n);
+	g_assert_cmpuint(g_hash_table_size(image->entries), ==, n);
+	image_free(image);
 	g_ptr_array_unref(disk.units);
 }
 
@@ -349,7 +412,8 @@ const Cost cost_nodes[] = {
 	{"throttle-publishers", 1000, throttle_publishers, "n publishers fill the queue of a sink"},
 	{"hold-publishers", 1000, hold_publishers, "a plugin holds n publishers"},
 	{"journal-round", 1000, clean_journal,
-         "a round with n sessions and their queues, n retained messages and n users"},
+         "a round with n sessions and their queues, n retained messages, n users and n peers"},
 	{"journal-start", 1000, start_again, "a start with the same"},
+	{"replica-round", 1000, replicate_round, "a replica reads the same, and is packed"},
 	{NULL},
 };

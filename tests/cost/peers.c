@@ -1,0 +1,445 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* peers.c - a node with many peers: its ticks, its directory, its commands, and a new link */
+#include "cost/cost.h"
+
+#include "commands.h"
+#include "control/commands.h"
+#include "control/control.h"
+#include "core/traffic.h"
+#include "cost/links.h"
+#include "cost/members.h"
+#include "failover/member.h"
+#include "failover/roll.h"
+#include "gossip_setup.h"
+#include "map_commands.h"
+#include "relay/directory.h"
+#include "relay/groups.h"
+#include "relay/interest.h"
+#include "relay/peer_priv.h"
+
+#define HEX "%" G_GINT64_MODIFIER "x"
+
+/* Without "ack" and "sums" a node sends without waiting for the other one. */
+#define CAPS "1 bigframe props subs2 retsync pushed groups commands parts map"
+
+static Cluster   cluster;
+static Contacts *contacts;
+
+/* ---- these replace member.c, keeper.c and the daemon, which need disks and processes ---- */
+
+struct Member {
+	RollStatus status;
+};
+
+static Member self;
+
+Agent *
+member_get_agent(G_GNUC_UNUSED const Member *member)
+{
+	return members.agent;
+}
+
+const char *
+member_get_old_node(G_GNUC_UNUSED const Member *member)
+{
+	return NULL;
+}
+
+bool
+member_has_replica(G_GNUC_UNUSED const Member *member, G_GNUC_UNUSED uint64_t journal)
+{
+	return false;
+}
+
+bool
+keeper_has_replica(G_GNUC_UNUSED const Keeper *keeper, G_GNUC_UNUSED uint64_t journal)
+{
+	return false;
+}
+
+void
+vmq_set_cut_off(G_GNUC_UNUSED bool is_cut_off)
+{
+	g_assert_not_reached();
+}
+
+/* ---- the node ---- */
+
+static void
+on_peer_changed(G_GNUC_UNUSED Cluster *changed)
+{
+}
+
+static void
+on_stream(VmqStream *stream, G_GNUC_UNUSED void *data)
+{
+	vmq_stream_free(stream);
+}
+
+static void
+on_contact_up(G_GNUC_UNUSED void *data, G_GNUC_UNUSED uint64_t process)
+{
+}
+
+static bool
+send_to_contact(uint64_t process, VmqBytes message)
+{
+	return contacts_send(contacts, process, message, false);
+}
+
+static void
+accept_contact(unsigned i)
+{
+	g_autofree char *caps = g_strdup_printf("agent=" HEX " at=192.0.2.%u:7947", PROCESS(i), i);
+	Link            *link = links_new(agent_get_map(members.agent)->members[i].name, caps);
+
+	contacts_accept(contacts, link);
+	link->events->on_up(link, link->data);
+}
+
+static Peer *
+get_peer(unsigned i)
+{
+	return g_hash_table_lookup(cluster.peers,
+	                           g_array_index(cluster.directory, DirectoryEntry, i).key);
+}
+
+static void
+link_peer(unsigned i)
+{
+	g_autofree char *caps = g_strdup_printf(CAPS " id=" HEX " disk=" HEX, JOURNAL(i), DISK(i));
+	Peer            *peer = get_peer(i);
+
+	links_answer(peer->dialled, peer->name, caps);
+	peer_accept_link(peer, links_new(peer->name, caps));
+}
+
+/* It has dialled its peers, which have not answered yet. */
+static void
+start_node(Map *draft)
+{
+	static const ContactsEvents events = {.on_up = on_contact_up};
+	static ClusterCounters      counters;
+	static char                 name[] = "node000";
+	static bool                 has_counters;
+	GossipConfig                config = default_gossip_config;
+
+	if (!has_counters) {
+		cluster_register_counters(&counters);
+		cluster_register_map_counters(&counters);
+		has_counters = true;
+	}
+	config.self = (NodeId){name, 1, {4, {192, 0, 2, 0}, 7946}};
+	cluster = (Cluster){.node_id = name,
+	                    .has_map = true,
+	                    .link.caps = CAPS,
+	                    .max_unsent_bytes = 1 << 30,
+	                    .max_spool_messages = 1 << 20,
+	                    .max_spool_bytes = 1 << 30,
+	                    .max_filter_bytes = 1 << 30,
+	                    .coordinator = "builtin",
+	                    .gossip = gossip_new(&config, &ignored_gossip_events, NULL),
+	                    .observers = observers_new(),
+	                    .interest = interest_new(NULL),
+	                    .member = &self,
+	                    .acceptor = vmq_acceptor_new("127.0.0.1:0", on_stream, NULL, NULL),
+	                    .peer_address.address = config.self.address,
+	                    .peers = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
+	                                                   (GDestroyNotify) peer_free),
+	                    .counters = counters,
+	                    .on_peer_changed = on_peer_changed};
+	directory_set_own(&cluster, JOURNAL(0), DISK(0), cluster.node_id);
+	cluster.stage = CLUSTER_STARTED;
+	cluster.groups = groups_new(&cluster, peers_send_group_change);
+	control_start();
+	cluster.commands = commands_new(&cluster);
+	map_commands_add(&cluster);
+
+	/* The table of commands outlives the broker, so it has the state of the first run. */
+	((Command *) commands_find("peers"))->state = cluster.commands;
+	members_start(draft);
+	contacts = contacts_new(&cluster, PROCESS(0), 3600 * 1000, &events, NULL);
+	for (unsigned i = 1; i < members.n; i++)
+		accept_contact(i);
+	members.send = send_to_contact;
+	roll_publish(&cluster, members.agent, contacts);
+	for (unsigned i = 1; i < members.n; i++)
+		while (get_peer(i)->dialled == NULL)
+			cost_turn();
+}
+
+static void
+start_linked_node(unsigned n)
+{
+	start_node(members_draft(n));
+	for (unsigned i = 1; i < n; i++)
+		link_peer(i);
+}
+
+static void
+stop_node(void)
+{
+	commands_free(cluster.commands);
+	control_stop();
+	traffic_stop();
+	contacts_free(contacts);
+	members_stop();
+	g_hash_table_unref(cluster.peers);
+	groups_free(cluster.groups);
+	interest_free(cluster.interest);
+	observers_free(cluster.observers);
+	vmq_acceptor_free(cluster.acceptor);
+	gossip_free(cluster.gossip);
+	g_array_unref(cluster.directory);
+}
+
+/* ---- the map ---- */
+
+/* The steps of on_timer() in member.c that look at all members. */
+static void
+tick(unsigned n)
+{
+	start_linked_node(n);
+	members.now_ms += MEMBERS_ACK_TIMEOUT_MS / 2;
+	cost_start();
+	contacts_tick(contacts);
+	agent_tick(members.agent, members.now_ms);
+	g_assert_false(roll_publish(&cluster, members.agent, contacts));
+	roll_tell_status(&cluster, members.agent, NULL, &self.status, 1);
+	cost_stop();
+	g_assert_cmpuint(members.n_sent, ==, n - 1);
+	stop_node();
+}
+
+static void
+apply_version(unsigned n)
+{
+	start_linked_node(n);
+
+	Map *draft = map_edit(agent_get_map(members.agent));
+
+	map_remove_journal(draft, &draft->journals[1]);
+
+	g_autoptr(GByteArray) message = members_pack_map(draft);
+
+	members_receive(1, message);
+	cost_start();
+	roll_publish(&cluster, members.agent, contacts);
+	cost_stop();
+	g_assert_cmpuint(cluster.map_version, ==, 2);
+	g_assert_cmpuint(g_hash_table_size(cluster.peers), ==, n - 2);
+	stop_node();
+}
+
+/* ---- commands ---- */
+
+typedef struct {
+	GString *text;
+	bool     is_over;
+} Reply;
+
+static void
+on_lines(VmqAsk *asked, VmqBytes lines, bool is_last, void *data)
+{
+	Reply *reply = data;
+
+	g_string_append_len(reply->text, (const char *) lines.data, (gssize) lines.size);
+	reply->is_over = is_last;
+	if (!is_last)
+		vmq_ask_next(asked);
+}
+
+static VmqAsk *
+begin_ask(const char *request, unsigned flags, Reply *reply)
+{
+	*reply = (Reply){g_string_new(NULL), false};
+	return vmq_ask_new(NULL, vmq_bytes(request), flags, on_lines, reply);
+}
+
+/* Ends the measurement. The answer has these words `n` times. */
+static void
+finish_ask(VmqAsk *asked, Reply *reply, const char *words, unsigned n)
+{
+	while (!reply->is_over)
+		cost_turn();
+	vmq_ask_free(asked);
+	cost_stop();
+
+	g_autofree char *text = g_string_free(reply->text, FALSE);
+	g_auto(GStrv) parts = g_strsplit(text, words, -1);
+
+	g_assert_null(strstr(text, VMQ_ANSWER_ERROR));
+	g_assert_cmpuint(g_strv_length(parts) - 1, ==, n);
+	stop_node();
+}
+
+static void
+show_cluster(unsigned n)
+{
+	Reply reply;
+
+	start_linked_node(n);
+	cost_start();
+	finish_ask(begin_ask("{\"command\":\"cluster\"}", 0, &reply), &reply, "\"state\":", 2 * n);
+}
+
+/* Until the agent has the order; plan-failover and map-votes have the rest. */
+static void
+remove_member(unsigned n)
+{
+	Reply reply;
+
+	start_linked_node(n);
+	members_kill(2);
+	cost_start();
+
+	VmqAsk *asked = begin_ask("{\"command\":\"cluster-remove\",\"member\":\"node001\"}",
+	                          VMQ_ASK_MAY_CHANGE, &reply);
+
+	while (members.agent->removed->len == 0 && !reply.is_over)
+		cost_turn();
+	cost_stop();
+	g_assert_cmpuint(members.agent->removed->len, ==, 1);
+	vmq_ask_free(asked);
+	cost_turn();
+	g_string_free(reply.text, TRUE);
+	stop_node();
+}
+
+static void
+list_peers(unsigned n)
+{
+	Reply reply;
+
+	start_linked_node(n);
+	cost_start();
+	finish_ask(begin_ask("{\"command\":\"peers\"}", VMQ_ASK_ONLY_HERE, &reply), &reply,
+	           "\"state\":\"connected\"", n - 1);
+}
+
+static void
+answer_command(Peer *peer)
+{
+	VmqBytes sent = wire_view_array(peer->dialled->sent);
+	Frame    frame;
+
+	g_assert_true(links_next_frame(&sent, FRAME_COMMAND, &frame));
+	frame.command.step = FRAME_COMMAND_LAST;
+	frame.command.text = vmq_bytes("{\"type\":\"client\"}\n");
+	observers_give_frame(cluster.observers, peer, peer->accepted->pdata[0], &frame);
+}
+
+static void
+ask_peers(unsigned n)
+{
+	Reply reply;
+
+	start_linked_node(n);
+	for (unsigned i = 1; i < n; i++)
+		g_byte_array_set_size(get_peer(i)->dialled->sent, 0);
+	cost_start();
+
+	VmqAsk *asked = begin_ask("{\"command\":\"clients\"}", 0, &reply);
+
+	for (unsigned i = 1; i < n; i++)
+		answer_command(get_peer(i));
+	finish_ask(asked, &reply, "\"type\":\"client\"", n - 1);
+}
+
+/* ---- a new link ---- */
+
+#define NEW_LINK_MEMBERS 6
+
+static unsigned
+count_frames(const Link *link, FrameType type)
+{
+	VmqBytes rest = wire_view_array(link->sent);
+	unsigned n = 0;
+
+	for (Frame frame; links_next_frame(&rest, type, &frame);)
+		n++;
+	return n;
+}
+
+static Peer *
+measure_link(void)
+{
+	Peer *peer = get_peer(1);
+
+	cost_start();
+	link_peer(1);
+
+	Link *accepted = peer->accepted->pdata[0];
+
+	while (link_get_told(accepted) != NULL)
+		accepted->events->on_drained(accepted, accepted->data);
+	while (peer->push != NULL)
+		peer->dialled->events->on_drained(peer->dialled, peer);
+	cost_stop();
+	return peer;
+}
+
+static void
+link_with_filters(unsigned n)
+{
+	cost_leave_sessions(n);
+	start_node(members_draft(NEW_LINK_MEMBERS));
+
+	const Link *link = measure_link()->accepted->pdata[0];
+
+	g_assert_cmpuint(link->sent->len, >, n * strlen("device0"));
+	g_assert_cmpuint(count_frames(link, FRAME_PUSHED), ==, 1);
+	stop_node();
+}
+
+static void
+link_with_retained(unsigned n)
+{
+	cost_retain(n);
+	start_node(members_draft(NEW_LINK_MEMBERS));
+	g_assert_cmpuint(count_frames(measure_link()->dialled, FRAME_PUBLISH), ==, n);
+	stop_node();
+}
+
+static void
+link_with_groups(unsigned n)
+{
+	g_autoptr(GPtrArray) groups = cost_names("$share/group", n, "/a");
+	Buf    packets = {0};
+	Client client;
+
+	client_login(&client, &(Login){.client_id = "member"});
+	packet_subscribe(&packets, groups, 0, 0);
+	client_send(&client, &packets);
+	start_node(members_draft(NEW_LINK_MEMBERS));
+	for (unsigned i = 0; i < n; i++)
+		groups_update(cluster.groups, groups->pdata[i]);
+	g_assert_cmpuint(measure_link()->dialled->sent->len, >, n * strlen(groups->pdata[0]));
+	stop_node();
+	client_close(&client);
+}
+
+/* A peer that has told no filters yet is kept all messages. */
+static void
+link_with_backlog(unsigned n)
+{
+	start_node(members_draft(NEW_LINK_MEMBERS));
+	cost_leave_sessions(n);
+	g_assert_cmpuint(spool_get_length(get_peer(1)->spool), ==, n);
+	g_assert_cmpuint(count_frames(measure_link()->dialled, FRAME_PUBLISH), ==, n);
+	stop_node();
+}
+
+const Cost cost_peers[] = {
+	{"member-tick", FEW_MEMBERS, tick, "a tick of a node with links to n members"},
+	{"member-version", FEW_MEMBERS, apply_version, "a new map is applied to n peers"},
+	{"command-cluster", FEW_MEMBERS, show_cluster, "cluster, with n members and journals"},
+	{"command-remove", FEW_MEMBERS, remove_member, "cluster remove, for one of n members"},
+	{"command-peers", FEW_MEMBERS, list_peers, "peers, on one of n nodes"},
+	{"command-links", FEW_MEMBERS, ask_peers, "a command goes over the links to n peers"},
+	{"link-filters", 1000, link_with_filters, "a new link is told the filters of n sessions"},
+	{"link-retained", 1000, link_with_retained, "a new link is sent n retained messages"},
+	{"link-groups", 1000, link_with_groups, "a new link is told n shared groups"},
+	{"link-backlog", 1000, link_with_backlog, "a new link is sent n messages that were kept"},
+	{NULL},
+};
