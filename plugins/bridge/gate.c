@@ -54,7 +54,6 @@ struct Gate {
 	void         *data;
 	GQueue        waiting; /* of Message */
 	size_t        waiting_bytes;
-	unsigned      n_waiting_open; /* the sender's, with QoS 1 and 2 */
 	GQueue        flights;        /* of Flight with QoS 1 and 2 */
 	GQueue        unconfirmed;    /* of Flight with QoS 0 */
 	size_t        unconfirmed_bytes;
@@ -372,7 +371,6 @@ gate_put(Gate *gate, const Message *message, int64_t now_ms)
 		return;
 	g_queue_push_tail(&gate->waiting, message_copy(message));
 	gate->waiting_bytes += message_size(message);
-	gate->n_waiting_open += message->qos > 0 && !message->is_own;
 }
 
 static void
@@ -381,7 +379,6 @@ remove_first(Gate *gate)
 	g_autofree Message *message = g_queue_pop_head(&gate->waiting);
 
 	gate->waiting_bytes -= message_size(message);
-	gate->n_waiting_open -= message->qos > 0 && !message->is_own;
 }
 
 void
@@ -476,16 +473,6 @@ size_t
 gate_get_waiting_bytes(const Gate *gate)
 {
 	return gate->waiting_bytes;
-}
-
-unsigned
-gate_count_open(const Gate *gate)
-{
-	unsigned n = gate->n_waiting_open;
-
-	for (const GList *link = gate->flights.head; link != NULL; link = link->next)
-		n += !((const Flight *) link->data)->is_own;
-	return n;
 }
 
 bool

@@ -23,7 +23,7 @@ typedef struct {
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
-	bool     is_arriving; /* it came from there, and was not seen in the store yet */
+	bool     is_arriving; /* `agreed` came from there, and this broker has not confirmed it */
 
 	/* It was seen in the store here, and cannot expire. Only then does its absence mean "cleared". */
 	bool was_stored;
@@ -72,23 +72,53 @@ is_stored(const Mirror *mirror, const char *key)
 	return msg != NULL;
 }
 
+static void keep_agreed(const Mirror *mirror, Entry *entry, const char *key);
+
 /* This broker confirms QoS 0 only once a second, so not for the last messages of a connection. */
+static void
+note_arrival(void *key, void *value, void *mirror)
+{
+	Entry *entry = value;
+
+	if (entry->is_arriving && entry->agreed != 0)
+		keep_agreed(mirror, entry, key);
+}
+
 void
 mirror_end(Mirror *mirror)
 {
-	GHashTableIter all;
-	void          *key, *entry;
+	g_hash_table_foreach(mirror->entries, note_arrival, mirror);
+}
 
-	g_hash_table_iter_init(&all, mirror->entries);
-	while (g_hash_table_iter_next(&all, &key, &entry))
-		if (((const Entry *) entry)->is_arriving)
-			mirror_taken_here(mirror, key);
+/*
+ * What has not arrived by the next connection never will. The message that is still here then must not look
+ * like a change, so it counts as the agreed one.
+ */
+static void
+end_arrival(void *key, void *value, void *data)
+{
+	const Mirror *mirror = data;
+	Entry        *entry = value;
+
+	if (!entry->is_arriving)
+		return;
+
+	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
+	Digest payload = here != NULL ? message_digest(vmq_msg_get_payload(here)) : 0;
+
+	if (payload != entry->agreed && !notes_is_pending(mirror->notes, key, here)) {
+		entry->agreed = payload;
+		entry->expires = here != NULL && vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY;
+		entry->was_stored = false;
+	}
+	note_arrival(key, entry, data);
+	entry->is_arriving = false;
 }
 
 void
 mirror_begin(Mirror *mirror, bool is_resumed)
 {
-	mirror_end(mirror); /* for what was stored since */
+	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
 	if (!mirror->has_open_list) {
 		mirror_end_lists(mirror);
@@ -110,9 +140,11 @@ mirror_lose_session(Mirror *mirror)
 /* ---- messages that pass ---- */
 
 static gboolean
-is_gone(void *key, void *entry, void *mirror)
+is_gone(void *key, void *value, void *mirror)
 {
-	return !((const Entry *) entry)->was_stored && !is_stored(mirror, key);
+	const Entry *entry = value;
+
+	return !entry->was_stored && !entry->is_arriving && !is_stored(mirror, key);
 }
 
 static Entry *
@@ -168,6 +200,7 @@ mirror_sent(Mirror *mirror, const Message *message)
 		add_former(mirror, entry, message->key);
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
+	entry->is_arriving = false;
 	entry->is_unconfirmed = true;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
@@ -210,9 +243,9 @@ mirror_received(Mirror *mirror, const Message *message)
 	receive(mirror, entry, message);
 	if (mirror->former != NULL)
 		g_hash_table_remove(mirror->former, message->key);
-	entry->is_arriving = entry->agreed != 0 && !entry->expires;
+	entry->is_arriving = true;
 	notes_drop_pending(mirror->notes, message->key);
-	if (!entry->is_arriving)
+	if (entry->agreed == 0 || entry->expires)
 		notes_drop_listed(mirror->notes, message->key);
 }
 
@@ -221,17 +254,19 @@ static void
 keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
 {
 	check_store(mirror, entry, key);
-	entry->is_arriving &= !entry->was_stored;
 	if (entry->sent_on == 0 && entry->received_on >= mirror->session_from)
 		notes_add_listed(mirror->notes, key, entry->agreed);
 }
 
 void
-mirror_taken_here(Mirror *mirror, const char *key)
+mirror_taken_here(Mirror *mirror, const char *key, Digest payload)
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	if (entry != NULL && entry->agreed != 0)
+	if (entry == NULL)
+		return;
+	entry->is_arriving &= payload != entry->agreed;
+	if (entry->agreed != 0)
 		keep_agreed(mirror, entry, key);
 }
 

@@ -38,7 +38,7 @@ void mirror_received(Mirror *mirror, const Message *message);
 
 /* The broker that got it has taken it. */
 void mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_retained);
-void mirror_taken_here(Mirror *mirror, const char *key);
+void mirror_taken_here(Mirror *mirror, const char *key, Digest payload);
 
 /* Whether the session at the other broker is older than the mirror. */
 bool mirror_has_earlier_session(const Mirror *mirror);

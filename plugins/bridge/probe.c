@@ -46,7 +46,7 @@ probe_is_empty(Probe *probe, Relay *relay, SideName side, const Gate *gate, int6
 		return true;
 	if (probe->ping == 0 && now_ms >= probe->next_ms) {
 		probe->ping = relay_ping(relay, side);
-		probe->n_open = gate_count_open(gate);
+		probe->n_open = relay->sides[side].n_open;
 	}
 	return false;
 }

@@ -92,7 +92,8 @@ relay_begin(Relay *relay)
 		buf_clear(&side->out);
 		drop_all_held(side); /* these are sent again */
 		side->is_new |= side->was_lost;
-		side->n_pings = side->n_pongs = 0;
+		side->n_pings = side->n_pongs = side->n_open = 0;
+		memset(side->is_open, 0, sizeof(side->is_open));
 		if (side->was_lost) /* it has nothing that could be released */
 			memset(side->ids, ID_IS_FREE | ID_ENDS_HERE, sizeof(side->ids));
 		else if (other->was_lost)
@@ -130,10 +131,26 @@ relay_has_passed(const Relay *relay, SideName side, uint64_t ping)
 }
 
 static void
+set_open(RelaySide *side, uint16_t packet_id, bool is_open)
+{
+	side->n_open += (unsigned) is_open - (unsigned) side->is_open[packet_id];
+	side->is_open[packet_id] = is_open;
+}
+
+void
+relay_open(Relay *relay, SideName from, const Message *message)
+{
+	if (message->qos > 0)
+		set_open(&relay->sides[from], message->packet_id, true);
+}
+
+static void
 send_ack(RelaySide *to, MqttType type, uint16_t packet_id)
 {
 	MqttAck ack = {.packet_id = packet_id};
 
+	if (type == MQTT_PUBACK || type == MQTT_PUBCOMP)
+		set_open(to, packet_id, false);
 	mqtt_encode_ack(&to->out, to->terms.protocol, type, &ack);
 }
 
@@ -358,6 +375,7 @@ on_pubrel(Relay *relay, SideName name, const MqttAck *ack)
 {
 	RelaySide *from = &relay->sides[name], *to = &relay->sides[1 - name];
 
+	set_open(from, ack->packet_id, true); /* its PUBLISH may be of an earlier connection */
 	if (to->ids[ack->packet_id] & ID_ENDS_HERE || to->terms.max_qos < 2)
 		send_ack(from, MQTT_PUBCOMP, ack->packet_id);
 	else

@@ -52,6 +52,8 @@ typedef struct {
 	VmqCounter  n_messages; /* that it was sent */
 	uint64_t    n_sent;     /* the same for this bridge alone */
 	uint64_t    n_pings, n_pongs; /* of this connection */
+	unsigned    n_open;           /* its messages that have no PUBACK or PUBCOMP yet */
+	bool        is_open[UINT16_MAX + 1]; /* the same, by their packet identifiers */
 	GQueue      held;             /* PUBLISH packets, see above */
 	uint8_t     ids[UINT16_MAX + 1]; /* flags of each packet identifier that it gets */
 } RelaySide;
@@ -90,6 +92,9 @@ void relay_begin(Relay *relay);
  * why the connections must be closed: then the brokers keep the message for a later attempt.
  */
 const char *relay_receive(Relay *relay, SideName from, const MqttPacket *packet);
+
+/* Each PUBLISH of a broker, whatever becomes of it: see `n_open`. */
+void relay_open(Relay *relay, SideName from, const Message *message);
 
 /* Whether the message has a name at the other broker, which is then in `topic`, and is no echo. */
 bool relay_wants(Relay *relay, SideName from, const Message *message);

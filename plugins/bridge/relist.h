@@ -11,7 +11,7 @@
  * is new, or the queue of an outage was long enough to have overflowed, too.
  *
  * The second list passes what is queued there. So what it brings is *deferred* until it is over, and left
- * out if another message of its topic has come or gone by then.
+ * out if another retained message of its topic has come or gone by then.
  *
  * Pure.
  * Threads: control.

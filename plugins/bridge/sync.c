@@ -263,7 +263,37 @@ defer(Sync *sync, const Message *message)
 			"is forwarded at once, so one that is also queued can arrive twice",
 			sync->relay->name, MAX_DEFERRED_MIB);
 	}
+	if (deferral == DEFERRAL_KEPT) /* so a note that is there later is of a later change */
+		notes_drop_pending(sync->notes, message->key);
 	return deferral == DEFERRAL_KEPT;
+}
+
+/* A change here may still wait in the queue for the bridge. */
+static void
+forward_one(Sync *sync, const Message *deferred, int64_t now_ms)
+{
+	g_autoptr(VmqMsg) here = notes_look_up(sync->notes, deferred->key);
+
+	if (notes_is_pending(sync->notes, deferred->key, here))
+		return;
+	mirror_received(sync->mirror, deferred);
+	gate_put(sync->gates[SIDE_REMOTE], deferred, now_ms);
+}
+
+/* A message without the retain flag replaces none that is deferred, and must not pass it. */
+static void
+forward_before(Sync *sync, const Message *live, int64_t now_ms)
+{
+	if (sync->relist.state != RELIST_DEFERRING ||
+	    !topics_translate(sync->relay->topics, SIDE_REMOTE, live->topic, sync->topic))
+		return;
+
+	g_autofree char *key = g_strndup((const char *) sync->topic->data, sync->topic->len);
+	const Message   *deferred = g_hash_table_lookup(sync->relist.deferred, key);
+
+	if (deferred != NULL)
+		forward_one(sync, deferred, now_ms);
+	relist_replace(&sync->relist, key);
 }
 
 /* False: this broker needs it not. */
@@ -296,6 +326,7 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 void
 sync_count(Sync *sync, SideName from, const Message *message)
 {
+	relay_open(sync->relay, from, message);
 	probe_count(&sync->probes[from], sync->relay, from, message);
 	if (from == SIDE_REMOTE)
 		questions_count(sync->questions, message);
@@ -314,6 +345,8 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 			relist_count(&sync->relist, message, sync->phase == SYNC_LIST);
 		if (!questions_pass(sync->questions, message))
 			return false;
+		if (message->key == NULL)
+			forward_before(sync, message, now_ms);
 	}
 	if (message->key == NULL)
 		return true;
@@ -346,7 +379,7 @@ sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_r
 	if (from == SIDE_LOCAL)
 		mirror_taken_there(sync->mirror, key, payload, is_retained);
 	else
-		mirror_taken_here(sync->mirror, key);
+		mirror_taken_here(sync->mirror, key, payload);
 }
 
 /* ---- the phases ---- */
@@ -405,10 +438,8 @@ forward_deferred(Sync *sync, int64_t now_ms)
 	void          *message;
 
 	g_hash_table_iter_init(&all, deferred);
-	while (g_hash_table_iter_next(&all, NULL, &message)) {
-		mirror_received(sync->mirror, message);
-		gate_put(sync->gates[SIDE_REMOTE], message, now_ms);
-	}
+	while (g_hash_table_iter_next(&all, NULL, &message))
+		forward_one(sync, message, now_ms);
 	return g_hash_table_size(deferred) > 0;
 }
 

@@ -62,13 +62,23 @@ make_message(void)
 	return (Message){.topic = vmq_bytes("t"), .expiry_s = VMQ_NO_EXPIRY, .qos = 1};
 }
 
-static void
-send_next(void)
+static Message
+receive(uint8_t qos)
 {
 	Message message = make_message();
 
+	message.qos = qos;
 	message.packet_id = ++sim.n_sent;
+	relay_open(sim.relay, SIDE_REMOTE, &message);
 	probe_count(&sim.probe, sim.relay, SIDE_REMOTE, &message);
+	return message;
+}
+
+static void
+send_next(void)
+{
+	Message message = receive(1);
+
 	gate_put(sim.gate, &message, sim.now_ms);
 }
 
@@ -160,6 +170,26 @@ START_TEST(the_bridges_own_messages_show_no_room)
 }
 END_TEST
 
-UNIT_MAIN("bridge-probe", a_broker_that_sends_less_than_it_had_room_for_has_an_empty_queue,
+START_TEST(a_skipped_message_with_qos_2_takes_room_until_it_is_released)
+{
+	setup();
+
+	Message    message = receive(2);
+	MqttPacket pubrel = {.type = MQTT_PUBREL, .ack = {.packet_id = message.packet_id}};
+
+	relay_skip(sim.relay, SIDE_REMOTE, &message);
+	for (unsigned i = 0; i < N_ROUNDS; i++) {
+		ck_assert(!is_empty());
+		answer_ping();
+	}
+	ck_assert_ptr_null(gate_answer(sim.gate, &pubrel, sim.now_ms));
+	sim.n_answered++;
+	ck_assert(takes_full_window_for_empty(0));
+	teardown();
+}
+END_TEST
+
+UNIT_MAIN("bridge-probe", a_skipped_message_with_qos_2_takes_room_until_it_is_released,
+          a_broker_that_sends_less_than_it_had_room_for_has_an_empty_queue,
           what_is_read_together_with_pingresp_but_after_it_shows_no_room,
           the_bridges_own_messages_show_no_room)
