@@ -5,6 +5,7 @@ import os
 import re
 import socket
 import threading
+import time
 
 from lib import cluster, packet as p
 from lib.bridges import Site
@@ -49,7 +50,7 @@ class Wire(Line):
 class Barrier(Wire):
     """It stops before a chosen packet of the bridge."""
 
-    is_chosen = None
+    is_chosen = reached_at = None
 
     def stop_at(self, is_chosen):
         """`is_chosen` gets the type and the body. The event `reached` is set then, and `opened` is waited for."""
@@ -63,6 +64,7 @@ class Barrier(Wire):
                 first, body = read_packet(stream)
                 if self.is_chosen is not None and self.is_chosen(first >> 4, body):
                     self.is_chosen, opened = None, self.opened
+                    self.reached_at = time.monotonic()
                     self.reached.set()
                     opened.wait()
                 sink.sendall(p.raw(first, body))

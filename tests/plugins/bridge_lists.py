@@ -9,6 +9,7 @@ from lib.cloud import CLOSE, Cloud
 from lib.mosquitto import Mosquitto
 from lib.paired import Barrier, mosquitto, paired, vibemqd
 from lib.tap import run, test, versions, within
+from lib.wait import TooLate, with_enough_time
 
 
 def small_mosquitto():
@@ -170,9 +171,16 @@ def a_line_that_stands_still_does_not_end_a_list():
 @within(180)
 def changes_that_pass_a_list_are_not_undone():
     changes = {"both/58": b"", "both/59": b"new"}
-    with before_list(small_window(), 4, 1) as pair:
-        pair.retain(pair.site, changes, 1)
-        check_change_here_stays(pair, changes)
+
+    def attempt(seconds):
+        with before_list(small_window(), 4, 1) as pair:
+            pair.retain(pair.site, changes, 1)
+            if time.monotonic() - pair.line.reached_at >= seconds:
+                pair.line.opened.set()
+                raise TooLate
+            check_change_here_stays(pair, changes)
+
+    with_enough_time(attempt, 8, 8, 8)      # after 10 s without SUBACK the bridge subscribes again
 
 
 @test
