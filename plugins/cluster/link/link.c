@@ -447,10 +447,16 @@ link_is_vibemqd(const Link *link)
 bool
 link_caps_have(VmqBytes caps, const char *cap)
 {
-	g_autofree char *text = g_strndup((const char *) caps.data, caps.size);
-	g_auto(GStrv) words = g_strsplit(text != NULL ? text : "", " ", -1);
+	size_t size = strlen(cap);
 
-	return g_strv_contains((const char *const *) words, cap);
+	for (size_t start = 0, end; start < caps.size; start = end + 1) {
+		const uint8_t *space = memchr(caps.data + start, ' ', caps.size - start);
+
+		end = space != NULL ? (size_t) (space - caps.data) : caps.size;
+		if (end - start == size && memcmp(caps.data + start, cap, size) == 0)
+			return true;
+	}
+	return false;
 }
 
 bool
