@@ -6,88 +6,89 @@
 
 #include <string.h>
 
+/* A bit for each worker, and one for MARKS_ALL, which counts for each. */
 typedef struct {
-	bool       is_set, is_passed;
-	GPtrArray *held; /* NULL: nothing */
-} Source;
+	uint32_t bits[(MARKS_ALL + 1) / 32];
+} Workers;
 
 typedef struct {
-	Source   all;       /* if MARKS_ALL is set or passed, this counts for each source */
-	unsigned n_workers; /* 0: not known */
-	unsigned set_from, passed_from; /* the same for this worker and all behind it; 0: none */
-	GArray  *sources;   /* of Source, by worker */
-	char     name[];
+	const char *name;      /* interned */
+	GPtrArray  *held;      /* by worker: NULL, or a GPtrArray of messages; NULL: nothing ever */
+	unsigned    n_workers; /* 0: not known */
+	unsigned    n_sources; /* later workers have no bit */
+	unsigned    set_from, passed_from; /* the same for this worker and all behind it; 0: none */
+	Workers     set, passed;
 } Node;
 
+/* Room is made for so many at a time. */
+#define NODES_STEP 4
+
+/* Thousands of moves take each mark one after the other, so their time goes into waiting for memory. */
 struct Marks {
-	GPtrArray     *nodes; /* of Node; few, and thousands of moves have them at once */
-	GDestroyNotify free_held;
+	Node          *nodes;
+	unsigned       n_nodes;
 	bool           is_released;
+	GDestroyNotify free_held;
 };
 
-static void
-node_free(gpointer data)
+static bool
+has(const Workers *workers, unsigned worker)
 {
-	Node *node = data;
+	return worker <= MARKS_ALL && workers->bits[worker / 32] >> worker % 32 & 1;
+}
 
-	for (guint i = 0; i < node->sources->len; i++) {
-		Source *source = &g_array_index(node->sources, Source, i);
-
-		if (source->held != NULL)
-			g_ptr_array_unref(source->held);
-	}
-	g_array_unref(node->sources);
-	g_free(node);
+static void
+add(Node *node, Workers *workers, unsigned worker)
+{
+	g_assert(worker <= MARKS_ALL);
+	workers->bits[worker / 32] |= 1u << worker % 32;
+	if (worker != MARKS_ALL)
+		node->n_sources = MAX(node->n_sources, worker + 1);
 }
 
 static Node *
 find_node(const Marks *marks, const char *name)
 {
-	for (guint i = 0; i < marks->nodes->len; i++)
-		if (strcmp(((const Node *) marks->nodes->pdata[i])->name, name) == 0)
-			return marks->nodes->pdata[i];
+	for (unsigned i = 0; i < marks->n_nodes; i++)
+		if (strcmp(marks->nodes[i].name, name) == 0)
+			return &marks->nodes[i];
 	return NULL;
 }
 
+/* It is valid until the next call. */
 static Node *
 get_node(Marks *marks, const char *name)
 {
 	Node *node = find_node(marks, name);
 
-	if (node == NULL) {
-		size_t size = strlen(name) + 1;
-
-		node = g_malloc0(sizeof(Node) + size);
-		memcpy(node->name, name, size);
-		node->sources = g_array_new(FALSE, TRUE, sizeof(Source));
-		g_ptr_array_add(marks->nodes, node);
-	}
+	if (node != NULL)
+		return node;
+	if (marks->n_nodes % NODES_STEP == 0)
+		marks->nodes = g_renew(Node, marks->nodes, marks->n_nodes + NODES_STEP);
+	node = &marks->nodes[marks->n_nodes++];
+	*node = (Node){.name = g_intern_string(name)};
 	return node;
 }
 
-static Source *
-get_source(Marks *marks, const char *name, unsigned worker)
+/* The workers from this one on hold nothing. */
+static unsigned
+count_holders(const Node *node)
 {
-	Node *node = get_node(marks, name);
-
-	if (worker >= node->sources->len)
-		g_array_set_size(node->sources, worker + 1);
-	return &g_array_index(node->sources, Source, worker);
+	return node->held != NULL ? node->held->len : 0;
 }
 
 static bool
 is_set(const Node *node, unsigned worker)
 {
-	return node->all.is_set || (node->set_from != 0 && worker >= node->set_from) ||
-	       (worker < node->sources->len && g_array_index(node->sources, Source, worker).is_set);
+	return has(&node->set, worker) || has(&node->set, MARKS_ALL) ||
+	       (node->set_from != 0 && worker >= node->set_from);
 }
 
 static bool
 is_passed(const Node *node, unsigned worker)
 {
-	return node->all.is_passed || (node->passed_from != 0 && worker >= node->passed_from) ||
-	       (worker < node->sources->len &&
-	        g_array_index(node->sources, Source, worker).is_passed);
+	return has(&node->passed, worker) || has(&node->passed, MARKS_ALL) ||
+	       (node->passed_from != 0 && worker >= node->passed_from);
 }
 
 MarksPlace
@@ -103,64 +104,66 @@ marks_place(const Marks *marks, const char *name, unsigned worker)
 bool
 marks_set(Marks *marks, const char *name, unsigned worker)
 {
-	Node   *node = get_node(marks, name);
-	Source *source = worker == MARKS_ALL ? &node->all : get_source(marks, name, worker);
-	bool    is_first = !source->is_set && !node->all.is_set;
+	Node *node = get_node(marks, name);
+	bool  is_first = !has(&node->set, worker) && !has(&node->set, MARKS_ALL);
 
-	source->is_set = true;
+	add(node, &node->set, worker);
 	return is_first;
 }
 
-void
-marks_hold(Marks *marks, const char *node, unsigned worker, gpointer message)
+static void
+free_held_of_worker(gpointer messages)
 {
-	Source *source = get_source(marks, node, worker);
+	if (messages != NULL)
+		g_ptr_array_unref(messages);
+}
 
-	if (source->held == NULL)
-		source->held = g_ptr_array_new_with_free_func(marks->free_held);
-	g_ptr_array_add(source->held, message);
+void
+marks_hold(Marks *marks, const char *name, unsigned worker, gpointer message)
+{
+	Node *node = get_node(marks, name);
+
+	if (node->held == NULL)
+		node->held = g_ptr_array_new_with_free_func(free_held_of_worker);
+	if (worker >= node->held->len)
+		g_ptr_array_set_size(node->held, (gint) worker + 1);
+	if (node->held->pdata[worker] == NULL)
+		node->held->pdata[worker] = g_ptr_array_new_with_free_func(marks->free_held);
+	g_ptr_array_add(node->held->pdata[worker], message);
 }
 
 void
 marks_foreach_held(const Marks *marks, GFunc func, void *data)
 {
-	for (guint n = 0; n < marks->nodes->len; n++) {
-		const Node *node = marks->nodes->pdata[n];
+	for (unsigned n = 0; n < marks->n_nodes; n++) {
+		const Node *node = &marks->nodes[n];
 
-		for (guint i = 0; i < node->sources->len; i++) {
-			GPtrArray *held = g_array_index(node->sources, Source, i).held;
-
-			if (held != NULL)
-				g_ptr_array_foreach(held, func, data);
-		}
+		for (unsigned i = 0; i < count_holders(node); i++)
+			if (node->held->pdata[i] != NULL)
+				g_ptr_array_foreach(node->held->pdata[i], func, data);
 	}
 }
 
 static void
-move_held(Node *node, unsigned first, GPtrArray *all)
+move_held(const Node *node, unsigned first, GPtrArray *all)
 {
-	for (guint i = first; i < node->sources->len; i++) {
-		Source *source = &g_array_index(node->sources, Source, i);
-
-		if (source->held != NULL)
-			g_ptr_array_extend_and_steal(all, g_steal_pointer(&source->held));
-	}
+	for (unsigned i = first; i < count_holders(node); i++)
+		if (node->held->pdata[i] != NULL)
+			g_ptr_array_extend_and_steal(all, g_steal_pointer(&node->held->pdata[i]));
 }
 
 GPtrArray *
 marks_pass(Marks *marks, const char *name, unsigned worker)
 {
+	Node      *node = get_node(marks, name);
 	GPtrArray *all;
-	Source    *source;
 
-	if (worker != MARKS_ALL) {
-		source = get_source(marks, name, worker);
-		source->is_passed = true;
-		return g_steal_pointer(&source->held);
-	}
+	add(node, &node->passed, worker);
+	if (worker != MARKS_ALL)
+		return worker < count_holders(node) ? g_steal_pointer(&node->held->pdata[worker])
+		                                    : NULL;
 	all = g_ptr_array_new_with_free_func(marks->free_held);
-	get_node(marks, name)->all.is_passed = true;
-	move_held(get_node(marks, name), 0, all);
+	move_held(node, 0, all);
 	return all;
 }
 
@@ -186,7 +189,7 @@ marks_pass_rest(Marks *marks, const char *name, unsigned n_workers)
 	Node      *node = get_node(marks, name);
 	GPtrArray *all;
 
-	if (!lower(&node->passed_from, n_workers) || node->sources->len <= n_workers)
+	if (!lower(&node->passed_from, n_workers) || count_holders(node) <= n_workers)
 		return NULL;
 	all = g_ptr_array_new_with_free_func(marks->free_held);
 	move_held(node, n_workers, all);
@@ -209,9 +212,7 @@ marks_forget(Marks *marks, const char *name)
 
 	move_held(node, 0, held);
 	node->n_workers = node->set_from = 0;
-	node->all.is_set = false;
-	for (guint i = 0; i < node->sources->len; i++)
-		g_array_index(node->sources, Source, i).is_set = false;
+	node->set = (Workers){0};
 	return held;
 }
 
@@ -220,10 +221,8 @@ marks_forget_passed(Marks *marks, const char *name)
 {
 	Node *node = get_node(marks, name);
 
-	node->all.is_passed = false;
+	node->passed = (Workers){0};
 	node->passed_from = 0;
-	for (guint i = 0; i < node->sources->len; i++)
-		g_array_index(node->sources, Source, i).is_passed = false;
 }
 
 GPtrArray *
@@ -232,8 +231,8 @@ marks_release(Marks *marks)
 	GPtrArray *all = g_ptr_array_new_with_free_func(marks->free_held);
 
 	marks->is_released = true;
-	for (guint i = 0; i < marks->nodes->len; i++)
-		move_held(marks->nodes->pdata[i], 0, all);
+	for (unsigned i = 0; i < marks->n_nodes; i++)
+		move_held(&marks->nodes[i], 0, all);
 	return all;
 }
 
@@ -248,7 +247,7 @@ marks_expect(Marks *marks, const char *name, unsigned n_workers)
 static bool
 is_complete(const Node *node)
 {
-	if (node->all.is_set && node->all.is_passed)
+	if (has(&node->set, MARKS_ALL) && has(&node->passed, MARKS_ALL))
 		return true;
 	for (unsigned i = 0; i < node->n_workers; i++)
 		if (!is_set(node, i) || !is_passed(node, i))
@@ -259,8 +258,8 @@ is_complete(const Node *node)
 bool
 marks_are_complete(const Marks *marks, const char **missing)
 {
-	for (guint i = 0; i < marks->nodes->len; i++) {
-		const Node *node = marks->nodes->pdata[i];
+	for (unsigned i = 0; i < marks->n_nodes; i++) {
+		const Node *node = &marks->nodes[i];
 
 		if (is_complete(node))
 			continue;
@@ -276,12 +275,9 @@ marks_get_missing(const Marks *marks)
 {
 	GPtrArray *missing = g_ptr_array_new();
 
-	for (guint i = 0; i < marks->nodes->len; i++) {
-		Node *node = marks->nodes->pdata[i];
-
-		if (!is_complete(node))
-			g_ptr_array_add(missing, node->name);
-	}
+	for (unsigned i = 0; i < marks->n_nodes; i++)
+		if (!is_complete(&marks->nodes[i]))
+			g_ptr_array_add(missing, (char *) marks->nodes[i].name);
 	return missing;
 }
 
@@ -291,29 +287,28 @@ marks_get_missing(const Marks *marks)
 enum { PACKED_SET = 1, PACKED_PASSED = 2, PACKED_SET_FROM = 4, PACKED_PASSED_FROM = 8 };
 
 static uint8_t
-pack_source(const Source *source)
+pack_source(const Node *node, unsigned worker)
 {
-	return (source->is_set ? PACKED_SET : 0) | (source->is_passed ? PACKED_PASSED : 0);
+	return (has(&node->set, worker) ? PACKED_SET : 0) |
+	       (has(&node->passed, worker) ? PACKED_PASSED : 0);
 }
 
-/* The size of its name, the name, `all`, the numbers of workers and of sources, the sources. */
+/* The size of its name, the name, MARKS_ALL, the numbers of workers and of sources, the sources. */
 static void
 pack_node(const Node *node, GByteArray *out)
 {
 	guint    size = (guint) strlen(node->name), start = out->len;
-	guint    n = MAX(node->sources->len, MAX(node->set_from, node->passed_from));
+	guint    n = MAX(node->n_sources, MAX(node->set_from, node->passed_from));
 	uint8_t *at = g_byte_array_set_size(out, start + size + 4 + n)->data + start;
 
 	*at++ = (uint8_t) size;
 	memcpy(at, node->name, size);
 	at += size;
-	*at++ = pack_source(&node->all);
+	*at++ = pack_source(node, MARKS_ALL);
 	*at++ = (uint8_t) node->n_workers;
 	*at++ = (uint8_t) n;
 	for (guint i = 0; i < n; i++)
-		at[i] = i < node->sources->len
-		                ? pack_source(&g_array_index(node->sources, Source, i))
-		                : 0;
+		at[i] = pack_source(node, i);
 	/* In the last source before them. */
 	if (node->set_from != 0)
 		at[node->set_from - 1] |= PACKED_SET_FROM;
@@ -324,18 +319,20 @@ pack_node(const Node *node, GByteArray *out)
 void
 marks_pack(const Marks *marks, GByteArray *out)
 {
-	for (guint i = 0; i < marks->nodes->len; i++)
-		pack_node(marks->nodes->pdata[i], out);
+	for (unsigned i = 0; i < marks->n_nodes; i++)
+		pack_node(&marks->nodes[i], out);
 }
 
 /* Returns its flags. */
 static uint64_t
-take_source(Reader *in, Source *source)
+take_source(Reader *in, Node *node, unsigned worker)
 {
 	uint64_t flags = reader_take_le(in, 1);
 
-	source->is_set = flags & PACKED_SET;
-	source->is_passed = flags & PACKED_PASSED;
+	if (flags & PACKED_SET)
+		add(node, &node->set, worker);
+	if (flags & PACKED_PASSED)
+		add(node, &node->passed, worker);
 	return flags;
 }
 
@@ -353,11 +350,12 @@ marks_unpack(Marks *marks, VmqBytes packed)
 		g_autofree char *name = g_strndup((const char *) text.data, text.size);
 		Node            *node = get_node(marks, name);
 
-		take_source(&in, &node->all);
+		node->set = node->passed = (Workers){0};
+		take_source(&in, node, MARKS_ALL);
 		node->n_workers = (unsigned) reader_take_le(&in, 1);
-		g_array_set_size(node->sources, (guint) reader_take_le(&in, 1));
-		for (guint i = 0; i < node->sources->len; i++) {
-			uint64_t flags = take_source(&in, &g_array_index(node->sources, Source, i));
+		node->n_sources = (unsigned) reader_take_le(&in, 1);
+		for (unsigned i = 0; i < node->n_sources; i++) {
+			uint64_t flags = take_source(&in, node, i);
 
 			lower(&node->set_from, flags & PACKED_SET_FROM ? i + 1 : 0);
 			lower(&node->passed_from, flags & PACKED_PASSED_FROM ? i + 1 : 0);
@@ -373,7 +371,6 @@ marks_new(GDestroyNotify free_held)
 {
 	Marks *marks = g_new0(Marks, 1);
 
-	marks->nodes = g_ptr_array_new_with_free_func(node_free);
 	marks->free_held = free_held;
 	return marks;
 }
@@ -383,6 +380,8 @@ marks_free(Marks *marks)
 {
 	if (marks == NULL)
 		return;
-	g_ptr_array_unref(marks->nodes);
+	for (unsigned i = 0; i < marks->n_nodes; i++)
+		g_clear_pointer(&marks->nodes[i].held, g_ptr_array_unref);
+	g_free(marks->nodes);
 	g_free(marks);
 }
