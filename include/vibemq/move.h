@@ -147,6 +147,13 @@ VMQ_EXPORT bool vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void
  * lack the verdict.
  */
 VMQ_EXPORT void vmq_session_note(VmqAddr session, VmqBytes note);
+
+/*
+ * For a note that changes many times in a turn: write() gets the `data` of the move, and calls
+ * vmq_session_note(). The journal gets that together with all that this worker has written so far, or neither.
+ * It may be called at once, and is not called if the move ends before.
+ */
+VMQ_EXPORT void vmq_session_note_later(VmqAddr session, void (*write)(void *data));
 VMQ_EXPORT bool vmq_session_arrive_again(const char *client_id, const char *mount,
                                          const VmqMoveOps *ops, void *data, VmqAddr *session);
 

@@ -71,6 +71,7 @@ static void
 append(TurnTask *task)
 {
 	(void) task;
+	journal_complete_unit();
 	mine.n++;
 	mine.was_lazy = !mine.is_urgent;
 	mine.is_urgent = false;
@@ -528,6 +529,7 @@ resume_round(void)
 static void
 set_open(void *is_open)
 {
+	journal_complete_unit();
 	journal_open_ = is_open != NULL;
 	mine.has_stopped = !journal_open_;
 	if (mine.has_stopped)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* waits.c - those on a worker that wait for its units to become safe */
+/* waits.c - those on a worker that wait for its open unit to end, or for its units to become safe */
 #include "journal/waits.h"
 
 #include "base/container.h"
@@ -7,6 +7,24 @@
 #include <vibemq/journal.h>
 
 static _Thread_local JournalWait first; /* a ring of those that wait, without this one */
+static _Thread_local void (*complete_unit)(void); /* NULL: none */
+
+void
+journal_wait_for_unit_end(void (*complete)(void))
+{
+	g_assert(complete_unit == NULL);
+	complete_unit = complete;
+}
+
+void
+journal_complete_unit(void)
+{
+	void (*complete)(void) = complete_unit;
+
+	complete_unit = NULL;
+	if (complete != NULL)
+		complete();
+}
 
 static void
 insert_before(JournalWait *next, JournalWait *wait)

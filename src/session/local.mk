@@ -5,7 +5,7 @@ libsession_la_SOURCES = src/session/delivery.h src/session/groups.c src/session/
 	src/session/retained_scan.c src/session/retained_scan.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h \
 	src/session/subscriptions.c src/session/late_will.c src/session/will.c src/session/will.h \
-	src/session/merge.c src/session/move.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
+	src/session/merge.c src/session/move.c src/session/move_note.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
 	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
 	src/session/window.c src/session/window.h \

@@ -52,8 +52,8 @@ start_moving(Session *session, const VmqMoveOps *ops, void *data)
 	movers_note(session);
 }
 
-static Session *
-find_at(VmqAddr addr)
+Session *
+session_find_at(VmqAddr addr)
 {
 	const Slot *slot = slots_find(worker_slots(worker_here()), addr);
 
@@ -314,7 +314,7 @@ pack(Session *session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool ret
 void
 vmq_session_pack(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant, VmqRecordsFunc each, void *data)
 {
-	Session *session = find_at(addr);
+	Session *session = session_find_at(addr);
 
 	if (session != NULL)
 		pack(session, msg, grant, MIN(msg->qos, grant->qos),
@@ -674,31 +674,12 @@ vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMove
 	return true;
 }
 
-static void
-set_note(Session *session, GBytes *note)
-{
-	if (session->note == NULL && note == NULL)
-		return;
-	g_clear_pointer(&session->note, g_bytes_unref);
-	session->note = note;
-	session_write_note(session);
-}
-
-void
-vmq_session_note(VmqAddr addr, VmqBytes note)
-{
-	Session *session = find_at(addr);
-
-	if (session != NULL)
-		set_note(session, g_bytes_new(note.data, note.size));
-}
-
 void
 vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
 	Image              *image = session_read_records(records, &stored);
-	Session            *session = find_at(addr);
+	Session            *session = session_find_at(addr);
 
 	if (image == NULL)
 		return;
@@ -709,7 +690,7 @@ vmq_session_add(VmqAddr addr, VmqBytes records)
 void
 vmq_session_pin(VmqAddr addr, bool is_pinned)
 {
-	Session *session = find_at(addr);
+	Session *session = session_find_at(addr);
 
 	if (session != NULL && is_pinned)
 		session->n_pins++;
@@ -750,7 +731,7 @@ session_give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant)
 void
 vmq_session_give(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 {
-	Session *session = find_at(addr);
+	Session *session = session_find_at(addr);
 
 	if (session != NULL)
 		session_give(session, msg, grant);
@@ -761,14 +742,14 @@ vmq_session_give(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 void
 vmq_session_end_move(VmqAddr addr)
 {
-	Session *session = find_at(addr);
+	Session *session = session_find_at(addr);
 
 	if (session == NULL || session->move == NULL)
 		return;
 	if (session->left != NULL) {
 		session_forget(session);
 	} else {
-		set_note(session, NULL);
+		session_set_note(session, NULL);
 		session_stop_moving(session);
 	}
 }

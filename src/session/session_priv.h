@@ -325,7 +325,13 @@ void     session_restore_filter(Session *session, const char *filter, const Imag
                                 const ImageRecord *progress);
 Delivery session_restore_delivery(const ImageDelivery *stored);
 
+/* ---- move_note.c ---- */
+
+void session_set_note(Session *session, GBytes *note); /* takes it; NULL: none */
+
 /* ---- move.c ---- */
+
+Session *session_find_at(VmqAddr addr); /* on this worker; NULL: it has gone */
 
 /* Whether the session gets the message now, according to the plugin that moves it. */
 bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);

@@ -87,6 +87,7 @@ typedef struct {
 	char             *left;
 	const VmqMoveOps *move;
 	void             *move_data;
+	void (*write_note)(void *data); /* at the end of its worker's turn; NULL: none is due */
 	bool              is_merged, has_note;
 	unsigned          n_pins;
 } Sink;

@@ -94,11 +94,26 @@ host_open_mail(void)
 	}
 }
 
+static void
+write_notes(void)
+{
+	for (guint i = 0; i < here->sinks->len; i++) {
+		Sink *session = here->sinks->pdata[i];
+
+		if (session == NULL || session->addr.worker != worker_now ||
+		    session->write_note == NULL)
+			continue;
+		session->write_note(session->move_data);
+		session->write_note = NULL;
+	}
+}
+
 void
 host_end_turn(void)
 {
 	Mail *mail;
 
+	write_notes();
 	journal_end_turn();
 	for (unsigned to = 0; to < here->n_workers; to++) {
 		GQueue *batch = &here->batches[worker_now][to];

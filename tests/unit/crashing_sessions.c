@@ -171,6 +171,7 @@ stop_moving(Sink *session)
 {
 	const VmqMoveOps *move = g_steal_pointer(&session->move);
 
+	session->write_note = NULL;
 	if (move != NULL)
 		move->on_end(session->move_data);
 }
@@ -389,6 +390,17 @@ vmq_session_note(VmqAddr addr, VmqBytes note)
 	g_autoptr(VmqMsg) msg = vmq_msg_new(&(VmqDraft){.payload = note});
 
 	journal_put(WRITE_NOTE, addr, NULL, msg);
+}
+
+void
+vmq_session_note_later(VmqAddr addr, void (*write)(void *data))
+{
+	Sink *session = host_get_sink(addr);
+
+	if (here->journal.open[worker_now] == NULL)
+		write(session->move_data);
+	else
+		session->write_note = write;
 }
 
 void

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* moving_journal.c - the nodes of moving.h have no journal, so nothing waits for one */
 #include <vibemq/journal.h>
+#include <vibemq/move.h>
 #include <vibemq/sink.h>
 
 bool
@@ -73,4 +74,11 @@ vmq_sink_done(VmqAddr sink, VmqMsg *msg, uint64_t number)
 	(void) msg;
 	(void) number;
 	g_assert_not_reached();
+}
+
+void
+vmq_session_note_later(VmqAddr session, void (*write)(void *data))
+{
+	(void) session;
+	(void) write;
 }

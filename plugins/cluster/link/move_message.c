@@ -4,42 +4,62 @@
 
 #include "gossip/reader.h"
 
+#include <string.h>
+
 #define TOPIC "#move"
 
-/* Most messages are smaller. */
-#define USUAL_BYTES 128
+/* Type, flags, worker, n_workers, number, claim, and the sizes of three strings. */
+#define FIXED_BYTES (4 + 2 * 8 + 3 * 2)
 
-static void
-put_le(GByteArray *out, uint64_t value, unsigned size)
+static uint8_t *
+put_bytes(uint8_t *at, VmqBytes bytes)
+{
+	if (bytes.size > 0)
+		memcpy(at, bytes.data, bytes.size);
+	return at + bytes.size;
+}
+
+static uint8_t *
+put_le(uint8_t *at, uint64_t value, unsigned size)
 {
 	uint64_t little = GUINT64_TO_LE(value);
 
-	g_byte_array_append(out, (const uint8_t *) &little, size);
+	return put_bytes(at, (VmqBytes){(const uint8_t *) &little, size});
 }
 
-static void
-put_string(GByteArray *out, VmqBytes string)
+static uint8_t *
+put_string(uint8_t *at, VmqBytes string)
 {
-	put_le(out, string.size, 2);
-	g_byte_array_append(out, string.data, (guint) string.size);
+	return put_bytes(put_le(at, string.size, 2), string);
+}
+
+void
+move_message_put(GByteArray *out, const MoveMessage *message)
+{
+	guint  start = out->len;
+	size_t size = FIXED_BYTES + message->node.size + message->client_id.size +
+	              message->mount.size + message->records.size;
+	uint8_t *at = g_byte_array_set_size(out, start + (guint) size)->data + start;
+
+	at = put_le(at, message->type, 1);
+	at = put_le(at, message->flags, 1);
+	at = put_le(at, message->worker, 1);
+	at = put_le(at, message->n_workers, 1);
+	at = put_le(at, message->number, 8);
+	at = put_le(at, message->claim, 8);
+	at = put_string(at, message->node);
+	at = put_string(at, message->client_id);
+	at = put_string(at, message->mount);
+	put_bytes(at, message->records);
 }
 
 VmqMsg *
 move_message_new(const MoveMessage *message)
 {
-	g_autoptr(GByteArray) payload = g_byte_array_sized_new(USUAL_BYTES);
+	g_autoptr(GByteArray) payload = g_byte_array_new();
 	VmqDraft draft = VMQ_DRAFT_INIT;
 
-	put_le(payload, message->type, 1);
-	put_le(payload, message->flags, 1);
-	put_le(payload, message->worker, 1);
-	put_le(payload, message->n_workers, 1);
-	put_le(payload, message->number, 8);
-	put_le(payload, message->claim, 8);
-	put_string(payload, message->node);
-	put_string(payload, message->client_id);
-	put_string(payload, message->mount);
-	g_byte_array_append(payload, message->records.data, (guint) message->records.size);
+	move_message_put(payload, message);
 	draft.topic = vmq_bytes(TOPIC);
 	draft.payload = (VmqBytes){payload->data, payload->len};
 	draft.qos = 2;
@@ -49,14 +69,16 @@ move_message_new(const MoveMessage *message)
 VmqMsg *
 move_message_new_batch(const MoveMessage *message, const uint64_t *numbers, unsigned n)
 {
-	g_autoptr(GByteArray) further = g_byte_array_new();
-	MoveMessage batch = *message;
-
 	g_assert(n > 0);
+
+	g_autofree uint8_t *further = g_malloc_n(n - 1, 8);
+	uint8_t            *at = further;
+	MoveMessage         batch = *message;
+
 	for (unsigned i = 1; i < n; i++)
-		put_le(further, numbers[i], 8);
+		at = put_le(at, numbers[i], 8);
 	batch.number = numbers[0];
-	batch.records = (VmqBytes){further->data, further->len};
+	batch.records = (VmqBytes){further, (size_t) (n - 1) * 8};
 	return move_message_new(&batch);
 }
 

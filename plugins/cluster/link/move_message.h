@@ -54,6 +54,9 @@ typedef struct {
 /* Its origin and publisher are those of a message that this worker publishes. */
 VmqMsg *move_message_new(const MoveMessage *message);
 
+/* Appends the payload of such a message. It ends with `records`, so more of them may follow. */
+void move_message_put(GByteArray *out, const MoveMessage *message);
+
 bool move_message_is(VmqBytes topic);
 bool move_message_read(VmqBytes payload, MoveMessage *message);
 

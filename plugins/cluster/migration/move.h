@@ -80,6 +80,7 @@ struct Move {
 	SpoolLoad        *load;                         /* on the old node: of that sink */
 	Passes           *passes; /* likewise: of its worker; NULL: the peer takes no batches */
 	char             *client_id, *mount, *username; /* of the last two, NULL: none */
+	unsigned          worker;                       /* of the client */
 	uint64_t          claim, batch;                 /* see claims.h */
 	bool              is_clean;                     /* the session does not move, but ends, */
 	VmqStamp          stamp;                        /* as in ClaimsLookup */
@@ -149,6 +150,7 @@ struct Move {
 	bool     has_all;       /* parts of the session */
 	bool     has_forgotten; /* marks_forget() was called for the old node */
 	bool     has_ledger;    /* see MOVE_LEDGER */
+	bool     is_note_due;   /* see vmq_session_note_later() */
 
 	/* Until the session, or its end, is safe. */
 	VmqJournalWatch *watch;
@@ -205,3 +207,13 @@ typedef struct {
 
 void move_take(void *data); /* a MoveNews; frees it */
 void move_drop(void *data); /* only frees it */
+
+/* A MOVE_PASSED for several moves of one worker. */
+typedef struct {
+	GPtrArray *moves;
+	VmqMsg    *msg;
+	uint64_t   number; /* as in MoveNews */
+} MoveBatch;
+
+void move_take_batch(void *data); /* a MoveBatch; frees it */
+void move_drop_batch(void *data); /* only frees it */

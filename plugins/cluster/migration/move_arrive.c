@@ -5,7 +5,7 @@
 /* So many messages for a session wait for older ones at a journal that has been absent for claim_timeout. */
 #define MAX_HELD 10000
 
-#define USUAL_NOTE_BYTES 128
+#define USUAL_NOTE_BYTES 256
 
 /* ---- messages that are held ---- */
 
@@ -180,22 +180,39 @@ static const VmqMoveOps new_ops = {
 static void
 write_note(const Move *move)
 {
-	g_autoptr(GByteArray) packed = g_byte_array_sized_new(USUAL_NOTE_BYTES);
-
 	if (move->phase != PHASE_ARRIVING || !vmq_journal_exists())
 		return;
-	marks_pack(move->marks, packed);
 
-	g_autoptr(VmqMsg) note = move_message_new(
-		&(MoveMessage){.type = MOVE_STATE,
-	                       .flags = MOVE_LEDGER | (move->has_all ? MOVE_LAST : 0) |
-	                                (move->has_forgotten ? MOVE_AGAIN : 0),
-	                       .number = move->number,
-	                       .claim = move->last_taken,
-	                       .node = vmq_bytes(move->other),
-	                       .records = {packed->data, packed->len}});
+	g_autoptr(GByteArray) note = g_byte_array_sized_new(USUAL_NOTE_BYTES);
 
-	vmq_session_note(move->session, vmq_msg_get_payload(note));
+	move_message_put(note,
+	                 &(MoveMessage){.type = MOVE_STATE,
+	                                .flags = MOVE_LEDGER | (move->has_all ? MOVE_LAST : 0) |
+	                                         (move->has_forgotten ? MOVE_AGAIN : 0),
+	                                .number = move->number,
+	                                .claim = move->last_taken,
+	                                .node = vmq_bytes(move->other)});
+	marks_pack(move->marks, note); /* as its records */
+	vmq_session_note(move->session, (VmqBytes){note->data, note->len});
+}
+
+static void
+on_note_due(void *data)
+{
+	Move *move = data;
+
+	move->is_note_due = false;
+	write_note(move);
+}
+
+/* Each worker of each node changes it twice, and many of them in one turn. */
+static void
+change_note(Move *move)
+{
+	if (move->phase != PHASE_ARRIVING || move->is_note_due)
+		return;
+	move->is_note_due = true;
+	vmq_session_note_later(move->session, on_note_due);
 }
 
 /* The session has the note of another move, or none. Marks are not kept: they are set again. */
@@ -292,13 +309,13 @@ on_new_mark(void *data, VmqMsg *msg, const VmqGrant *grant)
 	if (mark.type == MOVE_RESTARTED) {
 		move->has_forgotten = true;
 		give(move, marks_forget(move->marks, origin));
-		write_note(move);
+		change_note(move);
 		return;
 	}
 	set_mark(move, origin, &mark);
 	if (mark.flags & MOVE_DIRECT)
 		pass_mark(move, origin, &mark);
-	write_note(move);
+	change_note(move);
 	check_complete(move);
 }
 
@@ -416,13 +433,13 @@ take_message(Move *move, const VmqMsg *msg, uint64_t number)
 		if (*node == '\0' || move->marks == NULL ||
 		    !marks_has_passed(move->marks, node, message.worker))
 			add_records(move, &message);
-		write_note(move);
+		change_note(move);
 	} else if (message.type == MOVE_RESTARTED && move->marks != NULL) {
 		marks_forget_passed(move->marks, move->other);
-		write_note(move);
+		change_note(move);
 	} else if (message.type == MOVE_PASSED && move->marks != NULL) {
 		pass_mark(move, node, &message);
-		write_note(move);
+		change_note(move);
 		check_complete(move);
 	}
 }
@@ -502,6 +519,30 @@ move_take(void *data)
 		check_complete(move);
 	}
 	move_drop(news);
+}
+
+void
+move_take_batch(void *data)
+{
+	MoveBatch *batch = data;
+
+	for (guint i = 0; i < batch->moves->len; i++) {
+		Move *move = batch->moves->pdata[i];
+
+		if (move->phase != PHASE_ENDED)
+			take_message(move, batch->msg, batch->number);
+	}
+	move_drop_batch(batch);
+}
+
+void
+move_drop_batch(void *data)
+{
+	MoveBatch *batch = data;
+
+	vmq_msg_unref(batch->msg);
+	g_ptr_array_unref(batch->moves);
+	g_free(batch);
 }
 
 void

@@ -39,7 +39,7 @@ moves_find_arriving(const Moves *moves, uint64_t number, const char *old)
 static void
 free_later(Move *move)
 {
-	vmq_invoke(vmq_client_worker(move->client_id), move_free, move, move_free);
+	vmq_invoke(move->worker, move_free, move, move_free);
 }
 
 /* ---- sessions that leave ---- */
@@ -214,7 +214,7 @@ on_left(void *data)
 		vmq_debug("cluster", "session of client=%s moves to peer %s", move->client_id,
 		          move->other);
 		if (move->is_cancelled)
-			vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
+			vmq_invoke(move->worker, move_finish, move, NULL);
 		return;
 	}
 	remove_leaving(moves, move);
@@ -297,8 +297,9 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 	move->peer = moves->ops->get_sink(peer);
 	move->load = moves->ops->get_load(peer);
 	move->is_agreed = moves->ops->is_listed(peer);
+	move->worker = vmq_client_worker(client_id);
 	if (move->is_agreed)
-		move->passes = passes_ref(get_passes(moves, vmq_client_worker(client_id)));
+		move->passes = passes_ref(get_passes(moves, move->worker));
 	move->client_id = g_strdup(client_id);
 	move->mount = g_strdup(mount);
 	move->name = key_of(move->number, move->other);
@@ -314,7 +315,7 @@ moves_hand_over(Moves *moves, const void *peer, const char *client_id, const cha
 
 	move->is_rest = true;
 	move->may_leave_incomplete = !moves->cluster->has_map;
-	vmq_invoke(vmq_client_worker(client_id), move_leave, move, move_free);
+	vmq_invoke(move->worker, move_leave, move, move_free);
 }
 
 unsigned
@@ -410,7 +411,7 @@ look_up(void *data, void *peer, const ClaimsLookup *lookup)
 	move->must_stay =
 		vmq_now_ms() < moves->cluster->no_moves_until_ms || moves->ops->is_stopping(peer);
 	g_hash_table_insert(moves->wanted, g_steal_pointer(&key), move);
-	vmq_invoke(vmq_client_worker(move->client_id), move_leave, move, move_free);
+	vmq_invoke(move->worker, move_leave, move, move_free);
 }
 
 /* ---- sessions that arrive ---- */
@@ -425,7 +426,7 @@ tell(const Move *move, VmqMsg *msg, uint64_t number, char **nodes, unsigned ling
 	                   .number = number,
 	                   .nodes = nodes,
 	                   .linger_ms = linger_ms};
-	vmq_invoke(vmq_client_worker(move->client_id), move_take, news, move_drop);
+	vmq_invoke(move->worker, move_take, news, move_drop);
 }
 
 static void
@@ -541,6 +542,7 @@ moves_add_arriving(Moves *moves, const void *peer, const MoveMessage *state)
 	move->ledger = moves->ledger.sink;
 	move->peer = moves->ops->get_sink(peer);
 	move->client_id = g_strndup((const char *) state->client_id.data, state->client_id.size);
+	move->worker = vmq_client_worker(move->client_id);
 	move->mount = moves_dup(state->mount);
 	g_hash_table_add(moves->arriving, move);
 	moves->n_arrivals++;
@@ -601,26 +603,6 @@ take_restart(const Moves *moves, void *peer, uint64_t number, const MoveMessage 
 	}
 }
 
-static void
-take_passed(const Moves *moves, const void *peer, uint64_t number, const MoveMessage *passed)
-{
-	g_autoptr(GArray) numbers = move_message_get_numbers(passed);
-	g_autoptr(VmqMsg) msg = move_message_new_batch(passed, &passed->number, 1);
-	g_autofree char *node = passed->worker == MARKS_ALL ? moves_dup(passed->node) : NULL;
-	const void *ended = node != NULL ? g_hash_table_lookup(moves->cluster->peers, node) : NULL;
-
-	for (guint i = 0; i < numbers->len; i++) {
-		Move *move = moves_find_arriving(moves, g_array_index(numbers, uint64_t, i),
-		                                 moves->ops->get_key(peer));
-
-		if (move == NULL)
-			continue;
-		if (node != NULL && (ended == NULL || moves_lack_marks_of(moves, ended)))
-			moves_set_last_mark(move, node);
-		tell(move, msg, number, NULL, 0);
-	}
-}
-
 /* From the old node: a part of the session, or a message for it. */
 static void
 take_news(Moves *moves, const void *peer, uint64_t number, const MoveMessage *message)
@@ -662,7 +644,7 @@ take_done(Moves *moves, const void *peer, const MoveMessage *done)
 		return;
 	}
 	if (!(done->flags & MOVE_MERGED) || move->is_again) {
-		vmq_invoke(vmq_client_worker(move->client_id), move_finish, move, NULL);
+		vmq_invoke(move->worker, move_finish, move, NULL);
 		return;
 	}
 	vmq_debug("cluster", "peer %s does not wait for the marks of client=%s, so this node does",
@@ -682,7 +664,7 @@ moves_receive(Moves *moves, void *peer, uint64_t number, VmqBytes payload)
 	if (message.type == MOVE_ARRIVED) {
 		moves_take_arrived(moves, peer, &message);
 	} else if (message.type == MOVE_PASSED) {
-		take_passed(moves, peer, number, &message);
+		moves_take_passed(moves, peer, number, &message);
 	} else if (message.type == MOVE_MARK) {
 		take_mark(moves, peer, &message, payload);
 	} else if (message.type == MOVE_RESTARTED) {
@@ -765,7 +747,7 @@ stop_all(GHashTable *all)
 
 	g_hash_table_iter_init(&iter, all);
 	while (g_hash_table_iter_next(&iter, NULL, &move)) {
-		unsigned worker = vmq_client_worker(((const Move *) move)->client_id);
+		unsigned worker = ((const Move *) move)->worker;
 
 		if (worker == vmq_worker_here())
 			move_stop(move);

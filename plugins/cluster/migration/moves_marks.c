@@ -279,6 +279,38 @@ moves_announce(Move *move)
 	g_queue_push_tail(&moves->unannounced, move);
 }
 
+void
+moves_take_passed(const Moves *moves, const void *peer, uint64_t number, const MoveMessage *passed)
+{
+	g_autoptr(GArray) numbers = move_message_get_numbers(passed);
+	g_autoptr(VmqMsg) msg = move_message_new_batch(passed, &passed->number, 1);
+	g_autofree char *node = passed->worker == MARKS_ALL ? moves_dup(passed->node) : NULL;
+	const void *ended = node != NULL ? g_hash_table_lookup(moves->cluster->peers, node) : NULL;
+	g_autofree GPtrArray **by_worker = g_new0(GPtrArray *, vmq_workers());
+
+	for (guint i = 0; i < numbers->len; i++) {
+		Move *move = moves_find_arriving(moves, g_array_index(numbers, uint64_t, i),
+		                                 moves->ops->get_key(peer));
+
+		if (move == NULL)
+			continue;
+		if (node != NULL && (ended == NULL || moves_lack_marks_of(moves, ended)))
+			moves_set_last_mark(move, node);
+		if (by_worker[move->worker] == NULL)
+			by_worker[move->worker] = g_ptr_array_new();
+		g_ptr_array_add(by_worker[move->worker], move);
+	}
+	for (unsigned i = 0; i < vmq_workers(); i++) {
+		if (by_worker[i] == NULL)
+			continue;
+
+		MoveBatch *batch = g_new(MoveBatch, 1);
+
+		*batch = (MoveBatch){by_worker[i], vmq_msg_ref(msg), number};
+		vmq_invoke(i, move_take_batch, batch, move_drop_batch);
+	}
+}
+
 /* ---- the last marks of nodes that have ended ---- */
 
 void

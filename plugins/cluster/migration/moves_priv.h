@@ -80,6 +80,10 @@ void moves_announce(Move *move);
 /* MOVE_ARRIVED: each worker of this node sets its mark for the old node and the new one. */
 void moves_take_arrived(Moves *moves, const void *peer, const MoveMessage *arrived);
 
+/* MOVE_PASSED, on the new node. `number` is its place in the stream of the old one. */
+void moves_take_passed(const Moves *moves, const void *peer, uint64_t number,
+                       const MoveMessage *passed);
+
 /* A mark may come before the sink of the move exists. It is kept until then. */
 void moves_send_mark(Move *move, VmqMsg *mark);
 
