@@ -252,7 +252,8 @@ typedef struct {
 	/*
 	 * The broker stops. All clients are disconnected, but their sessions are still there, and can
 	 * move to other nodes. A plugin may delay what follows with vmq_stop_hold(), at most for half
-	 * of drain_timeout: the sessions end, and on_stopping is called. Control thread.
+	 * of drain_timeout, or nine tenths with a disk or a replica: the sessions end, and
+	 * on_stopping is called. Control thread.
 	 */
 	void (*on_clients_closed)(void *state);
 

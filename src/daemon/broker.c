@@ -96,8 +96,8 @@ static struct {
 	unsigned    n_restored;  /* of restore_steps */
 	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
 	bool        hooks_are_idle;
-	bool        is_cut_off;      /* see vmq_set_cut_off() */
-	bool        is_half_drained; /* half of drain_timeout is over */
+	bool        is_cut_off; /* see vmq_set_cut_off() */
+	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
 } broker;
 
 /* Returns the limits in `settings`. For memory_limit: auto it chooses one and logs it. */
@@ -364,25 +364,35 @@ on_clients_closed(void *unused)
 	end_sessions_if_plugins_are_done();
 }
 
-/* It is set for half of the time, and then again. */
+/* In tenths of drain_timeout. Little time is enough after the moves if the journal keeps what is not sent. */
+static void
+set_deadline(unsigned tenths)
+{
+	vmq_timer_set(broker.drain_timer,
+	              broker.settings.drain_timeout_ms * (tenths - broker.deadline) / STOP_END);
+	broker.deadline = tenths;
+}
+
 static void
 on_drain_timeout(void *unused)
 {
 	(void) unused;
-	if (!broker.is_half_drained) {
-		broker.is_half_drained = true;
-		vmq_timer_set(broker.drain_timer, broker.settings.drain_timeout_ms / 2);
-		if (broker.state != BROKER_MOVING_SESSIONS)
-			return;
-		vmq_warn("broker", "half of drain_timeout is over: sessions that have not moved to "
-		                   "other nodes end here, unless they are on a disk");
+	if (broker.deadline == STOP_END) {
+		vmq_warn("broker", "drain_timeout is over: the broker ends now, and messages that "
+		                   "plugins still had to send are lost");
+		workers_quit();
+	} else if (broker.state != BROKER_MOVING_SESSIONS) {
+		set_deadline(STOP_END);
+	} else if (broker.deadline == MOVES_END && journal_outlives_broker()) {
+		vmq_info("broker", "half of drain_timeout is over, and the hand-over goes on");
+		set_deadline(LONG_MOVES_END);
+	} else {
+		vmq_warn("broker", "drain_timeout runs out: sessions that have not moved to other "
+		                   "nodes end here, unless they are on a disk");
+		set_deadline(STOP_END);
 		plugins_stop_done();
 		end_sessions_if_plugins_are_done();
-		return;
 	}
-	vmq_warn("broker", "drain_timeout is over: the broker ends now, and messages that plugins "
-	                   "still had to send are lost");
-	workers_quit();
 }
 
 static VmqReason
@@ -415,7 +425,7 @@ stop(const char *signal_name)
 	notify_status("stopping");
 	notify_send("STOPPING=1");
 	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);
-	vmq_timer_set(broker.drain_timer, settings->drain_timeout_ms / 2);
+	set_deadline(MOVES_END);
 	vmq_timer_stop(broker.sweep_timer); /* it looks at the listeners */
 	drain_end();
 	listeners_close();

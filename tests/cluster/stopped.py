@@ -73,6 +73,23 @@ def nothing_is_lost_if_a_stop_cannot_finish_because_another_node_is_silent(nodes
     take(find_session(nodes[3], "c"), b"1")
 
 
+@with_and_without_disks
+@within(180)
+@config(settings={"drain_timeout": "50s"}, takeover_after="10m")
+def a_hand_over_goes_on_when_half_of_the_time_is_over(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    nodes[3].freeze()
+    nodes[1].signal(signal.SIGTERM)
+    wait_until(lambda: nodes[1].logged("half of drain_timeout is over"), 90, nodes[1].log)
+    nodes[3].thaw()
+    assert nodes[1].wait_exit() == 0
+    assert nodes[1].logged("this node has left the cluster"), nodes[1].log()
+    await_no_remains(nodes.without(nodes[1]))
+    assert not any(node.logged("stands in") for node in nodes.nodes)
+    take(find_session(nodes[3], "c"), b"1")
+
+
 @test
 @within(90)
 @config(settings={"limits": {"durable_groups": True}})
