@@ -357,8 +357,9 @@ START_TEST(a_replica_answers_for_the_clients_that_it_does_not_know)
 	ck_assert_int_eq(outcomes[visit("clean", CLEAN)], GRANTED);
 	ck_assert_uint_eq(away.n_told, 0);
 
-	/* A journal that speaks again may have got further sessions. */
+	/* A journal that is back may have got further sessions, also if it has nothing to say yet. */
 	claims_peer_connect(away.peer, true);
+	ck_assert_int_eq(outcomes[visit("first", NEEDS_SESSION)], WAITS);
 	answer_twice();
 	ck_assert_int_eq(outcomes[visit("later", NEEDS_SESSION)], WAITS);
 	teardown();

@@ -176,7 +176,7 @@ void claims_peer_list(ClaimsPeer *peer);
 
 /*
  * The listed peer is absent, and has sessions of these clients at most: a set of "client id\nmount".
- * NULL: that is not known. Takes a reference, until the next call or the next frame of the peer.
+ * NULL: that is not known. Takes a reference, until the next call, or until the peer is connected or sends a frame.
  */
 void claims_peer_set_absent(ClaimsPeer *peer, GHashTable *ids);
 

@@ -501,6 +501,9 @@ find_first(const ClaimsPeer *peer)
 void
 claims_peer_connect(ClaimsPeer *peer, bool can_move)
 {
+	if (peer->absent != NULL)
+		claims_peer_set_absent(peer, NULL);
+
 	Claim   *last = peer->claims->last, *first = find_first(peer);
 	unsigned n = 0;
 
