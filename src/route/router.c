@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "route/members.h"
 #include "route/tree.h"
-#include "route/walk.h"
 #include "run/brlock.h"
 #include "run/worker.h"
 
@@ -489,6 +488,7 @@ router_steps(void)
 }
 
 typedef struct {
+	const TreePath *path;
 	Matches        *out;
 	RouteFlags      flags;
 	const VmqAddr  *own;     /* find only the grants of this sink that do not have No Local */
@@ -521,16 +521,59 @@ take_grants(Search *search, const GrantList *list)
 }
 
 static void
-take_filter(void *data, const void *value)
+take_filter(Search *search, const Filter *filter)
 {
-	Search       *search = data;
-	const Filter *filter = value;
-
+	if (filter == NULL)
+		return;
 	take_grants(search, &filter->grants);
 	if (search->own != NULL || search->flags & ROUTE_PLAIN_ONLY)
 		return;
 	for (const Group *group = filter->groups; group != NULL; group = group->next)
 		matches_add_group(search->out, group->number);
+}
+
+/* A node of the tree that the first `depth` levels of the topic match. */
+typedef struct {
+	const TreeNode *node;
+	unsigned        depth;
+} Step;
+
+/*
+ * Depth first. Each step leads to two nodes at most, "+" and the level of the topic, and both are
+ * one level deeper. So the stack never holds more steps than the topic has levels, plus one.
+ */
+static void
+search_tree(const TreeNode *root, Search *search)
+{
+	const TreePath  *path = search->path;
+	Step             small[TREE_PATH_STACK_LEVELS + 1];
+	g_autofree Step *large = path->n > TREE_PATH_STACK_LEVELS ? g_new(Step, path->n + 1) : NULL;
+	Step            *stack = large != NULL ? large : small;
+	unsigned         n = 0;
+
+	stack[n++] = (Step){root, 0};
+	while (n > 0) {
+		Step step = stack[--n];
+
+		/* Wildcards at the first level do not match "$…" [MQTT-4.7.2-1]. */
+		bool has_wildcards = step.depth > 0 || path->levels[0].text.size == 0 ||
+		                     path->levels[0].text.data[0] != '$';
+
+		n_steps++;
+		if (step.node->hash_sign != NULL && has_wildcards)
+			take_filter(search, step.node->hash_sign->value);
+		if (step.depth == path->n) {
+			take_filter(search, step.node->value);
+			continue;
+		}
+		if (step.node->plus != NULL && has_wildcards)
+			stack[n++] = (Step){step.node->plus, step.depth + 1};
+
+		const TreeNode *child = tree_child(step.node, &path->levels[step.depth]);
+
+		if (child != NULL)
+			stack[n++] = (Step){child, step.depth + 1};
+	}
 }
 
 static void
@@ -557,9 +600,10 @@ match(Router *router, VmqBytes topic, Search *search)
 
 	matches_clear(search->out);
 	TREE_PATH(path, topic);
+	search->path = path;
 	brlock_read(router->lock, worker);
 	search->out->last_group = router_last_group(router);
-	n_steps += walk_matching(router->root, path, take_filter, search);
+	search_tree(router->root, search);
 	if (router->hashed->len > 0 && search->own == NULL && !(search->flags & ROUTE_LOCAL_ONLY))
 		search_hashed(router->hashed, topic, search);
 	if (search->flags & ROUTE_RETAINED && !(search->flags & ROUTE_LOCAL_ONLY))

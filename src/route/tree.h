@@ -3,7 +3,7 @@
  * tree.h - a tree of topics or filters, with one node for each level
  *
  * The router keeps topic filters in such a tree, the store of retained messages keeps topics. "+"
- * and "#" are levels like others here: walk.h gives them their meaning.
+ * and "#" are levels like others here: the search in router.c gives them their meaning.
  *
  * Owner:   a router or a store of retained messages.
  * Threads: the owner provides locking.
