@@ -18,12 +18,12 @@ typedef struct {
 	Digest   agreed; /* the last one that came from there, or was taken there */
 	Digest   sent;   /* the last one that went there */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
-	uint32_t n_listed; /* on the connection `listed_on` */
+	uint32_t n_listed;   /* on the connection `listed_on` */
+	uint32_t n_arriving; /* from there, up to `agreed`, and not known to be stored here */
 	bool     has_agreed;
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
-	bool     is_arriving; /* `agreed` came from there, and this broker has not confirmed it */
 
 	/* It was seen in the store here, and cannot expire. Only then does its absence mean "cleared". */
 	bool was_stored;
@@ -72,6 +72,14 @@ is_stored(const Mirror *mirror, const char *key)
 	return msg != NULL;
 }
 
+/* Whether `here`, the stored message or NULL, is older than what came from there, and so is no change. */
+static bool
+is_behind(const Mirror *mirror, const Entry *entry, const char *key, const VmqMsg *here)
+{
+	return entry->n_arriving > 0 && notes_digest(here) != entry->agreed &&
+	       !notes_is_pending(mirror->notes, key, here);
+}
+
 static void keep_agreed(const Mirror *mirror, Entry *entry, const char *key);
 
 /* This broker confirms QoS 0 only once a second, so not for the last messages of a connection. */
@@ -80,7 +88,7 @@ note_arrival(void *key, void *value, void *mirror)
 {
 	Entry *entry = value;
 
-	if (entry->is_arriving && entry->agreed != 0)
+	if (entry->n_arriving > 0)
 		keep_agreed(mirror, entry, key);
 }
 
@@ -100,19 +108,18 @@ end_arrival(void *key, void *value, void *data)
 	const Mirror *mirror = data;
 	Entry        *entry = value;
 
-	if (!entry->is_arriving)
+	if (entry->n_arriving == 0)
 		return;
 
 	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
-	Digest payload = here != NULL ? message_digest(vmq_msg_get_payload(here)) : 0;
 
-	if (payload != entry->agreed && !notes_is_pending(mirror->notes, key, here)) {
-		entry->agreed = payload;
+	if (is_behind(mirror, entry, key, here)) {
+		entry->agreed = notes_digest(here);
 		entry->expires = here != NULL && vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY;
 		entry->was_stored = false;
 	}
-	note_arrival(key, entry, data);
-	entry->is_arriving = false;
+	keep_agreed(mirror, entry, key);
+	entry->n_arriving = 0;
 }
 
 void
@@ -144,7 +151,7 @@ is_gone(void *key, void *value, void *mirror)
 {
 	const Entry *entry = value;
 
-	return !entry->was_stored && !entry->is_arriving && !is_stored(mirror, key);
+	return !entry->was_stored && entry->n_arriving == 0 && !is_stored(mirror, key);
 }
 
 static Entry *
@@ -200,7 +207,7 @@ mirror_sent(Mirror *mirror, const Message *message)
 		add_former(mirror, entry, message->key);
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
-	entry->is_arriving = false;
+	entry->n_arriving = 0;
 	entry->is_unconfirmed = true;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
@@ -243,31 +250,39 @@ mirror_received(Mirror *mirror, const Message *message)
 	receive(mirror, entry, message);
 	if (mirror->former != NULL)
 		g_hash_table_remove(mirror->former, message->key);
-	entry->is_arriving = true;
+	entry->n_arriving++;
 	notes_drop_pending(mirror->notes, message->key);
-	if (entry->agreed == 0 || entry->expires)
-		notes_drop_listed(mirror->notes, message->key);
 }
 
-/* The message on which both agree is stored here. See is_unlisted() for those that were sent. */
+/* Notes what is stored here of the other broker. See is_unlisted() for those that were sent. */
 static void
 keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
 {
-	check_store(mirror, entry, key);
+	if (entry->agreed != 0)
+		check_store(mirror, entry, key);
 	if (entry->sent_on == 0 && entry->received_on >= mirror->session_from)
 		notes_add_listed(mirror->notes, key, entry->agreed);
 }
 
+/* This broker also confirms what it refuses with QoS 0. That matters if it has stored another message. */
+static bool
+is_refused(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
+
+	return (here != NULL || entry->was_stored) && is_behind(mirror, entry, key, here);
+}
+
 void
-mirror_taken_here(Mirror *mirror, const char *key, Digest payload)
+mirror_taken_here(Mirror *mirror, const char *key)
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
 	if (entry == NULL)
 		return;
-	entry->is_arriving &= payload != entry->agreed;
-	if (entry->agreed != 0)
-		keep_agreed(mirror, entry, key);
+	if (entry->n_arriving > 1 || (entry->n_arriving == 1 && !is_refused(mirror, entry, key)))
+		entry->n_arriving--;
+	keep_agreed(mirror, entry, key);
 }
 
 /* ---- messages from before a restart ---- */
@@ -279,17 +294,17 @@ mirror_has_earlier_session(const Mirror *mirror)
 }
 
 void
-mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
+mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed)
 {
-	if (g_hash_table_contains(mirror->entries, key) ||
-	    vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY)
+	if (g_hash_table_contains(mirror->entries, key))
 		return;
 
 	Entry *entry = entry_of(mirror, key);
 
 	agree(entry, message_digest(vmq_msg_get_payload(msg)));
 	entry->received_on = EARLIER;
-	entry->was_stored = true;
+	entry->expires = vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY;
+	entry->was_stored = is_listed && !entry->expires;
 }
 
 void
@@ -439,14 +454,17 @@ mirror_unlist(Mirror *mirror, const char *key)
 }
 
 bool
-mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload)
+mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *here)
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+	Digest       payload = notes_digest(here);
 
 	if (payload == 0 && (entry == NULL || !entry->was_stored))
 		return false;
 	if (entry == NULL)
 		return true;
+	if (is_behind(mirror, entry, key, here))
+		return false;
 	/* If messages have crossed, the other broker has the one that was sent. */
 	if (entry->sent_on == mirror->connection || entry->taken_on >= mirror->valid_from ||
 	    (entry->is_plain && !entry->is_unconfirmed))

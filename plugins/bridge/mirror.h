@@ -6,6 +6,9 @@
  * which of them has changed or cleared the message. If both have, the other broker wins. What is
  * needed after a restart, or at another node, it keeps in notes (notes.h).
  *
+ * A message from there may wait in the bridge, or be dropped, so the one here can be older than the agreed one.
+ * That is never sent back, unless a client has changed it here or the other broker has lost the session.
+ *
  * A list shows the other broker as it was when it got the SUBSCRIBE, and may arrive after changes from here
  * have been taken, even on the next connection. So until the lists are over, the mirror also remembers the
  * *former* payloads of the topics that are changed here.
@@ -38,13 +41,16 @@ void mirror_received(Mirror *mirror, const Message *message);
 
 /* The broker that got it has taken it. */
 void mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_retained);
-void mirror_taken_here(Mirror *mirror, const char *key, Digest payload);
+void mirror_taken_here(Mirror *mirror, const char *key);
 
 /* Whether the session at the other broker is older than the mirror. */
 bool mirror_has_earlier_session(const Mirror *mirror);
 
-/* The bridge has brought this stored message, perhaps before the mirror began. */
-void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
+/*
+ * The bridge has brought this stored message, perhaps before the mirror began. `is_listed`: the other broker
+ * lists it until it is cleared there.
+ */
+void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed);
 
 /* The topic has a note of a change here. If that is a clearing, it becomes one of the doubts. */
 void mirror_adopt_clearing(Mirror *mirror, const char *key);
@@ -76,8 +82,8 @@ Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsi
 /* It is about to list this topic once more. */
 void mirror_unlist(Mirror *mirror, const char *key);
 
-/* Whether the other broker may lack what this one has now. */
-bool mirror_is_missing_there(const Mirror *mirror, const char *key, Digest payload);
+/* Whether the other broker may lack `here`, the stored message or NULL. */
+bool mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *here);
 
 /* Whether a message came from there in this session, and was not listed on this connection. */
 bool mirror_is_unlisted(const Mirror *mirror, const char *key);

@@ -160,10 +160,16 @@ drop_note(const Notes *notes, const char *kind, const char *key)
 		remove_note(notes->host, note);
 }
 
-static Digest
-digest_of(const VmqMsg *msg)
+Digest
+notes_digest(const VmqMsg *msg)
 {
 	return msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
+}
+
+bool
+notes_is_brought(const Notes *notes, const VmqMsg *msg)
+{
+	return g_strcmp0(vmq_msg_get_client_id(msg), notes->client_id) == 0;
 }
 
 /* ---- out ---- */
@@ -180,22 +186,31 @@ comes_in(const Notes *notes, VmqBytes key)
 /*
  * The node at which a message is published writes its note, as only that knows the publisher. A message
  * that only goes out needs none: it is sent on each connection.
+ *
+ * The note of a message from there stays until the store has what replaces it, which a restart can prevent.
  */
 void
 notes_watch(const Notes *notes, const VmqMsg *msg)
 {
 	VmqBytes topic = vmq_msg_get_topic(msg);
 
-	if (vmq_msg_get_origin(msg) != NULL || begins_with(topic, NOTES_ROOT) ||
-	    !topics_match(notes->topics, SIDE_LOCAL, topic))
+	if (vmq_msg_get_origin(msg) != NULL || begins_with(topic, NOTES_ROOT))
+		return;
+
+	bool is_brought = notes_is_brought(notes, msg);
+	bool goes_out = topics_match(notes->topics, SIDE_LOCAL, topic);
+
+	if (!is_brought && !goes_out)
 		return;
 
 	g_autofree char *key = g_strndup((const char *) topic.data, topic.size);
-	bool             is_brought = g_strcmp0(vmq_msg_get_client_id(msg), notes->client_id) == 0;
+	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
 
-	if (!is_brought && (vmq_msg_get_payload(msg).size == 0 || comes_in(notes, topic)))
+	if (is_brought && (is_clearing || vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
+		drop_note(notes, LISTED, key);
+	if (!is_brought && (is_clearing || comes_in(notes, topic)))
 		write_note(notes, PENDING, key, msg);
-	else
+	else if (goes_out)
 		drop_note(notes, PENDING, key);
 }
 
@@ -218,7 +233,7 @@ notes_settle(const Notes *notes, const char *key, Digest payload)
 
 	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
 
-	if (digest_of(here) == payload &&
+	if (notes_digest(here) == payload &&
 	    (is_about(note, here) ||
 	     (here != NULL && vmq_msg_get_stamp(note) < vmq_msg_get_stamp(here))))
 		remove_note(notes->host, note);
@@ -348,7 +363,7 @@ notes_add_listed(Notes *notes, const char *key, Digest payload)
 {
 	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(notes, key) : NULL;
 
-	if (here == NULL || digest_of(here) != payload ||
+	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)) ||
 	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY)
 		return;
 	if ((notes->is_in_cluster || !notes_is_of_session(notes, here) ||

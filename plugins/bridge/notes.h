@@ -35,6 +35,10 @@ void   notes_free(Notes *notes);
 /* The retained message of this broker, as a reference; NULL: there is none. Any worker. */
 VmqMsg *notes_look_up(const Notes *notes, const char *topic);
 
+/* Of such a message: its payload, 0 for NULL; and whether this node knows that the bridge published it. */
+Digest notes_digest(const VmqMsg *msg);
+bool   notes_is_brought(const Notes *notes, const VmqMsg *msg);
+
 /* ---- out ---- */
 
 /* As on_retained_changed. Any worker. */
@@ -62,7 +66,7 @@ void notes_begin(Notes *notes, bool may_clear);
 void notes_lose_session(Notes *notes);
 bool notes_is_of_session(const Notes *notes, const VmqMsg *here); /* it was stored since */
 
-/* Notes the stored message if it has this payload. */
+/* Notes the stored message if it has this payload, or is another one that the bridge has brought. */
 void notes_add_listed(Notes *notes, const char *key, Digest payload);
 void notes_drop_listed(Notes *notes, const char *key);
 bool notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here);

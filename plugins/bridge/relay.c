@@ -245,7 +245,7 @@ find_excess(const BrokerTerms *terms, const MqttPublishHead *head)
 {
 	if (mqtt_publish_size(head) > terms->max_packet_size ||
 	    (terms->max_payload_size != 0 && head->payload.size > terms->max_payload_size))
-		return "it is larger than the other broker accepts";
+		return "it is larger than that broker accepts";
 	if (terms->max_topic_size != 0 && without_rule(head->topic).size > terms->max_topic_size)
 		return "its topic is longer than the other broker accepts";
 	if (terms->max_topic_levels != 0 &&

@@ -2,7 +2,6 @@
 /* sync.c - makes the retained messages of both brokers agree, once on each connection */
 #include "sync.h"
 
-#include "handshake.h"
 #include "proof.h"
 #include "questions.h"
 #include "relist.h"
@@ -379,7 +378,7 @@ sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_r
 	if (from == SIDE_LOCAL)
 		mirror_taken_there(sync->mirror, key, payload, is_retained);
 	else
-		mirror_taken_here(sync->mirror, key, payload);
+		mirror_taken_here(sync->mirror, key);
 }
 
 /* ---- the phases ---- */
@@ -466,18 +465,9 @@ key_of(const VmqMsg *msg)
 	return g_strndup((const char *) topic.data, topic.size);
 }
 
-static bool
-was_brought(const Sync *sync, const VmqMsg *msg)
-{
-	const char *id = vmq_msg_get_client_id(msg);
-
-	return id != NULL && g_str_has_prefix(id, LOCAL_ID_PREFIX) &&
-	       g_str_equal(id + strlen(LOCAL_ID_PREFIX), sync->relay->name);
-}
-
 /*
  * After a restart only the store tells what the bridge has brought. For a topic that also goes out, the
- * publisher does not: the bridge may have sent the message back, and then it need not be listed.
+ * publisher does not tell that it is listed there: the bridge may have sent the message back.
  */
 static void
 on_found(VmqMsg *msg, void *data)
@@ -486,10 +476,14 @@ on_found(VmqMsg *msg, void *data)
 	g_autofree char *key = key_of(msg);
 	bool             is_out = goes_out(sync, key);
 
-	if (mirror_has_earlier_session(sync->mirror) &&
-	    ((!is_out && was_brought(sync, msg) && notes_is_of_session(sync->notes, msg)) ||
-	     notes_is_listed(sync->notes, key, msg)))
-		mirror_adopt(sync->mirror, key, msg);
+	if (mirror_has_earlier_session(sync->mirror)) {
+		bool is_brought =
+			notes_is_brought(sync->notes, msg) && notes_is_of_session(sync->notes, msg);
+		bool is_listed = (is_brought && !is_out) || notes_is_listed(sync->notes, key, msg);
+
+		if (is_brought || is_listed)
+			mirror_adopt(sync->mirror, key, msg, is_listed);
+	}
 	if (!is_out)
 		return;
 	mirror_found_here(sync->mirror, key);
@@ -571,7 +565,7 @@ would_stray(Sync *sync, const char *key, const VmqMsg *msg)
 {
 	const GPtrArray *topics = sync->relay->topics;
 
-	if (!was_brought(sync, msg))
+	if (!notes_is_brought(sync->notes, msg))
 		return false;
 
 	g_autoptr(GByteArray) back = g_byte_array_new();
@@ -587,12 +581,11 @@ static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 {
 	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
-	Digest payload = msg != NULL ? message_digest(vmq_msg_get_payload(msg)) : 0;
 
 	if (msg != NULL && questions_is_absent(sync->questions, key) &&
-	    mirror_is_cleared_there(sync->mirror, key, payload))
+	    mirror_is_cleared_there(sync->mirror, key, notes_digest(msg)))
 		send_own(sync, SIDE_REMOTE, key, NULL, now_ms);
-	else if (msg == found && mirror_is_missing_there(sync->mirror, key, payload) &&
+	else if (msg == found && mirror_is_missing_there(sync->mirror, key, msg) &&
 	         (msg == NULL || (!would_stray(sync, key, msg) && !vmq_msg_is_withheld(msg))))
 		send_own(sync, SIDE_LOCAL, key, msg, now_ms);
 }

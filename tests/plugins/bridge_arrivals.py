@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """bridge_arrivals.py - retained messages that a bridge has received, but this broker has not stored yet"""
 import contextlib
+import threading
 
-from lib import packet as p
+from lib import cluster, packet as p
+from lib.cloud import shut
 from lib.mosquitto import Mosquitto
-from lib.paired import Barrier, mosquitto, paired
+from lib.paired import Barrier, add_journal, mosquitto, paired
 from lib.tap import run, test, within
 
 NEVER = 0x20    # Retain Handling
@@ -110,6 +112,181 @@ def a_change_here_that_waits_behind_a_backlog_replaces_a_deferred_message():
         pair.retain(pair.site, {topic: b"new"}, 1)
         pair.line.opened.set()
         pair.agree_on({**OLD, topic: b"new"})
+
+
+class Sluice(Barrier):
+    """It can also collect what the other broker sends, so that the bridge reads it in one piece."""
+
+    def __init__(self, port):
+        super().__init__(port)
+        self.lock, self.held, self.sink = threading.Lock(), None, None
+
+    def hold(self):
+        self.held = bytearray()
+
+    def release(self):
+        with self.lock:
+            self.sink.sendall(self.held)
+            self.held = None
+
+    def copy(self, source, sink):
+        if source in self.sockets:
+            return super().copy(source, sink)
+        self.sink = sink
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                with self.lock:
+                    if self.held is None:
+                        sink.sendall(data)
+                    else:
+                        self.held += data
+        shut(source)
+        shut(sink)
+
+
+def await_held(pair, qos=0):
+    """The line holds all that the other broker has sent so far."""
+    marker = b"marker %d" % len(pair.line.held)
+    pair.far.client("marker", 5).published("far/t/in/marker", marker, qos)
+    pair.site.until(lambda: marker in pair.line.held)
+
+
+def narrow(version):
+    return paired(mosquitto(), version, wire=Sluice, settings={"limits": {"receive_maximum": 1}})
+
+
+@contextlib.contextmanager
+def jam(pair, version, *stored):
+    """What the other broker sends in this block waits in the bridge. `stored` come just before, and pass.
+
+    The only place at this broker is taken by a message with QoS 2 that is not released, and a second one waits for it.
+    """
+    pair.line.hold()
+    pair.line.stop_at(lambda kind, body: kind == p.PUBREC)
+    for messages, qos in stored:
+        pair.retain(pair.far, messages, qos)
+    await_held(pair, 2)
+    with pair.line.lock:
+        pair.line.held += p.publish(version, "far/t/in/second", b"x", 1, 60000)
+    yield
+    await_held(pair)
+    pair.line.release()
+    pair.site.until(pair.line.reached.is_set)
+    pair.site.await_idle()
+
+
+def retain_expiring(pair, topic):
+    pair.far.client("expiring", 5).published("far/t/" + topic, b"expiring", retain=True,
+                                             properties={"message_expiry_interval": 3600})
+
+
+@test
+@within(120)
+def a_restart_while_clearings_wait_brings_no_message_back():
+    with narrow(5) as pair:
+        add_journal(pair.site)
+        pair.site.await_bridge(retained_synced=True)
+        old = {"both/cleared": b"old", "both/changed": b"old", "both/expired": b"old"}
+        pair.retain(pair.far, old)
+        pair.agree_on(old)
+        pair.site.until(lambda: len(cluster.all_retained(pair.site, "$bridge/+/in/#")) == len(old))
+        with jam(pair, 5, ({"both/changed": b"new"}, 0)):
+            pair.retain(pair.far, {"both/cleared": b"", "both/changed": b""})
+            retain_expiring(pair, "both/expired")
+        assert pair.retained(pair.site) == {**old, "both/changed": b"new"}
+        pair.site.stop()
+        pair.retain(pair.far, {"both/expired": b""})
+        pair.site.start().await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 0
+        pair.agree_on({})
+
+
+@test
+@within(120)
+def a_restart_while_its_clearing_waits_does_not_bring_back_a_message_with_an_expiry():
+    with narrow(5) as pair:
+        add_journal(pair.site)
+        pair.site.await_bridge(retained_synced=True)
+        retain_expiring(pair, "both/a")
+        pair.agree_on({"both/a": b"expiring"})
+        with jam(pair, 5):
+            pair.retain(pair.far, {"both/a": b""})
+        pair.site.stop()
+        pair.site.start().await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 0 and pair.retained(pair.far) == {}
+
+
+@test
+@within(120)
+def a_break_while_a_topic_toggles_sends_no_intermediate_state_back():
+    with narrow(4) as pair:
+        pair.agree_on({})
+        on = {"both/off": b"on", "both/cleared": b"on"}
+        with jam(pair, 4, (on, 1), ({"both/off": b"off", "both/cleared": b""}, 1)):
+            pair.retain(pair.far, on)
+        assert pair.retained(pair.site) == {"both/off": b"off"}
+        with pair.outage():
+            pass
+        pair.site.await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 0
+        pair.agree_on(on)
+
+
+@test
+@within(120)
+def a_message_that_is_too_large_for_this_broker_is_replaced_only_by_a_change_here():
+    with paired(mosquitto(), 4, settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
+        pair.agree_on({})
+        old = {"both/theirs": b"old", "both/ours": b"old", "both/changed": b"old"}
+        large = dict.fromkeys(old, bytes(3000))
+        pair.retain(pair.far, {"both/theirs": b"old", "both/changed": b"old"})
+        pair.retain(pair.site, {"both/ours": b"old"}, 1)
+        pair.agree_on(old)
+        pair.retain(pair.far, large)
+        pair.site.await_bridge(dropped=len(large))
+        with pair.outage():
+            pair.retain(pair.site, {"both/changed": b"new"})
+        pair.site.await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 2
+        pair.site.until(lambda: pair.retained(pair.far) == {**large, "both/changed": b"new"})
+        assert pair.retained(pair.site) == {**old, "both/changed": b"new"}
+        assert pair.site.logged(r"it is larger than that broker accepts \(for this broker")
+
+
+@test
+@within(120)
+def with_mqtt_5_a_message_that_is_too_large_for_this_broker_clears_the_older_one():
+    with paired(mosquitto(), settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
+        pair.retain(pair.far, {"both/a": b"old"})
+        pair.agree_on({"both/a": b"old"})
+        with pair.outage():
+            pair.retain(pair.far, {"both/a": bytes(3000)})
+        pair.site.until(lambda: not pair.retained(pair.site))
+        assert pair.retained(pair.far) == {"both/a": bytes(3000)}
+
+
+@test
+@within(120)
+def an_update_that_arrives_during_the_comparison_is_not_undone():
+    with paired(mosquitto(), wire=Sluice) as pair:
+        ours = some(21, b"x", ("out",))     # one more than may be on the line, so the comparison pauses
+        pair.retain(pair.far, {"both/a": b"old"})
+        pair.agree_on({"both/a": b"old"})
+        pair.retain(pair.site, ours, 1)
+        pair.agree_on({**ours, "both/a": b"old"})
+        with pair.outage():
+            pair.line.stop_at(lambda kind, body: kind == p.PUBLISH)
+        pair.site.until(pair.line.reached.is_set)
+        pair.line.hold()
+        pair.retain(pair.far, {"both/a": b"new"})
+        await_held(pair)
+        pair.line.opened.set()
+        pair.site.until(lambda: pair.far.log().count("Sending PUBACK to") > len(ours))
+        await_held(pair)
+        pair.line.release()
+        pair.site.await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 2 * len(ours)
+        pair.agree_on({**ours, "both/a": b"new"})
 
 
 run(lambda one: contextlib.nullcontext())
