@@ -152,6 +152,7 @@ move_free(void *data)
 	if (move->load != NULL)
 		g_atomic_rc_box_release(move->load);
 	passes_unref(move->passes);
+	g_slist_free_full(move->askers, g_free);
 	g_free(move->name);
 	g_free(move->client_id);
 	g_free(move->mount);
