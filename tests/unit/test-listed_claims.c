@@ -29,6 +29,7 @@ static Outcome  outcomes[MAX_VISITS];
 static unsigned n_visits;
 static int64_t  now_ms;
 static VmqStamp outdated; /* of the last on_outdated() */
+static unsigned n_look_ups;
 
 static void
 on_granted(const Claim *claim, bool had_older, void *data)
@@ -69,6 +70,15 @@ on_outdated(const VmqSessionOwner *owner, VmqStamp stamp, void *data)
 	(void) data;
 	ck_assert_str_eq(owner->client_id, "c");
 	outdated = stamp;
+}
+
+static void
+on_look_up(void *peer, const ClaimsLookup *lookup, void *data)
+{
+	(void) peer;
+	(void) lookup;
+	(void) data;
+	n_look_ups++;
 }
 
 static Frame
@@ -171,11 +181,12 @@ setup(void)
 	                                     .on_refused = on_refused,
 	                                     .on_late = on_late,
 	                                     .on_unanswered = on_unanswered,
-	                                     .on_outdated = on_outdated};
+	                                     .on_outdated = on_outdated,
+	                                     .on_look_up = on_look_up};
 	static const ClaimsPeerOps ops = {take_frames, always, always};
 	ClaimsConfig               config = {"here", 0, TIMEOUT_MS, PATIENCE_MS, true};
 
-	n_visits = 0;
+	n_visits = n_look_ups = 0;
 	now_ms = 1000;
 	outdated = 0;
 	claims = claims_new(&config, &events, NULL);
@@ -343,6 +354,43 @@ START_TEST(the_others_are_asked_again_when_a_journal_retires)
 }
 END_TEST
 
+/* The client goes on to a peer while its claim here still waits for an older connection at `away`. */
+static void
+go_on_to(const Other *other)
+{
+	g_autoptr(GByteArray) bytes = g_byte_array_new();
+
+	ck_assert(claim_begin(visits[make_visit("c", CLEAN)], now_ms, 1));
+	answer_with(&away, &(FrameClaimAnswer){.result = FRAME_CLAIM_CLOSING});
+	answer(&live);
+	frame_put_claims(bytes, 1,
+	                 &(FrameClaim){.number = 1,
+	                               .stamp = away.stamp + 1,
+	                               .client_id = vmq_bytes("c"),
+	                               .mount = vmq_bytes("")},
+	                 1);
+
+	Frame frame = decode(bytes);
+
+	claims_receive(other->peer, true, true, &frame);
+	ck_assert_int_eq(outcomes[0], REPLACED);
+	hang_up(0);
+	ck_assert_uint_eq(n_look_ups, 0);
+}
+
+START_TEST(a_journal_that_retires_ends_the_wait_of_others_but_is_not_answered_itself)
+{
+	for (unsigned is_other = 0; is_other < 2; is_other++) {
+		setup();
+		claims_peer_connect(away.peer, true);
+		go_on_to(is_other ? &live : &away);
+		claims_peer_free(away.peer);
+		ck_assert_uint_eq(n_look_ups, is_other);
+		teardown();
+	}
+}
+END_TEST
+
 START_TEST(a_replica_answers_for_the_clients_that_it_does_not_know)
 {
 	g_autoptr(GHashTable) ids = g_hash_table_new(g_str_hash, g_str_equal);
@@ -430,6 +478,7 @@ UNIT_MAIN("listed_claims", a_client_whose_session_may_be_at_an_absent_journal_is
           a_claim_that_overtakes_a_clean_start_ends_the_old_session_itself,
           a_clean_start_is_claimed_again_above_a_session_from_a_clock_that_is_ahead,
           the_others_are_asked_again_when_a_journal_retires,
+          a_journal_that_retires_ends_the_wait_of_others_but_is_not_answered_itself,
           a_replica_answers_for_the_clients_that_it_does_not_know,
           a_session_that_has_come_from_a_live_node_needs_no_further_answer,
           a_client_whose_session_is_leaving_does_not_count_on_it,

@@ -619,6 +619,8 @@ claims_peer_free(ClaimsPeer *peer)
 {
 	if (peer == NULL)
 		return;
+	/* First, as claims that settle now would answer the peer. */
+	g_ptr_array_remove(peer->claims->peers, peer);
 	if (peer->is_listed) {
 		claims_doubt_answers(peer->claims, 0);
 		claims_review_silent(peer->claims);
@@ -628,7 +630,6 @@ claims_peer_free(ClaimsPeer *peer)
 	g_clear_pointer(&peer->absent, g_hash_table_unref);
 	claims_peer_forget_cleans(peer);
 	lookups_drop(&peer->lookups);
-	g_ptr_array_remove(peer->claims->peers, peer);
 	g_ptr_array_unref(peer->answers);
 	g_ptr_array_unref(peer->closed);
 	g_free(peer->name);
