@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """stopped.py - nodes that are stopped with SIGTERM: the others go on with all that they had"""
+import itertools
 import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from lib import cluster, packet as p
 from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
@@ -87,6 +90,35 @@ def a_hand_over_goes_on_when_half_of_the_time_is_over(nodes):
     assert nodes[1].logged("this node has left the cluster"), nodes[1].log()
     await_no_remains(nodes.without(nodes[1]))
     assert not any(node.logged("stands in") for node in nodes.nodes)
+    take(find_session(nodes[3], "c"), b"1")
+
+
+@test
+@within(120)
+@config(n=4, on_disk=True, settings={"drain_timeout": "10m"})
+def a_stop_ends_although_sessions_keep_moving_between_other_nodes(nodes):
+    others = nodes.without(nodes[1])
+
+    def roam(i):
+        for node in itertools.cycle(others[i % 3:] + others[:i % 3]):
+            find_session(node, "roamer%d" % i).disconnect()
+            if is_over.is_set():
+                return
+
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    for i in range(6):
+        nodes[3].client("roamer%d" % i, **SESSION).disconnect()
+    is_over = threading.Event()
+    with ThreadPoolExecutor(6) as pool:
+        roamers = pool.map(roam, range(6))
+        try:
+            nodes[1].signal(signal.SIGTERM)
+            cluster.await_map(nodes[3], lambda map: map.is_served_by(others))
+        finally:
+            is_over.set()
+        list(roamers)
+    assert nodes[1].wait_exit() == 0
     take(find_session(nodes[3], "c"), b"1")
 
 

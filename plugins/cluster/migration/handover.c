@@ -47,6 +47,8 @@ struct Handover {
 
 	/* With a map. */
 	uint64_t    n_arrivals; /* of moves, when the workers were asked last */
+	uint64_t
+		last_leaving; /* likewise. A later claim can only take a session that they have found. */
 	const char *obstacle;   /* interned; NULL: there is none */
 
 	VmqTimer *timer;
@@ -115,6 +117,7 @@ look_for_sessions(Handover *handover)
 	handover->n_asked = vmq_workers();
 	handover->n_groups = 0;
 	handover->n_arrivals = moves_count_arrivals(handover->cluster->moves);
+	handover->last_leaving = moves_get_last_leaving(handover->cluster->moves);
 	g_array_set_size(handover->sessions, 0);
 	for (unsigned i = 0; i < vmq_workers(); i++) {
 		Found *found = g_new0(Found, 1);
@@ -274,7 +277,8 @@ drain(Handover *handover)
 		return vmq_journal_is_full() ? "room on the disk of this node"
 		                             : "a node that takes sessions";
 	give_some(handover, heirs);
-	if (handover->sessions->len > 0 || moves_count_leaving(cluster->moves) > 0)
+	if (handover->sessions->len > 0 ||
+	    moves_are_leaving(cluster->moves, handover->last_leaving))
 		return "sessions that are moving to other nodes";
 	if (moves_are_arriving(cluster->moves))
 		return "sessions that are moving to this node";

@@ -324,6 +324,28 @@ moves_count_leaving(const Moves *moves)
 	return g_hash_table_size(moves->leaving);
 }
 
+bool
+moves_are_leaving(const Moves *moves, uint64_t last)
+{
+	GHashTableIter iter;
+	gpointer       value;
+
+	g_hash_table_iter_init(&iter, moves->leaving);
+	while (g_hash_table_iter_next(&iter, NULL, &value)) {
+		const Move *move = value;
+
+		if (move->number <= last || move->is_rest || move->is_under_way)
+			return true;
+	}
+	return false;
+}
+
+uint64_t
+moves_get_last_leaving(const Moves *moves)
+{
+	return moves->cluster->first_number + moves->n;
+}
+
 uint64_t
 moves_count_arrivals(const Moves *moves)
 {

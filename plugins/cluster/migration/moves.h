@@ -78,7 +78,12 @@ void   moves_free(Moves *moves); /* accepts NULL */
 /* Gives the session of a client that is not connected to a peer that has not asked for it. */
 void moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount);
 
-unsigned moves_count_leaving(const Moves *moves);
+unsigned
+moves_count_leaving(const Moves *moves); /* with each claim of a peer that is being looked up */
+
+/* Whether a session is leaving. Of the claims that are being looked up, only those up to `last` count. */
+bool     moves_are_leaving(const Moves *moves, uint64_t last);
+uint64_t moves_get_last_leaving(const Moves *moves);
 
 /* How many sessions have begun to arrive, ever; and whether one has not arrived completely. */
 uint64_t moves_count_arrivals(const Moves *moves);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* peer_map.c - a peer that is a journal of the cluster map (directory.h) */
+#include "link/move_message.h"
 #include "relay/peer_priv.h"
 
 bool
@@ -182,14 +183,36 @@ peers_end_delivering(Cluster *cluster)
 		peer_send_spool(peer);
 }
 
+/*
+ * A journal sets marks for each move in the cluster, so there may never be a moment without any. But its
+ * retirement counts as a mark that follows all its messages.
+ */
+static bool
+has_only_marks(const Spool *spool)
+{
+	for (unsigned i = 0; i < spool_get_length(spool); i++) {
+		uint64_t      number;
+		const VmqMsg *msg = spool_get_message(spool, i, &number);
+		MoveMessage   message;
+
+		if (!move_message_is(vmq_msg_get_topic(msg)) ||
+		    !move_message_read(vmq_msg_get_payload(msg), &message) ||
+		    message.type != MOVE_MARK)
+			return false;
+	}
+	return true;
+}
+
 bool
 peer_is_settled(Peer *peer)
 {
 	peer_send_ack(peer);
 	if (peer->journal == 0 && peer->up_ms == 0 && !peer_returns(peer))
 		return spool_get_length(peer->spool) == 0;
-	return spool_get_length(peer->spool) == 0 && !peer->is_taking && !peer->ack_waits &&
-	       peer->n_unacknowledged == 0;
+	if (peer->is_taking || peer->ack_waits || peer->n_unacknowledged > 0)
+		return false;
+	return peer_is_listed(peer) ? has_only_marks(peer->spool)
+	                            : spool_get_length(peer->spool) == 0;
 }
 
 bool
