@@ -18,6 +18,7 @@ typedef struct {
 	ClaimsPeer *peer;
 	uint64_t    series, number; /* of the last claim that it was sent */
 	VmqStamp    stamp;
+	uint8_t     flags;
 	unsigned    n_told; /* of a Clean Start that it had not answered, */
 	VmqStamp    told;   /* the last time with this stamp */
 } Other;
@@ -30,6 +31,7 @@ static unsigned n_visits;
 static int64_t  now_ms;
 static VmqStamp outdated; /* of the last on_outdated() */
 static unsigned n_look_ups;
+static bool     was_repeated; /* the last of these */
 
 static void
 on_granted(const Claim *claim, bool had_older, void *data)
@@ -76,9 +78,9 @@ static void
 on_look_up(void *peer, const ClaimsLookup *lookup, void *data)
 {
 	(void) peer;
-	(void) lookup;
 	(void) data;
 	n_look_ups++;
+	was_repeated = lookup->is_repeated;
 }
 
 static Frame
@@ -102,6 +104,7 @@ take_frames(void *data, const GByteArray *frames)
 	for (FrameClaim claim; frame_next_claim(&frame.claims, &claim);) {
 		other->number = claim.number;
 		other->stamp = claim.stamp;
+		other->flags = claim.flags;
 	}
 }
 
@@ -354,36 +357,55 @@ START_TEST(the_others_are_asked_again_when_a_journal_retires)
 }
 END_TEST
 
-/* The client goes on to a peer while its claim here still waits for an older connection at `away`. */
 static void
-go_on_to(const Other *other)
+receive_claim(const Other *other, const char *client, uint8_t flags)
 {
 	g_autoptr(GByteArray) bytes = g_byte_array_new();
+	FrameClaim claim = {.number = 1, .stamp = away.stamp + 1, .flags = flags};
 
-	ck_assert(claim_begin(visits[make_visit("c", CLEAN)], now_ms, 1));
-	answer_with(&away, &(FrameClaimAnswer){.result = FRAME_CLAIM_CLOSING});
-	answer(&live);
-	frame_put_claims(bytes, 1,
-	                 &(FrameClaim){.number = 1,
-	                               .stamp = away.stamp + 1,
-	                               .client_id = vmq_bytes("c"),
-	                               .mount = vmq_bytes("")},
-	                 1);
+	claim.client_id = vmq_bytes(client);
+	claim.mount = vmq_bytes("");
+	frame_put_claims(bytes, 1, &claim, 1);
 
 	Frame frame = decode(bytes);
 
 	claims_receive(other->peer, true, true, &frame);
-	ck_assert_int_eq(outcomes[0], REPLACED);
-	hang_up(0);
-	ck_assert_uint_eq(n_look_ups, 0);
 }
+
+/* The claim of the client "c" waits for its older connection at `away`. */
+static void
+await_closing(void)
+{
+	claims_peer_connect(away.peer, true);
+	ck_assert(claim_begin(visits[make_visit("c", CLEAN)], now_ms, 1));
+	answer_with(&away, &(FrameClaimAnswer){.result = FRAME_CLAIM_CLOSING});
+	answer(&live);
+}
+
+/* Both ends are played by this node, which has seen no claim of the peer, like a new process. */
+START_TEST(a_new_process_learns_that_the_old_one_owed_an_answer)
+{
+	setup();
+	await_closing();
+	receive_claim(&live, "d", away.flags);
+	ck_assert(n_look_ups == 1 && !was_repeated);
+	claims_peer_connect(away.peer, true);
+	claims_send(claims, now_ms);
+	receive_claim(&away, "d", away.flags);
+	ck_assert(n_look_ups == 2 && was_repeated);
+	teardown();
+}
+END_TEST
 
 START_TEST(a_journal_that_retires_ends_the_wait_of_others_but_is_not_answered_itself)
 {
 	for (unsigned is_other = 0; is_other < 2; is_other++) {
 		setup();
-		claims_peer_connect(away.peer, true);
-		go_on_to(is_other ? &live : &away);
+		await_closing();
+		receive_claim(is_other ? &live : &away, "c", 0);
+		ck_assert_int_eq(outcomes[0], REPLACED);
+		hang_up(0);
+		ck_assert_uint_eq(n_look_ups, 0);
 		claims_peer_free(away.peer);
 		ck_assert_uint_eq(n_look_ups, is_other);
 		teardown();
@@ -478,6 +500,7 @@ UNIT_MAIN("listed_claims", a_client_whose_session_may_be_at_an_absent_journal_is
           a_claim_that_overtakes_a_clean_start_ends_the_old_session_itself,
           a_clean_start_is_claimed_again_above_a_session_from_a_clock_that_is_ahead,
           the_others_are_asked_again_when_a_journal_retires,
+          a_new_process_learns_that_the_old_one_owed_an_answer,
           a_journal_that_retires_ends_the_wait_of_others_but_is_not_answered_itself,
           a_replica_answers_for_the_clients_that_it_does_not_know,
           a_session_that_has_come_from_a_live_node_needs_no_further_answer,

@@ -63,6 +63,7 @@ typedef enum {
 	FRAME_CLAIM_HAS_USER = 4,
 	FRAME_CLAIM_OVER = 8,         /* a newer claim has replaced it */
 	FRAME_CLAIM_HAS_SESSION = 16, /* the sender has a session of the client, and of its user */
+	FRAME_CLAIM_OPEN = 32, /* it was answered with CLOSING, perhaps by an earlier process */
 } FrameClaimFlags;
 
 /* A client that has connected to the sender. */

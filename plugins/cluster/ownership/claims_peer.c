@@ -229,7 +229,8 @@ receive_claims(ClaimsPeer *peer, uint64_t series, FrameClaims list)
 		claims_note_stamp(peer->claims, theirs.stamp);
 		peer->last = MAX(peer->last, theirs.number);
 		lookups_set_last(&peer->lookups, theirs.number);
-		take_claim(peer, &theirs, batch, theirs.number <= last);
+		take_claim(peer, &theirs, batch,
+		           theirs.number <= last || theirs.flags & FRAME_CLAIM_OPEN);
 	}
 	lookups_done(&peer->lookups, batch);
 	answer_batches(peer);
@@ -393,6 +394,8 @@ send_claims(ClaimsPeer *peer)
 			claims[n].flags |= FRAME_CLAIM_CONNECTED;
 		if (claim->has_session)
 			claims[n].flags |= FRAME_CLAIM_HAS_SESSION;
+		if (claim_has_closer(claim, peer))
+			claims[n].flags |= FRAME_CLAIM_OPEN;
 		if (claim->username != NULL) {
 			claims[n].flags |= FRAME_CLAIM_HAS_USER;
 			claims[n].username = vmq_bytes(claim->username);
