@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """stopped.py - nodes that are stopped with SIGTERM: the others go on with all that they had"""
+import functools
 import itertools
 import signal
 import threading
@@ -93,33 +94,47 @@ def a_hand_over_goes_on_when_half_of_the_time_is_over(nodes):
     take(find_session(nodes[3], "c"), b"1")
 
 
+def check_stop_beside(nodes, *steps):
+    """Each step is repeated in a thread of its own until the journal of node1 has retired."""
+    def repeat(step):
+        while not is_over.is_set():
+            step()
+
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    is_over = threading.Event()
+    with ThreadPoolExecutor(len(steps)) as pool:
+        results = pool.map(repeat, steps)
+        try:
+            nodes[1].signal(signal.SIGTERM)
+            cluster.await_map(nodes[3], lambda map: map.is_served_by(nodes.without(nodes[1])))
+        finally:
+            is_over.set()
+        list(results)
+    assert nodes[1].wait_exit() == 0
+    take(find_session(nodes[3], "c"), b"1")
+
+
 @test
 @within(120)
 @config(n=4, on_disk=True, settings={"drain_timeout": "10m"})
 def a_stop_ends_although_sessions_keep_moving_between_other_nodes(nodes):
-    others = nodes.without(nodes[1])
+    def roamer(name):
+        way = itertools.cycle(nodes.without(nodes[1]))
+        next(way).client(name, **SESSION).disconnect()
+        return lambda: find_session(next(way), name).disconnect()
 
-    def roam(i):
-        for node in itertools.cycle(others[i % 3:] + others[:i % 3]):
-            find_session(node, "roamer%d" % i).disconnect()
-            if is_over.is_set():
-                return
+    check_stop_beside(nodes, *map(roamer, "uvwxyz"))
 
-    leave_session(nodes[1], "c", qos=2)
-    publish(nodes[1], b"1")
-    for i in range(6):
-        nodes[3].client("roamer%d" % i, **SESSION).disconnect()
-    is_over = threading.Event()
-    with ThreadPoolExecutor(6) as pool:
-        roamers = pool.map(roam, range(6))
-        try:
-            nodes[1].signal(signal.SIGTERM)
-            cluster.await_map(nodes[3], lambda map: map.is_served_by(others))
-        finally:
-            is_over.set()
-        list(roamers)
-    assert nodes[1].wait_exit() == 0
-    take(find_session(nodes[3], "c"), b"1")
+
+@test
+@within(120)
+@config(n=4, on_disk=True, behind_proxy=(1, 2, 3, 4), settings={"drain_timeout": "10m"})
+def a_stop_ends_although_retained_messages_keep_coming(nodes):
+    def publisher(node):
+        return functools.partial(node.client("").published, "r", b"x", 1, retain=True)
+
+    check_stop_beside(nodes, *map(publisher, nodes.without(nodes[1]) * 2))
 
 
 @test

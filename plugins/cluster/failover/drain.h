@@ -3,8 +3,8 @@
  * drain.h - empties the journal of this process, so that it can leave the cluster map
  *
  * A node that stops and a stand-in do the same. The journal is empty when all sessions and the messages
- * of shared groups have moved, no session can come any more, all peers have acknowledged their
- * messages, and a journal that remains has all retained messages. From then on it takes no message.
+ * of shared groups have moved, no session can come any more, all peers are settled (peer.h),
+ * and a journal that remains has all retained messages. From then on it takes no message.
  * What a node without a map cannot get from here is left to such a journal, too (peers_forward()).
  * There is no time limit; the log says what it waits for.
  *

@@ -169,7 +169,10 @@ void peers_end_delivering(Cluster *cluster);
 /* This journal drains: gives an heir some of the messages for peers that have no map and no link. */
 void peers_forward(Cluster *cluster);
 
-/* This journal drains. Whether neither end has messages that the other has not acknowledged, but for marks. */
+/*
+ * This journal drains. Whether neither end has messages that the other has not acknowledged. A listed peer may
+ * never be so quiet, so it is only *owed* acknowledgements for moves and groups, and marks for it do not count.
+ */
 bool peer_is_settled(Peer *peer);
 
 /*

@@ -153,7 +153,7 @@ peer_retire(Peer *peer)
 	close_links(peer, "its journal has retired");
 	peer_forget_groups(peer);
 
-	/* It has acknowledged all that it has taken, so messages for groups go to other members. */
+	/* It has acknowledged what it has taken for groups, so the rest goes to other members. */
 	spool_resume(peer->spool, 0);
 	peer_drop_messages(peer, false);
 	peer->journal = 0;
@@ -209,10 +209,10 @@ peer_is_settled(Peer *peer)
 	peer_send_ack(peer);
 	if (peer->journal == 0 && peer->up_ms == 0 && !peer_returns(peer))
 		return spool_get_length(peer->spool) == 0;
-	if (peer->is_taking || peer->ack_waits || peer->n_unacknowledged > 0)
-		return false;
-	return peer_is_listed(peer) ? has_only_marks(peer->spool)
-	                            : spool_get_length(peer->spool) == 0;
+	if (peer_is_listed(peer))
+		return has_only_marks(peer->spool) && !peer->is_taking && peer->owed_number == 0;
+	return spool_get_length(peer->spool) == 0 && !peer->is_taking && !peer->ack_waits &&
+	       peer->n_unacknowledged == 0;
 }
 
 bool

@@ -78,6 +78,7 @@ struct Peer {
 	uint64_t   received_process;  /* the process that sent the last messages */
 	uint64_t   received_number;   /* the number of the last message */
 	unsigned   n_unacknowledged;  /* that came after `ack_number` was chosen */
+	uint64_t   owed_number;       /* see peer_is_settled(); 0: it is acknowledged */
 	uint64_t   ack_number;        /* the one to acknowledge next, */
 	uint64_t   ack_mark;          /* when this is safe: see vmq_journal_mark() */
 	bool       ack_waits;         /* these two are valid */

@@ -73,6 +73,8 @@ send_ack(Peer *peer, Link *link)
 	g_autoptr(GByteArray) frame = g_byte_array_new();
 
 	peer->ack_waits = peer->oldest_waits = false;
+	if (peer->ack_number >= peer->owed_number || peer->n_unacknowledged == 0)
+		peer->owed_number = 0;
 	frame_put_ack(frame, peer->ack_number);
 	link_send(link, frame);
 }
@@ -101,6 +103,7 @@ void
 peer_repeat_ack(Peer *peer)
 {
 	choose_ack(peer);
+	peer->owed_number = peer->ack_number;
 	peer_send_ack(peer);
 }
 
@@ -145,11 +148,13 @@ peer_when_received(Peer *peer, uint64_t number, VmqInvokeFunc func, void *data)
  * messages of the peer.
  */
 static void
-note_received(Peer *peer, uint64_t number, unsigned qos, bool is_optional)
+note_received(Peer *peer, uint64_t number, unsigned qos, bool is_optional, bool is_owed)
 {
 	if (number == 0)
 		return;
 	peer->received_number = number;
+	if (is_owed)
+		peer->owed_number = number;
 	if (qos == 2) /* others may arrive twice after a crash */
 		peer_write_note(peer, is_optional);
 	tell_received(peer, number);
@@ -178,7 +183,7 @@ on_taken(void *data)
 	if (!peer->is_taking) /* it was forgotten since, and is new */
 		return;
 	peer->taking_bytes = 0;
-	note_received(peer, peer->taking_number, 2, false);
+	note_received(peer, peer->taking_number, 2, false, true);
 	peer->is_taking = false;
 	if (peer->taking_number != peer->taken_number) /* more have come */
 		begin_taking(peer);
@@ -206,7 +211,7 @@ receive_move(Peer *peer, const Link *link, const Frame *frame, uint64_t number)
 	if (!is_forward)
 		observers_give_move(peer->cluster->observers, peer, number, payload);
 	if (number == 0 || !vmq_journal_exists() || (is_forward && !peer->is_taking)) {
-		note_received(peer, number, frame->qos, true);
+		note_received(peer, number, frame->qos, true, true);
 		return;
 	}
 	peer->taken_number = number;
@@ -351,7 +356,7 @@ peer_receive(Peer *peer, Link *link, const Frame *frame)
 		                 peer->name);
 	}
 	if (link != peer->dialled)
-		note_received(peer, trailer.number, frame->qos, true);
+		note_received(peer, trailer.number, frame->qos, true, trailer.group.size > 0);
 }
 
 /* ---- the order of links ---- */
