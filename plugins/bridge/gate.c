@@ -165,6 +165,13 @@ on_accepted(Gate *gate, const Flight *flight, int64_t now_ms)
 		((Flight *) link->data)->is_overtaken = true;
 }
 
+static void
+report_drop(const Gate *gate, const char *key)
+{
+	if (key != NULL && gate->to == SIDE_LOCAL)
+		gate->on_taken(gate->data, gate->from, key, 0, false);
+}
+
 /* PUBACK or PUBREC */
 static void
 on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t now_ms)
@@ -178,6 +185,8 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 		refusals_forget(gate->refusals, &flight->traits);
 	else
 		on_accepted(gate, flight, now_ms);
+	if (is_refused)
+		report_drop(gate, flight->key);
 	if (is_refused && flight->is_own)
 		relay_count_refusal(gate->relay, gate->to, packet->ack.reason);
 	if (packet->type == MQTT_PUBREC && !is_refused && !flight->is_own)
@@ -335,6 +344,7 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 		refusals_forget(gate->refusals, &flight.traits);
 		relay_drop(gate->relay, gate->from, &message,
 		           "the broker closes the connection for it, or does not answer it");
+		report_drop(gate, message.key);
 		gate->proof = 0;
 		return true;
 	}
@@ -343,8 +353,10 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	gate->proof = 0;
 	if (message.is_own && qos > 0)
 		message.packet_id = choose_own_id(gate);
-	if (!relay_forward(gate->relay, gate->from, &message, flight.plan.form))
+	if (!relay_forward(gate->relay, gate->from, &message, flight.plan.form)) {
+		report_drop(gate, message.key);
 		return true;
+	}
 	if (terms_of(gate)->max_rate != 0)
 		gate->credit -= CREDIT_PER_MESSAGE;
 	flight.packet_id = qos > 0 ? message.packet_id : 0;

@@ -16,7 +16,10 @@
 
 typedef struct Gate Gate;
 
-/* The broker has taken a message that has a `key`. `is_retained`: with the retain flag. */
+/*
+ * The broker has taken a message that has a `key`. `is_retained`: with the retain flag. For this broker,
+ * whose store tells the rest, it is also called if the message was dropped or refused.
+ */
 typedef void (*GateTakenFunc)(void *data, SideName from, const char *key, Digest payload,
                               bool is_retained);
 

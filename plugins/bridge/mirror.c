@@ -17,10 +17,12 @@
 typedef struct {
 	Digest   agreed; /* the last one that came from there, or was taken there */
 	Digest   sent;   /* the last one that went there */
+	Digest   came;   /* the last one that came from there */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
 	uint32_t n_listed;   /* on the connection `listed_on` */
-	uint32_t n_arriving; /* from there, up to `agreed`, and not known to be stored here */
+	uint32_t n_arriving; /* from there, up to `came`, and not known to be stored here */
 	bool     has_agreed;
+	bool     is_missed;      /* the only one that is arriving was dropped or refused */
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
@@ -76,7 +78,7 @@ is_stored(const Mirror *mirror, const char *key)
 static bool
 is_behind(const Mirror *mirror, const Entry *entry, const char *key, const VmqMsg *here)
 {
-	return entry->n_arriving > 0 && notes_digest(here) != entry->agreed &&
+	return entry->n_arriving > 0 && notes_digest(here) != entry->came &&
 	       !notes_is_pending(mirror->notes, key, here);
 }
 
@@ -236,7 +238,8 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 static void
 receive(const Mirror *mirror, Entry *entry, const Message *message)
 {
-	agree(entry, message_digest(message->payload));
+	entry->came = message_digest(message->payload);
+	agree(entry, entry->came);
 	entry->received_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	entry->was_stored &= !entry->expires && entry->agreed != 0;
@@ -250,7 +253,8 @@ mirror_received(Mirror *mirror, const Message *message)
 	receive(mirror, entry, message);
 	if (mirror->former != NULL)
 		g_hash_table_remove(mirror->former, message->key);
-	entry->n_arriving++;
+	entry->n_arriving = entry->is_missed ? 1 : entry->n_arriving + 1;
+	entry->is_missed = false;
 	notes_drop_pending(mirror->notes, message->key);
 }
 
@@ -264,7 +268,7 @@ keep_agreed(const Mirror *mirror, Entry *entry, const char *key)
 		notes_add_listed(mirror->notes, key, entry->agreed);
 }
 
-/* This broker also confirms what it refuses with QoS 0. That matters if it has stored another message. */
+/* The gate also reports what was dropped or refused. That matters if another message is stored here. */
 static bool
 is_refused(const Mirror *mirror, const Entry *entry, const char *key)
 {
@@ -280,7 +284,8 @@ mirror_taken_here(Mirror *mirror, const char *key)
 
 	if (entry == NULL)
 		return;
-	if (entry->n_arriving > 1 || (entry->n_arriving == 1 && !is_refused(mirror, entry, key)))
+	entry->is_missed = entry->n_arriving == 1 && is_refused(mirror, entry, key);
+	if (entry->n_arriving > 0 && !entry->is_missed)
 		entry->n_arriving--;
 	keep_agreed(mirror, entry, key);
 }

@@ -7,7 +7,7 @@
  * needed after a restart, or at another node, it keeps in notes (notes.h).
  *
  * A message from there may wait in the bridge, or be dropped, so the one here can be older than the agreed one.
- * That is never sent back, unless a client has changed it here or the other broker has lost the session.
+ * That is not sent back, unless a client has changed it here or the other broker has lost the session.
  *
  * A list shows the other broker as it was when it got the SUBSCRIBE, and may arrive after changes from here
  * have been taken, even on the next connection. So until the lists are over, the mirror also remembers the

@@ -481,7 +481,8 @@ on_found(VmqMsg *msg, void *data)
 			notes_is_brought(sync->notes, msg) && notes_is_of_session(sync->notes, msg);
 		bool is_listed = (is_brought && !is_out) || notes_is_listed(sync->notes, key, msg);
 
-		if (is_brought || is_listed)
+		/* Without a note it could be neither cleared nor sent. One that expires never has a note. */
+		if (is_listed || (is_brought && vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
 			mirror_adopt(sync->mirror, key, msg, is_listed);
 	}
 	if (!is_out)

@@ -2,11 +2,13 @@
 """bridge_arrivals.py - retained messages that a bridge has received, but this broker has not stored yet"""
 import contextlib
 import threading
+import time
 
 from lib import cluster, packet as p
 from lib.cloud import shut
+from lib.daemon import is_sanitized
 from lib.mosquitto import Mosquitto
-from lib.paired import Barrier, add_journal, mosquitto, paired
+from lib.paired import Barrier, add_journal, mosquitto, paired, vibemqd
 from lib.tap import run, test, within
 
 NEVER = 0x20    # Retain Handling
@@ -287,6 +289,85 @@ def an_update_that_arrives_during_the_comparison_is_not_undone():
         pair.site.await_bridge(retained_synced=True)
         assert pair.site.bridge()["sent"] == 2 * len(ours)
         pair.agree_on({**ours, "both/a": b"new"})
+
+
+@test
+@within(120)
+def a_topic_that_both_have_changed_agrees_after_a_clearing_there_during_a_restart():
+    with paired(mosquitto()) as pair:
+        add_journal(pair.site)
+        for broker, payload in (pair.site, b"ours"), (pair.far, b"theirs"):
+            pair.retain(broker, {"both/a": payload}, 1)
+            pair.agree_on({"both/a": payload})
+        pair.site.stop()
+        pair.retain(pair.far, {"both/a": b""})
+        pair.site.start().await_bridge(retained_synced=True)
+        pair.site.until(lambda: pair.retained(pair.site) == pair.retained(pair.far))
+
+
+@test
+@within(120)
+def a_broker_that_has_lost_everything_gets_it_back_when_in_becomes_both():
+    with paired(mosquitto(), topics=({"in": "t/#", "prefix": "far/"},)) as pair:
+        pair.retain(pair.far, {"a": b"x"}, 1)
+        pair.agree_on({"a": b"x"})
+        with pair.outage():
+            pair.far.stop()
+            pair.far.start()
+        pair.site.await_bridge(retained_synced=True)
+        pair.site.remote["topics"] = [{"both": "t/#", "prefix": "far/"}]
+        pair.site.reload()
+        pair.agree_on({"a": b"x"})
+
+
+@test
+@within(120)
+def a_message_that_crosses_a_queued_change_does_not_leave_the_brokers_swapped():
+    with paired(vibemqd(), wire=Barrier) as pair:     # it does not list what the bridge has published
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.site, {"both/a": b"here"}, 1)
+            pair.line.stop_at(lambda kind, body: kind == p.PUBLISH)
+        pair.site.until(pair.line.reached.is_set)
+        pair.retain(pair.far, {"both/a": b"there"})
+        pair.site.until(lambda: pair.retained(pair.site) == {"both/a": b"there"})
+        pair.line.opened.set()
+        pair.agree_on({"both/a": b"there"})
+
+
+@test
+@within(120)
+def topics_with_a_dropped_message_are_forgotten_when_they_are_cleared():
+    limits = {"max_packet_size": "2KiB", "max_retained_messages": 100}
+    with paired(Mosquitto("allow_anonymous true", "max_queued_messages 0"), 4, settings={"limits": limits}) as pair:
+        pair.agree_on({})
+        writer, sizes = pair.far.client("writer", 5), []
+        for start in range(0, 8000, 100):
+            writer.socket.sendall(b"".join(p.publish(5, "far/t/in/%01000d" % n, payload, retain=True)
+                                           for n in range(start, start + 100) for payload in (bytes(2100), b"")))
+            pair.site.await_bridge(dropped=start + 100)
+            sizes.append(pair.site.resident_kib())
+        assert is_sanitized() or sizes[-1] - sizes[30] < 2000
+
+
+@test
+@within(120)
+def a_message_with_qos_0_that_this_broker_refuses_is_not_overwritten_by_the_older_one():
+    with paired(mosquitto()) as pair:
+        pair.retain(pair.far, {"both/a": b"old"})
+        pair.agree_on({"both/a": b"old"})
+        filler = pair.site.client("filler")
+        for n in range(200):
+            filler.published("fill/%d" % n, bytes(100000), retain=True)
+        pair.site.reload(limits={"memory_limit": "16MiB"})
+        pair.site.until(lambda: pair.site.logged("limits.memory_limit of 16384 KiB is reached"))
+        pair.retain(pair.far, {"both/a": b"new" * 10})
+        pair.site.until(lambda: pair.site.logged("a retained message was refused"))
+        time.sleep(2.2)     # nothing shows that it has confirmed the message; the result must not depend on that
+        pair.site.reload(limits={"memory_limit": "1GiB"})
+        with pair.outage():
+            pass
+        pair.agree_on({"both/a": b"new" * 10})
 
 
 run(lambda one: contextlib.nullcontext())
