@@ -78,8 +78,8 @@ void   moves_free(Moves *moves); /* accepts NULL */
 /* Gives the session of a client that is not connected to a peer that has not asked for it. */
 void moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount);
 
-unsigned
-moves_count_leaving(const Moves *moves); /* with each claim of a peer that is being looked up */
+/* Each claim of a peer counts as one while it is being looked up. */
+unsigned moves_count_leaving(const Moves *moves);
 
 /* Whether a session is leaving. Of the claims that are being looked up, only those up to `last` count. */
 bool     moves_are_leaving(const Moves *moves, uint64_t last);
