@@ -218,6 +218,60 @@ START_TEST(two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessi
 }
 END_TEST
 
+static bool
+is_one_draining(const Sim *sim)
+{
+	for (unsigned i = 0; i < sim_get_map(sim)->n_journals; i++)
+		if (sim_get_map(sim)->journals[i].state == MAP_DRAINING)
+			return true;
+	return false;
+}
+
+START_TEST(a_single_node_that_stays_finishes_the_stops_that_are_cut_short)
+{
+	unsigned n_cut_short = 0;
+
+	for (unsigned round = 0; round < 24; round++) {
+		unsigned n = 2 + round % 8, stay = NODE(round % n);
+		g_autoptr(Sim) sim = start((SimConfig){.seed = round, .n_nodes = n});
+
+		sim_scale_down(sim, (NODE(n) - 1) & ~stay);
+		for (int i = 0; i < 1000 && !(have_all_journals(sim, stay) && is_one_leaving(sim));
+		     i++)
+			RUN(sim, 10);
+		for (unsigned i = 0; i < round / 8 * 20; i++) {
+			RUN(sim, 10);
+			ck_assert(have_all_journals(sim, stay));
+		}
+		n_cut_short += is_one_draining(sim);
+		sim_destroy(sim, ALL_NODES & ~stay);
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), stay);
+	}
+	ck_assert_uint_ge(n_cut_short, 12);
+}
+END_TEST
+
+START_TEST(a_stop_that_is_cut_short_beside_dead_voters_leaves_a_quorum)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = n});
+		unsigned stay = NODE(n / 2) - 1;
+
+		for (unsigned i = n / 2 + 1; i < n; i++) {
+			sim_destroy(sim, NODE(i));
+			SETTLE(sim);
+		}
+		sim_scale_down(sim, NODE(n / 2));
+		for (int i = 0; i < 1000 && !is_one_leaving(sim); i++)
+			RUN(sim, 10);
+		sim_destroy(sim, NODE(n / 2));
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), stay);
+	}
+}
+END_TEST
+
 /* ---- crashes ---- */
 
 START_TEST(a_killed_node_fails_over_in_two_seconds_and_a_silent_one_after_takeover_after)
@@ -701,6 +755,8 @@ UNIT_MAIN("life", the_autoscaler_goes_3_7_3_and_then_all_pods_are_replaced,
           copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir,
           the_first_node_that_leaves_moves_the_votes_of_all_that_stop,
           two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessions,
+          a_single_node_that_stays_finishes_the_stops_that_are_cut_short,
+          a_stop_that_is_cut_short_beside_dead_voters_leaves_a_quorum,
           a_killed_node_fails_over_in_two_seconds_and_a_silent_one_after_takeover_after,
           after_a_power_cut_two_of_three_machines_return,
           after_a_power_cut_the_nodes_start_30_seconds_apart,

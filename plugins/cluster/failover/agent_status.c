@@ -89,6 +89,7 @@ set_phase(Agent *agent, AgentPhase next, const char *why)
 
 	g_assert((may_follow[agent->phase] & BIT(next)) != 0);
 	agent->phase = next;
+	agent->self.is_stopping = next >= AGENT_STOPPING;
 	agent_log(agent, next == AGENT_JOINING ? AGENT_LOG_WARN : AGENT_LOG_INFO, "this node %s",
 	          why);
 	if (agent->ops->on_changed != NULL)

@@ -9,7 +9,7 @@ may_list(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk
 {
 	return self->takes_over &&
 	       (!self->is_builtin || (voters_can_spare(map, n_voters, self->disk) &&
-	                              voters_can_spare(map, n_voters, disk)));
+	                              (self->is_stopping || voters_can_spare(map, n_voters, disk))));
 }
 
 static int64_t

@@ -7,7 +7,8 @@
  *
  * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
  * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
- * same, but the writer goes on alone when it is silent, and nobody fails over.
+ * same, but the writer goes on alone when it is silent, and nobody fails over. A writer that stops need
+ * not go on alone, so for it the second condition is enough: whoever stays can finish its hand-over.
  *
  * A silent replica is dropped in the step that lists its successor, so nothing is acknowledged with
  * one copy. The last one is dropped only if no other node can take its place.
@@ -26,6 +27,7 @@ typedef struct {
 	bool          has_disk;
 	bool          is_builtin; /* the store */
 	bool          takes_over;
+	bool          is_stopping;
 	unsigned      n_replicas;
 	const Roster *roster;
 } Viewpoint;

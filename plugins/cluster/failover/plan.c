@@ -221,7 +221,7 @@ is_stopping(const Plan *plan, const MapMember *member)
 
 /*
  * The heir of a member that leaves is also that of others that stop. Their votes move in the same version,
- * as their time may be over before each has had a version of its own.
+ * as their time may be over before each has had a version of its own. None that stops gets a vote.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -238,56 +238,36 @@ foresee_leaving(const Plan *plan, Map *view)
 	}
 	for (unsigned i = 0; i < view->n_members; i++) {
 		MapMember *member = &view->members[i];
+		bool       has_heir = member->has_disk ? does_disk_leave : does_one_leave;
 
-		member->is_leaving |= (member->has_disk ? does_disk_leave : does_one_leave) &&
-		                      is_stopping(plan, member);
+		member->is_leaving |= (has_heir || !member->votes) && is_stopping(plan, member);
 	}
 }
 
-/* How well a member can fill a seat for which nobody stays; 0: not at all. */
-static unsigned
-rate_stopgap(const Plan *plan, const MapMember *member, MapLoad load)
-{
-	if (!member->is_leaving || load.n_written == 0)
-		return 0;
-
-	unsigned rate = 4 * is_heard(plan, member) + 2 * member->votes;
-
-	return rate > 0 ? rate + member->has_disk : 0;
-}
-
 /*
- * With fewer than three voters no journal can fail over. If those who stay are too few, writers that leave
- * count as staying until their journals have retired, because they may be killed before. But only as many
- * as are missing do: the others would outvote those who stay.
+ * Two members that stay cannot fail over. So a voter that leaves keeps a third seat until its journal has
+ * retired, but only while both are heard: it may end at any time, and they must be a majority then.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
 {
 	g_autofree MapLoad *loads = map_count_loads(plan->map);
-	unsigned            n_heard = 0, n_possible = 0;
+	MapMember          *third = NULL;
+	unsigned            n_staying = 0;
 
 	for (unsigned i = 0; i < view->n_members; i++) {
-		const MapMember *member = &view->members[i];
+		MapMember *member = &view->members[i];
 
-		n_heard += !member->is_leaving && is_heard(plan, member);
-		n_possible += member->is_leaving ? rate_stopgap(plan, member, loads[i]) > 0
-		                                 : member->votes || is_heard(plan, member);
+		if (!member->is_leaving && is_heard(plan, member))
+			n_staying++;
+		else if (!member->is_leaving && member->votes)
+			return;
+		else if (member->votes && loads[i].n_written > 0 && is_heard(plan, member) &&
+		         (third == NULL || member->has_disk > third->has_disk))
+			third = member;
 	}
-	for (; n_heard < 3 && n_possible >= 3; n_heard++) {
-		unsigned best = 0, best_rate = 0;
-
-		for (unsigned i = 0; i < view->n_members; i++) {
-			unsigned rate = rate_stopgap(plan, &view->members[i], loads[i]);
-
-			if (rate > best_rate) {
-				best = i;
-				best_rate = rate;
-			}
-		}
-		if (best_rate > 0)
-			view->members[best].is_leaving = false;
-	}
+	if (n_staying == 2 && third != NULL)
+		third->is_leaving = false;
 }
 
 static void
