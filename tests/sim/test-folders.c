@@ -104,15 +104,16 @@ get_disk(const Sim *sim, unsigned node)
 	return agent_get_disk(sim_get_agent(sim, node));
 }
 
-/* Of the first three nodes. */
 static unsigned
 find_replica(const Sim *sim, unsigned node)
 {
 	const MapJournal *entry =
 		map_find_journal(sim_get_map(sim), agent_get_journal(sim_get_agent(sim, node)));
-	unsigned next = (node + 1) % 3;
+	unsigned other = 0;
 
-	return map_copies_has(&entry->in_sync, get_disk(sim, next)) ? next : (node + 2) % 3;
+	while (other == node || !map_copies_has(&entry->in_sync, get_disk(sim, other)))
+		other++;
+	return other;
 }
 
 /* It returns at once, without what it has acknowledged in two seconds. */
@@ -228,6 +229,30 @@ START_TEST(a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)
 }
 END_TEST
 
+START_TEST(a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 5, .is_external = i});
+		unsigned replica = find_replica(sim, 0), others = ALL_NODES & ~NODE(0) & ~NODE(replica);
+
+		ck_assert(sim_back_up(sim, replica));
+		sim_freeze(sim, NODE(0), 30 * SECONDS);
+		sim_cut(sim, NODE(0), NODE(replica), 30 * SECONDS);
+		sim_cut(sim, NODE(0), others, FOREVER);
+		sim_fail_store(sim, NODE(0), STORE_AWAY, FOREVER);
+		RUN(sim, 25 * SECONDS);
+		ck_assert_uint_eq(sim_get_counts(sim)->n_failovers, 1);
+		sim_cut(sim, NODE(replica), others, FOREVER);
+		sim_fail_store(sim, NODE(replica), STORE_AWAY, FOREVER);
+		ck_assert(sim_go_back(sim, replica, 100));
+		RUN(sim, 30 * SECONDS);
+		ck_assert_int_eq(get_hold(sim, 0), HOLD_FENCED);
+		sim_heal(sim);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
 UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           an_old_replica_does_not_take_over_while_a_whole_one_answers,
           a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
@@ -238,4 +263,5 @@ UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           a_replica_that_has_more_stops_or_restarts_while_it_gets_the_journal,
           only_a_disk_that_lags_waits_for_a_killed_replica_and_only_for_takeover_after,
           a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_so,
+          a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer,
           a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)

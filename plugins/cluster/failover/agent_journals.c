@@ -296,6 +296,18 @@ agent_has_orphan(const Agent *agent)
 
 /* ---- events ---- */
 
+/*
+ * The saved map fences deposed writers, but one that was found on the disk may be from any time. One that
+ * names this process was chosen after its start.
+ */
+static bool
+has_recent_map(const Agent *agent)
+{
+	const MapMember *own = map_find_disk(agent->map, agent->self.disk);
+
+	return own != NULL && own->process == agent->self.process;
+}
+
 bool
 agent_take_part(Agent *agent, uint64_t process, Reader *in)
 {
@@ -308,6 +320,8 @@ agent_take_part(Agent *agent, uint64_t process, Reader *in)
 	Holding          *holding = find_holding(agent, part.journal);
 
 	if (entry == NULL || (holding == NULL && process != entry->writer))
+		return true;
+	if (map_copies_has(&entry->in_sync, agent->self.disk) && !has_recent_map(agent))
 		return true;
 	if (holding == NULL)
 		holding = add_holding(agent, part.journal, false, 0);
