@@ -182,4 +182,11 @@ VMQ_EXPORT void vmq_session_give(VmqAddr session, VmqMsg *msg, const VmqGrant *g
  */
 VMQ_EXPORT void vmq_session_end_move(VmqAddr session);
 
+/*
+ * A client with a session on each side of a cut discards a message with QoS 2 from one side while it holds
+ * the same packet identifier for the other. So this node takes these identifiers from part `index` of `n`
+ * equal ones, unless more messages are in flight than that has. Any thread.
+ */
+VMQ_EXPORT void vmq_sessions_share_ids(unsigned index, unsigned n);
+
 G_END_DECLS

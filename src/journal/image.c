@@ -350,7 +350,8 @@ on_incoming(ImageSession *session, const Record *record)
 	if (session->incoming == NULL)
 		session->incoming = g_hash_table_new(NULL, NULL);
 	if (record->type == RECORD_INCOMING)
-		g_hash_table_add(session->incoming, packet_id);
+		g_hash_table_insert(session->incoming, packet_id,
+		                    GUINT_TO_POINTER((guint) record->id));
 	else
 		g_hash_table_remove(session->incoming, packet_id);
 }

@@ -43,7 +43,7 @@ typedef struct {
 	GHashTable  *filters;   /* text -> ImageRecord, RECORD_SUBSCRIBE; NULL: none */
 	GHashTable  *scans;     /* a set of those that have RECORD_SCAN; NULL: none */
 	GHashTable  *progress;  /* as `filters`, for RECORD_PROGRESS */
-	GHashTable  *incoming;  /* a set of packet identifiers; NULL: none */
+	GHashTable  *incoming;  /* packet identifier -> digest, or 0; NULL: none */
 	GQueue       waiting;   /* of ImageDelivery: not sent yet */
 	GQueue       in_flight; /* the same in the order in which they were sent */
 } ImageSession;

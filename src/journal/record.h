@@ -155,7 +155,8 @@
 	ADDED(1, MESSAGE, skew_ms) \
 	ADDED(2, SESSION, skew_ms) \
 	ADDED(3, SESSION, stamp)   /* in a cluster: that of the last connection */ \
-	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */
+	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */ \
+	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */
 /* clang-format on */
 
 typedef enum {

@@ -118,8 +118,10 @@ put_session(const Writer *writer, const ImageSession *session)
 			put(writer, image_read(progress));
 	}
 	for (const GList *link = incoming; link != NULL; link = link->next)
-		put(writer,
-		    (Record){.type = RECORD_INCOMING, .packet_id = GPOINTER_TO_UINT(link->data)});
+		put(writer, (Record){.type = RECORD_INCOMING,
+		                     .packet_id = GPOINTER_TO_UINT(link->data),
+		                     .id = GPOINTER_TO_UINT(
+					     g_hash_table_lookup(session->incoming, link->data))});
 	put_deliveries(writer, &session->in_flight);
 	put_deliveries(writer, &session->waiting);
 }

@@ -498,8 +498,9 @@ add_records(Session *session, const ImageSession *stored)
 	}
 	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
-		while (g_hash_table_iter_next(&iter, &key, NULL)) {
-			received_add(&session->received, (uint16_t) GPOINTER_TO_UINT(key));
+		while (g_hash_table_iter_next(&iter, &key, &value)) {
+			received_restore(&session->received, (uint16_t) GPOINTER_TO_UINT(key),
+			                 GPOINTER_TO_UINT(value));
 			session_write_id(session, RECORD_INCOMING,
 			                 (uint16_t) GPOINTER_TO_UINT(key));
 		}

@@ -40,13 +40,20 @@ submit(Session *session, const VmqDraft *draft)
 /*
  * In a cluster the client may have had another session in between, and have forgotten an identifier. Its
  * message tells that it is not repeating one. 0: there is no cluster.
+ *
+ * Journals keep the 28 bits, so the function must never change.
  */
 static uint32_t
 get_digest(const VmqDraft *draft)
 {
+	static const uint64_t key[2] = {UINT64_C(0x452821e638d01377), UINT64_C(0xbe5466cf34e90c6d)};
+
 	if (!hooks_has_claim())
 		return 0;
-	return (uint32_t) (3 * hash_bytes(draft->topic) + hash_bytes(draft->payload)) | 1;
+
+	uint64_t sum = 3 * hash_bytes_with(key, draft->topic) + hash_bytes_with(key, draft->payload);
+
+	return (uint32_t) (sum % MQTT_MAX_REMAINING) + 1;
 }
 
 VmqReason

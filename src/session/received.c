@@ -94,6 +94,21 @@ received_set_digest(Received *set, uint16_t packet_id, uint32_t digest)
 	g_hash_table_insert(set->digests, GUINT_TO_POINTER(packet_id), GUINT_TO_POINTER(digest));
 }
 
+uint32_t
+received_get_digest(const Received *set, uint16_t packet_id)
+{
+	if (set->digests == NULL)
+		return 0;
+	return GPOINTER_TO_UINT(g_hash_table_lookup(set->digests, GUINT_TO_POINTER(packet_id)));
+}
+
+void
+received_restore(Received *set, uint16_t packet_id, uint32_t digest)
+{
+	received_add(set, packet_id);
+	received_set_digest(set, packet_id, digest);
+}
+
 bool
 received_is_other(const Received *set, uint16_t packet_id, uint32_t digest)
 {
@@ -102,9 +117,9 @@ received_is_other(const Received *set, uint16_t packet_id, uint32_t digest)
 	if (digest == 0 || set->digests == NULL || !find(set, packet_id, &is_current) || is_current)
 		return false;
 
-	gpointer known = g_hash_table_lookup(set->digests, GUINT_TO_POINTER(packet_id));
+	uint32_t known = received_get_digest(set, packet_id);
 
-	return known != NULL && GPOINTER_TO_UINT(known) != digest;
+	return known != 0 && known != digest;
 }
 
 void

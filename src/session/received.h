@@ -29,7 +29,11 @@ void received_clear(Received *set);
 GArray *received_remove_earlier(Received *set);
 
 /* A digest stands for the message of an identifier that is there; 0: it is not known. */
-void received_set_digest(Received *set, uint16_t packet_id, uint32_t digest);
+void     received_set_digest(Received *set, uint16_t packet_id, uint32_t digest);
+uint32_t received_get_digest(const Received *set, uint16_t packet_id);
+
+/* Adds an identifier that records have, with its digest. */
+void received_restore(Received *set, uint16_t packet_id, uint32_t digest);
 
 /* Whether the identifier is there from an earlier connection, and surely for another message. */
 bool received_is_other(const Received *set, uint16_t packet_id, uint32_t digest);

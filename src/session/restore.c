@@ -117,8 +117,9 @@ restore_session(const Image *image, const ImageSession *stored)
 		                             : steady_stamp_at((int64_t) settings.time_ms));
 	if (stored->incoming != NULL) {
 		g_hash_table_iter_init(&iter, stored->incoming);
-		while (g_hash_table_iter_next(&iter, &key, NULL))
-			received_add(&session->received, (uint16_t) GPOINTER_TO_UINT(key));
+		while (g_hash_table_iter_next(&iter, &key, &value))
+			received_restore(&session->received, (uint16_t) GPOINTER_TO_UINT(key),
+			                 GPOINTER_TO_UINT(value));
 	}
 	if (stored->filters != NULL) {
 		g_hash_table_iter_init(&iter, stored->filters);

@@ -243,10 +243,10 @@ load_records(Session *session, const ImageSession *stored)
 	}
 	if (stored->incoming != NULL && !is_merged) {
 		g_hash_table_iter_init(&iter, stored->incoming);
-		while (g_hash_table_iter_next(&iter, &key, NULL)) {
+		while (g_hash_table_iter_next(&iter, &key, &value)) {
 			uint16_t packet_id = (uint16_t) GPOINTER_TO_UINT(key);
 
-			received_add(&session->received, packet_id);
+			received_restore(&session->received, packet_id, GPOINTER_TO_UINT(value));
 			session_write_id(session, RECORD_INCOMING, packet_id);
 		}
 	}

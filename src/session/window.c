@@ -4,6 +4,8 @@
 
 #include "core/core.h"
 
+#include <vibemq/move.h>
+
 #define ROOM_LEAST 8
 
 static InFlight *
@@ -70,10 +72,45 @@ window_find(Window *window, uint16_t packet_id)
 	return at(window, GPOINTER_TO_UINT(position) - window->first_position);
 }
 
-static uint16_t
-after(uint16_t id)
+typedef struct {
+	uint16_t first, last;
+} IdRange;
+
+#define ALL_IDS ((IdRange){1, UINT16_MAX})
+
+static _Atomic uint32_t own_ids = 1u << 16 | UINT16_MAX; /* the first and the last */
+
+void
+vmq_sessions_share_ids(unsigned index, unsigned n)
 {
-	return id == UINT16_MAX ? 1 : id + 1;
+	g_assert(index < n && n <= UINT16_MAX);
+
+	unsigned size = UINT16_MAX / n;
+
+	own_ids = (index * size + 1) << 16 | (index + 1) * size;
+}
+
+/* One of its identifiers is free. */
+static IdRange
+choose_range(const Window *window, uint8_t qos)
+{
+	if (qos < 2)
+		return ALL_IDS;
+
+	uint32_t both = own_ids;
+	IdRange  own = {(uint16_t) (both >> 16), (uint16_t) both};
+
+	return window->n_in_flight + own.first <= own.last ? own : ALL_IDS;
+}
+
+static uint16_t
+after(Window *window, uint16_t id, IdRange range)
+{
+	if (id + 1 >= range.first && id < range.last)
+		return id + 1;
+	/* A leap can pass the first identifier in flight. */
+	window->has_wrapped |= id < UINT16_MAX || range.first > 1;
+	return range.first;
 }
 
 /*
@@ -94,11 +131,11 @@ is_used(Window *window, uint16_t packet_id)
 #define LOOKUPS_MAX 64
 
 static uint16_t
-next_id(Window *window)
+next_id(Window *window, IdRange range)
 {
-	uint16_t id = after(window->last_id);
+	uint16_t id = after(window, window->last_id, range);
 
-	for (unsigned n = 0; n < LOOKUPS_MAX; n++, id = after(id))
+	for (unsigned n = 0; n < LOOKUPS_MAX; n++, id = after(window, id, range))
 		if (!is_used(window, id))
 			return id;
 
@@ -108,7 +145,7 @@ next_id(Window *window)
 	for (InFlight *flight; (flight = window_next(window, &i)) != NULL;)
 		used[flight->packet_id / 64] |= UINT64_C(1) << flight->packet_id % 64;
 	while (used[id / 64] >> id % 64 & 1)
-		id = after(id);
+		id = after(window, id, range);
 	return id;
 }
 
@@ -159,7 +196,7 @@ InFlight *
 window_add(Window *window, Delivery delivery)
 {
 	g_assert(window->n_in_flight < UINT16_MAX);
-	return add(window, delivery, next_id(window));
+	return add(window, delivery, next_id(window, choose_range(window, delivery.qos)));
 }
 
 void

@@ -98,8 +98,13 @@ session_write_end(Session *session)
 void
 session_write_id(Session *session, RecordType type, uint16_t packet_id)
 {
-	if (session->is_durable)
-		put(session, (Record){.type = type, .packet_id = packet_id});
+	if (!session->is_durable)
+		return;
+
+	uint32_t digest =
+		type == RECORD_INCOMING ? received_get_digest(&session->received, packet_id) : 0;
+
+	put(session, (Record){.type = type, .packet_id = packet_id, .id = digest});
 }
 
 /* ---- subscriptions ---- */

@@ -353,6 +353,30 @@ def a_client_that_returns_to_its_first_side_can_use_an_identifier_again(nodes):
             reader.taken("out", payload)
 
 
+@test
+@within(120)
+@config(copy=True, on_disk=True)
+def also_if_that_side_has_restarted(nodes):
+    reader = nodes[1].client("reader", **SESSION)
+    reader.subscribed("out", qos=1)
+    reader.disconnect()
+    with apart(nodes):
+        earlier = begin_session(nodes[1], "early")
+        for id in (7, 8):
+            earlier.publish("out", b"%d" % id, 2, id=id)
+            earlier.expect_ack(p.PUBREC, id)
+        for _ in range(2):      # the second start reads what the first one has written
+            nodes[1].kill()
+            nodes[1].start()
+        client = nodes[1].client("c", session_present=1, **SESSION)
+        client.published("out", b"new", 2, id=7)
+        client.published("out", b"8", 2, id=8, dup=True)
+        client.published("out", b"last", 1)
+        reader = nodes[1].client("reader", session_present=1, **SESSION)
+        for payload in (b"7", b"8", b"new", b"last"):
+            reader.taken("out", payload)
+
+
 def leave_identifier_with_client(node):
     """The client has accepted a message with QoS 2, and would discard others with its identifier until PUBREL."""
     client = begin_session(node, "late", qos=2)
@@ -362,6 +386,18 @@ def leave_identifier_with_client(node):
     client.expect_ack(p.PUBREL, id)
     client.drop()
     return id
+
+
+@test
+@within(90)
+@config(copy=True)
+def one_side_sends_no_message_with_an_identifier_that_the_client_holds_for_the_other(nodes):
+    with apart(nodes):
+        begin_session(nodes[1], "early", qos=2).disconnect()
+        id = leave_identifier_with_client(nodes[2])
+        client = nodes[1].client("c", session_present=1, **SESSION)
+        nodes[1].client("").published("early", b"new", 2)
+        assert client.expect_publish("early", b"new").id != id
 
 
 @test
@@ -381,11 +417,16 @@ def a_client_that_is_connected_during_the_merge_is_told_to_release_its_identifie
 @within(90)
 @config(copy=True)
 def also_of_one_that_is_in_flight_here(nodes):
+    """Identifiers for QoS 1 begin with 1 on each node, and those for QoS 2 on one."""
+    probe = nodes[1].client("")
+    probe.subscribed("probe", qos=2)
+    nodes[1].client("").published("probe", b"", 2)
+    there, here = (nodes[1], nodes[2]) if probe.expect_publish("probe", b"").id == 1 else (nodes[2], nodes[1])
     with apart(nodes):
-        begin_session(nodes[1], "early", qos=1).disconnect()
-        id = leave_identifier_with_client(nodes[2])
-        client = nodes[1].client("c", session_present=1, **SESSION)
-        nodes[1].client("").published("early", b"early", 1)
+        begin_session(here, "early", qos=1).disconnect()
+        id = leave_identifier_with_client(there)
+        client = here.client("c", session_present=1, **SESSION)
+        here.client("").published("early", b"early", 1)
         client.expect_publish("early", b"early", id=id)
     assert client.expect_publish("early", b"early", timeout=60).id != id
     client.expect(p.PUBREL, id=id)

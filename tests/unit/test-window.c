@@ -3,6 +3,8 @@
 #include "session/window.h"
 #include "unit.h"
 
+#include <vibemq/move.h>
+
 static VmqMsg *msg;
 
 static Delivery
@@ -270,7 +272,45 @@ START_TEST(a_message_uses_quota_until_pubcomp_but_not_when_only_pubrel_is_sent_a
 }
 END_TEST
 
+START_TEST(identifiers_for_qos_2_are_free_and_from_the_share_of_the_node_while_that_has_room)
+{
+	g_autoptr(GRand) rand = g_rand_new_with_seed(unit_seed());
+	g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(uint16_t));
+	g_autofree bool *is_used = g_new0(bool, UINT16_MAX + 1);
+	Window           window = {0};
+	unsigned         n_wrong = 0;
+
+	for (unsigned round = 0; round < 40; round++) {
+		unsigned index = (unsigned[]){0, 1, 256}[g_rand_int_range(rand, 0, 3)];
+		unsigned most = (unsigned[]){1, 20, 255, 400}[round % 4];
+
+		vmq_sessions_share_ids(index, 257); /* 255 in each */
+		for (unsigned i = 0; i < 2000; i++) {
+			uint8_t  qos = (uint8_t) g_rand_int_range(rand, 1, 3);
+			uint16_t id = window_add(&window, delivery(qos))->packet_id;
+
+			n_wrong += id == 0 || is_used[id];
+			n_wrong += qos == 2 && ids->len < 255 && (id - 1u) / 255 != index;
+			is_used[id] = true;
+			g_array_append_val(ids, id);
+			while (ids->len >= most) {
+				guint k = g_rand_int(rand) % ids->len;
+
+				id = g_array_index(ids, uint16_t, k);
+				is_used[id] = false;
+				window_complete(&window, window_find(&window, id));
+				g_array_remove_index_fast(ids, k);
+			}
+		}
+	}
+	vmq_sessions_share_ids(0, 1);
+	ck_assert_uint_eq(n_wrong, 0);
+	end(&window);
+}
+END_TEST
+
 UNIT_MAIN("window", identifiers_are_given_in_a_row_and_never_zero,
+          identifiers_for_qos_2_are_free_and_from_the_share_of_the_node_while_that_has_room,
           only_identifiers_in_flight_are_found,
           after_pubrec_the_message_is_released_and_its_identifier_stays_in_use,
           on_a_new_connection_all_messages_are_unsent_again_in_order,

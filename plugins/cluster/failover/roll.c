@@ -4,6 +4,8 @@
 
 #include "relay/directory.h"
 
+#include <vibemq/move.h>
+
 /* ---- the directory ---- */
 
 /* The advertised address may be one that only other machines reach. */
@@ -62,8 +64,11 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 		return false;
 
 	g_autoptr(GArray) entries = g_array_new(FALSE, TRUE, sizeof(DirectoryEntry));
-	const GArray *told = cluster->directory;
+	const GArray    *told = cluster->directory;
+	const MapMember *own = map_find_disk(map, agent_get_disk(agent));
 
+	if (own != NULL)
+		vmq_sessions_share_ids((unsigned) (own - map->members), map->n_members);
 	g_array_set_size(entries, map->n_journals);
 	for (unsigned i = 0; i < map->n_journals; i++)
 		describe(&g_array_index(entries, DirectoryEntry, i), &map->journals[i], cluster, agent,
