@@ -54,3 +54,13 @@ find_serving(Sim *sim)
 		nodes |= sim_count_acknowledged(sim, i) > before[i] ? NODE(i) : 0;
 	return nodes;
 }
+
+static inline unsigned
+count_voters(const Sim *sim)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < sim_get_map(sim)->n_members; i++)
+		n += sim_get_map(sim)->members[i].votes;
+	return n;
+}

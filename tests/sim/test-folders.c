@@ -253,6 +253,37 @@ START_TEST(a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer)
 }
 END_TEST
 
+static unsigned
+count_listed(const Sim *sim, unsigned node)
+{
+	const Agent *agent = sim_get_agent(sim, node);
+
+	return agent_count_listed(agent, agent_get_journal(agent));
+}
+
+START_TEST(a_folder_from_a_moment_without_a_replica_does_not_go_on_alone)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3, .is_external = i});
+
+		sim_clog(sim, NODE(0), 20 * SECONDS);
+		for (int k = 0; k < 1900 && count_listed(sim, 0) > 1; k++)
+			RUN(sim, 10);
+		RUN(sim, 200);
+		ck_assert_uint_eq(count_listed(sim, 0), 1);
+		ck_assert(sim_back_up(sim, 0));
+		sim_heal(sim);
+		SETTLE(sim);
+		sim_cut(sim, NODE(0), THREE, FOREVER);
+		sim_fail_store(sim, NODE(0), STORE_AWAY, FOREVER);
+		ck_assert(sim_go_back(sim, 0, 100));
+		RUN(sim, 20 * SECONDS);
+		sim_heal(sim);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
 UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           an_old_replica_does_not_take_over_while_a_whole_one_answers,
           a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
@@ -264,4 +295,5 @@ UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           only_a_disk_that_lags_waits_for_a_killed_replica_and_only_for_takeover_after,
           a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_so,
           a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer,
+          a_folder_from_a_moment_without_a_replica_does_not_go_on_alone,
           a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)

@@ -132,7 +132,8 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 
 	/*
 	 * Nobody else can become the writer, unless an operator has overruled this disk: so it first
-	 * listens for a later map. A draining journal may be about to retire.
+	 * listens for a later map. A draining journal may be about to retire. A folder that has gone
+	 * back in time may have forgotten a replica, so it asks the store wherever one could be listed.
 	 */
 	if (entry->writer_disk != agent->self.disk || entry->in_sync.n > 1 ||
 	    roster_is_double(&agent->roster, agent->map, agent->self.process, agent->self.disk))
@@ -140,7 +141,8 @@ may_write(const Agent *agent, const MapJournal *entry, const Holding *holding)
 	return (holding != NULL && holding->writer != NULL) ||
 	       (entry->state == MAP_ACTIVE && agent->adding_in <= agent->map->version &&
 	        map_find_disk(agent->map, agent->self.disk) != NULL &&
-	        (agent->is_settled || agent->map->n_members == 1));
+	        (agent->map->n_members == 1 ||
+	         (agent->is_settled && !placement_may_fail_over(&agent->self, agent->map))));
 }
 
 static void

@@ -170,10 +170,18 @@ may_change_cluster(const Agent *agent, const Map *other)
 	if (agent->builtin == NULL ||
 	    !founding_gives_way(founding_describe(own), founding_describe(other)))
 		return false;
+	if (own == NULL || !builtin_has_accepted(agent->builtin) || own->n_members == 0)
+		return true;
 
-	/* A second member may have been chosen, unless the first one has gone over already. */
-	return own == NULL || !builtin_has_accepted(agent->builtin) || own->n_members == 0 ||
-	       roster_find_disk(&agent->roster, other->cluster, own->members[0].disk) != NULL;
+	/*
+	 * A second member may have been chosen, unless the first one has gone over already. If that is
+	 * dead, nobody can tell, and waiting gains nothing beside a cluster that would not give way.
+	 */
+	const MapMember *first = &own->members[0];
+
+	return roster_find_disk(&agent->roster, other->cluster, first->disk) != NULL ||
+	       (other->was_shared && first->disk != agent->self.disk &&
+	        roster_is_member_dead(&agent->roster, own, first));
 }
 
 static void

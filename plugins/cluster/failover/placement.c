@@ -12,6 +12,12 @@ may_list(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk
 	                              (self->is_stopping || voters_can_spare(map, n_voters, disk))));
 }
 
+bool
+placement_may_fail_over(const Viewpoint *self, const Map *map)
+{
+	return may_list(self, map, voters_count(map), self->disk);
+}
+
 static int64_t
 get_silence_ms(const Viewpoint *self, const Writer *writer, uint64_t disk)
 {

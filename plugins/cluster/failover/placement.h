@@ -32,6 +32,9 @@ typedef struct {
 	const Roster *roster;
 } Viewpoint;
 
+/* Whether `takeover` is on, and the store could decide without this node. */
+bool placement_may_fail_over(const Viewpoint *self, const Map *map);
+
 /* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                            const Writer *writer);

@@ -63,7 +63,7 @@ SIM_LIBS = tests/sim/libsim.la libagent.la $(UNIT_LIBS)
 SIM_LINKING = $(AM_LDFLAGS) $(NO_LTO) -Wl,--wrap=placement_get_turn,--wrap=replica_receive \
 	-Wl,--wrap=replica_synced,--wrap=replica_take_over,--wrap=writer_expect
 
-check_PROGRAMS += tests/sim/test-faults tests/sim/test-folders tests/sim/test-life
+check_PROGRAMS += tests/sim/test-faults tests/sim/test-folders tests/sim/test-life tests/sim/test-stops
 tests_sim_test_faults_SOURCES = tests/sim/test-faults.c
 tests_sim_test_faults_LDADD = $(SIM_LIBS)
 tests_sim_test_faults_LDFLAGS = $(SIM_LINKING)
@@ -72,6 +72,10 @@ tests_sim_test_folders_SOURCES = tests/sim/test-folders.c tests/sim/steps.h
 tests_sim_test_folders_LDADD = $(SIM_LIBS)
 tests_sim_test_folders_LDFLAGS = $(SIM_LINKING)
 tests_sim_test_folders_CFLAGS = $(ENGINE_TEST_CFLAGS)
+tests_sim_test_stops_SOURCES = tests/sim/test-stops.c tests/sim/steps.h
+tests_sim_test_stops_LDADD = $(SIM_LIBS)
+tests_sim_test_stops_LDFLAGS = $(SIM_LINKING)
+tests_sim_test_stops_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_sim_test_life_SOURCES = tests/sim/test-life.c tests/sim/steps.h
 tests_sim_test_life_LDADD = $(SIM_LIBS)
 tests_sim_test_life_LDFLAGS = $(SIM_LINKING)

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test-stops.c - nodes that stop together, or whose stop is cut short, simulated */
+#include "steps.h"
+
+static bool
+is_disk_of(const Sim *sim, unsigned nodes, uint64_t disk)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if ((nodes & NODE(i)) != 0 && agent_get_disk(sim_get_agent(sim, i)) == disk)
+			return true;
+	return false;
+}
+
+static bool
+are_most_voters(const Sim *sim, unsigned nodes)
+{
+	const Map *map = sim_get_map(sim);
+	unsigned   n = 0;
+
+	for (unsigned i = 0; i < map->n_members; i++)
+		n += map->members[i].votes && is_disk_of(sim, nodes, map->members[i].disk);
+	return n > count_voters(sim) / 2;
+}
+
+static bool
+have_all_journals(const Sim *sim, unsigned nodes)
+{
+	const Map *map = sim_get_map(sim);
+
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapCopies *copies = &map->journals[i].in_sync;
+		bool             is_listed = false;
+
+		for (unsigned k = 0; k < copies->n; k++)
+			is_listed |= is_disk_of(sim, nodes, copies->disks[k]);
+		if (!is_listed)
+			return false;
+	}
+	return true;
+}
+
+static bool
+is_one_leaving(const Sim *sim)
+{
+	for (unsigned i = 0; i < sim_get_map(sim)->n_members; i++)
+		if (sim_get_map(sim)->members[i].is_leaving)
+			return true;
+	return false;
+}
+
+/* Three nodes become `n`, and then all but those that `stay` are told to stop. */
+static Sim *
+grow_and_stop(unsigned seed, unsigned n, unsigned stay)
+{
+	Sim *sim = start((SimConfig){.seed = seed, .n_nodes = 3});
+
+	sim_start(sim, NODE(n) - 1);
+	SETTLE(sim);
+	sim_scale_down(sim, (NODE(n) - 1) & ~stay);
+	return sim;
+}
+
+START_TEST(copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir)
+{
+	for (unsigned other = 1; other < 4; other++) {
+		g_autoptr(Sim) sim = grow_and_stop(other, 4, NODE(0) | NODE(other));
+
+		RUN(sim, SIM_ACK_TIMEOUT_MS);
+		ck_assert(have_all_journals(sim, NODE(0) | NODE(other)));
+	}
+}
+END_TEST
+
+START_TEST(the_first_node_that_leaves_moves_the_votes_of_all_that_stop)
+{
+	for (unsigned n = 4; n <= SIM_NODES; n++) {
+		g_autoptr(Sim) sim = grow_and_stop(n, n, NODE(0) | NODE(n - 1));
+
+		for (int i = 0; i < 1000 && !is_one_leaving(sim); i++)
+			RUN(sim, 10);
+		ck_assert(are_most_voters(sim, NODE(0) | NODE(n - 1)));
+	}
+}
+END_TEST
+
+START_TEST(two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessions)
+{
+	for (unsigned round = 0; round < 12; round++) {
+		unsigned n = 4 + round % 6, stay = NODE(round % 3) | NODE(n - 1);
+		g_autoptr(Sim) sim = grow_and_stop(round, n, stay);
+
+		for (int i = 0; i < 1000 && !(have_all_journals(sim, stay) && is_one_leaving(sim));
+		     i++)
+			RUN(sim, 10);
+		for (unsigned i = 0; i < 60 * round; i++) {
+			RUN(sim, 10);
+			ck_assert(have_all_journals(sim, stay));
+		}
+		sim_destroy(sim, ALL_NODES & ~stay);
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), stay);
+	}
+}
+END_TEST
+
+static bool
+is_one_draining(const Sim *sim)
+{
+	for (unsigned i = 0; i < sim_get_map(sim)->n_journals; i++)
+		if (sim_get_map(sim)->journals[i].state == MAP_DRAINING)
+			return true;
+	return false;
+}
+
+START_TEST(a_single_node_that_stays_finishes_the_stops_that_are_cut_short)
+{
+	unsigned n_cut_short = 0;
+
+	for (unsigned round = 0; round < 24; round++) {
+		unsigned n = 2 + round % 8, stay = NODE(round % n);
+		g_autoptr(Sim) sim = start((SimConfig){.seed = round, .n_nodes = n});
+
+		sim_scale_down(sim, (NODE(n) - 1) & ~stay);
+		for (int i = 0; i < 1000 && !(have_all_journals(sim, stay) && is_one_leaving(sim));
+		     i++)
+			RUN(sim, 10);
+		for (unsigned i = 0; i < round / 8 * 20; i++) {
+			RUN(sim, 10);
+			ck_assert(have_all_journals(sim, stay));
+		}
+		n_cut_short += is_one_draining(sim);
+		sim_destroy(sim, ALL_NODES & ~stay);
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), stay);
+	}
+	ck_assert_uint_ge(n_cut_short, 12);
+}
+END_TEST
+
+START_TEST(a_stop_that_is_cut_short_beside_dead_voters_leaves_a_quorum)
+{
+	for (unsigned n = 3; n <= 5; n += 2) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = n});
+		unsigned stay = NODE(n / 2) - 1;
+
+		for (unsigned i = n / 2 + 1; i < n; i++) {
+			sim_destroy(sim, NODE(i));
+			SETTLE(sim);
+		}
+		sim_scale_down(sim, NODE(n / 2));
+		for (int i = 0; i < 1000 && !is_one_leaving(sim); i++)
+			RUN(sim, 10);
+		sim_destroy(sim, NODE(n / 2));
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), stay);
+	}
+}
+END_TEST
+
+UNIT_MAIN("stops", copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir,
+          the_first_node_that_leaves_moves_the_votes_of_all_that_stop,
+          two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessions,
+          a_single_node_that_stays_finishes_the_stops_that_are_cut_short,
+          a_stop_that_is_cut_short_beside_dead_voters_leaves_a_quorum)
