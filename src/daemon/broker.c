@@ -247,7 +247,7 @@ apply(VmqConf *conf, Settings *settings)
 	plugins_reload(conf, unchanged);
 	operate_apply(settings);
 	listeners_apply(conn_accept); /* now, as plugins have their new rules */
-	conns_check_keys();
+	conns_check_listeners();
 	listeners_check_certificates();
 	g_ptr_array_add(broker.old_confs, broker.conf);
 	broker.conf = conf;

@@ -328,13 +328,8 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 	conn->client.is_certified = user != NULL;
 	if (request->auth_method != NULL)
 		conn_change_rare(conn)->auth_method = g_steal_pointer(&request->auth_method);
-	/* An authentication method may provide the user name. */
-	if (conn->client.username == NULL && conn->rare->auth_method == NULL &&
-	    !options->allow_anonymous) {
-		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED,
-		          "no user name, and allow_anonymous of its listener is off");
+	if (conn_close_if_shut_out(conn))
 		return VMQ_REASON_SUCCESS;
-	}
 	if (conn_close_if_banned(conn)) /* before it costs the check of a password */
 		return VMQ_REASON_SUCCESS;
 	conn->asked = -1;

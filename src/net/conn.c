@@ -123,33 +123,46 @@ conn_close_if_banned(Conn *conn)
 	return true;
 }
 
+/* An authentication method may provide the user name. */
+static const char *
+check_anonymous(const Conn *conn)
+{
+	if (conn->client.username != NULL || conn->rare->auth_method != NULL ||
+	    listener_options(conn->listener)->allow_anonymous)
+		return NULL;
+	return "no user name, and allow_anonymous of its listener is off";
+}
+
 bool
-conn_close_if_keyless(Conn *conn)
+conn_close_if_shut_out(Conn *conn)
 {
 	const TlsKey *key = stream_get_key(conn->stream);
+	const char   *why = key != NULL && !listener_has_key(conn->listener, key)
+	                            ? "its key is not in psk_file any more"
+	                            : check_anonymous(conn);
 
-	if (key == NULL || listener_has_key(conn->listener, key))
+	if (why == NULL)
 		return false;
 	conn->normal_end = true; /* without its will */
-	conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "its key is not in psk_file any more");
+	conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, why);
 	return true;
 }
 
 static void
-close_keyless(G_GNUC_UNUSED void *unused)
+close_shut_out(G_GNUC_UNUSED void *unused)
 {
 	for (Conn *conn = first_conn, *next; conn != NULL; conn = next) {
 		next = conn->next;
 		if (conn->state == CONN_ACTIVE || conn->state == CONN_CLAIMING)
-			conn_close_if_keyless(conn);
+			conn_close_if_shut_out(conn);
 	}
 }
 
 void
-conns_check_keys(void)
+conns_check_listeners(void)
 {
 	for (unsigned i = 0; i < vmq_workers(); i++)
-		vmq_invoke(i, close_keyless, NULL, NULL);
+		vmq_invoke(i, close_shut_out, NULL, NULL);
 }
 
 VmqReason

@@ -35,8 +35,8 @@ void conns_close_oldest(unsigned n, VmqReason reason);
  */
 void conns_set_cut_off(bool is_cut_off);
 
-/* Disconnects clients whose pre-shared key their listener has lost. On control, for all workers. */
-void conns_check_keys(void);
+/* Disconnects clients whose listener has lost their key, or wants a user name now. On control, for all workers. */
+void conns_check_listeners(void);
 
 /*
  * Memory is short: frees `bytes`, a size in a pointer, on this worker. Closes connections whose

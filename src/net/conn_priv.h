@@ -263,7 +263,7 @@ VmqReason conn_stop_reason(void);
 /* See conns_set_cut_off(). For a client that was let in. Returns whether its connection was closed. */
 bool conn_close_if_cut_off(Conn *conn);
 
-bool conn_close_if_keyless(Conn *conn); /* the same for conns_check_keys() */
+bool conn_close_if_shut_out(Conn *conn); /* the same for conns_check_listeners() */
 
 /* Ends an authentication, if there is one. */
 void conn_end_exchange(Conn *conn);

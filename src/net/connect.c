@@ -251,7 +251,7 @@ check_session(Conn *conn, const SessionOwner *owner)
 		conn_deny(conn, conn_stop_reason(), "the broker is stopping");
 		return false;
 	}
-	if (conn_close_if_cut_off(conn) || conn_close_if_keyless(conn) ||
+	if (conn_close_if_cut_off(conn) || conn_close_if_shut_out(conn) ||
 	    conn_close_if_banned(conn))
 		return false;
 	if (journal_is_full() &&

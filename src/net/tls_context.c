@@ -2,6 +2,8 @@
 /* tls_context.c - what the TLS connections of a listener, or of a plugin, have in common */
 #include "net/tls_priv.h"
 
+#include <vibemq/log.h>
+
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
@@ -56,6 +58,17 @@ allow_missing_crl(int is_valid, X509_STORE_CTX *chain)
 }
 
 static bool
+has_revocations(const X509_STORE *store)
+{
+	const STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
+
+	for (int i = 0; i < sk_X509_OBJECT_num(objects); i++)
+		if (X509_OBJECT_get_type(sk_X509_OBJECT_value(objects, i)) == X509_LU_CRL)
+			return true;
+	return false;
+}
+
+static bool
 load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **error)
 {
 	X509_STORE *store = SSL_CTX_get_cert_store(ssl);
@@ -69,6 +82,12 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 		SSL_VERIFY_PEER |
 			(settings->require_client_cert ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
 		NULL);
+	if (settings->crl == NULL && has_revocations(store))
+		vmq_warn("settings",
+		         "client_ca %s has a revocation list, which is not applied: name the file "
+		         "in "
+		         "crl, too",
+		         settings->client_ca);
 	if (settings->crl == NULL)
 		return true;
 	if (!tls_read_revocations(ssl, settings->crl, error))

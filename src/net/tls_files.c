@@ -283,5 +283,9 @@ tls_read_shared_keys(GHashTable *keys, const char *path, GError **error)
 		refuse_unreadable(error, "psk_file", path, cause);
 		return false;
 	}
-	return g_hash_table_size(keys) > 0 || refuse(error, "psk_file", path, "has no keys");
+	/* No error, as a reload that fails would leave the last key valid. */
+	if (g_hash_table_size(keys) == 0)
+		vmq_warn("settings", "psk_file %s has no keys, so no client can connect there",
+		         path);
+	return true;
 }

@@ -130,6 +130,15 @@ def options_apply_to_the_listener_with_the_same_address_in_any_order(broker):
 
 
 @test
+@config(listeners=[LOCAL])
+def anonymous_clients_are_disconnected_when_their_listener_wants_a_user_name(broker):
+    anonymous, named = broker.client("anonymous"), broker.client("named", username="u")
+    broker.reload(listeners=[NAMED])
+    anonymous.expect_closed(0x87)
+    named.pinged()
+
+
+@test
 @config(listeners=[dict(LOCAL, mount_point="one/")])
 def a_new_mount_point_applies_to_new_connections(broker):
     old = broker.client("old")

@@ -46,6 +46,10 @@ def a_client_whose_key_was_removed_or_changed_is_disconnected_without_its_will()
             for name in "gone", "changed":
                 assert clients[name][1].recv(1) == b"", name
             assert exchange(clients["kept"][1], b"\xc0\0", 2) == b"\xd0\0"
+            write(broker, "keys", "# nobody\n")
+            broker.reload()
+            assert clients["kept"][1].recv(1) == b""
+            assert broker.logged("psk_file .* has no keys"), broker.log()
             watcher.expect_quiet()
             for tool, client in clients.values():
                 tool.kill()

@@ -158,6 +158,19 @@ def a_certificate_is_verified_at_each_connection():
 
 
 @test
+def a_revocation_list_among_the_authorities_is_pointed_out_and_can_be_named():
+    with brokers(tls=for_certificates()) as (broker, authority):
+        files, device = authority.certificate("gone"), authority.context()
+        device.load_cert_chain(files["cert"], files["key"])
+        append(authority.path("ca.pem"), authority.revoke("gone"))
+        broker.reload()
+        assert broker.logged("client_ca .* has a revocation list, which is not applied"), broker.log()
+        broker.settings["listeners"][1]["tls"]["crl"] = authority.path("ca.pem")
+        broker.reload()
+        refused(broker, "closed: .*certificate revoked", p.connect(5, "c"), tls(device))
+
+
+@test
 def clients_of_a_revoked_authority_are_refused():
     with brokers(tls=for_certificates()) as (broker, authority), Authority(authority) as below:
         below.certificate("device")
