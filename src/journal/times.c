@@ -27,9 +27,8 @@ is_real(uint64_t wall_ms)
 static uint64_t
 guess_downtime(uint64_t before_ms, uint64_t after_ms)
 {
-	return is_real(before_ms) == is_real(after_ms) && (int64_t) after_ms > (int64_t) before_ms
-	               ? after_ms - before_ms
-	               : 0;
+	return is_real(before_ms) && (int64_t) after_ms > (int64_t) before_ms ? after_ms - before_ms
+	                                                                      : 0;
 }
 
 /* Times can be negative, and 0 means that there is none. */

@@ -111,6 +111,14 @@ def what_was_written_in_1970_is_not_old_later(broker):
 
 
 @test
+def nor_if_the_clock_is_set_to_the_date_of_an_old_image(broker):
+    start(broker, EPOCH)
+    began = leave(broker, "a")
+    restart(broker, EPOCH + 53 * YEAR, signal.SIGTERM)
+    expect_age(broker, "a", began)
+
+
+@test
 def a_clock_that_is_set_while_the_broker_runs_changes_nothing(broker):
     start(broker, EPOCH)
     began = leave(broker, "before")
