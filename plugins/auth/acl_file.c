@@ -22,6 +22,10 @@ static const struct {
 	{"^(topic|pattern)\\s.*" ROLES_STAR, ROLES_STAR_ADVICE},
 	{"^(topic|pattern)\\s.*" ROLES_BRACES, ROLES_BRACES_ADVICE},
 	{"^topic\\s(.*[\\s/])?%[cu](/|$)", "%c and %u are replaced only in a pattern"},
+	{"^pattern\\s(.*[\\s/])?%[CU](/|$)", "%c and %u are replaced only in lower case"},
+	{"\\s(“|”|„|‘|’|«|»)", "the quotes are a part of the name: remove them"},
+	{"^(topic|pattern)\\s+deny\\s+((read|write|readwrite)\\s|\\S*/\\S*\\s+\\S*/|.*\\s//)",
+         "all that follows \"deny\" is one topic, with its spaces"},
 };
 
 static void

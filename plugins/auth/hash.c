@@ -111,11 +111,20 @@ has_base64_digest(const char *text)
 
 	for (size_t n; *text != '\0'; text += MAX(n, 1)) {
 		n = strspn(text, alphabet);
-		if ((n >= 27 && text[n] == '=') ||
+		if ((n >= 22 && text[n] == '=') ||
 		    (is_digest_length(n) && strcspn(text, G_CSET_A_2_Z) < n))
 			return true;
 	}
 	return false;
+}
+
+/* DES and BSDi of crypt(5), whose last digit has four bits; and marks of locked accounts, such as *LK*. */
+static bool
+is_of_old_unix(const char *text)
+{
+	return g_regex_match_simple("^[!*]*(?=.+[A-Z])(_[./0-9A-Za-z]{6})?[./0-9A-Za-z]{12}"
+	                            "[.26AEIMQUYcgkosw]$|^\\*[A-Z]+\\*",
+	                            text, G_REGEX_RAW, 0);
 }
 
 bool
@@ -126,7 +135,7 @@ hash_may_be_foreign(const char *text)
 
 	return text[0] == '$' || (text[0] != '\0' && text[strspn(text, "!*")] == '\0') ||
 	       (brace != NULL && strlen(brace) > 12) || (has_fields && strlen(text) >= 28) ||
-	       has_hex_digest(text) || has_base64_digest(text);
+	       has_hex_digest(text) || has_base64_digest(text) || is_of_old_unix(text);
 }
 
 static bool

@@ -52,6 +52,9 @@ check_token(const GArray *holders, const char *name, const VmqText *text, const 
 	if (invisible != NULL)
 		return vmq_text_fail(text, line->number, error, "this token has %s: remove it",
 		                     invisible);
+	if (g_regex_match_simple("^(//|;|--+|==+)\\s|^[-=*_~/+. ]+$", line->text, G_REGEX_RAW, 0))
+		return vmq_text_fail(text, line->number, error,
+		                     "this would be a token: begin a comment with #");
 	if (line->size < ACCESS_TOKEN_MIN)
 		return vmq_text_fail(text, line->number, error,
 		                     "this token has less than %d characters; " ADVICE,
@@ -77,6 +80,12 @@ read_file(GArray *holders, const char *path, const char *name, unsigned rights, 
 	for (VmqTextLine line; vmq_text_next(text, &line);) {
 		if (!check_token(holders, name, text, &line, error))
 			return false;
+		if (g_regex_match_simple("\\s(#|//)|^([\"']).*\\2$|^\\w+\\s*(=[^=]|:\\s)",
+		                         line.text, G_REGEX_RAW, 0))
+			vmq_warn("http",
+			         "%s:%u: the whole line is the token: remove a name, quotes or a "
+			         "comment",
+			         path, line.number);
 
 		Holder holder = {name != NULL ? g_strdup(name)
 		                              : g_strdup_printf("token_file:%u", line.number),

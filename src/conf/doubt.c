@@ -94,6 +94,9 @@ doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 		     "; write several as a list: [a, b], or this one in brackets: [\"a,b\"]");
 	if (value->text != NULL)
 		return true;
+	/* The default of a switch may turn a guard off. */
+	if (option->type == VMQ_OPTION_BOOL && option->fallback != NULL)
+		warn(value, option, "there is no value, so the default counts: ", option->fallback);
 	if (option->type != VMQ_OPTION_STRING && option->type != VMQ_OPTION_LIST)
 		return true;
 	if (value->has_bare_hash) {

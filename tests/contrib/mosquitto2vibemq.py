@@ -219,6 +219,18 @@ def listeners_of(folder, conf):
 
 
 @test
+def a_chain_that_only_the_cafile_has_is_a_change(folder):
+    with Authority() as root, Authority(root) as below:
+        files = below.certificate("server")
+        text = "listener 1 ::1\ncertfile %s\nkeyfile %s\ncafile %s\n" % (files["cert"], files["key"], below.path("ca.pem"))
+        result = listeners_of(folder, text)
+        assert result.status == 1 and "append them to the certfile" in result.messages[0], result.messages
+        with open(files["cert"], "ab") as chain, open(below.path("ca.pem"), "rb") as intermediate:
+            chain.write(intermediate.read())
+        assert listeners_of(folder, text).status == 0
+
+
+@test
 def listeners_with_certificates_are_translated(folder):
     with Authority() as authority:
         files = authority.certificate("server")

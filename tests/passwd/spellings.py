@@ -58,6 +58,7 @@ def hashes_of_other_programs_are_not_hashed_again(path):
                     "{SSHA}" + in_base64[:20], "{bcrypt}$2a$10$" + "a" * 53, " $apr1$salt$" + "a" * 22,
                     "SCRAM-SHA-256$4096:c2FsdA==$" + in_base64, "!$6$salt$" + "a" * 86, DIGEST.hexdigest(),
                     "*" + DIGEST.hexdigest()[:40].upper(), "salt:" + DIGEST.hexdigest()[:32], in_base64, "!", "*",
+                    base64.b64encode(DIGEST.digest()[:16]).decode(), "rqXexS6ZhobKA", "_J9..rasmBYk8r9AiWNc", "*LK*",
                     in_base64.rstrip("="), base64.b64encode(hashlib.sha384(b"x").digest()).decode(),
                     base64.urlsafe_b64encode(hashlib.sha512(b"x").digest()).decode(),
                     "c2FsdA:" + base64.urlsafe_b64encode(hashlib.sha512(b"x").digest()).decode().rstrip("=")):

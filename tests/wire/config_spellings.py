@@ -133,6 +133,24 @@ def characters_that_look_like_others_are_named(folder):
 
 
 @test
+def a_switch_without_a_value_is_told(folder):
+    for value in "", "#false", "${EMPTY}":
+        found = check(folder, "listeners:\n  - address: 127.0.0.1:1\n    allow_anonymous: %s\n" % value, EMPTY="")
+        assert "v.yaml:3:" in found and "allow_anonymous: there is no value, so the default counts: true" in found, found
+
+
+@test
+def a_line_that_is_more_or_less_than_a_token_is_told(folder):
+    token = "0123456789abcdef" * 2
+    for line, status, why in (("-" * 40, EX_CONFIG, "a comment"), ("// " + token, EX_CONFIG, "a comment"),
+                              ("; " + token, EX_CONFIG, "a comment"), (token + " # grafana", 0, "the whole line"),
+                              ('"%s"' % token, 0, "the whole line"), ("TOKEN=" + token, 0, "the whole line")):
+        (folder / "tokens").write_text("//%s==\n%s\n" % (token, line))
+        found = check(folder, "plugins: [{name: http, token_file: tokens}]\n", status)
+        assert "tokens:2: " in found and why in found and "tokens:1" not in found and token not in found, found
+
+
+@test
 def a_denial_that_would_deny_nothing_is_told(folder):
     for line, why in (("deny: #", "with the quotes"), ("deny: # # all", "with the quotes"),
                       ("deny: [#]", "with the quotes"), ("deny: [a, #]", "with the quotes"),
@@ -160,6 +178,8 @@ def a_line_of_an_acl_file_that_means_something_else_is_told(folder):
         return check(folder, AUTH + "acl: acl\n")
 
     for line, why in (("user ann # guest", "a comment"), ('user "ann"', "quotes"), ("user ann, bob", "one"),
+                      ("topic deny write a/#", "spaces"), ("topic deny a // no", "spaces"), ("topic deny “a”", "quotes"),
+                      ("pattern deny u/%U", "lower case"),
                       ("topic deny", "missing"), ("pattern read", "missing"), ("topic deny a/*", "no wildcard"),
                       ("topic deny 'a'", "quotes"), ("pattern deny a, b", "one"), ("topic deny a/%u/#", "pattern"),
                       ("pattern deny a/${clientid}", "%c"), ("topic deny a*", "no wildcard"),

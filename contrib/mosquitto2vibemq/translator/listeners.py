@@ -3,6 +3,7 @@
 import ipaddress
 import os
 import re
+import ssl
 from collections.abc import Callable
 from typing import Optional, Union
 
@@ -15,6 +16,19 @@ from .values import Untranslatable
 
 NO_ENGINE = "vibemqd reads private keys from files only"
 LOOPBACK = {"ipv4": "127.0.0.1", "ipv6": "::1"}
+
+
+def completes_chain(cafile: str, certfile: str) -> bool:
+    """Whether only the cafile has intermediate certificates, which mosquitto then sends. False if one cannot be read."""
+    def has_intermediate(path: str) -> bool:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(path)
+        return any(one["subject"] != one["issuer"] for one in context.get_ca_certs())
+
+    try:
+        return has_intermediate(cafile) and not has_intermediate(certfile)
+    except OSError:
+        return False
 
 
 def mount(line: Line) -> str:
@@ -244,6 +258,10 @@ class Listener:
         if self.has_identities():
             raise Untranslatable("mosquitto accepts nobody with use_identity_as_username unless require_certificate "
                                  "is true")
+        if "client_ca" in tls and completes_chain(str(tls["client_ca"]), str(tls["cert"])):
+            self.report.change(self.lines["cafile"], "clients need its intermediate certificates to verify the "
+                                                     "broker: append them to the certfile")
+            return only("cert", "key")
         for option in sorted(self.lines.keys() & {"cafile", "capath"}):
             self.report.note(self.lines[option], "clients show no certificates, so it is not used; if it has "
                                                  "intermediate certificates, append them to the certfile")
