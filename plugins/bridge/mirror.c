@@ -13,16 +13,18 @@
 /* Stands for all connections before the mirror began. */
 #define EARLIER 1
 
+/* No payload has this Digest, as its size would be 0. */
+#define NOTHING ((Digest) 1)
+
 /* The members that end in _on have the number of a connection; 0: never. */
 typedef struct {
 	Digest   agreed; /* the last one that came from there, or was taken there */
 	Digest   sent;   /* the last one that went there */
-	Digest   came;   /* the last one that came from there */
+	Digest   awaited; /* from there, until it is stored here or another is sent; or NOTHING */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
 	uint32_t n_listed;   /* on the connection `listed_on` */
-	uint32_t n_arriving; /* from there, up to `came`, and not known to be stored here */
+	uint32_t n_arriving; /* messages from there that the gate has not reported yet */
 	bool     has_agreed;
-	bool     is_missed;      /* the only one that is arriving was dropped or refused */
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
@@ -78,7 +80,7 @@ is_stored(const Mirror *mirror, const char *key)
 static bool
 is_behind(const Mirror *mirror, const Entry *entry, const char *key, const VmqMsg *here)
 {
-	return entry->n_arriving > 0 && notes_digest(here) != entry->came &&
+	return entry->awaited != NOTHING && notes_digest(here) != entry->awaited &&
 	       !notes_is_pending(mirror->notes, key, here);
 }
 
@@ -90,7 +92,7 @@ note_arrival(void *key, void *value, void *mirror)
 {
 	Entry *entry = value;
 
-	if (entry->n_arriving > 0)
+	if (entry->awaited != NOTHING)
 		keep_agreed(mirror, entry, key);
 }
 
@@ -110,7 +112,8 @@ end_arrival(void *key, void *value, void *data)
 	const Mirror *mirror = data;
 	Entry        *entry = value;
 
-	if (entry->n_arriving == 0)
+	entry->n_arriving = 0;
+	if (entry->awaited == NOTHING)
 		return;
 
 	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
@@ -121,7 +124,7 @@ end_arrival(void *key, void *value, void *data)
 		entry->was_stored = false;
 	}
 	keep_agreed(mirror, entry, key);
-	entry->n_arriving = 0;
+	entry->awaited = NOTHING;
 }
 
 void
@@ -153,7 +156,8 @@ is_gone(void *key, void *value, void *mirror)
 {
 	const Entry *entry = value;
 
-	return !entry->was_stored && entry->n_arriving == 0 && !is_stored(mirror, key);
+	return !entry->was_stored && entry->n_arriving == 0 && entry->awaited == NOTHING &&
+	       !is_stored(mirror, key);
 }
 
 static Entry *
@@ -168,6 +172,7 @@ entry_of(Mirror *mirror, const char *key)
 		mirror->sweep_at = MAX(MIN_SWEEP, 2 * g_hash_table_size(mirror->entries));
 	}
 	entry = g_new0(Entry, 1);
+	entry->awaited = NOTHING;
 	g_hash_table_insert(mirror->entries, g_strdup(key), entry);
 	return entry;
 }
@@ -209,7 +214,7 @@ mirror_sent(Mirror *mirror, const Message *message)
 		add_former(mirror, entry, message->key);
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
-	entry->n_arriving = 0;
+	entry->awaited = NOTHING;
 	entry->is_unconfirmed = true;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
@@ -238,8 +243,7 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 static void
 receive(const Mirror *mirror, Entry *entry, const Message *message)
 {
-	entry->came = message_digest(message->payload);
-	agree(entry, entry->came);
+	agree(entry, message_digest(message->payload));
 	entry->received_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	entry->was_stored &= !entry->expires && entry->agreed != 0;
@@ -253,8 +257,8 @@ mirror_received(Mirror *mirror, const Message *message)
 	receive(mirror, entry, message);
 	if (mirror->former != NULL)
 		g_hash_table_remove(mirror->former, message->key);
-	entry->n_arriving = entry->is_missed ? 1 : entry->n_arriving + 1;
-	entry->is_missed = false;
+	entry->awaited = entry->agreed;
+	entry->n_arriving++;
 	notes_drop_pending(mirror->notes, message->key);
 }
 
@@ -284,9 +288,8 @@ mirror_taken_here(Mirror *mirror, const char *key)
 
 	if (entry == NULL)
 		return;
-	entry->is_missed = entry->n_arriving == 1 && is_refused(mirror, entry, key);
-	if (entry->n_arriving > 0 && !entry->is_missed)
-		entry->n_arriving--;
+	if (entry->n_arriving > 0 && --entry->n_arriving == 0 && !is_refused(mirror, entry, key))
+		entry->awaited = NOTHING;
 	keep_agreed(mirror, entry, key);
 }
 

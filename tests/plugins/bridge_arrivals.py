@@ -2,7 +2,6 @@
 """bridge_arrivals.py - retained messages that a bridge has received, but this broker has not stored yet"""
 import contextlib
 import threading
-import time
 
 from lib import cluster, packet as p
 from lib.cloud import shut
@@ -363,11 +362,12 @@ def a_message_with_qos_0_that_this_broker_refuses_is_not_overwritten_by_the_olde
         pair.site.until(lambda: pair.site.logged("limits.memory_limit of 16384 KiB is reached"))
         pair.retain(pair.far, {"both/a": b"new" * 10})
         pair.site.until(lambda: pair.site.logged("a retained message was refused"))
-        time.sleep(2.2)     # nothing shows that it has confirmed the message; the result must not depend on that
         pair.site.reload(limits={"memory_limit": "1GiB"})
+        pair.retain(pair.far, {"both/later": b"x"})     # its note shows that both messages are confirmed
+        pair.site.until(lambda: cluster.all_retained(pair.site, "$bridge/+/in/t/both/later"))
         with pair.outage():
             pass
-        pair.agree_on({"both/a": b"new" * 10})
+        pair.agree_on({"both/a": b"new" * 10, "both/later": b"x"})
 
 
 run(lambda one: contextlib.nullcontext())
