@@ -10,6 +10,9 @@
 /* The clocks of other nodes can move stamps so far ahead of this one. */
 #define MAX_SKEW_MS 60000
 
+/* The time on the line, and rounding, make the same expiry differ by so much. */
+#define EXPIRY_SLACK_S 5
+
 /* Stands for all connections before the mirror began. */
 #define EARLIER 1
 
@@ -38,6 +41,7 @@ struct Mirror {
 	GHashTable *entries;
 	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
 	bool        has_open_list; /* one was asked for, and not read to its end */
+	bool        has_expiry;    /* the protocol of the connection carries it */
 	guint       sweep_at;
 	int64_t     start_ms; /* of this object; monotonic */
 	uint32_t    connection;
@@ -128,10 +132,11 @@ end_arrival(void *key, void *value, void *data)
 }
 
 void
-mirror_begin(Mirror *mirror, bool is_resumed)
+mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
 {
 	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
+	mirror->has_expiry = has_expiry;
 	if (!mirror->has_open_list) {
 		mirror_end_lists(mirror);
 		mirror->former = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
@@ -302,7 +307,7 @@ mirror_has_earlier_session(const Mirror *mirror)
 }
 
 void
-mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed)
+mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
 {
 	if (g_hash_table_contains(mirror->entries, key))
 		return;
@@ -312,7 +317,7 @@ mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed)
 	agree(entry, message_digest(vmq_msg_get_payload(msg)));
 	entry->received_on = EARLIER;
 	entry->expires = vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY;
-	entry->was_stored = is_listed && !entry->expires;
+	entry->was_stored = !entry->expires;
 }
 
 void
@@ -422,6 +427,15 @@ mirror_is_left_over(Mirror *mirror, const Message *message)
 	       (here == NULL || there != message_digest(vmq_msg_get_payload(here)));
 }
 
+/* Whether they differ only in their expiry, so that one would outlive the other. */
+static bool
+is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
+{
+	return mirror->has_expiry && here != NULL &&
+	       llabs((int64_t) there->expiry_s - vmq_msg_get_expiry_s(here)) > EXPIRY_SLACK_S &&
+	       notes_digest(here) == message_digest(there->payload);
+}
+
 Listed
 mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
               bool *is_first)
@@ -439,6 +453,10 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	*is_first = entry->listed_on != mirror->connection;
 	entry->listed_on = mirror->connection;
 	entry->n_listed = *is_first ? 1 : entry->n_listed + 1;
+	if (is_same && entry->n_arriving == 0 && entry->sent_on != mirror->connection &&
+	    is_renewed(mirror, message, here))
+		return notes_is_pending(mirror->notes, message->key, here) ? LISTED_OUTDATED
+		                                                           : LISTED_NEW;
 	if (is_same && entry->n_listed <= MAX(n_lists, 1)) {
 		receive(mirror, entry, message);
 		keep_agreed(mirror, entry, message->key);
@@ -478,7 +496,7 @@ mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *her
 	    (entry->is_plain && !entry->is_unconfirmed))
 		return payload != entry->sent;
 	/* A broker that has kept the session has not lost its own message, even if it lists it not. */
-	if (payload != entry->agreed)
+	if (payload != entry->agreed || notes_is_pending(mirror->notes, key, here))
 		return true;
 	return entry->received_on <
 	       (entry->sent_on == 0 ? mirror->session_from : mirror->connection);
@@ -488,7 +506,7 @@ mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *her
 static bool
 is_unlisted(const Mirror *mirror, const Entry *entry)
 {
-	return entry->was_stored && entry->sent_on == 0 &&
+	return entry->agreed != 0 && entry->sent_on == 0 &&
 	       entry->received_on >= mirror->session_from &&
 	       entry->received_on != mirror->connection && entry->listed_on != mirror->connection;
 }
@@ -528,7 +546,8 @@ mirror_list_doubts(const Mirror *mirror, GPtrArray *keys)
 	while (g_hash_table_iter_next(&all, &key, &value)) {
 		const Entry *entry = value;
 
-		if (entry->was_stored && entry->found_on != mirror->connection)
+		if ((entry->was_stored || is_unlisted(mirror, entry)) &&
+		    entry->found_on != mirror->connection)
 			g_ptr_array_add(keys, g_strdup(key));
 	}
 }

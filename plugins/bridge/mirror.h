@@ -29,9 +29,9 @@ void    mirror_free(Mirror *mirror); /* accepts NULL */
 
 /*
  * A new connection. `is_resumed`: what the other broker has taken on the last one is still there, so
- * that a comparison which was interrupted need not start again.
+ * that a comparison which was interrupted need not start again. `has_expiry`: its protocol carries that.
  */
-void mirror_begin(Mirror *mirror, bool is_resumed);
+void mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry);
 void mirror_lose_session(Mirror *mirror); /* before a message has come on this connection */
 void mirror_end(Mirror *mirror);
 
@@ -46,11 +46,8 @@ void mirror_taken_here(Mirror *mirror, const char *key);
 /* Whether the session at the other broker is older than the mirror. */
 bool mirror_has_earlier_session(const Mirror *mirror);
 
-/*
- * The bridge has brought this stored message, perhaps before the mirror began. `is_listed`: the other broker
- * lists it until it is cleared there.
- */
-void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed);
+/* This stored message has come from there, perhaps before the mirror began, and is listed until it is cleared. */
+void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
 
 /* The topic has a note of a change here. If that is a clearing, it becomes one of the doubts. */
 void mirror_adopt_clearing(Mirror *mirror, const char *key);

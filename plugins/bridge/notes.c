@@ -206,7 +206,7 @@ notes_watch(const Notes *notes, const VmqMsg *msg)
 	g_autofree char *key = g_strndup((const char *) topic.data, topic.size);
 	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
 
-	if (is_brought && (is_clearing || vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
+	if (is_brought && is_clearing)
 		drop_note(notes, LISTED, key);
 	if (!is_brought && (is_clearing || comes_in(notes, topic)))
 		write_note(notes, PENDING, key, msg);
@@ -363,8 +363,7 @@ notes_add_listed(Notes *notes, const char *key, Digest payload)
 {
 	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(notes, key) : NULL;
 
-	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)) ||
-	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY)
+	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)))
 		return;
 	if ((notes->is_in_cluster || !notes_is_of_session(notes, here) ||
 	     topics_match(notes->topics, SIDE_LOCAL, vmq_bytes(key))) &&

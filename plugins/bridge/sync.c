@@ -168,7 +168,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 	bool has_filters = !subscriptions_are_none(sync->remote);
 
 	memset(sync->probes, 0, sizeof(sync->probes));
-	mirror_begin(sync->mirror, sync->is_interrupted);
+	mirror_begin(sync->mirror, sync->is_interrupted, terms_there(sync)->protocol == MQTT_V5);
 	notes_begin(sync->notes, !sync->settings->is_clean && has_filters);
 	if (!has_session)
 		lose_session(sync);
@@ -479,11 +479,9 @@ on_found(VmqMsg *msg, void *data)
 	if (mirror_has_earlier_session(sync->mirror)) {
 		bool is_brought =
 			notes_is_brought(sync->notes, msg) && notes_is_of_session(sync->notes, msg);
-		bool is_listed = (is_brought && !is_out) || notes_is_listed(sync->notes, key, msg);
 
-		/* Without a note it could be neither cleared nor sent. One that expires never has a note. */
-		if (is_listed || (is_brought && vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
-			mirror_adopt(sync->mirror, key, msg, is_listed);
+		if ((is_brought && !is_out) || notes_is_listed(sync->notes, key, msg))
+			mirror_adopt(sync->mirror, key, msg);
 	}
 	if (!is_out)
 		return;
