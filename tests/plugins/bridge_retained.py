@@ -478,4 +478,14 @@ def what_has_come_in_does_not_go_out_under_another_name():
         assert [message.topic for message in cloud.messages] == ["sites/1/end"]
 
 
+@test
+@within(120)
+def a_queued_message_with_qos_2_does_not_replace_a_later_one_with_qos_1():
+    with paired(mosquitto()) as pair:
+        with pair.outage():
+            pair.retain(pair.site, {"out/a": b"old"}, 2)
+            pair.retain(pair.site, {"out/a": b"new"}, 1)
+        pair.agree_on({"out/a": b"new"})
+
+
 run(lambda one: contextlib.nullcontext())
