@@ -25,10 +25,13 @@ typedef struct {
 	Digest   sent;   /* the last one that went there */
 	Digest   awaited; /* from there, until it is stored here or another is sent; or NOTHING */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
+	uint32_t shown_on;   /* it came after the queue, which is older than the store there */
+	uint32_t lower_on;   /* one was sent with QoS 0 or 1 */
 	uint32_t n_listed;   /* on the connection `listed_on` */
 	uint32_t n_arriving; /* messages from there that the gate has not reported yet */
 	bool     has_agreed;
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
+	bool     went_again, came_again; /* is_repetition() of `sent` and of `awaited` */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
 
@@ -36,7 +39,15 @@ typedef struct {
 	bool was_stored;
 } Entry;
 
+/* Of a connection. */
+typedef enum {
+	STAGE_QUEUE,     /* no list is asked for yet */
+	STAGE_COMPARING, /* up to here, changes leave traces */
+	STAGE_LIVE,
+} Stage;
+
 struct Mirror {
+	Stage       stage;
 	Notes      *notes;
 	GHashTable *entries;
 	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
@@ -107,8 +118,8 @@ mirror_end(Mirror *mirror)
 }
 
 /*
- * What has not arrived by the next connection never will. The message that is still here then must not look
- * like a change, so it counts as the agreed one.
+ * What has not arrived by the next connection never will, nor will a repetition that is acknowledged. The
+ * message that is still here then must not look like a change, so it counts as the agreed one.
  */
 static void
 end_arrival(void *key, void *value, void *data)
@@ -136,6 +147,7 @@ mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
 {
 	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
+	mirror->stage = STAGE_QUEUE;
 	mirror->has_expiry = has_expiry;
 	if (!mirror->has_open_list) {
 		mirror_end_lists(mirror);
@@ -195,32 +207,45 @@ agree(Entry *entry, Digest payload)
 	entry->has_agreed = true;
 }
 
-/* `entry->sent` is on its way. */
+/* `next` is about to replace `entry->sent`. */
 static void
-add_former(const Mirror *mirror, const Entry *entry, const char *key)
+add_former(const Mirror *mirror, const Entry *entry, const char *key, Digest next)
 {
 	GArray *payloads = g_hash_table_lookup(mirror->former, key);
 
 	if (payloads == NULL) {
 		payloads = g_array_new(FALSE, FALSE, sizeof(Digest));
 		g_array_append_val(payloads, entry->agreed);
+		if (entry->is_unconfirmed)
+			g_array_append_val(payloads, entry->sent);
 		g_hash_table_insert(mirror->former, g_strdup(key), payloads);
 	}
-	g_array_append_val(payloads, entry->sent);
+	g_array_append_val(payloads, next);
+}
+
+/* A broker that knows such a message acknowledges it, but keeps what has replaced it since. */
+static bool
+is_repetition(const Message *message)
+{
+	return message->dup && message->qos == 2;
 }
 
 void
 mirror_sent(Mirror *mirror, const Message *message)
 {
 	Entry *entry = entry_of(mirror, message->key);
+	Digest payload = message_digest(message->payload);
 
-	entry->sent = message_digest(message->payload);
 	if (mirror->former != NULL)
-		add_former(mirror, entry, message->key);
+		add_former(mirror, entry, message->key, payload);
+	entry->sent = payload;
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
 	entry->awaited = NOTHING;
 	entry->is_unconfirmed = true;
+	entry->went_again = is_repetition(message);
+	if (message->qos < 2)
+		entry->lower_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
 	entry->was_stored |= entry->sent == 0;
@@ -233,7 +258,8 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	notes_settle(mirror->notes, key, payload);
+	notes_settle(mirror->notes, key, payload,
+	             mirror->stage != STAGE_LIVE || (entry != NULL && payload != entry->sent));
 	if (entry == NULL)
 		return;
 	agree(entry, payload);
@@ -250,6 +276,8 @@ receive(const Mirror *mirror, Entry *entry, const Message *message)
 {
 	agree(entry, message_digest(message->payload));
 	entry->received_on = mirror->connection;
+	if (mirror->stage != STAGE_QUEUE)
+		entry->shown_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	entry->was_stored &= !entry->expires && entry->agreed != 0;
 }
@@ -264,7 +292,9 @@ mirror_received(Mirror *mirror, const Message *message)
 		g_hash_table_remove(mirror->former, message->key);
 	entry->awaited = entry->agreed;
 	entry->n_arriving++;
-	notes_drop_pending(mirror->notes, message->key);
+	entry->came_again = is_repetition(message);
+	if (!entry->came_again)
+		notes_replace_pending(mirror->notes, message->key);
 }
 
 /* Notes what is stored here of the other broker. See is_unlisted() for those that were sent. */
@@ -293,8 +323,12 @@ mirror_taken_here(Mirror *mirror, const char *key)
 
 	if (entry == NULL)
 		return;
-	if (entry->n_arriving > 0 && --entry->n_arriving == 0 && !is_refused(mirror, entry, key))
-		entry->awaited = NOTHING;
+	if (entry->n_arriving > 0 && --entry->n_arriving == 0) {
+		if (entry->came_again)
+			end_arrival((void *) key, entry, mirror);
+		else if (!is_refused(mirror, entry, key))
+			entry->awaited = NOTHING;
+	}
 	keep_agreed(mirror, entry, key);
 }
 
@@ -320,13 +354,6 @@ mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
 	entry->was_stored = !entry->expires;
 }
 
-void
-mirror_adopt_clearing(Mirror *mirror, const char *key)
-{
-	if (notes_is_pending(mirror->notes, key, NULL) && !is_stored(mirror, key))
-		entry_of(mirror, key)->was_stored = true;
-}
-
 /* ---- lists that are older than a change ---- */
 
 static gboolean
@@ -345,6 +372,7 @@ mirror_begin_list(Mirror *mirror, bool is_released)
 	if (is_released)
 		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
 	mirror->has_open_list = true;
+	mirror->stage = STAGE_COMPARING;
 }
 
 void
@@ -373,7 +401,7 @@ pass_over(Entry *entry, Digest there)
 	if (entry->is_unconfirmed || there == entry->sent)
 		return;
 	entry->was_stored |= entry->sent == 0;
-	entry->sent = there;
+	entry->sent = NOTHING;
 }
 
 /* ---- comparing ---- */
@@ -460,7 +488,7 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	if (is_same && entry->n_listed <= MAX(n_lists, 1)) {
 		receive(mirror, entry, message);
 		keep_agreed(mirror, entry, message->key);
-		notes_settle(mirror->notes, message->key, there);
+		notes_settle(mirror->notes, message->key, there, true);
 		return LISTED_SAME;
 	}
 	if (goes_out && is_former(mirror, message->key, there) &&
@@ -479,27 +507,84 @@ mirror_unlist(Mirror *mirror, const char *key)
 	entry_of(mirror, key)->listed_on = 0;
 }
 
-bool
-mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *here)
+/* Whether the topic was changed here, and not compared since. */
+static bool
+is_touched(const Mirror *mirror, const char *key, const VmqMsg *here)
+{
+	return notes_is_pending(mirror->notes, key, here) || notes_has_trace(mirror->notes, key);
+}
+
+/* Why there is no message here: one that has just come from there may also be refused, or expire. */
+static bool
+is_cleared_here(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	if (entry->was_stored || notes_is_pending(mirror->notes, key, NULL))
+		return true;
+	return notes_has_trace(mirror->notes, key) &&
+	       (entry->shown_on != mirror->connection || entry->sent_on == mirror->connection);
+}
+
+/* `sent`: by a client there during an outage, or by an older message that was repeated, too. */
+static bool
+may_be_replaced(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	if (notes_comes_in(mirror->notes, vmq_bytes(key)))
+		return entry->went_again || entry->sent_on != mirror->connection;
+	return entry->went_again && entry->lower_on == entry->sent_on;
+}
+
+Presence
+mirror_compare(const Mirror *mirror, const char *key, const VmqMsg *here)
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
 	Digest       payload = notes_digest(here);
 
-	if (payload == 0 && (entry == NULL || !entry->was_stored))
-		return false;
 	if (entry == NULL)
-		return true;
-	if (is_behind(mirror, entry, key, here))
-		return false;
+		return here != NULL || is_touched(mirror, key, NULL) ? THERE_MISSING
+		                                                     : THERE_PRESENT;
+	if ((here == NULL && !is_cleared_here(mirror, entry, key)) ||
+	    is_behind(mirror, entry, key, here))
+		return THERE_PRESENT;
+
+	bool is_shown = entry->shown_on == mirror->connection && payload == entry->agreed;
+
 	/* If messages have crossed, the other broker has the one that was sent. */
 	if (entry->sent_on == mirror->connection || entry->taken_on >= mirror->valid_from ||
-	    (entry->is_plain && !entry->is_unconfirmed))
-		return payload != entry->sent;
+	    (entry->is_plain && !entry->is_unconfirmed)) {
+		if (payload != entry->sent)
+			return THERE_MISSING;
+		if (!is_shown && !entry->is_plain && may_be_replaced(mirror, entry, key))
+			return THERE_EARLIER;
+		return THERE_PRESENT;
+	}
 	/* A broker that has kept the session has not lost its own message, even if it lists it not. */
-	if (payload != entry->agreed || notes_is_pending(mirror->notes, key, here))
-		return true;
-	return entry->received_on <
-	       (entry->sent_on == 0 ? mirror->session_from : mirror->connection);
+	if (is_shown ||
+	    (payload == entry->agreed && entry->sent_on == 0 &&
+	     entry->received_on >= mirror->session_from && !is_touched(mirror, key, here)))
+		return THERE_PRESENT;
+	return THERE_MISSING;
+}
+
+static void
+drop_trace(VmqMsg *note, void *data)
+{
+	const Mirror    *mirror = data;
+	g_autofree char *key = notes_read_key(mirror->notes, note);
+	const Entry     *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry == NULL || !entry->is_unconfirmed || entry->sent_on != mirror->connection)
+		notes_drop_trace(mirror->notes, note);
+}
+
+void
+mirror_end_comparison(Mirror *mirror)
+{
+	VmqRetainedScan *scan = notes_scan_pending(mirror->notes);
+
+	while (vmq_retained_scan_part(scan, drop_trace, mirror))
+		continue;
+	vmq_retained_scan_free(scan);
+	mirror->stage = STAGE_LIVE;
 }
 
 /* A broker need not list what the bridge itself has published [MQTT-3.8.3-3]. */
@@ -508,7 +593,7 @@ is_unlisted(const Mirror *mirror, const Entry *entry)
 {
 	return entry->agreed != 0 && entry->sent_on == 0 &&
 	       entry->received_on >= mirror->session_from &&
-	       entry->received_on != mirror->connection && entry->listed_on != mirror->connection;
+	       entry->shown_on != mirror->connection && entry->listed_on != mirror->connection;
 }
 
 bool
@@ -520,11 +605,12 @@ mirror_is_unlisted(const Mirror *mirror, const char *key)
 }
 
 bool
-mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload)
+mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *here)
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	return entry != NULL && is_unlisted(mirror, entry) && payload == entry->agreed;
+	return entry != NULL && is_unlisted(mirror, entry) && notes_digest(here) == entry->agreed &&
+	       !is_touched(mirror, key, here);
 }
 
 void

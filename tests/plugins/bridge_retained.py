@@ -488,4 +488,27 @@ def a_queued_message_with_qos_2_does_not_replace_a_later_one_with_qos_1():
         pair.agree_on({"out/a": b"new"})
 
 
+@test
+@within(120)
+def a_clearing_with_qos_0_behind_queued_messages_is_found():
+    with paired(mosquitto()) as pair:
+        pair.agree_on({})
+        with pair.outage():
+            for payload, qos in (b"", 1), (b"x", 1), (b"", 0):
+                pair.retain(pair.site, dict.fromkeys(HERE, payload), qos)
+                pair.retain(pair.far, dict.fromkeys(THERE, payload), qos)
+        pair.agree_on({})
+
+
+@test
+@within(120)
+def a_queued_clearing_there_wins_over_a_queued_message_here():
+    with paired(vibemqd()) as pair:     # it does not list what the bridge has published
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.site, {**{"out/%d" % n: b"" for n in range(200)}, "both/a": b"x"}, 1)
+            pair.retain(pair.far, {"both/a": b""}, 1)
+        pair.agree_on({})
+
+
 run(lambda one: contextlib.nullcontext())
