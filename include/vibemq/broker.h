@@ -150,6 +150,9 @@ VMQ_EXPORT void vmq_set_hold(const char *name, const char *text);
 VMQ_EXPORT void vmq_stop_hold(VmqHost *host);
 VMQ_EXPORT void vmq_stop_done(VmqHost *host);
 
+/* That drain_timeout; 0: the broker is not stopping. Threads: control. */
+VMQ_EXPORT uint32_t vmq_stop_timeout_ms(void);
+
 /*
  * Whether the broker has been told to stop, also while it starts. An init() that takes long should then
  * fail with G_FILE_ERROR_INTR. Any thread.

@@ -21,6 +21,7 @@ typedef struct {
 	const char       *node_id; /* the name of this node in its cluster, interned; NULL: none */
 	const char       *copy_prefix; /* vmq_set_copy_prefix(), interned; NULL: none */
 	atomic_bool       is_stopping;
+	uint32_t          stop_timeout_ms; /* drain_timeout, from then on; control only */
 } Core;
 
 extern Core core;

@@ -420,6 +420,7 @@ stop(const char *signal_name)
 		return;
 	broker.state = BROKER_CLOSING_CLIENTS;
 	atomic_store(&core.is_stopping, true);
+	core.stop_timeout_ms = settings->drain_timeout_ms;
 	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name,
 	         admission_count());
 	notify_status("stopping");

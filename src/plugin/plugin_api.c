@@ -175,6 +175,12 @@ vmq_set_copy_prefix(VmqHost *host, const char *prefix)
 }
 
 uint32_t
+vmq_stop_timeout_ms(void)
+{
+	return core.stop_timeout_ms;
+}
+
+uint32_t
 vmq_max_packet_size(VmqHost *host)
 {
 	(void) host;

@@ -67,6 +67,17 @@ def a_node_that_stops_gives_all_sessions_away(nodes):
 
 
 @test
+@within(180)
+@config(ack_timeout="1m")
+def a_hand_over_begins_although_ack_timeout_is_longer_than_drain_timeout(nodes):
+    nodes[1].reload(drain_timeout="20s")
+    nodes[1].stop()
+    assert nodes[1].logged("hands over its vote"), nodes[1].log()
+    for node in nodes[2], nodes[3]:
+        node.kill()
+
+
+@test
 @within(120)
 def a_stand_in_gives_all_sessions_away(nodes):
     give_all_away(nodes, nodes[1].kill)

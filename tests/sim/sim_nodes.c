@@ -437,7 +437,7 @@ sim_end(Sim *sim, unsigned nodes, SimEnd how, int64_t ms)
 			end_process(sim, node, how);
 		} else if (node->frozen_ms <= sim->now_ms) {
 			node->kill_ms = MIN(node->kill_ms, sim->now_ms + GRACE_MS);
-			agent_stop(node->agent, sim->now_ms);
+			agent_stop(node->agent, 20 * SECONDS, sim->now_ms);
 		}
 	}
 }

@@ -284,6 +284,21 @@ START_TEST(a_folder_from_a_moment_without_a_replica_does_not_go_on_alone)
 }
 END_TEST
 
+START_TEST(a_writer_that_has_offered_its_journal_does_not_open_its_old_copy)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 2, .is_external = true});
+
+	lose_the_last_units(sim, 0);
+	for (int i = 0; i < 5000 && !sim_has_logged(sim, HAS_MORE); i++)
+		RUN(sim, 1);
+	ck_assert(sim_has_logged(sim, HAS_MORE));
+	sim_fail_store(sim, ALL_NODES, STORE_MUTE, 30 * SECONDS);
+	sim_cut(sim, NODE(0), NODE(1), 15 * SECONDS);
+	RUN(sim, 30 * SECONDS);
+	SETTLE(sim);
+}
+END_TEST
+
 UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           an_old_replica_does_not_take_over_while_a_whole_one_answers,
           a_restart_is_no_failover_if_the_disk_has_all_that_its_replica_has,
@@ -296,4 +311,5 @@ UNIT_MAIN("folders", a_folder_is_restored_from_a_backup,
           a_writer_waits_for_a_replica_that_has_more_and_cannot_join_and_says_so,
           a_successor_that_goes_back_confirms_nothing_to_the_deposed_writer,
           a_folder_from_a_moment_without_a_replica_does_not_go_on_alone,
+          a_writer_that_has_offered_its_journal_does_not_open_its_old_copy,
           a_failover_is_undone_if_the_only_disk_that_knows_of_it_goes_back)

@@ -157,7 +157,64 @@ START_TEST(a_stop_that_is_cut_short_beside_dead_voters_leaves_a_quorum)
 }
 END_TEST
 
-UNIT_MAIN("stops", copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir,
+START_TEST(a_journal_drains_only_when_the_node_that_stays_could_take_it_over)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 2});
+
+	sim_scale_down(sim, NODE(1));
+	for (int i = 0; i < 1000 && !is_one_draining(sim); i++)
+		RUN(sim, 10);
+	ck_assert(is_one_draining(sim) && have_all_journals(sim, NODE(0)));
+}
+END_TEST
+
+START_TEST(a_pause_of_the_heir_does_not_end_a_hand_over)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
+
+	sim_freeze(sim, NODE(0), 2 * SECONDS);
+	sim_scale_down(sim, NODE(1) | NODE(2));
+	RUN(sim, 10 * SECONDS);
+	SETTLE(sim);
+	ck_assert_uint_eq(sim_get_map(sim)->n_members, 1);
+}
+END_TEST
+
+START_TEST(copies_stay_on_disks_that_stop_if_no_other_disk_stays)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 4, .diskless = NODE(2) | NODE(3)});
+
+	sim_end(sim, NODE(0) | NODE(1), SIM_STOP, FOREVER);
+	RUN(sim, 3 * SECONDS);
+	sim_end(sim, NODE(2) | NODE(3), SIM_STOP, FOREVER);
+	RUN(sim, 30 * SECONDS);
+	sim_heal(sim);
+	SETTLE(sim);
+}
+END_TEST
+
+START_TEST(the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent)
+{
+	for (unsigned round = 0; round < 20; round++) {
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = round, .n_nodes = 3, .diskless = NODE(2)});
+
+		sim_end(sim, NODE(0), SIM_STOP, FOREVER);
+		RUN(sim, 800 + 25 * round);
+		sim_end(sim, NODE(1), round % 2 == 0 ? SIM_STOP : SIM_POWER, FOREVER);
+		for (int i = 0; i < 100; i++) {
+			RUN(sim, 100);
+			ck_assert(!are_most_voters(sim, NODE(2)));
+		}
+	}
+}
+END_TEST
+
+UNIT_MAIN("stops", a_journal_drains_only_when_the_node_that_stays_could_take_it_over,
+          a_pause_of_the_heir_does_not_end_a_hand_over,
+          copies_stay_on_disks_that_stop_if_no_other_disk_stays,
+          the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent,
+          copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir,
           the_first_node_that_leaves_moves_the_votes_of_all_that_stop,
           two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessions,
           a_single_node_that_stays_finishes_the_stops_that_are_cut_short,

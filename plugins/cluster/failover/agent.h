@@ -215,8 +215,8 @@ void agent_drained(Agent *agent, uint64_t journal);
 
 /* ---- operators ---- */
 
-/* Leads to AGENT_STOPPED, unless the store is away. The host may end earlier. */
-void agent_stop(Agent *agent, int64_t now_ms);
+/* Leads to AGENT_STOPPED, unless the store is away. The host ends after `within_ms` at the latest. */
+void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
 /* Founds a cluster without waiting for the seeds. False: it, or a node that it hears, knows one. */
 bool agent_found(Agent *agent);

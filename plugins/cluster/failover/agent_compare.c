@@ -125,6 +125,10 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	/* In its first epoch this process has begun the journal itself. */
 	if (replica_is_witnessed(holding->replica) || entry->epoch == 1)
 		return true;
+
+	/* A proposal to hand the journal over may succeed without an answer, so it stands. */
+	if (comparison->heir != 0)
+		return false;
 	if (comparison->version == 0)
 		*comparison = (Comparison){agent->map->version, .looked_ms = roster->now_ms};
 
@@ -151,7 +155,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 	if (best != NULL)
 		choose_heir(agent, entry, comparison, best);
 	else
-		comparison->further = comparison->heir = 0;
+		comparison->further = 0;
 	return comparison->awaited == 0;
 }
 

@@ -55,7 +55,7 @@ struct Agent {
 	bool       gives_way; /* see plan.h */
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
-	int64_t    stop_ms;
+	int64_t    leave_ms;   /* until then a node that stops only listens for others that do */
 	int64_t    flowing_ms; /* when the hold was last HOLD_NONE */
 	uint64_t   obstacle;   /* the disk for which acknowledgements wait */
 };

@@ -115,21 +115,17 @@ agent_hears_most_voters(const Agent *agent, uint64_t saved_version)
 	return agent->builtin == NULL || n_heard > n / 2;
 }
 
-static bool
-has_heir(const Agent *agent)
+static void
+look_for_heir(Agent *agent)
 {
-	const Map *map = agent->map;
+	PlacementHeir heir = placement_find_heir(&agent->self, agent->map, agent->self.has_disk);
 
-	for (unsigned i = 0; i < map->n_members; i++) {
-		const MapMember *member = &map->members[i];
-		const Contact   *contact =
-			roster_find_disk(&agent->roster, map->cluster, member->disk);
-
-		if (contact != NULL && (contact->hello.flags & HELLO_STOPPING) == 0 &&
-		    !member->is_leaving && (member->has_disk || !agent->self.has_disk))
-			return true;
-	}
-	return false;
+	if (heir == HEIR_NONE)
+		set_phase(agent, AGENT_STOPPED,
+		          "keeps its sessions and remains a member, as no other one can take them");
+	else if (heir == HEIR_HEARD && agent->phase == AGENT_STOPPING)
+		set_phase(agent, AGENT_LEAVING,
+		          "hands over its vote, its replicas and its sessions");
 }
 
 static void
@@ -145,25 +141,18 @@ continue_stop(Agent *agent)
 			set_phase(agent, AGENT_STOPPED, "has left the cluster");
 	} else if (!is_member) {
 		set_phase(agent, AGENT_STOPPED, "stops before it has joined");
-	} else if (agent->roster.now_ms - agent->stop_ms < agent->roster.ack_timeout_ms &&
-	           agent->map->n_members > 1) {
-		return;
-	} else if (!has_heir(agent)) {
-		set_phase(agent, AGENT_STOPPED,
-		          "keeps its sessions and remains a member, as no other one can take them");
-	} else if (agent->phase == AGENT_STOPPING) {
-		set_phase(agent, AGENT_LEAVING,
-		          "hands over its vote, its replicas and its sessions");
+	} else if (agent->roster.now_ms >= agent->leave_ms || agent->map->n_members == 1) {
+		look_for_heir(agent);
 	}
 }
 
 void
-agent_stop(Agent *agent, int64_t now_ms)
+agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms)
 {
 	if (agent->phase >= AGENT_STOPPING)
 		return;
 	roster_set_time(&agent->roster, now_ms);
-	agent->stop_ms = now_ms;
+	agent->leave_ms = now_ms + MIN(agent->roster.ack_timeout_ms, within_ms / 4);
 	set_phase(agent, AGENT_STOPPING, "stops");
 	agent_greet(agent, 0);
 }

@@ -578,7 +578,7 @@ member_stop(Member *member, void (*on_stopped)(Cluster *cluster))
 {
 	member->on_stopped = on_stopped;
 	if (member_get_agent(member) != NULL)
-		agent_stop(member->agent, vmq_now_ms());
+		agent_stop(member->agent, vmq_stop_timeout_ms(), vmq_now_ms());
 	else if (!is_running(member))
 		tell_stopped(member);
 }

@@ -18,6 +18,32 @@ placement_may_fail_over(const Viewpoint *self, const Map *map)
 	return may_list(self, map, voters_count(map), self->disk);
 }
 
+PlacementHeir
+placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk)
+{
+	const Roster *roster = self->roster;
+	PlacementHeir best = HEIR_NONE;
+
+	if (!self->is_stopping && (self->has_disk || !needs_disk))
+		return HEIR_HEARD;
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const MapMember *member = &map->members[i];
+		const Contact   *heard = roster_find_disk(roster, map->cluster, member->disk);
+		const Contact   *last =
+                        heard != NULL ? heard : roster_find_last(roster, member->disk);
+
+		if (member->disk == self->disk || member->is_leaving ||
+		    (needs_disk && !member->has_disk) || last == NULL ||
+		    (last->hello.flags & HELLO_STOPPING) != 0)
+			continue;
+		if (heard != NULL)
+			return HEIR_HEARD;
+		if (!roster_is_member_dead(roster, map, member))
+			best = HEIR_SILENT;
+	}
+	return best;
+}
+
 static int64_t
 get_silence_ms(const Viewpoint *self, const Writer *writer, uint64_t disk)
 {
@@ -64,13 +90,14 @@ is_new_zone(const Viewpoint *self, const Map *map, const MapCopies *chosen, cons
 /* Higher is better. Each criterion counts only if those before it are equal. */
 static uint64_t
 get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
-          const MapCopies *chosen, const MapMember *member, unsigned n_voters, unsigned n_copies)
+          const MapCopies *chosen, const MapMember *member, unsigned n_voters, unsigned n_copies,
+          bool keeps_copies)
 {
 	const Contact *contact = find_answering(self, map, writer, member->disk);
 	uint64_t       score = 1;
 
 	score = score << 1 | may_list(self, map, n_voters, member->disk);
-	score = score << 1 | ((contact->hello.flags & HELLO_STOPPING) == 0);
+	score = score << 1 | (keeps_copies || (contact->hello.flags & HELLO_STOPPING) == 0);
 	score = score << 1 | is_new_zone(self, map, chosen, member->zone);
 	score = score << 1 | member->has_disk;
 	score = score << 1 | map_copies_has(&entry->in_sync, member->disk);
@@ -85,6 +112,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 {
 	g_autofree MapLoad *loads = map_count_loads(map);
 	unsigned            n_voters = voters_count(map);
+	bool                do_disks_remain = placement_find_heir(self, map, true) != HEIR_HEARD;
 	MapCopies           chosen = {0};
 
 	while (chosen.n < self->n_replicas) {
@@ -97,8 +125,9 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 			    !is_candidate(self, map, entry, writer, member))
 				continue;
 
-			uint64_t score = get_score(self, map, entry, writer, &chosen, member,
-			                           n_voters, loads[i].n_copies);
+			uint64_t score =
+				get_score(self, map, entry, writer, &chosen, member, n_voters,
+			                  loads[i].n_copies, member->has_disk && do_disks_remain);
 
 			if (score > best_score) {
 				best = member->disk;

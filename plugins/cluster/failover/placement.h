@@ -3,7 +3,8 @@
  * placement.h - which disks should have a journal, and which of them the map should list
  *
  * Replicas go to live members that do not stop: first to another zone, then to a node with a disk. One
- * that works stays where it is, unless its member stops, or there is a better place by these two.
+ * that works stays where it is, unless its member stops, or there is a better place by these two. A disk
+ * that stops without an heir remains a member, and keeps its replicas.
  *
  * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
  * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
@@ -34,6 +35,11 @@ typedef struct {
 
 /* Whether `takeover` is on, and the store could decide without this node. */
 bool placement_may_fail_over(const Viewpoint *self, const Map *map);
+
+typedef enum { HEIR_NONE, HEIR_SILENT /* but not dead */, HEIR_HEARD } PlacementHeir;
+
+/* The best member that stays, and could take over from one that stops. It may be this node. */
+PlacementHeir placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk);
 
 /* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,

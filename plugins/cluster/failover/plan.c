@@ -220,8 +220,8 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * The heir of a member that leaves is also that of others that stop. Their votes move in the same version,
- * as their time may be over before each has had a version of its own. None that stops gets a vote.
+ * The heir of a member that leaves is also that of others that stop. While it stays, their votes move in the
+ * same version, as their time may be over before each has had a version of its own. None that stops gets a vote.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)
@@ -236,6 +236,8 @@ foresee_leaving(const Plan *plan, Map *view)
 			does_disk_leave |= member->has_disk;
 		}
 	}
+	does_one_leave &= placement_find_heir(plan->self, plan->map, false) == HEIR_HEARD;
+	does_disk_leave &= placement_find_heir(plan->self, plan->map, true) == HEIR_HEARD;
 	for (unsigned i = 0; i < view->n_members; i++) {
 		MapMember *member = &view->members[i];
 		bool       has_heir = member->has_disk ? does_disk_leave : does_one_leave;
@@ -262,7 +264,7 @@ postpone_leaving(const Plan *plan, Map *view)
 			n_staying++;
 		else if (!member->is_leaving && member->votes)
 			return;
-		else if (member->votes && loads[i].n_written > 0 && is_heard(plan, member) &&
+		else if (member->votes && loads[i].n_written > 0 &&
 		         (third == NULL || member->has_disk > third->has_disk))
 			third = member;
 	}
@@ -301,6 +303,21 @@ choose_voters(Plan *plan)
 
 /* ---- journals ---- */
 
+/* Sessions that move would hold up the listing, without which a stop that is cut short cannot fail over. */
+static bool
+awaits_listing(const Plan *plan, const MapCopies *wanted, const MapCopies *next)
+{
+	const Map *map = plan->in->map;
+
+	for (unsigned i = 0; i < wanted->n; i++)
+		if (map_copies_has(next, wanted->disks[i]))
+			return false;
+
+	/* Its vote may be in the way, and moves first. */
+	return wanted->n > 0 && (!map_find_disk(map, plan->self->disk)->is_leaving ||
+	                         placement_may_fail_over(plan->self, map));
+}
+
 static void
 plan_as_writer(Plan *plan, const MapJournal *entry, const Holding *holding)
 {
@@ -316,7 +333,8 @@ plan_as_writer(Plan *plan, const MapJournal *entry, const Holding *holding)
 
 	if (!map_copies_equal(&next, &entry->in_sync))
 		edit_journal(plan, entry)->in_sync = next;
-	if (plan->in->goal == PLAN_LEAVE && entry->state == MAP_ACTIVE)
+	if (plan->in->goal == PLAN_LEAVE && entry->state == MAP_ACTIVE &&
+	    !awaits_listing(plan, &holding->wanted, &next))
 		edit_journal(plan, entry)->state = MAP_DRAINING;
 }
 

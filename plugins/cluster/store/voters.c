@@ -64,7 +64,7 @@ voters_choose(const Map *map, const bool *is_alive, bool *votes)
 	Rank     ranks[MAP_MAX_MEMBERS];
 	unsigned chosen[VOTERS_MAX];
 	unsigned n = 0, n_with_disk = 0, n_chosen = 0, n_alive = 0;
-	bool     does_voter_leave = false, differs = false;
+	bool     does_voter_leave = false, does_disk_vote = false, differs = false;
 
 	g_assert(map->n_members <= MAP_MAX_MEMBERS);
 	for (unsigned i = 0; i < map->n_members; i++)
@@ -73,6 +73,7 @@ voters_choose(const Map *map, const bool *is_alive, bool *votes)
 		ranks[i] = get_rank(&map->members[i], is_alive[i], does_voter_leave);
 		n += ranks[i] != RANK_NEVER;
 		n_with_disk += ranks[i] != RANK_NEVER && map->members[i].has_disk;
+		does_disk_vote |= map->members[i].votes && map->members[i].has_disk;
 		votes[i] = false;
 	}
 
@@ -88,7 +89,7 @@ voters_choose(const Map *map, const bool *is_alive, bool *votes)
 		n_for_diskless -= !map->members[i].has_disk;
 	}
 	for (unsigned i = 0; i < map->n_members; i++) {
-		if (n_alive <= n_chosen / 2)
+		if (n_alive <= n_chosen / 2 || (does_disk_vote && n_with_disk == 0))
 			votes[i] = map->members[i].votes;
 		differs |= votes[i] != map->members[i].votes;
 	}
