@@ -2,7 +2,6 @@
 #include "verdict.h"
 
 #include "json.h"
-#include "wall_clock.h"
 
 #include <string.h>
 
@@ -12,9 +11,8 @@ static const char *const yes_words[] = {"ok",      "allow",      "allowed",     
 
 /* "ignore" and "next" ask for the next source, but the HTTP service is the last one. */
 static const char *const no_words[] = {
-	"deny",         "denied",  "ignore", "next",    "false",           "no",        "fail",
-	"failed",       "failure", "error",  "reject",  "rejected",        "forbidden", "invalid",
-	"unauthorized", "block",   "refuse", "refused", "unauthenticated", NULL};
+	"deny",    "denied", "ignore", "next",     "false",     "no",      "fail",         "failed",
+	"failure", "error",  "reject", "rejected", "forbidden", "invalid", "unauthorized", NULL};
 
 /* Names of members are compared as plain_key() writes them. These have a verdict as their value. */
 static const char *const verdict_keys[] = {
@@ -330,8 +328,9 @@ read_members(JsonObject *object, VerdictKind (*read)(const char *name, JsonNode 
 
 /* In {"status":"ok","data":{"allow":false}} the outer word is about the request. */
 static VerdictKind
-read_levels(JsonObject *object, GPtrArray *inner)
+read_levels(JsonObject *object)
 {
+	g_autoptr(GPtrArray) inner = g_ptr_array_new();
 	VerdictKind all = read_members(object, read_member, inner);
 
 	for (unsigned i = 0; i < inner->len; i++) {
@@ -351,52 +350,6 @@ read_levels(JsonObject *object, GPtrArray *inner)
 	return all;
 }
 
-/* Not a "success" or a status, with which many services answer each request that they could process. */
-static VerdictKind
-read_plain_yes(const char *name, JsonNode *value)
-{
-	g_autofree char *key = plain_key(name);
-
-	return g_str_equal(key, "success") || is_among(key, status_keys) ? VERDICT_NONE
-	                                                                 : read_member(name, value);
-}
-
-/* VERDICT_NO if it could be a refusal in the service's own words. */
-static VerdictKind
-read_warily(const char *name, JsonNode *value)
-{
-	g_autofree char *key = plain_key(name);
-
-	if (is_among(key, status_keys))
-		return read_status(key, value, false) > VERDICT_YES ? VERDICT_NO : VERDICT_NONE;
-	if (JSON_NODE_HOLDS_NULL(value))
-		return is_among(key, subjects) ? VERDICT_NO : VERDICT_NONE;
-	if (is_among(key, refusal_keys) || is_among(key, ban_keys) ||
-	    g_str_has_prefix(key, "err") || g_str_equal(key, "superuser"))
-		return VERDICT_NONE;
-	return JSON_NODE_HOLDS_VALUE(value) && read_value(value) == VERDICT_NO ? VERDICT_NO
-	                                                                       : VERDICT_NONE;
-}
-
-/* Whether the yes may be about the request only, as in {"success":true,"verified":false}. */
-static bool
-may_hide_a_no(JsonObject *object, const GPtrArray *inner)
-{
-	g_autoptr(GPtrArray) unused = g_ptr_array_new();
-
-	if (read_members(object, read_plain_yes, unused) == VERDICT_YES)
-		return false;
-	for (unsigned i = 0; i < inner->len; i++) {
-		JsonNode *node = inner->pdata[i];
-
-		if (JSON_NODE_HOLDS_OBJECT(node) ? read_members(json_node_get_object(node),
-		                                                read_warily, unused) == VERDICT_NO
-		                                 : read_word(text_of(node)) == VERDICT_NO)
-			return true;
-	}
-	return read_members(object, read_warily, unused) == VERDICT_NO;
-}
-
 static Verdict
 unclear(const char *doubt)
 {
@@ -407,8 +360,7 @@ unclear(const char *doubt)
 static Verdict
 read_object(JsonObject *object, int64_t now_s)
 {
-	g_autoptr(GPtrArray) inner = g_ptr_array_new(); /* the values at all levels */
-	VerdictKind kind = read_levels(object, inner);
+	VerdictKind kind = read_levels(object);
 	JsonNode   *end = json_object_get_member(object, "expire_at");
 
 	if (kind == VERDICT_VAGUE || kind == VERDICT_UNCLEAR)
@@ -420,15 +372,17 @@ read_object(JsonObject *object, int64_t now_s)
 		               "apply, such as \"acl\" or \"modifiers\"");
 
 	Verdict verdict = {.kind = kind,
-	                   .has_other_data = kind == VERDICT_NONE ? json_object_get_size(object) > 0
-	                                                          : may_hide_a_no(object, inner)};
+	                   .has_other_data =
+	                           kind == VERDICT_NONE && json_object_get_size(object) > 0};
 
 	if (end == NULL || JSON_NODE_HOLDS_NULL(end))
 		return verdict;
 	if (json_node_get_value_type(end) != G_TYPE_INT64)
 		return unclear("\"expire_at\" in its body is not a number of seconds");
-	verdict.expires_s = wall_clock_read(json_node_get_int(end));
-	return verdict.expires_s > now_s ? verdict : (Verdict){.kind = VERDICT_NO};
+	if (json_node_get_int(end) <= now_s)
+		return (Verdict){.kind = VERDICT_NO};
+	verdict.expires_s = json_node_get_int(end);
+	return verdict;
 }
 
 /* ---- text ---- */

@@ -72,7 +72,6 @@ def without_a_useful_answer_the_client_is_refused_and_the_log_says_why(broker):
 
 YES = ["", "OK\n", "allow", "allow administrator", "true", '"allow"', "result=allow&is_superuser=true", "{}",
        '{"result":"allow","is_superuser":false,"client_attrs":{"valid":"no"},"acl":[]}', '{"Ok":true,"Error":""}',
-       '{"success":true,"user":{"id":7,"locked":false,"email":null}}', '{"success":true,"allow":true,"admin":false}',
        '{"result":"ok"}', '{"result":"allow","expire_at":99999999999}',
        '{"isAuthenticated":true}', '{"ok":true,"email_valid":false}',
        '{"success":true,"code":200,"data":{"message":"hello"}}', '{"result":"allow","blocked":false}',
@@ -89,11 +88,8 @@ NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"r
       '{"ok":true,"data":[{"allow":false}]}', '{"status":"ok","data":"denied"}', '{"result":"allow","deny":1}',
       '{"success":true,"data":{"banned":1}}', '{"ok":true,"status":"locked"}', '{"ok":true,"active":0}',
       '{"ok":true,"enabled":0}', '{"ok":true,"user":{"status":"suspended"}}', '{"ok":true,"isLocked":true}',
-      "result=allow&active=0", '{"result":"deny","publish_acl":[]}', '{"result":"allow","expire_at":1700000000000}']
-OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}',
-              '{"success":true,"password_valid":false}', '{"status":"ok","authentication":"failed"}',
-              '{"status":"ok","user":null}', '{"status":"success","data":{"status":"pending"}}',
-              '{"success":true,"data":["deny"]}', '{"success":true,"data":[{"match":false}]}']
+      "result=allow&active=0", '{"result":"deny","publish_acl":[]}']
+OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}']
 UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", "[]", '{"result":"deny"', '{"ok":1}',
            '{"result":"maybe"}', '{"result":null}', '{"error":"no such user"}', '{"code":401}',
            '{"is_superuser":false}', '{"result":"allow","acl":[{"permission":"deny","action":"all","topic":"#"}]}',
