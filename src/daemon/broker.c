@@ -421,8 +421,7 @@ stop(const char *signal_name)
 	broker.state = BROKER_CLOSING_CLIENTS;
 	atomic_store(&core.is_stopping, true);
 	core.stop_timeout_ms = settings->drain_timeout_ms;
-	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name,
-	         admission_count());
+	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name, admission_count());
 	notify_status("stopping");
 	notify_send("STOPPING=1");
 	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);

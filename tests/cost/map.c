@@ -220,7 +220,7 @@ plan_failover(unsigned n)
 		g_assert_cmpuint(map_find_journal(next, JOURNAL(i))->writer, ==, PROCESS(0));
 }
 
-/* This node gets a vote, and two of those that leave keep theirs. */
+/* This node is the only one that stays, and gets the only vote. */
 static void
 plan_leaving(unsigned n)
 {
@@ -240,7 +240,7 @@ plan_leaving(unsigned n)
 
 	for (unsigned i = 0; i < n; i++)
 		n_voters += next->members[i].votes;
-	g_assert_cmpuint(n_voters, ==, 3);
+	g_assert_cmpuint(n_voters, ==, 1);
 	g_assert_true(next->members[0].votes);
 }
 

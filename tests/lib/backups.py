@@ -79,15 +79,19 @@ def fill_queues(nodes):
             publisher.published(topic, payload, qos, properties=PROPERTIES)
 
 
+# Of the messages in flight: as a single broker gives them, until fill_exchanges() has seen those of its node.
+exchange_ids = [1, 2, 3]
+
+
 def fill_exchanges(node):
     """A client that stays connected, in the middle of each kind of exchange."""
     client, publisher = persistent(node, "busy"), node.client("")
     client.subscribed("busy", qos=2)
-    for id, (payload, qos) in enumerate([(b"unacknowledged", 1), (b"unreceived", 2), (b"received", 2)], 1):
+    for i, (payload, qos) in enumerate([(b"unacknowledged", 1), (b"unreceived", 2), (b"received", 2)]):
         publisher.published("busy", payload, qos)
-        client.expect_publish("busy", payload, id=id)
-    client.ack(p.PUBREC, 3)
-    client.expect(p.PUBREL, id=3)
+        exchange_ids[i] = client.expect_publish("busy", payload).id
+    client.ack(p.PUBREC, exchange_ids[2])
+    client.expect(p.PUBREL, id=exchange_ids[2])
     client.publish("to/1", b"once", 2, id=77)
     client.expect(p.PUBREC, id=77)
 
@@ -144,8 +148,8 @@ def check_exchanges(node):
     client = persistent(node, "busy", 1)
     *again, release = sorted((client.receive() for _ in range(3)), key=lambda one: one.id)
     assert [(one.id, one.topic, one.payload, one.qos, one.dup) for one in again] == [
-        (1, "busy", b"unacknowledged", 1, 1), (2, "busy", b"unreceived", 2, 1)]
-    assert (release.type, release.id) == (p.PUBREL, 3)
+        (exchange_ids[0], "busy", b"unacknowledged", 1, 1), (exchange_ids[1], "busy", b"unreceived", 2, 1)]
+    assert (release.type, release.id) == (p.PUBREL, exchange_ids[2])
     client.publish("to/1", b"once", 2, id=77, dup=True)     # client1 must not get it again
     client.expect(p.PUBREC, id=77)
     client.ack(p.PUBREL, 77)
