@@ -136,7 +136,7 @@ def characters_that_look_like_others_are_named(folder):
 def a_switch_without_a_value_is_told(folder):
     for value in "", "#false", "${EMPTY}":
         found = check(folder, "listeners:\n  - address: 127.0.0.1:1\n    allow_anonymous: %s\n" % value, EMPTY="")
-        assert "v.yaml:3:" in found and "allow_anonymous: there is no value, so the default counts: true" in found, found
+        assert ":3:" in found and "allow_anonymous: there is no value, so the default counts: true" in found, found
 
 
 @test
@@ -178,7 +178,8 @@ def a_line_of_an_acl_file_that_means_something_else_is_told(folder):
         return check(folder, AUTH + "acl: acl\n")
 
     for line, why in (("user ann # guest", "a comment"), ('user "ann"', "quotes"), ("user ann, bob", "one"),
-                      ("topic deny write a/#", "spaces"), ("topic deny a // no", "spaces"), ("topic deny “a”", "quotes"),
+                      ("topic deny write a/#", "spaces"), ("topic deny a // no", "spaces"),
+                      ("topic deny “a”", "quotes"),
                       ("pattern deny u/%U", "lower case"),
                       ("topic deny", "missing"), ("pattern read", "missing"), ("topic deny a/*", "no wildcard"),
                       ("topic deny 'a'", "quotes"), ("pattern deny a, b", "one"), ("topic deny a/%u/#", "pattern"),

@@ -19,7 +19,7 @@ LOOPBACK = {"ipv4": "127.0.0.1", "ipv6": "::1"}
 
 
 def completes_chain(cafile: str, certfile: str) -> bool:
-    """Whether only the cafile has intermediate certificates, which mosquitto then sends. False if one cannot be read."""
+    """Whether only the cafile has intermediate certificates, which mosquitto then sends. False if unreadable."""
     def has_intermediate(path: str) -> bool:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(path)
