@@ -136,7 +136,8 @@ def characters_that_look_like_others_are_named(folder):
 def a_switch_without_a_value_is_told(folder):
     for value in "", "#false", "${EMPTY}":
         found = check(folder, "listeners:\n  - address: 127.0.0.1:1\n    allow_anonymous: %s\n" % value, EMPTY="")
-        assert ":3:" in found and "allow_anonymous: there is no value, so the default counts: true" in found, found
+        assert "v.yaml:3:" in found, found
+        assert "allow_anonymous: there is no value, so the default counts: true" in found, found
 
 
 @test
