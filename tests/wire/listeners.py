@@ -361,7 +361,7 @@ def the_ipv4_and_ipv6_wildcards_can_share_a_port():
 @test
 @config(listeners=two_listeners(max_qos=2))
 def a_reload_changes_a_listener_only_for_new_connections(broker):
-    old = broker.client("old", at=1)
+    old = broker.client("old", at=1, username="u")  # an anonymous one would be disconnected
     broker.reload(listeners=two_listeners(max_qos=0, protocol_versions=["5.0"], allow_anonymous=False))
     old.published("a", b"x", 2)
     expect_refused(broker.open(at=1), 0x87, 5)
