@@ -271,6 +271,25 @@ choose_own_id(Gate *gate)
 	return id;
 }
 
+/*
+ * A retained message with QoS 2 may be stored only when it is released, as in mosquitto, or be held in the
+ * relay. It would then replace a later one with a lower QoS.
+ */
+static bool
+would_overtake(const Gate *gate, const Message *message, uint8_t qos)
+{
+	if (message->key == NULL || qos == 2)
+		return false;
+	for (const GList *link = gate->flights.head; link != NULL; link = link->next) {
+		const Flight *flight = link->data;
+
+		if (flight->traits.forms & ~flight->plan.form & FORM_NO_QOS_2 &&
+		    flight->state != FLIGHT_RELEASED && g_strcmp0(flight->key, message->key) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool
 has_room(Gate *gate, const Message *message, uint8_t qos)
 {
@@ -336,7 +355,7 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	Flight  flight = {.is_own = message.is_own, .sent_ms = now_ms};
 
 	if (gate->is_paused || gate->trial != NULL || !has_room(gate, &message, qos) ||
-	    !has_credit(gate, now_ms))
+	    would_overtake(gate, &message, qos) || !has_credit(gate, now_ms))
 		return false;
 	flight.traits = read_traits(&message, qos, retain);
 	flight.plan = refusals_plan(gate->refusals, &flight.traits, now_ms);

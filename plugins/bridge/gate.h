@@ -3,7 +3,8 @@
  * gate.h - when the messages of one direction are sent
  *
  * Messages pass in their order. The first one waits while the broker that gets them has no room, while
- * its rate is used up, and around a trial (refusals.h). The gate knows which messages are on their way:
+ * its rate is used up, around a trial (refusals.h), and while it could overtake a retained message of its
+ * topic that has QoS 2. The gate knows which messages are on their way:
  * those with QoS 1 and 2 until they are acknowledged, and retained ones with QoS 0 until a later PINGREQ
  * is answered. It keeps nothing when the connections end, since the brokers send these again.
  *

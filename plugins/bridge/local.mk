@@ -58,8 +58,10 @@ EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
 EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py
+dist_check_SCRIPTS += tests/plugins/bridge_agreement.py
 dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
+dist_check_SCRIPTS += tests/plugins/bridge_expiry.py
 dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py

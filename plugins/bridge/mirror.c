@@ -10,20 +10,28 @@
 /* The clocks of other nodes can move stamps so far ahead of this one. */
 #define MAX_SKEW_MS 60000
 
+/* The time on the line, and rounding, make the same expiry differ by so much. */
+#define EXPIRY_SLACK_S 5
+
 /* Stands for all connections before the mirror began. */
 #define EARLIER 1
+
+/* No payload has this Digest, as its size would be 0. */
+#define NOTHING ((Digest) 1)
 
 /* The members that end in _on have the number of a connection; 0: never. */
 typedef struct {
 	Digest   agreed; /* the last one that came from there, or was taken there */
 	Digest   sent;   /* the last one that went there */
-	Digest   came;   /* the last one that came from there */
+	Digest   awaited; /* from there, until it is stored here or another is sent; or NOTHING */
 	uint32_t sent_on, taken_on, received_on, listed_on, found_on;
+	uint32_t shown_on;   /* it came after the queue, which is older than the store there */
+	uint32_t lower_on;   /* one was sent with QoS 0 or 1 */
 	uint32_t n_listed;   /* on the connection `listed_on` */
-	uint32_t n_arriving; /* from there, up to `came`, and not known to be stored here */
+	uint32_t n_arriving; /* messages from there that the gate has not reported yet */
 	bool     has_agreed;
-	bool     is_missed;      /* the only one that is arriving was dropped or refused */
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
+	bool     went_again, came_again; /* is_repetition() of `sent` and of `awaited` */
 	bool     is_plain;       /* it was taken without the retain flag */
 	bool     expires;
 
@@ -31,11 +39,20 @@ typedef struct {
 	bool was_stored;
 } Entry;
 
+/* Of a connection. */
+typedef enum {
+	STAGE_QUEUE,     /* no list is asked for yet */
+	STAGE_COMPARING, /* up to here, changes leave traces */
+	STAGE_LIVE,
+} Stage;
+
 struct Mirror {
+	Stage       stage;
 	Notes      *notes;
 	GHashTable *entries;
 	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
 	bool        has_open_list; /* one was asked for, and not read to its end */
+	bool        has_expiry;    /* the protocol of the connection carries it */
 	guint       sweep_at;
 	int64_t     start_ms; /* of this object; monotonic */
 	uint32_t    connection;
@@ -78,7 +95,7 @@ is_stored(const Mirror *mirror, const char *key)
 static bool
 is_behind(const Mirror *mirror, const Entry *entry, const char *key, const VmqMsg *here)
 {
-	return entry->n_arriving > 0 && notes_digest(here) != entry->came &&
+	return entry->awaited != NOTHING && notes_digest(here) != entry->awaited &&
 	       !notes_is_pending(mirror->notes, key, here);
 }
 
@@ -90,7 +107,7 @@ note_arrival(void *key, void *value, void *mirror)
 {
 	Entry *entry = value;
 
-	if (entry->n_arriving > 0)
+	if (entry->awaited != NOTHING)
 		keep_agreed(mirror, entry, key);
 }
 
@@ -101,8 +118,8 @@ mirror_end(Mirror *mirror)
 }
 
 /*
- * What has not arrived by the next connection never will. The message that is still here then must not look
- * like a change, so it counts as the agreed one.
+ * What has not arrived by the next connection never will, nor will a repetition that is acknowledged. The
+ * message that is still here then must not look like a change, so it counts as the agreed one.
  */
 static void
 end_arrival(void *key, void *value, void *data)
@@ -110,7 +127,8 @@ end_arrival(void *key, void *value, void *data)
 	const Mirror *mirror = data;
 	Entry        *entry = value;
 
-	if (entry->n_arriving == 0)
+	entry->n_arriving = 0;
+	if (entry->awaited == NOTHING)
 		return;
 
 	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, key);
@@ -121,14 +139,16 @@ end_arrival(void *key, void *value, void *data)
 		entry->was_stored = false;
 	}
 	keep_agreed(mirror, entry, key);
-	entry->n_arriving = 0;
+	entry->awaited = NOTHING;
 }
 
 void
-mirror_begin(Mirror *mirror, bool is_resumed)
+mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
 {
 	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
+	mirror->stage = STAGE_QUEUE;
+	mirror->has_expiry = has_expiry;
 	if (!mirror->has_open_list) {
 		mirror_end_lists(mirror);
 		mirror->former = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
@@ -153,7 +173,8 @@ is_gone(void *key, void *value, void *mirror)
 {
 	const Entry *entry = value;
 
-	return !entry->was_stored && entry->n_arriving == 0 && !is_stored(mirror, key);
+	return !entry->was_stored && entry->n_arriving == 0 && entry->awaited == NOTHING &&
+	       !is_stored(mirror, key);
 }
 
 static Entry *
@@ -168,6 +189,7 @@ entry_of(Mirror *mirror, const char *key)
 		mirror->sweep_at = MAX(MIN_SWEEP, 2 * g_hash_table_size(mirror->entries));
 	}
 	entry = g_new0(Entry, 1);
+	entry->awaited = NOTHING;
 	g_hash_table_insert(mirror->entries, g_strdup(key), entry);
 	return entry;
 }
@@ -185,32 +207,45 @@ agree(Entry *entry, Digest payload)
 	entry->has_agreed = true;
 }
 
-/* `entry->sent` is on its way. */
+/* `next` is about to replace `entry->sent`. */
 static void
-add_former(const Mirror *mirror, const Entry *entry, const char *key)
+add_former(const Mirror *mirror, const Entry *entry, const char *key, Digest next)
 {
 	GArray *payloads = g_hash_table_lookup(mirror->former, key);
 
 	if (payloads == NULL) {
 		payloads = g_array_new(FALSE, FALSE, sizeof(Digest));
 		g_array_append_val(payloads, entry->agreed);
+		if (entry->is_unconfirmed)
+			g_array_append_val(payloads, entry->sent);
 		g_hash_table_insert(mirror->former, g_strdup(key), payloads);
 	}
-	g_array_append_val(payloads, entry->sent);
+	g_array_append_val(payloads, next);
+}
+
+/* A broker that knows such a message acknowledges it, but keeps what has replaced it since. */
+static bool
+is_repetition(const Message *message)
+{
+	return message->dup && message->qos == 2;
 }
 
 void
 mirror_sent(Mirror *mirror, const Message *message)
 {
 	Entry *entry = entry_of(mirror, message->key);
+	Digest payload = message_digest(message->payload);
 
-	entry->sent = message_digest(message->payload);
 	if (mirror->former != NULL)
-		add_former(mirror, entry, message->key);
+		add_former(mirror, entry, message->key, payload);
+	entry->sent = payload;
 	entry->sent_on = mirror->connection;
 	entry->taken_on = 0;
-	entry->n_arriving = 0;
+	entry->awaited = NOTHING;
 	entry->is_unconfirmed = true;
+	entry->went_again = is_repetition(message);
+	if (message->qos < 2)
+		entry->lower_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	/* What a client has cleared stays cleared, even if the connection is lost now. */
 	entry->was_stored |= entry->sent == 0;
@@ -223,7 +258,8 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	notes_settle(mirror->notes, key, payload);
+	notes_settle(mirror->notes, key, payload,
+	             mirror->stage != STAGE_LIVE || (entry != NULL && payload != entry->sent));
 	if (entry == NULL)
 		return;
 	agree(entry, payload);
@@ -238,9 +274,10 @@ mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_reta
 static void
 receive(const Mirror *mirror, Entry *entry, const Message *message)
 {
-	entry->came = message_digest(message->payload);
-	agree(entry, entry->came);
+	agree(entry, message_digest(message->payload));
 	entry->received_on = mirror->connection;
+	if (mirror->stage != STAGE_QUEUE)
+		entry->shown_on = mirror->connection;
 	entry->expires = message->expiry_s != VMQ_NO_EXPIRY;
 	entry->was_stored &= !entry->expires && entry->agreed != 0;
 }
@@ -253,9 +290,11 @@ mirror_received(Mirror *mirror, const Message *message)
 	receive(mirror, entry, message);
 	if (mirror->former != NULL)
 		g_hash_table_remove(mirror->former, message->key);
-	entry->n_arriving = entry->is_missed ? 1 : entry->n_arriving + 1;
-	entry->is_missed = false;
-	notes_drop_pending(mirror->notes, message->key);
+	entry->awaited = entry->agreed;
+	entry->n_arriving++;
+	entry->came_again = is_repetition(message);
+	if (!entry->came_again)
+		notes_replace_pending(mirror->notes, message->key);
 }
 
 /* Notes what is stored here of the other broker. See is_unlisted() for those that were sent. */
@@ -284,9 +323,12 @@ mirror_taken_here(Mirror *mirror, const char *key)
 
 	if (entry == NULL)
 		return;
-	entry->is_missed = entry->n_arriving == 1 && is_refused(mirror, entry, key);
-	if (entry->n_arriving > 0 && !entry->is_missed)
-		entry->n_arriving--;
+	if (entry->n_arriving > 0 && --entry->n_arriving == 0) {
+		if (entry->came_again)
+			end_arrival((void *) key, entry, mirror);
+		else if (!is_refused(mirror, entry, key))
+			entry->awaited = NOTHING;
+	}
 	keep_agreed(mirror, entry, key);
 }
 
@@ -299,7 +341,7 @@ mirror_has_earlier_session(const Mirror *mirror)
 }
 
 void
-mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed)
+mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg)
 {
 	if (g_hash_table_contains(mirror->entries, key))
 		return;
@@ -309,14 +351,7 @@ mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed)
 	agree(entry, message_digest(vmq_msg_get_payload(msg)));
 	entry->received_on = EARLIER;
 	entry->expires = vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY;
-	entry->was_stored = is_listed && !entry->expires;
-}
-
-void
-mirror_adopt_clearing(Mirror *mirror, const char *key)
-{
-	if (notes_is_pending(mirror->notes, key, NULL) && !is_stored(mirror, key))
-		entry_of(mirror, key)->was_stored = true;
+	entry->was_stored = !entry->expires;
 }
 
 /* ---- lists that are older than a change ---- */
@@ -337,6 +372,7 @@ mirror_begin_list(Mirror *mirror, bool is_released)
 	if (is_released)
 		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
 	mirror->has_open_list = true;
+	mirror->stage = STAGE_COMPARING;
 }
 
 void
@@ -365,7 +401,7 @@ pass_over(Entry *entry, Digest there)
 	if (entry->is_unconfirmed || there == entry->sent)
 		return;
 	entry->was_stored |= entry->sent == 0;
-	entry->sent = there;
+	entry->sent = NOTHING;
 }
 
 /* ---- comparing ---- */
@@ -419,6 +455,15 @@ mirror_is_left_over(Mirror *mirror, const Message *message)
 	       (here == NULL || there != message_digest(vmq_msg_get_payload(here)));
 }
 
+/* Whether they differ only in their expiry, so that one would outlive the other. */
+static bool
+is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
+{
+	return mirror->has_expiry && here != NULL &&
+	       llabs((int64_t) there->expiry_s - vmq_msg_get_expiry_s(here)) > EXPIRY_SLACK_S &&
+	       notes_digest(here) == message_digest(there->payload);
+}
+
 Listed
 mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
               bool *is_first)
@@ -436,10 +481,14 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	*is_first = entry->listed_on != mirror->connection;
 	entry->listed_on = mirror->connection;
 	entry->n_listed = *is_first ? 1 : entry->n_listed + 1;
+	if (is_same && entry->n_arriving == 0 && entry->sent_on != mirror->connection &&
+	    is_renewed(mirror, message, here))
+		return notes_is_pending(mirror->notes, message->key, here) ? LISTED_OUTDATED
+		                                                           : LISTED_NEW;
 	if (is_same && entry->n_listed <= MAX(n_lists, 1)) {
 		receive(mirror, entry, message);
 		keep_agreed(mirror, entry, message->key);
-		notes_settle(mirror->notes, message->key, there);
+		notes_settle(mirror->notes, message->key, there, true);
 		return LISTED_SAME;
 	}
 	if (goes_out && is_former(mirror, message->key, there) &&
@@ -458,36 +507,93 @@ mirror_unlist(Mirror *mirror, const char *key)
 	entry_of(mirror, key)->listed_on = 0;
 }
 
-bool
-mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *here)
+/* Whether the topic was changed here, and not compared since. */
+static bool
+is_touched(const Mirror *mirror, const char *key, const VmqMsg *here)
+{
+	return notes_is_pending(mirror->notes, key, here) || notes_has_trace(mirror->notes, key);
+}
+
+/* Why there is no message here: one that has just come from there may also be refused, or expire. */
+static bool
+is_cleared_here(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	if (entry->was_stored || notes_is_pending(mirror->notes, key, NULL))
+		return true;
+	return notes_has_trace(mirror->notes, key) &&
+	       (entry->shown_on != mirror->connection || entry->sent_on == mirror->connection);
+}
+
+/* `sent`: by a client there during an outage, or by an older message that was repeated, too. */
+static bool
+may_be_replaced(const Mirror *mirror, const Entry *entry, const char *key)
+{
+	if (notes_comes_in(mirror->notes, vmq_bytes(key)))
+		return entry->went_again || entry->sent_on != mirror->connection;
+	return entry->went_again && entry->lower_on == entry->sent_on;
+}
+
+Presence
+mirror_compare(const Mirror *mirror, const char *key, const VmqMsg *here)
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
 	Digest       payload = notes_digest(here);
 
-	if (payload == 0 && (entry == NULL || !entry->was_stored))
-		return false;
 	if (entry == NULL)
-		return true;
-	if (is_behind(mirror, entry, key, here))
-		return false;
+		return here != NULL || is_touched(mirror, key, NULL) ? THERE_MISSING
+		                                                     : THERE_PRESENT;
+	if ((here == NULL && !is_cleared_here(mirror, entry, key)) ||
+	    is_behind(mirror, entry, key, here))
+		return THERE_PRESENT;
+
+	bool is_shown = entry->shown_on == mirror->connection && payload == entry->agreed;
+
 	/* If messages have crossed, the other broker has the one that was sent. */
 	if (entry->sent_on == mirror->connection || entry->taken_on >= mirror->valid_from ||
-	    (entry->is_plain && !entry->is_unconfirmed))
-		return payload != entry->sent;
+	    (entry->is_plain && !entry->is_unconfirmed)) {
+		if (payload != entry->sent)
+			return THERE_MISSING;
+		if (!is_shown && !entry->is_plain && may_be_replaced(mirror, entry, key))
+			return THERE_EARLIER;
+		return THERE_PRESENT;
+	}
 	/* A broker that has kept the session has not lost its own message, even if it lists it not. */
-	if (payload != entry->agreed)
-		return true;
-	return entry->received_on <
-	       (entry->sent_on == 0 ? mirror->session_from : mirror->connection);
+	if (is_shown ||
+	    (payload == entry->agreed && entry->sent_on == 0 &&
+	     entry->received_on >= mirror->session_from && !is_touched(mirror, key, here)))
+		return THERE_PRESENT;
+	return THERE_MISSING;
+}
+
+static void
+drop_trace(VmqMsg *note, void *data)
+{
+	const Mirror    *mirror = data;
+	g_autofree char *key = notes_read_key(mirror->notes, note);
+	const Entry     *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry == NULL || !entry->is_unconfirmed || entry->sent_on != mirror->connection)
+		notes_drop_trace(mirror->notes, note);
+}
+
+void
+mirror_end_comparison(Mirror *mirror)
+{
+	VmqRetainedScan *scan = notes_scan_pending(mirror->notes);
+
+	while (vmq_retained_scan_part(scan, drop_trace, mirror))
+		continue;
+	vmq_retained_scan_free(scan);
+	mirror->stage = STAGE_LIVE;
 }
 
 /* A broker need not list what the bridge itself has published [MQTT-3.8.3-3]. */
 static bool
 is_unlisted(const Mirror *mirror, const Entry *entry)
 {
-	return entry->was_stored && entry->sent_on == 0 &&
+	return entry->agreed != 0 && entry->sent_on == 0 &&
 	       entry->received_on >= mirror->session_from &&
-	       entry->received_on != mirror->connection && entry->listed_on != mirror->connection;
+	       entry->shown_on != mirror->connection && entry->listed_on != mirror->connection;
 }
 
 bool
@@ -499,11 +605,12 @@ mirror_is_unlisted(const Mirror *mirror, const char *key)
 }
 
 bool
-mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload)
+mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *here)
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	return entry != NULL && is_unlisted(mirror, entry) && payload == entry->agreed;
+	return entry != NULL && is_unlisted(mirror, entry) && notes_digest(here) == entry->agreed &&
+	       !is_touched(mirror, key, here);
 }
 
 void
@@ -525,7 +632,8 @@ mirror_list_doubts(const Mirror *mirror, GPtrArray *keys)
 	while (g_hash_table_iter_next(&all, &key, &value)) {
 		const Entry *entry = value;
 
-		if (entry->was_stored && entry->found_on != mirror->connection)
+		if ((entry->was_stored || is_unlisted(mirror, entry)) &&
+		    entry->found_on != mirror->connection)
 			g_ptr_array_add(keys, g_strdup(key));
 	}
 }

@@ -29,9 +29,9 @@ void    mirror_free(Mirror *mirror); /* accepts NULL */
 
 /*
  * A new connection. `is_resumed`: what the other broker has taken on the last one is still there, so
- * that a comparison which was interrupted need not start again.
+ * that a comparison which was interrupted need not start again. `has_expiry`: its protocol carries that.
  */
-void mirror_begin(Mirror *mirror, bool is_resumed);
+void mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry);
 void mirror_lose_session(Mirror *mirror); /* before a message has come on this connection */
 void mirror_end(Mirror *mirror);
 
@@ -46,14 +46,8 @@ void mirror_taken_here(Mirror *mirror, const char *key);
 /* Whether the session at the other broker is older than the mirror. */
 bool mirror_has_earlier_session(const Mirror *mirror);
 
-/*
- * The bridge has brought this stored message, perhaps before the mirror began. `is_listed`: the other broker
- * lists it until it is cleared there.
- */
-void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg, bool is_listed);
-
-/* The topic has a note of a change here. If that is a clearing, it becomes one of the doubts. */
-void mirror_adopt_clearing(Mirror *mirror, const char *key);
+/* This stored message has come from there, perhaps before the mirror began, and is listed until it is cleared. */
+void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
 
 /* A list is asked for. `is_released`: no PUBREL is missing for what the other broker has taken. */
 void mirror_begin_list(Mirror *mirror, bool is_released);
@@ -82,17 +76,26 @@ Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsi
 /* It is about to list this topic once more. */
 void mirror_unlist(Mirror *mirror, const char *key);
 
-/* Whether the other broker may lack `here`, the stored message or NULL. */
-bool mirror_is_missing_there(const Mirror *mirror, const char *key, const VmqMsg *here);
+typedef enum {
+	THERE_PRESENT, /* or there is nothing to send */
+	THERE_EARLIER, /* it was taken before an outage, and may have been replaced or cleared since */
+	THERE_MISSING, /* perhaps */
+} Presence;
+
+/* Whether the other broker has `here`, the stored message or NULL. */
+Presence mirror_compare(const Mirror *mirror, const char *key, const VmqMsg *here);
+
+/* All that may be missing is sent. The traces (notes.h) go, each as soon as its topic is confirmed. */
+void mirror_end_comparison(Mirror *mirror);
 
 /* Whether a message came from there in this session, and was not listed on this connection. */
 bool mirror_is_unlisted(const Mirror *mirror, const char *key);
 
 /* The same, and it is still the one that is here. */
-bool mirror_is_cleared_there(const Mirror *mirror, const char *key, Digest payload);
+bool mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *here);
 
 /* This broker has a retained message with this key, as a scan has found. */
 void mirror_found_here(Mirror *mirror, const char *key);
 
-/* Adds copies of the keys for which one of the two questions above may be true, though no scan found them. */
+/* Adds copies of the keys that may be missing or cleared there, though no scan found them. */
 void mirror_list_doubts(const Mirror *mirror, GPtrArray *keys);

@@ -13,6 +13,7 @@
 #define ID_SIZE   16
 #define TEXT_SIZE 17
 #define CLEARED   "cleared"
+#define TRACE     "trace"
 #define PENDING   "/out/"
 #define LISTED    "/in/"
 #define OWN       "/own/"
@@ -117,14 +118,25 @@ describe(const VmqMsg *msg, char text[TEXT_SIZE])
 
 /* What a client has published there is no note. */
 static bool
-is_about(const VmqMsg *note, const VmqMsg *msg)
+says(const VmqMsg *note, VmqBytes expected)
 {
-	char     text[TEXT_SIZE];
-	VmqBytes expected = describe(msg, text);
-
 	return note != NULL && vmq_msg_get_client_id(note) == NULL &&
 	       vmq_msg_get_payload(note).size == expected.size &&
 	       memcmp(vmq_msg_get_payload(note).data, expected.data, expected.size) == 0;
+}
+
+static bool
+is_about(const VmqMsg *note, const VmqMsg *msg)
+{
+	char text[TEXT_SIZE];
+
+	return says(note, describe(msg, text));
+}
+
+static bool
+is_trace(const VmqMsg *note)
+{
+	return says(note, vmq_bytes(TRACE));
 }
 
 static void
@@ -143,12 +155,19 @@ write_note(const Notes *notes, const char *kind, const char *key, const VmqMsg *
 
 /* With this stamp, a note that another worker or node has written meanwhile stays. */
 static void
-remove_note(VmqHost *host, const VmqMsg *note)
+replace_note(VmqHost *host, const VmqMsg *note, const char *payload)
 {
 	vmq_publish(host, &(VmqDraft){.topic = vmq_msg_get_topic(note),
+	                              .payload = vmq_bytes(payload),
 	                              .expiry_s = VMQ_NO_EXPIRY,
 	                              .retain = true,
 	                              .stamp = vmq_msg_get_stamp(note) + 1});
+}
+
+static void
+remove_note(VmqHost *host, const VmqMsg *note)
+{
+	replace_note(host, note, "");
 }
 
 static void
@@ -174,8 +193,8 @@ notes_is_brought(const Notes *notes, const VmqMsg *msg)
 
 /* ---- out ---- */
 
-static bool
-comes_in(const Notes *notes, VmqBytes key)
+bool
+notes_comes_in(const Notes *notes, VmqBytes key)
 {
 	g_autoptr(GByteArray) there = g_byte_array_new();
 
@@ -206,10 +225,12 @@ notes_watch(const Notes *notes, const VmqMsg *msg)
 	g_autofree char *key = g_strndup((const char *) topic.data, topic.size);
 	bool             is_clearing = vmq_msg_get_payload(msg).size == 0;
 
-	if (is_brought && (is_clearing || vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
+	if (is_brought && is_clearing)
 		drop_note(notes, LISTED, key);
-	if (!is_brought && (is_clearing || comes_in(notes, topic)))
+	if (!is_brought && (is_clearing || notes_comes_in(notes, topic)))
 		write_note(notes, PENDING, key, msg);
+	else if (is_brought && goes_out)
+		notes_replace_pending(notes, key);
 	else if (goes_out)
 		drop_note(notes, PENDING, key);
 }
@@ -222,27 +243,48 @@ notes_is_pending(const Notes *notes, const char *key, const VmqMsg *here)
 	return is_about(note, here);
 }
 
-/* The note may be about a later message, which is still on its way from another node. */
-void
-notes_settle(const Notes *notes, const char *key, Digest payload)
+bool
+notes_has_trace(const Notes *notes, const char *key)
 {
 	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
 
-	if (note == NULL)
-		return;
+	return is_trace(note);
+}
 
+/* The note may be about a later message, which is still on its way from another node. */
+static bool
+is_taken(const Notes *notes, const VmqMsg *note, const char *key, Digest payload)
+{
 	g_autoptr(VmqMsg) here = notes_look_up(notes, key);
 
-	if (notes_digest(here) == payload &&
-	    (is_about(note, here) ||
-	     (here != NULL && vmq_msg_get_stamp(note) < vmq_msg_get_stamp(here))))
-		remove_note(notes->host, note);
+	return notes_digest(here) == payload &&
+	       (is_about(note, here) ||
+	        (here != NULL && vmq_msg_get_stamp(note) < vmq_msg_get_stamp(here)));
 }
 
 void
-notes_drop_pending(const Notes *notes, const char *key)
+notes_settle(const Notes *notes, const char *key, Digest payload, bool leaves_trace)
 {
-	drop_note(notes, PENDING, key);
+	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
+
+	if (note != NULL && (is_trace(note) ? !leaves_trace : is_taken(notes, note, key, payload)))
+		replace_note(notes->host, note, leaves_trace ? TRACE : "");
+}
+
+void
+notes_replace_pending(const Notes *notes, const char *key)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
+
+	if (note != NULL && !is_trace(note))
+		replace_note(notes->host, note, TRACE);
+}
+
+void
+notes_drop_trace(const Notes *notes, const VmqMsg *note)
+{
+	if (is_trace(note))
+		remove_note(notes->host, note);
 }
 
 VmqRetainedScan *
@@ -363,8 +405,7 @@ notes_add_listed(Notes *notes, const char *key, Digest payload)
 {
 	g_autoptr(VmqMsg) here = notes->may_clear ? notes_look_up(notes, key) : NULL;
 
-	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)) ||
-	    vmq_msg_get_expiry_s(here) != VMQ_NO_EXPIRY)
+	if (here == NULL || (notes_digest(here) != payload && !notes_is_brought(notes, here)))
 		return;
 	if ((notes->is_in_cluster || !notes_is_of_session(notes, here) ||
 	     topics_match(notes->topics, SIDE_LOCAL, vmq_bytes(key))) &&

@@ -15,6 +15,9 @@
  * fit what is stored means nothing. After a restart, a missing message alone does not count as cleared
  * here, so a loss cannot spread to the other broker.
  *
+ * A change that is taken or replaced leaves a *trace*, the payload "trace" below out/, as long as queued
+ * messages can still make the brokers differ. It wins no conflict, but has the topic compared even if it is empty.
+ *
  * Threads: control, unless a function says otherwise.
  * Fails:   a note is left out if the store refuses it, or if its topic would be too long.
  */
@@ -41,19 +44,26 @@ bool   notes_is_brought(const Notes *notes, const VmqMsg *msg);
 
 /* ---- out ---- */
 
+/* Whether a topic that goes out also comes in. Any worker. */
+bool notes_comes_in(const Notes *notes, VmqBytes key);
+
 /* As on_retained_changed. Any worker. */
 void notes_watch(const Notes *notes, const VmqMsg *msg);
 
 /* Whether `here`, the stored message or NULL, is a change that the other broker has not taken. */
 bool notes_is_pending(const Notes *notes, const char *key, const VmqMsg *here);
 
-/* The other broker has this payload. The note goes, unless this broker has another one by now. */
-void notes_settle(const Notes *notes, const char *key, Digest payload);
+bool notes_has_trace(const Notes *notes, const char *key);
 
-/* A message of the other broker replaces the change. */
-void notes_drop_pending(const Notes *notes, const char *key);
+/* The other broker has this payload. The change is over, unless this broker has another one by now. */
+void notes_settle(const Notes *notes, const char *key, Digest payload, bool leaves_trace);
 
-/* Finds the notes of changes. notes_read_key() returns a copy of the key of one. */
+/* A message of the other broker replaces the change, which leaves a trace. */
+void notes_replace_pending(const Notes *notes, const char *key);
+
+void notes_drop_trace(const Notes *notes, const VmqMsg *note); /* another note stays */
+
+/* Finds the notes of changes, and traces. notes_read_key() returns a copy of the key of one. */
 VmqRetainedScan *notes_scan_pending(const Notes *notes);
 char            *notes_read_key(const Notes *notes, const VmqMsg *note);
 

@@ -247,10 +247,10 @@ find_excess(const BrokerTerms *terms, const MqttPublishHead *head)
 	    (terms->max_payload_size != 0 && head->payload.size > terms->max_payload_size))
 		return "it is larger than that broker accepts";
 	if (terms->max_topic_size != 0 && without_rule(head->topic).size > terms->max_topic_size)
-		return "its topic is longer than the other broker accepts";
+		return "its topic is longer than that broker accepts";
 	if (terms->max_topic_levels != 0 &&
 	    mqtt_topic_levels(without_rule(head->topic)) > terms->max_topic_levels)
-		return "its topic has more levels than the other broker accepts";
+		return "its topic has more levels than that broker accepts";
 	return NULL;
 }
 

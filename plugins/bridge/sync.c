@@ -28,6 +28,7 @@ typedef enum {
 	SYNC_ASK,
 	SYNC_QUEUE_HERE,
 	SYNC_SEND,
+	SYNC_RESEND,
 	SYNC_LINGER,
 	SYNC_DONE,
 } Phase;
@@ -51,7 +52,7 @@ struct Sync {
 	bool           may_clear; /* what was not listed is to be asked for */
 	bool is_interrupted; /* SYNC_SEND has sent something, and SYNC_DONE is not reached */
 	VmqRetainedScan *scan;
-	guint       next; /* SYNC_SCAN: of the topics; SYNC_SEND: of `found`, and then `doubts` */
+	guint            next; /* SYNC_SCAN: of the topics; later: of `found`, and then `doubts` */
 	GPtrArray  *found, *doubts; /* VmqMsg that the scan has found; keys that it has not */
 	GByteArray *topic;          /* only used during a call */
 };
@@ -168,7 +169,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 	bool has_filters = !subscriptions_are_none(sync->remote);
 
 	memset(sync->probes, 0, sizeof(sync->probes));
-	mirror_begin(sync->mirror, sync->is_interrupted);
+	mirror_begin(sync->mirror, sync->is_interrupted, terms_there(sync)->protocol == MQTT_V5);
 	notes_begin(sync->notes, !sync->settings->is_clean && has_filters);
 	if (!has_session)
 		lose_session(sync);
@@ -263,7 +264,7 @@ defer(Sync *sync, const Message *message)
 			sync->relay->name, MAX_DEFERRED_MIB);
 	}
 	if (deferral == DEFERRAL_KEPT) /* so a note that is there later is of a later change */
-		notes_drop_pending(sync->notes, message->key);
+		notes_replace_pending(sync->notes, message->key);
 	return deferral == DEFERRAL_KEPT;
 }
 
@@ -479,11 +480,9 @@ on_found(VmqMsg *msg, void *data)
 	if (mirror_has_earlier_session(sync->mirror)) {
 		bool is_brought =
 			notes_is_brought(sync->notes, msg) && notes_is_of_session(sync->notes, msg);
-		bool is_listed = (is_brought && !is_out) || notes_is_listed(sync->notes, key, msg);
 
-		/* Without a note it could be neither cleared nor sent. One that expires never has a note. */
-		if (is_listed || (is_brought && vmq_msg_get_expiry_s(msg) != VMQ_NO_EXPIRY))
-			mirror_adopt(sync->mirror, key, msg, is_listed);
+		if ((is_brought && !is_out) || notes_is_listed(sync->notes, key, msg))
+			mirror_adopt(sync->mirror, key, msg);
 	}
 	if (!is_out)
 		return;
@@ -496,9 +495,10 @@ on_note(VmqMsg *note, void *data)
 {
 	Sync            *sync = data;
 	g_autofree char *key = notes_read_key(sync->notes, note);
+	g_autoptr(VmqMsg) here = *key != '\0' ? notes_look_up(sync->notes, key) : NULL;
 
-	if (*key != '\0')
-		mirror_adopt_clearing(sync->mirror, key);
+	if (*key != '\0' && here == NULL)
+		g_ptr_array_add(sync->doubts, g_steal_pointer(&key));
 }
 
 /* A part of the scan: of each topic, and then of the notes. True: it is over. */
@@ -508,8 +508,10 @@ scan_some(Sync *sync)
 	const GPtrArray *topics = sync->relay->topics;
 	bool             adopts = sync->may_clear && mirror_has_earlier_session(sync->mirror);
 
-	if (sync->found == NULL)
+	if (sync->found == NULL) {
 		sync->found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+		sync->doubts = g_ptr_array_new_with_free_func(g_free);
+	}
 	for (; sync->scan == NULL && sync->next < topics->len; sync->next++) {
 		const Topic *topic = topics->pdata[sync->next];
 
@@ -519,7 +521,6 @@ scan_some(Sync *sync)
 	if (sync->scan == NULL && sync->next++ == topics->len)
 		sync->scan = notes_scan_pending(sync->notes);
 	if (sync->scan == NULL) {
-		sync->doubts = g_ptr_array_new_with_free_func(g_free);
 		mirror_list_doubts(sync->mirror, sync->doubts);
 		return true;
 	}
@@ -582,11 +583,12 @@ static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 {
 	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
+	Presence wanted = sync->phase == SYNC_SEND ? THERE_MISSING : THERE_EARLIER;
 
 	if (msg != NULL && questions_is_absent(sync->questions, key) &&
-	    mirror_is_cleared_there(sync->mirror, key, notes_digest(msg)))
+	    mirror_is_cleared_there(sync->mirror, key, msg))
 		send_own(sync, SIDE_REMOTE, key, NULL, now_ms);
-	else if (msg == found && mirror_is_missing_there(sync->mirror, key, msg) &&
+	else if (msg == found && mirror_compare(sync->mirror, key, msg) == wanted &&
 	         (msg == NULL || (!would_stray(sync, key, msg) && !vmq_msg_is_withheld(msg))))
 		send_own(sync, SIDE_LOCAL, key, msg, now_ms);
 }
@@ -611,7 +613,6 @@ send_some(Sync *sync, int64_t now_ms)
 			compare(sync, sync->doubts->pdata[sync->next - sync->found->len], NULL,
 			        now_ms);
 		} else {
-			free_lists(sync);
 			return true;
 		}
 	}
@@ -633,9 +634,7 @@ ask_some(Sync *sync)
 		                                ? notes_look_up(sync->notes, key)
 		                                : NULL;
 
-		if (msg != NULL &&
-		    mirror_is_cleared_there(sync->mirror, key,
-		                            message_digest(vmq_msg_get_payload(msg))))
+		if (msg != NULL && mirror_is_cleared_there(sync->mirror, key, msg))
 			questions_add(sync->questions, key);
 	}
 	return sync->next == n_keys;
@@ -661,6 +660,12 @@ work(Sync *sync, int64_t now_ms)
 		       is_queue_empty(sync, SIDE_LOCAL, now_ms);
 	case SYNC_SEND:
 		return send_some(sync, now_ms);
+	case SYNC_RESEND:
+		if (!send_some(sync, now_ms))
+			return false;
+		free_lists(sync);
+		mirror_end_comparison(sync->mirror);
+		return true;
 	case SYNC_LINGER:
 		return !sync->is_interrupted || now_ms - sync->since_ms >= LINGER_MS;
 	default:
@@ -691,9 +696,9 @@ sync_step(Sync *sync, int64_t now_ms)
 		return -1; /* for a retry, the check of the connection each second suffices */
 	if (!notes_are_safe(sync->notes))
 		return NOTES_POLL_MS;
-	return sync->phase == SYNC_SCAN || (sync->phase == SYNC_SEND && !is_blocked(sync))
-	               ? 0
-	               : POLL_MS;
+	if (sync->phase == SYNC_SEND || sync->phase == SYNC_RESEND)
+		return is_blocked(sync) ? POLL_MS : 0;
+	return sync->phase == SYNC_SCAN ? 0 : POLL_MS;
 }
 
 /* Without a session, answers to messages could not come back before the bridge has subscribed. */

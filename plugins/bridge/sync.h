@@ -13,8 +13,10 @@
  *	   (questions.h), and this broker sends what it has queued.
  *	4. Retained messages that the other broker may lack are sent, and those that one broker has
  *	   cleared are cleared at the other one.
+ *	5. What an interrupted comparison has sent is sent again if it may have been cleared there since. That
+ *	   comes last, so that step 4 gets further on each connection.
  *
- * If questions have timed out, steps 3 and 4 are repeated later.
+ * If questions have timed out, steps 3 to 5 are repeated later.
  *
  * Threads: control.
  */

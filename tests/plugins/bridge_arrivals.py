@@ -2,7 +2,6 @@
 """bridge_arrivals.py - retained messages that a bridge has received, but this broker has not stored yet"""
 import contextlib
 import threading
-import time
 
 from lib import cluster, packet as p
 from lib.cloud import shut
@@ -363,11 +362,55 @@ def a_message_with_qos_0_that_this_broker_refuses_is_not_overwritten_by_the_olde
         pair.site.until(lambda: pair.site.logged("limits.memory_limit of 16384 KiB is reached"))
         pair.retain(pair.far, {"both/a": b"new" * 10})
         pair.site.until(lambda: pair.site.logged("a retained message was refused"))
-        time.sleep(2.2)     # nothing shows that it has confirmed the message; the result must not depend on that
         pair.site.reload(limits={"memory_limit": "1GiB"})
+        pair.retain(pair.far, {"both/later": b"x"})     # its note shows that both messages are confirmed
+        pair.site.until(lambda: cluster.all_retained(pair.site, "$bridge/+/in/t/both/later"))
         with pair.outage():
             pass
-        pair.agree_on({"both/a": b"new" * 10})
+        pair.agree_on({"both/a": b"new" * 10, "both/later": b"x"})
+
+
+@test
+@within(120)
+def a_repeated_message_with_qos_1_does_not_outlast_a_later_one_with_qos_2():
+    with paired(mosquitto(), wire=Barrier) as pair:
+        pair.agree_on({})
+        pair.line.stop_at(lambda kind, body: kind == p.PUBACK)
+        pair.retain(pair.far, {"in/set": b"", "in/cleared": b"x"}, 1)
+        pair.retain(pair.far, {"in/cleared": b"", "in/set": b"x"}, 2)
+        pair.site.until(lambda: pair.retained(pair.site) == {"in/set": b"x"})
+        with pair.outage():
+            pass
+        pair.agree_on({"in/set": b"x"})
+
+
+@test
+@within(120)
+def a_list_with_an_unconfirmed_message_from_here_undoes_no_later_change():
+    with paired(mosquitto(), wire=Sluice, max_rate=5) as pair:
+        pair.retain(pair.site, {"both/a": b"agreed"}, 1)
+        pair.agree_on({"both/a": b"agreed"})
+        pair.line.hold()
+        pair.retain(pair.site, {"both/a": b"old"})
+        pair.site.until(lambda: pair.retained(pair.far) == {"both/a": b"old"})
+        backlog = some(8, b"x", ("out",))
+        with pair.outage():
+            pair.line.held = None
+            pair.retain(pair.site, {**backlog, "both/a": b"new"}, 1)
+        pair.agree_on({**backlog, "both/a": b"new"})
+
+
+@test
+@within(120)
+def a_message_that_wins_over_a_clearing_here_stays_there_if_it_is_too_large():
+    with paired(mosquitto(), 4, settings={"limits": {"max_packet_size": "2KiB"}}) as pair:
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.site, {"both/a": b"x"})
+            pair.retain(pair.site, {"both/a": b""})
+            pair.retain(pair.far, {"both/a": bytes(3000)}, 1)
+        pair.site.await_bridge(retained_synced=True)
+        assert pair.site.bridge()["sent"] == 0
 
 
 run(lambda one: contextlib.nullcontext())

@@ -478,4 +478,37 @@ def what_has_come_in_does_not_go_out_under_another_name():
         assert [message.topic for message in cloud.messages] == ["sites/1/end"]
 
 
+@test
+@within(120)
+def a_queued_message_with_qos_2_does_not_replace_a_later_one_with_qos_1():
+    with paired(mosquitto()) as pair:
+        with pair.outage():
+            pair.retain(pair.site, {"out/a": b"old"}, 2)
+            pair.retain(pair.site, {"out/a": b"new"}, 1)
+        pair.agree_on({"out/a": b"new"})
+
+
+@test
+@within(120)
+def a_clearing_with_qos_0_behind_queued_messages_is_found():
+    with paired(mosquitto()) as pair:
+        pair.agree_on({})
+        with pair.outage():
+            for payload, qos in (b"", 1), (b"x", 1), (b"", 0):
+                pair.retain(pair.site, dict.fromkeys(HERE, payload), qos)
+                pair.retain(pair.far, dict.fromkeys(THERE, payload), qos)
+        pair.agree_on({})
+
+
+@test
+@within(120)
+def a_queued_clearing_there_wins_over_a_queued_message_here():
+    with paired(vibemqd()) as pair:     # it does not list what the bridge has published
+        pair.agree_on({})
+        with pair.outage():
+            pair.retain(pair.site, {**{"out/%d" % n: b"" for n in range(200)}, "both/a": b"x"}, 1)
+            pair.retain(pair.far, {"both/a": b""}, 1)
+        pair.agree_on({})
+
+
 run(lambda one: contextlib.nullcontext())
