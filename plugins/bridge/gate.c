@@ -258,7 +258,7 @@ has_credit(Gate *gate, int64_t now_ms)
 	return gate->credit >= CREDIT_PER_MESSAGE;
 }
 
-/* Brokers count identifiers upwards, so those of the opposite half of the circle are not in use. */
+/* Most brokers count upwards, so the opposite half of the circle is free. Otherwise has_room() waits. */
 static uint16_t
 choose_own_id(Gate *gate)
 {

@@ -64,5 +64,6 @@ dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
 dist_check_SCRIPTS += tests/plugins/bridge_expiry.py
 dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
+dist_check_SCRIPTS += tests/plugins/bridge_queues.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

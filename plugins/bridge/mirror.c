@@ -41,8 +41,8 @@ typedef struct {
 
 /* Of a connection. */
 typedef enum {
-	STAGE_QUEUE,     /* no list is asked for yet */
-	STAGE_COMPARING, /* up to here, changes leave traces */
+	STAGE_QUEUE,     /* the other broker may still have messages of the outage */
+	STAGE_COMPARING, /* up to here, traces stay */
 	STAGE_LIVE,
 } Stage;
 
@@ -53,7 +53,9 @@ struct Mirror {
 	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
 	bool        has_open_list; /* one was asked for, and not read to its end */
 	bool        has_expiry;    /* the protocol of the connection carries it */
+	bool        has_queue_here; /* this broker may still have messages of the outage */
 	guint       sweep_at;
+	int64_t     list_ms;  /* when a list was last asked for; monotonic */
 	int64_t     start_ms; /* of this object; monotonic */
 	uint32_t    connection;
 	uint32_t    valid_from;   /* what was taken on this connection or later is still there */
@@ -148,6 +150,7 @@ mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
 	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
 	mirror->stage = STAGE_QUEUE;
+	mirror->has_queue_here = true;
 	mirror->has_expiry = has_expiry;
 	if (!mirror->has_open_list) {
 		mirror_end_lists(mirror);
@@ -166,6 +169,26 @@ mirror_lose_session(Mirror *mirror)
 	notes_lose_session(mirror->notes);
 }
 
+static void
+unlist(G_GNUC_UNUSED void *key, void *entry, G_GNUC_UNUSED void *unused)
+{
+	((Entry *) entry)->listed_on = 0;
+}
+
+void
+mirror_end_queue_there(Mirror *mirror)
+{
+	g_assert(mirror->stage == STAGE_QUEUE);
+	mirror->stage = STAGE_COMPARING;
+	g_hash_table_foreach(mirror->entries, unlist, NULL);
+}
+
+void
+mirror_end_queue_here(Mirror *mirror)
+{
+	mirror->has_queue_here = false;
+}
+
 /* ---- messages that pass ---- */
 
 static gboolean
@@ -174,7 +197,7 @@ is_gone(void *key, void *value, void *mirror)
 	const Entry *entry = value;
 
 	return !entry->was_stored && entry->n_arriving == 0 && entry->awaited == NOTHING &&
-	       !is_stored(mirror, key);
+	       !is_stored(mirror, key) && !notes_has_trace(((const Mirror *) mirror)->notes, key);
 }
 
 static Entry *
@@ -253,13 +276,23 @@ mirror_sent(Mirror *mirror, const Message *message)
 	notes_drop_listed(mirror->notes, message->key);
 }
 
+/* Whether a queued message can undo a change that is taken now, or may have undone an earlier one. */
+static bool
+needs_trace(const Mirror *mirror, const char *key)
+{
+	if (mirror->stage == STAGE_LIVE)
+		return false;
+	return mirror->has_queue_here || notes_has_trace(mirror->notes, key) ||
+	       (mirror->stage == STAGE_QUEUE && notes_comes_in(mirror->notes, vmq_bytes(key)));
+}
+
 void
 mirror_taken_there(Mirror *mirror, const char *key, Digest payload, bool is_retained)
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
 	notes_settle(mirror->notes, key, payload,
-	             mirror->stage != STAGE_LIVE || (entry != NULL && payload != entry->sent));
+	             needs_trace(mirror, key) || (entry != NULL && payload != entry->sent));
 	if (entry == NULL)
 		return;
 	agree(entry, payload);
@@ -372,7 +405,7 @@ mirror_begin_list(Mirror *mirror, bool is_released)
 	if (is_released)
 		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
 	mirror->has_open_list = true;
-	mirror->stage = STAGE_COMPARING;
+	mirror->list_ms = g_get_monotonic_time() / 1000;
 }
 
 void
@@ -459,9 +492,14 @@ mirror_is_left_over(Mirror *mirror, const Message *message)
 static bool
 is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
 {
-	return mirror->has_expiry && here != NULL &&
-	       llabs((int64_t) there->expiry_s - vmq_msg_get_expiry_s(here)) > EXPIRY_SLACK_S &&
-	       notes_digest(here) == message_digest(there->payload);
+	if (!mirror->has_expiry || here == NULL ||
+	    notes_digest(here) != message_digest(there->payload))
+		return false;
+
+	int64_t more_s = (int64_t) there->expiry_s - vmq_msg_get_expiry_s(here);
+	int64_t list_age_s = (g_get_monotonic_time() / 1000 - mirror->list_ms) / 1000;
+
+	return more_s < -EXPIRY_SLACK_S || more_s > EXPIRY_SLACK_S + list_age_s;
 }
 
 Listed
@@ -609,8 +647,10 @@ mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *her
 {
 	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
 
-	return entry != NULL && is_unlisted(mirror, entry) && notes_digest(here) == entry->agreed &&
-	       !is_touched(mirror, key, here);
+	if (entry == NULL || !is_unlisted(mirror, entry) || notes_digest(here) != entry->agreed)
+		return false;
+	/* A queued message from there may have replaced the change here. */
+	return !is_touched(mirror, key, here) || notes_is_brought(mirror->notes, here);
 }
 
 void

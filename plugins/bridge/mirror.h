@@ -35,6 +35,10 @@ void mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry);
 void mirror_lose_session(Mirror *mirror); /* before a message has come on this connection */
 void mirror_end(Mirror *mirror);
 
+/* A broker has sent what it had queued. A list that has come among those messages has shown nothing. */
+void mirror_end_queue_there(Mirror *mirror);
+void mirror_end_queue_here(Mirror *mirror);
+
 /* A retained message with a key is forwarded to the other broker, or from it. */
 void mirror_sent(Mirror *mirror, const Message *message);
 void mirror_received(Mirror *mirror, const Message *message);

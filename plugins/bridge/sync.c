@@ -22,6 +22,7 @@
 typedef enum {
 	SYNC_OFF,
 	SYNC_QUEUE_THERE,
+	SYNC_BACKLOG, /* the rest of a long queue, mixed with a list */
 	SYNC_LIST,
 	SYNC_RELIST,
 	SYNC_SCAN,
@@ -122,6 +123,7 @@ static void
 begin_list(Sync *sync, int64_t now_ms)
 {
 	enter(sync, SYNC_LIST, now_ms);
+	mirror_end_queue_there(sync->mirror);
 	sync->may_clear = false;
 	subscriptions_renew(sync->remote, now_ms);
 	note_list(sync);
@@ -296,6 +298,13 @@ forward_before(Sync *sync, const Message *live, int64_t now_ms)
 	relist_replace(&sync->relist, key);
 }
 
+static bool
+is_listing(const Sync *sync)
+{
+	return sync->phase == SYNC_BACKLOG || sync->phase == SYNC_LIST ||
+	       sync->relist.state != RELIST_NONE;
+}
+
 /* False: this broker needs it not. */
 static bool
 take_listed(Sync *sync, const Message *message, int64_t now_ms)
@@ -358,8 +367,7 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 	if (sync->phase == SYNC_QUEUE_THERE && goes_out(sync, message->key) &&
 	    mirror_is_left_over(sync->mirror, message))
 		return false;
-	if ((sync->phase == SYNC_LIST || sync->relist.state != RELIST_NONE) && !message->dup &&
-	    !take_listed(sync, message, now_ms))
+	if (is_listing(sync) && !message->dup && !take_listed(sync, message, now_ms))
 		return false;
 	relist_replace(&sync->relist, message->key);
 	mirror_received(sync->mirror, message);
@@ -411,9 +419,27 @@ is_queue_there_over(Sync *sync, int64_t now_ms)
 	return notes_are_safe(sync->notes);
 }
 
+static void
+begin_backlog(Sync *sync, int64_t now_ms)
+{
+	bool is_empty = !sync->has_queue || is_queue_empty(sync, SIDE_REMOTE, now_ms);
+
+	enter(sync, SYNC_BACKLOG, now_ms);
+	if (is_empty) {
+		begin_list(sync, now_ms);
+		return;
+	}
+	vmq_info("bridge", "%s: retained messages are compared after the other broker's long queue",
+	         sync->relay->name);
+	subscriptions_renew(sync->remote, now_ms);
+	note_list(sync);
+}
+
 static bool
 is_list_over(Sync *sync, int64_t now_ms)
 {
+	int64_t most_ms = sync->phase == SYNC_BACKLOG ? BACKLOG_MS : QUIET_MS + QUEUE_MS;
+
 	if (subscriptions_are_none(sync->remote))
 		return true;
 	if (subscriptions_are_busy(sync->remote))
@@ -422,8 +448,7 @@ is_list_over(Sync *sync, int64_t now_ms)
 		return false;
 	/* A busy line ends it in time, as only questions prove something. A silent one does not. */
 	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms) &&
-	    (now_ms - sync->since_ms < QUIET_MS + QUEUE_MS ||
-	     !probe_has_results(&sync->probes[SIDE_REMOTE])))
+	    (now_ms - sync->since_ms < most_ms || !probe_has_results(&sync->probes[SIDE_REMOTE])))
 		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
 	return true;
@@ -647,6 +672,7 @@ work(Sync *sync, int64_t now_ms)
 	switch (sync->phase) {
 	case SYNC_QUEUE_THERE:
 		return is_queue_there_over(sync, now_ms);
+	case SYNC_BACKLOG:
 	case SYNC_LIST:
 		return is_list_over(sync, now_ms);
 	case SYNC_RELIST:
@@ -683,8 +709,13 @@ sync_step(Sync *sync, int64_t now_ms)
 		questions_reset(sync->questions);
 		enter(sync, SYNC_SCAN, now_ms);
 	}
+	if (sync->phase != SYNC_OFF && sync->phase <= SYNC_QUEUE_HERE &&
+	    is_queue_empty(sync, SIDE_LOCAL, now_ms))
+		mirror_end_queue_here(sync->mirror);
 	while (work(sync, now_ms)) {
 		if (sync->phase == SYNC_QUEUE_THERE)
+			begin_backlog(sync, now_ms);
+		else if (sync->phase == SYNC_BACKLOG)
 			begin_list(sync, now_ms);
 		else if (sync->phase == SYNC_LIST)
 			begin_relist(sync, now_ms);

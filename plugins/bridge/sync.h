@@ -6,6 +6,7 @@
  * retained messages. What is queued is older than what is retained, so it has to come first:
  *
  *	1. The other broker sends what it has queued, and may prove that it has kept the session (proof.h).
+ *	   If that takes long, the bridge subscribes meanwhile, as its filters may be new.
  *	2. The bridge subscribes again, and so that broker lists its retained messages. Those that differ
  *	   are forwarded, unless this broker has changed them since (mirror.h). A list that may have
  *	   overflowed is followed by a second one (relist.h).
