@@ -123,7 +123,7 @@ obey(Check *check, VmqBytes body)
 
 		fail(check, why);
 	} else if (verdict.has_other_data && !mine->service->allows_other_data) {
-		fail(check, "its body is neither empty nor has a member that the broker knows; see "
+		fail(check, "its body has no plain yes, and members that may be a refusal; see "
 		            "allow_other_data in vibemq-auth(7)");
 	} else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s)) {
 		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);

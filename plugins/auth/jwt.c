@@ -3,13 +3,13 @@
 
 #include "base64.h"
 #include "signature.h"
+#include "wall_clock.h"
 
 #include <math.h>
 #include <string.h>
 
-#define MAX_HEADER    2048u /* characters */
 #define MAX_SIGNATURE 1024u /* bytes, of the largest RSA key */
-#define MAX_TIME_S    1e12  /* for exp and nbf, which are numbers of any size */
+#define MAX_TIME      1e15  /* for exp and nbf, which are numbers of any size */
 
 /* Decodes a part of a token that is an object. */
 static JsonObject *
@@ -28,7 +28,7 @@ static JsonObject *
 read_header(VmqBytes token)
 {
 	const char *text = (const char *) token.data;
-	const char *dot = token.size > 0 ? memchr(text, '.', MIN(token.size, MAX_HEADER)) : NULL;
+	const char *dot = token.size > 0 ? memchr(text, '.', MIN(token.size, JWT_MAX_BYTES)) : NULL;
 	g_autoptr(JsonObject) header = dot != NULL ? read_part(text, (size_t) (dot - text)) : NULL;
 
 	if (header == NULL || json_get_string(header, "alg") == NULL)
@@ -81,7 +81,7 @@ read_time(JsonObject *claims, const char *key, int64_t *time_s)
 
 	if (!isfinite(value) || value < 0)
 		return false;
-	*time_s = (int64_t) MIN(value, MAX_TIME_S);
+	*time_s = wall_clock_read((int64_t) MIN(value, MAX_TIME));
 	return true;
 }
 

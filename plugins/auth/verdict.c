@@ -2,6 +2,7 @@
 #include "verdict.h"
 
 #include "json.h"
+#include "wall_clock.h"
 
 #include <string.h>
 
@@ -11,8 +12,9 @@ static const char *const yes_words[] = {"ok",      "allow",      "allowed",     
 
 /* "ignore" and "next" ask for the next source, but the HTTP service is the last one. */
 static const char *const no_words[] = {
-	"deny",    "denied", "ignore", "next",     "false",     "no",      "fail",         "failed",
-	"failure", "error",  "reject", "rejected", "forbidden", "invalid", "unauthorized", NULL};
+	"deny",         "denied",  "ignore", "next",    "false",           "no",        "fail",
+	"failed",       "failure", "error",  "reject",  "rejected",        "forbidden", "invalid",
+	"unauthorized", "block",   "refuse", "refused", "unauthenticated", NULL};
 
 /* Names of members are compared as plain_key() writes them. These have a verdict as their value. */
 static const char *const verdict_keys[] = {
@@ -23,6 +25,16 @@ static const char *const verdict_keys[] = {
 /* Members that have a verdict in some services, and other data in others. */
 static const char *const status_keys[] = {"status", "statuscode", "code", "state",
                                           "access", "auth",       NULL};
+
+/* With these, many services answer each request that they could process. */
+static const char *const request_keys[] = {"success", "status", "statuscode",
+                                           "code",    "state",  NULL};
+
+/* Members that are false for ordinary users. */
+static const char *const rank_keys[] = {"admin", "staff", "superuser", NULL};
+
+/* With one of these in front, a verdict is about what the client has shown: "password_valid". */
+static const char *const proofs[] = {"password", "credentials", "token", NULL};
 
 /* Members that refuse if they are false. */
 static const char *const switch_keys[] = {"active", "enabled", "accepted", "approved", NULL};
@@ -266,6 +278,16 @@ read_known(const char *key, JsonNode *value, bool is_inner)
 	               : VERDICT_NONE;
 }
 
+static bool
+refuses_after(const char *const *prefixes, const char *key, JsonNode *value)
+{
+	for (; *prefixes != NULL; prefixes++)
+		if (g_str_has_prefix(key, *prefixes) &&
+		    read_known(key + strlen(*prefixes), value, true) > VERDICT_YES)
+			return true;
+	return false;
+}
+
 static VerdictKind
 read_named(const char *key, JsonNode *value, bool is_inner)
 {
@@ -273,10 +295,8 @@ read_named(const char *key, JsonNode *value, bool is_inner)
 
 	if (kind != VERDICT_NONE)
 		return kind;
-	for (const char *const *subject = subjects; *subject != NULL; subject++)
-		if (g_str_has_prefix(key, *subject) &&
-		    read_known(key + strlen(*subject), value, true) > VERDICT_YES)
-			return VERDICT_UNCLEAR;
+	if (refuses_after(subjects, key, value) || refuses_after(proofs, key, value))
+		return VERDICT_UNCLEAR;
 	if (read_value(value) != VERDICT_NO || JSON_NODE_HOLDS_OBJECT(value))
 		return VERDICT_NONE;
 	if (has_part_among(key, verdict_keys) || has_part_among(key, status_keys) ||
@@ -328,9 +348,8 @@ read_members(JsonObject *object, VerdictKind (*read)(const char *name, JsonNode 
 
 /* In {"status":"ok","data":{"allow":false}} the outer word is about the request. */
 static VerdictKind
-read_levels(JsonObject *object)
+read_levels(JsonObject *object, GPtrArray *inner)
 {
-	g_autoptr(GPtrArray) inner = g_ptr_array_new();
 	VerdictKind all = read_members(object, read_member, inner);
 
 	for (unsigned i = 0; i < inner->len; i++) {
@@ -350,6 +369,94 @@ read_levels(JsonObject *object)
 	return all;
 }
 
+/* ---- a yes that may only be about the request ---- */
+
+typedef bool MemberTest(const char *key, JsonNode *value);
+
+static bool
+has_member(JsonObject *object, MemberTest *test)
+{
+	JsonObjectIter iter;
+	const char    *name;
+	JsonNode      *value;
+
+	json_object_iter_init(&iter, object);
+	while (json_object_iter_next(&iter, &name, &value)) {
+		g_autofree char *key = plain_key(name);
+
+		if (test(key, value))
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_plain_yes(const char *key, JsonNode *value)
+{
+	return !is_among(key, request_keys) && read_known(key, value, false) == VERDICT_YES;
+}
+
+/* A user may be "active" and have given a wrong password. */
+static bool
+is_inner_yes(const char *key, JsonNode *value)
+{
+	return is_among(key, verdict_keys) && is_plain_yes(key, value);
+}
+
+static bool
+is_or_holds_yes(const char *key, JsonNode *value)
+{
+	if (is_among(key, answer_keys) && JSON_NODE_HOLDS_OBJECT(value))
+		return has_member(json_node_get_object(value), is_inner_yes);
+	return is_plain_yes(key, value);
+}
+
+static bool
+has_no_word(JsonArray *array)
+{
+	for (unsigned i = 0; i < json_array_get_length(array); i++)
+		if (read_word(text_of(json_array_get_element(array, i))) == VERDICT_NO)
+			return true;
+	return false;
+}
+
+/* Whether it could be a refusal in the service's own words. */
+static bool
+may_refuse(const char *key, JsonNode *value)
+{
+	if (g_str_equal(key, "status"))
+		return read_status(key, value, false) > VERDICT_YES && !is_number_in(value, 1, 1) &&
+		       !is_among(text_of(value), switch_keys);
+	if (JSON_NODE_HOLDS_NULL(value))
+		return is_among(key, subjects);
+	if (JSON_NODE_HOLDS_ARRAY(value))
+		return has_no_word(json_node_get_array(value));
+	if (JSON_NODE_HOLDS_OBJECT(value) || g_str_has_prefix(key, "err") ||
+	    has_part_among(key, rank_keys))
+		return false;
+	if (has_part_among(key, refusal_keys) || has_part_among(key, ban_keys))
+		return read_ban(value, VERDICT_NONE) == VERDICT_NO;
+	return read_value(value) == VERDICT_NO;
+}
+
+/* As in {"success":true,"verified":false}. `inner` has the values at all levels. */
+static bool
+may_hide_a_no(JsonObject *object, const GPtrArray *inner)
+{
+	if (has_member(object, is_or_holds_yes))
+		return false;
+	for (unsigned i = 0; i < inner->len; i++) {
+		JsonNode *node = inner->pdata[i];
+
+		if (JSON_NODE_HOLDS_OBJECT(node) &&
+		    has_member(json_node_get_object(node), may_refuse))
+			return true;
+	}
+	return has_member(object, may_refuse);
+}
+
+/* ---- the whole answer ---- */
+
 static Verdict
 unclear(const char *doubt)
 {
@@ -360,7 +467,8 @@ unclear(const char *doubt)
 static Verdict
 read_object(JsonObject *object, int64_t now_s)
 {
-	VerdictKind kind = read_levels(object);
+	g_autoptr(GPtrArray) inner = g_ptr_array_new(); /* the values at all levels */
+	VerdictKind kind = read_levels(object, inner);
 	JsonNode   *end = json_object_get_member(object, "expire_at");
 
 	if (kind == VERDICT_VAGUE || kind == VERDICT_UNCLEAR)
@@ -372,17 +480,15 @@ read_object(JsonObject *object, int64_t now_s)
 		               "apply, such as \"acl\" or \"modifiers\"");
 
 	Verdict verdict = {.kind = kind,
-	                   .has_other_data =
-	                           kind == VERDICT_NONE && json_object_get_size(object) > 0};
+	                   .has_other_data = kind == VERDICT_NONE ? json_object_get_size(object) > 0
+	                                                          : may_hide_a_no(object, inner)};
 
 	if (end == NULL || JSON_NODE_HOLDS_NULL(end))
 		return verdict;
 	if (json_node_get_value_type(end) != G_TYPE_INT64)
 		return unclear("\"expire_at\" in its body is not a number of seconds");
-	if (json_node_get_int(end) <= now_s)
-		return (Verdict){.kind = VERDICT_NO};
-	verdict.expires_s = json_node_get_int(end);
-	return verdict;
+	verdict.expires_s = wall_clock_read(json_node_get_int(end));
+	return verdict.expires_s > now_s ? verdict : (Verdict){.kind = VERDICT_NO};
 }
 
 /* ---- text ---- */

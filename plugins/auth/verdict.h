@@ -34,7 +34,7 @@ typedef struct {
 	const char *doubt;     /* with VERDICT_UNCLEAR: for the log; a static string */
 	int64_t     expires_s; /* since the Unix epoch: the end of a yes; 0: none */
 
-	/* With VERDICT_NONE: there are members, which may refuse in words that are not known. */
+	/* There is no plain yes, and members may refuse in words that are not known. */
 	bool has_other_data;
 } Verdict;
 

@@ -269,6 +269,8 @@ START_TEST(a_token_needs_a_time_at_which_it_expires)
 		{"{\"exp\":999999970}", "expired"},
 		{"{\"exp\":1000000000.5}", ""},
 		{"{\"exp\":1e300}", ""},
+		{"{\"exp\":1000000100000,\"nbf\":1000000030000}", ""}, /* milliseconds */
+		{"{\"exp\":1000000100000,\"nbf\":1000000031000}", "not valid yet"},
 		{"{\"exp\":-1e300}", "no time at which it expires"},
 		{"{\"exp\":\"1000000100\"}", "no time at which it expires"},
 		{"{\"sub\":\"alice\"}", "no time at which it expires"},

@@ -72,6 +72,10 @@ def without_a_useful_answer_the_client_is_refused_and_the_log_says_why(broker):
 
 YES = ["", "OK\n", "allow", "allow administrator", "true", '"allow"', "result=allow&is_superuser=true", "{}",
        '{"result":"allow","is_superuser":false,"client_attrs":{"valid":"no"},"acl":[]}', '{"Ok":true,"Error":""}',
+       '{"success":true,"user":{"id":7,"locked":false,"email":null}}', '{"success":true,"allow":true,"admin":false}',
+       '{"success":true,"user":{"status":1,"state":"CA","code":"A17"}}', '{"success":true,"account_locked":false}',
+       '{"success":true,"user":{"status":"enabled","is_admin":false}}', '{"access":"granted","trial":false}',
+       '{"success":true,"data":{"authenticated":true,"trial":false}}',
        '{"result":"ok"}', '{"result":"allow","expire_at":99999999999}',
        '{"isAuthenticated":true}', '{"ok":true,"email_valid":false}',
        '{"success":true,"code":200,"data":{"message":"hello"}}', '{"result":"allow","blocked":false}',
@@ -88,9 +92,14 @@ NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"r
       '{"ok":true,"data":[{"allow":false}]}', '{"status":"ok","data":"denied"}', '{"result":"allow","deny":1}',
       '{"success":true,"data":{"banned":1}}', '{"ok":true,"status":"locked"}', '{"ok":true,"active":0}',
       '{"ok":true,"enabled":0}', '{"ok":true,"user":{"status":"suspended"}}', '{"ok":true,"isLocked":true}',
-      "result=allow&active=0", '{"result":"deny","publish_acl":[]}']
-OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}']
+      "result=allow&active=0", '{"result":"deny","publish_acl":[]}', '{"result":"allow","expire_at":1700000000000}']
+OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}',
+              '{"success":true,"data":{"active":true,"match":false}}', '{"success":true,"ip_blocked":true}',
+              '{"success":true,"verified":false}', '{"status":"ok","authentication":"failed"}',
+              '{"status":"ok","user":null}', '{"status":"success","data":{"status":"pending"}}',
+              '{"success":true,"data":["deny"]}', '{"success":true,"data":[{"match":false}]}']
 UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", "[]", '{"result":"deny"', '{"ok":1}',
+           '{"success":true,"password_valid":false}', '{"ok":true,"token_expired":true}',
            '{"result":"maybe"}', '{"result":null}', '{"error":"no such user"}', '{"code":401}',
            '{"is_superuser":false}', '{"result":"allow","acl":[{"permission":"deny","action":"all","topic":"#"}]}',
            '{"result":"allow","expire_at":"soon"}', '{"statusCode":401}', '{"errorMessage":"no such user"}',
