@@ -329,6 +329,17 @@ START_TEST(a_token_has_a_largest_size)
 }
 END_TEST
 
+START_TEST(a_header_may_carry_certificates)
+{
+	g_autoptr(Keys) keys = load_key(rsa_key());
+	g_autofree char *chain = g_strnfill(4000, 'A');
+	g_autofree char *header = g_strdup_printf("{\"alg\":\"RS256\",\"x5c\":[\"%s\"]}", chain);
+	g_autofree char *token = make_token(header, ALICE, rsa_key(), NULL);
+
+	ck_assert_str_eq(try_token(keys, token), "");
+}
+END_TEST
+
 /* ---- JSON Web Key Sets ---- */
 
 static char *
@@ -488,7 +499,7 @@ UNIT_MAIN("auth-jwt", a_token_is_accepted_if_its_key_has_signed_it,
           the_algorithm_is_that_of_the_key, forged_headers_are_refused,
           a_token_with_one_changed_character_is_refused, forged_signatures_are_refused,
           a_token_needs_a_time_at_which_it_expires, other_passwords_are_no_tokens,
-          a_token_has_a_largest_size, the_kid_chooses_a_key_of_a_set,
-          unusable_files_of_keys_are_errors, claims_tell_the_user_and_its_rights,
-          a_token_without_rights_gives_none,
+          a_token_has_a_largest_size, a_header_may_carry_certificates,
+          the_kid_chooses_a_key_of_a_set, unusable_files_of_keys_are_errors,
+          claims_tell_the_user_and_its_rights, a_token_without_rights_gives_none,
           a_token_for_somebody_else_or_with_invalid_rights_is_refused)
