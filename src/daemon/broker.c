@@ -25,6 +25,7 @@
 #include "daemon/notify.h"
 #include "daemon/operate.h"
 #include "daemon/relief.h"
+#include "daemon/signals.h"
 #include "net/address.h"
 #include "net/admission.h"
 #include "net/conn.h"
@@ -42,9 +43,7 @@
 
 #include <errno.h>
 #include <gio/gio.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/signalfd.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -73,7 +72,8 @@
 
 typedef enum {
 	BROKER_STARTING,
-	BROKER_WAITING, /* clients are served, but a plugin waits for something */
+	BROKER_RESTORING, /* plugins have begun, and the journal is awaited or read */
+	BROKER_WAITING,   /* clients are served, but a plugin waits for something */
 	BROKER_READY,
 	BROKER_CLOSING_CLIENTS,
 	BROKER_MOVING_SESSIONS, /* plugins may do so */
@@ -87,10 +87,7 @@ static struct {
 	GPtrArray  *old_confs; /* replaced by reloads; plugins may still use them */
 	Settings    settings;
 	BrokerLoad  load;
-	int         signal_fd;
-	int         early_fd;       /* for signals during the start; 0: it is over */
-	bool        is_interrupted; /* by such a signal */
-	VmqWatch   *signal_watch;
+	bool        is_interrupted; /* by a signal during the start */
 	VmqTimer   *sweep_timer, *extend_timer, *long_wait_timer, *drain_timer;
 	unsigned    n_sweeps;
 	unsigned    n_restored;  /* of restore_steps */
@@ -269,7 +266,7 @@ reload(GError **error)
 		g_set_error_literal(error, G_IO_ERROR, G_IO_ERROR_CLOSED, "the broker is stopping");
 		return false;
 	}
-	if (broker.state == BROKER_STARTING) {
+	if (broker.state < BROKER_WAITING) {
 		g_set_error_literal(error, G_IO_ERROR, G_IO_ERROR_BUSY,
 		                    "the broker is starting: try again when it listens");
 		return false;
@@ -421,7 +418,8 @@ stop(const char *signal_name)
 	broker.state = BROKER_CLOSING_CLIENTS;
 	atomic_store(&core.is_stopping, true);
 	core.stop_timeout_ms = settings->drain_timeout_ms;
-	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name, admission_count());
+	vmq_info("broker", "%s received: stopping, closing %u connections", signal_name,
+	         admission_count());
 	notify_status("stopping");
 	notify_send("STOPPING=1");
 	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);
@@ -441,7 +439,7 @@ stop(const char *signal_name)
 static void
 on_plugins_changed(void)
 {
-	if (broker.state == BROKER_STARTING && broker.early_fd > 0 && plugins_waiting() != NULL) {
+	if (broker.state == BROKER_RESTORING && plugins_waiting() != NULL) {
 		broker.waiting_for = plugins_waiting(); /* it has no journal before that */
 		notify_status(get_state());
 		on_extend(NULL);
@@ -455,25 +453,11 @@ on_plugins_changed(void)
 }
 
 static void
-on_signal(int fd, VmqIo ready, void *unused)
+on_hang_up(void)
 {
-	struct signalfd_siginfo info;
+	g_autoptr(GError) error = NULL; /* reload() has logged it */
 
-	(void) ready;
-	(void) unused;
-	while (read(fd, &info, sizeof(info)) == sizeof(info)) {
-		g_autoptr(GError) error = NULL; /* reload() has logged it */
-
-		if (info.ssi_signo == SIGHUP)
-			reload(&error);
-		else if (info.ssi_signo == SIGTERM || info.ssi_signo == SIGINT)
-			stop(info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
-		else
-			vmq_info("broker",
-			         "signal %u (%s) ignored; SIGHUP reloads the configuration, "
-			         "SIGTERM stops the broker",
-			         info.ssi_signo, g_strsignal((int) info.ssi_signo));
-	}
+	reload(&error);
 }
 
 static void
@@ -490,67 +474,18 @@ static const Operations operations = {.get_state = get_state, .reload = reload, 
 
 /* ---- start and end ---- */
 
-/* Before any thread is made, because threads inherit the mask: signals arrive at signal_fd only. */
-static void
-block_signals(void)
-{
-	sigset_t set;
-
-	signal(SIGPIPE, SIG_IGN);
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	/* Operators send these to other daemons. By default they would end the process. */
-	sigaddset(&set, SIGUSR1);
-	sigaddset(&set, SIGUSR2);
-	sigaddset(&set, SIGALRM);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	broker.signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
-	g_assert(broker.signal_fd >= 0);
-}
-
 /*
  * Until clients are served, nothing has to be finished: the journal survives any end. stop() is for
  * later, when plugins have started, too.
  */
 static void
-on_early_signal(int fd, VmqIo ready, void *unused)
+stop_early(G_GNUC_UNUSED const char *signal_name)
 {
-	struct signalfd_siginfo info;
-
-	(void) ready;
-	(void) unused;
-	if (read(fd, &info, sizeof(info)) != sizeof(info))
-		return;
 	vmq_info("broker", "told to stop before the start was complete");
 	notify_status("stopping");
 	notify_send("STOPPING=1");
 	broker.is_interrupted = true;
 	workers_quit();
-}
-
-/* Other signals wait until the start is complete. */
-static void
-watch_early_signals(void)
-{
-	sigset_t set;
-
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	broker.early_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
-	g_assert(broker.early_fd >= 0);
-	broker.signal_watch = vmq_watch_new(broker.early_fd, VMQ_IO_READ, on_early_signal, NULL);
-}
-
-static void
-unwatch_signals(void)
-{
-	vmq_watch_free(broker.signal_watch);
-	if (broker.early_fd > 0)
-		close(broker.early_fd);
-	broker.early_fd = 0;
 }
 
 static void
@@ -570,8 +505,7 @@ open_to_clients(void)
 {
 	journal_set_round(round_begin);
 	memory_set_relief(relief_free); /* not earlier: no session may end for the memory of the image */
-	unwatch_signals();
-	broker.signal_watch = vmq_watch_new(broker.signal_fd, VMQ_IO_READ, on_signal, NULL);
+	signals_watch(stop, on_hang_up);
 	sys_publish_every(broker.settings.sys_interval_ms);
 	operate_apply(&broker.settings);
 	hooks_started();
@@ -685,7 +619,8 @@ start(GError **error)
 		conf_prefix_place(settings->control, "path", error);
 		return false;
 	}
-	watch_early_signals();
+	broker.state = BROKER_RESTORING;
+	signals_watch(stop_early, NULL);
 	journal_prepare(restore);
 	return true;
 }
@@ -738,7 +673,7 @@ tear_down(void)
 		vmq_timer_free(broker.long_wait_timer);
 		vmq_timer_free(broker.extend_timer);
 		vmq_timer_free(broker.sweep_timer);
-		unwatch_signals();
+		signals_unwatch();
 		for (unsigned i = 1; i < vmq_workers(); i++)
 			vmq_invoke(i, free_worker_state, NULL, NULL);
 		free_worker_state(NULL);
@@ -749,7 +684,6 @@ tear_down(void)
 	rights_stop();
 	plugins_unload();
 	core_stop();
-	close(broker.signal_fd);
 	g_ptr_array_unref(broker.old_confs);
 	vmq_conf_free(broker.conf);
 }
@@ -777,7 +711,7 @@ broker_run(VmqConf *conf, const Settings *settings, BrokerLoad load)
 	broker.old_confs = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_conf_free);
 	broker.settings = *settings;
 	broker.load = load;
-	block_signals();
+	signals_block();
 	notify_set_file(settings->status_file);
 	notify_status("starting");
 

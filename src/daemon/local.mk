@@ -11,6 +11,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/notify.c src/daemon/notify.h \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
+	src/daemon/signals.c src/daemon/signals.h \
 	src/daemon/main.c
 # Plugins may call functions that the daemon itself does not use. So it is linked with all object files:
 # from a library, the linker would take only those that the daemon needs.
