@@ -14,7 +14,7 @@ static const char *const yes_words[] = {"ok",      "allow",      "allowed",     
 static const char *const no_words[] = {
 	"deny",         "denied",  "ignore", "next",    "false",           "no",        "fail",
 	"failed",       "failure", "error",  "reject",  "rejected",        "forbidden", "invalid",
-	"unauthorized", "block",   "refuse", "refused", "unauthenticated", NULL};
+	"unauthorized", "refuse", "refused", "unauthenticated", NULL};
 
 /* Names of members are compared as plain_key() writes them. These have a verdict as their value. */
 static const char *const verdict_keys[] = {
@@ -32,9 +32,6 @@ static const char *const request_keys[] = {"success", "status", "statuscode",
 
 /* Members that are false for ordinary users. */
 static const char *const rank_keys[] = {"admin", "staff", "superuser", NULL};
-
-/* With one of these in front, a verdict is about what the client has shown: "password_valid". */
-static const char *const proofs[] = {"password", "credentials", "token", NULL};
 
 /* Members that refuse if they are false. */
 static const char *const switch_keys[] = {"active", "enabled", "accepted", "approved", NULL};
@@ -295,7 +292,7 @@ read_named(const char *key, JsonNode *value, bool is_inner)
 
 	if (kind != VERDICT_NONE)
 		return kind;
-	if (refuses_after(subjects, key, value) || refuses_after(proofs, key, value))
+	if (refuses_after(subjects, key, value))
 		return VERDICT_UNCLEAR;
 	if (read_value(value) != VERDICT_NO || JSON_NODE_HOLDS_OBJECT(value))
 		return VERDICT_NONE;

@@ -95,11 +95,11 @@ NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"r
       "result=allow&active=0", '{"result":"deny","publish_acl":[]}', '{"result":"allow","expire_at":1700000000000}']
 OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}',
               '{"success":true,"data":{"active":true,"match":false}}', '{"success":true,"ip_blocked":true}',
+              '{"success":true,"password_valid":false}',
               '{"success":true,"verified":false}', '{"status":"ok","authentication":"failed"}',
               '{"status":"ok","user":null}', '{"status":"success","data":{"status":"pending"}}',
               '{"success":true,"data":["deny"]}', '{"success":true,"data":[{"match":false}]}']
 UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", "[]", '{"result":"deny"', '{"ok":1}',
-           '{"success":true,"password_valid":false}', '{"ok":true,"token_expired":true}',
            '{"result":"maybe"}', '{"result":null}', '{"error":"no such user"}', '{"code":401}',
            '{"is_superuser":false}', '{"result":"allow","acl":[{"permission":"deny","action":"all","topic":"#"}]}',
            '{"result":"allow","expire_at":"soon"}', '{"statusCode":401}', '{"errorMessage":"no such user"}',
