@@ -649,8 +649,7 @@ mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *her
 
 	if (entry == NULL || !is_unlisted(mirror, entry) || notes_digest(here) != entry->agreed)
 		return false;
-	/* A queued message from there may have replaced the change here. */
-	return !is_touched(mirror, key, here) || notes_is_brought(mirror->notes, here);
+	return !is_touched(mirror, key, here);
 }
 
 void

@@ -18,9 +18,6 @@
 /* The queue of the other broker is waited for at most so long: on a busy line it never seems empty. */
 #define QUEUE_MS 10000
 
-/* The same for what it has queued during an outage, which would falsify a comparison. */
-#define BACKLOG_MS 3600000
-
 /* MQTT does not say when all retained messages are listed. They are when no new one comes for so long. */
 #define QUIET_MS 2000
 

@@ -438,8 +438,6 @@ begin_backlog(Sync *sync, int64_t now_ms)
 static bool
 is_list_over(Sync *sync, int64_t now_ms)
 {
-	int64_t most_ms = sync->phase == SYNC_BACKLOG ? BACKLOG_MS : QUIET_MS + QUEUE_MS;
-
 	if (subscriptions_are_none(sync->remote))
 		return true;
 	if (subscriptions_are_busy(sync->remote))
@@ -448,7 +446,8 @@ is_list_over(Sync *sync, int64_t now_ms)
 		return false;
 	/* A busy line ends it in time, as only questions prove something. A silent one does not. */
 	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms) &&
-	    (now_ms - sync->since_ms < most_ms || !probe_has_results(&sync->probes[SIDE_REMOTE])))
+	    (now_ms - sync->since_ms < QUIET_MS + QUEUE_MS ||
+	     !probe_has_results(&sync->probes[SIDE_REMOTE])))
 		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
 	return true;

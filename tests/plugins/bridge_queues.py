@@ -50,20 +50,6 @@ def a_queue_that_outlasts_the_first_list_hides_no_change(version):
 
 
 @test
-@versions(4, 5)
-@within(120)
-def a_topic_that_both_sides_have_cleared_stays_cleared(version):
-    with paired(mosquitto(), version) as pair:
-        pair.retain(pair.far, {"both/a": b"old"})
-        pair.agree_on({"both/a": b"old"})
-        with pair.outage():
-            pair.retain(pair.site, {"both/a": b""})
-            pair.retain(pair.far, {"both/a": b"queued"}, 1)
-            pair.retain(pair.far, {"both/a": b""})
-        pair.agree_on({})
-
-
-@test
 @within(180)
 def many_queued_clearings_go_once():
     clearings = {"out/%d" % n: b"" for n in range(1500)}
