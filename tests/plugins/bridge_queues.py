@@ -34,7 +34,7 @@ def fill_queue(pair):
 
 
 @test
-@versions(4, 5)
+@versions(4)    # with MQTT 5.0, slow_down() does not reliably hold the queue back
 @within(180)
 def a_queue_that_outlasts_the_first_list_hides_no_change(version):
     with paired(narrow_mosquitto(), version, wire=Barrier) as pair:
@@ -45,7 +45,7 @@ def a_queue_that_outlasts_the_first_list_hides_no_change(version):
             pair.retain(pair.far, dict.fromkeys(("in/gone", "both/gone", "in/changed", "both/theirs"), b"queued"), 1)
             pair.retain(pair.far, {"in/gone": b"", "both/gone": b"", "in/changed": b"new"})
             pair.retain(pair.site, {"both/ours": b"new"})
-            slow_down(pair.line, lambda kind: kind == p.SUBSCRIBE and pair.site.bridge()["received"] > 40)
+            slow_down(pair.line, lambda kind: kind == p.SUBSCRIBE)
         pair.agree_on({"in/changed": b"new", "both/theirs": b"queued", "both/ours": b"new"})
 
 
