@@ -206,6 +206,7 @@
     #listeners: [{ address: 127.0.0.1:1883, allow_anonymous: true }]
 #    max_pending: 1000
 #    max_pending_per_address: 100
+#    replace_idle_sessions: false
 
   # Sessions and messages survive a restart: vibemq-persist(7). Without this plugin they are only in memory.
 #  - name: persist
@@ -245,6 +246,7 @@
         #max_packet_size: 0
         #max_payload_size: 0
         #max_rate: 0
+        #max_inflight: 20
         # With MQTT 3.1.1: whether the protocol level of bridges is tried.
         #try_private: true
         # What is forwarded: out, in or both. The prefix is for the topics there, local_prefix for those here.

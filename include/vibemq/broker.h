@@ -140,10 +140,14 @@ VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
  */
 VMQ_EXPORT void vmq_set_hold(const char *name, const char *text);
 
+/* In its place, if acknowledgements flow, and only some clients are refused. */
+VMQ_EXPORT void vmq_set_partial_hold(const char *name, const char *text);
+
 /*
  * Delays the end of a broker that is stopping. A plugin that still has something to send calls
  * vmq_stop_hold() in on_stopping or on_clients_closed, and vmq_stop_done() when it has been sent.
- * The broker waits for drain_timeout at most.
+ * The broker waits for drain_timeout at most. A hold that begins earlier also makes a broker that
+ * is told to stop while it starts finish the start first, if half of drain_timeout is enough for that.
  *
  * Threads: control.
  */

@@ -48,8 +48,14 @@ VMQ_EXPORT bool vmq_group_deliver(VmqHost *host, const char *group, VmqMsg *msg)
 
 /*
  * Gives a message to one member of each group that has members on other nodes and was not known yet
- * when the message was published.
+ * when the message was published. Groups that have ended since are remembered for this only while
+ * vmq_sink_want_all() is on.
  */
 VMQ_EXPORT void vmq_group_deliver_new(VmqHost *host, VmqMsg *msg);
+
+/* The same for those of these groups for which `wants` returns true. */
+typedef bool (*VmqGroupFunc)(const char *group, void *data);
+
+VMQ_EXPORT void vmq_group_deliver_new_if(VmqHost *host, VmqMsg *msg, VmqGroupFunc wants, void *data);
 
 G_END_DECLS

@@ -128,6 +128,12 @@ typedef struct {
 	const VmqClient *client;
 	bool             is_absent;  /* the session has no connection; its listener may be NULL */
 	uint16_t         checked_by; /* of VmqConnect; 0 if the client is absent */
+
+	/*
+	 * With `is_absent`: a client with another user name was let in, and wants the identifier.
+	 * VMQ_DENY ends the session, and its messages are lost.
+	 */
+	bool is_contested;
 } VmqReview;
 
 /*

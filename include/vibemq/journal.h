@@ -138,6 +138,14 @@ VMQ_EXPORT bool vmq_journal_is_full(void); /* any thread */
  */
 VMQ_EXPORT void vmq_journal_set_room(VmqHost *host, uint64_t n_bytes, uint64_t n_reserve);
 
+/*
+ * With so much room the broker would write less: a retained message with QoS 0 waits for one that
+ * replaces it only while it is sure to fit. `maintain` is called when the value has grown.
+ *
+ * Threads: that of VmqJournalOps.
+ */
+VMQ_EXPORT uint64_t vmq_journal_get_wanted_room(VmqHost *host);
+
 /* Whether a message of this size with QoS 1 or 2 would fit now. Threads: any worker. */
 VMQ_EXPORT bool vmq_journal_has_room(uint64_t n_bytes);
 
@@ -311,6 +319,12 @@ VMQ_EXPORT GBytes *vmq_journal_copy_pack(VmqJournalCopy *copy);
 
 /* The format of those units: see vmq_journal_format_read(). */
 VMQ_EXPORT unsigned vmq_journal_copy_get_format(const VmqJournalCopy *copy);
+
+/*
+ * Before vmq_journal_restore(): the last unit has come so long ago. Without this call, sessions and
+ * messages expire early by as much as the clock of their node was behind that of this one.
+ */
+VMQ_EXPORT void vmq_journal_copy_set_age(VmqJournalCopy *copy, uint64_t age_ms);
 
 /*
  * Answers VmqFollowerOps.fetch: the broker starts with what the copy has, which it frees. NULL: with

@@ -71,6 +71,12 @@ typedef struct {
 	bool has_copy;
 
 	/*
+	 * Only with an `expiry_s` of VMQ_NO_EXPIRY - 1. Not 0: the interval is one second longer, which
+	 * `expiry_s` cannot say. Earlier headers had padding here, so it may have any value.
+	 */
+	uint8_t has_longest_expiry;
+
+	/*
 	 * The node that the message was published to; NULL: this one. A message from another node
 	 * is delivered to clients of this node only, so that messages do not go round in circles.
 	 */

@@ -25,6 +25,7 @@
 #include "relay/early.h"
 #include "relay/groups.h"
 #include "relay/interest.h"
+#include "relay/missed.h"
 #include "relay/peer.h"
 #include "restart.h"
 #include "store/coordinator.h"
@@ -487,6 +488,7 @@ stand_in(Cluster *cluster, GError **error)
 	cluster->acceptor = vmq_acceptor_new("127.0.0.1:0", pending_accept, cluster, error);
 	if (cluster->acceptor == NULL)
 		return false;
+	cluster->early = early_new(cluster, 0);
 	cluster->stand_in = stand_in_new(cluster, vmq_acceptor_get_address(cluster->acceptor), error);
 	return cluster->stand_in != NULL;
 }
@@ -530,6 +532,7 @@ join(Cluster *cluster, const VmqConf *conf, GError **error)
 			takeover_wait_for_nodes(cluster->takeover);
 	} else if (cluster->has_map) {
 		cluster->readiness = readiness_new(cluster, 0);
+		cluster->early = early_new(cluster, 0);
 	}
 	return true;
 }
@@ -723,6 +726,7 @@ on_group_changed(void *data, const char *group)
 {
 	const Cluster *cluster = data;
 
+	missed_note_local(cluster->missed, group);
 	if (cluster->groups != NULL)
 		groups_update(cluster->groups, group);
 }

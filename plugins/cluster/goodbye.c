@@ -24,7 +24,7 @@ has_nothing_left(const Cluster *cluster)
 
 	if (cluster->member != NULL)
 		return member_has_left(cluster->member);
-	if (!handover_is_complete(cluster->handover) || cluster->is_early ||
+	if (!handover_is_complete(cluster->handover) || cluster->missed != NULL ||
 	    groups_are_waiting(cluster->groups))
 		return false;
 	g_hash_table_iter_init(&iter, cluster->peers);
@@ -46,11 +46,13 @@ tell_that_nothing_is_left(Cluster *cluster)
 /*
  * Returns whether all peers have the messages that were published here, and have been told. If
  * acknowledgements are held, nothing is worth waiting for: the journal has the rest, or has retired.
+ * With a map that also holds for messages without a member, which wait for every absent journal.
  */
 static bool
 say_goodbye(Cluster *cluster)
 {
-	bool           is_done = true, may_need = groups_are_waiting(cluster->groups);
+	bool           is_done = true;
+	bool           may_need = cluster->member == NULL && groups_are_waiting(cluster->groups);
 	bool           is_held = cluster->member != NULL && !member_is_flowing(cluster->member);
 	bool           is_safe = cluster->member == NULL || vmq_journal_is_safe(vmq_journal_mark());
 	GHashTableIter iter;

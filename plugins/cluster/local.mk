@@ -40,6 +40,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/directory.c plugins/cluster/relay/directory.h \
 	plugins/cluster/relay/entry.c \
 	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
+	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
 	plugins/cluster/relay/entry.h plugins/cluster/relay/peer_map.c plugins/cluster/relay/peer_names.c \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
 	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \

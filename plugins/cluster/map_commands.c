@@ -52,15 +52,56 @@ get_name(const Map *map, uint64_t disk)
 	return member != NULL ? member->name : "(gone)";
 }
 
+/* A journal that only members with these names have a listed copy of; NULL: none. */
+static const MapJournal *
+find_journal_only_at(const Map *map, char **names)
+{
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapCopies *copies = &map->journals[i].in_sync;
+		unsigned         n_members = 0, n_named = 0;
+
+		for (unsigned k = 0; k < copies->n; k++) {
+			const MapMember *member = map_find_disk(map, copies->disks[k]);
+
+			if (member == NULL)
+				continue;
+			n_members++;
+			n_named += g_strv_contains((const char *const *) names, member->name) != 0;
+		}
+		if (n_named > 0 && n_named == n_members)
+			return &map->journals[i];
+	}
+	return NULL;
+}
+
+static char *
+find_silent_member(const Agent *agent, const Map *map)
+{
+	g_auto(GStrv) names = g_new0(char *, map->n_members + 1);
+
+	for (unsigned i = 0, n = 0; i < map->n_members; i++)
+		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP)
+			names[n++] = g_strdup(map->members[i].name);
+	if (*names == NULL)
+		return NULL;
+
+	const MapJournal *journal = find_journal_only_at(map, names);
+
+	if (journal == NULL)
+		return g_strdup_printf("%s does not answer: start it, or add another node", *names);
+	return g_strdup_printf("no node with a copy of the journal of %s answers: start one, or "
+	                       "give its data up with `vibemqctl cluster remove --force`",
+	                       journal->origin);
+}
+
 static char *
 find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 {
 	unsigned n_voters = voters_count(map);
+	char    *silence = find_silent_member(agent, map);
 
-	for (unsigned i = 0; i < map->n_members; i++)
-		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP)
-			return g_strdup_printf("%s does not answer: start it, or add another node",
-			                       map->members[i].name);
+	if (silence != NULL)
+		return silence;
 	if (map->n_members == 1)
 		return g_strdup("it has one node");
 	for (unsigned i = 0; cluster->store == NULL && i < map->n_members; i++)
@@ -214,6 +255,12 @@ begin_removal(Agent *agent, char **names, bool force, VmqAnswer *answer)
 	for (char **name = names; *name != NULL; name++)
 		if (!may_remove(agent, *name, force, answer))
 			return false;
+	if (!force && find_journal_only_at(agent_get_map(agent), names) != NULL) {
+		vmq_answer_error(answer, "these nodes have all listed copies of a journal, so "
+		                         "acknowledged messages and sessions may be lost without "
+		                         "them. If they never return, add --force");
+		return false;
+	}
 	for (char **name = names; *name != NULL; name++)
 		agent_remove(agent, *name, force);
 	return true;

@@ -436,6 +436,7 @@ on_maintain(void *data)
 	g_autoptr(GError) error = NULL;
 	bool is_done = true;
 
+	wal_want_room(store->wal, vmq_journal_get_wanted_room(store->host));
 	if (!wal_maintain(store->wal, &is_done, &error)) {
 		vmq_error("persist", "%s; the broker stops when it has to write something",
 		          error->message);

@@ -138,6 +138,12 @@ wal_get_room(const Wal *wal)
 	return (uint64_t) MAX(get_spare(wal), 0) / WAL_ROOM_PER_BYTE;
 }
 
+void
+wal_want_room(Wal *wal, uint64_t n_bytes)
+{
+	wal->wanted_spare = n_bytes * WAL_ROOM_PER_BYTE;
+}
+
 /* It is written once, and once more by a round, into the two segments for what clients write. */
 uint64_t
 wal_get_reserve(const Wal *wal)
@@ -207,12 +213,22 @@ needs_outdated_file(const Wal *wal)
 	return false;
 }
 
+/* Room that is only wanted may be as large as this part of the free space. */
+#define WANTED_PART 8
+
+static bool
+lacks_file(const Wal *wal)
+{
+	return wal_get_space(wal) != WAL_ROOMY || needs_outdated_file(wal) ||
+	       get_spare(wal) < (int64_t) MIN(wal->wanted_spare, wal->disk_free / WANTED_PART);
+}
+
 bool
 wal_reserve(Wal *wal, GError **error)
 {
 	bool is_added = true;
 
-	while (is_added && (wal_get_space(wal) != WAL_ROOMY || needs_outdated_file(wal)))
+	while (is_added && lacks_file(wal))
 		if (!wal_try_to_add_file(wal, wal->config.segment_bytes, &is_added, error))
 			return false;
 	return true;
@@ -265,14 +281,16 @@ wal_find_surplus(Wal *wal)
 	uint64_t most = until_round + 2 * add_padding(until_round) + 5 * segment;
 	uint64_t all = get_room(wal).all;
 	int64_t  spare = get_spare(wal) - (int64_t) segment;
+	int64_t  unwanted = get_spare(wal) - (int64_t) wal->wanted_spare;
 
 	for (unsigned i = 0; i < wal->files->len; i++) {
 		WalFile *file = &g_array_index(wal->files, WalFile, i);
+		bool     is_extra = all >= most + file->size && unwanted >= (int64_t) file->size;
 
 		if (!wal_is_free(wal, file))
 			continue;
-		if (file->size > segment || ((is_outdated(wal, file) || all >= most + file->size) &&
-		                             spare >= (int64_t) file->size))
+		if (file->size > segment ||
+		    ((is_outdated(wal, file) || is_extra) && spare >= (int64_t) file->size))
 			return file;
 	}
 	return NULL;

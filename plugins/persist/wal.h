@@ -161,6 +161,9 @@ bool wal_lacks_blocks(const Wal *wal);
 /* Roughly how many bytes of units can be committed until it is full, without more files. */
 uint64_t wal_get_room(const Wal *wal);
 
+/* From now on wal_maintain() adds files for so much room, as far as the disk can easily spare them. */
+void wal_want_room(Wal *wal, uint64_t n_bytes);
+
 /* After so many more, a round still fits. */
 uint64_t wal_get_reserve(const Wal *wal);
 

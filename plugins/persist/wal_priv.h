@@ -25,6 +25,8 @@ struct Wal {
 	bool      lacks_blocks;   /* wal_lacks_blocks() */
 	bool      has_unreadable; /* the disk could not read some blocks */
 
+	uint64_t wanted_spare; /* bytes of files, for wal_want_room() */
+
 	DiskFile *current;      /* of the segment that is being written; NULL: none yet */
 	uint64_t  current_size; /* of the file */
 	WalPlace  next;         /* in that segment */

@@ -152,7 +152,8 @@ append_value(GString *line, const char *value, size_t size)
 static const char *
 find_value(const char *format)
 {
-	static const char *const fields[] = {"client", "user", "topic", "filter", "group"};
+	static const char *const fields[] = {"client", "user",  "topic",
+	                                     "filter", "group", "subject"};
 
 	for (const char *at = format; (at = strstr(at, "=%")) != NULL; at++) {
 		if (!g_str_has_prefix(at, "=%s") && !g_str_has_prefix(at, "=%.*s"))

@@ -33,7 +33,7 @@ messages_put(const VmqRequest *request, VmqAnswer *answer, const VmqMsg *msg, si
 	vmq_answer_number(answer, "qos", msg->qos);
 	vmq_answer_number(answer, "payload_bytes", msg->payload_size);
 	if (msg->expires_ms != 0)
-		vmq_answer_number(answer, "expires_after_s", msg_expiry_s(msg, vmq_now_ms()));
+		vmq_answer_number(answer, "expires_after_s", msg_interval_s(msg, vmq_now_ms()));
 	vmq_answer_number(answer, "ago_s", MAX(0, clock_wall_ms() - at_ms) / 1000);
 	value_put(request, answer, msg_payload(msg), msg->payload_size, value_bytes);
 }

@@ -164,6 +164,19 @@ check_hold(Question *question, VmqAnswer *answer, const char *node, const char *
 	worsen(&question->arrival, GRADE_BAD, "held back or refused while that node is on hold");
 }
 
+/* A partial hold does not concern a client whose session is here. */
+static void
+check_own_hold(Question *question, VmqAnswer *answer)
+{
+	const char *text;
+
+	hold_get(&text);
+	if (text != NULL && hold_explain() == NULL)
+		put_check(answer, "cluster", GRADE_MAYBE, "%s", text);
+	else
+		check_hold(question, answer, core.node_id, text);
+}
+
 /* `prefix` is that of the receiver. */
 static void
 check_mount_point(Question *question, VmqAnswer *answer, const char *prefix)
@@ -465,7 +478,7 @@ begin_session(Question *question, VmqAnswer *answer, const Session *session)
 		check_publisher(question, answer);
 	if (question->publisher != NULL && g_strcmp0(question->publisher->node, core.node_id) != 0)
 		check_hold(question, answer, question->publisher->node, question->publisher->hold);
-	check_hold(question, answer, core.node_id, hold_explain());
+	check_own_hold(question, answer);
 	if (own != NULL)
 		check_mount_point(question, answer, own);
 	check_connection(answer, &info);

@@ -117,13 +117,11 @@ add_to_batch(unsigned to, VmqMsg *msg, const Match *matches, unsigned n, const M
 		backlog_added(to, msg->publisher, size, batch->bytes);
 }
 
-void
-deliver_send(VmqMsg *msg, const Matches *matches)
+static void
+send_to_workers(VmqMsg *msg, const Matches *matches)
 {
 	unsigned here = vmq_worker_here();
 
-	if (journal_is_open())
-		durable_send(msg, matches);
 	/* Matches are sorted by worker. Chosen members of shared groups follow, sorted as well. */
 	for (unsigned i = 0, end; i < matches->n; i = end) {
 		unsigned worker = matches->items[i].addr.worker;
@@ -135,6 +133,24 @@ deliver_send(VmqMsg *msg, const Matches *matches)
 		else
 			add_to_batch(worker, msg, matches->items + i, end - i, matches);
 	}
+}
+
+void
+deliver_send(VmqMsg *msg, const Matches *matches)
+{
+	if (!journal_is_open()) {
+		send_to_workers(msg, matches);
+		return;
+	}
+
+	Matches others = {0};
+
+	if (durable_spare_publisher(msg, matches, &others))
+		matches = &others;
+	durable_send(msg, matches);
+	send_to_workers(msg, matches);
+	if (matches == &others)
+		matches_free(&others);
 }
 
 bool
@@ -163,14 +179,20 @@ deliver_to_group(VmqMsg *msg, uint32_t group)
 }
 
 void
-deliver_to_new_groups(VmqMsg *msg)
+deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data)
 {
 	Matches all = {0}, chosen = {0};
 
+	if (msg->last_group == router_last_group(core.router))
+		return;
 	router_match(core.router, msg_topic(msg), 0, &all);
 	router_keep_new_groups(core.router, msg->last_group, &all);
-	for (unsigned i = 0; i < all.n_groups; i++)
-		matches_add_group(&chosen, all.groups[i]);
+	for (unsigned i = 0; i < all.n_groups; i++) {
+		g_autofree char *name = router_name_group(core.router, all.groups[i]);
+
+		if (name != NULL && (wants == NULL || wants(name, data)))
+			matches_add_group(&chosen, all.groups[i]);
+	}
 	router_choose_members(core.router, 0, &chosen);
 	deliver_send(msg, &chosen);
 	matches_free(&all);

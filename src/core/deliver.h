@@ -26,8 +26,8 @@ bool deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags);
  */
 bool deliver_to_group(VmqMsg *msg, uint32_t group);
 
-/* See vmq_group_deliver_new(). */
-void deliver_to_new_groups(VmqMsg *msg);
+/* See vmq_group_deliver_new_if(). `wants` may be NULL. */
+void deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data);
 
 /*
  * A shared group has a connected member again, on another node: its keeper gives away the messages

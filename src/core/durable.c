@@ -305,6 +305,37 @@ durable_reset(void)
 
 /* ---- what becomes of messages ---- */
 
+/* The most bytes that wait in memory to spare the disk, and their part of two other limits. */
+#define SPARING_BYTES           (UINT64_C(4) * 1024 * 1024)
+#define SPARING_JOURNAL_DIVISOR 4
+#define SPARING_MEMORY_DIVISOR  64
+
+/* What waits must not be the reason that a publisher is throttled, or that a message is refused. */
+static bool
+may_spare_disk(const VmqMsg *msg)
+{
+	const Limits *limits = core_limits();
+	uint64_t      waiting = commit_unsafe_bytes() + msg_bytes(msg);
+	uint64_t most = MIN(SPARING_BYTES, limits->max_journal_bytes / SPARING_JOURNAL_DIVISOR);
+
+	if (limits->memory_limit != 0)
+		most = MIN(most, limits->memory_limit / SPARING_MEMORY_DIVISOR);
+	return waiting <= most;
+}
+
+/* A topic that a client changes will probably change again before long. */
+static Haste
+get_haste(const VmqMsg *msg)
+{
+	bool is_of_client = msg->source_size > 0 && !msg->is_will;
+
+	if (msg->qos > 0)
+		return HASTE_NOW;
+	return msg->is_change && is_of_client && msg->payload_size > 0 && may_spare_disk(msg)
+	               ? HASTE_SPARING
+	               : HASTE_SOON;
+}
+
 void
 durable_retain(VmqMsg *msg, bool is_kept)
 {
@@ -315,9 +346,9 @@ durable_retain(VmqMsg *msg, bool is_kept)
 		return;
 	}
 	throttle(msg);
-	journal_set_lazy(msg->qos == 0);
+	journal_set_haste(get_haste(msg));
 	journal_write(&(Record){.type = RECORD_RETAINED, .message = durable_write(msg)});
-	journal_set_lazy(false);
+	journal_set_haste(HASTE_NOW);
 }
 
 void
@@ -367,6 +398,14 @@ durable_send(VmqMsg *msg, const Matches *matches)
 		throttle(msg);
 }
 
+/* Its session would only drop it [MQTT-3.8.3-3]. A shared subscription cannot have No Local. */
+static bool
+is_withheld(const VmqMsg *msg, const Match *match)
+{
+	return match->flags & VMQ_GRANT_NO_LOCAL && !(match->flags & VMQ_GRANT_RELAY) &&
+	       vmq_addr_equal(msg->publisher, match->addr);
+}
+
 bool
 durable_is_needed(VmqMsg *msg, RouteFlags flags)
 {
@@ -378,9 +417,25 @@ durable_is_needed(VmqMsg *msg, RouteFlags flags)
 	router_match(core.router, msg_topic(msg), flags, &matches);
 	router_choose_members(core.router, flags, &matches);
 	for (unsigned i = 0; i < matches.n; i++)
-		is_needed |= matches.items[i].flags & MATCH_DURABLE && matches.items[i].qos > 0;
+		is_needed |= matches.items[i].flags & MATCH_DURABLE && matches.items[i].qos > 0 &&
+		             !is_withheld(msg, &matches.items[i]);
 	matches_free(&matches);
 	return is_needed;
+}
+
+bool
+durable_spare_publisher(const VmqMsg *msg, const Matches *matches, Matches *others)
+{
+	for (unsigned i = 0; msg->qos > 0 && i < matches->n; i++) {
+		if (!is_withheld(msg, &matches->items[i]) ||
+		    journal_has_room(msg_bytes(msg), false))
+			continue;
+		matches_copy(others, matches);
+		others->n--;
+		memmove(others->items + i, others->items + i + 1, (others->n - i) * sizeof(Match));
+		return true;
+	}
+	return false;
 }
 
 void

@@ -25,7 +25,8 @@ uint64_t durable_write(VmqMsg *msg);
 
 /*
  * `msg` was stored as the retained message of its topic, or has cleared the topic. With QoS 0 it is
- * written within a second, or when there is room. `is_kept`: it is a will that the journal has.
+ * written lazily (run/commit.h), or when there is room.
+ * `is_kept`: it is a will that the journal has.
  */
 void durable_retain(VmqMsg *msg, bool is_kept);
 
@@ -40,6 +41,12 @@ void durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_
 
 /* Whether the message could only be published if the journal has room for it. */
 bool durable_is_needed(VmqMsg *msg, RouteFlags flags);
+
+/*
+ * That does not count the publisher's own match with No Local, so a full journal must not get the message
+ * for it. True: this is the case, and `others` has the remaining matches, which the caller frees.
+ */
+bool durable_spare_publisher(const VmqMsg *msg, const Matches *matches, Matches *others);
 
 /*
  * A session that was to get the message will not be sent it. `group` is that of the grant with

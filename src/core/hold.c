@@ -12,22 +12,25 @@
 
 typedef struct {
 	const char *name;
+	bool        is_partial;
 	char        text[];
 } Hold;
 
 static _Atomic(Hold *) current; /* NULL: there is none */
 
-void
-vmq_set_hold(const char *name, const char *text)
+static void
+set(const char *name, const char *text, bool is_partial)
 {
 	Hold       *old = atomic_load(&current), *next = NULL;
 	const char *said = text != NULL ? text : name;
 
-	if (old != NULL && g_str_equal(old->name, name) && g_str_equal(old->text, said))
+	if (old != NULL && g_str_equal(old->name, name) && g_str_equal(old->text, said) &&
+	    old->is_partial == is_partial)
 		return;
 	if (!g_str_equal(name, NONE)) {
 		next = g_malloc(sizeof(Hold) + strlen(said) + 1);
 		next->name = name;
+		next->is_partial = is_partial;
 		memcpy(next->text, said, strlen(said) + 1);
 	}
 	atomic_store(&current, next);
@@ -35,12 +38,24 @@ vmq_set_hold(const char *name, const char *text)
 		vmq_retire(old, g_free);
 }
 
+void
+vmq_set_hold(const char *name, const char *text)
+{
+	set(name, text, false);
+}
+
+void
+vmq_set_partial_hold(const char *name, const char *text)
+{
+	set(name, text, true);
+}
+
 const char *
 hold_explain(void)
 {
 	const Hold *hold = atomic_load(&current);
 
-	return hold != NULL ? hold->text : NULL;
+	return hold != NULL && !hold->is_partial ? hold->text : NULL;
 }
 
 const char *

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-/* A sentence for operators; NULL: nothing is held back. */
+/* A sentence for operators; NULL: there is no hold, or only a partial one. */
 const char *hold_explain(void);
 
-/* Returns the name of the hold, or "none", and sets `text` as hold_explain() would. */
+/* Returns the name of any hold, or "none", and sets `text` to its sentence or NULL. */
 const char *hold_get(const char **text);

@@ -226,10 +226,10 @@ hooks_has_review(void)
 	return any.review;
 }
 
-VmqVerdict
-hooks_review(const VmqClient *client, bool is_absent)
+static VmqVerdict
+ask_for_review(const VmqClient *client, bool is_absent, bool is_contested)
 {
-	VmqReview review = {client, is_absent, client->checked_by};
+	VmqReview review = {client, is_absent, client->checked_by, is_contested};
 
 	if (stage != HOOKS_OPEN)
 		return VMQ_ALLOW;
@@ -248,6 +248,18 @@ hooks_review(const VmqClient *client, bool is_absent)
 			return verdict == VMQ_ALLOW ? VMQ_ALLOW : VMQ_DENY;
 	}
 	return VMQ_NEXT;
+}
+
+VmqVerdict
+hooks_review(const VmqClient *client, bool is_absent)
+{
+	return ask_for_review(client, is_absent, false);
+}
+
+VmqVerdict
+hooks_review_contested(const VmqClient *absent)
+{
+	return ask_for_review(absent, true, true);
 }
 
 VmqVerdict

@@ -40,6 +40,7 @@ const char *hooks_plugin(int asked); /* the name of the plugin with this number;
  * VMQ_ALLOW, so VMQ_NEXT means that no plugin checks this name.
  */
 VmqVerdict hooks_review(const VmqClient *client, bool is_absent);
+VmqVerdict hooks_review_contested(const VmqClient *absent); /* VmqReview.is_contested */
 bool       hooks_has_review(void);
 
 bool hooks_has_auth(void);  /* whether a plugin has this hook */

@@ -128,7 +128,9 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.publisher = draft->publisher,
 	};
 	if (draft->expiry_s != VMQ_NO_EXPIRY)
-		msg->expires_ms = now_ms + (int64_t) draft->expiry_s * 1000;
+		msg->expires_ms =
+			now_ms +
+			((int64_t) draft->expiry_s + draft_has_longest_expiry(draft)) * 1000;
 
 	count(1, msg->payload_size);
 	memory_allocated(msg_bytes(msg));
@@ -156,13 +158,19 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 }
 
 uint32_t
+msg_interval_s(const VmqMsg *msg, int64_t now_ms)
+{
+	if (msg->expires_ms <= now_ms)
+		return 0;
+	return (uint32_t) MIN((msg->expires_ms - now_ms + 999) / 1000, (int64_t) UINT32_MAX);
+}
+
+uint32_t
 msg_expiry_s(const VmqMsg *msg, int64_t now_ms)
 {
 	if (msg->expires_ms == 0)
 		return VMQ_NO_EXPIRY;
-	if (msg->expires_ms <= now_ms)
-		return 0;
-	return (uint32_t) MIN((msg->expires_ms - now_ms + 999) / 1000, (int64_t) VMQ_NO_EXPIRY - 1);
+	return MIN(msg_interval_s(msg, now_ms), VMQ_NO_EXPIRY - 1);
 }
 
 VmqMsg *

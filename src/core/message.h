@@ -20,7 +20,8 @@
 struct VmqMsg {
 	gint     refs;
 	uint8_t  qos;
-	bool     retain;
+	bool     retain      : 1;
+	bool     is_change   : 1; /* it has replaced a retained message */
 	uint8_t  length_size; /* of the varint before the properties */
 	uint8_t  repeat;      /* VmqRepeat */
 	uint16_t topic_size;
@@ -154,8 +155,25 @@ msg_is_expired(const VmqMsg *msg, int64_t now_ms)
 /* Sets `client` to the publisher of a retained message. Returns false if it is unknown. */
 bool msg_source(const VmqMsg *msg, VmqClient *client);
 
-/* Seconds left at `now_ms`, rounded up; VMQ_NO_EXPIRY when it never expires. */
+/* For a message that expires: the seconds left at `now_ms`, rounded up. It may be UINT32_MAX. */
+uint32_t msg_interval_s(const VmqMsg *msg, int64_t now_ms);
+
+/* The same, but at most VMQ_NO_EXPIRY - 1; VMQ_NO_EXPIRY when it never expires. */
 uint32_t msg_expiry_s(const VmqMsg *msg, int64_t now_ms);
+
+/* Gives the draft a Message Expiry Interval, which may be UINT32_MAX. */
+static inline void
+draft_set_expiry(VmqDraft *draft, uint32_t interval_s)
+{
+	draft->expiry_s = MIN(interval_s, VMQ_NO_EXPIRY - 1);
+	draft->has_longest_expiry = interval_s == UINT32_MAX;
+}
+
+static inline bool
+draft_has_longest_expiry(const VmqDraft *draft)
+{
+	return draft->expiry_s == VMQ_NO_EXPIRY - 1 && draft->has_longest_expiry != 0;
+}
 
 /* Makes a message from a draft, and copies everything that the draft points to. */
 VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);

@@ -258,6 +258,7 @@ publish_copy(const VmqDraft *draft, const VmqMsg *msg)
 	                         .payload = msg_payload(msg),
 	                         .properties = msg_properties(msg),
 	                         .expiry_s = draft->expiry_s,
+	                         .has_longest_expiry = draft_has_longest_expiry(draft),
 	                         .qos = msg->qos,
 	                         .retain = true,
 	                         .publisher = draft->publisher,

@@ -318,6 +318,9 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	    (present != NULL ? has_same_content(msg, present) : is_tombstone(msg)))
 		msg->repeat = VMQ_REPEAT_STORE;
 
+	if (kind == MSG_NEW && present != NULL)
+		msg->is_change = true;
+
 	bool is_kept = !is_tombstone(msg) || needs_tombstone(msg, present);
 
 	if (is_kept && node == NULL)

@@ -139,6 +139,7 @@ vmq_sink_close(VmqAddr addr)
 		withdraw(addr, filter);
 	bulk_free(self->bulk);
 	router_want_retained(core.router, addr, false);
+	vmq_sink_want_all(addr, false);
 	put(self, (Record){.type = RECORD_SESSION_END});
 	slots_remove(worker_slots(worker_here()), addr);
 	g_hash_table_unref(self->filters);
@@ -217,6 +218,15 @@ vmq_sink_want_retained(VmqAddr addr, bool wanted)
 {
 	if (find(addr) != NULL)
 		router_want_retained(core.router, addr, wanted);
+}
+
+void
+vmq_sink_want_all(VmqAddr addr, bool wanted)
+{
+	const PluginSink *self = find(addr);
+
+	if (self != NULL && router_want_all(core.router, addr, self->name != NULL, wanted))
+		vmq_counter_add(core.counters.catch_all_sinks, wanted ? 1 : -1);
 }
 
 /* ---- very many filters ---- */
@@ -515,13 +525,14 @@ make_for_group(VmqMsg *msg, const Record *receiver)
 	VmqDraft         draft = {.topic = msg_topic(msg),
 	                          .payload = msg_payload(msg),
 	                          .properties = msg_properties(msg),
-	                          .expiry_s = vmq_msg_get_expiry_s(msg),
+	                          .expiry_s = VMQ_NO_EXPIRY,
 	                          .qos = msg->qos,
 	                          .retain = msg->retain,
 	                          .group = group};
 	VmqMsg          *copy = vmq_msg_new(&draft);
 
 	copy->name = msg->name;
+	copy->expires_ms = msg->expires_ms;
 	return copy;
 }
 

@@ -95,6 +95,7 @@ static struct {
 	bool        hooks_are_idle;
 	bool        is_cut_off; /* see vmq_set_cut_off() */
 	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
+	int64_t stop_ms; /* when it was first told to stop; 0: not yet */
 } broker;
 
 /* Returns the limits in `settings`. For memory_limit: auto it chooses one and logs it. */
@@ -365,16 +366,34 @@ on_clients_closed(void *unused)
 static void
 set_deadline(unsigned tenths)
 {
-	vmq_timer_set(broker.drain_timer,
-	              broker.settings.drain_timeout_ms * (tenths - broker.deadline) / STOP_END);
+	if (broker.stop_ms == 0)
+		broker.stop_ms = vmq_now_ms();
+
+	int64_t end_ms =
+		broker.stop_ms + (int64_t) broker.settings.drain_timeout_ms * tenths / STOP_END;
+
+	vmq_timer_set(broker.drain_timer, (unsigned) MAX(end_ms - vmq_now_ms(), 0));
 	broker.deadline = tenths;
+}
+
+/* Until clients are served, the journal survives any end. */
+static void
+interrupt_start(void)
+{
+	vmq_info("broker", "told to stop before the start was complete");
+	notify_status("stopping");
+	notify_send("STOPPING=1");
+	broker.is_interrupted = true;
+	workers_quit();
 }
 
 static void
 on_drain_timeout(void *unused)
 {
 	(void) unused;
-	if (broker.deadline == STOP_END) {
+	if (broker.state == BROKER_RESTORING) {
+		interrupt_start();
+	} else if (broker.deadline == STOP_END) {
 		vmq_warn("broker", "drain_timeout is over: the broker ends now, and messages that "
 		                   "plugins still had to send are lost");
 		workers_quit();
@@ -474,18 +493,18 @@ static const Operations operations = {.get_state = get_state, .reload = reload, 
 
 /* ---- start and end ---- */
 
-/*
- * Until clients are served, nothing has to be finished: the journal survives any end. stop() is for
- * later, when plugins have started, too.
- */
+/* stop() is for later, when plugins have started, too. */
 static void
-stop_early(G_GNUC_UNUSED const char *signal_name)
+stop_early(const char *signal_name)
 {
-	vmq_info("broker", "told to stop before the start was complete");
-	notify_status("stopping");
-	notify_send("STOPPING=1");
-	broker.is_interrupted = true;
-	workers_quit();
+	if (!plugins_delay_stop()) {
+		interrupt_start();
+		return;
+	}
+	vmq_info("broker", "%s received: the start is finished first, as a plugin has something to undo",
+	         signal_name);
+	signals_put_back();
+	set_deadline(MOVES_END);
 }
 
 static void
@@ -505,6 +524,7 @@ open_to_clients(void)
 {
 	journal_set_round(round_begin);
 	memory_set_relief(relief_free); /* not earlier: no session may end for the memory of the image */
+	vmq_timer_stop(broker.drain_timer);
 	signals_watch(stop, on_hang_up);
 	sys_publish_every(broker.settings.sys_interval_ms);
 	operate_apply(&broker.settings);

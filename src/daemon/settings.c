@@ -67,6 +67,8 @@ static const VmqOption tls_options[] = {
 	 .help = "whether clients without a certificate are refused"},
 	{.key = "identity", .type = VMQ_OPTION_ENUM, .choices = identities, .fallback = "none",
 	 .reload = true, .help = "which name of a client's certificate becomes its user name"},
+	{.key = "ignore_uid", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
+	 .help = "whether the Common Name is the user even if the certificate has another UID"},
 	{.key = "crl", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "a PEM file with revoked certificates of clients"},
 	{.key = "psk_file", .type = VMQ_OPTION_STRING, .reload = true,
@@ -481,6 +483,7 @@ read_tls(const VmqConf *conf, LayerSettings *layers, GError **error)
 	tls->ciphers_1_3 = read_ciphers(conf, "ciphers_tls13", true);
 	tls->require_client_cert = vmq_conf_get_bool(conf, "require_client_cert");
 	tls->identity = (TlsIdentity) read_choice(conf, "identity", identities);
+	tls->ignores_uid = vmq_conf_get_bool(conf, "ignore_uid");
 	tls->is_1_3_only = read_choice(conf, "min_version", tls_versions) == 1;
 	if ((first.cert == NULL) != (first.key == NULL) ||
 	    (first.cert == NULL && tls->psk_file == NULL)) {

@@ -83,6 +83,17 @@ signals_watch(void (*stop)(const char *signal_name), void (*reload)(void))
 }
 
 void
+signals_put_back(void)
+{
+	sigset_t none;
+
+	sigemptyset(&none);
+	signals.fd = signalfd(signals.fd, &none, 0);
+	g_assert(signals.fd >= 0);
+	kill(getpid(), SIGTERM);
+}
+
+void
 signals_unwatch(void)
 {
 	if (signals.watch == NULL)

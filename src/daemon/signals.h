@@ -12,4 +12,7 @@ void signals_block(void);
 /* Replaces an earlier watch. If `reload` is NULL, all but SIGTERM and SIGINT wait for a later one. */
 void signals_watch(void (*stop)(const char *signal_name), void (*reload)(void));
 
+/* Makes SIGTERM pending again. All signals wait for the next signals_watch(). */
+void signals_put_back(void);
+
 void signals_unwatch(void); /* also if there is no watch */

@@ -156,6 +156,12 @@ vmq_journal_copy_get_version(const VmqJournalCopy *copy)
 	return copy->image->last_round;
 }
 
+void
+vmq_journal_copy_set_age(VmqJournalCopy *copy, uint64_t age_ms)
+{
+	image_set_age(copy->image, clock_wall_ms(), age_ms);
+}
+
 unsigned
 vmq_journal_format_read(void)
 {

@@ -10,7 +10,7 @@
 
 /* ---- for journal.c ---- */
 
-bool follow_exists(void); /* a plugin may have a follower */
+bool follow_exists(void);            /* a plugin may have a follower; any worker */
 void follow_replay(VmqBytes unit);   /* vmq_journal_replay() */
 void follow_fetch(uint64_t version); /* calls VmqFollowerOps.fetch */
 void follow_stop(void);   /* the broker ends, and the thread of the commits has ended */

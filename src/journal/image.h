@@ -130,6 +130,12 @@ void image_finish(Image *image);
 void image_finish_copy(Image *image);
 
 /*
+ * The last record came from another machine `age_ms` before this reading of the wall clock. If the
+ * two clocks show a much longer time, they disagree, and only `age_ms` counts towards expiry.
+ */
+void image_set_age(Image *image, int64_t wall_ms, uint64_t age_ms);
+
+/*
  * This process takes the image over, and its clocks have these readings (steady.h). From now on the
  * times in the records are those of its steady clock. Do not call image_finish() afterwards.
  */

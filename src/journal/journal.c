@@ -8,8 +8,8 @@
 #include "journal/follow.h"
 #include "journal/records.h"
 #include "journal/steady.h"
+#include "journal/thinning.h"
 #include "journal/timekeeper.h"
-#include "run/commit.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
@@ -55,15 +55,15 @@ static _Thread_local struct {
 	Buf        *copy;  /* journal_copy_to(); NULL: records go to the journal */
 	uint64_t    n_copies;
 	uint64_t    dated_unit;  /* the last one that has a CLOCK for its times */
-	bool        is_lazy;     /* journal_set_lazy() */
-	bool        is_urgent;   /* `unit` has a record that is not lazy, or somebody waits for it */
+	Haste       haste;       /* journal_set_haste() */
+	Haste       unit_haste;  /* the most of its records; HASTE_NOW if somebody waits for it */
 	bool        was_lazy;    /* the last unit was appended lazily, and nobody has asked for it */
 	bool        has_stopped; /* nothing more is written */
 	bool        has_refused; /* in this turn */
 	TurnTask    forget_refusal;
 	uint64_t    more_room; /* what the plugin has said */
 	int64_t     more_room_until_ms;
-} mine;
+} mine = {.haste = HASTE_NOW};
 
 /* ---- writing ---- */
 
@@ -73,18 +73,16 @@ append(TurnTask *task)
 	(void) task;
 	journal_complete_unit();
 	mine.n++;
-	mine.was_lazy = !mine.is_urgent;
-	mine.is_urgent = false;
-	if (mine.was_lazy)
-		commit_append_lazily(&mine.unit);
-	else
-		commit_append(&mine.unit);
+	mine.was_lazy = mine.unit_haste != HASTE_NOW;
+	commit_append_with(&mine.unit, mine.unit_haste);
+	mine.unit_haste = HASTE_SPARING;
 }
 
 void
-journal_set_lazy(bool is_lazy)
+journal_set_haste(Haste haste)
 {
-	mine.is_lazy = is_lazy;
+	/* A replica must have the same units as the disk, so none may be thinned out. */
+	mine.haste = haste == HASTE_SPARING && follow_exists() ? HASTE_SOON : haste;
 }
 
 void
@@ -119,7 +117,7 @@ write_record(const Record *record)
 		worker_at_turn_end(worker_here(), TURN_LOG, &mine.append);
 	}
 	record_encode(&mine.unit, record);
-	mine.is_urgent |= !mine.is_lazy;
+	mine.unit_haste = MAX(mine.unit_haste, mine.haste);
 	mine.bytes += buf_size(&mine.unit) - before;
 }
 
@@ -189,7 +187,7 @@ journal_is_safe(uint64_t unit)
 	if (unit <= mine.n_safe || !journal.answers_wait)
 		return true;
 	if (unit > mine.n) {
-		mine.is_urgent = true;
+		mine.unit_haste = HASTE_NOW;
 	} else if (mine.was_lazy && !mine.has_stopped) {
 		mine.was_lazy = false;
 		commit_hurry();
@@ -450,10 +448,11 @@ journal_has_room(uint64_t n_bytes, bool can_wait)
 	return !vmq_journal_is_full() && (needed <= room || needed - room <= get_more_room());
 }
 
-bool
-vmq_journal_has_room(uint64_t n_bytes)
+/* The part of that room which is in files already, so that other programs cannot take it. */
+static uint64_t
+get_allocated(void)
 {
-	return journal_has_room(n_bytes, false);
+	return vmq_journal_is_full() ? 0 : journal.room;
 }
 
 void
@@ -578,6 +577,8 @@ vmq_journal_open(VmqHost *host, const VmqJournalOps *ops, void *store, unsigned 
 	                     .on_safe = on_safe,
 	                     .maintain = maintain,
 	                     .copy = follow_take,
+	                     .thin_out = thin_out_units,
+	                     .get_room = get_allocated,
 	                     .get_promised = stall_get_promised,
 	                     .interval_ms = interval_ms};
 

@@ -19,6 +19,7 @@
 #include "journal/image.h"
 #include "journal/stall.h"
 #include "journal/waits.h"
+#include "run/commit.h"
 
 #include <vibemq/journal.h>
 
@@ -34,10 +35,10 @@ journal_is_open(void)
 void journal_write(const Record *record);
 
 /*
- * While this is true, nobody needs to wait for what this worker writes. A unit with nothing else is
- * safe up to a second later, or as soon as possible once journal_is_safe() is asked about it.
+ * For the records that this worker writes from now on. Only retained messages may have less than
+ * HASTE_NOW. A unit has the most haste of its records, and all once journal_is_safe() is asked about it.
  */
-void journal_set_lazy(bool is_lazy);
+void journal_set_haste(Haste haste);
 
 /*
  * For another node: until the next call, what this worker writes is appended to `unit`, and not to the

@@ -7,6 +7,7 @@ libjournal_la_SOURCES = src/journal/copy.c src/journal/copy.h src/journal/follow
 	src/journal/timekeeper.c src/journal/timekeeper.h src/journal/times.c src/journal/waits.c
 libjournal_la_SOURCES += src/journal/backup.c src/journal/backup.h src/journal/stall.c src/journal/stall.h src/journal/waits.h
 libjournal_la_SOURCES += src/journal/deliveries.c src/journal/pool.c src/journal/pool.h
+libjournal_la_SOURCES += src/journal/thinning.c src/journal/thinning.h
 libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK
@@ -26,6 +27,10 @@ check_PROGRAMS += tests/unit/test-follow
 tests_unit_test_follow_SOURCES = tests/unit/test-follow.c
 tests_unit_test_follow_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_follow_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-thinning
+tests_unit_test_thinning_SOURCES = tests/unit/test-thinning.c
+tests_unit_test_thinning_LDADD = libjournal.la $(UNIT_LIBS)
+tests_unit_test_thinning_CFLAGS = $(UNIT_CFLAGS)
 check_PROGRAMS += tests/unit/test-record
 tests_unit_test_record_SOURCES = tests/unit/test-record.c
 tests_unit_test_record_LDADD = libjournal.la $(UNIT_LIBS)
@@ -37,6 +42,7 @@ tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz-record.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_record_LDADD = libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_record_LDFLAGS = $(FUZZ_LINKING)
 
+dist_check_SCRIPTS += tests/wire/long_expiry.py
 dist_check_SCRIPTS += tests/wire/wrong_clock.py
 check_LTLIBRARIES += tests/fake/clock_set.la
 tests_fake_clock_set_la_SOURCES = tests/fake/clock_set.c

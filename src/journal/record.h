@@ -175,6 +175,7 @@ typedef enum {
 	RECORD_MOVED = 1024,     /* PROGRESS: that began at another node; `message` is a stamp */
 	RECORD_MERGED = 2048,    /* SESSION: it was merged with one from another node */
 	RECORD_DECIDED = 4096,   /* RECEIVER: a session that is arriving has taken the message */
+	RECORD_LONGEST = 8192,   /* WILL: `interval_s` + 1, see VmqDraft.has_longest_expiry */
 	RECORD_WORKER = 1 << 16, /* MESSAGE: times the worker that published it */
 } RecordFlags;
 

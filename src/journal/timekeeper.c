@@ -8,7 +8,6 @@
 #include <stdatomic.h>
 
 #define CHECK_MS 1000
-#define WRITE_MS 60000
 
 static struct {
 	_Atomic TimekeeperWrite write; /* NULL: no time matters */
@@ -50,7 +49,7 @@ static void
 on_timer(Timer *timer)
 {
 	worker_set_timer(worker_here(), timer, vmq_now_ms() + CHECK_MS);
-	if (was_set() || vmq_now_ms() - keeper.written_ms >= WRITE_MS)
+	if (was_set() || vmq_now_ms() - keeper.written_ms >= TIMEKEEPER_INTERVAL_MS)
 		write_clock();
 }
 

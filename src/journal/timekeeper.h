@@ -11,6 +11,8 @@
 
 #include "journal/record.h"
 
+#define TIMEKEEPER_INTERVAL_MS 60000
+
 /* RECORD_CLOCK for this moment. Any thread. */
 Record timekeeper_read(void);
 

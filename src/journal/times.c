@@ -10,9 +10,16 @@
  * So all that has to be guessed is the downtime between the last CLOCK of one process and the first
  * one of the next. There, all times of the image are moved to the steady clock of the new process.
  *
+ * If they ran on different machines, whose clocks may disagree, the age of the records bounds that
+ * guess: see image_set_age().
+ *
  * A version that writes no CLOCK has only the wall clock, and its times stay what they are.
  */
 #include "journal/image_priv.h"
+#include "journal/timekeeper.h"
+
+/* How much older than the last record the last CLOCK may be. */
+#define CLOCK_LAG_MS (TIMEKEEPER_INTERVAL_MS + 5000)
 
 /* 2025-01-01. A clock that shows less has not been set since the machine was switched on. */
 #define FIRST_REAL_MS INT64_C(1735689600000)
@@ -119,6 +126,15 @@ image_on_clock(Image *image, const Record *record)
 	else if (state == IMAGE_CLOCK_NONE ||
 	         (int64_t) steady_ms >= (int64_t) image->clock.steady_ms)
 		note(image, steady_ms, record->time_ms);
+}
+
+void
+image_set_age(Image *image, int64_t wall_ms, uint64_t age_ms)
+{
+	ImageClock *last = &image->clock;
+
+	if (guess_downtime(last->wall_ms, (uint64_t) wall_ms) > age_ms + CLOCK_LAG_MS)
+		last->wall_ms = (uint64_t) wall_ms - age_ms;
 }
 
 void

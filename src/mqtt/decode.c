@@ -111,6 +111,19 @@ reason_is_legal(const Dialect *dialect, MqttType type, uint8_t code)
 	                                        : mqtt_reason_is_legal_from_server(type, code);
 }
 
+/*
+ * Failures that the standard does not list for an acknowledgement. If they ended the connection, the
+ * same exchange would end each later one. mosquitto answers so above its message_size_limit, also as
+ * a bridge.
+ */
+static bool
+is_tolerated_failure(Sender sender, MqttType type, uint8_t code)
+{
+	if (sender == SENDER_SERVER)
+		return type != MQTT_DISCONNECT && vmq_reason_is_failure(code);
+	return (type == MQTT_PUBACK || type == MQTT_PUBREC) && code == VMQ_REASON_PACKET_TOO_LARGE;
+}
+
 /* The end of PUBACK, PUBREC, PUBREL, PUBCOMP and DISCONNECT, which may be left out. */
 static VmqReason
 read_reason(Reader *in, const Dialect *dialect, MqttType type, VmqReason *reason,
@@ -124,7 +137,8 @@ read_reason(Reader *in, const Dialect *dialect, MqttType type, VmqReason *reason
 	if (dialect->protocol < MQTT_V5 || !reader_u8(in, &code))
 		return VMQ_REASON_SUCCESS;
 	/* [MQTT-3.4.2-1], [MQTT-3.5.2-1], [MQTT-3.6.2-1], [MQTT-3.7.2-1], [MQTT-3.14.2-1] */
-	if (!reason_is_legal(dialect, type, code))
+	if (!reason_is_legal(dialect, type, code) &&
+	    !is_tolerated_failure(dialect->sender, type, code))
 		return forbidden(in, "reason code", "is not allowed there");
 	*reason = code;
 	return reader_left(in) == 0 ? VMQ_REASON_SUCCESS
@@ -400,8 +414,10 @@ read_suback(Reader *in, uint8_t protocol, MqttType type, MqttSuback *out)
 	for (size_t i = 0; i < out->reasons.size; i++) {
 		uint8_t code = out->reasons.data[i];
 
+		if (is_tolerated_failure(SENDER_SERVER, type, code))
+			continue;
 		if (protocol == MQTT_V5 ? !mqtt_reason_is_legal_from_server(type, code)
-		                        : code > 2 && code != 0x80) /* [MQTT-3.9.3-2 of 3.1.1] */
+		                        : code > 2) /* [MQTT-3.9.3-2 of 3.1.1] */
 			return forbidden(in, "reason code", "is not allowed there");
 	}
 	return VMQ_REASON_SUCCESS;

@@ -46,7 +46,7 @@ publish_properties_size(const MqttPublishHead *head)
 
 	if (head->protocol < MQTT_V5)
 		return 0;
-	if (head->expiry_s != VMQ_NO_EXPIRY)
+	if (head->has_expiry || head->expiry_s != VMQ_NO_EXPIRY)
 		size += 5;
 	if (head->topic_alias != 0)
 		size += 3;
@@ -77,7 +77,7 @@ static uint8_t *
 put_publish_properties(uint8_t *at, const MqttPublishHead *head, size_t size)
 {
 	at = writer_put_varint(at, (uint32_t) size);
-	if (head->expiry_s != VMQ_NO_EXPIRY) {
+	if (head->has_expiry || head->expiry_s != VMQ_NO_EXPIRY) {
 		*at++ = MQTT_PROP_MESSAGE_EXPIRY;
 		at = writer_put_be32(at, head->expiry_s); /* [MQTT-3.3.2-6] */
 	}

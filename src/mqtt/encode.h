@@ -20,6 +20,7 @@ typedef struct {
 	uint8_t         protocol;
 	uint8_t         qos;
 	bool            retain, dup;
+	bool            has_expiry;  /* `expiry_s` is sent even if it is VMQ_NO_EXPIRY */
 	uint16_t        packet_id;   /* with QoS 1 and 2 */
 	uint16_t        topic_alias; /* 0: none */
 	VmqBytes        topic;       /* may be empty with an alias */

@@ -267,10 +267,6 @@ mqtt_properties_check(VmqBytes block, unsigned type, MqttProperties *out, MqttFa
 		out->present |= MQTT_PROP_BIT(id);
 	}
 
-	/* This value is VMQ_NO_EXPIRY, which would not be forwarded. The next one is 136 years, too. */
-	if (mqtt_has(out, MQTT_PROP_MESSAGE_EXPIRY) && out->expiry_s == UINT32_MAX)
-		out->expiry_s--;
-
 	/* "It is a Protocol Error to include Authentication Data if there is no Authentication
 	 * Method" (3.1.2.11.10) */
 	if (mqtt_has(out, MQTT_PROP_AUTH_DATA) && !mqtt_has(out, MQTT_PROP_AUTH_METHOD))

@@ -154,7 +154,7 @@ on_publish(Conn *conn, const MqttPacket *packet)
 	if (publish->properties.present != 0) {
 		draft.properties = mqtt_properties_forwardable(publish->properties.raw, &scratch);
 		if (mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY))
-			draft.expiry_s = publish->properties.expiry_s;
+			draft_set_expiry(&draft, publish->properties.expiry_s);
 	}
 	publish_set_resent(publish->dup);
 	reason = receive_publish(conn, &draft, publish);

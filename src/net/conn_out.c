@@ -259,8 +259,10 @@ send_individual(Conn *conn, const Delivery *delivery, uint16_t packet_id, bool d
 		head.properties = msg_properties(msg);
 		head.n_ids = delivery->n_ids;
 		head.ids = delivery_ids(delivery);
-		if (msg->expires_ms != 0)
-			head.expiry_s = msg_expiry_s(msg, vmq_now_ms()); /* [MQTT-3.3.2-6] */
+		head.has_expiry = msg->expires_ms != 0;
+		/* The turn may have begun before the message was published [MQTT-3.3.2-6]. */
+		if (head.has_expiry)
+			head.expiry_s = msg_interval_s(msg, clock_monotonic_ms());
 		/* Packets with the same alias could overtake one that waits. */
 		if (conn->alias_maximum_out > 0 && held == NULL)
 			use_alias(conn, &head);

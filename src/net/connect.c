@@ -283,7 +283,9 @@ static void
 deny_other_user(Conn *conn)
 {
 	conn_deny(conn, VMQ_REASON_CLIENT_ID_NOT_VALID,
-	          "the session with its client identifier belongs to another user name");
+	          "the session with its client identifier belongs to another user name; "
+	          "\"vibemqctl kick ID --end-session\" ends it; for users of tokens or an "
+	          "HTTP service, see replace_idle_sessions in vibemq-auth(7)");
 }
 
 /*

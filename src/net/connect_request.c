@@ -75,7 +75,7 @@ copy_will(ConnectRequest *request, const MqttConnect *connect, VmqBytes topic)
 	draft.retain = connect->will.retain;
 	draft.properties = mqtt_properties_forwardable(properties->raw, &scratch);
 	if (mqtt_has(properties, MQTT_PROP_MESSAGE_EXPIRY))
-		draft.expiry_s = properties->expiry_s;
+		draft_set_expiry(&draft, properties->expiry_s);
 	request->will = will_new(&draft, has_delay ? properties->will_delay_s : 0);
 	request->will_topic = copy_text(topic);
 	request->will_qos = connect->will.qos;

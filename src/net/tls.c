@@ -7,6 +7,8 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include <vibemq/log.h>
+
 /* The most that is encrypted before it is sent. */
 #define ENCRYPT_AT_ONCE (64 * 1024)
 
@@ -266,33 +268,85 @@ take_name(const void *text, int size)
 	return size > 0 && g_utf8_validate(text, size, NULL) ? g_strndup(text, (gsize) size) : NULL;
 }
 
+static int
+kind_at(const X509_NAME *subject, int i)
+{
+	return OBJ_obj2nid(X509_NAME_ENTRY_get_object(X509_NAME_get_entry(subject, i)));
+}
+
+static bool
+is_place(int kind)
+{
+	return kind == NID_domainComponent || kind == NID_countryName ||
+	       kind == NID_stateOrProvinceName || kind == NID_localityName ||
+	       kind == NID_organizationName || kind == NID_organizationalUnitName;
+}
+
+static bool
+has_same_text(const X509_NAME_ENTRY *one, const X509_NAME_ENTRY *other)
+{
+	const ASN1_STRING *a = X509_NAME_ENTRY_get_data(one), *b = X509_NAME_ENTRY_get_data(other);
+
+	return ASN1_STRING_length(a) == ASN1_STRING_length(b) &&
+	       memcmp(ASN1_STRING_get0_data(a), ASN1_STRING_get0_data(b),
+	              (size_t) ASN1_STRING_length(a)) == 0;
+}
+
+static bool
+is_uid(int kind)
+{
+	return kind == NID_userId || kind == NID_uniqueIdentifier; /* OpenSSL's "UID" and "uid" */
+}
+
 /*
- * Of several Common Names the most specific one counts, which is the last (RFC 2818, 3.1): Active Directory
- * writes /DC=example/CN=Users/CN=alice. NULL if the subject does not show which that is, because two share a
- * level, or because it may be in reverse order.
+ * The Common Name that names the holder, which is the last (RFC 2818, 3.1). Directories also name
+ * containers so: /DC=example/CN=Users/CN=alice. So if there are several, the subject must run from the
+ * general to the specific and end with this name. Otherwise NULL.
  */
 static X509_NAME_ENTRY *
 find_common_name(const X509_NAME *subject)
 {
-	X509_NAME_ENTRY *last = NULL;
-	unsigned         n = 0;
-	bool             is_in_order = true;
+	int last = -1, n = 0;
+
+	for (int i = -1; (i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) >= 0; n++)
+		last = i;
+	if (last < 0)
+		return NULL;
+
+	X509_NAME_ENTRY *name = X509_NAME_get_entry(subject, last);
+	bool is_in_order = is_place(kind_at(subject, 0)) || kind_at(subject, 0) == NID_commonName;
 
 	for (int i = 0; i < X509_NAME_entry_count(subject); i++) {
-		X509_NAME_ENTRY *entry = X509_NAME_get_entry(subject, i);
-		int              kind = OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry));
+		int  kind = kind_at(subject, i);
+		bool is_beside = X509_NAME_ENTRY_set(X509_NAME_get_entry(subject, i)) ==
+		                 X509_NAME_ENTRY_set(name);
 
-		if (kind == NID_commonName) {
-			is_in_order = last == NULL ||
-			              X509_NAME_ENTRY_set(entry) != X509_NAME_ENTRY_set(last);
-			last = entry;
-			n++;
-		} else if (kind == NID_domainComponent || kind == NID_countryName ||
-		           kind == NID_organizationName || kind == NID_organizationalUnitName) {
-			is_in_order = false;
-		}
+		if (is_beside && kind == NID_commonName && i != last)
+			return NULL;
+		if (is_beside || kind == NID_pkcs9_emailAddress) /* which custom puts at the end */
+			continue;
+		is_in_order &= i < last || is_uid(kind);
 	}
-	return n == 1 || is_in_order ? last : NULL;
+	return n == 1 || is_in_order ? name : NULL;
+}
+
+/* /UID=bob/CN=users and /UID=123/CN=dev1 have one form: only the operator knows who the holder is. */
+static bool
+has_rival_uid(const Tls *tls)
+{
+	X509 *cert = SSL_get0_peer_certificate(tls->ssl);
+
+	if (tls->context->identity != TLS_IDENTITY_CN || tls->context->ignores_uid)
+		return false;
+
+	const X509_NAME       *subject = X509_get_subject_name(cert);
+	const X509_NAME_ENTRY *name = find_common_name(subject);
+
+	for (int i = 0; name != NULL && i < X509_NAME_entry_count(subject); i++)
+		if (is_uid(kind_at(subject, i)) &&
+		    !has_same_text(X509_NAME_get_entry(subject, i), name))
+			return true;
+	return false;
 }
 
 static char *
@@ -344,8 +398,31 @@ find_user(const Tls *tls)
 		return NULL;
 	if (cert == NULL)
 		return has_used_key(tls->ssl) ? g_strdup(tls->key.identity) : NULL;
+	if (has_rival_uid(tls))
+		return NULL;
 	return tls->context->identity == TLS_IDENTITY_CN ? common_name(cert)
 	                                                 : alternative_name(cert);
+}
+
+static const char *
+why_nameless(const Tls *tls)
+{
+	if (has_rival_uid(tls))
+		return "the UID of its certificate differs from the Common Name; if that is the "
+		       "user nevertheless, set tls.ignore_uid";
+	return "its certificate does not have the name that identity asks for, or its Common Name "
+	       "is not the most specific part of its subject";
+}
+
+static void
+log_nameless(X509 *cert, const char *why)
+{
+	char *subject = X509_NAME_oneline(X509_get_subject_name(cert), NULL, 0);
+
+	/* The log would escape each "=". */
+	vmq_warn_limited(10000, "tls", "a client is refused: %s: subject=%s", why,
+	                 subject != NULL ? g_strdelimit(subject, "=", ':') : "");
+	OPENSSL_free(subject);
 }
 
 /* They have been verified, and take more memory than an idle connection otherwise. */
@@ -400,8 +477,8 @@ tls_handshake(Transport *transport)
 	tls->user = find_user(tls);
 	if (tls->user == NULL && tls->context->identity != TLS_IDENTITY_NONE &&
 	    SSL_get0_peer_certificate(tls->ssl) != NULL) {
-		transport->why = "its certificate does not have the name that identity asks for, "
-				 "or several of which none is the most specific";
+		transport->why = why_nameless(tls);
+		log_nameless(SSL_get0_peer_certificate(tls->ssl), transport->why);
 		return EPROTO;
 	}
 	forget_authorities(tls->ssl);

@@ -35,6 +35,7 @@ typedef struct {
 	const char *ciphers, *ciphers_1_3; /* lists as OpenSSL reads them */
 	bool        require_client_cert;
 	bool        is_1_3_only;
+	bool        ignores_uid;
 	TlsIdentity identity;
 } TlsSettings;
 

@@ -183,6 +183,7 @@ tls_context_new(const TlsSettings *settings, GError **error)
 	unsigned n = MAX(settings->n_certificates, 1); /* none with pre-shared keys only */
 	bool     is_good = true;
 
+	context->ignores_uid = settings->ignores_uid;
 	ERR_clear_error();
 	for (unsigned i = 0; is_good && i < n; i++) {
 		SSL_CTX *ssl = make_ssl(context, settings);

@@ -23,6 +23,7 @@ struct VmqTls {
 	BIO_METHOD     *bio;
 	int64_t         expires_s; /* Unix time */
 	TlsIdentity     identity;
+	bool            ignores_uid;
 };
 
 /* These fail with an `error` that names the option and the file. */

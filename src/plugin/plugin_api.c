@@ -7,12 +7,14 @@
 #include "core/deliver.h"
 #include "core/publish.h"
 #include "core/retained.h"
+#include "journal/journal.h"
 #include "mqtt/packet.h"
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
 #include "plugin/abi3.h"
 #include "plugin/plugin.h"
 #include "route/router.h"
+#include "run/commit.h"
 
 #include <signal.h>
 
@@ -86,8 +88,14 @@ vmq_group_deliver(VmqHost *host, const char *group, VmqMsg *msg)
 void
 vmq_group_deliver_new(VmqHost *host, VmqMsg *msg)
 {
+	vmq_group_deliver_new_if(host, msg, NULL, NULL);
+}
+
+void
+vmq_group_deliver_new_if(VmqHost *host, VmqMsg *msg, VmqGroupFunc wants, void *data)
+{
 	(void) host;
-	deliver_to_new_groups(msg);
+	deliver_to_new_groups(msg, wants, data);
 }
 
 /* The most steps of one call of vmq_retained_scan_part(): about a millisecond. */
@@ -151,6 +159,19 @@ vmq_stop_is_requested(void)
 		return true;
 	return sigpending(&pending) == 0 &&
 	       (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+}
+
+bool
+vmq_journal_has_room(uint64_t n_bytes)
+{
+	return journal_has_room(n_bytes, false);
+}
+
+uint64_t
+vmq_journal_get_wanted_room(VmqHost *host)
+{
+	(void) host;
+	return commit_get_wanted_room();
 }
 
 void

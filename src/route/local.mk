@@ -2,8 +2,10 @@
 noinst_LTLIBRARIES += libroute.la
 libroute_la_SOURCES = src/route/cache.c src/route/cache.h src/route/grants.c src/route/grants.h \
 	src/route/matches.c src/route/matches.h src/route/members.c src/route/members.h \
+	src/route/pasts.c src/route/pasts.h \
 	src/route/router.c src/route/router.h src/route/tree.c src/route/tree.h
 libroute_la_SOURCES += src/route/hashed.c src/route/hashed.h src/route/outline.c src/route/outline.h
+libroute_la_SOURCES += src/route/router_interest.c src/route/router_priv.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

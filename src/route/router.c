@@ -3,60 +3,13 @@
 #include "route/router.h"
 
 #include "base/hash.h"
-#include "route/members.h"
-#include "route/tree.h"
-#include "run/brlock.h"
+#include "route/router_priv.h"
 #include "run/worker.h"
 
 #include <stdatomic.h>
 #include <string.h>
 
 #include <vibemq/broker.h>
-
-typedef struct Filter Filter;
-
-typedef struct {
-	const Filter *filter;
-	VmqBytes      name;
-} GroupKey;
-
-/* A shared group. Groups with one name on different filters have nothing to do with each other. */
-typedef struct Group Group;
-struct Group {
-	GroupKey     key;
-	uint32_t     number;
-	Group       *next, *prev;             /* of the same filter */
-	Members      members;
-	char         text[]; /* "$share/<name>/<filter>" */
-};
-
-/* The value of a node in the tree: the subscriptions to one filter. */
-struct Filter {
-	GrantList grants; /* plain subscriptions */
-	Group    *groups;
-	uint32_t  n_local; /* grants that are not a relay's, plain and shared */
-	uint32_t  n_plain; /* of these, the plain ones */
-};
-
-typedef struct {
-	Hashed *set;
-	Match   grant;
-} HashedGrants;
-
-struct Router {
-	Brlock     *lock;
-	TreeNode   *root;
-	GrantList   retained; /* sinks that want all retained messages */
-	GArray     *hashed;   /* of HashedGrants */
-	unsigned    n_grants;
-	GHashTable *groups;         /* by number */
-	GHashTable *groups_by_name; /* GroupKey -> Group */
-	atomic_bool is_closing;     /* see router_close_members() */
-	atomic_bool keeps_members;  /* see router_keep_members() */
-
-	_Atomic uint32_t generation;
-	_Atomic uint32_t last_group; /* the number that was used last */
-};
 
 static bool
 is_local(const Match *grant)
@@ -134,6 +87,8 @@ remove_group(Router *router, Filter *filter, Group *group)
 		group->next->prev = group->prev;
 	g_hash_table_remove(router->groups, GUINT_TO_POINTER(group->number));
 	g_hash_table_remove(router->groups_by_name, &group->key);
+	if (router->all.n > 0)
+		pasts_add(&router->pasts, group->text, group->number, ++router->last_group);
 	group_free(group);
 }
 
@@ -412,20 +367,36 @@ router_name_group(Router *router, uint32_t number)
 	return filter;
 }
 
+static bool
+set_wanted(Router *router, GrantList *list, VmqAddr sink, uint8_t flags, bool is_wanted)
+{
+	Match grant = {.addr = sink,
+	               .qos = 2,
+	               .flags = flags | VMQ_GRANT_RELAY | VMQ_GRANT_RETAIN_AS_PUBLISHED};
+
+	begin_change(router);
+	bool was_wanted = grants_find(list, sink) != NULL;
+
+	if (is_wanted && !was_wanted)
+		grants_add(list, &grant);
+	else if (!is_wanted && was_wanted)
+		grants_remove(list, sink);
+	if (router->all.n == 0)
+		pasts_clear(&router->pasts);
+	end_change(router);
+	return is_wanted != was_wanted;
+}
+
 void
 router_want_retained(Router *router, VmqAddr sink, bool is_wanted)
 {
-	Match grant = {
-		.addr = sink, .qos = 2, .flags = VMQ_GRANT_RELAY | VMQ_GRANT_RETAIN_AS_PUBLISHED};
+	set_wanted(router, &router->retained, sink, 0, is_wanted);
+}
 
-	begin_change(router);
-	bool was_wanted = grants_find(&router->retained, sink) != NULL;
-
-	if (is_wanted && !was_wanted)
-		grants_add(&router->retained, &grant);
-	else if (!is_wanted && was_wanted)
-		grants_remove(&router->retained, sink);
-	end_change(router);
+bool
+router_want_all(Router *router, VmqAddr sink, bool is_durable, bool is_wanted)
+{
+	return set_wanted(router, &router->all, sink, is_durable ? MATCH_DURABLE : 0, is_wanted);
 }
 
 /* ---- hashed filters ---- */
@@ -608,6 +579,8 @@ match(Router *router, VmqBytes topic, Search *search)
 		search_hashed(router->hashed, topic, search);
 	if (search->flags & ROUTE_RETAINED && !(search->flags & ROUTE_LOCAL_ONLY))
 		take_grants(search, &router->retained);
+	if (router->all.n > 0)
+		take_grants(search, &router->all);
 	brlock_read_done(router->lock, worker);
 	if (search->n_lists > 1)
 		matches_merge(search->out);
@@ -656,7 +629,8 @@ router_keep_new_groups(Router *router, uint32_t last_group, Matches *matches)
 		const Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
 		bool         is_new = (int32_t) (number - last_group) > 0; /* numbers wrap around */
 
-		if (group != NULL && is_new && group->members.nodes.n > 0)
+		if (group != NULL && is_new && group->members.nodes.n > 0 &&
+		    !pasts_have(&router->pasts, group->text, last_group))
 			matches->groups[n++] = number;
 	}
 	brlock_read_done(router->lock, worker);
@@ -685,60 +659,6 @@ router_choose_members(Router *router, RouteFlags flags, Matches *matches)
 	n_steps += matches->n_groups;
 	matches->n_groups = 0;
 	matches_sort(matches, first);
-}
-
-/* ---- local interest ---- */
-
-static Filter
-read_filter(Router *router, const char *filter)
-{
-	unsigned worker = vmq_worker_here();
-	Filter   copy = {0};
-
-	TREE_PATH(path, vmq_bytes(filter));
-	brlock_read(router->lock, worker);
-	const TreeNode *node = tree_find(router->root, path);
-
-	if (node != NULL && node->value != NULL)
-		copy = *(const Filter *) node->value;
-	brlock_read_done(router->lock, worker);
-	return copy;
-}
-
-bool
-router_has_local_interest(Router *router, const char *filter)
-{
-	return read_filter(router, filter).n_local > 0;
-}
-
-bool
-router_has_plain_interest(Router *router, const char *filter)
-{
-	return read_filter(router, filter).n_plain > 0;
-}
-
-void
-router_foreach_local_interest(Router *router, RouterFilterFunc func, void *data)
-{
-	g_autoptr(GPtrArray) filters = g_ptr_array_new_with_free_func(g_free);
-	g_autoptr(GPtrArray) nodes = g_ptr_array_new();
-	unsigned worker = vmq_worker_here();
-
-	brlock_read(router->lock, worker);
-	g_ptr_array_add(nodes, router->root);
-	while (nodes->len > 0) {
-		const TreeNode *node = g_ptr_array_steal_index(nodes, nodes->len - 1);
-		const Filter   *filter = node->value;
-
-		if (filter != NULL && filter->n_local > 0)
-			g_ptr_array_add(filters, tree_text(node));
-		for (TreeNode *child = NULL; (child = tree_next_child(node, child)) != NULL;)
-			g_ptr_array_add(nodes, child);
-	}
-	brlock_read_done(router->lock, worker);
-
-	for (guint i = 0; i < filters->len; i++)
-		func(filters->pdata[i], data);
 }
 
 unsigned
@@ -793,6 +713,8 @@ router_free(Router *router)
 	g_hash_table_unref(router->groups_by_name);
 	g_array_unref(router->hashed);
 	grants_free(&router->retained);
+	grants_free(&router->all);
+	pasts_clear(&router->pasts);
 	brlock_free(router->lock);
 	g_free(router);
 }

@@ -87,6 +87,9 @@ char    *router_name_group(Router *router, uint32_t number);
 /* `sink` gets every retained message that is published on this node, whatever its filters. */
 void router_want_retained(Router *router, VmqAddr sink, bool is_wanted);
 
+/* The same for every message, also if its topic begins with $. Returns whether that is a change. */
+bool router_want_all(Router *router, VmqAddr sink, bool is_durable, bool is_wanted);
+
 /*
  * A set of filters that all have `grant`, which is a relay's. The router owns the set, and only the
  * worker that opened it may change it: with these functions, or with those for marks in hashed.h.
@@ -123,7 +126,8 @@ void router_choose_members(Router *router, RouteFlags flags, Matches *matches);
 /*
  * Groups with members on other nodes may become known after a message was published. Afterwards
  * router_match() finds them, and router_keep_new_groups() leaves out the others: `last_group` is
- * Matches.last_group of the first search.
+ * Matches.last_group of the first search. While a sink wants all messages, a group that has ended
+ * and begun again is new only for those from in between.
  */
 uint32_t router_last_group(const Router *router);
 void     router_keep_new_groups(Router *router, uint32_t last_group, Matches *matches);

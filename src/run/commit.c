@@ -15,14 +15,24 @@
 
 #define SPACE_RETRY_MS 1000
 
-/* Lazy units are written after this time, or when there are so many bytes. */
+/* Units with HASTE_SOON are written after this time, or when there are so many bytes. */
 #define LAZY_MS    1000
 #define LAZY_BYTES (UINT64_C(32) * 1024)
+
+/* Those with HASTE_SPARING get one such block in LAZY_MS, and are written after this time at last. */
+#define SPARING_BLOCK_BYTES 4096
+#define SPARING_MOST_MS     60000
+
+/* They ask for no more room. Topics that fill half of it write twice their share in any case. */
+#define SPARING_MOST_ROOM (UINT64_C(1024) * 1024)
 
 /* What is appended while the thread writes. The thread has another one, and swaps them. */
 typedef struct {
 	GArray  *units;         /* of Buf */
 	uint64_t bytes;         /* of the units */
+	uint64_t sparing_bytes; /* of those with HASTE_SPARING */
+	uint64_t thinned_bytes; /* the part of `bytes` that was removed while they waited */
+	unsigned n_lazy;        /* so many of the first units are lazy */
 	int64_t  due_ms;        /* they may wait until then; 0: not at all */
 	uint64_t n[WORKER_MAX]; /* how many units each worker has appended since the start */
 } Pending;
@@ -39,8 +49,9 @@ static Pending         pending;
 static bool            is_stopping, is_woken;
 static GQueue          written = G_QUEUE_INIT; /* of Written; workers have not been told of them */
 static uint64_t        copied = COMMIT_NO_COPY;
-static uint64_t        told_end, disk_end; /* both together are n_safe */
+static uint64_t        told_end, disk_end; /* n_safe has reached the lower one */
 static uint64_t        flush_end;          /* up to here the disk gets units without a delay */
+static int64_t         spared_ms;          /* until then HASTE_SPARING causes no commit */
 static uint64_t        told[WORKER_MAX]; /* how many of its units each worker knows to be safe */
 
 static CommitOps        ops;
@@ -52,17 +63,40 @@ static _Atomic uint64_t n_appended, n_safe; /* bytes, counted since the start */
 /* Only the thread uses these. */
 static uint64_t on_disk[WORKER_MAX]; /* how many units of each worker */
 static bool     has_given_up;        /* some units are lost, so no later one may be written */
+static uint64_t wanted_room;         /* commit_get_wanted_room() */
+static int64_t  paid_ms;             /* then all lazy bytes so far have had their time */
 
-static void
-append(Buf *unit, int64_t due_ms)
+static uint64_t
+get_sparing_room(void)
 {
-	size_t size = buf_size(unit);
+	return MAX(ops.get_room(), LAZY_BYTES);
+}
+
+/* Whether more waits to spare the disk than is sure to fit on it. */
+static bool
+is_crowded(void)
+{
+	return pending.sparing_bytes > 0 && pending.due_ms != 0 &&
+	       pending.bytes - pending.thinned_bytes > get_sparing_room();
+}
+
+void
+commit_append_with(Buf *unit, Haste haste)
+{
+	size_t  size = buf_size(unit);
+	int64_t due_ms = haste != HASTE_NOW ? clock_monotonic_ms() + LAZY_MS : 0;
 
 	atomic_fetch_add_explicit(&n_appended, size, memory_order_relaxed);
 	pthread_mutex_lock(&lock);
 	pending.bytes += size;
-	if (pending.bytes >= LAZY_BYTES)
+	if (haste == HASTE_SPARING) {
+		pending.sparing_bytes += size;
+		due_ms = MAX(due_ms, spared_ms);
+	} else if (pending.bytes - pending.sparing_bytes >= LAZY_BYTES) {
 		due_ms = 0;
+	}
+	if (haste != HASTE_NOW && pending.n_lazy == pending.units->len)
+		pending.n_lazy++;
 
 	bool is_earlier = pending.units->len == 0 || due_ms < pending.due_ms;
 
@@ -70,22 +104,19 @@ append(Buf *unit, int64_t due_ms)
 		pending.due_ms = due_ms;
 	g_array_append_val(pending.units, *unit);
 	pending.n[vmq_worker_here()]++;
+
+	bool needs_thread = is_earlier || is_crowded();
+
 	pthread_mutex_unlock(&lock);
 	*unit = (Buf){0};
-	if (is_earlier)
+	if (needs_thread)
 		pthread_cond_signal(&changed);
 }
 
 void
 commit_append(Buf *unit)
 {
-	append(unit, 0);
-}
-
-void
-commit_append_lazily(Buf *unit)
-{
-	append(unit, clock_monotonic_ms() + LAZY_MS);
+	commit_append_with(unit, HASTE_NOW);
 }
 
 void
@@ -159,7 +190,8 @@ tell_workers(void)
 			news[i] = told[i] = last->n[i];
 	if (last != NULL)
 		told_end = last->end;
-	atomic_store_explicit(&n_safe, MIN(told_end, disk_end), memory_order_release);
+	if (MIN(told_end, disk_end) > commit_safe_bytes())
+		atomic_store_explicit(&n_safe, MIN(told_end, disk_end), memory_order_release);
 	pthread_mutex_unlock(&lock);
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		if (news[i] != 0)
@@ -288,6 +320,72 @@ is_flushing(void)
 	return is_wanted;
 }
 
+static uint64_t
+count_bytes(const Buf *units, unsigned n)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < n; i++)
+		bytes += buf_size(&units[i]);
+	return bytes;
+}
+
+/* Replaces the first `n` lazy units by those of `thinned` that are not empty. */
+static void
+keep_thinned(Pending *all, const Buf *thinned, unsigned n)
+{
+	unsigned n_kept = 0;
+
+	for (unsigned i = 0; i < n; i++)
+		if (buf_size(&thinned[i]) > 0)
+			g_array_index(all->units, Buf, n_kept++) = thinned[i];
+	g_array_remove_range(all->units, n_kept, n - n_kept);
+	all->n_lazy -= n - n_kept;
+}
+
+uint64_t
+commit_get_wanted_room(void)
+{
+	return wanted_room;
+}
+
+/* Lets `maintain` look for room, and for as much again. False: it has had its chance. */
+static bool
+ask_for_room(uint64_t n_bytes)
+{
+	if (wanted_room >= MIN(n_bytes, SPARING_MOST_ROOM))
+		return false;
+	wanted_room = MIN(2 * n_bytes, SPARING_MOST_ROOM);
+	is_woken = true;
+	return true;
+}
+
+/*
+ * Thins out what waits. If that does not free half of the room, and no more is to be had, it is
+ * written. The lock is given up meanwhile: workers only append.
+ */
+static void
+make_room(void)
+{
+	unsigned        n = pending.n_lazy;
+	g_autofree Buf *units = g_memdup2(pending.units->data, n * sizeof(Buf));
+
+	pthread_mutex_unlock(&lock);
+
+	uint64_t before = count_bytes(units, n);
+
+	ops.thin_out(units, n);
+
+	uint64_t left = count_bytes(units, n);
+
+	pthread_mutex_lock(&lock);
+	keep_thinned(&pending, units, n);
+	pending.thinned_bytes += before - left;
+	atomic_fetch_add_explicit(&n_safe, before - left, memory_order_release);
+	if (left > get_sparing_room() / 2 && !ask_for_room(2 * left))
+		pending.due_ms = 0;
+}
+
 /* Waits until something may be written, or it is `work_ms`, or the thread has to stop. */
 static void
 wait_for_units(int64_t not_before_ms, int64_t work_ms)
@@ -298,7 +396,10 @@ wait_for_units(int64_t not_before_ms, int64_t work_ms)
 
 		if (clock_monotonic_ms() >= until_ms)
 			break;
-		wait_for_change(until_ms);
+		if (is_crowded())
+			make_room();
+		else
+			wait_for_change(until_ms);
 	}
 }
 
@@ -317,7 +418,8 @@ take(Pending *taken, int64_t not_before_ms, int64_t work_ms)
 	if (is_stopping || clock_monotonic_ms() >= get_due_ms(not_before_ms)) {
 		*taken = pending;
 		pending.units = empty;
-		pending.bytes = 0;
+		pending.bytes = pending.sparing_bytes = pending.thinned_bytes = 0;
+		pending.n_lazy = 0;
 	}
 	pthread_mutex_unlock(&lock);
 	return goes_on;
@@ -333,6 +435,28 @@ add_written(const Pending *taken, uint64_t end)
 	memcpy(news->n, taken->n, sizeof(news->n));
 	pthread_mutex_lock(&lock);
 	g_queue_push_tail(&written, news);
+	pthread_mutex_unlock(&lock);
+}
+
+/* Removes what need not be written of the lazy units, and lets the next ones pay for the rest. */
+static void
+spare_disk(Pending *taken)
+{
+	Buf *units = &g_array_index(taken->units, Buf, 0);
+
+	if (taken->sparing_bytes > 0)
+		ops.thin_out(units, taken->n_lazy);
+	keep_thinned(taken, units, taken->n_lazy);
+
+	uint64_t bytes = count_bytes(units, taken->n_lazy);
+	uint64_t n_blocks = (bytes + SPARING_BLOCK_BYTES - 1) / SPARING_BLOCK_BYTES;
+	int64_t  now_ms = clock_monotonic_ms();
+
+	/* Bytes add up, not blocks: a small unit costs none in a commit that others have caused. */
+	paid_ms = MAX(paid_ms, now_ms) + (int64_t) (bytes * LAZY_MS / SPARING_BLOCK_BYTES);
+	paid_ms = MIN(paid_ms, now_ms + SPARING_MOST_MS);
+	pthread_mutex_lock(&lock);
+	spared_ms = MAX(paid_ms, now_ms + (int64_t) MIN(n_blocks * LAZY_MS, SPARING_MOST_MS));
 	pthread_mutex_unlock(&lock);
 }
 
@@ -382,6 +506,8 @@ run_thread(void *unused)
 	            unwritten->len > 0 ? MIN(work_ms, next_ms) : work_ms)) {
 		if (taken.units->len > 0) {
 			end += taken.bytes;
+			if (taken.n_lazy > 0)
+				spare_disk(&taken);
 			pass_on(&taken, end, unwritten);
 			if (skips_disk) {
 				add_written(&taken, end);
@@ -439,7 +565,8 @@ commit_stop(void)
 	g_queue_clear_full(&written, g_free);
 	memset(told, 0, sizeof(told));
 	copied = COMMIT_NO_COPY;
-	n_appended = n_safe = told_end = disk_end = flush_end = 0;
+	spared_ms = paid_ms = 0;
+	n_appended = n_safe = told_end = disk_end = flush_end = wanted_room = 0;
 	memset(on_disk, 0, sizeof(on_disk));
 	skips_disk = has_given_up = false;
 }

@@ -36,6 +36,19 @@ typedef struct {
 	void (*copy)(const VmqBytes *units, size_t n, uint64_t end);
 
 	/*
+	 * Called on the thread before `copy`, with units that nobody had waited for, if one of them had
+	 * HASTE_SPARING. It removes from them what others of them make needless, and may leave some
+	 * empty. Positions count the bytes that were appended. NULL: no unit has HASTE_SPARING.
+	 */
+	void (*thin_out)(Buf *units, size_t n);
+
+	/*
+	 * How many bytes are sure to fit on the disk. If more wait with HASTE_SPARING, they are thinned
+	 * out or written. Called on any thread, with a lock held. NULL: as for `thin_out`.
+	 */
+	uint64_t (*get_room)(void);
+
+	/*
 	 * Called on the thread after each commit, and again after the returned number of
 	 * milliseconds. COMMIT_IDLE: not before the next commit. NULL: there is nothing to do.
 	 */
@@ -62,11 +75,25 @@ void commit_stop(void); /* writes all that was appended and finds space, and end
 void commit_append(Buf *unit);
 
 /*
- * The same for a unit that nobody waits for. Each commit costs a disk a whole block, so it waits
- * for others: for a second at most, and not beyond commit_append() or commit_hurry().
+ * Each commit costs a disk a whole block, so a *lazy* unit, which nobody waits for, waits for others.
+ * Units keep their order: none waits beyond a later one, or beyond commit_hurry().
  */
-void commit_append_lazily(Buf *unit);
+typedef enum {
+	/*
+	 * A later unit will probably make it needless. It waits a second for each block of lazy units
+	 * in the last commit, and for what earlier ones have left of that time: from a second to a
+	 * minute. The caller limits the memory that this takes.
+	 */
+	HASTE_SPARING,
+	HASTE_SOON, /* it waits a second at most */
+	HASTE_NOW,  /* as commit_append() */
+} Haste;
+
+void commit_append_with(Buf *unit, Haste haste);
 void commit_hurry(void);
+
+/* For `maintain`: what `get_room` should return, so that HASTE_SPARING can wait for all its time. */
+uint64_t commit_get_wanted_room(void);
 
 /*
  * The disk gets all that was appended without waiting for `interval_ms`. Returns the position behind
@@ -91,6 +118,6 @@ void commit_skip_disk(void);
 /* Calls `maintain` soon, though nothing may have been appended. Any worker. */
 void commit_wake(void);
 
-/* The bytes of all workers that are safe, and those that were appended and are not safe yet. */
+/* The bytes of all workers that are safe or were thinned out, and the others that were appended. */
 uint64_t commit_safe_bytes(void);
 uint64_t commit_unsafe_bytes(void);

@@ -190,7 +190,7 @@ find(const VmqSessionOwner *given, Session **session)
 		return VMQ_LEAVE_NO_SESSION;
 	if (given->is_left_over || session_has_user(*session, owner.username))
 		return VMQ_LEAVE_DONE;
-	if (!rights_may_replace(*session))
+	if (!rights_may_replace(*session, owner.username))
 		return VMQ_LEAVE_OTHER_USER;
 	session_replace(g_steal_pointer(session), owner.username);
 	return VMQ_LEAVE_NO_SESSION;
@@ -260,7 +260,7 @@ vmq_session_precedes(const VmqSessionOwner *given, VmqStamp stamp)
 	const Session *session = session_find(&owner);
 
 	return session != NULL && !session_has_user(session, owner.username) &&
-	       session->cleaned < stamp && !rights_may_replace(session);
+	       session->cleaned < stamp && !rights_may_replace(session, owner.username);
 }
 
 static void
@@ -384,7 +384,7 @@ get_only_session(const Image *image)
 }
 
 Image *
-session_read_records(VmqBytes records, const ImageSession **stored)
+session_read_records(VmqBytes records, RecordsOrigin origin, const ImageSession **stored)
 {
 	Image         *image = image_new();
 	GHashTableIter iter;
@@ -398,7 +398,12 @@ session_read_records(VmqBytes records, const ImageSession **stored)
 		image_free(image);
 		return NULL;
 	}
-	image_set_clock(image, steady_now_ms(), steady_skew_ms());
+
+	int64_t steady_ms = steady_now_ms(), skew_ms = steady_skew_ms();
+
+	if (origin == RECORDS_MOVED)
+		image_set_age(image, steady_ms + skew_ms, 0);
+	image_set_clock(image, steady_ms, skew_ms);
 	image_finish_copy(image);
 	durable_restore(image);
 	g_hash_table_iter_init(&iter, image->messages);
@@ -572,7 +577,7 @@ make_way(const SessionOwner *owner, const Record *settings)
 	}
 	if (session == NULL || session_has_user(session, owner->username) ||
 	    session->outlet != NULL || (int64_t) settings->time_ms < (int64_t) session->left_ms ||
-	    !rights_may_replace(session))
+	    !rights_may_replace(session, owner->username))
 		return session;
 	session_replace(session, owner->username);
 	return NULL;
@@ -582,7 +587,7 @@ bool
 vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr *addr)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(records, &stored);
+	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
 
 	*addr = VMQ_ADDR_NONE;
 	if (image == NULL)
@@ -679,7 +684,7 @@ void
 vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(records, &stored);
+	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
 	Session            *session = session_find_at(addr);
 
 	if (image == NULL)

@@ -28,6 +28,7 @@ session_restore_will(Session *session, const ImageRecord *stored, VmqStamp stamp
 	                          .qos = (uint8_t) record.qos,
 	                          .retain = record.flags & RECORD_RETAIN,
 	                          .expiry_s = (uint32_t) record.interval_s,
+	                          .has_longest_expiry = (record.flags & RECORD_LONGEST) != 0,
 	                          .stamp = record.flags & RECORD_RETAIN ? stamp : 0,
 	                          .client = &client};
 

@@ -517,8 +517,16 @@ rights_is_unchecked(const VmqClient *client)
 	       hooks_review(client, false) == VMQ_NEXT;
 }
 
+/* A session that moves has no connection either, but its client is back. */
+static bool
+is_deserted(const Session *session)
+{
+	return session->client == NULL && session->move == NULL && session->left == NULL &&
+	       session->n_pins == 0;
+}
+
 bool
-rights_may_replace(const Session *session)
+rights_may_replace(const Session *session, const char *successor)
 {
 	const char *username = session->owner.username;
 	Census      census = count_listeners(session->listener);
@@ -533,7 +541,14 @@ rights_may_replace(const Session *session)
 	    (username == NULL && census.n_anonymous == 0 && session->client == NULL))
 		return true;
 
-	VmqVerdict verdict = ask_about_user(session);
+	bool is_contested = successor != NULL && is_deserted(session);
+
+	if (is_contested && username == NULL)
+		return true;
+
+	VmqClient  absent;
+	VmqVerdict verdict = is_contested ? hooks_review_contested(get_client(session, &absent))
+	                                  : ask_about_user(session);
 
 	return verdict == VMQ_DENY || (verdict == VMQ_NEXT && is_open_to_all(&census, username));
 }

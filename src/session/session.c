@@ -523,7 +523,7 @@ session_replace(Session *session, const char *username)
 	vmq_info_limited(
 		1000, "session",
 		"session of client=%s user=%s ends with %u messages that waited: the client "
-		"has user=%s now, and the old name cannot log in or is not checked",
+		"has user=%s now, and the old name is not known or not checked",
 		session->owner.client_id,
 		session->owner.username != NULL ? session->owner.username : "-",
 		session->queue.n + session->window.n_in_flight, username != NULL ? username : "-");
@@ -559,7 +559,7 @@ session_is_claimable(const SessionOwner *owner, bool *is_present)
 	const Session *session = session_find(owner);
 
 	*is_present = session != NULL && session_has_user(session, owner->username);
-	return session == NULL || *is_present || rights_may_replace(session);
+	return session == NULL || *is_present || rights_may_replace(session, owner->username);
 }
 
 VmqStamp

@@ -296,10 +296,12 @@ void rights_leave(Session *session, const char *filter);
 bool rights_may_join(Session *session, const char *filter);
 
 /*
- * Whether a client with another user name may end the session and have a new one: its user cannot log
- * in any more, or anybody could use that name.
+ * Whether a client with the other user name `successor`, or none, may end the session and have a new
+ * one. It may if the owner cannot log in any more, or if anybody could use that name. With a name it
+ * also may if the client is away, and is anonymous or given up by a plugin (VmqReview.is_contested):
+ * otherwise a device with new credentials would be locked out for ever.
  */
-bool rights_may_replace(const Session *session);
+bool rights_may_replace(const Session *session, const char *successor);
 
 void rights_stop_worker(void);
 
@@ -342,11 +344,16 @@ void session_stop_moving(Session *session);
 /* The node of a client that has left was stopped during the delay of its will. */
 void session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms);
 
+typedef enum {
+	RECORDS_MOVED,  /* another node has just written them */
+	RECORDS_STORED, /* a backup has them, and only the clock tells their age */
+} RecordsOrigin;
+
 /*
  * The steps by which records from elsewhere become a session. session_read_records() returns NULL if
  * they are not those of one session; `stored` belongs to the image.
  */
-Image   *session_read_records(VmqBytes records, const ImageSession **stored);
+Image   *session_read_records(VmqBytes records, RecordsOrigin origin, const ImageSession **stored);
 void     session_free_records(Image *image);
 Session *session_make(const SessionOwner *owner, const ImageSession *stored,
                       const Record *settings);

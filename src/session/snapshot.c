@@ -286,7 +286,7 @@ const char *
 snapshot_load(const BackupEntry *part)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(part->content, &stored);
+	Image              *image = session_read_records(part->content, RECORDS_STORED, &stored);
 
 	if (image == NULL)
 		return "its records are malformed";

@@ -84,7 +84,8 @@ successor_copy(const Session *session, const Delivery *waiting, Delivery *copy)
 	if (stored != NULL) {
 		draft.payload = vmq_msg_get_payload(stored);
 		draft.properties = vmq_msg_get_properties(stored);
-		draft.expiry_s = vmq_msg_get_expiry_s(stored);
+		if (stored->expires_ms != 0)
+			draft_set_expiry(&draft, msg_interval_s(stored, vmq_now_ms()));
 		draft.stamp = stored->stamp;
 	}
 	if (draft.payload.size == old.size &&

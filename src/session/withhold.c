@@ -26,7 +26,7 @@ pass_on(const Delivery *delivery)
 	VmqDraft draft = {.topic = msg_topic(msg),
 	                  .payload = msg_payload(msg),
 	                  .properties = msg_properties(msg),
-	                  .expiry_s = msg_expiry_s(msg, vmq_now_ms()),
+	                  .expiry_s = VMQ_NO_EXPIRY,
 	                  .qos = msg->qos,
 	                  .retain = msg->retain,
 	                  .group = group,
@@ -34,6 +34,7 @@ pass_on(const Delivery *delivery)
 	                  .publisher = msg->publisher};
 	g_autoptr(VmqMsg) copy = msg_freeze(&draft, vmq_now_ms());
 
+	copy->expires_ms = msg->expires_ms;
 	deliver_to_group(copy, delivery->group);
 }
 

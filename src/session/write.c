@@ -60,6 +60,7 @@ session_write_will(Session *session)
 		record.payload = draft->payload;
 		record.qos = draft->qos;
 		record.flags = draft->retain ? RECORD_RETAIN : 0;
+		record.flags |= draft_has_longest_expiry(draft) ? RECORD_LONGEST : 0;
 		record.interval_s = draft->expiry_s;
 		record.delay_s = will_delay_s(session->will);
 		record.protocol = draft->client->protocol;

@@ -31,6 +31,7 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --instructions [FAN-OUT ...]  measures CPU time and instructions per message
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
+  ./dev bench --failover                    measures how long clients wait when a node fails
 """
 
 

@@ -293,6 +293,32 @@ def a_publisher_does_not_overtake_what_its_dead_node_had_kept_for_a_third_one(no
 
 
 @test
+@within(180)
+@config(n=5, replicas=2, catch_up_timeout="50s", claim_timeout="50s")
+def a_publisher_does_not_overtake_what_was_kept_for_a_node_that_fails_over_later(nodes):
+    replicas = await_map(nodes[1], lambda map: len(map.replicas("node1")) == 2 and map.replicas("node1"))
+    late, other = (node for node in nodes.without(nodes[1]) if node.name not in replicas)
+    leave_session(late, "reader", qos=2)
+    await_known(late, nodes[1])
+    publisher = nodes[1].client("p", **SESSION)
+    late.freeze()
+    live = nodes.without(nodes[1], late)
+    for node in live:
+        wait_until(lambda: late.name not in node.peers(), 60, "the end of the link to " + late.name)
+    publisher.published("a", b"1", 2)
+    nodes[1].kill()
+    publisher = other.open()
+    publisher.connect("p", clean=False, properties=SESSION["properties"])
+    wait_until(lambda: any(node.logged("waits for peers to take the messages") for node in live)
+               or select.select([publisher.socket], [], [], 0)[0], 45, "the stand-in that waits")
+    assert not select.select([publisher.socket], [], [], 0)[0], "the publisher is let in before its message"
+    late.kill()
+    publisher.expect(p.CONNACK, 60, reason=0, session_present=1)
+    publisher.published("a", b"2", 2)
+    assert take(find_session(other, "reader"), b"1", b"2") == [b"1", b"2"]
+
+
+@test
 @within(120)
 @config(takeover_after="5s")
 def a_node_that_may_have_been_taken_for_dead_waits_longer_for_silent_peers(nodes):

@@ -96,6 +96,24 @@ def a_dead_node_is_removed_and_a_live_one_is_not(nodes):
 
 
 @test
+@within(180)
+@config(n=5)
+def nodes_that_together_have_all_copies_of_a_journal_are_only_removed_by_force(nodes):
+    for node in nodes.nodes:
+        await_map(node, lambda map: all(one["votes"] for one in map.members.values())
+                  and all(len(map.replicas(one.name)) == 1 for one in nodes.nodes))
+    names = {"node1"} | nodes[1].map().replicas("node1")
+    left = next(node for node in nodes.nodes if node.name not in names)
+    nodes.crash(*(nodes.named(name) for name in names))
+    await_map(left, lambda map: all(map.members[name]["state"] == "dead" for name in names))
+    assert "add --force" in vibemqctl(left, "cluster", "remove", ",".join(names), status=1)
+    assert names <= set(left.map().members)
+    assert "no node with a copy of the journal" in left.map().summary["verdict"]
+    vibemqctl(left, "cluster", "remove", ",".join(names), "--force")
+    assert not names & set(left.map().members)
+
+
+@test
 @within(120)
 @config(on_disk=True, takeover=False)
 def a_node_with_the_only_listed_copy_is_removed_by_force_and_sets_it_aside_when_it_returns(nodes):

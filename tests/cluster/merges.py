@@ -28,7 +28,8 @@ def for_test(one):
     for node in nodes.nodes:
         with_control(node)
     if on_disk:
-        nodes[1].settings["plugins"].append({"name": "persist", "path": os.path.join(nodes[1].dir, "journal")})
+        for node in nodes.nodes if how["copy"] else [nodes[1]]:     # with a map, only two that are alike go on alone
+            node.settings["plugins"].append({"name": "persist", "path": os.path.join(node.dir, "journal")})
         nodes[2].options["claim_timeout"] = "1s"        # it waits for a node that has a journal
     if has_acl:
         nodes[2].settings["plugins"].append(acl.plugin(nodes[2], subscribe="public/#"))

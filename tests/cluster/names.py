@@ -3,6 +3,7 @@
 
 As in a headless service of Kubernetes, one name has the addresses of all nodes, and they change.
 """
+import os
 import subprocess
 
 from lib import dns
@@ -78,6 +79,21 @@ def a_name_that_does_not_resolve_yet_is_tried_again(names):
     await_mesh(names.nodes, 20)
     for one in names.nodes:     # a node may have been found before it resolved the name again
         wait_until(lambda: one.logged("all seeds resolve"), 20, "the name resolved by " + one.name)
+
+
+@test
+def a_node_that_waits_for_its_seeds_does_not_keep_their_old_addresses(names):
+    names.point_to(1, 8, 9)
+    waiting = Node(1, seeds=["%s:%d" % (NAME, GOSSIP_PORT)], seeds_refresh="1h")
+    waiting.options["secret_file"] = os.path.join(waiting.dir, "secret")
+    with open(waiting.options["secret_file"], "w", encoding="ascii") as file:
+        os.fchmod(file.fileno(), 0o600)
+        file.write("the only key of the test cluster: 1\n")
+    names.nodes.append(waiting)
+    waiting.spawn()
+    wait_until(lambda: address(9) in waiting.status().get("hold_text", ""), 20, waiting.status)
+    names.point_to(1)
+    waiting.await_ready()
 
 
 @test

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """rights.py - users and rights of sessions that move, and devices that come to another node with another name"""
+import contextlib
+
 from lib import cluster
 from lib.pair import Secured
+from lib.service import Service
 from lib.tap import config, run, test
 from lib.users import PASSWORD, login, resume, roles, take, write, write_users
 from lib.wait import wait_until
@@ -57,6 +60,24 @@ def the_session_of_a_removed_user_at_another_node_locks_nobody_out(nodes):
     assert (answer.reason, answer.session_present) == (0, 0), answer
     client.expect_quiet()
     wait_until(lambda: nodes[1].logged("session of client=c user=ann ends with 1 messages"), 10, nodes[1].log)
+
+
+@test
+@config(auth=True)
+def a_user_of_a_service_keeps_its_identifier_at_other_nodes_only_while_it_is_connected(nodes):
+    with contextlib.closing(Service()) as service:
+        for node in nodes.nodes:
+            auth = next(plugin for plugin in node.settings["plugins"] if plugin["name"] == "auth")
+            auth["sources"] = [{"users": auth.pop("users")}, {"http": {"url": service.url, "timeout": "20s"}}]
+            auth["replace_idle_sessions"] = True
+            node.reload()
+        device = resume(nodes[1], "200", 0, "c")
+        assert ask_as_bob(nodes[2])[1].reason == 0x85
+        device.pinged()
+        device.disconnect()
+        answer = ask_as_bob(nodes[2])[1]
+        assert (answer.reason, answer.session_present) == (0, 0), answer
+        wait_until(lambda: nodes[1].logged("session of client=c user=200 ends"), 10, nodes[1].log)
 
 
 @test

@@ -207,4 +207,62 @@ def a_node_that_is_stopped_waits_until_its_peers_have_all_acknowledged_messages(
     wait_until(lambda: nodes[2].logged("peer node1 says goodbye"), 10, "the goodbye")
 
 
+def tell_joiner_to_stop(nodes, drain_timeout):
+    """A fourth node has proposed itself, and gets no quorum yet."""
+    cluster.await_whole(nodes.nodes)
+    for node in nodes[2], nodes[3]:
+        node.freeze()
+    joiner = nodes.add()
+    joiner.settings["drain_timeout"] = drain_timeout
+    joiner.spawn()
+    wait_until(lambda: joiner.logged("no majority without"), 60, joiner.log)
+    joiner.signal(signal.SIGTERM)
+    wait_until(lambda: joiner.logged("the start is finished first"), 20, joiner.log)
+    return joiner
+
+
+@test
+@within(180)
+def a_node_that_is_stopped_while_it_joins_leaves_properly(nodes):
+    joiner = tell_joiner_to_stop(nodes, "100s")
+    for node in nodes[2], nodes[3]:
+        node.thaw()
+    assert joiner.wait_exit(120) == 0
+    assert joiner.logged("has left the cluster"), joiner.log()
+    cluster.await_whole(nodes.without(joiner))
+
+
+@test
+@within(180)
+def a_node_that_cannot_finish_joining_stops_all_the_same(nodes):
+    joiner = tell_joiner_to_stop(nodes, "1s")
+    assert joiner.wait_exit() == 0
+    assert joiner.logged("told to stop before the start was complete"), joiner.log()
+    for node in nodes[2], nodes[3]:
+        node.thaw()
+    cluster.await_whole(nodes.without(joiner))
+
+
+@test
+@within(180)
+@config(on_disk=True, takeover=False, behind_proxy=(3,), settings={"drain_timeout": "10m"})
+def a_full_stop_does_not_wait_for_members_of_a_group(nodes):
+    """node3 returns a message to each of the others, because its member has just left."""
+    member, publishers = nodes[3].client(""), [nodes[i].client("") for i in (1, 2)]
+    member.subscribed("$share/pool/jobs", qos=1)
+    await_filters(nodes[3], nodes[1], nodes[2])
+    links = list(nodes.proxies[3].connections)
+    for link in links:
+        link.stop()
+    for publisher in publishers:
+        publisher.publish("jobs", b"job", 1)
+        publisher.await_idle()
+    member.drop()
+    for link in links:
+        link.go_on()
+    for publisher in publishers:
+        publisher.expect(p.PUBACK, 60)
+    cluster.stop_together(*nodes.nodes)
+
+
 run(given=for_test)

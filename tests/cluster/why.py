@@ -4,7 +4,7 @@
 import http.client
 import re
 
-from lib.cluster import await_interest
+from lib.cluster import await_hold, await_interest, await_whole
 from lib.control import ask
 from lib.pair import Secured
 from lib.tap import PATIENCE, config, run, test, within
@@ -81,6 +81,27 @@ def a_node_on_hold_is_a_bad_result_and_a_metric(cluster):
                 and read_hold(one) == [(status["hold"], "1")])
     wait_until(is_told, 30, one.log)
     one.kill()
+
+
+@test
+@within(120)
+@config(takeover=False)
+def a_journal_whose_copies_are_all_down_is_named(cluster):
+    one, _, three = cluster.nodes
+    client = one.client("c", clean=False, properties=LASTING)
+    client.subscribed("jobs", qos=1)
+    three.kill()
+    status = await_hold(one, "journal_down")
+    assert status["state"] == "ready" and "start or reconnect node3" in status["hold_text"], status
+    wait_until(lambda: one.logged("warn .*journal of node3 are refused"), 30, one.log)
+    wait_until(lambda: read_hold(one) == [("journal_down", "1")], 30)
+
+    def is_told():
+        lines = ask(one, "why", topic="jobs", to="c", qos=1, node="node1")
+        return (lines[0]["detail"], lines[-1]["result"]) == (status["hold_text"], "good")
+    wait_until(is_told, 30, one.log)
+    three.start()
+    await_whole(cluster.nodes)
 
 
 run(for_test)

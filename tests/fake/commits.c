@@ -32,8 +32,9 @@ commit_append(Buf *unit)
 
 /* The test decides when units are written. */
 void
-commit_append_lazily(Buf *unit)
+commit_append_with(Buf *unit, Haste haste)
 {
+	(void) haste;
 	commit_append(unit);
 }
 
@@ -130,6 +131,12 @@ commit_safe_bytes(void)
 
 uint64_t
 commit_unsafe_bytes(void)
+{
+	return 0;
+}
+
+uint64_t
+commit_get_wanted_room(void)
 {
 	return 0;
 }

@@ -77,6 +77,7 @@ check_publish(const Talk *talk, const MqttPublish *publish, VmqBytes in)
 		.expiry_s = mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY)
 	                            ? publish->properties.expiry_s
 	                            : VMQ_NO_EXPIRY,
+		.has_expiry = mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY),
 	};
 
 	check_inside(publish->topic, in);

@@ -101,10 +101,10 @@ class Node(Daemon):
         trouble = TROUBLE.search(log) or re.search("Bail out!", log)
         assert not trouble, "%s reports trouble: %s" % (self.name, log[max(0, trouble.start() - 2000):][:8000])
 
-    def answer(self, command):
+    def answer(self, command, **arguments):
         """Its own lines for a command; none if it has not begun yet, has ended, or starts again."""
         try:
-            return ask(self, command, node=self.options.get("node_id", socket.gethostname()))
+            return ask(self, command, node=self.options.get("node_id", socket.gethostname()), **arguments)
         except (FileNotFoundError, ConnectionError):
             return []
 
@@ -116,6 +116,10 @@ class Node(Daemon):
 
     def status(self):
         return next(iter(self.answer("status")), {})
+
+    def keeps_all(self):
+        """Whether it spools every message, because it does not know what some node wants."""
+        return any(line.get("value") for line in self.answer("counters", counter="vibemq_catch_all_spools"))
 
     def map(self):
         return Map(self.answer("cluster"))
@@ -191,8 +195,10 @@ def await_settled(node):
 def await_interest(publisher, topic, payload=b"", timeout=10):
     """Publishes until the node of the publisher knows a filter that matches. Subscribers receive one message.
 
-    Until then the reason of the PUBACK is 0x10, "no matching subscribers".
+    Until then the reason of the PUBACK is 0x10, "no matching subscribers"; but not while the node keeps all messages.
     """
+    if isinstance(publisher.daemon, Node):
+        wait_until(lambda: not publisher.daemon.keeps_all(), 30, "the peers of " + publisher.daemon.name)
     return wait_until(lambda: publisher.published(topic, payload, 1).reason == 0, timeout,
                       "interest in %s where %s is" % (topic, publisher.socket.getpeername()))[1]
 

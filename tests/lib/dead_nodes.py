@@ -184,7 +184,6 @@ def await_known(node, other):
     def has_come():
         publisher.published(topic, b"", 1)
         return cluster.drain(client)
-    cluster.await_interest(publisher, topic)
     wait_until(has_come, 20, topic)
     client.drop()
     publisher.drop()

@@ -18,7 +18,7 @@ numbers = itertools.count()
 def await_filters(node, *others):
     """Waits until the others know the subscriptions that clients of the node have made.
 
-    Unlike await_interest(), it is not satisfied by a local subscriber, or by a node that still keeps all messages.
+    Unlike await_interest(), it is not satisfied by a local subscriber.
     """
     topic = "$known/%d" % next(numbers)
     node.await_idle()

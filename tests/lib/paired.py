@@ -12,6 +12,8 @@ from lib.bridges import Site
 from lib.cloud import HOST, Line, read_packet, shut
 from lib.daemon import Daemon
 from lib.mosquitto import Mosquitto
+from lib.pair import Secured
+from lib.wait import wait_until
 
 TOPICS = ({"out": "t/out/#", "prefix": "far/"}, {"in": "t/in/#", "prefix": "far/"},
           {"both": "t/both/#", "prefix": "far/"})
@@ -48,9 +50,10 @@ class Wire(Line):
 
 
 class Barrier(Wire):
-    """It stops before a chosen packet of the bridge."""
+    """It stops before a chosen packet of the bridge, and loses those whose type is in `drops`."""
 
     is_chosen = reached_at = None
+    drops = ()
 
     def stop_at(self, is_chosen):
         """`is_chosen` gets the type and the body. The event `reached` is set then, and `opened` is waited for."""
@@ -67,7 +70,8 @@ class Barrier(Wire):
                     self.reached_at = time.monotonic()
                     self.reached.set()
                     opened.wait()
-                sink.sendall(p.raw(first, body))
+                if first >> 4 not in self.drops:
+                    sink.sendall(p.raw(first, body))
         shut(source)
         shut(sink)
 
@@ -85,10 +89,11 @@ class Pair:
     def __init__(self, site, line, far):
         self.site, self.line, self.far = site, line, far
 
-    def retain(self, broker, messages, qos=0):
+    def retain(self, broker, messages, qos=0, expiry_s=0):
         writer = broker.client("writer", 5)
         for topic, payload in messages.items():
-            writer.published(("far/t/" if broker is self.far else "t/") + topic, payload, qos, retain=True)
+            writer.published(("far/t/" if broker is self.far else "t/") + topic, payload, qos, retain=True,
+                             properties={"message_expiry_interval": expiry_s} if expiry_s else {})
         writer.disconnect()
 
     def retained(self, broker):
@@ -120,6 +125,26 @@ def paired(far, version=5, topics=TOPICS, wire=Wire, **options):
             line.refuses = version < 5
             site.await_bridge()
             yield Pair(site, line, far)
+
+
+def runner_of(nodes, **members):
+    """The node at which the bridge has this state."""
+    return wait_until(lambda: next((node for node in nodes for line in node.answer("bridges")
+                                    if members.items() <= line.items()), None), 60, str(members))[0]
+
+
+@contextlib.contextmanager
+def paired_cluster():
+    """Yields the Pair of mosquitto and the node that runs the bridge, and the other nodes."""
+    with mosquitto() as far, Wire(far.port) as line:
+        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % line.port, "topics": list(TOPICS), "client_id": "a"}
+        nodes = Secured(secured=True)
+        for node in nodes.nodes:
+            node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
+        with nodes:
+            wait_until(lambda: sum(one.answer("bridges")[0]["state"] != "elsewhere" for one in nodes.nodes) == 1, 60)
+            runner = runner_of(nodes.nodes, retained_synced=True)
+            yield Pair(runner, line, far), [node for node in nodes.nodes if node is not runner]
 
 
 def mosquitto():

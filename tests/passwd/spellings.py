@@ -59,13 +59,31 @@ def hashes_of_other_programs_are_not_hashed_again(path):
                     "SCRAM-SHA-256$4096:c2FsdA==$" + in_base64, "!$6$salt$" + "a" * 86, DIGEST.hexdigest(),
                     "*" + DIGEST.hexdigest()[:40].upper(), "salt:" + DIGEST.hexdigest()[:32], in_base64, "!", "*",
                     base64.b64encode(DIGEST.digest()[:16]).decode(), "rqXexS6ZhobKA", "_J9..rasmBYk8r9AiWNc", "*LK*",
+                    "1000:SALT:HASH", "1000:%s:%s" % (in_base64[:32], in_base64[8:40]), "salt:" + in_base64[:22],
+                    in_base64[:32], "5d2e19393cc5ef67", base64.b32encode(DIGEST.digest()[:20]).decode().lower(),
+                    "salt;" + in_base64[:12] + "." + in_base64[12:30],
                     in_base64.rstrip("="), base64.b64encode(hashlib.sha384(b"x").digest()).decode(),
                     base64.urlsafe_b64encode(hashlib.sha512(b"x").digest()).decode(),
                     "c2FsdA:" + base64.urlsafe_b64encode(hashlib.sha512(b"x").digest()).decode().rstrip("=")):
         content = f"# users\r\ncarol:{foreign}\r\n".encode()
         path.write_bytes(content)
-        assert f"{path}:2: this may be a hash" in call("-U", path), foreign
+        assert f"{path}:2: this may be a hash" in call("-U", path, status=3), foreign
         assert path.read_bytes() == content, foreign
+
+
+@test
+def ordinary_passwords_are_converted(path):
+    for password in "correct-horse-battery-staple", "pa$$word", "a:b", "Tr0ub4dor&3", "Xk29fjQ0zLm4Pq7w":
+        path.write_text(f"alice:{password}\n")
+        assert call("-U", *QUICK, path) == "" and has_password(path, "alice", password), password
+
+
+@test
+def a_new_password_replaces_all_lines_of_its_user(path):
+    path.write_text("alice:$6$a\nbob:$6$b\nalice:$6$c\n")
+    call(*QUICK, path, "alice", stdin=b"new")
+    assert has_password(path, "alice", "new") and path.read_text().count("alice:") == 1
+    assert "bob:$6$b" in path.read_text()
 
 
 @test

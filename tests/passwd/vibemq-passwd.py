@@ -221,13 +221,24 @@ def option_d_deletes_exactly_one_user(path):
 
 
 def option_u_replaces_plain_passwords_and_keeps_hashes(path):
-    write(path, "# users\nalice:secret\nbob:$6$kept\ncarol:with:colon\r\n")
+    kept = "$6$salt$" + "." * 86
+    write(path, f"# users\nalice:secret\nbob:{kept}\ncarol:with:colon\r\n")
     assert succeed("-U", path).stdout == "2 converted, 1 were hashes already\n"
     first = read(path)
     assert "secret" not in first and "with:colon" not in first
-    assert re.fullmatch(YESCRYPT, users(path)["alice"]) and users(path)["bob"] == "$6$kept"
+    assert re.fullmatch(YESCRYPT, users(path)["alice"]) and users(path)["bob"] == kept
     assert succeed("-U", path).stdout == "0 converted, 3 were hashes already\n"
     assert read(path) == first
+
+
+def option_u_converts_the_rest_but_is_no_success_while_doubtful_lines_remain(path):
+    doubtful = "dan:Correct-Horse-Battery-Staple\neve:$6$cut\n"
+    write(path, doubtful + "alice:secret\n")
+    for counts in ("1 converted, 0", "0 converted, 1"):
+        assert refused("-U", path, status=3, reason=f"{path}:2: ").stdout == (
+            counts + " were hashes already, 2 are doubtful and may still be plain passwords\n")
+        assert read(path).startswith(doubtful) and re.fullmatch(YESCRYPT, users(path)["alice"])
+    assert succeed("-U", "--plain", path).stdout == "2 converted, 1 were hashes already\n"
 
 
 def option_u_changes_nothing_if_a_line_is_invalid(path):
@@ -372,6 +383,7 @@ TESTS = [
     option_b_takes_the_password_from_the_command_line_and_warns,
     option_d_deletes_exactly_one_user,
     option_u_replaces_plain_passwords_and_keeps_hashes,
+    option_u_converts_the_rest_but_is_no_success_while_doubtful_lines_remain,
     option_u_changes_nothing_if_a_line_is_invalid,
     the_mode_and_a_symbolic_link_to_the_file_are_kept,
     the_owner_and_group_are_kept,

@@ -69,6 +69,7 @@ typedef struct {
 	bool     disks_lag; /* the agents are told so; sim_lag() makes it true */
 	bool     keeps_log;
 	uint64_t max_backlog;
+	int64_t  stop_ms;   /* after so long a node that stops is killed; 0: 20 seconds */
 	bool     goes_back; /* sim_play() has that fault, too */
 	SimBreak broken;
 } SimConfig;
@@ -85,7 +86,7 @@ typedef enum {
 	SIM_KILL,  /* its port refuses connections */
 	SIM_POWER, /* it is silent, and may lose what is not synced */
 	SIM_WIPE,  /* the same, and its disk is destroyed */
-	SIM_STOP,  /* gracefully; it is killed after 20 seconds */
+	SIM_STOP,  /* gracefully; it is killed after stop_ms */
 } SimEnd;
 
 void sim_end(Sim *sim, unsigned nodes, SimEnd how, int64_t ms);

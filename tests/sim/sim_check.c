@@ -406,6 +406,8 @@ find_fault_of_journal(Sim *sim, const Map *map, const MapJournal *entry)
 		                 : map_copies_has(&entry->in_sync, node->disk))
 			return "a copy is not complete";
 	}
+	if (!writer->has_disk && !sim->config.never_takes_over && can_fail(sim, map, writer))
+		n_listable = MAX(n_listable, 1); /* the only voter */
 	if (entry->in_sync.n != 1 + MIN(sim->config.n_replicas, n_listable))
 		return "a journal lists too few replicas, or too many";
 	return n_copies != MIN(sim->config.n_replicas, n_others) ? "a copy is missing, or left over"

@@ -317,7 +317,7 @@ sim_tick_node(Sim *sim, Node *node)
 	/* A node that is still a member keeps its volume, and is started again. */
 	const Map *map = agent_get_map(node->agent);
 
-	if (node->is_leaving_for_good && map != NULL && map_find_disk(map, node->disk) == NULL)
+	if (node->is_leaving_for_good && (map == NULL || map_find_disk(map, node->disk) == NULL))
 		vacate(sim, node, SIM_KILL);
 	else
 		end_process(sim, node, SIM_KILL);
@@ -436,8 +436,10 @@ sim_end(Sim *sim, unsigned nodes, SimEnd how, int64_t ms)
 		if (how != SIM_STOP) {
 			end_process(sim, node, how);
 		} else if (node->frozen_ms <= sim->now_ms) {
-			node->kill_ms = MIN(node->kill_ms, sim->now_ms + GRACE_MS);
-			agent_stop(node->agent, 20 * SECONDS, sim->now_ms);
+			int64_t stop_ms = sim->config.stop_ms != 0 ? sim->config.stop_ms : GRACE_MS;
+
+			node->kill_ms = MIN(node->kill_ms, sim->now_ms + stop_ms);
+			agent_stop(node->agent, stop_ms, sim->now_ms);
 		}
 	}
 }

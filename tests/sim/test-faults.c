@@ -34,6 +34,7 @@ draw_config(uint64_t seed)
 	config.max_backlog = g_rand_int_range(rand, 0, 4) == 0 ? 1024 : 0;
 	config.goes_back = g_rand_int_range(rand, 0, 4) == 0;
 	config.disks_lag = g_rand_int_range(rand, 0, 4) == 0;
+	config.stop_ms = g_rand_int_range(rand, 0, 4) == 0 ? g_rand_int_range(rand, 100, 3000) : 0;
 	return config;
 }
 

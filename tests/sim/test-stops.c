@@ -210,7 +210,174 @@ START_TEST(the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent)
 }
 END_TEST
 
-UNIT_MAIN("stops", a_journal_drains_only_when_the_node_that_stays_could_take_it_over,
+/* No fault is played, so nothing may be lost, and the number of maps depends only on that of the nodes. */
+START_TEST(planned_changes_of_nodes_with_and_without_disks_lose_nothing)
+{
+	for (unsigned round = 0; round < unit_rounds(100); round++) {
+		g_autoptr(GRand) rand = g_rand_new_with_seed(unit_seed() + round);
+		unsigned n = (unsigned) g_rand_int_range(rand, 1, 6), all = NODE(n + 1) - 1;
+		unsigned heir = (unsigned) g_rand_int_range(rand, 0, (int) n + 1);
+		unsigned diskless = g_rand_int(rand) & all;
+		unsigned go = g_rand_int(rand) & all & ~NODE(heir);
+
+		if ((diskless & NODE(heir)) != 0)
+			go &= diskless;
+
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = round, .n_nodes = n, .diskless = diskless});
+		uint64_t n_maps = sim_get_counts(sim)->n_maps;
+
+		sim_start(sim, NODE(n));
+		RUN(sim, g_rand_int_range(rand, 0, 400));
+		for (unsigned i = n + 1; i-- > 0;) {
+			sim_scale_down(sim, go & NODE(i));
+			RUN(sim, g_rand_boolean(rand) ? 0 : g_rand_int_range(rand, 0, 1500));
+		}
+		RUN(sim, 12 * SECONDS);
+		sim_destroy(sim, go);
+		sim_settle(sim);
+		ck_assert_msg(sim_get_verdict(sim) == SIM_FINE &&
+		                      sim_get_counts(sim)->n_destroyed == 0 &&
+		                      sim_get_counts(sim)->n_maps - n_maps <= 15 * (n + 1),
+		              "round %u: %u nodes, %#x without disks, %#x go: %u maps, %u lost; %s",
+		              round, n, diskless, go,
+		              (unsigned) (sim_get_counts(sim)->n_maps - n_maps),
+		              (unsigned) sim_get_counts(sim)->n_destroyed, sim_explain(sim));
+	}
+}
+END_TEST
+
+START_TEST(the_only_disk_has_all_that_the_last_node_without_one_acknowledges)
+{
+	for (unsigned n = 2; n <= 4; n++) {
+		g_autoptr(Sim) sim = start((SimConfig){.n_nodes = n, .diskless = ~NODE(0)});
+
+		for (unsigned i = 2; i < n; i++) {
+			sim_destroy(sim, NODE(i));
+			SETTLE(sim);
+		}
+		sim_cut(sim, NODE(0), NODE(1), 3 * SECONDS);
+		RUN(sim, 2500);
+		sim_destroy(sim, NODE(1));
+		SETTLE(sim);
+		ck_assert_uint_eq(find_serving(sim), NODE(0));
+		ck_assert_uint_eq(sim_get_map(sim)->n_members, 1);
+	}
+}
+END_TEST
+
+START_TEST(a_node_that_stops_waits_for_an_heir_that_is_still_joining)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 1, .diskless = NODE(0)});
+
+	sim_slow_disk(sim, NODE(1), 4 * SECONDS);
+	sim_start(sim, NODE(1));
+	RUN(sim, 200);
+	ck_assert_uint_eq(sim_get_map(sim)->n_members, 1);
+	sim_scale_down(sim, NODE(0));
+	RUN(sim, 15 * SECONDS);
+	SETTLE(sim);
+	ck_assert_uint_eq(find_serving(sim), NODE(1));
+}
+END_TEST
+
+START_TEST(a_node_that_is_stopped_while_it_joins_leaves_no_vote_behind)
+{
+	for (unsigned round = 0; round < 60; round++) {
+		g_autoptr(Sim) sim = start((SimConfig){.seed = round, .n_nodes = 1});
+
+		sim_start(sim, NODE(1));
+		RUN(sim, 10 * round);
+		sim_scale_down(sim, NODE(1));
+		RUN(sim, 15 * SECONDS);
+		ck_assert_uint_eq(sim_get_map(sim)->n_members, 1);
+	}
+}
+END_TEST
+
+START_TEST(the_third_vote_stays_until_the_two_that_remain_list_no_replicas)
+{
+	for (unsigned round = 0; round < 6; round++) {
+		g_autoptr(Sim) sim = start((SimConfig){.seed = round, .n_nodes = 3});
+
+		sim_scale_down(sim, NODE(2));
+		for (int i = 0; i < 10000 && count_voters(sim) == 3; i++)
+			RUN(sim, 1);
+		ck_assert_uint_eq(count_voters(sim), 2);
+		for (unsigned i = 0; i < sim_get_map(sim)->n_journals; i++)
+			ck_assert_uint_eq(sim_get_map(sim)->journals[i].in_sync.n, 1);
+	}
+}
+END_TEST
+
+START_TEST(a_cluster_of_one_that_is_stopped_while_it_joins_another_leaves_no_vote_behind)
+{
+	for (unsigned ms = 0; ms < 1800; ms += 36) {
+		g_autoptr(Sim) sim =
+			start((SimConfig){.seed = ms, .n_nodes = 1, .stop_ms = 60 * SECONDS});
+
+		sim_cut(sim, NODE(0), NODE(1), 5 * SECONDS);
+		sim_start(sim, NODE(1));
+		RUN(sim, 1500);
+		ck_assert(agent_found(sim_get_agent(sim, 1)));
+		sim_slow_disk(sim, NODE(0), 8 * SECONDS);
+		RUN(sim, 3500 + ms);
+		sim_scale_down(sim, NODE(1));
+		RUN(sim, 30 * SECONDS);
+		ck_assert_uint_eq(agent_get_map(sim_get_agent(sim, 0))->n_members, 1);
+	}
+}
+END_TEST
+
+START_TEST(a_stop_does_not_wait_for_a_process_that_waits_for_its_name)
+{
+	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 1});
+
+	sim_start_twin(sim, 1, 0);
+	RUN(sim, 3 * SECONDS);
+	sim_end(sim, NODE(0), SIM_STOP, FOREVER);
+	RUN(sim, 500);
+	ck_assert_ptr_null(sim_get_agent(sim, 0));
+}
+END_TEST
+
+START_TEST(nodes_that_have_each_other_go_on_without_the_only_disk)
+{
+	g_autoptr(Sim) sim =
+		start((SimConfig){.n_nodes = 3, .n_replicas = 2, .diskless = ~NODE(0)});
+
+	sim_end(sim, NODE(0), SIM_STOP, FOREVER);
+	RUN(sim, 10 * SECONDS);
+	ck_assert_uint_eq(find_serving(sim), NODE(1) | NODE(2));
+}
+END_TEST
+
+START_TEST(a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier)
+{
+	for (unsigned ms = 0; ms <= 900; ms += 50) {
+		g_autoptr(Sim) sim = start((SimConfig){.seed = ms, .n_nodes = 3, .diskless = ~NODE(0)});
+
+		sim_end(sim, NODE(0), SIM_STOP, FOREVER);
+		RUN(sim, ms);
+		sim_end(sim, NODE(1) | NODE(2), SIM_STOP, FOREVER);
+		RUN(sim, 30 * SECONDS);
+		sim_heal(sim);
+		SETTLE(sim);
+		ck_assert_uint_eq(sim_get_counts(sim)->n_destroyed, 0);
+	}
+}
+END_TEST
+
+UNIT_MAIN("stops", a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier,
+          a_cluster_of_one_that_is_stopped_while_it_joins_another_leaves_no_vote_behind,
+          a_stop_does_not_wait_for_a_process_that_waits_for_its_name,
+          nodes_that_have_each_other_go_on_without_the_only_disk,
+          planned_changes_of_nodes_with_and_without_disks_lose_nothing,
+          the_only_disk_has_all_that_the_last_node_without_one_acknowledges,
+          a_node_that_stops_waits_for_an_heir_that_is_still_joining,
+          a_node_that_is_stopped_while_it_joins_leaves_no_vote_behind,
+          the_third_vote_stays_until_the_two_that_remain_list_no_replicas,
+          a_journal_drains_only_when_the_node_that_stays_could_take_it_over,
           a_pause_of_the_heir_does_not_end_a_hand_over,
           copies_stay_on_disks_that_stop_if_no_other_disk_stays,
           the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent,

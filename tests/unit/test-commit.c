@@ -69,6 +69,21 @@ on_copy(const VmqBytes *units, size_t n, uint64_t end)
 }
 
 static void
+keep_the_last(Buf *units, size_t n)
+{
+	for (size_t i = 0; i + 1 < n; i++)
+		buf_free(&units[i]);
+}
+
+#define ROOM 40000
+
+static uint64_t
+get_room(void)
+{
+	return ROOM;
+}
+
+static void
 setup_with_interval(bool writes, unsigned interval_ms)
 {
 	written = g_string_new(NULL);
@@ -80,6 +95,8 @@ setup_with_interval(bool writes, unsigned interval_ms)
 	commit_start(&(CommitOps){.write = on_write,
 	                          .data = &may_write,
 	                          .copy = on_copy,
+	                          .thin_out = keep_the_last,
+	                          .get_room = get_room,
 	                          .maintain = on_maintain,
 	                          .on_safe = on_safe,
 	                          .interval_ms = interval_ms});
@@ -190,7 +207,7 @@ append_lazily(const char *text)
 	Buf unit = {0};
 
 	buf_append(&unit, text, strlen(text));
-	commit_append_lazily(&unit);
+	commit_append_with(&unit, HASTE_SOON);
 }
 
 START_TEST(lazy_units_keep_their_place_and_wait_a_second_for_others)
@@ -211,6 +228,114 @@ START_TEST(lazy_units_keep_their_place_and_wait_a_second_for_others)
 	commit_stop();
 	ck_assert_str_eq(copied->str, "abcde");
 	ck_assert(g_str_has_suffix(written->str, "c.d.e."));
+	teardown();
+}
+END_TEST
+
+static void
+append_sparingly(const char *text)
+{
+	Buf unit = {0};
+
+	buf_append(&unit, text, strlen(text));
+	commit_append_with(&unit, HASTE_SPARING);
+}
+
+START_TEST(only_lazy_units_before_the_first_urgent_one_are_thinned_out)
+{
+	setup(false);
+	append("a");
+	TURN_UNTIL(n_begun == 1);
+	append_lazily("b");
+	append_sparingly("c");
+	append_sparingly("d");
+	append("e");
+	append_sparingly("f");
+	may_write = true;
+	TURN_UNTIL(n_safe[0] == 6);
+	ck_assert_str_eq(written->str, "a.def.");
+	ck_assert_uint_eq(commit_unsafe_bytes(), 0);
+	commit_stop();
+	teardown();
+}
+END_TEST
+
+START_TEST(a_sparing_unit_waits_a_second_for_each_lazy_block_of_the_last_commit)
+{
+	g_autofree char *two_blocks = g_strnfill(4097, 'a');
+	int64_t          began_us = g_get_monotonic_time();
+
+	setup(true);
+	append_lazily(two_blocks);
+	commit_hurry();
+	TURN_UNTIL(n_safe[0] == 1);
+	append_sparingly("b");
+	TURN_UNTIL(n_safe[0] == 2);
+	ck_assert_int_ge(g_get_monotonic_time() - began_us, 1999000);
+	commit_stop();
+	teardown();
+}
+END_TEST
+
+START_TEST(a_sparing_unit_also_waits_for_the_lazy_bytes_of_earlier_commits)
+{
+	g_autofree char *block = g_strnfill(4096, 'a');
+	int64_t          began_us = g_get_monotonic_time();
+
+	setup(true);
+	for (unsigned i = 1; i <= 2; i++) {
+		append_lazily(block);
+		commit_hurry();
+		TURN_UNTIL(n_safe[0] == i);
+	}
+	append_sparingly("b");
+	TURN_UNTIL(n_safe[0] == 3);
+	ck_assert_int_ge(g_get_monotonic_time() - began_us, 1999000);
+	commit_stop();
+	teardown();
+}
+END_TEST
+
+/* Afterwards sparing units wait for a minute. */
+static void
+setup_without_budget(void)
+{
+	g_autofree char *blocks = g_strnfill((size_t) 60 * 4096, 'a');
+
+	setup(true);
+	append_lazily(blocks);
+	TURN_UNTIL(n_safe[0] == 1);
+	g_string_truncate(written, 0);
+}
+
+START_TEST(replaced_units_take_no_room_while_they_wait)
+{
+	g_autofree char *unit = g_strnfill(ROOM / 4, 'b');
+
+	setup_without_budget();
+	for (unsigned i = 0; i < 100; i++) {
+		append_sparingly(unit);
+		TURN_UNTIL(commit_unsafe_bytes() <= ROOM);
+	}
+	append_sparingly("c");
+	append("d");
+	TURN_UNTIL(n_safe[0] == 103);
+	ck_assert_str_eq(written->str, "cd.");
+	ck_assert_uint_eq(commit_unsafe_bytes(), 0);
+	commit_stop();
+	teardown();
+}
+END_TEST
+
+START_TEST(sparing_units_that_may_not_fit_later_are_written)
+{
+	g_autofree char *unit = g_strnfill(ROOM + 1, 'b');
+
+	setup_without_budget();
+	append_sparingly(unit);
+	TURN_UNTIL(n_safe[0] == 2);
+	ck_assert_uint_eq(written->len, ROOM + 2);
+	commit_stop();
 	teardown();
 }
 END_TEST
@@ -247,4 +372,9 @@ UNIT_MAIN("commit", what_is_appended_during_a_commit_is_the_next_one,
           stopping_writes_what_was_appended, what_finds_no_space_is_written_when_there_is_some,
           maintenance_goes_on_while_there_is_work, units_are_safe_when_they_are_written_and_copied,
           lazy_units_keep_their_place_and_wait_a_second_for_others,
+          only_lazy_units_before_the_first_urgent_one_are_thinned_out,
+          a_sparing_unit_waits_a_second_for_each_lazy_block_of_the_last_commit,
+          a_sparing_unit_also_waits_for_the_lazy_bytes_of_earlier_commits,
+          replaced_units_take_no_room_while_they_wait,
+          sparing_units_that_may_not_fit_later_are_written,
           a_flush_waits_neither_for_the_interval_nor_for_the_copy)

@@ -408,6 +408,15 @@ START_TEST(acknowledgements_that_break_the_standards_are_refused)
 		{"50 { 0001 92 }", 5, CLIENT, ERROR, "[MQTT-3.5.2-1]"},
 		{"62 { 0001 87 }", 5, CLIENT, ERROR, "[MQTT-3.6.2-1]"},
 		{"70 { 0001 87 }", 5, CLIENT, ERROR, "[MQTT-3.7.2-1]"},
+		{"40 { 0001 95 }", 5, CLIENT, OK, "as mosquitto sends it"},
+		{"50 { 0001 95 }", 5, CLIENT, OK, "as mosquitto sends it"},
+		{"70 { 0001 95 }", 5, CLIENT, ERROR, "[MQTT-3.7.2-1]"},
+		{"40 { 0001 FF }", 5, SERVER, OK, "any failure"},
+		{"50 { 0001 92 }", 5, SERVER, OK, "any failure"},
+		{"62 { 0001 80 }", 5, SERVER, OK, "any failure"},
+		{"70 { 0001 80 }", 5, SERVER, OK, "any failure"},
+		{"B0 { 0001 [ ] 97 }", 5, SERVER, OK, "any failure"},
+		{"40 { 0001 7F }", 5, SERVER, ERROR, "[MQTT-3.4.2-1]"},
 	};
 
 	CHECK(cases);

@@ -351,6 +351,28 @@ START_TEST(with_a_lazy_disk_answers_wait_for_the_follower_alone)
 }
 END_TEST
 
+/* Nodes compare their copies by the number of units. */
+START_TEST(a_journal_with_a_follower_is_not_thinned_out)
+{
+	make_disk();
+	start(0);
+	TURN_UNTIL(commit_unsafe_bytes() == 0);
+
+	unsigned n_before = disk->len;
+
+	for (uint64_t i = 1; i <= 3; i++) {
+		journal_set_haste(HASTE_SPARING);
+		journal_write(&(Record){
+			.type = RECORD_MESSAGE, .message = i, .stamp = i, .topic = vmq_bytes("t")});
+		journal_write(&(Record){.type = RECORD_RETAINED, .message = i});
+		journal_set_haste(HASTE_NOW);
+		TURN_UNTIL(!journal_is_writing());
+	}
+	stop();
+	ck_assert_uint_eq(disk->len, n_before + 3);
+}
+END_TEST
+
 UNIT_MAIN("follow", a_journal_stays_as_it_is_while_starts_end_in_fetch,
           starts_that_end_in_fetch_do_not_make_a_journal_reach_further,
           a_journal_reaches_as_far_when_it_is_packed,
@@ -359,4 +381,5 @@ UNIT_MAIN("follow", a_journal_stays_as_it_is_while_starts_end_in_fetch,
           the_round_of_a_start_on_a_full_disk_has_the_sinks_that_are_not_kept_again_yet,
           a_follower_from_fetch_on_gets_a_whole_copy_and_the_rounds_that_it_asks_for,
           a_follower_gets_rounds_although_the_journal_has_none_of_its_own,
-          with_a_lazy_disk_answers_wait_for_the_follower_alone)
+          with_a_lazy_disk_answers_wait_for_the_follower_alone,
+          a_journal_with_a_follower_is_not_thinned_out)

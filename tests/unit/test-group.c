@@ -204,6 +204,32 @@ START_TEST(groups_that_become_known_later_get_earlier_messages_once)
 }
 END_TEST
 
+START_TEST(a_group_that_begins_again_gets_only_the_messages_from_in_between)
+{
+	static const VmqSinkOps keep = {.deliver = on_keep};
+	VmqMsg                 *msg = NULL, *msgs[9];
+
+	setup();
+	VmqAddr keeper = vmq_sink_open(&keep, &msg);
+
+	vmq_sink_want_all(keeper, true);
+	for (unsigned i = 0; i < G_N_ELEMENTS(msgs); i++) {
+		vmq_group_set_members(node, "$share/h/b", (VmqMembers){.n_away = i % 2});
+		fixture_publish("b", "x", 1);
+		expect_relayed(i % 2 == 1 ? "x:$share/h/b" : "");
+		msgs[i] = msg;
+	}
+	vmq_group_set_members(node, "$share/h/b", (VmqMembers){.n_away = 1});
+	for (unsigned i = 0; i < G_N_ELEMENTS(msgs); i++) {
+		vmq_group_deliver_new(NULL, msgs[i]);
+		expect_relayed(i % 2 == 0 ? "x:$share/h/b" : "");
+		vmq_msg_unref(msgs[i]);
+	}
+	vmq_sink_close(keeper);
+	teardown();
+}
+END_TEST
+
 /* Called before the router is asked. Another thread could add a group at the same moment. */
 static void
 on_retained_changed(void *unused, VmqMsg *msg)
@@ -297,6 +323,7 @@ UNIT_MAIN("group", a_group_with_members_elsewhere_gets_messages_there,
           a_message_from_another_node_names_its_receivers, a_message_for_a_group_is_not_retained,
           a_message_keeps_the_name_of_its_group,
           groups_that_become_known_later_get_earlier_messages_once,
+          a_group_that_begins_again_gets_only_the_messages_from_in_between,
           a_group_that_becomes_known_while_a_message_is_published_gets_it_once,
           a_keeper_gives_its_messages_to_a_member_that_connects_to_another_node,
           plugins_are_told_when_members_come_and_go)

@@ -170,6 +170,33 @@ START_TEST(a_log_leaves_most_of_a_small_disk_to_others)
 }
 END_TEST
 
+START_TEST(a_log_keeps_the_room_that_is_wanted_through_its_rounds)
+{
+	Disk *disk = new_disk(1024 * MIB);
+	Wal *wal = open_log(disk, &(WalConfig){.segment_bytes = 64 * KIB, .round_bytes = 64 * KIB});
+
+	wal_want_room(wal, 256 * KIB);
+	for (unsigned i = 0; i < 100; i++) {
+		ck_assert_uint_le(churn(wal, 4 * KIB), 2 * MIB);
+		ck_assert_uint_ge(wal_get_room(wal), 256 * KIB);
+	}
+	wal_close(wal);
+	disk->free(disk);
+}
+END_TEST
+
+START_TEST(room_that_is_only_wanted_does_not_fill_a_small_disk)
+{
+	Disk *disk = new_disk(8 * MIB);
+	Wal  *wal = open_log(disk, &wal_default_config);
+
+	wal_want_room(wal, MIB);
+	ck_assert_uint_le(churn(wal, 64 * KIB), 4 * MIB);
+	wal_close(wal);
+	disk->free(disk);
+}
+END_TEST
+
 START_TEST(a_log_whose_files_are_too_large_for_its_disk_gets_smaller_ones)
 {
 	Disk *disk = new_disk(4 * scaled.segment_bytes);
@@ -268,6 +295,8 @@ END_TEST
 UNIT_MAIN("growth", an_empty_log_has_4_mib_at_most_after_any_number_of_starts,
           large_files_replace_the_small_ones_and_stay_after_a_start,
           a_log_leaves_most_of_a_small_disk_to_others,
+          a_log_keeps_the_room_that_is_wanted_through_its_rounds,
+          room_that_is_only_wanted_does_not_fill_a_small_disk,
           a_log_whose_files_are_too_large_for_its_disk_gets_smaller_ones,
           a_log_opens_without_space_in_its_files_and_goes_on_when_there_is_some,
           a_commit_that_finds_no_space_in_its_file_succeeds_later,

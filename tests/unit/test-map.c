@@ -231,7 +231,7 @@ assert_voters(const char *members, const char *expected)
 START_TEST(both_of_two_vote_and_otherwise_an_odd_number_up_to_five)
 {
 	assert_voters("Dd", "**");
-	assert_voters("Dm", "**");
+	assert_voters("Mm", "**");
 	assert_voters("dDDD", "-***");
 	assert_voters("DDDdddd", "*****--");
 	assert_voters("Mmmmm", "*****");
@@ -240,6 +240,8 @@ END_TEST
 
 START_TEST(members_without_disks_are_no_majority_if_one_has_a_disk)
 {
+	assert_voters("Dm", "*-");
+	assert_voters("DM", "*-");
 	assert_voters("MMMd", "---*");
 	assert_voters("MMMdd", "*--**");
 	assert_voters("Dmd", "***");

@@ -185,7 +185,8 @@ def a_line_of_an_acl_file_that_means_something_else_is_told(folder):
                       ("topic deny", "missing"), ("pattern read", "missing"), ("topic deny a/*", "no wildcard"),
                       ("topic deny 'a'", "quotes"), ("pattern deny a, b", "one"), ("topic deny a/%u/#", "pattern"),
                       ("pattern deny a/${clientid}", "%c"), ("topic deny a*", "no wildcard"),
-                      ("topic deny a,b", "one")):
+                      ("topic deny a,b", "one"), ("topic read $share/g/a/#", "no effect"),
+                      ("pattern $share/g/%u", "no effect"), ("topic deny $share/#", "no effect")):
         found = check_line(line)
         assert found.count("acl:2:") == 1 and why in found.partition("acl:2:")[2], (line, found)
     for line in ("user ann#1", "user CN=ann, O=works", "topic deny living room/#", "pattern deny %u", "topic read deny",
@@ -198,6 +199,13 @@ def keys_of_an_issuer_without_an_audience_are_told(folder):
     jwt = AUTH + "sources: [jwt: {keys: 'https://127.0.0.1:1/keys'%s}]\n"
     assert "set audience" in check(folder, jwt % "")
     assert "set audience" not in check(folder, jwt % ", audience: mqtt")
+
+
+@test
+def a_verdict_of_the_service_that_could_not_count_is_an_error(folder):
+    http = AUTH + "sources: [http: {url: 'http://127.0.0.1:1/', %s}]\n"
+    assert "add verdict_value" in check(folder, http % "verdict_member: a", 78)
+    assert "remove one of the two" in check(folder, http % "verdict_value: a, ignore_body: true", 78)
 
 
 @test

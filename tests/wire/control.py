@@ -194,7 +194,8 @@ def top_gives_the_terminal_back(broker):
         keys, terminal = pty.openpty()
         before, seen = termios.tcgetattr(terminal), b""
         with start_vibemqctl(broker, "top", stdin=terminal, stdout=terminal, stderr=terminal) as process:
-            while b"Longest queues" not in seen:
+            # Two rounds: the thread sanitizer can lose a signal that comes as the first wait begins.
+            while seen.count(b"Longest queues") < 2:
                 seen += os.read(keys, 65536)
             assert termios.tcgetattr(terminal) != before and seen.startswith(b"\x1b[?1049h")
             end(process, keys)

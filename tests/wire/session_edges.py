@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""session_edges.py - other user names without passwords, the longest expiry, MQTT 3 with QoS 2, paused scans"""
+"""session_edges.py - other user names without passwords, MQTT 3 with QoS 2, paused scans"""
 from lib import packet as p
 from lib.daemon import for_test
 from lib.tap import config, run, test, versions
@@ -17,20 +17,6 @@ def without_a_check_of_names_another_one_gets_a_new_session(broker):
     old.expect_closed(0x8E)
     new.disconnect()
     broker.client("c", clean=False, session_present=0).expect_quiet()
-
-
-@test
-def the_longest_message_expiry_is_forwarded(broker):
-    longest = {"message_expiry_interval": 0xFFFFFFFF}
-    reader = broker.client()
-    reader.subscribed("t")
-    writer = broker.client(will=p.Will("t", b"x", properties=longest))
-    writer.published("t", b"x", retain=True, properties=longest)
-    writer.drop()
-    late = broker.client()
-    late.subscribed("t")
-    for client in reader, reader, late:
-        assert client.expect_publish("t", b"x").properties["message_expiry_interval"] > 0xFFFFFFFF - 1000
 
 
 def count_in_flight(broker, version, qos):

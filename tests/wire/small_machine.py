@@ -15,7 +15,7 @@ from lib.cluster import all_retained
 from lib.control import ask, with_control
 from lib.daemon import Daemon, die_with_parent, share_plugin
 from lib.packet import PUBACK, Will
-from lib.tap import run, test, within
+from lib.tap import run, test, versions, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
@@ -102,6 +102,98 @@ def retained_messages_with_qos_0_share_a_block_each_second(broker):
     assert len(contents(broker.folder)) <= 4 << 20
 
 
+def get_written(broker):
+    return ask(broker, "counters", counter="vibemq_persist_written_bytes_total")[0]["value"]
+
+
+def use_up_the_budget(broker, *topics):
+    """Afterwards a topic that changes often causes no write for a minute. Returns a client."""
+    sensor = with_control(broker).start().client("sensor")
+    sensor.published("nothing", b"", 1, retain=True)    # so that the start is written
+    for topic in topics:
+        sensor.publish(topic, b"first", retain=True)
+    sensor.publish("large", bytes(300000), retain=True)
+    wait_until(lambda: get_written(broker) >= 300000, 10, "the large message on the disk")
+    return sensor
+
+
+@test
+def of_a_topic_that_changes_often_only_the_last_message_is_written(broker):
+    sensor, last = use_up_the_budget(broker, "t/0", "t/1", "t/2"), {}
+    before = get_written(broker)
+    for i in range(300):
+        topic = "t/%d" % (i % 3)
+        last[topic] = b"%2000d" % i
+        properties = {"message_expiry_interval": 1000 + i} if i % 2 else {}
+        sensor.publish(topic, last[topic], retain=True, properties=properties)
+        if i % 7 == 0:
+            sensor.pinged()
+    sensor.publish("t/2", b"", retain=True)
+    sensor.pinged()
+    sensor.published("nobody/keeps/this", b"", 1)
+    assert get_written(broker) - before <= 8192, get_written(broker) - before    # of 600 KB
+    crash(broker)
+    assert all_retained(broker, "t/#") == {"t/0": last["t/0"], "t/1": last["t/1"]}
+
+
+@test
+def a_new_journal_gets_the_room_in_which_many_changing_topics_can_wait(broker):
+    topics = ["t/%d" % i for i in range(20)]
+    with mounted(broker, broker.folder, "64m"):
+        began = time.monotonic()
+        sensor = use_up_the_budget(broker, *topics)
+        before = get_written(broker)
+        for i in range(10):
+            for topic in topics:
+                sensor.publish(topic, b"%10000d" % i, retain=True)
+            sensor.pinged()
+            broker.await_idle()
+        sensor.published("nobody/keeps/this", b"", 1)
+        written = get_written(broker) - before
+        n_commits = 1 + max(0, time.monotonic() - began - 59)   # then one can be due each second
+        assert written <= n_commits * 210000, written           # of 2 MB
+        crash(broker)
+        assert all_retained(broker, "t/#") == dict.fromkeys(topics, b"%10000d" % 9)
+        broker.stop()
+
+
+@test
+def messages_that_wait_are_written_before_a_new_topic_and_at_a_stop(broker):
+    sensor = use_up_the_budget(broker)
+    sensor.publish("large", b"the second", retain=True)
+    sensor.publish("new", b"a new topic", retain=True)
+    wait_until(lambda: b"a new topic" in contents(broker.folder), 10, "the new topic on the disk")
+    assert b"the second" in contents(broker.folder)
+    sensor.publish("new", bytes(300000), retain=True)
+    sensor.published("nobody/keeps/this", b"", 1)
+    sensor.published("new", b"the third", retain=True)
+    broker.stop()
+    assert all_retained(broker.start(), "#") == {"large": b"the second", "new": b"the third"}
+
+
+@test
+def the_last_of_a_few_small_changes_is_written_without_being_asked_for(broker):
+    sensor = broker.start().client("sensor")
+    for i in range(3):
+        sensor.publish("t", b"value %d." % i, retain=True)
+        wait_until(lambda i=i: b"value %d." % i in contents(broker.folder), 10, "the message on the disk")
+
+
+@test
+@versions(4, 5)
+def a_clean_client_without_a_will_writes_nothing_by_coming_and_going(broker, version):
+    sensor = use_up_the_budget(broker)
+    before = count_commits(broker.folder)
+    for i in range(50):
+        client = broker.client("" if i % 2 else "loop", version)
+        client.published("large", b"%700d" % i, retain=True)
+        client.disconnect()
+    sensor.published("done", b"1", 1, retain=True)
+    assert count_commits(broker.folder) - before == 1
+    crash(broker)
+    assert all_retained(broker, "large") == {"large": b"%700d" % 49}
+
+
 @test
 def an_acknowledgement_makes_earlier_messages_with_qos_0_safe(broker):
     sensor = broker.start().client("sensor")
@@ -143,6 +235,21 @@ def a_full_disk_delivers_retained_messages_with_qos_0_and_writes_them_later(brok
         wait_until(has_all, 30, broker.log)
         broker.stop()
         assert all_retained(broker.start(), "picture/+") == sent
+
+
+@test
+def messages_that_wait_count_on_no_room_that_another_program_can_take(broker):
+    with mounted(broker, broker.folder, "64m") as disk:
+        sensor = use_up_the_budget(broker, "t")
+        for i in range(380):
+            sensor.publish("t", b"%10000d" % i, retain=True)
+            sensor.pinged()
+        sensor.published("t", b"last", retain=True)
+        fill(disk)
+        sensor.published("small", b"x", 1, retain=True)
+        crash(broker)
+        assert all_retained(broker, "t") == {"t": b"last"}
+        broker.stop()
 
 
 @test

@@ -135,23 +135,58 @@ def wrong_ciphers_are_named():
             assert (status != 0) == is_error and text in said, (options, said)
 
 
+def with_subject(authority, subject):
+    authority.run("req", "-new", *authority.new_key("device"), "-subj", subject, "-out", "request")
+    authority.sign("request", "device.pem", "basicConstraints=CA:FALSE")
+    return tls(authority.context("device"))
+
+
+OTHER_UIDS = (("/UID=123/CN=kim/O=x/C=US", "kim"), ("/O=example/UID=f/CN=fay", "fay"), ("/CN=lee/UID=7", "lee"),
+              ("/DC=example/CN=users/CN=eve+UID=e", "eve"), ("/uid=7/CN=max", "max"))
+
+
+@test
+def a_uid_that_differs_from_the_common_name_is_refused_wherever_it_stands():
+    with brokers(tls=lambda a: certified(a, client_ca=a.path("ca.pem"), identity="cn")) as (broker, authority):
+        for subject, _ in OTHER_UIDS:
+            refused(broker, "ignore_uid", p.connect(5, "c"), with_subject(authority, subject))
+
+
+@test
+def with_ignore_uid_the_common_name_is_the_user_nevertheless():
+    with brokers(tls=lambda a: certified(a, client_ca=a.path("ca.pem"), identity="cn",
+                                         ignore_uid=True)) as (broker, authority):
+        for subject, user in OTHER_UIDS:
+            conversation(broker, with_subject(authority, subject)).connected(user).pinged()
+            assert broker.logged("client=%s at .*, user=%s," % (user, user)), broker.log()
+        refused(broker, "not the most specific", p.connect(5, "c"), with_subject(authority, "/UID=a/CN=b/CN=c"))
+
+
 @test
 def the_most_specific_common_name_is_the_user():
     with brokers(tls=lambda a: certified(a, client_ca=a.path("ca.pem"), identity="cn")) as (broker, authority):
         def device(subject):
-            authority.run("req", "-new", *authority.new_key("device"), "-subj", subject, "-out", "request")
-            authority.sign("request", "device.pem", "basicConstraints=CA:FALSE")
-            return tls(authority.context("device"))
+            return with_subject(authority, subject)
 
         for subject, user in (("/DC=example/CN=Users/CN=alice/emailAddress=a@example.org", "alice"),
-                              ("/CN=bob/O=example", "bob")):
+                              ("/CN=bob/O=example", "bob"), ("/CN=carol/OU=people/DC=example", "carol"),
+                              ("/O=example/CN=dan/serialNumber=7", "dan"), ("/CN=fay/UID=fay", "fay"),
+                              ("/DC=example/OU=devices/CN=gus/serialNumber=7", "gus"),
+                              ("/DC=example/CN=hal/serialNumber=7", "hal"),
+                              ("/serialNumber=7/CN=ida/DC=example", "ida"),
+                              ("/DC=example/CN=jo/GN=J/SN=Smith", "jo")):
             conversation(broker, device(subject)).connected(user).pinged()
             assert broker.logged("client=%s at .*, user=%s," % (user, user)), broker.log()
-        for subject in ("/CN=alice/CN=Users/DC=example", "/CN=Users+CN=alice"):
+        refused(broker, "certificate.* subject=.*staff.*mallory", p.connect(5, "c"),
+                device("/CN=staff/UID=x\n user=mallory"))
+        assert " user=mallory" not in broker.log(), broker.log()
+        for subject in ("/CN=alice/CN=Users/DC=example", "/CN=Users+CN=alice", "/CN=accounts/CN=users/UID=bob",
+                        "/O=example/CN=users/UID=bob", "/UID=bob/CN=users/CN=accounts", "/UID=bob/CN=users/DC=example",
+                        "/CN=users/UID=bob", "/DC=example/CN=users/uid=bob", "/CN=site/CN=devices/serialNumber=7"):
             talk = conversation(broker, device(subject))
             talk.connect("c")
             talk.expect_end()
-        refused(broker, "several of which none is the most specific", p.connect(5, "c"), device("/CN=a/CN=b/O=c"))
+        refused(broker, "not the most specific part of its subject", p.connect(5, "c"), device("/CN=a/CN=b/O=c"))
 
 
 run()

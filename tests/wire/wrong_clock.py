@@ -11,9 +11,10 @@ import os
 import signal
 import time
 
+from lib.clock import set_clock, with_clock
 from lib.cluster import all_retained
 from lib.control import ask, with_control
-from lib.daemon import BUILD, Daemon
+from lib.daemon import Daemon
 from lib.issuer import make_token
 from lib.packet import Will
 from lib.service import Service
@@ -31,24 +32,14 @@ BAD_PASSWORD, UNAVAILABLE = 0x86, 0x88
 @contextlib.contextmanager
 def broker_with_a_clock(one):
     """It is not started yet."""
-    broker = with_control(Daemon(one.config))
+    broker = with_clock(with_control(Daemon(one.config)))
     broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "journal"),
                                    "file_size": "64KiB", "clean_after": "64KiB"}]
-    broker.binary = os.path.join(broker.dir, "with-clock")
-    with open(broker.binary, "w", encoding="utf-8") as file:
-        file.write('#!/bin/sh\nASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 VMQ_CLOCK_OFFSET=%s/offset '
-                   'LD_PRELOAD=%s/tests/fake/.libs/clock_set.so exec %s "$@"\n' % (broker.dir, BUILD, Daemon.binary))
-    os.chmod(broker.binary, 0o755)
     try:
         yield broker
         broker.stop()
     finally:
         broker.close()
-
-
-def set_clock(broker, offset):
-    os.symlink(str(offset), os.path.join(broker.dir, "next"))
-    os.replace(os.path.join(broker.dir, "next"), os.path.join(broker.dir, "offset"))
 
 
 def start(broker, offset):

@@ -215,6 +215,12 @@ void agent_drained(Agent *agent, uint64_t journal);
 
 /* ---- operators ---- */
 
+/*
+ * Whether it has proposed itself as a new member, and does not serve as one yet. The others may come to need
+ * its vote, so a stop begins only afterwards, and the host should not end meanwhile.
+ */
+bool agent_has_applied(const Agent *agent);
+
 /* Leads to AGENT_STOPPED, unless the store is away. The host ends after `within_ms` at the latest. */
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 

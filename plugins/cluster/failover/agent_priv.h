@@ -52,9 +52,11 @@ struct Agent {
 	Founding founding, logged_founding;
 	bool     are_seeds_resolved, must_found;
 
-	bool       gives_way; /* see plan.h */
+	bool       gives_way;   /* see plan.h */
+	bool       has_applied; /* see agent.h */
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
+	int64_t    stop_within_ms; /* of agent_stop(); 0: that was not called */
 	int64_t    leave_ms;   /* until then a node that stops only listens for others that do */
 	int64_t    flowing_ms; /* when the hold was last HOLD_NONE */
 	uint64_t   obstacle;   /* the disk for which acknowledgements wait */

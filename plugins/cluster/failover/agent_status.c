@@ -120,7 +120,7 @@ look_for_heir(Agent *agent)
 {
 	PlacementHeir heir = placement_find_heir(&agent->self, agent->map, agent->self.has_disk);
 
-	if (heir == HEIR_NONE)
+	if (heir == HEIR_NONE && !placement_seeks_refuge(&agent->self, agent->map))
 		set_phase(agent, AGENT_STOPPED,
 		          "keeps its sessions and remains a member, as no other one can take them");
 	else if (heir == HEIR_HEARD && agent->phase == AGENT_STOPPING)
@@ -152,9 +152,18 @@ agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms)
 	if (agent->phase >= AGENT_STOPPING)
 		return;
 	roster_set_time(&agent->roster, now_ms);
+	agent->stop_within_ms = within_ms;
+	if (agent->has_applied)
+		return;
 	agent->leave_ms = now_ms + MIN(agent->roster.ack_timeout_ms, within_ms / 4);
 	set_phase(agent, AGENT_STOPPING, "stops");
 	agent_greet(agent, 0);
+}
+
+bool
+agent_has_applied(const Agent *agent)
+{
+	return agent->has_applied;
 }
 
 AgentPhase
@@ -282,6 +291,12 @@ agent_update_status(Agent *agent)
 		          "was taken for dead and has lost its journal: it joins with a new one");
 	else if (agent->phase == AGENT_STOPPING || agent->phase == AGENT_LEAVING)
 		continue_stop(agent);
+	if (agent->has_applied && has_journal && agent->map != NULL &&
+	    map_find_disk(agent->map, agent->self.disk) != NULL) {
+		agent->has_applied = false;
+		if (agent->stop_within_ms != 0)
+			agent_stop(agent, agent->stop_within_ms, agent->roster.now_ms);
+	}
 	check_way(agent);
 	set_hold(agent, find_hold(agent));
 	log_hold(agent);

@@ -44,6 +44,16 @@ send_map(Agent *agent, uint64_t process)
 	send_out(agent, process);
 }
 
+static bool
+hears_rival(const Agent *agent)
+{
+	const MapMember *rival =
+		agent->map != NULL ? plan_find_rival(&agent->self, agent->map) : NULL;
+
+	return rival != NULL &&
+	       roster_is_heard(&agent->roster, roster_find(&agent->roster, rival->process));
+}
+
 void
 agent_greet(Agent *agent, uint64_t process)
 {
@@ -53,10 +63,12 @@ agent_greet(Agent *agent, uint64_t process)
 		hello.version = agent->latest->version;
 	if (agent->map != NULL && agent->map->cluster == hello.cluster.id)
 		hello.saved_version = agent->map->version;
-	hello.flags = (agent->phase >= AGENT_STOPPING ? HELLO_STOPPING : 0) |
-	              (agent->gives_way ? HELLO_GIVES_WAY : 0) |
-	              (agent_has_orphan(agent) ? HELLO_HAS_ORPHAN : 0) |
-	              (agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
+	hello.flags =
+		(agent->phase >= AGENT_STOPPING ? HELLO_STOPPING : 0) |
+		(agent->gives_way ? HELLO_GIVES_WAY : 0) |
+		(agent->hold == HOLD_NAME_IN_USE && hears_rival(agent) ? HELLO_HAS_RIVAL : 0) |
+		(agent_has_orphan(agent) ? HELLO_HAS_ORPHAN : 0) |
+		(agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
 	g_byte_array_set_size(agent->out, 0);
 	roster_put_hello(&agent->roster, &hello, agent->out);
 	agent_put_extents(agent, agent->out);
@@ -395,6 +407,7 @@ try_founding(Agent *agent)
 
 	if (!seal(agent, first))
 		return;
+	agent->has_applied = true;
 	if (agent->builtin != NULL)
 		learn(agent, first);
 	else
@@ -492,6 +505,8 @@ agent_ask_store(Agent *agent)
 	if (next == NULL) {
 		agent->n_swaps = 0;
 	} else if (seal(agent, next)) {
+		agent->has_applied |= map_find_disk(agent->map, agent->self.disk) == NULL &&
+		                      agent->phase < AGENT_STOPPING;
 		expect_copies(agent, next);
 		agent_post_swap(agent, next);
 	}

@@ -6,7 +6,7 @@
 
 #include <vibemq/stream.h>
 
-#define ENTRY_TYPE "(ttssssbbb)"
+#define ENTRY_TYPE "(ttssssbbbb)"
 
 /* Both ends are on one machine. */
 typedef struct {
@@ -90,7 +90,7 @@ channel_pack_directory(const GArray *entries)
 
 		g_variant_builder_add(&builder, ENTRY_TYPE, entry->journal, entry->disk, entry->key,
 		                      entry->name, entry->host, entry->address, entry->is_draining,
-		                      entry->has_disk, entry->is_full);
+		                      entry->has_disk, entry->is_full, entry->is_stranded);
 	}
 
 	g_autoptr(GVariant) packed = g_variant_ref_sink(g_variant_builder_end(&builder));
@@ -110,11 +110,11 @@ channel_unpack_directory(VmqBytes packed)
 	for (guint i = 0; i < entries->len; i++) {
 		DirectoryEntry *entry = &g_array_index(entries, DirectoryEntry, i);
 		const char     *texts[4];
-		gboolean        flags[3];
+		gboolean        flags[4];
 
-		g_variant_get_child(all, i, "(tt&s&s&s&sbbb)", &entry->journal, &entry->disk,
+		g_variant_get_child(all, i, "(tt&s&s&s&sbbbb)", &entry->journal, &entry->disk,
 		                    &texts[0], &texts[1], &texts[2], &texts[3], &flags[0], &flags[1],
-		                    &flags[2]);
+		                    &flags[2], &flags[3]);
 		entry->key = g_intern_string(texts[0]);
 		entry->name = g_intern_string(texts[1]);
 		entry->host = g_intern_string(texts[2]);
@@ -122,6 +122,7 @@ channel_unpack_directory(VmqBytes packed)
 		entry->is_draining = flags[0];
 		entry->has_disk = flags[1];
 		entry->is_full = flags[2];
+		entry->is_stranded = flags[3];
 	}
 	return entries;
 }

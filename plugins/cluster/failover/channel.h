@@ -3,8 +3,9 @@
  * channel.h - what a node and one of its stand-ins tell each other, over a pair of sockets
  *
  * The stand-in has one end as its standard input, and the journal as descriptor CHANNEL_COPY_FD. Its
- * environment has the name of the dead node in STAND_IN_FOR, and "JOURNAL DISK HAS_DISK HAS_COPY", in
- * hexadecimal, in CHANNEL_SETUP.
+ * environment has the name of the dead node in STAND_IN_FOR, and "JOURNAL DISK HAS_DISK HAS_COPY
+ * FED_MS", in hexadecimal, in CHANNEL_SETUP. The last is vmq_now_ms() when the replica got its last
+ * units from another node; it is 0 or missing if that is not known.
  *
  * Threads: control.
  */

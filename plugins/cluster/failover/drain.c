@@ -102,7 +102,7 @@ find_obstacle(Drain *drain)
 		drain->push_ms = vmq_now_ms() + PUSH_ALL_MS;
 		return g_strdup(handover_get_obstacle(cluster->handover));
 	}
-	if (cluster->is_early)
+	if (cluster->missed != NULL)
 		return g_strdup("the interest of all peers");
 	if (!are_retained_kept(drain))
 		return g_strdup("a node that keeps the retained messages");

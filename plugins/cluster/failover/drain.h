@@ -8,9 +8,9 @@
  * What a node without a map cannot get from here is left to such a journal, too (peers_forward()).
  * There is no time limit; the log says what it waits for.
  *
- * A stand-in first delivers what the dead node had kept for peers that answer, for catch_up_timeout at
- * most. Meanwhile the sessions that it gives away wait in its spools, as their clients would overtake
- * their own messages. Claims must not wait instead: marks would overtake them.
+ * A stand-in first delivers what the dead node had kept for peers that answer or can fail over, for
+ * catch_up_timeout at most. Meanwhile the sessions that it gives away wait in its spools, as their clients
+ * would overtake their own messages. Claims must not wait instead: marks would overtake them.
  *
  * Owner:   the cluster.        Threads: control.
  */

@@ -8,6 +8,7 @@
 #include "failover/own_journal.h"
 #include "failover/roll.h"
 #include "failover/stand_ins.h"
+#include "gossip/seeds.h"
 #include "relay/directory.h"
 
 #include <sysexits.h>
@@ -122,6 +123,15 @@ note_standstill(Member *member)
 	member->ticked_ms = now_ms;
 }
 
+static bool
+may_lack_nodes(const Agent *agent)
+{
+	AgentHold hold = agent_get_hold(agent);
+
+	return vmq_stop_timeout_ms() == 0 &&
+	       (hold == HOLD_FOUNDING || hold == HOLD_MAP || hold == HOLD_FENCED);
+}
+
 static void
 on_timer(void *data)
 {
@@ -137,9 +147,13 @@ on_timer(void *data)
 	contacts_tick(member->contacts);
 	if (agent_get_map(member->agent) == NULL)
 		introductions_tell_seeds(member->introductions, member->agent);
+	if (may_lack_nodes(member->agent))
+		seeds_hurry(member->cluster->seeds);
 	agent_tick(member->agent, vmq_now_ms());
 	if (is_deposed(member))
 		return;
+	if (agent_has_applied(member->agent) && vmq_stop_timeout_ms() == 0)
+		vmq_stop_hold(member->cluster->host);
 	member->is_stale = true;
 	tend(member);
 	stand_ins_tick(member->stand_ins);
@@ -248,7 +262,10 @@ on_begin(void *data, uint64_t journal)
 static ReplicaProgress
 on_add(void *data, uint64_t journal, VmqBytes units)
 {
-	return keeper_add(((const Member *) data)->keeper, journal, units);
+	Member *member = data;
+
+	stand_ins_note_units(member->stand_ins, journal);
+	return keeper_add(member->keeper, journal, units);
 }
 
 static void
@@ -288,6 +305,7 @@ on_discard(void *data, uint64_t journal, bool sets_aside)
 {
 	Member *member = data;
 
+	stand_ins_note_discard(member->stand_ins, journal);
 	if (!is_deposed(member))
 		own_journal_discard(member->own, journal, sets_aside);
 }

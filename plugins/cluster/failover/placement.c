@@ -5,17 +5,68 @@
 #include "store/voters.h"
 
 static bool
+writes_journal(const Map *map, uint64_t disk)
+{
+	for (unsigned i = 0; i < map->n_journals; i++)
+		if (map->journals[i].writer_disk == disk)
+			return true;
+	return false;
+}
+
+/* The third one does not count if it only waits for the others to list no replicas (plan.c). */
+static unsigned
+count_voters(const Map *map)
+{
+	unsigned n = voters_count(map);
+
+	for (unsigned i = 0; n == 3 && i < map->n_members; i++)
+		n -= map->members[i].votes && map->members[i].is_leaving &&
+		     !writes_journal(map, map->members[i].disk);
+	return n;
+}
+
+static bool
+can_spare(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
+{
+	return !self->is_builtin || voters_can_spare(map, n_voters, disk);
+}
+
+/* Whether this node could drop that replica when it is silent, or will never have to. */
+static bool
+can_do_without(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
+{
+	return self->is_stopping || can_spare(self, map, n_voters, disk);
+}
+
+static bool
 may_list(const Viewpoint *self, const Map *map, unsigned n_voters, uint64_t disk)
 {
-	return self->takes_over &&
-	       (!self->is_builtin || (voters_can_spare(map, n_voters, self->disk) &&
-	                              (self->is_stopping || voters_can_spare(map, n_voters, disk))));
+	return self->takes_over && can_spare(self, map, n_voters, self->disk) &&
+	       (!self->has_disk || can_do_without(self, map, n_voters, disk));
 }
 
 bool
 placement_may_fail_over(const Viewpoint *self, const Map *map)
 {
-	return may_list(self, map, voters_count(map), self->disk);
+	return may_list(self, map, count_voters(map), self->disk);
+}
+
+/* Whether a process is heard that is no member yet, and will try to become one. */
+static bool
+is_one_joining(const Roster *roster, const Map *map)
+{
+	for (unsigned i = 0; i < roster->contacts->len; i++) {
+		const Contact *contact = roster->contacts->pdata[i];
+		const Hello   *hello = &contact->hello;
+
+		if (roster_is_heard(roster, contact) &&
+		    (hello->flags & (HELLO_STOPPING | HELLO_HAS_RIVAL)) == 0 &&
+		    map_find_disk(map, hello->disk) == NULL &&
+		    (hello->cluster.id == map->cluster ||
+		     founding_gives_way(hello->cluster, founding_describe(map))))
+			return true;
+	}
+	return false;
 }
 
 PlacementHeir
@@ -33,15 +84,52 @@ placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk)
                         heard != NULL ? heard : roster_find_last(roster, member->disk);
 
 		if (member->disk == self->disk || member->is_leaving ||
-		    (needs_disk && !member->has_disk) || last == NULL ||
-		    (last->hello.flags & HELLO_STOPPING) != 0)
+		    (needs_disk && !member->has_disk) ||
+		    (last != NULL && (last->hello.flags & HELLO_STOPPING) != 0))
 			continue;
 		if (heard != NULL)
 			return HEIR_HEARD;
 		if (!roster_is_member_dead(roster, map, member))
-			best = HEIR_SILENT;
+			best = HEIR_AWAITED;
 	}
-	return best;
+	return is_one_joining(roster, map) ? HEIR_AWAITED : best;
+}
+
+/* The member, if it is this node or is heard, and stops. */
+static const MapMember *
+find_stopping(const Viewpoint *self, const Map *map, uint64_t disk)
+{
+	const Contact *contact = roster_find_disk(self->roster, map->cluster, disk);
+	bool           stops = contact != NULL && (contact->hello.flags & HELLO_STOPPING) != 0;
+
+	return (disk == self->disk ? self->is_stopping : stops) ? map_find_disk(map, disk) : NULL;
+}
+
+static bool
+is_on_a_disk(const Map *map, const MapJournal *entry)
+{
+	for (unsigned i = 0; i < entry->in_sync.n; i++) {
+		const MapMember *member = map_find_disk(map, entry->in_sync.disks[i]);
+
+		if (member != NULL && member->has_disk)
+			return true;
+	}
+	return false;
+}
+
+bool
+placement_seeks_refuge(const Viewpoint *self, const Map *map)
+{
+	bool has_refuge = false;
+
+	for (unsigned i = 0; self->takes_over && i < map->n_members; i++)
+		has_refuge |= map->members[i].has_disk &&
+		              find_stopping(self, map, map->members[i].disk) != NULL;
+	for (unsigned i = 0; has_refuge && i < map->n_journals; i++)
+		if (find_stopping(self, map, map->journals[i].writer_disk) != NULL &&
+		    !is_on_a_disk(map, &map->journals[i]))
+			return true;
+	return false;
 }
 
 static int64_t
@@ -59,9 +147,10 @@ find_answering(const Viewpoint *self, const Map *map, const Writer *writer, uint
 	return roster_find_disk(self->roster, map->cluster, disk);
 }
 
+/* `keeps_copies`: it has a disk and remains a member, even if it stops. */
 static bool
 is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
-             const MapMember *member)
+             const MapMember *member, bool keeps_copies)
 {
 	if (member->disk == self->disk || member->is_leaving ||
 	    map_is_overruled(map, entry->id, member->disk))
@@ -74,7 +163,10 @@ is_candidate(const Viewpoint *self, const Map *map, const MapJournal *entry, con
 	if (map_copies_has(&entry->in_sync, member->disk) ||
 	    (writer != NULL && writer_has_feed(writer, member->disk)))
 		return true;
-	return (contact->hello.flags & HELLO_STOPPING) == 0 &&
+
+	bool is_refuge = keeps_copies && self->is_stopping && !self->has_disk;
+
+	return (is_refuge || (contact->hello.flags & HELLO_STOPPING) == 0) &&
 	       contact->shunned_ms <= self->roster->now_ms;
 }
 
@@ -98,6 +190,7 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 
 	score = score << 1 | may_list(self, map, n_voters, member->disk);
 	score = score << 1 | (keeps_copies || (contact->hello.flags & HELLO_STOPPING) == 0);
+	score = score << 1 | (!self->takes_over || can_do_without(self, map, n_voters, member->disk));
 	score = score << 1 | is_new_zone(self, map, chosen, member->zone);
 	score = score << 1 | member->has_disk;
 	score = score << 1 | map_copies_has(&entry->in_sync, member->disk);
@@ -111,7 +204,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                  const Writer *writer)
 {
 	g_autofree MapLoad *loads = map_count_loads(map);
-	unsigned            n_voters = voters_count(map);
+	unsigned            n_voters = count_voters(map);
 	bool                do_disks_remain = placement_find_heir(self, map, true) != HEIR_HEARD;
 	MapCopies           chosen = {0};
 
@@ -120,14 +213,15 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 
 		for (unsigned i = 0; i < map->n_members; i++) {
 			const MapMember *member = &map->members[i];
+			bool             keeps_copies = member->has_disk && do_disks_remain;
 
 			if (map_copies_has(&chosen, member->disk) ||
-			    !is_candidate(self, map, entry, writer, member))
+			    !is_candidate(self, map, entry, writer, member, keeps_copies))
 				continue;
 
 			uint64_t score =
 				get_score(self, map, entry, writer, &chosen, member, n_voters,
-			                  loads[i].n_copies, member->has_disk && do_disks_remain);
+			                  loads[i].n_copies, keeps_copies);
 
 			if (score > best_score) {
 				best = member->disk;
@@ -159,13 +253,14 @@ placement_list(const Viewpoint *self, const Map *map, const MapJournal *entry, c
                const MapCopies *wanted)
 {
 	MapCopies next = {1, {self->disk}};
-	unsigned  n_voters = voters_count(map);
+	unsigned  n_voters = count_voters(map);
 	bool      is_one_coming = false;
 
 	for (unsigned i = 0; i < wanted->n; i++) {
 		uint64_t disk = wanted->disks[i];
 
-		if (!may_list(self, map, n_voters, disk))
+		if (!may_list(self, map, n_voters, disk) ||
+		    (next.n > 1 && !can_do_without(self, map, n_voters, disk)))
 			continue;
 		if (writer == NULL || map_copies_has(&entry->in_sync, disk) ||
 		    writer_may_list(writer, disk))

@@ -9,7 +9,8 @@
  * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
  * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
  * same, but the writer goes on alone when it is silent, and nobody fails over. A writer that stops need
- * not go on alone, so for it the second condition is enough: whoever stays can finish its hand-over.
+ * not go on alone, and one without a disk should not, so for these the second condition is enough. The
+ * latter lists a replica that it could not drop only if it has no other.
  *
  * A silent replica is dropped in the step that lists its successor, so nothing is acknowledged with
  * one copy. The last one is dropped only if no other node can take its place.
@@ -36,9 +37,13 @@ typedef struct {
 /* Whether `takeover` is on, and the store could decide without this node. */
 bool placement_may_fail_over(const Viewpoint *self, const Map *map);
 
-typedef enum { HEIR_NONE, HEIR_SILENT /* but not dead */, HEIR_HEARD } PlacementHeir;
+typedef enum {
+	HEIR_NONE,
+	HEIR_AWAITED, /* it is silent but not dead, or still has to join */
+	HEIR_HEARD
+} PlacementHeir;
 
-/* The best member that stays, and could take over from one that stops. It may be this node. */
+/* The best node that stays, and could take over from one that stops. It may be this node. */
 PlacementHeir placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk);
 
 /* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
@@ -51,3 +56,6 @@ MapCopies placement_list(const Viewpoint *self, const Map *map, const MapJournal
 
 /* How many live copies come before this node when the writer is dead; -1: it may not take over. */
 int placement_get_turn(const Viewpoint *self, const Map *map, const MapJournal *entry);
+
+/* Whether a journal is only in memory and its writer stops, while a disk that stops could still take it. */
+bool placement_seeks_refuge(const Viewpoint *self, const Map *map);

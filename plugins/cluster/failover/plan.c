@@ -246,29 +246,46 @@ foresee_leaving(const Plan *plan, Map *view)
 	}
 }
 
+static bool
+does_staying_voter_list(const Map *map)
+{
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapMember *writer = map_find_disk(map, map->journals[i].writer_disk);
+
+		if (writer != NULL && writer->votes && !writer->is_leaving &&
+		    map->journals[i].in_sync.n > 1)
+			return true;
+	}
+	return false;
+}
+
 /*
- * Two members that stay cannot fail over. So a voter that leaves keeps a third seat until its journal has
- * retired, but only while both are heard: it may end at any time, and they must be a majority then.
+ * Two voters can neither fail over nor drop a replica. So a voter that leaves keeps a third seat until its
+ * journal has retired and theirs list no replicas. But only while both are heard: it may end at any time,
+ * and they must be a majority then.
  */
 static void
 postpone_leaving(const Plan *plan, Map *view)
 {
 	g_autofree MapLoad *loads = map_count_loads(plan->map);
 	MapMember          *third = NULL;
-	unsigned            n_staying = 0;
+	unsigned            n_staying = 0, n_disks = 0;
+	bool                are_replicas_listed = does_staying_voter_list(plan->map);
 
 	for (unsigned i = 0; i < view->n_members; i++) {
 		MapMember *member = &view->members[i];
 
-		if (!member->is_leaving && is_heard(plan, member))
+		if (!member->is_leaving && is_heard(plan, member)) {
 			n_staying++;
-		else if (!member->is_leaving && member->votes)
+			n_disks += member->has_disk;
+		} else if (!member->is_leaving && member->votes) {
 			return;
-		else if (member->votes && loads[i].n_written > 0 &&
-		         (third == NULL || member->has_disk > third->has_disk))
+		} else if (member->votes && (loads[i].n_written > 0 || are_replicas_listed) &&
+		           (third == NULL || member->has_disk > third->has_disk)) {
 			third = member;
+		}
 	}
-	if (n_staying == 2 && third != NULL)
+	if (n_staying == 2 && n_disks != 1 && third != NULL)
 		third->is_leaving = false;
 }
 

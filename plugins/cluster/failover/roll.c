@@ -4,6 +4,7 @@
 
 #include "relay/directory.h"
 
+#include <vibemq/log.h>
 #include <vibemq/move.h>
 
 /* ---- the directory ---- */
@@ -33,6 +34,18 @@ is_full(const Cluster *cluster, const char *name)
 	return value.size == 1 && value.data[0] == '1';
 }
 
+static bool
+is_stranded(const MapJournal *journal, const Agent *agent)
+{
+	for (unsigned i = 0; i < journal->in_sync.n; i++) {
+		const MapMember *member = map_find_disk(agent_get_map(agent), journal->in_sync.disks[i]);
+
+		if (member != NULL && agent_guess(agent, member) != AGENT_MEMBER_DEAD)
+			return false;
+	}
+	return true;
+}
+
 static void
 describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluster, const Agent *agent,
          const Contacts *contacts)
@@ -51,6 +64,7 @@ describe(DirectoryEntry *entry, const MapJournal *journal, const Cluster *cluste
 	entry->address = is_here ? get_local_address(cluster)
 	                         : g_intern_string(address != NULL ? address : "");
 	entry->has_disk = host != NULL && host->has_disk;
+	entry->is_stranded = is_stranded(journal, agent);
 	entry->is_full = !entry->is_draining && (is_here ? vmq_journal_is_full()
 	                                                 : is_full(cluster, entry->host));
 }
@@ -109,13 +123,62 @@ set_gauge(VmqCounter counter, int64_t *told, int64_t value)
 	*told = value;
 }
 
+static const MapJournal *
+find_stranded(const Agent *agent)
+{
+	const Map *map = agent_get_map(agent);
+
+	for (unsigned i = 0; map != NULL && i < map->n_journals; i++)
+		if (is_stranded(&map->journals[i], agent))
+			return &map->journals[i];
+	return NULL;
+}
+
+static char *
+explain_stranded(const Map *map, const MapJournal *journal)
+{
+	GString *text = g_string_new(NULL);
+
+	g_string_printf(text,
+	                "clients whose sessions may be in the journal of %s are refused, because all "
+	                "its listed copies are down: ",
+	                journal->origin);
+	for (unsigned i = 0; i < journal->in_sync.n; i++) {
+		const MapMember *member = map_find_disk(map, journal->in_sync.disks[i]);
+
+		if (member != NULL)
+			g_string_append_printf(text, "start or reconnect %s, or ", member->name);
+	}
+	g_string_append(text, "see `vibemqctl cluster remove`");
+	return g_string_free(text, false);
+}
+
+/* The agent's reasons concern all clients, so they come first. */
+static void
+tell_hold(const Agent *agent, RollStatus *told)
+{
+	AgentHold         hold = agent_get_hold(agent);
+	const MapJournal *stranded = hold == HOLD_NONE ? find_stranded(agent) : NULL;
+	g_autofree char  *text = stranded != NULL ? explain_stranded(agent_get_map(agent), stranded)
+	                                          : agent_get_hold_text(agent);
+
+	if (stranded == NULL) {
+		vmq_set_hold(agent_get_hold_name(hold), hold != HOLD_NONE ? text : NULL);
+		told->stranded = 0;
+		return;
+	}
+	vmq_set_partial_hold("journal_down", text);
+	if (told->stranded != stranded->id && agent_get_phase(agent) == AGENT_SERVING)
+		vmq_warn("cluster", "%s", text);
+	told->stranded = stranded->id;
+}
+
 void
 roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, RollStatus *told,
                  unsigned n_replicas)
 {
 	const Map       *map = agent_get_map(agent);
 	AgentHold        hold = agent_get_hold(agent);
-	g_autofree char *text = agent_get_hold_text(agent);
 	bool             has_copy = agent_count_replicas(agent, cluster->journal) > 0;
 	bool             lacks_copy = !has_copy && n_replicas > 0 && map != NULL && map->n_members > 1;
 	int64_t          n_copies = 0;
@@ -124,7 +187,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 		n_copies += keeper_has_replica(keeper, map->journals[i].id);
 	set_gauge(cluster->counters.has_copy, &told->has_copy, has_copy);
 	set_gauge(cluster->counters.copies, &told->n_copies, n_copies);
-	vmq_set_hold(agent_get_hold_name(hold), hold != HOLD_NONE ? text : NULL);
+	tell_hold(agent, told);
 	if (hold != told->hold && told->hold == HOLD_NONE && cluster->stage == CLUSTER_STARTED &&
 	    hold != HOLD_STOPPING)
 		vmq_counter_add(cluster->counters.copy_behind, 1);

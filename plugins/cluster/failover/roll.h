@@ -13,6 +13,7 @@
 /* What was told last. All zeros at first. */
 typedef struct {
 	AgentHold hold;
+	uint64_t  stranded; /* a journal whose listed copies are all down */
 	int64_t   has_copy, n_copies; /* as the counters have them */
 } RollStatus;
 

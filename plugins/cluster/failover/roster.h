@@ -22,6 +22,7 @@ typedef enum {
 	HELLO_HAS_ORPHAN = 2,      /* a copy of a journal whose listed disks are all gone */
 	HELLO_STORE_IS_BEHIND = 4, /* it knows a later map than the store has */
 	HELLO_GIVES_WAY = 8,       /* its active journal should fail over: see plan.h */
+	HELLO_HAS_RIVAL = 16,      /* it cannot join, as it hears a member with its name */
 } HelloFlags;
 
 typedef struct {

@@ -16,18 +16,19 @@
 
 #define READ_BYTES ((size_t) 256 * 1024)
 
-enum { SETUP_JOURNAL, SETUP_DISK, SETUP_HAS_DISK, SETUP_HAS_COPY, SETUP_N };
+enum { SETUP_JOURNAL, SETUP_DISK, SETUP_HAS_DISK, SETUP_HAS_COPY, SETUP_FED_MS, SETUP_N };
 
 struct StandIn {
 	Cluster *cluster;
 	Channel *channel;
 	bool     has_copy;
+	int64_t  fed_ms;
 };
 
 /* ---- the journal ---- */
 
 static VmqJournalCopy *
-read_copy(void)
+read_copy(int64_t fed_ms)
 {
 	VmqJournalCopy     *copy = vmq_journal_copy_new();
 	g_autofree uint8_t *bytes = g_malloc(READ_BYTES);
@@ -42,6 +43,8 @@ read_copy(void)
 		_exit(EX_DATAERR);
 	}
 	close(CHANNEL_COPY_FD);
+	if (fed_ms != 0)
+		vmq_journal_copy_set_age(copy, (uint64_t) (g_get_monotonic_time() / 1000 - fed_ms));
 	return copy;
 }
 
@@ -61,7 +64,7 @@ on_fetch(void *data, uint64_t version)
 	vmq_journal_follow_safe(host, 0, VMQ_FOLLOW_HOLD);
 	vmq_journal_follow_begin(host);
 	drain_begin(stand_in->cluster, on_empty, stand_in);
-	vmq_journal_restore(host, stand_in->has_copy ? read_copy() : NULL);
+	vmq_journal_restore(host, stand_in->has_copy ? read_copy(stand_in->fed_ms) : NULL);
 }
 
 static void
@@ -122,13 +125,13 @@ read_setup(guint64 numbers[SETUP_N], GError **error)
 	const char *text = g_getenv(CHANNEL_SETUP);
 	g_auto(GStrv) words = g_strsplit(text != NULL ? text : "", " ", -1);
 
-	if (g_strv_length(words) < SETUP_N) {
+	if (g_strv_length(words) < SETUP_FED_MS) {
 		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
 		                    "this process was started as a stand-in by another version of "
 		                    "vibemqd: restart that node");
 		return false;
 	}
-	for (unsigned i = 0; i < SETUP_N; i++)
+	for (unsigned i = 0; i < SETUP_N && words[i] != NULL; i++)
 		if (!g_ascii_string_to_unsigned(words[i], 16, 0, UINT64_MAX, &numbers[i], error))
 			return false;
 	return true;
@@ -137,7 +140,7 @@ read_setup(guint64 numbers[SETUP_N], GError **error)
 StandIn *
 stand_in_new(Cluster *cluster, const char *address, GError **error)
 {
-	guint64 setup[SETUP_N];
+	guint64 setup[SETUP_N] = {0};
 
 	if (!read_setup(setup, error))
 		return NULL;
@@ -147,6 +150,7 @@ stand_in_new(Cluster *cluster, const char *address, GError **error)
 	prefer_as_victim();
 	stand_in->cluster = cluster;
 	stand_in->has_copy = setup[SETUP_HAS_COPY] != 0;
+	stand_in->fed_ms = (int64_t) setup[SETUP_FED_MS];
 	stand_in->channel = channel_new(STDIN_FILENO, &channel_events, stand_in);
 	cluster->has_disk = setup[SETUP_HAS_DISK] != 0;
 	cluster->is_ready = true;

@@ -57,6 +57,12 @@ typedef struct {
 	int64_t    still_ms; /* for how long that has not changed */
 } Process;
 
+/* When the last units of a journal have come from another node. */
+typedef struct {
+	uint64_t journal;
+	int64_t  at_ms;
+} Arrival;
+
 struct StandIns {
 	Cluster   *cluster;
 	Keeper    *keeper;
@@ -64,6 +70,8 @@ struct StandIns {
 	GPtrArray *processes;
 	int64_t    patience_ms, ticked_ms;
 	VmqCounter n_running;
+
+	GHashTable *arrivals; /* a set, by journal */
 };
 
 static void
@@ -248,9 +256,11 @@ static char **
 make_environment(const Process *process, bool has_copy)
 {
 	char           **environment = g_environ_unsetenv(g_get_environ(), "NOTIFY_SOCKET");
+	const Arrival   *last = g_hash_table_lookup(process->all->arrivals, &process->tap.journal);
 	g_autofree char *setup = g_strdup_printf(
-		"%" G_GINT64_MODIFIER "x %" G_GINT64_MODIFIER "x %d %d", process->tap.journal,
-		process->disk, keeper_has_disk(process->all->keeper), has_copy);
+		"%" G_GINT64_MODIFIER "x %" G_GINT64_MODIFIER "x %d %d %" G_GINT64_MODIFIER "x",
+		process->tap.journal, process->disk, keeper_has_disk(process->all->keeper), has_copy,
+		last != NULL ? (uint64_t) last->at_ms : 0);
 
 	environment = g_environ_setenv(environment, STAND_IN_FOR, process->name, TRUE);
 	environment = g_environ_setenv(environment, CHANNEL_SETUP, setup, TRUE);
@@ -389,6 +399,24 @@ stand_ins_tick(StandIns *all)
 /* ---- the agent ---- */
 
 void
+stand_ins_note_units(StandIns *all, uint64_t journal)
+{
+	Arrival  arrival = {journal, vmq_now_ms()};
+	Arrival *last = g_hash_table_lookup(all->arrivals, &journal);
+
+	if (last != NULL)
+		*last = arrival;
+	else
+		g_hash_table_add(all->arrivals, g_memdup2(&arrival, sizeof(arrival)));
+}
+
+void
+stand_ins_note_discard(StandIns *all, uint64_t journal)
+{
+	g_hash_table_remove(all->arrivals, &journal);
+}
+
+void
 stand_ins_open(StandIns *all, const MapJournal *entry)
 {
 	Process *process = g_new0(Process, 1);
@@ -495,6 +523,7 @@ stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, int64_t ack_timeou
 
 	*all = (StandIns){cluster, keeper, agent, g_ptr_array_new_with_free_func(free_process),
 	                  STILL_FOR * ack_timeout_ms, .n_running = cluster->counters.stand_ins};
+	all->arrivals = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	return all;
 }
 
@@ -505,5 +534,6 @@ stand_ins_free(StandIns *all)
 		return;
 	stand_ins_kill(all);
 	g_ptr_array_unref(all->processes);
+	g_hash_table_unref(all->arrivals);
 	g_free(all);
 }

@@ -27,6 +27,10 @@ void stand_ins_close(StandIns *all, uint64_t journal);
 void stand_ins_snapshot(StandIns *all, uint64_t journal);
 void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
+/* A replica here has got units from its writer, or is gone. A stand-in is told their age. */
+void stand_ins_note_units(StandIns *all, uint64_t journal);
+void stand_ins_note_discard(StandIns *all, uint64_t journal);
+
 /* After each event of the agent: starts processes, and tells them how far the replicas are. */
 void stand_ins_tend(StandIns *all);
 void stand_ins_tick(StandIns *all); /* with agent_tick() */

@@ -15,6 +15,7 @@ struct Seeds {
 	void     *data;
 	VmqTimer *timer; /* NULL: freed by its owner */
 	unsigned  refresh_ms;
+	int64_t   resolved_ms; /* when the timer was set to refresh_ms; 0: it is not */
 	GArray   *known;  /* of NodeAddress: the result of the last lookup that found every name */
 	char     *failed; /* the name that did not resolve last time, or NULL */
 	char    **unknown; /* see seeds_get_unknown() */
@@ -127,6 +128,7 @@ take_result(Seeds *seeds, Lookup *lookup)
 	seeds->unknown = g_strdupv((char **) lookup->unknown->pdata);
 	seeds->on_resolved((const NodeAddress *) (void *) lookup->addresses->data,
 	                   lookup->addresses->len, seeds->data);
+	seeds->resolved_ms = seeds->failed != NULL ? 0 : vmq_now_ms();
 	vmq_timer_set(seeds->timer, seeds->failed != NULL ? SEEDS_RETRY_MS : seeds->refresh_ms);
 }
 
@@ -151,11 +153,19 @@ start_lookup(void *data)
 	Seeds  *seeds = data;
 	Lookup *lookup = g_new0(Lookup, 1);
 
+	seeds->resolved_ms = 0;
 	lookup->seeds = g_atomic_rc_box_acquire(seeds);
 	lookup->names = g_strdupv(seeds->names);
 	lookup->addresses = g_array_new(FALSE, FALSE, sizeof(NodeAddress));
 	lookup->unknown = g_ptr_array_new();
 	vmq_offload(look_up, on_looked_up, lookup);
+}
+
+void
+seeds_hurry(Seeds *seeds)
+{
+	if (seeds->resolved_ms != 0 && vmq_now_ms() - seeds->resolved_ms >= SEEDS_RETRY_MS)
+		vmq_timer_set(seeds->timer, 0);
 }
 
 char *const *

@@ -25,6 +25,9 @@ const char *seeds_find_bad(char *const *names);
 Seeds *seeds_new(char *const *names, unsigned refresh_ms, SeedsFunc on_resolved, void *data);
 void   seeds_free(Seeds *seeds); /* accepts NULL */
 
+/* The next lookup comes within SEEDS_RETRY_MS of the last: the addresses may be out of date. */
+void seeds_hurry(Seeds *seeds);
+
 /* The names that have never resolved, up to NULL. Valid until the next SeedsFunc. */
 char *const *seeds_get_unknown(const Seeds *seeds);
 

@@ -82,13 +82,12 @@ send_message(VmqBytes records, void *data)
 /*
  * Whether the new node has the message already if the move has ended there. A move between journals of the map
  * waits for the marks of all that the new node knows. One that it gets to know later sends it everything until
- * it has told its interest; but "#" does not match topics that begin with $.
+ * it has told its interest.
  */
 static bool
-comes_directly(const Move *move, const VmqMsg *msg, const char *node)
+comes_directly(const Move *move, const char *node)
 {
-	return move->is_again || (move->is_agreed && directory_has_tag(node) &&
-	                          vmq_msg_get_topic(msg).data[0] != '$');
+	return move->is_again || (move->is_agreed && directory_has_tag(node));
 }
 
 /* Also one that has come before: the new node may have forgotten it, or its node may have other workers now. */
@@ -134,7 +133,7 @@ on_old_message(void *data, VmqMsg *msg, const VmqGrant *grant)
 		                 &(Passing){.move = move, .worker = worker});
 	else if (marks_place(move->marks, node, worker) == MARKS_BEFORE)
 		vmq_session_pack(move->session, msg, grant, send_message,
-		                 &(Passing){move, node, worker, comes_directly(move, msg, node)});
+		                 &(Passing){move, node, worker, comes_directly(move, node)});
 	return VMQ_MOVE_DROP;
 }
 

@@ -33,6 +33,8 @@ cluster_register_counters(ClusterCounters *counters)
 			"Connections closed because too many had not become links of peers"),
 		.too_many_filters = vmq_counter_register("vibemq_cluster_too_many_filters_total",
 			"Peers that are sent every message because their filters took too much memory"),
+		.spool_narrowed = vmq_counter_register("vibemq_cluster_spool_narrowed_total",
+			"Spools that had no more room for subscriptions which their peer had not told"),
 		.refused_topics = vmq_counter_register("vibemq_cluster_refused_topics_total",
 			"Relayed messages with an invalid topic, origin or properties"),
 	};

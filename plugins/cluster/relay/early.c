@@ -2,10 +2,24 @@
 /* early.c - messages that are published before this node knows its peers */
 #include "relay/early.h"
 
+#include "relay/missed.h"
 #include "relay/peer.h"
 #include "relay/spool.h"
 
+#include <vibemq/log.h>
+
 #define CHECK_INTERVAL_MS 50
+#define LOG_INTERVAL_MS   60000
+
+/* The note of the sink from EARLY_FOR_GROUPS on. */
+#define NOTE_FOR_GROUPS "groups"
+
+typedef enum {
+	EARLY_FOR_PEERS,  /* and for groups */
+	EARLY_FOR_GROUPS, /* a journal may not have told them */
+	EARLY_ENDING,     /* all have, but workers may still have messages from before */
+	EARLY_ENDED,
+} EarlyState;
 
 /*
  * A check begins when every worker has ended two turns. Workers send messages for the control
@@ -25,7 +39,33 @@ struct Early {
 	Check    *check; /* NULL: none is under way */
 	unsigned  join_timeout_ms;
 	int64_t   end_ms;
+
+	EarlyState state;
+	unsigned   n_for_groups; /* the first messages, which an earlier process kept only for them */
 };
+
+static void
+set_state(Early *early, EarlyState next)
+{
+	g_assert(next == early->state + 1);
+	early->state = next;
+	early->cluster->is_early = false;
+}
+
+static void
+keep(Early *early, VmqMsg *msg, const VmqGrant *grant)
+{
+	unsigned n_dropped = spool_add(early->spool, msg, grant);
+
+	missed_count(early->cluster->missed);
+	early->n_for_groups -= MIN(early->n_for_groups, n_dropped);
+	if (n_dropped == 0 || early->state != EARLY_FOR_GROUPS)
+		return;
+	vmq_counter_add(early->cluster->counters.dropped_full, n_dropped);
+	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+	                 "messages are dropped that shared groups on an absent node may want: too "
+	                 "many wait (max_spool_messages, max_spool_bytes)");
+}
 
 static void
 on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
@@ -34,7 +74,9 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 	GHashTableIter iter;
 	gpointer       peer;
 
-	spool_add(early->spool, msg, grant);
+	if (early->state == EARLY_FOR_PEERS || vmq_msg_get_qos(msg) > 0)
+		keep(early, msg, grant);
+	missed_offer(early->cluster->missed, msg);
 	g_hash_table_iter_init(&iter, early->cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
 		peer_take_early(peer, msg);
@@ -48,7 +90,8 @@ on_sink_opened(Peer *peer, void *data)
 	uint64_t     number;
 	VmqMsg      *msg;
 
-	for (unsigned i = 0; (msg = spool_get_message(early->spool, i, &number)) != NULL; i++)
+	for (unsigned i = early->n_for_groups;
+	     (msg = spool_get_message(early->spool, i, &number)) != NULL; i++)
 		peer_take_early(peer, msg);
 }
 
@@ -60,21 +103,7 @@ on_get_message(void *data, unsigned i, uint64_t *number)
 
 static const VmqSinkOps sink_ops = {.deliver = on_deliver, .get_message = on_get_message};
 
-/*
- * Peers get the messages for subscribers outside of shared groups. A group was served when the
- * message was published, unless this node did not know yet that it has members.
- */
-static void
-give_to_groups(Early *early)
-{
-	VmqMsg  *msg;
-	uint64_t number;
-
-	for (unsigned i = 0; (msg = spool_get_message(early->spool, i, &number)) != NULL; i++)
-		vmq_group_deliver_new(early->cluster->host, msg);
-}
-
-/* Ends when all peers get their messages by their filters. */
+/* EARLY_FOR_PEERS ends when all peers get their messages by their filters. */
 static void
 check_peers(Early *early)
 {
@@ -86,24 +115,66 @@ check_peers(Early *early)
 
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
-		if (peer_leave_early(peer, false))
+		if (peer_leave_early(peer, false) && !peer_owes_groups(peer))
 			continue;
 		is_done = false;
 		if (peer_returns(peer)) /* messages wait for its sessions as long as clients do */
 			end_ms = early->end_ms + cluster->claim_timeout_ms;
 	}
-	if (!is_done && vmq_now_ms() < end_ms) {
-		vmq_timer_set(early->timer, CHECK_INTERVAL_MS);
+	if (!is_done && vmq_now_ms() < end_ms)
 		return;
+	g_hash_table_iter_init(&iter, cluster->peers);
+	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+		peer_leave_early(peer, true);
+		if (peer_owes_groups(peer))
+			vmq_warn("cluster",
+			         "peer %s has not told its subscriptions, so every message is kept "
+			         "for it, within max_spool_messages. Start or remove that node",
+			         peer_get_name(peer));
 	}
+	set_state(early, EARLY_FOR_GROUPS);
+	vmq_sink_note(early->sink, vmq_bytes(NOTE_FOR_GROUPS), false);
+}
+
+static bool
+knows_all_groups(const Cluster *cluster)
+{
+	GHashTableIter iter;
+	gpointer       peer;
+
 	g_hash_table_iter_init(&iter, cluster->peers);
 	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_leave_early(peer, true);
-	give_to_groups(early);
+		if (peer_owes_groups(peer))
+			return false;
+	return cluster->stage == CLUSTER_STARTED;
+}
+
+static void
+finish(Early *early)
+{
+	set_state(early, EARLY_ENDED);
+	while (missed_is_due(early->cluster->missed))
+		missed_give(early->cluster->missed);
+	g_clear_pointer(&early->cluster->missed, missed_free);
 	spool_clear(early->spool);
 	vmq_sink_close(early->sink);
 	early->sink = VMQ_ADDR_NONE;
-	cluster->is_early = false;
+}
+
+static void
+take_step(Early *early)
+{
+	if (early->state == EARLY_ENDING) {
+		finish(early);
+		return;
+	}
+	missed_give_if_rested(early->cluster->missed);
+	if (early->state == EARLY_FOR_PEERS)
+		check_peers(early);
+	if (early->state == EARLY_FOR_GROUPS && knows_all_groups(early->cluster) &&
+	    !missed_is_due(early->cluster->missed))
+		set_state(early, EARLY_ENDING);
+	vmq_timer_set(early->timer, early->state == EARLY_ENDING ? 0 : CHECK_INTERVAL_MS);
 }
 
 static void
@@ -120,7 +191,7 @@ on_turn_ended(void *data)
 	g_free(check);
 	if (early != NULL) {
 		early->check = NULL;
-		check_peers(early);
+		take_step(early);
 	}
 }
 
@@ -143,7 +214,9 @@ early_new(Cluster *cluster, unsigned join_timeout_ms)
 	early->spool = spool_new(cluster->max_spool_messages, cluster->max_spool_bytes);
 	early->join_timeout_ms = join_timeout_ms;
 	early->timer = vmq_timer_new(on_timer, early);
-	cluster->is_early = true;
+	early->state = join_timeout_ms != 0 ? EARLY_FOR_PEERS : EARLY_FOR_GROUPS;
+	cluster->is_early = early->state == EARLY_FOR_PEERS;
+	cluster->missed = missed_new(cluster, early->spool);
 	observers_add(cluster->observers, PEER_EVENT_SINK_OPENED, on_sink_opened, early);
 	return early;
 }
@@ -155,20 +228,23 @@ early_restore(Early *early, const VmqKeptSink *kept)
 		return;
 	for (unsigned i = 0; i < kept->n_messages; i++)
 		spool_restore(early->spool, kept->messages[i], 0);
+	for (unsigned i = 0; kept->filters[i] != NULL; i++)
+		missed_restore(early->cluster->missed, kept->filters[i]);
+	if (kept->note.size > 0)
+		early->n_for_groups = spool_get_length(early->spool);
 }
 
 void
 early_start(Early *early)
 {
-	VmqGrant grant = {.qos = 2, .flags = VMQ_GRANT_RELAY | VMQ_GRANT_RETAIN_AS_PUBLISHED};
-
 	if (early == NULL)
 		return;
 	early->end_ms = vmq_now_ms() + early->join_timeout_ms;
 	early->sink = vmq_sink_open(&sink_ops, early);
 	vmq_sink_keep(early->sink, EARLY_NAME);
 	spool_keep(early->spool, early->sink, 0);
-	vmq_subscribe(early->sink, "#", &grant);
+	vmq_sink_want_all(early->sink, true);
+	missed_start(early->cluster->missed, early->sink);
 	vmq_timer_set(early->timer, CHECK_INTERVAL_MS);
 }
 
@@ -182,6 +258,7 @@ early_free(Early *early)
 	if (!vmq_addr_is_none(early->sink))
 		vmq_sink_close(early->sink);
 	vmq_timer_free(early->timer);
+	g_clear_pointer(&early->cluster->missed, missed_free);
 	spool_free(early->spool);
 	g_free(early);
 }

@@ -8,6 +8,9 @@
  * for the peers that are met later. If another process will go on for a peer that is dead, all this
  * lasts up to claim_timeout longer.
  *
+ * A journal of the map is never given up. Its own spool takes everything until it tells its filters
+ * (peer_map.c), and messages with QoS 1 and 2 stay here until it has told its groups (missed.h).
+ *
  * Owner:   the cluster.        Threads: control.
  * Memory:  bounded by max_spool_messages and max_spool_bytes.
  */
@@ -15,7 +18,7 @@
 
 #include "relay/peer.h"
 
-/* All functions accept NULL for `early`. */
+/* All functions accept NULL for `early`. `join_timeout_ms` is 0 if the map names all peers. */
 Early *early_new(Cluster *cluster, unsigned join_timeout_ms);
 void   early_free(Early *early);
 

@@ -15,6 +15,7 @@ typedef struct {
 	const char *host;    /* the node of its writer */
 	const char *address; /* of that; "": it does not answer */
 	bool        is_draining, has_disk, is_full;
+	bool        is_stranded; /* all its listed disks seem dead, so it cannot fail over */
 } DirectoryEntry;
 
 static inline bool

@@ -488,7 +488,7 @@ void
 peer_begin_stop(Peer *peer)
 {
 	peer_send_spool(peer); /* it may have paused */
-	if (peer->up_ms != 0)
+	if (peer->up_ms != 0 || peer_is_listed(peer))
 		return;
 	peer_forget_groups(peer);
 	peer_move_messages(peer);
@@ -520,7 +520,8 @@ peer_say_goodbye(Peer *peer)
 		return;
 	peer->needed_nothing = peer_needs_nothing(peer);
 	vmq_timer_stop(peer->dial_timer);
-	peer_forget_groups(peer);
+	if (!peer_is_listed(peer)) /* else the next writer of this journal needs them */
+		peer_forget_groups(peer);
 	/*
 	 * Acknowledges everything first. The peer gives unacknowledged messages of shared groups to other
 	 * members.

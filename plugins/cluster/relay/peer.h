@@ -127,6 +127,9 @@ bool peer_returns(const Peer *peer);
 void peer_take_early(Peer *peer, VmqMsg *msg);
 bool peer_leave_early(Peer *peer, bool must_leave);
 
+/* Whether it is a journal of the map that has never told this process its shared groups. */
+bool peer_owes_groups(const Peer *peer);
+
 /* The steps in which a node that was just started joins each peer, before it is ready. */
 typedef enum {
 	PEER_JOIN_DONE,     /* or the peer cannot be reached */
@@ -143,8 +146,8 @@ bool peer_is_stand_in(const Peer *peer);
 bool peer_is_unused(const Peer *peer, int64_t idle_ms);
 
 /*
- * This node stops: messages for shared groups that wait for a peer without a link go to others. To
- * be called for all peers before the first one is told.
+ * This node stops: messages for shared groups that wait for a peer without a link go to others,
+ * unless it is listed. To be called for all peers before the first one is told.
  */
 void peer_begin_stop(Peer *peer);
 
@@ -160,7 +163,7 @@ void peer_say_goodbye(Peer *peer);
 /* Whether nothing is kept for the peer, and no session can come from there any more. */
 bool peer_needs_nothing(const Peer *peer);
 
-/* Whether the peer lacks messages from before the start of this process, and can take them now. */
+/* Whether the peer lacks messages from before the start of this process, and can take them soon. */
 bool peer_takes_backlog(const Peer *peer);
 
 /* Ends cluster->is_delivering, during which only such messages leave the spools. */

@@ -22,6 +22,9 @@
  */
 #define TEXT_FILTERS 64
 
+/* The part of a spool for peer_limit_guess(). */
+#define GUESS_PART 4
+
 #define LOG_INTERVAL_MS 10000
 
 static const VmqGrant relay_grant = {.qos = 2,
@@ -270,10 +273,35 @@ take_filters(Peer *peer, const Frame *frame)
 	limit_filters(peer->cluster);
 }
 
+static void
+trust_filters(Peer *peer)
+{
+	peer->is_guessed = false;
+	vmq_sink_want_all(peer->sink, false);
+}
+
+void
+peer_limit_guess(Peer *peer)
+{
+	const Cluster *cluster = peer->cluster;
+
+	if (!peer->is_guessed ||
+	    (spool_get_length(peer->spool) < cluster->max_spool_messages / GUESS_PART &&
+	     spool_get_unsent(peer->spool) < cluster->max_spool_bytes / GUESS_PART))
+		return;
+	trust_filters(peer);
+	vmq_counter_add(cluster->counters.spool_narrowed, 1);
+	vmq_warn("cluster",
+	         "peer %s: its spool is a quarter full (max_spool_messages, max_spool_bytes), so "
+	         "subscriptions that it has not told yet miss messages from now on",
+	         peer->name);
+}
+
 void
 peer_take_end_of_filters(Peer *peer)
 {
 	end_list(peer);
+	trust_filters(peer);
 	peer->interest_received = true;
 	peer->cluster->on_peer_changed(peer->cluster);
 }

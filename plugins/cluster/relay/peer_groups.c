@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* peer_groups.c - another node: its members of shared groups, and messages for them */
 #include "relay/groups.h"
+#include "relay/missed.h"
 #include "relay/peer_priv.h"
 
 #include <string.h>
@@ -26,6 +27,7 @@ tell_broker(Peer *peer, const char *name, VmqMembers members)
 	if (peer->up_ms == 0)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
 	vmq_group_set_members(peer->sink, name, members);
+	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
 
 void
@@ -37,6 +39,7 @@ peer_join_groups(Peer *peer)
 	g_hash_table_iter_init(&iter, peer->groups);
 	while (g_hash_table_iter_next(&iter, &name, &members))
 		tell_broker(peer, name, *(const VmqMembers *) members);
+	missed_give(peer->cluster->missed);
 }
 
 static void
@@ -107,8 +110,11 @@ peer_take_groups(Peer *peer, const Frame *frame)
 		set_group(peer, name, group.members);
 		g_hash_table_add(named, name);
 	}
-	if (!frame->is_first)
+	if (!frame->is_first) {
+		missed_give_if_rested(peer->cluster->missed);
 		return;
+	}
+	missed_give(peer->cluster->missed);
 
 	g_autofree gpointer *known = g_hash_table_get_keys_as_array(peer->groups, NULL);
 
@@ -117,6 +123,12 @@ peer_take_groups(Peer *peer, const Frame *frame)
 			remove_group(peer, known[i]);
 	peer->groups_received = true;
 	peer->cluster->on_peer_changed(peer->cluster);
+}
+
+bool
+peer_owes_groups(const Peer *peer)
+{
+	return peer->journal != 0 && !peer->groups_received;
 }
 
 void

@@ -80,7 +80,10 @@ close_links(Peer *peer, const char *why)
 		peer_close_accepted(peer, peer->accepted->pdata[peer->accepted->len - 1], why);
 }
 
-/* Until it has told its interest, it wants everything. */
+/*
+ * Until it has told this process its interest, it wants everything. "#" says so in the journal if no
+ * filters are known there; else it is a guess (peer_limit_guess()).
+ */
 static void
 begin_listing(Peer *peer, const DirectoryEntry *entry)
 {
@@ -92,7 +95,11 @@ begin_listing(Peer *peer, const DirectoryEntry *entry)
 	peer->last_link_ms = vmq_now_ms();
 	if (is_new || peer->cluster->stand_in != NULL)
 		peer_add_filter(peer, "#");
+	peer->is_guessed = !g_hash_table_contains(peer->filters, "#");
+	if (peer->is_guessed && peer->cluster->stage == CLUSTER_RESTORED)
+		peer->needs_early = false; /* no message is under way yet */
 	peer_open_sink(peer, NULL);
+	vmq_sink_want_all(peer->sink, true);
 	peer_write_note(peer, false);
 	peer_tell(peer, PEER_EVENT_EXPECTED);
 }
@@ -122,6 +129,7 @@ peer_list(Peer *peer, const DirectoryEntry *entry)
 
 	peer->is_draining = entry->is_draining;
 	peer->has_disk = entry->has_disk;
+	peer->is_stranded = entry->is_stranded;
 	peer->host = entry->host;
 	if (!g_str_equal(peer->name, entry->name)) {
 		g_free(peer->name);
@@ -168,7 +176,9 @@ peer_retire(Peer *peer)
 bool
 peer_takes_backlog(const Peer *peer)
 {
-	return peer->is_alive && !peer->is_full && spool_has_restored(peer->spool);
+	bool will_answer = peer_is_listed(peer) ? !peer->is_stranded : peer->is_alive;
+
+	return will_answer && !peer->is_full && spool_has_restored(peer->spool);
 }
 
 void

@@ -45,7 +45,7 @@ struct Peer {
 	uint64_t disk;    /* of its writer; 0: the map has not been applied to it yet */
 	const char *host; /* the node of that; interned */
 	const char *former_key; /* see peer_give_key(); its sink still has that. Interned, or NULL */
-	bool     is_draining, has_disk;
+	bool     is_draining, has_disk, is_stranded;
 	bool     has_retained; /* all that this draining journal has, once its spool is empty */
 
 	/* The link that this node dials (peer.c). */
@@ -109,6 +109,7 @@ struct Peer {
 	GHashTable *grants;     /* plain filter, without a share -> how often it is in `filters` */
 	size_t      filter_bytes;    /* memory that these take, roughly */
 	bool        gets_everything; /* instead of its filters, which take too much memory */
+	bool        is_guessed;      /* the same, as they are from an earlier process */
 	uint64_t    n_new_filters;   /* that have come since the link last paused */
 	VmqTimer   *filter_timer;
 
@@ -288,6 +289,9 @@ void peer_subscribe(const Peer *peer);
 
 /* A SUBSCRIPTION_SYNC or SUBSCRIPTION_UPDATE frame. When many have come, the link pauses for a turn. */
 void peer_take_filters(Peer *peer, Link *link, const Frame *frame);
+
+/* What the peer may want must not push out of its spool what it is known to want. */
+void peer_limit_guess(Peer *peer);
 
 /* The peer has sent all its filters since the last SUBSCRIPTION_SYNC. */
 void peer_take_end_of_filters(Peer *peer);

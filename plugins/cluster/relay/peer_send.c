@@ -181,6 +181,7 @@ send_later(Peer *peer, VmqMsg *msg, const VmqGrant *grant)
 	make_room(peer, msg);
 	count_drops(peer, spool_add(peer->spool, msg, grant),
 	            "too many wait for its link (max_spool_messages, max_spool_bytes)");
+	peer_limit_guess(peer);
 	vmq_throttle_added(peer->spool_throttle, publisher, MESSAGE_WEIGHT);
 	if (peer->up_ms != 0)
 		vmq_throttle_added(peer->throttle, publisher,
@@ -326,10 +327,9 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *granted)
 		peer_send_spool(peer);
 		return;
 	}
-	/* early.c passes these messages on, but its filter "#" does not match "$" topics. */
 	if (granted->group != 0)
 		peer_send_to_group(peer, msg, granted->group);
-	else if (!peer->needs_early || vmq_msg_get_topic(msg).data[0] == '$')
+	else if (!peer->needs_early) /* else early.c passes it on */
 		send_now_or_later(peer, msg, granted);
 }
 

@@ -29,6 +29,7 @@ typedef struct Cluster    Cluster;
 typedef struct Commands   Commands;
 typedef struct Drain      Drain;
 typedef struct Early      Early;
+typedef struct Missed     Missed;
 typedef struct Entries    Entries;
 typedef struct Groups     Groups;
 typedef struct Handover   Handover;
@@ -99,7 +100,7 @@ typedef struct {
 	VmqCounter datagrams_refused, datagrams_unverified;
 	VmqCounter dropped_full, dropped_large, refused_topics, refused_strangers;
 	VmqCounter dropped_without_member, too_many_filters, pending_links_cut;
-	VmqCounter catch_up_timeouts;
+	VmqCounter catch_up_timeouts, spool_narrowed;
 	VmqCounter has_copy, copy_behind, copies, stand_ins; /* only with a map */
 } ClusterCounters;
 
@@ -158,6 +159,7 @@ struct Cluster {
 	Groups      *groups;
 	Readiness   *readiness;
 	Early       *early;
+	Missed      *missed; /* NULL: no messages are kept for groups that are not known yet */
 	Takeover    *takeover; /* NULL: the plugin is not enabled */
 	Moves       *moves;    /* NULL: likewise */
 	Handover    *handover; /* NULL: this node does not stop */

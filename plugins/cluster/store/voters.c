@@ -20,7 +20,7 @@ get_rank(const MapMember *member, bool is_alive, bool does_voter_leave)
 static unsigned
 count_seats(unsigned n, unsigned n_with_disk)
 {
-	if (n <= 2)
+	if (n <= 2 && n_with_disk != 1)
 		return n;
 	n = MIN(n, VOTERS_MAX);
 	if (n_with_disk > 0)

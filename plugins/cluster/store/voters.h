@@ -2,10 +2,10 @@
 /*
  * voters.h - which members vote in the built-in store
  *
- * Up to five vote: both of two, otherwise an odd number. Those without a disk are no majority if any
- * member has one. A death does not lower their number: a dead voter stays until a live member can take
- * its place. A member that leaves does lower it, and then dead voters go first. Most of those who are
- * chosen are always alive; otherwise the voters stay as they are. They are spread over the zones.
+ * Up to five vote: an odd number, or both of two that are alike. If any member has a disk, those that
+ * have are a majority. A death does not lower their number: a dead voter stays until a live member can
+ * take its place. A member that leaves does lower it, and then dead voters go first. Most of those who
+ * are chosen are always alive; otherwise the voters stay as they are. They are spread over the zones.
  *
  * Any choice is safe, as each version of the map has voters of its own. Pure.
  */

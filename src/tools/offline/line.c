@@ -14,10 +14,10 @@ static const char *const types[] = {
 	RECORD_TYPES(TYPE_NAME)};
 
 /* The names of RecordFlags, from the lowest bit on. */
-static const char *const flags[] = {"retain", "shared", "no_local", "retain_as_published",
-                                    "scan",   "copy",   "first",    "lost_data",
-                                    "sink",   "left",   "moved",    "merged",
-                                    "decided"};
+static const char *const flags[] = {"retain",  "shared",        "no_local", "retain_as_published",
+                                    "scan",    "copy",          "first",    "lost_data",
+                                    "sink",    "left",          "moved",    "merged",
+                                    "decided", "longest_expiry"};
 
 /* Not a flag, but in the same number. */
 #define WORKER "worker"

@@ -19,7 +19,7 @@
 #define DEFAULT_ITERATIONS 100000
 #define SALT_BYTES         16
 
-enum { EXIT_USAGE = 2 };
+enum { EXIT_USAGE = 2, EXIT_DOUBTFUL = 3 };
 
 typedef struct {
 	gboolean create, remove, convert, batch, scram, plain, version;
@@ -221,7 +221,7 @@ on_doubt(const char *path, unsigned line)
 }
 
 static bool
-convert(Options *options, const char *path, GError **error)
+convert(Options *options, const char *path, bool *has_doubts, GError **error)
 {
 	g_autoptr(UserFile) file = userfile_open(path, error);
 	UserFileConversion conversion = {on_convert, options, options->plain, on_doubt};
@@ -230,8 +230,11 @@ convert(Options *options, const char *path, GError **error)
 	    !userfile_convert(file, &conversion, error) ||
 	    ((conversion.n_converted > 0 || options->scram) && !userfile_save(file, error)))
 		return false;
-	printf("%u converted, %u were hashes already\n", conversion.n_converted,
-	       conversion.n_hashes);
+	printf("%u converted, %u were hashes already", conversion.n_converted, conversion.n_hashes);
+	*has_doubts = conversion.n_doubtful > 0;
+	if (*has_doubts)
+		printf(", %u are doubtful and may still be plain passwords", conversion.n_doubtful);
+	putchar('\n');
 	return true;
 }
 
@@ -305,16 +308,18 @@ main(int argc, char **argv)
 	/* GOption does not remove a "--" that ends the options. */
 	int         first = argc > 1 && strcmp(argv[1], "--") == 0 ? 2 : 1;
 	const char *fault = find_fault(&options, argc - first);
-	bool        is_done;
+	bool        is_done, has_doubts = false;
 
 	if (fault != NULL)
 		return fail(EXIT_USAGE, fault, "; --help shows the usage");
 	argv += first;
 	if (options.convert)
-		is_done = convert(&options, argv[0], &error);
+		is_done = convert(&options, argv[0], &has_doubts, &error);
 	else if (options.remove)
 		is_done = remove_user(argv[0], argv[1], &error);
 	else
 		is_done = set_user(&options, argv, &error);
-	return is_done ? EXIT_SUCCESS : fail(EXIT_FAILURE, error->message, "");
+	if (!is_done)
+		return fail(EXIT_FAILURE, error->message, "");
+	return has_doubts ? EXIT_DOUBTFUL : EXIT_SUCCESS;
 }

@@ -431,14 +431,12 @@ void
 userfile_set(UserFile *file, const char *user, const char *hash)
 {
 	char *line = g_strconcat(user, ":", hash, NULL);
+	guint first = 0;
 
-	for (guint i = 0; i < file->lines->len; i++) {
-		if (is_line_of(file->lines->pdata[i], user)) {
-			replace_line(file, i, line);
-			return;
-		}
-	}
-	g_ptr_array_add(file->lines, line);
+	while (first < file->lines->len && !is_line_of(file->lines->pdata[first], user))
+		first++;
+	userfile_remove(file, user); /* a repeated line would keep the old password */
+	g_ptr_array_insert(file->lines, (gint) first, line);
 }
 
 /* Why the plain password of a line cannot be converted, to be freed; or NULL. */
@@ -476,9 +474,12 @@ convert_line(UserFile *file, guint i, UserFileConversion *conversion, GError **e
 	bool  is_doubtful = !is_known && !conversion->is_certain && hash_may_be_foreign(trimmed);
 
 	wipe_free(trimmed);
-	if (is_doubtful)
+	if (is_doubtful) {
 		conversion->on_doubt(file->path, i + 1);
-	if (is_known || is_doubtful) {
+		conversion->n_doubtful++;
+		return true;
+	}
+	if (is_known) {
 		conversion->n_hashes++;
 		return true;
 	}

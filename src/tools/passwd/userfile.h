@@ -44,7 +44,7 @@ typedef struct {
 	bool is_certain;
 	void (*on_doubt)(const char *path, unsigned line);
 
-	unsigned n_converted, n_hashes; /* results; the hashes include what was reported */
+	unsigned n_converted, n_hashes, n_doubtful; /* results */
 } UserFileConversion;
 
 /* Replaces every plain password by its hash. False with `error` if a line is invalid, or `make` fails. */

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* router_priv.h - the inside of the router, for router.c and router_interest.c */
+#pragma once
+
+#include "route/members.h"
+#include "route/pasts.h"
+#include "route/router.h"
+#include "route/tree.h"
+#include "run/brlock.h"
+
+#include <stdatomic.h>
+
+typedef struct Filter Filter;
+
+typedef struct {
+	const Filter *filter;
+	VmqBytes      name;
+} GroupKey;
+
+/* A shared group. Groups with one name on different filters have nothing to do with each other. */
+typedef struct Group Group;
+struct Group {
+	GroupKey     key;
+	uint32_t     number;
+	Group       *next, *prev;             /* of the same filter */
+	Members      members;
+	char         text[]; /* "$share/<name>/<filter>" */
+};
+
+/* The value of a node in the tree: the subscriptions to one filter. */
+struct Filter {
+	GrantList grants; /* plain subscriptions */
+	Group    *groups;
+	uint32_t  n_local; /* grants that are not a relay's, plain and shared */
+	uint32_t  n_plain; /* of these, the plain ones */
+};
+
+typedef struct {
+	Hashed *set;
+	Match   grant;
+} HashedGrants;
+
+struct Router {
+	Brlock     *lock;
+	TreeNode   *root;
+	GrantList   retained; /* sinks that want all retained messages */
+	GrantList   all;      /* sinks that want every message */
+	GArray     *hashed;   /* of HashedGrants */
+	unsigned    n_grants;
+	GHashTable *groups;         /* by number */
+	GHashTable *groups_by_name; /* GroupKey -> Group */
+	Pasts       pasts;          /* only while `all` has a sink */
+	atomic_bool is_closing;     /* see router_close_members() */
+	atomic_bool keeps_members;  /* see router_keep_members() */
+
+	_Atomic uint32_t generation;
+	_Atomic uint32_t last_group; /* the number that was used last */
+};
