@@ -21,6 +21,8 @@ static const struct {
          "the topic is missing, so this grants the topic that is named like the access"},
 	{"^(topic|pattern)\\s.*" ROLES_STAR, ROLES_STAR_ADVICE},
 	{"^(topic|pattern)\\s.*" ROLES_BRACES, ROLES_BRACES_ADVICE},
+	{"^(topic|pattern)\\s+((read|write|readwrite|deny)\\s+)?\\$share/",
+         "this line has no effect, as in mosquitto: leave out $share and the group"},
 	{"^topic\\s(.*[\\s/])?%[cu](/|$)", "%c and %u are replaced only in a pattern"},
 	{"^pattern\\s(.*[\\s/])?%[CU](/|$)", "%c and %u are replaced only in lower case"},
 	{"\\s(“|”|„|‘|’|«|»)", "the quotes are a part of the name: remove them"},

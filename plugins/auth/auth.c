@@ -190,6 +190,19 @@ count_knowing(const Settings *settings, const char *username)
 	return n;
 }
 
+/* Tokens and a service might know every name, so they do not show that a user exists. */
+static bool
+is_listed(const Settings *settings, const char *username)
+{
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+
+		if (policy_has_user(policy, policy->sources->len, username))
+			return true;
+	}
+	return false;
+}
+
 /* Passwords and tokens are not kept, so this can only tell whether their source and the name remain. */
 static VmqVerdict
 auth_on_review(void *state, const VmqReview *review)
@@ -200,6 +213,8 @@ auth_on_review(void *state, const VmqReview *review)
 
 	if (username == NULL && count_knowing(settings, NULL) == settings->all->len)
 		return VMQ_NEXT;
+	if (review->is_contested && settings->replaces_idle && username != NULL)
+		return is_listed(settings, username) ? VMQ_ALLOW : VMQ_DENY;
 	if (review->is_absent)
 		return count_knowing(settings, username) > 0 ? VMQ_ALLOW : VMQ_DENY;
 	if (policy == NULL || review->checked_by == CHECKED_BY_TLS)

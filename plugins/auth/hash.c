@@ -84,38 +84,15 @@ hash_is_known(const char *hash)
 	       is_crypt(hash) || argon2_hash_find_fault(hash) == NULL;
 }
 
-/* MD5 has 32 digits, and the others more. */
+/*
+ * A run of digits that is long enough for a digest: 16 in hexadecimal, as old MySQL has, or 22 in any
+ * alphabet of Base64, as MD5 has. Words in lower case are no digest.
+ */
 static bool
-has_hex_digest(const char *text)
+has_digest(const char *text)
 {
-	for (size_t n; *text != '\0'; text += MAX(n, 1)) {
-		n = strspn(text, "0123456789abcdefABCDEF");
-		if (n >= 32 && strcspn(text, "0123456789") < n)
-			return true;
-	}
-	return false;
-}
-
-/* SHA-1, SHA-256, RabbitMQ, SHA-384 and SHA-512, in Base64 without padding. */
-static bool
-is_digest_length(size_t n)
-{
-	return n == 27 || n == 43 || n == 48 || n == 64 || n == 86;
-}
-
-/* In either alphabet. */
-static bool
-has_base64_digest(const char *text)
-{
-	static const char alphabet[] = G_CSET_A_2_Z G_CSET_a_2_z G_CSET_DIGITS "+/-_";
-
-	for (size_t n; *text != '\0'; text += MAX(n, 1)) {
-		n = strspn(text, alphabet);
-		if ((n >= 22 && text[n] == '=') ||
-		    (is_digest_length(n) && strcspn(text, G_CSET_A_2_Z) < n))
-			return true;
-	}
-	return false;
+	return g_regex_match_simple("[0-9A-Fa-f]{16}|(?=[-+./_a-z]*[0-9A-Z])[-+./_0-9A-Za-z]{22}",
+	                            text, G_REGEX_RAW, 0);
 }
 
 /* DES and BSDi of crypt(5), whose last digit has four bits; and marks of locked accounts, such as *LK*. */
@@ -135,7 +112,8 @@ hash_may_be_foreign(const char *text)
 
 	return text[0] == '$' || (text[0] != '\0' && text[strspn(text, "!*")] == '\0') ||
 	       (brace != NULL && strlen(brace) > 12) || (has_fields && strlen(text) >= 28) ||
-	       has_hex_digest(text) || has_base64_digest(text) || is_of_old_unix(text);
+	       strchr(text, ':') != strrchr(text, ':') || /* 1000:SALT:HASH */
+	       has_digest(text) || is_of_old_unix(text);
 }
 
 static bool

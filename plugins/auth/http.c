@@ -17,7 +17,8 @@
 /* Reference-counted: the source holds one reference, and every check holds one. */
 typedef struct {
 	RequestTarget target;
-	bool          ignores_body, allows_204, allows_other_data;
+	VerdictRule   rule;
+	bool          ignores_body, allows_204;
 	VmqLogLimit   log_limit;
 
 	/* Worker 0 only. */
@@ -109,22 +110,18 @@ refuse(Check *check)
 
 /* The body is never logged: it may repeat the password. */
 static void
-obey(Check *check, VmqBytes body)
+obey(Check *check, unsigned status, VmqBytes body)
 {
 	const HttpCheck *mine = check->data;
 	int64_t          now_s = g_get_real_time() / G_USEC_PER_SEC;
-	Verdict verdict = verdict_read(mine->service->ignores_body ? (VmqBytes){0} : body, now_s);
+	Verdict          verdict = status == 204 || mine->service->ignores_body
+	                                   ? (Verdict){.kind = VERDICT_YES}
+	                                   : verdict_read(body, &mine->service->rule, now_s);
 
 	if (verdict.kind == VERDICT_NO) {
 		refuse(check);
 	} else if (verdict.kind == VERDICT_UNCLEAR) {
-		g_autofree char *why =
-			g_strconcat(verdict.doubt, "; see ignore_body in vibemq-auth(7)", NULL);
-
-		fail(check, why);
-	} else if (verdict.has_other_data && !mine->service->allows_other_data) {
-		fail(check, "its body has no plain yes, and members that may be a refusal; see "
-		            "allow_other_data in vibemq-auth(7)");
+		fail(check, verdict.doubt);
 	} else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s)) {
 		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
 	} else if (verdict.expires_s != 0) {
@@ -142,7 +139,7 @@ on_answer(void *data, unsigned status, VmqBytes body, const char *error)
 	const HttpCheck *mine = check->data;
 
 	if (status == 200 || (status == 204 && mine->service->allows_204)) {
-		obey(check, body);
+		obey(check, status, body);
 	} else if (status == 401 || status == 403) {
 		refuse(check);
 	} else {
@@ -192,6 +189,8 @@ clear_service(void *data)
 	requests_free(service->requests);
 	approvals_free(service->approvals);
 	request_target_clear(&service->target);
+	g_free(service->rule.member);
+	g_free(service->rule.value);
 }
 
 static void
@@ -282,10 +281,12 @@ const VmqOption http_options[] = {
          .type = VMQ_OPTION_BOOL,
          .fallback = "false",
          .help = "status 204 lets a client in, as it does at EMQX"},
-	{.key = "allow_other_data",
-         .type = VMQ_OPTION_BOOL,
-         .fallback = "false",
-         .help = "status 200 lets a client in if its JSON has only members that are not known"},
+	{.key = "verdict_member",
+         .type = VMQ_OPTION_STRING,
+         .help = "the member of the body that has the verdict, such as data.allow"},
+	{.key = "verdict_value",
+         .type = VMQ_OPTION_STRING,
+         .help = "the value of that member, or else of the whole body, that lets a client in"},
 	{.key = "ignore_body",
          .type = VMQ_OPTION_BOOL,
          .fallback = "false",
@@ -293,13 +294,29 @@ const VmqOption http_options[] = {
 	VMQ_OPTIONS_END,
 };
 
+static bool
+check_rule(const VmqConf *conf, GError **error)
+{
+	bool has_value = vmq_conf_has(conf, "verdict_value");
+
+	if (!has_value && vmq_conf_has(conf, "verdict_member"))
+		vmq_conf_set_error(conf, error, "verdict_member",
+		                   "add verdict_value, the value that lets a client in");
+	else if (has_value && vmq_conf_get_bool(conf, "ignore_body"))
+		vmq_conf_set_error(conf, error, "ignore_body",
+		                   "verdict_value would not be looked at: remove one of the two");
+	else
+		return true;
+	return false;
+}
+
 Source *
 http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 {
 	RequestTarget target = {.timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout"),
 	                        .max_answer = MAX_ANSWER};
 
-	if (!request_target_read(&target, conf, "url", error)) {
+	if (!check_rule(conf, error) || !request_target_read(&target, conf, "url", error)) {
 		request_target_clear(&target);
 		return NULL;
 	}
@@ -308,7 +325,8 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	Service *service = g_atomic_rc_box_new0(Service);
 
 	service->target = target;
-	service->allows_other_data = vmq_conf_get_bool(conf, "allow_other_data");
+	service->rule.member = g_strdup(vmq_conf_get_string(conf, "verdict_member"));
+	service->rule.value = g_strdup(vmq_conf_get_string(conf, "verdict_value"));
 	service->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
 	service->allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	service->approvals = approvals_new((unsigned) vmq_conf_get_int(conf, "cache"));

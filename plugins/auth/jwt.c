@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define MAX_SIGNATURE 1024u /* bytes, of the largest RSA key */
-#define MAX_TIME      1e15  /* for exp and nbf, which are numbers of any size */
+#define MAX_TIME      9e18  /* for exp and nbf, which are numbers of any size */
 
 /* Decodes a part of a token that is an object. */
 static JsonObject *

@@ -93,6 +93,10 @@ add_filter(Rights *rights, char *rest, bool is_pattern, GError **error)
 		return false;
 	}
 
+	/* mosquitto checks the topics of messages, so such a line neither grants nor denies there. */
+	if (g_str_has_prefix(topic, "$share/"))
+		return true;
+
 	g_autofree char *text = convert_filter(topic, is_pattern);
 	g_autofree char *filter = filter_compile(text, error);
 

@@ -17,7 +17,8 @@ typedef struct {
 
 struct Passwd {
 	GHashTable *by_name; /* user name to Entry */
-	GPtrArray  *entries; /* owns them */
+	GPtrArray  *entries; /* owns them, also those that a later line has replaced */
+	GError     *doubt;
 
 	unsigned      n_scram;     /* users with a SCRAM verifier, counted up to 2 */
 	ScramVerifier first_scram; /* mocks have its iteration count and salt size */
@@ -104,11 +105,14 @@ add_line(Passwd *passwd, const VmqText *text, const VmqTextLine *line, GError **
 	if (fault != NULL)
 		return vmq_text_fail(text, line->number, error, "%s", fault);
 
-	const Entry *first = g_hash_table_lookup(passwd->by_name, entry->user);
+	const Entry *earlier = g_hash_table_lookup(passwd->by_name, entry->user);
 
-	if (first != NULL)
-		return vmq_text_fail(text, line->number, error, "user \"%s\" is in line %u already",
-		                     entry->user, first->line);
+	if (earlier != NULL && passwd->doubt == NULL)
+		vmq_text_fail(
+			text, line->number, &passwd->doubt,
+			"user \"%s\" is in line %u already; only the last line of a user counts, "
+			"so remove the others",
+			entry->user, earlier->line);
 	g_hash_table_insert(passwd->by_name, entry->user, entry);
 	return true;
 }
@@ -131,10 +135,12 @@ prepare_mocks(Passwd *passwd)
 	gsize size = sizeof passwd->secret;
 
 	for (guint i = 0; i < passwd->entries->len && passwd->n_scram < 2; i++) {
-		const char   *hash = ((const Entry *) passwd->entries->pdata[i])->hash;
+		const Entry  *entry = passwd->entries->pdata[i];
+		const char   *hash = entry->hash;
 		ScramVerifier verifier;
 
-		if (!scram_verifier_parse(hash, &verifier))
+		if (passwd_find(passwd, entry->user) != hash ||
+		    !scram_verifier_parse(hash, &verifier))
 			continue;
 		if (passwd->n_scram++ == 0)
 			passwd->first_scram = verifier;
@@ -186,6 +192,7 @@ passwd_free(Passwd *passwd)
 		return;
 	g_hash_table_unref(passwd->by_name);
 	g_ptr_array_unref(passwd->entries);
+	g_clear_error(&passwd->doubt);
 	explicit_bzero(passwd->secret, sizeof passwd->secret);
 	g_free(passwd);
 }
@@ -193,7 +200,13 @@ passwd_free(Passwd *passwd)
 unsigned
 passwd_count(const Passwd *passwd)
 {
-	return passwd->entries->len;
+	return g_hash_table_size(passwd->by_name);
+}
+
+const char *
+passwd_get_doubt(const Passwd *passwd)
+{
+	return passwd->doubt != NULL ? passwd->doubt->message : NULL;
 }
 
 const char *

@@ -4,7 +4,7 @@
  *
  * Each line is "user:hash" (hash.h). Empty lines, lines that begin with #, and spaces around name and hash
  * are ignored. One invalid line makes the whole file invalid: if it were skipped, a user could not log in,
- * and nobody would know why.
+ * and nobody would know why. Of several lines of a user the last one counts, as in mosquitto 2.0.
  *
  * Threads: any, since a Passwd does not change after loading.
  * Memory:  strings live as long as the Passwd.
@@ -37,6 +37,9 @@ void    passwd_free(Passwd *passwd); /* accepts NULL */
 char *passwd_find_name_fault(const char *user);
 
 unsigned passwd_count(const Passwd *passwd);
+
+/* A warning about the first line that repeats a user, with file and line; or NULL. */
+const char *passwd_get_doubt(const Passwd *passwd);
 
 /* The user's hash; NULL: there is no such user. */
 const char *passwd_find(const Passwd *passwd, const char *user);

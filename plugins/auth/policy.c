@@ -39,6 +39,8 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 
 	if (passwd == NULL)
 		return false;
+	if (passwd_get_doubt(passwd) != NULL)
+		vmq_warn("auth", "%s", passwd_get_doubt(passwd));
 	if (policy->scram == NULL)
 		policy->scram = passwd;
 	policy->passwd_digest =

@@ -45,6 +45,13 @@ const VmqOption settings_options[] = {
 		.help = "passwords from one IP address that may wait for their check",
 		.reload = true,
 	},
+	{
+		.key = "replace_idle_sessions",
+		.type = VMQ_OPTION_BOOL,
+		.fallback = "false",
+		.help = "another user may end the idle session of a user of tokens or a service",
+		.reload = true,
+	},
 	VMQ_OPTIONS_END,
 };
 
@@ -85,6 +92,7 @@ settings_load(const VmqConf *conf, GError **error)
 	                                            (GDestroyNotify) policy_free);
 	settings->closed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	settings->all = g_ptr_array_new();
+	settings->replaces_idle = vmq_conf_get_bool(conf, "replace_idle_sessions");
 	settings->passwords = checks_new(MAX_RUNNING_PASSWORDS, &limits);
 	settings->policy = policy_load(conf, conf, settings->passwords, error);
 	if (settings->policy == NULL)

@@ -16,6 +16,7 @@ typedef struct {
 	GPtrArray  *all;       /* `policy` and those of `listeners` */
 	GHashTable *closed;    /* the addresses of listeners that nobody may use */
 	unsigned    n_users;   /* in all password files */
+	bool        replaces_idle;
 } Settings;
 
 extern const VmqOption settings_options[];

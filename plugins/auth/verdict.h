@@ -2,14 +2,16 @@
 /*
  * verdict.h - what the body of an HTTP service's answer says about a client
  *
- * Services written for other brokers refuse with status 200:
+ * Services written for other brokers refuse with status 200. Only their documented forms are read:
  *
- *	EMQX			{"result":"deny"}, {"result":"ignore"}, result=deny, ignore
- *	mosquitto-go-auth	{"ok":false,"error":"..."}, or any text but "ok"
- *	RabbitMQ		deny
- *	VerneMQ			{"result":{"error":"..."}}, {"result":"next"}
+ *				yes				no
+ *	EMQX			{"result":"allow"}, or as form	"deny" or "ignore" instead
+ *	mosquitto-go-auth	{"ok":true,"error":""}, ok	{"ok":false}
+ *	RabbitMQ		allow, perhaps with tags	deny
+ *	VerneMQ			{"result":"ok"}			"next" or {"error":...} instead
  *
- * A yes outweighs nothing: each member with a known name must have a value that agrees with it.
+ * Nothing else is guessed at: {"success":true} may be about the request, with the refusal in words
+ * beside it. For such a service the operator says what a yes is.
  *
  * The Content-Type is not read, because services often send a wrong one.
  *
@@ -21,21 +23,22 @@
 
 /* Of several statements in one body, the one that is last here counts. */
 typedef enum {
-	VERDICT_NONE,  /* an empty body, or an object with other data */
-	VERDICT_VAGUE, /* such as {"message":"..."}; not understood unless there is a yes, too */
+	VERDICT_NONE, /* a member that says nothing */
 	VERDICT_YES,
-	VERDICT_LIMITED, /* a restriction that the broker cannot apply */
 	VERDICT_UNCLEAR,
 	VERDICT_NO,
 } VerdictKind;
 
 typedef struct {
-	VerdictKind kind;      /* never VERDICT_VAGUE or VERDICT_LIMITED */
-	const char *doubt;     /* with VERDICT_UNCLEAR: for the log; a static string */
+	VerdictKind kind;      /* never VERDICT_NONE */
+	const char *doubt;     /* with VERDICT_UNCLEAR: cause and remedy; a static string */
 	int64_t     expires_s; /* since the Unix epoch: the end of a yes; 0: none */
-
-	/* There is no plain yes, and members may refuse in words that are not known. */
-	bool has_other_data;
 } Verdict;
 
-Verdict verdict_read(VmqBytes body, int64_t now_s);
+/* The operator's own yes. It replaces the documented forms. */
+typedef struct {
+	char *member; /* such as "data.allow"; NULL: the whole body */
+	char *value;  /* NULL: there is no rule */
+} VerdictRule;
+
+Verdict verdict_read(VmqBytes body, const VerdictRule *rule, int64_t now_s);

@@ -16,9 +16,11 @@ wall_clock_is_set(int64_t now_s)
 	return now_s >= WALL_CLOCK_FIRST_REAL_S;
 }
 
-/* Seconds since the epoch. A number that would be after the year 33,000 is in milliseconds, as JavaScript's. */
+/* Seconds since the epoch. A number that would be after the year 33,000 is in milli-, micro- or nanoseconds. */
 static inline int64_t
 wall_clock_read(int64_t number)
 {
-	return number >= INT64_C(1000000000000) ? number / 1000 : number;
+	while (number >= INT64_C(1000000000000))
+		number /= 1000;
+	return number;
 }

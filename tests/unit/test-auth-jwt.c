@@ -272,6 +272,7 @@ START_TEST(a_token_needs_a_time_at_which_it_expires)
 		{"{\"exp\":1000000100000,\"nbf\":1000000030000}", ""}, /* milliseconds */
 		{"{\"exp\":1000000100000,\"nbf\":1000000031000}", "not valid yet"},
 		{"{\"exp\":-1e300}", "no time at which it expires"},
+		{"{\"exp\":1000000100000000000,\"nbf\":1000000031000000}", "not valid yet"},
 		{"{\"exp\":\"1000000100\"}", "no time at which it expires"},
 		{"{\"sub\":\"alice\"}", "no time at which it expires"},
 		{"{\"exp\":1000000100,\"nbf\":1000000030}", ""},

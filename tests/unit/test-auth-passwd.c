@@ -143,8 +143,6 @@ START_TEST(one_invalid_line_makes_the_file_invalid_and_is_named)
 	         "passwd:1: the hash of Argon2 is not"},
 		{"al\tice:" ALICE "\n", "passwd:1: the user name contains a control character"},
 		{"al\xFFice:" ALICE "\n", "passwd:1: the user name is not UTF-8"},
-		{"alice:" ALICE "\nbob:" BOB "\nalice:" BOB "\n",
-	         "passwd:3: user \"alice\" is in line 1 already"},
 	};
 
 	for (size_t i = 0; i < G_N_ELEMENTS(wrong); i++) {

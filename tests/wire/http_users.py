@@ -72,65 +72,44 @@ def without_a_useful_answer_the_client_is_refused_and_the_log_says_why(broker):
 
 YES = ["", "OK\n", "allow", "allow administrator", "true", '"allow"', "result=allow&is_superuser=true", "{}",
        '{"result":"allow","is_superuser":false,"client_attrs":{"valid":"no"},"acl":[]}', '{"Ok":true,"Error":""}',
-       '{"success":true,"user":{"id":7,"locked":false,"email":null}}', '{"success":true,"allow":true,"admin":false}',
-       '{"success":true,"user":{"status":1,"state":"CA","code":"A17"}}', '{"success":true,"account_locked":false}',
-       '{"success":true,"user":{"status":"enabled","is_admin":false}}', '{"access":"granted","trial":false}',
-       '{"success":true,"data":{"authenticated":true,"trial":false}}',
-       '{"result":"ok"}', '{"result":"allow","expire_at":99999999999}',
-       '{"isAuthenticated":true}', '{"ok":true,"email_valid":false}',
-       '{"success":true,"code":200,"data":{"message":"hello"}}', '{"result":"allow","blocked":false}',
-       '{"ok":true,"deny":0,"banned":0,"denied":[]}', '{"ok":true,"error":null,"active":1,"status":"active"}',
-       '{"success":true,"error":false,"code":0}', '{"ok":true,"errcode":0,"errmsg":"ok","message":"welcome"}',
-       '{"result":"ok","modifiers":{"max_message_size":65535,"retry_interval":20000,"mountpoint":""}}',
-       '{"ok":true,"user_code":7,"user":{"status":"new","locked":false}}',
-       '{"success":true,"data":"ok"}', '{"success":true,"data":null}', '{"ok":true,"login":"a","user_data":"b"}']
+       '{"result":"ok"}', '{"result":"allow","expire_at":99999999999}', '{"ok":true,"error":null}',
+       "result=allow&expire_at=99999999999", '{"result":"allow","expire_at":"99999999999"}',
+       '{"result":"allow","expire_at":9000000000000000000}', '{"result":"allow","trial":false,"message":"hello"}',
+       '{"result":"ok","modifiers":{"max_message_size":65535,"retry_interval":20000,"mountpoint":""}}']
 NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"result":"ignore"}\r\n', '{"ok":false}',
-      '{"Ok":false,"Error":"x"}', '{"result":{"error":"not_allowed"}}', '{"result":"next"}', '{"denied":true}',
-      '{"result":"allow","expire_at":1}', '{"ok":true,"result":"deny"}', '{"status":"ok","data":{"allow":false}}',
-      '{"result":"ok","data":{"allow":false}}', '{"isAuthenticated":false}', '{"is_valid":false}', '{"Effect":"Deny"}',
-      '{"authorised":false}', '{"permission":"deny"}', '{"success":true,"data":false}', '{"blocked":true}',
-      '{"ok":true,"data":[{"allow":false}]}', '{"status":"ok","data":"denied"}', '{"result":"allow","deny":1}',
-      '{"success":true,"data":{"banned":1}}', '{"ok":true,"status":"locked"}', '{"ok":true,"active":0}',
-      '{"ok":true,"enabled":0}', '{"ok":true,"user":{"status":"suspended"}}', '{"ok":true,"isLocked":true}',
-      "result=allow&active=0", '{"result":"deny","publish_acl":[]}', '{"result":"allow","expire_at":1700000000000}']
-OTHER_DATA = ['{"user":{"name":"a","status":"new"}}', '{"id":7,"admin":false,"name":"no"}', '{"zugelassen":false}',
-              '{"success":true,"data":{"active":true,"match":false}}', '{"success":true,"ip_blocked":true}',
-              '{"success":true,"password_valid":false}',
-              '{"success":true,"verified":false}', '{"status":"ok","authentication":"failed"}',
-              '{"status":"ok","user":null}', '{"status":"success","data":{"status":"pending"}}',
-              '{"success":true,"data":["deny"]}', '{"success":true,"data":[{"match":false}]}']
-UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", "[]", '{"result":"deny"', '{"ok":1}',
-           '{"result":"maybe"}', '{"result":null}', '{"error":"no such user"}', '{"code":401}',
-           '{"is_superuser":false}', '{"result":"allow","acl":[{"permission":"deny","action":"all","topic":"#"}]}',
-           '{"result":"allow","expire_at":"soon"}', '{"statusCode":401}', '{"errorMessage":"no such user"}',
-           '{"errcode":40001,"errmsg":"x"}', '{"data":{"error":"wrong password"}}', '{"access_granted":false}',
-           '{"success":true,"code":403}', '{"result":"deny","result":"allow"}', "result=deny&result=allow",
-           '{"result":"allow","deny":"maybe"}', '{"ok":true,"denied":["#"]}', '{"ok":true,"error":true}',
-           '{"Ok":true,"Error":"wrong password"}', '{"ok":true,"errors":["x"]}', '{"ok":true,"data":{"errno":13}}',
-           '{"ok":true,"status":"pending"}', '{"ok":true,"code":40001}', '{"ok":true,"active":null}',
-           '{"ok":true,"access":"read"}', '{"ok":true,"banned":"until May"}', '{"ok":true,"message":"denied"}',
-           '{"ok":true,"access_granted":false}', '{"ok":true,"account_locked":true}',
-           '{"success":true,"data":"wrong password"}', '{"ok":true,"Response":"no such user"}',
-           '{"success":true,"data":0}']
+      '{"Ok":false,"Error":"x"}', '{"result":{"error":"not_allowed"}}', '{"result":"next"}',
+      '{"ok":true,"result":"deny"}', '{"result":"allow","ok":false}', '{"result":"deny","publish_acl":[]}',
+      '{"result":"allow","Expire_at":1}', "result=allow&expire_at=1700000000",
+      *('{"result":"allow","expire_at":1700000000%s}' % ("000" * n) for n in range(4))]
+UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", "[]", '""', '{"result":"deny"',
+           '{"ok":1}', '{"result":"maybe"}', '{"result":null}', '{"error":"no such user"}', '{"error":""}',
+           '{"code":401}', '{"is_superuser":false}', '{"result":"allow","expire_at":"soon"}', '{"id":7}',
+           '{"result":"deny","result":"allow"}', "result=deny&result=allow", "result=allow&x", "a=b",
+           *("result=allow&expire_at=" + text for text in ("", "99999999999x", "9" * 20)),
+           '{"Ok":true,"Error":"wrong password"}', '{"result":"allow","error":"wrong password"}',
+           '{"success":true}', '{"success":true,"message":"Invalid credentials"}', '{"status":"ok","user":null}',
+           '{"ok":true,"message":"Invalid credentials"}', '{"result":"ok","data":{"allow":false}}',
+           '{"result":"success","text":"Zugang verweigert"}', '{"isAuthenticated":false}', '{"ok":true,"active":0}']
 LIMITED = ['{"result":"ok","modifiers":{"mountpoint":"x"}}', '{"result":"ok","modifiers":{"client_id":"x"}}',
-           '{"result":"ok","publish_acl":[{"pattern":"a"}]}', '{"result":"ok","subscribe_acl":[]}',
-           '{"result":"allow","ACL":[1]}', '{"ok":true,"data":{"acl":["a"]}}', '{"ok":true,"allowedTopics":["a"]}',
-           '{"result":"allow","clientid_override":"x"}', '{"result":"allow","Expire_at":1}']
+           '{"result":"allow","publish_acl":[{"pattern":"a"}]}', '{"result":"allow","subscribe_acl":[]}',
+           '{"result":"allow","ACL":[1]}', '{"result":"allow","clientid_override":"x"}']
+
+
+def expect_answers(broker, reason, *bodies):
+    for body in bodies * 2:     # the second time perhaps from the cache
+        assert send_connect(broker, "200 " + body, "").expect(p.CONNACK).reason == reason, body
 
 
 @test
-def the_body_decides_and_one_that_is_not_understood_refuses(broker):
-    for bodies, reason in (YES, 0), (NO, 0x86), (UNCLEAR + OTHER_DATA, 0x88):
-        for i, body in [*enumerate(bodies)] * 2:    # the second time perhaps from the cache
-            assert send_connect(broker, "200 " + body, "c%d" % i).expect(p.CONNACK).reason == reason, body
-    assert broker.logged("does not say whether .* its body is neither .* see ignore_body"), broker.log()
+def the_body_decides_and_one_of_no_documented_form_refuses(broker):
+    for bodies, reason in (YES, 0), (NO, 0x86), (UNCLEAR, 0x88):
+        expect_answers(broker, reason, *bodies)
+    assert broker.logged("does not say whether .* its body has no form .* verdict_member .* ignore_body"), broker.log()
 
 
 @test
-@config(allow_other_data=True)
 def a_yes_with_a_restriction_that_the_broker_cannot_apply_refuses(broker):
-    for body in LIMITED:
-        assert send_connect(broker, "200 " + body).expect(p.CONNACK).reason == 0x88, body
+    expect_answers(broker, 0x88, *LIMITED)
     assert broker.logged("does not say whether .* its body restricts the client"), broker.log()
 
 
@@ -144,11 +123,25 @@ def a_client_is_disconnected_at_the_time_that_the_service_names(broker):
 
 
 @test
-@config(allow_other_data=True)
-def an_option_accepts_unknown_members_but_no_refusal(broker):
-    for bodies, reason in (OTHER_DATA, 0), (NO[:5], 0x86), (UNCLEAR[:5], 0x88):
-        for i, body in enumerate(bodies):
-            assert send_connect(broker, "200 " + body, "c%d" % i).expect(p.CONNACK).reason == reason, body
+@config(verdict_member="data.match", verdict_value=True, allow_204=True)
+def the_member_that_the_operator_names_decides_alone(broker):
+    expect_answers(broker, 0x88, "", "ok", "{}", '{"result":"allow"}', '{"data":true}', '{"match":true}',
+                   '{"data":{"match":true},"acl":[1]}', '{"data":{"match":false,"match":true}}')
+    assert broker.logged("its body lacks what verdict_member names"), broker.log()
+    expect_answers(broker, 0, '{"success":true,"trial":false,"result":7,"data":{"match":true,"admin":false}}')
+    expect_answers(broker, 0x86, '{"ok":true,"data":{"match":false}}', '{"data":{"match":null}}',
+                   '{"data":{"match":[true]}}', '{"data":{"match":true},"expire_at":1}')
+    broker.client(username="204 ", password="secret").pinged()
+
+
+@test
+def the_verdict_may_be_a_number_a_field_of_a_form_or_the_whole_body(broker):
+    for rule, yes, no in (({"verdict_member": "code", "verdict_value": 0}, '{"code":0}', '{"code":40001}'),
+                          ({"verdict_member": "auth", "verdict_value": "pass"}, "auth=pass&n=1", "auth=passed"),
+                          ({"verdict_value": "Welcome"}, "Welcome\n", "")):
+        broker.reload(plugins=auth(broker.service.url, **rule))
+        expect_answers(broker, 0, yes)
+        expect_answers(broker, 0x86, no)
 
 
 @test

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """revoked.py - users and rights that a reload or a restart removes, and sessions that exist already"""
+import contextlib
 import socket
 
 from lib import packet as p
@@ -8,7 +9,7 @@ from lib.control import ask, with_control
 from lib.secure import Authority
 from lib.service import Service
 from lib.tap import config, run, test, versions
-from lib.users import LASTING, PASSWORD, Guarded, login, resume, roles, take, write, write_users
+from lib.users import HASH, LASTING, PASSWORD, Guarded, login, resume, roles, take, write, write_users
 from lib.wait import wait_until
 
 ALL = roles(admin=["#"], ann=["a/#", "b/#"], bob=["a/#", "b/#"])
@@ -199,6 +200,31 @@ def a_name_that_tls_may_have_given_needs_no_line_in_the_password_file(broker):
         take(resume(broker, "ann", 1, at=1), "a/x")
 
 
+# ---- files with which mosquitto starts ----
+
+@test
+def the_last_line_of_a_user_counts(broker):
+    other = HASH[:-10] + "AAAAAAAA=="
+    write(broker, "passwd", "ann:%s\nbob:%s\nann:%s\nbob:%s\n" % (other, HASH, HASH, other))
+    broker.restart()
+    login(broker, "ann")
+    client = broker.open()
+    client.connect("bob", username="bob", password=PASSWORD)
+    client.expect_refused(0x86, 4)
+    assert broker.logged('passwd:3: user "ann" is in line 1 already'), broker.log()
+
+
+@test
+def a_line_with_share_in_an_acl_file_neither_grants_nor_denies(broker):
+    write(broker, "acl", "user admin\ntopic #\nuser ann\ntopic read $share/g/a/#\ntopic read b/#\n"
+                         "topic deny $share/g/b/#\n")
+    broker.restart()
+    ann = login(broker, "ann")
+    ann.subscribed("$share/g/a/#", "$share/g/b/#", qos=1)
+    broker.publish("a/x", "b/x")
+    take(ann, "b/x")
+
+
 # ---- another user name ----
 
 @test
@@ -218,17 +244,46 @@ def a_device_with_new_credentials_gets_a_new_session_once_the_old_user_is_gone(b
 
 
 @test
-def an_anonymous_session_gives_way_unless_only_some_listeners_allow_it(broker):
+def an_anonymous_session_gives_way_unless_it_is_connected_and_only_some_listeners_allow_it(broker):
     broker.auth["allow_anonymous"] = True
     broker.reload()
     guest = broker.client("c", clean=False, properties=LASTING)
     resume(broker, "ann", 0, "c")
     guest.expect_closed(0x8E)
     expect_locked_out(broker, "c")
-    broker.client("d", clean=False, properties=LASTING).disconnect()
+    guest = broker.client("d", clean=False, properties=LASTING)
     broker.auth["listeners"] = [{"address": "127.0.0.2:0", "allow_anonymous": False}]
     broker.reload(listeners=[{"address": "127.0.0.1:0"}, {"address": "127.0.0.2:0"}])
     expect_locked_out(broker, "d", username="ann", password=PASSWORD)
+    guest.disconnect()
+    resume(broker, "ann", 0, "d")
+
+
+@test
+def an_idle_session_of_a_user_that_only_a_service_can_know_gives_way_if_that_is_configured(broker):
+    with contextlib.closing(Service()) as service:
+        broker.auth.update(allow_anonymous=True, sources=[{"users": broker.auth.pop("users")},
+                                                          {"http": {"url": service.url, "timeout": "20s"}}])
+        broker.auth["replace_idle_sessions"] = True
+        broker.change_acl("roles: [{name: all, publish: ['#'], subscribe: ['#']}]\nauthenticated: [all]\n")
+        for i, successor in enumerate(("200 allow", "ann")):
+            device = resume(broker, "200", 0, "c%d" % i)
+            device.subscribed("a/#", qos=1)
+            expect_locked_out(broker, "c%d" % i, username=successor, password=PASSWORD)
+            device.disconnect()
+            broker.publish("a/for the old user")
+            expect_locked_out(broker, "c%d" % i)
+            broker.auth["replace_idle_sessions"] = False
+            broker.reload()
+            expect_locked_out(broker, "c%d" % i, username=successor, password=PASSWORD)
+            broker.auth["replace_idle_sessions"] = True
+            broker.reload()
+            device = resume(broker, successor, 0, "c%d" % i)
+            broker.publish("a/for the old user")
+            device.expect_quiet()
+            device.disconnect()
+        expect_locked_out(broker, "c1", username="200", password=PASSWORD)      # the file shows that ann exists
+        assert broker.logged("belongs to another user name.*replace_idle_sessions"), broker.log()
 
 
 run(given=lambda one: with_control(Guarded(ALL, one.config)))
