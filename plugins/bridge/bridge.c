@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
 #include "notes.h"
+#include "overflow.h"
 #include "remote.h"
 #include "status.h"
 
@@ -243,7 +244,13 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 		.undeferred = vmq_counter_register(
 			"vibemq_bridge_undeferred_total",
 			"Retained messages that could not wait for the end of a second list"),
+		.adapted = vmq_counter_register(
+			"vibemq_bridge_adapted_total",
+			"Retained messages whose flag or expiry was changed for a service"),
+		.delayed = vmq_counter_register("vibemq_bridge_delayed_total",
+	                                        "Waits for a limit of the other broker"),
 	};
+	overflow_init();
 	return bridge;
 }
 

@@ -2,6 +2,8 @@
 /* gate.c - when the messages of one direction are sent */
 #include "gate.h"
 
+#include "spacing.h"
+
 #include <vibemq/log.h>
 
 /* The most retained messages with QoS 0 that are on their way. Each of them may need a trial. */
@@ -23,18 +25,45 @@
 #define CREDIT_PER_MS      9
 #define CREDIT_SAVED       1000
 
+/* A sender does not tell how many messages it lets be in flight. */
+#define SMALL_WINDOW 10
+
+/* The most that a PUBLISH has besides its topic, payload and forwarded properties. */
+#define HEADER_BYTES 18
+
 typedef enum {
 	FLIGHT_SENT,     /* the broker has not answered */
 	FLIGHT_RECEIVED, /* QoS 2: the sender has not released it */
 	FLIGHT_RELEASED, /* QoS 2: PUBCOMP is missing */
 } FlightState;
 
+/* Whether the full disk of this broker has refused a message on this connection. */
+typedef enum {
+	ROOM_ENOUGH,
+	ROOM_AWAITED, /* all with QoS 1 and 2 stay unanswered, and come again on the next one */
+	ROOM_LACKING, /* clean sessions: nothing comes again, so those that are refused are dropped */
+} Room;
+
+/* What the limits of a service mean for a retained message. The last three go without the flag. */
+typedef enum {
+	FIT_AS_IT_IS,
+	FIT_SPACED, /* as it is, and the next one of its topic must keep a distance */
+	FIT_WAITS,
+	FIT_REPEAT, /* the service retains this payload already */
+	FIT_REPLACED,
+	FIT_TOO_LARGE,
+} Fit;
+
 typedef struct {
 	GList       link;
 	FlightState state;
 	Traits      traits;
 	Plan        plan;
+	Fit         fit;
+	size_t      n_bytes;
 	char       *key;
+	char       *topic;     /* for the log */
+	Message    *to_retain; /* see must_split(); else NULL */
 	uint16_t    packet_id; /* 0: it was sent with QoS 0 */
 	bool        is_own, is_overtaken;
 	uint64_t    ping;             /* one that was sent later; 0: none */
@@ -63,13 +92,19 @@ struct Gate {
 	const Flight *trial;
 	uint64_t      proof; /* the ping before the trial of the first message; 0: none */
 	uint16_t      last_id, own_offset;
+	Room          room;
 	bool          is_paused;
+	bool          is_delayed;  /* the first waiting message is counted as such */
 	bool          has_suspect; /* an answer ends the connection, and a trial is to follow soon */
 	int64_t       credit, credit_ms;
+
+	GateCurrentFunc is_current;
+	Spacing         spacing;
 };
 
 Gate *
-gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, void *data)
+gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, GateCurrentFunc is_current,
+         void *data)
 {
 	Gate *gate = g_new0(Gate, 1);
 
@@ -78,6 +113,7 @@ gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, void *data)
 	gate->to = 1 - from;
 	gate->refusals = refusals_new();
 	gate->on_taken = on_taken;
+	gate->is_current = is_current;
 	gate->data = data;
 	return gate;
 }
@@ -129,7 +165,9 @@ remove_flight(Gate *gate, Flight *flight)
 	gate->n_in_state[flight->state]--;
 	if (gate->trial == flight)
 		gate->trial = NULL;
+	g_free(flight->to_retain);
 	g_free(flight->key);
+	g_free(flight->topic);
 	g_free(flight);
 }
 
@@ -150,15 +188,20 @@ log_verdict(const Gate *gate, unsigned form)
 }
 
 static void
-on_accepted(Gate *gate, const Flight *flight, int64_t now_ms)
+on_accepted(Gate *gate, Flight *flight, int64_t now_ms)
 {
 	unsigned verdict = refusals_accepted(gate->refusals, &flight->traits, flight->plan, now_ms);
+	bool     has_flag = flight->traits.forms & ~flight->plan.form & FORM_NO_RETAIN;
 
 	if (verdict != 0)
 		log_verdict(gate, verdict);
-	if (flight->key != NULL)
+	if (flight->to_retain != NULL) {
+		gate->waiting_bytes += message_size(flight->to_retain);
+		g_queue_push_head(&gate->waiting, g_steal_pointer(&flight->to_retain));
+	} else if (flight->key != NULL) {
 		gate->on_taken(gate->data, gate->from, flight->key, flight->traits.payload,
-		               (flight->traits.forms & ~flight->plan.form & FORM_NO_RETAIN) != 0);
+		               has_flag || flight->fit == FIT_REPEAT);
+	}
 	if (flight->packet_id == 0)
 		return;
 	for (const GList *link = flight->link.prev; link != NULL; link = link->prev)
@@ -177,8 +220,9 @@ static void
 on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t now_ms)
 {
 	bool is_refused = vmq_reason_is_failure(packet->ack.reason);
+	bool comes_again = packet->ack.reason == VMQ_REASON_QUOTA_EXCEEDED && !flight->is_own;
 
-	if (packet->ack.reason == VMQ_REASON_QUOTA_EXCEEDED && !flight->is_own)
+	if (comes_again)
 		gate->has_suspect =
 			refusals_deferred(gate->refusals, &flight->traits, flight->plan, now_ms);
 	else if (is_refused)
@@ -187,12 +231,47 @@ on_first_answer(Gate *gate, Flight *flight, const MqttPacket *packet, int64_t no
 		on_accepted(gate, flight, now_ms);
 	if (is_refused)
 		report_drop(gate, flight->key);
-	if (is_refused && flight->is_own)
-		relay_count_refusal(gate->relay, gate->to, packet->ack.reason);
+	if (is_refused && !comes_again)
+		relay_count_refusal(gate->relay, gate->to, packet->ack.reason, flight->topic);
 	if (packet->type == MQTT_PUBREC && !is_refused && !flight->is_own)
 		advance(gate, flight, FLIGHT_RECEIVED);
 	else
 		remove_flight(gate, flight);
+}
+
+static bool
+is_for_full_disk(const Gate *gate, VmqReason reason)
+{
+	return gate->to == SIDE_LOCAL && gate->relay->is_disk_full &&
+	       reason == VMQ_REASON_QUOTA_EXCEEDED;
+}
+
+static void
+set_room(Gate *gate, Room next)
+{
+	g_assert(next == ROOM_ENOUGH || next == gate->room ||
+	         (gate->room == ROOM_ENOUGH && gate->to == SIDE_LOCAL));
+	gate->room = next;
+}
+
+static void
+await_room(Gate *gate, Flight *refused, MqttPacket answer)
+{
+	set_room(gate, gate->relay->is_clean ? ROOM_LACKING : ROOM_AWAITED);
+	if (gate->room == ROOM_LACKING) {
+		report_drop(gate, refused->key);
+		relay_count_refusal(gate->relay, gate->to, answer.ack.reason, refused->topic);
+		remove_flight(gate, refused);
+		answer.ack.reason = VMQ_REASON_IMPLEMENTATION_SPECIFIC; /* which is final */
+		relay_receive(gate->relay, gate->to, &answer);
+		return;
+	}
+	remove_flight(gate, refused);
+	g_free(gate->relay->problem);
+	gate->relay->problem = g_strdup("the disk here is full, so messages with QoS 1 and 2 wait at "
+	                                "the other broker");
+	vmq_warn_limited(10000, "bridge", "%s: %s. Free some space", gate->relay->name,
+	                 gate->relay->problem);
 }
 
 const char *
@@ -202,6 +281,11 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 	bool    is_first = packet->type == MQTT_PUBACK || packet->type == MQTT_PUBREC;
 	bool    is_own = flight != NULL && flight->is_own && is_first;
 
+	if (flight != NULL && flight->state == FLIGHT_SENT && is_first && !is_own &&
+	    is_for_full_disk(gate, packet->ack.reason)) {
+		await_room(gate, flight, *packet);
+		return NULL;
+	}
 	if (flight != NULL && flight->state == FLIGHT_SENT && is_first)
 		on_first_answer(gate, flight, packet, now_ms);
 	else if (flight != NULL && flight->state == FLIGHT_RECEIVED && packet->type == MQTT_PUBREL)
@@ -273,20 +357,60 @@ choose_own_id(Gate *gate)
 
 /*
  * A retained message with QoS 2 may be stored only when it is released, as in mosquitto, or be held in the
- * relay. It would then replace a later one with a lower QoS.
+ * relay. It would then replace a later one with a lower QoS. So would the copy of must_split().
  */
 static bool
 would_overtake(const Gate *gate, const Message *message, uint8_t qos)
 {
-	if (message->key == NULL || qos == 2)
+	if (message->key == NULL)
 		return false;
 	for (const GList *link = gate->flights.head; link != NULL; link = link->next) {
 		const Flight *flight = link->data;
+		bool          is_held = qos < 2 && flight->state != FLIGHT_RELEASED &&
+		               flight->traits.forms & ~flight->plan.form & FORM_NO_QOS_2;
 
-		if (flight->traits.forms & ~flight->plan.form & FORM_NO_QOS_2 &&
-		    flight->state != FLIGHT_RELEASED && g_strcmp0(flight->key, message->key) == 0)
+		if ((is_held || flight->to_retain != NULL) &&
+		    g_strcmp0(flight->key, message->key) == 0)
 			return true;
 	}
+	return false;
+}
+
+static void
+count_delay(Gate *gate, const Message *message, const char *limit)
+{
+	if (gate->is_delayed)
+		return;
+	gate->is_delayed = true;
+	vmq_counter_add(gate->relay->n_delayed, 1);
+	vmq_info_limited(600000, "bridge",
+	                 "%s: messages wait, as the other broker limits %s (topic=%.*s)",
+	                 gate->relay->name, limit, (int) message->topic.size,
+	                 (const char *) message->topic.data);
+}
+
+/* The topic has no prefix yet, so the longest one stands for it. */
+static size_t
+count_bytes(const Gate *gate, const Message *message)
+{
+	return HEADER_BYTES + terms_of(gate)->max_topic_size + message->properties.size +
+	       message->payload.size;
+}
+
+/* A message that the broker has read but does not answer must not keep out those that would show this. */
+static bool
+has_room_for_bytes(Gate *gate, const Message *message)
+{
+	size_t n_bytes = 0, most = terms_of(gate)->max_inflight_bytes;
+
+	if (most == 0)
+		return true;
+	for (const GList *link = gate->flights.head; link != NULL; link = link->next)
+		if (((const Flight *) link->data)->read_ms == 0)
+			n_bytes += ((const Flight *) link->data)->n_bytes;
+	if (n_bytes == 0 || n_bytes + count_bytes(gate, message) <= most)
+		return true;
+	count_delay(gate, message, "the bytes in flight");
 	return false;
 }
 
@@ -295,7 +419,8 @@ has_room(Gate *gate, const Message *message, uint8_t qos)
 {
 	if (qos > 0)
 		return gate->flights.length < terms_of(gate)->receive_maximum &&
-		       (message->is_own || find_flight(gate, message->packet_id) == NULL);
+		       (message->is_own || find_flight(gate, message->packet_id) == NULL) &&
+		       has_room_for_bytes(gate, message);
 	if (!message->retain || (gate->unconfirmed.length < MAX_UNCONFIRMED &&
 	                         gate->unconfirmed_bytes < MAX_UNCONFIRMED_BYTES))
 		return true;
@@ -317,12 +442,14 @@ is_ready_for_trial(Gate *gate)
 }
 
 static void
-add_flight(Gate *gate, const Flight *model, const char *key)
+add_flight(Gate *gate, const Flight *model, const Message *message)
 {
 	Flight *flight = g_memdup2(model, sizeof(*model));
 
 	flight->link.data = flight;
-	flight->key = g_strdup(key);
+	flight->n_bytes = count_bytes(gate, message);
+	flight->key = g_strdup(message->key);
+	flight->topic = g_strndup((const char *) message->topic.data, message->topic.size);
 	g_queue_push_tail_link(flight->packet_id != 0 ? &gate->flights : &gate->unconfirmed,
 	                       &flight->link);
 	if (flight->packet_id == 0)
@@ -336,13 +463,74 @@ add_flight(Gate *gate, const Flight *model, const char *key)
 static Traits
 read_traits(const Message *message, uint8_t qos, bool retain)
 {
-	bool is_fleeting = qos == 0 && !message->retain;
+	bool is_fleeting = qos == 0 && !message->retain && message->key == NULL;
 
 	return (Traits){.topic = message_digest(message->topic),
 	                .payload = is_fleeting ? g_bit_storage(message->payload.size)
 	                                       : message_digest(message->payload),
 	                .size = message->payload.size,
 	                .forms = (qos == 2 ? FORM_NO_QOS_2 : 0u) | (retain ? FORM_NO_RETAIN : 0u)};
+}
+
+/*
+ * With a full disk this broker retains only QoS 0. So a message goes without its flag, which is still
+ * refused if a session would have to keep it. When it is taken, a copy with QoS 0 is retained.
+ * Subscribers get both, which QoS 2 does not allow.
+ */
+static bool
+must_split(const Gate *gate, const Message *message, uint8_t qos)
+{
+	return gate->to == SIDE_LOCAL && gate->relay->is_disk_full && qos == 1 &&
+	       message->key != NULL && message->payload.size > 0;
+}
+
+static Message *
+copy_with_qos_0(const Message *message)
+{
+	Message *copy = message_copy(message);
+
+	copy->qos = 0;
+	copy->packet_id = 0;
+	copy->dup = false;
+	return copy;
+}
+
+static Fit
+fit_retained(Gate *gate, const Message *message, int64_t now_ms)
+{
+	const RetainedLimits *limits = &terms_of(gate)->retained;
+
+	if (limits->payload_size != 0 && message->payload.size > limits->payload_size)
+		return FIT_TOO_LARGE;
+	if (!limits->is_spaced || message->key == NULL)
+		return FIT_AS_IT_IS;
+	if (!gate->is_current(gate->data, message) &&
+	    spacing_pass_over(&gate->spacing, message->key, now_ms))
+		return FIT_REPLACED;
+
+	SpacingVerdict verdict = spacing_judge(&gate->spacing, message, now_ms);
+
+	if (verdict != SPACING_TOO_SOON)
+		return verdict == SPACING_FREE ? FIT_SPACED : FIT_REPEAT;
+	count_delay(gate, message, "retained messages per topic and second");
+	return FIT_WAITS;
+}
+
+/* The message was sent. */
+static void
+use_limits(Gate *gate, const Flight *flight, const Message *message, int64_t now_ms)
+{
+	if (terms_of(gate)->max_rate != 0)
+		gate->credit -= CREDIT_PER_MESSAGE;
+	if (flight->fit == FIT_SPACED && !(flight->plan.form & FORM_NO_RETAIN))
+		spacing_add(&gate->spacing, message, now_ms);
+	else if (flight->fit == FIT_TOO_LARGE)
+		relay_count_adapted(gate->relay, message,
+		                    "without its flag, as it is larger than that broker retains");
+	else if (flight->fit == FIT_REPLACED || flight->fit == FIT_REPEAT)
+		relay_count_adapted(gate->relay, message,
+		                    "without its flag, as that broker retains one per topic and "
+		                    "second");
 }
 
 /* False: it has to wait. */
@@ -352,11 +540,27 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	Message message = *original;
 	uint8_t qos = MIN(message.qos, terms_of(gate)->max_qos);
 	bool    retain = message.retain && terms_of(gate)->may_retain;
+	bool    is_split = retain && must_split(gate, &message, qos);
 	Flight  flight = {.is_own = message.is_own, .sent_ms = now_ms};
 
+	if (gate->room == ROOM_AWAITED && message.qos > 0 && !message.is_own)
+		return true;
 	if (gate->is_paused || gate->trial != NULL || !has_room(gate, &message, qos) ||
-	    would_overtake(gate, &message, qos) || !has_credit(gate, now_ms))
+	    would_overtake(gate, &message, qos))
 		return false;
+	if (!has_credit(gate, now_ms)) {
+		count_delay(gate, &message, "them to max_rate");
+		return false;
+	}
+	flight.fit = retain ? fit_retained(gate, &message, now_ms) : FIT_AS_IT_IS;
+	if (flight.fit == FIT_WAITS)
+		return false;
+	if (flight.fit == FIT_TOO_LARGE && message.is_own)
+		return true; /* subscribers there would get it on each connection */
+	if (is_split || flight.fit >= FIT_REPEAT)
+		message.retain = retain = false;
+	if (flight.fit == FIT_REPLACED || flight.fit == FIT_TOO_LARGE)
+		message.key = NULL; /* or the brokers would seem to agree on it */
 	flight.traits = read_traits(&message, qos, retain);
 	flight.plan = refusals_plan(gate->refusals, &flight.traits, now_ms);
 	if (flight.plan.form & FORM_DROPPED) {
@@ -376,11 +580,11 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 		report_drop(gate, message.key);
 		return true;
 	}
-	if (terms_of(gate)->max_rate != 0)
-		gate->credit -= CREDIT_PER_MESSAGE;
+	use_limits(gate, &flight, &message, now_ms);
+	flight.to_retain = is_split ? copy_with_qos_0(original) : NULL;
 	flight.packet_id = qos > 0 ? message.packet_id : 0;
-	if (qos > 0 || message.retain || flight.plan.is_trial)
-		add_flight(gate, &flight, message.key);
+	if (qos > 0 || message.retain || message.key != NULL || flight.plan.is_trial)
+		add_flight(gate, &flight, &message);
 	else
 		gate->recent[gate->next_recent++ % N_RECENT] =
 			(Recent){flight.traits, now_ms + RECENT_MS};
@@ -410,6 +614,14 @@ remove_first(Gate *gate)
 	g_autofree Message *message = g_queue_pop_head(&gate->waiting);
 
 	gate->waiting_bytes -= message_size(message);
+	gate->is_delayed = false;
+}
+
+void
+gate_note_change(Gate *gate, VmqBytes key)
+{
+	if (terms_of(gate)->retained.is_spaced)
+		spacing_doubt(&gate->spacing, key);
 }
 
 void
@@ -494,7 +706,9 @@ gate_end(Gate *gate, Blame blame, int64_t now_ms)
 	while (gate->waiting.length > 0)
 		remove_first(gate);
 	gate->proof = 0;
+	spacing_end(&gate->spacing);
 	gate->is_paused = gate->has_suspect = false;
+	set_room(gate, ROOM_ENOUGH);
 	return has_suspect;
 }
 
@@ -507,9 +721,22 @@ gate_get_waiting_bytes(const Gate *gate)
 }
 
 bool
+gate_is_behind(const Gate *gate)
+{
+	return gate->waiting.length > 0 ||
+	       gate->flights.length >= MIN(terms_of(gate)->receive_maximum, SMALL_WINDOW);
+}
+
+bool
 gate_is_answered(const Gate *gate)
 {
 	return gate->n_in_state[FLIGHT_SENT] == 0;
+}
+
+bool
+gate_awaits_room(const Gate *gate)
+{
+	return gate->room != ROOM_ENOUGH;
 }
 
 bool

@@ -8,6 +8,11 @@
  * those with QoS 1 and 2 until they are acknowledged, and retained ones with QoS 0 until a later PINGREQ
  * is answered. It keeps nothing when the connections end, since the brokers send these again.
  *
+ * If the broker takes one retained message per topic and second, a fast topic would hold up all others
+ * until the queue overflows. So a message that is replaced here, or repeats the last one, goes without its
+ * flag (but see SPACING_STALE_MS). Any other was published after the last one was sent, so these waits do
+ * not add up.
+ *
  * Pure: it writes into the relay, and the caller passes the time.
  * Threads: control.
  */
@@ -24,7 +29,11 @@ typedef struct Gate Gate;
 typedef void (*GateTakenFunc)(void *data, SideName from, const char *key, Digest payload,
                               bool is_retained);
 
-Gate *gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, void *data);
+/* Whether this broker still retains the payload. Only asked if the other one needs spacing.h. */
+typedef bool (*GateCurrentFunc)(void *data, const Message *message);
+
+Gate *gate_new(Relay *relay, SideName from, GateTakenFunc on_taken, GateCurrentFunc is_current,
+               void *data);
 void  gate_free(Gate *gate); /* accepts NULL */
 
 /* Sends the message or keeps a copy. The gate chooses the packet identifier of an own message. */
@@ -32,6 +41,9 @@ void gate_put(Gate *gate, const Message *message, int64_t now_ms);
 
 /* PUBACK, PUBREC or PUBCOMP of the broker that gets messages, or PUBREL. Returns as relay_receive(). */
 const char *gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms);
+
+/* The broker that gets messages has sent one with this key, which it may have retained. */
+void gate_note_change(Gate *gate, VmqBytes key);
 
 /* While it is paused nothing is sent. */
 void gate_pause(Gate *gate, bool is_paused);
@@ -46,5 +58,13 @@ const char *gate_check(Gate *gate, int64_t now_ms);
 bool gate_end(Gate *gate, Blame blame, int64_t now_ms);
 
 size_t   gate_get_waiting_bytes(const Gate *gate);
+bool     gate_is_behind(const Gate *gate);   /* the sender may be queuing messages */
 bool     gate_is_answered(const Gate *gate); /* the broker has answered all that was sent */
 bool     gate_awaits_pubrel(const Gate *gate);
+
+/*
+ * The full disk of this broker has refused a message. That one and all later ones with QoS 1 or 2 stay
+ * unanswered, so that the next connection brings them again in their order. Those with QoS 0 pass.
+ * With clean sessions nothing can wait: all pass, and the refused ones are dropped.
+ */
+bool gate_awaits_room(const Gate *gate);

@@ -4,12 +4,6 @@
 
 #include "mqtt/encode.h"
 
-/*
- * The most messages with QoS 1 and 2 that are on their way to the other broker. With more, mosquitto closes
- * the connection, and it can tell that only clients of MQTT 5. Other brokers may accept fewer.
- */
-#define WINDOW 20
-
 /* The closed connections before the first probe, and the same if the level of bridges has worked. */
 #define CLOSES          2
 #define CLOSES_IF_KNOWN 10
@@ -25,14 +19,38 @@ typedef struct {
 	uint32_t     topic_size, topic_levels;
 	uint16_t     keep_alive_s;
 	uint8_t      max_qos, subscriptions;
+	uint32_t     byte_rate, request_rate, inflight_bytes;
+
+	RetainedLimits retained;
+	PropertyLimits properties;
 } ServiceLimits;
 
-#define KIB 1024
+#define KB     1000
+#define KIB    1024
+#define MB     1000000
+#define YEAR_S (365 * 24 * 3600)
 
 static const ServiceLimits services[] = {
 	[SERVICE_AUTO] = {.max_qos = 2},
-	[SERVICE_AWS] = {{.payload_size = 128 * KIB, .rate = 100}, 256, 8, 1200, 1, 50},
-	[SERVICE_AZURE] = {{.packet_size = 512 * KIB, .rate = 1000}, 256, 0, 1160, 1, 50},
+	[SERVICE_AWS] = {.limits = {.payload_size = 128 * KIB, .rate = 100},
+                         .topic_size = 256,
+                         .topic_levels = 8,
+                         .keep_alive_s = 1200,
+                         .max_qos = 1,
+                         .subscriptions = 50,
+                         .retained = {.is_spaced = true},
+                         .properties = {.correlation = 8 * KIB, .user = 8 * KIB}},
+	[SERVICE_AZURE] = {.limits = {.packet_size = 512 * KIB, .rate = 1000},
+                           .topic_size = 256,
+                           .topic_levels = 15,
+                           .keep_alive_s = 1160,
+                           .max_qos = 1,
+                           .subscriptions = 50,
+                           .byte_rate = MB,
+                           .request_rate = 5,
+                           .inflight_bytes = 64 * KB,
+                           .retained = {.payload_size = 64 * KIB, .expiry_s = YEAR_S},
+                           .properties = {.text = 256, .correlation = 256, .user = 32 * KIB}},
 	[SERVICE_OTHER] = {.max_qos = 2},
 };
 
@@ -105,6 +123,28 @@ handshake_answered(Level *level, const RemoteSettings *settings, VmqReason reaso
 	return false;
 }
 
+/* ---- the will ---- */
+
+WillForm
+handshake_will(const RemoteSettings *settings)
+{
+	if (settings->state_topic == NULL)
+		return (WillForm){0};
+	return (WillForm){.qos = MIN(settings->max_qos, 1), .retain = settings->may_retain};
+}
+
+bool
+handshake_adapt_will(WillForm *will, VmqReason reason)
+{
+	if (reason == VMQ_REASON_QOS_NOT_SUPPORTED && will->qos > 0) /* [MQTT-3.2.2-12] */
+		will->qos = 0;
+	else if (reason == VMQ_REASON_RETAIN_NOT_SUPPORTED && will->retain) /* [MQTT-3.2.2-13] */
+		will->retain = false;
+	else
+		return false;
+	return true;
+}
+
 /* ---- CONNECT ---- */
 
 /* Frees the properties. */
@@ -126,7 +166,7 @@ handshake_connect_here(Buf *out, const char *name, bool is_clean)
 		     .level = MQTT_V5, .clean_start = is_clean, .client_id = vmq_bytes(id)};
 	Buf properties = {0};
 
-	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, WINDOW);
+	mqtt_property_append_u16(&properties, MQTT_PROP_RECEIVE_MAXIMUM, MAX_INFLIGHT);
 	encode(out, &connect, &properties);
 }
 
@@ -138,7 +178,7 @@ get_keep_alive_s(const RemoteSettings *settings)
 }
 
 void
-handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *level,
+handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *level, WillForm will,
                         const BrokerTerms *here)
 {
 	MqttConnect connect = {.level = settings->protocol,
@@ -154,8 +194,8 @@ handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *l
 	if (connect.has_will)
 		connect.will = (MqttWill){.topic = vmq_bytes(settings->state_topic),
 		                          .payload = vmq_bytes("0"),
-		                          .qos = MIN(settings->max_qos, 1),
-		                          .retain = settings->may_retain};
+		                          .qos = will.qos,
+		                          .retain = will.retain};
 	if (connect.has_username)
 		connect.username = vmq_bytes(settings->username);
 	if (connect.has_password)
@@ -222,18 +262,32 @@ handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings
 	                service != SERVICE_AWS;
 	terms.may_retain &= settings->may_retain;
 	terms.echoes = settings->protocol < MQTT_V5 && level->kind != LEVEL_BRIDGE;
-	terms.receive_maximum = MIN(terms.receive_maximum, WINDOW);
+	terms.receive_maximum = MIN(terms.receive_maximum, settings->max_inflight);
 	terms.keep_alive_s = (uint16_t) stricter(terms.keep_alive_s, get_keep_alive_s(settings));
-	terms.max_packet_size =
-		stricter(terms.max_packet_size,
-	                 stricter(settings->limits.packet_size, known->limits.packet_size));
+	if (terms.max_packet_size == UINT32_MAX) /* a size that it announces may have been raised */
+		terms.max_packet_size = stricter(UINT32_MAX, known->limits.packet_size);
+	terms.max_packet_size = stricter(terms.max_packet_size, settings->limits.packet_size);
 	terms.max_payload_size =
 		stricter(settings->limits.payload_size, known->limits.payload_size);
 	terms.max_topic_size = known->topic_size;
 	terms.max_topic_levels = known->topic_levels;
 	terms.max_subscriptions = known->subscriptions;
+	terms.max_byte_rate = known->byte_rate;
+	terms.max_request_rate = known->request_rate;
+	terms.max_inflight_bytes = known->inflight_bytes;
+	terms.retained = known->retained;
+	terms.properties = known->properties;
 	terms.max_rate = settings->has_max_rate ? settings->limits.rate : known->limits.rate;
 	return terms;
+}
+
+const char *
+handshake_advise(MqttType type, uint8_t protocol)
+{
+	if (type != MQTT_CONNACK)
+		return "; its answer is not MQTT: check the port, and whether it needs mqtts://";
+	return protocol == MQTT_V5 ? "; its answer is not MQTT 5.0: try protocol_version: 3.1.1"
+	                           : "";
 }
 
 /* ---- DISCONNECT ---- */

@@ -42,16 +42,31 @@ void handshake_closed(Level *level, const RemoteSettings *settings);
 bool handshake_answered(Level *level, const RemoteSettings *settings, VmqReason reason,
                         int64_t now_ms);
 
+/* How the will for the state topic is sent. Without a state topic both are 0. */
+typedef struct {
+	uint8_t qos;
+	bool    retain;
+} WillForm;
+
+/* The most that the options allow. */
+WillForm handshake_will(const RemoteSettings *settings);
+
+/* Takes from the will what a CONNACK has refused. False: the reason is not about this will. */
+bool handshake_adapt_will(WillForm *will, VmqReason reason);
+
 /* `is_clean` ends the session. */
 void handshake_connect_here(Buf *out, const char *name, bool is_clean);
 
 /* `here` are the terms of this broker. */
 void handshake_connect_there(Buf *out, const RemoteSettings *settings, const Level *level,
-                             const BrokerTerms *here);
+                             WillForm will, const BrokerTerms *here);
 
 BrokerTerms handshake_terms_here(const MqttConnack *connack);
 BrokerTerms handshake_terms_there(const MqttConnack *connack, const RemoteSettings *settings,
                                   const Level *level);
+
+/* What the log adds if the answer to CONNECT seems to have this type, and cannot be decoded. */
+const char *handshake_advise(MqttType type, uint8_t protocol);
 
 /* What the reason in a DISCONNECT says about the packets before it. */
 Blame handshake_blame(VmqReason reason);

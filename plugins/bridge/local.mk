@@ -6,9 +6,11 @@ librelay_la_SOURCES = \
 	plugins/bridge/gate.c plugins/bridge/gate.h \
 	plugins/bridge/handshake.c plugins/bridge/handshake.h \
 	plugins/bridge/message.c plugins/bridge/message.h \
+	plugins/bridge/pace.c plugins/bridge/pace.h \
 	plugins/bridge/probe.c plugins/bridge/probe.h \
 	plugins/bridge/refusals.c plugins/bridge/refusals.h \
 	plugins/bridge/relay.c plugins/bridge/relay.h \
+	plugins/bridge/spacing.c plugins/bridge/spacing.h \
 	plugins/bridge/subscriptions.c plugins/bridge/subscriptions.h \
 	plugins/bridge/topics.c plugins/bridge/topics.h
 librelay_la_CFLAGS = $(AM_CFLAGS)
@@ -17,6 +19,7 @@ plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
+	plugins/bridge/overflow.c plugins/bridge/overflow.h \
 	plugins/bridge/notes.c plugins/bridge/notes.h \
 	plugins/bridge/proof.c plugins/bridge/proof.h \
 	plugins/bridge/questions.c plugins/bridge/questions.h \
@@ -39,9 +42,14 @@ tests_unit_test_bridge_relay_LDADD = librelay.la libmqtt.la libconf.la libbase.l
 tests_unit_test_bridge_relay_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 
 check_PROGRAMS += tests/unit/test-bridge-gate
-tests_unit_test_bridge_gate_SOURCES = tests/unit/test-bridge-gate.c
+tests_unit_test_bridge_gate_SOURCES = tests/unit/test-bridge-gate.c tests/unit/bridge_sim.h
 tests_unit_test_bridge_gate_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
 tests_unit_test_bridge_gate_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
+
+check_PROGRAMS += tests/unit/test-bridge-services
+tests_unit_test_bridge_services_SOURCES = tests/unit/test-bridge-services.c tests/unit/bridge_sim.h
+tests_unit_test_bridge_services_LDADD = librelay.la libmqtt.la libconf.la libbase.la $(UNIT_LIBS)
+tests_unit_test_bridge_services_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bridge
 
 check_PROGRAMS += tests/unit/test-bridge-probe
 tests_unit_test_bridge_probe_SOURCES = tests/unit/test-bridge-probe.c
@@ -61,9 +69,11 @@ EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py
 dist_check_SCRIPTS += tests/plugins/bridge_agreement.py
 dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
+dist_check_SCRIPTS += tests/plugins/bridge_disk.py
 dist_check_SCRIPTS += tests/plugins/bridge_expiry.py
 dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
+dist_check_SCRIPTS += tests/plugins/bridge_services.py
 dist_check_SCRIPTS += tests/plugins/bridge_queues.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

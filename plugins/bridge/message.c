@@ -10,12 +10,15 @@
 Message
 message_from_publish(const MqttPublish *publish)
 {
-	bool expires = mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY);
+	bool     expires = mqtt_has(&publish->properties, MQTT_PROP_MESSAGE_EXPIRY);
+	uint32_t expiry_s = MIN(publish->properties.expiry_s, VMQ_NO_EXPIRY - 1);
 
 	return (Message){.topic = publish->topic,
 	                 .payload = publish->payload,
 	                 .properties = publish->properties.raw,
-	                 .expiry_s = expires ? publish->properties.expiry_s : VMQ_NO_EXPIRY,
+	                 .expiry_s = expires ? expiry_s : VMQ_NO_EXPIRY,
+	                 .has_longest_expiry =
+	                         expires && publish->properties.expiry_s == UINT32_MAX,
 	                 .packet_id = publish->packet_id,
 	                 .qos = publish->qos,
 	                 .retain = publish->retain,
@@ -93,4 +96,14 @@ message_salvage(VmqBytes bytes, Message *message, size_t *used)
 		message->packet_id = (uint16_t) (body[id_at] << 8 | body[id_at + 1]);
 	*used = at + size;
 	return qos > 0 && message->packet_id == 0 ? MQTT_BAD : MQTT_DECODED;
+}
+
+Digest
+message_digest_properties(const Message *message)
+{
+	Buf    scratch = {0};
+	Digest digest = message_digest(mqtt_properties_forwardable(message->properties, &scratch));
+
+	buf_free(&scratch);
+	return digest;
 }

@@ -15,6 +15,7 @@ typedef struct {
 	uint16_t    packet_id;
 	uint8_t     qos;
 	bool        retain, dup;
+	bool        has_longest_expiry; /* 0xFFFFFFFF, which is one more than `expiry_s` */
 
 	/*
 	 * The bridge has made it. Then no broker waits for an answer, the QoS is at most 1, and the
@@ -34,6 +35,7 @@ size_t   message_size(const Message *message);
 typedef uint64_t Digest;
 
 Digest message_digest(VmqBytes bytes);
+Digest message_digest_properties(const Message *message); /* those that subscribers get */
 
 /*
  * `bytes` begin with a PUBLISH that the codec refuses. Finds what is needed to acknowledge it, and

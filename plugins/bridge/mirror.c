@@ -13,6 +13,9 @@
 /* The time on the line, and rounding, make the same expiry differ by so much. */
 #define EXPIRY_SLACK_S 5
 
+/* Behind an endless queue, a topic keeps so many former payloads: the oldest and the newest. */
+#define MAX_FORMER 1024
+
 /* Stands for all connections before the mirror began. */
 #define EARLIER 1
 
@@ -28,6 +31,7 @@ typedef struct {
 	uint32_t shown_on;   /* it came after the queue, which is older than the store there */
 	uint32_t lower_on;   /* one was sent with QoS 0 or 1 */
 	uint32_t n_listed;   /* on the connection `listed_on` */
+	uint32_t made_in;    /* `n_lists` at its beginning */
 	uint32_t n_arriving; /* messages from there that the gate has not reported yet */
 	bool     has_agreed;
 	bool     is_unconfirmed; /* `sent` may have arrived or not */
@@ -51,13 +55,15 @@ struct Mirror {
 	Notes      *notes;
 	GHashTable *entries;
 	GHashTable *former;        /* key -> GArray of Digest; NULL: the lists are over */
-	bool        has_open_list; /* one was asked for, and not read to its end */
+	unsigned    n_open_lists;  /* they were asked for, and not read to their end */
 	bool        has_expiry;    /* the protocol of the connection carries it */
 	bool        has_queue_here; /* this broker may still have messages of the outage */
+	bool        has_compared;   /* once, so the entries tell all that was sent since */
 	guint       sweep_at;
 	int64_t     list_ms;  /* when a list was last asked for; monotonic */
 	int64_t     start_ms; /* of this object; monotonic */
 	uint32_t    connection;
+	uint32_t    n_lists;      /* that were ever asked for */
 	uint32_t    valid_from;   /* what was taken on this connection or later is still there */
 	uint32_t    session_from; /* the connection with which the session there began */
 };
@@ -152,7 +158,7 @@ mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
 	mirror->stage = STAGE_QUEUE;
 	mirror->has_queue_here = true;
 	mirror->has_expiry = has_expiry;
-	if (!mirror->has_open_list) {
+	if (mirror->n_open_lists == 0) {
 		mirror_end_lists(mirror);
 		mirror->former = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
 		                                       (GDestroyNotify) g_array_unref);
@@ -165,7 +171,7 @@ void
 mirror_lose_session(Mirror *mirror)
 {
 	mirror->session_from = mirror->valid_from = mirror->connection;
-	mirror->has_open_list = false;
+	mirror->n_open_lists = 0;
 	notes_lose_session(mirror->notes);
 }
 
@@ -213,6 +219,7 @@ entry_of(Mirror *mirror, const char *key)
 	}
 	entry = g_new0(Entry, 1);
 	entry->awaited = NOTHING;
+	entry->made_in = mirror->n_lists;
 	g_hash_table_insert(mirror->entries, g_strdup(key), entry);
 	return entry;
 }
@@ -243,6 +250,8 @@ add_former(const Mirror *mirror, const Entry *entry, const char *key, Digest nex
 			g_array_append_val(payloads, entry->sent);
 		g_hash_table_insert(mirror->former, g_strdup(key), payloads);
 	}
+	if (mirror->stage == STAGE_QUEUE && payloads->len >= MAX_FORMER)
+		g_array_remove_index(payloads, MAX_FORMER / 2);
 	g_array_append_val(payloads, next);
 }
 
@@ -398,13 +407,21 @@ is_confirmed(void *key, void *payloads, void *mirror)
 	return entry == NULL || !entry->is_unconfirmed;
 }
 
+void
+mirror_trim(Mirror *mirror, bool is_released)
+{
+	if (is_released && mirror->n_open_lists == 0)
+		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
+}
+
 /* mosquitto stores a message with QoS 2 when it is released. */
 void
 mirror_begin_list(Mirror *mirror, bool is_released)
 {
 	if (is_released)
 		g_hash_table_foreach_remove(mirror->former, is_confirmed, mirror);
-	mirror->has_open_list = true;
+	mirror->n_lists++;
+	mirror->n_open_lists++;
 	mirror->list_ms = g_get_monotonic_time() / 1000;
 }
 
@@ -412,7 +429,7 @@ void
 mirror_end_lists(Mirror *mirror)
 {
 	g_clear_pointer(&mirror->former, g_hash_table_unref);
-	mirror->has_open_list = false;
+	mirror->n_open_lists = 0;
 }
 
 static bool
@@ -468,24 +485,42 @@ is_outdated(const Mirror *mirror, const char *key, Digest there, const VmqMsg *h
 	                      !notes_is_listed(mirror->notes, key, here));
 }
 
+/* Returns how often the topic is listed on this connection. */
+static unsigned
+count_listed(const Mirror *mirror, Entry *entry)
+{
+	entry->n_listed = entry->listed_on == mirror->connection ? entry->n_listed + 1 : 1;
+	entry->listed_on = mirror->connection;
+	return entry->n_listed;
+}
+
+static bool
+can_be_left(const Mirror *mirror, Entry *entry, unsigned n_filters)
+{
+	return count_listed(mirror, entry) <= mirror->n_open_lists * MAX(n_filters, 1);
+}
+
 bool
-mirror_is_left_over(Mirror *mirror, const Message *message)
+mirror_is_left_over(Mirror *mirror, const Message *message, unsigned n_filters)
 {
 	Entry *entry = g_hash_table_lookup(mirror->entries, message->key);
 	Digest there = message_digest(message->payload);
 
-	if (!mirror->has_open_list || entry == NULL || there == 0)
+	if (mirror->n_open_lists == 0 || there == 0)
 		return false;
-	if (is_former(mirror, message->key, there)) {
+	if (entry == NULL)
+		entry = entry_of(mirror, message->key);
+	if (is_former(mirror, message->key, there) && can_be_left(mirror, entry, n_filters)) {
 		pass_over(entry, there);
 		return true;
 	}
 
 	g_autoptr(VmqMsg) here = notes_look_up(mirror->notes, message->key);
 
-	return there == entry->agreed && entry->received_on != mirror->connection &&
-	       notes_is_pending(mirror->notes, message->key, here) &&
-	       (here == NULL || there != message_digest(vmq_msg_get_payload(here)));
+	return (!entry->has_agreed || there == entry->agreed) &&
+	       entry->received_on != mirror->connection &&
+	       notes_is_pending(mirror->notes, message->key, here) && there != notes_digest(here) &&
+	       can_be_left(mirror, entry, n_filters);
 }
 
 /* Whether they differ only in their expiry, so that one would outlive the other. */
@@ -516,9 +551,7 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	                       ? there == entry->agreed
 	                       : here != NULL && there == message_digest(vmq_msg_get_payload(here));
 
-	*is_first = entry->listed_on != mirror->connection;
-	entry->listed_on = mirror->connection;
-	entry->n_listed = *is_first ? 1 : entry->n_listed + 1;
+	*is_first = count_listed(mirror, entry) == 1;
 	if (is_same && entry->n_arriving == 0 && entry->sent_on != mirror->connection &&
 	    is_renewed(mirror, message, here))
 		return notes_is_pending(mirror->notes, message->key, here) ? LISTED_OUTDATED
@@ -537,6 +570,16 @@ mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_
 	if (is_same || is_received || !goes_out || !is_outdated(mirror, message->key, there, here))
 		return LISTED_NEW;
 	return LISTED_OUTDATED;
+}
+
+bool
+mirror_knows(const Mirror *mirror, const char *key)
+{
+	const Entry *entry = g_hash_table_lookup(mirror->entries, key);
+
+	if (entry != NULL)
+		return entry->made_in != mirror->n_lists;
+	return is_stored(mirror, key) || notes_is_pending(mirror->notes, key, NULL);
 }
 
 void
@@ -623,6 +666,7 @@ mirror_end_comparison(Mirror *mirror)
 		continue;
 	vmq_retained_scan_free(scan);
 	mirror->stage = STAGE_LIVE;
+	mirror->has_compared = true;
 }
 
 /* A broker need not list what the bridge itself has published [MQTT-3.8.3-3]. */
@@ -649,7 +693,16 @@ mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *her
 
 	if (entry == NULL || !is_unlisted(mirror, entry) || notes_digest(here) != entry->agreed)
 		return false;
-	return !is_touched(mirror, key, here);
+	if (notes_is_pending(mirror->notes, key, here))
+		return false;
+	/* What the bridge may have sent is lost by a clearing, unless a client here has cleared it. */
+	return !mirror_may_hide_own(mirror, key) || notes_has_trace_of_clearing(mirror->notes, key);
+}
+
+bool
+mirror_may_hide_own(const Mirror *mirror, const char *key)
+{
+	return !mirror->has_compared && notes_has_trace(mirror->notes, key);
 }
 
 void

@@ -57,11 +57,15 @@ void mirror_adopt(Mirror *mirror, const char *key, const VmqMsg *msg);
 void mirror_begin_list(Mirror *mirror, bool is_released);
 void mirror_end_lists(Mirror *mirror); /* they were read to their end */
 
+/* While a list is put off: forgets the former payloads that it cannot show any more. */
+void mirror_trim(Mirror *mirror, bool is_released);
+
 /*
  * A message of a topic that goes both ways comes before the list is asked for. True: it can be left from the
- * list of an earlier connection, and this broker has changed it since.
+ * list of an earlier connection, and this broker has changed it since. Each list has left at most one
+ * for each of the `n_filters` that match.
  */
-bool mirror_is_left_over(Mirror *mirror, const Message *message);
+bool mirror_is_left_over(Mirror *mirror, const Message *message, unsigned n_filters);
 
 typedef enum {
 	LISTED_NEW,      /* it is to be forwarded */
@@ -76,6 +80,9 @@ typedef enum {
  */
 Listed mirror_listed(Mirror *mirror, const Message *message, bool goes_out, unsigned n_lists,
                      bool *is_first);
+
+/* Whether the topic was in use here before the last list was asked for. Unlike new ones, these run out. */
+bool mirror_knows(const Mirror *mirror, const char *key);
 
 /* It is about to list this topic once more. */
 void mirror_unlist(Mirror *mirror, const char *key);
@@ -97,6 +104,9 @@ bool mirror_is_unlisted(const Mirror *mirror, const char *key);
 
 /* The same, and it is still the one that is here. */
 bool mirror_is_cleared_there(const Mirror *mirror, const char *key, const VmqMsg *here);
+
+/* Whether the bridge may have sent a message before the mirror began, which the other broker need not list. */
+bool mirror_may_hide_own(const Mirror *mirror, const char *key);
 
 /* This broker has a retained message with this key, as a scan has found. */
 void mirror_found_here(Mirror *mirror, const char *key);

@@ -14,10 +14,13 @@
 #define TEXT_SIZE 17
 #define CLEARED   "cleared"
 #define TRACE     "trace"
+#define UNDONE    "undone"
 #define PENDING   "/out/"
 #define LISTED    "/in/"
 #define OWN       "/own/"
+#define AHEAD     OWN "ahead/"
 #define LOST      "lost"
+#define FILTERS   "subscribed"
 
 struct Notes {
 	VmqHost   *host;
@@ -136,7 +139,7 @@ is_about(const VmqMsg *note, const VmqMsg *msg)
 static bool
 is_trace(const VmqMsg *note)
 {
-	return says(note, vmq_bytes(TRACE));
+	return says(note, vmq_bytes(TRACE)) || says(note, vmq_bytes(UNDONE));
 }
 
 static void
@@ -179,6 +182,14 @@ drop_note(const Notes *notes, const char *kind, const char *key)
 		remove_note(notes->host, note);
 }
 
+char *
+notes_key_of(const VmqMsg *msg)
+{
+	VmqBytes topic = vmq_msg_get_topic(msg);
+
+	return g_strndup((const char *) topic.data, topic.size);
+}
+
 Digest
 notes_digest(const VmqMsg *msg)
 {
@@ -200,6 +211,29 @@ notes_comes_in(const Notes *notes, VmqBytes key)
 
 	return topics_translate(notes->topics, SIDE_LOCAL, key, there) &&
 	       topics_match(notes->topics, SIDE_REMOTE, (VmqBytes){there->data, there->len});
+}
+
+bool
+notes_only_goes_out(const Notes *notes, const char *key)
+{
+	g_autoptr(GPtrArray) sources = topics_find_sources(notes->topics, key);
+
+	return sources->len == 0 && !notes_comes_in(notes, vmq_bytes(key));
+}
+
+bool
+notes_would_stray(const Notes *notes, const char *key, const VmqMsg *here)
+{
+	if (!notes_is_brought(notes, here))
+		return false;
+
+	g_autoptr(GByteArray) there = g_byte_array_new();
+	g_autoptr(GByteArray) back = g_byte_array_new();
+
+	return !topics_translate(notes->topics, SIDE_LOCAL, vmq_bytes(key), there) ||
+	       !topics_translate(notes->topics, SIDE_REMOTE, (VmqBytes){there->data, there->len},
+	                         back) ||
+	       back->len != strlen(key) || memcmp(back->data, key, back->len) != 0;
 }
 
 /*
@@ -251,6 +285,14 @@ notes_has_trace(const Notes *notes, const char *key)
 	return is_trace(note);
 }
 
+bool
+notes_has_trace_of_clearing(const Notes *notes, const char *key)
+{
+	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
+
+	return says(note, vmq_bytes(UNDONE));
+}
+
 /* The note may be about a later message, which is still on its way from another node. */
 static bool
 is_taken(const Notes *notes, const VmqMsg *note, const char *key, Digest payload)
@@ -277,7 +319,7 @@ notes_replace_pending(const Notes *notes, const char *key)
 	g_autoptr(VmqMsg) note = find_note(notes, PENDING, key);
 
 	if (note != NULL && !is_trace(note))
-		replace_note(notes->host, note, TRACE);
+		replace_note(notes->host, note, is_about(note, NULL) ? UNDONE : TRACE);
 }
 
 void
@@ -385,9 +427,25 @@ void
 notes_lose_session(Notes *notes)
 {
 	each_listed(notes, remove_listed);
+	notes_set_own(notes, FILTERS, (VmqBytes){0});
 	if (notes->may_clear)
 		notes_set_own(notes, LOST, vmq_bytes("1"));
 	read_loss(notes);
+}
+
+void
+notes_set_subscribed(Notes *notes)
+{
+	if (notes->may_clear && !notes_has_subscribed(notes))
+		notes_set_own(notes, FILTERS, vmq_bytes("1"));
+}
+
+bool
+notes_has_subscribed(const Notes *notes)
+{
+	g_autoptr(VmqMsg) note = notes_get_own(notes, FILTERS);
+
+	return note != NULL;
 }
 
 bool
@@ -425,6 +483,59 @@ notes_is_listed(const Notes *notes, const char *key, const VmqMsg *here)
 	g_autoptr(VmqMsg) note = find_note(notes, LISTED, key);
 
 	return is_about(note, here);
+}
+
+/* ---- ahead ---- */
+
+/* The disk is full, so the note is written when the change is: as soon as there is room. */
+void
+notes_add_ahead(const Notes *notes, GHashTable *keys, const char *key)
+{
+	if (!g_hash_table_add(keys, g_strdup(key)))
+		return;
+
+	g_autofree char *topic = g_strconcat(notes->root, AHEAD, key, NULL);
+
+	vmq_publish(notes->host, &(VmqDraft){.topic = vmq_bytes(topic),
+	                                     .payload = vmq_bytes("1"),
+	                                     .expiry_s = VMQ_NO_EXPIRY,
+	                                     .retain = true});
+}
+
+typedef struct {
+	const Notes *notes;
+	GHashTable  *keys;
+} AheadScan;
+
+static void
+on_ahead(VmqMsg *note, void *data)
+{
+	const AheadScan *scan = data;
+
+	if (says(note, vmq_bytes("1")))
+		g_hash_table_add(scan->keys, read_key(scan->notes, AHEAD, note));
+}
+
+void
+notes_read_ahead(const Notes *notes, GHashTable *keys)
+{
+	VmqRetainedScan *scan = scan_notes(notes, AHEAD);
+
+	while (vmq_retained_scan_part(scan, on_ahead, &(AheadScan){notes, keys}))
+		continue;
+	vmq_retained_scan_free(scan);
+}
+
+void
+notes_drop_ahead(const Notes *notes, GHashTable *keys)
+{
+	GHashTableIter all;
+	void          *key;
+
+	g_hash_table_iter_init(&all, keys);
+	while (g_hash_table_iter_next(&all, &key, NULL))
+		drop_note(notes, AHEAD, key);
+	g_hash_table_remove_all(keys);
 }
 
 /* ---- bridges that are gone ---- */

@@ -2,6 +2,8 @@
 /* questions.c - asks the other broker for the retained messages that it has not listed */
 #include "questions.h"
 
+#include "pace.h"
+
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -252,6 +254,8 @@ get_round_size(const Questions *questions)
 	unsigned most = terms_of(questions)->max_subscriptions;
 	unsigned size = MAX(ROUND >> MIN(questions->n_closes, CLOSES), 1);
 
+	if (terms_of(questions)->max_request_rate != 0) /* messages wait behind a round */
+		size = MIN(size, terms_of(questions)->max_request_rate);
 	return most == 0 ? size
 	                 : MIN(size, most - MIN(most, subscriptions_count(questions->remote)));
 }
@@ -369,6 +373,16 @@ judge(Questions *questions, Tally tally)
 	}
 }
 
+/* A round can wait behind a SUBSCRIBE for each filter: see subscriptions_identify(). */
+static int64_t
+get_patience_ms(const Questions *questions)
+{
+	int64_t rate = terms_of(questions)->max_request_rate;
+	int64_t n_ahead = subscriptions_count(questions->remote);
+
+	return QUIET_MS + QUEUE_MS + (rate != 0 ? n_ahead * PACE_WINDOW_MS / rate : 0);
+}
+
 static void
 await_messages(Questions *questions, int64_t now_ms)
 {
@@ -380,7 +394,7 @@ await_messages(Questions *questions, int64_t now_ms)
 	     (is_due && probe_is_empty(&questions->probe, questions->relay, SIDE_REMOTE,
 	                               questions->gate, now_ms)))) {
 		judge(questions, tally);
-	} else if (now_ms - questions->since_ms >= QUIET_MS + QUEUE_MS) {
+	} else if (now_ms - questions->since_ms >= get_patience_ms(questions)) {
 		give_up(questions, questions->n_open > 0 ? "it does not answer"
 		                                         : "its queue does not become empty");
 		questions->has_timed_out = true;

@@ -197,11 +197,20 @@ relay_drop(Relay *relay, SideName from, const Message *message, const char *why)
 }
 
 void
-relay_count_refusal(Relay *relay, SideName by, VmqReason reason)
+relay_count_refusal(Relay *relay, SideName by, VmqReason reason, const char *topic)
 {
 	count_drop(relay, by, vmq_reason_name(reason));
-	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s (says %s)", relay->name,
-	                 vmq_reason_name(reason), relay_side_name(by));
+	vmq_warn_limited(10000, "bridge", "%s: a message was dropped: %s (says %s, topic=%s)",
+	                 relay->name, vmq_reason_name(reason), relay_side_name(by), topic);
+}
+
+void
+relay_count_adapted(Relay *relay, const Message *message, const char *how)
+{
+	vmq_counter_add(relay->n_adapted, 1);
+	vmq_warn_limited(60000, "bridge",
+	                 "%s: a retained message was sent %s (service, topic=%.*s)", relay->name,
+	                 how, (int) message->topic.size, (const char *) message->topic.data);
 }
 
 static void
@@ -239,18 +248,44 @@ without_rule(VmqBytes topic)
 	                   : (VmqBytes){end + 1, topic.size - (size_t) (end + 1 - topic.data)};
 }
 
+static bool
+exceeds(size_t size, uint32_t limit)
+{
+	return limit != 0 && size > limit;
+}
+
+static bool
+has_large_property(const PropertyLimits *limits, VmqBytes rest)
+{
+	size_t user_size = 0;
+
+	for (MqttProperty one; mqtt_property_next(&rest, &one);) {
+		if (one.id == MQTT_PROP_USER)
+			user_size += one.name.size + one.value.size;
+		if (one.id == MQTT_PROP_CORRELATION_DATA &&
+		    exceeds(one.value.size, limits->correlation))
+			return true;
+		if (mqtt_property_form(one.id) == MQTT_FORM_STRING &&
+		    exceeds(one.value.size, limits->text))
+			return true;
+	}
+	return exceeds(user_size, limits->user);
+}
+
 /* NULL: the broker accepts it. */
 static const char *
 find_excess(const BrokerTerms *terms, const MqttPublishHead *head)
 {
 	if (mqtt_publish_size(head) > terms->max_packet_size ||
-	    (terms->max_payload_size != 0 && head->payload.size > terms->max_payload_size))
+	    exceeds(head->payload.size, terms->max_payload_size))
 		return "it is larger than that broker accepts";
 	if (terms->max_topic_size != 0 && without_rule(head->topic).size > terms->max_topic_size)
 		return "its topic is longer than that broker accepts";
 	if (terms->max_topic_levels != 0 &&
 	    mqtt_topic_levels(without_rule(head->topic)) > terms->max_topic_levels)
 		return "its topic has more levels than that broker accepts";
+	if (terms->protocol == MQTT_V5 && has_large_property(&terms->properties, head->properties))
+		return "its properties are larger than that broker accepts";
 	return NULL;
 }
 
@@ -285,6 +320,19 @@ send_head(Relay *relay, SideName name, const Message *message, const MqttPublish
 		relay_skip(relay, name, message);
 }
 
+static void
+limit_expiry(Relay *relay, const BrokerTerms *terms, const Message *message, MqttPublishHead *head)
+{
+	if (head->retain && head->expiry_s == 0 && terms == &relay->sides[SIDE_REMOTE].terms)
+		head->expiry_s = 1; /* mosquitto would retain it for ever */
+	if (!head->retain || terms->protocol < MQTT_V5 || message->expiry_s == VMQ_NO_EXPIRY ||
+	    !exceeds(message->expiry_s, terms->retained.expiry_s))
+		return;
+	head->expiry_s = terms->retained.expiry_s;
+	relay_count_adapted(relay, message,
+	                    "with the longest expiry that the other broker accepts");
+}
+
 bool
 relay_forward(Relay *relay, SideName from, const Message *message, unsigned form)
 {
@@ -305,14 +353,17 @@ relay_forward(Relay *relay, SideName from, const Message *message, unsigned form
 		.topic = topic,
 		.payload = message->payload,
 		.properties = mqtt_properties_forwardable(message->properties, &scratch),
-		.expiry_s = message->expiry_s,
+		.has_expiry = message->has_longest_expiry,
+		.expiry_s = message->has_longest_expiry ? UINT32_MAX : message->expiry_s,
 	};
 	const char *excess = find_excess(terms, &head);
 
-	if (excess != NULL)
+	if (excess != NULL) {
 		relay_drop(relay, from, message, excess);
-	else
+	} else {
+		limit_expiry(relay, terms, message, &head);
 		send_head(relay, from, message, &head);
+	}
 	buf_free(&scratch);
 	return excess == NULL;
 }
@@ -335,13 +386,11 @@ on_publish(Relay *relay, SideName from, const MqttPublish *publish)
  * room later.
  */
 static const char *
-check_answer(Relay *relay, SideName name, const MqttAck *ack)
+check_answer(SideName name, const MqttAck *ack)
 {
 	if (ack->reason == VMQ_REASON_QUOTA_EXCEEDED)
 		return name == SIDE_LOCAL ? "this broker has no room for a message (Quota exceeded)"
 		                          : "it has no room for a message (Quota exceeded)";
-	if (vmq_reason_is_failure(ack->reason))
-		relay_count_refusal(relay, name, ack->reason);
 	return NULL;
 }
 
@@ -349,7 +398,7 @@ static const char *
 on_puback(Relay *relay, SideName name, const MqttAck *ack)
 {
 	RelaySide  *from = &relay->sides[name], *to = &relay->sides[1 - name];
-	const char *why = check_answer(relay, name, ack);
+	const char *why = check_answer(name, ack);
 	bool        has_qos_2 = from->ids[ack->packet_id] & ID_ENDS_HERE;
 
 	if (why == NULL)
@@ -360,7 +409,7 @@ on_puback(Relay *relay, SideName name, const MqttAck *ack)
 static const char *
 on_pubrec(Relay *relay, SideName name, const MqttAck *ack)
 {
-	const char *why = check_answer(relay, name, ack);
+	const char *why = check_answer(name, ack);
 
 	if (why != NULL)
 		return why;

@@ -26,6 +26,18 @@
 
 #include <vibemq/metrics.h>
 
+/* In these two, 0 is no limit. */
+typedef struct {
+	uint32_t payload_size, expiry_s;
+	bool     is_spaced; /* one per topic and second */
+} RetainedLimits;
+
+typedef struct {
+	uint32_t text; /* bytes of the Content Type, and of the Response Topic */
+	uint32_t correlation;
+	uint32_t user; /* of all names and values together */
+} PropertyLimits;
+
 /* What CONNACK and the options have told, with the defaults of MQTT where they have not. */
 typedef struct {
 	uint8_t  protocol, max_qos;
@@ -39,6 +51,12 @@ typedef struct {
 	uint32_t max_payload_size, max_topic_size, max_topic_levels; /* 0: no limit */
 	uint32_t max_rate; /* messages per second; 0: no limit */
 	uint32_t max_subscriptions; /* 0: no limit */
+	uint32_t max_byte_rate;     /* per second; 0: no limit */
+	uint32_t max_request_rate;  /* the same for SUBSCRIBE and UNSUBSCRIBE together */
+
+	uint32_t       max_inflight_bytes; /* a larger message goes alone; 0: no limit */
+	RetainedLimits retained;
+	PropertyLimits properties;
 } BrokerTerms;
 
 /* How a message is changed for a broker that refuses it as it is. */
@@ -65,9 +83,12 @@ typedef struct {
 	VmqCounter       n_dropped;
 	uint64_t         n_own_drops; /* the same for this bridge alone */
 	VmqCounter       n_undeferred; /* see MAX_DEFERRED_MIB; the owner sets it */
+	VmqCounter       n_adapted, n_delayed; /* for the limits of a service; likewise */
 	char            *problem; /* the last drop or refusal, or NULL; the caller may take it */
 	Echoes          *echoes;  /* NULL: the other broker sends none */
 	GByteArray      *topic;   /* only used during a call */
+	bool             is_disk_full; /* at this broker; the owner sets it */
+	bool             is_clean;     /* no broker sends a message again; likewise */
 } Relay;
 
 /* `name` and `topics` must live as long. `sent` has a counter for each side. */
@@ -109,8 +130,11 @@ bool relay_forward(Relay *relay, SideName from, const Message *message, unsigned
 void relay_skip(Relay *relay, SideName from, const Message *message);
 void relay_drop(Relay *relay, SideName from, const Message *message, const char *why);
 
-/* A broker has answered a message with this failure. */
-void relay_count_refusal(Relay *relay, SideName by, VmqReason reason);
+/* Counts and logs that a message was changed for a limit of the other broker. */
+void relay_count_adapted(Relay *relay, const Message *message, const char *how);
+
+/* A broker has answered a message with this failure. relay_receive() does not count that. */
+void relay_count_refusal(Relay *relay, SideName by, VmqReason reason, const char *topic);
 
 /*
  * Sends PINGREQ, and returns its number. When relay_has_passed() that, the broker has read everything

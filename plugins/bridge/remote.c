@@ -70,6 +70,7 @@ typedef struct {
 	VmqStream *stream;    /* NULL: none */
 	bool       has_sent;  /* anything since the last test of the connection */
 	bool       is_paused; /* it is not read from */
+	Pace       pace;
 } End;
 
 struct Remote {
@@ -84,6 +85,7 @@ struct Remote {
 	End                   ends[N_SIDES];
 	Stage                 stage;
 	Level                 level;
+	WillForm              will; /* for the next connection */
 	unsigned              retry_ms;
 	unsigned              n_attempts;
 	int64_t               changed_ms; /* it became connected, or ceased to be */
@@ -153,11 +155,12 @@ static void
 send_all(Remote *remote)
 {
 	for (SideName side = 0; side < N_SIDES; side++) {
-		Buf *out = &remote->relay->sides[side].out;
+		RelaySide *to = &remote->relay->sides[side];
+		VmqBytes due = pace_admit_to(&remote->ends[side].pace, remote->relay, side, vmq_now_ms());
 
-		if (remote->ends[side].stream != NULL && buf_size(out) > 0)
-			vmq_stream_write(remote->ends[side].stream, buf_bytes(out));
-		buf_clear(out);
+		if (remote->ends[side].stream != NULL && due.size > 0)
+			vmq_stream_write(remote->ends[side].stream, due);
+		buf_consume(&to->out, due.size);
 	}
 }
 
@@ -166,6 +169,7 @@ static size_t
 count_unsent(const Remote *remote, SideName from)
 {
 	return vmq_stream_get_unsent(remote->ends[1 - from].stream) +
+	       buf_size(&remote->relay->sides[1 - from].out) +
 	       gate_get_waiting_bytes(remote->traffic->gates[from]);
 }
 
@@ -194,7 +198,8 @@ on_connected(Remote *remote)
 	         vmq_stream_get_address(remote->ends[SIDE_REMOTE].stream));
 	g_clear_pointer(&remote->last_why, g_free);
 	set_stage(remote, STAGE_CONNECTED, CHECK_MS);
-	traffic_announce(remote->traffic, vmq_now_ms());
+	traffic_announce(remote->traffic, remote->will.retain, vmq_now_ms());
+	remote->will = handshake_will(remote->settings); /* the broker may take more next time */
 }
 
 static void
@@ -206,7 +211,8 @@ send_connect(Remote *remote)
 	}
 	handshake_choose_level(&remote->level, remote->settings, vmq_now_ms());
 	handshake_connect_there(&remote->relay->sides[SIDE_REMOTE].out, remote->settings,
-	                        &remote->level, &remote->relay->sides[SIDE_LOCAL].terms);
+	                        &remote->level, remote->will,
+	                        &remote->relay->sides[SIDE_LOCAL].terms);
 	remote->connect_ms = vmq_now_ms();
 	set_stage(remote, STAGE_REMOTE, ATTEMPT_MS);
 	send_all(remote);
@@ -253,15 +259,20 @@ close_stream(VmqStream *stream, bool says_goodbye)
 static bool
 close_ends(Remote *remote, SideName side, Blame blame)
 {
+	Buf *held = &remote->relay->sides[SIDE_REMOTE].out;
+
 	if (side == SIDE_LOCAL)
 		sync_withdraw(remote->traffic->sync);
 	send_all(remote);
+	pace_keep_endings(held);
+	if (remote->ends[SIDE_REMOTE].stream != NULL && buf_size(held) > 0)
+		vmq_stream_write(remote->ends[SIDE_REMOTE].stream, buf_bytes(held));
 	take_problem(remote);
 	lookup_cancel(g_steal_pointer(&remote->lookup));
 	close_stream(g_steal_pointer(&remote->ends[SIDE_LOCAL].stream), true);
 	/* Without DISCONNECT, the will sets the state topic. */
 	close_stream(g_steal_pointer(&remote->ends[SIDE_REMOTE].stream),
-	             remote->settings->state_topic == NULL);
+	             remote->stage >= STAGE_REMOTE && remote->settings->state_topic == NULL);
 	remote->ends[SIDE_LOCAL].is_paused = false;
 	return traffic_end(remote->traffic, side, blame, vmq_now_ms());
 }
@@ -358,6 +369,12 @@ on_connack(End *end, const MqttConnack *connack)
 		                 : handshake_terms_there(connack, remote->settings, &remote->level);
 		relay_set_terms(remote->relay, end->side, &terms);
 	}
+	if (!is_local && handshake_adapt_will(&remote->will, connack->reason)) {
+		vmq_warn("bridge",
+		         "%s: the will for state_topic is refused: %s; trying without that",
+		         remote->settings->name, vmq_reason_name(connack->reason));
+		is_unused = true;
+	}
 	if (is_unused) {
 		close_ends(remote, SIDE_REMOTE, BLAME_NONE);
 		wait_for_retry(remote, true);
@@ -436,14 +453,18 @@ read_packet(End *end, VmqBytes bytes)
 		status = message_salvage(bytes, &message, &used);
 	if (status == MQTT_NEED_MORE)
 		return 0;
+
+	g_autofree char *why = g_strdup_printf(
+		"bad %s packet: its %s %s%s", mqtt_type_name(packet.type), packet.fault.part,
+		packet.fault.problem,
+		remote->stage == STAGE_REMOTE ? handshake_advise(packet.type, protocol) : "");
+
 	if (status == MQTT_DECODED) {
 		sync_count(remote->traffic->sync, end->side, &message);
-		relay_drop(remote->relay, end->side, &message, vmq_reason_name(reason));
+		relay_drop(remote->relay, end->side, &message, why);
 		return used;
 	}
-	fail(remote, remote->stage == STAGE_REMOTE && protocol == MQTT_V5
-	                     ? "its answer is not MQTT 5.0: try protocol_version: 3.1.1"
-	                     : vmq_reason_name(reason));
+	fail(remote, why);
 	return bytes.size;
 }
 
@@ -474,11 +495,20 @@ on_bytes(void *data, VmqBytes bytes)
 static void
 on_closed(void *data, const char *why)
 {
-	End *end = data;
+	End             *end = data;
+	Remote          *remote = end->remote;
+	g_autofree char *hint = NULL;
 
-	if (end->side == SIDE_REMOTE && end->remote->stage == STAGE_REMOTE)
-		handshake_closed(&end->remote->level, end->remote->settings);
-	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE, why);
+	if (end->side == SIDE_REMOTE && remote->stage == STAGE_REMOTE) {
+		handshake_closed(&remote->level, remote->settings);
+		/* A bad network looks the same, so the will stays as it is. */
+		if (remote->will.retain || remote->will.qos > 0)
+			hint = g_strdup_printf("%s (if it refuses the will for state_topic, "
+			                       "set retain: false or max_qos: 0)",
+			                       why);
+	}
+	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE,
+	       hint != NULL ? hint : why);
 }
 
 static void
@@ -656,10 +686,13 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 
 	remote->host = host;
 	remote->settings = settings;
+	remote->will = handshake_will(settings);
 	remote->counters = counters;
 	remote->relay =
 		relay_new(settings->name, settings->topics, counters->sent, counters->dropped);
 	remote->relay->n_undeferred = counters->undeferred;
+	remote->relay->n_adapted = counters->adapted;
+	remote->relay->n_delayed = counters->delayed;
 	remote->traffic = traffic_new(host, settings, remote->relay);
 	for (SideName side = 0; side < N_SIDES; side++)
 		remote->ends[side] = (End){.remote = remote, .side = side};

@@ -19,7 +19,7 @@
 typedef struct {
 	VmqCounter connected, sent[2], dropped,
 		failures; /* sent: to this broker, and to the others */
-	VmqCounter undeferred;
+	VmqCounter undeferred, adapted, delayed;
 } BridgeCounters;
 
 typedef struct Remote Remote;

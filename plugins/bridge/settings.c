@@ -69,6 +69,9 @@ const VmqOption remote_options[] = {
 	 .max = UINT32_MAX, .reload = true, .help = "the largest payload that it accepts; 0: any"},
 	{.key = "max_rate", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0, .max = 10000000,
 	 .reload = true, .help = "the most messages per second that it accepts; 0: any number"},
+	{.key = "max_inflight", .type = VMQ_OPTION_INT, .fallback = G_STRINGIFY(MAX_INFLIGHT),
+	 .min = 1, .max = MAX_INFLIGHT, .reload = true,
+	 .help = "the most unacknowledged messages that it accepts"},
 	{.key = "topics", .type = VMQ_OPTION_SECTIONS, .section = topic_options, .required = true,
 	 .reload = true, .help = "what is forwarded"},
 	VMQ_OPTIONS_END,
@@ -143,6 +146,9 @@ read_password(RemoteSettings *settings, const VmqConf *conf, GError **error)
 		return false;
 	}
 	settings->password = g_strdup(vmq_text_get_secret(text, &settings->password_doubt));
+	if (*settings->password == '\0' && settings->password_doubt == NULL)
+		settings->password_doubt =
+			g_strdup_printf("%s has no password, so an empty one is sent", path);
 	if (strlen(settings->password) > MQTT_MAX_STRING) {
 		vmq_conf_set_error(conf, error, "password_file",
 		                   "the first line of %s is longer than a password can be", path);
@@ -167,6 +173,7 @@ read_limits(RemoteSettings *settings, const VmqConf *conf)
 	}
 	settings->may_retain = vmq_conf_get_bool(conf, "retain");
 	settings->max_qos = (uint8_t) vmq_conf_get_int(conf, "max_qos");
+	settings->max_inflight = (uint8_t) vmq_conf_get_int(conf, "max_inflight");
 	settings->has_max_rate = vmq_conf_has(conf, "max_rate");
 	settings->limits = (RemoteLimits){(uint32_t) vmq_conf_get_int(conf, "max_packet_size"),
 	                                  (uint32_t) vmq_conf_get_int(conf, "max_payload_size"),

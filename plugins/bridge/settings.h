@@ -9,6 +9,12 @@
 #include <vibemq/conf.h>
 #include <vibemq/stream.h>
 
+/*
+ * The most messages with QoS 1 and 2 that are on their way to the other broker. With more, mosquitto closes
+ * the connection, and it can tell that only clients of MQTT 5. Other brokers may accept fewer.
+ */
+#define MAX_INFLIGHT 20
+
 /* Whose documented limits apply. SERVICE_OTHER has none. */
 typedef enum { SERVICE_AUTO, SERVICE_AWS, SERVICE_AZURE, SERVICE_OTHER } Service;
 
@@ -32,7 +38,7 @@ typedef struct {
 	Service      service;        /* SERVICE_AUTO: the address does not tell */
 	RemoteLimits limits;
 	bool         has_max_rate; /* it is set, perhaps to 0 */
-	uint8_t      max_qos;
+	uint8_t      max_qos, max_inflight;
 	bool         may_retain, tries_private;
 	uint16_t   keep_alive_s;
 	uint8_t    protocol;

@@ -8,8 +8,12 @@
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
-/* The other broker has this time for SUBACK. */
-#define ANSWER_MS 10000
+/*
+ * After this time without SUBACK, a PINGREQ shows when the other broker has read the SUBSCRIBE. From then on
+ * it has the same time again, or the longer one if its SUBACK for this filter has ever come too late.
+ */
+#define ANSWER_MS      5000
+#define SLOW_ANSWER_MS 120000
 
 /* With so many failures a filter is tried with QoS 1, or counts as refused. Silence is as many. */
 #define FAILURES 4
@@ -31,6 +35,16 @@ typedef enum {
 	N_FILTER_STATES
 } FilterState;
 
+typedef enum {
+	LIST_AGAIN,
+	LIST_IF_NEW,
+	LIST_NEVER,
+	LIST_WITH_QOS0,
+} Listing;
+
+/* What the bridge waits for in FILTER_ASKED. */
+typedef enum { WAIT_SUBACK, WAIT_PINGRESP, WAIT_LAST } Wait;
+
 typedef struct {
 	const Topic *topic;
 	FilterState  state;
@@ -39,6 +53,13 @@ typedef struct {
 	int64_t      retry_ms;   /* 0: it was not refused since it was granted */
 	int64_t      lowered_until_ms; /* it is asked for with QoS 1 */
 	uint8_t      qos;              /* as it was asked for */
+	Listing      listing;          /* the same */
+	Wait         wait;
+	uint64_t     ping;      /* of WAIT_PINGRESP */
+	unsigned     n_overdue; /* SUBSCRIBE packets of this connection that were given up */
+	unsigned     n_stale;   /* SUBACK packets that are to come for those, and mean nothing */
+	bool         is_slow;
+	bool         was_warned_of; /* it is beyond a limit of the service */
 } Filter;
 
 struct Subscriptions {
@@ -47,6 +68,7 @@ struct Subscriptions {
 	Filter  *filters;
 	unsigned n_filters, n_in_state[N_FILTER_STATES];
 	bool     has_ids; /* on this connection: see subscriptions_identify() */
+	Listing  listing; /* of filters that are asked for at the other broker */
 	unsigned n_list_closes; /* connections in a row that have ended in FILTER_LISTING */
 	int64_t  no_list_until_ms;
 };
@@ -85,7 +107,7 @@ set_state(Subscriptions *subscriptions, Filter *filter, FilterState next)
 		[FILTER_IDLE] = 1u << FILTER_DUE | 1u << FILTER_LISTING,
 		[FILTER_DUE] = 1u << FILTER_ASKED | 1u << FILTER_IDLE,
 		[FILTER_ASKED] = 1u << FILTER_IDLE | 1u << FILTER_DUE | 1u << FILTER_REFUSED,
-		[FILTER_REFUSED] = 1u << FILTER_DUE,
+		[FILTER_REFUSED] = 1u << FILTER_DUE | 1u << FILTER_IDLE,
 		[FILTER_LISTING] = 1u << FILTER_IDLE | 1u << FILTER_DUE,
 	};
 
@@ -100,6 +122,7 @@ set_state(Subscriptions *subscriptions, Filter *filter, FilterState next)
 void
 subscriptions_renew(Subscriptions *subscriptions, int64_t now_ms)
 {
+	subscriptions->listing = LIST_AGAIN;
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
@@ -108,6 +131,13 @@ subscriptions_renew(Subscriptions *subscriptions, int64_t now_ms)
 		     (filter->n_failures == 0 || now_ms >= filter->at_ms)))
 			set_state(subscriptions, filter, FILTER_DUE);
 	}
+}
+
+void
+subscriptions_renew_without_list(Subscriptions *subscriptions, int64_t now_ms)
+{
+	subscriptions_renew(subscriptions, now_ms);
+	subscriptions->listing = LIST_NEVER;
 }
 
 void
@@ -124,12 +154,6 @@ get_packet_id(unsigned i)
 {
 	return (uint16_t) (UINT16_MAX - i % UINT16_MAX);
 }
-
-typedef enum {
-	LIST_IF_NEW,
-	LIST_AGAIN,
-	LIST_WITH_QOS0,
-} Listing;
 
 /* Of the messages that come only for a question, only the answer has the retain flag. */
 static void
@@ -150,7 +174,7 @@ send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filte
 	if (listing == LIST_WITH_QOS0)
 		mqtt_subscribe_append(&filters, protocol, &wanted);
 	wanted.qos = qos;
-	wanted.retain_handling = listing == LIST_AGAIN ? 0 : 1;
+	wanted.retain_handling = listing == LIST_AGAIN ? 0 : listing == LIST_NEVER ? 2 : 1;
 	mqtt_subscribe_append(&filters, protocol, &wanted);
 	mqtt_encode_subscribe(&side->out, protocol,
 	                      &(MqttSubscribe){.packet_id = get_packet_id(i),
@@ -158,6 +182,31 @@ send_subscribe(const Subscriptions *subscriptions, unsigned i, const char *filte
 	                                       .properties.raw = buf_bytes(&properties)});
 	buf_free(&properties);
 	buf_free(&filters);
+}
+
+/* Such a filter is asked for nevertheless, as a service may raise its limits. */
+static void
+check_limit(const Subscriptions *subscriptions, Filter *filter, size_t value, uint32_t limit,
+            const char *unit)
+{
+	if (limit == 0 || value <= limit || filter->was_warned_of)
+		return;
+	filter->was_warned_of = true;
+	vmq_warn("bridge", "%s: the service allows %u %s, so it may refuse filter=%s",
+	         subscriptions->relay->name, limit, unit, filter->topic->filters[SIDE_REMOTE]);
+}
+
+static void
+check_limits(Subscriptions *subscriptions, unsigned i)
+{
+	const BrokerTerms *terms = &subscriptions->relay->sides[subscriptions->side].terms;
+	Filter            *filter = &subscriptions->filters[i];
+	VmqBytes           text = vmq_bytes(filter->topic->filters[subscriptions->side]);
+
+	check_limit(subscriptions, filter, text.size, terms->max_topic_size, "bytes in a topic");
+	check_limit(subscriptions, filter, mqtt_topic_levels(text), terms->max_topic_levels,
+	            "levels in a topic");
+	check_limit(subscriptions, filter, i + 1, terms->max_subscriptions, "subscriptions");
 }
 
 static void
@@ -168,12 +217,15 @@ ask(Subscriptions *subscriptions, unsigned i, int64_t now_ms)
 	bool       is_local = subscriptions->side == SIDE_LOCAL;
 	uint8_t    max_qos = is_local ? 2 : side->terms.max_qos;
 
+	check_limits(subscriptions, i);
+	filter->listing = is_local ? LIST_IF_NEW : subscriptions->listing;
 	filter->qos = MIN(filter->topic->qos, max_qos);
 	if (now_ms < filter->lowered_until_ms)
 		filter->qos = MIN(filter->qos, 1);
 	send_subscribe(subscriptions, i, filter->topic->filters[subscriptions->side], filter->qos,
-	               FOR_FILTER, is_local ? LIST_IF_NEW : LIST_AGAIN);
+	               FOR_FILTER, filter->listing);
 	filter->at_ms = is_local ? INT64_MAX : now_ms + ANSWER_MS;
+	filter->wait = WAIT_SUBACK;
 	set_state(subscriptions, filter, FILTER_ASKED);
 }
 
@@ -287,6 +339,22 @@ fail(Subscriptions *subscriptions, Filter *filter, unsigned n_failures, FilterSt
 	set_state(subscriptions, filter, otherwise);
 }
 
+/* A slow line is no silence, so the time only runs out at a broker that has answered a later packet. */
+static bool
+is_ignored(const Subscriptions *subscriptions, Filter *filter, int64_t now_ms)
+{
+	if (filter->wait == WAIT_SUBACK && now_ms >= filter->at_ms) {
+		filter->ping = relay_ping(subscriptions->relay, subscriptions->side);
+		filter->wait = WAIT_PINGRESP;
+	}
+	if (filter->wait == WAIT_PINGRESP &&
+	    relay_has_passed(subscriptions->relay, subscriptions->side, filter->ping)) {
+		filter->at_ms = now_ms + (filter->is_slow ? SLOW_ANSWER_MS : ANSWER_MS);
+		filter->wait = WAIT_LAST;
+	}
+	return filter->wait == WAIT_LAST && now_ms >= filter->at_ms;
+}
+
 void
 subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_ms)
 {
@@ -297,8 +365,11 @@ subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
-		if (filter->state == FILTER_ASKED && now_ms >= filter->at_ms)
+		if (filter->state == FILTER_ASKED && is_ignored(subscriptions, filter, now_ms)) {
+			filter->n_overdue++;
+			filter->n_stale = 0;
 			fail(subscriptions, filter, FAILURES, FILTER_DUE, now_ms);
+		}
 		if (filter->state == FILTER_REFUSED && now_ms >= filter->at_ms)
 			set_state(subscriptions, filter, FILTER_DUE);
 		has_doubt |= filter->n_failures > 0 &&
@@ -312,6 +383,26 @@ subscriptions_pump(Subscriptions *subscriptions, bool is_line_free, int64_t now_
 	}
 }
 
+/*
+ * A SUBACK has come for a SUBSCRIBE that was given up, so the broker is slow, not silent. False: the last one
+ * had a lower QoS, or brought no list, so the filter is asked for again.
+ */
+static bool
+take_late(Subscriptions *subscriptions, Filter *filter, VmqReason reason)
+{
+	unsigned n_later = filter->n_overdue - (filter->state != FILTER_ASKED);
+
+	filter->is_slow = true;
+	filter->n_overdue = filter->n_failures = 0;
+	filter->lowered_until_ms = 0;
+	if (reason <= filter->qos && filter->listing == subscriptions->listing)
+		return true;
+	filter->n_stale = n_later;
+	if (filter->state != FILTER_DUE)
+		set_state(subscriptions, filter, FILTER_DUE);
+	return false;
+}
+
 void
 subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int64_t now_ms)
 {
@@ -323,14 +414,23 @@ subscriptions_answer(Subscriptions *subscriptions, const MqttSuback *suback, int
 		answer_list(subscriptions, &subscriptions->filters[i], suback->reasons);
 		return;
 	}
-	if (subscriptions->filters[i].state != FILTER_ASKED)
-		return;
 
 	Filter     *filter = &subscriptions->filters[i];
 	VmqReason   reason = suback->reasons.data[0];
 	const char *text = filter->topic->filters[subscriptions->side];
 
-	filter->n_failures = 0;
+	if (filter->n_stale > 0) {
+		filter->n_stale--;
+		return;
+	}
+
+	bool is_late = filter->n_overdue > 0 && filter->state != FILTER_IDLE &&
+	               !vmq_reason_is_failure(reason) &&
+	               (filter->state != FILTER_ASKED || reason > filter->qos);
+
+	if (is_late ? !take_late(subscriptions, filter, reason) : filter->state != FILTER_ASKED)
+		return;
+	filter->n_failures = filter->n_overdue = 0;
 	if (vmq_reason_is_failure(reason)) {
 		refuse(subscriptions, filter, vmq_reason_name(reason), now_ms);
 		return;
@@ -360,6 +460,7 @@ subscriptions_end(Subscriptions *subscriptions, bool is_closed, int64_t now_ms)
 	for (unsigned i = 0; i < subscriptions->n_filters; i++) {
 		Filter *filter = &subscriptions->filters[i];
 
+		filter->n_overdue = filter->n_stale = 0;
 		if (filter->state == FILTER_ASKED && is_closed)
 			fail(subscriptions, filter, 1, FILTER_IDLE, now_ms);
 		else if (filter->state != FILTER_IDLE && filter->state != FILTER_REFUSED)

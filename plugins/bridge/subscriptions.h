@@ -5,7 +5,7 @@
  * Each filter has a SUBSCRIBE of its own: services limit their number in a packet, and a refusal then
  * concerns one filter only. A broker refuses with SUBACK, by closing the connection, or with silence.
  * In the last two cases the filter is tried with QoS 1. What is refused is asked for again, ever less
- * often.
+ * often. A SUBACK counts however late it is.
  *
  * Pure: it writes into the relay, and the caller passes the time.
  * Threads: control.
@@ -27,6 +27,9 @@ void           subscriptions_free(Subscriptions *subscriptions); /* accepts NULL
 
 /* All filters are to be asked for, but those that would cost the connection before their time. */
 void subscriptions_renew(Subscriptions *subscriptions, int64_t now_ms);
+
+/* The same, but until the next subscriptions_renew() a broker with MQTT 5 lists no retained messages. */
+void subscriptions_renew_without_list(Subscriptions *subscriptions, int64_t now_ms);
 
 /* The time of all refused filters has come. */
 void subscriptions_retry_now(Subscriptions *subscriptions);

@@ -16,13 +16,19 @@
 #define RETRY_MIN_MS 2000
 #define RETRY_MAX_MS 3600000
 
+/* A topic that is new here may be live, so it adds only this to the quiet time of a list. */
+#define NEW_TOPIC_MS 20
+
 #define KEYS_AT_ONCE 1000
 
 /* In the order of sync.h. */
 typedef enum {
 	SYNC_OFF,
 	SYNC_QUEUE_THERE,
-	SYNC_BACKLOG, /* the rest of a long queue, mixed with a list */
+	SYNC_EARLY_SCAN, /* these four last until a long queue there is over */
+	SYNC_EARLY_QUEUE_HERE,
+	SYNC_EARLY_SEND,
+	SYNC_BACKLOG,
 	SYNC_LIST,
 	SYNC_RELIST,
 	SYNC_SCAN,
@@ -46,7 +52,8 @@ struct Sync {
 	Questions            *questions;
 	Relist                relist;
 	Phase          phase;
-	int64_t               since_ms; /* the phase began, or in a list the last new topic came */
+	int64_t               since_ms; /* the phase began, or in a list the quiet time */
+	int64_t               topic_ms; /* the last further topic of a list came */
 	int64_t        retry_ms;
 	Probe          probes[N_SIDES];
 	bool           has_queue; /* the session there may have messages from before */
@@ -104,12 +111,21 @@ sync_free(Sync *sync)
 static void
 enter(Sync *sync, Phase phase, int64_t now_ms)
 {
-	g_assert(phase == (sync->phase == SYNC_DONE ? SYNC_SCAN : sync->phase + 1));
+	g_assert(phase == (sync->phase == SYNC_DONE ? SYNC_SCAN : sync->phase + 1) ||
+	         (phase == SYNC_LIST && sync->phase < SYNC_LIST));
 	sync->phase = phase;
-	sync->since_ms = now_ms;
+	sync->since_ms = sync->topic_ms = now_ms;
 	sync->next = 0;
 	for (SideName side = 0; side < N_SIDES; side++)
 		probe_restart(&sync->probes[side]);
+}
+
+static void
+free_lists(Sync *sync)
+{
+	g_clear_pointer(&sync->scan, vmq_retained_scan_free);
+	g_clear_pointer(&sync->found, g_ptr_array_unref);
+	g_clear_pointer(&sync->doubts, g_ptr_array_unref);
 }
 
 static void
@@ -123,8 +139,8 @@ static void
 begin_list(Sync *sync, int64_t now_ms)
 {
 	enter(sync, SYNC_LIST, now_ms);
+	free_lists(sync);
 	mirror_end_queue_there(sync->mirror);
-	sync->may_clear = false;
 	subscriptions_renew(sync->remote, now_ms);
 	note_list(sync);
 }
@@ -178,17 +194,10 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 	proof_begin(sync->proof, has_session);
 	questions_begin(sync->questions, has_session, now_ms);
 	sync->retry_ms = RETRY_MIN_MS;
+	sync->may_clear = false;
 	sync->has_queue = has_session && has_filters;
 	enter(sync, SYNC_QUEUE_THERE, now_ms);
 	return has_session && !proof_is_in_doubt(sync->proof);
-}
-
-static void
-free_lists(Sync *sync)
-{
-	g_clear_pointer(&sync->scan, vmq_retained_scan_free);
-	g_clear_pointer(&sync->found, g_ptr_array_unref);
-	g_clear_pointer(&sync->doubts, g_ptr_array_unref);
 }
 
 void
@@ -248,8 +257,17 @@ goes_out(const Sync *sync, const char *key)
 static void
 prolong_list(Sync *sync, int64_t now_ms)
 {
-	sync->since_ms = now_ms;
-	sync->probes[SIDE_REMOTE].n_results = sync->probes[SIDE_REMOTE].n_empty = 0;
+	sync->since_ms = sync->topic_ms = now_ms;
+}
+
+/* Live topics never run out. Unlike those of a list they come seldom, and leave round trips free. */
+static void
+take_new_topic(Sync *sync, int64_t now_ms)
+{
+	sync->since_ms = CLAMP(sync->since_ms + NEW_TOPIC_MS, now_ms - 2 * QUIET_MS, now_ms);
+	sync->topic_ms = now_ms;
+	if (probe_is_on_its_way(&sync->probes[SIDE_REMOTE], sync->relay, SIDE_REMOTE))
+		probe_void(&sync->probes[SIDE_REMOTE]);
 }
 
 static bool
@@ -301,8 +319,7 @@ forward_before(Sync *sync, const Message *live, int64_t now_ms)
 static bool
 is_listing(const Sync *sync)
 {
-	return sync->phase == SYNC_BACKLOG || sync->phase == SYNC_LIST ||
-	       sync->relist.state != RELIST_NONE;
+	return sync->phase == SYNC_LIST || sync->relist.state != RELIST_NONE;
 }
 
 /* False: this broker needs it not. */
@@ -310,6 +327,7 @@ static bool
 take_listed(Sync *sync, const Message *message, int64_t now_ms)
 {
 	Lists lists = subscriptions_count_lists(sync->remote, message->topic);
+	bool  is_known = mirror_knows(sync->mirror, message->key);
 
 	if (sync->phase == SYNC_RELIST) {
 		Relisted kind = relist_take(&sync->relist, message, terms_there(sync), lists);
@@ -327,8 +345,10 @@ take_listed(Sync *sync, const Message *message, int64_t now_ms)
 	Listed listed = mirror_listed(sync->mirror, message, goes_out(sync, message->key),
 	                              lists.n_first, &is_first);
 
-	if (is_first)
+	if (is_first && is_known)
 		prolong_list(sync, now_ms);
+	else if (is_first)
+		take_new_topic(sync, now_ms);
 	return listed == LISTED_NEW && !defer(sync, message);
 }
 
@@ -364,8 +384,9 @@ sync_pass(Sync *sync, SideName from, const Message *message, int64_t now_ms)
 		mirror_sent(sync->mirror, message);
 		return true;
 	}
-	if (sync->phase == SYNC_QUEUE_THERE && goes_out(sync, message->key) &&
-	    mirror_is_left_over(sync->mirror, message))
+	if (sync->phase < SYNC_LIST && goes_out(sync, message->key) &&
+	    mirror_is_left_over(sync->mirror, message,
+	                        subscriptions_count_lists(sync->remote, message->topic).n_first))
 		return false;
 	if (is_listing(sync) && !message->dup && !take_listed(sync, message, now_ms))
 		return false;
@@ -419,20 +440,43 @@ is_queue_there_over(Sync *sync, int64_t now_ms)
 	return notes_are_safe(sync->notes);
 }
 
+/* Filters may be new, and cannot wait. A list would mix with the queue, but MQTT 3 always sends one. */
 static void
 begin_backlog(Sync *sync, int64_t now_ms)
 {
-	bool is_empty = !sync->has_queue || is_queue_empty(sync, SIDE_REMOTE, now_ms);
-
-	enter(sync, SYNC_BACKLOG, now_ms);
-	if (is_empty) {
+	if (!sync->has_queue || is_queue_empty(sync, SIDE_REMOTE, now_ms)) {
 		begin_list(sync, now_ms);
 		return;
 	}
-	vmq_info("bridge", "%s: retained messages are compared after the other broker's long queue",
+	enter(sync, SYNC_EARLY_SCAN, now_ms);
+	vmq_info("bridge",
+	         "%s: the other broker has a long queue; messages pass, but its retained messages "
+	         "are compared only when the queue is empty",
 	         sync->relay->name);
-	subscriptions_renew(sync->remote, now_ms);
-	note_list(sync);
+	if (terms_there(sync)->protocol == MQTT_V5) {
+		subscriptions_renew_without_list(sync->remote, now_ms);
+	} else if (!notes_has_subscribed(sync->notes)) {
+		subscriptions_renew(sync->remote, now_ms);
+		note_list(sync);
+	}
+}
+
+/* It has no deadline: nothing tells a queued message from a listed one, so a list would lose some. */
+static bool
+is_backlog_over(Sync *sync, int64_t now_ms)
+{
+	if (sync->phase <= SYNC_QUEUE_THERE || sync->phase > SYNC_BACKLOG)
+		return false;
+	if (sync->phase == SYNC_BACKLOG && now_ms - sync->since_ms >= LINGER_MS)
+		sync->is_interrupted = false;
+	if (now_ms - sync->since_ms >= QUEUE_MS) {
+		sync->since_ms = now_ms;
+		mirror_trim(sync->mirror, !gate_awaits_pubrel(sync->gates[SIDE_LOCAL]));
+	}
+	if (!subscriptions_are_busy(sync->remote))
+		return is_queue_empty(sync, SIDE_REMOTE, now_ms);
+	probe_restart(&sync->probes[SIDE_REMOTE]);
+	return false;
 }
 
 static bool
@@ -441,15 +485,19 @@ is_list_over(Sync *sync, int64_t now_ms)
 	if (subscriptions_are_none(sync->remote))
 		return true;
 	if (subscriptions_are_busy(sync->remote))
-		sync->since_ms = now_ms;
-	if (now_ms - sync->since_ms < QUIET_MS)
+		prolong_list(sync, now_ms);
+	if (now_ms - sync->since_ms < QUIET_MS) {
+		probe_void(&sync->probes[SIDE_REMOTE]);
 		return false;
+	}
 	/* A busy line ends it in time, as only questions prove something. A silent one does not. */
 	if (!is_queue_empty(sync, SIDE_REMOTE, now_ms) &&
-	    (now_ms - sync->since_ms < QUIET_MS + QUEUE_MS ||
+	    (now_ms - sync->topic_ms < QUIET_MS + QUEUE_MS ||
 	     !probe_has_results(&sync->probes[SIDE_REMOTE])))
 		return false;
 	sync->may_clear = subscriptions_count_refused(sync->remote) == 0;
+	if (terms_there(sync)->protocol < MQTT_V5 && sync->may_clear)
+		notes_set_subscribed(sync->notes);
 	return true;
 }
 
@@ -482,14 +530,6 @@ is_relist_over(Sync *sync, int64_t now_ms)
 	return true;
 }
 
-static char *
-key_of(const VmqMsg *msg)
-{
-	VmqBytes topic = vmq_msg_get_topic(msg);
-
-	return g_strndup((const char *) topic.data, topic.size);
-}
-
 /*
  * After a restart only the store tells what the bridge has brought. For a topic that also goes out, the
  * publisher does not tell that it is listed there: the bridge may have sent the message back.
@@ -498,10 +538,10 @@ static void
 on_found(VmqMsg *msg, void *data)
 {
 	Sync            *sync = data;
-	g_autofree char *key = key_of(msg);
+	g_autofree char *key = notes_key_of(msg);
 	bool             is_out = goes_out(sync, key);
 
-	if (mirror_has_earlier_session(sync->mirror)) {
+	if (sync->phase == SYNC_SCAN && mirror_has_earlier_session(sync->mirror)) {
 		bool is_brought =
 			notes_is_brought(sync->notes, msg) && notes_is_of_session(sync->notes, msg);
 
@@ -510,7 +550,8 @@ on_found(VmqMsg *msg, void *data)
 	}
 	if (!is_out)
 		return;
-	mirror_found_here(sync->mirror, key);
+	if (sync->phase == SYNC_SCAN)
+		mirror_found_here(sync->mirror, key);
 	g_ptr_array_add(sync->found, vmq_msg_ref(msg));
 }
 
@@ -585,35 +626,27 @@ send_own(Sync *sync, SideName from, const char *key, const VmqMsg *msg, int64_t 
 	gate_put(sync->gates[from], &message, now_ms);
 }
 
-/* What has come in may only go back to the topic that it came from. */
-static bool
-would_stray(Sync *sync, const char *key, const VmqMsg *msg)
-{
-	const GPtrArray *topics = sync->relay->topics;
-
-	if (!notes_is_brought(sync->notes, msg))
-		return false;
-
-	g_autoptr(GByteArray) back = g_byte_array_new();
-
-	return !topics_translate(topics, SIDE_LOCAL, vmq_bytes(key), sync->topic) ||
-	       !topics_translate(topics, SIDE_REMOTE,
-	                         (VmqBytes){sync->topic->data, sync->topic->len}, back) ||
-	       back->len != strlen(key) || memcmp(back->data, key, back->len) != 0;
-}
-
 /* `found` is what the scan has found. A message that has replaced it goes the usual way. */
 static void
 compare(Sync *sync, const char *key, const VmqMsg *found, int64_t now_ms)
 {
 	g_autoptr(VmqMsg) msg = notes_look_up(sync->notes, key);
-	Presence wanted = sync->phase == SYNC_SEND ? THERE_MISSING : THERE_EARLIER;
+	Presence wanted = sync->phase == SYNC_RESEND ? THERE_EARLIER : THERE_MISSING;
 
+	if (sync->phase == SYNC_EARLY_SEND && !notes_only_goes_out(sync->notes, key))
+		return;
 	if (msg != NULL && questions_is_absent(sync->questions, key) &&
-	    mirror_is_cleared_there(sync->mirror, key, msg))
+	    mirror_is_cleared_there(sync->mirror, key, msg)) {
+		bool is_hidden = mirror_may_hide_own(sync->mirror, key);
+
 		send_own(sync, SIDE_REMOTE, key, NULL, now_ms);
-	else if (msg == found && mirror_compare(sync->mirror, key, msg) == wanted &&
-	         (msg == NULL || (!would_stray(sync, key, msg) && !vmq_msg_is_withheld(msg))))
+		if (is_hidden)
+			send_own(sync, SIDE_LOCAL, key, NULL, now_ms);
+		return;
+	}
+	if (msg == found && mirror_compare(sync->mirror, key, msg) == wanted &&
+	    (msg == NULL ||
+	     (!notes_would_stray(sync->notes, key, msg) && !vmq_msg_is_withheld(msg))))
 		send_own(sync, SIDE_LOCAL, key, msg, now_ms);
 }
 
@@ -621,6 +654,7 @@ static bool
 is_blocked(const Sync *sync)
 {
 	return gate_get_waiting_bytes(sync->gates[SIDE_LOCAL]) > 0 ||
+	       (gate_awaits_room(sync->gates[SIDE_REMOTE]) && sync->phase != SYNC_EARLY_SEND) ||
 	       gate_get_waiting_bytes(sync->gates[SIDE_REMOTE]) > 0;
 }
 
@@ -630,7 +664,7 @@ send_some(Sync *sync, int64_t now_ms)
 {
 	for (unsigned n = 0; n < KEYS_AT_ONCE && !is_blocked(sync); n++, sync->next++) {
 		if (sync->next < sync->found->len) {
-			g_autofree char *key = key_of(sync->found->pdata[sync->next]);
+			g_autofree char *key = notes_key_of(sync->found->pdata[sync->next]);
 
 			compare(sync, key, sync->found->pdata[sync->next], now_ms);
 		} else if (sync->next - sync->found->len < sync->doubts->len) {
@@ -652,7 +686,7 @@ ask_some(Sync *sync)
 
 	for (unsigned n = 0; n < KEYS_AT_ONCE && sync->next < n_keys; n++, sync->next++) {
 		g_autofree char *key =
-			sync->next < n_found ? key_of(sync->found->pdata[sync->next])
+			sync->next < n_found ? notes_key_of(sync->found->pdata[sync->next])
 					     : g_strdup(sync->doubts->pdata[sync->next - n_found]);
 		g_autoptr(VmqMsg) msg = mirror_is_unlisted(sync->mirror, key)
 		                                ? notes_look_up(sync->notes, key)
@@ -671,18 +705,20 @@ work(Sync *sync, int64_t now_ms)
 	switch (sync->phase) {
 	case SYNC_QUEUE_THERE:
 		return is_queue_there_over(sync, now_ms);
-	case SYNC_BACKLOG:
 	case SYNC_LIST:
 		return is_list_over(sync, now_ms);
 	case SYNC_RELIST:
 		return is_relist_over(sync, now_ms);
+	case SYNC_EARLY_SCAN:
 	case SYNC_SCAN:
 		return scan_some(sync);
 	case SYNC_ASK:
 		return ask_some(sync) && questions_are_over(sync->questions);
+	case SYNC_EARLY_QUEUE_HERE:
 	case SYNC_QUEUE_HERE:
 		return sync->found->len + sync->doubts->len == 0 ||
 		       is_queue_empty(sync, SIDE_LOCAL, now_ms);
+	case SYNC_EARLY_SEND:
 	case SYNC_SEND:
 		return send_some(sync, now_ms);
 	case SYNC_RESEND:
@@ -698,6 +734,16 @@ work(Sync *sync, int64_t now_ms)
 	}
 }
 
+bool
+sync_repeat(Sync *sync, int64_t now_ms)
+{
+	if (sync->phase != SYNC_DONE)
+		return false;
+	questions_reset(sync->questions);
+	enter(sync, SYNC_SCAN, now_ms);
+	return true;
+}
+
 int
 sync_step(Sync *sync, int64_t now_ms)
 {
@@ -705,17 +751,16 @@ sync_step(Sync *sync, int64_t now_ms)
 	if (sync->phase == SYNC_DONE && questions_have_timed_out(sync->questions) &&
 	    now_ms - sync->since_ms >= sync->retry_ms) {
 		sync->retry_ms = MIN(2 * sync->retry_ms, RETRY_MAX_MS);
-		questions_reset(sync->questions);
-		enter(sync, SYNC_SCAN, now_ms);
+		sync_repeat(sync, now_ms);
 	}
 	if (sync->phase != SYNC_OFF && sync->phase <= SYNC_QUEUE_HERE &&
 	    is_queue_empty(sync, SIDE_LOCAL, now_ms))
 		mirror_end_queue_here(sync->mirror);
+	if (is_backlog_over(sync, now_ms))
+		begin_list(sync, now_ms);
 	while (work(sync, now_ms)) {
 		if (sync->phase == SYNC_QUEUE_THERE)
 			begin_backlog(sync, now_ms);
-		else if (sync->phase == SYNC_BACKLOG)
-			begin_list(sync, now_ms);
 		else if (sync->phase == SYNC_LIST)
 			begin_relist(sync, now_ms);
 		else
@@ -726,9 +771,10 @@ sync_step(Sync *sync, int64_t now_ms)
 		return -1; /* for a retry, the check of the connection each second suffices */
 	if (!notes_are_safe(sync->notes))
 		return NOTES_POLL_MS;
-	if (sync->phase == SYNC_SEND || sync->phase == SYNC_RESEND)
+	if (sync->phase == SYNC_EARLY_SEND || sync->phase == SYNC_SEND ||
+	    sync->phase == SYNC_RESEND)
 		return is_blocked(sync) ? POLL_MS : 0;
-	return sync->phase == SYNC_SCAN ? 0 : POLL_MS;
+	return sync->phase == SYNC_EARLY_SCAN || sync->phase == SYNC_SCAN ? 0 : POLL_MS;
 }
 
 /* Without a session, answers to messages could not come back before the bridge has subscribed. */

@@ -6,7 +6,8 @@
  * retained messages. What is queued is older than what is retained, so it has to come first:
  *
  *	1. The other broker sends what it has queued, and may prove that it has kept the session (proof.h).
- *	   If that takes long, the bridge subscribes meanwhile, as its filters may be new.
+ *	   If that takes long, the bridge subscribes meanwhile, as its filters may be new, and does steps 3
+ *	   and 4 early for the topics that only go out.
  *	2. The bridge subscribes again, and so that broker lists its retained messages. Those that differ
  *	   are forwarded, unless this broker has changed them since (mirror.h). A list that may have
  *	   overflowed is followed by a second one (relist.h).
@@ -17,7 +18,7 @@
  *	5. What an interrupted comparison has sent is sent again if it may have been cleared there since. That
  *	   comes last, so that step 4 gets further on each connection.
  *
- * If questions have timed out, steps 3 to 5 are repeated later.
+ * If questions have timed out, or the queue here has overflowed, steps 3 to 5 are repeated later.
  *
  * Threads: control.
  */
@@ -66,6 +67,9 @@ void sync_answer(Sync *sync, const MqttPacket *packet,
 
 /* As GateTakenFunc. */
 void sync_taken(Sync *sync, SideName from, const char *key, Digest payload, bool is_retained);
+
+/* From step 3 on. False: a comparison is under way. */
+bool sync_repeat(Sync *sync, int64_t now_ms);
 
 /* Does what can be done now. Returns the time after which it wants to be called again, or -1. */
 int sync_step(Sync *sync, int64_t now_ms);

@@ -2,13 +2,40 @@
 /* traffic.c - all that a bridge sends and receives after both brokers have accepted it */
 #include "traffic.h"
 
+#include <vibemq/hash.h>
+#include <vibemq/journal.h>
+
 /* How often messages that wait for their rate are looked at. */
 #define RATE_POLL_MS 50
+
+/* With less room the disk counts as full. A larger message that it refuses gets trials (refusals.h). */
+#define LEAST_ROOM_BYTES (UINT64_C(16) * 1024)
+
+static bool
+is_disk_full(void)
+{
+	return !vmq_journal_has_room(LEAST_ROOM_BYTES);
+}
 
 static void
 on_taken(void *data, SideName from, const char *key, Digest payload, bool is_retained)
 {
 	sync_taken(((Traffic *) data)->sync, from, key, payload, is_retained);
+}
+
+/* One that has expired while it waited has no successor, and must still replace the one before it. */
+static bool
+is_current(void *data, const Message *message)
+{
+	const Notes *notes = ((const Traffic *) data)->notes;
+	g_autoptr(VmqMsg) here = notes_look_up(notes, message->key);
+
+	if (here == NULL)
+		return message->payload.size == 0 || (message->expiry_s != VMQ_NO_EXPIRY &&
+		                                      !notes_is_pending(notes, message->key, NULL));
+	return notes_digest(here) == message_digest(message->payload) &&
+	       message_digest(vmq_msg_get_properties(here)) == message_digest_properties(message) &&
+	       vmq_msg_get_expiry_s(here) <= (uint64_t) message->expiry_s + 1;
 }
 
 Traffic *
@@ -18,8 +45,11 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 
 	traffic->settings = settings;
 	traffic->relay = relay;
+	traffic->notes = notes_new(host, settings);
+	traffic->overtaken = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	relay->is_clean = settings->is_clean;
 	for (SideName side = 0; side < N_SIDES; side++) {
-		traffic->gates[side] = gate_new(relay, side, on_taken, traffic);
+		traffic->gates[side] = gate_new(relay, side, on_taken, is_current, traffic);
 		traffic->subscriptions[side] = subscriptions_new(relay, side);
 	}
 	traffic->sync = sync_new(host, settings, relay, traffic->gates,
@@ -37,6 +67,8 @@ traffic_free(Traffic *traffic)
 		gate_free(traffic->gates[side]);
 		subscriptions_free(traffic->subscriptions[side]);
 	}
+	g_hash_table_unref(traffic->overtaken);
+	notes_free(traffic->notes);
 	g_free(traffic);
 }
 
@@ -53,6 +85,8 @@ traffic_begin(Traffic *traffic, int64_t now_ms)
 	bool has_session = !traffic->relay->sides[SIDE_REMOTE].was_lost;
 
 	relay_begin(traffic->relay);
+	overflow_reset(&traffic->overflow);
+	notes_read_ahead(traffic->notes, traffic->overtaken);
 	if (sync_begin(traffic->sync, has_session, now_ms))
 		return;
 	traffic->has_subscribed = false;
@@ -61,7 +95,7 @@ traffic_begin(Traffic *traffic, int64_t now_ms)
 }
 
 void
-traffic_announce(Traffic *traffic, int64_t now_ms)
+traffic_announce(Traffic *traffic, bool retain, int64_t now_ms)
 {
 	if (traffic->settings->state_topic != NULL)
 		gate_put(traffic->gates[SIDE_LOCAL],
@@ -69,7 +103,7 @@ traffic_announce(Traffic *traffic, int64_t now_ms)
 		                    .payload = vmq_bytes("1"),
 		                    .expiry_s = VMQ_NO_EXPIRY,
 		                    .qos = 1,
-		                    .retain = true,
+		                    .retain = retain,
 		                    .is_own = true},
 		         now_ms);
 }
@@ -84,6 +118,22 @@ is_own_state(const Traffic *traffic, SideName from, VmqBytes topic)
 	       memcmp(state, topic.data, topic.size) == 0;
 }
 
+/* What has waited there for room must not undo a later change here. The list decides such a topic. */
+static void
+check_overtaking(Traffic *traffic, SideName from, Message *message)
+{
+	bool has_waited = message->qos > 0 && (message->dup || !sync_has_subscribed(traffic->sync));
+
+	if (from == SIDE_LOCAL && gate_awaits_room(traffic->gates[SIDE_REMOTE])) {
+		if (!notes_only_goes_out(traffic->notes, message->key))
+			notes_add_ahead(traffic->notes, traffic->overtaken, message->key);
+	} else if (from == SIDE_REMOTE && has_waited &&
+	           g_hash_table_contains(traffic->overtaken, message->key)) {
+		message->retain = false;
+		message->key = NULL;
+	}
+}
+
 static void
 on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t now_ms)
 {
@@ -96,11 +146,16 @@ on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t 
 		relay_skip(relay, from, &message);
 		return;
 	}
+	if (from == SIDE_REMOTE)
+		gate_note_change(traffic->gates[SIDE_LOCAL],
+		                 (VmqBytes){relay->topic->data, relay->topic->len});
 	if (message.retain && from == SIDE_LOCAL)
 		key = g_strndup((const char *) message.topic.data, message.topic.size);
 	else if (message.retain)
 		key = g_strndup((const char *) relay->topic->data, relay->topic->len);
 	message.key = key;
+	if (key != NULL)
+		check_overtaking(traffic, from, &message);
 	if (sync_pass(traffic->sync, from, &message, now_ms))
 		gate_put(traffic->gates[from], &message, now_ms);
 	else
@@ -110,9 +165,11 @@ on_publish(Traffic *traffic, SideName from, const MqttPublish *publish, int64_t 
 const char *
 traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64_t now_ms)
 {
+	traffic->relay->is_disk_full = is_disk_full();
 	switch (packet->type) {
 	case MQTT_PUBLISH:
 		on_publish(traffic, from, &packet->publish, now_ms);
+		traffic->overflow.was_behind |= gate_is_behind(traffic->gates[SIDE_LOCAL]);
 		return NULL;
 	case MQTT_PUBREL:
 		return gate_answer(traffic->gates[from], packet, now_ms);
@@ -156,7 +213,12 @@ traffic_pump(Traffic *traffic, int64_t now_ms)
 	int next_ms = sync_step(traffic->sync, now_ms);
 
 	pump_subscriptions(traffic, now_ms);
-	if (next_ms != 0 && traffic->relay->sides[SIDE_REMOTE].terms.max_rate != 0 &&
+
+	const RelaySide *there = &traffic->relay->sides[SIDE_REMOTE];
+
+	if (next_ms != 0 && pace_applies(&there->terms) && buf_size(&there->out) > 0)
+		return RATE_POLL_MS;
+	if (next_ms != 0 && (there->terms.max_rate != 0 || there->terms.retained.is_spaced) &&
 	    gate_get_waiting_bytes(traffic->gates[SIDE_LOCAL]) > 0)
 		return RATE_POLL_MS;
 	return next_ms;
@@ -168,6 +230,13 @@ traffic_check(Traffic *traffic, int64_t now_ms)
 	if (traffic->relay->echoes != NULL)
 		echoes_age(traffic->relay->echoes, now_ms);
 	gate_check(traffic->gates[SIDE_REMOTE], now_ms);
+	if (gate_awaits_room(traffic->gates[SIDE_REMOTE]) && !is_disk_full())
+		return "the disk has room again, and a new connection brings what has waited";
+	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) && sync_is_done(traffic->sync))
+		notes_drop_ahead(traffic->notes, traffic->overtaken);
+	overflow_check(&traffic->overflow, gate_is_behind(traffic->gates[SIDE_LOCAL]));
+	if (traffic->overflow.is_suspected && sync_repeat(traffic->sync, now_ms))
+		traffic->overflow.is_suspected = false;
 	return gate_check(traffic->gates[SIDE_LOCAL], now_ms);
 }
 

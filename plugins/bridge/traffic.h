@@ -8,6 +8,9 @@
  */
 #pragma once
 
+#include "notes.h"
+#include "overflow.h"
+#include "pace.h"
 #include "settings.h"
 #include "sync.h"
 
@@ -17,6 +20,9 @@ typedef struct {
 	Gate                 *gates[N_SIDES]; /* by the side that messages come from */
 	Subscriptions        *subscriptions[N_SIDES];
 	Sync                 *sync;
+	Notes                *notes;
+	Overflow              overflow;
+	GHashTable           *overtaken; /* keys that went out while older messages waited there */
 	bool has_subscribed; /* the session there has the filters of these settings */
 } Traffic;
 
@@ -30,8 +36,8 @@ void traffic_subscribe_here(Traffic *traffic, int64_t now_ms);
 /* The relay has the terms of both brokers. */
 void traffic_begin(Traffic *traffic, int64_t now_ms);
 
-/* Publishes "1" at the state topic, if there is one. */
-void traffic_announce(Traffic *traffic, int64_t now_ms);
+/* Publishes "1" at the state topic, if there is one. `retain` is that of the will, which replaces it. */
+void traffic_announce(Traffic *traffic, bool retain, int64_t now_ms);
 
 /* Any packet but CONNACK and DISCONNECT. Returns NULL, or why the connections must be closed. */
 const char *traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet,

@@ -94,6 +94,16 @@ def a_burst_with_qos_2_arrives_whole_with_mqtt_3(broker):
 
 @test
 @within(90)
+def a_message_above_its_message_size_limit_does_not_end_the_connection(broker):
+    with bridges(broker, *ONE_WAY_EACH, "message_size_limit 1000", protocols=("mqttv50",)) as (bridge,):
+        for qos in (1, 2):
+            broker.client("").published(bridge.name + "/in/large", b"x" * 2000, qos)
+            play(broker, bridge)
+        assert not broker.logged("bad PUB"), broker.log()
+
+
+@test
+@within(90)
 def without_the_private_protocol(broker):
     """Then it connects as any other client."""
     play_all(broker, "try_private false")

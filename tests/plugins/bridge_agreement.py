@@ -15,6 +15,7 @@ from lib.wait import wait_until
 
 SEED, ROUNDS = int(os.environ.get("VMQ_SEED", "1")), int(os.environ.get("VMQ_ROUNDS", "3"))
 TOPICS = ["%s/%d" % (way, n) for way, count in (("in", 30), ("out", 30), ("both", 90)) for n in range(count)]
+TRACES = {b"trace", b"undone"}
 
 
 class Play:
@@ -92,7 +93,7 @@ class Play:
         self.pair.site.await_bridge(retained_synced=True, backlog=0)
         wait_until(lambda: not self.differences(), 60, lambda: "\n" + "\n".join(self.differences()))
         self.orphans &= {topic for topic in self.pair.retained(self.pair.site) if not self.last.get(topic)}
-        self.pair.site.until(lambda: b"trace" not in cluster.all_retained(self.pair.site, "$bridge/+/out/#").values())
+        self.pair.site.until(lambda: not TRACES & {*cluster.all_retained(self.pair.site, "$bridge/+/out/#").values()})
         self.last, self.changed = self.pair.retained(self.pair.far), set()
         self.tell("AGREED")
 

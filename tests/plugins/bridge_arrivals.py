@@ -307,16 +307,17 @@ def a_topic_that_both_have_changed_agrees_after_a_clearing_there_during_a_restar
 @test
 @within(120)
 def a_broker_that_has_lost_everything_gets_it_back_when_in_becomes_both():
-    with paired(mosquitto(), topics=({"in": "t/#", "prefix": "far/"},)) as pair:
-        pair.retain(pair.far, {"a": b"x"}, 1)
-        pair.agree_on({"a": b"x"})
-        with pair.outage():
-            pair.far.stop()
-            pair.far.start()
-        pair.site.await_bridge(retained_synced=True)
-        pair.site.remote["topics"] = [{"both": "t/#", "prefix": "far/"}]
-        pair.site.reload()
-        pair.agree_on({"a": b"x"})
+    for qos, expiry_s in (1, 0), (0, 3600):
+        with paired(mosquitto(), topics=({"in": "t/#", "prefix": "far/"},)) as pair:
+            pair.retain(pair.far, {"a": b"x"}, qos, expiry_s)
+            pair.agree_on({"a": b"x"})
+            with pair.outage():
+                pair.far.stop()
+                pair.far.start()
+            pair.site.await_bridge(retained_synced=True)
+            pair.site.remote["topics"] = [{"both": "t/#", "prefix": "far/"}]
+            pair.site.reload()
+            pair.agree_on({"a": b"x"})
 
 
 @test

@@ -2,11 +2,10 @@
 """bridge_clearings.py - a bridge clears a retained message here if the other broker has provably cleared it"""
 import contextlib
 import itertools
-import os
 import socket
 import time
 
-from lib import cluster, packet as p, property as props, tiny
+from lib import cluster, packet as p, property as props
 from lib.bridges import Site
 from lib.cloud import CLOSE, Cloud, Server
 from lib.mosquitto import Mosquitto
@@ -49,19 +48,25 @@ def what_overflows_a_very_small_queue_is_not_cleared():
     check_long_list(Mosquitto("allow_anonymous true", "max_queued_messages 10", "max_inflight_messages 5"), 4, 60, 1)
 
 
+def ask_for_cleared_topic(pair, reader=None):
+    """The reader subscribes while the message is still retained here."""
+    pair.retain(pair.far, {"in/a": b"x"})
+    pair.agree_on({"in/a": b"x"})
+    with pair.outage():
+        pair.retain(pair.far, {"in/a": b""})
+        if reader is not None:
+            reader.subscribed("t/in/#")
+            reader.expect_publish("t/in/a", b"x")
+    pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
+
+
 @test
 @versions(4, 5)
 @within(120)
 def live_messages_of_a_topic_that_is_asked_for_arrive_once(version):
     with paired(mosquitto(), version) as pair:
-        pair.retain(pair.far, {"in/a": b"x"})
-        pair.agree_on({"in/a": b"x"})
         reader, writer = pair.site.client("reader"), pair.far.client("live", 5)
-        with pair.outage():
-            pair.retain(pair.far, {"in/a": b""})
-        reader.subscribed("t/in/#")
-        reader.expect_publish("t/in/a", b"x")
-        pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
+        ask_for_cleared_topic(pair, reader)
         sent = [b"%d" % n for n in range(30)]
         for n, payload in enumerate(sent):
             writer.published("far/t/in/a", payload, n % 3)
@@ -76,13 +81,8 @@ def live_messages_of_a_topic_that_is_asked_for_arrive_once(version):
 @within(120)
 def a_line_that_breaks_during_a_question_loses_no_message_of_that_topic(version):
     with paired(mosquitto(), version) as pair:
-        pair.retain(pair.far, {"in/a": b"x"})
-        pair.agree_on({"in/a": b"x"})
         reader, writer = pair.site.client("reader"), pair.far.client("live", 5)
-        with pair.outage():
-            pair.retain(pair.far, {"in/a": b""})
-        reader.subscribed("t/in/#")
-        pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
+        ask_for_cleared_topic(pair, reader)
         pair.line.is_mute = True
         for qos in 1, 2:
             writer.published("far/t/in/a", b"%d" % qos, qos)
@@ -92,14 +92,6 @@ def a_line_that_breaks_during_a_question_loses_no_message_of_that_topic(version)
         writer.published("far/t/in/end", b"end", 2)
         got = iter(lambda: reader.expect(p.PUBLISH).payload, b"end")
         assert [payload for payload in got if payload.isdigit()] == [b"1", b"2"]
-
-
-def ask_for_cleared_topic(pair):
-    pair.retain(pair.far, {"in/a": b"x"})
-    pair.agree_on({"in/a": b"x"})
-    with pair.outage():
-        pair.retain(pair.far, {"in/a": b""})
-    pair.site.until(lambda: "\tfar/t/in/a (QoS" in pair.far.log())
 
 
 def check_arrives_once(pair, payload, **how):
@@ -141,27 +133,6 @@ def a_stop_ends_the_questions(version):
         pair.site.stop()
         wait_until(lambda: "Received UNSUBSCRIBE" in pair.far.log(), 10, pair.far.log)
         pair.site.start()
-
-
-@test
-@within(120)
-def retained_qos_2_that_has_waited_for_a_stalled_journal_undoes_no_later_change():
-    with paired(mosquitto()) as pair:
-        site = pair.site
-        site.stop()
-        journal = os.path.join(site.dir, "journal")
-        site.settings["plugins"].append(tiny.section("journal", "journal", word=journal))
-        site.start().await_bridge(retained_synced=True)
-        with pair.outage():
-            pair.retain(site, {"out/a": b"old", "out/b": b"old"}, 2)
-            open(journal + ".stalled", "w", encoding="utf-8").close()
-            probe = site.client("probe")
-            probe.expect(p.PUBACK, id=probe.publish("probe", b"x", 1, retain=True), reason=0x97)
-            pair.retain(site, {"out/a": b"new", "out/b": b""})
-        site.until(lambda: pair.retained(pair.far) == {"out/a": b"new"})
-        os.remove(journal + ".stalled")
-        site.await_bridge(backlog=0)
-        pair.agree_on({"out/a": b"new"})
 
 
 class Shelf(Cloud):

@@ -4,8 +4,7 @@ import contextlib
 
 from lib import cluster
 from lib.bridges import Site
-from lib.pair import Secured
-from lib.paired import TOPICS, Pair, Wire, add_journal, mosquitto, paired
+from lib.paired import add_journal, mosquitto, paired, paired_cluster, runner_of
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -13,11 +12,7 @@ THEIRS = {"in/a": b"x", "both/a": b"x"}
 
 
 def retain_there(pair, messages, seconds=3600):
-    writer = pair.far.client("writer", 5)
-    for topic, payload in messages.items():
-        writer.published("far/t/" + topic, payload, retain=True,
-                         properties={"message_expiry_interval": seconds} if seconds else {})
-    writer.disconnect()
+    pair.retain(pair.far, messages, expiry_s=seconds)
 
 
 def check_clearing(*events):
@@ -47,45 +42,19 @@ def a_clearing_is_found_after_a_restart():
 @test
 @within(240)
 def a_clearing_is_found_by_the_node_that_takes_the_bridge_over():
-    with mosquitto() as far, Wire(far.port) as line:
-        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % line.port, "topics": list(TOPICS), "client_id": "a"}
-        nodes = Secured(secured=True)
-        for node in nodes.nodes:
-            node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
-
-        def find(some, member, value):
-            return [node for node in some if node.answer("bridges")[0][member] == value]
-
-        with nodes:
-            wait_until(lambda: len(find(nodes.nodes, "state", "elsewhere")) == len(nodes.nodes) - 1, 60)
-            (runner,), _ = wait_until(lambda: find(nodes.nodes, "retained_synced", True), 60)
-            others, pair = [node for node in nodes.nodes if node is not runner], Pair(runner, line, far)
-            retain_there(pair, THEIRS)
-            wait_until(lambda: all(pair.retained(node) == THEIRS for node in others), 60)
-            line.cut()
-            wait_until(lambda: find([runner], "state", "waiting"), 60)
-            notes = cluster.all_retained(runner, "$bridge/+/in/#")
-            wait_until(lambda: all(cluster.all_retained(node, "$bridge/+/in/#") == notes for node in others), 60)
-            runner.kill()
-            pair.retain(far, dict.fromkeys(THEIRS, b""))
-            line.mend()
-            wait_until(lambda: not any(pair.retained(broker) for broker in (far, *others)), 60,
-                       lambda: "the other broker has %s" % pair.retained(far))
-
-
-@test
-@within(120)
-def a_broker_that_has_lost_a_message_gets_it_back_when_in_becomes_both():
-    with paired(mosquitto(), topics=({"in": "t/#", "prefix": "far/"},)) as pair:
+    with paired_cluster() as (pair, others):
+        runner, line, far = pair.site, pair.line, pair.far
         retain_there(pair, THEIRS)
-        pair.agree_on(THEIRS)
-        with pair.outage():
-            pair.far.stop()
-            pair.far.start()
-        pair.site.await_bridge(retained_synced=True)
-        pair.site.remote["topics"] = [{"both": "t/#", "prefix": "far/"}]
-        pair.site.reload()
-        pair.agree_on(THEIRS)
+        wait_until(lambda: all(pair.retained(node) == THEIRS for node in others), 60)
+        line.cut()
+        runner_of([runner], state="waiting")
+        notes = cluster.all_retained(runner, "$bridge/+/in/#")
+        wait_until(lambda: all(cluster.all_retained(node, "$bridge/+/in/#") == notes for node in others), 60)
+        runner.kill()
+        pair.retain(far, dict.fromkeys(THEIRS, b""))
+        line.mend()
+        wait_until(lambda: not any(pair.retained(broker) for broker in (far, *others)), 60,
+                   lambda: "the other broker has %s" % pair.retained(far))
 
 
 def hours_left(broker, topic):

@@ -197,6 +197,60 @@ def the_rest_of_a_list_that_a_broken_line_has_left_undoes_no_change():
             pair.agree_on({**{topic: b"old" for topic in OLD if topic != "both/58"}, "both/59": b"new"})
 
 
+@test
+@versions(4, 5)
+@within(180)
+def new_topics_that_keep_coming_do_not_keep_a_list_open(version):
+    with paired(mosquitto(), version) as pair:
+        pair.retain(pair.far, {"in/gone": b"x"})
+        pair.agree_on({"in/gone": b"x"})
+        with pair.outage():
+            pair.retain(pair.far, {"in/gone": b""})
+        added = {}
+
+        def add_one():
+            topic = "%s/%d" % ("in" if len(added) % 3 else "both", len(added))
+            if topic.startswith("both"):
+                pair.retain(pair.site, {topic: b"request"}, 1)
+                pair.site.until(lambda: topic in pair.retained(pair.far))
+            pair.retain(pair.far, {topic: b"x"}, len(added) % 2)
+            added[topic] = b"x"
+            time.sleep(0.3)
+            return pair.site.bridge()["retained_synced"]
+
+        pair.site.until(add_one)
+        pair.agree_on(added)
+
+
+class Batcher(Cloud):
+    """It lists new topics in batches, one before each PINGRESP, and last what this broker has."""
+
+    n_left = 0
+
+    def take(self, sock, first, body):
+        if first >> 4 == p.SUBSCRIBE and b"t/#" in body and len(self.connects) > 1:
+            self.n_left = 4
+        elif first >> 4 == p.PINGREQ and self.n_left:
+            self.n_left -= 1
+            for i in range(100):
+                self.publish("t/%d/%d" % (self.n_left, i), b"x", retain=True)
+            if not self.n_left:
+                self.publish("t/known", b"x", retain=True)
+        return super().take(sock, first, body)
+
+
+@test
+@within(180)
+def a_long_list_of_new_topics_is_read_to_its_end():
+    with Batcher() as far, Site(far.port, {"in": "t/#"}) as site:
+        site.await_bridge(retained_synced=True)
+        far.publish("t/known", b"x", retain=True)
+        site.until(lambda: cluster.all_retained(site, "t/#"))
+        far.close_connections()
+        site.until(lambda: len(far.connects) > 1)
+        site.await_bridge(retained_synced=True, received=401)
+
+
 class Lister(Cloud):
     """It lists 20 messages for a single filter, and gives `answer` to one that comes twice."""
 

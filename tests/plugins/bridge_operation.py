@@ -7,7 +7,7 @@ import os
 
 from lib import cluster, control
 from lib.bridges import Site
-from lib.cloud import Cloud, Line
+from lib.cloud import Cloud, Line, Server, read_packet
 from lib.daemon import Daemon
 from lib.mosquitto import Mosquitto
 from lib.tap import run, test, versions, within
@@ -119,6 +119,61 @@ def the_password_file_may_be_saved_by_any_editor():
             with site:
                 site.await_bridge()
                 assert cloud.connects[0].body.endswith(b"\0\x01u\0\x09pass word"), cloud.connects[0]
+
+
+@test
+def an_empty_password_file_is_named():
+    with Cloud() as cloud:
+        site = Site(cloud.port, OUT, username="u")
+        site.remote["password_file"] = os.path.join(site.dir, "word")
+        with open(site.remote["password_file"], "wb") as file:
+            file.write(b"\n")
+        with site:
+            site.await_bridge()
+            assert site.logged("/word has no password"), site.log()
+
+
+@test
+@within(90)
+def filters_beyond_the_limits_of_a_service_are_named():
+    filters = ["t" * 256, "u" * 257, "/".join("12345678"), "/".join("123456789"), *("in/%d" % n for n in range(47))]
+    with Cloud() as cloud, Site(cloud.port, OUT, *({"in": one} for one in filters), service="aws") as site:
+        site.await_bridge()
+        for line in ("256 bytes.*filter=uuu", "8 levels.*filter=1/2/3/4/5/6/7/8/9", "50 subscriptions.*filter=in/46"):
+            assert site.logged(line), site.log()
+        assert site.log().count("may refuse") == 3, site.log()
+
+
+@test
+@within(90)
+def an_older_protocol_is_only_advised_after_a_connack():
+    class Answering(Server):
+        def serve(self, sock):
+            with sock.makefile("rb") as stream:
+                read_packet(stream)
+                sock.sendall(answer)
+                stream.read()
+
+    for answer, advice in ((b"HTTP/1.1 400 Bad Request\r\n\r\n", "check the port"),
+                           (b"\x15\3\3\0\2\2\x46", "mqtts://"), (b"\x20\2\0\0", "protocol_version: 3.1.1")):
+        with Answering() as far, Site(far.port, OUT) as site:
+            site.until(lambda: "last_error" in site.bridge())
+            assert advice in site.bridge()["last_error"], site.bridge()
+
+
+@test
+def a_stop_while_connecting_sends_no_packet_before_connect():
+    class Silent(Server):
+        def serve(self, sock):
+            firsts.append(sock.recv(1))
+
+    firsts = []
+    # With these options CONNECT is delayed.
+    with Silent() as far, Site(far.port, {"in": "#"}, protocol_version="3.1.1") as site:
+        site.until(lambda: far.sockets)
+        site.stop()
+        site.until(lambda: firsts)
+        assert set(firsts) <= {b"", b"\x10"}, firsts
 
 
 @test

@@ -2,8 +2,9 @@
 """bridge_refusals.py - a bridge to brokers that refuse messages, subscriptions or its protocol level"""
 import contextlib
 import ssl
+import time
 
-from lib import packet as p
+from lib import control, packet as p
 from lib.bridges import Site
 from lib.cloud import CLOSE, Cloud, Line
 from lib.daemon import Daemon
@@ -160,6 +161,34 @@ def a_message_that_breaks_the_rules_of_mqtt_is_acknowledged_and_dropped():
         assert site.bridge()["dropped"] == 2 and len(cloud.connects) == 1
 
 
+@test
+@within(120)
+def a_message_above_the_message_size_limit_of_mosquitto_is_dropped():
+    """It answers with "Packet too large", which the standard does not list for PUBACK and PUBREC."""
+    with Mosquitto("allow_anonymous true", "message_size_limit 1000") as far, Site(far.port, OUT) as site:
+        site.await_bridge()
+        reader, writer = far.client("reader"), site.client("writer")
+        reader.subscribed("#")
+        for qos in (1, 2):
+            writer.published("large", b"x" * 2000, qos)
+            writer.published("small", b"%d" % qos, qos)
+            reader.expect_publish("small", b"%d" % qos)
+        site.await_bridge(dropped=2, backlog=0)
+        assert site.logged("a message was dropped: Packet too large .*topic=large"), site.log()
+        assert not site.logged("lost the connection"), site.log()
+
+
+@test
+def the_log_names_the_packet_and_the_field_that_the_other_broker_got_wrong():
+    cloud = Cloud()
+    with bridged(cloud, IN) as site:
+        cloud.publish(b"in/\xff", b"x", 1, id=1)
+        cloud.sock.sendall(p.ack(p.PUBACK, 5, 0))
+        site.until(lambda: site.logged("lost the connection"))
+        assert site.logged("dropped: bad PUBLISH packet: its topic "), site.log()
+        assert site.logged("lost the connection .*: bad PUBACK packet: its packet identifier is 0"), site.log()
+
+
 # ---- limits that are known ----
 
 @test
@@ -172,6 +201,23 @@ def with_options_for_its_limits_the_other_broker_has_nothing_to_refuse():
         writer.published("c", b"x" * 10, 2, retain=True)
         site.await_bridge(backlog=0, dropped=2)
         assert forms(cloud) == [("c", 1, 0)] and cloud.filters == {"in/#": 1}
+
+
+@test
+@within(120)
+def with_max_inflight_a_mosquitto_with_a_small_window_loses_no_qos_2():
+    with Mosquitto("allow_anonymous true", "max_inflight_messages 2") as far, Line(far.port) as line, \
+            Site(line.port, OUT, max_inflight=2, **OLD) as site:
+        site.await_bridge()
+        reader, writer = far.client("reader"), site.client("writer")
+        reader.subscribed("#")
+        line.cut()
+        site.await_outage()
+        for n in range(50):
+            writer.published("a", b"%d" % n, 2)
+        line.mend()
+        for n in range(50):
+            reader.expect_publish("a", b"%d" % n, timeout=60)
 
 
 @test
@@ -189,6 +235,21 @@ def the_limits_of_aws_apply_when_it_announces_itself():
 
 
 @test
+@within(120)
+def aws_gets_all_messages_of_a_fast_topic_and_retains_the_newest():
+    cloud, payloads = Cloud(AWS), [b"same"] * 20 + [b"on", b""] * 20 + [b"newest"]
+    start = time.monotonic()
+    with bridged(cloud, OUT) as site:
+        site.await_bridge(retained_synced=True)
+        writer = site.client("writer")
+        for payload in payloads:
+            writer.published("a", payload, 1, retain=True)
+        site.until(lambda: b"newest" in cloud.payloads())
+        assert cloud.payloads() == payloads and cloud.messages[-1].retain
+        assert sum(message.retain for message in cloud.messages) <= 1 + time.monotonic() - start
+
+
+@test
 def the_limits_of_azure_apply_when_it_is_named():
     cloud = Cloud()
     with bridged(cloud, OUT, service="azure", keep_alive="1h", **OLD) as site:
@@ -198,6 +259,52 @@ def the_limits_of_azure_apply_when_it_is_named():
         site.await_bridge(backlog=0, dropped=1)
         assert forms(cloud) == [("b", 1, 0)]
         assert [(one.level, one.keep_alive, one.has_will) for one in cloud.attempts] == [(4, 1160, False)]
+
+
+@test
+def what_azure_cannot_retain_is_adapted_and_a_deep_topic_is_dropped():
+    cloud, deep, year_s = Cloud({"maximum_packet_size": 1 << 20}), "/".join("x" * 15), 365 * 86400
+    with bridged(cloud, OUT, service="azure") as site:
+        site.await_bridge(retained_synced=True)
+        writer = site.client("writer")
+        for topic, size in (deep + "/x", 1), (deep, 65536), ("large", 65537), ("announced", 600000):
+            writer.published(topic, bytes(size), 1, retain=True)
+        writer.published("lasting", b"x", 1, retain=True, properties={"message_expiry_interval": 2 * year_s})
+        site.until(lambda: ("lasting", 1, 1) in forms(cloud))
+        assert forms(cloud) == [(deep, 1, 1), ("large", 1, 0), ("announced", 1, 0), ("lasting", 1, 1)]
+        assert cloud.messages[-1].properties["message_expiry_interval"] == year_s
+        assert control.ask(site, "counters", counter="vibemq_bridge_adapted_total")[0]["value"] == 3
+        assert site.bridge()["dropped"] == 1 and site.logged("larger than that broker retains")
+
+
+@test
+@within(120)
+def a_message_with_too_large_a_property_for_the_service_is_dropped():
+    limits = {"azure": {"content_type": 256, "response_topic": 256, "correlation_data": 256, "user_property": 32768},
+              "aws": {"correlation_data": 8192, "user_property": 8192}}
+    makers = {"correlation_data": bytes, "user_property": lambda size: [("a", "b"), ("c", "x" * (size - 3))]}
+    for service, sizes in limits.items():
+        cloud = Cloud()
+        with bridged(cloud, OUT, service=service) as site:
+            writer = site.client("writer")
+            for name, most in sizes.items():
+                make = makers.get(name, lambda size: "x" * size)
+                writer.published("a", b"too large", 1, properties={name: make(most + 1)})
+                writer.published("a", b"fits", 1, properties={name: make(most)})
+            site.until(lambda: len(cloud.messages) >= len(sizes))
+            assert cloud.payloads() == [b"fits"] * len(sizes) and site.bridge()["dropped"] == len(sizes)
+
+
+@test
+@within(120)
+def all_that_waits_for_the_rates_of_azure_arrives_in_order():
+    cloud, payloads = Cloud(), [b"%05d" % n * 4000 for n in range(150)]
+    with bridged(cloud, OUT, *({"in": "in/%d" % n} for n in range(12)), service="azure") as site:
+        writer = site.client("writer")
+        for payload in payloads:
+            writer.published("a", payload, 1)
+        site.await_bridge(backlog=0)
+        assert cloud.payloads() == payloads and len(cloud.filters) == 12
 
 
 @test
@@ -240,6 +347,15 @@ def the_bridge_names_a_protocol_in_its_tls_handshake():
 # ---- subscriptions ----
 
 @test
+@within(120)
+def a_failure_code_that_the_standard_does_not_list_refuses_only_its_subscription():
+    for options in ({}, OLD):
+        cloud = Cloud(on_subscribe=lambda filters: 0xFF if "in/a" in filters else None)
+        with bridged(cloud, {"in": "in/a"}, {"in": "in/b"}, **options) as site:
+            assert site.bridge()["refused_filters"] == 1 and list(cloud.filters) == ["in/b"]
+
+
+@test
 def a_refused_subscription_is_asked_for_again():
     forbidden = {"in/b"}
     cloud = Cloud(on_subscribe=lambda filters: 0x87 if forbidden & set(filters) else None)
@@ -271,6 +387,50 @@ def a_subscription_that_closes_the_connection_does_not_stop_the_others():
         site.client("writer").published("out", b"x", 1)
         site.until(lambda: cloud.payloads() == [b"x"])
         assert list(cloud.filters) == ["in/a", "in/c"] and site.bridge()["refused_filters"] == 1
+
+
+# ---- the will ----
+
+def will_of(connect):
+    """Its QoS and its retain flag."""
+    return connect.body[7] >> 3 & 3, connect.body[7] >> 5 & 1
+
+
+@test
+@within(120)
+def a_mosquitto_without_retain_and_qos_1_gets_a_will_that_it_takes():
+    with Mosquitto("allow_anonymous true", "retain_available false", "max_qos 0") as far:
+        reader = far.client("reader")
+        reader.subscribed("state")
+        with Site(far.port, OUT, state_topic="state"):
+            reader.expect_publish("state", b"1", timeout=30)
+        reader.expect_publish("state", b"0")
+
+
+@test
+@within(120)
+def the_will_loses_only_what_was_refused_and_only_for_one_connection():
+    answers = [0x9A, CLOSE, None, 0x9B, None, CLOSE, None]
+    cloud = Cloud(on_connect=lambda _: answers.pop(0))
+    with bridged(cloud, OUT, state_topic="state") as site:
+        for n in (1, 2):
+            site.until(lambda: len(cloud.messages) == n)
+            cloud.close_connections()
+        site.until(lambda: len(cloud.messages) == 3)
+        assert [will_of(one) for one in cloud.connects] == [(1, 0), (0, 1), (1, 1)]
+        assert [message.retain for message in cloud.messages] == [0, 1, 1]
+
+
+@test
+@within(120)
+def if_a_will_may_have_closed_the_connection_the_error_names_the_options():
+    with Mosquitto("allow_anonymous true", "retain_available false", "max_qos 0") as far, \
+            Site(far.port, OUT, state_topic="state", **OLD) as site:
+        site.until(lambda: "last_error" in site.bridge())
+        assert "state_topic, set retain: false or max_qos: 0" in site.bridge()["last_error"], site.bridge()
+        site.remote.update(retain=False, max_qos=0)
+        site.reload()
+        site.await_bridge()
 
 
 # ---- the protocol level ----

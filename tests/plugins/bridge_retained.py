@@ -6,8 +6,7 @@ import time
 from lib import acl, cluster, control
 from lib.bridges import Site
 from lib.cloud import Cloud
-from lib.pair import Secured
-from lib.paired import TOPICS, Pair, Wire, add_journal, mosquitto, paired, vibemqd
+from lib.paired import add_journal, mosquitto, paired, paired_cluster, runner_of, vibemqd
 from lib.tap import figure, run, test, versions, within
 from lib.wait import wait_until
 
@@ -261,47 +260,33 @@ def changes_that_a_dead_line_has_swallowed_survive_a_crash():
         pair.agree_on({topic: payload for topic, payload in {**old, **changes}.items() if payload})
 
 
-def runner_of(nodes, **members):
-    """The node at which the bridge has this state."""
-    return wait_until(lambda: next((node for node in nodes for line in node.answer("bridges")
-                                    if members.items() <= line.items()), None), 60, str(members))[0]
-
-
 @test
 @within(240)
 def changes_with_qos_0_survive_when_another_node_takes_the_bridge_over_during_an_outage():
-    with mosquitto() as far, Wire(far.port) as line:
-        remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % line.port, "topics": list(TOPICS), "client_id": "a"}
-        nodes = Secured(secured=True)
-        for node in nodes.nodes:
-            node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
-        with nodes:
-            wait_until(lambda: sum(one.answer("bridges")[0]["state"] != "elsewhere" for one in nodes.nodes) == 1, 60)
-            runner = runner_of(nodes.nodes, retained_synced=True)
-            others = [node for node in nodes.nodes if node is not runner]
-            pair = Pair(runner, line, far)
-            story = Story(pair)
+    with paired_cluster() as (pair, others):
+        runner, line, far = pair.site, pair.line, pair.far
+        story = Story(pair)
 
-            def have_it(*brokers):
-                return all(pair.retained(broker) == story.expected for broker in brokers)
+        def have_it(*brokers):
+            return all(pair.retained(broker) == story.expected for broker in brokers)
 
-            def are_equal():
-                return all(cluster.all_retained(node, filter) == cluster.all_retained(runner, filter)
-                           for node in others for filter in ("t/#", "$bridge/#"))
+        def are_equal():
+            return all(cluster.all_retained(node, filter) == cluster.all_retained(runner, filter)
+                       for node in others for filter in ("t/#", "$bridge/#"))
 
-            story.begin()
-            wait_until(lambda: have_it(far, *nodes.nodes) and not notes(runner, "out"), 60, runner.log)
-            line.cut()
-            runner_of([runner], state="waiting")
-            story.change("before", runner)
-            wait_until(are_equal, 60)
-            runner.kill()
-            story.change("after", others[0])
-            runner = runner_of(others, state="waiting")
-            wait_until(are_equal, 60)
-            line.mend()
-            runner.reload()
-            wait_until(lambda: have_it(far, *others) and not notes(runner, "out"), 60, runner.log)
+        story.begin()
+        wait_until(lambda: have_it(far, runner, *others) and not notes(runner, "out"), 60, runner.log)
+        line.cut()
+        runner_of([runner], state="waiting")
+        story.change("before", runner)
+        wait_until(are_equal, 60)
+        runner.kill()
+        story.change("after", others[0])
+        runner = runner_of(others, state="waiting")
+        wait_until(are_equal, 60)
+        line.mend()
+        runner.reload()
+        wait_until(lambda: have_it(far, *others) and not notes(runner, "out"), 60, runner.log)
 
 
 @test

@@ -1,261 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The messages and subscriptions of a bridge, with a simulated broker and a simulated clock. */
-#include "unit.h"
-
-#include "gate.h"
-#include "mqtt/decode.h"
-#include "subscriptions.h"
-
-#include <vibemq/message.h>
-
-#define STEP_MS  50
-#define MINUTE   INT64_C(60000)
-#define WINDOW   20
-#define MAX_JOBS 1000
-
-typedef enum { TAKE, CLOSE, IGNORE } Reaction;
-
-/* A message in the session of this broker. Its packet identifier is its index and 1. */
-typedef struct {
-	char     topic[16];
-	size_t   size;
-	uint8_t  qos;
-	bool     retain;
-	bool     is_sent, was_sent, is_done; /* by this broker */
-	int64_t  taken_ms;                   /* by the other one; 0: not */
-	unsigned taken_qos;
-	bool     taken_retain;
-} Job;
-
-static struct {
-	Topic          topic;
-	GPtrArray     *topics;
-	Relay         *relay;
-	Gate          *gate;
-	Subscriptions *subscriptions;
-	BrokerTerms    terms;
-	int64_t        now_ms;
-	Job            jobs[MAX_JOBS];
-	unsigned       n_jobs, n_connections, n_subscribes, n_tried;
-	int            granted_qos;
-	bool           subscribes;
-	Reaction (*react)(const MqttPublish *publish);
-	Reaction (*react_to_filter)(uint8_t qos);
-} sim;
-
-static void
-on_taken(void *data, SideName from, const char *key, Digest payload, bool is_retained)
-{
-	(void) data, (void) from, (void) key, (void) payload, (void) is_retained;
-	ck_abort_msg("no message has a key");
-}
-
-static void
-connect_both(void)
-{
-	BrokerTerms here = {.protocol = MQTT_V5, .max_qos = 2, .has_session = true};
-
-	sim.terms.has_session = sim.n_connections++ > 0;
-	relay_set_terms(sim.relay, SIDE_LOCAL, &here);
-	relay_set_terms(sim.relay, SIDE_REMOTE, &sim.terms);
-	relay_begin(sim.relay);
-	if (sim.subscribes)
-		subscriptions_renew(sim.subscriptions, sim.now_ms);
-	for (unsigned i = 0; i < sim.n_jobs; i++)
-		sim.jobs[i].is_sent = false;
-}
-
-static void
-reconnect(Blame blame)
-{
-	gate_end(sim.gate, blame, sim.now_ms);
-	subscriptions_end(sim.subscriptions, blame != BLAME_NONE, sim.now_ms);
-	sim.now_ms += 1000;
-	connect_both();
-}
-
-static void
-setup(Reaction (*react)(const MqttPublish *publish))
-{
-	VmqCounter sent[] = {vmq_counter_register("in", ""), vmq_counter_register("out", "")};
-
-	memset(&sim, 0, sizeof(sim));
-	sim.topic =
-		(Topic){{(char *) "", (char *) ""}, {(char *) "#", (char *) "#"}, {true, true}, 2};
-	sim.topics = g_ptr_array_new();
-	g_ptr_array_add(sim.topics, &sim.topic);
-	sim.relay = relay_new("test", sim.topics, sent, vmq_counter_register("dropped", ""));
-	sim.gate = gate_new(sim.relay, SIDE_LOCAL, on_taken, NULL);
-	sim.subscriptions = subscriptions_new(sim.relay, SIDE_REMOTE);
-	sim.terms = (BrokerTerms){.protocol = MQTT_V3_1_1,
-	                          .max_qos = 2,
-	                          .may_retain = true,
-	                          .receive_maximum = WINDOW,
-	                          .max_packet_size = UINT32_MAX};
-	sim.now_ms = 1000;
-	sim.granted_qos = -1;
-	sim.react = react;
-	connect_both();
-}
-
-static void
-teardown(void)
-{
-	subscriptions_free(sim.subscriptions);
-	gate_free(sim.gate);
-	relay_free(sim.relay);
-	g_ptr_array_unref(sim.topics);
-}
-
-static Job *
-publish(const char *topic, size_t size, uint8_t qos, bool retain)
-{
-	Job *job = &sim.jobs[sim.n_jobs++];
-
-	ck_assert_uint_ge(size, sizeof(unsigned));
-	*job = (Job){.size = size, .qos = qos, .retain = retain};
-	g_strlcpy(job->topic, topic, sizeof(job->topic));
-	return job;
-}
-
-static void
-answer(MqttType type, uint16_t packet_id)
-{
-	ck_assert_ptr_null(gate_answer(sim.gate,
-	                               &(MqttPacket){.type = type, .ack = {.packet_id = packet_id}},
-	                               sim.now_ms));
-}
-
-/* This broker sends what it has room for, and reads its acknowledgements. */
-static void
-play_here(void)
-{
-	Buf       *out = &sim.relay->sides[SIDE_LOCAL].out;
-	unsigned   n_open = 0;
-	MqttPacket packet;
-	size_t     used;
-	VmqReason  reason;
-
-	while (mqtt_decode(buf_bytes(out), MQTT_V5, 0, &packet, &used, &reason) == MQTT_DECODED) {
-		buf_consume(out, used);
-		sim.jobs[packet.ack.packet_id - 1].is_done = true;
-		if (packet.type == MQTT_PUBREC)
-			answer(MQTT_PUBREL, packet.ack.packet_id);
-	}
-	for (unsigned i = 0; i < sim.n_jobs && n_open < WINDOW; i++) {
-		Job *job = &sim.jobs[i];
-
-		n_open += !job->is_done;
-		if (job->is_done || job->is_sent)
-			continue;
-
-		g_autofree uint8_t *payload = g_malloc0(job->size);
-
-		memcpy(payload, &i, sizeof(i));
-		gate_put(sim.gate,
-		         &(Message){.topic = vmq_bytes(job->topic),
-		                    .payload = {payload, job->size},
-		                    .expiry_s = VMQ_NO_EXPIRY,
-		                    .packet_id = job->qos > 0 ? (uint16_t) (i + 1) : 0,
-		                    .qos = job->qos,
-		                    .retain = job->retain,
-		                    .dup = job->was_sent},
-		         sim.now_ms);
-		job->is_sent = job->was_sent = true;
-		job->is_done = job->qos == 0;
-	}
-}
-
-static Reaction
-take_publish(const MqttPublish *publish)
-{
-	Reaction reaction = sim.react(publish);
-	unsigned i;
-
-	sim.n_tried++;
-	if (reaction != TAKE)
-		return reaction;
-	memcpy(&i, publish->payload.data, sizeof(i));
-	sim.jobs[i].taken_ms = sim.now_ms;
-	sim.jobs[i].taken_qos = publish->qos;
-	sim.jobs[i].taken_retain = publish->retain;
-	if (publish->qos > 0)
-		answer(publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, publish->packet_id);
-	return TAKE;
-}
-
-static Reaction
-take_subscribe(const MqttSubscribe *subscribe)
-{
-	uint8_t  qos = subscribe->filters.data[subscribe->filters.size - 1];
-	Reaction reaction = sim.react_to_filter(qos);
-
-	sim.n_subscribes++;
-	if (reaction != TAKE)
-		return reaction;
-	sim.granted_qos = qos;
-	subscriptions_answer(sim.subscriptions,
-	                     &(MqttSuback){.packet_id = subscribe->packet_id, .reasons = {&qos, 1}},
-	                     sim.now_ms);
-	return TAKE;
-}
-
-/* False: the other broker closes the connection. */
-static bool
-play_there(void)
-{
-	Buf        in = sim.relay->sides[SIDE_REMOTE].out;
-	Reaction   reaction = TAKE;
-	MqttPacket packet;
-	size_t     used;
-	VmqReason  reason;
-
-	sim.relay->sides[SIDE_REMOTE].out = (Buf){0};
-	for (; reaction != CLOSE && buf_size(&in) > 0; buf_consume(&in, used)) {
-		ck_assert_int_eq(
-			mqtt_decode(buf_bytes(&in), MQTT_V3_1_1, 0, &packet, &used, &reason),
-			MQTT_DECODED);
-		if (packet.type == MQTT_PUBLISH)
-			reaction = take_publish(&packet.publish);
-		else if (packet.type == MQTT_SUBSCRIBE)
-			reaction = take_subscribe(&packet.subscribe);
-		else if (packet.type == MQTT_PUBREL)
-			answer(MQTT_PUBCOMP, packet.ack.packet_id);
-		else
-			relay_receive(sim.relay, SIDE_REMOTE, &(MqttPacket){.type = MQTT_PINGRESP});
-	}
-	buf_free(&in);
-	return reaction != CLOSE;
-}
-
-static void
-run_for(int64_t duration_ms)
-{
-	for (int64_t end_ms = sim.now_ms + duration_ms; sim.now_ms < end_ms;
-	     sim.now_ms += STEP_MS) {
-		play_here();
-		subscriptions_pump(sim.subscriptions, gate_is_answered(sim.gate), sim.now_ms);
-		gate_pump(sim.gate, sim.now_ms);
-
-		bool is_open = play_there();
-
-		play_here();
-		if (!is_open)
-			reconnect(BLAME_CLOSED);
-		else if (sim.now_ms % 1000 == 0 && gate_check(sim.gate, sim.now_ms) != NULL)
-			reconnect(BLAME_NONE);
-	}
-}
-
-static unsigned
-count_taken(void)
-{
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < sim.n_jobs; i++)
-		n += sim.jobs[i].taken_ms != 0;
-	return n;
-}
+#include "bridge_sim.h"
+#include "pace.h"
 
 /* ---- how brokers react ---- */
 
@@ -284,12 +30,6 @@ static Reaction
 closes_if_retained_and_forbidden(const MqttPublish *publish)
 {
 	return publish->retain ? closes_if_forbidden(publish) : TAKE;
-}
-
-static Reaction
-ignores_if_forbidden(const MqttPublish *publish)
-{
-	return publish->topic.data[0] == '!' ? IGNORE : TAKE;
 }
 
 static Reaction
@@ -514,6 +254,32 @@ START_TEST(no_second_has_more_messages_than_the_rate)
 }
 END_TEST
 
+START_TEST(waits_for_a_rate_are_counted_once)
+{
+	Pace pace = {0};
+
+	setup(closes_if_large);
+	RelaySide *to = &sim.relay->sides[SIDE_REMOTE];
+	int64_t    before = vmq_counter_read(sim.relay->n_delayed);
+
+	to->terms.max_rate = 1;
+	run_for(2000); /* so the first one need not wait */
+	for (unsigned i = 0; i < 3; i++)
+		publish("a", 10, 1, false);
+	run_for(15000);
+
+	int64_t after = vmq_counter_read(sim.relay->n_delayed);
+
+	ck_assert_int_eq(after, before + 2);
+	to->terms.max_request_rate = 1;
+	buf_append(&to->out, "\x82\0\x82\0", 4);
+	for (unsigned i = 0; i < 3; i++)
+		buf_consume(&to->out, pace_admit_to(&pace, sim.relay, SIDE_REMOTE, 0).size);
+	ck_assert_int_eq(vmq_counter_read(sim.relay->n_delayed), after + 1);
+	teardown();
+}
+END_TEST
+
 START_TEST(no_more_are_on_their_way_than_the_receive_maximum)
 {
 	setup(does_what_is_fixed);
@@ -579,6 +345,37 @@ START_TEST(a_filter_that_costs_the_connection_is_asked_for_seldom_but_for_ever)
 }
 END_TEST
 
+START_TEST(a_line_that_stands_still_is_no_refusal)
+{
+	subscribe(refuses_all, TAKE);
+	sim.stalled_until_ms = MINUTE;
+	run_for(2 * MINUTE);
+	ck_assert(sim.n_subscribes == 1 && sim.granted_qos == 2);
+	ck_assert_ptr_null(sim.relay->problem);
+	teardown();
+}
+END_TEST
+
+START_TEST(a_late_suback_grants_the_filter_with_its_qos)
+{
+	for (uint8_t qos = 1; qos <= 2; qos++) {
+		for (int64_t delay_ms = 8000; delay_ms <= 110000; delay_ms += 3000) {
+			subscribe(refuses_all, TAKE);
+			sim.topic.qos = qos;
+			sim.suback_delay_ms = delay_ms;
+			run_for(2 * delay_ms + 1000);
+			ck_assert_msg(!subscriptions_are_busy(sim.subscriptions) &&
+			                      subscriptions_count_refused(sim.subscriptions) == 0,
+			              "QoS %d after %d ms", qos, (int) delay_ms);
+			run_for(5 * MINUTE);
+			ck_assert_int_eq(sim.granted_qos, qos);
+			ck_assert_int_eq(subscriptions_find_qos(sim.subscriptions, "#"), qos);
+			teardown();
+		}
+	}
+}
+END_TEST
+
 /* ---- packets that the codec refuses ---- */
 
 START_TEST(a_broken_publish_is_never_read_beyond_its_end)
@@ -616,7 +413,9 @@ UNIT_MAIN("bridge-gate", a_bad_line_loses_and_changes_nothing,
           a_broker_that_acknowledges_nothing_for_an_hour_loses_nothing,
           a_message_that_is_ignored_among_others_is_dropped, a_broker_that_ignores_qos_2_gets_qos_1,
           no_second_has_more_messages_than_the_rate,
+          waits_for_a_rate_are_counted_once,
           no_more_are_on_their_way_than_the_receive_maximum,
           a_filter_that_gets_no_suback_is_tried_with_qos_1,
           a_filter_that_costs_the_connection_is_asked_for_seldom_but_for_ever,
+          a_line_that_stands_still_is_no_refusal, a_late_suback_grants_the_filter_with_its_qos,
           a_broken_publish_is_never_read_beyond_its_end)

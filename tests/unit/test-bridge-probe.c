@@ -42,7 +42,7 @@ setup(void)
 	sim.topics = g_ptr_array_new();
 	g_ptr_array_add(sim.topics, &sim.topic);
 	sim.relay = relay_new("test", sim.topics, sent, vmq_counter_register("dropped", ""));
-	sim.gate = gate_new(sim.relay, SIDE_REMOTE, on_taken, NULL);
+	sim.gate = gate_new(sim.relay, SIDE_REMOTE, on_taken, NULL, NULL);
 	for (SideName side = 0; side < N_SIDES; side++)
 		relay_set_terms(sim.relay, side, &terms);
 	relay_begin(sim.relay);
@@ -136,6 +136,23 @@ START_TEST(a_broker_that_sends_less_than_it_had_room_for_has_an_empty_queue)
 }
 END_TEST
 
+START_TEST(a_window_that_narrows_at_qos_2_is_no_empty_queue)
+{
+	setup();
+	sim.relay->sides[SIDE_REMOTE].terms.protocol = MQTT_V3_1_1;
+	ck_assert(!takes_full_window_for_empty(32));
+	fill_window(31);
+	receive(2);
+	ck_assert(!is_empty());
+	while (!relay_has_passed(sim.relay, SIDE_REMOTE, sim.probe.ping))
+		answer_ping();
+	acknowledge_all();
+	ck_assert(!takes_full_window_for_empty(20));
+	ck_assert(takes_full_window_for_empty(19));
+	teardown();
+}
+END_TEST
+
 START_TEST(what_is_read_together_with_pingresp_but_after_it_shows_no_room)
 {
 	for (int window = 1; window <= 3; window++) {
@@ -191,5 +208,6 @@ END_TEST
 
 UNIT_MAIN("bridge-probe", a_skipped_message_with_qos_2_takes_room_until_it_is_released,
           a_broker_that_sends_less_than_it_had_room_for_has_an_empty_queue,
+          a_window_that_narrows_at_qos_2_is_no_empty_queue,
           what_is_read_together_with_pingresp_but_after_it_shows_no_room,
           the_bridges_own_messages_show_no_room)

@@ -214,6 +214,15 @@ START_TEST(what_a_broker_will_never_take_is_dropped)
 }
 END_TEST
 
+START_TEST(the_longest_expiry_is_forwarded)
+{
+	setup(false, false);
+	check(HERE, "30 { 'a' [ 02 FFFFFFFF ] }", THERE, "30 { 'x/a' [ 02 FFFFFFFF ] }");
+	check(HERE, "30 { 'a' [ 02 FFFFFFFE ] }", THERE, "30 { 'x/a' [ 02 FFFFFFFE ] }");
+	teardown();
+}
+END_TEST
+
 START_TEST(the_first_topic_that_matches_gives_the_name)
 {
 	Topic one = {.prefixes = {(char *) "a/b", (char *) "c"},
@@ -246,5 +255,5 @@ UNIT_MAIN("bridge-relay", packets_are_forwarded_with_their_identifiers,
           after_a_restart_only_a_repeated_message_may_be_known_already,
           after_another_node_has_run_the_bridge_any_identifier_may_be_in_use,
           a_broker_gets_no_higher_quality_than_it_accepts, what_a_broker_will_never_take_is_dropped,
-          the_first_topic_that_matches_gives_the_name,
+          the_longest_expiry_is_forwarded, the_first_topic_that_matches_gives_the_name,
           what_a_broker_has_no_room_for_stays_with_the_other_one)

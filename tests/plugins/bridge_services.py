@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""bridge_services.py - the limits of a service, or a full queue, leave no outdated retained message there"""
+import contextlib
+
+from lib import packet as p
+from lib.paired import Barrier, mosquitto, paired
+from lib.tap import run, test, within
+
+
+@test
+@within(120)
+def what_a_full_queue_drops_is_sent_without_a_new_connection():
+    with paired(mosquitto(), wire=Barrier, settings={"limits": {"max_queued_messages": 10}}) as pair:
+        old = {"out/a": b"old", "out/b": b"old", "both/c": b"old"}
+        pair.retain(pair.site, old, 1)
+        pair.agree_on(old)
+        pair.line.stop_at(lambda kind, body: kind == p.PUBLISH)
+        writer = pair.site.client("filler")
+        for _ in range(300):
+            writer.published("t/out/noise", b"x", 1)
+        pair.retain(pair.site, {"out/a": b"new", "out/b": b"", "both/c": b"new"}, 1)
+        pair.site.until(lambda: pair.site.logged("max_queued_messages"))
+        pair.line.opened.set()
+        pair.agree_on({"out/a": b"new", "both/c": b"new"})
+
+
+def properties_there(pair):
+    reader = pair.far.client("reader", 5)
+    reader.subscribed("far/t/out/a")
+    properties = reader.expect(p.PUBLISH, retain=1).properties
+    reader.socket.close()
+    return properties
+
+
+@test
+@within(120)
+def aws_retains_a_payload_again_that_has_another_expiry_or_property():
+    with paired(mosquitto(), service="aws") as pair:
+        pair.retain(pair.site, {"out/a": b"on"}, 1, 1000)
+        pair.agree_on({"out/a": b"on"})
+        writer = pair.site.client("renewer")
+        for text in "one", "two":
+            writer.published("t/out/a", b"on", 1, retain=True,
+                             properties={"message_expiry_interval": 1000, "content_type": text})
+            pair.site.until(lambda: properties_there(pair).get("content_type") == text)
+        writer.published("t/out/a", b"on", 1, retain=True,
+                         properties={"message_expiry_interval": 9000, "content_type": "two"})
+        pair.site.until(lambda: properties_there(pair)["message_expiry_interval"] > 1000)
+
+
+@test
+@within(120)
+def what_azure_cannot_retain_is_not_sent_on_each_connection():
+    with paired(mosquitto(), service="azure") as pair:
+        pair.retain(pair.site, {"out/large": bytes(70000), "out/small": b"x"}, 1)
+        pair.site.until(lambda: pair.retained(pair.far))
+        pair.site.await_bridge(retained_synced=True, backlog=0)
+        with pair.outage():
+            reader = pair.far.client("reader", 5)
+            reader.subscribed("far/t/out/large")
+        pair.site.await_bridge(state="connected", retained_synced=True)
+        pair.retain(pair.site, {"out/large": b"last"}, 1)
+        reader.expect(p.PUBLISH, payload=b"last")
+
+
+@test
+@within(120)
+def a_message_that_has_expired_on_its_way_is_not_retained_for_ever():
+    with paired(mosquitto()) as pair:
+        pair.site.await_bridge(retained_synced=True)
+        with pair.outage():
+            pair.retain(pair.site, {"out/brief": b"x"}, 1, 1)
+            pair.site.until(lambda: not pair.retained(pair.site))
+        pair.site.client("zero").published("t/out/zero", b"x", 1, retain=True,
+                                           properties={"message_expiry_interval": 0})
+        pair.retain(pair.site, {"out/last": b"x"}, 1)
+        pair.agree_on({"out/last": b"x"})
+
+
+run(lambda one: contextlib.nullcontext())
