@@ -82,6 +82,7 @@ dist_check_SCRIPTS += tests/contrib/homeassistant.py
 dist_check_SCRIPTS += tests/contrib/local_cluster.py
 dist_check_SCRIPTS += tests/contrib/mosquitto2vibemq.py
 dist_check_SCRIPTS += tests/contrib/mosquitto_closed.py
+dist_check_SCRIPTS += tests/contrib/mosquitto_options.py
 dist_check_SCRIPTS += tests/contrib/mosquitto_text.py
 EXTRA_DIST += tests/contrib/mosquitto_translation.py
 dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py

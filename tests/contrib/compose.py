@@ -33,6 +33,7 @@ class Project:
     def __init__(self, *more_files):
         self.dir = tempfile.mkdtemp(prefix="vibemq-compose-")
         self.files = [word for name in ("compose.yaml", *more_files) for word in ("-f", name)]
+        self.files += ["-p", "vibemq-" + os.urandom(6).hex()]   # the folder's name may be no valid one for an image
         self.sessions = {}      # for each client, the payloads that wait for it
         shutil.copytree(SOURCE, self.dir, dirs_exist_ok=True)
         with open(os.path.join(self.dir, "compose.yaml"), "r+", encoding="utf-8") as file:

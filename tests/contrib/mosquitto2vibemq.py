@@ -32,7 +32,8 @@ log:
   level: warn
   connections: false
 """)
-    assert result.messages == [PACKETS % "home.conf"], result.messages
+    assert result.messages[0].startswith("home.conf:5: persistence_location: note: "), result.messages
+    assert result.messages[1:] == [PACKETS % "home.conf"], result.messages
     assert result.status == 0
 
 
@@ -54,6 +55,8 @@ plugins:
     assert result.messages == [
         "debian.conf:6: pid_file: note: vibemqd runs in the foreground, so the service manager knows its process",
         "debian.conf:8: persistence: note: mosquittodb2vibemq translates the sessions and messages of mosquitto",
+        "debian.conf:9: persistence_location: note: the plugin persist keeps its journal in /var/lib/vibemq; if that "
+        "is not on the disk or volume that you want, set its option path to a folder that vibemqd can write to",
         "debian.conf:11: log_dest: " + NO_LOG, PACKETS % "debian.conf"], result.messages
     assert result.status == 0
 
@@ -255,6 +258,7 @@ listeners:
       crl: /tls/crl.pem
       require_client_cert: true
       identity: cn
+      ignore_uid: true
   - address: "[::1]:3"
     tls:
       cert: /tls/server.pem
@@ -262,6 +266,7 @@ listeners:
     websocket: {}
 """)
     assert "cafile: note: clients show no certificates" in result.messages[0] and result.status == 0, result.messages
+    assert "use_identity_as_username: note: if a certificate has several" in result.messages[1], result.messages
 
 
 @test

@@ -16,6 +16,8 @@ NO_RIGHTS = "a bridge may publish and subscribe everything here"
 NO_KEYS = "bridges have no pre-shared keys"
 NO_CIPHERS = "a bridge uses the ciphers that OpenSSL recommends"
 KEEP_ALIVE = "keep_alive finds a connection that is dead"
+NOT_LAZY = "it is for start_type lazy, and a bridge is always connected"
+FOR_EVER_S = 0xFFFFFFFF
 SYSTEM_AUTHORITIES = ("/etc/ssl/certs", "/usr/lib/ssl/certs", "/etc/pki/tls/certs")
 
 # Options that become an option of the remote.
@@ -39,24 +41,24 @@ TEXTS = {"clientid": "client_id", "remote_clientid": "client_id", "password": "p
 SWITCHES = {"bridge_insecure": False, "bridge_require_ocsp": False, "bridge_tls_use_os_certs": False,
             "local_cleansession": False, "notifications": True, "notifications_local_only": False}
 
-# Options that no client notices, and the note about them; None: there is nothing to say.
-HARMLESS: dict[str, Optional[str]] = {
-    "bridge_attempt_unsubscribe": None,
-    "bridge_max_topic_alias": None,
-    "bridge_receive_maximum": None,
-    "bridge_reload_type": None,
-    "bridge_session_expiry_interval": "the session at the other broker lasts as long as that allows, unless "
-                                      "clean_session is true",
+# Options that no client notices, and the note about them.
+HARMLESS = {
+    "bridge_max_topic_alias": "a bridge uses no topic aliases",
+    "bridge_receive_maximum": "a bridge decides itself how many messages it takes at a time",
+    "bridge_reload_type": "a reload connects a bridge again at once if its options have changed",
     "bridge_tcp_keepalive": KEEP_ALIVE,
     "bridge_tcp_user_timeout": KEEP_ALIVE,
-    "idle_timeout": None,
+    "idle_timeout": NOT_LAZY,
     "local_clientid": "the name of the bridge is its identifier here, and no client can have it",
     "local_password": NO_RIGHTS,
     "local_username": NO_RIGHTS,
     "restart_timeout": "a bridge connects again after one second to half a minute",
-    "round_robin": None,
-    "threshold": None,
+    "round_robin": "a bridge has one address",
+    "threshold": NOT_LAZY,
 }
+
+# Options that mean something only with TLS.
+OF_TLS = ("bridge_alpn", "bridge_insecure", "bridge_require_ocsp", "bridge_tls_version")
 
 # Options that protect the connection in a way that vibemqd cannot.
 IMPOSSIBLE = {
@@ -118,8 +120,7 @@ class Bridge:
         elif line.option in SWITCHES:
             self.switches[line.option] = values.boolean(line)
         elif line.option in HARMLESS:
-            if note := HARMLESS[line.option]:
-                self.report.note(line, note)
+            self.report.note(line, HARMLESS[line.option])
         elif line.option in IMPOSSIBLE:
             raise Untranslatable(IMPOSSIBLE[line.option])
         else:
@@ -164,6 +165,15 @@ class Bridge:
         if values.choice(line, "automatic", "lazy", "once") != "automatic":
             self.report.change(line, "a bridge is always connected")
 
+    def on_bridge_attempt_unsubscribe(self, line: Line) -> None:
+        if values.boolean(line):
+            self.report.note(line, "a bridge decides itself which subscriptions it ends")
+        else:
+            self.report.change(line, "a bridge may send UNSUBSCRIBE, so the other broker must allow that")
+
+    def on_bridge_session_expiry_interval(self, line: Line) -> None:
+        values.word(line)
+
     def on_notification_topic(self, line: Line) -> None:
         if not values.is_topic(values.uncommented(line)):
             raise Untranslatable("a topic cannot contain wildcards")
@@ -187,6 +197,7 @@ class Bridge:
             self.leave_out(self.line, "bridge_certfile and bridge_keyfile need each other")
         elif has_file and (folder or of_system):
             self.report.change(self.lines["bridge_cafile"], "only the authorities in this file are trusted")
+            self.report.unused(self.lines, ("bridge_capath", "bridge_tls_use_os_certs"), "there is a bridge_cafile")
         elif folder and not of_system:
             self.leave_out(folder, "vibemqd reads one file: join the authorities in a bridge_cafile")
         elif self.has_tls and not has_file and not of_system:
@@ -194,6 +205,7 @@ class Bridge:
                                                               "bridge does, with the authorities of the system")
         if not self.has_tls:
             self.plain.pop("alpn", None)
+            self.report.unused(self.lines, OF_TLS, "the bridge has no TLS")
         elif len(str(self.plain.get("alpn", "")).encode()) > 255:
             self.leave_out(self.lines["bridge_alpn"], "it has more than 255 bytes")
         elif self.switches["bridge_require_ocsp"]:
@@ -204,6 +216,7 @@ class Bridge:
     def finish_state(self) -> None:
         """mosquitto publishes the state here and at the other broker, by default under the client identifier."""
         if not self.switches["notifications"]:
+            self.report.unused(self.lines, ("notification_topic", "notifications_local_only"), "notifications is false")
             return
         here = "here the state is at $SYS/broker/connection/%s/state" % self.name
         client_id = self.plain.get("client_id", "%s.%s" % (socket.gethostname(), self.name))
@@ -215,6 +228,17 @@ class Bridge:
             self.report.note(self.line, here)
         if not self.switches["notifications_local_only"] and values.is_topic(topic):
             self.plain["state_topic"] = topic
+
+    def finish_session(self) -> None:
+        is_clean = self.plain.get("clean_session", False)
+        line = self.lines.get("local_cleansession")
+        if line and self.switches[line.option] != is_clean:
+            self.report.change(line, "clean_session is for the sessions at both brokers")
+        if line := self.lines.get("bridge_session_expiry_interval"):
+            same = ("0",) if is_clean else (str(FOR_EVER_S), hex(FOR_EVER_S))
+            differs = self.plain["protocol_version"] == "5.0" and values.word(line).lower() not in same
+            tell = self.report.change if differs else self.report.note
+            tell(line, "the session at the other broker lasts as long as that allows, unless clean_session is true")
 
     def finish(self) -> None:
         if self.left_out is None and not (self.address and self.topics):
@@ -229,9 +253,7 @@ class Bridge:
                                         "another host" % self.name)
         if "password" in self.plain and "username" not in self.plain:
             self.leave_out(self.line, "a password needs a user name")
-        line = self.lines.get("local_cleansession")
-        if line and self.switches[line.option] != self.plain.get("clean_session", False):
-            self.report.change(line, "clean_session is for the sessions at both brokers")
+        self.finish_session()
 
     def write(self) -> list[str]:
         """An item of `remotes`."""

@@ -2,7 +2,6 @@
 """broker.py - the options of the whole broker: limits, the log and persistence"""
 import re
 from collections.abc import Callable
-from typing import Optional
 
 from . import values
 from .output import Section
@@ -11,6 +10,10 @@ from .report import Report
 from .values import KIB, LARGEST_PACKET, MIB, Untranslatable
 
 NO_LOG = "vibemqd logs to standard error, from where the service manager writes to its journal"
+LOG_TIMES = "vibemqd chooses the form of the times in its log"
+NO_AUTOSAVE = "the plugin persist writes changes as they happen; see vibemq-persist(7)"
+OBSOLETE = "mosquitto ignores it, too"
+WEBSOCKET_REQUEST_BYTES = 8 * KIB
 LONGEST_EXPIRY_S = 4294967294
 MOST_BYTES = 1024 * 1024 * MIB
 
@@ -39,28 +42,27 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
 # The limits of mosquitto where those of vibemqd differ.
 DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_queued_bytes": 0, "max_topic_levels": 200}
 
-# Options that no client notices, and the note about them; None: there is nothing to say.
-HARMLESS: dict[str, Optional[str]] = {
-    "autosave_interval": None,
-    "autosave_on_changes": None,
-    "ffdc_output": None,
+# Options that no client notices, and the note about them.
+HARMLESS = {
+    "autosave_interval": NO_AUTOSAVE,
+    "autosave_on_changes": NO_AUTOSAVE,
+    "ffdc_output": OBSOLETE,
     "log_facility": NO_LOG,
-    "log_timestamp": None,
-    "log_timestamp_format": "the log has times as in ISO 8601",
-    "max_log_entries": None,
-    "packet_buffer_size": None,
-    "persistence_file": None,
-    "persistence_location": None,
+    "log_timestamp": LOG_TIMES,
+    "log_timestamp_format": LOG_TIMES,
+    "max_log_entries": OBSOLETE,
+    "persistence_file": "the plugin persist names its files itself; give this one to mosquittodb2vibemq",
+    "persistence_location": "the plugin persist keeps its journal in /var/lib/vibemq; if that is not on the disk or "
+                            "volume that you want, set its option path to a folder that vibemqd can write to",
     "pid_file": "vibemqd runs in the foreground, so the service manager knows its process",
-    "retain_expiry_interval": None,
-    "retry_interval": None,
-    "set_tcp_nodelay": None,
-    "store_clean_interval": None,
-    "trace_level": None,
-    "trace_output": None,
+    "retain_expiry_interval": "vibemqd removes retained messages that have expired without being asked to",
+    "retry_interval": OBSOLETE,
+    "set_tcp_nodelay": "vibemqd always sets TCP_NODELAY",
+    "store_clean_interval": OBSOLETE,
+    "trace_level": OBSOLETE,
+    "trace_output": OBSOLETE,
     "user": "vibemqd does not change its user; set User= in its systemd unit",
-    "websockets_headers_size": "the request of a WebSocket client may have 8 KiB",
-    "websockets_log_level": None,
+    "websockets_log_level": "vibemqd has one log level for everything, log.level",
 }
 
 # Switches that are always off in vibemqd, and what is different then.
@@ -95,8 +97,7 @@ class Broker:
             key, convert = LIMITS[line.option]
             self.limits[key] = convert(line)
         elif line.option in HARMLESS:
-            if note := HARMLESS[line.option]:
-                self.report.note(line, note)
+            self.report.note(line, HARMLESS[line.option])
         elif line.option in ALWAYS_OFF:
             if values.boolean(line):
                 self.report.change(line, ALWAYS_OFF[line.option])
@@ -139,6 +140,12 @@ class Broker:
             self.report.change(line, "vibemqd counts the memory of the whole process, and needs 16MiB or more")
         elif n:
             self.report.note(line, "vibemqd counts the memory of the whole process, not only the heap")
+
+    def on_websockets_headers_size(self, line: Line) -> None:
+        tell = self.report.change if values.limit(line, MOST_BYTES) > WEBSOCKET_REQUEST_BYTES else self.report.note
+        tell(line, "the request of a WebSocket client may have 8 KiB")
+
+    on_packet_buffer_size = on_websockets_headers_size
 
     def on_clientid_prefixes(self, _: Line) -> None:
         raise Untranslatable("vibemqd cannot refuse clients by their identifiers; roles can use them, see "

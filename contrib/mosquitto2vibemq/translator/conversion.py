@@ -5,6 +5,7 @@ A line that cannot be translated may have restricted somebody. So what it belong
 bridge, or all listeners and bridges if it belongs to the whole broker or is unknown.
 """
 import difflib
+import os
 from collections import Counter
 from typing import Optional, Union
 
@@ -13,7 +14,7 @@ from .bridges import Bridge
 from .broker import Broker
 from .listeners import Listener
 from .output import Section
-from .reading import Line
+from .reading import Line, file_name
 from .report import Report
 from .security import OPEN_PLUGINS, OWN_PLUGINS, Plugin, Security
 from .values import Untranslatable
@@ -92,6 +93,7 @@ class Conversion:
             except Untranslatable as why:
                 owner.leave_out(line, str(why))
         self.finish()
+        self.note_unused(lines)
 
     def find_owner(self, line: Line, place: Place) -> Union["Conversion", Listener, Bridge]:
         """Begins listeners and bridges, and returns what is left out if the line cannot be translated."""
@@ -154,7 +156,9 @@ class Conversion:
             place.listener.security.plugins.append(place.plugin)
         elif place.plugin is None:
             raise Untranslatable("there is no plugin before it in this file")
-        elif line.option != "auth_plugin_deny_special_chars":
+        elif line.option == "auth_plugin_deny_special_chars":
+            self.report.note(line, "it is for plugins of mosquitto; vibemq-auth(7) says what + and # in a name mean")
+        else:
             place.plugin.options[line.option.partition("_opt_")[2]] = line
 
     # -- what depends on all lines
@@ -167,6 +171,8 @@ class Conversion:
             for line in strays:
                 self.report.change(line, STRAY if self.listeners else STRAY_ALONE)
             if self.listeners:
+                harmless = [option for option, line in default.lines.items() if line not in strays]
+                self.report.unused(default.lines, harmless, "no listener is before it in this file")
                 return
             default.is_local, default.is_anonymous = True, not strays
         self.listeners.insert(0, default)
@@ -219,10 +225,24 @@ class Conversion:
                 bridge.leave_out(bridge.line, "another connection has the same name")
             bridge.left_out = bridge.left_out or self.left_out
         for plugin in self.plugins:
+            self.report.unused(plugin.options, plugin.unused_options(), "the plugin of vibemqd has no such option")
             if plugin.kind() in OPEN_PLUGINS:
                 self.report.change(plugin.line, "plugins of mosquitto do not work with vibemqd; see vibemq_plugin(3)")
             elif plugin.kind() == "persist_sqlite":
                 self.report.note(plugin.line, "the plugin persist begins without the sessions and messages in SQLite")
+
+    def note_unused(self, lines: list[Line]) -> None:
+        """What is only defined in one place, for listeners to use."""
+        used = [plugin for one in (self.common, *(listener.security for listener in self.listeners))
+                for plugin in one.plugins]
+        for plugin in self.plugins:
+            if plugin not in used and plugin.kind() not in (*OWN_PLUGINS, *OPEN_PLUGINS):
+                self.report.note(plugin.line, "it is not used, because no plugin_use names it")
+        keys = {listener.security.psk_file or self.common.psk_file for listener in self.listeners
+                if "psk_hint" in listener.lines}
+        for line in lines:
+            if line.option == "psk_file" and os.path.abspath(file_name(line.value)) not in keys:
+                self.report.note(line, "it is not used, because it belongs to no listener with a psk_hint")
 
     # -- output
 

@@ -163,12 +163,19 @@ class Listener:
             return [host for name, host in LOOPBACK.items() if domain in (None, name)]
         if is_everywhere:
             return ["0.0.0.0" if domain == "ipv4" else "::"]
+        if parsed and parsed.is_loopback:
+            self.report.unused(self.lines, ("bind_interface",), "only this machine can reach %s" % self.host)
+        if parsed and domain == "ipv%d" % parsed.version:
+            self.report.unused(self.lines, ("socket_domain",), "%s says the same" % self.host)
+        elif self.domain:
+            self.leave_out(self.lines["socket_domain"], "write an address of this kind in place of %s" % self.host)
         return [str(self.host)]
 
     def find_addresses(self) -> None:
         if self.port == 0 and self.host:
             self.addresses = ["unix:" + values.path(Line("", 0, "", os.path.abspath(self.host)))]
             self.report.note(self.line, "who may connect depends on the option mode, 0660, not on the umask")
+            self.report.unused(self.lines, ("bind_interface", "socket_domain"), "this is a Unix socket")
         else:
             self.addresses = [values.address(host, self.port) for host in self.hosts()]
         if len(self.addresses) > 1 and self.plain.get("max_connections"):
@@ -248,8 +255,10 @@ class Listener:
                 raise Untranslatable("psk_hint needs a psk_file")
             if tls.keys() & {"cert", "key", "require_client_cert"}:
                 raise Untranslatable("mosquitto cannot have certificates and psk_hint at one listener")
+            self.report.unused(self.lines, ("cafile", "capath", "crlfile"), "clients have pre-shared keys")
             return {"psk_file": psk_file, **only("identity")}
         if tls == only() and "capath" not in self.lines:
+            self.report.unused(self.lines, ("ciphers", "ciphers_tls1.3", "tls_version"), "the listener has no TLS")
             return {}
         if not {"cert", "key"} <= tls.keys():
             raise Untranslatable("TLS needs a certfile and a keyfile")
@@ -258,6 +267,7 @@ class Listener:
         if self.has_identities():
             raise Untranslatable("mosquitto accepts nobody with use_identity_as_username unless require_certificate "
                                  "is true")
+        self.report.unused(self.lines, ("crlfile",), "clients show no certificates")
         if "client_ca" in tls and completes_chain(str(tls["client_ca"]), str(tls["cert"])):
             self.report.change(self.lines["cafile"], "clients need its intermediate certificates to verify the "
                                                      "broker: append them to the certfile")
@@ -272,6 +282,11 @@ class Listener:
             raise Untranslatable("certificates of clients are checked with one file: join the authorities in a cafile")
         if "capath" in self.lines:
             self.report.change(self.lines["capath"], "only the authorities of the cafile count; append these to it")
+        if self.has_identities():
+            tls["ignore_uid"] = True        # mosquitto looks only at the Common Name
+            self.report.note(self.lines["use_identity_as_username"],
+                             "if a certificate has several Common Names, mosquitto takes the first; vibemqd takes "
+                             "the last, or refuses it")
         return tls
 
     # -- the result
@@ -292,6 +307,8 @@ class Listener:
                 self.leave_out(self.line, str(why))
         if self.is_websocket:
             self.plain["websocket"] = {"origins": self.origins} if self.origins else {}
+        else:
+            self.report.unused(self.lines, ("websockets_origin",), "the protocol of the listener is not websockets")
         if not self.is_anonymous:
             self.plain["allow_anonymous"] = False
 

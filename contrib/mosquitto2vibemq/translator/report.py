@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """report.py - collects the messages about differences between the original and the result"""
+from collections.abc import Iterable, Mapping
 from typing import Optional
 
 from .reading import Line
@@ -18,6 +19,12 @@ class Report:
     def note(self, line: Optional[Line], text: str) -> None:
         """A difference that no client notices, or something to check."""
         self.add(line, "note: " + text)
+
+    def unused(self, lines: Mapping[str, Line], options: Iterable[str], why: str) -> None:
+        """A note for each of these options that is among the lines."""
+        for option in options:
+            if option in lines:
+                self.note(lines[option], "it is not used, because " + why)
 
     def change(self, line: Optional[Line], text: str) -> None:
         """A difference that clients can notice."""

@@ -33,6 +33,13 @@ class Plugin:
         match = re.fullmatch(r"mosquitto_(\w+)\.(so|dll|dylib)", re.split(r"[/\\]", file_name(self.file))[-1])
         return match[1] if match else None
 
+    def unused_options(self) -> list[str]:
+        """Of a plugin that vibemqd has an equivalent for."""
+        kind = self.kind()
+        if kind in FILE_PLUGINS:
+            return [option for option in self.options if option != FILE_PLUGINS[kind][0]]
+        return list(self.options) if kind in OWN_PLUGINS else []
+
     def files(self) -> dict[str, str]:
         """What the plugin auth needs to do the same."""
         kind = self.kind()
