@@ -7,6 +7,6 @@ RUN apt-get update \
 
 USER nobody
 EXPOSE 1883
-# With "fork" socat looks the name up for each connection, and Docker returns the replicas in turn.
+# With "fork" socat looks the name up for each connection, and Docker shuffles the replicas.
 ENTRYPOINT ["socat", "TCP-LISTEN:1883,fork,reuseaddr"]
 CMD ["TCP:node2:1883"]
