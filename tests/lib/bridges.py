@@ -25,4 +25,4 @@ class Site(Daemon):
         self.until(lambda: self.bridge()["state"] in ("waiting", "connecting"))
 
     def until(self, condition):
-        wait_until(condition, 60, self.log)
+        wait_until(condition, 60, self.brief_log)

@@ -217,6 +217,10 @@ class Daemon:
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             return file.read()
 
+    def brief_log(self):
+        """For a failure: without the clients that have no identifier, of which a wait makes thousands."""
+        return re.sub(r"(?m)^.* conn: (dis)?connected: client=auto-.*\n", "", self.log())
+
     def logged(self, pattern):
         return re.search(pattern, self.log())
 
@@ -286,7 +290,7 @@ class Daemon:
             if failed and "VMQ_WHOLE_LOGS" in os.environ:
                 tap.diagnose("log of %s:\n%s" % (self.name, self.whole_log()))
             elif failed:
-                tap.diagnose("end of the log of %s:\n%s" % (self.name, self.log()[-4000:]))
+                tap.diagnose("end of the log of %s:\n%s" % (self.name, self.brief_log()[-4000:]))
             self.close()
 
     def close(self):

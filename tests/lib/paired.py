@@ -100,9 +100,17 @@ class Pair:
         prefix = "far/t/" if broker is self.far else "t/"
         return {topic[len(prefix):]: payload for topic, payload in cluster.all_retained(broker, prefix + "#").items()}
 
+    def describe_differences(self, messages):
+        here, there = self.retained(self.site), self.retained(self.far)
+        lines = ["%s: expected %.40r, here %.40r, there %.40r" % (one, messages.get(one), here.get(one), there.get(one))
+                 for one in sorted({*messages, *here, *there})
+                 if not messages.get(one) == here.get(one) == there.get(one)]
+        return self.site.brief_log() + "\n".join(lines[:20])
+
     def agree_on(self, messages):
         self.site.await_bridge(retained_synced=True, backlog=0)
-        self.site.until(lambda: self.retained(self.site) == self.retained(self.far) == messages)
+        wait_until(lambda: self.retained(self.site) == self.retained(self.far) == messages, 60,
+                   lambda: self.describe_differences(messages))
         self.site.await_bridge(retained_synced=True, backlog=0)
         if isinstance(self.far, Mosquitto):
             self.site.until(lambda: has_all_answers(self.far))
@@ -152,7 +160,10 @@ def mosquitto():
 
 
 def vibemqd():
-    return Daemon({"listeners": [{"address": "127.0.0.1:%d" % cluster.free_port(socket.SOCK_STREAM)}]}, name="far")
+    """With MQTT 3.1.1 a bridge waits before it sends CONNECT. If a process stood still then for connect_timeout, the
+    CONNECT would stay unanswered, and the bridge would rightly clear nothing."""
+    return Daemon({"listeners": [{"address": "127.0.0.1:%d" % cluster.free_port(socket.SOCK_STREAM)}],
+                   "limits": {"connect_timeout": "1h"}}, name="far")
 
 
 def add_journal(site):
