@@ -265,8 +265,9 @@ listeners:
       key: /tls/server.key
     websocket: {}
 """)
-    assert "cafile: note: clients show no certificates" in result.messages[0] and result.status == 0, result.messages
-    assert "use_identity_as_username: note: if a certificate has several" in result.messages[1], result.messages
+    assert "cafile: note: clients show no certificates" in result.messages[0], result.messages
+    assert "use_identity_as_username: if a certificate has several" in result.messages[1], result.messages
+    assert result.status == 1 and [one for one in result.messages if ": note: " not in one] == result.messages[1:2]
 
 
 @test

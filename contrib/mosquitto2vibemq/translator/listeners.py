@@ -284,9 +284,9 @@ class Listener:
             self.report.change(self.lines["capath"], "only the authorities of the cafile count; append these to it")
         if self.has_identities():
             tls["ignore_uid"] = True        # mosquitto looks only at the Common Name
-            self.report.note(self.lines["use_identity_as_username"],
-                             "if a certificate has several Common Names, mosquitto takes the first; vibemqd takes "
-                             "the last, or refuses it")
+            self.report.change(self.lines["use_identity_as_username"],
+                               "if a certificate has several Common Names, mosquitto takes the first; vibemqd takes "
+                               "the last, or refuses it. With one Common Name, nothing changes")
         return tls
 
     # -- the result
