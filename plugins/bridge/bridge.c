@@ -246,7 +246,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 			"Retained messages that could not wait for the end of a second list"),
 		.adapted = vmq_counter_register(
 			"vibemq_bridge_adapted_total",
-			"Retained messages whose flag or expiry was changed for a service"),
+			"Messages whose retain flag or expiry was changed for a service"),
 		.delayed = vmq_counter_register("vibemq_bridge_delayed_total",
 	                                        "Waits for a limit of the other broker"),
 	};

@@ -2,6 +2,7 @@
 /* gate.c - when the messages of one direction are sent */
 #include "gate.h"
 
+#include "pace.h"
 #include "spacing.h"
 
 #include <vibemq/log.h>
@@ -100,6 +101,7 @@ struct Gate {
 
 	GateCurrentFunc is_current;
 	Spacing         spacing;
+	Pace            pace;
 };
 
 Gate *
@@ -397,6 +399,18 @@ count_bytes(const Gate *gate, const Message *message)
 	       message->payload.size;
 }
 
+static bool
+is_within_rates(Gate *gate, const Message *message, int64_t now_ms)
+{
+	if (!has_credit(gate, now_ms))
+		count_delay(gate, message, "them to max_rate");
+	else if (!pace_has_room(&gate->pace, terms_of(gate), count_bytes(gate, message), now_ms))
+		count_delay(gate, message, "the bytes per second");
+	else
+		return true;
+	return false;
+}
+
 /* A message that the broker has read but does not answer must not keep out those that would show this. */
 static bool
 has_room_for_bytes(Gate *gate, const Message *message)
@@ -525,12 +539,29 @@ use_limits(Gate *gate, const Flight *flight, const Message *message, int64_t now
 	if (flight->fit == FIT_SPACED && !(flight->plan.form & FORM_NO_RETAIN))
 		spacing_add(&gate->spacing, message, now_ms);
 	else if (flight->fit == FIT_TOO_LARGE)
-		relay_count_adapted(gate->relay, message,
-		                    "without its flag, as it is larger than that broker retains");
+		relay_count_adapted(
+			gate->relay, message,
+			"without its retain flag, as it is larger than that broker retains");
 	else if (flight->fit == FIT_REPLACED || flight->fit == FIT_REPEAT)
 		relay_count_adapted(gate->relay, message,
-		                    "without its flag, as that broker retains one per topic and "
-		                    "second");
+		                    "without its retain flag, as that broker retains one per topic "
+		                    "and second");
+}
+
+/* False: it was dropped. */
+static bool
+forward(Gate *gate, const Message *message, unsigned form)
+{
+	const Buf *out = &gate->relay->sides[gate->to].out;
+	size_t     size_before = buf_size(out);
+
+	if (!relay_forward(gate->relay, gate->from, message, form)) {
+		report_drop(gate, message->key);
+		return false;
+	}
+	if (terms_of(gate)->max_byte_rate != 0)
+		pace_add(&gate->pace, buf_size(out) - size_before);
+	return true;
 }
 
 /* False: it has to wait. */
@@ -548,10 +579,8 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	if (gate->is_paused || gate->trial != NULL || !has_room(gate, &message, qos) ||
 	    would_overtake(gate, &message, qos))
 		return false;
-	if (!has_credit(gate, now_ms)) {
-		count_delay(gate, &message, "them to max_rate");
+	if (!is_within_rates(gate, &message, now_ms))
 		return false;
-	}
 	flight.fit = retain ? fit_retained(gate, &message, now_ms) : FIT_AS_IT_IS;
 	if (flight.fit == FIT_WAITS)
 		return false;
@@ -576,10 +605,8 @@ try_to_send(Gate *gate, const Message *original, int64_t now_ms)
 	gate->proof = 0;
 	if (message.is_own && qos > 0)
 		message.packet_id = choose_own_id(gate);
-	if (!relay_forward(gate->relay, gate->from, &message, flight.plan.form)) {
-		report_drop(gate, message.key);
+	if (!forward(gate, &message, flight.plan.form))
 		return true;
-	}
 	use_limits(gate, &flight, &message, now_ms);
 	flight.to_retain = is_split ? copy_with_qos_0(original) : NULL;
 	flight.packet_id = qos > 0 ? message.packet_id : 0;

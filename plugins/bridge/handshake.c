@@ -28,6 +28,7 @@ typedef struct {
 #define KB     1000
 #define KIB    1024
 #define MB     1000000
+#define WEEK_S (7 * 24 * 3600)
 #define YEAR_S (365 * 24 * 3600)
 
 static const ServiceLimits services[] = {
@@ -38,8 +39,11 @@ static const ServiceLimits services[] = {
                          .keep_alive_s = 1200,
                          .max_qos = 1,
                          .subscriptions = 50,
+                         .byte_rate = 512 * KIB,
                          .retained = {.is_spaced = true},
-                         .properties = {.correlation = 8 * KIB, .user = 8 * KIB}},
+                         .properties = {.correlation = 8 * KIB,
+                                        .user = 8 * KIB,
+                                        .expiry_s = WEEK_S}},
 	[SERVICE_AZURE] = {.limits = {.packet_size = 512 * KIB, .rate = 1000},
                            .topic_size = 256,
                            .topic_levels = 15,

@@ -7,7 +7,7 @@
 bool
 pace_applies(const BrokerTerms *terms)
 {
-	return terms->max_byte_rate != 0 || terms->max_request_rate != 0;
+	return terms->max_request_rate != 0;
 }
 
 static void
@@ -54,7 +54,20 @@ fits(size_t used, size_t more, uint32_t limit)
 	return limit == 0 || used == 0 || used + more <= limit;
 }
 
-/* The gate keeps the rate of messages, but those that have waited here would leave at once. */
+bool
+pace_has_room(Pace *pace, const BrokerTerms *terms, size_t n_bytes, int64_t now_ms)
+{
+	return terms->max_byte_rate == 0 ||
+	       fits(advance(pace, now_ms).n_bytes, n_bytes, terms->max_byte_rate);
+}
+
+void
+pace_add(Pace *pace, size_t n_bytes)
+{
+	pace->slots[pace->newest % PACE_SLOTS].n_bytes += n_bytes;
+}
+
+/* The gate keeps the rates of messages and bytes, but those that have waited here would leave at once. */
 VmqBytes
 pace_admit(Pace *pace, const BrokerTerms *terms, VmqBytes packets, int64_t now_ms)
 {

@@ -26,6 +26,14 @@ typedef struct {
 	bool     is_holding;
 } Pace;
 
+/*
+ * For the gate, which has a Pace of its own: a message that waits there holds up no PINGREQ, and keeps
+ * its distance from the last one of its topic. pace_add() counts one that pace_has_room() for.
+ */
+bool pace_has_room(Pace *pace, const BrokerTerms *terms, size_t n_bytes, int64_t now_ms);
+void pace_add(Pace *pace, size_t n_bytes);
+
+/* Whether packets are held back after the gate, too. */
 bool pace_applies(const BrokerTerms *terms);
 
 /* Returns the beginning of `packets`, which are whole, that is to be sent now. */

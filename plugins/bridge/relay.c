@@ -208,9 +208,9 @@ void
 relay_count_adapted(Relay *relay, const Message *message, const char *how)
 {
 	vmq_counter_add(relay->n_adapted, 1);
-	vmq_warn_limited(60000, "bridge",
-	                 "%s: a retained message was sent %s (service, topic=%.*s)", relay->name,
-	                 how, (int) message->topic.size, (const char *) message->topic.data);
+	vmq_warn_limited(60000, "bridge", "%s: a message was sent %s (service, topic=%.*s)",
+	                 relay->name, how, (int) message->topic.size,
+	                 (const char *) message->topic.data);
 }
 
 static void
@@ -323,28 +323,31 @@ send_head(Relay *relay, SideName name, const Message *message, const MqttPublish
 static void
 limit_expiry(Relay *relay, const BrokerTerms *terms, const Message *message, MqttPublishHead *head)
 {
+	uint32_t most_s = head->retain && terms->retained.expiry_s != 0
+	                          ? terms->retained.expiry_s
+	                          : terms->properties.expiry_s;
+
 	if (head->retain && head->expiry_s == 0 && terms == &relay->sides[SIDE_REMOTE].terms)
 		head->expiry_s = 1; /* mosquitto would retain it for ever */
-	if (!head->retain || terms->protocol < MQTT_V5 || message->expiry_s == VMQ_NO_EXPIRY ||
-	    !exceeds(message->expiry_s, terms->retained.expiry_s))
+	if (terms->protocol < MQTT_V5 || message->expiry_s == VMQ_NO_EXPIRY ||
+	    !exceeds(message->expiry_s, most_s))
 		return;
-	head->expiry_s = terms->retained.expiry_s;
+	head->expiry_s = most_s;
 	relay_count_adapted(relay, message,
 	                    "with the longest expiry that the other broker accepts");
 }
 
-bool
-relay_forward(Relay *relay, SideName from, const Message *message, unsigned form)
+/* The result may point into `scratch` and `relay->topic`. */
+static MqttPublishHead
+make_head(Relay *relay, SideName from, const Message *message, unsigned form, Buf *scratch)
 {
 	const BrokerTerms *terms = &relay->sides[1 - from].terms;
 	VmqBytes           topic = message->topic;
-	Buf                scratch = {0};
+	uint8_t            max_qos = MIN(terms->max_qos, form & FORM_NO_QOS_2 ? 1 : 2);
 
 	if (!message->is_own && topics_translate(relay->topics, from, topic, relay->topic))
 		topic = (VmqBytes){relay->topic->data, relay->topic->len};
-
-	uint8_t         max_qos = MIN(terms->max_qos, form & FORM_NO_QOS_2 ? 1 : 2);
-	MqttPublishHead head = {
+	return (MqttPublishHead){
 		.protocol = terms->protocol,
 		.qos = MIN(message->qos, max_qos),
 		.retain = message->retain && terms->may_retain && !(form & FORM_NO_RETAIN),
@@ -352,11 +355,30 @@ relay_forward(Relay *relay, SideName from, const Message *message, unsigned form
 		.packet_id = message->packet_id,
 		.topic = topic,
 		.payload = message->payload,
-		.properties = mqtt_properties_forwardable(message->properties, &scratch),
+		.properties = mqtt_properties_forwardable(message->properties, scratch),
 		.has_expiry = message->has_longest_expiry,
 		.expiry_s = message->has_longest_expiry ? UINT32_MAX : message->expiry_s,
 	};
-	const char *excess = find_excess(terms, &head);
+}
+
+bool
+relay_is_too_large(Relay *relay, const Message *message)
+{
+	Buf             scratch = {0};
+	MqttPublishHead head = make_head(relay, SIDE_LOCAL, message, 0, &scratch);
+	const char     *excess = find_excess(&relay->sides[SIDE_REMOTE].terms, &head);
+
+	buf_free(&scratch);
+	return excess != NULL;
+}
+
+bool
+relay_forward(Relay *relay, SideName from, const Message *message, unsigned form)
+{
+	const BrokerTerms *terms = &relay->sides[1 - from].terms;
+	Buf                scratch = {0};
+	MqttPublishHead    head = make_head(relay, from, message, form, &scratch);
+	const char        *excess = find_excess(terms, &head);
 
 	if (excess != NULL) {
 		relay_drop(relay, from, message, excess);

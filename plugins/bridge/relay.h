@@ -36,6 +36,7 @@ typedef struct {
 	uint32_t text; /* bytes of the Content Type, and of the Response Topic */
 	uint32_t correlation;
 	uint32_t user; /* of all names and values together */
+	uint32_t expiry_s;
 } PropertyLimits;
 
 /* What CONNACK and the options have told, with the defaults of MQTT where they have not. */
@@ -119,6 +120,9 @@ void relay_open(Relay *relay, SideName from, const Message *message);
 
 /* Whether the message has a name at the other broker, which is then in `topic`, and is no echo. */
 bool relay_wants(Relay *relay, SideName from, const Message *message);
+
+/* Whether relay_forward() would drop this message of this broker. */
+bool relay_is_too_large(Relay *relay, const Message *message);
 
 /*
  * Sends a message that relay_wants(), or one of the bridge, in a form of FormFlags. False: it is beyond

@@ -23,7 +23,21 @@ on_taken(void *data, SideName from, const char *key, Digest payload, bool is_ret
 	sync_taken(((Traffic *) data)->sync, from, key, payload, is_retained);
 }
 
-/* One that has expired while it waited has no successor, and must still replace the one before it. */
+static bool
+will_be_dropped(const Traffic *traffic, const VmqMsg *msg)
+{
+	return relay_is_too_large(traffic->relay,
+	                          &(Message){.topic = vmq_msg_get_topic(msg),
+	                                     .payload = vmq_msg_get_payload(msg),
+	                                     .properties = vmq_msg_get_properties(msg),
+	                                     .expiry_s = vmq_msg_get_expiry_s(msg),
+	                                     .qos = vmq_msg_get_qos(msg)});
+}
+
+/*
+ * One that has expired while it waited has no successor, and must still replace the one before it. So must
+ * a clearing whose successor does not arrive.
+ */
 static bool
 is_current(void *data, const Message *message)
 {
@@ -33,6 +47,8 @@ is_current(void *data, const Message *message)
 	if (here == NULL)
 		return message->payload.size == 0 || (message->expiry_s != VMQ_NO_EXPIRY &&
 		                                      !notes_is_pending(notes, message->key, NULL));
+	if (message->payload.size == 0)
+		return will_be_dropped(data, here);
 	return notes_digest(here) == message_digest(message->payload) &&
 	       message_digest(vmq_msg_get_properties(here)) == message_digest_properties(message) &&
 	       vmq_msg_get_expiry_s(here) <= (uint64_t) message->expiry_s + 1;
@@ -218,7 +234,9 @@ traffic_pump(Traffic *traffic, int64_t now_ms)
 
 	if (next_ms != 0 && pace_applies(&there->terms) && buf_size(&there->out) > 0)
 		return RATE_POLL_MS;
-	if (next_ms != 0 && (there->terms.max_rate != 0 || there->terms.retained.is_spaced) &&
+	if (next_ms != 0 &&
+	    (there->terms.max_rate != 0 || there->terms.max_byte_rate != 0 ||
+	     there->terms.retained.is_spaced) &&
 	    gate_get_waiting_bytes(traffic->gates[SIDE_LOCAL]) > 0)
 		return RATE_POLL_MS;
 	return next_ms;

@@ -2,7 +2,7 @@
 """bridge_services.py - the limits of a service, or a full queue, leave no outdated retained message there"""
 import contextlib
 
-from lib import packet as p
+from lib import control, packet as p
 from lib.paired import Barrier, mosquitto, paired
 from lib.tap import run, test, within
 
@@ -46,6 +46,53 @@ def aws_retains_a_payload_again_that_has_another_expiry_or_property():
         writer.published("t/out/a", b"on", 1, retain=True,
                          properties={"message_expiry_interval": 9000, "content_type": "two"})
         pair.site.until(lambda: properties_there(pair)["message_expiry_interval"] > 1000)
+
+
+@test
+@within(120)
+def aws_gets_no_expiry_of_more_than_seven_days():
+    week_s = 7 * 86400
+    with paired(mosquitto(), service="aws") as pair:
+        pair.site.await_bridge(retained_synced=True)
+        reader, writer = pair.far.client("reader", 5), pair.site.client("writer")
+        reader.subscribed("far/t/out/#")
+        for n, (expiry_s, retain) in enumerate(((2 * week_s, True), (0xFFFFFFFF, False), (1000, False))):
+            writer.published("t/out/%d" % n, b"x", 1, retain=retain, properties={"message_expiry_interval": expiry_s})
+            left_s = reader.expect(p.PUBLISH).properties["message_expiry_interval"]
+            assert min(expiry_s, week_s) - 600 <= left_s <= min(expiry_s, week_s), left_s
+        writer.published("t/out/lasting", b"x", 1, retain=True)
+        assert "message_expiry_interval" not in reader.expect(p.PUBLISH).properties
+        assert control.ask(pair.site, "counters", counter="vibemq_bridge_adapted_total")[0]["value"] == 2
+        assert pair.site.logged("with the longest expiry")
+
+
+@test
+@within(120)
+def aws_takes_a_queued_clearing_although_a_message_follows_that_is_too_large():
+    with paired(mosquitto(), service="aws") as pair:
+        pair.retain(pair.site, {"out/large": b"old", "out/wordy": b"old"}, 1)
+        pair.agree_on({"out/large": b"old", "out/wordy": b"old"})
+        with pair.outage():
+            pair.retain(pair.site, {"out/large": b"", "out/wordy": b""}, 1)
+            pair.retain(pair.site, {"out/large": bytes(131073)}, 1)
+            pair.site.client("wordy").published("t/out/wordy", b"x", 1, retain=True,
+                                                properties={"correlation_data": bytes(8193)})
+            pair.retain(pair.site, {"out/last": b"x"}, 1)
+        pair.site.until(lambda: "out/last" in pair.retained(pair.far))
+        assert pair.retained(pair.far) == {"out/last": b"x"}
+
+
+@test
+@within(120)
+def a_message_that_expires_while_it_waits_for_aws_replaces_the_one_before_it():
+    with paired(mosquitto(), service="aws") as pair:
+        pair.site.await_bridge(retained_synced=True)
+        writer = pair.site.client("writer")
+        writer.published("t/out/a", b"old", 1, retain=True)
+        pair.site.until(lambda: pair.retained(pair.far))
+        writer.published("t/out/a", b"brief", 1, retain=True, properties={"message_expiry_interval": 1})
+        pair.retain(pair.site, {"out/last": b"x"}, 1)
+        pair.agree_on({"out/last": b"x"})
 
 
 @test

@@ -183,7 +183,8 @@ play_here(void)
 		gate_put(sim.gate,
 		         &(Message){.topic = vmq_bytes(job->topic),
 		                    .payload = {payload, job->size},
-		                    .key = sim.terms.retained.is_spaced ? job->topic : NULL,
+		                    .key = sim.terms.retained.is_spaced && job->retain ? job->topic
+		                                                                       : NULL,
 		                    .expiry_s = VMQ_NO_EXPIRY,
 		                    .packet_id = job->qos > 0 ? (uint16_t) (i + 1) : 0,
 		                    .qos = job->qos,

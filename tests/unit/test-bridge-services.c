@@ -90,6 +90,26 @@ START_TEST(aws_retains_a_topic_now_and_then_during_a_long_backlog)
 }
 END_TEST
 
+START_TEST(aws_gets_512_kib_in_a_second)
+{
+	setup_service(SERVICE_AWS);
+	for (unsigned i = 0; i < 200; i++)
+		publish("a", i % 3 == 0 ? 128 * 1024 : 10000, 1, false);
+	run_for(30000);
+	ck_assert_uint_eq(count_taken(), sim.n_jobs);
+	for (unsigned i = 0; i < sim.n_jobs; i++) {
+		const Job *first = &sim.jobs[i];
+		size_t     n_bytes = 0;
+
+		for (unsigned k = i;
+		     k < sim.n_jobs && sim.jobs[k].taken_ms <= first->taken_ms + 1000; k++)
+			n_bytes += sim.jobs[k].size;
+		ck_assert_uint_le(n_bytes, (size_t) 512 * 1024);
+	}
+	teardown();
+}
+END_TEST
+
 START_TEST(a_payload_is_a_repeat_only_while_the_service_is_known_to_have_it)
 {
 	Spacing spacing = {0};
@@ -154,6 +174,6 @@ UNIT_MAIN("bridge-services", of_held_packets_only_puback_and_unsubscribe_are_sen
           azure_has_64_kb_in_flight_or_one_larger_message,
           a_large_message_that_azure_ignores_does_not_stop_the_others,
           aws_retains_one_message_per_topic_and_second_and_no_backlog_grows,
-          aws_retains_a_topic_now_and_then_during_a_long_backlog,
+          aws_retains_a_topic_now_and_then_during_a_long_backlog, aws_gets_512_kib_in_a_second,
           a_payload_is_a_repeat_only_while_the_service_is_known_to_have_it,
           no_second_has_more_than_azure_allows)
