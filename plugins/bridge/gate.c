@@ -26,9 +26,6 @@
 #define CREDIT_PER_MS      9
 #define CREDIT_SAVED       1000
 
-/* A sender does not tell how many messages it lets be in flight. */
-#define SMALL_WINDOW 10
-
 /* The most that a PUBLISH has besides its topic, payload and forwarded properties. */
 #define HEADER_BYTES 18
 
@@ -745,13 +742,6 @@ size_t
 gate_get_waiting_bytes(const Gate *gate)
 {
 	return gate->waiting_bytes;
-}
-
-bool
-gate_is_behind(const Gate *gate)
-{
-	return gate->waiting.length > 0 ||
-	       gate->flights.length >= MIN(terms_of(gate)->receive_maximum, SMALL_WINDOW);
 }
 
 bool

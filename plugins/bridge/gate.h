@@ -58,7 +58,6 @@ const char *gate_check(Gate *gate, int64_t now_ms);
 bool gate_end(Gate *gate, Blame blame, int64_t now_ms);
 
 size_t   gate_get_waiting_bytes(const Gate *gate);
-bool     gate_is_behind(const Gate *gate);   /* the sender may be queuing messages */
 bool     gate_is_answered(const Gate *gate); /* the broker has answered all that was sent */
 bool     gate_awaits_pubrel(const Gate *gate);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* overflow.c - notices that the queue of a connected bridge may have dropped messages */
+/* overflow.c - notices that the queue of a connected bridge has dropped messages */
 #include "overflow.h"
 
 #include <vibemq/metrics.h>
@@ -28,18 +28,39 @@ count_dropped(void)
 }
 
 void
-overflow_reset(Overflow *overflow)
+overflow_begin(Overflow *overflow)
 {
-	*overflow = (Overflow){.n_dropped = count_dropped()};
+	g_assert(overflow->inquiry == NULL);
+	*overflow = (Overflow){.n_of_broker = count_dropped()};
 }
 
 void
-overflow_check(Overflow *overflow, bool is_behind)
+overflow_end(Overflow *overflow)
 {
+	g_clear_pointer(&overflow->inquiry, inquiry_free);
+}
+
+static void
+take_answer(Overflow *overflow, const QueueFigures *figures)
+{
+	if (figures == NULL || figures->n_dropped == overflow->n_of_session)
+		return;
+	overflow->n_of_session = figures->n_dropped;
+	overflow->has_dropped = true;
+}
+
+void
+overflow_check(Overflow *overflow, VmqHost *host, const char *name)
+{
+	if (overflow->inquiry != NULL && inquiry_is_answered(overflow->inquiry)) {
+		take_answer(overflow, inquiry_find(overflow->inquiry, name));
+		overflow_end(overflow);
+	}
+
 	int64_t n_dropped = count_dropped();
 
-	overflow->is_suspected |=
-		n_dropped != overflow->n_dropped && (overflow->was_behind || is_behind);
-	overflow->n_dropped = n_dropped;
-	overflow->was_behind = is_behind;
+	if (overflow->inquiry == NULL && n_dropped != overflow->n_of_broker) {
+		overflow->n_of_broker = n_dropped;
+		overflow->inquiry = inquiry_new(host, name);
+	}
 }

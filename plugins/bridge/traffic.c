@@ -59,6 +59,7 @@ traffic_new(VmqHost *host, const RemoteSettings *settings, Relay *relay)
 {
 	Traffic *traffic = g_new0(Traffic, 1);
 
+	traffic->host = host;
 	traffic->settings = settings;
 	traffic->relay = relay;
 	traffic->notes = notes_new(host, settings);
@@ -101,7 +102,7 @@ traffic_begin(Traffic *traffic, int64_t now_ms)
 	bool has_session = !traffic->relay->sides[SIDE_REMOTE].was_lost;
 
 	relay_begin(traffic->relay);
-	overflow_reset(&traffic->overflow);
+	overflow_begin(&traffic->overflow);
 	notes_read_ahead(traffic->notes, traffic->overtaken);
 	if (sync_begin(traffic->sync, has_session, now_ms))
 		return;
@@ -185,7 +186,6 @@ traffic_receive(Traffic *traffic, SideName from, const MqttPacket *packet, int64
 	switch (packet->type) {
 	case MQTT_PUBLISH:
 		on_publish(traffic, from, &packet->publish, now_ms);
-		traffic->overflow.was_behind |= gate_is_behind(traffic->gates[SIDE_LOCAL]);
 		return NULL;
 	case MQTT_PUBREL:
 		return gate_answer(traffic->gates[from], packet, now_ms);
@@ -252,9 +252,9 @@ traffic_check(Traffic *traffic, int64_t now_ms)
 		return "the disk has room again, and a new connection brings what has waited";
 	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) && sync_is_done(traffic->sync))
 		notes_drop_ahead(traffic->notes, traffic->overtaken);
-	overflow_check(&traffic->overflow, gate_is_behind(traffic->gates[SIDE_LOCAL]));
-	if (traffic->overflow.is_suspected && sync_repeat(traffic->sync, now_ms))
-		traffic->overflow.is_suspected = false;
+	overflow_check(&traffic->overflow, traffic->host, traffic->settings->name);
+	if (traffic->overflow.has_dropped && sync_repeat(traffic->sync, now_ms))
+		traffic->overflow.has_dropped = false;
 	return gate_check(traffic->gates[SIDE_LOCAL], now_ms);
 }
 
@@ -266,6 +266,7 @@ traffic_end(Traffic *traffic, SideName side, Blame blame, int64_t now_ms)
 		subscriptions_end(traffic->subscriptions[SIDE_REMOTE], is_closed_there, now_ms);
 
 	subscriptions_end(traffic->subscriptions[SIDE_LOCAL], false, now_ms);
+	overflow_end(&traffic->overflow);
 	has_suspect |= gate_end(traffic->gates[1 - side], blame, now_ms);
 	has_suspect |= gate_end(traffic->gates[side], BLAME_NONE, now_ms);
 	has_suspect |= sync_end(traffic->sync, is_closed_there);

@@ -15,6 +15,7 @@
 #include "sync.h"
 
 typedef struct {
+	VmqHost              *host;
 	const RemoteSettings *settings;
 	Relay                *relay;
 	Gate                 *gates[N_SIDES]; /* by the side that messages come from */

@@ -7,10 +7,8 @@ from lib.paired import Barrier, mosquitto, paired
 from lib.tap import run, test, within
 
 
-@test
-@within(120)
-def what_a_full_queue_drops_is_sent_without_a_new_connection():
-    with paired(mosquitto(), wire=Barrier, settings={"limits": {"max_queued_messages": 10}}) as pair:
+def check_full_queue(**limits):
+    with paired(mosquitto(), wire=Barrier, settings={"limits": {"max_queued_messages": 10, **limits}}) as pair:
         old = {"out/a": b"old", "out/b": b"old", "both/c": b"old"}
         pair.retain(pair.site, old, 1)
         pair.agree_on(old)
@@ -22,6 +20,18 @@ def what_a_full_queue_drops_is_sent_without_a_new_connection():
         pair.site.until(lambda: pair.site.logged("max_queued_messages"))
         pair.line.opened.set()
         pair.agree_on({"out/a": b"new", "both/c": b"new"})
+
+
+@test
+@within(120)
+def what_a_full_queue_drops_is_sent_without_a_new_connection():
+    check_full_queue()
+
+
+@test
+@within(120)
+def what_a_full_queue_drops_is_sent_if_few_messages_may_be_in_flight():
+    check_full_queue(max_inflight=2)
 
 
 def properties_there(pair):
