@@ -39,6 +39,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemqd.docs \
 	contrib/debian/vibemqd.examples \
 	contrib/debian/vibemqd.install \
+	contrib/debian/vibemqd.links \
 	contrib/debian/vibemqd.lintian-overrides \
 	contrib/debian/vibemqd.postinst \
 	contrib/debian/vibemqd.postrm \

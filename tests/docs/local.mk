@@ -1,5 +1,6 @@
 # tests/docs: the documents say what the code does
 dist_check_SCRIPTS += tests/docs/manual.py
+dist_check_SCRIPTS += tests/docs/package.py
 dist_check_SCRIPTS += tests/docs/pages.py
 
 # Of settings.c the linker keeps only the tables, so the plugin needs nothing of what its functions call.
