@@ -131,7 +131,7 @@ def a_wrong_missing_unknown_or_repeated_entry_is_found():
 def the_manual_of_plugins_has_exactly_the_public_functions_and_hooks():
     code = "".join(path.read_text(encoding="utf-8") for path in TOP.glob("include/vibemq/*.h"))
     code = re.sub(r"/\*.*?\*/", "", code, flags=re.S)
-    functions = set(re.findall(r"VMQ_EXPORT[^;(]*?(vmq_\w+)\(", code))
+    functions = set(re.findall(r"(?:VMQ_EXPORT|static inline)[^;(]*?(vmq_\w+)\(", code))
     hooks = set(re.findall(r"\(\*(on_\w+)\)", re.search(r"\{[^{]*\} VmqHooks;", code)[0]))
     macros = set(re.findall(r"#define (vmq_\w+)\(", code))
     assert "vmq_publish" in functions and "on_connect" in hooks
