@@ -66,8 +66,8 @@ VMQ_EXPORT bool vmq_text_next(VmqText *text, VmqTextLine *line);
 
 /*
  * For a file with one password: its first line that is not empty, or "". Spaces are a part of it.
- * If they are at its ends, if it has an invisible character, or if more lines follow, `doubt` is set
- * to a warning for the log, which the caller frees; otherwise to NULL.
+ * If they are at its ends, if it has an invisible character or is not UTF-8, or if more lines
+ * follow, `doubt` is set to a warning for the log, which the caller frees; otherwise to NULL.
  */
 VMQ_EXPORT const char *vmq_text_get_secret(VmqText *text, char **doubt);
 

@@ -245,6 +245,18 @@ copy_trimmed(VmqBytes text)
 	return g_bytes_new(text.data, text.size);
 }
 
+/* Of random bytes, three in eight are printable. */
+static bool
+is_mostly_text(VmqBytes bytes)
+{
+	size_t n_text = 0;
+
+	for (size_t i = 0; i < bytes.size; i++)
+		n_text += bytes.data[i] == 0 || g_ascii_isgraph(bytes.data[i]) ||
+		          g_ascii_isspace(bytes.data[i]);
+	return n_text >= bytes.size - bytes.size / 8;
+}
+
 static void
 doubt_secret(Keys *keys, VmqText *text, const char *path)
 {
@@ -252,8 +264,14 @@ doubt_secret(Keys *keys, VmqText *text, const char *path)
 	VmqTextLine line;
 	const char *odd = NULL;
 
-	if (!g_utf8_validate_len((const char *) all.data, all.size, NULL))
-		return; /* random bytes */
+	if (!g_utf8_validate_len((const char *) all.data, all.size, NULL)) {
+		if (is_mostly_text(all))
+			g_ptr_array_add(keys->doubts,
+			                g_strdup_printf("%s: it has bytes that are not UTF-8 text, "
+			                                "which are a part of the secret",
+			                                path));
+		return;
+	}
 	for (unsigned n = 0; odd == NULL && vmq_text_next(text, &line); n++)
 		odd = n > 0 ? "a second line" : vmq_text_find_invisible(line.whole);
 	if (odd != NULL)

@@ -482,6 +482,8 @@ vmq_text_get_secret(VmqText *text, char **doubt)
 	const char *odd = trim(secret).size < secret.size ? "a space at its beginning or end"
 	                                                  : vmq_text_find_invisible(secret);
 
+	if (odd == NULL && !g_utf8_validate_len((const char *) secret.data, secret.size, NULL))
+		odd = "a byte that is not UTF-8";
 	*doubt = NULL;
 	if (odd != NULL)
 		*doubt = g_strdup_printf("%s:%u: the password has %s, which counts as a part of it",

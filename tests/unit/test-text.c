@@ -113,7 +113,7 @@ expect_secret(const char *content, const char *secret, const char *doubt)
 START_TEST(a_password_keeps_its_spaces_and_doubts_are_told)
 {
 	expect_secret(MARK "\r\n#a b\r\n\r\n", "#a b", NULL);
-	expect_secret("caf\xe9\r\n", "caf\xe9", NULL);
+	expect_secret("caf\xe9\r\n", "caf\xe9", "f:1: the password has a byte that is not UTF-8");
 	expect_secret("\n", "", NULL);
 	expect_secret("a \n", "a ", "f:1: the password has a space at");
 	expect_secret("a\xc2\xa0", "a\xc2\xa0", "f:1: the password has a no-break space");

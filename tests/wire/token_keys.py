@@ -94,4 +94,11 @@ def a_secret_is_its_text_or_the_bytes_of_its_file(broker):
     assert broker.logged("secret:2: there is a second line, which is a part of the secret")
 
 
+@test
+def a_secret_that_is_text_but_for_a_few_bytes_gets_a_warning(broker):
+    for n, end in enumerate((b"\0\0", b"\n" + "\r\n".encode("utf-16-le"), "ü".encode("cp1252")), 1):
+        use(broker, "secret", SECRET.encode() + end)
+        assert broker.log().count("not UTF-8 text, which are a part of the secret") >= n, end
+
+
 run(given=started)
