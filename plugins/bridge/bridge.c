@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
 #include "notes.h"
-#include "overflow.h"
 #include "remote.h"
 #include "status.h"
 
@@ -250,7 +249,6 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 		.delayed = vmq_counter_register("vibemq_bridge_delayed_total",
 	                                        "Waits for a limit of the other broker"),
 	};
-	overflow_init();
 	return bridge;
 }
 

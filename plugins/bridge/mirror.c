@@ -59,6 +59,7 @@ struct Mirror {
 	bool        has_expiry;    /* the protocol of the connection carries it */
 	bool        has_queue_here; /* this broker may still have messages of the outage */
 	bool        has_compared;   /* once, so the entries tell all that was sent since */
+	uint32_t    max_expiry_s;   /* a longer one is shortened there; 0: none is */
 	guint       sweep_at;
 	int64_t     list_ms;  /* when a list was last asked for; monotonic */
 	int64_t     start_ms; /* of this object; monotonic */
@@ -151,13 +152,14 @@ end_arrival(void *key, void *value, void *data)
 }
 
 void
-mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry)
+mirror_begin(Mirror *mirror, bool is_resumed, const BrokerTerms *terms)
 {
 	g_hash_table_foreach(mirror->entries, end_arrival, mirror);
 	mirror->connection++;
 	mirror->stage = STAGE_QUEUE;
 	mirror->has_queue_here = true;
-	mirror->has_expiry = has_expiry;
+	mirror->has_expiry = terms->protocol == MQTT_V5;
+	mirror->max_expiry_s = relay_get_max_expiry_s(terms, true);
 	if (mirror->n_open_lists == 0) {
 		mirror_end_lists(mirror);
 		mirror->former = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
@@ -456,6 +458,12 @@ pass_over(Entry *entry, Digest there)
 
 /* ---- comparing ---- */
 
+static int64_t
+get_age_ms(const VmqMsg *msg)
+{
+	return g_get_real_time() / 1000 - (int64_t) (vmq_msg_get_stamp(msg) >> 16);
+}
+
 /*
  * Whether it was published since the mirror began. The clock may have been set meanwhile, or may still
  * be behind the stamps of the journal, which then tell nothing.
@@ -463,7 +471,7 @@ pass_over(Entry *entry, Digest there)
 static bool
 is_recent(const Mirror *mirror, const VmqMsg *msg)
 {
-	int64_t age_ms = g_get_real_time() / 1000 - (int64_t) (vmq_msg_get_stamp(msg) >> 16);
+	int64_t age_ms = get_age_ms(msg);
 
 	return age_ms >= -MAX_SKEW_MS && age_ms <= g_get_monotonic_time() / 1000 - mirror->start_ms;
 }
@@ -523,6 +531,16 @@ mirror_is_left_over(Mirror *mirror, const Message *message, unsigned n_filters)
 	       can_be_left(mirror, entry, n_filters);
 }
 
+/* Whether it was published with a longer expiry than the other broker takes. */
+static bool
+was_shortened(const Mirror *mirror, const VmqMsg *here)
+{
+	int64_t left_s = vmq_msg_get_expiry_s(here);
+
+	return mirror->max_expiry_s != 0 && left_s != VMQ_NO_EXPIRY &&
+	       left_s + MAX(get_age_ms(here), 0) / 1000 > mirror->max_expiry_s;
+}
+
 /* Whether they differ only in their expiry, so that one would outlive the other. */
 static bool
 is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
@@ -534,7 +552,8 @@ is_renewed(const Mirror *mirror, const Message *there, const VmqMsg *here)
 	int64_t more_s = (int64_t) there->expiry_s - vmq_msg_get_expiry_s(here);
 	int64_t list_age_s = (g_get_monotonic_time() / 1000 - mirror->list_ms) / 1000;
 
-	return more_s < -EXPIRY_SLACK_S || more_s > EXPIRY_SLACK_S + list_age_s;
+	return (more_s < -EXPIRY_SLACK_S && !was_shortened(mirror, here)) ||
+	       more_s > EXPIRY_SLACK_S + list_age_s;
 }
 
 Listed

@@ -21,6 +21,7 @@
 #pragma once
 
 #include "notes.h"
+#include "relay.h"
 
 typedef struct Mirror Mirror;
 
@@ -29,9 +30,9 @@ void    mirror_free(Mirror *mirror); /* accepts NULL */
 
 /*
  * A new connection. `is_resumed`: what the other broker has taken on the last one is still there, so
- * that a comparison which was interrupted need not start again. `has_expiry`: its protocol carries that.
+ * that a comparison which was interrupted need not start again. `terms` are those of the other broker.
  */
-void mirror_begin(Mirror *mirror, bool is_resumed, bool has_expiry);
+void mirror_begin(Mirror *mirror, bool is_resumed, const BrokerTerms *terms);
 void mirror_lose_session(Mirror *mirror); /* before a message has come on this connection */
 void mirror_end(Mirror *mirror);
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * overflow.h - notices that the queue of a connected bridge has dropped messages
+ * overflow.h - notices that this broker has dropped messages for a connected bridge
  *
- * MQTT does not tell a client so. Whenever the broker has dropped messages for anybody, the bridge asks
- * for the count of its own session.
+ * MQTT does not tell a client so. The bridge asks for the count of its session, which has drops of every
+ * cause: a full queue, QoS 0 behind a slow line, short memory, expiry.
  *
  * Threads: control.
  */
@@ -11,19 +11,15 @@
 
 #include "inquiry.h"
 
-/* Begins as zeros. */
+/* Begins as zeros, and outlasts connections. After overflow_end() it holds no memory. */
 typedef struct {
-	int64_t n_of_broker;  /* drops, when the last inquiry began */
-	int64_t n_of_session; /* as it was answered; 0 before that, so older drops count once more */
-	Inquiry *inquiry;     /* NULL: none is open */
+	int64_t  n_dropped; /* as it was last answered */
+	Inquiry *inquiry;   /* NULL: none is open */
 	bool     has_dropped;
 } Overflow;
 
-void overflow_init(void); /* in the plugin's init() */
-
-/* A connection begins, with a comparison of its own. */
-void overflow_begin(Overflow *overflow);
-void overflow_end(Overflow *overflow); /* then it holds no memory */
-
 /* Now and then, with the name of the bridge. The caller clears `has_dropped`. */
 void overflow_check(Overflow *overflow, VmqHost *host, const char *name);
+
+void
+overflow_end(Overflow *overflow); /* of a connection: the next one has a comparison of its own */

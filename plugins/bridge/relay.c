@@ -320,12 +320,17 @@ send_head(Relay *relay, SideName name, const Message *message, const MqttPublish
 		relay_skip(relay, name, message);
 }
 
+uint32_t
+relay_get_max_expiry_s(const BrokerTerms *terms, bool is_retained)
+{
+	return is_retained && terms->retained.expiry_s != 0 ? terms->retained.expiry_s
+	                                                    : terms->properties.expiry_s;
+}
+
 static void
 limit_expiry(Relay *relay, const BrokerTerms *terms, const Message *message, MqttPublishHead *head)
 {
-	uint32_t most_s = head->retain && terms->retained.expiry_s != 0
-	                          ? terms->retained.expiry_s
-	                          : terms->properties.expiry_s;
+	uint32_t most_s = relay_get_max_expiry_s(terms, head->retain);
 
 	if (head->retain && head->expiry_s == 0 && terms == &relay->sides[SIDE_REMOTE].terms)
 		head->expiry_s = 1; /* mosquitto would retain it for ever */

@@ -121,6 +121,9 @@ void relay_open(Relay *relay, SideName from, const Message *message);
 /* Whether the message has a name at the other broker, which is then in `topic`, and is no echo. */
 bool relay_wants(Relay *relay, SideName from, const Message *message);
 
+/* relay_forward() shortens a longer expiry to this; 0: it shortens none. */
+uint32_t relay_get_max_expiry_s(const BrokerTerms *terms, bool is_retained);
+
 /* Whether relay_forward() would drop this message of this broker. */
 bool relay_is_too_large(Relay *relay, const Message *message);
 

@@ -187,7 +187,7 @@ sync_begin(Sync *sync, bool has_session, int64_t now_ms)
 	bool has_filters = !subscriptions_are_none(sync->remote);
 
 	memset(sync->probes, 0, sizeof(sync->probes));
-	mirror_begin(sync->mirror, sync->is_interrupted, terms_there(sync)->protocol == MQTT_V5);
+	mirror_begin(sync->mirror, sync->is_interrupted, terms_there(sync));
 	notes_begin(sync->notes, !sync->settings->is_clean && has_filters);
 	if (!has_session)
 		lose_session(sync);

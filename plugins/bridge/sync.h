@@ -18,7 +18,7 @@
  *	5. What an interrupted comparison has sent is sent again if it may have been cleared there since. That
  *	   comes last, so that step 4 gets further on each connection.
  *
- * If questions have timed out, or the queue here has overflowed, steps 3 to 5 are repeated later.
+ * If questions have timed out, or this broker has dropped messages, steps 3 to 5 are repeated later.
  *
  * Threads: control.
  */

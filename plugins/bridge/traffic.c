@@ -102,7 +102,6 @@ traffic_begin(Traffic *traffic, int64_t now_ms)
 	bool has_session = !traffic->relay->sides[SIDE_REMOTE].was_lost;
 
 	relay_begin(traffic->relay);
-	overflow_begin(&traffic->overflow);
 	notes_read_ahead(traffic->notes, traffic->overtaken);
 	if (sync_begin(traffic->sync, has_session, now_ms))
 		return;

@@ -34,9 +34,30 @@ def what_a_full_queue_drops_is_sent_if_few_messages_may_be_in_flight():
     check_full_queue(max_inflight=2)
 
 
+@test
+@within(120)
+def changes_with_qos_0_that_are_dropped_behind_a_slow_line_are_sent_without_a_new_connection():
+    with paired(mosquitto(), wire=Barrier) as pair:
+        old = {"out/a": b"old", "out/b": b"old", "both/c": b"old"}
+        pair.retain(pair.site, old)
+        pair.agree_on(old)
+        pair.line.stop_at(lambda kind, body: kind == p.PUBLISH)
+        writer = pair.site.client("filler")
+        for _ in range(300):
+            writer.published("t/out/noise", bytes(100000))
+        assert pair.site.logged("max_unsent_bytes")
+        pair.retain(pair.site, {"out/a": b"new", "out/b": b"", "both/c": b"new"})
+        pair.line.opened.set()
+        pair.agree_on({"out/a": b"new", "both/c": b"new"})
+
+
 def properties_there(pair):
-    reader = pair.far.client("reader", 5)
-    reader.subscribed("far/t/out/a")
+    return properties_at(pair.far, "far/t/out/a")
+
+
+def properties_at(broker, topic):
+    reader = broker.client("reader", 5)
+    reader.subscribed(topic)
     properties = reader.expect(p.PUBLISH, retain=1).properties
     reader.socket.close()
     return properties
@@ -74,6 +95,21 @@ def aws_gets_no_expiry_of_more_than_seven_days():
         assert "message_expiry_interval" not in reader.expect(p.PUBLISH).properties
         assert control.ask(pair.site, "counters", counter="vibemq_bridge_adapted_total")[0]["value"] == 2
         assert pair.site.logged("with the longest expiry")
+
+
+@test
+@within(120)
+def an_expiry_that_was_shortened_for_a_service_does_not_come_back():
+    for service, days in ("aws", 30), ("azure", 500):
+        with paired(mosquitto(), service=service) as pair:
+            pair.retain(pair.site, {"both/long": b"x"}, 1, days * 86400)
+            pair.retain(pair.site, {"both/renewed": b"x"}, 1, 86400)
+            pair.agree_on({"both/long": b"x", "both/renewed": b"x"})
+            with pair.outage():
+                pair.retain(pair.far, {"both/renewed": b"x"}, 0, 5000)
+            pair.site.until(lambda: properties_at(pair.site, "t/both/renewed")["message_expiry_interval"] <= 5000)
+            pair.site.await_bridge(retained_synced=True, backlog=0)
+            assert properties_at(pair.site, "t/both/long")["message_expiry_interval"] > (days - 1) * 86400
 
 
 @test
