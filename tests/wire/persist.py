@@ -196,14 +196,24 @@ def a_full_disk_refuses_messages_until_a_client_has_taken_some(broker):
         reader, writer = broker.client("reader", **SESSION), broker.client("writer")
         reader.subscribed("a", qos=1)
         reader.disconnect()
-        n = 0
-        while is_taken(writer, "a", PAYLOAD):
-            n += 1
-        assert n > 5, n
-        assert broker.logged("error persist: .*: the disk is nearly full"), broker.log()
+        taken = []
+
+        def fill(payload):
+            while is_taken(writer, "a", payload):
+                taken.append(payload)
+
+        def becomes_full():
+            fill(PAYLOAD[:2000])
+            return broker.logged("error persist: .*: the disk is nearly full")
+
+        fill(PAYLOAD)
+        assert len(taken) > 5, len(taken)
+        assert broker.logged("a message was refused, because the disk of the journal is full"), broker.log()
+        # A large message may not fit before the journal is full. Smaller ones take the rest.
+        wait_until(becomes_full, 10, broker.log)
         reader = broker.client("reader", session_present=1, **SESSION)
-        for _ in range(n):
-            reader.taken("a", PAYLOAD, qos=1)
+        for payload in taken:
+            reader.taken("a", payload, qos=1)
         wait_until(lambda: is_taken(writer, "a", PAYLOAD), 10, "room for another message")
 
 
