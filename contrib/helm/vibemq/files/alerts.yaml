@@ -76,7 +76,7 @@ groups:
           description: "Renew it, and reload the broker."
 
       - alert: VibemqJournalDiskFull
-        expr: increase(vibemq_persist_disk_full_total[15m]) > 0
+        expr: increase(vibemq_persist_disk_full_total[15m]) > 0 or increase(vibemq_journal_refused_total[15m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "The disk with the journal of {{ $labels.instance }} is full"
