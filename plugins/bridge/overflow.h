@@ -21,5 +21,5 @@ typedef struct {
 /* Now and then, with the name of the bridge. The caller clears `has_dropped`. */
 void overflow_check(Overflow *overflow, VmqHost *host, const char *name);
 
-void
-overflow_end(Overflow *overflow); /* of a connection: the next one has a comparison of its own */
+/* The connection has ended. The next one has a comparison of its own. */
+void overflow_end(Overflow *overflow);
