@@ -284,6 +284,13 @@ typedef struct {
 
 	/* No plugin waits any more, so a node has what its cluster knows. Once, on the control thread. */
 	void (*on_ready)(void *state);
+
+	/*
+	 * A client has subscribed to these filters; NULL follows the last one. If the plugin returns
+	 * VMQ_PENDING, SUBACK and the client's next packets wait until it answers the ticket with
+	 * VMQ_ALLOW. No limit ends that wait. Else it returns VMQ_NEXT. Control thread.
+	 */
+	VmqVerdict (*on_subscribed)(void *state, const char *const *filters, VmqTicket ticket);
 } VmqHooks;
 
 #define VMQ_HOOKS_INIT .size = sizeof(VmqHooks)

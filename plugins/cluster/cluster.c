@@ -20,15 +20,16 @@
 #include "ownership/takeover.h"
 #include "pending.h"
 #include "readiness.h"
+#include "relay/confirm.h"
 #include "relay/cover.h"
 #include "relay/directory.h"
 #include "relay/early.h"
 #include "relay/groups.h"
 #include "relay/interest.h"
-#include "relay/missed.h"
 #include "relay/peer.h"
 #include "restart.h"
 #include "store/coordinator.h"
+#include "subscribers.h"
 
 #include <errno.h>
 #include <string.h>
@@ -558,6 +559,7 @@ cluster_exit(void *data)
 	entries_free(cluster->entries);
 	takeover_free(cluster->takeover);
 	moves_free(cluster->moves);
+	confirm_free(cluster->confirm);
 	interest_free(cluster->interest);
 	groups_free(cluster->groups);
 	coordinator_close(cluster->store);
@@ -601,7 +603,8 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	peer_claims_observe(cluster->observers, cluster->takeover);
 	peer_moves_observe(cluster->observers, cluster->moves);
 	cluster->interest = interest_new(cluster->host);
-	cluster->groups = groups_new(cluster, peers_send_group_change);
+	cluster->confirm = confirm_new(cluster);
+	cluster->groups = groups_new(cluster, subscribers_tell_group);
 	if (!protect(cluster, conf, error) ||
 	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
 		return false;
@@ -707,31 +710,6 @@ on_started(void *data)
 }
 
 static void
-on_filter_changed(void *data, const char *filter)
-{
-	Cluster       *cluster = data;
-	GHashTableIter iter;
-	gpointer       peer;
-
-	if (cluster->interest == NULL || cluster->stopping ||
-	    !interest_update(cluster->interest, filter))
-		return;
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_send_interest_change(peer, filter);
-}
-
-static void
-on_group_changed(void *data, const char *group)
-{
-	const Cluster *cluster = data;
-
-	missed_note_local(cluster->missed, group);
-	if (cluster->groups != NULL)
-		groups_update(cluster->groups, group);
-}
-
-static void
 on_reload(void *data, const VmqConf *conf)
 {
 	Cluster       *cluster = data;
@@ -778,8 +756,9 @@ static const VmqHooks hooks = {
 	.on_restore = on_restore,
 	.on_started = on_started,
 	.on_claim = on_claim,
-	.on_filter_changed = on_filter_changed,
-	.on_group_changed = on_group_changed,
+	.on_filter_changed = subscribers_on_filter_changed,
+	.on_group_changed = subscribers_on_group_changed,
+	.on_subscribed = subscribers_on_subscribed,
 	.on_clients_closed = on_clients_closed,
 	.on_stopping = on_stopping,
 	.on_reload = on_reload,

@@ -40,6 +40,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/directory.c plugins/cluster/relay/directory.h \
 	plugins/cluster/relay/entry.c \
 	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
+	plugins/cluster/relay/confirm.c plugins/cluster/relay/confirm.h \
 	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
 	plugins/cluster/relay/entry.h plugins/cluster/relay/peer_map.c plugins/cluster/relay/peer_names.c \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
@@ -86,7 +87,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/failover/tap.c plugins/cluster/failover/tap.h \
 	plugins/cluster/failover/program.c plugins/cluster/failover/program.h \
 	plugins/cluster/failover/stand_in.c plugins/cluster/failover/stand_in.h \
-	plugins/cluster/choice.c plugins/cluster/choice.h \
+	plugins/cluster/choice.c plugins/cluster/choice.h plugins/cluster/subscribers.c plugins/cluster/subscribers.h \
 	plugins/cluster/cluster.c \
 	plugins/cluster/commands.c plugins/cluster/commands.h \
 	plugins/cluster/entries.c plugins/cluster/entries.h \

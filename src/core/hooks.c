@@ -28,7 +28,7 @@ static unsigned      n_entries;
 /* Whether any plugin has each of these hooks. If none has, the hook costs a PUBLISH nothing. */
 static struct {
 	atomic_bool authorize, rewrite, filter_changed, group_changed, retained_changed, auth,
-		claim, review;
+		claim, review, subscribed;
 } any;
 
 static unsigned
@@ -54,6 +54,7 @@ hooks_add(const char *plugin, const VmqHooks *hooks, void *state)
 	any.auth |= entry->hooks.on_auth != NULL;
 	any.claim |= entry->hooks.on_claim != NULL;
 	any.review |= entry->hooks.on_review != NULL;
+	any.subscribed |= entry->hooks.on_subscribed != NULL;
 }
 
 void
@@ -170,6 +171,22 @@ hooks_claim(VmqClaim *claim, VmqTicket ticket)
 	for (unsigned i = 0; i < n_open(); i++)
 		if (entries[i].hooks.on_claim != NULL &&
 		    entries[i].hooks.on_claim(entries[i].state, claim, ticket) == VMQ_PENDING)
+			return true;
+	return false;
+}
+
+bool
+hooks_has_subscribed(void)
+{
+	return any.subscribed;
+}
+
+bool
+hooks_subscribed(const char *const *filters, VmqTicket ticket)
+{
+	for (unsigned i = 0; i < n_open(); i++)
+		if (entries[i].hooks.on_subscribed != NULL &&
+		    entries[i].hooks.on_subscribed(entries[i].state, filters, ticket) == VMQ_PENDING)
 			return true;
 	return false;
 }

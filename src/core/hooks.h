@@ -49,6 +49,10 @@ bool hooks_has_claim(void); /* the same */
 /* Returns whether a plugin will decide with the ticket; else the client may have its session. */
 bool hooks_claim(VmqClaim *claim, VmqTicket ticket);
 
+/* Likewise for SUBACK. Control. */
+bool hooks_subscribed(const char *const *filters, VmqTicket ticket);
+bool hooks_has_subscribed(void); /* on any worker */
+
 bool hooks_rewrite(VmqDraft *draft); /* returns whether a plugin has this hook */
 
 void hooks_restore(const VmqKeptSink *kept);

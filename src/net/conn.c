@@ -448,6 +448,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
 	}
 	journal_wait_stop(&conn->wait);
+	g_clear_pointer(&conn->subacks, subacks_free);
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)

@@ -3,6 +3,7 @@
 #include "net/conn_priv.h"
 
 #include "core/core.h"
+#include "core/hooks.h"
 #include "core/memory.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
@@ -52,10 +53,10 @@ find_next_qos(const Conn *conn, VmqBytes filter, VmqBytes rest)
 	return MIN(next.qos, conn->max_qos);
 }
 
-/* `rest` has the filters after this one. */
+/* `rest` has the filters after this one. `granted`, if not NULL, gets the filter unless it is refused. */
 static VmqReason
 subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t id,
-              const char **why)
+              const char **why, GPtrArray *granted)
 {
 	VmqReason        reason = check_availability(conn, asked->filter);
 	g_autofree char *filter = mount_filter(conn->mount, asked->filter);
@@ -96,6 +97,8 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t
 		                     : journal_is_full() ? "the disk is full"
 		                                         : "limits.max_subscriptions",
 		                     why);
+	if (granted != NULL && !vmq_reason_is_failure(reason))
+		g_ptr_array_add(granted, g_steal_pointer(&filter));
 	return reason;
 }
 
@@ -126,17 +129,19 @@ conn_check_subscribe(const Conn *conn, const MqttSubscribe *subscribe)
 
 /*
  * Subscribes to filters at the beginning of `rest`, and removes them there. Returns true when none
- * is left; then SUBACK was sent.
+ * is left; then SUBACK was sent, or waits (conn_subacks.c).
  */
 bool
 conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 {
 	MqttSubscription asked;
+	g_autoptr(GPtrArray) granted =
+		hooks_has_subscribed() ? g_ptr_array_new_with_free_func(g_free) : NULL;
 
 	for (unsigned i = 0;
 	     i < FILTERS_PER_TURN && mqtt_subscribe_next(rest, conn->client.protocol, &asked);
 	     i++) {
-		VmqReason reason = subscribe_one(conn, &asked, *rest, work->id, &work->why);
+		VmqReason reason = subscribe_one(conn, &asked, *rest, work->id, &work->why, granted);
 
 		if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
@@ -148,13 +153,11 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 			reason = (VmqReason) asked.qos;
 		buf_append_u8(&work->reasons, (uint8_t) reason);
 	}
+	if (granted != NULL && granted->len > 0)
+		subacks_await(conn, g_steal_pointer(&granted));
 	if (rest->size > 0)
 		return false;
-	if (conn->close_reason == VMQ_REASON_SUCCESS)
-		conn_send_suback(conn, MQTT_SUBACK, work->packet_id, buf_bytes(&work->reasons),
-		                 work->why); /* [MQTT-3.8.4-1] */
-	buf_free(&work->reasons);
-	session_pump(conn->session);
+	subacks_add(conn, work);
 	return true;
 }
 

@@ -472,6 +472,11 @@ process_packets(Conn *conn, VmqBytes bytes)
 		size_t     used;
 		VmqReason  reason;
 
+		if (G_UNLIKELY(conn->subacks != NULL) &&
+		    !subacks_let_pass(conn->subacks, bytes.data[0] >> 4)) {
+			conn_pause(conn, PAUSE_SUBACK);
+			break;
+		}
 		/* Other packets, such as PINGREQ, are processed in this turn. */
 		if (is_active && bytes.data[0] >> 4 == MQTT_PUBLISH &&
 		    worker_steps_left(worker_here()) == 0) {

@@ -7,6 +7,7 @@
  *     conn_trace.c    what operators who watch are told
  *     conn_log.c      the log lines about a connection
  *     conn_out.c      the packets that a client is sent
+ *     conn_subacks.c  SUBACKs that wait for other nodes
  *     conn.c          states, pauses, the timer, closing
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
@@ -51,6 +52,7 @@ typedef enum {
 	PAUSE_UNREAD = 8,    /* it does not read its answers; it resumes when it has read all */
 	PAUSE_JOURNAL = 16,  /* CONNACK waits until the journal is safe */
 	PAUSE_HELD = 32,     /* so do many other answers */
+	PAUSE_SUBACK = 128,  /* its next packet has to wait for a SUBACK: see conn_subacks.c */
 } PauseReason;
 
 /*
@@ -81,7 +83,8 @@ typedef struct {
 	const char *why; /* the limit that refused a filter; NULL: none */
 } Subscribing;
 
-typedef struct Conn Conn;
+typedef struct Conn    Conn;
+typedef struct Subacks Subacks;
 
 /* What most connections never need. */
 typedef struct {
@@ -111,6 +114,7 @@ struct Conn {
 	ConnectRequest *request;     /* until the client is active */
 	Exchange       *exchange;    /* NULL: no authentication is under way */
 	ClaimTicket    *claim;       /* NULL: no plugin has on_claim */
+	Subacks        *subacks;     /* NULL: no SUBACK waits for a plugin */
 	Buf             held;        /* answers that wait for the journal; see conn_held.c */
 	JournalWait     wait;        /* while there are any */
 	Timer           timer;       /* connect_timeout; once active, see next_due_ms() in conn.c */
@@ -224,6 +228,20 @@ bool conn_send_connack(Conn *conn, Buf *packet, bool is_new);
 OutletResult conn_send_publish(void *conn, const Delivery *delivery, uint16_t packet_id, bool dup);
 void         conn_send_pubrel(void *conn, uint16_t packet_id);
 bool         conn_has_room(void *conn);
+
+/* ---- conn_subacks.c ---- */
+
+/* The next SUBACK waits for the plugins. Takes the filters, to which the client has just subscribed. */
+void subacks_await(Conn *conn, GPtrArray *filters);
+
+/* Sends the SUBACK, now or after that wait. Takes done->reasons. */
+void subacks_add(Conn *conn, Subscribing *done);
+
+bool subacks_let_pass(const Subacks *batch, MqttType type); /* whether this packet may be read */
+void subacks_free(Subacks *batch);                          /* accepts NULL */
+
+/* Returns the connection if this was the last answer that it waited for. Ignores other tickets. */
+Conn *subacks_answer(VmqTicket ticket);
 
 /* ---- conn_log.c ---- */
 

@@ -335,11 +335,28 @@ is_half_full(const Session *session)
 static bool
 has_to_wait(const Session *session, uint8_t qos)
 {
-	if (session->is_held || waits_for_disk(session, qos) ||
+	if (session->hold != HOLD_NONE || waits_for_disk(session, qos) ||
 	    (qos == 0 ? session->queue.n_qos0 > 0 : session->queue.n > 0))
 		return true;
 	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
 	       !is_half_full(session) && !(qos == 0 && is_jammed(session));
+}
+
+void
+session_await_suback(Session *session, bool waits)
+{
+	if (session->hold != HOLD_CONNACK)
+		session->hold = waits ? HOLD_SUBACK : HOLD_NONE;
+	session_pump(session);
+}
+
+/* MQTT allows messages before SUBACK (3.8.4), so none is dropped for it. */
+static void
+limit_hold(Session *session, VmqMsg *msg)
+{
+	if (G_UNLIKELY(session->hold == HOLD_SUBACK) &&
+	    (is_half_full(session) || !session_has_room_for(session, &(Delivery){.msg = msg})))
+		session_await_suback(session, false);
 }
 
 /* ---- the sink: messages from the router ---- */
@@ -358,6 +375,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 		withhold_new(session, delivery);
 		return;
 	}
+	limit_hold(session, msg);
 	if (qos == 0 && session->outlet != NULL && !has_to_wait(session, qos)) {
 		/* Borrows the message, so that its reference count need not change. */
 		Delivery delivery = {.msg = msg, .n_ids = grant->n_ids, .retain = retain};
@@ -386,6 +404,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 void
 session_receive(Session *session, Delivery delivery)
 {
+	limit_hold(session, delivery.msg);
+
 	bool may_send = session->outlet != NULL && !has_to_wait(session, delivery.qos);
 
 	if (session->outlet != NULL && !may_read(session, delivery.msg)) {
@@ -647,7 +667,7 @@ static _Thread_local JournalWait stall_watch = {.on_safe = on_journal};
 void
 session_pump(Session *session)
 {
-	if (session->outlet == NULL || session->is_held || session_is_revoked(session))
+	if (session->outlet == NULL || session->hold != HOLD_NONE || session_is_revoked(session))
 		return;
 	for (InFlight *flight; has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
@@ -667,7 +687,7 @@ session_resume(Session *session)
 {
 	uint32_t i = 0;
 
-	session->is_held = false;
+	session->hold = HOLD_NONE;
 	session->was_in_stall |= journal_is_stalled();
 	if (journal_is_open() && stall_watch.next == NULL) {
 		was_stalled = journal_is_stalled();

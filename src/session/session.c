@@ -645,7 +645,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	if (has_will)
 		session_write_will(session);
 	rights_attach(session, was_at);
-	session->is_held = !journal_is_safe(session->unit);
+	session->hold = journal_is_safe(session->unit) ? HOLD_NONE : HOLD_CONNACK;
 	window_rewind(&session->window);
 	received_rewind(&session->received);
 	session_update_groups(session);

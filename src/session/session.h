@@ -123,6 +123,9 @@ void sessions_end_disconnected(size_t bytes);
 void sessions_end_all(void);
 void sessions_free(void);
 
+/* While a SUBACK waits, messages are queued, unless the queue could overflow. */
+void session_await_suback(Session *session, bool waits);
+
 /* The deliver_kept of core/deliver.h. */
 void sessions_deliver_kept(const char *group);
 

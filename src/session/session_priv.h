@@ -36,6 +36,13 @@ typedef enum {
 	MERGE_SUBSCRIBED, /* those that match its filters: it may lack some that the other one had */
 } SessionMerge;
 
+/* The packet that a connected client has to get before any message. */
+typedef enum {
+	HOLD_NONE,
+	HOLD_CONNACK, /* it waits for the journal */
+	HOLD_SUBACK,  /* it waits for other nodes */
+} SessionHold;
+
 /* What session_measure_rate() has found. */
 typedef struct {
 	int64_t  since_ms;
@@ -106,7 +113,7 @@ struct Session {
 	bool     is_durable; /* the journal has it until it ends, even if its expiry is 0 by now */
 	bool     is_known;   /* the journal may have messages of shared groups for it */
 	bool     has_kept_will; /* the journal has its will, although it is not durable */
-	bool     is_held;    /* CONNACK waits for the journal, so nothing may be sent before */
+	uint8_t  hold;       /* SessionHold */
 	bool     was_attached; /* to a connection of this process */
 	bool     is_full_logged; /* a log line about the full queue was written */
 	bool     was_in_stall; /* connected during the present stall, so messages may have passed */

@@ -66,6 +66,12 @@ vmq_set_cut_off(G_GNUC_UNUSED bool is_cut_off)
 /* ---- the node ---- */
 
 static void
+tell_group(const Cluster *own, const GByteArray *frame, G_GNUC_UNUSED const char *joined)
+{
+	peers_send_group_change(own, frame);
+}
+
+static void
 on_peer_changed(G_GNUC_UNUSED Cluster *changed)
 {
 }
@@ -150,7 +156,7 @@ start_node(Map *draft)
 	                    .on_peer_changed = on_peer_changed};
 	directory_set_own(&cluster, JOURNAL(0), DISK(0), cluster.node_id);
 	cluster.stage = CLUSTER_STARTED;
-	cluster.groups = groups_new(&cluster, peers_send_group_change);
+	cluster.groups = groups_new(&cluster, tell_group);
 	control_start();
 	cluster.commands = commands_new(&cluster);
 	map_commands_add(&cluster);

@@ -762,6 +762,16 @@ frame_put_registry(GByteArray *out, const FrameRegistry *registry)
 }
 
 void
+frame_put_echo(GByteArray *out, FrameType type, uint64_t number)
+{
+	Trailer  trailer = {.expiry_s = VMQ_NO_EXPIRY, .number = number};
+	guint    start;
+	uint8_t *at = begin(out, type, max_trailer_size(&trailer), &start);
+
+	end(out, start, put_trailer(at, number != 0 ? &trailer : NULL));
+}
+
+void
 frame_put_empty(GByteArray *out, FrameType type)
 {
 	guint    start;

@@ -263,4 +263,5 @@ void frame_put_copy(GByteArray *out, const FrameCopy *copy);
 void frame_put_copy_state(GByteArray *out, const FrameCopy *copy);
 void frame_put_command(GByteArray *out, const FrameCommand *command);
 void frame_put_registry(GByteArray *out, const FrameRegistry *registry);
+void frame_put_echo(GByteArray *out, FrameType type, uint64_t number); /* PING, PONG */
 void frame_put_empty(GByteArray *out, FrameType type); /* PING, PONG, GOODBYE, PUSHED */

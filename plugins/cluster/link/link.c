@@ -37,7 +37,10 @@ struct Link {
 	char   *told;
 	char   *own_cap; /* see link_set_number() */
 
+	uint64_t asked, echoed; /* see link_ask_echo() */
+
 	/* About the other node. */
+	bool     echoes;
 	char    *node_id, *caps;
 	uint64_t reads_records, writes_records; /* 0: a VibeMQ node */
 	uint64_t process;
@@ -177,6 +180,7 @@ on_hello(Link *link, const Frame *frame, VmqBytes body)
 	if (trailer_decode(frame->trailer, &trailer) && trailer.caps.size > 0) {
 		link->caps = g_strndup((const char *) trailer.caps.data, trailer.caps.size);
 		read_formats(link);
+		link->echoes = link_can(link, "echo");
 		link->max_frame = trailer.max_frame != 0 ? trailer.max_frame : SIZE_MAX;
 	}
 	link->process = trailer.process;
@@ -193,6 +197,32 @@ on_hello(Link *link, const Frame *frame, VmqBytes body)
 	} else {
 		link->state = LINK_SETTLING;
 		vmq_timer_set(link->timer, LINK_SETTLE_MS);
+	}
+}
+
+static void
+send_echo(Link *link, FrameType type, uint64_t number)
+{
+	g_autoptr(GByteArray) frame = g_byte_array_new();
+
+	frame_put_echo(frame, type, number);
+	link_send(link, frame);
+}
+
+static void
+on_ping_or_pong(Link *link, const Frame *frame)
+{
+	Trailer trailer;
+
+	trailer_decode(frame->trailer, &trailer);
+	if (frame->type == FRAME_PING) {
+		send_echo(link, FRAME_PONG, trailer.number);
+		return;
+	}
+	link->has_answered = true;
+	if (trailer.number > link->echoed && trailer.number <= link->asked) {
+		link->echoed = trailer.number;
+		link->config->on_echo(link->config->echo_data);
 	}
 }
 
@@ -218,10 +248,8 @@ handle(Link *link, VmqBytes body)
 		come_up(link);
 	if (link->state != LINK_UP)
 		return;
-	if (frame.type == FRAME_PING)
-		send_empty(link, FRAME_PONG);
-	else if (frame.type == FRAME_PONG)
-		link->has_answered = true;
+	if (frame.type == FRAME_PING || frame.type == FRAME_PONG)
+		on_ping_or_pong(link, &frame);
 	else if (link->events->on_frame != NULL)
 		link->events->on_frame(link, &frame, link->data);
 }
@@ -575,6 +603,27 @@ bool
 link_has_answered(const Link *link)
 {
 	return link->has_answered;
+}
+
+bool
+link_echoes(const Link *link)
+{
+	return link->echoes;
+}
+
+void
+link_ask_echo(Link *link, uint64_t number)
+{
+	if (number <= link->asked)
+		return;
+	link->asked = number;
+	send_echo(link, FRAME_PING, number);
+}
+
+uint64_t
+link_get_echo(const Link *link)
+{
+	return link->echoed;
 }
 
 void

@@ -63,6 +63,10 @@ typedef struct {
 	/* How links are encrypted that this node accepts. NULL: they are not. */
 	VmqTls    *accept_tls;
 	VmqTlsRole accept_role; /* VMQ_TLS_ACCEPT, or _ACCEPT_OR_PLAIN */
+
+	/* link_get_echo() of some link has risen. Needed only with link_ask_echo(). */
+	void (*on_echo)(void *data);
+	void *echo_data;
 } LinkConfig;
 
 /*
@@ -135,6 +139,14 @@ void link_release(Link *link); /* a frame that is held comes again now */
 /* Sends a Ping, and returns whether it has been answered since. */
 void link_probe(Link *link);
 bool link_has_answered(const Link *link);
+
+/*
+ * Sends a Ping with a number, unless one as high was sent. The other node echoes it when it has
+ * processed all earlier frames, if it has the capability "echo". link_get_echo() is 0 at first.
+ */
+bool     link_echoes(const Link *link);
+void     link_ask_echo(Link *link, uint64_t number);
+uint64_t link_get_echo(const Link *link);
 
 /*
  * For the owner, which tells the other node everything of a kind in several parts: the last thing

@@ -74,6 +74,7 @@ groups_update(Groups *groups, const char *name)
 	VmqMembers        now = vmq_group_count(groups->cluster->host, name);
 	const VmqMembers *before = g_hash_table_lookup(groups->told, name);
 	FrameGroup        group = {vmq_bytes(name), now};
+	bool is_joined = now.n_connected > 0 && (before == NULL || before->n_connected == 0);
 	g_autoptr(GByteArray) frame = g_byte_array_new();
 
 	if (before != NULL ? before->n_connected == now.n_connected && before->n_away == now.n_away
@@ -84,7 +85,7 @@ groups_update(Groups *groups, const char *name)
 	else
 		g_hash_table_remove(groups->told, name);
 	frame_put_groups(frame, false, &group, 1);
-	groups->tell(groups->cluster, frame);
+	groups->tell(groups->cluster, frame, is_joined ? name : NULL);
 }
 
 /* ---- messages ---- */

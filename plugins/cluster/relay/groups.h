@@ -14,8 +14,8 @@
 
 #include "relay/shared.h"
 
-/* Sends a GROUPS frame with a change to the peers. */
-typedef void (*GroupsTellFunc)(const Cluster *cluster, const GByteArray *frame);
+/* Sends a GROUPS frame with a change to the peers. `joined`: it has its first connected member; or NULL. */
+typedef void (*GroupsTellFunc)(const Cluster *cluster, const GByteArray *frame, const char *joined);
 
 Groups *groups_new(Cluster *cluster, GroupsTellFunc tell);
 void    groups_free(Groups *groups); /* accepts NULL */

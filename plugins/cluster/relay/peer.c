@@ -439,6 +439,18 @@ peer_get_private_link(const Peer *peer)
 	               : NULL;
 }
 
+Link *
+peer_get_dialled(const Peer *peer)
+{
+	return peer->up_ms != 0 ? peer->dialled : NULL;
+}
+
+Link *
+peer_get_accepted(const Peer *peer)
+{
+	return peer->accepted->len > 0 ? peer->accepted->pdata[0] : NULL;
+}
+
 bool
 peer_is_full(const Peer *peer)
 {

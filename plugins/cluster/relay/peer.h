@@ -105,6 +105,10 @@ void peer_dial_now(Peer *peer);
 /* The dialled link, if there are links both ways, and they are encrypted. Else NULL. */
 Link *peer_get_private_link(const Peer *peer);
 
+/* The dialled link if it is up, and the one that is read of those that the peer dialled. Or NULL. */
+Link *peer_get_dialled(const Peer *peer);
+Link *peer_get_accepted(const Peer *peer);
+
 /* ---- start and end ---- */
 
 /* Whether messages may still come from the peer. */

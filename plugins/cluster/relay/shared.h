@@ -27,6 +27,7 @@
 
 typedef struct Cluster    Cluster;
 typedef struct Commands   Commands;
+typedef struct Confirm    Confirm;
 typedef struct Drain      Drain;
 typedef struct Early      Early;
 typedef struct Missed     Missed;
@@ -47,7 +48,7 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry"
+	"registry echo"
 
 /* With a journal: this node and the sessions of its clients survive a restart. */
 #define CLUSTER_CAP_JOURNAL "journal"
@@ -157,6 +158,7 @@ struct Cluster {
 	Seeds       *seeds;
 	Interest    *interest;
 	Groups      *groups;
+	Confirm     *confirm;
 	Readiness   *readiness;
 	Early       *early;
 	Missed      *missed; /* NULL: no messages are kept for groups that are not known yet */

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * conn_subacks.c - SUBACKs that wait until other nodes know the subscriptions (the hook on_subscribed)
+ *
+ * SUBSCRIBE packets that follow each other wait together, as a batch. Meanwhile the client's
+ * acknowledgements are read, but no other packet: a PUBLISH may be a request whose reply needs the
+ * subscription. Messages for the client wait, too, because many clients expect SUBACK first.
+ */
+#include "net/conn_priv.h"
+
+#include "core/hooks.h"
+
+/* Further SUBSCRIBE packets are read when these have been answered. */
+#define MAX_BATCH 1024
+
+struct Subacks {
+	VmqAddr  addr;    /* of the connection, in tickets */
+	GArray  *waiting; /* of Subscribing, without filters */
+	unsigned n_asked, n_answered;
+};
+
+static const char subacks_kind;
+
+static void
+send_suback(Conn *conn, const Subscribing *done)
+{
+	if (conn->close_reason == VMQ_REASON_SUCCESS)
+		conn_send_suback(conn, MQTT_SUBACK, done->packet_id, buf_bytes(&done->reasons),
+		                 done->why); /* [MQTT-3.8.4-1] */
+}
+
+static void
+clear_waiting(void *done)
+{
+	buf_free(&((Subscribing *) done)->reasons);
+}
+
+void
+subacks_free(Subacks *batch)
+{
+	if (batch == NULL)
+		return;
+	slots_remove(worker_slots(worker_here()), batch->addr);
+	g_array_unref(batch->waiting);
+	g_free(batch);
+}
+
+typedef struct {
+	GPtrArray *filters;
+	VmqTicket  ticket;
+} Question;
+
+static void
+question_free(void *data)
+{
+	g_autofree Question *question = data;
+
+	g_ptr_array_unref(question->filters);
+}
+
+static void
+ask_plugins(void *data)
+{
+	const Question *question = data;
+
+	if (!hooks_subscribed((const char *const *) question->filters->pdata, question->ticket))
+		vmq_ticket_answer(question->ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
+	question_free(data);
+}
+
+void
+subacks_await(Conn *conn, GPtrArray *filters)
+{
+	if (conn->subacks == NULL) {
+		conn->subacks = g_new0(Subacks, 1);
+		conn->subacks->addr = slots_add(worker_slots(worker_here()), conn, &subacks_kind);
+		conn->subacks->waiting = g_array_new(FALSE, FALSE, sizeof(Subscribing));
+		g_array_set_clear_func(conn->subacks->waiting, clear_waiting);
+		session_await_suback(conn->session, true);
+	}
+
+	Question question = {g_steal_pointer(&filters),
+	                     {conn->subacks->addr, ++conn->subacks->n_asked}};
+
+	g_ptr_array_add(question.filters, NULL);
+	vmq_invoke(0, ask_plugins, g_memdup2(&question, sizeof(question)), question_free);
+}
+
+void
+subacks_add(Conn *conn, Subscribing *done)
+{
+	if (conn->subacks != NULL) {
+		g_array_append_val(conn->subacks->waiting, *done);
+		done->reasons = (Buf){0};
+		return;
+	}
+	send_suback(conn, done);
+	buf_free(&done->reasons);
+	session_pump(conn->session);
+}
+
+/* The first answer closes a batch, so that it ends although the client keeps subscribing. */
+bool
+subacks_let_pass(const Subacks *batch, MqttType type)
+{
+	if (type == MQTT_SUBSCRIBE)
+		return batch->n_answered == 0 && batch->waiting->len < MAX_BATCH;
+	return type == MQTT_PUBACK || type == MQTT_PUBREC || type == MQTT_PUBCOMP;
+}
+
+Conn *
+subacks_answer(VmqTicket ticket)
+{
+	const Slot *slot = slots_find(worker_slots(worker_here()), ticket.conn);
+	Conn       *conn = slot != NULL && slot->kind == &subacks_kind ? slot->owner : NULL;
+
+	if (conn == NULL || ++conn->subacks->n_answered < conn->subacks->n_asked)
+		return NULL;
+	for (guint i = 0; i < conn->subacks->waiting->len; i++)
+		send_suback(conn, &g_array_index(conn->subacks->waiting, Subscribing, i));
+	g_clear_pointer(&conn->subacks, subacks_free);
+	session_await_suback(conn->session, false);
+	return conn;
+}
