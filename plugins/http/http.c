@@ -186,22 +186,32 @@ answer_whoami(const Asked *asked)
 	                vmq_bytes(text));
 }
 
+/* "OPTIONS /" is haproxy's default health check. The page would call every node healthy. */
+static void
+answer_root(const Asked *asked)
+{
+	if (vmq_http_equals(asked->request->method, "OPTIONS"))
+		answer_ready(asked);
+	else
+		answer_page(asked);
+}
+
 typedef struct {
 	const char *path;
 	bool        is_folder; /* the path may go on */
 	bool        is_public; /* it needs no token */
-	bool        may_post;
+	const char *method;    /* besides GET and HEAD; may be NULL */
 	void (*answer)(const Asked *asked);
 } Route;
 
 static const Route routes[] = {
-	{.path = "/", .is_public = true, .answer = answer_page},
+	{.path = "/", .is_public = true, .method = "OPTIONS", .answer = answer_root},
 	{.path = "/console/", .is_folder = true, .is_public = true, .answer = answer_file},
-	{.path = "/health/live", .is_public = true, .answer = answer_live},
-	{.path = "/health/ready", .is_public = true, .answer = answer_ready},
+	{.path = "/health/live", .is_public = true, .method = "OPTIONS", .answer = answer_live},
+	{.path = "/health/ready", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
 	{.path = "/metrics", .answer = answer_metrics},
 	{.path = "/whoami", .answer = answer_whoami},
-	{.path = "/api/", .is_folder = true, .may_post = true, .answer = answer_api},
+	{.path = "/api/", .is_folder = true, .method = "POST", .answer = answer_api},
 };
 
 /* Sets the rest of `asked`. */
@@ -226,7 +236,17 @@ static bool
 is_method(const Route *route, VmqBytes method)
 {
 	return vmq_http_equals(method, "GET") || vmq_http_equals(method, "HEAD") ||
-	       (route->may_post && vmq_http_equals(method, "POST"));
+	       (route->method != NULL && vmq_http_equals(method, route->method));
+}
+
+static void
+refuse_method(Exchange *exchange, const Route *route)
+{
+	g_autofree char *methods = g_strjoin(", ", "GET", "HEAD", route->method, NULL);
+	g_autofree char *field = g_strdup_printf("Allow: %s\r\n", methods);
+
+	exchange_refuse(exchange, "405 Method Not Allowed", field,
+	                "this method is not allowed here");
 }
 
 /*
@@ -283,10 +303,7 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 		                "there are /, /metrics, /health/live, /health/ready, /whoami and "
 		                "/api/COMMAND");
 	else if (!is_method(route, request->method))
-		exchange_refuse(exchange, "405 Method Not Allowed",
-		                route->may_post ? "Allow: GET, HEAD, POST\r\n"
-		                                : "Allow: GET, HEAD\r\n",
-		                "this method is not allowed here");
+		refuse_method(exchange, route);
 	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "

@@ -97,6 +97,20 @@ def a_broker_that_is_full_is_alive_and_ready(broker):
     assert broker.ask("/health/ready") == (200, "ready\n")
 
 
+@test
+@config(has_token=True)
+def the_default_health_check_of_haproxy_follows_the_readiness(broker):
+    def check(path):
+        return int(broker.talk(b"OPTIONS %s HTTP/1.0\r\n\r\n" % path).split()[1])
+
+    paths = (b"/", b"/health/ready", b"/health/live", b"/metrics", b"/api/drain", b"/console/main.js")
+    assert list(map(check, paths)) == [200, 200, 200, 405, 405, 405]
+    broker.lines("drain", "POST", TOKEN)
+    assert list(map(check, paths)) == [503, 503, 200, 405, 405, 405]
+    assert broker.ask("/")[0] == 200
+    assert b"\r\nAllow: GET, HEAD, OPTIONS\r\n" in broker.talk(b"PUT /health/ready HTTP/1.0\r\n\r\n")
+
+
 # ---- commands ----
 
 @test
