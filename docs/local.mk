@@ -14,3 +14,5 @@ dist_manual_DATA += docs/troubleshooting.md
 dist_manual_DATA += docs/users-and-tls.md
 dist_manual_DATA += docs/backups.md
 dist_manual_DATA += docs/kubernetes.md
+dist_manual_DATA += docs/glossary.md
+dist_manual_DATA += docs/internals-cluster-bounds.md
