@@ -7,3 +7,5 @@ EXTRA_DIST += tests/unit/messages.h
 EXTRA_DIST += tests/unit/routes.h
 EXTRA_DIST += tests/unit/turn.h
 EXTRA_DIST += tests/unit/unit.h
+
+include tests/sim/local.mk

@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""clients.py - simulated clients of MQTT 5.0, which reconnect, resend, and tell the ledger what they see"""
+import itertools
+import math
+
+from lib import packet as p
+from sim.ledger import Subscription
+from sim.network import CLIENT_PORT, CLIENTS, End
+
+CONNECT_TIMEOUT = 4000
+WINDOW = 20
+
+
+class Connection(End):
+    def __init__(self, client, host):
+        super().__init__(client.world.network, CLIENTS, host)
+        self.client, self.unread = client, b""
+        self.dial(CLIENT_PORT)
+
+    def write(self, packet):
+        self.send(self.other.on_bytes, packet)
+
+    def on_open(self):
+        client = self.client
+        if client.connection is self:
+            self.write(p.connect(5, client.name, client.is_clean,
+                                 properties={"session_expiry_interval": 0 if client.is_clean else 86400}))
+
+    def on_bytes(self, got):
+        self.unread += got
+        while self.client.connection is self and len(self.unread) >= 2:
+            start = 2 if self.unread[1] < 128 else 3    # no packet of a story has 16 KiB
+            end = start + (self.unread[1] & 127) + 128 * sum(self.unread[2:start])
+            if len(self.unread) < end:
+                return
+            packet, self.unread = p.decode(5, self.unread[0], self.unread[start:end]), self.unread[end:]
+            self.client.on_packet(packet)
+
+    def on_end(self):
+        if self.other:
+            self.send(self.other.on_reset)
+        if self.client.connection is self:
+            self.client.leave(self.network.world.random.randrange(20, 600))
+
+    on_reset = on_end
+
+
+class Client:
+    """It publishes and subscribes with one QoS. A member of a group has only shared subscriptions."""
+
+    def __init__(self, world, ledger, name, qos, is_clean, group=None):
+        self.world, self.ledger = world, ledger
+        self.name, self.qos, self.is_clean = name, qos, is_clean
+        self.share = group and "$share/" + group
+        self.connection, self.is_online = None, False
+        self.ids, self.n_sessions = itertools.count(1), 0
+        self.on_message = self.on_online = lambda *_: None
+        self.subscriptions = {}     # by filter
+        self.asked = {}             # by packet identifier: a subscription, and what follows its SUBACK
+        self.in_flight = {}         # by packet identifier
+        self.unreleased = set()
+        self.connect()
+
+    def note(self, text, *arguments):
+        self.world.note("%s: " + text, self.name, *arguments)
+
+    def reader(self):
+        return self.share or "%s.%d" % (self.name, self.n_sessions)
+
+    # -- the connection
+
+    def connect(self):
+        nodes = [node for node in self.world.nodes if node.state != "down"]
+        if nodes:
+            self.connection = Connection(self, self.world.random.choice(nodes).host)
+            self.note("dials node%d", self.connection.far_host)
+            self.world.after(CONNECT_TIMEOUT, self.give_up, self.connection)
+
+    def give_up(self, connection):
+        if self.connection is connection and not self.is_online:
+            self.leave(0)
+
+    def leave(self, pause, closes=True):
+        """After the pause it connects to any node."""
+        self.note("leaves node%d", self.connection.far_host)
+        if closes and self.connection.other:
+            self.connection.send(self.connection.other.on_end)
+        self.connection, self.is_online = None, False
+        self.asked.clear()
+        self.subscriptions = {key: one for key, one in self.subscriptions.items() if one.granted < math.inf}
+        if self.is_clean:
+            self.end_session()
+        self.world.after(pause, self.connect)
+
+    def end_session(self):
+        for subscription in self.subscriptions.values():
+            subscription.ended = self.world.now
+        self.subscriptions, self.in_flight, self.unreleased = {}, {}, set()
+
+    def on_connack(self, packet):
+        self.is_online = True
+        if not packet.session_present:
+            if self.n_sessions and not self.is_clean:
+                self.ledger.faults.append("session lost: " + self.name)
+            self.end_session()
+        if not packet.session_present or not self.n_sessions:
+            self.n_sessions += 1
+        for id in self.in_flight:
+            self.transmit(id)
+        self.on_online()
+
+    # -- what the story makes it do; nothing while it is offline
+
+    def publish(self, topic):
+        if self.is_online and len(self.in_flight) < WINDOW:
+            id = next(self.ids)
+            self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now)
+            self.transmit(id)
+
+    def transmit(self, id):
+        message = self.in_flight[id]
+        if message.acknowledged < math.inf:
+            self.connection.write(p.ack(p.PUBREL, 5, id))
+            return
+        self.note("sends message %d to %s, id %d", message.number, message.topic, id)
+        self.connection.write(p.publish(5, message.topic, b"%d" % message.number, self.qos, id, dup=bool(message.ways)))
+        message.ways.append((self.connection.far_host, self.connection))
+
+    def spell(self, filter):
+        return self.share + "/" + filter if self.share else filter
+
+    def subscribe(self, filter, then=lambda: None, waits=True):
+        if self.is_online and filter not in self.subscriptions:
+            id = next(self.ids)
+            one = Subscription(self.reader(), filter, self.connection.far_host, self.world.now, is_trusted=not waits)
+            self.ledger.subscriptions.append(one)
+            self.subscriptions[filter], self.asked[id] = one, (one, then)
+            self.note("subscribes to %s, id %d", filter, id)
+            self.connection.write(p.subscribe(5, id, (self.spell(filter), self.qos)))
+            if not waits:
+                then()
+
+    def unsubscribe(self, filter):
+        if self.is_online and filter in self.subscriptions:
+            self.subscriptions.pop(filter).ended = self.world.now
+            self.note("unsubscribes from %s", filter)
+            self.connection.write(p.unsubscribe(5, next(self.ids), self.spell(filter)))
+
+    # -- what the broker sends
+
+    def on_packet(self, packet):
+        if packet.type == p.PUBLISH:
+            self.on_publish(packet)
+            return
+        reason = packet.reasons[0] if packet.type in (p.SUBACK, p.UNSUBACK) else packet.reason
+        self.note("%s 0x%02x, id %s", p.NAMES[packet.type], reason, getattr(packet, "id", "none"))
+        if packet.type in (p.CONNACK, p.DISCONNECT) and reason >= 0x80:
+            self.leave(self.world.random.randrange(20, 600))
+        elif packet.type == p.CONNACK:
+            self.on_connack(packet)
+        elif packet.type == p.PUBCOMP:
+            del self.in_flight[packet.id]
+        elif packet.type == p.PUBREL:
+            self.unreleased.discard(packet.id)
+            self.connection.write(p.ack(p.PUBCOMP, 5, packet.id))
+        elif reason >= 0x80:
+            self.ledger.faults.append("refused: %s got %s" % (self.name, packet))
+        elif packet.type == p.PUBACK:
+            self.in_flight.pop(packet.id).acknowledged = self.world.now
+        elif packet.type == p.PUBREC:
+            self.in_flight[packet.id].acknowledged = self.world.now
+            self.transmit(packet.id)
+        elif packet.type == p.SUBACK:
+            subscription, then = self.asked.pop(packet.id)
+            subscription.granted = self.world.now
+            if not subscription.is_trusted:
+                then()
+
+    def on_publish(self, packet):
+        message = self.ledger.messages[int(packet.payload)]
+        assert (packet.topic, packet.qos) == (message.topic, min(self.qos, message.qos)), (self.name, packet)
+        self.note("gets message %d, id %d%s", message.number, packet.id, ", DUP" * packet.dup)
+        self.connection.write(p.ack(p.PUBREC if packet.qos == 2 else p.PUBACK, 5, packet.id))
+        if packet.qos == 2:
+            if packet.id in self.unreleased:
+                return
+            self.unreleased.add(packet.id)
+        self.ledger.receive(self.reader(), message, packet.qos, self.world.now)
+        self.on_message(message)

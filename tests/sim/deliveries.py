@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""deliveries.py - simulated clusters of whole brokers keep their promises to clients; see README.md"""
+import os
+
+from lib.tap import figure, run, skip, test, within
+from sim.ledger import TRANSIT, Ledger, Outage, Subscription
+from sim.story import play
+from sim.world import fix_addresses
+
+SEED = int(os.environ.get("VMQ_SEED", "1"))
+
+# Only for a process that never waits again. No real time enters a story.
+patiently = within(600)
+
+
+def check(*events):
+    story = play(SEED, events)
+    ledger = story.ledger
+    assert not ledger.faults, "\n".join(["with VMQ_SEED=%d:" % SEED, *ledger.faults[:20]])
+    n_owed = len(list(ledger.owed()))
+    assert n_owed > 50, "the story has promised only %d deliveries" % n_owed
+    figure("%d nodes, %d messages, %d promised deliveries" % (len(story.world.nodes), len(ledger.messages), n_owed))
+
+
+@test
+@patiently
+def promises_hold_while_nodes_join_and_stop():
+    check("calm", "join", "restart", "restart")
+
+
+@test
+@patiently
+def promises_hold_while_links_fail():
+    check("reset", "reset", "cut", "isolate")
+
+
+@test
+@patiently
+def promises_hold_while_nodes_fail():
+    check("freeze", "kill", "kill", "restart")
+
+
+@test
+@patiently
+def messages_are_missed_if_suback_does_not_wait():
+    def kinds_of_faults(seed, *libraries):
+        return {fault.partition(":")[0] for fault in play(seed, ["calm"] * 2, libraries).ledger.faults}
+    seed = next((seed for seed in range(SEED, SEED + 5) if "missed" in kinds_of_faults(seed, "no_wait")), None)
+    assert seed is not None, "the ledger has noticed nothing"
+    assert not kinds_of_faults(seed)
+
+
+@test
+@patiently
+def a_seed_replays_its_story():
+    if not fix_addresses():
+        skip("the system does not allow fixed addresses")
+    first, second = (play(SEED, ["restart"]).world.notes for _ in range(2))
+    for one, other in zip(first, second, strict=True):
+        assert one == other, (one, other)
+
+
+def judge(received, qos=2, outages=(), **subscription):
+    """Node 1 has sent SUBACK at 100, and node 2 has taken the messages 0, 1 and 2 at 50, 200 and 300."""
+    ledger = Ledger()
+    ledger.outages += outages
+    ledger.subscriptions.append(Subscription("reader", "a/+", 1, asked=10, granted=100, **subscription))
+    for time in (50, 200, 300):
+        message = ledger.add_message("a/x", qos, time)
+        message.ways, message.acknowledged = [(2, "connection")], time + 1
+    for number in received:
+        ledger.receive("reader", ledger.messages[number], qos, 400)
+    return [fault.partition(":")[0] for fault in ledger.faults + ledger.missing()]
+
+
+@test
+def the_ledger_notices_loss_repetition_and_disorder():
+    assert judge([1, 2]) == judge([0, 1, 2]) == judge([1, 2, 1], qos=1) == []
+    assert judge([1]) == judge([1, 2], is_trusted=True) == ["missed"]
+    assert judge([1, 2, 1]) == ["twice"]
+    assert judge([2, 1]) == ["out of order"]
+
+
+@test
+def the_ledger_excuses_only_a_node_that_could_not_learn_the_filter():
+    assert judge([2], outages=[Outage({1}, {2}, 90, 250)]) == []
+    for outage in (Outage({1}, {3}, 90, 250), Outage({1}, {2}, 110, 250), Outage({1}, {2}, 90, 150)):
+        assert judge([2], outages=[outage]) == ["missed"], outage
+
+
+@test
+def the_ledger_excuses_only_the_last_messages_of_a_subscription_that_ends():
+    assert judge([1], ended=500) == []
+    assert judge([2], ended=500) == judge([1], ended=500 + TRANSIT) == ["missed"]
+
+
+run()

@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""story.py - what a seed makes clients do, and what happens to their cluster meanwhile
+
+A story has chapters, each with one event. The next begins when the cluster has had time to recover, because with
+one replica it promises to survive one failure at a time.
+"""
+import contextlib
+import functools
+import itertools
+
+from model.broker import matches
+from sim.clients import Client
+from sim.ledger import Ledger, Outage
+from sim.world import World
+
+HOSTS = range(1, 6)
+TOPICS = ["%s/%s" % pair for pair in itertools.product("abc", "xyz")]
+FILTERS = [*TOPICS, "a/+", "b/#", "+/x"]
+EVENTS = ("calm", "reset", "cut", "isolate", "freeze", "restart", "kill", "join")
+
+DELAYS = (1, 1, 3, 10, 40)      # of one direction; a few round trips fit into the wait for SUBACK
+REDIAL = 2000                   # after a repair, nodes have their links again within this time
+RECOVERY = 4000
+PATIENCE = 120000
+
+
+class Story:
+    def __init__(self, world, events):
+        self.world, self.random, self.network, self.ledger = world, world.random, world.network, Ledger()
+        self.has_disks = self.random.random() < 0.7
+        self.clients, self.requests = [], itertools.count()
+        self.busy_until, self.is_over = 0, False
+        for _ in range(self.random.randint(3, len(HOSTS) - ("join" in events))):
+            self.add_node()
+        self.expect(lambda: all("broker: ready" in node.log() for node in world.nodes), "the nodes are ready")
+        world.run(RECOVERY)
+        self.add_clients()
+        self.act()
+
+    def expect(self, condition, what):
+        assert self.world.run_until(condition, PATIENCE), "it never happens that " + what
+
+    def add_node(self):
+        return self.world.add_node(workers=self.random.choice((1, 1, 2)), has_disk=self.has_disks)
+
+    # -- clients
+
+    def add_client(self, role, qos, is_clean, group=None, filter=None):
+        client = Client(self.world, self.ledger, "%s%d" % (role, len(self.clients)), qos, is_clean, group)
+        if filter:
+            client.on_online = lambda: client.subscribe(filter)
+        self.clients.append(client)
+        return client
+
+    def add_clients(self):
+        kinds = list(itertools.product((1, 2), (False, True)))
+        self.publishers = [self.add_client("publisher", *kind) for kind in kinds]
+        self.subscribers = [self.add_client("subscriber", *kind) for kind in kinds]
+        self.callers = [self.add_client("caller", 1, True), self.add_client("caller", 2, False)]
+        self.add_client("archive", 2, False, filter="a/#")
+        service = self.add_client("service", 2, False, filter="request/+")
+        service.on_message = lambda message: service.publish(message.topic.replace("request", "reply"))
+        # What a member with QoS 2 has in flight ends with its session [MQTT-4.8.2-5], so these sessions last.
+        self.members = [self.add_client("member", 2, False, "once") for _ in range(3)]
+        self.add_client("member", 1, False, "pool", "b/+")
+        self.add_client("member", 1, True, "pool", "b/+")
+
+    def act(self):
+        if not self.is_over:
+            self.random.choices((self.publish, self.subscribe, self.share, self.call, self.roam), (8, 3, 1, 2, 3))[0]()
+            self.world.after(self.random.randrange(40 if self.world.now < self.busy_until else 600), self.act)
+
+    def publish(self, filter="#"):
+        client = self.random.choice(self.publishers)
+        topic = self.random.choice([topic for topic in TOPICS if matches(filter, topic)])
+        for i in range(self.random.randint(1, 3)):
+            self.world.after(i * self.random.randrange(10), client.publish, topic)
+
+    def subscribe(self):
+        client, filter = self.random.choice(self.subscribers), self.random.choice(FILTERS)
+        if len(client.subscriptions) > 2:
+            client.unsubscribe(self.random.choice(list(client.subscriptions)))
+        client.subscribe(filter, lambda: self.publish(filter))
+
+    def share(self):
+        """These filters do not overlap, as each is a group of its own."""
+        filter = self.random.choice(("c/+", "a/x", "a/y", "b/z"))
+        self.random.choice(self.members).subscribe(filter, lambda: self.publish(filter))
+
+    def call(self):
+        client, number = self.random.choice(self.callers), next(self.requests)
+        client.subscribe("reply/%d" % number, functools.partial(client.publish, "request/%d" % number),
+                         waits=self.random.random() < 0.5)
+
+    def roam(self):
+        client = self.random.choice(self.clients)
+        if client.is_online:
+            client.leave(self.random.choice((0, 0, 30, 1500)), closes=self.random.random() < 0.7)
+
+    # -- events; each gets two different nodes
+
+    def stir(self):
+        """Clients are busiest around the moments at which the cluster changes."""
+        self.busy_until = self.world.now + 1200
+        self.world.run(self.random.randrange(600, 900))
+
+    def linger(self):
+        """For less or more than ack_timeout and takeover_after."""
+        self.world.run(self.random.randrange(self.random.choice((1000, 6000, 12000))))
+
+    @contextlib.contextmanager
+    def outage(self, node, other=None):
+        outage = Outage({node.host}, {other.host} if other else set(HOSTS) - {node.host}, self.world.now)
+        self.ledger.outages.append(outage)
+        yield outage
+        outage.ended = self.world.now + REDIAL
+
+    def calm(self, *_):
+        self.stir()
+
+    def reset(self, node, other):
+        with self.outage(node, other):
+            streams = self.network.streams(node.host, other.host)
+            for stream in self.random.sample(streams, min(len(streams), self.random.randint(1, 4))):
+                stream.reset()
+
+    def cut(self, node, other):
+        with self.outage(node, other) as outage:
+            self.network.cuts = {pair for pair in itertools.permutations(HOSTS, 2) if outage.parts(*pair)}
+            self.linger()
+            self.stir()
+            self.world.note("the network is repaired")
+            self.network.cuts = set()
+
+    def isolate(self, node, _):
+        self.cut(node, None)
+
+    def freeze(self, node, _):
+        with self.outage(node):
+            node.change("up", "frozen")
+            self.linger()
+            self.stir()
+            node.change("frozen", "up")
+
+    def restart(self, node, _):
+        node.stop()
+        self.expect(lambda: node.state == "down", node.name + " ends")
+        self.linger()
+        node.start()
+        self.stir()
+
+    def kill(self, node, _):
+        with self.outage(node):
+            node.kill()
+            self.linger()
+            node.start()
+        self.stir()
+
+    def join(self, *_):
+        if len(self.world.nodes) < len(HOSTS):
+            self.add_node()
+        self.stir()
+
+    # -- the whole
+
+    def play_chapter(self, event):
+        self.network.delays = {pair: self.random.choice(DELAYS) for pair in itertools.permutations(HOSTS, 2)}
+        self.stir()
+        node, other = self.random.sample(self.world.nodes, 2)
+        self.world.note("chapter: %s, with %s and %s", event, node.name, other.name)
+        getattr(self, event)(node, other)
+        self.world.run(RECOVERY)
+
+    def waiting(self):
+        return ["stuck: %s waits for an answer" % client.name for client in self.clients
+                if not client.is_online or client.in_flight or client.asked]
+
+    def finish(self):
+        self.is_over = True
+        for _ in range(PATIENCE // RECOVERY):
+            self.world.run(RECOVERY)
+            if not (faults := self.waiting() + self.ledger.missing()):
+                break
+        self.ledger.faults += faults
+        for node in self.world.nodes:
+            node.stop()
+        self.expect(lambda: all(node.state == "down" for node in self.world.nodes), "the nodes end")
+
+
+def play(seed, events, libraries=()):
+    """Plays the events in a seeded order, and returns the story."""
+    with World(seed, libraries) as world:
+        story = Story(world, events)
+        for event in world.random.sample(events, len(events)):
+            story.play_chapter(event)
+        story.finish()
+    return story
