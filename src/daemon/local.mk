@@ -12,7 +12,9 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
 	src/daemon/signals.c src/daemon/signals.h \
+	src/daemon/version.h \
 	src/daemon/main.c
+nodist_vibemqd_SOURCES = version.c
 # Plugins may call functions that the daemon itself does not use. So it is linked with all object files:
 # from a library, the linker would take only those that the daemon needs.
 vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_OBJECTS) $(libsession_la_OBJECTS) $(libcore_la_OBJECTS) $(libroute_la_OBJECTS) \
@@ -21,6 +23,17 @@ vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_O
 	$(YAML_LIBS) $(GLIB_LIBS) $(JSON_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 vibemqd_LDFLAGS = $(AM_LDFLAGS) -Wl,--export-dynamic
 dist_check_SCRIPTS += tests/wire/watch_files.py tests/cluster/ipv6.py
+dist_check_SCRIPTS += tests/wire/version.py
+
+# The file is written only if its text changes. A tarball may lie in the repository of another project, so
+# git is asked only if the source has a .git of its own.
+version.c: ask-git
+	@commit=$$(cd $(top_srcdir) && test -e .git && git rev-parse --verify -q --short HEAD 2>/dev/null); \
+	text=$$(printf '%s\n' '#include "daemon/version.h"' "const char version_commit[] = \"$$commit\";" \
+		"const char version_text[] = \"$(PACKAGE_VERSION)$${commit:+ ($$commit)}\";"); \
+	test "$$text" = "$$(cat $@ 2>/dev/null)" || echo "$$text" >$@
+.PHONY: ask-git
+CLEANFILES += version.c
 
 if HAVE_CHECK
 SETTINGS_TEST_LIBS = libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(UNIT_LIBS)

@@ -7,6 +7,7 @@
 #include "daemon/cmdline.h"
 #include "daemon/file_watch.h"
 #include "daemon/settings.h"
+#include "daemon/version.h"
 #include "plugin/plugin.h"
 
 #include <stdio.h>
@@ -74,7 +75,7 @@ run(void)
 	log_set_json(settings.logs_json);
 	if (cmdline.debug != NULL)
 		log_set_debug(cmdline.debug);
-	vmq_info("broker", "vibemqd " PACKAGE_VERSION ", configuration: %s",
+	vmq_info("broker", "vibemqd %s, configuration: %s", version_text,
 	         cmdline.config_file != NULL ? cmdline.config_file : "no file");
 	if (!plugins_check(conf, false, &error))
 		return fail(conf, error);
@@ -104,7 +105,7 @@ main(int argc, char **argv)
 	                                                  : SETTINGS_DEFAULT_ADDRESS);
 
 	if (cmdline.version)
-		printf("vibemqd %s\n", PACKAGE_VERSION);
+		printf("vibemqd %s\n", version_text);
 	else
 		status = cmdline.check_config
 		                 ? check_config(cmdline.config_file, cmdline.user, load)

@@ -10,6 +10,7 @@
 #include "core/retained.h"
 #include "core/sys.h"
 #include "daemon/file_watch.h"
+#include "daemon/version.h"
 #include "net/listener.h"
 #include "session/rights.h"
 
@@ -57,6 +58,8 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	vmq_answer_text(answer, "state", broker->get_state());
 	put_hold(answer);
 	vmq_answer_text(answer, "version", PACKAGE_VERSION);
+	if (version_commit[0] != '\0')
+		vmq_answer_text(answer, "commit", version_commit);
 	vmq_answer_number(answer, "uptime_s", (vmq_now_ms() - started_ms) / 1000);
 	vmq_answer_number(answer, "clients", count_clients());
 	vmq_answer_number(answer, "sessions", count(counters->sessions));
