@@ -17,6 +17,7 @@ EXTRA_DIST += tests/lib/daemon.py
 EXTRA_DIST += tests/lib/dead_nodes.py
 EXTRA_DIST += tests/lib/dns.py
 EXTRA_DIST += tests/lib/fake_peer.py
+EXTRA_DIST += tests/lib/faults.py
 EXTRA_DIST += tests/lib/idle.py
 EXTRA_DIST += tests/lib/layers.py
 EXTRA_DIST += tests/lib/mosquitto.py

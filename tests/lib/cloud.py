@@ -6,7 +6,7 @@ import struct
 import threading
 from types import SimpleNamespace
 
-from lib import packet as p, property as props
+from lib import faults, packet as p, property as props
 
 HOST = "127.0.0.1"
 CLOSE, IGNORE = "close", "ignore"
@@ -21,6 +21,7 @@ class Server:
     """Calls serve() for each connection, in a thread of its own."""
 
     def __init__(self):
+        faults.hand_out_messages()
         self.listener = socket.create_server((HOST, 0))
         self.port, self.sockets = self.listener.getsockname()[1], []
 

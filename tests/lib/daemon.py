@@ -18,12 +18,13 @@ import subprocess
 import tempfile
 import time
 
-from lib import idle, tap
+from lib import faults, idle, tap
 from lib.mqtt import Conversation
 from lib.wait import is_polling, wait_until
 
 BUILD = os.environ.get("VMQ_TOP_BUILDDIR", os.getcwd())
 TROUBLE = re.compile(r"AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|Assertion|CRITICAL|WARNING \*\*")
+STAND_IN_LOST = re.compile(r"the stand-in for .* another one is started")
 ASAN_BOUNDS = ":quarantine_size_mb=8:max_uar_stack_size_log=16"
 PR_SET_PDEATHSIG = 1
 libc = ctypes.CDLL(None)
@@ -228,6 +229,15 @@ class Daemon:
         trouble = TROUBLE.search(self.log())
         assert not trouble, "%s reports trouble: %s" % (self.name, self.log()[max(0, trouble.start() - 200):][:6000])
 
+    def report_faults(self):
+        """Also those of its earlier processes and of its stand-ins, whose exit status no test sees."""
+        log = self.whole_log() if os.path.isfile(self.log_path) else ""
+        faults.search_output(self.name, log)
+        if "Bail out!" in log:
+            faults.found("an assertion of %s has failed: %s" % (self.name, log.partition("Bail out!")[2][:500]))
+        if trouble := TROUBLE.search(log) or STAND_IN_LOST.search(log):
+            faults.suspect("%s has logged: %s" % (self.name, trouble[0]))
+
     def resident_kib(self, field="VmRSS"):
         with open("/proc/%d/status" % self.process.pid, encoding="utf-8") as file:
             return int(re.search(field + r":\s+(\d+)", file.read()).group(1)) // shadow()
@@ -295,6 +305,7 @@ class Daemon:
 
     def close(self):
         self.kill()
+        self.report_faults()
         shutil.rmtree(self.dir, ignore_errors=True)
 
 

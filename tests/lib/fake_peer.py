@@ -4,7 +4,7 @@ import contextlib
 import socket
 
 from interop import wire
-from lib import cluster
+from lib import cluster, faults
 from lib.tap import PATIENCE
 
 PUSHED = 210        # the type of a frame that a vibemqd node sends behind its filters
@@ -39,6 +39,7 @@ class FakePeer:
 
     def receive_body(self):
         """The next frame as bytes; None at the end of the link."""
+        faults.hand_out_messages()
         head = self.receive_exactly(4)
         return head and self.receive_exactly(int.from_bytes(head, "big"))
 

@@ -11,7 +11,7 @@ after drop(), before expect_quiet(), and before it sends something if another co
 import socket
 import time
 
-from lib import packet as p
+from lib import faults, packet as p
 from lib.tap import PATIENCE
 
 DEADLINE = 20.0     # no test waits for so long on a machine that has time
@@ -71,6 +71,10 @@ class Conversation:
 
     def receive(self, timeout=DEADLINE):
         """Returns the next packet. Raises Closed if the broker has closed the connection."""
+        faults.hand_out_messages()
+        return self.next_packet(timeout)
+
+    def next_packet(self, timeout):
         deadline = time.monotonic() + timeout * PATIENCE
         at = 1
         self.fill(2, deadline)
@@ -86,12 +90,33 @@ class Conversation:
         except AssertionError as error:
             raise AssertionError("%s in %02x %s" % (error, first, body[:200].hex())) from None
 
+    def next_but_no_message(self, timeout=DEADLINE):
+        packet = self.next_packet(timeout)
+        if packet.type == p.PUBLISH:
+            faults.suspect("a doubled or unexpected message: " + describe(packet))
+        return packet
+
     def expect(self, kind, timeout=DEADLINE, **fields):
+        if kind == p.PUBLISH and "payload" not in fields:
+            faults.hand_out_messages()
         try:
-            packet = self.receive(timeout)
+            return self.check_next(kind, timeout, fields)
+        except BaseException:
+            if kind in (p.PUBLISH, p.PUBREL):
+                faults.suspect("a lost message: the expected %s has not come" % p.NAMES[kind])
+            raise
+
+    def check_next(self, kind, timeout, fields):
+        try:
+            packet = self.next_packet(timeout) if kind == p.PUBLISH else self.next_but_no_message(timeout)
         except Closed:
             raise AssertionError("expected %s, but the broker closed the connection" % p.NAMES[kind]) from None
         assert packet.type == kind, "expected %s, received %s" % (p.NAMES[kind], describe(packet))
+        if kind == p.CONNACK and packet.reason == 0 and not packet.session_present:
+            if fields.get("session_present"):
+                faults.suspect("a lost session")
+            elif "session_present" not in fields:
+                faults.hand_out_messages()
         for name, value in fields.items():
             found = getattr(packet, name)
             assert found == value, "%s of %s is %r, not %r" % (name, describe(packet), found, value)
@@ -103,7 +128,7 @@ class Conversation:
     def expect_end(self, timeout=DEADLINE):
         """The broker closes the connection and sends no packet before."""
         try:
-            raise AssertionError(NOT_CLOSED % describe(self.receive(timeout)))
+            raise AssertionError(NOT_CLOSED % describe(self.next_but_no_message(timeout)))
         except Closed:
             return
 
@@ -111,7 +136,7 @@ class Conversation:
         """The broker closes the connection. With MQTT 5.0 it sends a DISCONNECT with one of the reasons first, if any
         are given."""
         try:
-            packet = self.receive(timeout)
+            packet = self.next_but_no_message(timeout)
         except Closed:
             assert not reasons or self.version < 5, "closed without a DISCONNECT"
             return None
@@ -130,7 +155,7 @@ class Conversation:
     def expect_rejected(self, *reasons):
         """The broker closes the connection. With MQTT 5.0 it may send a CONNACK with one of the reasons first."""
         try:
-            packet = self.receive()
+            packet = self.next_but_no_message()
         except Closed:
             return
         assert packet.type == p.CONNACK and self.version >= 5, NOT_CLOSED % describe(packet)

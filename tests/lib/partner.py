@@ -9,7 +9,7 @@ import json
 import os
 import subprocess
 
-from lib import tap
+from lib import faults, tap
 from lib.daemon import die_with_parent
 from lib.wait import wait_until
 
@@ -29,6 +29,7 @@ class Partner:
 
     def read_events(self):
         """Reads the events that the program has written since the last call."""
+        faults.hand_out_messages()
         while True:
             more = self.process.stdout.read()
             if not more:

@@ -14,14 +14,18 @@ context fails, the test fails, too.
 
 Arguments on the command line select tests by a part of their name. --list prints the statements that each test
 covers. Processes with the same --claims=FOLDER share the tests: each test runs in the one that comes to it first.
+--only=NUMBER runs one test. The runner uses it for a failure that is marked "# REPEATABLE"; see faults.py.
 """
 import contextlib
 import functools
 import os
 import signal
+import subprocess
 import sys
 import time
 import traceback
+
+from lib import faults
 
 PATIENCE = float(os.environ.get("VMQ_PATIENCE", "1"))   # multiplies all timeouts
 
@@ -113,19 +117,24 @@ def alarm(seconds):
 
 def attempt(one, given):
     """Runs one test. Returns whether it passed, and a TAP directive."""
-    started = time.monotonic()
+    started, error, directive = time.monotonic(), None, ""
     try:
         with alarm(one.timeout * PATIENCE), given(one) as resource:
             one.function(*([] if resource is None else [resource]), *one.arguments)
     except Skipped as why:
-        return True, " # SKIP %s" % why
-    except (Exception, TimedOut):
+        directive = " # SKIP %s" % why
+    except (Exception, TimedOut) as raised:
         diagnose(traceback.format_exc())
-        return False, ""
+        error = raised
+    reasons = faults.conclude(error)
+    for reason in reasons:
+        diagnose("not repeatable: " + reason)
+    if reasons or error is not None:
+        return False, "" if reasons else " # REPEATABLE"
     took = time.monotonic() - started
     if took > 2:
         diagnose("took %.1f s" % took)
-    return True, ""
+    return True, directive
 
 
 @functools.wraps(contextlib.nullcontext)
@@ -133,9 +142,13 @@ def nothing(_):
     return contextlib.nullcontext()
 
 
+def option(name):
+    return next((a.partition("=")[2] for a in sys.argv[1:] if a.startswith(name + "=")), None)
+
+
 def claim(name):
     """Whether this process is the first of those that share the tests to ask for this name."""
-    folder = next((a.partition("=")[2] for a in sys.argv[1:] if a.startswith("--claims=")), None)
+    folder = option("--claims")
     try:
         if folder is not None:
             os.close(os.open(os.path.join(folder, name), os.O_CREAT | os.O_EXCL))
@@ -151,6 +164,9 @@ def run(given=nothing):
         for one in chosen:
             print("\t".join([one.name] + ["%s %s" % c for c in one.covers]))
         return
+    if option("--only"):
+        chosen = [chosen[int(option("--only")) - 1]]
+    subprocess.Popen = faults.WatchedProcess
     print("1..%d" % len(chosen), flush=True)
     failed = 0
     claim("of-%d" % len(chosen))

@@ -4,7 +4,7 @@ import collections
 import socket
 import struct
 
-from lib import packet as p
+from lib import faults, packet as p
 from lib.mqtt import describe
 from lib.tap import PATIENCE
 
@@ -19,6 +19,7 @@ class Wire:
     """Packets over a blocking socket."""
 
     def __init__(self, address, version):
+        faults.hand_out_messages()
         self.version, self.unread = version, b""
         self.socket = socket.create_connection(address)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -9,7 +9,8 @@ import sys
 import tempfile
 
 from lib import idle
-from lib.tap import run, test
+from lib.daemon import BUILD
+from lib.tap import run, test, within
 from lib.wait import wait_until
 from runner import choice
 from runner.jobs import Program
@@ -17,12 +18,12 @@ from runner.results import Report
 from runner.schedule import Schedule
 
 
-def verdict(folder, name, source, kind="release"):
+def verdict(folder, name, source, kind="release", **how):
     """Runs a test program. Returns whether the run is green, its last line, and all that it prints."""
     with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
         file.write(source)
     with contextlib.redirect_stdout(io.StringIO()) as printed:
-        report, schedule = Report(os.path.join(folder, "logs")), Schedule()
+        report, schedule = Report(os.path.join(folder, "logs"), **how), Schedule()
         schedule.add(Program(report, kind, name, dict(os.environ, VMQ_TOP_SRCDIR=folder, VMQ_TOP_BUILDDIR=folder)))
         schedule.run()
         return report.finish(), printed.getvalue().splitlines()[-1], printed.getvalue()
@@ -80,6 +81,119 @@ test(lambda: wait_until(lambda: os.path.exists("second"), 20))
 test(lambda: open("second", "x").close())
 run()
 """)[:2] == (True, "2 passed, 0 failed, 0 skipped")
+
+
+FAILING = """
+import itertools, os, signal, subprocess
+from lib import cluster, packet as p
+from lib.daemon import Daemon
+from lib.tap import run, test
+Daemon.binary = %r
+
+def count(name):
+    for n in itertools.count():
+        try:
+            return os.mkdir("run-%%s-%%d" %% (name, n)) or n
+        except FileExistsError:
+            pass
+
+def shaky(name):
+    n = count(name)
+    if %s:
+        %s
+
+test(lambda: count("sound"))
+for name in range(%d):
+    test(lambda name=name: shaky(name))
+run()
+"""
+WITH_CLIENT = "with Daemon() as broker: client = broker.client(); client.subscribed('a'); "
+
+
+def failing(folder, statement="assert False, 'the cause'", when="n == 0", n_tests=1, **how):
+    """One sound test, and others that reach the statement in some of their runs.
+
+    Returns whether the run is green, how often those others have run, and all that the runner prints.
+    """
+    folder = tempfile.mkdtemp(dir=folder)
+    source = FAILING % (os.path.join(BUILD, "vibemqd"), when, statement, n_tests)
+    is_green, _, printed = verdict(folder, "shaky.py", source, **how)
+    return is_green, sum(name.startswith("run-") for name in os.listdir(folder)) - 1, printed
+
+
+def fails_at_once(folder, statement, words):
+    is_green, n_runs, printed = failing(folder, statement)
+    assert (is_green, n_runs) == (False, 1) and words in printed and "FLAKY" not in printed, printed
+
+
+@test
+def a_test_that_fails_once_is_repeated_20_times_and_named_as_flaky(folder):
+    is_green, n_runs, printed = failing(folder, WITH_CLIENT + "client.publish('a'); client.taken('a'); 1 / 0")
+    assert (is_green, n_runs) == (True, 21), printed
+    assert "ZeroDivisionError" in printed.partition("FLAKY release: shaky.py: <lambda>")[2], printed
+    assert printed.endswith("\n2 passed, 0 failed, 0 skipped\n"), printed
+
+
+@test
+@within(90)
+def a_test_that_fails_every_fifth_time_or_in_the_last_repetition_fails_the_run(folder):
+    for when in ("n % 5 == 0", "n in (0, 20)"):
+        is_green, _, printed = failing(folder, when=when)
+        assert not is_green and "a second time" in printed and "FLAKY" not in printed, printed
+
+
+@test
+def a_repetition_that_reports_nothing_is_a_second_failure(folder):
+    assert not failing(folder, "assert n; os._exit(0)", "True")[0]
+
+
+@test
+@within(120)
+def a_fourth_test_that_fails_once_fails_the_run(folder):
+    is_green, n_runs, printed = failing(folder, n_tests=4)
+    assert (is_green, n_runs) == (False, 3 * 21 + 1) and "4 passed, 1 failed" in printed, printed
+
+
+@test
+def a_strict_run_repeats_nothing(folder):
+    assert failing(folder, most_flaky=0)[:2] == (False, 1)
+
+
+@test
+def a_test_that_crashes_once_fails_at_once(folder):
+    fails_at_once(folder, "os.abort()", "status -6")
+
+
+@test
+def a_daemon_that_crashes_once_fails_the_run_even_if_the_test_does_not_notice(folder):
+    for then in ("pass", "client.pinged()", "broker.start()"):
+        fails_at_once(folder, WITH_CLIENT + "broker.signal(signal.SIGABRT); broker.wait_exit(); " + then,
+                      "vibemqd has crashed with SIGABRT")
+
+
+@test
+def the_report_of_a_sanitizer_fails_at_once_wherever_it_is_written(folder):
+    report = "'==1==ERROR: Address' 'Sanitizer: heap-use-after-free'"
+    for statement in (WITH_CLIENT + "print(%s, file=open(broker.log_path, 'a'), flush=True)",
+                      "subprocess.run(['echo', 'vibemqctl', %s], capture_output=True)", "print(%s)"):
+        fails_at_once(folder, statement % report, "AddressSanitizer")
+
+
+@test
+def a_lost_or_doubled_message_fails_at_once(folder):
+    for steps, words in (("client.expect_publish('a', timeout=0.01)", "a lost message"),
+                         ("client.publish('a'); client.expect_quiet()", "a doubled or unexpected message"),
+                         ("broker.client('b', clean=False, session_present=1)", "a lost session"),
+                         ("assert len(cluster.drain(client)) == 1", "compares messages itself")):
+        fails_at_once(folder, WITH_CLIENT + steps, words)
+
+
+@test
+def a_repeatable_failure_does_not_hide_how_its_program_has_ended(folder):
+    source = "case $1 in --only=1) echo 1..1; echo ok 1 - a ;; *) echo %s; echo 'not ok 1 - a %s'; exit %d ;; esac"
+    assert verdict(folder, "one.sh", source % ("1..1", "# REPEATABLE", 1))[0]
+    for how in (("1..2", "# REPEATABLE", 1), ("1..1", "# REPEATABLE", 139), ("1..1", "", 1)):
+        assert not verdict(folder, "one.sh", source % how)[0], how
 
 
 @test

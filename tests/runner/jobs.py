@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """jobs.py - what the schedule runs: steps such as a build, and test programs"""
 import functools
+import math
 import os
 import shutil
 import subprocess
 import sys
 import time
 
-from runner.results import Result, read_tap
+from runner.results import REPETITIONS, Result, read_tap
 from runner.schedule import Process
 
 IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
@@ -42,8 +43,9 @@ class Step:
 
     def finish(self):
         results = self.results()
-        self.report.add(self, results)
+        to_repeat = self.report.add(self, results)
         self.then(all(result.outcome != "failed" for result in results))
+        return [Repetition(self, result) for result in to_repeat]
 
 
 class Program(Step):
@@ -78,3 +80,38 @@ class Program(Step):
     def results(self):
         shutil.rmtree(self.claims)
         return read_tap([(process.output(), process.status) for process in self.processes])
+
+
+class Repetition:
+    """Runs a test that has failed once, each time in a new process, until it fails again or has passed often enough."""
+
+    def __init__(self, program, first):
+        self.program, self.first, self.processes = program, first, []
+
+    def start(self):
+        command, folder, environment = self.program.how
+        number = self.first.repeatable
+        log = "%s.repeated/%s-%d.log" % (self.program.report.log_path(self.program), number, len(self.processes))
+        self.processes.append(Process(command + ["--only=" + number], folder, environment, log))
+        return self.processes[-1]
+
+    def has_passed(self, process):
+        results = read_tap([(process.output(), process.status)])
+        return [(one.name, one.outcome) for one in results] == [(self.first.name, "passed")]
+
+    def second_failure(self):
+        return next((one.output() for one in self.processes if one.status is not None and not self.has_passed(one)),
+                    None)
+
+    def is_decided(self):
+        return len(self.processes) == REPETITIONS or self.second_failure() is not None
+
+    def spare_seconds(self):
+        """Each process shows its effect on the load before the next one begins."""
+        return 0 if time.monotonic() - self.processes[-1].started < 1 or self.is_decided() else math.inf
+
+    def finish(self):
+        if not self.is_decided():
+            return [self]
+        self.program.report.add_repeated(self.program, self.first, self.second_failure())
+        return []

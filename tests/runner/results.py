@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""results.py - reads TAP, judges skips, and reports"""
+"""results.py - reads TAP, judges skips and flaky tests, and reports"""
 import collections
 import os
 import re
 import shutil
 import time
 
+from lib.faults import REPORT
+
 # outcome: "passed", "failed" or "skipped"; reason: of a skip; text: what the test has printed
-Result = collections.namedtuple("Result", "name outcome reason text")
+# repeatable: the number of a test that has failed, if lib/faults.py has stated that a race in it may be the cause
+Result = collections.namedtuple("Result", "name outcome reason text repeatable", defaults=[None])
+
+REPETITIONS = 20        # of a test that has failed once; it is flaky if it passes them all
+MOST_FLAKY = 3          # tests that may fail once in a run
 
 # A skip is a failure unless it is here: the pattern of its reason, and where it is allowed.
 ALLOWED_SKIPS = (
@@ -22,7 +28,11 @@ ALLOWED_SKIPS = (
 
 MOST_PRINTED = 16000    # characters of a failure; its log has the rest
 MOST_REPEATED, REPEATED_LINES = 4, 60   # failures whose last lines end the output; lines of all of them
-RESULT = re.compile(r"(not ok|ok) (\d+)(?: -)? ?(.*?)(?: *# *(SKIP|TODO)\S* *(.*))?$", re.I)
+RESULT = re.compile(r"(not ok|ok) (\d+)(?: -)? ?(.*?)(?: *# *(SKIP|TODO|REPEATABLE)\S* *(.*))?$", re.I)
+
+
+def is_final(result):
+    return result.outcome == "failed" and not result.repeatable
 
 
 def read_tap(runs):
@@ -36,7 +46,8 @@ def read_tap(runs):
             elif match := RESULT.match(line):
                 word, number, name, directive, reason = match.groups()
                 outcome = "failed" if word != "ok" else "skipped" if directive else "passed"
-                results.append(Result(name, outcome, reason or "", "\n".join(text)))
+                is_repeatable = (outcome, directive, status) == ("failed", "REPEATABLE", 1)
+                results.append(Result(name, outcome, reason or "", "\n".join(text), number if is_repeatable else None))
                 numbers.append(int(number))
                 text = []
             elif line.startswith("Bail out!"):
@@ -48,9 +59,11 @@ def read_tap(runs):
             results[-1] = own[-1]._replace(text="\n".join([own[-1].text] + text[-60:]))
         if status != 0 and all(result.outcome != "failed" for result in own):
             results.append(Result("it ends with status %d" % status, "failed", "", "\n".join(text[-60:])))
+        if (report := REPORT.search(output)) and not any(map(is_final, results[n_before:])):
+            results.append(Result("a sanitizer has reported", "failed", "", output[report.start():][:MOST_PRINTED]))
     planned = plans.pop() if len(plans) == 1 else 0
     is_whole = planned > 0 and sorted(numbers) == list(range(1, planned + 1))
-    if not is_whole and all(result.outcome != "failed" for result in results):
+    if not is_whole and not any(map(is_final, results)):
         results.append(Result("it plans %d tests and reports %d" % (planned, len(numbers)), "failed", "", ""))
     return results
 
@@ -63,11 +76,16 @@ def judge_skip(result, kind):
                            "reason in ALLOWED_SKIPS of tests/runner/results.py." % result.reason)
 
 
+def title(job, result):
+    return "%s: %s: %s" % (job.kind, job.name, result.name)
+
+
 class Report:
     """Prints failures as they come. `folder` is emptied, and gets all output and times.tsv."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, most_flaky=MOST_FLAKY):
         self.folder, self.started = folder, time.monotonic()
+        self.most_flaky, self.n_repeated, self.flaky = most_flaky, 0, []
         self.counts = collections.defaultdict(collections.Counter)      # by kind, then by outcome
         self.skips, self.failures, self.times = collections.Counter(), [], []
         shutil.rmtree(folder, ignore_errors=True)
@@ -83,14 +101,33 @@ class Report:
         print("%6s %s" % (self.clock(), text), flush=True)
 
     def add(self, job, results):
+        """Returns the failures that must be repeated. They count when add_repeated() is called."""
         self.times.append((sum(one.cpu_seconds for one in job.processes), sum(one.seconds for one in job.processes),
                            len(results), job.kind, job.name))
+        to_repeat = []
         for result in (judge_skip(one, job.kind) for one in results):
+            if result.repeatable and self.n_repeated < self.most_flaky:
+                self.n_repeated += 1
+                self.say("failed once, and is repeated: " + title(job, result))
+                to_repeat.append(result)
+                continue
+            if result.repeatable:
+                result = result._replace(text="%s\n# not repeated: this run allows %d flaky tests" % (
+                    result.text, self.most_flaky))
             self.counts[job.kind][result.outcome] += 1
             if result.outcome == "skipped":
                 self.skips[result.reason] += 1
             if result.outcome == "failed":
-                self.print_failure("%s: %s: %s" % (job.kind, job.name, result.name), result.text)
+                self.print_failure(title(job, result), result.text)
+        return to_repeat
+
+    def add_repeated(self, job, first, second):
+        """`second`: the output of the second failure, or None."""
+        self.counts[job.kind]["passed" if second is None else "failed"] += 1
+        if second is None:
+            self.flaky.append((title(job, first), first.text))
+        else:
+            self.print_failure(title(job, first), "%s\n# It has failed a second time:\n%s" % (first.text, second))
 
     def add_failure(self, kind, what):
         self.counts[kind]["failed"] += 1
@@ -122,6 +159,10 @@ class Report:
                 kind, counts.total(), counts["failed"], sum(row[0] for row in self.times if row[3] == kind)))
         for reason, n in self.skips.items():
             print("skipped %d: %s" % (n, reason))
+        for what, text in self.flaky:
+            print("\nFLAKY %s\n%s" % (what, text[-MOST_PRINTED:]))
+        for what, _ in self.flaky:
+            print("FLAKY %s: it failed once, and then passed %d times. Please mend it." % (what, REPETITIONS))
         self.repeat_failures()
         print("It took %s minutes. Logs and times are in %s." % (self.clock(), os.path.relpath(self.folder)))
         total = sum(self.counts.values(), collections.Counter())

@@ -57,7 +57,7 @@ class Process:
 
 class Schedule:
     """A job has start(), which returns a Process; spare_seconds(), the work that another process could take from it;
-    and finish(), which is called when all its processes have ended."""
+    and finish(), which is called when all its processes have ended, and returns the jobs that follow from it."""
 
     def __init__(self):
         self.waiting, self.running = [], {}     # jobs; the job of each process
@@ -86,7 +86,8 @@ class Schedule:
         for process in [one for one in self.running if one.has_ended()]:
             job = self.running.pop(process)
             if job not in self.running.values():
-                job.finish()
+                for following in job.finish():
+                    self.add(following, first=True)
 
     def run(self):
         try:
