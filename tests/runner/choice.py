@@ -8,6 +8,8 @@ import fnmatch
 import os
 import subprocess
 
+from runner.schedule import Rank
+
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (
     "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
@@ -16,7 +18,7 @@ ONCE = (
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of
 # tests/unit/unit.h if they have already run in the release build.
-ONE_THREAD = ("tests/offline/*", "tests/passwd/*")
+ONE_THREAD = ("tests/offline/*", "tests/passwd/*", "tests/sim/deliveries.py")    # the last: one thread at a time
 NO_THREAD_STARTED = "# no test has started a thread\n"
 
 # For ./dev test quick: one broker, the rules and the first scenarios of a cluster, without the programs that take long.
@@ -29,7 +31,7 @@ NOT_QUICK = (
 )
 
 # They wait most of the time, so they begin first, and compilers and other tests use the cores meanwhile.
-WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*")
+WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*", "tests/released/journals.py")
 
 
 def matches(name, patterns):
@@ -73,9 +75,13 @@ def runs_in(kind, name, release_tree):
     return kind != "tsan" or needs_threads(name, release_tree)
 
 
+def rank(kind, name):
+    """Programs in C are early in the release build, as their output decides about the thread sanitizer."""
+    if kind == "lint":
+        return Rank.LAST
+    return Rank.EARLY if matches(name, WAITING) or kind == "release" and not is_script(name) else Rank.COMPUTING
+
+
 def choose(kind, names, release_tree):
-    """The programs of a build, in the order in which they begin. Those in C come first in the release build, as
-    their output decides about the thread sanitizer."""
-    def place(name):
-        return kind == "release" and is_script(name), not matches(name, WAITING), not is_script(name)
-    return sorted((name for name in dict.fromkeys(names) if runs_in(kind, name, release_tree)), key=place)
+    """The programs of a build. Those in C come first, as several processes cannot share their tests."""
+    return sorted((name for name in dict.fromkeys(names) if runs_in(kind, name, release_tree)), key=is_script)

@@ -237,6 +237,14 @@ def a_process_that_is_always_busy_frozen_or_gone_is_not_waited_for(_):
 
 
 @test
+def tests_that_wait_begin_before_those_that_compute_even_if_their_build_is_later(folder):
+    report, schedule = Report(os.path.join(folder, "logs")), Schedule()
+    for kind, name in (("lint", "tests/rules/lint.py"), ("release", "tests/wire/a.py"), ("asan", "tests/cluster/a.py")):
+        schedule.add(Program(report, kind, name, os.environ))
+    assert [schedule.next_job().kind for _ in range(3)] == ["asan", "release", "lint"]
+
+
+@test
 def a_new_test_runs_in_every_build(folder):
     names = ["tests/new/one.py", "tests/new/test-one"]
     for kind in ("release", "asan", "tsan"):

@@ -8,8 +8,9 @@ import subprocess
 import sys
 import time
 
+from runner import choice
 from runner.results import REPETITIONS, Result, read_tap
-from runner.schedule import Process
+from runner.schedule import Process, Rank
 
 IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 
@@ -23,6 +24,7 @@ def isolation():
 
 class Step:
     """A command that counts as one test. `then` is called at its end, with whether it has passed."""
+    rank = Rank.STEP
 
     def __init__(self, report, kind, name, command, folder, environment, then):
         self.report, self.kind, self.name, self.then = report, kind, name, then
@@ -51,11 +53,12 @@ class Step:
 class Program(Step):
     """A program that prints TAP. If it uses lib/tap.py, several processes can share its tests."""
 
-    def __init__(self, report, kind, name, environment, then=lambda _: None):
+    def __init__(self, report, kind, name, environment):
         top, build = environment["VMQ_TOP_SRCDIR"], environment["VMQ_TOP_BUILDDIR"]
         interpreter = {".py": sys.executable, ".sh": "sh"}.get(os.path.splitext(name)[1])
         command = [interpreter, os.path.join(top, name)] if interpreter else [os.path.join(build, name)]
-        super().__init__(report, kind, name, isolation() + command, build, environment, then)
+        super().__init__(report, kind, name, isolation() + command, build, environment, lambda _: None)
+        self.rank = choice.rank(kind, name)
         self.claims = report.log_path(self) + ".claims"
 
     def start(self):
@@ -84,6 +87,7 @@ class Program(Step):
 
 class Repetition:
     """Runs a test that has failed once, each time in a new process, until it fails again or has passed often enough."""
+    rank = Rank.STEP
 
     def __init__(self, program, first):
         self.program, self.first, self.processes = program, first, []

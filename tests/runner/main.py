@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """main.py - what ./dev test does once the packages are installed
 
-    main.py PART ... [tests/PATTERN ...]
+    main.py [--strict] PART ... [tests/PATTERN ...]
 
 A part is release, asan, tsan, quick, lint, armhf or distcheck. They are built one after the other, with ./dev, and
 the tests of each build run beside the next build. Patterns select test programs by the beginning of their path.
+With --strict no test is repeated, so a flaky one fails the run.
 """
 import enum
 import os
@@ -15,7 +16,7 @@ import sys
 
 from runner import choice
 from runner.jobs import Program, Step
-from runner.results import Report
+from runner.results import MOST_FLAKY, Report
 from runner.schedule import Schedule
 
 TOP = os.environ["VMQ_TOP_SRCDIR"]
@@ -53,15 +54,15 @@ def test_environment(kind):
 
 
 class Run:
-    def __init__(self, parts, patterns):
+    def __init__(self, parts, patterns, most_flaky):
         self.parts, self.patterns = list(parts), [pattern + "*" for pattern in patterns] or ["*"]
-        self.report = Report(os.path.join(TOP, "build-test", "logs"))
+        self.report = Report(os.path.join(TOP, "build-test", "logs"), most_flaky)
         self.schedule, self.chosen = Schedule(), set()      # the programs of all builds so far
         self.cargo, self.waiting_for_cargo = Cargo.NOT_STARTED, []
 
     def step(self, kind, name, words, then):
         """Runs ./dev with these words, ahead of all tests that wait."""
-        self.schedule.add(Step(self.report, kind, name, ["./dev", *words], TOP, os.environ, then), first=True)
+        self.schedule.add(Step(self.report, kind, name, ["./dev", *words], TOP, os.environ, then))
 
     def next_part(self, _=None):
         if not self.parts:
@@ -76,8 +77,8 @@ class Run:
 
     def configured(self, kind):
         if kind == "lint":
-            self.schedule.add(Program(self.report, kind, "tests/rules/lint.py", test_environment(kind), self.next_part),
-                              first=True)
+            self.schedule.add(Program(self.report, kind, "tests/rules/lint.py", test_environment(kind)))
+            self.next_part()
             return
         every = subprocess.run(["make", "-s", "list-tests"], cwd=os.path.join(TOP, TREES[kind]), check=True,
                                stdout=subprocess.PIPE, text=True).stdout.split()
@@ -88,6 +89,8 @@ class Run:
             if not any(choice.matches(name, [pattern]) for name in self.chosen):
                 self.report.add_failure(kind, "no program of this build is named " + pattern)
         targets = ["--keep-going", "test-support"] + [name for name in names if not choice.is_script(name)]
+        if not any(name.startswith("tests/cost/") for name in names):
+            targets.append("--assume-old=tests/cost/cost")      # it compiles much of the cluster a second time
         self.step(kind, "build", ["make", TREES[kind], *targets], lambda passed: self.built(kind, names * passed))
 
     def built(self, kind, names):
@@ -118,14 +121,14 @@ class Run:
 
 def main():
     patterns = [word for word in sys.argv[1:] if word.startswith("tests/")]
-    parts = [word for word in sys.argv[1:] if word not in patterns]
+    parts = [word for word in sys.argv[1:] if word not in patterns and word != "--strict"]
     for part in parts:
         if part not in TREES and part not in OTHER_PARTS:
             sys.exit("./dev test: %s is no part (%s) and no path below tests/" % (
-                part, ", ".join([*TREES, *OTHER_PARTS])))
+                part, ", ".join([*TREES, *OTHER_PARTS, "or all as the first word"])))
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
-    run = Run(parts or ["release"], patterns)
+    run = Run(parts or ["release"], patterns, 0 if "--strict" in sys.argv else MOST_FLAKY)
     run.next_part()
     try:
         run.schedule.run()

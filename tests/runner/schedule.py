@@ -2,20 +2,31 @@
 """schedule.py - runs as many processes at once as keep the cores busy
 
 Most tests wait for timeouts of the broker most of the time, and a compiler never waits. So no fixed number of
-processes is right: another one is started whenever few threads of the machine are waiting for a core.
+processes is right: another one is started whenever few threads of the machine are waiting for a core. It takes
+about 30 tests of clusters to keep one core busy.
 """
+import bisect
 import contextlib
+import enum
 import os
 import signal
 import subprocess
 import time
 
 CORES = len(os.sched_getaffinity(0))
-FEWEST, MOST = 2 * CORES, 16 * CORES    # processes; the fewest run however busy the machine is
+FEWEST, MOST = 2 * CORES, 40 * CORES    # processes; the fewest run however busy the machine is
 RUNNABLE = 2.5 * CORES                  # threads; with more of them nothing is gained, and tests are late
 SPARE_KIB = 1 << 20
 TICK_S = 0.04
 LIMIT_S = 45 * 60                       # for a process that hangs; tests have shorter timeouts of their own
+
+
+class Rank(enum.IntEnum):
+    """What waits begins early, and what only computes is kept to fill the cores meanwhile."""
+    STEP = 0        # other jobs depend on it
+    EARLY = 1
+    COMPUTING = 2
+    LAST = 3
 
 
 def number_after(word, path):
@@ -57,14 +68,15 @@ class Process:
 
 class Schedule:
     """A job has start(), which returns a Process; spare_seconds(), the work that another process could take from it;
-    and finish(), which is called when all its processes have ended, and returns the jobs that follow from it."""
+    and finish(), which is called when all its processes have ended, and returns the jobs that follow from it.
+    Jobs begin in the order of their `rank`."""
 
     def __init__(self):
         self.waiting, self.running = [], {}     # jobs; the job of each process
         self.runnable = 0.0
 
-    def add(self, job, first=False):
-        self.waiting.insert(0 if first else len(self.waiting), job)
+    def add(self, job):
+        bisect.insort(self.waiting, job, key=lambda one: one.rank)
 
     def has_room(self):
         others = number_after("procs_running", "/proc/stat") - 1
@@ -76,6 +88,8 @@ class Schedule:
 
     def next_job(self):
         """A long job gets help before new ones begin, or it would be the only one in the end."""
+        if self.waiting and self.waiting[0].rank == Rank.STEP:
+            return self.waiting.pop(0)
         spare, longest = max(((job.spare_seconds(), job) for job in set(self.running.values())),
                              key=lambda pair: pair[0], default=(0, None))
         if spare > (30 if self.waiting else 2):
@@ -87,7 +101,7 @@ class Schedule:
             job = self.running.pop(process)
             if job not in self.running.values():
                 for following in job.finish():
-                    self.add(following, first=True)
+                    self.add(following)
 
     def run(self):
         try:
