@@ -22,8 +22,6 @@ choice_make(void *state, const char *task)
 {
 	const Cluster *cluster = state;
 	guint          own_score;
-	GHashTableIter iter;
-	gpointer       peer;
 
 	if (cluster->takeover == NULL)
 		return VMQ_NEXT;
@@ -31,13 +29,12 @@ choice_make(void *state, const char *task)
 	    (cluster->readiness != NULL && !cluster->is_ready))
 		return VMQ_DENY;
 	own_score = get_score(cluster->node_id, task);
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+	FOR_EACH_PEER (peer, cluster) {
 		const char *name = peer_get_name(peer);
 		guint       score = get_score(name, task);
 
 		if (gossip_is_present(cluster->gossip, name) && !peer_is_stand_in(peer) &&
-		    !peer_is_draining(peer) &&
+		    !peer->entry.is_draining &&
 		    (score > own_score ||
 		     (score == own_score && strcmp(name, cluster->node_id) > 0)))
 			return VMQ_DENY;

@@ -103,14 +103,14 @@ use_key(Cluster *cluster, const Node *node, const char *key, VmqBytes value)
 	if (g_str_equal(key, "peer_addr")) {
 		g_autofree char *address = g_strndup((const char *) value.data, value.size);
 
-		peer_set_address(peer_find_or_add(cluster, node->id.name), address);
+		dialler_set_address(peer_find_or_add(cluster, node->id.name)->dialler, address);
 	} else if (g_str_equal(key, "subscriptions")) {
 		g_autoptr(GPtrArray) filters = cover_from_json(value);
 
 		/* A value that is no list of strings changes nothing (PROTOCOL.md, 6.2). */
 		if (filters != NULL)
-			peer_set_gossiped_filters(peer_find_or_add(cluster, node->id.name),
-			                          filters);
+			filters_take_gossip(peer_find_or_add(cluster, node->id.name)->filters,
+			                    filters);
 	} else if (g_str_equal(key, "x.caps")) {
 		peer_set_gossiped_caps(peer_find_or_add(cluster, node->id.name), value);
 	}
@@ -153,7 +153,7 @@ add_listed_filters(const Cluster *cluster, const Node *node, VmqBytes value)
 	g_autoptr(GPtrArray) filters = cover_from_json(value);
 
 	if (filters != NULL)
-		peer_set_gossiped_filters(peer, filters);
+		filters_take_gossip(peer->filters, filters);
 }
 
 static void
@@ -288,14 +288,10 @@ meet_nodes(Cluster *cluster)
 static void
 start(Cluster *cluster)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
 	cluster_set_stage(cluster, CLUSTER_STARTED);
 	readiness_start(cluster->readiness);
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_dial_now(peer);
+	FOR_EACH_PEER (peer, cluster)
+		dialler_dial_now(peer->dialler);
 	if (cluster->gossip == NULL)
 		return;
 	cluster->gossips = true;
@@ -358,8 +354,6 @@ on_gossip_timer(void *data)
 {
 	Cluster       *cluster = data;
 	int64_t        now_ms = vmq_now_ms();
-	GHashTableIter iter;
-	gpointer       peer;
 
 	forget_unused(cluster);
 	vmq_timer_set(cluster->gossip_timer, (unsigned) cluster->gossip_interval_ms);
@@ -371,16 +365,12 @@ on_gossip_timer(void *data)
 	gossip_tick(cluster->gossip, now_ms);
 	if (cluster->member != NULL)
 		member_note_gossip(cluster->member, NULL);
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
-		peer_check_alive(peer);
-		peer_check_full(peer);
-	}
+	FOR_EACH_PEER (peer, cluster)
+		peer_check_gossip(peer);
 	if (now_ms >= cluster->compare_ms) {
 		cluster->compare_ms = now_ms + COMPARE_INTERVAL_MS;
-		g_hash_table_iter_init(&iter, cluster->peers);
-		while (g_hash_table_iter_next(&iter, NULL, &peer))
-			peer_send_retained_sums(peer);
+		FOR_EACH_PEER (peer, cluster)
+			accepted_send_sums(peer->accepted);
 	}
 
 	uint64_t n_unverified = gossip_get_unverified(cluster->gossip);
@@ -604,7 +594,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	peer_moves_observe(cluster->observers, cluster->moves);
 	cluster->interest = interest_new(cluster->host);
 	cluster->confirm = confirm_new(cluster);
-	cluster->groups = groups_new(cluster, subscribers_tell_group);
+	cluster->groups = groups_new(cluster, subscribers_tell_group, peers_have_told_members);
 	if (!protect(cluster, conf, error) ||
 	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
 		return false;
@@ -712,9 +702,7 @@ on_started(void *data)
 static void
 on_reload(void *data, const VmqConf *conf)
 {
-	Cluster       *cluster = data;
-	GHashTableIter iter;
-	gpointer       peer;
+	Cluster *cluster = data;
 	bool has_new_secret = cluster->protection != NULL &&
 	                      check_allows_reload(conf, cluster->has_map) &&
 	                      protection_reload(cluster->protection, conf);
@@ -725,8 +713,7 @@ on_reload(void *data, const VmqConf *conf)
 		return;
 	protection_configure_links(cluster->protection, &cluster->link);
 	g_ptr_array_set_size(cluster->pending_links, 0);
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	FOR_EACH_PEER (peer, cluster)
 		peer_renew_links(peer);
 }
 

@@ -8,7 +8,7 @@
 #include "commands.h"
 
 #include "failover/member.h"
-#include "relay/peer_priv.h"
+#include "relay/peer.h"
 
 #include <vibemq/control.h>
 
@@ -55,8 +55,9 @@ free_running(void *data)
 static const char *
 get_label(const Peer *peer)
 {
-	return peer->is_draining && (peer_is_stand_in(peer) || peer->up_ms == 0) ? peer->key
-	                                                                         : peer->name;
+	return peer->entry.is_draining && (peer_is_stand_in(peer) || peer_get_dialled(peer) == NULL)
+	               ? peer->key
+	               : peer->name;
 }
 
 static const Peer *
@@ -99,7 +100,7 @@ is_connected(const Commands *commands, const char *node)
 {
 	const Peer *peer = find_peer(commands, node);
 
-	return peer != NULL && peer->up_ms != 0;
+	return peer != NULL && peer_get_dialled(peer) != NULL;
 }
 
 static void
@@ -147,15 +148,12 @@ static void
 names(void *state, void (*each)(const char *node, void *data), void *data)
 {
 	const Commands *commands = state;
-	GHashTableIter  iter;
-	gpointer        value;
 
-	g_hash_table_iter_init(&iter, commands->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		const Peer *peer = value;
-
+	FOR_EACH_PEER (peer, commands->cluster) {
 		/* The link to a new node may be up before gossip calls it alive. */
-		if (peer->is_vibemqd && (peer->is_alive || (peer->up_ms != 0 && !peer->is_dead)))
+		if (peer->rules->is_extended &&
+		    (peer->life == PEER_ALIVE ||
+		     (peer_get_dialled(peer) != NULL && peer->life != PEER_DEAD)))
 			each(get_label(peer), data);
 	}
 }
@@ -303,13 +301,13 @@ on_timer(void *data)
 static const char *
 describe(const Peer *peer)
 {
-	if (peer->up_ms != 0 && peer->accepted->len > 0)
+	if (peer_has_links(peer))
 		return peer_is_stand_in(peer) ? "dead; another node stands in" : "connected";
-	if (peer->is_draining)
+	if (peer->entry.is_draining)
 		return "failing over";
-	if (peer->is_alive)
+	if (peer->life == PEER_ALIVE)
 		return "alive, but not connected";
-	return peer_has_said_goodbye(peer) ? "stopped" : "dead";
+	return peer->said_goodbye ? "stopped" : "dead";
 }
 
 static void
@@ -320,31 +318,32 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 	vmq_answer_line(answer, "peer");
 	vmq_answer_text(answer, "peer", get_label(peer));
 	vmq_answer_text(answer, "state", describe(peer));
-	vmq_answer_text(answer, "address", peer->address);
-	if (peer->up_ms != 0) {
-		vmq_answer_number(answer, "connected_for_s", (vmq_now_ms() - peer->up_ms) / 1000);
-		vmq_answer_switch(answer, "encrypted", link_get_key_name(peer->dialled) != NULL);
-		vmq_answer_number(answer, "unsent_bytes", (int64_t) link_get_unsent(peer->dialled));
+	vmq_answer_text(answer, "address", dialler_get_address(peer->dialler));
+	if (peer_get_dialled(peer) != NULL) {
+		vmq_answer_number(answer, "connected_for_s",
+		                  dialler_get_uptime_ms(peer->dialler) / 1000);
+		vmq_answer_switch(answer, "encrypted",
+		                  link_get_key_name(peer_get_dialled(peer)) != NULL);
+		vmq_answer_number(answer, "unsent_bytes",
+		                  (int64_t) link_get_unsent(peer_get_dialled(peer)));
 	}
-	vmq_answer_number(answer, "unacknowledged", spool_get_length(peer->spool));
-	vmq_answer_number(answer, "acknowledged", (int64_t) spool_get_acknowledged(peer->spool));
-	vmq_answer_number(answer, "filters",
-	                  (int64_t) (g_hash_table_size(peer->filters) + vmq_bulk_count(peer->sink)));
+	vmq_answer_number(answer, "unacknowledged", spool_get_length(peer_get_spool(peer)));
+	vmq_answer_number(answer, "acknowledged",
+	                  (int64_t) spool_get_acknowledged(peer_get_spool(peer)));
+	vmq_answer_number(answer, "filters", (int64_t) filters_count(peer->filters));
 	vmq_answer_switch(answer, "copy_is_here",
-	                  cluster->member != NULL && member_has_replica(cluster->member, peer->journal));
+	                  cluster->member != NULL &&
+	                          member_has_replica(cluster->member, peer->entry.journal));
 }
 
 static VmqAnswerState
 run_peers(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
 	const Commands *commands = state;
-	GHashTableIter  iter;
-	gpointer        peer;
 
 	(void) request;
 	(void) position;
-	g_hash_table_iter_init(&iter, commands->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	FOR_EACH_PEER (peer, commands->cluster)
 		put_peer(answer, peer);
 	return VMQ_ANSWER_DONE;
 }

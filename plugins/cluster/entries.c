@@ -2,7 +2,7 @@
 /* entries.c - replicates the registry of users, roles and bans */
 #include "entries.h"
 
-#include "relay/peer_priv.h"
+#include "relay/peer.h"
 
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
@@ -60,11 +60,7 @@ get_exchange(const Entries *entries, Peer *peer)
 static void
 for_each_peer(Entries *entries, PeerEventFunc func)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
-	g_hash_table_iter_init(&iter, entries->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	FOR_EACH_PEER (peer, entries->cluster)
 		func(peer, entries);
 }
 
@@ -194,13 +190,10 @@ on_changed(void *state, const VmqEntry *entry)
 {
 	Entries *entries = state;
 	g_autoptr(GByteArray) packed = g_byte_array_new();
-	GHashTableIter iter;
-	gpointer       peer;
 
 	entries->mark = vmq_journal_mark();
 	vmq_registry_pack(entry, packed);
-	g_hash_table_iter_init(&iter, entries->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+	FOR_EACH_PEER (peer, entries->cluster) {
 		Link *link = get_link(peer);
 
 		get_exchange(entries, peer)->keeps_all = false;
@@ -220,17 +213,12 @@ static void
 name_unreached(void *state, GString *names)
 {
 	const Entries *entries = state;
-	GHashTableIter iter;
-	gpointer       value;
 
-	g_hash_table_iter_init(&iter, entries->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		const Peer *peer = value;
-
-		if ((peer->is_alive || peer->up_ms != 0) && get_link(peer) == NULL)
+	FOR_EACH_PEER (peer, entries->cluster)
+		if ((peer->life == PEER_ALIVE || peer_get_dialled(peer) != NULL) &&
+		    get_link(peer) == NULL)
 			g_string_append_printf(names, "%s%s", names->len > 0 ? ", " : "",
 			                       peer->name);
-	}
 }
 
 /* ---- receiving ---- */
@@ -332,19 +320,12 @@ entries_are_awaited(const Entries *entries, const Peer *peer)
 static bool
 are_kept(Entries *entries)
 {
-	GHashTableIter iter;
-	gpointer       value;
-
 	if (vmq_registry_next("", NULL) == NULL)
 		return true;
-	g_hash_table_iter_init(&iter, entries->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		Peer *peer = value;
-
-		if (peer->journal != 0 && !peer->is_draining && get_link(peer) != NULL &&
+	FOR_EACH_PEER (peer, entries->cluster)
+		if (peer_can_inherit(peer) && get_link(peer) != NULL &&
 		    get_exchange(entries, peer)->keeps_all)
 			return true;
-	}
 	compare_soon(entries);
 	return false;
 }

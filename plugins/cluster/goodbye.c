@@ -4,8 +4,8 @@
 
 #include "failover/member.h"
 #include "migration/handover.h"
+#include "migration/peer_moves.h"
 #include "relay/groups.h"
-#include "relay/peer.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,21 +15,91 @@
 /* How often it is checked whether the peers have acknowledged all messages. */
 #define INTERVAL_MS 10
 
+/* ---- one peer ---- */
+
+/* Messages for shared groups that wait for a peer without a link go to others. */
+static void
+begin_stop(Peer *peer)
+{
+	outbox_send_spool(peer->outbox); /* it may have paused */
+	if (peer_get_dialled(peer) != NULL || peer->rules->is_awaited)
+		return;
+	peer_forget_groups(peer);
+	peer_move_messages(peer);
+}
+
+/* Whether the peer has all messages that were published for it, as far as it acknowledges them. */
+static bool
+has_everything(const Peer *peer)
+{
+	const Link *link = dialler_get_link(peer->dialler);
+
+	return !push_is_running(peer->push) && spool_get_length(peer_get_spool(peer)) == 0 &&
+	       (link == NULL || link_get_unsent(link) == 0);
+}
+
+static bool
+needs_nothing(const Peer *peer)
+{
+	if (peer->farewell != FAREWELL_NONE)
+		return peer->farewell == FAREWELL_QUITS;
+	return spool_get_length(peer_get_spool(peer)) == 0 && peer_sends_no_sessions(peer);
+}
+
+/* `may_need`: there are messages that may still go to the peer. */
+static bool
+is_served(const Peer *peer, bool may_need)
+{
+	/* A peer that stops, too, sends no more acknowledgements. */
+	return peer->farewell != FAREWELL_NONE || peer_get_dialled(peer) == NULL ||
+	       peer->said_goodbye || (has_everything(peer) && !may_need);
+}
+
+static void
+say_goodbye_to(Peer *peer)
+{
+	bool     is_done = peer->said_goodbye || has_everything(peer);
+	Farewell farewell = needs_nothing(peer) ? FAREWELL_QUITS : FAREWELL_OWING;
+
+	if (peer->farewell != FAREWELL_NONE)
+		return;
+	dialler_stop(peer->dialler);
+	if (!peer->rules->is_awaited) /* else the next writer of this journal needs them */
+		peer_forget_groups(peer);
+	/*
+	 * Acknowledges everything first. The peer gives unacknowledged messages of shared groups to other
+	 * members.
+	 */
+	inbox_send_ack(peer->inbox);
+	if (peer_get_dialled(peer) != NULL)
+		link_say_goodbye(peer_get_dialled(peer));
+	else if (!is_done && outbox_is_kept(peer->outbox))
+		vmq_info(
+			"cluster",
+			"peer %s is not connected: it gets the messages that were kept for it when "
+			"this node has been started again",
+			peer->name);
+	else if (!is_done)
+		vmq_warn("cluster",
+		         "peer %s is not connected: this node stops, and the messages that it "
+		         "kept for the peer are lost",
+		         peer->name);
+	peer->farewell = farewell;
+}
+
+/* ---- all peers ---- */
+
 /* Whether nothing is left here that a peer or a client may need, and nothing can arrive any more. */
 static bool
 has_nothing_left(const Cluster *cluster)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
 	if (cluster->member != NULL)
 		return member_has_left(cluster->member);
 	if (!handover_is_complete(cluster->handover) || cluster->missed != NULL ||
 	    groups_are_waiting(cluster->groups))
 		return false;
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		if (!peer_needs_nothing(peer))
+	FOR_EACH_PEER (peer, cluster)
+		if (!needs_nothing(peer))
 			return false;
 	return true;
 }
@@ -55,13 +125,10 @@ say_goodbye(Cluster *cluster)
 	bool           may_need = cluster->member == NULL && groups_are_waiting(cluster->groups);
 	bool           is_held = cluster->member != NULL && !member_is_flowing(cluster->member);
 	bool           is_safe = cluster->member == NULL || vmq_journal_is_safe(vmq_journal_mark());
-	GHashTableIter iter;
-	gpointer       peer;
 
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		if (is_held || (is_safe && peer_is_served(peer, may_need)))
-			peer_say_goodbye(peer);
+	FOR_EACH_PEER (peer, cluster)
+		if (is_held || (is_safe && is_served(peer, may_need)))
+			say_goodbye_to(peer);
 		else
 			is_done = false;
 	if (!is_done || (!is_safe && !is_held))
@@ -110,16 +177,12 @@ goodbye_hand_over(Cluster *cluster)
 void
 goodbye_begin(Cluster *cluster)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
 	if (cluster->gossip == NULL)
 		return;
 	cluster->stopping = true;
 	handover_end(cluster->handover);
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_begin_stop(peer);
+	FOR_EACH_PEER (peer, cluster)
+		begin_stop(peer);
 	gossip_leave(cluster->gossip, vmq_now_ms());
 	if (say_goodbye(cluster))
 		return;

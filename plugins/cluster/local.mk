@@ -42,18 +42,23 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
 	plugins/cluster/relay/confirm.c plugins/cluster/relay/confirm.h \
 	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
-	plugins/cluster/relay/entry.h plugins/cluster/relay/peer_map.c plugins/cluster/relay/peer_names.c \
+	plugins/cluster/relay/entry.h \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
 	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \
 	plugins/cluster/relay/observers.c plugins/cluster/relay/observers.h \
 	plugins/cluster/relay/peer.c plugins/cluster/relay/peer.h \
-	plugins/cluster/relay/peer_filters.c plugins/cluster/relay/peer_forward.c \
-	plugins/cluster/relay/peer_groups.c \
-	plugins/cluster/relay/peer_left.c \
-	plugins/cluster/relay/peer_pace.c \
-	plugins/cluster/relay/peer_priv.h \
-	plugins/cluster/relay/peer_receive.c \
-	plugins/cluster/relay/peer_send.c \
+	plugins/cluster/relay/peer_drain.c \
+	plugins/cluster/relay/accepted.c plugins/cluster/relay/accepted.h \
+	plugins/cluster/relay/dialler.c plugins/cluster/relay/dialler.h \
+	plugins/cluster/relay/fate.c plugins/cluster/relay/fate.h \
+	plugins/cluster/relay/filters.c plugins/cluster/relay/filters.h \
+	plugins/cluster/relay/inbox.c plugins/cluster/relay/inbox.h \
+	plugins/cluster/relay/outbox.c plugins/cluster/relay/outbox.h \
+	plugins/cluster/relay/peer_groups.c plugins/cluster/relay/peer_groups.h \
+	plugins/cluster/relay/peer_names.c plugins/cluster/relay/peer_names.h \
+	plugins/cluster/relay/portions.c plugins/cluster/relay/portions.h \
+	plugins/cluster/relay/profile.c plugins/cluster/relay/profile.h \
+	plugins/cluster/relay/push.c plugins/cluster/relay/push.h \
 	plugins/cluster/relay/shared.h \
 	plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h \
 	plugins/cluster/relay/taking.c plugins/cluster/relay/taking.h \

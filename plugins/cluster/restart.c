@@ -17,13 +17,12 @@ typedef struct {
 static void
 on_safe(void *data)
 {
-	Cluster       *cluster = data;
-	GHashTableIter iter;
-	gpointer       peer;
+	Cluster *cluster = data;
 
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_on_safe(peer);
+	FOR_EACH_PEER (peer, cluster) {
+		outbox_send_spool(peer->outbox);
+		inbox_on_safe(peer->inbox);
+	}
 }
 
 void

@@ -10,16 +10,13 @@
 void
 subscribers_on_filter_changed(void *state, const char *filter)
 {
-	Cluster       *cluster = state;
-	GHashTableIter iter;
-	gpointer       peer;
+	Cluster *cluster = state;
 
 	if (cluster->interest == NULL || cluster->stopping ||
 	    !interest_update(cluster->interest, filter))
 		return;
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_send_interest_change(peer, filter);
+	FOR_EACH_PEER (peer, cluster)
+		accepted_send_interest_change(peer->accepted, filter);
 	confirm_note(cluster->confirm, filter);
 }
 

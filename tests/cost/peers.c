@@ -15,7 +15,7 @@
 #include "relay/directory.h"
 #include "relay/groups.h"
 #include "relay/interest.h"
-#include "relay/peer_priv.h"
+#include "relay/peer.h"
 
 #define HEX "%" G_GINT64_MODIFIER "x"
 
@@ -116,7 +116,7 @@ link_peer(unsigned i)
 	g_autofree char *caps = g_strdup_printf(CAPS " id=" HEX " disk=" HEX, JOURNAL(i), DISK(i));
 	Peer            *peer = get_peer(i);
 
-	links_answer(peer->dialled, peer->name, caps);
+	links_answer(dialler_get_link(peer->dialler), peer->name, caps);
 	peer_accept_link(peer, links_new(peer->name, caps));
 }
 
@@ -156,7 +156,7 @@ start_node(Map *draft)
 	                    .on_peer_changed = on_peer_changed};
 	directory_set_own(&cluster, JOURNAL(0), DISK(0), cluster.node_id);
 	cluster.stage = CLUSTER_STARTED;
-	cluster.groups = groups_new(&cluster, tell_group);
+	cluster.groups = groups_new(&cluster, tell_group, peers_have_told_members);
 	control_start();
 	cluster.commands = commands_new(&cluster);
 	map_commands_add(&cluster);
@@ -170,7 +170,7 @@ start_node(Map *draft)
 	members.send = send_to_contact;
 	roll_publish(&cluster, members.agent, contacts);
 	for (unsigned i = 1; i < members.n; i++)
-		while (get_peer(i)->dialled == NULL)
+		while (dialler_get_link(get_peer(i)->dialler) == NULL)
 			cost_turn();
 }
 
@@ -326,13 +326,13 @@ list_peers(unsigned n)
 static void
 answer_command(Peer *peer)
 {
-	VmqBytes sent = wire_view_array(peer->dialled->sent);
+	VmqBytes sent = wire_view_array(peer_get_dialled(peer)->sent);
 	Frame    frame;
 
 	g_assert_true(links_next_frame(&sent, FRAME_COMMAND, &frame));
 	frame.command.step = FRAME_COMMAND_LAST;
 	frame.command.text = vmq_bytes("{\"type\":\"client\"}\n");
-	observers_give_frame(cluster.observers, peer, peer->accepted->pdata[0], &frame);
+	observers_give_frame(cluster.observers, peer, peer_get_accepted(peer), &frame);
 }
 
 static void
@@ -342,7 +342,7 @@ ask_peers(unsigned n)
 
 	start_linked_node(n);
 	for (unsigned i = 1; i < n; i++)
-		g_byte_array_set_size(get_peer(i)->dialled->sent, 0);
+		g_byte_array_set_size(peer_get_dialled(get_peer(i))->sent, 0);
 	cost_start();
 
 	VmqAsk *asked = begin_ask("{\"command\":\"clients\"}", 0, &reply);
@@ -375,12 +375,12 @@ measure_link(void)
 	cost_start();
 	link_peer(1);
 
-	Link *accepted = peer->accepted->pdata[0];
+	Link *accepted = peer_get_accepted(peer);
 
 	while (link_get_told(accepted) != NULL)
 		accepted->events->on_drained(accepted, accepted->data);
-	while (peer->push != NULL)
-		peer->dialled->events->on_drained(peer->dialled, peer);
+	while (push_is_running(peer->push))
+		peer_get_dialled(peer)->events->on_drained(peer_get_dialled(peer), peer);
 	cost_stop();
 	return peer;
 }
@@ -391,7 +391,7 @@ link_with_filters(unsigned n)
 	cost_leave_sessions(n);
 	start_node(members_draft(NEW_LINK_MEMBERS));
 
-	const Link *link = measure_link()->accepted->pdata[0];
+	const Link *link = peer_get_accepted(measure_link());
 
 	g_assert_cmpuint(link->sent->len, >, n * strlen("device0"));
 	g_assert_cmpuint(count_frames(link, FRAME_PUSHED), ==, 1);
@@ -403,7 +403,7 @@ link_with_retained(unsigned n)
 {
 	cost_retain(n);
 	start_node(members_draft(NEW_LINK_MEMBERS));
-	g_assert_cmpuint(count_frames(measure_link()->dialled, FRAME_PUBLISH), ==, n);
+	g_assert_cmpuint(count_frames(peer_get_dialled(measure_link()), FRAME_PUBLISH), ==, n);
 	stop_node();
 }
 
@@ -420,7 +420,7 @@ link_with_groups(unsigned n)
 	start_node(members_draft(NEW_LINK_MEMBERS));
 	for (unsigned i = 0; i < n; i++)
 		groups_update(cluster.groups, groups->pdata[i]);
-	g_assert_cmpuint(measure_link()->dialled->sent->len, >, n * strlen(groups->pdata[0]));
+	g_assert_cmpuint(peer_get_dialled(measure_link())->sent->len, >, n * strlen(groups->pdata[0]));
 	stop_node();
 	client_close(&client);
 }
@@ -431,8 +431,8 @@ link_with_backlog(unsigned n)
 {
 	start_node(members_draft(NEW_LINK_MEMBERS));
 	cost_leave_sessions(n);
-	g_assert_cmpuint(spool_get_length(get_peer(1)->spool), ==, n);
-	g_assert_cmpuint(count_frames(measure_link()->dialled, FRAME_PUBLISH), ==, n);
+	g_assert_cmpuint(spool_get_length(peer_get_spool(get_peer(1))), ==, n);
+	g_assert_cmpuint(count_frames(peer_get_dialled(measure_link()), FRAME_PUBLISH), ==, n);
 	stop_node();
 }
 

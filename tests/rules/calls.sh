@@ -11,10 +11,15 @@ trap 'rm -rf "$dir"' EXIT
 n=0
 folders=$(sed -n "s/^cluster_folders='\(.*\)'$/\1/p" "$VMQ_TOP_SRCDIR/tests/rules/layers.sh")
 
-# part SOURCE: its name without ".c". NAME.c and NAME_*.c are one part if they share NAME_priv.h.
+# part SOURCE: its name without ".c". The files of a few engines share a NAME_priv.h, and are one part.
 part()
 {
-	if [ -f "$VMQ_TOP_SRCDIR/plugins/cluster/${1%%_*}_priv.h" ]; then echo "${1%%_*}"; else echo "${1%.c}"; fi
+	case ${1%%_*} in
+	gossip/gossip | ownership/claims | migration/move | migration/moves | replication/keeper | failover/agent)
+		echo "${1%%_*}"
+		;;
+	*) echo "${1%.c}" ;;
+	esac
 }
 
 # object SOURCE: its object file in a library. Those that only a test links may be outdated.

@@ -43,7 +43,7 @@ typedef enum {
 	FRAME_COPY,       /* a part of the sender's journal; only nodes without a map send it */
 	FRAME_COPY_STATE, /* the answer to that */
 	FRAME_COMMAND,    /* of an operator at one of the nodes, or its answer (commands.h) */
-	FRAME_PAUSED,     /* the sender has more messages, and waits for a PORTION (peer_pace.c) */
+	FRAME_PAUSED,     /* the sender has more messages, and waits for a PORTION (portions.h) */
 	FRAME_PORTION,    /* how many of them it may send */
 	FRAME_REGISTRY,   /* users, roles and bans (entries.h) */
 	FRAME_AGENT,      /* a message of failover/agent.h, in `payload` */

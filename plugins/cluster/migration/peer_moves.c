@@ -4,35 +4,40 @@
 
 #include "ownership/peer_claims.h"
 #include "ownership/takeover.h"
-#include "relay/peer_priv.h"
 
 /* A node that stops waits so long for a peer that is not listed, and does not say whether a session comes from there. */
 #define ANSWER_MS 1000
+
+struct PeerMoves {
+	bool    is_stopping; /* it has said so: it takes no sessions */
+	bool    sends_none;  /* this node stops, and no session comes from the peer any more */
+	int64_t answered_ms; /* when it last said whether any does; 0: it was not asked */
+};
 
 /* ---- functions for moves.h ---- */
 
 static const char *
 get_key(const void *peer)
 {
-	return peer_get_key(peer);
+	return ((const Peer *) peer)->key;
 }
 
 static ClaimsPeer *
 get_claims(const void *peer)
 {
-	return ((const Peer *) peer)->claims;
+	return peer_get_claims(peer);
 }
 
 static VmqAddr
 get_sink(const void *peer)
 {
-	return ((const Peer *) peer)->sink;
+	return peer_get_sink(peer);
 }
 
 static SpoolLoad *
 get_load(const void *peer)
 {
-	return spool_get_load(((const Peer *) peer)->spool);
+	return spool_get_load(peer_get_spool(peer));
 }
 
 static bool
@@ -49,9 +54,11 @@ sets_marks(const void *data)
 
 	if (peer_is_listed(peer))
 		return true;
-	return publishes(peer) &&
-	       (peer->can_move || (peer->up_ms != 0 && peer_can_move_over(peer, peer->dialled)) ||
-	        (peer->accepted->len > 0 && peer_can_move_over(peer, peer->accepted->pdata[0])));
+	return publishes(peer) && (peer_can_move(peer) ||
+	                           (peer_get_dialled(peer) != NULL &&
+	                            peer_can_move_over(peer, peer_get_dialled(peer))) ||
+	                           (peer_get_accepted(peer) != NULL &&
+	                            peer_can_move_over(peer, peer_get_accepted(peer))));
 }
 
 static bool
@@ -77,22 +84,18 @@ get_silence_ms(const void *data)
 }
 
 static bool
-is_stopping(const void *peer)
+is_stopping(const void *data)
 {
-	return ((const Peer *) peer)->is_stopping || peer_is_draining(peer);
-}
+	const Peer *peer = data;
 
-bool
-peer_has_links(const Peer *peer)
-{
-	return peer->up_ms != 0 && peer->accepted->len > 0;
+	return peer->moves->is_stopping || peer->entry.is_draining;
 }
 
 bool
 peer_takes_sessions(const Peer *peer)
 {
-	return peer->can_move && publishes(peer) && !peer->is_dead && !peer->is_full &&
-	       !is_stopping(peer) && peer_has_links(peer);
+	return peer_can_move(peer) && publishes(peer) && peer->life != PEER_DEAD &&
+	       !peer_is_full(peer) && !is_stopping(peer) && peer_has_links(peer);
 }
 
 /* As a message that is neither kept nor acknowledged. */
@@ -115,8 +118,8 @@ tell_arrival(void *data, const VmqMsg *msg)
 	const Peer *peer = data;
 	g_autoptr(GByteArray) frame = make_frame(peer, msg);
 
-	for (guint i = 0; i < peer->accepted->len; i++) {
-		Link *link = peer->accepted->pdata[i];
+	for (guint i = 0; i < accepted_count(peer->accepted); i++) {
+		Link *link = accepted_get(peer->accepted, i);
 
 		/* One that does not know the whole interest yet is told later. */
 		if (peer_can_move_over(peer, link) && link_get_told(link) == NULL)
@@ -127,7 +130,7 @@ tell_arrival(void *data, const VmqMsg *msg)
 static void
 when_received(void *peer, uint64_t number, VmqInvokeFunc func, void *data)
 {
-	peer_when_received(peer, number, func, data);
+	inbox_when_received(((Peer *) peer)->inbox, number, func, data);
 }
 
 static void *
@@ -196,7 +199,7 @@ take_back(const void *data, uint64_t number, const char *name, const char *clien
 	*returning = (Returning){number, g_strdup(name),
 	                         g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref),
 	                         g_array_new(FALSE, FALSE, sizeof(VmqBytes))};
-	spool_foreach(peer->spool, false, collect_records, returning);
+	spool_foreach(peer_get_spool(peer), false, collect_records, returning);
 	vmq_invoke(vmq_client_worker(client_id), return_session, returning, returning_free);
 	return true;
 }
@@ -240,21 +243,27 @@ tell(const Peer *peer, const MoveMessage *message)
 	g_autoptr(VmqMsg) msg = move_message_new(message);
 	g_autoptr(GByteArray) frame = make_frame(peer, msg);
 
-	link_send(peer->dialled, frame);
+	link_send(peer_get_dialled(peer), frame);
 }
 
 bool
 peer_may_send_sessions(Peer *peer)
 {
 	if (!peer_has_links(peer))
-		return peer_is_listed(peer);
-	if (peer->sends_none || !peer->can_move)
+		return peer->rules->is_awaited;
+	if (peer->moves->sends_none || !peer_can_move(peer))
 		return false;
-	if (peer->answered_ms == 0)
-		peer->answered_ms = vmq_now_ms();
-	if (link_get_unsent(peer->dialled) < peer->cluster->max_unsent_bytes)
+	if (peer->moves->answered_ms == 0)
+		peer->moves->answered_ms = vmq_now_ms();
+	if (link_get_unsent(peer_get_dialled(peer)) < peer->cluster->max_unsent_bytes)
 		tell(peer, &(MoveMessage){.type = MOVE_STOPPING});
-	return peer_is_listed(peer) || vmq_now_ms() - peer->answered_ms < ANSWER_MS;
+	return peer->rules->is_awaited || vmq_now_ms() - peer->moves->answered_ms < ANSWER_MS;
+}
+
+bool
+peer_sends_no_sessions(const Peer *peer)
+{
+	return peer->moves->sends_none || !peer_can_move(peer) || !peer->rules->survives;
 }
 
 static void
@@ -275,10 +284,10 @@ find_part(VmqMsg *msg, uint64_t number, bool is_sent, void *is_found)
 static bool
 sends_sessions(const Peer *peer)
 {
-	bool is_found = moves_go_to(peer->cluster->moves, peer_get_key(peer));
+	bool is_found = moves_go_to(peer->cluster->moves, peer->key);
 
 	if (!is_found && peer_is_listed(peer))
-		spool_foreach(peer->spool, false, find_part, &is_found);
+		spool_foreach(peer_get_spool(peer), false, find_part, &is_found);
 	return is_found;
 }
 
@@ -291,20 +300,38 @@ hear_of_stop(Peer *peer, VmqBytes payload)
 	if (!move_message_read(payload, &message))
 		return false;
 	if (message.type == MOVE_STOPPING) {
-		peer->is_stopping = true;
-		if (peer->up_ms != 0)
+		peer->moves->is_stopping = true;
+		if (peer_get_dialled(peer) != NULL)
 			tell(peer, &(MoveMessage){.type = MOVE_COMING,
 			                          .flags = sends_sessions(peer) ? 0 : MOVE_NONE});
 		return true;
 	}
 	if (message.type != MOVE_COMING)
 		return false;
-	peer->answered_ms = vmq_now_ms();
-	peer->sends_none = message.flags & MOVE_NONE;
+	peer->moves->answered_ms = vmq_now_ms();
+	peer->moves->sends_none = message.flags & MOVE_NONE;
 	return true;
 }
 
 /* ---- events of peers ---- */
+
+static void
+on_added(Peer *peer, G_GNUC_UNUSED void *moves)
+{
+	peer->moves = g_new0(struct PeerMoves, 1);
+}
+
+static void
+on_accepted(Peer *peer, G_GNUC_UNUSED void *moves)
+{
+	peer->moves->is_stopping = false;
+}
+
+static void
+on_dial_ended(Peer *peer, G_GNUC_UNUSED void *moves)
+{
+	peer->moves->sends_none = false;
+}
 
 static void
 on_move(Peer *peer, uint64_t number, VmqBytes payload, void *moves)
@@ -346,7 +373,10 @@ on_freed(Peer *peer, void *moves)
 void
 peer_moves_observe(Observers *observers, Moves *moves)
 {
-	observers_handle_moves(observers, on_move, moves);
+	observers_handle_moves(observers, peer_take_forward, on_move, moves);
+	observers_add(observers, PEER_EVENT_ADDED, on_added, moves);
+	observers_add(observers, PEER_EVENT_ACCEPTED, on_accepted, moves);
+	observers_add(observers, PEER_EVENT_DIAL_ENDED, on_dial_ended, moves);
 	observers_add(observers, PEER_EVENT_INTEREST_TOLD, on_interest_told, moves);
 	observers_add(observers, PEER_EVENT_ENDED, on_ended, moves);
 	observers_add(observers, PEER_EVENT_EXPECTED, on_expected, moves);

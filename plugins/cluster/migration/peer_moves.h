@@ -13,7 +13,8 @@ extern const MovesOps peer_moves_ops;
 
 void peer_moves_observe(Observers *observers, Moves *moves);
 
-bool peer_has_links(const Peer *peer); /* both ways */
+/* This node stops. Whether no session can come from the peer any more. */
+bool peer_sends_no_sessions(const Peer *peer);
 
 /* Whether sessions can move to the peer now. */
 bool peer_takes_sessions(const Peer *peer);

@@ -4,12 +4,28 @@
 
 #include "link/move_message.h"
 #include "ownership/takeover.h"
-#include "relay/peer_priv.h"
 
 #define LOG_INTERVAL_MS 10000
 
 /* More claims wait until so few bytes are unsent. */
 #define ROOM_BYTES (256 * 1024)
+
+struct PeerClaims {
+	ClaimsPeer *engine;
+	bool        can_move;
+};
+
+ClaimsPeer *
+peer_get_claims(const Peer *peer)
+{
+	return peer->claims->engine;
+}
+
+bool
+peer_can_move(const Peer *peer)
+{
+	return peer->claims->can_move;
+}
 
 /* Without a secret anybody could take the session of any client. */
 bool
@@ -44,7 +60,7 @@ note_clean(VmqMsg *msg, uint64_t number, bool is_sent, void *data)
 	g_autofree char *mount = g_strndup((const char *) clean.mount.data, clean.mount.size);
 	g_autofree char *username = g_strndup((const char *) clean.records.data, clean.records.size);
 
-	claims_peer_note_clean(((const Peer *) data)->claims,
+	claims_peer_note_clean(peer_get_claims(data),
 	                       &(VmqSessionOwner){client_id, mount, username, false}, clean.number);
 }
 
@@ -52,8 +68,8 @@ note_clean(VmqMsg *msg, uint64_t number, bool is_sent, void *data)
 static void
 recount_cleans(Peer *peer)
 {
-	claims_peer_forget_cleans(peer->claims);
-	spool_foreach(peer->spool, false, note_clean, peer);
+	claims_peer_forget_cleans(peer->claims->engine);
+	spool_foreach(peer_get_spool(peer), false, note_clean, peer);
 }
 
 /* ---- claims ---- */
@@ -62,9 +78,9 @@ recount_cleans(Peer *peer)
 static bool
 will_return(const Peer *peer)
 {
-	if (!peer->can_move || (!peer_publishes(peer) && !peer_returns(peer)))
+	if (!peer->claims->can_move || (!peer_publishes(peer) && !peer_returns(peer)))
 		return false;
-	return !peer->dial_refused || peer->has_journal;
+	return !dialler_has_met(peer->dialler, DIAL_REFUSED) || peer->rules->survives;
 }
 
 /*
@@ -75,13 +91,13 @@ static void
 on_links_changed(Peer *peer, void *takeover)
 {
 	if (peer_is_listed(peer) && peer->cluster->move_sessions)
-		claims_peer_list(peer->claims);
-	if (peer->up_ms != 0 && peer->accepted->len > 0 && link_can(peer->dialled, "claims")) {
-		peer->can_move = peer_can_move_over(peer, peer->dialled) &&
-		                 peer_can_move_over(peer, peer->accepted->pdata[0]);
-		claims_peer_connect(peer->claims, peer->can_move);
+		claims_peer_list(peer->claims->engine);
+	if (peer_has_links(peer) && link_can(peer_get_dialled(peer), "claims")) {
+		peer->claims->can_move = peer_can_move_over(peer, peer_get_dialled(peer)) &&
+		                         peer_can_move_over(peer, peer_get_accepted(peer));
+		claims_peer_connect(peer->claims->engine, peer->claims->can_move);
 	} else {
-		claims_peer_disconnect(peer->claims, will_return(peer));
+		claims_peer_disconnect(peer->claims->engine, will_return(peer));
 	}
 	takeover_schedule(takeover);
 }
@@ -93,64 +109,60 @@ on_links_changed(Peer *peer, void *takeover)
 static void
 on_expected(Peer *peer, void *takeover)
 {
-	if (!peer_returns(peer) && !peer_is_listed(peer))
+	if (!peer_returns(peer))
 		return;
 	if (peer_is_listed(peer))
 		recount_cleans(peer);
-	peer->can_move = peer->cluster->move_sessions && peer->cluster->link.accept_tls != NULL;
+	peer->claims->can_move =
+		peer->cluster->move_sessions && peer->cluster->link.accept_tls != NULL;
 	on_links_changed(peer, takeover);
 }
 
 void
 peer_claims_set_absent(Peer *peer, GHashTable *ids)
 {
-	claims_peer_set_absent(peer->claims, ids);
+	claims_peer_set_absent(peer->claims->engine, ids);
 	takeover_schedule(peer->cluster->takeover);
 }
 
 static void
 on_frame(Peer *peer, Link *link, const Frame *frame, void *takeover)
 {
-	if (peer->up_ms != 0 &&
-	    link_get_unsent(peer->dialled) / 2 > peer->cluster->max_unsent_bytes) {
+	if (peer_get_dialled(peer) != NULL &&
+	    link_get_unsent(peer_get_dialled(peer)) / 2 > peer->cluster->max_unsent_bytes) {
 		vmq_counter_add(peer->cluster->counters.link_downs, 1);
 		vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
 		                 "peer %s asks about clients and does not read the answers "
 		                 "(max_unsent_bytes): its link is closed",
 		                 peer->name);
-		peer_close_accepted(peer, link, "it does not read answers (max_unsent_bytes)");
+		accepted_close(peer->accepted, link, "it does not read answers (max_unsent_bytes)");
 		return;
 	}
-	if (claims_peer_must_recount(peer->claims, vmq_now_ms()))
+	if (claims_peer_must_recount(peer->claims->engine, vmq_now_ms()))
 		recount_cleans(peer);
-	claims_receive(peer->claims, link_is_authentic(link), peer_can_move_over(peer, link), frame);
+	claims_receive(peer->claims->engine, link_is_authentic(link),
+	               peer_can_move_over(peer, link), frame);
 	takeover_schedule(takeover);
 }
 
 /* ---- functions for claims.h ---- */
 
 static void
-send_frames(void *data, const GByteArray *frames)
+send_frames(void *peer, const GByteArray *frames)
 {
-	const Peer *peer = data;
-
-	link_send(peer->dialled, frames);
+	link_send(peer_get_dialled(peer), frames);
 }
 
 static bool
-has_room(void *data)
+has_room(void *peer)
 {
-	const Peer *peer = data;
-
-	return link_get_unsent(peer->dialled) < ROOM_BYTES;
+	return link_get_unsent(peer_get_dialled(peer)) < ROOM_BYTES;
 }
 
 static bool
-has_messages(void *data)
+has_messages(void *peer)
 {
-	const Peer *peer = data;
-
-	return spool_get_unsent(peer->spool) == 0;
+	return spool_get_unsent(peer_get_spool(peer)) == 0;
 }
 
 static const ClaimsPeerOps ops = {
@@ -164,13 +176,15 @@ static const ClaimsPeerOps ops = {
 static void
 on_added(Peer *peer, void *takeover)
 {
-	peer->claims = claims_peer_new(takeover_get_claims(takeover), peer->name, &ops, peer);
+	peer->claims = g_new0(struct PeerClaims, 1);
+	peer->claims->engine =
+		claims_peer_new(takeover_get_claims(takeover), peer->name, &ops, peer);
 }
 
 static void
 on_freed(Peer *peer, void *takeover)
 {
-	claims_peer_free(g_steal_pointer(&peer->claims));
+	claims_peer_free(g_steal_pointer(&peer->claims->engine));
 	takeover_schedule(takeover);
 }
 

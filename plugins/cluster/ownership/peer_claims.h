@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "ownership/claims.h"
 #include "relay/peer.h"
 
 void peer_claims_observe(Observers *observers, Takeover *takeover);
@@ -17,5 +18,8 @@ void peer_claims_observe(Observers *observers, Takeover *takeover);
  */
 void peer_claims_set_absent(Peer *peer, GHashTable *ids);
 
-/* Whether sessions may move over this link of the peer. */
+ClaimsPeer *peer_get_claims(const Peer *peer); /* NULL while it is freed */
+
+/* Whether sessions may move between this node and the peer; and over this link of it. */
+bool peer_can_move(const Peer *peer);
 bool peer_can_move_over(const Peer *peer, const Link *link);

@@ -2,7 +2,7 @@
 /* directory.c - the journals of the cluster map, as peers */
 #include "relay/directory.h"
 
-#include "relay/peer_priv.h"
+#include "relay/peer.h"
 
 void
 directory_set_own(Cluster *cluster, uint64_t journal, uint64_t disk, const char *name)
@@ -50,9 +50,37 @@ directory_find_dialler(const Cluster *cluster, const Link *link)
 /* ---- journals that leave ---- */
 
 static void
+close_links(Peer *peer, const char *why)
+{
+	dialler_drop(peer->dialler, VMQ_LOG_INFO, why);
+	while (peer_get_accepted(peer) != NULL)
+		accepted_close(peer->accepted,
+		               accepted_get(peer->accepted, accepted_count(peer->accepted) - 1),
+		               why);
+}
+
+static void
 retire(Cluster *cluster, Peer *peer)
 {
-	peer_retire(peer);
+	if (!peer_is_listed(peer) && peer->rules->survives &&
+	    spool_get_length(peer_get_spool(peer)) > 0)
+		vmq_error("cluster",
+		          "node %s has returned with a new journal: the %u messages that were kept "
+		          "for its old one are lost",
+		          peer->name, spool_get_length(peer_get_spool(peer)));
+	vmq_debug("cluster", "peer %s has retired", peer->key);
+	peer->said_goodbye = true;
+	close_links(peer, "its journal has retired");
+	peer_forget_groups(peer);
+
+	/* It has acknowledged what it has taken for groups, so the rest goes to other members. */
+	spool_resume(peer_get_spool(peer), 0);
+	peer_drop_messages(peer, false);
+	peer->entry.journal = 0;
+	peer_set_kind(peer, peer->rules->is_extended, false);
+	peer->said_goodbye = true;
+	peer_tell(peer, PEER_EVENT_ENDED);
+	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
 	g_hash_table_remove(cluster->peers, peer->key);
 }
 
@@ -62,7 +90,7 @@ is_superseded(const Cluster *cluster, const Peer *peer)
 {
 	const DirectoryEntry *entry;
 
-	if (peer->up_ms != 0 || peer->accepted->len > 0)
+	if (peer_has_any_link(peer))
 		return false;
 	for (unsigned i = 0; (entry = get_entry(cluster, i)) != NULL; i++)
 		if (!entry->is_draining && *entry->address != '\0' &&
@@ -83,8 +111,8 @@ retire_all(Cluster *cluster)
 	for (const GList *link = peers; link != NULL; link = link->next) {
 		Peer *peer = link->data;
 
-		if (peer->journal != 0 ? !g_hash_table_contains(listed, &peer->journal)
-		                       : is_superseded(cluster, peer))
+		if (peer_is_listed(peer) ? !g_hash_table_contains(listed, &peer->entry.journal)
+		                         : is_superseded(cluster, peer))
 			retire(cluster, peer);
 		else if (peer_is_out_of_reach(peer))
 			peer_tell(peer, PEER_EVENT_ENDED);
@@ -99,9 +127,70 @@ recognize(Cluster *cluster, const DirectoryEntry *entry)
 {
 	Peer *peer = g_hash_table_lookup(cluster->peers, entry->name);
 
-	if (peer != NULL && peer->journal == 0 && peer->is_restored &&
+	if (peer != NULL && !peer_is_listed(peer) && peer->is_restored &&
 	    entry->key == directory_make_key(entry->journal, entry->name))
 		peer_give_key(peer, entry->journal);
+}
+
+/*
+ * Until it has told this process its interest, it wants everything. "#" says so in the journal if no
+ * filters are known there; else it is a guess (outbox_set_guessing()).
+ */
+static void
+begin_listing(Peer *peer)
+{
+	peer_set_kind(peer, true, true);
+	peer->said_goodbye = false;
+	dialler_forget(peer->dialler, DIAL_ADDRESS_TAKEN);
+	peer->last_link_ms = vmq_now_ms();
+	if (!peer_has_sink(peer) || peer->cluster->stand_in != NULL)
+		filters_add(peer->filters, "#");
+	outbox_set_guessing(peer->outbox, !filters_match_all(peer->filters));
+	if (!filters_match_all(peer->filters) && peer->cluster->stage == CLUSTER_RESTORED)
+		outbox_end_early(peer->outbox); /* no message is under way yet */
+	peer_open_sink(peer);
+	vmq_sink_want_all(peer_get_sink(peer), true);
+	outbox_write_note(peer->outbox, false);
+	peer_tell(peer, PEER_EVENT_EXPECTED);
+}
+
+/* TCP may take long to notice the end of an outage, and a new link works at once. */
+static void
+set_address(Peer *peer, const char *address)
+{
+	bool was_alive = peer->life == PEER_ALIVE, is_alive = *address != '\0';
+
+	peer->life = is_alive ? PEER_ALIVE : PEER_DEAD;
+	if (is_alive) {
+		dialler_set_address(peer->dialler, address);
+		dialler_dial_now(peer->dialler); /* it may have learned of this journal, too */
+	} else {
+		dialler_drop(peer->dialler, peer_loss_level(peer), "its node does not answer");
+	}
+	if (is_alive != was_alive)
+		peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
+}
+
+static void
+apply_entry(Peer *peer, const DirectoryEntry *entry)
+{
+	DirectoryEntry former = peer->entry;
+
+	peer->entry = *entry;
+	if (!g_str_equal(peer->name, entry->name)) {
+		g_free(peer->name);
+		peer->name = g_strdup(entry->name);
+	}
+	if (former.disk == 0)
+		begin_listing(peer);
+	if (former.disk != entry->disk) {
+		close_links(peer, "another process writes its journal");
+		peer->said_goodbye = false;
+	}
+	set_address(peer, entry->address);
+	outbox_set_full(peer->outbox, entry->is_full);
+	if (peer->entry.is_draining && !former.is_draining)
+		accepted_send_sums(peer->accepted); /* it must know that no message is only there */
 }
 
 static void
@@ -112,17 +201,15 @@ list(Cluster *cluster, const DirectoryEntry *entry)
 
 	Peer *peer = g_hash_table_lookup(cluster->peers, entry->key);
 
-	if (peer != NULL && peer->journal != 0 && peer->journal != entry->journal)
+	if (peer != NULL && peer_is_listed(peer) && peer->entry.journal != entry->journal)
 		retire(cluster, peer);
-	peer_list(peer_find_or_add(cluster, entry->key), entry);
+	apply_entry(peer_find_or_add(cluster, entry->key), entry);
 }
 
 void
 directory_apply(Cluster *cluster)
 {
 	const DirectoryEntry *entry = find_entry(cluster, cluster->journal);
-	GHashTableIter        iter;
-	gpointer              peer;
 
 	if (cluster->directory == NULL || cluster->stage == CLUSTER_RESTORING)
 		return;
@@ -130,8 +217,7 @@ directory_apply(Cluster *cluster)
 	cluster->is_draining |= entry != NULL && entry->is_draining;
 	if (cluster->map_version != cluster->directory_version) {
 		cluster->map_version = cluster->directory_version;
-		g_hash_table_iter_init(&iter, cluster->peers);
-		while (g_hash_table_iter_next(&iter, NULL, &peer))
+		FOR_EACH_PEER (peer, cluster)
 			peer_tell_version(peer);
 	}
 

@@ -70,16 +70,13 @@ keep(Early *early, VmqMsg *msg, const VmqGrant *grant)
 static void
 on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 {
-	Early         *early = data;
-	GHashTableIter iter;
-	gpointer       peer;
+	Early *early = data;
 
 	if (early->state == EARLY_FOR_PEERS || vmq_msg_get_qos(msg) > 0)
 		keep(early, msg, grant);
 	missed_offer(early->cluster->missed, msg);
-	g_hash_table_iter_init(&iter, early->cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		peer_take_early(peer, msg);
+	FOR_EACH_PEER (peer, early->cluster)
+		outbox_take_early(peer->outbox, msg);
 }
 
 /* A peer is met: it gets the messages that were published so far. */
@@ -92,7 +89,7 @@ on_sink_opened(Peer *peer, void *data)
 
 	for (unsigned i = early->n_for_groups;
 	     (msg = spool_get_message(early->spool, i, &number)) != NULL; i++)
-		peer_take_early(peer, msg);
+		outbox_take_early(peer->outbox, msg);
 }
 
 static VmqMsg *
@@ -103,6 +100,19 @@ on_get_message(void *data, unsigned i, uint64_t *number)
 
 static const VmqSinkOps sink_ops = {.deliver = on_deliver, .get_message = on_get_message};
 
+/* Returns true if the peer gets all later messages by its filters, or cannot be reached. */
+static bool
+let_leave(const Peer *peer)
+{
+	const Link *link = peer_get_dialled(peer);
+	bool        is_ready = outbox_can_send(peer->outbox) &&
+	                (filters_are_told(peer->filters) || !peer->rules->is_extended) &&
+	                (peer_has_told_groups(peer) || !link_can(link, "groups"));
+
+	return outbox_leave_early(peer->outbox, is_ready) ||
+	       (link == NULL && peer_get_join_step(peer) == PEER_JOIN_DONE);
+}
+
 /* EARLY_FOR_PEERS ends when all peers get their messages by their filters. */
 static void
 check_peers(Early *early)
@@ -110,12 +120,9 @@ check_peers(Early *early)
 	Cluster *cluster = early->cluster;
 	bool is_done = gossip_knows_all(cluster->gossip) && g_hash_table_size(cluster->peers) > 0;
 	int64_t  end_ms = early->end_ms;
-	GHashTableIter iter;
-	gpointer       peer;
 
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
-		if (peer_leave_early(peer, false) && !peer_owes_groups(peer))
+	FOR_EACH_PEER (peer, cluster) {
+		if (let_leave(peer) && !peer_owes_groups(peer))
 			continue;
 		is_done = false;
 		if (peer_returns(peer)) /* messages wait for its sessions as long as clients do */
@@ -123,9 +130,8 @@ check_peers(Early *early)
 	}
 	if (!is_done && vmq_now_ms() < end_ms)
 		return;
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer)) {
-		peer_leave_early(peer, true);
+	FOR_EACH_PEER (peer, cluster) {
+		outbox_end_early(peer->outbox);
 		if (peer_owes_groups(peer))
 			vmq_warn("cluster",
 			         "peer %s has not told its subscriptions, so every message is kept "
@@ -139,11 +145,7 @@ check_peers(Early *early)
 static bool
 knows_all_groups(const Cluster *cluster)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	FOR_EACH_PEER (peer, cluster)
 		if (peer_owes_groups(peer))
 			return false;
 	return cluster->stage == CLUSTER_STARTED;

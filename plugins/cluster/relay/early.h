@@ -9,7 +9,7 @@
  * lasts up to claim_timeout longer.
  *
  * A journal of the map is never given up. Its own spool takes everything until it tells its filters
- * (peer_map.c), and messages with QoS 1 and 2 stay here until it has told its groups (missed.h).
+ * (directory.c), and messages with QoS 1 and 2 stay here until it has told its groups (missed.h).
  *
  * Owner:   the cluster.        Threads: control.
  * Memory:  bounded by max_spool_messages and max_spool_bytes.

@@ -2,9 +2,10 @@
 /* groups.c - shared groups that have members on several nodes */
 #include "relay/groups.h"
 
-#include "relay/peer_priv.h"
+#include "relay/spool.h"
 
 #include <vibemq/hash.h>
+#include <vibemq/log.h>
 
 /* Messages without a member are tried again after this time, VMQ_MAX_REFUSALS times at most. */
 #define RETRY_MS 100
@@ -23,6 +24,7 @@
 struct Groups {
 	Cluster    *cluster;
 	GroupsTellFunc tell;
+	GroupsKnowFunc knows_all_members;
 	GHashTable *told;    /* name -> VmqMembers: what the peers know */
 	Spool      *waiting; /* messages without a member */
 	VmqAddr sink; /* gets no messages; the journal keeps those that are waiting as its own */
@@ -114,23 +116,6 @@ count_lost(const Cluster *cluster, const char *group, unsigned n)
 	                 "%u messages for group=%s are lost: its last member has left", n, group);
 }
 
-/* A journal of the map that has not told its groups over its present link may have got a member. */
-static bool
-knows_all_members(const Cluster *cluster)
-{
-	GHashTableIter iter;
-	gpointer       value;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		const Peer *peer = value;
-
-		if (peer->journal != 0 && (!peer->groups_received || peer->accepted->len == 0))
-			return false;
-	}
-	return true;
-}
-
 void
 groups_choose_again(Groups *groups, VmqMsg *msg)
 {
@@ -146,7 +131,7 @@ groups_choose_again(Groups *groups, VmqMsg *msg)
 	if (vmq_group_deliver(groups->cluster->host, group, msg))
 		return;
 
-	bool is_sure = knows_all_members(groups->cluster);
+	bool is_sure = groups->knows_all_members(groups->cluster);
 	g_autoptr(VmqMsg) later = groups_copy(msg, group, n_refusals + is_sure);
 
 	if (!groups_are_waiting(groups))
@@ -217,12 +202,13 @@ groups_start(Groups *groups)
 /* ---- life ---- */
 
 Groups *
-groups_new(Cluster *cluster, GroupsTellFunc tell)
+groups_new(Cluster *cluster, GroupsTellFunc tell, GroupsKnowFunc knows_all_members)
 {
 	Groups *groups = g_new0(Groups, 1);
 
 	groups->cluster = cluster;
 	groups->tell = tell;
+	groups->knows_all_members = knows_all_members;
 	groups->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 	groups->sink = VMQ_ADDR_NONE;
 	groups->waiting = new_spool(groups);

@@ -17,7 +17,10 @@
 /* Sends a GROUPS frame with a change to the peers. `joined`: it has its first connected member; or NULL. */
 typedef void (*GroupsTellFunc)(const Cluster *cluster, const GByteArray *frame, const char *joined);
 
-Groups *groups_new(Cluster *cluster, GroupsTellFunc tell);
+/* False if a peer may have members of which it has not told. */
+typedef bool (*GroupsKnowFunc)(const Cluster *cluster);
+
+Groups *groups_new(Cluster *cluster, GroupsTellFunc tell, GroupsKnowFunc knows_all_members);
 void    groups_free(Groups *groups); /* accepts NULL */
 
 /* The name of its sink in the journal, which keeps the messages that wait for a member. */

@@ -16,7 +16,8 @@ typedef struct {
 struct Observers {
 	GArray      *of_events[PEER_N_EVENTS]; /* of Observer */
 	Handler      of_frames[FRAME_N_TYPES];
-	PeerMoveFunc on_move;
+	PeerForwardFunc on_forward;
+	PeerMoveFunc    on_move;
 	void        *move_data;
 };
 
@@ -56,9 +57,11 @@ observers_handle_frames(Observers *observers, FrameType type, PeerTrust trust, P
 }
 
 void
-observers_handle_moves(Observers *observers, PeerMoveFunc func, void *data)
+observers_handle_moves(Observers *observers, PeerForwardFunc on_forward, PeerMoveFunc func,
+                       void *data)
 {
 	g_assert(observers->on_move == NULL);
+	observers->on_forward = on_forward;
 	observers->on_move = func;
 	observers->move_data = data;
 }
@@ -92,4 +95,10 @@ observers_give_move(const Observers *observers, Peer *peer, uint64_t number, Vmq
 {
 	if (observers->on_move != NULL)
 		observers->on_move(peer, number, payload, observers->move_data);
+}
+
+bool
+observers_give_forward(const Observers *observers, const Peer *peer, VmqBytes payload)
+{
+	return observers->on_forward != NULL && observers->on_forward(peer, payload);
 }

@@ -21,6 +21,8 @@ typedef enum {
 	PEER_EVENT_SINK_OPENED,   /* messages are kept for it from now on */
 	PEER_EVENT_DIALLED,       /* the link to it is up; answers may be lost with the last one */
 	PEER_EVENT_DRAINED,       /* that link has sent what it had */
+	PEER_EVENT_DIAL_ENDED,    /* it has ended, or has not come up */
+	PEER_EVENT_ACCEPTED,      /* the peer has dialled a new link */
 	PEER_EVENT_LINKS_CHANGED, /* one of its links has come or gone, or it has died or left */
 	PEER_EVENT_HUNG_UP,       /* a link that it had dialled has ended */
 	PEER_EVENT_INTEREST_TOLD, /* it has been sent all filters of this node */
@@ -42,6 +44,9 @@ typedef void (*PeerFrameFunc)(Peer *peer, Link *link, const Frame *frame, void *
  */
 typedef void (*PeerMoveFunc)(Peer *peer, uint64_t number, VmqBytes payload, void *data);
 
+/* Gets such a message first. False: it is no MOVE_FORWARD. */
+typedef bool (*PeerForwardFunc)(const Peer *sender, VmqBytes payload);
+
 Observers *observers_new(void);
 void       observers_free(Observers *observers);
 
@@ -50,9 +55,11 @@ void observers_add(Observers *observers, PeerEvent event, PeerEventFunc func, vo
 /* Each type of frame has one handler at most, and so have the messages of moves. */
 void observers_handle_frames(Observers *observers, FrameType type, PeerTrust trust,
                              PeerFrameFunc func, void *data);
-void observers_handle_moves(Observers *observers, PeerMoveFunc func, void *data);
+void observers_handle_moves(Observers *observers, PeerForwardFunc on_forward, PeerMoveFunc func,
+                            void *data);
 
 /* For peers. What has no handler is ignored. */
 void observers_tell(const Observers *observers, Peer *peer, PeerEvent event);
 void observers_give_frame(const Observers *observers, Peer *peer, Link *link, const Frame *frame);
 void observers_give_move(const Observers *observers, Peer *peer, uint64_t number, VmqBytes payload);
+bool observers_give_forward(const Observers *observers, const Peer *peer, VmqBytes payload);

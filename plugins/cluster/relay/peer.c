@@ -1,140 +1,98 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peer.c - another node: the link that this node dials, and the peer's state */
+/* peer.c - another node: passes frames and events to its parts */
+#include "relay/peer.h"
+
 #include "link/protection.h"
-#include "relay/peer_priv.h"
-
-#include <string.h>
-
-/* The pause between two dials doubles each time, and varies by a fifth at random. */
-#define BACKOFF_FIRST_MS 100
-#define BACKOFF_LAST_MS  10000
-
-/* A link that was up for this long sets the pause back to its first value. */
-#define BACKOFF_RESET_MS 1000
-
-/* The longest pause after any link that was up: clients wait for the next one. */
-#define BACKOFF_LOST_MS 1000
-
-/* The pause after another node has answered: an operator has to correct an address then. */
-#define BACKOFF_ADDRESS_TAKEN_MS 60000
-
-/*
- * A node is dialled this often after its last sign of life. Forged gossip can tell of many nodes
- * that do not exist, all at the address of a third party.
- */
-#define MAX_SILENT_DIALS 3
-
-/* From this pause on, a peer that can dial this node but cannot be dialled is logged. */
-#define BACKOFF_WARN_MS 1600
-
-/* A peer that gossip does not hear of answers a Ping over its link within this time. */
-#define PROBE_MS 1000
-
-/* ---- the link ---- */
+#include "relay/interest.h"
+#include "relay/portions.h"
 
 void
-peer_dial_now(Peer *peer)
+peer_open_sink(Peer *peer)
 {
-	if (peer->dialled != NULL || peer->address == NULL || peer->cluster->stopping ||
-	    peer->cluster->stage != CLUSTER_STARTED)
+	bool is_new = !peer_has_sink(peer);
+
+	outbox_set_keeping(peer->outbox, KEEPING_MESSAGES);
+	if (!is_new)
 		return;
-	peer->address_taken = false;
-	peer->dial_failed = false;
-	peer->backoff_ms = BACKOFF_FIRST_MS;
-	vmq_timer_set(peer->dial_timer, 0);
+	filters_subscribe(peer->filters);
+	peer_tell(peer, PEER_EVENT_SINK_OPENED);
+}
+
+/* ---- both links ---- */
+
+static void
+meet_process(Peer *peer, const Link *link)
+{
+	peer_set_kind(peer, link_is_vibemqd(link), link_can(link, CLUSTER_CAP_JOURNAL));
+	/* Their subscribers have ended with the peer's old process. */
+	if (outbox_get_keeping(peer->outbox) == KEEPING_IN_DOUBT &&
+	    link_get_process(link) != outbox_get_process(peer->outbox))
+		peer_drop_messages(peer, false);
+	peer_open_sink(peer);
 }
 
 static void
-dial_later(Peer *peer)
+send_version(const Peer *peer, Link *link)
 {
-	double jitter = 0.8 + 0.4 * g_random_double();
+	g_autoptr(GByteArray) frame = NULL;
 
-	vmq_timer_set(peer->dial_timer,
-	              (unsigned) (MIN(peer->backoff_ms, peer->journal != 0 ? BACKOFF_LOST_MS
-	                                                                   : BACKOFF_LAST_MS) *
-	                          jitter));
-	peer->backoff_ms = MIN(peer->backoff_ms * 2, BACKOFF_LAST_MS);
+	if (!peer->rules->follows_map)
+		return;
+	frame = g_byte_array_new();
+	frame_put_version(frame, peer->cluster->map_version);
+	link_send(link, frame);
 }
 
-/* Messages from the peer arrive, but not those for it: usually it advertises a wrong address. */
 static void
-warn_if_one_way(Peer *peer, const char *why)
+take_version(const Peer *peer, Link *link, uint64_t version)
 {
-	if (peer->warned_one_way || peer->address_taken || peer->accepted->len == 0 ||
-	    peer->backoff_ms < BACKOFF_WARN_MS)
-		return;
-	peer->warned_one_way = true;
-	vmq_warn("cluster",
-	         "peer %s has dialled this node, but cannot be dialled at %s: %s; messages for it "
-	         "are kept until it can; check its peer_advertise_addr and the firewalls",
-	         peer->name, peer->address, why);
+	if (peer->rules->follows_map && version > peer->cluster->map_version)
+		link_hold(link);
 }
 
 void
-peer_drop_dialled(Peer *peer, VmqLogLevel level, const char *why)
+peer_tell_version(const Peer *peer)
 {
-	int64_t up_ms = peer->up_ms;
-	bool    was_refused = link_was_refused(peer->dialled);
-
-	if (up_ms != 0)
-		peer->had_no_filters = peer->interest_received && !peer_has_filters(peer) &&
-		                       link_can(peer->dialled, CLUSTER_CAP_MOVES);
-	peer->up_ms = 0;
-	peer->is_resumed = peer->sends_none = peer->has_retained = false;
-	peer->interest_received = false;
-	g_clear_pointer(&peer->dialled, link_free);
-	peer_stop_push(peer);
-	peer_pace_end(peer);
-	vmq_throttle_release(peer->throttle);
-	if (peer->cluster->gossip != NULL)
-		gossip_reintroduce(peer->cluster->gossip, peer->name);
-	if (up_ms != 0) {
-		peer_join_groups(peer);
-		peer->last_link_ms = vmq_now_ms();
-		vmq_counter_add(peer->cluster->counters.link_downs, 1);
-		vmq_log(level, "cluster", "peer %s down: %s", peer->name, why);
-		peer->backoff_ms = vmq_now_ms() - up_ms >= BACKOFF_RESET_MS
-		                           ? BACKOFF_FIRST_MS
-		                           : MIN(peer->backoff_ms, BACKOFF_LOST_MS);
-	} else {
-		vmq_debug("cluster", "peer %s: dialling %s failed: %s", peer->name, peer->address,
-		          why);
-		warn_if_one_way(peer, why);
+	if (peer_get_dialled(peer) != NULL) {
+		send_version(peer, peer_get_dialled(peer));
+		link_release(peer_get_dialled(peer));
 	}
-	peer->dial_failed = up_ms == 0;
-	peer->dial_refused = was_refused;
-	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
-	if (!peer->cluster->stopping && (peer->is_alive || !peer->address_taken))
-		dial_later(peer);
-	peer_check_lost(peer);
-	peer->cluster->on_peer_changed(peer->cluster);
+	for (guint i = 0; i < accepted_count(peer->accepted); i++) {
+		send_version(peer, accepted_get(peer->accepted, i));
+		link_release(accepted_get(peer->accepted, i));
+	}
 }
 
-static void
-on_dialled_down(Link *link, const char *why, void *data)
+void
+peer_renew_links(Peer *peer)
 {
-	(void) link;
-	peer_drop_dialled(data, peer_loss_level(data), why);
+	const Link *link = dialler_get_link(peer->dialler);
+
+	if (link != NULL && !protection_allows(peer->cluster->protection, link, true)) {
+		dialler_drop(peer->dialler, VMQ_LOG_INFO,
+		             "this node dials again with its new secret");
+		dialler_dial_now(peer->dialler);
+	}
+	accepted_close_refused(peer->accepted);
 }
 
-/*
- * The address of a dead node is soon given to another one, while gossip remembers the dead for
- * long. So a dead peer is not dialled there again until it gives a sign of life.
- */
+/* ---- the link that this node dials ---- */
+
 static void
-leave_address(Peer *peer, const char *holder)
+resume(Peer *peer, const Link *link, uint64_t number)
 {
-	if (peer->is_alive)
-		vmq_warn("cluster",
-		         "peer %s cannot be reached: at its address %s answers node %s; check the "
-		         "peer_advertise_addr of both",
-		         peer->name, peer->address, holder);
-	else
-		vmq_info("cluster", "peer %s is not at %s any more, %s is", peer->name, peer->address,
-		         holder);
-	peer->address_taken = true;
-	peer->backoff_ms = BACKOFF_ADDRESS_TAKEN_MS;
-	on_dialled_down(peer->dialled, "another node answered", peer);
+	uint64_t process = link_get_process(link);
+
+	if (outbox_can_send(peer->outbox))
+		return;
+	/*
+	 * The subscribers of a process that has ended are gone, too. If it had a journal, sessions
+	 * that were on their way to it may be only here.
+	 */
+	if (!peer->rules->survives && (process == 0 || process != outbox_get_process(peer->outbox)))
+		peer_drop_messages(peer, true);
+	outbox_resume(peer->outbox, number);
+	push_continue(peer->push);
 }
 
 static void
@@ -142,40 +100,26 @@ on_dialled_up(Link *link, void *data)
 {
 	Peer *peer = data;
 
-	if (peer->journal != 0 ? !peer_is_writer(peer, link)
-	                       : peer->cluster->has_map && link_can(link, CLUSTER_CAP_MAP)) {
-		on_dialled_down(link, "another journal has answered", peer);
-		return;
-	}
-	if (peer->journal == 0 && !g_str_equal(link_get_node_id(link), peer->name)) {
-		leave_address(peer, link_get_node_id(link));
-		return;
-	}
-	peer_send_version(peer, link);
-	peer->up_ms = vmq_now_ms();
-	peer->warned_one_way = false;
+	send_version(peer, link);
+	outbox_set_link(peer->outbox, link);
 	peer->said_goodbye = false;
-	peer->dial_refused = false;
-	peer->is_vibemqd = link_is_vibemqd(link);
-	peer->has_journal = link_can(link, "journal");
-	vmq_info("cluster", "peer %s up at %s (%s)", peer->name, peer->address,
+	vmq_info("cluster", "peer %s up at %s (%s)", peer->name, dialler_get_address(peer->dialler),
 	         link_can(link, CLUSTER_CAP_STAND_IN) ? "a stand-in"
-	         : peer->is_vibemqd                   ? "vibemqd"
+	         : link_is_vibemqd(link)              ? "vibemqd"
 	                                              : "VibeMQ");
-	peer->knows_groups = link_can(link, "groups");
 	peer_send_groups(peer);
-	peer_open_sink(peer, link);
+	meet_process(peer, link);
 	peer_join_groups(peer);
 	/* Peers with these capabilities begin by listing the messages that they have. */
-	if (peer->is_vibemqd && !link_can(link, "sums"))
-		peer_start_push(peer, NULL);
+	if (peer->rules->is_extended && !link_can(link, "sums"))
+		push_start(peer->push, NULL);
 	if (!link_can(link, "ack"))
-		peer_resume(peer, 0);
+		resume(peer, link, 0);
 	else
-		peer_repeat_ack(peer);
+		inbox_repeat_ack(peer->inbox);
 	peer_tell(peer, PEER_EVENT_DIALLED);
 	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
-	peer->cluster->on_peer_changed(peer->cluster);
+	peer_note_change(peer);
 }
 
 static void
@@ -187,9 +131,8 @@ on_dialled_drained(Link *link, void *data)
 		link_set_told(link, NULL);
 		peer_send_groups(peer);
 	}
-	peer_send_spool(peer);
-	vmq_throttle_update(peer->throttle);
-	peer_continue_push(peer);
+	outbox_on_drained(peer->outbox);
+	push_continue(peer->push);
 	peer_tell(peer, PEER_EVENT_DRAINED);
 }
 
@@ -201,370 +144,270 @@ on_dialled_frame(Link *link, const Frame *frame, void *data)
 	switch (frame->type) {
 	case FRAME_SUBSCRIPTION_SYNC:
 	case FRAME_SUBSCRIPTION_UPDATE:
-		peer_take_filters(peer, link, frame);
+		filters_take(peer->filters, link, frame);
 		break;
 	case FRAME_PUSHED:
-		peer_take_end_of_filters(peer);
+		filters_take_end(peer->filters);
 		break;
 	case FRAME_GOODBYE:
 		peer->said_goodbye = true;
 		break;
 	case FRAME_ACK:
-		peer_resume(peer, frame->number);
+		resume(peer, link, frame->number);
 		break;
 	case FRAME_VERSION:
-		peer_take_version(peer, link, frame->number);
+		take_version(peer, link, frame->number);
 		break;
 	case FRAME_PORTION:
-		peer_take_portion(peer, frame->portion);
+		if (outbox_take_portion(peer->outbox, frame->portion))
+			push_continue(peer->push);
 		break;
 	case FRAME_RETAINED_SUMS:
-		peer_start_push(peer, frame);
+		push_start(peer->push, frame);
 		break;
 	case FRAME_PUBLISH: /* VibeMQ does not send it over this link, but the protocol allows it */
-		peer_receive(peer, link, frame);
+		inbox_receive(peer->inbox, link, frame);
 		break;
 	default:
 		break;
 	}
 }
 
-static const LinkEvents dialled_events = {
-	.on_up = on_dialled_up,
-	.on_frame = on_dialled_frame,
-	.on_drained = on_dialled_drained,
+static void
+on_dialled_down(Peer *peer, const Link *link)
+{
+	bool wants_nothing = filters_are_told(peer->filters) && filters_count(peer->filters) == 0;
+
+	filters_lose_link(peer->filters);
+	push_reset(peer->push);
+	outbox_set_link(peer->outbox, NULL);
+	peer_tell(peer, PEER_EVENT_DIAL_ENDED);
+	if (link != NULL) {
+		fate_set_deserted(peer->fate, wants_nothing && link_can(link, CLUSTER_CAP_MOVES));
+		peer_join_groups(peer);
+	}
+	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
+	peer_check_fate(peer);
+	peer_note_change(peer);
+}
+
+static const DiallerEvents dialler_events = {
+	.link = {.on_up = on_dialled_up,
+                 .on_frame = on_dialled_frame,
+                 .on_drained = on_dialled_drained},
 	.on_down = on_dialled_down,
+	.on_silence = peer_check_fate,
 };
 
-/* Counts dials without a sign of life, and refuses them when there have been too many. */
-static bool
-may_dial(Peer *peer)
-{
-	if (peer->journal != 0)
-		return peer->is_alive && peer->cluster->is_listed;
-	if (peer->accepted->len > 0 || gossip_is_present(peer->cluster->gossip, peer->name)) {
-		peer->n_silent_dials = 0;
-		return true;
-	}
-	if (peer->n_silent_dials >= MAX_SILENT_DIALS)
-		return false;
-	peer->n_silent_dials++;
-	return true;
-}
+/* ---- the links that the peer has dialled ---- */
 
-/*
- * After an outage, TCP may wait as long again before it sends again. A new link works at once, so it
- * replaces the old one if that does not answer.
- */
 static void
-probe_link(Peer *peer)
+on_oldest(Peer *peer)
 {
-	link_probe(peer->dialled);
-	vmq_timer_set(peer->dial_timer, PROBE_MS);
+	portions_reset(peer->portions);
+	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
+	inbox_read_link(peer->inbox, peer_get_accepted(peer));
 }
 
 static void
-replace_silent_link(Peer *peer)
+on_accepted_down(Link *link, const char *why, void *data)
 {
-	if (peer->up_ms == 0 || link_has_answered(peer->dialled))
-		return;
-	peer_drop_dialled(peer, VMQ_LOG_INFO, "it gossips again, but this link does not answer");
-	peer_dial_now(peer);
+	accepted_close(((Peer *) data)->accepted, link, why);
 }
 
 static void
-on_dial_timer(void *data)
+on_accepted_frame(Link *link, const Frame *frame, void *data)
 {
-	Peer   *peer = data;
-	VmqTls *tls;
-	g_autoptr(GError) error = NULL;
+	Peer *peer = data;
 
-	if (peer->dialled != NULL) {
-		replace_silent_link(peer);
-		return;
+	if (frame->type == FRAME_PUBLISH) {
+		inbox_receive(peer->inbox, link, frame);
+	} else if (frame->type == FRAME_ACK) {
+		outbox_take_ack(peer->outbox, link, frame->number);
+	} else if (frame->type == FRAME_VERSION) {
+		take_version(peer, link, frame->number);
+	} else if (frame->type == FRAME_PAUSED) {
+		portions_take_pause(peer->portions, frame->is_first);
+	} else if (frame->type == FRAME_GROUPS) {
+		peer_take_groups(peer, frame);
+	} else if (frame->type == FRAME_PUSHED) {
+		inbox_note_pushed(peer->inbox);
+	} else if (frame->type == FRAME_GOODBYE) {
+		/*
+		 * Over one of several links it ends only that link: the node may have been started
+		 * again since it sent the Goodbye, or somebody else may use its name.
+		 */
+		peer->said_goodbye = accepted_count(peer->accepted) == 1;
+		if (peer->said_goodbye) {
+			vmq_info("cluster", "peer %s says goodbye: it stops", peer->name);
+			peer_tell(peer, PEER_EVENT_ENDED);
+		} else {
+			vmq_debug("cluster", "peer %s: Goodbye over one of its links, from %s",
+			          peer->name, link_get_address(link));
+		}
+		accepted_remove(peer->accepted, link);
+	} else {
+		observers_give_frame(peer->cluster->observers, peer, link, frame);
 	}
-	if (peer->cluster->stopping || peer->address == NULL)
-		return;
-	if (!may_dial(peer)) {
-		peer_check_lost(peer);
-		dial_later(peer);
-		return;
-	}
-	tls = protection_new_tls(peer->cluster->protection,
-	                         peer->journal != 0 ? peer->host : peer->name);
-	peer->dialled =
-		link_dial(peer->address, tls, &peer->cluster->link, &dialled_events, peer, &error);
-	vmq_tls_free(tls);
-	if (peer->dialled != NULL && peer->journal != 0)
-		link_set_number(peer->dialled, CLUSTER_CAP_TO, peer->journal);
-	if (peer->dialled != NULL)
-		return;
-	vmq_debug("cluster", "peer %s: dialling %s failed: %s", peer->name, peer->address,
-	          error->message);
-	warn_if_one_way(peer, error->message);
-	peer->dial_failed = true;
-	dial_later(peer);
-	peer->cluster->on_peer_changed(peer->cluster);
 }
+
+/* Clients can subscribe to very many filters, so the link takes some of them before more are sent. */
+static void
+on_accepted_drained(Link *link, void *data)
+{
+	Peer *peer = data;
+
+	if (link_get_told(link) != NULL && interest_send_part(peer->cluster->interest, link))
+		peer_tell(peer, PEER_EVENT_INTEREST_TOLD);
+}
+
+static const LinkEvents accepted_events = {
+	.on_frame = on_accepted_frame,
+	.on_drained = on_accepted_drained,
+	.on_down = on_accepted_down,
+};
 
 void
-peer_set_address(Peer *peer, const char *address)
+peer_accept_link(Peer *peer, Link *link)
 {
-	NodeAddress parsed;
-
-	if (!node_address_parse(address, &parsed) || !node_address_is_usable(&parsed)) {
-		vmq_warn("cluster",
-		         "peer %s cannot be reached: it advertises %s, which nobody can dial; set "
-		         "its peer_advertise_addr",
-		         peer->name, address);
-		return;
+	vmq_debug("cluster", "peer %s dialled us from %s", peer->name, link_get_address(link));
+	link_set_events(link, &accepted_events, peer);
+	send_version(peer, link);
+	/* Messages may come before this node can dial the peer. The journal has to know their numbers. */
+	if (link_is_vibemqd(link)) {
+		meet_process(peer, link);
+		link_set_told(link, "");
 	}
-	if (g_strcmp0(peer->address, address) == 0)
-		return;
-	g_free(peer->address);
-	peer->address = g_strdup(address);
+	accepted_add(peer->accepted, link);
 	peer->said_goodbye = false;
-	if (peer->dialled != NULL)
-		on_dialled_down(peer->dialled, "its address changed", peer);
-	peer_dial_now(peer);
+	fate_set_deserted(peer->fate, false);
+	peer_tell(peer, PEER_EVENT_ACCEPTED);
+	on_accepted_drained(link, peer);
+	accepted_send_sums_over(peer->accepted, link);
+	dialler_dial_now(peer->dialler);
+	if (!link_is_vibemqd(link)) /* nothing more comes from it that readiness waits for */
+		peer_note_change(peer);
 }
+
+/* ---- gossip ---- */
 
 void
 peer_set_gossiped_caps(Peer *peer, VmqBytes caps)
 {
 	if (link_caps_have(caps, CLUSTER_CAP_LEFT)) {
-		peer_check_lost(peer);
+		peer_check_fate(peer);
 		return;
 	}
-	if (!peer->cluster->has_map || peer->up_ms != 0 || peer->accepted->len > 0 ||
+	if (!peer->cluster->has_map || peer_has_any_link(peer) ||
 	    !link_caps_have(caps, CLUSTER_CAP_JOURNAL))
 		return;
 	if (peer->last_link_ms == 0) /* its silence begins now */
 		peer->last_link_ms = vmq_now_ms();
-	peer->has_journal = true;
+	peer_set_kind(peer, peer->rules->is_extended, true);
 	peer_tell(peer, PEER_EVENT_EXPECTED);
 }
-
-void
-peer_renew_links(Peer *peer)
-{
-	if (peer->dialled != NULL &&
-	    !protection_allows(peer->cluster->protection, peer->dialled, true)) {
-		peer_drop_dialled(peer, VMQ_LOG_INFO, "this node dials again with its new secret");
-		peer_dial_now(peer);
-	}
-	peer_close_refused(peer);
-}
-
-/* ---- state ---- */
 
 void
 peer_set_alive(Peer *peer, bool alive)
 {
 	if (!alive)
 		vmq_log(peer_loss_level(peer), "cluster", "node %s no longer gossips", peer->name);
-	else if (peer->is_dead)
+	else if (peer->life == PEER_DEAD)
 		vmq_info("cluster", "node %s gossips again", peer->name);
-	if (alive && peer->is_dead && peer->up_ms != 0)
-		probe_link(peer);
-	peer->is_alive = alive;
-	peer->is_dead = !alive;
+	if (alive && peer->life == PEER_DEAD && peer_get_dialled(peer) != NULL)
+		dialler_probe(peer->dialler);
+	peer->life = alive ? PEER_ALIVE : PEER_DEAD;
 	if (alive) {
-		peer_dial_now(peer);
+		dialler_dial_now(peer->dialler);
 		return;
 	}
-	if (peer->accepted->len == 0)
+	if (peer_get_accepted(peer) == NULL)
 		peer_tell(peer, PEER_EVENT_ENDED);
 	peer_tell(peer, PEER_EVENT_LINKS_CHANGED);
-	peer_check_lost(peer);
+	peer_check_fate(peer);
 }
 
 void
-peer_check_alive(Peer *peer)
+peer_check_gossip(Peer *peer)
 {
-	if (peer->journal != 0 || gossip_is_present(peer->cluster->gossip, peer->name))
-		return;
-	if (peer->is_alive)
-		peer_set_alive(peer, false);
-	else
-		peer_check_lost(
-			peer); /* without an address it is not dialled, which would do this */
+	const Node *node = gossip_newest(peer->cluster->gossip, peer->name);
+	VmqBytes    full = node != NULL ? node_get(node, CLUSTER_KEY_FULL) : (VmqBytes){0};
+	bool        is_full = full.size == 1 && full.data[0] == '1';
+
+	if (peer->rules->follows_map) {
+		is_full = peer_is_full(peer);
+	} else if (!gossip_is_present(peer->cluster->gossip, peer->name)) {
+		if (peer->life == PEER_ALIVE)
+			peer_set_alive(peer, false);
+		else /* without an address it is not dialled, which would do this */
+			peer_check_fate(peer);
+	}
+	outbox_set_full(peer->outbox, is_full);
 }
 
-VmqLogLevel
-peer_loss_level(const Peer *peer)
-{
-	return peer->said_goodbye || peer->is_draining || peer->cluster->stopping ||
-	                       peer->cluster->is_drained
-	               ? VMQ_LOG_INFO : VMQ_LOG_WARN;
-}
-
-/* A refused connection says enough. After other failures, such as a slow handshake, the next dial may succeed. */
-static bool
-cannot_be_dialled(const Peer *peer)
-{
-	return peer->dial_refused || (peer->dial_failed && peer->backoff_ms >= BACKOFF_WARN_MS);
-}
+/* ---- start and end ---- */
 
 PeerJoinStep
 peer_get_join_step(const Peer *peer)
 {
-	bool is_up = peer->up_ms != 0;
-	bool is_linked = is_up || peer->accepted->len > 0;
 	/* It is dead, and a process will stand in for it: its sessions are not available before. */
 	bool will_come = peer_returns(peer);
 
-	if ((peer->said_goodbye && peer->journal == 0) ||
-	    (!is_linked && (peer->address_taken || (cannot_be_dialled(peer) && !will_come))))
+	if ((peer->said_goodbye && !peer->rules->is_awaited) ||
+	    (!peer_has_any_link(peer) && (dialler_has_met(peer->dialler, DIAL_ADDRESS_TAKEN) ||
+	                                  (dialler_is_hopeless(peer->dialler) && !will_come))))
 		return PEER_JOIN_DONE;
 	/*
 	 * Links come first: join_timeout ends the wait for them. Without a link each way, anybody
 	 * that has dialled this node could keep it waiting for retained messages without end.
 	 */
-	if (!is_up || peer->accepted->len == 0 || (peer->is_vibemqd && !peer->interest_received))
+	if (!peer_has_links(peer) || (peer->rules->is_extended && !filters_are_told(peer->filters)))
 		return PEER_JOIN_LINKS;
-	if (!peer->groups_received && link_can(peer->accepted->pdata[0], "groups"))
+	if (!peer_has_told_groups(peer) && link_can(peer_get_accepted(peer), "groups"))
 		return PEER_JOIN_LINKS;
-	if (!peer->retained_received && link_can(peer->accepted->pdata[0], "pushed"))
+	if (!inbox_was_pushed(peer->inbox) && link_can(peer_get_accepted(peer), "pushed"))
 		return PEER_JOIN_RETAINED;
 	return PEER_JOIN_DONE;
-}
-
-Link *
-peer_get_private_link(const Peer *peer)
-{
-	return peer->up_ms != 0 && peer->accepted->len > 0 &&
-	                       link_get_key_name(peer->dialled) != NULL
-	               ? peer->dialled
-	               : NULL;
-}
-
-Link *
-peer_get_dialled(const Peer *peer)
-{
-	return peer->up_ms != 0 ? peer->dialled : NULL;
-}
-
-Link *
-peer_get_accepted(const Peer *peer)
-{
-	return peer->accepted->len > 0 ? peer->accepted->pdata[0] : NULL;
-}
-
-bool
-peer_is_full(const Peer *peer)
-{
-	return peer->is_full;
 }
 
 bool
 peer_publishes(const Peer *peer)
 {
-	if (peer->journal != 0 || peer_is_out_of_reach(peer))
-		return peer->journal != 0;
+	if (peer->rules->is_awaited || peer_is_out_of_reach(peer))
+		return peer->rules->is_awaited;
 	/* Datagrams may be lost while its links work. */
-	return !vmq_addr_is_none(peer->sink) && (!peer->is_dead || peer->accepted->len > 0) &&
-	       !peer->said_goodbye && !peer->seems_ended;
-}
-
-bool
-peer_returns(const Peer *peer)
-{
-	return peer->journal != 0 ||
-	       (peer->cluster->has_map && peer->has_journal && !peer_is_out_of_reach(peer));
-}
-
-bool
-peer_has_said_goodbye(const Peer *peer)
-{
-	return peer->said_goodbye;
-}
-
-bool
-peer_is_stand_in(const Peer *peer)
-{
-	for (guint i = 0; i < peer->accepted->len; i++)
-		if (link_can(peer->accepted->pdata[i], CLUSTER_CAP_STAND_IN))
-			return true;
-	return false;
+	return outbox_get_keeping(peer->outbox) == KEEPING_MESSAGES &&
+	       (peer->life != PEER_DEAD || peer_get_accepted(peer) != NULL) && !peer->said_goodbye;
 }
 
 bool
 peer_is_unused(const Peer *peer, int64_t idle_ms)
 {
-	return vmq_addr_is_none(peer->sink) && peer->dialled == NULL && peer->accepted->len == 0 &&
-	       vmq_now_ms() - peer->last_link_ms >= idle_ms;
+	return !peer_has_sink(peer) && dialler_get_link(peer->dialler) == NULL &&
+	       peer_get_accepted(peer) == NULL && vmq_now_ms() - peer->last_link_ms >= idle_ms;
 }
 
 void
-peer_begin_stop(Peer *peer)
+peer_restore(Peer *peer, const VmqKeptSink *kept)
 {
-	peer_send_spool(peer); /* it may have paused */
-	if (peer->up_ms != 0 || peer_is_listed(peer))
-		return;
-	peer_forget_groups(peer);
-	peer_move_messages(peer);
-}
-
-bool
-peer_needs_nothing(const Peer *peer)
-{
-	if (peer->goodbye_sent)
-		return peer->needed_nothing;
-	return spool_get_length(peer->spool) == 0 &&
-	       (peer->sends_none || !peer->can_move || !peer->has_journal);
-}
-
-bool
-peer_is_served(const Peer *peer, bool may_need)
-{
-	/* A peer that stops, too, sends no more acknowledgements. */
-	return peer->goodbye_sent || peer->up_ms == 0 || peer->said_goodbye ||
-	       (peer_has_everything(peer) && !may_need);
-}
-
-void
-peer_say_goodbye(Peer *peer)
-{
-	bool is_done = peer->said_goodbye || peer_has_everything(peer);
-
-	if (peer->goodbye_sent)
-		return;
-	peer->needed_nothing = peer_needs_nothing(peer);
-	vmq_timer_stop(peer->dial_timer);
-	if (!peer_is_listed(peer)) /* else the next writer of this journal needs them */
-		peer_forget_groups(peer);
-	/*
-	 * Acknowledges everything first. The peer gives unacknowledged messages of shared groups to other
-	 * members.
-	 */
-	peer_send_ack(peer);
-	if (peer->up_ms != 0)
-		link_say_goodbye(peer->dialled);
-	else if (!is_done && peer->is_kept)
-		vmq_info(
-			"cluster",
-			"peer %s is not connected: it gets the messages that were kept for it when "
-			"this node has been started again",
-			peer->name);
-	else if (!is_done)
-		vmq_warn("cluster",
-		         "peer %s is not connected: this node stops, and the messages that it "
-		         "kept for the peer are lost",
-		         peer->name);
-	peer->goodbye_sent = true;
-}
-
-const char *
-peer_get_name(const Peer *peer)
-{
-	return peer->name;
-}
-
-const char *
-peer_get_key(const Peer *peer)
-{
-	return peer->key;
+	inbox_restore(peer->inbox, outbox_read_note(peer->outbox, kept->note));
+	if (!directory_is_named(peer->entry.journal) && !directory_has_tag(peer->key))
+		peer_give_key(peer, peer->entry.journal);
+	peer->is_restored = true;
+	peer->last_link_ms = vmq_now_ms();
+	peer_tell(peer, PEER_EVENT_EXPECTED);
+	outbox_set_keeping(peer->outbox, KEEPING_MESSAGES);
+	outbox_write_note(peer->outbox, false);
+	for (unsigned i = 0; i < kept->n_messages; i++)
+		spool_restore(peer_get_spool(peer), kept->messages[i], kept->numbers[i]);
+	for (unsigned i = 0; kept->filters[i] != NULL; i++)
+		if (g_str_has_prefix(kept->filters[i], "$share/"))
+			peer_restore_group(peer, kept->filters[i]);
+		else
+			filters_add(peer->filters, kept->filters[i]);
+	if (kept->n_messages > 0)
+		vmq_info("cluster", "peer %s: %u messages were kept for it", peer->name,
+		         kept->n_messages);
 }
 
 static Peer *
@@ -577,16 +420,16 @@ peer_new(Cluster *cluster, const char *key)
 	peer->name = g_strndup(key, strlen(key) - (cluster->has_map && directory_has_tag(key)
 	                                                   ? DIRECTORY_TAG_BYTES
 	                                                   : 0));
-	peer->needs_early = cluster->is_early;
-	peer->backoff_ms = BACKOFF_FIRST_MS;
-	peer->n_silent_dials =
-		MAX_SILENT_DIALS - 1; /* so it is dialled once without a sign of life */
-	peer->dial_timer = vmq_timer_new(on_dial_timer, peer);
-	peer_receive_init(peer);
-	peer_filters_init(peer);
+	peer_set_kind(peer, false, false);
+	peer->accepted = accepted_new(peer, on_oldest, peer_check_fate);
+	peer->dialler = dialler_new(peer, &dialler_events);
+	peer->inbox = inbox_new(peer);
+	peer->outbox = outbox_new(peer, inbox_get_position(peer->inbox), peer_send_to_group);
+	peer->push = push_new(peer);
+	peer->filters = filters_new(peer);
+	peer->portions = portions_new(peer);
+	peer->fate = fate_new();
 	peer_groups_init(peer);
-	peer_send_init(peer);
-	peer_pace_init(peer);
 	peer_tell(peer, PEER_EVENT_ADDED);
 	return peer;
 }
@@ -607,16 +450,9 @@ peer_find_or_add(Cluster *cluster, const char *key)
 Peer *
 peer_find_node(const Cluster *cluster, const char *name)
 {
-	GHashTableIter iter;
-	gpointer       value;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		Peer *peer = value;
-
-		if (!peer->is_draining && g_str_equal(peer->name, name))
+	FOR_EACH_PEER (peer, cluster)
+		if (!peer->entry.is_draining && g_str_equal(peer->name, name))
 			return peer;
-	}
 	return NULL;
 }
 
@@ -625,15 +461,18 @@ peer_free(Peer *peer)
 {
 	if (peer == NULL)
 		return;
-	vmq_timer_free(peer->dial_timer);
 	peer_tell(peer, PEER_EVENT_FREED);
-	g_clear_pointer(&peer->dialled, link_free);
-	peer_receive_clear(peer);
 	peer_groups_clear(peer);
-	peer_send_clear(peer);
-	peer_pace_clear(peer);
-	peer_filters_clear(peer);
-	g_free(peer->address);
+	portions_free(peer->portions);
+	filters_free(peer->filters);
+	push_free(peer->push);
+	outbox_free(peer->outbox);
+	inbox_free(peer->inbox);
+	dialler_free(peer->dialler);
+	accepted_free(peer->accepted);
+	g_free(peer->fate);
+	g_free(peer->claims);
+	g_free(peer->moves);
 	g_free(peer->name);
 	g_free(peer->key);
 	g_free(peer);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* peer_groups.c - another node: its members of shared groups, and messages for them */
+#include "relay/peer_groups.h"
+
+#include "relay/dialler.h"
 #include "relay/groups.h"
 #include "relay/missed.h"
-#include "relay/peer_priv.h"
+#include "relay/outbox.h"
 
 #include <string.h>
 
@@ -13,6 +16,12 @@
 /* Memory for a group besides three copies of its name: two here, and one in the router. */
 #define GROUP_OVERHEAD_BYTES 600
 
+struct PeerGroups {
+	GHashTable *members; /* name -> VmqMembers */
+	bool        are_told;
+	uint64_t    first_unmoved; /* see peer_move_messages(); the number of a message */
+};
+
 /* ---- the members on the peer's node ---- */
 
 /*
@@ -22,11 +31,11 @@
 static void
 tell_broker(Peer *peer, const char *name, VmqMembers members)
 {
-	if (vmq_addr_is_none(peer->sink))
+	if (!peer_has_sink(peer))
 		return;
-	if (peer->up_ms == 0)
+	if (peer_get_dialled(peer) == NULL)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
-	vmq_group_set_members(peer->sink, name, members);
+	vmq_group_set_members(peer_get_sink(peer), name, members);
 	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
 
@@ -36,7 +45,7 @@ peer_join_groups(Peer *peer)
 	GHashTableIter iter;
 	gpointer       name, members;
 
-	g_hash_table_iter_init(&iter, peer->groups);
+	g_hash_table_iter_init(&iter, peer->groups->members);
 	while (g_hash_table_iter_next(&iter, &name, &members))
 		tell_broker(peer, name, *(const VmqMembers *) members);
 	missed_give(peer->cluster->missed);
@@ -53,11 +62,11 @@ count_group(Peer *peer, const char *name, int step)
 static void
 remove_group(Peer *peer, const char *name)
 {
-	if (!g_hash_table_contains(peer->groups, name))
+	if (!g_hash_table_contains(peer->groups->members, name))
 		return;
 	tell_broker(peer, name, (VmqMembers){0});
 	count_group(peer, name, -1);
-	g_hash_table_remove(peer->groups, name);
+	g_hash_table_remove(peer->groups->members, name);
 }
 
 static void
@@ -73,7 +82,7 @@ set_group(Peer *peer, const char *name, VmqMembers members)
 		remove_group(peer, name);
 		return;
 	}
-	if (!g_hash_table_contains(peer->groups, name)) {
+	if (!g_hash_table_contains(peer->groups->members, name)) {
 		if (cluster->group_bytes > cluster->max_filter_bytes) {
 			vmq_counter_add(cluster->counters.too_many_filters, 1);
 			vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
@@ -85,7 +94,8 @@ set_group(Peer *peer, const char *name, VmqMembers members)
 		}
 		count_group(peer, name, 1);
 	}
-	g_hash_table_insert(peer->groups, g_strdup(name), g_memdup2(&members, sizeof(members)));
+	g_hash_table_insert(peer->groups->members, g_strdup(name),
+	                    g_memdup2(&members, sizeof(members)));
 	tell_broker(peer, name, members);
 }
 
@@ -116,25 +126,48 @@ peer_take_groups(Peer *peer, const Frame *frame)
 	}
 	missed_give(peer->cluster->missed);
 
-	g_autofree gpointer *known = g_hash_table_get_keys_as_array(peer->groups, NULL);
+	g_autofree gpointer *known = g_hash_table_get_keys_as_array(peer->groups->members, NULL);
 
 	for (unsigned i = 0; known[i] != NULL; i++)
 		if (!g_hash_table_contains(named, known[i]))
 			remove_group(peer, known[i]);
-	peer->groups_received = true;
-	peer->cluster->on_peer_changed(peer->cluster);
+	peer->groups->are_told = true;
+	peer_note_change(peer);
+}
+
+bool
+peer_has_groups(const Peer *peer)
+{
+	return g_hash_table_size(peer->groups->members) > 0;
+}
+
+bool
+peer_has_told_groups(const Peer *peer)
+{
+	return peer->groups->are_told;
+}
+
+/* A journal of the map that has not told its groups over its present link may have got a member. */
+bool
+peers_have_told_members(const Cluster *cluster)
+{
+	FOR_EACH_PEER (peer, cluster)
+		if (peer->rules->is_awaited &&
+		    (!peer->groups->are_told || peer_get_accepted(peer) == NULL))
+			return false;
+	return true;
 }
 
 bool
 peer_owes_groups(const Peer *peer)
 {
-	return peer->journal != 0 && !peer->groups_received;
+	return peer->rules->is_awaited && !peer->groups->are_told;
 }
 
 void
 peer_forget_groups(Peer *peer)
 {
-	g_autofree gpointer *known = g_hash_table_get_keys_as_array(peer->groups, NULL);
+	g_autofree gpointer *known = g_hash_table_get_keys_as_array(peer->groups->members, NULL);
 
 	for (unsigned i = 0; known[i] != NULL; i++)
 		remove_group(peer, known[i]);
@@ -145,29 +178,27 @@ peer_forget_groups(Peer *peer)
 void
 peer_send_groups(Peer *peer)
 {
-	if (peer->up_ms != 0)
-		groups_send_all(peer->cluster->groups, peer->dialled);
+	if (peer_get_dialled(peer) != NULL)
+		groups_send_all(peer->cluster->groups, peer_get_dialled(peer));
 }
 
 static void
 send_change(Peer *peer, const GByteArray *frame)
 {
-	if (peer->up_ms == 0 || !peer->knows_groups || link_get_told(peer->dialled) != NULL)
+	Link *link = peer_get_dialled(peer);
+
+	if (link == NULL || !link_can(link, "groups") || link_get_told(link) != NULL)
 		return;
-	if (link_get_unsent(peer->dialled) < peer->cluster->max_unsent_bytes)
-		link_send(peer->dialled, frame);
+	if (link_get_unsent(link) < peer->cluster->max_unsent_bytes)
+		link_send(link, frame);
 	else
-		link_set_told(peer->dialled, ""); /* it gets all of them when it reads again */
+		link_set_told(link, ""); /* it gets all of them when it reads again */
 }
 
 void
 peers_send_group_change(const Cluster *cluster, const GByteArray *frame)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
+	FOR_EACH_PEER (peer, cluster)
 		send_change(peer, frame);
 }
 
@@ -183,7 +214,7 @@ peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
 
 	g_autoptr(VmqMsg) copy = groups_copy(msg, group, vmq_msg_get_refusals(msg));
 
-	peer_send(peer, copy);
+	outbox_send(peer->outbox, copy);
 }
 
 /* The new number of members goes first. So the peer does not choose this node again. */
@@ -195,7 +226,7 @@ refuse(Peer *peer, VmqDraft *draft)
 
 	g_autoptr(VmqMsg) msg = vmq_msg_new(draft);
 
-	peer_send(peer, msg);
+	outbox_send(peer->outbox, msg);
 }
 
 VmqReason
@@ -238,7 +269,7 @@ find_for_groups(VmqMsg *msg, uint64_t number, bool is_sent, void *data)
 		return;
 	/* A client may have got a QoS 2 message, so no other may get it [MQTT-4.8.2-5]. */
 	if (vmq_msg_get_qos(msg) == 2 ? !is_sent && !search->may_return
-	                              : number >= search->peer->first_unmoved)
+	                              : number >= search->peer->groups->first_unmoved)
 		g_ptr_array_add(search->found, vmq_msg_ref(msg));
 }
 
@@ -255,8 +286,8 @@ peer_move_messages(Peer *peer)
 	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
 	Search search = {peer, true, found};
 
-	spool_foreach(peer->spool, false, find_for_groups, &search);
-	peer->first_unmoved = spool_next_number(peer->spool);
+	spool_foreach(peer_get_spool(peer), false, find_for_groups, &search);
+	peer->groups->first_unmoved = spool_next_number(peer_get_spool(peer));
 	choose_others(peer, found);
 }
 
@@ -266,11 +297,11 @@ peer_drop_messages(Peer *peer, bool only_sent)
 	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
 	Search search = {peer, false, found};
 
-	spool_foreach(peer->spool, only_sent, find_for_groups, &search);
+	spool_foreach(peer_get_spool(peer), only_sent, find_for_groups, &search);
 	if (only_sent)
-		spool_drop_sent(peer->spool);
+		spool_drop_sent(peer_get_spool(peer));
 	else
-		spool_clear(peer->spool);
+		spool_clear(peer_get_spool(peer));
 	choose_others(peer, found);
 }
 
@@ -279,12 +310,14 @@ peer_drop_messages(Peer *peer, bool only_sent)
 void
 peer_groups_init(Peer *peer)
 {
-	peer->groups = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	peer->groups = g_new0(struct PeerGroups, 1);
+	peer->groups->members = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
 }
 
 void
 peer_groups_clear(Peer *peer)
 {
 	peer_forget_groups(peer);
-	g_hash_table_unref(peer->groups);
+	g_hash_table_unref(peer->groups->members);
+	g_free(peer->groups);
 }

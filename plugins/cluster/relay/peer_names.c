@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * peer_names.c - a peer without a cluster map knows nodes by their names, and this node by the keys of their journals
- *
- * Both stand in the origin of a message and in what nodes say about moves. They are translated at the link, so
- * that the spool and the journal have only keys.
- */
+/* peer_names.c - translates between the names of nodes and the keys of their journals */
+#include "relay/peer_names.h"
+
 #include "link/move_message.h"
-#include "relay/entry.h"
-#include "relay/peer_priv.h"
 
 /* Its tag marks a named journal whose name stands for another one by now. */
 #define FORMER_JOURNAL ((uint64_t) 1 << 32)
@@ -17,7 +12,7 @@ typedef const char *(*Translate)(const Peer *peer, const char *node);
 static bool
 knows_only_names(const Peer *peer)
 {
-	return peer->cluster->has_map && !peer_is_listed(peer);
+	return peer->cluster->has_map && !peer->rules->follows_map;
 }
 
 /* Of the journals with one name, the peer has links with the one that comes first here. */
@@ -26,9 +21,9 @@ get_rank(const Peer *other)
 {
 	if (!peer_is_listed(other))
 		return 2;
-	if (!other->is_draining)
+	if (!other->entry.is_draining)
 		return 3;
-	return g_strcmp0(other->host, other->name) == 0;
+	return g_strcmp0(other->entry.host, other->name) == 0;
 }
 
 const char *
@@ -36,16 +31,13 @@ peer_to_key(const Peer *peer, const char *name)
 {
 	const Cluster *cluster = peer->cluster;
 	const Peer    *best = NULL;
-	GHashTableIter iter;
-	gpointer       other;
 
 	if (!knows_only_names(peer) || g_str_equal(name, peer->key))
 		return name;
 	if (g_str_equal(name, cluster->node_id))
 		return cluster->key;
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &other))
-		if (g_str_equal(((const Peer *) other)->name, name) &&
+	FOR_EACH_PEER (other, cluster)
+		if (g_str_equal(other->name, name) &&
 		    (best == NULL || get_rank(other) > get_rank(best)))
 			best = other;
 	return best != NULL ? best->key : name;
@@ -144,12 +136,8 @@ peer_give_key(Peer *peer, uint64_t journal)
 Peer *
 peer_find_former(const Cluster *cluster, const char *key)
 {
-	GHashTableIter iter;
-	gpointer       peer;
-
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &peer))
-		if (g_strcmp0(((const Peer *) peer)->former_key, key) == 0)
+	FOR_EACH_PEER (peer, cluster)
+		if (g_strcmp0(peer->former_key, key) == 0)
 			return peer;
 	return NULL;
 }

@@ -77,7 +77,7 @@ typedef struct Udp        Udp;
 /* A key in gossip: "1" while the journal of the node is full. */
 #define CLUSTER_KEY_FULL "x.full"
 
-/* A key of gossip: nodes without a map that have stopped and are empty (peer_left.c). */
+/* A key of gossip: nodes without a map that have stopped and are empty (fate.h). */
 #define CLUSTER_KEY_EMPTY "x.empty"
 
 /* Another one: the process of its agent. */

@@ -1,43 +1,95 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer_forward.c - a journal that drains leaves its messages for a node without a map to another journal
+ * peer_drain.c - a journal that drains settles with its peers
  *
- * Such a node knows only names, so a stand-in never has a link with it. While there is none, each message goes to an
- * heir, wrapped in MOVE_FORWARD, and the heir puts it into its own spool for that node. Each of these steps is one
- * unit of its journal.
+ * A node without a map knows only names, so a stand-in never has a link with it. While there is none, each message
+ * goes to an heir, wrapped in MOVE_FORWARD, and the heir puts it into its own spool for that node. Each of these
+ * steps is one unit of its journal.
  */
 #include "link/move_message.h"
-#include "relay/peer_priv.h"
+#include "relay/peer.h"
 
 #define MESSAGES_PER_TURN 1000
 
-/* ---- the journal that drains ---- */
+bool
+peer_takes_backlog(const Peer *peer)
+{
+	bool will_answer =
+		peer->rules->follows_map ? !peer->entry.is_stranded : peer->life == PEER_ALIVE;
+
+	return will_answer && !peer_is_full(peer) && spool_has_restored(peer_get_spool(peer));
+}
+
+void
+peers_end_delivering(Cluster *cluster)
+{
+	cluster->is_delivering = false;
+	FOR_EACH_PEER (peer, cluster)
+		outbox_send_spool(peer->outbox);
+}
+
+/*
+ * A journal sets marks for each move in the cluster, so there may never be a moment without any. But its
+ * retirement counts as a mark that follows all its messages.
+ */
+static bool
+has_only_marks(const Spool *spool)
+{
+	for (unsigned i = 0; i < spool_get_length(spool); i++) {
+		uint64_t      number;
+		const VmqMsg *msg = spool_get_message(spool, i, &number);
+		MoveMessage   message;
+
+		if (!move_message_is(vmq_msg_get_topic(msg)) ||
+		    !move_message_read(vmq_msg_get_payload(msg), &message) ||
+		    message.type != MOVE_MARK)
+			return false;
+	}
+	return true;
+}
+
+bool
+peer_is_settled(Peer *peer)
+{
+	inbox_send_ack(peer->inbox);
+	if (peer_is_listed(peer))
+		return has_only_marks(peer_get_spool(peer)) && inbox_is_settled(peer->inbox, true);
+	return spool_get_length(peer_get_spool(peer)) == 0 &&
+	       (inbox_is_settled(peer->inbox, false) ||
+	        (peer_get_dialled(peer) == NULL && !peer_returns(peer)));
+}
+
+bool
+peer_keeps_retained(Peer *peer, bool may_send_all)
+{
+	if (!peer_can_inherit(peer) || peer_get_dialled(peer) == NULL)
+		return false;
+	if (!push_is_final(peer->push) && may_send_all)
+		push_start(peer->push, NULL);
+	return push_is_final(peer->push);
+}
+
+/* ---- messages for nodes without a map ---- */
 
 static bool
 is_better(const Peer *peer, const Peer *best)
 {
-	if (best == NULL || peer->has_disk != best->has_disk)
-		return best == NULL || peer->has_disk;
-	return peer->journal < best->journal;
+	if (best == NULL || peer->entry.has_disk != best->entry.has_disk)
+		return best == NULL || peer->entry.has_disk;
+	return peer->entry.journal < best->entry.journal;
 }
 
 /* Always the same one if possible, so that the messages keep their order. */
 static Peer *
 find_heir(const Cluster *cluster)
 {
-	Peer          *best = NULL;
-	GHashTableIter iter;
-	gpointer       value;
+	Peer *best = NULL;
 
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		Peer *peer = value;
-
-		if (peer->journal != 0 && !peer->is_draining && !peer->is_full &&
-		    peer->up_ms != 0 && link_can(peer->dialled, CLUSTER_CAP_FORWARDS) &&
-		    is_better(peer, best))
+	FOR_EACH_PEER (peer, cluster)
+		if (peer_can_inherit(peer) && !peer_is_full(peer) &&
+		    peer_get_dialled(peer) != NULL &&
+		    link_can(peer_get_dialled(peer), CLUSTER_CAP_FORWARDS) && is_better(peer, best))
 			best = peer;
-	}
 	return best;
 }
 
@@ -48,14 +100,14 @@ wrap(const Peer *peer, const VmqMsg *msg)
 	FramePublish publish;
 	Trailer      trailer;
 
-	peer_describe(peer->cluster, msg, &publish, &trailer);
+	outbox_describe(peer->cluster, msg, &publish, &trailer);
 	/* The node returns a message for a group to its origin if it has no member. That is the heir. */
 	if (trailer.group.size > 0 && vmq_msg_get_origin(msg) == NULL)
 		publish.origin = "";
 	frame_put_publish(frame, &publish, &trailer);
 	return move_message_new(&(MoveMessage){
 		.type = MOVE_FORWARD,
-		.flags = peer->has_journal ? MOVE_RETURNS : 0,
+		.flags = peer->rules->survives ? MOVE_RETURNS : 0,
 		.node = vmq_bytes(peer->key),
 		.records = {frame->data + FRAME_HEAD_BYTES, frame->len - FRAME_HEAD_BYTES}});
 }
@@ -75,31 +127,27 @@ forward(Peer *peer, Peer *heir)
 
 	vmq_info_limited(10000, "cluster", "%s keeps the messages of %s for %s, which has no map",
 	                 heir->name, peer->cluster->node_id, peer->name);
-	spool_resume(peer->spool, 0);
+	spool_resume(peer_get_spool(peer), 0);
 	for (unsigned n = 0;
-	     n < MESSAGES_PER_TURN && (msg = spool_send(peer->spool, &number)) != NULL; n++) {
+	     n < MESSAGES_PER_TURN && (msg = spool_send(peer_get_spool(peer), &number)) != NULL;
+	     n++) {
 		g_autoptr(VmqMsg) wrapped = is_needed(msg) ? wrap(peer, msg) : NULL;
 
 		if (wrapped != NULL)
-			peer_send(heir, wrapped);
-		spool_acknowledge(peer->spool, number);
+			outbox_send(heir->outbox, wrapped);
+		spool_acknowledge(peer_get_spool(peer), number);
 	}
 }
 
 void
 peers_forward(Cluster *cluster)
 {
-	Peer          *heir = find_heir(cluster);
-	GHashTableIter iter;
-	gpointer       value;
+	Peer *heir = find_heir(cluster);
 
-	g_hash_table_iter_init(&iter, cluster->peers);
-	while (heir != NULL && g_hash_table_iter_next(&iter, NULL, &value)) {
-		Peer *peer = value;
-
-		if (peer->journal == 0 && peer->up_ms == 0 && spool_get_length(peer->spool) > 0)
+	FOR_EACH_PEER (peer, cluster)
+		if (heir != NULL && !peer->rules->follows_map && peer_get_dialled(peer) == NULL &&
+		    spool_get_length(peer_get_spool(peer)) > 0)
 			forward(peer, heir);
-	}
 }
 
 /* ---- the heir ---- */
@@ -120,7 +168,7 @@ unwrap(VmqBytes body)
 	g_autofree char *group = g_strndup((const char *) trailer.group.data, trailer.group.size);
 	VmqDraft         draft = VMQ_DRAFT_INIT;
 
-	peer_read_draft(&frame, &trailer, &draft);
+	inbox_read_draft(&frame, &trailer, &draft);
 	draft.origin = frame.origin.size > 0 ? origin : NULL;
 	draft.group = trailer.group.size > 0 ? group : NULL;
 	return vmq_msg_new(&draft);
@@ -130,13 +178,11 @@ unwrap(VmqBytes body)
 static void
 begin_keeping(Peer *peer, bool returns)
 {
-	peer->is_vibemqd = true;
-	peer->has_journal |= returns;
-	peer->seems_ended = false;
+	peer_set_kind(peer, true, peer->rules->survives || returns);
 	if (peer->last_link_ms == 0)
 		peer->last_link_ms = vmq_now_ms();
-	peer_open_sink(peer, NULL);
-	peer_write_note(peer, false);
+	peer_open_sink(peer);
+	outbox_write_note(peer->outbox, false);
 }
 
 bool
@@ -145,7 +191,7 @@ peer_take_forward(const Peer *sender, VmqBytes payload)
 	Cluster    *cluster = sender->cluster;
 	MoveMessage message;
 
-	if (sender->journal == 0 || !move_message_read(payload, &message) ||
+	if (!peer_is_listed(sender) || !move_message_read(payload, &message) ||
 	    message.type != MOVE_FORWARD)
 		return false;
 
@@ -163,8 +209,8 @@ peer_take_forward(const Peer *sender, VmqBytes payload)
 
 	Peer *peer = peer_find_or_add(cluster, key);
 
-	if (vmq_addr_is_none(peer->sink))
+	if (!peer_has_sink(peer))
 		begin_keeping(peer, message.flags & MOVE_RETURNS);
-	peer_send(peer, msg);
+	outbox_send(peer->outbox, msg);
 	return true;
 }

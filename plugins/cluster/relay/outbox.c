@@ -1,0 +1,669 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* outbox.c - the messages for a peer */
+#include "relay/outbox.h"
+
+#include "link/move_message.h"
+#include "relay/peer_names.h"
+
+/* When this much waits for a peer, the clients that publish most to it are throttled. */
+#define THROTTLE_BYTES (UINT64_C(1) << 20)
+
+/* The weight of a message in spool_throttle: large, as shares are as small as a thousandth. */
+#define MESSAGE_WEIGHT 1024
+
+/* So much is written to a link that stands still: it arrives even if this node ends meanwhile. */
+#define SMALL_MESSAGES 256
+#define SMALL_BYTES    ((size_t) 256 << 10)
+
+/* The part of a spool for limit_guess(). */
+#define GUESS_PART 4
+
+#define LOG_INTERVAL_MS 10000
+
+typedef enum {
+	OUTBOX_UNLINKED,
+	OUTBOX_LINKED,  /* the peer has not told yet which messages it needs again */
+	OUTBOX_FREE,    /* messages leave as fast as the link takes them */
+	OUTBOX_PAUSED,  /* not before the peer has asked for a portion */
+	OUTBOX_PORTION, /* until that is used up, or none is left */
+} OutboxState;
+
+/* Where the messages come from. */
+typedef enum { FEED_EARLY, FEED_LAST_EARLY, FEED_FILTERS } Feed;
+
+struct Outbox {
+	Peer               *peer;
+	Cluster            *cluster;
+	const PeerPosition *received;
+	OutboxGroupFunc     to_group;
+
+	Keeping  keeping;
+	Feed     feed;
+	VmqAddr  sink;
+	bool     is_kept, is_guessing, is_full;
+	Spool   *spool;        /* messages that cannot be sent yet, or are not acknowledged */
+	uint64_t first_number; /* theirs are higher than all before a restart */
+	uint64_t n_dropped;    /* since the log last said that it takes messages again */
+	int64_t  drop_ms;      /* when the last one was */
+
+	OutboxState  state;
+	Link        *link;
+	uint64_t     process;
+	FramePortion portion;        /* what is left of it */
+	int64_t      progress_ms;    /* when the peer was last known to keep up with the spool */
+	VmqThrottle *throttle;       /* by the bytes that the link has not sent */
+	VmqThrottle *spool_throttle; /* by the messages in the spool */
+	GByteArray  *frame;          /* the last one that was made */
+};
+
+static void
+set_state(Outbox *outbox, OutboxState next)
+{
+	static const unsigned may_follow[] = {
+		[OUTBOX_UNLINKED] = 1u << OUTBOX_LINKED,
+		[OUTBOX_LINKED] = 1u << OUTBOX_FREE,
+		[OUTBOX_FREE] = 1u << OUTBOX_PAUSED,
+		[OUTBOX_PAUSED] = 1u << OUTBOX_FREE | 1u << OUTBOX_PORTION,
+		[OUTBOX_PORTION] = 1u << OUTBOX_FREE | 1u << OUTBOX_PAUSED,
+	};
+
+	g_assert(next == OUTBOX_UNLINKED || may_follow[outbox->state] & 1u << next);
+	outbox->state = next;
+	outbox->progress_ms = vmq_now_ms();
+}
+
+void
+outbox_set_link(Outbox *outbox, Link *link)
+{
+	outbox->link = link;
+	set_state(outbox, link != NULL ? OUTBOX_LINKED : OUTBOX_UNLINKED);
+	if (link == NULL)
+		vmq_throttle_release(outbox->throttle);
+}
+
+bool
+outbox_can_send(const Outbox *outbox)
+{
+	return outbox->state >= OUTBOX_FREE;
+}
+
+uint64_t
+outbox_get_process(const Outbox *outbox)
+{
+	return outbox->process;
+}
+
+/* ---- backlogs ---- */
+
+static void
+ask_for_portion(Outbox *outbox)
+{
+	g_autoptr(GByteArray) frame = g_byte_array_new();
+
+	frame_put_paused(frame, outbox->state == OUTBOX_FREE);
+	link_send(outbox->link, frame);
+	set_state(outbox, OUTBOX_PAUSED);
+}
+
+/*
+ * A small backlog goes at once. While it paused, its publishers could connect to another node, and
+ * their next messages would arrive first.
+ */
+static void
+pause_if_large(Outbox *outbox)
+{
+	size_t unsent = spool_get_unsent(outbox->spool);
+	bool   is_large = unsent >= SMALL_BYTES ||
+	                (unsent > 0 && spool_get_length(outbox->spool) >= SMALL_MESSAGES);
+
+	if (is_large && link_can(outbox->link, "portions"))
+		ask_for_portion(outbox);
+}
+
+/* A link may outlive an outage. What is written to it meanwhile would arrive at once, too. */
+static void
+pause_if_stuck(Outbox *outbox)
+{
+	unsigned n_waiting = spool_get_length(outbox->spool);
+
+	if (n_waiting == 0)
+		outbox->progress_ms = vmq_now_ms();
+	if (outbox->state != OUTBOX_FREE ||
+	    vmq_now_ms() - outbox->progress_ms < outbox->cluster->stuck_timeout_ms)
+		return;
+	if ((n_waiting >= SMALL_MESSAGES || link_get_unsent(outbox->link) >= SMALL_BYTES) &&
+	    link_can(outbox->link, "portions"))
+		ask_for_portion(outbox);
+}
+
+static void
+count_portion(Outbox *outbox, size_t bytes)
+{
+	if (outbox->state != OUTBOX_PORTION)
+		return;
+	outbox->portion.messages--;
+	outbox->portion.bytes -= MIN(outbox->portion.bytes, bytes);
+	if (spool_get_unsent(outbox->spool) == 0)
+		set_state(outbox, OUTBOX_FREE);
+	else if (outbox->portion.messages == 0 || outbox->portion.bytes == 0)
+		ask_for_portion(outbox);
+}
+
+bool
+outbox_take_portion(Outbox *outbox, FramePortion portion)
+{
+	bool is_limited = portion.messages > 0 && spool_get_unsent(outbox->spool) > 0;
+
+	if (outbox->state != OUTBOX_PAUSED)
+		return false;
+	outbox->portion = portion;
+	set_state(outbox, is_limited ? OUTBOX_PORTION : OUTBOX_FREE);
+	outbox_send_spool(outbox);
+	return true;
+}
+
+void
+outbox_set_guessing(Outbox *outbox, bool is_guessing)
+{
+	outbox->is_guessing = is_guessing;
+}
+
+/* What the peer may want must not push out of its spool what it is known to want. */
+static void
+limit_guess(Outbox *outbox)
+{
+	const Cluster *cluster = outbox->cluster;
+
+	if (!outbox->is_guessing ||
+	    (spool_get_length(outbox->spool) < cluster->max_spool_messages / GUESS_PART &&
+	     spool_get_unsent(outbox->spool) < cluster->max_spool_bytes / GUESS_PART))
+		return;
+	outbox->is_guessing = false;
+	vmq_sink_want_all(outbox->sink, false);
+	vmq_counter_add(cluster->counters.spool_narrowed, 1);
+	vmq_warn("cluster",
+	         "peer %s: its spool is a quarter full (max_spool_messages, max_spool_bytes), so "
+	         "subscriptions that it has not told yet miss messages from now on",
+	         outbox->peer->name);
+}
+
+/* ---- messages ---- */
+
+/* Only vibemqd nodes tell their process number, and they acknowledge messages. */
+static bool
+acknowledges(const Outbox *outbox)
+{
+	return outbox->process != 0;
+}
+
+static void
+count_drops(Outbox *outbox, uint64_t n, const char *why)
+{
+	vmq_counter_add(outbox->cluster->counters.dropped_full, (int64_t) n);
+	if (n > 0 && outbox->n_dropped == 0)
+		vmq_warn("cluster", "peer %s: messages are dropped: %s", outbox->peer->name, why);
+	outbox->n_dropped += n;
+	if (n > 0)
+		outbox->drop_ms = vmq_now_ms();
+}
+
+/* A peer that is nearly too slow takes a message, loses the next one, and so on. */
+static void
+report_drops(Outbox *outbox)
+{
+	if (outbox->n_dropped == 0 || vmq_now_ms() - outbox->drop_ms < LOG_INTERVAL_MS)
+		return;
+	vmq_warn("cluster",
+	         "peer %s takes messages again; %" G_GUINT64_FORMAT " were dropped and are lost",
+	         outbox->peer->name, outbox->n_dropped);
+	outbox->n_dropped = 0;
+}
+
+void
+outbox_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish, Trailer *trailer)
+{
+	const char *origin = vmq_msg_get_origin(msg), *group = vmq_msg_get_group(msg);
+
+	*publish = (FramePublish){.topic = vmq_msg_get_topic(msg),
+	                          .payload = vmq_msg_get_payload(msg),
+	                          .qos = vmq_msg_get_qos(msg),
+	                          .retain = vmq_msg_get_retain(msg),
+	                          .origin = origin != NULL ? origin : cluster->key};
+	*trailer = (Trailer){.properties = vmq_msg_get_properties(msg),
+	                     .expiry_s = vmq_msg_get_expiry_s(msg),
+	                     .stamp = vmq_msg_get_stamp(msg),
+	                     .flags = vmq_msg_is_will(msg) ? TRAILER_WILL : 0,
+	                     .group = vmq_bytes(group != NULL ? group : ""),
+	                     .refusals = vmq_msg_get_refusals(msg)};
+	if (origin == NULL)
+		trailer->worker = vmq_msg_get_publisher(msg).worker;
+}
+
+/* Makes outbox->frame. `number` is 0 if no acknowledgement is needed. False: it is too large. */
+static bool
+make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
+{
+	size_t       max_bytes = link_get_max_frame(outbox->link);
+	FramePublish publish;
+	Trailer      trailer;
+
+	outbox_describe(outbox->cluster, msg, &publish, &trailer);
+
+	g_autoptr(VmqMsg) translated = peer_translate_sent(outbox->peer, &publish);
+
+	trailer.flags |= flags;
+	trailer.number = number;
+	outbox->frame->len = 0;
+	frame_put_publish(outbox->frame, &publish,
+	                  outbox->peer->rules->is_extended ? &trailer : NULL);
+	if (outbox->frame->len - FRAME_HEAD_BYTES <= max_bytes)
+		return true;
+	vmq_counter_add(outbox->cluster->counters.dropped_large, 1);
+	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+	                 "peer %s: a message of %u bytes was not sent and is lost there: the peer "
+	                 "takes %zu at most",
+	                 outbox->peer->name, outbox->frame->len, max_bytes + FRAME_HEAD_BYTES);
+	return false;
+}
+
+static bool
+send_message(Outbox *outbox, const VmqMsg *msg, uint64_t number)
+{
+	if (!make_frame(outbox, msg, 0, number))
+		return false;
+	link_send(outbox->link, outbox->frame);
+	vmq_counter_add(outbox->cluster->counters.frames_out, 1);
+	return true;
+}
+
+bool
+outbox_repeat(Outbox *outbox, const VmqMsg *retained)
+{
+	if (!make_frame(outbox, retained, TRAILER_REPEATED, 0))
+		return false;
+	link_send(outbox->link, outbox->frame);
+	vmq_counter_add(outbox->cluster->counters.retained_out, 1);
+	return true;
+}
+
+static void
+send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqAddr publisher = vmq_msg_get_publisher(msg);
+	size_t  max_bytes = outbox->cluster->max_unsent_bytes;
+	bool    needs_ack = acknowledges(outbox) && vmq_msg_get_qos(msg) > 0;
+
+	if (link_get_unsent(outbox->link) >= max_bytes &&
+	    !vmq_throttle_may_exceed(outbox->throttle, publisher, max_bytes)) {
+		count_drops(outbox, 1, "it does not read (max_unsent_bytes)");
+		return;
+	}
+	report_drops(outbox);
+	if (!send_message(outbox, msg, needs_ack ? spool_next_number(outbox->spool) : 0))
+		return;
+	if (needs_ack) {
+		spool_add_sent(outbox->spool, msg, grant);
+		vmq_throttle_added(outbox->spool_throttle, publisher, MESSAGE_WEIGHT);
+	}
+	vmq_throttle_added(outbox->throttle, publisher, outbox->frame->len);
+}
+
+/* False if there is none that may be sent. */
+static bool
+send_next(Outbox *outbox)
+{
+	uint64_t      number;
+	const VmqMsg *msg = spool_send(outbox->spool, &number);
+
+	if (msg == NULL) {
+		report_drops(outbox);
+		return false;
+	}
+	if (vmq_msg_get_expiry_s(msg) == 0 ||
+	    !send_message(outbox, msg, acknowledges(outbox) ? number : 0))
+		spool_skip(outbox->spool);
+	else
+		count_portion(outbox, outbox->frame->len);
+	if (!acknowledges(outbox))
+		spool_acknowledge(outbox->spool, number);
+	return true;
+}
+
+/* What is dropped here is lost for all subscribers, not only for those that the peer waits for. */
+static void
+make_room(Outbox *outbox, const VmqMsg *msg)
+{
+	while (outbox->state > OUTBOX_FREE && !spool_has_room(outbox->spool, msg) &&
+	       link_get_unsent(outbox->link) < outbox->cluster->max_unsent_bytes)
+		if (!send_next(outbox))
+			return;
+}
+
+/* `grant` is that of spool_add(). */
+static void
+send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqAddr publisher = vmq_msg_get_publisher(msg);
+
+	make_room(outbox, msg);
+	count_drops(outbox, spool_add(outbox->spool, msg, grant),
+	            "too many wait for its link (max_spool_messages, max_spool_bytes)");
+	limit_guess(outbox);
+	vmq_throttle_added(outbox->spool_throttle, publisher, MESSAGE_WEIGHT);
+	if (outbox->link != NULL)
+		vmq_throttle_added(outbox->throttle, publisher,
+		                   vmq_msg_get_topic(msg).size + vmq_msg_get_payload(msg).size);
+}
+
+void
+outbox_send_spool(Outbox *outbox)
+{
+	while (outbox_can_send(outbox) &&
+	       (outbox->state != OUTBOX_PAUSED || vmq_stop_is_requested()) &&
+	       (!outbox->cluster->is_delivering || spool_sends_restored(outbox->spool)) &&
+	       link_get_unsent(outbox->link) < OUTBOX_BATCH_BYTES)
+		if (!send_next(outbox))
+			return;
+}
+
+void
+outbox_resume(Outbox *outbox, uint64_t number)
+{
+	uint64_t process = link_get_process(outbox->link);
+
+	if (process == 0 || process != outbox->process) {
+		outbox->process = process;
+		outbox_write_note(outbox, false);
+	}
+	set_state(outbox, OUTBOX_FREE);
+	count_drops(outbox, spool_resume(outbox->spool, number),
+	            "its link broke, and too many were not acknowledged (max_spool_messages, "
+	            "max_spool_bytes)");
+	pause_if_large(outbox);
+	outbox_send_spool(outbox);
+}
+
+void
+outbox_take_ack(Outbox *outbox, const Link *accepted, uint64_t number)
+{
+	if (link_get_process(accepted) != outbox->process)
+		return;
+	outbox->progress_ms = vmq_now_ms();
+	spool_acknowledge(outbox->spool, number);
+	vmq_throttle_update(outbox->spool_throttle);
+}
+
+void
+outbox_set_full(Outbox *outbox, bool is_full)
+{
+	if (is_full && !outbox->is_full)
+		vmq_warn("cluster",
+		         "the disk of peer %s is full: messages for it are kept here, within "
+		         "max_spool_messages and max_spool_bytes. Free some space there",
+		         outbox->peer->name);
+	outbox->is_full = is_full;
+	if (outbox->is_full)
+		count_drops(outbox, spool_take_dropped(outbox->spool),
+		            "its disk is full, and too many wait (max_spool_messages, "
+		            "max_spool_bytes)");
+}
+
+bool
+peer_is_full(const Peer *peer)
+{
+	return peer->outbox->is_full;
+}
+
+void
+outbox_on_drained(Outbox *outbox)
+{
+	outbox_send_spool(outbox);
+	vmq_throttle_update(outbox->throttle);
+}
+
+/* ---- messages that are published before this node knows the peer's interest ---- */
+
+void
+outbox_take_early(Outbox *outbox, VmqMsg *msg)
+{
+	if (outbox->feed == FEED_FILTERS || vmq_addr_is_none(outbox->sink))
+		return;
+	send_later(outbox, msg, NULL);
+	outbox_send_spool(outbox);
+}
+
+/*
+ * Workers may still have sent messages without regard to the peer's filters just before these came.
+ * They have arrived at the next call.
+ */
+bool
+outbox_leave_early(Outbox *outbox, bool is_ready)
+{
+	if (outbox->feed != FEED_FILTERS)
+		outbox->feed = is_ready ? outbox->feed + 1 : FEED_EARLY;
+	return outbox->feed == FEED_FILTERS;
+}
+
+void
+outbox_end_early(Outbox *outbox)
+{
+	outbox->feed = FEED_FILTERS;
+}
+
+/* ---- the sink ---- */
+
+/* `grant` is that of spool_add(). */
+static void
+send_now_or_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
+{
+	if (outbox_can_send(outbox))
+		pause_if_stuck(outbox);
+	if (outbox_can_send(outbox) && spool_can_pass(outbox->spool, msg) &&
+	    (outbox->state == OUTBOX_FREE || !spool_has_room(outbox->spool, msg))) {
+		send_now(outbox, msg, grant);
+		return;
+	}
+	send_later(outbox, msg, grant);
+	outbox_send_spool(outbox);
+}
+
+void
+outbox_send(Outbox *outbox, VmqMsg *msg)
+{
+	send_now_or_later(outbox, msg, NULL);
+}
+
+static void
+on_deliver(void *data, VmqMsg *msg, const VmqGrant *granted)
+{
+	Outbox *outbox = data;
+
+	if (move_message_is(vmq_msg_get_topic(msg))) {
+		send_later(outbox, msg, granted);
+		outbox_send_spool(outbox);
+		return;
+	}
+	if (granted->group != 0)
+		outbox->to_group(outbox->peer, msg, granted->group);
+	else if (outbox->feed == FEED_FILTERS) /* else early.c passes it on */
+		send_now_or_later(outbox, msg, granted);
+}
+
+static VmqMsg *
+on_get_message(void *data, unsigned i, uint64_t *number)
+{
+	return spool_get_message(((const Outbox *) data)->spool, i, number);
+}
+
+static const VmqSinkOps sink_ops = {.deliver = on_deliver, .get_message = on_get_message};
+
+/* A VibeMQ node acknowledges nothing, so the journal could not know what it still needs. */
+static void
+make_sink(Outbox *outbox)
+{
+	const char *key =
+		outbox->peer->former_key != NULL ? outbox->peer->former_key : outbox->peer->key;
+	g_autofree char *name = g_strconcat(PEER_SINK_PREFIX, key, NULL);
+
+	outbox->sink = vmq_sink_open(&sink_ops, outbox);
+	outbox->is_kept = outbox->peer->rules->is_extended && vmq_journal_exists() &&
+	                  peer_find_former(outbox->cluster, outbox->peer->key) ==
+	                          NULL; /* that has the name */
+	if (outbox->is_kept) {
+		vmq_sink_keep(outbox->sink, name);
+		spool_keep(outbox->spool, outbox->sink, outbox->first_number);
+	}
+	vmq_sink_want_retained(outbox->sink, true);
+}
+
+void
+outbox_set_keeping(Outbox *outbox, Keeping next)
+{
+	Keeping former = outbox->keeping;
+
+	g_assert(next != KEEPING_IN_DOUBT || former == KEEPING_MESSAGES);
+	outbox->keeping = next;
+	if (former == KEEPING_NOTHING && next != former) {
+		make_sink(outbox);
+	} else if (next == KEEPING_NOTHING && next != former) {
+		vmq_sink_close(outbox->sink);
+		outbox->sink = VMQ_ADDR_NONE;
+		outbox->is_kept = false;
+		outbox->n_dropped = 0;
+	}
+}
+
+Keeping
+outbox_get_keeping(const Outbox *outbox)
+{
+	return outbox->keeping;
+}
+
+bool
+outbox_is_kept(const Outbox *outbox)
+{
+	return outbox->is_kept;
+}
+
+bool
+peer_has_sink(const Peer *peer)
+{
+	return peer->outbox->keeping != KEEPING_NOTHING;
+}
+
+VmqAddr
+peer_get_sink(const Peer *peer)
+{
+	return peer->outbox->sink;
+}
+
+Spool *
+peer_get_spool(const Peer *peer)
+{
+	return peer->outbox->spool;
+}
+
+/* ---- the journal ---- */
+
+/* All numbers are little endian. */
+typedef struct {
+	uint64_t sent_process, received_process, received_number, has_journal, first_number,
+		journal;
+} Note;
+
+void
+outbox_write_note(const Outbox *outbox, bool is_optional)
+{
+	Note note = {.sent_process = GUINT64_TO_LE(outbox->process),
+	             .received_process = GUINT64_TO_LE(outbox->received->process),
+	             .received_number = GUINT64_TO_LE(outbox->received->number),
+	             .has_journal = GUINT64_TO_LE(outbox->peer->rules->survives),
+	             .first_number = GUINT64_TO_LE(outbox->first_number),
+	             .journal = GUINT64_TO_LE(outbox->peer->entry.journal)};
+
+	if (outbox->is_kept)
+		vmq_sink_note(outbox->sink, (VmqBytes){(const uint8_t *) &note, sizeof(note)},
+		              is_optional);
+}
+
+PeerPosition
+outbox_read_note(Outbox *outbox, VmqBytes bytes)
+{
+	Peer *peer = outbox->peer;
+	Note  note = {0};
+
+	if (bytes.size > 0) /* else this node crashed before it had talked to the peer */
+		memcpy(&note, bytes.data, MIN(bytes.size, sizeof(note)));
+	outbox->process = GUINT64_FROM_LE(note.sent_process);
+	outbox->first_number =
+		cluster_number_after(GUINT64_FROM_LE(note.first_number), outbox->first_number);
+	/* Without a map, the key of a journal means nothing. */
+	peer->entry.journal = peer->cluster->has_map ? GUINT64_FROM_LE(note.journal) : 0;
+	peer_set_kind(peer, true,
+	              note.has_journal != 0 && directory_is_named(GUINT64_FROM_LE(note.journal)));
+	return (PeerPosition){GUINT64_FROM_LE(note.received_process),
+	                      GUINT64_FROM_LE(note.received_number)};
+}
+
+/* ---- life ---- */
+
+/* By the bytes that wait for the link. */
+static VmqBacklog
+get_unsent_bytes(void *data)
+{
+	const Outbox *outbox = data;
+	VmqBacklog    backlog = {.threshold = THROTTLE_BYTES};
+
+	if (outbox->link != NULL) {
+		backlog.sent = link_get_sent(outbox->link);
+		backlog.unsent = link_get_unsent(outbox->link) + spool_get_unsent(outbox->spool);
+	}
+	return backlog;
+}
+
+/*
+ * By the messages in the spool; publishers are throttled from half of max_spool_messages on. The
+ * network takes many small messages before bytes wait for the link, and if the link breaks, all
+ * messages that the peer has not acknowledged must still be in the spool.
+ */
+static VmqBacklog
+get_spooled_messages(void *data)
+{
+	const Outbox *outbox = data;
+	uint64_t      max_messages = MAX(outbox->cluster->max_spool_messages, 1);
+
+	return (VmqBacklog){.threshold = max_messages * MESSAGE_WEIGHT / 2,
+	                    .sent = spool_get_acknowledged(outbox->spool) * MESSAGE_WEIGHT,
+	                    .unsent = (uint64_t) spool_get_length(outbox->spool) * MESSAGE_WEIGHT};
+}
+
+Outbox *
+outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
+{
+	Outbox  *outbox = g_new(Outbox, 1);
+	Cluster *cluster = peer->cluster;
+
+	*outbox = (Outbox){peer, cluster, received, to_group, .sink = VMQ_ADDR_NONE};
+	outbox->feed = cluster->is_early ? FEED_EARLY : FEED_FILTERS;
+	outbox->first_number = MAX((uint64_t) g_get_real_time(), cluster->next_number);
+	outbox->frame = g_byte_array_new();
+	outbox->spool = spool_new(cluster->max_spool_messages, cluster->max_spool_bytes);
+	spool_number_from(outbox->spool, cluster->next_number);
+	outbox->throttle = vmq_throttle_new(get_unsent_bytes, outbox, cluster->stuck_timeout_ms);
+	outbox->spool_throttle =
+		vmq_throttle_new(get_spooled_messages, outbox, cluster->stuck_timeout_ms);
+	return outbox;
+}
+
+void
+outbox_free(Outbox *outbox)
+{
+	outbox_set_keeping(outbox, KEEPING_NOTHING);
+	vmq_throttle_free(outbox->throttle);
+	vmq_throttle_free(outbox->spool_throttle);
+	outbox->cluster->next_number =
+		MAX(outbox->cluster->next_number, spool_next_number(outbox->spool));
+	spool_free(outbox->spool);
+	g_byte_array_unref(outbox->frame);
+	g_free(outbox);
+}
