@@ -40,7 +40,7 @@ class Connection(End):
         if self.other:
             self.send(self.other.on_reset)
         if self.client.connection is self:
-            self.client.leave(self.network.world.random.randrange(20, 600))
+            self.client.retry()
 
     on_reset = on_end
 
@@ -53,6 +53,7 @@ class Client:
         self.name, self.qos, self.is_clean = name, qos, is_clean
         self.share = group and "$share/" + group
         self.connection, self.is_online = None, False
+        self.awaited = None         # a node that it dials until that lets it in
         self.ids, self.n_sessions = itertools.count(1), 0
         self.on_message = self.on_online = lambda *_: None
         self.subscriptions = {}     # by filter
@@ -72,13 +73,16 @@ class Client:
     def connect(self):
         nodes = [node for node in self.world.nodes if node.state != "down"]
         if nodes:
-            self.connection = Connection(self, self.world.random.choice(nodes).host)
+            self.connection = Connection(self, (self.awaited or self.world.random.choice(nodes)).host)
             self.note("dials node%d", self.connection.far_host)
             self.world.after(CONNECT_TIMEOUT, self.give_up, self.connection)
 
     def give_up(self, connection):
         if self.connection is connection and not self.is_online:
             self.leave(0)
+
+    def retry(self):
+        self.leave(10 if self.awaited else self.world.random.randrange(20, 600))
 
     def leave(self, pause, closes=True):
         """After the pause it connects to any node."""
@@ -98,7 +102,7 @@ class Client:
         self.subscriptions, self.in_flight, self.unreleased = {}, {}, set()
 
     def on_connack(self, packet):
-        self.is_online = True
+        self.is_online, self.awaited = True, None
         if not packet.session_present:
             if self.n_sessions and not self.is_clean:
                 self.ledger.faults.append("session lost: " + self.name)
@@ -155,7 +159,7 @@ class Client:
         reason = packet.reasons[0] if packet.type in (p.SUBACK, p.UNSUBACK) else packet.reason
         self.note("%s 0x%02x, id %s", p.NAMES[packet.type], reason, getattr(packet, "id", "none"))
         if packet.type in (p.CONNACK, p.DISCONNECT) and reason >= 0x80:
-            self.leave(self.world.random.randrange(20, 600))
+            self.retry()
         elif packet.type == p.CONNACK:
             self.on_connack(packet)
         elif packet.type == p.PUBCOMP:

@@ -25,19 +25,19 @@ def check(*events):
 @test
 @patiently
 def promises_hold_while_nodes_join_and_stop():
-    check("calm", "join", "restart", "restart")
+    check("join", "restart", "rough_restart")
 
 
 @test
 @patiently
 def promises_hold_while_links_fail():
-    check("reset", "reset", "cut", "isolate")
+    check("flap", "cut", "isolate")
 
 
 @test
 @patiently
 def promises_hold_while_nodes_fail():
-    check("freeze", "kill", "kill", "restart")
+    check("freeze", "kill", "kill")
 
 
 @test

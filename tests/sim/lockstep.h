@@ -15,15 +15,15 @@
 #include <vibemq/abi.h>
 
 /* Defines a function of another library. real_NAME() returns the original. */
-#define REPLACED(result, name, ...)                                     \
-	VMQ_EXPORT result fake_##name(__VA_ARGS__) __asm__(#name);      \
-	G_GNUC_UNUSED static __typeof__(&fake_##name) real_##name(void) \
-	{                                                               \
-		static void *found;                                     \
-		if (found == NULL)                                      \
-			found = dlsym(RTLD_NEXT, #name);                \
-		return found;                                           \
-	}                                                               \
+#define REPLACED(result, name, ...)                                                            \
+	VMQ_EXPORT result                             fake_##name(__VA_ARGS__) __asm__(#name); \
+	G_GNUC_UNUSED static __typeof__(&fake_##name) real_##name(void)                        \
+	{                                                                                      \
+		static void *found;                                                            \
+		if (found == NULL)                                                             \
+			found = dlsym(RTLD_NEXT, #name);                                       \
+		return found;                                                                  \
+	}                                                                                      \
 	result fake_##name(__VA_ARGS__)
 
 #define NEVER INT64_MAX

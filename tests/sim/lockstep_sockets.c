@@ -144,7 +144,8 @@ REPLACED(ssize_t, sendto, int fd, void *bytes, size_t n, int flags, Address *to,
 	return (ssize_t) n;
 }
 
-REPLACED(ssize_t, recvfrom, int fd, void *bytes, size_t n, int flags, Address *from, socklen_t *size)
+REPLACED(ssize_t, recvfrom, int fd, void *bytes, size_t n, int flags, Address *from,
+         socklen_t *size)
 {
 	struct iovec parts[] = {{from, sizeof(*from)}, {bytes, n}};
 

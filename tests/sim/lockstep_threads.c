@@ -43,7 +43,8 @@ choose_next(void)
 			Thread *thread = &threads[(first + i) % n_threads];
 
 			if (thread->until_ms <= lockstep_now_ms() ||
-			    (thread->n_fds > 0 && g_poll((GPollFD *) thread->fds, thread->n_fds, 0) > 0))
+			    (thread->n_fds > 0 &&
+			     g_poll((GPollFD *) thread->fds, thread->n_fds, 0) > 0))
 				return thread;
 			until_ms = MIN(until_ms, thread->until_ms);
 		}
@@ -109,7 +110,8 @@ add_main_thread(void)
 	sem_init(&threads[0].turn, 0, 0);
 }
 
-REPLACED(int, pthread_create, pthread_t *id, const void *attributes, void *(*run)(void *), void *data)
+REPLACED(int, pthread_create, pthread_t *id, const void *attributes, void *(*run)(void *),
+         void *data)
 {
 	g_assert(n_threads < MAX_THREADS);
 

@@ -16,7 +16,6 @@ from sim.world import World
 HOSTS = range(1, 6)
 TOPICS = ["%s/%s" % pair for pair in itertools.product("abc", "xyz")]
 FILTERS = [*TOPICS, "a/+", "b/#", "+/x"]
-EVENTS = ("calm", "reset", "cut", "isolate", "freeze", "restart", "kill", "join")
 
 DELAYS = (1, 1, 3, 10, 40)      # of one direction; a few round trips fit into the wait for SUBACK
 REDIAL = 2000                   # after a repair, nodes have their links again within this time
@@ -30,7 +29,7 @@ class Story:
         self.has_disks = self.random.random() < 0.7
         self.clients, self.requests = [], itertools.count()
         self.busy_until, self.is_over = 0, False
-        for _ in range(self.random.randint(3, len(HOSTS) - ("join" in events))):
+        for _ in range(self.random.randint(3, len(HOSTS) - events.count("join"))):
             self.add_node()
         self.expect(lambda: all("broker: ready" in node.log() for node in world.nodes), "the nodes are ready")
         world.run(RECOVERY)
@@ -56,6 +55,10 @@ class Story:
         kinds = list(itertools.product((1, 2), (False, True)))
         self.publishers = [self.add_client("publisher", *kind) for kind in kinds]
         self.subscribers = [self.add_client("subscriber", *kind) for kind in kinds]
+        for client in self.publishers:
+            client.on_online = functools.partial(self.publish, "#", client)
+        for client in self.subscribers:
+            client.on_online = functools.partial(self.subscribe, client)
         self.callers = [self.add_client("caller", 1, True), self.add_client("caller", 2, False)]
         self.add_client("archive", 2, False, filter="a/#")
         service = self.add_client("service", 2, False, filter="request/+")
@@ -70,14 +73,14 @@ class Story:
             self.random.choices((self.publish, self.subscribe, self.share, self.call, self.roam), (8, 3, 1, 2, 3))[0]()
             self.world.after(self.random.randrange(40 if self.world.now < self.busy_until else 600), self.act)
 
-    def publish(self, filter="#"):
-        client = self.random.choice(self.publishers)
+    def publish(self, filter="#", client=None):
+        client = client or self.random.choice(self.publishers)
         topic = self.random.choice([topic for topic in TOPICS if matches(filter, topic)])
         for i in range(self.random.randint(1, 3)):
             self.world.after(i * self.random.randrange(10), client.publish, topic)
 
-    def subscribe(self):
-        client, filter = self.random.choice(self.subscribers), self.random.choice(FILTERS)
+    def subscribe(self, client=None):
+        client, filter = client or self.random.choice(self.subscribers), self.random.choice(FILTERS)
         if len(client.subscriptions) > 2:
             client.unsubscribe(self.random.choice(list(client.subscriptions)))
         client.subscribe(filter, lambda: self.publish(filter))
@@ -104,6 +107,14 @@ class Story:
         self.busy_until = self.world.now + 1200
         self.world.run(self.random.randrange(600, 900))
 
+    def greet(self, node):
+        """Some clients use a node that starts from the first moment at which it lets them in."""
+        for client in self.random.sample(self.publishers, 2) + self.random.sample(self.subscribers, 2):
+            if client.is_online:
+                client.awaited = node
+                client.leave(0)
+        self.stir()
+
     def linger(self):
         """For less or more than ack_timeout and takeover_after."""
         self.world.run(self.random.randrange(self.random.choice((1000, 6000, 12000))))
@@ -120,9 +131,15 @@ class Story:
 
     def reset(self, node, other):
         with self.outage(node, other):
+            self.world.note("links between %s and %s are reset", node.name, other.name)
             streams = self.network.streams(node.host, other.host)
             for stream in self.random.sample(streams, min(len(streams), self.random.randint(1, 4))):
                 stream.reset()
+
+    def flap(self, *_):
+        for _ in range(6):
+            self.world.after(self.random.randrange(700), self.reset, *self.random.sample(self.world.nodes, 2))
+        self.stir()
 
     def cut(self, node, other):
         with self.outage(node, other) as outage:
@@ -147,19 +164,24 @@ class Story:
         self.expect(lambda: node.state == "down", node.name + " ends")
         self.linger()
         node.start()
-        self.stir()
+        self.greet(node)
+
+    def rough_restart(self, node, _):
+        """Its links break while it drains."""
+        for other in self.world.nodes:
+            if other is not node:
+                self.world.after(self.random.randrange(1000), self.reset, node, other)
+        self.restart(node, None)
 
     def kill(self, node, _):
         with self.outage(node):
             node.kill()
             self.linger()
             node.start()
-        self.stir()
+        self.greet(node)
 
     def join(self, *_):
-        if len(self.world.nodes) < len(HOSTS):
-            self.add_node()
-        self.stir()
+        self.greet(self.add_node())
 
     # -- the whole
 
