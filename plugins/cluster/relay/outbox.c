@@ -501,14 +501,13 @@ static const VmqSinkOps sink_ops = {.deliver = on_deliver, .get_message = on_get
 static void
 make_sink(Outbox *outbox)
 {
-	const char *key =
-		outbox->peer->former_key != NULL ? outbox->peer->former_key : outbox->peer->key;
+	const Peer      *peer = outbox->peer;
+	const char      *key = peer->former_key != NULL ? peer->former_key : peer->key;
 	g_autofree char *name = g_strconcat(PEER_SINK_PREFIX, key, NULL);
 
 	outbox->sink = vmq_sink_open(&sink_ops, outbox);
-	outbox->is_kept = outbox->peer->rules->is_extended && vmq_journal_exists() &&
-	                  peer_find_former(outbox->cluster, outbox->peer->key) ==
-	                          NULL; /* that has the name */
+	outbox->is_kept = peer->rules->is_extended && vmq_journal_exists() &&
+	                  peer_find_former(peer->cluster, peer->key) == NULL; /* has the name */
 	if (outbox->is_kept) {
 		vmq_sink_keep(outbox->sink, name);
 		spool_keep(outbox->spool, outbox->sink, outbox->first_number);

@@ -3,12 +3,14 @@
 #include "relay/profile.h"
 
 static const PeerRules rules[] = {
-	{PEER_VIBEMQ, .max_backoff_ms = 10000},
-	{PEER_ANNOUNCED, .survives = true, .max_backoff_ms = 10000},
-	{PEER_VOLATILE, .is_extended = true, .max_backoff_ms = 10000},
-	{PEER_DURABLE, .is_extended = true, .survives = true, .max_backoff_ms = 10000},
-	{PEER_LISTED, .is_extended = true, .survives = true, .is_awaited = true,
-         .follows_map = true, .max_backoff_ms = 1000},
+	/* clang-format off */
+	/* kind          is_extended  survives  is_awaited  follows_map  max_backoff_ms */
+	{PEER_VIBEMQ,    false,       false,    false,      false,       10000},
+	{PEER_ANNOUNCED, false,       true,     false,      false,       10000},
+	{PEER_VOLATILE,  true,        false,    false,      false,       10000},
+	{PEER_DURABLE,   true,        true,     false,      false,       10000},
+	{PEER_LISTED,    true,        true,     true,       true,        1000},
+	/* clang-format on */
 };
 
 void
@@ -20,6 +22,7 @@ peer_set_kind(Peer *peer, bool is_vibemqd, bool has_journal)
 
 	/* Any program may take over a name, but gossip does not undo what a link has said. */
 	g_assert(next != PEER_ANNOUNCED || !peer->rules->is_extended);
+	g_assert(rules[next].kind == next);
 	peer->rules = &rules[next];
 }
 
