@@ -8,12 +8,14 @@ import shutil
 import socket
 import subprocess
 
+import yaml
+
 from lib import cluster
 from lib.daemon import Daemon
 from lib.secure import Authority
 from lib.tap import run
 from lib.wait import wait_until
-from released.releases import for_releases, path, unpack
+from released.releases import SOURCE, for_releases, path, unpack
 
 CHOICE = re.compile(r"<([^<>\s]*\|[^<>\s]*)>")
 
@@ -41,6 +43,8 @@ def make_files(authority, release):
     write(authority.path("psk"), "device:000102030405060708090a0b0c0d0e0f\n")
     write(authority.path("token"), "0123456789abcdef0123456789abcdef\n")
     write(authority.path("cluster.secret"), "the only key of the test cluster: 1\n")
+    for name in ("admin.token", "console.token"):
+        write(authority.path(name), "fedcba9876543210fedcba9876543210\n")
     return source
 
 
@@ -96,11 +100,39 @@ def the_configurations_that_came_with_it_are_valid(authority, release):
         text = re.sub(r"/etc/vibemq|/run/secrets/vibemq", authority.dir, text)
         text = re.sub(r"\b(node\d|0\.0\.0\.0):7946", cluster.gossip_address(1), text)
         text = text.replace("0.0.0.0:7947", cluster.peer_address(1)).replace("0.0.0.0:1883", "127.0.0.1:0")
+        text = text.replace("0.0.0.0:9883", "127.0.0.1:0")
         done = subprocess.run([Daemon.binary, "--check-config", *(["--user", "root"] if os.getuid() == 0 else []),
                                "-c", write(authority.path("etc/vibemqd.yaml"), text)],
                               env=dict(os.environ, VMQ_PLUGIN_DIR=Daemon.plugin_dir, STATE_DIRECTORY=authority.dir),
                               capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == 0, (text, done.stderr)
+
+
+@for_releases("coordinators.yaml")
+def the_options_of_each_coordinator_are_valid(authority, release):
+    make_files(authority, release)
+    text = read(path(release, "coordinators.yaml")).replace("@DIR@", authority.dir)
+    for name, section in yaml.safe_load(text.replace("@CLOSED@", cluster.peer_address(2))).items():
+        node = cluster.Node(1, secret_file=authority.path("cluster.secret"), coordinator=name, **{name: section})
+        try:
+            node.spawn(["--check-config", *(["--user", "root"] if os.getuid() == 0 else [])])
+            assert node.wait_exit() == 0, node.log()
+        finally:
+            node.close()
+
+
+def typed_keys(values, above=""):
+    for key, value in values.items():
+        yield above + key, type(value)
+        if isinstance(value, dict):
+            yield from typed_keys(value, above + key + ".")
+
+
+@for_releases("values.yaml")
+def the_chart_has_every_value_with_the_same_type(_, release):
+    then, now = (set(typed_keys(yaml.safe_load(read(name)))) for name in (
+        path(release, "values.yaml"), os.path.join(SOURCE, "contrib", "helm", "vibemq", "values.yaml")))
+    assert then and then <= now, then - now
 
 
 run(given=lambda _: Authority())

@@ -9,11 +9,12 @@ import contextlib
 import glob
 import json
 import os
+import pathlib
 import shutil
 import tarfile
 import tempfile
 
-from lib import cluster, packet as p
+from lib import backups, cluster, packet as p
 from lib.cluster import Node
 from lib.daemon import Daemon
 from lib.dead_nodes import crash
@@ -23,6 +24,7 @@ from lib.wait import wait_until
 from released.releases import RECORD, for_releases, path, unpack
 
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
+FIRST_IDS = (1, 2, 3, 4)
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
 
@@ -47,7 +49,8 @@ def record(release, name, write):
         write(folder)
         for journal in journals_in(folder):
             dump = run_program("dump", journal)
-            os.unlink(os.path.join(journal, "lock"))
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(os.path.join(journal, "lock"))
             with open(os.path.join(folder, os.path.relpath(journal, folder).replace("/", "+") + ".json"), "w",
                       encoding="utf-8") as file:
                 file.write(dump)
@@ -85,6 +88,7 @@ def assert_has_all(dump, expected):
 # ---- a session with something in every state ----
 
 def leave_session(broker, name):
+    """Returns the packet identifiers of its first messages: each member of a cluster has its own range."""
     writer, reader = connect(broker, name + "-writer"), connect(broker, name)
     reader.subscribed(name + "/+", "$share/group/s/" + name, "gone", qos=2, properties={"subscription_identifier": 7})
     reader.unsubscribed("gone")
@@ -92,30 +96,32 @@ def leave_session(broker, name):
     writer.published("kept/" + name, b"new", 1, retain=True, properties=PROPERTIES)
     writer.published("kept/cleared", b"x", 1, retain=True)
     writer.published("kept/cleared", b"", 1, retain=True)
+    ids = []
     for i in range(4):
         writer.published("%s/%d" % (name, i), b"%d" % i, 1 + i % 2, properties=PROPERTIES)
-        reader.expect_publish("%s/%d" % (name, i), b"%d" % i, id=i + 1)
-    reader.ack(p.PUBACK, 1)
-    reader.ack(p.PUBREC, 2)
-    reader.expect(p.PUBREL, id=2)
+        ids.append(reader.expect_publish("%s/%d" % (name, i), b"%d" % i).id)
+    reader.ack(p.PUBACK, ids[0])
+    reader.ack(p.PUBREC, ids[1])
+    reader.expect(p.PUBREL, id=ids[1])
     reader.disconnect()
     writer.published(name + "/waits", b"\xff" * 5000, 1, properties={"message_expiry_interval": DECADES})
     writer.expect_ack(p.PUBREC, writer.publish(name + "/twice", b"once", 2, id=9))
     writer.disconnect()
+    return ids
 
 
-def find_session(broker, name, **more):
+def find_session(broker, name, ids=FIRST_IDS, **more):
     """Returns the client, which has got what leave_session() has left, and `more` topics below its name."""
     reader = connect(broker, name, session_present=1)
     packets = [reader.receive(30) for _ in range(5 + len(more))]    # those with QoS 2 may come later than others
-    assert [packet.id for packet in packets if packet.type == p.PUBREL] == [2]
+    assert [packet.id for packet in packets if packet.type == p.PUBREL] == [ids[1]]
     got = {packet.topic.replace(name + "/", "", 1): packet for packet in packets if packet.type == p.PUBLISH}
     expected = {"2": (1, b"2"), "3": (2, b"3"), "waits": (1, b"\xff" * 5000), "twice": (2, b"once")}
     expected.update({topic: (1, payload) for topic, payload in more.items()})
     assert {topic: (packet.qos, packet.payload) for topic, packet in got.items()} == expected, got.keys()
     for i in (2, 3):
         packet = got[str(i)]
-        assert (packet.dup, packet.id) == (1, i + 1), vars(packet)
+        assert (packet.dup, packet.id) == (1, ids[i]), vars(packet)
         assert packet.properties == dict(PROPERTIES, subscription_identifier=[7]), packet.properties
     assert 0 < got["waits"].properties["message_expiry_interval"] <= DECADES
     writer = connect(broker, name + "-writer", session_present=1)
@@ -163,7 +169,7 @@ def the_journal_of_a_node_opens_whole(folder, release):
 # ---- three nodes ----
 
 @contextlib.contextmanager
-def three_nodes(folder):
+def three_nodes(folder, equip=lambda _: None):
     nodes = [Node(i, seeds=(1, 2, 3), takeover_after="1h") for i in (1, 2, 3)]
     with contextlib.ExitStack() as stack:
         for node in nodes:
@@ -172,6 +178,7 @@ def three_nodes(folder):
             with open(secret, "w", encoding="ascii", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
                 file.write("the only key of the test cluster: 1\n")
             node.settings["plugins"].append(persist(os.path.join(folder, node.name)))
+            equip(node)
             node.spawn()
             stack.callback(crash, node)
         try:
@@ -189,16 +196,16 @@ def leave_sessions(nodes):
     for node in nodes:
         cluster.await_settled(node)
         wait_until(lambda node=node: node.logged("has a copy") or node.map().summary.get("survives"), 20, node.log)
-    for node, name in zip(nodes, "abc"):
-        leave_session(node, name)
+    ids = [leave_session(node, name) for node, name in zip(nodes, "abc")]
     for node in nodes:
         await_retained(node, *"abc")
+    return ids
 
 
 def write_cluster(folder):
     """The last message is only in the journal of node1, for a node that has not got it."""
     with three_nodes(folder) as nodes:
-        leave_sessions(nodes)
+        pathlib.Path(folder, "packet-ids").write_text(json.dumps(leave_sessions(nodes)))
         nodes[2].freeze()
         nodes[0].client().published("c/spooled", b"for node3", 1)
         for node in nodes[:2]:
@@ -208,12 +215,31 @@ def write_cluster(folder):
 @for_releases("cluster.tar.xz")
 def the_journals_of_a_cluster_open_whole(folder, release):
     restore(release, "cluster.tar.xz", folder, write_cluster)
+    ids = pathlib.Path(folder, "packet-ids")
+    a, b, c = json.loads(ids.read_text()) if ids.exists() else [FIRST_IDS] * 3
     with three_nodes(folder) as nodes:
-        readers = [find_session(nodes[0], "b"), find_session(nodes[1], "a"),
-                   find_session(nodes[2], "c", spooled=b"for node3")]
+        readers = [find_session(nodes[0], "b", b), find_session(nodes[1], "a", a),
+                   find_session(nodes[2], "c", c, spooled=b"for node3")]
         for node, reader in zip(nodes, readers):
             reader.expect_quiet()
             await_retained(node, *"abc")
+
+
+def write_users(folder):
+    with three_nodes(folder, backups.with_users) as nodes:
+        cluster.await_whole(nodes)
+        backups.fill_users(nodes[0])
+        backups.check_users(nodes)
+        for node in nodes:
+            node.freeze()
+
+
+@for_releases("users.tar.xz")
+def a_cluster_keeps_its_users_roles_and_bans(folder, release):
+    restore(release, "users.tar.xz", folder, write_users)
+    with three_nodes(folder, backups.with_users) as nodes:
+        cluster.await_whole(nodes)
+        backups.check_users(nodes)
 
 
 def write_stand_in(folder):

@@ -26,9 +26,10 @@ PROGRAMS = [os.path.join(BUILD, name) for name in
 PROGRAMS += [os.path.join(SOURCE, "contrib", "mosquitto2vibemq", name) for name in
              ("mosquitto2vibemq", "mosquittodb2vibemq")]
 ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metrics", "GET /api/status",
-          "POST /api/status")
+          "POST /api/status", "GET /whoami", "GET /console/main.js")
 ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers": {}, "clients": {}, "retained": {},
-         "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"}}
+         "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
+         "cluster": {}, "find": {}, "topics": {}}
 
 
 def flags(broker):
