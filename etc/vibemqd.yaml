@@ -123,12 +123,19 @@
 #  wildcard_available: true
 #  shared_available: true
 #  subscription_id_available: true
+  # Whether $queue/FILTER is a shared subscription, as in EMQX 4 and 5.
+#  queue_prefix_shared: false
+  # Messages and bytes per second from one connection. A faster client is slowed down. 0: no limit.
+#  max_publish_rate: 0
+#  max_publish_bytes_rate: 0
 
   # -- limits for messages on their way to clients
   # QoS 1 and 2 messages that were sent to a client and not acknowledged yet: 1 to 65535.
+  # Unless this is set, a client that names a Receive Maximum gets that many.
 #  max_inflight: 32
   # The bytes of these messages. The last one may exceed the limit. 0: no limit.
-#  max_inflight_bytes: 0
+  # Unless this is set, it holds back only the messages beyond max_inflight.
+#  max_inflight_bytes: 16MiB
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
   # In a cluster the default is 100000 messages until a client has been away for two minutes.
 #  max_queued_messages: 1000
@@ -144,6 +151,13 @@
   # Whether a shared group keeps messages while none of its members is connected, even if their sessions have
   # ended. It ends when its last member unsubscribes.
 #  durable_groups: false
+  # Another window, queue, drop_policy or rate for some clients. The first entry that matches applies.
+  #clients:
+  #  - { user: telegraf, max_inflight: 1000, max_queued_messages: 100000 }
+  #  - { client_id: "sensor-*", max_publish_rate: 10 }
+  # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.
+  #groups:
+  #  - { name: billing, strategy: by_publisher }
   # The bytes of messages that one worker has sent to another and that are not processed yet. Above this
   # limit the broker throttles their publishers: 64KiB to 16GiB.
 #  max_handover_bytes: 8MiB

@@ -260,8 +260,8 @@ put_connections(VmqAnswer *answer, const char *client_id)
 static void
 put_details(VmqAnswer *answer, const Session *session)
 {
-	const Limits *limits = core_limits();
-	SessionInfo   info = session_inspect(session);
+	const ClientLimits *limits = session_limits(session);
+	SessionInfo         info = session_inspect(session);
 
 	clients_put(answer, "client", &info);
 	if (info.expiry_s != UINT32_MAX)
@@ -269,12 +269,15 @@ put_details(VmqAnswer *answer, const Session *session)
 	vmq_answer_switch(answer, "survives_restart", info.is_durable);
 	vmq_answer_switch(answer, "has_will", info.has_will);
 	if (info.client != NULL) {
-		vmq_answer_number(answer, "in_flight_max",
-		                  MIN(info.receive_maximum, limits->max_inflight));
+		vmq_answer_number(answer, "in_flight_max", session_get_max_in_flight(session));
 		vmq_answer_switch(answer, "reads", info.is_reading);
 		vmq_answer_switch(answer, "throttled", info.is_throttled);
 	}
 	vmq_answer_number(answer, "queued_max", session_get_max_queued(session));
+	if (limits->max_publish_rate != 0)
+		vmq_answer_number(answer, "publish_rate_max", limits->max_publish_rate);
+	if (limits->max_publish_bytes_rate != 0)
+		vmq_answer_number(answer, "publish_bytes_rate_max", limits->max_publish_bytes_rate);
 }
 
 static VmqAnswerState

@@ -366,17 +366,23 @@ static Outcome
 check_queue(VmqAnswer *answer, const Session *session, const SessionInfo *info)
 {
 	const char *limit = session_get_exceeded_limit(session);
+	const char *window_limit = session_get_window_limit(session);
 
+	if (window_limit != NULL)
+		put_check(answer, "window", limit != NULL ? GRADE_BAD : GRADE_MAYBE,
+		          "full: %u messages are not acknowledged (%s), so the queue grows",
+		          info->n_in_flight, window_limit);
 	if (limit != NULL) {
 		put_check(answer, "queue", GRADE_BAD, "full: %u messages wait (%s)", info->n_queued,
 		          limit);
-		return core_limits()->drop_policy == DROP_OLDEST
+		return session_limits(session)->drop_policy == DROP_OLDEST
 		               ? (Outcome){GRADE_GOOD, "queued, and the oldest one is lost"}
 		               : (Outcome){GRADE_BAD, "lost: the queue is full"};
 	}
 	put_check(answer, "queue", GRADE_GOOD,
-	          "%u messages wait (limits.max_queued_messages: %u), and %u are not acknowledged",
-	          info->n_queued, session_get_max_queued(session), info->n_in_flight);
+	          "%u messages wait (%s: %u), and %u are not acknowledged", info->n_queued,
+	          CLIENT_LIMIT_NAME(session_limits(session), max_queued_messages),
+	          session_get_max_queued(session), info->n_in_flight);
 	return (Outcome){GRADE_GOOD, info->client == NULL
 	                                     ? "queued until the client connects"
 	                                     : "queued until the client has acknowledged others"};
@@ -389,7 +395,7 @@ decide(const Question *question, VmqAnswer *answer, const Session *session, cons
 	uint8_t qos = MIN(question->qos, question->published_qos);
 	bool    is_away = info->client == NULL;
 	bool    loses_qos0 = is_away ? !core_limits()->queue_qos0 : !info->is_reading;
-	bool is_full = info->n_in_flight >= MIN(info->receive_maximum, core_limits()->max_inflight);
+	bool    is_full = session_get_window_limit(session) != NULL;
 
 	if (qos == 0 && loses_qos0)
 		return (Outcome){

@@ -9,5 +9,8 @@ Core core;
 void
 core_set_limits(const Limits *limits)
 {
-	vmq_retire(atomic_exchange(&core.limits, g_memdup2(limits, sizeof(*limits))), g_free);
+	Limits *copy = g_memdup2(limits, sizeof(*limits));
+
+	copy->n_reloads = core_limits()->n_reloads + 1;
+	vmq_retire(atomic_exchange(&core.limits, copy), g_free);
 }

@@ -37,3 +37,7 @@ core_limits(void)
 }
 
 void core_set_limits(const Limits *limits); /* copies */
+
+/* The name of the option from which `own_`, a client's ClientLimits, has this value; a static string. */
+#define CLIENT_LIMIT_NAME(own_, key_) \
+	((own_)->key_ == core_limits()->key_ ? "limits." #key_ : "limits.clients." #key_)

@@ -56,6 +56,8 @@
 	        "Times that the broker stopped reading from a client that did not read") \
 	COUNTER(publishers_throttled, "vibemq_publishers_throttled_total", \
 	        "Times that a publisher was throttled because a receiver or the disk was slower") \
+	COUNTER(publishers_slowed, "vibemq_publishers_slowed_total", \
+	        "Times that a client began to exceed max_publish_rate or max_publish_bytes_rate") \
 	COUNTER(malformed, "vibemq_malformed_packets_total", \
 	        "Packets that broke the protocol and ended their connection") \
 	COUNTER(packets_too_large, "vibemq_packets_too_large_total", \

@@ -105,10 +105,14 @@ vmq_clients_get_room(unsigned stuck_timeout_ms)
 		if (read_ms != 0 && vmq_now_ms() - read_ms < stuck_timeout_ms)
 			return (VmqRoom){0};
 	}
-	/* The default does not apply to connected clients in a cluster: session_get_max_queued(). */
-	if (limits->max_queued_messages != 0 && !limits->is_queue_default)
-		room.messages = MAX(limits->max_queued_messages / 2, 1);
-	if (limits->max_queued_bytes != 0)
-		room.bytes = MAX(limits->max_queued_bytes / 2, 1);
+	for (unsigned rule = 0; rule <= limits->n_client_rules; rule++) {
+		const ClientLimits *own = limits_of_rule(limits, rule);
+
+		/* In a cluster, connected clients have another default: session_get_max_queued(). */
+		if (own->max_queued_messages != 0 && !own->is_queue_default)
+			room.messages = MIN(room.messages, MAX(own->max_queued_messages / 2, 1));
+		if (own->max_queued_bytes != 0)
+			room.bytes = MIN(room.bytes, MAX(own->max_queued_bytes / 2, 1));
+	}
 	return room;
 }

@@ -17,7 +17,31 @@
  */
 typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 
+/* Which member of a shared group gets a message. */
+typedef enum {
+	GROUP_PREFER_LOCAL, /* one on the publisher's node, while one there has room */
+	GROUP_ROUND_ROBIN,  /* the members on all nodes take turns */
+	GROUP_BY_PUBLISHER, /* the same one for all messages of a publisher */
+	GROUP_BY_TOPIC,
+} GroupStrategy;
+
 /* clang-format off */
+
+/* The limits that an entry of limits.clients can set, too. */
+#define CLIENT_LIMITS(NUMBER) \
+	NUMBER(uint32_t, max_inflight, INT, "32", 1, 65535, \
+	       "QoS 1 and 2 messages sent to a client that it has not acknowledged") \
+	NUMBER(uint32_t, max_queued_messages, INT, "1000", 0, 100000000, \
+	       "messages queued for a client; 0: no limit") \
+	NUMBER(uint64_t, max_inflight_bytes, SIZE, "16MiB", 0, INT64_C(1) << 40, \
+	       "bytes sent to a client that it has not acknowledged; 0: no limit") \
+	NUMBER(uint64_t, max_queued_bytes, SIZE, "16MiB", 0, INT64_C(1) << 40, \
+	       "bytes queued for a client; 0: no limit") \
+	NUMBER(uint32_t, max_publish_rate, INT, "0", 0, 10000000, \
+	       "messages per second that are read from a client; 0: no limit") \
+	NUMBER(uint32_t, max_publish_bytes_rate, SIZE, "0", 0, INT64_C(1) << 30, \
+	       "bytes of messages per second that are read from a client; 0: no limit")
+
 #define LIMITS(NUMBER, TIME, SWITCH) \
 	NUMBER(uint32_t, max_packet_size, SIZE, "1MiB", KIB, 256 * MIB, \
 	       "the largest packet that a client may send") \
@@ -63,16 +87,10 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "whether topic filters may contain wildcards") \
 	SWITCH(shared_available, "true", \
 	       "whether there are shared subscriptions") \
+	SWITCH(queue_prefix_shared, "false", \
+	       "whether $queue/FILTER means $share/$queue/FILTER") \
 	SWITCH(subscription_id_available, "true", \
 	       "whether subscriptions may have identifiers") \
-	NUMBER(uint32_t, max_inflight, INT, "32", 1, 65535, \
-	       "QoS 1 and 2 messages sent to a client that it has not acknowledged") \
-	NUMBER(uint64_t, max_inflight_bytes, SIZE, "0", 0, 1024 * GIB, \
-	       "bytes of these messages; 0: no limit") \
-	NUMBER(uint32_t, max_queued_messages, INT, "1000", 0, 100000000, \
-	       "messages queued for a client; 0: no limit") \
-	NUMBER(uint64_t, max_queued_bytes, SIZE, "16MiB", 0, 1024 * GIB, \
-	       "bytes queued for a client; 0: no limit") \
 	NUMBER(uint32_t, max_queued_messages_total, INT, "0", 0, INT64_C(4000000000), \
 	       "messages queued for all clients; 0: no limit") \
 	NUMBER(uint64_t, max_queued_bytes_total, SIZE, "0", 0, 1024 * GIB, \
@@ -99,15 +117,67 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "whether a retained message is sent only if its publisher may still publish it")
 /* clang-format on */
 
+/* The switches tell that max_queued_messages, max_inflight and max_inflight_bytes were not set. */
+#define CLIENT_FIELDS               \
+	CLIENT_LIMITS(FIELD_NUMBER) \
+	DropPolicy drop_policy;     \
+	bool       is_queue_default, is_inflight_default, is_inflight_bytes_default;
+
 typedef struct {
+	CLIENT_FIELDS
+} ClientLimits;
+
+#define LIMITS_MAX_RULES 200
+
+/* An entry of limits.clients. Patterns live as long as the configuration; NULL matches all. */
+typedef struct {
+	const char  *user, *client_id;
+	ClientLimits limits; /* with the values of the section `limits` where the entry has none */
+} ClientRule;
+
+/* An entry of limits.groups. */
+typedef struct {
+	const char   *name; /* a pattern */
+	GroupStrategy strategy;
+} GroupRule;
+
+typedef struct {
+	/* For the clients that no rule matches. session_limits() has those of a certain client. */
+	union {
+		ClientLimits of_others;
+		struct {
+			CLIENT_FIELDS
+		};
+	};
+	uint8_t  n_client_rules, n_group_rules;
+	bool     has_publish_rate; /* for any client */
+	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
+
 	LIMITS(FIELD_NUMBER, FIELD_TIME, FIELD_SWITCH)
-	DropPolicy drop_policy;
-	bool       is_queue_default; /* max_queued_messages was not set */
-	bool       is_inflight_default; /* max_inflight was not set */
-	uint64_t   memory_limit; /* of the process, in bytes; 0: no limit */
+	uint64_t memory_limit; /* of the process, in bytes; 0: no limit */
 
 	/* Properties for MQTT 5 clients; NULL: none. They live as long as the configuration. */
 	const char *server_reference, *response_information;
 
 	bool log_connections; /* each client that connects or disconnects */
+
+	ClientRule client_rules[LIMITS_MAX_RULES];
+	GroupRule  group_rules[LIMITS_MAX_RULES];
 } Limits;
+
+/* Returns 1 + the index of the first rule that matches, or 0. `username` is NULL if there is none. */
+unsigned limits_find_rule(const Limits *limits, const char *client_id, const char *username);
+
+/* `rule` is a result of limits_find_rule(). */
+static inline const ClientLimits *
+limits_of_rule(const Limits *limits, unsigned rule)
+{
+	return rule == 0 ? &limits->of_others : &limits->client_rules[rule - 1].limits;
+}
+
+/* `filter` is "$share/GROUP/FILTER". Allocates nothing, so it may be asked for each message. */
+GroupStrategy limits_get_group_strategy(const Limits *limits, const char *filter);
+
+/* As the configuration writes them, in the order of the enums. */
+extern const char *const drop_policy_names[];
+extern const char *const group_strategy_names[];

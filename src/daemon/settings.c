@@ -5,6 +5,7 @@
 #include "conf/conf.h"
 #include "conf/node.h"
 #include "conf/value.h"
+#include "core/limit_rules.h"
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
@@ -38,12 +39,11 @@
 	ROW_NUMBER(type_, key_, DURATION, default_, min_, max_, help_)
 #define ROW_SWITCH(key_, default_, help_) ROW_NUMBER(bool, key_, BOOL, default_, 0, 0, help_)
 
-/* In the order of TlsIdentity, VmqLogLevel and DropPolicy. */
+/* In the order of TlsIdentity and VmqLogLevel. */
 static const char *const identities[] = {"none", "cn", "san", NULL};
 static const char *const tls_versions[] = {"1.2", "1.3", NULL};
 static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
 static const char *const log_formats[] = {"text", "json", NULL};
-static const char *const drop_policies[] = {"newest", "oldest", "disconnect", NULL};
 
 /* clang-format off */
 static const VmqOption certificate_options[] = {
@@ -135,7 +135,8 @@ static const VmqOption control_options[] = {
 
 static const VmqOption limits_options[] = {
 	LIMITS(ROW_NUMBER, ROW_TIME, ROW_SWITCH)
-	{.key = "drop_policy", .type = VMQ_OPTION_ENUM, .choices = drop_policies,
+	CLIENT_LIMITS(ROW_NUMBER)
+	{.key = "drop_policy", .type = VMQ_OPTION_ENUM, .choices = drop_policy_names,
 	 .fallback = "newest", .reload = true,
 	 .help = "which message is dropped when the queue of a client is full"},
 	{.key = "memory_limit", .type = VMQ_OPTION_STRING, .fallback = "auto", .reload = true,
@@ -143,6 +144,10 @@ static const VmqOption limits_options[] = {
 	{.key = "max_retained_messages", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0,
 	 .max = 1000000000, .reload = true,
 	 .help = "topics with a retained message; 0: no limit"},
+	{.key = "clients", .type = VMQ_OPTION_SECTIONS, .section = limit_rules_client_options,
+	 .reload = true, .help = "other limits for certain users or client identifiers"},
+	{.key = "groups", .type = VMQ_OPTION_SECTIONS, .section = limit_rules_group_options,
+	 .reload = true, .help = "how certain shared groups choose a member"},
 	VMQ_OPTIONS_END,
 };
 
@@ -260,10 +265,7 @@ read_limits(const VmqConf *from, Limits *to, GError **error)
 	LIMITS(READ_NUMBER, READ_TIME, READ_SWITCH)
 	if (to->session_expiry_max_s == 0)
 		to->session_expiry_max_s = UINT32_MAX;
-	to->drop_policy = (DropPolicy) read_choice(from, "drop_policy", drop_policies);
-	to->is_inflight_default = !vmq_conf_has(from, "max_inflight");
-	to->is_queue_default = !vmq_conf_has(from, "max_queued_messages");
-	return read_memory_limit(from, to, error);
+	return limit_rules_read(from, to, error) && read_memory_limit(from, to, error);
 }
 
 /* A text that is sent to clients; NULL if the option is not set. */

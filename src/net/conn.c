@@ -155,6 +155,8 @@ close_shut_out(G_GNUC_UNUSED void *unused)
 		next = conn->next;
 		if (conn->state == CONN_ACTIVE || conn->state == CONN_CLAIMING)
 			conn_close_if_shut_out(conn);
+		if (conn->state == CONN_ACTIVE) /* the reload may have widened its window */
+			session_pump(conn->session);
 	}
 }
 
@@ -348,6 +350,7 @@ rare_free(ConnRare *rare)
 	}
 	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
 	g_free(rare->auth_method);
+	g_free(rare->rate);
 	g_free(rare);
 }
 
@@ -446,6 +449,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	if (conn->rare != &no_rare) {
 		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
+		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
 	}
 	journal_wait_stop(&conn->wait);
 	g_clear_pointer(&conn->subacks, subacks_free);

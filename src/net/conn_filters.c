@@ -8,6 +8,7 @@
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
 #include "net/mount.h"
+#include "net/prefixes.h"
 
 #include <vibemq/log.h>
 
@@ -58,14 +59,23 @@ static VmqReason
 subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t id,
               const char **why, GPtrArray *granted)
 {
-	VmqReason        reason = check_availability(conn, asked->filter);
-	g_autofree char *filter = mount_filter(conn->mount, asked->filter);
+	g_autofree char *queue = core_limits()->queue_prefix_shared
+	                                 ? prefixes_share_queue(&conn->client, asked->filter)
+	                                 : NULL;
+	VmqBytes         meant = queue != NULL ? vmq_bytes(queue) : asked->filter;
+	VmqReason        reason = check_availability(conn, meant);
+	g_autofree char *filter = mount_filter(conn->mount, meant);
 	uint8_t          flags = 0;
 
 	if (vmq_reason_is_failure(reason))
 		return reason;
 	if (filter == NULL)
 		return VMQ_REASON_TOPIC_FILTER_INVALID;
+	if (queue != NULL && (asked->no_local || !mqtt_filter_is_valid(meant)))
+		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
+		                     "$queue/ needs a valid topic filter, and cannot have No Local",
+		                     why);
+	prefixes_warn(&conn->client, meant);
 	if (conn_has_too_many_levels(asked->filter))
 		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
 		                     "limits.max_topic_levels", why);
@@ -161,6 +171,24 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 	return true;
 }
 
+/*
+ * The filter that UNSUBSCRIBE means, as mount_filter() returns it. limits.queue_prefix_shared may have
+ * been different at the time or on the node of the SUBSCRIBE, so it decides only if the session has both.
+ */
+static char *
+find_subscribed(const Conn *conn, VmqBytes asked)
+{
+	g_autofree char *plain = mount_filter(conn->mount, asked);
+	g_autofree char *queue = prefixes_share_queue(&conn->client, asked);
+	g_autofree char *shared =
+		queue != NULL ? mount_filter(conn->mount, vmq_bytes(queue)) : NULL;
+
+	if (shared != NULL && session_has_filter(conn->session, shared) &&
+	    (core_limits()->queue_prefix_shared || !session_has_filter(conn->session, plain)))
+		return g_steal_pointer(&shared);
+	return g_steal_pointer(&plain);
+}
+
 VmqReason
 conn_on_unsubscribe(Conn *conn, const MqttPacket *packet)
 {
@@ -170,7 +198,7 @@ conn_on_unsubscribe(Conn *conn, const MqttPacket *packet)
 	const char            *why = NULL;
 
 	while (mqtt_unsubscribe_next(&rest, &asked)) {
-		g_autofree char *filter = mount_filter(conn->mount, asked);
+		g_autofree char *filter = find_subscribed(conn, asked);
 		VmqReason        reason = VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
 
 		if (filter != NULL && session_is_frozen(conn->session, filter)) {

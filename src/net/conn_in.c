@@ -12,6 +12,7 @@
 #include "mqtt/topic.h"
 #include "net/admission.h"
 #include "net/mount.h"
+#include "net/prefixes.h"
 
 #include <vibemq/log.h>
 
@@ -93,6 +94,8 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 	VmqBytes topic = draft->topic;
 
 	mount_strip(conn->mount, &topic); /* it is not the client's */
+	if (G_UNLIKELY(topic.data[0] == '$'))
+		prefixes_warn(&conn->client, topic);
 
 	const char *part = conn_find_control(topic, &publish->properties);
 
@@ -491,6 +494,9 @@ process_packets(Conn *conn, VmqBytes bytes)
 			reject_packet(conn, bytes, &packet, reason);
 			return all;
 		case MQTT_DECODED:
+			if (G_UNLIKELY(limits->has_publish_rate) && is_active &&
+			    packet.type == MQTT_PUBLISH && !conn_rate_admit(conn, used))
+				return all - bytes.size;
 			bytes.data += used;
 			bytes.size -= used;
 			dispatch(conn, &packet);

@@ -12,6 +12,7 @@
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
+ *     conn_rate.c     the limits for the rate of publishing
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -52,6 +53,7 @@ typedef enum {
 	PAUSE_UNREAD = 8,    /* it does not read its answers; it resumes when it has read all */
 	PAUSE_JOURNAL = 16,  /* CONNACK waits until the journal is safe */
 	PAUSE_HELD = 32,     /* so do many other answers */
+	PAUSE_RATE = 64,     /* it publishes faster than its limits allow */
 	PAUSE_SUBACK = 128,  /* its next packet has to wait for a SUBACK: see conn_subacks.c */
 } PauseReason;
 
@@ -84,6 +86,7 @@ typedef struct {
 } Subscribing;
 
 typedef struct Conn    Conn;
+typedef struct ConnRate ConnRate;
 typedef struct Subacks Subacks;
 
 /* What most connections never need. */
@@ -93,6 +96,8 @@ typedef struct {
 	char        *auth_method; /* of CONNECT; NULL: none */
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
+	Timer        rate_timer;  /* ends PAUSE_RATE */
+	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
 	const char  *close_why;
@@ -308,6 +313,11 @@ void conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, c
 
 VmqReason conn_on_connect(Conn *conn, const MqttPacket *packet);
 VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
+
+/* ---- conn_rate.c ---- */
+
+/* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
+bool conn_rate_admit(Conn *conn, size_t size);
 
 /* ---- conn_filters.c ---- */
 

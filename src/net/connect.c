@@ -322,7 +322,7 @@ end_forbidden(Conn *conn, const SessionOwner *owner)
 static uint16_t
 get_qos2_maximum(const Conn *conn)
 {
-	bool is_limited = conn->is_bridge || core_limits()->is_inflight_default;
+	bool is_limited = conn->is_bridge || session_limits(conn->session)->is_inflight_default;
 
 	return conn->client.protocol < MQTT_V5 && is_limited ? MQTT3_QOS2_MAXIMUM : 0;
 }
@@ -352,6 +352,7 @@ attach_session(Conn *conn)
 	SessionTerms terms = {.client = &conn->client,
 	                      .expiry_s = request->expiry_s,
 	                      .receive_maximum = request->receive_maximum,
+	                      .has_receive_maximum = request->has_receive_maximum,
 	                      .qos2_maximum = get_qos2_maximum(conn),
 	                      .will = g_steal_pointer(&request->will)};
 

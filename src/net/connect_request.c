@@ -126,7 +126,8 @@ read_properties(ConnectRequest *request, const MqttConnect *connect)
 	}
 	if (mqtt_has(properties, MQTT_PROP_SESSION_EXPIRY))
 		request->expiry_s = properties->session_expiry_s;
-	if (mqtt_has(properties, MQTT_PROP_RECEIVE_MAXIMUM))
+	request->has_receive_maximum = mqtt_has(properties, MQTT_PROP_RECEIVE_MAXIMUM);
+	if (request->has_receive_maximum)
 		request->receive_maximum = properties->receive_maximum;
 	if (mqtt_has(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE))
 		request->max_packet_size = properties->maximum_packet_size;

@@ -25,6 +25,7 @@ typedef struct {
 	uint32_t expiry_s;    /* Session Expiry Interval */
 	uint32_t max_packet_size;
 	uint16_t receive_maximum;
+	bool     has_receive_maximum;
 	uint16_t alias_maximum;
 	uint16_t keep_alive_s;
 	bool     clean_start;

@@ -23,7 +23,11 @@ typedef struct {
 	bool is_shared  : 1; /* the client gets it as a member of a shared group; n_ids is 0 or 1 */
 	union {
 		uint32_t *ids;   /* if n_ids is above 1; the delivery owns them */
-		uint32_t  group; /* if is_shared: the number of the group */
+		struct {         /* if is_shared */
+			uint32_t group; /* the number of the group */
+			uint32_t
+				queued_s; /* when it was first queued, as vmq_now_ms(); 0: not yet */
+		};
 	};
 } Delivery;
 
@@ -38,6 +42,7 @@ delivery_new(VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
 	if (grant->group != 0) {
 		delivery.is_shared = true;
 		delivery.group = grant->group;
+		delivery.queued_s = 0;
 	} else if (grant->n_ids > 1) {
 		delivery.ids = g_memdup2(grant->ids, grant->n_ids * sizeof(uint32_t));
 		memory_allocated(grant->n_ids * sizeof(uint32_t));

@@ -56,7 +56,6 @@ session_inspect(const Session *session)
 		.n_qos0_queued = session->queue.n_qos0,
 		.queued_bytes = session->queue.bytes + session->window.bytes,
 		.n_dropped = session->rare->drops != NULL ? session->rare->drops->n : 0,
-		.receive_maximum = session->client_receive_maximum,
 		.has_will = session->will != NULL,
 		.is_durable = session->is_durable,
 		.is_throttled = session->n_throttles > 0,

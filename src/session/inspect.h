@@ -25,8 +25,7 @@ typedef struct {
 	uint32_t         expiry_s;
 	uint32_t         n_filters, n_in_flight, n_queued, n_qos0_queued;
 	uint64_t         queued_bytes;
-	uint64_t         n_dropped;       /* messages that the client did not get */
-	uint32_t         receive_maximum; /* the client's */
+	uint64_t         n_dropped; /* messages that the client did not get */
 	bool             has_will;
 	bool             is_durable; /* it survives a restart */
 	bool is_throttled; /* nothing is read from the client, because a receiver is slow */
@@ -43,6 +42,11 @@ uint32_t session_measure_rate(Session *session);
 
 /* The option that forbids one more message in the queue; NULL: there is room. */
 const char *session_get_exceeded_limit(const Session *session);
+
+/* The limit that forbids one more message in flight; NULL: there is room, or no connection. */
+const char *session_get_window_limit(const Session *session);
+
+uint32_t session_get_max_in_flight(const Session *session); /* of a connected client */
 
 /* How many messages its queue takes now; 0: no limit. */
 uint32_t session_get_max_queued(const Session *session);

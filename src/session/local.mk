@@ -8,12 +8,13 @@ libsession_la_SOURCES = src/session/delivery.h src/session/groups.c src/session/
 	src/session/merge.c src/session/move.c src/session/move_note.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
 	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
-	src/session/window.c src/session/window.h \
+	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
 	src/session/write.c
 libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
+dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 EXTRA_DIST += tests/lib/users.py
 
 if HAVE_CHECK

@@ -75,6 +75,8 @@ queue_push(Queue *queue, Delivery delivery)
 {
 	size_t bytes = delivery_bytes(&delivery);
 
+	if (delivery.is_shared && delivery.queued_s == 0)
+		delivery.queued_s = (uint32_t) (vmq_now_ms() / 1000);
 	if (queue->n == queue->room)
 		grow(queue);
 	if (delivery.qos < 2 && queue->n > 0 && at(queue, queue->n - 1)->qos == 2)

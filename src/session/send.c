@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/inspect.h"
+#include "session/shares.h"
 #include "session/rights.h"
 #include "session/session_priv.h"
 
@@ -22,9 +23,10 @@
 static bool
 has_room(const Session *session)
 {
-	uint32_t most = MIN(session->client_receive_maximum, core_limits()->max_inflight);
-
-	return session->window.n_quota < most && session->outlet->has_room(session->conn);
+	return session->window.n_quota < session->client_receive_maximum &&
+	       session->window.n_quota <
+	               session_max_inflight(session, session_limits_fast(session)) &&
+	       session->outlet->has_room(session->conn);
 }
 
 /*
@@ -35,11 +37,14 @@ has_room(const Session *session)
 static bool
 has_room_for_new(const Session *session)
 {
-	const Limits *limits = core_limits();
-	uint64_t      max_bytes = memory_bound(limits->max_inflight_bytes);
+	const ClientLimits *limits = session_limits_fast(session);
+	uint64_t            max_bytes = session_max_inflight_bytes(session, limits);
 
-	return session->window.n_in_flight < limits->max_inflight &&
-	       (max_bytes == 0 || session->window.bytes < max_bytes) && has_room(session);
+	return session->window.n_quota < session->client_receive_maximum &&
+	       (session->window.n_in_flight < limits->max_inflight ||
+	        session->window.n_in_flight < session_max_inflight(session, limits)) &&
+	       (max_bytes == 0 || session->window.bytes < max_bytes) &&
+	       session->outlet->has_room(session->conn);
 }
 
 /*
@@ -82,6 +87,8 @@ send_qos0(Session *session, const Delivery *delivery)
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
 		session_note_drop(session, delivery->msg, too_large);
+	else if (delivery->is_shared)
+		shares_count(session, delivery->group);
 }
 
 void
@@ -121,6 +128,8 @@ send_new(Session *session, Delivery delivery)
 	InFlight *flight = window_add(&session->window, delivery);
 
 	note_qos(session, delivery.qos);
+	if (delivery.is_shared)
+		shares_count(session, delivery.group);
 	if (session_is_written(session, flight))
 		session_write_sent(session, flight);
 	if (session->outlet->publish(session->conn, &flight->delivery, flight->packet_id, false) ==
@@ -183,7 +192,7 @@ typedef struct {
 uint32_t
 session_get_max_queued(const Session *session)
 {
-	const Limits *limits = core_limits();
+	const ClientLimits *limits = session_limits_fast(session);
 
 	if (limits->is_queue_default && hooks_has_claim() &&
 	    (session->outlet != NULL || session->move != NULL ||
@@ -194,18 +203,21 @@ session_get_max_queued(const Session *session)
 
 /* Returns the limit that a message of `size` bytes would exceed; `name` NULL: none. */
 static QueueLimit
-find_exceeded_limit(const Session *session, const Limits *limits, size_t size)
+find_exceeded_limit(const Session *session, size_t size)
 {
-	const Queue *queue = &session->queue;
+	const ClientLimits *limits = session_limits_fast(session);
+	const Queue        *queue = &session->queue;
 
 	if (memory_is_exhausted())
 		return (QueueLimit){"limits.memory_limit", core.counters.dropped_memory};
 	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages &&
 	    queue->n >= session_get_max_queued(session))
-		return (QueueLimit){"limits.max_queued_messages", core.counters.dropped_queue_full};
+		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
+		                    core.counters.dropped_queue_full};
 	if (limits->max_queued_bytes != 0 && queue->bytes + size > limits->max_queued_bytes)
-		return (QueueLimit){"limits.max_queued_bytes", core.counters.dropped_queue_full};
-	if (queue_is_total_exceeded(limits, size))
+		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
+		                    core.counters.dropped_queue_full};
+	if (queue_is_total_exceeded(core_limits(), size))
 		return (QueueLimit){"limits.max_queued_messages_total or max_queued_bytes_total",
 		                    core.counters.dropped_all_queues_full};
 	return (QueueLimit){0};
@@ -214,7 +226,7 @@ find_exceeded_limit(const Session *session, const Limits *limits, size_t size)
 const char *
 session_get_exceeded_limit(const Session *session)
 {
-	return find_exceeded_limit(session, core_limits(), 0).name;
+	return find_exceeded_limit(session, 0).name;
 }
 
 static void
@@ -232,21 +244,29 @@ count_drop(Session *session, const Delivery *dropped, const char *which, QueueLi
 	    !vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
 		return;
 	session->is_full_logged = true;
-	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s",
+
+	const char *window_limit = session_get_window_limit(session);
+	char        cause[160] = "";
+
+	if (window_limit != NULL)
+		g_snprintf(cause, sizeof(cause),
+		           "; its window is full: %u messages are not acknowledged (%s)",
+		           session->window.n_in_flight, window_limit);
+	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s%s",
 	         session->owner.client_id, session->client != NULL ? session->client->address : "-",
-	         which, limit.name);
+	         which, limit.name, cause);
 }
 
 bool
 session_has_room_for(const Session *session, const Delivery *delivery)
 {
-	return find_exceeded_limit(session, core_limits(), delivery_bytes(delivery)).name == NULL;
+	return find_exceeded_limit(session, delivery_bytes(delivery)).name == NULL;
 }
 
 void
 session_offer(Session *session, Delivery delivery)
 {
-	QueueLimit limit = find_exceeded_limit(session, core_limits(), delivery_bytes(&delivery));
+	QueueLimit limit = find_exceeded_limit(session, delivery_bytes(&delivery));
 
 	if (limit.name == NULL) {
 		session_receive(session, delivery);
@@ -260,7 +280,7 @@ session_offer(Session *session, Delivery delivery)
 static bool
 is_crowded(const Session *session)
 {
-	const Limits *limits = core_limits();
+	const ClientLimits *limits = session_limits_fast(session);
 
 	if (session->outlet == NULL || session->n_dropped > 0)
 		return false;
@@ -275,12 +295,11 @@ is_crowded(const Session *session)
 static void
 enqueue(Session *session, Delivery delivery)
 {
-	const Limits *limits = core_limits();
+	const ClientLimits *limits = session_limits_fast(session);
 	QueueLimit    limit;
 	Delivery      oldest;
 
-	while ((limit = find_exceeded_limit(session, limits, delivery_bytes(&delivery))).name !=
-	       NULL) {
+	while ((limit = find_exceeded_limit(session, delivery_bytes(&delivery))).name != NULL) {
 		bool drops_oldest = limits->drop_policy == DROP_OLDEST && !memory_is_exhausted();
 
 		if (!drops_oldest || !queue_pop(&session->queue, &oldest)) {
@@ -320,7 +339,7 @@ enqueue(Session *session, Delivery delivery)
 static bool
 is_half_full(const Session *session)
 {
-	const Limits *limits = core_limits();
+	const ClientLimits *limits = session_limits_fast(session);
 
 	return (limits->max_queued_messages != 0 &&
 	        session->queue.n > limits->max_queued_messages / 2) ||
@@ -384,6 +403,10 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 			delivery.id = grant->ids[0];
 		else
 			delivery.ids = (uint32_t *) grant->ids;
+		if (grant->group != 0) {
+			delivery.is_shared = true;
+			delivery.group = grant->group;
+		}
 		send_qos0(session, &delivery);
 		return;
 	}
@@ -669,7 +692,7 @@ session_pump(Session *session)
 {
 	if (session->outlet == NULL || session->hold != HOLD_NONE || session_is_revoked(session))
 		return;
-	for (InFlight *flight; has_room(session) &&
+	for (InFlight *flight; !window_is_all_sent(&session->window) && has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
 		send_again(session, flight);
 	if (!window_is_all_sent(&session->window)) {

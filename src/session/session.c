@@ -628,6 +628,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	session->client = terms->client;
 	session->listener = terms->client->listener;
 	session->client_receive_maximum = terms->receive_maximum;
+	session->has_receive_maximum = terms->has_receive_maximum;
 	session->qos2_maximum = terms->qos2_maximum;
 	session->server_receive_maximum = core_limits()->receive_maximum;
 	session->used = terms->stamp;

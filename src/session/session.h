@@ -19,6 +19,7 @@
 #pragma once
 
 #include "core/client.h"
+#include "core/limits.h"
 #include "session/delivery.h"
 #include "session/will.h"
 
@@ -148,6 +149,8 @@ uint64_t session_promised(const Session *session);
 /* The last one that the steps of a QoS 2 exchange need, or those for a message of a shared group. */
 uint64_t session_unit_of_qos2(const Session *session, bool is_shared);
 
+bool session_has_filter(const Session *session, const char *filter);
+
 /* Whether it has this subscription, and a stalled journal could not keep a change of it. */
 bool session_is_frozen(const Session *session, const char *filter);
 
@@ -155,6 +158,9 @@ size_t session_in_flight_bytes(const Session *session);
 
 /* The bytes of messages queued and in flight, if the session ends with its connection; else 0. */
 size_t session_transient_bytes(const Session *session);
+
+/* From limits.clients, or else the general ones. Valid until the end of the turn. */
+const ClientLimits *session_limits(const Session *session);
 
 /* ---- connections ---- */
 
@@ -167,6 +173,7 @@ typedef struct {
 		qos2_maximum; /* a lower receive_maximum from the first QoS 2 message on; 0: none */
 	VmqStamp stamp;    /* of VmqClaim.get_stamp; 0: none */
 	bool     is_clean; /* Clean Start */
+	bool     has_receive_maximum; /* the client has named it */
 } SessionTerms;
 
 void session_attach(Session *session, void *conn, const SessionOutlet *outlet,

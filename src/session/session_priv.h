@@ -110,17 +110,20 @@ struct Session {
 	uint64_t unit;       /* session_unit() */
 	uint64_t promised;   /* session_promised() */
 	uint64_t left_ms;    /* when the client disconnected: see journal/steady.h */
-	bool     is_durable; /* the journal has it until it ends, even if its expiry is 0 by now */
-	bool     is_known;   /* the journal may have messages of shared groups for it */
-	bool     has_kept_will; /* the journal has its will, although it is not durable */
-	uint8_t  hold;       /* SessionHold */
-	bool     was_attached; /* to a connection of this process */
-	bool     is_full_logged; /* a log line about the full queue was written */
-	bool     was_in_stall; /* connected during the present stall, so messages may have passed */
+	bool is_durable : 1; /* the journal has it until it ends, even if its expiry is 0 by now */
+	bool is_known   : 1; /* the journal may have messages of shared groups for it */
+	bool has_kept_will  : 1; /* the journal has its will, although it is not durable */
+	bool was_attached   : 1; /* to a connection of this process */
+	bool is_full_logged : 1; /* a log line about the full queue was written */
+	bool was_in_stall : 1; /* connected during the present stall, so messages may have passed */
+	bool has_receive_maximum : 1; /* of SessionTerms */
 
+	uint8_t  hold;         /* SessionHold */
+	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */
 	uint8_t  merge;        /* SessionMerge */
 	uint16_t qos2_maximum; /* of SessionTerms */
 	uint16_t n_pins;       /* see vmq_session_pin() */
+	uint32_t rule_found_in; /* 1 + Limits.n_reloads at that time */
 	Rights   rights;
 
 	uint32_t server_receive_maximum; /* sent in CONNACK */
@@ -178,6 +181,35 @@ void session_set_expiry_timer(Session *session, int64_t away_ms); /* only that o
 
 /* Calls `func` for every session of this worker. It may end that session, but no other. */
 void sessions_foreach(void (*func)(Session *session));
+
+/* ---- own_limits.c ---- */
+
+/* session_limits(), without a call where there are no rules. */
+static inline const ClientLimits *
+session_limits_fast(const Session *session)
+{
+	const Limits *limits = core_limits();
+
+	return G_LIKELY(limits->n_client_rules == 0) ? &limits->of_others : session_limits(session);
+}
+
+/* The broker's limit for messages in flight. The client's Receive Maximum applies, too. */
+static inline uint32_t
+session_max_inflight(const Session *session, const ClientLimits *limits)
+{
+	return limits->is_inflight_default && session->has_receive_maximum ? UINT16_MAX
+	                                                                   : limits->max_inflight;
+}
+
+/* The default bounds only what a Receive Maximum adds to max_inflight. 0: no limit. */
+static inline uint64_t
+session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
+{
+	bool is_exempt = limits->is_inflight_bytes_default &&
+	                 session->window.n_in_flight < limits->max_inflight;
+
+	return memory_bound(is_exempt ? 0 : limits->max_inflight_bytes);
+}
 
 /* ---- late_will.c ---- */
 

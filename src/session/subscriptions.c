@@ -11,6 +11,7 @@
 #include "mqtt/topic.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/shares.h"
 
 #include <string.h>
 
@@ -49,6 +50,12 @@ has(const Session *session, const char *filter)
 	return session->filters != NULL && g_tree_lookup_node(session->filters, filter) != NULL;
 }
 
+bool
+session_has_filter(const Session *session, const char *filter)
+{
+	return has(session, filter);
+}
+
 /* ---- the router ---- */
 
 static VmqGrant
@@ -71,13 +78,17 @@ route(const Session *session, const SubscribeRequest *request)
 		grant.flags |= MATCH_KEEPER;
 	if (router_add(core.router, request->filter, session->addr, &grant))
 		hooks_filter_changed(request->filter);
-	if (is_shared(request->filter))
+	if (is_shared(request->filter)) {
+		shares_add(session, request->filter);
 		hooks_group_changed(request->filter);
+	}
 }
 
 static void
 unroute(const Session *session, const char *filter)
 {
+	if (is_shared(filter))
+		shares_remove(session, filter);
 	if (router_remove(core.router, filter, session->addr))
 		hooks_filter_changed(filter);
 	if (is_shared(filter))

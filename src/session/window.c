@@ -8,6 +8,27 @@
 
 #define ROOM_LEAST 8
 
+typedef struct WindowIndex {
+	GHashTable *positions; /* packet identifier -> first_position + index of the entry */
+	uint64_t   *used; /* a bit for each identifier; NULL until a free one is hard to find */
+} WindowIndex;
+
+static void
+index_free(WindowIndex *index)
+{
+	g_hash_table_unref(index->positions);
+	g_free(index->used);
+	g_free(index);
+}
+
+static void
+index_remove(WindowIndex *index, uint16_t id)
+{
+	g_hash_table_remove(index->positions, GUINT_TO_POINTER(id));
+	if (index->used != NULL)
+		index->used[id / 64] &= ~(UINT64_C(1) << id % 64);
+}
+
 static InFlight *
 at(const Window *window, uint32_t i)
 {
@@ -23,7 +44,7 @@ window_clear(Window *window)
 		delivery_clear(&flight->delivery);
 	vmq_counter_add(core.counters.in_flight, -(int64_t) window->n_in_flight);
 	g_free(window->ring);
-	g_clear_pointer(&window->positions, g_hash_table_unref);
+	g_clear_pointer(&window->index, index_free);
 	*window = (Window){0};
 }
 
@@ -32,15 +53,21 @@ window_clear(Window *window)
 static void
 note_position(Window *window, uint32_t i)
 {
-	g_hash_table_insert(window->positions, GUINT_TO_POINTER(at(window, i)->packet_id),
+	uint16_t id = at(window, i)->packet_id;
+
+	g_hash_table_insert(window->index->positions, GUINT_TO_POINTER(id),
 	                    GUINT_TO_POINTER(window->first_position + i));
+	if (window->index->used != NULL)
+		window->index->used[id / 64] |= UINT64_C(1) << id % 64;
 }
 
 static void
 note_positions(Window *window)
 {
-	if (window->positions == NULL)
-		window->positions = g_hash_table_new(NULL, NULL);
+	if (window->index == NULL) {
+		window->index = g_new0(WindowIndex, 1);
+		window->index->positions = g_hash_table_new(NULL, NULL);
+	}
 	for (uint32_t i = 0; i < window->n; i++)
 		if (!at(window, i)->is_complete)
 			note_position(window, i);
@@ -64,10 +91,10 @@ window_find(Window *window, uint16_t packet_id)
 	if (distance < window->n && at(window, distance)->packet_id == packet_id &&
 	    !at(window, distance)->is_complete)
 		return at(window, distance);
-	if (window->positions == NULL)
+	if (window->index == NULL)
 		note_positions(window);
-	if (!g_hash_table_lookup_extended(window->positions, GUINT_TO_POINTER(packet_id), NULL,
-	                                  &position))
+	if (!g_hash_table_lookup_extended(window->index->positions, GUINT_TO_POINTER(packet_id),
+	                                  NULL, &position))
 		return NULL;
 	return at(window, GPOINTER_TO_UINT(position) - window->first_position);
 }
@@ -130,6 +157,19 @@ is_used(Window *window, uint16_t packet_id)
 /* The most identifiers that are looked up one by one, before a map of all is made. */
 #define LOOKUPS_MAX 64
 
+/* The map is kept, because a client can make each new identifier the only one that is free. */
+static const uint64_t *
+need_used(Window *window)
+{
+	if (window->index == NULL)
+		note_positions(window);
+	if (window->index->used == NULL) {
+		window->index->used = g_new0(uint64_t, (UINT16_MAX + 1) / 64);
+		note_positions(window);
+	}
+	return window->index->used;
+}
+
 static uint16_t
 next_id(Window *window, IdRange range)
 {
@@ -139,13 +179,10 @@ next_id(Window *window, IdRange range)
 		if (!is_used(window, id))
 			return id;
 
-	uint64_t used[(UINT16_MAX + 1) / 64] = {0};
-	uint32_t i = 0;
+	const uint64_t *used = need_used(window);
 
-	for (InFlight *flight; (flight = window_next(window, &i)) != NULL;)
-		used[flight->packet_id / 64] |= UINT64_C(1) << flight->packet_id % 64;
 	while (used[id / 64] >> id % 64 & 1)
-		id = after(window, id, range);
+		id = after(window, used[id / 64] == UINT64_MAX ? id | 63 : id, range);
 	return id;
 }
 
@@ -169,7 +206,7 @@ make_room(Window *window)
 	window->head = 0;
 	window->n = n;
 	window->first_unsent = 0;
-	if (window->positions != NULL)
+	if (window->index != NULL)
 		note_positions(window);
 }
 
@@ -183,7 +220,7 @@ add(Window *window, Delivery delivery, uint16_t packet_id)
 	InFlight *flight = at(window, window->n++);
 
 	*flight = (InFlight){.delivery = delivery, .packet_id = window->last_id};
-	if (window->positions != NULL)
+	if (window->index != NULL)
 		note_position(window, window->n - 1);
 	window->n_in_flight++;
 	if (delivery.msg != NULL)
@@ -223,8 +260,8 @@ window_complete(Window *window, InFlight *flight)
 	window_release_msg(window, flight);
 	vmq_counter_add(core.counters.in_flight, -1);
 	flight->is_complete = true;
-	if (window->positions != NULL)
-		g_hash_table_remove(window->positions, GUINT_TO_POINTER(flight->packet_id));
+	if (window->index != NULL)
+		index_remove(window->index, flight->packet_id);
 	window->n_in_flight--;
 	window->n_sent -= flight->is_sent;
 	window->n_quota -= flight->uses_quota;
@@ -237,7 +274,7 @@ window_complete(Window *window, InFlight *flight)
 	}
 	if (window->n == 0) {
 		g_clear_pointer(&window->ring, g_free);
-		g_clear_pointer(&window->positions, g_hash_table_unref);
+		g_clear_pointer(&window->index, index_free);
 		window->room = window->head = 0;
 	}
 }

@@ -34,8 +34,7 @@ typedef struct {
 	uint16_t last_id;     /* the packet identifier that was used last */
 	bool     has_wrapped; /* identifiers have reached the first one in flight again */
 
-	/* Packet identifier -> first_position + index of the entry; NULL until it is needed. */
-	GHashTable *positions;
+	struct WindowIndex *index; /* of the packet identifiers; NULL until it is needed */
 } Window;
 
 void window_clear(Window *window);

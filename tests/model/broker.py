@@ -148,7 +148,9 @@ class Session:
         self.connection, self.version, self.expiry = connection, version, expiry
         self.is_durable |= expiry > 0
         self.was_v3 |= version < 5
-        self.most = min(receive_maximum, self.broker.limits["max_inflight"])
+        # Each client of MQTT 5 names a Receive Maximum here.
+        self.max_inflight = 65535 if version == 5 and self.broker.is_inflight_default else self.broker.limits["max_inflight"]
+        self.most = min(receive_maximum, self.max_inflight)
         self.least = min(self.most, 20) if version < 5 and self.broker.is_inflight_default else self.most  # QoS 2
         for flight in self.flights.values():
             flight.counts = False
@@ -166,10 +168,10 @@ class Session:
             if not packet.qos:
                 return None
             flight = self.flights[packet.id] = Flight(delivery, packet.qos, self)
+            assert len(self.flights) <= self.max_inflight, "more are in flight than max_inflight"
         flight.connection, flight.counts = self.connection, True
         n = sum(f.counts for f in self.flights.values()) if self.most < 100 else 0
         assert n <= self.most, "%d in flight, more than may be" % n         # [MQTT-3.3.4-9]
-        assert len(self.flights) <= self.broker.limits["max_inflight"], "more are in flight than max_inflight"
         return flight
 
     def check_repetition(self, flight, packet):

@@ -60,7 +60,7 @@ START_TEST(the_defaults_are_those_of_the_manual)
 	ck_assert_uint_eq(settings.limits.max_queued_bytes, 16777216);
 	ck_assert_uint_eq(settings.limits.max_queued_messages_total, 0);
 	ck_assert_uint_eq(settings.limits.max_queued_bytes_total, 0);
-	ck_assert_uint_eq(settings.limits.max_inflight_bytes, 0);
+	ck_assert_uint_eq(settings.limits.max_inflight_bytes, 16 << 20);
 	ck_assert_uint_eq(settings.limits.memory_limit, SETTINGS_AUTO);
 	ck_assert_uint_eq(settings.limits.max_unsent_bytes, 4194304);
 	ck_assert_uint_eq(settings.limits.max_connections, 0);

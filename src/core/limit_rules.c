@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* limit_rules.c - reads the limits that can differ by client or by shared group */
+#include "core/limit_rules.h"
+
+#include "conf/node.h"
+
+#include <vibemq/log.h>
+
+/* An entry has no defaults of its own. */
+#define ROW(type_, key_, kind_, default_, min_, max_, help_) \
+	{.key = #key_,                                       \
+	 .type = VMQ_OPTION_##kind_,                         \
+	 .min = (min_),                                      \
+	 .max = (max_),                                      \
+	 .help = (help_),                                    \
+	 .reload = true},
+
+/* clang-format off */
+const VmqOption limit_rules_client_options[] = {
+	{.key = "user", .type = VMQ_OPTION_STRING, .reload = true,
+	 .help = "a user name, or a pattern with * and ?"},
+	{.key = "client_id", .type = VMQ_OPTION_STRING, .reload = true,
+	 .help = "a client identifier, or a pattern with * and ?"},
+	CLIENT_LIMITS(ROW)
+	{.key = "drop_policy", .type = VMQ_OPTION_ENUM, .choices = drop_policy_names, .reload = true,
+	 .help = "which message is dropped when the queue of such a client is full"},
+	VMQ_OPTIONS_END,
+};
+
+const VmqOption limit_rules_group_options[] = {
+	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .reload = true,
+	 .help = "the GROUP of $share/GROUP/FILTER, or a pattern with * and ?"},
+	{.key = "strategy", .type = VMQ_OPTION_ENUM, .choices = group_strategy_names,
+	 .required = true, .reload = true, .help = "which member gets a message"},
+	VMQ_OPTIONS_END,
+};
+/* clang-format on */
+
+static unsigned
+read_choice(const VmqConf *conf, const char *key, const char *const *choices)
+{
+	unsigned i = 0;
+
+	while (!g_str_equal(vmq_conf_get_string(conf, key), choices[i]))
+		i++;
+	return i;
+}
+
+#define READ(type_, key_, ...)                         \
+	if (has_defaults || vmq_conf_has(from, #key_)) \
+		to->key_ = (type_) vmq_conf_get_int(from, #key_);
+
+/* Without defaults, `to` keeps the values that `from` does not set. */
+static void
+read_values(const VmqConf *from, bool has_defaults, ClientLimits *to)
+{
+	CLIENT_LIMITS(READ)
+	if (has_defaults || vmq_conf_has(from, "drop_policy"))
+		to->drop_policy = (DropPolicy) read_choice(from, "drop_policy", drop_policy_names);
+	to->is_queue_default &= !vmq_conf_has(from, "max_queued_messages");
+	to->is_inflight_default &= !vmq_conf_has(from, "max_inflight");
+	to->is_inflight_bytes_default &= !vmq_conf_has(from, "max_inflight_bytes");
+}
+
+/* A key without a value, as from a variable that is not set, must not widen the entry. */
+static bool
+read_pattern(const VmqConf *entry, const char *key, const char **pattern, GError **error)
+{
+	*pattern = vmq_conf_get_string(entry, key);
+	if (node_find(entry, key) == NULL || (*pattern != NULL && **pattern != '\0'))
+		return true;
+	vmq_conf_set_error(entry, error, key, "is empty: write a name, or a pattern with * and ?");
+	return false;
+}
+
+/* Whether `earlier` matches all that `later` does. False if that is not obvious. */
+static bool
+covers(const char *earlier, const char *later)
+{
+	if (earlier == NULL || later == NULL)
+		return earlier == NULL;
+	return g_str_equal(earlier, later) ||
+	       (strchr(earlier, '?') == NULL && g_pattern_match_simple(earlier, later));
+}
+
+static void
+warn_of_hidden(const VmqConf *entry)
+{
+	g_autoptr(GError) warning = NULL;
+
+	vmq_conf_set_error(entry, &warning, NULL,
+	                   "this entry never applies, because an earlier one matches first: move "
+	                   "it up, or merge them");
+	vmq_warn("settings", "%s", warning->message);
+}
+
+static bool
+add_client_rule(const VmqConf *entry, Limits *limits, GError **error)
+{
+	ClientRule *rule = &limits->client_rules[limits->n_client_rules++];
+
+	if (!read_pattern(entry, "user", &rule->user, error) ||
+	    !read_pattern(entry, "client_id", &rule->client_id, error))
+		return false;
+	if (rule->user == NULL && rule->client_id == NULL) {
+		vmq_conf_set_error(entry, error, NULL,
+		                   "an entry of limits.clients needs user, client_id or both");
+		return false;
+	}
+	rule->limits = limits->of_others;
+	read_values(entry, false, &rule->limits);
+	for (const ClientRule *earlier = limits->client_rules; earlier < rule; earlier++) {
+		if (covers(earlier->user, rule->user) &&
+		    covers(earlier->client_id, rule->client_id != NULL ? rule->client_id : "*")) {
+			warn_of_hidden(entry);
+			break;
+		}
+	}
+	return true;
+}
+
+static bool
+add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
+{
+	GroupRule *rule = &limits->group_rules[limits->n_group_rules++];
+
+	if (!read_pattern(entry, "name", &rule->name, error))
+		return false;
+	if (strpbrk(rule->name, "/+#") != NULL) {
+		vmq_conf_set_error(entry, error, "name",
+		                   "\"%s\" matches no group: write only the GROUP of "
+		                   "$share/GROUP/FILTER, or a pattern with * and ?",
+		                   rule->name);
+		return false;
+	}
+	rule->strategy = (GroupStrategy) read_choice(entry, "strategy", group_strategy_names);
+	for (const GroupRule *earlier = limits->group_rules; earlier < rule; earlier++) {
+		if (covers(earlier->name, rule->name)) {
+			warn_of_hidden(entry);
+			break;
+		}
+	}
+	return true;
+}
+
+static bool
+read_list(const VmqConf *section, const char                                        *key,
+          bool (*add)(const VmqConf *entry, Limits *limits, GError **error), Limits *limits,
+          GError **error)
+{
+	const VmqConf *list = vmq_conf_get(section, key);
+
+	if (vmq_conf_length(list) > LIMITS_MAX_RULES) {
+		vmq_conf_set_error(section, error, key,
+		                   "has more than %d entries: combine some with a pattern",
+		                   LIMITS_MAX_RULES);
+		return false;
+	}
+	for (unsigned i = 0; i < vmq_conf_length(list); i++)
+		if (!add(vmq_conf_at(list, i), limits, error))
+			return false;
+	return true;
+}
+
+bool
+limit_rules_read(const VmqConf *section, Limits *limits, GError **error)
+{
+	limits->is_queue_default = true;
+	limits->is_inflight_default = true;
+	limits->is_inflight_bytes_default = true;
+	read_values(section, true, &limits->of_others);
+	if (!read_list(section, "clients", add_client_rule, limits, error) ||
+	    !read_list(section, "groups", add_group_rule, limits, error))
+		return false;
+	for (unsigned rule = 0; rule <= limits->n_client_rules; rule++) {
+		const ClientLimits *own = limits_of_rule(limits, rule);
+
+		if (own->max_publish_rate != 0 || own->max_publish_bytes_rate != 0)
+			limits->has_publish_rate = true;
+	}
+	return true;
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * prefixes.h - topics that mean something special in EMQX: $queue/, $delayed/, $stream/, $exclusive/
+ *
+ * With limits.queue_prefix_shared, $queue/FILTER is translated when it arrives. So rights, journals and
+ * other nodes only ever see a shared subscription. The other prefixes are ordinary topic levels.
+ *
+ * Topics and filters are those that the client wrote, without a mount point.
+ *
+ * Threads: any.
+ */
+#pragma once
+
+#include "core/client.h"
+
+/* For "$queue/FILTER" returns "$share/$queue/FILTER", to be freed, which may be invalid. Else NULL. */
+char *prefixes_share_queue(const VmqClient *client, VmqBytes filter);
+
+/* Warns if `topic` has a prefix without effect, once for each prefix while the broker runs. */
+void prefixes_warn(const VmqClient *client, VmqBytes topic);

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * own_limits.c - the limits that apply to one session
+ *
+ * They follow from the client identifier and the user name, which a session never changes. So nothing
+ * is stored for them, and a session that is restored or moved has the limits that its node gives it.
+ */
+#include "session/inspect.h"
+#include "session/session_priv.h"
+
+const ClientLimits *
+session_limits(const Session *session)
+{
+	const Limits *limits = core_limits();
+
+	if (session->rule_found_in != limits->n_reloads + 1) {
+		Session *cache = (Session *) session;
+
+		cache->rule = (uint8_t) limits_find_rule(limits, session->owner.client_id,
+		                                         session->owner.username);
+		cache->rule_found_in = limits->n_reloads + 1;
+	}
+	return limits_of_rule(limits, session->rule);
+}
+
+uint32_t
+session_get_max_in_flight(const Session *session)
+{
+	return MIN(session->client_receive_maximum,
+	           session_max_inflight(session, session_limits(session)));
+}
+
+const char *
+session_get_window_limit(const Session *session)
+{
+	const ClientLimits *limits = session_limits(session);
+	uint64_t            max_bytes = session_max_inflight_bytes(session, limits);
+
+	if (session->outlet == NULL)
+		return NULL;
+	if (session->window.n_quota >= session->client_receive_maximum)
+		return session->qos2_maximum != 0 ? "the limit for QoS 2 with MQTT 3"
+		                                  : "the client's Receive Maximum";
+	if (session->window.n_in_flight >= session_max_inflight(session, limits))
+		return CLIENT_LIMIT_NAME(limits, max_inflight);
+	if (max_bytes == 0 || session->window.bytes < max_bytes)
+		return NULL;
+	return max_bytes == limits->max_inflight_bytes
+	               ? CLIENT_LIMIT_NAME(limits, max_inflight_bytes)
+	               : "limits.memory_limit";
+}
