@@ -2,9 +2,10 @@
 /* metrics.c - the state of this node, as Prometheus reads it */
 #include "metrics.h"
 
+#include <vibemq/hash.h>
 #include <vibemq/metrics.h>
 
-const char *const metrics_commands[] = {"status", "listeners", "peers", "bridges", NULL};
+const char *const metrics_commands[] = {"status", "listeners", "peers", "bridges", "groups", NULL};
 
 /* A series for each line of a type. */
 typedef struct {
@@ -61,7 +62,11 @@ put_counter(const char *name, const char *help, int64_t value, void *out)
 static void
 put_label(GString *out, const char *label, const char *value)
 {
-	g_string_append_printf(out, "{%s=\"", label);
+	if (out->len > 0 && out->str[out->len - 1] == '}') /* it follows another label */
+		out->str[out->len - 1] = ',';
+	else
+		g_string_append_c(out, '{');
+	g_string_append_printf(out, "%s=\"", label);
 	for (; *value != '\0'; value++) {
 		if (*value == '"' || *value == '\\')
 			g_string_append_c(out, '\\');
@@ -99,6 +104,55 @@ put_series(GString *out, const Series *series, JsonArray *lines)
 			          json_object_get_string_member(line, series->label));
 		g_string_append_printf(out, " %" G_GINT64_FORMAT "\n", get_value(series, line));
 	}
+}
+
+/* Each worker has a line for its part of a group, so lines with the same labels are added up. */
+static const Series group_series[] = {
+	{"vibemq_group_members", "Members of the shared group on this node", "group", NULL,
+         "members", NULL},
+	{"vibemq_group_connected_members", "Members that are connected to this node", "group", NULL,
+         "connected", NULL},
+	{"vibemq_group_backlog_messages", "Messages that wait for a member", "group", NULL,
+         "backlog", NULL},
+	{"vibemq_group_backlog_age_seconds", "How long the first of them has waited", "group", NULL,
+         "oldest_s", NULL},
+	{"vibemq_group_member_sent_total", "Messages of the group that the member was sent",
+         "group_member", "client", "sent", NULL},
+};
+
+static void
+put_group_series(GString *out, const Series *series, JsonArray *lines)
+{
+	g_autoptr(GHashTable) sums =
+		g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	GHashTableIter iter;
+	gpointer       key, value;
+
+	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
+		JsonObject *line = json_array_get_object_element(lines, i);
+
+		if (!g_str_equal(json_object_get_string_member(line, "type"), series->type))
+			continue;
+
+		GString *labels = g_string_new(NULL);
+
+		put_label(labels, "group", json_object_get_string_member(line, "group"));
+		if (series->label != NULL)
+			put_label(labels, series->label,
+			          json_object_get_string_member(line, series->label));
+
+		const int64_t *before = g_hash_table_lookup(sums, labels->str);
+		int64_t        sum = get_value(series, line) + (before != NULL ? *before : 0);
+
+		g_hash_table_replace(sums, g_string_free(labels, FALSE),
+		                     g_memdup2(&sum, sizeof(sum)));
+	}
+	put_head(out, series->name, series->help,
+	         g_str_has_suffix(series->name, "_total") ? "counter" : "gauge");
+	g_hash_table_iter_init(&iter, sums);
+	while (g_hash_table_iter_next(&iter, &key, &value))
+		g_string_append_printf(out, "%s%s %" G_GINT64_FORMAT "\n", series->name,
+		                       (char *) key, *(int64_t *) value);
 }
 
 static void
@@ -148,6 +202,8 @@ metrics_print(JsonArray *lines)
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(all_series); i++)
 		put_series(out, &all_series[i], lines);
+	for (unsigned i = 0; i < G_N_ELEMENTS(group_series); i++)
+		put_group_series(out, &group_series[i], lines);
 	put_hold(out, lines);
 	vmq_counter_foreach(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);

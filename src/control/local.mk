@@ -11,6 +11,7 @@ libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/fin
 	src/control/live.c src/control/live.h src/control/paging.c src/control/paging.h \
 	src/control/publisher.c src/control/publisher.h src/control/similar.c src/control/similar.h \
 	src/control/topics.c src/control/topics.h src/control/value.c src/control/value.h
+libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 

@@ -6,11 +6,12 @@
 #include "control/commands.h"
 #include "control/control.h"
 #include "control/find.h"
+#include "control/groups.h"
 #include "control/history.h"
 #include "control/live.h"
 #include "control/messages.h"
-#include "control/restore.h"
 #include "control/publisher.h"
+#include "control/restore.h"
 #include "control/top.h"
 #include "control/topics.h"
 #include "control/watch.h"
@@ -155,6 +156,7 @@ control_start(void)
 	vmq_commands_add(NULL, watch_commands, NULL);
 	vmq_commands_add(NULL, backup_commands, NULL);
 	vmq_commands_add(NULL, restore_commands, NULL);
+	vmq_commands_add(NULL, groups_commands, NULL);
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
 	history_start();

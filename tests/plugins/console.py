@@ -374,4 +374,25 @@ def bridges_show_their_states_and_errors(broker):
         broker.stop()
 
 
+@test
+@within(240)
+@config(limits={"durable_groups": True})
+def groups_show_their_shares_and_backlogs_as_the_metrics_do(broker):
+    members = [broker.client(name) for name in ("a", HTML)]
+    for member in members:
+        member.subscribed("$share/g/t", qos=1)
+    leave_session(broker, "away", "$share/late/t")
+    for _ in range(4):
+        broker.client().published("t", b"x", 1)
+    wait_until(lambda: any(line.get("oldest_s") for line in ask(broker, "groups")))
+    metrics = broker.ask("/metrics", token=broker.token)[1]
+    for line in ('members{group="$share/g/t"} 2', 'backlog_messages{group="$share/late/t"} 4',
+                 'member_sent_total{group="$share/g/t",client="a"} 2'):
+        assert "vibemq_group_%s\n" % line in metrics, line
+    browser = open_page(broker, "Groups")
+    assert "50 %" in browser.sees("tr", HTML)
+    assert "Oldest" in browser.sees("article", "0 of 1 connected")
+    look(browser, "groups")
+
+
 run(given)

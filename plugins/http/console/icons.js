@@ -8,6 +8,7 @@ const paths = {
 	overview: 'M3 13h4l3-8 4 14 3-6h4',
 	cluster: circle(12, 5.5, 2.5) + circle(5.5, 18, 2.5) + circle(18.5, 18, 2.5) + 'M10.7 8l-4 7.5M13.3 8l4 7.5M8.5 18h7',
 	clients: 'M7 7h10v10H7zM10 7V3.5M14 7V3.5M10 17v3.5M14 17v3.5M7 10H3.5M7 14H3.5M17 10h3.5M17 14h3.5',
+	groups: 'M3.5 12h17M9 12l5-6.5h6.5M9 12l5 6.5h6.5',
 	topics: 'M4 5h9M7 5v14h4M7 12h4M14.5 12H20M14.5 19H20',
 	publish: 'M20 4L4 11l6.5 2.5L13 20zM20 4l-9.5 9.5',
 	why: circle(12, 12, 8.5) + 'M9.6 9.8a2.5 2.5 0 1 1 3.6 2.2c-.8.5-1.2.9-1.2 1.7M12 16.5v.1',

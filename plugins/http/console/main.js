@@ -8,6 +8,7 @@ import * as clients from './clients.js';
 import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
 import {by, sentence} from './format.js';
+import * as groups from './groups.js';
 import {is_held} from './health.js';
 import {icon, sign} from './icons.js';
 import * as overview from './overview.js';
@@ -21,8 +22,8 @@ import * as users from './users.js';
 import * as why from './why.js';
 
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
-const PAGES = new Map(Object.entries({overview, cluster, clients, client, topics, publish, why, trace, users, roles, bans, bridges}));
-const MENU = [['overview', 'cluster'], ['clients', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'], ['bridges']];
+const PAGES = new Map(Object.entries({overview, cluster, clients, client, groups, topics, publish, why, trace, users, roles, bans, bridges}));
+const MENU = [['overview', 'cluster'], ['clients', 'groups', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'], ['bridges']];
 
 const $ = (selector) => document.querySelector(selector);
 const title_of = (name) => name[0].toUpperCase() + name.slice(1);

@@ -8,6 +8,7 @@
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/backup.h"
 #include "tools/ctl/connection.h"
+#include "tools/ctl/groups.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/table.h"
 #include "tools/ctl/top.h"
@@ -207,6 +208,8 @@ print_answer(Connection *connection, const Command *command, GError **error)
 	unsigned    n = 0;
 	const char *text, *first_type = NULL;
 	g_autoptr(Warnings) warnings = warnings_new();
+	g_autoptr(GPtrArray) groups =
+		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
 	while ((line = connection_read(connection, &text, &problem)) != NULL) {
@@ -224,6 +227,8 @@ print_answer(Connection *connection, const Command *command, GError **error)
 			continue;
 		} else if (command->is_live) {
 			table_print_live(line);
+		} else if (!options.is_json && g_str_equal(command->name, "groups")) {
+			g_ptr_array_add(groups, json_object_ref(line));
 		} else if (!options.is_json) {
 			/* Of a client without a session, only a table of connections is left. */
 			if (first_type == NULL && !g_str_equal(type, "connection"))
@@ -232,6 +237,7 @@ print_answer(Connection *connection, const Command *command, GError **error)
 			          command->is_record && g_strcmp0(type, first_type) == 0);
 		}
 	}
+	groups_add_tables(table, groups);
 	n += table_end(table, problem == NULL ? &problem : NULL);
 	warnings_print(warnings);
 	if (problem != NULL) {

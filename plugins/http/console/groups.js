@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* groups.js - the page of the shared groups */
+import {ask} from './api.js';
+import {h, patch} from './dom.js';
+import {by, duration, number, sentence, sum} from './format.js';
+import {NODE, client_link, errors, facts, heading, note, pill, table} from './parts.js';
+import {poll} from './poll.js';
+
+const distinct = (lines, key) => [...new Set(lines.map((line) => line[key]))];
+
+/* Each worker of each node has a line for its part of the group. */
+function card(parts, members) {
+	const sent = sum(parts, 'sent'), backlog = sum(parts, 'backlog'), connected = sum(parts, 'connected');
+	return h('article.card.stack',
+		h('header.spread', h('h2.name', parts[0].group),
+			pill(connected ? 'good' : 'warn', `${number(connected)} of ${number(sum(parts, 'members'))} connected`)),
+		facts({Strategy: distinct(parts, 'strategy').join(', '), Sent: number(sent), Backlog: number(backlog),
+			Oldest: backlog > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped'))}),
+		members.length > 0 && table([
+			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},
+			NODE,
+			{title: 'State', kind: 'bare', get: (line) => line.connected ? pill('good', 'connected') : pill('idle', 'away')},
+			{title: 'In flight', get: (line) => number(line.in_flight)},
+			{title: 'Sent', get: (line) => number(line.sent)},
+			{title: 'Share', get: (line) => sent > 0 && number(100 * line.sent / sent) + ' %'},
+		], members.sort(by('client'))));
+}
+
+export function show(_, signal) {
+	const root = h('div.stack.loads');
+	poll(signal, 3000, async () => {
+		const answer = await ask('groups'), parts = answer.of('group').sort(by('group')), members = answer.of('group_member');
+		const of = (lines, group) => lines.filter((line) => line.group === group);
+		patch(root, errors(answer), distinct(answer.of('warning'), 'warning').map((text) => note('warn', sentence(text))),
+			distinct(parts, 'group').map((group) => card(of(parts, group), of(members, group))),
+			!parts.length && note('idle', 'There are no shared groups. Clients form one by subscribing to $share/NAME/FILTER.'));
+	});
+	return [heading('Groups', 'Clients that share the messages of a subscription.'), root];
+}

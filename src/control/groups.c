@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* groups.c - the command groups. Each worker tells its part of a group; whoever asks adds them up. */
+#include "control/groups.h"
+
+#include "core/core.h"
+#include "route/router.h"
+#include "session/inspect.h"
+#include "session/shares.h"
+
+/* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
+#define LOOK_AT_ONCE 1000
+#define LOOK_BYTES   32
+
+/* Lines of each type from one worker without --all. Metrics and the console ask again and again. */
+#define LINES_MOST 500
+
+typedef struct {
+	uint32_t number;
+	char    *filter; /* NULL: the group is not shown */
+	int64_t  n_members, n_connected, n_sent, n_waiting, waited_s, n_dropped;
+} Sum;
+
+typedef struct {
+	GroupMember member;
+	Sum         sum;
+	unsigned    n_groups, n_members; /* that were found */
+} Progress;
+
+static void
+put_sum(VmqAnswer *answer, const Sum *sum)
+{
+	if (sum->filter == NULL)
+		return;
+
+	GroupStrategy strategy = limits_get_group_strategy(core_limits(), sum->filter);
+
+	vmq_answer_line(answer, "group");
+	vmq_answer_text(answer, "group", sum->filter);
+	vmq_answer_text(answer, "strategy", group_strategy_names[strategy]);
+	vmq_answer_number(answer, "members", sum->n_members);
+	vmq_answer_number(answer, "connected", sum->n_connected);
+	vmq_answer_number(answer, "sent", sum->n_sent);
+	vmq_answer_number(answer, "backlog", sum->n_waiting);
+	vmq_answer_number(answer, "oldest_s", sum->waited_s);
+	vmq_answer_number(answer, "dropped", sum->n_dropped);
+}
+
+static bool
+is_wanted(const char *pattern, const char *filter)
+{
+	g_auto(GStrv) parts = g_strsplit(filter, "/", 3);
+
+	return pattern == NULL || g_pattern_match_simple(pattern, parts[1]) ||
+	       g_pattern_match_simple(pattern, filter);
+}
+
+static void
+add_member(VmqAnswer *answer, Progress *progress, unsigned most)
+{
+	SessionInfo info = session_inspect(progress->member.session);
+	Sum        *sum = &progress->sum;
+
+	if (progress->member.is_keeper) {
+		sum->n_waiting = info.n_queued;
+		sum->waited_s = progress->member.waited_s;
+		sum->n_dropped = (int64_t) info.n_dropped;
+		return;
+	}
+	sum->n_members++;
+	sum->n_connected += info.client != NULL;
+	sum->n_sent += (int64_t) progress->member.n_sent;
+	if (++progress->n_members > most)
+		return;
+	vmq_answer_line(answer, "group_member");
+	vmq_answer_text(answer, "group", sum->filter);
+	vmq_answer_text(answer, "client", info.owner.client_id);
+	vmq_answer_switch(answer, "connected", info.client != NULL);
+	vmq_answer_number(answer, "in_flight", info.n_in_flight);
+	vmq_answer_number(answer, "queued", info.n_queued);
+	vmq_answer_number(answer, "sent", (int64_t) progress->member.n_sent);
+}
+
+static VmqAnswerState
+run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+           uint64_t *position)
+{
+	if (*position == 0)
+		*position = (uintptr_t) g_new0(Progress, 1);
+
+	Progress *progress = (Progress *) (uintptr_t) *position;
+	Sum      *sum = &progress->sum;
+	unsigned  most = vmq_request_get(request, "all") != NULL ? UINT_MAX : LINES_MOST;
+
+	for (size_t i = 0; progress->n_groups <= most; i++) {
+		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
+			return VMQ_ANSWER_MORE;
+		if (!shares_next(&progress->member))
+			break;
+		if (progress->member.group != sum->number) {
+			put_sum(answer, sum);
+			g_free(sum->filter);
+			*sum = (Sum){.number = progress->member.group};
+			sum->filter = router_name_group(core.router, sum->number);
+			if (sum->filter == NULL)
+				continue;
+			i += strlen(sum->filter) / LOOK_BYTES;
+			if (!is_wanted(vmq_request_get(request, "group"), sum->filter) ||
+			    ++progress->n_groups > most)
+				g_clear_pointer(&sum->filter, g_free);
+		}
+		if (sum->filter != NULL)
+			add_member(answer, progress, most);
+	}
+	put_sum(answer, sum);
+	if (progress->n_groups > most || progress->n_members > most) {
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(
+			answer, "warning",
+			"some groups or members are left out; vibemqctl groups --all lists all");
+	}
+	return VMQ_ANSWER_DONE;
+}
+
+static void
+end_groups(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	Progress *progress = (Progress *) (uintptr_t) position;
+
+	if (progress != NULL)
+		g_free(progress->sum.filter);
+	g_free(progress);
+}
+
+static const VmqArgument arguments[] = {
+	{.name = "group",
+         .value = "PATTERN",
+         .is_first = true,
+         .help = "only groups whose name, or $share/NAME/FILTER, is like this"},
+	{.name = "all", .help = "also more than 500 groups or members of a worker"},
+	{.name = NULL},
+};
+
+const VmqCommand groups_commands[] = {
+	{.name = "groups",
+         .help = "lists shared groups, their backlogs, and the shares of their members",
+         .arguments = arguments,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_groups,
+         .end = end_groups},
+	{.name = NULL},
+};
