@@ -12,7 +12,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
-libcore_la_SOURCES += src/core/limit_rules.c src/core/limit_rules.h src/core/limits.c
+libcore_la_SOURCES += src/core/limits.c
 libcore_la_LIBADD = libroute.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

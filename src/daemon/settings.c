@@ -5,7 +5,7 @@
 #include "conf/conf.h"
 #include "conf/node.h"
 #include "conf/value.h"
-#include "core/limit_rules.h"
+#include "daemon/settings_rules.h"
 #include "mqtt/packet.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
@@ -144,9 +144,9 @@ static const VmqOption limits_options[] = {
 	{.key = "max_retained_messages", .type = VMQ_OPTION_INT, .fallback = "0", .min = 0,
 	 .max = 1000000000, .reload = true,
 	 .help = "topics with a retained message; 0: no limit"},
-	{.key = "clients", .type = VMQ_OPTION_SECTIONS, .section = limit_rules_client_options,
+	{.key = "clients", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_client_options,
 	 .reload = true, .help = "other limits for certain users or client identifiers"},
-	{.key = "groups", .type = VMQ_OPTION_SECTIONS, .section = limit_rules_group_options,
+	{.key = "groups", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_group_options,
 	 .reload = true, .help = "how certain shared groups choose a member"},
 	VMQ_OPTIONS_END,
 };
@@ -265,7 +265,7 @@ read_limits(const VmqConf *from, Limits *to, GError **error)
 	LIMITS(READ_NUMBER, READ_TIME, READ_SWITCH)
 	if (to->session_expiry_max_s == 0)
 		to->session_expiry_max_s = UINT32_MAX;
-	return limit_rules_read(from, to, error) && read_memory_limit(from, to, error);
+	return settings_rules_read(from, to, error) && read_memory_limit(from, to, error);
 }
 
 /* A text that is sent to clients; NULL if the option is not set. */

@@ -149,7 +149,8 @@ class Session:
         self.is_durable |= expiry > 0
         self.was_v3 |= version < 5
         # Each client of MQTT 5 names a Receive Maximum here.
-        self.max_inflight = 65535 if version == 5 and self.broker.is_inflight_default else self.broker.limits["max_inflight"]
+        is_lifted = version == 5 and self.broker.is_inflight_default
+        self.max_inflight = 65535 if is_lifted else self.broker.limits["max_inflight"]
         self.most = min(receive_maximum, self.max_inflight)
         self.least = min(self.most, 20) if version < 5 and self.broker.is_inflight_default else self.most  # QoS 2
         for flight in self.flights.values():

@@ -118,7 +118,8 @@ def patterns_match_as_in_a_shell_and_a_reload_applies_them_to_absent_clients(bro
         consumer(broker, name).disconnect()
     for n in (8, 8, 8, 8, 8, 1):
         patterns = ["".join(dice.choices("abé*?", k=dice.randint(2, 5))) for _ in range(n)]
-        broker.reload(limits={"clients": [{"client_id": one, "max_queued_messages": i} for i, one in enumerate(patterns)]})
+        broker.reload(limits={"clients": [{"client_id": one, "max_queued_messages": i}
+                                          for i, one in enumerate(patterns)]})
         for name in names:
             first = next((i for i, one in enumerate(patterns) if fnmatch.fnmatchcase(name, one)), 1000)
             assert facts(broker, name)["queued_max"] == first, (name, patterns)
@@ -165,7 +166,8 @@ def entries_that_cannot_be_meant_are_named_with_their_place(broker):
             ({"groups": [{"name": "g", "strategy": "sticky"}]}, True, "by_publisher")):
         broker.settings["limits"] = limits
         path = broker.write_settings()
-        done = subprocess.run([broker.binary, "--check-config", "-c", path], capture_output=True, text=True, check=False)
+        done = subprocess.run([broker.binary, "--check-config", "-c", path], capture_output=True, text=True,
+                              check=False)
         assert bool(done.returncode) == is_refused and words in done.stderr and path + ":" in done.stderr, done.stderr
 
 

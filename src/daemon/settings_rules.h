@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * limit_rules.h - reads the limits that can differ by client or by shared group
+ * settings_rules.h - reads the limits that can differ by client or by shared group
  *
  * Threads: control.
  * Memory:  the rules point into the configuration tree.
@@ -12,8 +12,8 @@
 #include <vibemq/conf.h>
 
 /* The tables for the entries of limits.clients and limits.groups. */
-extern const VmqOption limit_rules_client_options[];
-extern const VmqOption limit_rules_group_options[];
+extern const VmqOption settings_rules_client_options[];
+extern const VmqOption settings_rules_group_options[];
 
 /* Reads both lists and Limits.of_others from the section `limits`, which has been checked. */
-bool limit_rules_read(const VmqConf *section, Limits *limits, GError **error);
+bool settings_rules_read(const VmqConf *section, Limits *limits, GError **error);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* limit_rules.c - reads the limits that can differ by client or by shared group */
-#include "core/limit_rules.h"
+/* settings_rules.c - reads the limits that can differ by client or by shared group */
+#include "daemon/settings_rules.h"
 
 #include "conf/node.h"
 
@@ -16,7 +16,7 @@
 	 .reload = true},
 
 /* clang-format off */
-const VmqOption limit_rules_client_options[] = {
+const VmqOption settings_rules_client_options[] = {
 	{.key = "user", .type = VMQ_OPTION_STRING, .reload = true,
 	 .help = "a user name, or a pattern with * and ?"},
 	{.key = "client_id", .type = VMQ_OPTION_STRING, .reload = true,
@@ -27,7 +27,7 @@ const VmqOption limit_rules_client_options[] = {
 	VMQ_OPTIONS_END,
 };
 
-const VmqOption limit_rules_group_options[] = {
+const VmqOption settings_rules_group_options[] = {
 	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .reload = true,
 	 .help = "the GROUP of $share/GROUP/FILTER, or a pattern with * and ?"},
 	{.key = "strategy", .type = VMQ_OPTION_ENUM, .choices = group_strategy_names,
@@ -163,7 +163,7 @@ read_list(const VmqConf *section, const char                                    
 }
 
 bool
-limit_rules_read(const VmqConf *section, Limits *limits, GError **error)
+settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 {
 	limits->is_queue_default = true;
 	limits->is_inflight_default = true;
