@@ -2,6 +2,7 @@
 /* bridge.c - the plugin bridge: forwards messages between this broker and others */
 #include "notes.h"
 #include "remote.h"
+#include "startup.h"
 #include "status.h"
 
 #include <stdatomic.h>
@@ -24,6 +25,8 @@ typedef struct {
 	GPtrArray     *remotes;
 	BridgeCounters counters;
 	StatusSource   status;
+	Startup       *startup;
+	VmqCounter     start_timeouts;
 
 	GPtrArray *_Atomic notes; /* of Notes, one for each bridge; all workers read it */
 	VmqRetainedScan   *sweep; /* for the notes of bridges that are gone; NULL: it is over */
@@ -194,10 +197,20 @@ on_started(void *state)
 	start(state);
 }
 
+static void
+on_ready(void *state)
+{
+	Bridge *bridge = state;
+
+	bridge->status.has_joined = true;
+	bridge->startup = startup_new(bridge->host, bridge->remotes, bridge->start_timeouts);
+}
+
 /* This broker has closed their connections. */
 static void
 on_clients_closed(void *state)
 {
+	g_clear_pointer(&((Bridge *) state)->startup, startup_free);
 	g_ptr_array_set_size(((Bridge *) state)->remotes, 0);
 	end_sweep(state);
 }
@@ -207,6 +220,7 @@ bridge_exit(void *state)
 {
 	Bridge *bridge = state;
 
+	startup_free(bridge->startup);
 	g_ptr_array_unref(bridge->remotes);
 	g_ptr_array_unref(bridge->settings);
 	end_sweep(bridge);
@@ -227,7 +241,10 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	bridge->settings = settings;
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
 	watch_topics(bridge); /* wills may be published before the bridges start */
-	bridge->status = (StatusSource){host, bridge->remotes};
+	bridge->status = (StatusSource){.host = host, .remotes = bridge->remotes};
+	bridge->start_timeouts =
+		vmq_counter_register("vibemq_bridge_start_timeouts_total",
+	                             "Starts that no longer waited for a bridge to subscribe");
 	vmq_commands_add(host, status_commands, &bridge->status);
 	bridge->counters = (BridgeCounters){
 		.connected = vmq_counter_register("vibemq_bridge_connected",
@@ -255,6 +272,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 static const VmqHooks hooks = {
 	VMQ_HOOKS_INIT,
 	.on_started = on_started,
+	.on_ready = on_ready,
 	.on_reload = on_reload,
 	.on_check = on_check,
 	.on_retained_changed = on_retained_changed,

@@ -26,7 +26,9 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/questions.c plugins/bridge/questions.h \
 	plugins/bridge/relist.c plugins/bridge/relist.h \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
+	plugins/bridge/report.c plugins/bridge/report.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
+	plugins/bridge/startup.c plugins/bridge/startup.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
 	plugins/bridge/sync.c plugins/bridge/sync.h \
 	plugins/bridge/traffic.c plugins/bridge/traffic.h \
@@ -66,7 +68,7 @@ tests_fuzz_fuzz_salvage_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz
 
-EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py
+EXTRA_DIST += tests/lib/bridges.py tests/lib/cloud.py tests/lib/paired.py tests/lib/stalls.py
 dist_check_SCRIPTS += tests/plugins/bridge_agreement.py
 dist_check_SCRIPTS += tests/plugins/bridge_arrivals.py
 dist_check_SCRIPTS += tests/plugins/bridge_clearings.py
@@ -76,5 +78,6 @@ dist_check_SCRIPTS += tests/plugins/bridge_lists.py
 dist_check_SCRIPTS += tests/plugins/bridge_operation.py
 dist_check_SCRIPTS += tests/plugins/bridge_services.py
 dist_check_SCRIPTS += tests/plugins/bridge_queues.py
+dist_check_SCRIPTS += tests/plugins/bridge_ready.py
 dist_check_SCRIPTS += tests/plugins/bridge_refusals.py
 dist_check_SCRIPTS += tests/plugins/bridge_retained.py

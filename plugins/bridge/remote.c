@@ -5,7 +5,7 @@
 #include "handshake.h"
 #include "lookup.h"
 #include "proof.h"
-#include "traffic.h"
+#include "report.h"
 
 #include <vibemq/hooks.h>
 #include <vibemq/log.h>
@@ -39,6 +39,7 @@ typedef enum {
 	STAGE_WAITING,     /* for the next attempt */
 	STAGE_ELSEWHERE,   /* another node runs the bridge */
 	STAGE_LOCAL,       /* waiting for CONNACK of this broker */
+	STAGE_LOCAL_ACKS,  /* for its SUBACKs, which stay unread like all behind CONNACK */
 	STAGE_DIALING,     /* for the address of the other broker, and for TCP and TLS */
 	STAGE_OPEN,        /* until CONNECT may be sent (proof.h) */
 	STAGE_REMOTE,      /* for its CONNACK */
@@ -56,7 +57,8 @@ static const struct {
 } stages[N_STAGES] = {
 	[STAGE_WAITING] = {"waiting", TO(LOCAL) | TO(ELSEWHERE)},
 	[STAGE_ELSEWHERE] = {"elsewhere", TO(LOCAL) | TO(ELSEWHERE)},
-	[STAGE_LOCAL] = {"connecting", TO(DIALING) | TO_IDLE},
+	[STAGE_LOCAL] = {"connecting", TO(LOCAL_ACKS) | TO_IDLE},
+	[STAGE_LOCAL_ACKS] = {"connecting", TO(DIALING) | TO_IDLE},
 	[STAGE_DIALING] = {"connecting", TO(OPEN) | TO_IDLE},
 	[STAGE_OPEN] = {"connecting", TO(REMOTE) | TO_IDLE},
 	[STAGE_REMOTE] = {"connecting", TO(SUBSCRIBING) | TO_IDLE},
@@ -84,6 +86,7 @@ struct Remote {
 	Lookup               *lookup;
 	End                   ends[N_SIDES];
 	Stage                 stage;
+	bool                  has_subacks; /* of this broker, since this node was chosen */
 	Level                 level;
 	WillForm              will; /* for the next connection */
 	unsigned              retry_ms;
@@ -98,19 +101,6 @@ struct Remote {
 
 /* ---- the state of the bridge ---- */
 
-/* As mosquitto has it: "1" or "0". An empty `state` removes it. */
-static void
-publish_state(VmqHost *host, const char *name, const char *state)
-{
-	VmqDraft         draft = VMQ_DRAFT_INIT;
-	g_autofree char *topic = g_strdup_printf("$SYS/broker/connection/%s/state", name);
-
-	draft.topic = vmq_bytes(topic);
-	draft.payload = vmq_bytes(state);
-	draft.retain = true;
-	vmq_publish(host, &draft);
-}
-
 static void
 set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
 {
@@ -124,7 +114,7 @@ set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
 		return;
 	remote->changed_ms = vmq_now_ms();
 	vmq_counter_add(remote->counters->connected, is_connected ? 1 : -1);
-	publish_state(remote->host, remote->settings->name, is_connected ? "1" : "0");
+	report_state(remote->host, remote->settings->name, is_connected ? "1" : "0");
 }
 
 static bool
@@ -385,7 +375,7 @@ on_connack(End *end, const MqttConnack *connack)
 
 		fail(remote, why);
 	} else if (is_local) {
-		connect_remote(remote);
+		set_stage(remote, STAGE_LOCAL_ACKS, ATTEMPT_MS);
 	} else {
 		remote->ping_ms = vmq_now_ms();
 		traffic_begin(remote->traffic, vmq_now_ms());
@@ -488,6 +478,10 @@ on_bytes(void *data, VmqBytes bytes)
 		used = read_packet(end, (VmqBytes){bytes.data + at, bytes.size - at});
 		at += used;
 	}
+	if (end->remote->stage == STAGE_LOCAL_ACKS &&
+	    traffic_finds_subacks(end->remote->traffic,
+	                          (VmqBytes){bytes.data + at, bytes.size - at}))
+		connect_remote(end->remote);
 	pump(end->remote);
 	return at;
 }
@@ -561,6 +555,7 @@ on_found(const GPtrArray *addresses, const char *why, void *data)
 static void
 connect_remote(Remote *remote)
 {
+	remote->has_subacks = true;
 	set_paused(&remote->ends[SIDE_LOCAL], true);
 	set_stage(remote, STAGE_DIALING, ATTEMPT_MS);
 	remote->lookup =
@@ -600,21 +595,11 @@ runs_here(const Remote *remote)
 	return verdict != VMQ_DENY;
 }
 
-/* Both brokers may have a keep alive, and the shorter one suits both. The other one always has. */
-static int64_t
-ping_interval_ms(const Remote *remote)
-{
-	int64_t here_s = remote->relay->sides[SIDE_LOCAL].terms.keep_alive_s;
-	int64_t there_s = remote->relay->sides[SIDE_REMOTE].terms.keep_alive_s;
-
-	return 1000 * (here_s != 0 ? MIN(here_s, there_s) : there_s);
-}
-
 /* Returns NULL, or why the connections must be closed. */
 static const char *
 check_connection(Remote *remote)
 {
-	if (vmq_now_ms() - remote->ping_ms >= ping_interval_ms(remote)) {
+	if (vmq_now_ms() - remote->ping_ms >= traffic_get_ping_ms(remote->traffic)) {
 		if (!remote->ends[SIDE_REMOTE].has_sent)
 			return "it does not answer";
 		remote->ping_ms = vmq_now_ms();
@@ -634,6 +619,7 @@ leave_to_other_node(Remote *remote)
 		         remote->settings->name, remote->settings->address);
 	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
 	sync_forget(remote->traffic->sync);
+	remote->has_subacks = false;
 	set_stage(remote, STAGE_ELSEWHERE, CHECK_MS);
 }
 
@@ -652,14 +638,32 @@ on_timer(void *data)
 		}
 		begin_attempt(remote);
 	} else if (!has_traffic(remote)) {
-		fail(remote, remote->stage == STAGE_LOCAL ? "this broker does not answer"
-		                                          : "it does not answer");
+		fail(remote, remote->stage < STAGE_DIALING ? "this broker does not answer"
+		                                           : "it does not answer");
 	} else if ((why = check_connection(remote)) != NULL) {
 		fail(remote, why);
 	} else {
 		vmq_timer_set(remote->timer, CHECK_MS);
 		pump(remote);
 	}
+}
+
+void
+remote_choose_again(Remote *remote)
+{
+	if (remote->stage == STAGE_ELSEWHERE)
+		on_timer(remote);
+}
+
+Queueing
+remote_get_queueing(const Remote *remote)
+{
+	if (subscriptions_are_none(remote->traffic->subscriptions[SIDE_LOCAL]))
+		return QUEUEING_NEEDLESS;
+	if (remote->has_subacks)
+		return QUEUEING_HERE;
+	return vmq_choose_node(remote_name(remote)) == VMQ_DENY ? QUEUEING_ELSEWHERE
+	                                                        : QUEUEING_SOON;
 }
 
 /* ---- creating ---- */
@@ -670,7 +674,7 @@ remote_forget(VmqHost *host, const char *name)
 	VmqStream *stream = vmq_stream_connect_inside(&events, NULL, NULL);
 	Buf        connect = {0};
 
-	publish_state(host, name, "");
+	report_state(host, name, "");
 	if (stream == NULL)
 		return;
 	handshake_connect_here(&connect, name, true);
@@ -701,7 +705,7 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	remote->changed_ms = vmq_now_ms();
 	if (settings->password_doubt != NULL)
 		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
-	publish_state(host, settings->name, "0");
+	report_state(host, settings->name, "0");
 	vmq_timer_set(remote->timer, 0);
 	return remote;
 }
@@ -769,29 +773,8 @@ remote_name(const Remote *remote)
 void
 remote_describe(const Remote *remote, int64_t backlog, VmqAnswer *answer)
 {
-	const RemoteSettings *settings = remote->settings;
-	const Relay          *relay = remote->relay;
-	Subscriptions *const *subscriptions = remote->traffic->subscriptions;
-
-	/* The address in the settings may have a user name and a password in it. */
-	g_autofree char *address =
-		g_strdup_printf(strchr(settings->host, ':') != NULL ? "[%s]:%s" : "%s:%s",
-	                        settings->host, settings->port);
-
-	vmq_answer_line(answer, "bridge");
-	vmq_answer_text(answer, "bridge", settings->name);
-	vmq_answer_text(answer, "address", address);
-	vmq_answer_text(answer, "state", stages[remote->stage].name);
-	vmq_answer_number(answer, "for_s", (vmq_now_ms() - remote->changed_ms) / 1000);
-	if (backlog >= 0)
-		vmq_answer_number(answer, "backlog", backlog);
-	vmq_answer_number(answer, "sent", (int64_t) relay->sides[SIDE_REMOTE].n_sent);
-	vmq_answer_number(answer, "received", (int64_t) relay->sides[SIDE_LOCAL].n_sent);
-	vmq_answer_number(answer, "dropped", (int64_t) relay->n_own_drops);
-	vmq_answer_number(answer, "refused_filters",
-	                  subscriptions_count_refused(subscriptions[SIDE_LOCAL]) +
-	                          subscriptions_count_refused(subscriptions[SIDE_REMOTE]));
-	vmq_answer_switch(answer, "retained_synced", sync_is_done(remote->traffic->sync));
+	report_line(remote->traffic, stages[remote->stage].name, vmq_now_ms() - remote->changed_ms,
+	            backlog, answer);
 	if (remote->last_error == NULL)
 		return;
 	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - remote->error_ms) / 1000);

@@ -34,6 +34,19 @@ void    remote_free(Remote *remote); /* accepts NULL; the sessions stay */
  */
 Remote *remote_reload(Remote *remote, RemoteSettings *settings);
 
+/* Begins at once if the cluster has chosen this node meanwhile. */
+void remote_choose_again(Remote *remote);
+
+/* Whether this broker collects the outgoing messages of a bridge. */
+typedef enum {
+	QUEUEING_NEEDLESS,  /* no topic goes out */
+	QUEUEING_ELSEWHERE, /* this node is not chosen */
+	QUEUEING_SOON,
+	QUEUEING_HERE,
+} Queueing;
+
+Queueing remote_get_queueing(const Remote *remote);
+
 const char *remote_name(const Remote *remote);
 
 /* A line of the command "bridges". `backlog` is that of its session here; -1: there is none. */

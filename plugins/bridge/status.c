@@ -21,8 +21,12 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	for (guint i = 0; i < source->remotes->len; i++) {
 		const Remote       *remote = source->remotes->pdata[i];
 		const QueueFigures *figures = inquiry_find(inquiry, remote_name(remote));
+		Queueing            queueing = remote_get_queueing(remote);
 
 		remote_describe(remote, figures != NULL ? figures->backlog : -1, answer);
+		if (queueing != QUEUEING_NEEDLESS &&
+		    (queueing != QUEUEING_ELSEWHERE || !source->has_joined))
+			vmq_answer_switch(answer, "queueing", queueing == QUEUEING_HERE);
 	}
 	return VMQ_ANSWER_DONE;
 }

@@ -11,6 +11,7 @@
 typedef struct {
 	VmqHost         *host;
 	const GPtrArray *remotes;
+	bool             has_joined; /* until then, the cluster may still choose this node */
 } StatusSource;
 
 /* For vmq_commands_add(), with a StatusSource as their state. */

@@ -96,6 +96,36 @@ traffic_subscribe_here(Traffic *traffic, int64_t now_ms)
 	subscriptions_pump(traffic->subscriptions[SIDE_LOCAL], true, now_ms);
 }
 
+bool
+traffic_finds_subacks(const Traffic *traffic, VmqBytes unread)
+{
+	unsigned   n_missing = subscriptions_count(traffic->subscriptions[SIDE_LOCAL]);
+	MqttPacket packet;
+	size_t     used;
+	VmqReason  reason;
+
+	while (n_missing > 0 && unread.size > 0) {
+		MqttDecodeStatus status =
+			mqtt_decode_from_server(unread, MQTT_V5, 0, &packet, &used, &reason);
+
+		if (status != MQTT_DECODED) /* a bad packet is dealt with when it is read */
+			return status == MQTT_BAD;
+		n_missing -= packet.type == MQTT_SUBACK;
+		unread = (VmqBytes){unread.data + used, unread.size - used};
+	}
+	return n_missing == 0;
+}
+
+/* Both brokers may have a keep alive, and the shorter one suits both. The other one always has. */
+int64_t
+traffic_get_ping_ms(const Traffic *traffic)
+{
+	int64_t here_s = traffic->relay->sides[SIDE_LOCAL].terms.keep_alive_s;
+	int64_t there_s = traffic->relay->sides[SIDE_REMOTE].terms.keep_alive_s;
+
+	return 1000 * (here_s != 0 ? MIN(here_s, there_s) : there_s);
+}
+
 void
 traffic_begin(Traffic *traffic, int64_t now_ms)
 {

@@ -34,6 +34,12 @@ void     traffic_free(Traffic *traffic); /* accepts NULL */
 /* Directly behind CONNECT, so that this broker queues messages even if the other one is never reached. */
 void traffic_subscribe_here(Traffic *traffic, int64_t now_ms);
 
+/* Whether all answers to that are among these packets, where queued messages may come first. */
+bool traffic_finds_subacks(const Traffic *traffic, VmqBytes unread);
+
+/* The time between two tests of the connections. */
+int64_t traffic_get_ping_ms(const Traffic *traffic);
+
 /* The relay has the terms of both brokers. */
 void traffic_begin(Traffic *traffic, int64_t now_ms);
 

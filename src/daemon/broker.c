@@ -92,6 +92,7 @@ static struct {
 	unsigned    n_sweeps;
 	unsigned    n_restored;  /* of restore_steps */
 	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
+	enum { HOOK_DUE, HOOK_RUNNING, HOOK_DONE } ready_hook;
 	bool        hooks_are_idle;
 	bool        is_cut_off; /* see vmq_set_cut_off() */
 	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
@@ -171,12 +172,20 @@ vmq_set_cut_off(bool is_cut_off)
 static void
 update_readiness(void)
 {
+	/* In the hook on_ready, a plugin may begin a wait that has to follow all others. */
+	if (broker.ready_hook == HOOK_RUNNING)
+		return;
+	if (broker.ready_hook == HOOK_DUE && plugins_waiting() == NULL) {
+		broker.ready_hook = HOOK_RUNNING;
+		hooks_ready();
+		broker.ready_hook = HOOK_DONE;
+	}
+
 	const char *waiting_for = plugins_waiting();
 
 	if (waiting_for == NULL) {
 		broker.state = BROKER_READY;
 		notify_status(name_ready_state());
-		hooks_ready();
 		vmq_info("broker", "ready");
 		notify_send("READY=1");
 		return;

@@ -373,8 +373,6 @@ def one_node_of_a_cluster_has_the_connection_and_another_one_goes_on():
         with nodes:
             there = far.client("reader", 5, properties=FOR_EVER)
             there.subscribed("far/out/a", qos=2)
-            for node in nodes.nodes:        # the bridge may be connected before other nodes know its filter
-                cluster.await_interest(node.client(""), "out/ready", timeout=60)
             left, n = list(nodes.nodes), 0
             while True:
                 runner, _ = wait_until(lambda: only_runner(left), 60, "one node with the connection")

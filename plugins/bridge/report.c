@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* report.c - what operators see of a bridge */
+#include "report.h"
+
+#include <vibemq/broker.h>
+
+void
+report_state(VmqHost *host, const char *name, const char *state)
+{
+	VmqDraft         draft = VMQ_DRAFT_INIT;
+	g_autofree char *topic = g_strdup_printf("$SYS/broker/connection/%s/state", name);
+
+	draft.topic = vmq_bytes(topic);
+	draft.payload = vmq_bytes(state);
+	draft.retain = true;
+	vmq_publish(host, &draft);
+}
+
+void
+report_line(const Traffic *traffic, const char *state, int64_t for_ms, int64_t backlog,
+            VmqAnswer *answer)
+{
+	const RemoteSettings *settings = traffic->settings;
+	const Relay          *relay = traffic->relay;
+	Subscriptions *const *subscriptions = traffic->subscriptions;
+
+	/* The address in the settings may have a user name and a password in it. */
+	g_autofree char *address =
+		g_strdup_printf(strchr(settings->host, ':') != NULL ? "[%s]:%s" : "%s:%s",
+	                        settings->host, settings->port);
+
+	vmq_answer_line(answer, "bridge");
+	vmq_answer_text(answer, "bridge", settings->name);
+	vmq_answer_text(answer, "address", address);
+	vmq_answer_text(answer, "state", state);
+	vmq_answer_number(answer, "for_s", for_ms / 1000);
+	if (backlog >= 0)
+		vmq_answer_number(answer, "backlog", backlog);
+	vmq_answer_number(answer, "sent", (int64_t) relay->sides[SIDE_REMOTE].n_sent);
+	vmq_answer_number(answer, "received", (int64_t) relay->sides[SIDE_LOCAL].n_sent);
+	vmq_answer_number(answer, "dropped", (int64_t) relay->n_own_drops);
+	vmq_answer_number(answer, "refused_filters",
+	                  subscriptions_count_refused(subscriptions[SIDE_LOCAL]) +
+	                          subscriptions_count_refused(subscriptions[SIDE_REMOTE]));
+	vmq_answer_switch(answer, "retained_synced", sync_is_done(traffic->sync));
+}
