@@ -8,10 +8,11 @@ import tempfile
 
 from lib import backups, packet as p
 from lib.backups import persistent, session, summary
-from lib.cluster import all_retained, await_interest, retained
+from lib.cluster import all_retained, retained
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.pair import Secured
+from lib.stalls import routed
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -115,7 +116,7 @@ def messages_on_their_way_between_nodes_are_saved(path):
     with Secured(secured=True, n=2) as cluster:
         away(cluster[2], "c")
         publisher = cluster[1].client("")
-        await_interest(publisher, "to/c")
+        routed(cluster, publisher, "to/c")
         ids = [publisher.publish("to/c", b"x" * 5000, 1) for _ in range(50)]
         for id in ids:
             publisher.expect_ack(p.PUBACK, id)

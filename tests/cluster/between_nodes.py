@@ -9,6 +9,7 @@ import statistics
 import time
 
 from lib import acl, cluster, packet as p
+from lib.stalls import routed
 from lib.tap import config, figure, run, test, within
 from lib.wait import wait_until
 
@@ -89,7 +90,7 @@ def every_peer_learns_of_a_subscription_right_after_its_suback(nodes):
         subscriber.subscribed(topic, qos=1)
         started = time.monotonic()
         for publisher in publishers:
-            cluster.await_interest(publisher, topic, b"x")
+            routed(nodes, publisher, topic, b"x")
         times.append(time.monotonic() - started)
         subscriber.drop()
     figure("a filter was in force on both peers %s (median), %s (worst) after its SUBACK" % (
@@ -101,7 +102,7 @@ def no_message_is_lost_once_a_peer_knows_the_filter(nodes):
     subscriber = nodes[1].client("s")
     subscriber.subscribed("all/#", qos=1)
     publisher = nodes[2].client("p")
-    cluster.await_interest(publisher, "all/first")
+    routed(nodes, publisher, "all/first")
     subscriber.taken("all/first", b"")
     for i in range(1000):
         publisher.publish("all/n", b"%d" % i, 1)
@@ -115,14 +116,14 @@ def a_client_keeps_its_filter_when_another_one_with_the_same_filter_leaves(nodes
     for client in (stays, leaves, goes):
         client.subscribed("shared/filter", qos=1)
     publisher = nodes[2].client("p")
-    cluster.await_interest(publisher, "shared/filter", b"0")
+    routed(nodes, publisher, "shared/filter", b"0")
     stays.taken("shared/filter", b"0")
     leaves.taken("shared/filter", b"0")
     leaves.unsubscribed("shared/filter")
     goes.taken("shared/filter", b"0")
     goes.disconnect()
     stays.subscribed("shared/behind", qos=1)    # changes of filters arrive in order
-    cluster.await_interest(publisher, "shared/behind")
+    routed(nodes, publisher, "shared/behind")
     stays.taken("shared/behind", b"")
     assert publisher.published("shared/filter", b"1", 1).reason == 0
     stays.taken("shared/filter", b"1")
@@ -135,7 +136,7 @@ def a_filter_is_withdrawn_when_its_last_subscriber_has_left(nodes):
         topic = "withdrawn/" + way
         subscriber = nodes[1].client("s-" + way)
         subscriber.subscribed(topic)
-        cluster.await_interest(publisher, topic)
+        routed(nodes, publisher, topic)
         subscriber.expect_publish(topic, b"")
         if way == "unsubscribe":
             subscriber.unsubscribed(topic)
@@ -156,7 +157,7 @@ def messages_for_ten_thousand_filters_of_a_node_arrive_from_the_others(nodes):
         subscriber.subscribed(*["filters/of/node1/number/%05d" % i for i in range(start, start + 100)], qos=1)
     publisher = nodes[2].client("p")
     last = "filters/of/node1/number/%05d" % (n - 1)
-    cluster.await_interest(publisher, last, timeout=30)
+    routed(nodes, publisher, last)
     subscriber.taken(last, b"")
     for i in range(0, n, 7):
         topic = "filters/of/node1/number/%05d" % i
@@ -171,7 +172,7 @@ def payloads_up_to_max_packet_size_are_relayed(nodes):
     subscriber = nodes[1].client("s")
     subscriber.subscribed("large/#", qos=1)
     publisher = nodes[2].client("p")
-    cluster.await_interest(publisher, "large/first")
+    routed(nodes, publisher, "large/first")
     subscriber.taken("large/first", b"")
     for size in (60000, 65536, 200000, (1 << 20) - 64):
         payload = random.Random(size).randbytes(size)
@@ -184,7 +185,7 @@ def properties_are_relayed(nodes):
     subscriber = nodes[1].client("s")
     subscriber.subscribed("props", qos=1)
     publisher = nodes[2].client("p")
-    cluster.await_interest(publisher, "props", b"first")
+    routed(nodes, publisher, "props", b"first")
     subscriber.taken("props", b"first")
     properties = {"content_type": "text/plain", "response_topic": "answer/here", "correlation_data": b"\x00\x01",
                   "user_property": [("a", "b"), ("a", "c")], "payload_format_indicator": 1,
@@ -203,7 +204,7 @@ def messages_of_each_qos_are_relayed_in_order(nodes):
         subscriber.subscribed("qos%d/#" % qos, qos=qos)
         publisher = nodes[2].client("p%d" % qos)
         topic = "qos%d/x" % qos
-        cluster.await_interest(publisher, topic)
+        routed(nodes, publisher, topic)
         subscriber.taken(topic, b"")
         for i in range(50):
             publisher.published(topic, b"%d" % i, qos)
@@ -228,7 +229,7 @@ def relaying_adds_little_latency(nodes):
     local.subscribed("here", qos=1)
     remote.subscribed("there", qos=1)
     publisher = nodes[1].client("p")
-    cluster.await_interest(publisher, "there")
+    routed(nodes, publisher, "there")
     remote.taken("there", b"")
     within_node, _ = round_trips(publisher, local, "here", 200)
     across, fastest = round_trips(publisher, remote, "there", 200)
@@ -329,8 +330,8 @@ def a_frozen_node_delays_no_other_node_and_takes_limited_memory(nodes):
     other = nodes[3].client("other")
     other.subscribed("+/x", qos=1)
     publisher = nodes[1].client("p")
-    cluster.await_interest(publisher, "flood/of/node2")
-    cluster.await_interest(publisher, "other/x")
+    routed(nodes, publisher, "flood/of/node2")
+    routed(nodes, publisher, "other/x")
     other.taken("other/x", b"")
     before = nodes[1].resident_kib()
     nodes[2].freeze()
@@ -369,7 +370,7 @@ def a_stopping_node_says_goodbye_to_clients_and_peers(nodes):
     willing = nodes[2].open()
     willing.connected("willing", will=will)
     probe = nodes[2].client("probe")
-    cluster.await_interest(probe, "will/probe")
+    routed(nodes, probe, "will/probe")
     witness.expect_publish("will/probe", b"")
     nodes[2].stop()
     client.expect_closed(0x8B)

@@ -3,8 +3,9 @@
 """catch_up.py - what a node has kept for another one comes no faster than the subscribers there read"""
 import time
 
-from lib import cluster, packet as p
+from lib import packet as p
 from lib.pair import Secured
+from lib.stalls import routed
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -26,7 +27,7 @@ def subscriber_at(nodes, topic):
     """It has few messages in flight, so the others wait in its queue."""
     client = nodes[2].client("", properties={"receive_maximum": 5})
     client.subscribed(topic, qos=1)
-    cluster.await_interest(nodes[1].client(""), topic)
+    routed(nodes, nodes[1].client(""), topic)
     client.taken(topic)
     return client
 

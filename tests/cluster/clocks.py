@@ -5,7 +5,8 @@ import time
 
 from lib import cluster, packet as p
 from lib.clock import set_clock, with_clock
-from lib.dead_nodes import Nodes, await_known, find_session, leave_session
+from lib.dead_nodes import Nodes, find_session, leave_session
+from lib.stalls import make_up_for_stalls
 from lib.tap import Test, run, tests, within
 from lib.wait import wait_until
 
@@ -58,7 +59,7 @@ def a_session_fails_over(nodes):
 @within(120)
 def a_session_moves_there_and_back(nodes):
     leave_session(nodes[2], "device", qos=1)
-    await_known(nodes[2], nodes[3])
+    make_up_for_stalls(nodes)
     nodes[3].client("").published("a", b"kept", 1, properties={"message_expiry_interval": INTERVAL})
     for i in (1, 3):
         find_session(nodes[i], "device").expect(p.PUBLISH, payload=b"kept")

@@ -10,7 +10,8 @@ import random
 import time
 
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
-from lib.cluster import Cluster, await_filters, await_mesh
+from lib.cluster import Cluster, await_mesh
+from lib.stalls import make_up_for_stalls
 from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -45,7 +46,7 @@ def no_message_is_lost_and_none_arrives_twice_with_qos_2(cluster):
     for one in subscribers:
         one.start()
     wait_until(lambda: all(s.is_subscribed for s in subscribers), 10, "the subscriptions")
-    await_filters(cluster.nodes)
+    make_up_for_stalls(cluster)
     publishers = [Publisher(node, "p%d%s" % (qos, node.name), qos) for node in cluster.nodes for qos in (1, 2)]
     for one in publishers:
         one.pause = 0.005

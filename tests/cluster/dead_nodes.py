@@ -15,6 +15,7 @@ from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import await_map, await_whole
 from lib.dead_nodes import (SERVER_BUSY, SESSION, await_known, await_no_remains, find_session, for_test, leave_session,
                             publish, replica_of, stand_ins, take, with_and_without_disks)
+from lib.stalls import make_up_for_stalls
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -49,7 +50,7 @@ def under_traffic(nodes, disturb):
         for one in subscribers:
             one.start()
         wait_until(lambda: all(s.is_subscribed for s in subscribers), 40, "the subscriptions")
-        cluster.await_filters(nodes.nodes)
+        make_up_for_stalls(nodes)
         for one in publishers:
             one.pause = 0.04
             one.start()
@@ -237,7 +238,7 @@ def wills_are_published_once_and_groups_and_retained_messages_remain(nodes):
 @config(settings={})
 def the_default_queue_has_room_for_the_messages_that_come_while_a_client_fails_over(nodes):
     leave_session(nodes[1], "c", qos=1)
-    await_known(nodes[1], nodes[3])
+    make_up_for_stalls(nodes)
     publisher = nodes[3].client("")
     nodes[1].kill()
     for first in range(0, 3000, 20):
@@ -254,7 +255,7 @@ def the_default_queue_has_room_for_the_messages_that_come_while_a_client_fails_o
 def what_had_not_left_a_dead_node_arrives_once(nodes):
     """Its replica has the message, and the node of the subscriber has not."""
     leave_session(nodes[2], "c", qos=2)
-    await_known(nodes[2], nodes[1])
+    make_up_for_stalls(nodes)
     nodes[2].freeze()
     publish(nodes[1], b"1")
     nodes[1].kill()
@@ -274,7 +275,7 @@ def a_publisher_does_not_overtake_what_its_dead_node_had_kept_for_a_third_one(no
     third, = nodes.without(nodes[1], successor)
     reader = third.client("reader")
     reader.subscribed("a", qos=2)
-    await_known(third, nodes[1])
+    make_up_for_stalls(nodes)
     publisher = nodes[1].client("p", **SESSION)
     proxy = nodes.proxies[third.i]
     proxy.disconnect()
@@ -299,7 +300,7 @@ def a_publisher_does_not_overtake_what_was_kept_for_a_node_that_fails_over_later
     replicas = await_map(nodes[1], lambda map: len(map.replicas("node1")) == 2 and map.replicas("node1"))
     late, other = (node for node in nodes.without(nodes[1]) if node.name not in replicas)
     leave_session(late, "reader", qos=2)
-    await_known(late, nodes[1])
+    make_up_for_stalls(nodes)
     publisher = nodes[1].client("p", **SESSION)
     late.freeze()
     live = nodes.without(nodes[1], late)

@@ -7,6 +7,7 @@ from lib import cluster
 from lib.control import ask
 from lib.fake_peer import CAPS, PUSHED, FakePeer
 from lib.pair import Pair
+from lib.stalls import routed
 from lib.tap import config, figure, run, test, within
 from lib.wait import wait_until
 
@@ -17,7 +18,7 @@ from lib.wait import wait_until
 def changes_of_subscriptions_for_a_frozen_node_take_limited_memory_and_are_complete_in_the_end(nodes):
     subscriber = nodes[1].client("s")
     subscriber.subscribed("first", qos=1)
-    cluster.await_interest(nodes[2].client("p"), "first")
+    routed(nodes, nodes[2].client("p"), "first")
     subscriber.taken("first")
     filters = ["%04d/" % i + "x" * 60000 for i in range(1000)]
     nodes[2].freeze()
@@ -82,7 +83,7 @@ def filters_that_end_while_a_link_is_down_are_removed_and_the_others_stay(nodes)
     subscriber, publisher = nodes[2].client("s"), nodes[1].client("p")
     for i in range(0, len(filters), 500):
         subscriber.subscribed(*filters[i:i + 500])
-    cluster.await_interest(publisher, filters[-1])
+    routed(nodes, publisher, filters[-1])
     subscriber.expect_publish(filters[-1])
     nodes.proxies[2].disconnect()
     subscriber.unsubscribed(*filters[1:-1])
@@ -102,7 +103,7 @@ def a_node_with_too_many_filters_is_sent_everything_until_its_next_link(nodes):
     publisher, subscriber = nodes[1].client("p"), nodes[2].client("s")
     filters = ["few/%d" % i for i in range(100)]
     subscriber.subscribed(*filters, qos=1)
-    cluster.await_interest(publisher, filters[-1])
+    routed(nodes, publisher, filters[-1])
     subscriber.taken(filters[-1], b"")
     assert publisher.published("other", b"", 1).reason == 0x10
     many = ["many/%d" % i for i in range(2000)]

@@ -5,9 +5,10 @@ import contextlib
 import os
 
 from lib import packet as p, tiny
-from lib.cluster import Cluster, await_interest
+from lib.cluster import Cluster
 from lib.dead_nodes import crash
 from lib.pair import Secured
+from lib.stalls import routed
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -36,7 +37,7 @@ def fill_disk(cluster, qos=2):
     reader = cluster[2].client("reader", **SESSION)
     reader.subscribed("a", qos=2)
     writer = cluster[1].client("writer")
-    await_interest(writer, "a", b"first")
+    routed(cluster, writer, "a", b"first")
     reader.taken("a", b"first", qos=1)
     reader.disconnect()
     local = cluster[2].client("local", **SESSION)
@@ -69,7 +70,7 @@ def a_message_that_is_too_large_for_a_nearly_full_disk_waits_at_its_node(cluster
         reader.subscribed(topic, qos=1)
     reader.disconnect()
     writer, local = cluster[1].client("writer"), cluster[2].client("local")
-    await_interest(writer, "a", b"first")
+    routed(cluster, writer, "a", b"first")
     open(small, "w", encoding="utf-8").close()
     wait_until(lambda: is_refused(local, "b", large), 10, "a refusal")
     writer.published("a", large, 1)
@@ -88,7 +89,7 @@ def messages_for_a_shared_group_wait_too(cluster):
     member.subscribed("$share/g/a", qos=1)
     member.disconnect()
     writer, local = cluster[1].client("writer"), cluster[2].client("local")
-    await_interest(writer, "a", b"first")
+    routed(cluster, writer, "a", b"first")
     open(cluster.full, "w", encoding="utf-8").close()
     wait_until(lambda: is_refused(local, "a"), 10, "a refusal")
     writer.published("a", b"last", 1)

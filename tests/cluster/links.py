@@ -14,6 +14,7 @@ from interop import wire
 from lib import cluster, packet as p, tiny
 from lib.fake_peer import CAPS, FakePeer, process_of, relayed
 from lib.pair import Pair
+from lib.stalls import routed
 from lib.tap import PATIENCE, config, figure, run, test, within
 from lib.wait import wait_until
 
@@ -512,7 +513,7 @@ def messages_whose_acknowledgement_is_lost_are_not_delivered_twice(nodes):
 def messages_of_a_killed_node_come_before_those_it_sends_after_its_restart(nodes):
     subscriber, publisher = nodes[1].client("s"), nodes[2].client("p")
     subscriber.subscribed("t", qos=1)
-    cluster.await_interest(publisher, "t", b"0")
+    routed(nodes, publisher, "t", b"0")
     subscriber.taken("t", b"0")
     late = nodes.proxies[1].await_connection()
     late.stop()

@@ -9,7 +9,7 @@ from lib.cluster import await_hold, await_map, await_whole, gossip_address
 from lib.control import vibemqctl
 from lib.dead_nodes import (SERVER_UNAVAILABLE, USE_ANOTHER_SERVER, await_known, find_session, for_test, leave_session,
                             publish, take, with_and_without_disks)
-from lib.pair import await_filters
+from lib.stalls import make_up_for_stalls
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -134,7 +134,7 @@ def a_node_with_the_only_listed_copy_is_removed_by_force_and_sets_it_aside_when_
 @config(on_disk=True)
 def a_second_process_with_the_name_or_the_folder_of_a_live_member_does_not_join(nodes):
     leave_session(nodes[1], "c", qos=2)
-    await_filters(nodes[1], nodes[2])
+    make_up_for_stalls(nodes)
     before = nodes[2].map().journal("node1")["journal"]
     twin, renamed, clone = nodes.add(node_id="node1"), nodes.add(), nodes.add(ack_timeout="60s")
     del clone.options["node_id"]        # so it may have the folder of another name

@@ -12,7 +12,8 @@ from lib import cluster, packet as p
 from lib.checked import without_repetitions
 from lib.control import ask, with_control
 from lib.daemon import clock_set_back, need_clock_set_back
-from lib.pair import Secured, ask_with_clean_start, await_filters, with_answers_in_time
+from lib.pair import Secured, ask_with_clean_start, with_answers_in_time
+from lib.stalls import make_up_for_stalls, routed
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -61,7 +62,7 @@ def received(client, n):
 def a_session_moves_with_its_client(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed(("a/+", 2), ("b", 1))
-    await_filters(nodes[1], nodes[2], nodes[3])
+    make_up_for_stalls(nodes)
     for i in (2, 3, 1, 3, 2):
         client.disconnect()
         for node in nodes.nodes:
@@ -89,7 +90,7 @@ def what_is_in_flight_moves_too(nodes):
     first, second = client.expect_publish("to", b"1"), client.expect_publish("to", b"2")
     client.ack(p.PUBREC, first.id)
     client.expect(p.PUBREL, id=first.id)
-    cluster.await_interest(publisher, "from", b"0")
+    routed(nodes, publisher, "from", b"0")
     reader.taken("from", b"0")
     client.publish("from", b"1", 2, id=7)
     client.expect_ack(p.PUBREC, 7)
@@ -134,7 +135,7 @@ def retained_messages_come_once_although_a_session_moves_while_they_are_sent(nod
 def with_clean_start_the_session_ends_where_it_is(nodes):
     reader = nodes[3].client("r")
     reader.subscribed("will")
-    cluster.await_interest(nodes[1].client(""), "will", b"first")
+    routed(nodes, nodes[1].client(""), "will", b"first")
     reader.taken("will", b"first")
     nodes[1].client("c", properties=FOREVER, will=p.Will("will", properties={"will_delay_interval": 100})).drop()
     client = nodes[2].client("c", properties=FOREVER)
@@ -150,7 +151,7 @@ def large_sessions_that_move_at_once_are_complete_and_drop_no_other_messages(nod
     reader = nodes[2].client("reader")
     reader.subscribed("other", qos=1)
     publisher = nodes[1].client("publisher")
-    cluster.await_interest(publisher, "other", b"first")
+    routed(nodes, publisher, "other", b"first")
     reader.taken("other", b"first")
     for name in names:
         client = nodes[1].client(name, properties=FOREVER)
@@ -215,7 +216,7 @@ def a_node_that_stops_hands_its_sessions_over(nodes):
         client = nodes[1].client("c%d" % i, properties=FOREVER)
         client.subscribed("t", qos=2)
         client.disconnect()
-    cluster.await_interest(nodes[3].client(""), "t", b"1")
+    routed(nodes, nodes[3].client(""), "t", b"1")
     nodes[1].stop()
     nodes[3].client("").published("t", b"2", 2)
     for i in range(20):
@@ -330,7 +331,7 @@ def a_session_that_has_moved_survives_crashes_of_both_nodes(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed("t", qos=2)
     client.disconnect()
-    cluster.await_interest(nodes[3].client(""), "t", b"0")
+    routed(nodes, nodes[3].client(""), "t", b"0")
     for i, last in ((2, b"0"), (1, b"1"), (2, b"2"), (3, b"3")):
         client = returned(nodes[i])
         receive_until(client, last)
@@ -389,7 +390,7 @@ def messages_arrive_that_came_while_the_new_node_of_a_session_was_dead(nodes):
     client = nodes[1].client("c", properties=FOREVER)
     client.subscribed("t", qos=2)
     client.disconnect()
-    await_filters(nodes[1], nodes[2], nodes[3])
+    make_up_for_stalls(nodes)
     old, new = 1, 2
     for _ in range(4):
         publishers = nodes[old].client(""), nodes[3].client("")
@@ -413,7 +414,7 @@ def messages_that_came_during_a_move_are_in_order_after_a_crash(nodes):
         client.subscribed("t", qos=1)
         client.disconnect()
     publisher, n = nodes[3].client(""), 0
-    cluster.await_interest(publisher, "t", b"0")
+    routed(nodes, publisher, "t", b"0")
     nodes[1].signal(signal.SIGTERM)
     while nodes[1].is_running():
         n += 1
@@ -471,7 +472,7 @@ def a_move_waits_for_more_than_a_minute_for_a_node_that_cannot_reach_the_old_one
     client, publisher = nodes[1].client("c", properties=FOREVER), nodes[3].client("")
     client.subscribed("t", qos=1)
     client.disconnect()
-    cluster.await_interest(publisher, "t", b"0")
+    routed(nodes, publisher, "t", b"0")
     before = {link: link.taken for link in nodes.proxies[1].connections}
     publisher.published("t", 100000 * b"x", 1)
     wait_until(lambda: ask(nodes[1], "client", client="c", node="node1")[0]["queued"] == 2, 20, "the large message")

@@ -6,6 +6,7 @@ import os
 
 from lib import packet as p
 from lib.cluster import Cluster, all_retained, await_interest, await_mesh, await_settled, retained
+from lib.stalls import routed
 from lib.tap import run, test
 from lib.wait import wait_until
 
@@ -41,7 +42,7 @@ def a_cluster_that_is_killed_as_a_whole_loses_nothing(cluster):
     reader.subscribed("a/+", qos=1)
     reader.disconnect()
     writer = cluster[1].client("writer")
-    await_interest(writer, "a/first", b"1")
+    routed(cluster, writer, "a/first", b"1")
     writer.published("kept", b"x", 1, retain=True)
     for node in cluster.nodes:
         wait_until(lambda node=node: retained(node, "kept") == b"x", 10, "the retained message on " + node.name)
@@ -86,7 +87,7 @@ def a_retained_message_for_a_node_that_was_away_arrives_once(cluster):
     reader.subscribed("r/#", qos=2)
     reader.disconnect()
     writer = cluster[1].client("writer")
-    await_interest(writer, "r/probe")
+    routed(cluster, writer, "r/probe")
     kill(cluster[2])
     for i in range(10):
         writer.published("r/%d" % (i % 3), b"%d" % i, 2, retain=True)

@@ -3,6 +3,7 @@
 import threading
 
 from lib import cluster, packet as p
+from lib.stalls import routed
 from lib.tap import config, figure, run, test, within
 from lib.wait import wait_until
 
@@ -22,7 +23,7 @@ def more_messages_than_a_link_can_take_arrive_completely_and_in_order(nodes):
     reader = nodes[2].client("reader")
     reader.subscribed("flood/#")
     publisher = nodes[1].client("publisher")
-    cluster.await_interest(publisher, "flood/probe")
+    routed(nodes, publisher, "flood/probe")
     reader.expect_publish("flood/probe")
     writer = threading.Thread(target=flood, args=(publisher,), daemon=True)
     writer.start()
@@ -43,7 +44,7 @@ def a_node_that_reads_nothing_throttles_no_client_for_long(nodes):
     reader = nodes[2].client("reader")
     reader.subscribed("flood/#")
     publisher = nodes[1].client("publisher")
-    cluster.await_interest(publisher, "flood/probe")
+    routed(nodes, publisher, "flood/probe")
     nodes[2].freeze()
     try:
         flood(publisher)    # messages beyond the limit are dropped
@@ -75,8 +76,8 @@ def a_client_that_publishes_little_is_not_delayed_by_those_that_publish_much(nod
     floods = nodes[2].client("floods")
     floods.subscribed("flood/#")
     polite = nodes[1].client("polite")
-    cluster.await_interest(polite, "little/probe")
-    cluster.await_interest(polite, "flood/probe")
+    routed(nodes, polite, "little/probe")
+    routed(nodes, polite, "flood/probe")
     reader.expect_publish("little/probe")
     nodes[2].freeze()
     try:

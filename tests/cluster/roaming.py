@@ -10,7 +10,8 @@ import time
 from lib import cluster
 from lib.checked import SEED, Publisher, Subscriber, missing
 from lib.dead_nodes import UNLIMITED
-from lib.pair import Secured, await_filters
+from lib.pair import Secured
+from lib.stalls import make_up_for_stalls
 from lib.tap import config, diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -64,8 +65,7 @@ def roam(nodes, disturb=lambda: None):
     for one in subscribers:
         one.start()
     wait_until(lambda: all(s.is_subscribed for s in subscribers), 10, "the subscriptions")
-    for node in nodes.nodes:
-        await_filters(node, *(other for other in nodes.nodes if other is not node))
+    make_up_for_stalls(nodes)
     publishers = [Publisher(node, "p%d%s" % (qos, node.name), qos) for node in nodes.nodes for qos in (1, 2)]
     for one in publishers:
         one.pause = 0.02

@@ -4,6 +4,7 @@ import shutil
 import subprocess
 
 from lib import cluster
+from lib.stalls import routed
 from lib.tap import PATIENCE, config, run, skip, test
 from lib.wait import wait_until
 
@@ -112,7 +113,7 @@ def a_message_is_sent_once_and_only_to_the_node_that_has_subscribers(nodes):
     publisher = nodes[1].client("publisher")
     for topic, client in (("only/node2", want), ("only/node3", other)):
         client.subscribed(topic)
-        cluster.await_interest(publisher, topic)
+        routed(nodes, publisher, topic)
         client.expect_publish(topic, b"")
     for i in range(10):
         publisher.published("only/node2", b"%d" % i, 1)

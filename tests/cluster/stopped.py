@@ -11,6 +11,7 @@ from lib import cluster, packet as p
 from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
                             with_and_without_disks)
 from lib.pair import await_filters
+from lib.stalls import routed
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -173,7 +174,7 @@ def two_nodes_that_stop_at_once_give_their_sessions_to_the_third(nodes):
 def a_will_is_still_delayed_when_its_node_is_stopped(nodes):
     reader = nodes[3].client("r")
     reader.subscribed("will/+")
-    cluster.await_interest(nodes[1].client(""), "will/other")
+    routed(nodes, nodes[1].client(""), "will/other")
     for name, delay in (("c", 1), ("d", 1000)):
         will = p.Will("will/" + name, b"gone", properties={"will_delay_interval": delay})
         nodes[1].client(name, will=will, **SESSION).drop()
@@ -190,7 +191,7 @@ def a_will_is_still_delayed_when_its_node_is_stopped(nodes):
 def a_node_that_is_stopped_waits_until_its_peers_have_all_acknowledged_messages(nodes):
     subscriber, publisher = nodes[2].client("s"), nodes[1].client("p")
     subscriber.subscribed("t", qos=1)
-    cluster.await_interest(publisher, "t")
+    routed(nodes, publisher, "t")
     subscriber.taken("t", b"")
     nodes[2].freeze()
     size, count = 100000, 120       # more than the system's buffers hold, less than max_unsent_bytes

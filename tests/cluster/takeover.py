@@ -5,7 +5,8 @@ import re
 
 from lib import cluster, packet as p
 from lib.control import ask
-from lib.pair import Secured, await_filters
+from lib.pair import Secured
+from lib.stalls import make_up_for_stalls
 from lib.tap import config, run, test, versions
 from lib.wait import wait_until
 
@@ -33,8 +34,7 @@ def a_will_is_published_before_the_new_connection_is_accepted(nodes):
     readers = [nodes[i].client("r%d" % i) for i in (1, 2, 3)]
     for reader in readers:
         reader.subscribed("status", qos=1)
-    for node in nodes.nodes[1:]:
-        await_filters(node, nodes[1])
+    make_up_for_stalls(nodes)
     nodes[1].client("w").published("status", b"begin", 1)
     for reader in readers:
         reader.taken("status", b"begin")

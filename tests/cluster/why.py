@@ -4,9 +4,10 @@
 import http.client
 import re
 
-from lib.cluster import await_hold, await_interest, await_whole
+from lib.cluster import await_hold, await_whole
 from lib.control import ask
 from lib.pair import Secured
+from lib.stalls import routed
 from lib.tap import PATIENCE, config, run, test, within
 from lib.users import LASTING
 from lib.wait import wait_until
@@ -43,7 +44,7 @@ def a_member_on_another_node_than_the_publisher_gets_nothing_while_one_is_there(
     publisher, far = one.client("publisher"), two.client("far")
     source = {"from": "publisher"}
     far.subscribed("$share/g/jobs")
-    await_interest(publisher, "jobs")
+    routed(cluster, publisher, "jobs")
     far.expect_publish("jobs")
     assert result(one, "far", **source)[0] == "good"
     near = one.client("near")
