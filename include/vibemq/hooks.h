@@ -282,7 +282,7 @@ typedef struct {
 	 */
 	VmqVerdict (*on_review)(void *state, const VmqReview *review);
 
-	/* No plugin waits any more, so a node has what its cluster knows. Once, on the control thread. */
+	/* Once, on control, when no plugin waits: a node has joined. May call vmq_set_waiting(). */
 	void (*on_ready)(void *state);
 
 	/*
