@@ -14,6 +14,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import backends
 from brokers import (Durable, Floor, Nodes, Peer, Replicated, Vibemqd, encryption_of, find_flashmq, find_mosquitto,
                      find_nats)
 from lib.daemon import BUILD
@@ -65,6 +66,10 @@ def read_options():
                         " without them, and 3 of nats-server")
     parser.add_argument("--durable", action="store_true", help="brokers that keep messages on a disk, and vibemqd"
                         " without one")
+    parser.add_argument("--requests", action="store_true", help="only count the replies that 10,000 requests across"
+                        " nodes miss, also beside a busy loop")
+    parser.add_argument("--pool", action="store_true", help="only measure 8 saturated workers of a shared group on"
+                        " 3 nodes")
     parser.add_argument("--tls", action="store_true", help="run each scenario over TCP, and then over TLS"
                         " (scenarios %s)" % " ".join(FEW))
     parser.add_argument("--ws", action="store_true", help="the same with WebSocket")
@@ -167,6 +172,9 @@ def count_instructions(options):
 
 def main():
     options = read_options()
+    if options.requests or options.pool:
+        backends.main(options.requests, options.pool, options.seconds)
+        return
     brokers = choose_brokers(options)
     runs = run_all(brokers, options)
     write_report(options, brokers, runs, count_instructions(options))
