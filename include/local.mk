@@ -2,6 +2,6 @@
 dist_pluginheader_DATA += \
 	include/vibemq/abi.h include/vibemq/broker.h include/vibemq/client.h include/vibemq/conf.h include/vibemq/control.h \
 	include/vibemq/group.h include/vibemq/hash.h include/vibemq/hooks.h include/vibemq/http.h include/vibemq/journal.h \
-	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h \
+	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h include/vibemq/presence.h \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \
 	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h

@@ -17,6 +17,7 @@
 #include "migration/peer_moves.h"
 #include "options.h"
 #include "ownership/peer_claims.h"
+#include "ownership/peer_presence.h"
 #include "ownership/takeover.h"
 #include "pending.h"
 #include "readiness.h"
@@ -591,6 +592,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	cluster->takeover = takeover_new(cluster);
 	cluster->moves = moves_new(cluster, &peer_moves_ops);
 	peer_claims_observe(cluster->observers, cluster->takeover);
+	peer_presence_observe(cluster);
 	peer_moves_observe(cluster->observers, cluster->moves);
 	cluster->interest = interest_new(cluster->host);
 	cluster->confirm = confirm_new(cluster);

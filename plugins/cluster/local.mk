@@ -41,6 +41,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/entry.c \
 	plugins/cluster/relay/early.c plugins/cluster/relay/early.h \
 	plugins/cluster/relay/confirm.c plugins/cluster/relay/confirm.h \
+	plugins/cluster/ownership/peer_presence.c plugins/cluster/ownership/peer_presence.h \
 	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
 	plugins/cluster/relay/entry.h \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \

@@ -98,6 +98,8 @@
 	COUNTER(catch_all_sinks, "vibemq_catch_all_spools", \
 	        "Spools that take every message, because the subscriptions of a node are not known") \
 	COUNTER(wills, "vibemq_wills_total", "Will Messages published") \
+	COUNTER(wills_outdated, "vibemq_wills_outdated_total", \
+	        "Times that a will was dropped because its client had published on a later connection") \
 	\
 	/* The present state of the broker, and events that concern all of it. */ \
 	COUNTER(messages, "vibemq_messages", "Messages in memory") \

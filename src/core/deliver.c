@@ -6,6 +6,7 @@
 #include "core/batch.h"
 #include "core/core.h"
 #include "core/durable.h"
+#include "core/presence.h"
 #include "run/worker.h"
 
 void (*deliver_kept)(const char *group);
@@ -17,10 +18,18 @@ typedef struct {
 	unsigned from;
 	uint64_t bytes; /* of the entries, and of the messages that they refer to */
 	uint64_t room;  /* the bytes that can be added before publishers may be throttled */
+	uint64_t presence; /* presence_position() when it was sent */
 } Batch;
 
 static _Thread_local Batch   *batches[WORKER_MAX]; /* of this turn, by receiving worker */
 static _Thread_local TurnTask send_task;
+
+static void
+write_drop(VmqMsg *msg, const Match *match, uint32_t group)
+{
+	if (journal_is_open() && match->flags & MATCH_DURABLE && MIN(msg->qos, match->qos) > 0)
+		durable_drop(match->addr, msg, group);
+}
 
 /* The sink has gone since the message was routed to it. */
 static void
@@ -28,8 +37,7 @@ on_gone(VmqMsg *msg, const Match *match, uint32_t group)
 {
 	if (msg->qos == 0)
 		return;
-	if (journal_is_open() && match->flags & MATCH_DURABLE && match->qos > 0)
-		durable_drop(match->addr, msg, group);
+	write_drop(msg, match, group);
 	if (group != 0) /* it was a member of a shared group: another one gets the message */
 		deliver_to_group(msg, group);
 }
@@ -50,6 +58,20 @@ deliver_here(VmqMsg *msg, const Match *matches, unsigned n, const uint32_t *ids)
 	}
 }
 
+static bool
+is_outdated(const VmqMsg *msg)
+{
+	return G_UNLIKELY(msg->has_connection) && presence_forbids_delivery(msg);
+}
+
+static void
+drop_here(VmqMsg *msg, const Matches *matches)
+{
+	for (unsigned i = 0; i < matches->n; i++)
+		write_drop(msg, &matches->items[i],
+		           match_grant(&matches->items[i], matches->ids).group);
+}
+
 static void
 batch_free(Batch *batch)
 {
@@ -64,9 +86,14 @@ on_batch(Mail *mail)
 	BatchEntry entry;
 
 	while (batch_unpack(&batch->entries, &entry)) {
-		deliver_here(entry.msg, entry.matches.items, entry.matches.n, entry.matches.ids);
+		if (is_outdated(entry.msg))
+			drop_here(entry.msg, &entry.matches);
+		else
+			deliver_here(entry.msg, entry.matches.items, entry.matches.n,
+			             entry.matches.ids);
 		vmq_msg_unref(entry.msg);
 	}
+	presence_hear(batch->from, batch->presence);
 	backlog_processed(batch->from, batch->bytes);
 	batch_free(batch);
 }
@@ -91,6 +118,7 @@ send_batches(TurnTask *task)
 
 		if (batch == NULL)
 			continue;
+		batch->presence = presence_position();
 		backlog_sent(i, batch->bytes);
 		worker_post(i, &batch->mail);
 	}
@@ -138,6 +166,8 @@ send_to_workers(VmqMsg *msg, const Matches *matches)
 void
 deliver_send(VmqMsg *msg, const Matches *matches)
 {
+	if (is_outdated(msg))
+		return;
 	if (!journal_is_open()) {
 		send_to_workers(msg, matches);
 		return;

@@ -15,6 +15,7 @@
 
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
+#include <vibemq/presence.h>
 #include <vibemq/sink.h>
 
 /* ---- writing ---- */
@@ -73,6 +74,8 @@ write_content(const VmqMsg *msg, uint64_t name)
 	                    .payload = msg_payload(msg),
 	                    .origin = record_string(msg_origin(msg))};
 
+	if (msg->has_connection)
+		record.key = vmq_msg_get_connection(msg);
 	if (msg->expires_ms != 0)
 		record.time_ms = to_steady_ms(msg->expires_ms);
 	if (msg_source(msg, &source)) {
@@ -471,12 +474,17 @@ make_msg(uint64_t name, const Record *record)
 	                          .qos = (uint8_t) record->qos,
 	                          .retain = record->flags & RECORD_RETAIN,
 	                          .repeat = VMQ_REPEAT_STORE, /* its stamp says how old it is */
+	                          .is_will = record->key.size > 0,
 	                          .origin = origin,
 	                          .stamp = record->stamp,
 	                          .publisher = {.worker = (uint8_t) (record->flags / RECORD_WORKER)},
 	                          .client = client_id != NULL ? &source : NULL};
-	VmqMsg          *msg = msg_freeze(&draft, 0);
 
+	vmq_presence_set_connection(record->key);
+
+	VmqMsg *msg = msg_freeze(&draft, 0);
+
+	vmq_presence_set_connection((VmqBytes){0});
 	msg->name = name;
 	if (record->time_ms != 0)
 		msg->expires_ms =

@@ -4,7 +4,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/client.c src/core/client.h src/core/core.c src/core/core.h src/core/counters.c \
 	src/core/counters.h src/core/crowd.c src/core/crowd.h \
 	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
-	src/core/hold.c src/core/hold.h \
+	src/core/hold.c src/core/hold.h src/core/presence.c src/core/presence.h \
 	src/core/hooks.c src/core/hooks.h src/core/limits.h \
 	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \
 	src/core/publish.h src/core/registry.c src/core/registry.h \
@@ -64,3 +64,4 @@ tests_unit_test_throttle_SOURCES = tests/unit/test-throttle.c tests/fake/clock.c
 tests_unit_test_throttle_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_throttle_CFLAGS = $(UNIT_CFLAGS)
 endif
+dist_check_SCRIPTS += tests/cluster/presence.py

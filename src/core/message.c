@@ -6,7 +6,31 @@
 #include "base/metrics.h"
 #include "core/core.h"
 #include "core/memory.h"
+#include "core/presence.h"
 #include "mqtt/writer.h"
+
+/* VmqDraft has no room for it: plugins of earlier releases know its size. */
+static _Thread_local ConnectionName connection;
+
+void
+vmq_presence_set_connection(VmqBytes name)
+{
+	connection = connection_name_read(name);
+}
+
+VmqBytes
+vmq_msg_get_connection(const VmqMsg *msg)
+{
+	if (!msg->has_connection)
+		return (VmqBytes){0};
+
+	VmqBytes payload = msg_payload(msg);
+	size_t   group_size = msg->has_group ? 1 + strlen(msg_group(msg)) + 1 : 0;
+
+	return (VmqBytes){payload.data + payload.size + msg->source_size + msg->origin_size +
+	                          group_size,
+	                  sizeof(ConnectionName)};
+}
 
 static const char *
 listener_of(const VmqClient *client)
@@ -103,10 +127,12 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 	size_t  source_size = source_bytes(draft);
 	size_t  origin_size = draft->origin != NULL ? strlen(draft->origin) + 1 : 0;
 	size_t  group_size = draft->group != NULL ? 1 + strlen(draft->group) + 1 : 0;
-	bool    is_timed = chooses_to_time(draft);
+	bool    has_connection = draft->is_will && connection.stamp != 0;
+	bool    is_timed = !has_connection && chooses_to_time(draft);
+	size_t  last_size = has_connection ? sizeof(connection) : is_timed ? sizeof(int64_t) : 0;
 	VmqMsg *msg = g_malloc(sizeof(VmqMsg) + MSG_TOPIC_AT + draft->topic.size + length_size +
 	                       draft->properties.size + draft->payload.size + source_size +
-	                       origin_size + group_size + (is_timed ? sizeof(int64_t) : 0));
+	                       origin_size + group_size + last_size);
 
 	*msg = (VmqMsg){
 		.refs = 1,
@@ -116,6 +142,7 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.repeat = draft->repeat,
 		.has_group = draft->group != NULL,
 		.is_will = draft->is_will,
+		.has_connection = has_connection,
 		.is_timed = is_timed,
 		.topic_size = (uint16_t) draft->topic.size,
 		.origin_size = (uint16_t) origin_size,
@@ -145,15 +172,14 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		put_source(at, draft->client);
 	if (origin_size > 0)
 		memcpy(at + source_size, draft->origin, origin_size);
-	if (is_timed) {
-		int64_t made_ns = clock_monotonic_ns();
-
-		memcpy(at + source_size + origin_size, &made_ns, sizeof(made_ns));
-	}
+	if (is_timed)
+		memcpy(at + source_size + origin_size, &(int64_t){clock_monotonic_ns()}, last_size);
 	if (group_size > 0) {
 		at[source_size + origin_size] = draft->n_refusals;
 		memcpy(at + source_size + origin_size + 1, draft->group, group_size - 1);
 	}
+	if (has_connection)
+		memcpy(at + source_size + origin_size + group_size, &connection, sizeof(connection));
 	return msg;
 }
 
@@ -177,6 +203,21 @@ VmqMsg *
 vmq_msg_new(const VmqDraft *draft)
 {
 	return msg_freeze(draft, clock_monotonic_ms());
+}
+
+VmqMsg *
+vmq_msg_new_copy(const VmqDraft *draft, const VmqMsg *original)
+{
+	ConnectionName outer = connection;
+	VmqDraft       copy = *draft;
+
+	copy.is_will = original->is_will;
+	vmq_presence_set_connection(vmq_msg_get_connection(original));
+
+	VmqMsg *msg = vmq_msg_new(&copy);
+
+	connection = outer;
+	return msg;
 }
 
 VmqMsg *

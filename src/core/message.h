@@ -22,6 +22,7 @@ struct VmqMsg {
 	uint8_t  qos;
 	bool     retain      : 1;
 	bool     is_change   : 1; /* it has replaced a retained message */
+	bool     has_connection : 1; /* see vmq_msg_get_connection() */
 	uint8_t  length_size; /* of the varint before the properties */
 	uint8_t  repeat;      /* VmqRepeat */
 	uint16_t topic_size;
@@ -51,6 +52,7 @@ struct VmqMsg {
 	 * the properties and the payload. Then, with a NUL after each: the client identifier,
 	 * listener and user name of the publisher, if the message is retained, the origin, and
 	 * the group, after a byte with the number of refusals. Or, if there is no group, the time.
+	 * A will ends with the name of its connection, and has no time.
 	 */
 	uint8_t body[];
 };

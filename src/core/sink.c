@@ -12,6 +12,7 @@
 
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
+#include <vibemq/presence.h>
 #include <vibemq/sink.h>
 
 typedef struct {
@@ -529,7 +530,7 @@ make_for_group(VmqMsg *msg, const Record *receiver)
 	                          .qos = msg->qos,
 	                          .retain = msg->retain,
 	                          .group = group};
-	VmqMsg          *copy = vmq_msg_new(&draft);
+	VmqMsg          *copy = vmq_msg_new_copy(&draft, msg);
 
 	copy->name = msg->name;
 	copy->expires_ms = msg->expires_ms;

@@ -4,6 +4,7 @@
 #include "core/backlog.h"
 #include "core/core.h"
 #include "core/durable.h"
+#include "core/presence.h"
 #include "core/registry.h"
 #include "core/retained.h"
 #include "core/traffic.h"
@@ -19,6 +20,7 @@ core_start(unsigned n_workers, const Limits *limits, unsigned max_retained)
 	core.router = router_new(n_workers);
 	core.retained = retained_new(n_workers, max_retained);
 	registry_start(n_workers);
+	presence_start(n_workers, limits->memory_limit);
 	core.limits = g_memdup2(limits, sizeof(*limits));
 }
 
@@ -30,6 +32,7 @@ core_stop(void)
 	g_free(atomic_exchange(&core.limits, NULL));
 	traffic_stop();
 	registry_stop();
+	presence_stop();
 	backlog_reset();
 	durable_reset();
 	core.node_id = NULL;

@@ -156,7 +156,9 @@
 	ADDED(2, SESSION, skew_ms) \
 	ADDED(3, SESSION, stamp)   /* in a cluster: that of the last connection */ \
 	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */ \
-	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */
+	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
+	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
+	ADDED(7, MESSAGE, key)     /* the same, if it is a will */
 /* clang-format on */
 
 typedef enum {

@@ -27,6 +27,10 @@ submit(Session *session, const VmqDraft *draft)
 			                    .detail = "the client may not publish there"});
 		return VMQ_REASON_NOT_AUTHORIZED;
 	}
+	if (G_UNLIKELY(session->unheard != 0)) {
+		presence_note(session_name_connection(session));
+		session->unheard = 0;
+	}
 
 	uint64_t  n_written = journal_bytes();
 	VmqReason reason = draft->qos == 2 && session->is_durable ? publish_submit_once(draft)

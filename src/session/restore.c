@@ -34,6 +34,7 @@ session_restore_will(Session *session, const ImageRecord *stored, VmqStamp stamp
 
 	session->will = will_new(&draft, (uint32_t) record.delay_s);
 	will_set_client(session->will, &client);
+	will_set_connection(session->will, connection_name_read(record.key));
 }
 
 /* `stored` is RECORD_PROGRESS. If it is NULL, all messages are sent. */

@@ -623,8 +623,11 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 
 	will_free(session->will); /* the client has returned before its delay [MQTT-3.1.3-9] */
 	session->will = terms->will;
-	if (session->will != NULL)
+	session->unheard = presence_new_stamp(terms->stamp);
+	if (session->will != NULL) {
 		will_set_client(session->will, terms->client);
+		will_set_connection(session->will, session_name_connection(session));
+	}
 	session->client = terms->client;
 	session->listener = terms->client->listener;
 	session->client_receive_maximum = terms->receive_maximum;

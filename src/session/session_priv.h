@@ -106,6 +106,7 @@ struct Session {
 
 	/* In a cluster: the stamps of its last connection, and of its Clean Start; 0: not known. */
 	VmqStamp used, cleaned;
+	VmqStamp unheard; /* that of the ConnectionName until its first PUBLISH; else 0 */
 
 	uint64_t unit;       /* session_unit() */
 	uint64_t promised;   /* session_promised() */
@@ -140,6 +141,14 @@ struct Session {
 
 	char id[]; /* for `owner` */
 };
+
+static inline ConnectionName
+session_name_connection(const Session *session)
+{
+	const SessionOwner *owner = &session->owner;
+
+	return presence_name(owner->mount, owner->client_id, owner->username, session->unheard);
+}
 
 /* ---- session.c ---- */
 

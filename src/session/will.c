@@ -14,7 +14,9 @@ struct Will {
 	VmqClient client;
 	uint32_t  delay_s;
 	uint64_t  newest; /* see publish_will() */
-	char      bytes[];
+
+	ConnectionName connection;
+	char           bytes[];
 };
 
 static VmqBytes
@@ -44,6 +46,7 @@ will_new(const VmqDraft *draft, uint32_t delay_s)
 	will->draft.client = &will->client;
 	will->delay_s = delay_s;
 	will->newest = 0;
+	will->connection = (ConnectionName){0};
 	return will;
 }
 
@@ -57,9 +60,24 @@ will_set_client(Will *will, const VmqClient *client)
 }
 
 void
+will_set_connection(Will *will, ConnectionName name)
+{
+	will->connection = name;
+}
+
+VmqBytes
+will_connection(const Will *will)
+{
+	if (will->connection.stamp == 0)
+		return (VmqBytes){0};
+	return (VmqBytes){(const uint8_t *) &will->connection, sizeof(will->connection)};
+}
+
+void
 will_set_newest(Will *will, uint64_t newest)
 {
 	will->newest = newest;
+	presence_end(&will->connection);
 }
 
 void
@@ -103,6 +121,10 @@ will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_
 		vmq_counter_add(core.counters.publishes_refused, 1);
 		return;
 	}
+	if (presence_forbids_publishing(will->connection))
+		return;
+	vmq_presence_set_connection(will_connection(will));
 	publish_will(&draft, will->newest, is_kept);
+	vmq_presence_set_connection((VmqBytes){0});
 	vmq_counter_add(core.counters.wills, 1);
 }

@@ -6,6 +6,8 @@
  */
 #pragma once
 
+#include "core/presence.h"
+
 #include <vibemq/client.h>
 #include <vibemq/message.h>
 
@@ -23,12 +25,16 @@ size_t   will_bytes(const Will *will); /* of memory; 0 for NULL */
 /* Copies what is known of the client only since it is connected, and notes the time for a retained will. */
 void will_set_client(Will *will, const VmqClient *client);
 
+/* The connection that has brought it. The bytes are borrowed, and empty if it has no name. */
+void     will_set_connection(Will *will, ConnectionName name);
+VmqBytes will_connection(const Will *will);
+
 /* The client has left. What other nodes publish later may be its own: `newest` is as in publish_will(). */
 void will_set_newest(Will *will, uint64_t newest);
 
 /*
  * Asks the plugins first whether the client may still publish this, as their rules may have changed
  * since CONNECT. `username` and `publisher` are those of the session, and `is_kept` as in
- * publish_will().
+ * publish_will(). An outdated will (core/presence.h) is not published.
  */
 void will_publish(const Will *will, const char *username, VmqAddr publisher, bool is_kept);

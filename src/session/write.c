@@ -58,6 +58,7 @@ session_write_will(Session *session)
 		record.topic = draft->topic;
 		record.properties = draft->properties;
 		record.payload = draft->payload;
+		record.key = will_connection(session->will);
 		record.qos = draft->qos;
 		record.flags = draft->retain ? RECORD_RETAIN : 0;
 		record.flags |= draft_has_longest_expiry(draft) ? RECORD_LONGEST : 0;

@@ -187,17 +187,17 @@ take_message(Reader *in, Frame *frame)
 		frame->origin = take_string(in);
 		break;
 	case FRAME_SUBSCRIPTION_SYNC:
-		frame->added = take_strings(in);
-		break;
 	case FRAME_SUBSCRIPTION_UPDATE:
 		frame->added = take_strings(in);
-		frame->removed = take_strings(in);
+		if (frame->type == FRAME_SUBSCRIPTION_UPDATE)
+			frame->removed = take_strings(in);
 		break;
 	case FRAME_ACK:
 	case FRAME_VERSION:
 		frame->number = take_number(in, 8);
 		break;
 	case FRAME_AGENT:
+	case FRAME_PRESENCE:
 		frame->payload = take_bytes(in);
 		break;
 	case FRAME_RETAINED_SUMS:
@@ -379,6 +379,9 @@ take_record(Reader *in, Trailer *out)
 	case TRAILER_REFUSALS:
 		out->refusals = take_number(&value, 8);
 		break;
+	case TRAILER_CONNECTION:
+		out->connection = bytes;
+		break;
 	case TRAILER_WORKER:
 		out->worker = (uint8_t) take_number(&value, 1);
 		break;
@@ -482,7 +485,7 @@ max_trailer_size(const Trailer *trailer)
 	return trailer == NULL ? 0
 	                       : TRAILER_TAG_BYTES + TRAILER_N_TYPES * (1 + 2 * NUMBER_BYTES) +
 	                                 trailer->caps.size + trailer->properties.size +
-	                                 trailer->group.size;
+	                                 trailer->group.size + trailer->connection.size;
 }
 
 static uint8_t *
@@ -523,6 +526,8 @@ put_trailer(uint8_t *at, const Trailer *trailer)
 		at = put_number_record(at, TRAILER_REFUSALS, trailer->refusals);
 	if (trailer->worker != 0)
 		at = put_number_record(at, TRAILER_WORKER, trailer->worker);
+	if (trailer->connection.size > 0)
+		at = put_bytes(put_u8(at, TRAILER_CONNECTION), trailer->connection);
 	return at;
 }
 
@@ -644,6 +649,15 @@ frame_put_agent(GByteArray *out, VmqBytes message)
 	uint8_t *at = begin(out, FRAME_AGENT, NUMBER_BYTES + message.size, &start);
 
 	end(out, start, put_bytes(at, message));
+}
+
+void
+frame_put_presence(GByteArray *out, VmqBytes connections)
+{
+	guint    start;
+	uint8_t *at = begin(out, FRAME_PRESENCE, NUMBER_BYTES + connections.size, &start);
+
+	end(out, start, put_bytes(at, connections));
 }
 
 void

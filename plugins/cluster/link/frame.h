@@ -48,6 +48,7 @@ typedef enum {
 	FRAME_REGISTRY,   /* users, roles and bans (entries.h) */
 	FRAME_AGENT,      /* a message of failover/agent.h, in `payload` */
 	FRAME_VERSION,    /* what follows may need the version `number` of the cluster map */
+	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
 	FRAME_N_TYPES,
 } FrameType;
 
@@ -209,6 +210,7 @@ typedef enum {
 	TRAILER_GROUP,
 	TRAILER_REFUSALS,
 	TRAILER_WORKER,
+	TRAILER_CONNECTION,
 	TRAILER_N_TYPES,
 } TrailerType;
 
@@ -229,6 +231,7 @@ typedef struct {
 	VmqBytes group;      /* the receivers, as in VmqDraft.group; data NULL: all subscribers */
 	uint64_t refusals;   /* how many nodes had no member of this group */
 	uint8_t  worker;     /* of the node, which has published the message: see marks.h */
+	VmqBytes connection; /* of a will: see <vibemq/presence.h> */
 } Trailer;
 
 #define TRAILER_INIT { .expiry_s = VMQ_NO_EXPIRY }
@@ -254,6 +257,7 @@ void frame_put_portion(GByteArray *out, FramePortion portion);
 void frame_put_ack(GByteArray *out, uint64_t number);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);
+void frame_put_presence(GByteArray *out, VmqBytes connections);
 void frame_put_retained_sums(GByteArray *out, const uint64_t sums[VMQ_RETAINED_PARTS]);
 void frame_put_claims(GByteArray *out, uint64_t series, const FrameClaim *claims, unsigned n);
 void frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,

@@ -39,6 +39,10 @@ struct Link {
 
 	uint64_t asked, echoed; /* see link_ask_echo() */
 
+	LinkNewsFunc make_news; /* NULL: none */
+	void        *news_data;
+	uint64_t     news_position;
+
 	/* About the other node. */
 	bool     echoes;
 	char    *node_id, *caps;
@@ -548,9 +552,30 @@ link_was_refused(const Link *link)
 	return link->was_refused;
 }
 
+static void
+send_news(Link *link)
+{
+	if (link->make_news == NULL || link->state != LINK_UP)
+		return;
+
+	g_autoptr(GByteArray) news = link->make_news(&link->news_position, link->news_data);
+
+	if (news != NULL)
+		send_frames(link, news);
+}
+
+void
+link_set_news(Link *link, LinkNewsFunc func, void *data)
+{
+	link->make_news = func;
+	link->news_data = data;
+	send_news(link);
+}
+
 void
 link_send(Link *link, const GByteArray *frames)
 {
+	send_news(link);
 	if (link->state == LINK_UP)
 		send_frames(link, frames);
 }

@@ -126,6 +126,13 @@ void     link_send(Link *link, const GByteArray *frames); /* made with frame_put
 size_t   link_get_unsent(const Link *link);               /* bytes that wait in this process */
 uint64_t link_get_sent(const Link *link);                 /* bytes, ever */
 
+/*
+ * Frames that nothing must overtake. The function is asked now and by each link_send(), with a position
+ * of its own that is 0 at first. It returns frames, which the link frees, or NULL.
+ */
+typedef GByteArray *(*LinkNewsFunc)(uint64_t *position, void *data);
+void link_set_news(Link *link, LinkNewsFunc func, void *data);
+
 /* A link that does not read does not notice its end either. */
 void link_set_reading(Link *link, bool reading);
 

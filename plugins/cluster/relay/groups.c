@@ -6,6 +6,7 @@
 
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
+#include <vibemq/presence.h>
 
 /* Messages without a member are tried again after this time, VMQ_MAX_REFUSALS times at most. */
 #define RETRY_MS 100
@@ -105,7 +106,7 @@ groups_copy(const VmqMsg *msg, const char *group, unsigned n_refusals)
 	                  .n_refusals = (uint8_t) MIN(n_refusals, VMQ_MAX_REFUSALS),
 	                  .publisher = vmq_msg_get_publisher(msg)};
 
-	return vmq_msg_new(&draft);
+	return vmq_msg_new_copy(&draft, msg);
 }
 
 static void

@@ -8,6 +8,8 @@
 #include "relay/peer_names.h"
 #include "relay/taking.h"
 
+#include <vibemq/presence.h>
+
 /* Messages are acknowledged after this many, or after this time. */
 #define ACK_MESSAGES 256
 #define ACK_DELAY_MS 50
@@ -380,9 +382,13 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 	draft.group = group;
 	if (trailer.flags & TRAILER_REPEATED)
 		draft.repeat = choose_repeat(inbox->cluster, draft.origin);
+	if (draft.is_will)
+		vmq_presence_set_connection(trailer.connection);
 	if (!is_sys(frame->topic) && frame->origin.size <= LINK_MAX_NAME)
 		reason = trailer.group.size > 0 ? peer_publish_to_group(inbox->peer, &draft)
 		                                : vmq_publish(inbox->cluster->host, &draft);
+	if (draft.is_will)
+		vmq_presence_set_connection((VmqBytes){0});
 	if (reason == VMQ_REASON_SERVER_BUSY) {
 		inbox->skipped_bytes = frame->topic.size + frame->payload.size +
 		                       frame->trailer.size + MESSAGE_EXTRA_BYTES;

@@ -5,6 +5,8 @@
 #include "link/move_message.h"
 #include "relay/peer_names.h"
 
+#include <vibemq/presence.h>
+
 /* When this much waits for a peer, the clients that publish most to it are throttled. */
 #define THROTTLE_BYTES (UINT64_C(1) << 20)
 
@@ -235,6 +237,8 @@ outbox_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish
 	                     .flags = vmq_msg_is_will(msg) ? TRAILER_WILL : 0,
 	                     .group = vmq_bytes(group != NULL ? group : ""),
 	                     .refusals = vmq_msg_get_refusals(msg)};
+	if (trailer->flags & TRAILER_WILL)
+		trailer->connection = vmq_msg_get_connection(msg);
 	if (origin == NULL)
 		trailer->worker = vmq_msg_get_publisher(msg).worker;
 }
