@@ -17,14 +17,6 @@
  */
 typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 
-/* Which member of a shared group gets a message. */
-typedef enum {
-	GROUP_PREFER_LOCAL, /* one on the publisher's node, while one there has room */
-	GROUP_ROUND_ROBIN,  /* the members on all nodes take turns */
-	GROUP_BY_PUBLISHER, /* the same one for all messages of a publisher */
-	GROUP_BY_TOPIC,
-} GroupStrategy;
-
 /* clang-format off */
 
 /* The limits that an entry of limits.clients can set, too. */
@@ -135,12 +127,6 @@ typedef struct {
 	ClientLimits limits; /* with the values of the section `limits` where the entry has none */
 } ClientRule;
 
-/* An entry of limits.groups. */
-typedef struct {
-	const char   *name; /* a pattern */
-	GroupStrategy strategy;
-} GroupRule;
-
 typedef struct {
 	/* For the clients that no rule matches. session_limits() has those of a certain client. */
 	union {
@@ -149,7 +135,7 @@ typedef struct {
 			CLIENT_FIELDS
 		};
 	};
-	uint8_t  n_client_rules, n_group_rules;
+	uint8_t  n_client_rules;
 	bool     has_publish_rate; /* for any client */
 	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
 
@@ -162,7 +148,6 @@ typedef struct {
 	bool log_connections; /* each client that connects or disconnects */
 
 	ClientRule client_rules[LIMITS_MAX_RULES];
-	GroupRule  group_rules[LIMITS_MAX_RULES];
 } Limits;
 
 /* Returns 1 + the index of the first rule that matches, or 0. `username` is NULL if there is none. */
@@ -175,9 +160,5 @@ limits_of_rule(const Limits *limits, unsigned rule)
 	return rule == 0 ? &limits->of_others : &limits->client_rules[rule - 1].limits;
 }
 
-/* `filter` is "$share/GROUP/FILTER". Allocates nothing, so it may be asked for each message. */
-GroupStrategy limits_get_group_strategy(const Limits *limits, const char *filter);
-
-/* As the configuration writes them, in the order of the enums. */
+/* As the configuration writes them, in the order of the enum. */
 extern const char *const drop_policy_names[];
-extern const char *const group_strategy_names[];

@@ -11,9 +11,8 @@
 
 #include <vibemq/conf.h>
 
-/* The tables for the entries of limits.clients and limits.groups. */
+/* The table for the entries of limits.clients. */
 extern const VmqOption settings_rules_client_options[];
-extern const VmqOption settings_rules_group_options[];
 
-/* Reads both lists and Limits.of_others from the section `limits`, which has been checked. */
+/* Reads that list and Limits.of_others from the section `limits`, which has been checked. */
 bool settings_rules_read(const VmqConf *section, Limits *limits, GError **error);
