@@ -8,12 +8,19 @@
  */
 #include "net/conn_priv.h"
 
+#include "base/container.h"
 #include "core/hooks.h"
 
 /* Further SUBSCRIBE packets are read when these have been answered. */
 #define MAX_BATCH 1024
 
+/* The old node of a session that moves lacks the new subscriptions, so they wait for the move, too. */
+#define MOVE_TIMEOUT_MS 380
+#define MOVE_POLL_MS    5
+
 struct Subacks {
+	Timer    move_timer;
+	int64_t  move_due_ms;
 	VmqAddr  addr;    /* of the connection, in tickets */
 	GArray  *waiting; /* of Subscribing, without filters */
 	unsigned n_asked, n_answered;
@@ -41,6 +48,7 @@ subacks_free(Subacks *batch)
 	if (batch == NULL)
 		return;
 	slots_remove(worker_slots(worker_here()), batch->addr);
+	worker_stop_timer(worker_here(), &batch->move_timer);
 	g_array_unref(batch->waiting);
 	g_free(batch);
 }
@@ -68,6 +76,15 @@ ask_plugins(void *data)
 	question_free(data);
 }
 
+static void
+on_move_timer(Timer *timer)
+{
+	Subacks *batch = container_of(timer, Subacks, move_timer);
+
+	vmq_ticket_answer((VmqTicket){batch->addr, ++batch->n_asked}, VMQ_ALLOW, VMQ_REASON_SUCCESS,
+	                  NULL, NULL);
+}
+
 void
 subacks_await(Conn *conn, GPtrArray *filters)
 {
@@ -76,6 +93,8 @@ subacks_await(Conn *conn, GPtrArray *filters)
 		conn->subacks->addr = slots_add(worker_slots(worker_here()), conn, &subacks_kind);
 		conn->subacks->waiting = g_array_new(FALSE, FALSE, sizeof(Subscribing));
 		g_array_set_clear_func(conn->subacks->waiting, clear_waiting);
+		conn->subacks->move_timer.func = on_move_timer;
+		conn->subacks->move_due_ms = vmq_now_ms() + MOVE_TIMEOUT_MS;
 		session_await_suback(conn->session, true);
 	}
 
@@ -116,6 +135,10 @@ subacks_answer(VmqTicket ticket)
 
 	if (conn == NULL || ++conn->subacks->n_answered < conn->subacks->n_asked)
 		return NULL;
+	if (session_is_moving(conn->session) && vmq_now_ms() < conn->subacks->move_due_ms) {
+		worker_set_timer(worker_here(), &conn->subacks->move_timer, vmq_now_ms() + MOVE_POLL_MS);
+		return NULL;
+	}
 	for (guint i = 0; i < conn->subacks->waiting->len; i++)
 		send_suback(conn, &g_array_index(conn->subacks->waiting, Subscribing, i));
 	g_clear_pointer(&conn->subacks, subacks_free);

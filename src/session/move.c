@@ -32,6 +32,12 @@ session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	return verdict == VMQ_MOVE_TAKE;
 }
 
+bool
+session_is_moving(const Session *session)
+{
+	return session->move != NULL;
+}
+
 void
 session_stop_moving(Session *session)
 {

@@ -124,6 +124,9 @@ void sessions_end_disconnected(size_t bytes);
 void sessions_end_all(void);
 void sessions_free(void);
 
+/* It has come from another node, and still gets some messages by the subscriptions that it had there. */
+bool session_is_moving(const Session *session);
+
 /* While a SUBACK waits, messages are queued, unless the queue could overflow. */
 void session_await_suback(Session *session, bool waits);
 

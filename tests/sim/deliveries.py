@@ -3,6 +3,9 @@
 import os
 
 from lib.tap import figure, run, skip, test, within
+from sim.world import World
+from sim.clients import Client
+from sim.ledger import Ledger
 from sim.ledger import TRANSIT, Ledger, Outage, Subscription
 from sim.story import play
 from sim.world import fix_addresses
@@ -92,6 +95,34 @@ def the_ledger_excuses_only_a_node_that_could_not_learn_the_filter():
 def the_ledger_excuses_only_the_last_messages_of_a_subscription_that_ends():
     assert judge([1], ended=500) == []
     assert judge([2], ended=500) == judge([1], ended=500 + TRANSIT) == ["missed"]
+
+
+def subscribe_after_move(seed):
+    with World(seed) as world:
+        old, new, far = (world.add_node(workers=1, has_disk=True) for _ in range(3))
+        world.run(8000)
+        world.network.delays[new.host, far.host] = 200
+        ledger = Ledger()
+        mover, neighbour, publisher = (Client(world, ledger, name, 1, False) for name in ("mover", "other", "source"))
+        for client, node in ((mover, old), (neighbour, new), (publisher, far)):
+            client.awaited = node
+            client.leave(0)
+        world.run(1000)
+        mover.subscribe("old")
+        neighbour.subscribe("new")
+        world.run(1000)
+        mover.on_online = lambda: world.after(0, mover.subscribe, "new", lambda: publisher.publish("new"))
+        mover.awaited = new
+        mover.leave(0)
+        world.run(5000)
+    assert list(ledger.owed()) and not ledger.missing(), ledger.missing()
+
+
+@test
+@within(600)
+def a_session_that_is_arriving_can_subscribe_to_a_filter_that_its_new_node_has():
+    for seed in range(1, 9):
+        subscribe_after_move(seed)
 
 
 run()
