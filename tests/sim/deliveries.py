@@ -3,12 +3,10 @@
 import os
 
 from lib.tap import figure, run, skip, test, within
-from sim.world import World
 from sim.clients import Client
-from sim.ledger import Ledger
 from sim.ledger import TRANSIT, Ledger, Outage, Subscription
 from sim.story import play
-from sim.world import fix_addresses
+from sim.world import World, fix_addresses
 
 SEED = int(os.environ.get("VMQ_SEED", "1"))
 
