@@ -385,11 +385,26 @@ on_connack(End *end, const MqttConnack *connack)
 }
 
 static void
+leave_to_other_node(Remote *remote)
+{
+	if (remote->stage >= STAGE_LOCAL)
+		vmq_info("bridge", "%s: another node connects to %s from now on",
+		         remote->settings->name, remote->settings->address);
+	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
+	sync_forget(remote->traffic->sync);
+	remote->has_subacks = false;
+	set_stage(remote, STAGE_ELSEWHERE, CHECK_MS);
+}
+
+static void
 on_disconnect(End *end, VmqReason reason)
 {
 	if (end->side == SIDE_LOCAL && reason == VMQ_REASON_SERVER_SHUTTING_DOWN) {
 		close_ends(end->remote, SIDE_LOCAL, BLAME_NONE);
 		set_stage(end->remote, STAGE_WAITING, RETRY_MAX_MS);
+	} else if (end->side == SIDE_LOCAL && reason == VMQ_REASON_SESSION_TAKEN_OVER &&
+	           vmq_choose_node(end->remote->settings->name) != VMQ_NEXT) {
+		leave_to_other_node(end->remote); /* which may die before the next check */
 	} else {
 		on_end(end, handshake_blame(reason), vmq_reason_name(reason));
 	}
@@ -609,18 +624,6 @@ check_connection(Remote *remote)
 		}
 	}
 	return traffic_check(remote->traffic, vmq_now_ms());
-}
-
-static void
-leave_to_other_node(Remote *remote)
-{
-	if (remote->stage >= STAGE_LOCAL)
-		vmq_info("bridge", "%s: another node connects to %s from now on",
-		         remote->settings->name, remote->settings->address);
-	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
-	sync_forget(remote->traffic->sync);
-	remote->has_subacks = false;
-	set_stage(remote, STAGE_ELSEWHERE, CHECK_MS);
 }
 
 static void
