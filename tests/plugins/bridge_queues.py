@@ -14,7 +14,10 @@ NEVER = 0x20    # Retain Handling
 
 def queueing(version):
     """With MQTT 5.0, mosquitto 2.0.11 ignores the Receive Maximum, so its queue goes onto the line at once."""
-    return paired(mosquitto() if version < 5 else vibemqd(), version, wire=Barrier)
+    far = mosquitto() if version < 5 else vibemqd()
+    if version == 5:    # all messages of long_queue() would fit into the bridge's Receive Maximum
+        far.settings.setdefault("limits", {})["max_inflight"] = 32
+    return paired(far, version, wire=Barrier)
 
 
 @contextlib.contextmanager
