@@ -47,6 +47,7 @@ EXTRA_DIST += tests/model/scripts/a-retained-copy-and-a-queued-one.script
 EXTRA_DIST += tests/model/scripts/answers-between-flushes.script
 EXTRA_DIST += tests/model/scripts/no-local-in-a-new-session.script
 EXTRA_DIST += tests/model/scripts/other-user-takes-session.script
+EXTRA_DIST += tests/model/scripts/outdated-will-in-a-group.script
 EXTRA_DIST += tests/model/scripts/qos-0-keeps-its-order.script
 EXTRA_DIST += tests/model/scripts/shared-member-comes-and-goes.script
 EXTRA_DIST += tests/model/shrink.py

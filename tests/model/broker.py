@@ -46,6 +46,7 @@ class Message:
         self.expiry = expiry            # in seconds; 0: never
         self.until = math.inf           # when it expires
         self.publisher, self.topic, self.payload, self.qos, self.retain = publisher, topic, payload, qos, retain
+        self.is_outdated = False        # a will whose client has published again in a cluster
         self.resent = []                # its deliveries as a retained message
 
     def __repr__(self):
@@ -265,7 +266,8 @@ class Session:
 
 
 class Broker:
-    def __init__(self, limits, has_journal=False):
+    def __init__(self, limits, has_journal=False, is_cluster=False):
+        self.is_cluster, self.published_wills = is_cluster, {}
         self.has_journal, self.is_stopping = has_journal, False
         self.is_inflight_default = "max_inflight" not in limits
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
@@ -395,7 +397,7 @@ class Broker:
     def publish_will(self, session):
         will, session.will = session.will, None
         if will:
-            self.publish(will)
+            self.publish(will, is_will=True)
 
     def end(self, session):
         del self.sessions[session.name]
@@ -450,8 +452,13 @@ class Broker:
 
     # -- messages
 
-    def publish(self, message):
+    def publish(self, message, is_will=False):
         """Returns whether somebody gets it for sure."""
+        if is_will:
+            self.published_wills.setdefault(message.publisher, []).append(message)
+        else:
+            for will in self.published_wills.pop(message.publisher, []):
+                will.is_outdated = self.is_cluster
         if message.expiry:
             message.until = time.monotonic() + message.expiry
             self.after(message.expiry, lambda: self.expire(message))
@@ -535,5 +542,6 @@ class Broker:
             delivery.must &= self.has_room(session) and terms[0] == 1               # [MQTT-4.8.2-5]
             session.waiting.add(delivery)
         delivery.is_ordered = False
+        delivery.must &= not delivery.message.is_outdated       # it comes before later messages, or not at all
         delivery.must &= bool(members) and ends == self.ends[filter]
         delivery.must &= all(qos == 1 for qos, _, _ in delivery.terms.values())

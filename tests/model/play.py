@@ -159,7 +159,7 @@ class Play:
             node = self.nodes[0]
             node.settings["plugins"] = [{"name": "persist", "path": os.path.join(node.dir, "journal"),
                                          "file_size": "64KiB", "clean_after": "64KiB"}]
-        self.model = Broker(settings, has_journal)
+        self.model = Broker(settings, has_journal, len(self.nodes) > 1)
         self.clients, self.serial, self.n_played = {}, 0, 0
 
     @staticmethod
