@@ -88,6 +88,9 @@ def wrong_values_are_refused_by_name(server):
                           ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
                           ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
                           ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
+                          ({"auth": {"acl": {"roles": []}, "options": {"acl": "/a"}}}, "auth.options.acl, not both"),
+                          ({"cluster": {"replicas": 2, "options": {"replicas": 1}}}, "options.replicas, not both"),
+                          ({"service": {"spec": {"ports": [{"name": "wss"}]}}}, "none of the enabled ports"),
                           ({"mqtt": {"enabled": False}}, "no client could connect"),
                           ({"console": {"ingress": {"enabled": True}}}, "needs console.ingress.host"),
                           ({**MONITORED, "console": {"access": "loopback"}}, "need console.access: token")):
@@ -153,6 +156,49 @@ def generated_secrets_survive_an_upgrade_and_the_cluster_secret_a_new_installati
     server.helm("uninstall", "-n", namespace, "vibemq")
     install(server, namespace, {})
     assert secret(server, namespace, "vibemq-cluster", "cluster.secret") == first and len(first) >= 32
+
+
+def render(server, values, *words):
+    return by_name(server.helm("template", "vibemq", CHART, *words, values=values))
+
+
+@test
+def the_numbers_of_user_and_groups_can_be_left_to_the_platform(server):
+    def numbers(context, *words):
+        pod = render(server, {"podSecurityContext": context}, *words)["StatefulSet", "vibemq"]["spec"]["template"]
+        assert pod["spec"]["securityContext"]["runAsNonRoot"]
+        return [pod["spec"]["securityContext"].get(key) for key in ("runAsUser", "runAsGroup", "fsGroup")]
+
+    assert numbers({"runAsUser": None, "fsGroup": 1000660000}) == [None, 1883, 1000660000]
+    assert numbers({"runAsUser": None, "runAsGroup": None, "fsGroup": None}) == [None] * 3
+    assert numbers({"fsGroup": 7}, "--api-versions", "security.openshift.io/v1") == [None, None, 7]
+
+
+@test
+def the_users_of_the_chart_are_read_beside_other_sources(server):
+    own, other, tokens = {"users": "/run/secrets/users/passwd"}, {"users": "/more"}, {"jwt": {"keys": "/keys"}}
+    for options, sources in (({"sources": [tokens]}, [own, tokens]), ({"sources": [tokens, own]}, [tokens, own]),
+                             (other, [own, other])):
+        files = render(server, {"auth": {"existingSecret": "a", "options": options}})["ConfigMap", "vibemq"]["data"]
+        auth = yaml.safe_load(files["vibemqd.yaml"])["plugins"][0]
+        assert auth["sources"] == sources and "users" not in auth, auth
+
+
+@test
+def ports_of_the_service_can_be_changed_and_added(server):
+    extra = {"name": "plant", "port": 1884}
+    for change in {"name": "mqtt", "nodePort": 31883}, {"port": 1883, "nodePort": 31883}:
+        objects = render(server, {"service": {"type": "NodePort", "spec": {"ports": [change, extra]}}})
+        assert objects["Service", "vibemq"]["spec"]["ports"] == [
+            {"name": "mqtt", "port": 1883, "targetPort": "mqtt", "nodePort": 31883}, extra]
+        assert {"port": 1884} in objects["NetworkPolicy", "vibemq"]["spec"]["ingress"][0]["ports"]
+
+
+@test
+def with_own_secrets_and_hashes_the_chart_always_renders_the_same(server):
+    values = {"cluster": {"existingSecret": "a"}, "console": {"existingSecret": "b"},
+              "auth": {"users": [{"name": "alice", "passwordHash": "$y$hash"}]}}
+    assert render(server, values) == render(server, values)
 
 
 def connect_securely(server, pod, port):

@@ -25,13 +25,14 @@ auth:
   # false: every client may connect, and do everything.
   enabled: true
   allowAnonymous: false
-  # Each has a name, and a password or a passwordHash from vibemq-passwd(1).
+  # Each has a name, and a password or a passwordHash from vibemq-passwd(1). A password gets another salt
+  # each time the chart is rendered, so tools such as Argo CD need passwordHash.
   users: []
   # Instead of users: a Secret with a password file as the key passwd.
   existingSecret: ""
   # The content of a file of roles, see vibemq-auth(7). Without it every user may use every topic.
   acl: {}
-  # More options of vibemq-auth(7).
+  # More options of vibemq-auth(7). The users above come before its sources.
   options: {}
 
 # MQTT without encryption, on port 1883.
@@ -55,7 +56,8 @@ websocket:
 service:
   type: ClusterIP
   annotations: {}
-  # More fields of its spec, such as externalTrafficPolicy or ipFamilyPolicy.
+  # More fields of its spec, such as externalTrafficPolicy or ipFamilyPolicy. An item of ports changes the
+  # port mqtt, mqtts, ws or wss, as in {name: mqtt, nodePort: 31883}, or adds one for config.listeners.
   spec: {}
 
 # The console, the API and the metrics, on port 9883.
@@ -124,6 +126,12 @@ serviceAccount:
 
 # More of vibemqd.yaml(5), such as limits and log. Items of listeners, plugins and watch_files are appended.
 config: {}
+
+# null removes a field. OpenShift assigns the numbers itself, so there those that are 1883 are left out.
+podSecurityContext:
+  runAsUser: 1883
+  runAsGroup: 1883
+  fsGroup: 1883
 
 podAnnotations: {}
 podLabels: {}

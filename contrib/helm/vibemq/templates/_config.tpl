@@ -24,7 +24,13 @@
     {{- $_ := set $auth "acl" "/etc/vibemq/acl.yaml" -}}
     {{- $watched = append $watched $auth.acl -}}
   {{- end -}}
-  {{- $plugins = append $plugins (mergeOverwrite $auth (deepCopy $v.auth.options)) -}}
+  {{- $auth = mergeOverwrite $auth (deepCopy $v.auth.options) -}}
+  {{- /* The chart's users come first, unless the options give them a place. */ -}}
+  {{- if and (or $v.auth.users $v.auth.existingSecret) (not (contains "\"users\":\"/run/secrets/users/" (toJson $auth))) -}}
+    {{- $others := concat (list (pick $auth "users") | compact) ($auth.sources | default list) -}}
+    {{- $auth = set (omit $auth "users") "sources" (prepend $others (dict "users" "/run/secrets/users/passwd")) -}}
+  {{- end -}}
+  {{- $plugins = append $plugins $auth -}}
 {{- end -}}
 
 {{- $cluster := dict "name" "cluster" "gossip_advertise_addr" "${POD_IP}:7946" "peer_advertise_addr" "${POD_IP}:7947" -}}

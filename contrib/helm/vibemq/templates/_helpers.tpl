@@ -37,6 +37,40 @@ wss: 8084
 {{- end }}
 {{- end }}
 
+{{/* The ports of the Service for clients, by name. An item of service.spec.ports may name one by its number. */}}
+{{- define "vibemq.servicePorts" -}}
+{{- $ports := dict -}}
+{{- $names := dict -}}
+{{- range $name, $port := include "vibemq.ports" . | fromYaml -}}
+  {{- $_ := set $ports $name (dict "name" $name "port" $port "targetPort" $name) -}}
+  {{- $_ := set $names (toString $port) $name -}}
+{{- end -}}
+{{- range .Values.service.spec.ports -}}
+  {{- $name := hasKey $ports (toString .name) | ternary .name (get $names (toString .port) | default .name) | default "" -}}
+  {{- $port := mergeOverwrite (get $ports $name | default dict) . -}}
+  {{- if not (and $name $port.port) -}}
+    {{- fail (printf "service.spec.ports: %s is none of the enabled ports, so it needs a name and a port" (toJson .)) -}}
+  {{- end -}}
+  {{- $_ := set $ports $name $port -}}
+{{- end -}}
+{{- toYaml $ports -}}
+{{- end }}
+
+{{- define "vibemq.podSecurityContext" -}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- /* After `helm upgrade --reuse-values` from an older chart, the value is missing. */ -}}
+{{- $given := hasKey .Values "podSecurityContext" | ternary .Values.podSecurityContext (dict "runAsUser" 1883 "runAsGroup" 1883 "fsGroup" 1883) -}}
+{{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- range $key, $value := $given -}}
+  {{- if or (kindIs "invalid" $value) (and $isOpenShift (eq (toString $value) "1883")) -}}
+    {{- $_ := unset $context $key -}}
+  {{- else -}}
+    {{- $_ := set $context $key $value -}}
+  {{- end -}}
+{{- end -}}
+{{- toYaml $context -}}
+{{- end }}
+
 {{- define "vibemq.coordinator" -}}
 {{ .Values.cluster.options.coordinator | default "kubernetes" }}
 {{- end }}
@@ -70,6 +104,25 @@ wss: 8084
 {{- end }}
 {{- if and $v.auth.users $v.auth.existingSecret }}
 {{- fail "set auth.users or auth.existingSecret, not both" }}
+{{- end }}
+{{- /* Each row: a value, whether it is set, the option that would replace it, and what the value makes of that. */}}
+{{- range list
+  (list "auth.acl" $v.auth.acl "auth" "acl" "/etc/vibemq/acl.yaml")
+  (list "auth.allowAnonymous" $v.auth.allowAnonymous "auth" "allow_anonymous" true)
+  (list "cluster.replicas" (gt (int $v.cluster.replicas) 1) "cluster" "replicas" $v.cluster.replicas) }}
+{{- $options := (get $v (index . 2)).options }}
+{{- if and (index . 1) (ne (dig (index . 3) (last .) $options | toString) (last . | toString)) }}
+{{- fail (printf "set %s or %s.options.%s, not both" (first .) (index . 2) (index . 3)) }}
+{{- end }}
+{{- end }}
+{{- if and $v.cluster.existingSecret (not (hasPrefix "/run/secrets/vibemq/" ($v.cluster.options.secret_file | default "/run/secrets/vibemq/"))) }}
+{{- fail "set cluster.existingSecret or cluster.options.secret_file, not both" }}
+{{- end }}
+{{- if $v.service.spec.selector }}
+{{- fail "the chart selects the pods: remove service.spec.selector" }}
+{{- end }}
+{{- if and (ne $v.console.access "token") $v.console.existingSecret }}
+{{- fail "console.existingSecret needs console.access: token" }}
 {{- end }}
 {{- if and (ne $v.console.access "token") (or $v.console.ingress.enabled $v.metrics.serviceMonitor.enabled) }}
 {{- fail "an Ingress and a ServiceMonitor need console.access: token" }}

@@ -14,6 +14,11 @@ spec:
         {{- range $name, $_ := include "vibemq.ports" . | fromYaml }}
         - port: {{ $name }}
         {{- end }}
+        {{- range $name, $port := include "vibemq.servicePorts" . | fromYaml }}
+        {{- if ne $name (toString $port.targetPort) }}
+        - port: {{ $port.targetPort | default $port.port }}
+        {{- end }}
+        {{- end }}
         {{- if eq .Values.console.access "token" }}
         - port: console
         {{- end }}

@@ -25,15 +25,15 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ .Values.service.type }}
-  {{- with .Values.service.spec }}
+  type: {{ .Values.service.spec.type | default .Values.service.type }}
+  {{- with omit .Values.service.spec "type" "ports" "selector" }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
   selector:
     {{- include "vibemq.selector" . | nindent 4 }}
   ports:
-    {{- range $name, $port := $ports }}
-    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}}
+    {{- range include "vibemq.servicePorts" . | fromYaml }}
+    - {{ toJson . }}
     {{- end }}
 {{- if eq .Values.console.access "token" }}
 ---
