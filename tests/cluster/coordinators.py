@@ -12,6 +12,7 @@ from lib import coordinated
 from lib.cluster import Cluster, Node
 from lib.etcd import Etcd
 from lib.kube_mock import NAMESPACE, KubeMock, failure
+from lib.service import Handler, Service
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -88,6 +89,35 @@ def two_nodes_fail_over_through_an_api_server_with_an_ipv6_address(folder):
             write(folder, "token", "third.token")
         coordinated.check_failover(nodes[2], nodes[1])
         assert list(mock.objects) == ["vibemq-map"]
+
+
+@test
+@within(300)
+def nodes_get_their_password_before_etcd_asks_for_it(folder):
+    login = {"user": "root", "password_file": write(folder, "password", "right")}
+    with Etcd() as etcd, Cluster(2, **QUICK, **in_etcd(folder, endpoints=[etcd.url], **login)) as nodes:
+        coordinated.await_copies(nodes)
+        etcd.call("auth/user/add", name="root", password="right")
+        etcd.call("auth/user/grant", user="root", role="root")
+        etcd.call("auth/enable")
+        coordinated.check_failover(nodes[2], nodes[1])
+
+
+class Gateway(Handler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\nno CommonName, please\n")
+        self.close_connection = True
+
+
+@test
+@within(120)
+def a_refusal_in_plain_text_is_logged_with_its_remedy(folder):
+    with contextlib.closing(Service()) as gateway:
+        gateway.RequestHandlerClass = Gateway
+        node = Node(1, **QUICK, **in_etcd(folder, endpoints=["http://127.0.0.1:%d" % gateway.server_port]))
+        with contextlib.closing(node.spawn()):
+            wait_until(lambda: node.logged("no CommonName, please.* a certificate without a Common Name"), 30, node.log)
 
 
 def refusal(options):

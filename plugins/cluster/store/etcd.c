@@ -19,26 +19,31 @@ typedef struct {
 	char    *key64;
 	char    *user, *password_file;
 	char    *token;
+	bool     is_logged_in; /* without a token if etcd has its authentication off */
 	uint64_t revision; /* of the key, when it was read; 0: it did not exist */
 } Etcd;
 
 static void
-take_refusal(Remote *remote, JsonNode *answer, long status)
+take_refusal(Remote *remote, JsonNode *answer)
 {
 	JsonNode        *value = remote_get_value(answer, "code", G_TYPE_INT64);
 	int64_t          code = value != NULL ? json_node_get_int(value) : 0;
-	const char      *message = remote_get_string(answer, "message");
+	const char      *why = remote_get_refusal(remote);
 	RemoteError      kind = REMOTE_ERROR_ANSWER;
-	g_autofree char *unexpected =
-		g_strdup_printf("an unexpected answer with status %ld", status);
 
+	if (strstr(why, "CommonName") != NULL) {
+		remote_fail(remote, REMOTE_ERROR_DENIED, why,
+		            "give cert_file a certificate without a Common Name, and log in with "
+		            "user and password_file");
+		return;
+	}
 	/* The requests are always well-formed, so an invalid argument is a wrong or missing user. */
 	if (code == GRPC_UNAUTHENTICATED || code == GRPC_PERMISSION_DENIED ||
 	    code == GRPC_INVALID_ARGUMENT)
 		kind = REMOTE_ERROR_DENIED;
 	else if (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED)
 		kind = REMOTE_ERROR_UNREACHABLE;
-	remote_fail(remote, kind, message != NULL ? message : unexpected, NULL);
+	remote_fail(remote, kind, why, NULL);
 }
 
 /* NULL: it has failed. */
@@ -52,7 +57,7 @@ post(Remote *remote, const Etcd *etcd, const char *path, const char *json)
 	if (status == 200 && remote_get_member(answer, "header") != NULL)
 		return g_steal_pointer(&answer);
 	if (status != 0)
-		take_refusal(remote, answer, status);
+		take_refusal(remote, answer);
 	return NULL;
 }
 
@@ -88,18 +93,22 @@ log_in(Remote *remote, Etcd *etcd)
 		etcd->token = g_strdup(token);
 	else if (answer != NULL)
 		remote_fail(remote, REMOTE_ERROR_ANSWER, "the answer has no token", NULL);
-	return etcd->token != NULL;
+	else if (strstr(remote_get_refusal(remote), "authentication is not enabled") != NULL)
+		remote_clear_error(remote); /* nodes get their password before it is turned on */
+	etcd->is_logged_in = remote_get_error(remote) == NULL;
+	return etcd->is_logged_in;
 }
 
 /* A token expires, and is void when permissions change; etcd has several refusals for that. */
 static JsonNode *
 call(Remote *remote, Etcd *etcd, const char *path, const char *json)
 {
-	if (etcd->token != NULL) {
+	if (etcd->is_logged_in) {
 		JsonNode *answer = post(remote, etcd, path, json);
 
 		if (answer != NULL || remote_get_error(remote)->code == REMOTE_ERROR_UNREACHABLE)
 			return answer;
+		etcd->is_logged_in = false;
 		g_clear_pointer(&etcd->token, g_free);
 		remote_clear_error(remote);
 	}

@@ -89,15 +89,12 @@ get_version(JsonNode *object)
 static void
 take_refusal(Remote *remote, const Kubernetes *kube, JsonNode *answer, long status)
 {
-	const char      *why = remote_get_string(answer, "message");
-	g_autofree char *unexpected =
-		g_strdup_printf("an unexpected answer with status %ld", status);
+	const char      *why = remote_get_refusal(remote);
 	g_autofree char *role = g_strdup_printf(
 		"bind a Role to the pod's service account that allows create for configmaps, and "
 		"get and update for %s",
 		kube->name);
 
-	why = why != NULL ? why : unexpected;
 	if (status == 401)
 		remote_fail(remote, REMOTE_ERROR_DENIED, why, NULL);
 	else if (status == 403)

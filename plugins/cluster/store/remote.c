@@ -33,6 +33,8 @@ struct Remote {
 	Map     *answer;
 	bool has_swapped; /* then the request's map is the answer; its references are not atomic */
 	GError *error;
+	char   *refusal; /* for remote_get_refusal() */
+	char    detail[CURL_ERROR_SIZE];
 };
 
 GQuark
@@ -105,6 +107,35 @@ on_body(char *bytes, size_t size, size_t n, void *data)
 	return size * n;
 }
 
+const char *
+remote_get_refusal(const Remote *remote)
+{
+	return remote->refusal;
+}
+
+/* Gateways and proxies refuse in plain text. */
+static char *
+read_refusal(long status, JsonNode *answer, const char *body)
+{
+	int length = (int) MIN(strcspn(body, "<{\r\n"), MAX_QUOTED_BYTES / 2);
+
+	if (remote_get_string(answer, "message") != NULL)
+		return g_strdup(remote_get_string(answer, "message"));
+	if (status < 400 || length == 0)
+		return g_strdup_printf("an unexpected answer with status %ld", status);
+	return g_strdup_printf("the answer \"%.*s\" with status %ld", length, body, status);
+}
+
+/* Other details have times in them, and each would be logged as a new problem. */
+static void
+fail_to_reach(Remote *remote, CURLcode code)
+{
+	const char *detail = strstr(remote->detail, "certificate") != NULL ? remote->detail : NULL;
+	g_autofree char *why = g_strjoin(": ", curl_easy_strerror(code), detail, NULL);
+
+	remote_fail(remote, REMOTE_ERROR_UNREACHABLE, why, NULL);
+}
+
 long
 remote_call(Remote *remote, const char *method, const char *path, const char *authorization,
             const char *json, JsonNode **answer)
@@ -124,6 +155,7 @@ remote_call(Remote *remote, const char *method, const char *path, const char *au
 		curl_easy_setopt(remote->curl, CURLOPT_HTTPGET, 1L);
 	curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, method);
 	curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, body);
+	curl_easy_setopt(remote->curl, CURLOPT_ERRORBUFFER, remote->detail);
 
 	CURLcode code = curl_easy_perform(remote->curl);
 
@@ -132,7 +164,7 @@ remote_call(Remote *remote, const char *method, const char *path, const char *au
 	if (code == CURLE_WRITE_ERROR) {
 		remote_fail(remote, REMOTE_ERROR_ANSWER, "the answer is too long", NULL);
 	} else if (code != CURLE_OK) {
-		remote_fail(remote, REMOTE_ERROR_UNREACHABLE, curl_easy_strerror(code), NULL);
+		fail_to_reach(remote, code);
 	} else {
 		curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
 		if (status == 0)
@@ -140,6 +172,8 @@ remote_call(Remote *remote, const char *method, const char *path, const char *au
 		else
 			*answer = json_from_string(body->str, NULL);
 	}
+	g_free(remote->refusal);
+	remote->refusal = read_refusal(status, *answer, body->str);
 	return status;
 }
 
@@ -227,6 +261,7 @@ destroy(Remote *remote)
 	curl_easy_cleanup(remote->curl);
 	curl_global_cleanup();
 	map_unref(remote->waiting.next);
+	g_free(remote->refusal);
 	g_strfreev(remote->endpoints);
 	remote->ops->free(remote->data);
 	g_free(remote);

@@ -35,6 +35,9 @@ Store *remote_new(const RemoteConfig *config, const RemoteOps *ops, void *data);
 long remote_call(Remote *remote, const char *method, const char *path, const char *authorization,
                  const char *json, JsonNode **answer);
 
+/* The server's reason if the last remote_call() was refused, or else a text with its status. */
+const char *remote_get_refusal(const Remote *remote);
+
 void remote_take_map(Remote *remote, const char *base64);
 
 /* `why` may come from the server. `remedy` NULL: that of RemoteOps. */
