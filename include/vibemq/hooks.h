@@ -97,6 +97,9 @@ typedef struct {
 
 	/* on_connect may note how it checks the client, with any verdict. on_review gets it back. */
 	uint16_t checked_by;
+
+	/* When the broker stops waiting for a verdict, by the clock of vmq_now_ms(). */
+	int64_t due_ms;
 } VmqConnect;
 
 typedef enum { VMQ_ACCESS_PUBLISH, VMQ_ACCESS_SUBSCRIBE } VmqAccessKind;

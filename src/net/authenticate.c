@@ -128,6 +128,7 @@ make_question(const Conn *conn, VmqBytes auth_data)
 		.reason = VMQ_REASON_NOT_AUTHORIZED,
 		.plugin_data = conn->exchange->plugin_data,
 		.free_plugin_data = conn->exchange->free_plugin_data,
+		.due_ms = conn->state == CONN_ACTIVE ? conn->exchange->due_ms : conn->timer.at_ms,
 	};
 }
 

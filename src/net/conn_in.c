@@ -631,6 +631,7 @@ conn_accept(VmqStream *stream, void *listener)
 
 	vmq_stream_set_events(stream, &events, conn);
 	stream_set_on_address(stream, on_address);
+	stream_set_rationed(stream, true); /* until conn_allow() */
 	stream_read_after_reset(stream);
 	stream_count_sent(stream, &core.counters.bytes_out);
 	/* Packets that follow CONNECT are kept until the client is connected: this limits them. */

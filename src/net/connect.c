@@ -542,6 +542,7 @@ conn_allow(Conn *conn, GBytes *reply)
 	                                .qos = request->will_qos,
 	                                .retain = request->will_retain};
 
+	stream_set_rationed(conn->stream, false);
 	if (reply != NULL)
 		conn_change_rare(conn)->auth_reply = reply;
 	if (request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {

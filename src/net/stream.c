@@ -451,6 +451,18 @@ on_end_while_not_reading(VmqStream *stream)
 }
 
 static void
+on_ration(void *stream)
+{
+	receive(stream);
+}
+
+void
+stream_set_rationed(VmqStream *stream, bool is_rationed)
+{
+	stream->is_rationed = is_rationed;
+}
+
+static void
 on_ready(Watch *watch, uint32_t events)
 {
 	VmqStream *stream = (VmqStream *) watch;
@@ -469,7 +481,9 @@ on_ready(Watch *watch, uint32_t events)
 	if (stream->state == STREAM_DEAD || stream->state == STREAM_RESET ||
 	    !(events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)))
 		return;
-	if (wants)
+	if (wants && stream->is_rationed)
+		worker_run_rationed(worker_here(), on_ration, stream);
+	else if (wants)
 		receive(stream);
 	else if (events & (EPOLLHUP | EPOLLERR))
 		on_reset(stream, "connection reset");

@@ -57,6 +57,9 @@ const TlsKey *stream_get_key(const VmqStream *stream); /* NULL: the client has u
  */
 void stream_read_after_reset(VmqStream *stream);
 
+/* For a stream whose few bytes may cost much, as in a login: it is read with worker_run_rationed(). */
+void stream_set_rationed(VmqStream *stream, bool is_rationed);
+
 /* Adds every byte that is sent to `counter`, which must live as long as the process. */
 void stream_count_sent(VmqStream *stream, const VmqCounter *counter);
 

@@ -38,6 +38,7 @@ struct VmqStream {
 	bool     was_refused       : 1; /* by a transport, such as TLS */
 	bool     closed_waits      : 1; /* on_closed() comes when the owner reads again */
 	bool     reads_after_reset : 1;
+	bool     is_rationed       : 1;
 
 	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
 	const VmqStreamEvents *events;

@@ -8,7 +8,7 @@
 
 #include <vibemq/loop.h>
 
-#define OFFLOAD_MAX_THREADS 4
+#define OFFLOAD_MAX_THREADS 8
 
 /*
  * Waits for all jobs and ends the threads. The done() function of each job is called later, on its

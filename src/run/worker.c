@@ -54,6 +54,7 @@ struct Worker {
 	BufPool       bufs;
 	Agenda        agenda;
 	unsigned      steps_left; /* for long work in this turn */
+	int64_t       rationed_ns; /* what worker_run_rationed() has taken of this turn */
 
 	/* Writes that were queued when all events were last taken. Some may have been cancelled. */
 	unsigned n_old_writes;
@@ -200,6 +201,7 @@ turn(Worker *worker)
 	bool has_old_writes = worker->n_old_writes > 0 && worker->agenda.n[TURN_FLUSH] > 0;
 
 	worker->steps_left = WORKER_STEPS;
+	worker->rationed_ns = 0;
 
 	bool has_more =
 		take_events(worker, has_old_writes ? EVENTS_WHILE_WRITING : EVENTS_PER_WAIT);
@@ -423,6 +425,18 @@ void
 worker_take_steps(Worker *worker, unsigned n)
 {
 	worker->steps_left -= MIN(n, worker->steps_left);
+}
+
+void
+worker_run_rationed(Worker *worker, VmqInvokeFunc func, void *data)
+{
+	if (worker->rationed_ns / 1000000 >= WORKER_RATION_MS)
+		return;
+
+	int64_t began_ns = clock_monotonic_ns();
+
+	func(data);
+	worker->rationed_ns += clock_monotonic_ns() - began_ns;
 }
 
 uint8_t *

@@ -100,6 +100,13 @@ void worker_cancel(Worker *worker, TurnTask *task);
 unsigned worker_steps_left(const Worker *worker);
 void     worker_take_steps(Worker *worker, unsigned n);
 
+/*
+ * Calls func(data), unless such calls have taken WORKER_RATION_MS of this turn. It is for a descriptor
+ * that is then still ready in the next turn. A thousand of them cannot hold up timers and other nodes.
+ */
+#define WORKER_RATION_MS 20
+void worker_run_rationed(Worker *worker, VmqInvokeFunc func, void *data);
+
 /* ---- other workers ---- */
 
 void worker_post(unsigned to, Mail *mail); /* on any thread */

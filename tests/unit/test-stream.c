@@ -529,6 +529,50 @@ START_TEST(a_connection_lost_during_the_move_is_reported_on_the_new_worker)
 }
 END_TEST
 
+static void
+on_turn_end(G_GNUC_UNUSED TurnTask *task)
+{
+	g_string_append_c(got, '|');
+}
+
+static size_t
+on_costly_bytes(G_GNUC_UNUSED void *data, VmqBytes bytes)
+{
+	static TurnTask end = {.run = on_turn_end};
+
+	g_usleep(WORKER_RATION_MS * 1000ul);
+	g_string_append_len(got, (const char *) bytes.data, (gssize) bytes.size);
+	worker_at_turn_end(worker_here(), TURN_FREE, &end);
+	return bytes.size;
+}
+
+START_TEST(costly_streams_wait_for_later_turns_in_their_order_and_others_do_not)
+{
+	static const VmqStreamEvents costly = {.on_bytes = on_costly_bytes};
+	VmqStream                   *streams[3];
+	int                          ends[3];
+
+	setup(1);
+	for (unsigned i = 0; i < 3; i++) {
+		streams[i] = stream;
+		ends[i] = far;
+		vmq_stream_set_events(stream, &costly, NULL);
+		stream_set_rationed(stream, true);
+		send_text((char[]){(char) ('1' + i), '\0'});
+		add_stream();
+	}
+	send_text("x");
+	for (unsigned i = 0; i < 3; i++)
+		turn_once();
+	ck_assert_str_eq(got->str, "1x|2|3|");
+	for (unsigned i = 0; i < 3; i++) {
+		vmq_stream_free(streams[i]);
+		close(ends[i]);
+	}
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("stream", written_bytes_are_sent_at_the_end_of_the_turn,
           on_drained_comes_after_writing_in_place_only_if_wanted, a_flush_sends_at_once,
           most_of_what_is_not_read_waits_in_the_stream,
@@ -543,4 +587,5 @@ UNIT_MAIN("stream", written_bytes_are_sent_at_the_end_of_the_turn,
           a_finishing_stream_waits_for_a_limited_time, the_oldest_finishing_streams_can_be_closed,
           the_end_of_the_stream_is_noticed_while_reading_is_off,
           unsent_and_unread_bytes_move_with_the_stream,
-          a_connection_lost_during_the_move_is_reported_on_the_new_worker)
+          a_connection_lost_during_the_move_is_reported_on_the_new_worker,
+          costly_streams_wait_for_later_turns_in_their_order_and_others_do_not)
