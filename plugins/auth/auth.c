@@ -13,6 +13,7 @@
 #include "manage.h"
 #include "settings.h"
 #include "tokens.h"
+#include "verified.h"
 
 #include <vibemq/plugin.h>
 
@@ -45,6 +46,7 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 {
 	Source *refusing = NULL;
 
+	connect->why = NULL;
 	for (unsigned i = 0; i < policy->sources->len; i++) {
 		Source    *source = policy->sources->pdata[i];
 		VmqVerdict verdict = source->connect(source, connect, ticket);
@@ -60,6 +62,8 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 		if (refusing == NULL && source->refuse != NULL)
 			refusing = source;
 	}
+	if (connect->why != NULL) /* a token that no source takes is not an anonymous login */
+		return VMQ_DENY;
 	connect->checked_by = CHECKED_BY_NOBODY;
 	if (vmq_client_get_username(connect->client) == NULL)
 		return policy->allow_anonymous
@@ -316,6 +320,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	manage_start(host, &auth->settings);
 	denials_start();
 	checks_start();
+	verified_start();
 	http_start();
 	key_url_start_all();
 	auth->failed_reloads =

@@ -3,6 +3,7 @@
 
 #include "denials.h"
 #include "fair_queue.h"
+#include "pace.h"
 #include "source.h"
 #include "wipe.h"
 
@@ -23,6 +24,7 @@ struct Checks {
 	FairQueue *waiting;   /* of Pending, by address */
 	unsigned   n_pending; /* checks that wait or run */
 	unsigned   n_running, max_running;
+	Pace       pace;
 };
 
 /*
@@ -34,12 +36,14 @@ typedef struct {
 	FairItem  item;
 	Checks   *checks;
 	VmqTicket ticket;
+	int64_t   added_ms, began_ms;
+	int64_t   limit_ms; /* from added_ms until the broker closes the connection */
 	bool      is_done;
 	bool      is_forgotten; /* no client waits for the answer */
 } Pending;
 
 static struct {
-	VmqCounter busy, abandoned;
+	VmqCounter busy, late, abandoned;
 } counters;
 
 void
@@ -48,6 +52,9 @@ checks_start(void)
 	counters.busy = vmq_counter_register("vibemq_auth_busy_total",
 	                                     "Connections refused because max_pending or "
 	                                     "max_pending_per_address was reached");
+	counters.late = vmq_counter_register("vibemq_auth_late_total",
+	                                     "Connections refused because the check of their "
+	                                     "password could not have ended in time");
 	counters.abandoned =
 		vmq_counter_register("vibemq_auth_abandoned_total",
 	                             "Passwords not checked because their client had left");
@@ -101,7 +108,8 @@ pending_free(Pending *pending)
 static void
 pending_end(Pending *pending)
 {
-	pending->checks->n_pending--;
+	if (--pending->checks->n_pending == 0)
+		pace_note_idle(&pending->checks->pace);
 	atomic_fetch_sub(&pending->checks->n_added, 1);
 	pending->is_done = true;
 	if (pending->is_forgotten)
@@ -132,17 +140,45 @@ skip_check(Pending *pending)
 }
 
 static void
+refuse_busy(Pending *pending, VmqCounter counter, const char *why)
+{
+	vmq_counter_add(counter, 1);
+	answer(pending, VMQ_REASON_SERVER_BUSY, why);
+	pending_end(pending);
+}
+
+/* `n_before`: the checks that wait in front of it. */
+static bool
+refuse_if_late(Pending *pending, unsigned n_before)
+{
+	const Checks *checks = pending->checks;
+
+	if (pace_is_in_time(&checks->pace, pending->limit_ms, vmq_now_ms() - pending->added_ms,
+	                    n_before / checks->max_running))
+		return false;
+	refuse_busy(pending, counters.late,
+	            "so many passwords wait that its check would end after limits.connect_timeout, "
+	            "or after clients give up");
+	return true;
+}
+
+static void
+start_check(Pending *pending)
+{
+	pending->checks->n_running++;
+	pending->began_ms = vmq_now_ms();
+	pending->check.start(&pending->check);
+}
+
+static void
 start_checks(Checks *checks)
 {
 	Pending *next;
 
 	while (checks->n_running < checks->max_running &&
-	       (next = fair_queue_pop(checks->waiting)) != NULL) {
-		if (skip_check(next))
-			continue;
-		checks->n_running++;
-		next->check.start(&next->check);
-	}
+	       (next = fair_queue_pop(checks->waiting)) != NULL)
+		if (!skip_check(next) && !refuse_if_late(next, 0))
+			start_check(next);
 }
 
 /* Ends a check that was running. */
@@ -151,6 +187,8 @@ leave_running(Pending *pending)
 {
 	Checks *checks = g_atomic_rc_box_acquire(pending->checks);
 
+	if (!pending->is_forgotten)
+		pace_note_answer(&checks->pace, vmq_now_ms() - pending->began_ms);
 	pending_end(pending);
 	checks->n_running--;
 	start_checks(checks);
@@ -231,24 +269,20 @@ on_new(void *data)
 	Pending         *pending = data;
 	Checks          *checks = pending->checks;
 	g_autofree char *key = queue_key(pending->check.address);
-	const char      *why = NULL;
 
 	checks->n_pending++;
 	if (skip_check(pending))
 		return;
 	if (checks->n_pending > checks->limits.max_pending)
-		why = TOO_MANY;
-	else if (!fair_queue_push(checks->waiting, key, checks->limits.max_pending_per_address,
+		refuse_busy(pending, counters.busy, TOO_MANY);
+	else if (checks->n_running < checks->max_running) /* then nobody waits */
+		start_check(pending);
+	else if (!refuse_if_late(pending, fair_queue_count_before(checks->waiting, key)) &&
+	         !fair_queue_push(checks->waiting, key, checks->limits.max_pending_per_address,
 	                          &pending->item, pending))
-		why = "too many passwords from its address wait for their check "
-		      "(max_pending_per_address)";
-	if (why == NULL) {
-		start_checks(checks);
-		return;
-	}
-	vmq_counter_add(counters.busy, 1);
-	answer(pending, VMQ_REASON_SERVER_BUSY, why);
-	pending_end(pending);
+		refuse_busy(pending, counters.busy,
+		            "too many passwords from its address wait for their check "
+		            "(max_pending_per_address)");
 }
 
 /* The broker has answered the client, or the client has left: then its check is not needed. */
@@ -263,9 +297,12 @@ on_forgotten(void *data)
 	} else if (fair_queue_remove(pending->checks->waiting, &pending->item)) {
 		vmq_counter_add(counters.abandoned, 1);
 		pending_end(pending);
-	} else if (pending->check.cancel != NULL && pending->check.cancel(&pending->check)) {
-		vmq_counter_add(counters.abandoned, 1);
-		leave_running(pending);
+	} else {
+		pace_note_waste(&pending->checks->pace, vmq_now_ms() - pending->added_ms);
+		if (pending->check.cancel != NULL && pending->check.cancel(&pending->check)) {
+			vmq_counter_add(counters.abandoned, 1);
+			leave_running(pending);
+		}
 	}
 }
 
@@ -284,7 +321,7 @@ static bool
 count_new(Checks *checks, const Check *check)
 {
 	if (atomic_fetch_add(&checks->n_added, 1) < checks->limits.max_pending ||
-	    check->is_approved != NULL)
+	    (check->is_approved != NULL && !check->is_known_unapproved))
 		return true;
 	atomic_fetch_sub(&checks->n_added, 1);
 	return false;
@@ -304,6 +341,8 @@ checks_add(Checks *checks, const Check *check, VmqConnect *connect, VmqTicket ti
 	pending = g_new0(Pending, 1);
 	pending->checks = g_atomic_rc_box_acquire(checks);
 	pending->ticket = ticket;
+	pending->added_ms = vmq_now_ms();
+	pending->limit_ms = connect->due_ms - pending->added_ms;
 	pending->check = *check;
 	pending->check.client_id = g_strdup(vmq_client_get_id(connect->client));
 	pending->check.username = g_strdup(vmq_client_get_username(connect->client));

@@ -4,7 +4,7 @@
  *
  * A check takes long, so it does not run on the client's worker: on_connect answers VMQ_PENDING, and a
  * ticket carries the answer. Few checks run at the same time. The others wait on worker 0, in a queue that
- * serves the clients' addresses in turn.
+ * serves the clients' addresses in turn. A client whose check could not end in time is refused (pace.h).
  *
  * Threads: checks_add() on the client's worker; all else on worker 0.
  */
@@ -37,6 +37,7 @@ struct Check {
 	 * perhaps several times. NULL: every client needs one.
 	 */
 	bool (*is_approved)(Check *check);
+	bool is_known_unapproved; /* when it is added; so max_pending can refuse it at once */
 
 	void (*start)(Check *check); /* begins the check; check_finish() ends it */
 

@@ -73,18 +73,26 @@ is_for_audience(JsonObject *object, const char *audience)
 	return false;
 }
 
+const char *
+claims_find_mismatch(JsonObject *object, const char *issuer, const char *audience)
+{
+	if (issuer != NULL && g_strcmp0(json_get_string(object, "iss"), issuer) != 0)
+		return "the token has another issuer (iss)";
+	if (audience != NULL && !is_for_audience(object, audience))
+		return "the token is for another audience (aud)";
+	return NULL;
+}
+
 Claims *
 claims_read(JsonObject *object, const ClaimRules *rules, const char **why)
 {
 	const char *username = json_get_string(object, rules->user_claim);
 	g_autoptr(Claims) claims = g_new0(Claims, 1);
 
-	*why = NULL;
-	if (rules->issuer != NULL && g_strcmp0(json_get_string(object, "iss"), rules->issuer) != 0)
-		*why = "the token has another issuer (iss)";
-	else if (rules->audience != NULL && !is_for_audience(object, rules->audience))
-		*why = "the token is for another audience (aud)";
-	else if (username == NULL || *username == '\0')
+	*why = claims_find_mismatch(object, rules->issuer, rules->audience);
+	if (*why != NULL)
+		return NULL;
+	if (username == NULL || *username == '\0')
 		*why = "the token has no user name (user_claim)";
 	else if (rules->acl_claim != NULL &&
 	         (claims->rights = read_rights(json_object_get_member(object, rules->acl_claim))) ==

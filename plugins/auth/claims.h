@@ -27,3 +27,6 @@ Claims *claims_read(JsonObject *object, const ClaimRules *rules, const char **wh
 void    claims_free(void *claims); /* a GDestroyNotify; accepts NULL */
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Claims, claims_free)
+
+/* Why the token is not of this issuer and for this audience, each of which may be NULL; NULL: it is. */
+const char *claims_find_mismatch(JsonObject *object, const char *issuer, const char *audience);

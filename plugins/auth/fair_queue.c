@@ -11,6 +11,7 @@ typedef struct KeyQueue {
 struct FairQueue {
 	GHashTable *by_key; /* key to KeyQueue */
 	GQueue turns; /* of KeyQueue: fair_queue_pop() takes from the first, and moves it to the end */
+	unsigned n_items;
 };
 
 static void
@@ -55,6 +56,7 @@ fair_queue_push(FairQueue *queue, const char *key, unsigned max, FairItem *item,
 	}
 	item->link.data = owner;
 	item->in = keyed;
+	queue->n_items++;
 	g_queue_push_tail_link(&keyed->items, &item->link);
 	return true;
 }
@@ -67,6 +69,7 @@ fair_queue_remove(FairQueue *queue, FairItem *item)
 	if (keyed == NULL)
 		return false;
 	item->in = NULL;
+	queue->n_items--;
 	g_queue_unlink(&keyed->items, &item->link);
 	if (keyed->items.length == 0) {
 		g_queue_unlink(&queue->turns, &keyed->turn);
@@ -89,4 +92,13 @@ fair_queue_pop(FairQueue *queue)
 
 	fair_queue_remove(queue, item);
 	return item->link.data;
+}
+
+unsigned
+fair_queue_count_before(const FairQueue *queue, const char *key)
+{
+	const KeyQueue *keyed = g_hash_table_lookup(queue->by_key, key);
+	guint64         n_turns = keyed != NULL ? keyed->items.length + 1 : 1;
+
+	return (unsigned) MIN(queue->n_items, n_turns * queue->turns.length);
 }

@@ -44,6 +44,20 @@ jwt_is_token(VmqBytes text)
 	return header != NULL;
 }
 
+JsonObject *
+jwt_peek(VmqBytes token)
+{
+	if (token.size == 0 || token.size > JWT_MAX_BYTES)
+		return NULL;
+
+	const char *text = (const char *) token.data, *end = text + token.size;
+	const char *first = memchr(text, '.', token.size);
+	const char *second =
+		first != NULL ? memchr(first + 1, '.', (size_t) (end - first - 1)) : NULL;
+
+	return second != NULL ? read_part(first + 1, (size_t) (second - first - 1)) : NULL;
+}
+
 /* Other types of tokens have other claims. "at+jwt" is an access token (RFC 9068). */
 static bool
 is_known_type(const char *type)
@@ -136,6 +150,7 @@ jwt_verify(const Keys *keys, VmqBytes token, int64_t now_s, JwtResult *result)
 
 	g_autoptr(JsonObject) claims = read_part(payload, (size_t) (dot - payload));
 
+	result->is_signed = true;
 	result->why = claims != NULL ? check_times(claims, now_s, &result->expires_s)
 	                             : "the token's claims are not a JSON object";
 	return result->why == NULL ? g_steal_pointer(&claims) : NULL;

@@ -10,6 +10,9 @@
 
 #define MAX_ANSWER (256u << 10)
 
+/* Verifying a token takes up to a millisecond, and thousands may have waited for the keys. */
+#define TOKENS_PER_TURN 32u
+
 typedef enum {
 	STATE_NEW,
 	STATE_IDLE,
@@ -73,11 +76,30 @@ ask_again(VmqTicket ticket)
 }
 
 static void
+free_tickets(void *tickets)
+{
+	g_array_unref(tickets);
+}
+
+static void
+ask_some_again(void *data)
+{
+	GArray  *tickets = data;
+	unsigned n = MIN(tickets->len, TOKENS_PER_TURN);
+
+	for (unsigned i = 0; i < n; i++)
+		ask_again(g_array_index(tickets, VmqTicket, i));
+	if (n < tickets->len)
+		vmq_invoke(0, ask_some_again, g_array_remove_range(tickets, 0, n), free_tickets);
+	else
+		free_tickets(tickets);
+}
+
+static void
 end_waiting(KeyUrl *url)
 {
-	for (unsigned i = 0; i < url->waiting->len; i++)
-		ask_again(g_array_index(url->waiting, VmqTicket, i));
-	g_array_set_size(url->waiting, 0);
+	ask_some_again(url->waiting);
+	url->waiting = g_array_new(FALSE, FALSE, sizeof(VmqTicket));
 }
 
 /* ---- fetching ---- */

@@ -1,6 +1,6 @@
 # plugins/auth: where users come from, and their rights; includes <vibemq/*.h> only
 AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
-AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
+AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
 
 noinst_LTLIBRARIES += libauth.la
 libauth_la_SOURCES = \
@@ -26,6 +26,7 @@ libauth_la_SOURCES = \
 	plugins/auth/keys.c plugins/auth/keys.h \
 	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
+	plugins/auth/pace.c plugins/auth/pace.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
 	plugins/auth/policy.c plugins/auth/policy.h \
 	plugins/auth/requests.c plugins/auth/requests.h \
@@ -36,8 +37,10 @@ libauth_la_SOURCES = \
 	plugins/auth/settings.c plugins/auth/settings.h \
 	plugins/auth/signature.c plugins/auth/signature.h \
 	plugins/auth/tokens.c plugins/auth/tokens.h \
+	plugins/auth/trust.c plugins/auth/trust.h \
 	plugins/auth/users.c plugins/auth/users.h \
 	plugins/auth/verdict.c plugins/auth/verdict.h \
+	plugins/auth/verified.c plugins/auth/verified.h \
 	plugins/auth/source.h plugins/auth/wall_clock.h plugins/auth/wipe.h
 libauth_la_CFLAGS = $(AUTH_CFLAGS)
 
@@ -64,7 +67,7 @@ AUTH_TEST_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE $(CRYPTO_CFLAGS) $(JSON_CFLAGS) 
 AUTH_TEST_LIBS = libauth.la libtext.la $(UNIT_LIBS) $(AUTH_LIBS) $(YAML_LIBS)
 
 check_PROGRAMS += tests/unit/test-auth tests/unit/test-auth-acl tests/unit/test-auth-approvals \
-	tests/unit/test-auth-fair_queue \
+	tests/unit/test-auth-checks tests/unit/test-auth-fair_queue \
 	tests/unit/test-auth-filter tests/unit/test-auth-hash tests/unit/test-auth-jwt \
 	tests/unit/test-auth-passwd tests/unit/test-auth-saslprep tests/unit/test-auth-scram
 tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c tests/fake/registry.c $(AUTH_FAKES)
@@ -76,6 +79,9 @@ tests_unit_test_auth_acl_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_approvals_SOURCES = tests/unit/test-auth-approvals.c
 tests_unit_test_auth_approvals_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_approvals_CFLAGS = $(AUTH_TEST_CFLAGS)
+tests_unit_test_auth_checks_SOURCES = tests/unit/test-auth-checks.c $(AUTH_FAKES)
+tests_unit_test_auth_checks_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_checks_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_fair_queue_SOURCES = tests/unit/test-auth-fair_queue.c
 tests_unit_test_auth_fair_queue_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_fair_queue_CFLAGS = $(AUTH_TEST_CFLAGS)

@@ -69,6 +69,12 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **erro
 
 	if (source == NULL)
 		return false;
+	for (unsigned i = 0; has_jwt && i < policy->sources->len; i++) {
+		Source *earlier = policy->sources->pdata[i];
+
+		if (earlier->kind == CHECKED_BY_TOKEN)
+			tokens_note_later(earlier, source);
+	}
 	policy->has_users = true;
 	if (has_jwt && vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim") &&
 	    policy->rights_at == 0)

@@ -2,21 +2,28 @@
 #include "requests.h"
 
 #include "file.h"
+#include "trust.h"
 #include "wipe.h"
 
 #include <vibemq/loop.h>
 #include <vibemq/text.h>
 
 #include <curl/curl.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <string.h>
+
+/* Handshakes of TLS take no more of one turn than this: the cluster's heartbeats share the worker. */
+#define MAX_TURN_US 20000
 
 /* Reference-counted: callbacks hold a reference, because the last request may free it. */
 struct Requests {
 	CURLM             *multi;
 	VmqTimer          *timer;
 	struct curl_slist *headers;
+	int64_t            turn_ms, spent_us; /* the latest turn, and what the sockets took of it */
+
+	Trust *trust;      /* NULL before the first request with https */
+	bool   is_loading; /* a thread of the pool has `trust`, and a reference */
+	GQueue held;       /* of Request, which begin after that */
 };
 
 struct Request {
@@ -34,7 +41,8 @@ struct Request {
 static void
 request_free(Request *request)
 {
-	curl_multi_remove_handle(request->requests->multi, request->easy);
+	if (!g_queue_remove(&request->requests->held, request))
+		curl_multi_remove_handle(request->requests->multi, request->easy);
 	curl_easy_cleanup(request->easy);
 	g_byte_array_unref(request->body);
 	g_free(request);
@@ -77,6 +85,7 @@ drive(Requests *requests, int fd, int events)
 	CURLMsg *message;
 	Request *request;
 	int      n;
+	int64_t  began_us = g_get_monotonic_time();
 
 	g_rc_box_acquire(requests);
 	curl_multi_socket_action(requests->multi, fd, events, &n);
@@ -84,6 +93,7 @@ drive(Requests *requests, int fd, int events)
 		curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **) &request);
 		finish(request, message->data.result);
 	}
+	requests->spent_us += g_get_monotonic_time() - began_us;
 	requests_free(requests);
 }
 
@@ -98,7 +108,14 @@ on_timer(void *data)
 static void
 on_ready(int fd, VmqIo ready, void *data)
 {
-	drive(data, fd,
+	Requests *requests = data;
+
+	if (requests->turn_ms != vmq_now_ms())
+		requests->spent_us = 0;
+	requests->turn_ms = vmq_now_ms();
+	if (requests->spent_us >= MAX_TURN_US)
+		return; /* the socket is still ready in the next turn */
+	drive(requests, fd,
 	      ((ready & VMQ_IO_READ) ? CURL_CSELECT_IN : 0) |
 	              ((ready & VMQ_IO_WRITE) ? CURL_CSELECT_OUT : 0) |
 	              ((ready & VMQ_IO_ERROR) ? CURL_CSELECT_ERR : 0));
@@ -155,6 +172,7 @@ clear(void *data)
 	Requests *requests = data;
 
 	curl_multi_cleanup(requests->multi);
+	g_clear_pointer(&requests->trust, trust_free);
 	curl_slist_free_all(requests->headers);
 	vmq_timer_free(requests->timer);
 	curl_global_cleanup();
@@ -181,16 +199,47 @@ on_body(char *bytes, G_GNUC_UNUSED size_t one, size_t size, void *data)
 	return size;
 }
 
-/* libcurl is built with a file and a folder of authorities, and would trust them as well. */
 static void
-trust_only(CURL *easy, GBytes *ca)
+load_trust(void *data)
 {
-	struct curl_blob blob = {.flags = CURL_BLOB_NOCOPY};
+	const Requests *requests = data;
 
-	blob.data = (void *) g_bytes_get_data(ca, &blob.len);
-	curl_easy_setopt(easy, CURLOPT_CAINFO, NULL);
-	curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-	curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
+	trust_load(requests->trust);
+}
+
+static void
+on_trust_loaded(void *data)
+{
+	Requests *requests = data;
+
+	requests->is_loading = false;
+	for (const Request *request; (request = g_queue_pop_head(&requests->held)) != NULL;)
+		curl_multi_add_handle(requests->multi, request->easy);
+	requests_free(requests);
+}
+
+static bool
+is_https(const RequestTarget *target)
+{
+	return g_ascii_strncasecmp(target->url, "https:", 6) == 0;
+}
+
+static void
+begin(Request *request, const RequestTarget *target)
+{
+	Requests *requests = request->requests;
+
+	if (requests->trust == NULL && is_https(target)) {
+		requests->trust = trust_new(target->ca);
+		requests->is_loading = true;
+		vmq_offload(load_trust, on_trust_loaded, g_rc_box_acquire(requests));
+	}
+	if (requests->trust != NULL)
+		trust_apply(requests->trust, request->easy);
+	if (requests->is_loading)
+		g_queue_push_tail(&requests->held, request);
+	else
+		curl_multi_add_handle(requests->multi, request->easy);
 }
 
 static int
@@ -221,6 +270,7 @@ requests_post(Requests *requests, const RequestTarget *target, const char *json,
 	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
+	curl_easy_setopt(easy, CURLOPT_USERAGENT, "vibemqd"); /* web firewalls ask for one */
 	if (json != NULL) {
 		curl_easy_setopt(easy, CURLOPT_HTTPHEADER, requests->headers);
 		curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
@@ -233,9 +283,7 @@ requests_post(Requests *requests, const RequestTarget *target, const char *json,
 	curl_easy_setopt(easy, CURLOPT_RESOLVER_START_DATA, request);
 	/* When a request ends, libcurl must not wait for the thread that looks up the name. */
 	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
-	if (target->ca != NULL)
-		trust_only(easy, target->ca);
-	curl_multi_add_handle(requests->multi, easy);
+	begin(request, target);
 	return request;
 }
 
@@ -265,21 +313,6 @@ read_host(const VmqConf *conf, const char *key, GError **error)
 	return copy;
 }
 
-static bool
-has_certificate(VmqBytes pem)
-{
-	BIO *bio = BIO_new_mem_buf(pem.data, (int) pem.size);
-	STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(bio, NULL, NULL, (char *) "");
-	bool has_one = false;
-
-	for (int i = 0; i < sk_X509_INFO_num(all); i++)
-		has_one |= sk_X509_INFO_value(all, i)->x509 != NULL;
-	sk_X509_INFO_pop_free(all, X509_INFO_free);
-	BIO_free(bio);
-	ERR_clear_error();
-	return has_one;
-}
-
 /* libcurl would only find an error when it connects. */
 static GBytes *
 read_ca(const VmqConf *conf, GError **error)
@@ -292,7 +325,7 @@ read_ca(const VmqConf *conf, GError **error)
 
 	g_autoptr(VmqText) text = vmq_text_load_pem(path, &fault);
 
-	if (text != NULL && has_certificate(vmq_text_get(text)))
+	if (text != NULL && trust_has_certificate(vmq_text_get(text)))
 		return g_bytes_new(vmq_text_get(text).data, vmq_text_get(text).size);
 	vmq_conf_set_error(conf, error, "ca", "\"%s\" has no certificate in PEM%s%s", path,
 	                   fault != NULL ? ": " : "", fault != NULL ? fault->message : "");
@@ -323,7 +356,6 @@ request_target_is_private(const RequestTarget *target)
 {
 	const char *host = target->host;
 
-	return g_ascii_strncasecmp(target->url, "https:", 6) == 0 ||
-	       strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
+	return is_https(target) || strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
 	       (g_str_has_prefix(host, "127.") && g_hostname_is_ip_address(host));
 }

@@ -39,6 +39,7 @@ bool request_target_is_private(const RequestTarget *target);
  */
 typedef void (*RequestFunc)(void *data, unsigned status, VmqBytes body, const char *error);
 
+/* All its requests must have the same target. */
 Requests *requests_new(void);
 void      requests_free(Requests *requests); /* after its last request; accepts NULL */
 

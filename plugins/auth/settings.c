@@ -3,10 +3,7 @@
 
 #include <vibemq/plugin.h>
 
-/*
- * The number of threads in the broker's pool. Other work for the pool is then queued behind one
- * password check per thread at most.
- */
+/* Half of the threads in the broker's pool: the cluster's coordinator must not wait behind passwords. */
 #define MAX_RUNNING_PASSWORDS 4u
 
 static const VmqOption listener_options[] = {

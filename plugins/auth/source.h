@@ -24,7 +24,8 @@ typedef struct Source Source;
 struct Source {
 	/*
 	 * Answers like the hook on_connect. VMQ_NEXT: the source does not know the user. A client
-	 * without a user name may ask, too.
+	 * without a user name may ask, too. If the source sets `reason` and `why` with VMQ_NEXT, the
+	 * client is refused with them unless a later source decides.
 	 */
 	VmqVerdict (*connect)(Source *source, VmqConnect *connect, VmqTicket ticket);
 

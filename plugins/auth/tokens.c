@@ -16,6 +16,7 @@ typedef struct {
 	Keys      *keys;  /* of files */
 	KeyUrl    *url;   /* NULL: there is none */
 	ClaimRules rules; /* owns its strings */
+	bool shares_issuer; /* with a later source, which has other keys or another audience */
 } Tokens;
 
 const VmqOption tokens_options[] = {
@@ -70,6 +71,21 @@ lack_key(KeyUrl *url, const Keys *tried, VmqConnect *connect, VmqTicket ticket, 
 	return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
 }
 
+/* Whether the token says that it is for a later source. It then causes no fetch of this one's keys. */
+static bool
+is_for_another(const Tokens *tokens, VmqConnect *connect)
+{
+	const char *issuer = tokens->rules.issuer;
+	const char *audience = tokens->shares_issuer ? tokens->rules.audience : NULL;
+	g_autoptr(JsonObject) object =
+		issuer != NULL || audience != NULL ? jwt_peek(connect->password) : NULL;
+	const char *why = object != NULL ? claims_find_mismatch(object, issuer, audience) : NULL;
+
+	if (why != NULL && connect->why == NULL)
+		source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, why);
+	return why != NULL;
+}
+
 static VmqVerdict
 on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
@@ -78,7 +94,7 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	int64_t       now_s = g_get_real_time() / G_USEC_PER_SEC;
 	JwtResult     result;
 
-	if (!jwt_is_token(connect->password))
+	if (!jwt_is_token(connect->password) || is_for_another(tokens, connect))
 		return VMQ_NEXT;
 	if (!wall_clock_is_set(now_s))
 		return source_deny(connect, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
@@ -88,8 +104,15 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 
 	if (result.needs_public_key && fetched != NULL)
 		object = jwt_verify(fetched, connect->password, now_s, &result);
-	if (result.needs_public_key && fetched != NULL)
-		return lack_key(tokens->url, fetched, connect, ticket, result.why);
+	if (!result.is_signed) {
+		VmqVerdict verdict =
+			result.needs_public_key && fetched != NULL
+				? lack_key(tokens->url, fetched, connect, ticket, result.why)
+				: source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
+		                              result.why);
+
+		return verdict == VMQ_DENY && tokens->shares_issuer ? VMQ_NEXT : verdict;
+	}
 
 	const char *why = result.why;
 	g_autoptr(Claims) claims =
@@ -181,6 +204,16 @@ tokens_new(const VmqConf *conf, GError **error)
 		.audience = g_strdup(vmq_conf_get_string(conf, "audience")),
 	};
 	return &tokens->source;
+}
+
+void
+tokens_note_later(Source *source, const Source *later)
+{
+	Tokens     *tokens = (Tokens *) source;
+	const char *issuer = tokens->rules.issuer;
+
+	tokens->shares_issuer |=
+		issuer == NULL || g_strcmp0(issuer, ((const Tokens *) later)->rules.issuer) == 0;
 }
 
 bool

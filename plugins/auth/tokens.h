@@ -22,3 +22,6 @@ Source *tokens_new(const VmqConf *conf, GError **error);
 
 /* Logs what is doubtful about the keys. Returns whether tokens limit the rights of clients. */
 bool tokens_warn(const VmqConf *conf);
+
+/* Both are of tokens_new(), and `later` is asked after `source`. */
+void tokens_note_later(Source *source, const Source *later);

@@ -3,6 +3,7 @@
 
 #include "accounts.h"
 #include "hash.h"
+#include "verified.h"
 
 #include <vibemq/loop.h>
 
@@ -18,6 +19,8 @@ typedef struct {
 	char *hash;
 	bool  is_user; /* false: there is no such user, and the hash is a decoy */
 	bool  is_right;
+
+	LoginDigest login;
 } PasswordCheck;
 
 /* Computing a hash takes tens of milliseconds, so a thread of the pool does it. */
@@ -39,8 +42,19 @@ on_done(void *data)
 	                           : !mine->is_right ? "wrong password"
 	                                             : NULL;
 
+	if (why == NULL) /* also if the client has left: it will be back */
+		verified_add(mine->login);
 	check_finish(check, why != NULL ? VMQ_REASON_BAD_USER_NAME_OR_PASSWORD : VMQ_REASON_SUCCESS,
 	             why);
+}
+
+/* Another client of the user may have been checked while this one waited. */
+static bool
+is_approved(Check *check)
+{
+	const PasswordCheck *mine = check->data;
+
+	return mine->is_user && verified_try(mine->login);
 }
 
 static void
@@ -80,12 +94,23 @@ check_password(const Users *users, const char *hash, bool is_user, VmqConnect *c
 	if (fault != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
 
+	LoginDigest login =
+		verified_digest(vmq_client_get_username(connect->client), hash, connect->password);
+
+	if (is_user && verified_try(login))
+		return VMQ_ALLOW;
+
 	PasswordCheck *mine = g_new0(PasswordCheck, 1);
 
+	mine->login = login;
 	mine->hash = g_strdup(hash);
 	mine->is_user = is_user;
 	return checks_add(users->checks,
-	                  &(Check){.start = start, .data = mine, .free_data = password_check_free},
+	                  &(Check){.is_approved = is_approved,
+	                           .is_known_unapproved = true,
+	                           .start = start,
+	                           .data = mine,
+	                           .free_data = password_check_free},
 	                  connect, ticket);
 }
 

@@ -84,6 +84,33 @@ read_text(const char *text)
 	return VERDICT_YES;
 }
 
+/* Whether a member that no broker defines reads as a refusal: "allow":false, "is_banned":1. */
+static bool
+contradicts(const char *name, JsonNode *value)
+{
+	static const char *const grants[] = {"allow",   "allowed",       "accept",     "accepted",
+	                                     "active",  "authenticated", "authorised", "authorized",
+	                                     "enabled", "granted",       "permit",     "permitted",
+	                                     "success", "valid",         NULL};
+	static const char *const refusals[] = {
+		"deny",   "denied", "banned",   "blocked", "disabled",     "expired", "forbidden",
+		"locked", "reject", "rejected", "revoked", "unauthorized", NULL};
+	static const char *const verdicts[] = {"access", "action",  "decision", "effect",
+	                                       "status", "verdict", NULL};
+	static const char *const yes[] = {"true", "1", "yes", NULL};
+	static const char *const no[] = {"false", "0", "no", NULL};
+	g_autofree char         *text =
+                text_of(value) != NULL ? g_strdup(text_of(value)) : json_to_string(value, FALSE);
+
+	if (g_ascii_strncasecmp(name, "is", 2) == 0)
+		name += name[2] == '_' ? 3 : 2;
+	if (is_among(name, grants))
+		return !is_among(text, yes);
+	if (is_among(name, refusals))
+		return !is_among(text, no) && !is_empty(value);
+	return is_among(name, verdicts) && (is_among(text, refusals) || is(text, "false"));
+}
+
 static VerdictKind
 read_member(const char *name, JsonNode *value, VerdictKind if_unknown)
 {
@@ -100,6 +127,8 @@ read_member(const char *name, JsonNode *value, VerdictKind if_unknown)
 		return json_node_get_boolean(value) ? VERDICT_YES : VERDICT_NO;
 	if (is(name, "ok") || is(name, "error"))
 		return is(name, "error") && is_empty(value) ? VERDICT_NONE : VERDICT_UNCLEAR;
+	if (contradicts(name, value))
+		return VERDICT_UNCLEAR;
 	return is_among(name, companions) ? VERDICT_NONE : if_unknown;
 }
 

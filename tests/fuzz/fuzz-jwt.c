@@ -18,7 +18,9 @@ try_token(VmqBytes token)
 	JwtResult result;
 	bool      is_token = jwt_is_token(token);
 	g_autoptr(JsonObject) claims = jwt_verify(keys, token, 0, &result);
+	g_autoptr(JsonObject) unverified = jwt_peek(token);
 
+	g_assert(unverified == NULL || token.size > strlen(".."));
 	g_assert(claims == NULL && result.why != NULL);
 	g_assert(is_token || strstr(result.why, "signed JSON Web Token") != NULL ||
 	         token.size > JWT_MAX_BYTES);

@@ -45,7 +45,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         question = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.questions.append((self.path, question))
-        username = question["username"]
+        username = question["username"] if self.headers["User-Agent"] else "403"    # as web firewalls do
         if username in ANSWERS:
             ANSWERS[username](self)
             return

@@ -148,6 +148,7 @@ static VmqVerdict
 connect_as(void *auth, const VmqClient *client, const char *password, VmqConnect *connect)
 {
 	*connect = (VmqConnect){.client = client, .reason = VMQ_REASON_NOT_AUTHORIZED};
+	connect->due_ms = vmq_now_ms() + 10000;
 	if (password != NULL)
 		connect->password = vmq_bytes(password);
 
@@ -382,9 +383,13 @@ START_TEST(max_pending_limits_the_passwords_that_wait)
 	ck_assert_uint_eq(fake_host.n_answers, 0);
 	ck_assert_int_eq(fake_host_counter("vibemq_auth_busy_total"), 1);
 	ck_assert_uint_eq(fake_host_turn(), 2);
-	ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_PENDING);
-	fake_host_turn();
-	ck_assert_int_eq(fake_host.verdict, VMQ_ALLOW);
+	for (unsigned i = 0; i < 2; i++)
+		ck_assert_int_eq(connect_as(auth, &mallory, "x", &connect), VMQ_PENDING);
+	/* A verified password needs no room in the queue, but that gives no free guesses. */
+	ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_ALLOW);
+	ck_assert_int_eq(connect_as(auth, &alice, "guess", &connect), VMQ_DENY);
+	ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_DENY);
+	ck_assert_uint_eq(fake_host_turn(), 2);
 	stop(auth);
 }
 END_TEST
@@ -411,7 +416,8 @@ START_TEST(max_pending_per_address_limits_the_passwords_from_one_address)
 	ck_assert_uint_eq(fake_host.n_answers, 2);
 	ck_assert_int_eq(fake_host_counter("vibemq_auth_busy_total"), 2);
 	assert_logged("(max_pending_per_address): client=c6");
-	ck_assert_uint_eq(fake_host_turn(), 10);
+	ck_assert_uint_eq(fake_host_turn(), 4); /* the six that waited have the same password */
+	ck_assert_uint_eq(fake_host.n_answers, 2 + 10);
 	stop(auth);
 }
 END_TEST
@@ -690,9 +696,8 @@ START_TEST(a_reload_with_an_invalid_file_changes_nothing)
 		assert_logged(
 			"error auth: reload failed, the old users and rights stay in force: ");
 		ck_assert_int_eq(connect_as(auth, &anonymous, NULL, &connect), VMQ_DENY);
-		ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_PENDING);
-		fake_host_turn();
-		ck_assert_int_eq(fake_host.verdict, VMQ_ALLOW);
+		assert_password(auth, &alice, "plain", VMQ_DENY);
+		assert_password(auth, &alice, "correct horse", VMQ_ALLOW);
 		ck_assert_int_eq(authorize(auth, &alice, VMQ_ACCESS_PUBLISH, "a/1"), VMQ_ALLOW);
 	}
 	ck_assert_int_eq(fake_host_counter("vibemq_auth_reloads_failed_total"), 2);
@@ -723,6 +728,32 @@ START_TEST(the_plugin_describes_itself_correctly)
 }
 END_TEST
 
+START_TEST(a_verified_password_is_remembered_until_it_changes)
+{
+	VmqConnect connect;
+	void      *auth = start("");
+	g_autoptr(VmqConf) same = make_conf("alice:" HASH "\n", "roles: []\n", "");
+
+	connect_as(auth, &alice, "correct horse", &connect);
+	leave_all();
+	fake_host_turn();
+	vmq_plugin.hooks->on_reload(auth, same);
+	ck_assert_int_eq(connect_as(auth, &alice, "correct horse", &connect), VMQ_ALLOW);
+
+	/* Her old hash is now the decoy for unknown users. */
+	g_autoptr(VmqConf) removed = make_conf("bob:" HASH "\n", "roles: []\n", "");
+
+	vmq_plugin.hooks->on_reload(auth, removed);
+	assert_password(auth, &alice, "correct horse", VMQ_DENY);
+
+	g_autoptr(VmqConf) changed = make_conf("alice:" SCRAM "\n", "roles: []\n", "");
+
+	vmq_plugin.hooks->on_reload(auth, changed);
+	assert_password(auth, &alice, "correct horse", VMQ_DENY);
+	stop(auth);
+}
+END_TEST
+
 UNIT_MAIN("auth", a_client_with_the_right_password_is_accepted_by_ticket,
           a_wrong_password_is_refused_and_does_not_appear_in_the_log,
           an_unknown_user_takes_a_password_check_and_gets_the_same_answer,
@@ -747,4 +778,5 @@ UNIT_MAIN("auth", a_client_with_the_right_password_is_accepted_by_ticket,
           a_password_file_that_all_users_can_read_causes_a_warning,
           without_users_only_tls_can_let_clients_in_and_a_warning_says_so,
           a_reload_replaces_users_and_roles, a_reload_with_an_invalid_file_changes_nothing,
-          the_plugin_does_not_start_with_an_invalid_file, the_plugin_describes_itself_correctly)
+          the_plugin_does_not_start_with_an_invalid_file, the_plugin_describes_itself_correctly,
+          a_verified_password_is_remembered_until_it_changes)

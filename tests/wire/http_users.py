@@ -75,6 +75,7 @@ YES = ["", "OK\n", "allow", "allow administrator", "true", '"allow"', "result=al
        '{"result":"ok"}', '{"result":"allow","expire_at":99999999999}', '{"ok":true,"error":null}',
        "result=allow&expire_at=99999999999", '{"result":"allow","expire_at":"99999999999"}',
        '{"result":"allow","expire_at":9000000000000000000}', '{"result":"allow","trial":false,"message":"hello"}',
+       '{"result":"allow","allow":true,"is_banned":false,"status":200}',
        '{"result":"ok","modifiers":{"max_message_size":65535,"retry_interval":20000,"mountpoint":""}}']
 NO = ["deny", "ignore", "false", "result=deny", '{"result":"deny"}', '\ufeff {"result":"ignore"}\r\n', '{"ok":false}',
       '{"Ok":false,"Error":"x"}', '{"result":{"error":"not_allowed"}}', '{"result":"next"}',
@@ -92,6 +93,8 @@ UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", 
            '{"result":"success","text":"Zugang verweigert"}', '{"isAuthenticated":false}', '{"ok":true,"active":0}']
 LIMITED = ['{"result":"ok","modifiers":{"mountpoint":"x"}}', '{"result":"ok","modifiers":{"client_id":"x"}}',
            '{"result":"allow","publish_acl":[{"pattern":"a"}]}', '{"result":"allow","subscribe_acl":[]}',
+           '{"result":"allow","allow":false}', "result=allow&allowed=0", '{"result":"allow","isBanned":true}',
+           '{"result":"allow","Success":null}', '{"result":"allow","decision":"deny"}',
            '{"result":"allow","ACL":[1]}', '{"result":"allow","clientid_override":"x"}']
 
 
@@ -269,6 +272,23 @@ def ca_replaces_the_authorities_of_the_system(broker):
             broker.reload(plugins=auth(secure.url, ca=private.path("ca.pem")))
             send_connect(broker, "200", "d").expect_refused(0x88, 3)
             assert len(secure.questions) == 1
+
+
+@test
+def the_authorities_of_the_system_are_read_once_until_a_reload(broker):
+    with Authority() as public:
+        own = public.certificate("service")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(own["cert"], own["key"])
+        context.num_tickets = 0     # a resumed session needs no authority
+        trust_in_the_system(broker, public)
+        with contextlib.closing(Service(context)) as secure:
+            broker.reload(plugins=auth(secure.url))
+            send_connect(broker, "cut").expect_refused(0x88, 3)
+            os.truncate(public.path("system/ca-certificates.crt"), 0)
+            broker.client("c", username="200", password="secret").pinged()
+            broker.reload(plugins=auth(secure.url, cache="1s"))
+            send_connect(broker, "200", "d").expect_refused(0x88, 3)
 
 
 run(given=started)

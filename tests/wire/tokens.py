@@ -20,11 +20,11 @@ def encode(data):
     return base64.urlsafe_b64encode(data).rstrip(b"=")
 
 
-def make_token(seconds=600, **claims):
+def make_token(seconds=600, secret=SECRET, **claims):
     """A token that is valid for so long, with the leeway."""
     claims = dict({"sub": "alice", "exp": time.time() + seconds - LEEWAY_S}, **claims)
     text = encode(b'{"alg":"HS256","typ":"JWT"}') + b"." + encode(json.dumps(claims).encode())
-    return text + b"." + encode(hmac.new(SECRET, text, hashlib.sha256).digest())
+    return text + b"." + encode(hmac.new(secret, text, hashlib.sha256).digest())
 
 
 class Guarded(Daemon):
@@ -127,6 +127,34 @@ def the_acl_is_applied_again_to_retained_messages_of_clients_with_tokens(broker)
         set_rules(permission)
         assert has_retained(broker, "a")
         jwt.pop("acl_claim", None)      # in the second round the acl decides alone
+
+
+def expect_of_two_sources(broker, first, second, *tries):
+    """Each try has the number of the source whose secret signs, the claims, and the reason in CONNACK."""
+    secrets = [SECRET, SECRET[::-1]]
+    sources = [{"jwt": {"secret": broker.write_secret("secret%d" % i, secrets[i]), **options}}
+               for i, options in enumerate((first, second))]
+    broker.reload(plugins=[{"name": "auth", "allow_anonymous": True, "sources": sources}])
+    for signer, claims, reason in tries:
+        conversation = broker.open(5)
+        conversation.connect("", password=make_token(secret=secrets[signer], **claims))
+        assert conversation.expect(p.CONNACK).reason == reason, (first, second, signer, claims)
+
+
+@test
+def each_issuer_has_its_own_source_and_cannot_sign_for_another(broker):
+    a, b = {"iss": "a"}, {"iss": "b"}
+    expect_of_two_sources(broker, {"issuer": "a"}, {"issuer": "b"},
+                          (0, a, 0), (1, b, 0), (0, b, 0x86), (1, a, 0x86), (0, {"iss": "c"}, 0x86), (0, {}, 0x86))
+    expect_of_two_sources(broker, {"issuer": "a"}, {}, (1, b, 0), (1, a, 0x86))
+
+
+@test
+def sources_of_one_issuer_may_differ_in_keys_or_audience(broker):
+    expect_of_two_sources(broker, {}, {}, (0, {}, 0), (1, {}, 0), (0, {"seconds": -60}, 0x86))
+    x, y = {"iss": "a", "aud": "x"}, {"iss": "a", "aud": "y"}
+    expect_of_two_sources(broker, {"issuer": "a", "audience": "x"}, {"issuer": "a", "audience": "y"},
+                          (0, x, 0), (1, y, 0), (0, y, 0x86), (1, x, 0x86))
 
 
 run(given=lambda _: Guarded())

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Storms of logins on a simulated clock: ten times as many clients come as can be checked. */
+#include "checks.h"
+#include "fake/plugin-host.h"
+#include "unit.h"
+
+enum { THREADS = 4, CHECK_MS = 200, STEP_MS = 5, STEPS = 12000, TIMEOUT_MS = 10000 };
+
+typedef struct {
+	VmqConnect connect;
+	Check     *check;
+	int64_t    ends_ms;
+} Login;
+
+typedef struct {
+	unsigned n_admitted, n_wasted, n_refused_at_once;
+} Outcome;
+
+static GQueue running; /* of Login */
+
+static void
+start(Check *check)
+{
+	Login *login = check->data;
+
+	login->check = check;
+	login->ends_ms = vmq_now_ms() + CHECK_MS;
+	g_queue_push_tail(&running, login);
+}
+
+static void
+keep(G_GNUC_UNUSED void *login)
+{
+}
+
+/* Returns whether it waits. */
+static bool
+arrive(Checks *checks, Login *login, unsigned number)
+{
+	g_autofree char *address = g_strdup_printf("10.0.%u.%u:1", number / 256, number % 256);
+	const VmqClient  client = {"c", "user", address};
+	const Check      check = {.start = start, .data = login, .free_data = keep};
+	unsigned         n_answers = fake_host.n_answers;
+
+	login->connect = (VmqConnect){
+		.client = &client, .password = vmq_bytes("x"), .due_ms = vmq_now_ms() + TIMEOUT_MS};
+	return checks_add(checks, &check, &login->connect, (VmqTicket){0}) == VMQ_PENDING &&
+	       fake_host.n_answers == n_answers;
+}
+
+static void
+leave(Login *login)
+{
+	if (login->connect.plugin_data != NULL)
+		login->connect.free_plugin_data(g_steal_pointer(&login->connect.plugin_data));
+}
+
+static Outcome
+play(unsigned n_clients, unsigned patience_ms)
+{
+	Checks           *checks = checks_new(THREADS, &(CheckLimits){1000, 100});
+	g_autofree Login *logins = g_new0(Login, n_clients);
+	unsigned          stay = patience_ms / STEP_MS;
+	Outcome           outcome = {0};
+
+	checks_start();
+	fake_host_forget();
+	for (unsigned step = 0; step < n_clients + stay || running.length > 0; step++) {
+		Login *first;
+
+		fake_host.now_us += STEP_MS * 1000l;
+		if (step >= stay && step - stay < n_clients)
+			leave(&logins[step - stay]);
+		while ((first = g_queue_peek_head(&running)) != NULL &&
+		       first->ends_ms <= vmq_now_ms()) {
+			g_queue_pop_head(&running);
+			outcome.n_admitted += first->connect.plugin_data != NULL;
+			outcome.n_wasted += first->connect.plugin_data == NULL;
+			check_finish(first->check, VMQ_REASON_SUCCESS, NULL);
+		}
+		if (step < n_clients)
+			outcome.n_refused_at_once += !arrive(checks, &logins[step], step);
+	}
+	checks_free(checks);
+	return outcome;
+}
+
+START_TEST(no_check_begins_that_would_end_after_the_timeout)
+{
+	Outcome outcome = play(STEPS, TIMEOUT_MS);
+
+	ck_assert_uint_eq(outcome.n_wasted, 0);
+	ck_assert_uint_ge(outcome.n_admitted, STEPS / 10);
+	ck_assert_uint_ge(outcome.n_refused_at_once, (STEPS - outcome.n_admitted) * 9 / 10);
+	ck_assert_int_eq(fake_host_counter("vibemq_auth_late_total"), STEPS - outcome.n_admitted);
+}
+END_TEST
+
+START_TEST(few_checks_are_wasted_on_clients_that_give_up_earlier)
+{
+	for (unsigned patience_ms = 1000; patience_ms < TIMEOUT_MS; patience_ms *= 3) {
+		Outcome outcome = play(STEPS, patience_ms);
+
+		ck_assert_uint_ge(outcome.n_admitted, STEPS / 10 * 95 / 100);
+	}
+}
+END_TEST
+
+START_TEST(nobody_is_refused_while_the_queue_ends_in_time)
+{
+	Outcome outcome = play(180, TIMEOUT_MS);
+
+	ck_assert_uint_eq(outcome.n_admitted, 180);
+}
+END_TEST
+
+UNIT_MAIN("auth-checks", no_check_begins_that_would_end_after_the_timeout,
+          few_checks_are_wasted_on_clients_that_give_up_earlier,
+          nobody_is_refused_while_the_queue_ends_in_time)
