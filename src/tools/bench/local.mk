@@ -26,7 +26,7 @@ EXTRA_PROGRAMS += tests/bench/floor
 tests_bench_floor_SOURCES = tests/bench/floor.c
 tests_bench_floor_LDADD = $(GLIB_LIBS)
 EXTRA_DIST += tests/bench/broker.py tests/bench/brokers.py tests/bench/compare.py tests/bench/confine.py \
-	tests/bench/backends.py tests/bench/failover.py tests/bench/flame.py tests/bench/fleet.py \
+	tests/bench/backends.py tests/bench/failover.py tests/bench/flame.py tests/bench/fleet.py tests/bench/logins.py \
 	tests/bench/machine.py tests/bench/report.py tests/bench/scenarios.py
 
 if HAVE_CHECK
