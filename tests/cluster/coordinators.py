@@ -87,6 +87,10 @@ def two_nodes_fail_over_through_an_api_server_with_an_ipv6_address(folder):
             mock.tokens, mock.fault = {"third.token"}, None
         with coordinated.recovery(nodes):
             write(folder, "token", "third.token")
+        with coordinated.problem(nodes, "update is forbidden; bind a Role"):
+            mock.is_read_only = True
+        with coordinated.recovery(nodes):
+            mock.is_read_only = False
         coordinated.check_failover(nodes[2], nodes[1])
         assert list(mock.objects) == ["vibemq-map"]
 
@@ -101,6 +105,18 @@ def nodes_get_their_password_before_etcd_asks_for_it(folder):
         etcd.call("auth/user/grant", user="root", role="root")
         etcd.call("auth/enable")
         coordinated.check_failover(nodes[2], nodes[1])
+
+
+@test
+@within(300)
+def a_full_etcd_is_reported_before_a_failover_needs_it(folder):
+    with Etcd() as etcd, Cluster(2, **QUICK, **in_etcd(folder, endpoints=[etcd.url])) as nodes:
+        coordinated.await_copies(nodes)
+        alarm = {"memberID": etcd.call("maintenance/status")["leader"], "alarm": "NOSPACE"}
+        with coordinated.problem(nodes, "space exceeded; compact and defragment"):
+            etcd.call("maintenance/alarm", action="ACTIVATE", **alarm)
+        with coordinated.recovery(nodes):
+            etcd.call("maintenance/alarm", action="DEACTIVATE", **alarm)
 
 
 class Gateway(Handler):

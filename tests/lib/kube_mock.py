@@ -55,6 +55,7 @@ class KubeMock(http.server.ThreadingHTTPServer):
         self.ca_file, key = os.path.join(folder, "ca.crt"), os.path.join(folder, "server.key")
         self.token_file = os.path.join(folder, "token")
         self.lock = threading.Lock()
+        self.is_read_only = False
         self.objects, self.version, self.fault, self.tokens = {}, 0, None, set(TOKENS.values())
         for name, token in TOKENS.items():
             with open(os.path.join(folder, name), "w") as file:
@@ -84,6 +85,7 @@ class KubeMock(http.server.ThreadingHTTPServer):
         self.server_close()
 
     def answer(self, method, path, authorization, body):
+        path, _, query = path.partition("?")
         place = re.fullmatch(r"/api/v1/namespaces/([^/]+)/configmaps(?:/([^/]+))?", path)
         if self.fault is not None:
             return self.fault
@@ -106,7 +108,9 @@ class KubeMock(http.server.ThreadingHTTPServer):
             return failure(409, "Conflict", "it has changed")
         if old.get("immutable"):
             return failure(422, "Invalid", "it is immutable")
-        return self.store(200, name, new)
+        if self.is_read_only:
+            return failure(403, "Forbidden", "update is forbidden")
+        return (200, new) if query == "dryRun=All" else self.store(200, name, new)
 
     def store(self, code, name, new):
         self.version += 1

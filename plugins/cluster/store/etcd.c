@@ -43,7 +43,10 @@ take_refusal(Remote *remote, JsonNode *answer)
 		kind = REMOTE_ERROR_DENIED;
 	else if (code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED)
 		kind = REMOTE_ERROR_UNREACHABLE;
-	remote_fail(remote, kind, why, NULL);
+	remote_fail(remote, kind, why,
+	            strstr(why, "space exceeded") != NULL
+	                    ? "compact and defragment etcd, and run \"etcdctl alarm disarm\""
+	                    : NULL);
 }
 
 /* NULL: it has failed. */
@@ -161,6 +164,16 @@ on_write(Remote *remote, void *data, const char *base64)
 	return succeeded != NULL && json_node_get_boolean(succeeded);
 }
 
+/* etcd checks rights and space also for a write whose condition is false. */
+static void
+on_rehearse(Remote *remote, void *data)
+{
+	Etcd *etcd = data;
+
+	etcd->revision = INT64_MAX;
+	on_write(remote, etcd, "");
+}
+
 static void
 on_free(void *data)
 {
@@ -183,6 +196,7 @@ static const RemoteOps ops = {
 					 "gateway, and look into its log",
 	.read = on_read,
 	.write = on_write,
+	.rehearse = on_rehearse,
 	.free = on_free,
 };
 

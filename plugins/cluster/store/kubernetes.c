@@ -177,6 +177,20 @@ on_write(Remote *remote, void *data, const char *base64)
 }
 
 static void
+on_rehearse(Remote *remote, void *data)
+{
+	const Kubernetes *kube = data;
+	g_autoptr(JsonNode) answer = NULL;
+	g_autofree char *path = g_strconcat(kube->path, "?dryRun=All", NULL);
+	g_autofree char *json = json_to_string(kube->object, false);
+	long             status = call(remote, kube, "PUT", path, json, &answer);
+
+	/* These say nothing about a real write: no dry runs here, or a change since the read. */
+	if (status > 400 && status != 404 && status != 409)
+		take_refusal(remote, kube, answer, status);
+}
+
+static void
 on_free(void *data)
 {
 	Kubernetes *kube = data;
@@ -201,6 +215,7 @@ static const RemoteOps ops = {
 		"check that api_server is the API server of Kubernetes, and look into its log",
 	.read = on_read,
 	.write = on_write,
+	.rehearse = on_rehearse,
 	.free = on_free,
 };
 

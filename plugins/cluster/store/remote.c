@@ -226,8 +226,13 @@ try_endpoint(Remote *remote)
 {
 	const Map *next = remote->running.next;
 
-	if (!should_write(remote))
+	if (!should_write(remote)) {
+		/* A refusal should be known before a failover needs the write, but must hide no news. */
+		if (next == NULL && remote->answer != NULL &&
+		    remote->answer->version == remote->running.known)
+			remote->ops->rehearse(remote, remote->data);
 		return;
+	}
 
 	VmqBytes         bytes = wire_view(next->encoded);
 	g_autofree char *base64 = g_base64_encode(bytes.data, bytes.size);

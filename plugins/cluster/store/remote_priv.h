@@ -23,6 +23,9 @@ typedef struct {
 	/* Follows a read. False: somebody else has written since, or it has failed. */
 	bool (*write)(Remote *remote, void *data, const char *base64);
 
+	/* Follows a read that found a map. Fails if a write would be refused, and changes nothing. */
+	void (*rehearse)(Remote *remote, void *data);
+
 	void (*free)(void *data);
 } RemoteOps;
 
