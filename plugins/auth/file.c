@@ -25,6 +25,15 @@ find_remedy(const char *path, int code, const char *if_missing)
 	return if_missing;
 }
 
+/* A node that restarts itself is given the files that it had read, also those that are gone. */
+static bool
+is_inherited(const char *path)
+{
+	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, 0, NULL);
+
+	return text != NULL;
+}
+
 /*
  * Errors name the line of the configuration that names the file. Only regular files are accepted: the
  * broker would wait forever for the end of a pipe, and a device may have no end.
@@ -43,6 +52,8 @@ file_check(const VmqConf *conf, const char *key, const char *if_missing, GError 
 	else if (S_ISDIR(status.st_mode))
 		code = EISDIR;
 
+	if (code != 0 && is_inherited(path))
+		return true;
 	if (code != 0)
 		vmq_conf_set_error(conf, error, key, "cannot read \"%s\": %s; %s", path,
 		                   g_strerror(code), find_remedy(path, code, if_missing));
