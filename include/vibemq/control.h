@@ -55,6 +55,13 @@ typedef enum {
 	VMQ_COMMAND_RECORD = 8, /* the first line of an answer stands for itself, not for a table */
 
 	/*
+	 * It changes what the journal keeps, so it is refused while the node acknowledges nothing. If
+	 * some of its arguments have `changes`, that applies only with one of them. Also without this
+	 * flag, the lines of a command that changes something wait until what it has written is safe.
+	 */
+	VMQ_COMMAND_DURABLE = 32,
+
+	/*
 	 * A step of something that vibemqctl does, such as a backup. It is not listed, and runs only
 	 * for the control socket of a node.
 	 */
@@ -118,6 +125,7 @@ typedef enum {
 	VMQ_ASK_ONLY_HERE = 2,  /* no other node is asked */
 	VMQ_ASK_PAYLOADS =
 		4, /* VMQ_ARGUMENT_VALUES is allowed; it is with VMQ_ASK_ONLY_HERE, too */
+	VMQ_ASK_IS_CHANGE = 8,      /* for VmqOtherNodes.ask(): this request changes something */
 	VMQ_ASK_INTERNAL = 1 << 10, /* commands with VMQ_COMMAND_INTERNAL are allowed */
 } VmqAskFlags;
 
@@ -143,6 +151,9 @@ VMQ_EXPORT VmqAsk *vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes reque
  * only part of the answer.
  */
 #define VMQ_ANSWER_ERROR "{\"type\":\"error\""
+
+/* Only the error of a change that the node could not make safe has this member. */
+#define VMQ_ANSWER_OUTCOME ",\"outcome\":"
 
 /* ---- other nodes ---- */
 

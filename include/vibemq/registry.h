@@ -70,7 +70,8 @@ typedef struct {
 /*
  * Ends a command that has changed the registry; its run() returns the result. When the change is safe in
  * the journal, the answer gets a line "changed" with the three texts. Lines "warning" follow if the
- * change will not survive a restart, or has not been sent to some node.
+ * change will not survive a restart, or has not been sent to some node. If it does not become safe,
+ * the answer gets an error instead.
  */
 VMQ_EXPORT VmqAnswerState vmq_registry_confirm(VmqSaving *saving, VmqAnswer *answer,
                                                const char *what, const char *name,

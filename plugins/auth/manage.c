@@ -472,7 +472,7 @@ end_list(G_GNUC_UNUSED void *state, uint64_t position)
 	{.name = (what_), .value = "PATTERN", .is_first = true, \
 	 .help = "only names that are like this: * stands for any text, ? for a character"}, \
 	{.name = "after", .value = "NAME", .help = "only names that come after this one"}
-#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES)
+#define CHANGES (VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE)
 
 static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};

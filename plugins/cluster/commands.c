@@ -27,6 +27,7 @@ typedef struct {
 	VmqLinesFunc on_lines; /* NULL: it is a served one */
 	void        *data;
 	int64_t      asked_ms;
+	bool         may_have_changed; /* it is a change, and was sent */
 	bool         is_answered; /* the peer has said that it lives */
 	bool         is_done;     /* the last part has come */
 
@@ -167,6 +168,7 @@ ask(void *state, const char *node, VmqBytes request, unsigned flags, VmqLinesFun
 
 	running->on_lines = on_lines;
 	running->data = data;
+	running->may_have_changed = flags & VMQ_ASK_IS_CHANGE && get_link(commands, node) != NULL;
 	send_step(running, flags & VMQ_ASK_MAY_CHANGE ? FRAME_COMMAND_CHANGE : FRAME_COMMAND_READ,
 	          request);
 	return running;
@@ -196,8 +198,11 @@ give_up(Running *running, const char *why)
 	for (char *at = node; *at != '\0'; at++)
 		if ((unsigned char) *at < ' ' || *at == '"' || *at == '\\')
 			*at = '?';
-	line = g_strdup_printf("{\"type\":\"error\",\"node\":\"%s\",\"error\":\"%s\"}\n", node,
-	                       why);
+	line = g_strdup_printf(
+		VMQ_ANSWER_ERROR ",\"node\":\"%s\",\"error\":\"%s%s\"}\n", node, why,
+		running->may_have_changed
+			? ", and may have made the change or not\"" VMQ_ANSWER_OUTCOME "\"unknown"
+			: "");
 
 	running->is_done = true;
 	running->on_lines(NULL, vmq_bytes(line), true, running->data);

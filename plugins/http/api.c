@@ -26,14 +26,27 @@ are_errors(VmqBytes lines)
 	return lines.size > 0;
 }
 
+static bool
+contains(VmqBytes lines, const char *text)
+{
+	return lines.size > 0 && memmem(lines.data, lines.size, text, strlen(text)) != NULL;
+}
+
+static const char *
+choose_status(VmqBytes lines, bool is_last)
+{
+	if (contains(lines, VMQ_ANSWER_ERROR) && contains(lines, VMQ_ANSWER_OUTCOME))
+		return "503 Service Unavailable";
+	return is_last && are_errors(lines) ? "400 Bad Request" : "200 OK";
+}
+
 static void
 on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 {
 	Call *call = data;
 
 	if (!call->has_begun)
-		exchange_begin(call->exchange,
-		               is_last && are_errors(lines) ? "400 Bad Request" : "200 OK", TYPE);
+		exchange_begin(call->exchange, choose_status(lines, is_last), TYPE);
 	call->has_begun = true;
 
 	bool has_room = exchange_write(call->exchange, lines);

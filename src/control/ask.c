@@ -8,7 +8,9 @@
 #include "control/commands.h"
 
 #include "control/audit.h"
+#include "control/confirm.h"
 #include "core/core.h"
+#include "journal/journal.h"
 
 #include <vibemq/loop.h>
 
@@ -18,12 +20,18 @@
 /* The same for one that changes something, and waits for a disk: scripts give many of these. */
 #define CHANGE_LATER_MS 3
 
+/* The answer of a durable command is one part if it is smaller than this. */
+#define HELD_BYTES (32 * 1024)
+
 typedef struct {
 	VmqAsk *ask;
 	void   *asked;   /* of VmqOtherNodes; NULL: this node */
 	bool    waits;   /* for vmq_ask_next() */
 	bool    is_done; /* its last part has come */
 } Source;
+
+/* What the command does on this node; see confirm.h. */
+typedef enum { STEP_RUNS, STEP_AWAITS_SERVICE, STEP_AWAITS_JOURNAL } Step;
 
 struct VmqAsk {
 	VmqLinesFunc on_lines;
@@ -34,12 +42,17 @@ struct VmqAsk {
 	unsigned     n_left; /* sources that are not done */
 	Audit       *audit;  /* NULL: nothing is to be logged, or nothing more */
 
-	/* Errors are held back as long as all nodes may refuse the request. NULL: some node has not. */
+	/*
+	 * The first part should tell whether the command has failed. So errors are held back as long as
+	 * all nodes may refuse it, and so are the lines of a durable one. NULL: that part has left.
+	 */
 	GByteArray *held;
 
 	/* The part that is made on this node. */
 	VmqAnswer      answer;
 	VmqAnswerState state;
+	Step           step;
+	VmqSaving      wait;
 	unsigned       worker;
 	uint64_t       position;
 	VmqTimer      *later;
@@ -90,6 +103,13 @@ pass_on(VmqAsk *ask, VmqBytes lines, bool has_ended)
 		ask->on_lines(ask, lines, has_ended, ask->data);
 }
 
+static bool
+should_hold(const VmqAsk *ask, VmqBytes lines)
+{
+	return answer_find_error(lines).size == lines.size ||
+	       (request_is_durable(&ask->request) && ask->held->len + lines.size < HELD_BYTES);
+}
+
 static void
 deliver(Source *source, VmqBytes lines, bool is_last)
 {
@@ -107,10 +127,12 @@ deliver(Source *source, VmqBytes lines, bool is_last)
 
 	bool has_ended = ask->n_left == 0 || ask->request.n_lines == 0;
 
-	if (ask->held != NULL && !has_ended && answer_find_error(lines).size == lines.size)
-		g_byte_array_append(ask->held, lines.data, (guint) lines.size);
-	else
+	if (ask->held == NULL || has_ended || !should_hold(ask, lines)) {
 		pass_on(ask, lines, has_ended);
+		return;
+	}
+	g_byte_array_append(ask->held, lines.data, (guint) lines.size);
+	vmq_ask_next(ask);
 }
 
 /* Frees what the command keeps for the worker. */
@@ -178,6 +200,10 @@ on_part(void *data)
 		destroy(ask);
 		return;
 	}
+	if (ask->step != STEP_RUNS) {
+		vmq_timer_set(ask->later, CHANGE_LATER_MS);
+		return;
+	}
 	if (ask->state == VMQ_ANSWER_DONE && !is_last) {
 		end_worker(ask);
 		ask->worker++;
@@ -192,16 +218,38 @@ on_part(void *data)
 	}
 }
 
-/* On the worker that makes the part. Control does not touch `ask` meanwhile, but for is_freed. */
 static void
-run_part(void *data)
+run_command(VmqAsk *ask)
 {
-	VmqAsk        *ask = data;
 	const Command *command = ask->request.command;
+	uint64_t       n_written = journal_bytes();
 
 	g_string_truncate(ask->answer.text, 0);
 	ask->state =
 		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
+
+	/* An internal command is one of many steps, of which only the last one has to wait. */
+	if (journal_bytes() == n_written || !ask->request.changes || ask->answer.has_error ||
+	    command->command->flags & VMQ_COMMAND_INTERNAL)
+		return;
+	ask->step = STEP_AWAITS_JOURNAL;
+	ask->wait = (VmqSaving){0};
+}
+
+/* On the worker that makes the part. Control does not touch `ask` meanwhile, but for is_freed. */
+static void
+run_part(void *data)
+{
+	VmqAsk *ask = data;
+
+	if (ask->step == STEP_AWAITS_SERVICE &&
+	    confirm_await_service(&ask->wait, &ask->answer) == VMQ_ANSWER_DONE)
+		ask->step = STEP_RUNS;
+	if (ask->step == STEP_RUNS && !ask->answer.has_error)
+		run_command(ask);
+	if (ask->step == STEP_AWAITS_JOURNAL &&
+	    confirm_await_journal(&ask->wait, &ask->answer) == VMQ_ANSWER_DONE)
+		ask->step = STEP_RUNS;
 	if (ask->answer.has_error)
 		ask->state = VMQ_ANSWER_DONE;
 	vmq_invoke(0, on_part, ask, on_dropped);
@@ -298,6 +346,8 @@ ask_others(VmqAsk *ask, VmqBytes json, unsigned flags)
 	if (others.ops == NULL || flags & VMQ_ASK_ONLY_HERE ||
 	    (request->node == NULL && request->command->command->flags & VMQ_COMMAND_ONE_NODE))
 		return;
+	if (request->changes)
+		what.flags |= VMQ_ASK_IS_CHANGE;
 	others.ops->names(others.state, ask_other, &what);
 }
 
@@ -340,6 +390,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	if (is_valid)
 		audit_begin(ask->audit);
 	if (is_valid && runs_here(&ask->request, flags)) {
+		ask->step = request_is_durable(&ask->request) ? STEP_AWAITS_SERVICE : STEP_RUNS;
 		add_source(ask);
 		ask_others(ask, request, flags);
 		start_part(ask);

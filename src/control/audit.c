@@ -11,7 +11,7 @@
 struct Audit {
 	GString *line; /* who, and the command */
 	bool     has_right;
-	bool     has_effect; /* some node has answered with something else than an error */
+	bool     has_effect; /* some node may have changed something */
 	GString *error;      /* the first one, with its node; NULL: none */
 };
 
@@ -100,6 +100,9 @@ audit_take(Audit *audit, VmqBytes lines, bool is_last)
 	VmqBytes error = answer_find_error(lines);
 
 	audit->has_effect |= error.size < lines.size || (is_last && error.size == 0);
+	audit->has_effect |=
+		error.size > 0 && g_strstr_len((const char *) error.data, (gssize) error.size,
+	                                       VMQ_ANSWER_OUTCOME "\"unknown\"") != NULL;
 	if (error.size > 0 && audit->error == NULL)
 		audit->error = describe_error(error);
 }

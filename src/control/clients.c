@@ -420,6 +420,7 @@ static const VmqArgument arguments_of_kick[] = {
          .value = "NETWORK",
          .help = "all clients from this IP address, or a network like 10.0.0.0/8"},
 	{.name = "end_session",
+         .changes = true,
          .help = "end the session, too: its subscriptions and messages are lost"},
 	{.name = NULL},
 };
@@ -448,7 +449,7 @@ const VmqCommand clients_commands[] = {
 	{.name = "kick",
          .help = "closes the connections of a client, a user or a network",
          .arguments = arguments_of_kick,
-         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
          .run = run_kick},
 	{.name = "flapping",
          .help = "lists the clients that connect again and again",

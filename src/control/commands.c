@@ -269,6 +269,19 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 	return false;
 }
 
+bool
+request_is_durable(const VmqRequest *request)
+{
+	const VmqCommand *command = request->command->command;
+	bool              needs_argument = false, has_argument = false;
+
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		needs_argument |= at->changes;
+		has_argument |= at->changes && vmq_request_get(request, at->name) != NULL;
+	}
+	return command->flags & VMQ_COMMAND_DURABLE && needs_argument == has_argument;
+}
+
 void
 request_clear(VmqRequest *request)
 {

@@ -35,3 +35,5 @@ struct VmqRequest {
  */
 bool request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer);
 void request_clear(VmqRequest *request);
+
+bool request_is_durable(const VmqRequest *request); /* see VMQ_COMMAND_DURABLE */

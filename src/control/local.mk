@@ -4,7 +4,7 @@ libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/as
 	src/control/clients.h src/control/commands.c src/control/commands.h src/control/control.h \
 	src/control/history.c src/control/history.h src/control/messages.c src/control/messages.h src/control/socket.c src/control/top.c \
 	src/control/top.h src/control/watch.c src/control/watch.h \
-	src/control/banning.c src/control/banning.h src/control/confirm.c src/control/facts.c src/control/facts.h \
+	src/control/banning.c src/control/banning.h src/control/confirm.c src/control/confirm.h src/control/facts.c src/control/facts.h \
 	src/control/why.c src/control/why.h
 libcontrol_la_SOURCES += src/control/backup.c src/control/backup.h src/control/restore.c src/control/restore.h
 libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/find.c src/control/find.h \
@@ -16,6 +16,7 @@ libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
+dist_check_SCRIPTS += tests/cluster/safe_changes.py
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-answers

@@ -7,6 +7,7 @@
 #include "core/core.h"
 #include "core/publish.h"
 #include "core/retained.h"
+#include "journal/journal.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
 
@@ -15,14 +16,16 @@
 /* The most nodes of the tree of topics that one part visits: about a millisecond. */
 #define STEPS_AT_ONCE 5000
 
-static void
+#define DISK_IS_FULL "the disk of the journal is full: free some space"
+
+static VmqReason
 clear(const VmqMsg *msg)
 {
 	VmqDraft draft = VMQ_DRAFT_INIT;
 
 	draft.topic = msg_topic(msg);
 	draft.retain = true;
-	publish_submit(&draft);
+	return publish_submit(&draft);
 }
 
 void
@@ -61,11 +64,17 @@ run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 	                          STEPS_AT_ONCE, found) == 0)
 		return VMQ_ANSWER_DONE;
 	for (unsigned i = 0; i < found->len; i++) {
+		VmqReason reason = clears ? clear(found->pdata[i]) : VMQ_REASON_SUCCESS;
+
+		if (vmq_reason_is_failure(reason)) {
+			vmq_answer_error(answer, "not all messages were cleared: %s",
+			                 journal_is_full() ? DISK_IS_FULL
+			                                   : vmq_reason_name(reason));
+			return VMQ_ANSWER_DONE;
+		}
 		vmq_answer_line(answer, "retained");
 		vmq_answer_bytes(answer, "topic", msg_topic(found->pdata[i]));
 		messages_put(request, answer, found->pdata[i], VALUE_MAX_BYTES);
-		if (clears)
-			clear(found->pdata[i]);
 	}
 	return VMQ_ANSWER_MORE;
 }
@@ -109,6 +118,10 @@ check_draft(const VmqDraft *draft)
 		return "no message can be retained (limits.retained_available)";
 	if (draft->topic.size + draft->payload.size > limits->max_packet_size)
 		return "the message is larger than limits.max_packet_size";
+	/* With QoS 0 it would be retained now, and written only when there is room. */
+	if (draft->retain && draft->payload.size > 0 && journal_is_open() &&
+	    !journal_has_room(sizeof(VmqMsg) + draft->topic.size + draft->payload.size, true))
+		return DISK_IS_FULL;
 	return NULL;
 }
 
@@ -175,12 +188,12 @@ const VmqCommand messages_commands[] = {
 	{.name = "publish",
          .help = "publishes a message",
          .arguments = arguments_of_publish,
-         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
          .run = run_publish},
 	{.name = "retained",
          .help = "lists retained messages",
          .arguments = arguments,
-         .flags = VMQ_COMMAND_ONE_NODE,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_DURABLE,
          .run = run_retained,
          .end = end_retained},
 	{.name = NULL},

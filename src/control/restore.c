@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "control/commands.h"
+#include "control/confirm.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/publish.h"
@@ -293,10 +294,15 @@ run_sync(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 {
 	(void) unused;
 	(void) request;
-	(void) answer;
 	if (*position == 0)
-		*position = vmq_journal_mark();
-	return vmq_journal_is_safe(*position) ? VMQ_ANSWER_DONE : VMQ_ANSWER_LATER;
+		*position = (uintptr_t) g_new0(VmqSaving, 1);
+	return confirm_await_journal((VmqSaving *) (uintptr_t) *position, answer);
+}
+
+static void
+end_sync(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	g_free((VmqSaving *) (uintptr_t) position);
 }
 
 static const VmqArgument arguments_of_write[] = {
@@ -318,11 +324,13 @@ const VmqCommand restore_commands[] = {
 	{.name = "restore-write",
          .help = "loads a part of a backup",
          .arguments = arguments_of_write,
-         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES,
+         .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES |
+                  VMQ_COMMAND_DURABLE,
          .run = run_write},
 	{.name = "restore-sync",
          .help = "waits until the journal is safe",
          .flags = VMQ_COMMAND_INTERNAL | VMQ_COMMAND_EACH_WORKER,
-         .run = run_sync},
+         .run = run_sync,
+         .end = end_sync},
 	{.name = NULL},
 };

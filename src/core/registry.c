@@ -419,12 +419,18 @@ vmq_registry_check(const char *key, const char *value, GError **error)
 	return true;
 }
 
+bool
+registry_is_open(void)
+{
+	return registry.is_open && !core.is_stopping;
+}
+
 static bool
 check_open(GError **error)
 {
 	const char *hold = hold_explain();
 
-	if (registry.is_open && !core.is_stopping)
+	if (registry_is_open())
 		return true;
 	if (hold == NULL || core.is_stopping)
 		return refuse(error,

@@ -19,6 +19,7 @@ void registry_restore(const Image *image);
 
 /* Everything is restored. Earlier changes are refused, because the journal would not get them. */
 void registry_open(void);
+bool registry_is_open(void); /* until the broker stops */
 
 /* Entries and tombstones. */
 unsigned registry_count(void);

@@ -80,6 +80,12 @@ has_persistent_session(const Conn *conn)
 }
 
 bool
+conns_are_cut_off(void)
+{
+	return is_cut_off;
+}
+
+bool
 conn_close_if_cut_off(Conn *conn)
 {
 	if (!is_cut_off || !has_persistent_session(conn))

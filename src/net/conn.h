@@ -34,6 +34,7 @@ void conns_close_oldest(unsigned n, VmqReason reason);
  * disconnected and refused. Called on control, for all workers.
  */
 void conns_set_cut_off(bool is_cut_off);
+bool conns_are_cut_off(void); /* any thread */
 
 /* Disconnects clients whose listener has lost their key, or wants a user name now. On control, for all workers. */
 void conns_check_listeners(void);

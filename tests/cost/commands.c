@@ -80,6 +80,7 @@ stop(void)
 static void
 measure(const char *request, unsigned n_lines)
 {
+	registry_open();
 	cost_start();
 
 	g_autofree char *text = ask(request);

@@ -67,3 +67,20 @@ class Broker(Daemon):
         with socket.create_connection(self.address(), 20 * PATIENCE) as talk:
             talk.sendall(request)
             return b"".join(iter(lambda: talk.recv(65536), b""))
+
+
+def add_http(node):
+    """Gives a node that was not started yet the plugin http, for fetch()."""
+    path = write(node, "token", TOKEN)
+    node.settings["plugins"].append({"name": "http", "address": "127.0.0.1:0", "token_file": path})
+
+
+def fetch(node, path, method="GET"):
+    """Returns the status and the text of an answer."""
+    connection = http.client.HTTPConnection(node.logged(r"http: .*http://([\d.]+:\d+)").group(1), timeout=60 * PATIENCE)
+    try:
+        connection.request(method, path, headers={"Authorization": "Bearer " + TOKEN})
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+    finally:
+        connection.close()
