@@ -110,6 +110,32 @@ VMQ_EXPORT void vmq_commands_add(VmqHost *host, const VmqCommand *commands, void
 /* Gives the answer of "status" another member, or takes it away if `value` is NULL. Copies both. */
 VMQ_EXPORT void vmq_status_set(const char *key, const char *value);
 
+/* ---- health ---- */
+
+typedef enum {
+	VMQ_HEALTHY,
+	VMQ_DEGRADED,    /* the node serves clients, but something has failed */
+	VMQ_NOT_SERVING, /* it is not ready, or acknowledges nothing */
+} VmqHealthLevel;
+
+/* A check is called whenever the verdict is wanted, and reports what is wrong. Add it in init(). */
+typedef struct VmqHealth VmqHealth;
+typedef void (*VmqHealthCheck)(void *state, VmqHealth *health);
+VMQ_EXPORT void vmq_health_add_check(VmqHost *host, VmqHealthCheck check, void *state);
+
+/*
+ * `cause` is one word for programs, and `format` makes the reason. If `remedy` is NULL, it is the end
+ * of that text, behind the last ": " or "; ". The first problem of the worst level is the verdict.
+ */
+VMQ_EXPORT void vmq_health_report(VmqHealth *health, VmqHealthLevel level, const char *cause,
+                                  const char *remedy, const char *format, ...) G_GNUC_PRINTF(5, 6);
+
+/* Has "status" list a node that cannot answer. */
+VMQ_EXPORT void vmq_health_list_down(VmqHealth *health, const char *node);
+
+/* Adds the verdict to a line: "health", and if there is a problem "cause", "reason" and "remedy". */
+VMQ_EXPORT void vmq_answer_health(VmqAnswer *answer);
+
 /* ---- running a command ---- */
 
 typedef struct VmqAsk VmqAsk;

@@ -8,6 +8,7 @@
 #include "commands.h"
 
 #include "failover/member.h"
+#include "health.h"
 #include "relay/peer.h"
 
 #include <vibemq/control.h>
@@ -341,15 +342,35 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 	                          member_has_replica(cluster->member, peer->entry.journal));
 }
 
+/* A dead node whose journal has retired. */
+static void
+put_former_peer(VmqAnswer *answer, const char *name)
+{
+	vmq_answer_line(answer, "peer");
+	vmq_answer_text(answer, "peer", name);
+	vmq_answer_text(answer, "state", "dead; failed over");
+	vmq_answer_number(answer, "unacknowledged", 0);
+	vmq_answer_number(answer, "acknowledged", 0);
+	vmq_answer_number(answer, "filters", 0);
+	vmq_answer_switch(answer, "copy_is_here", false);
+}
+
 static VmqAnswerState
 run_peers(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
 	const Commands *commands = state;
+	g_autoptr(GPtrArray) down = health_find_down(commands->cluster);
+	g_autoptr(GHashTable) listed = g_hash_table_new(g_str_hash, g_str_equal);
 
 	(void) request;
 	(void) position;
-	FOR_EACH_PEER (peer, commands->cluster)
+	FOR_EACH_PEER (peer, commands->cluster) {
 		put_peer(answer, peer);
+		g_hash_table_add(listed, peer->name);
+	}
+	for (unsigned i = 0; i < down->len; i++)
+		if (g_hash_table_add(listed, down->pdata[i]))
+			put_former_peer(answer, down->pdata[i]);
 	return VMQ_ANSWER_DONE;
 }
 

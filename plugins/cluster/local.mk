@@ -98,6 +98,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/commands.c plugins/cluster/commands.h \
 	plugins/cluster/entries.c plugins/cluster/entries.h \
 	plugins/cluster/goodbye.c plugins/cluster/goodbye.h \
+	plugins/cluster/health.c plugins/cluster/health.h \
 	plugins/cluster/map_commands.c plugins/cluster/map_commands.h \
 	plugins/cluster/options.c plugins/cluster/options.h \
 	plugins/cluster/pending.c plugins/cluster/pending.h \

@@ -3,6 +3,7 @@
 #include "map_commands.h"
 
 #include "failover/member.h"
+#include "health.h"
 #include "store/voters.h"
 
 #include <vibemq/control.h>
@@ -159,6 +160,7 @@ put_summary(VmqAnswer *answer, const Cluster *cluster, const Agent *agent, const
 	vmq_answer_text(answer, "coordinator", cluster->coordinator);
 	vmq_answer_switch(answer, "survives", weakness == NULL);
 	vmq_answer_text(answer, "verdict", verdict);
+	vmq_answer_health(answer);
 }
 
 static void
@@ -277,7 +279,7 @@ run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	if (map == NULL)
 		return VMQ_ANSWER_DONE;
 
-	g_auto(GStrv) names = g_strsplit(list, ",", map_find_name(map, list) != NULL ? 1 : -1);
+	g_auto(GStrv) names = g_strsplit(list, ",", map_find_known_disk(map, list) != 0 ? 1 : -1);
 
 	if (is_first &&
 	    !begin_removal(agent, names, vmq_request_get(request, "force") != NULL, answer))
@@ -285,7 +287,7 @@ run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	if (is_first)
 		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;
 	for (char **name = names; *name != NULL; name++)
-		is_any_left |= map_find_name(map, *name) != NULL;
+		is_any_left |= map_find_known_disk(map, *name) != 0;
 	if (is_any_left && (uint64_t) vmq_now_ms() < *position)
 		return VMQ_ANSWER_LATER;
 	if (is_any_left) {
@@ -409,4 +411,5 @@ void
 map_commands_add(Cluster *cluster)
 {
 	vmq_commands_add(cluster->host, table, cluster);
+	health_add_check(cluster);
 }

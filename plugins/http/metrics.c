@@ -2,6 +2,7 @@
 /* metrics.c - the state of this node, as Prometheus reads it */
 #include "metrics.h"
 
+#include <vibemq/control.h>
 #include <vibemq/hash.h>
 #include <vibemq/metrics.h>
 
@@ -171,6 +172,26 @@ put_hold(GString *out, JsonArray *lines)
 	}
 }
 
+/* The level has no labels, so that an alert's time does not begin again with each new reason. */
+static void
+put_health(GString *out, JsonObject *status)
+{
+	static const char *const labels[] = {"health", "cause", "reason", "remedy"};
+	const char              *health = json_object_get_string_member(status, "health");
+
+	put_head(out, "vibemq_health", "0: healthy, 1: degraded, 2: not serving", "gauge");
+	g_string_append_printf(out, "vibemq_health %d\n",
+	                       g_str_equal(health, "healthy")    ? VMQ_HEALTHY
+	                       : g_str_equal(health, "degraded") ? VMQ_DEGRADED
+	                                                         : VMQ_NOT_SERVING);
+	put_head(out, "vibemq_health_info", "The verdict, its reason and its remedy", "gauge");
+	g_string_append(out, "vibemq_health_info");
+	for (size_t i = 0; i < G_N_ELEMENTS(labels); i++)
+		put_label(out, labels[i],
+		          json_object_get_string_member_with_default(status, labels[i], ""));
+	g_string_append(out, " 1\n");
+}
+
 /* In Prometheus, a bucket includes all smaller ones. */
 static void
 put_histogram(const VmqHistogram *histogram, void *data)
@@ -205,6 +226,7 @@ metrics_print(JsonArray *lines)
 	for (unsigned i = 0; i < G_N_ELEMENTS(group_series); i++)
 		put_group_series(out, &group_series[i], lines);
 	put_hold(out, lines);
+	put_health(out, json_array_get_object_element(lines, 0));
 	vmq_counter_foreach(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);
 	return g_string_free(out, FALSE);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "control/facts.h"
+#include "control/health.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/memory.h"
@@ -52,11 +53,11 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	const CoreCounters *counters = &core.counters;
 
 	(void) unused;
-	(void) request;
 	(void) position;
 	vmq_answer_line(answer, "status");
 	vmq_answer_text(answer, "state", broker->get_state());
 	put_hold(answer);
+	vmq_answer_health(answer);
 	vmq_answer_text(answer, "version", PACKAGE_VERSION);
 	if (version_commit[0] != '\0')
 		vmq_answer_text(answer, "commit", version_commit);
@@ -74,6 +75,7 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		vmq_answer_number(answer, "memory_limit_bytes",
 		                  (int64_t) core_limits()->memory_limit);
 	facts_put(answer);
+	health_put_down(request, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -261,6 +263,7 @@ operate_start(const Operations *operations)
 {
 	broker = operations;
 	started_ms = vmq_now_ms();
+	health_start(operations->get_state);
 	vmq_commands_add(NULL, commands, NULL);
 }
 
@@ -287,6 +290,7 @@ operate_apply(const Settings *settings)
 void
 operate_stop(void)
 {
+	health_stop();
 	file_watch_stop();
 	g_clear_pointer(&restart_warning, g_free);
 }

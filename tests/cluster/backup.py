@@ -134,7 +134,8 @@ def a_node_that_fails_meanwhile_makes_the_backup_fail(path):
             cluster[3].kill()
         assert process.returncode == 1 and "no backup was made" in process.said and "node3" in process.said
         assert "cut off" in vibemqctl(cluster[1], "restore", path, "--check", status=1)
-        wait_until(lambda: cluster[1].peers() == {"node2"} and len(ask(cluster[1], "peers")) == 2, 60)
+        wait_until(lambda: sorted(line.get("state", "") for line in ask(cluster[1], "peers"))
+                   == ["connected"] * 2 + ["dead; failed over"] * 2, 60)
         assert summary(cluster[1], "backup", path)["sessions"] == 2     # after the failover
 
 

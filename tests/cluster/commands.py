@@ -128,7 +128,8 @@ def a_node_that_does_not_answer_is_named(cluster):
     finally:
         nodes[2].thaw()
     errors = [line for line in lines if line["type"] == "error"]
-    assert [line["node"] for line in errors] == ["node3"] and len(lines) == 3, lines
+    assert [line["node"] for line in errors] == ["node3"], lines
+    assert sum(line["type"] == "status" for line in lines) == 2, lines
 
 
 run(given=for_test)

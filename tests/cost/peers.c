@@ -5,6 +5,7 @@
 #include "commands.h"
 #include "control/commands.h"
 #include "control/control.h"
+#include "control/health.h"
 #include "core/traffic.h"
 #include "cost/links.h"
 #include "cost/members.h"
@@ -69,6 +70,12 @@ static void
 tell_group(const Cluster *own, const GByteArray *frame, G_GNUC_UNUSED const char *joined)
 {
 	peers_send_group_change(own, frame);
+}
+
+static const char *
+get_state(void)
+{
+	return "ready";
 }
 
 static void
@@ -158,6 +165,7 @@ start_node(Map *draft)
 	cluster.stage = CLUSTER_STARTED;
 	cluster.groups = groups_new(&cluster, tell_group, peers_have_told_members);
 	control_start();
+	health_start(get_state);
 	cluster.commands = commands_new(&cluster);
 	map_commands_add(&cluster);
 
@@ -186,6 +194,7 @@ static void
 stop_node(void)
 {
 	commands_free(cluster.commands);
+	health_stop();
 	control_stop();
 	traffic_stop();
 	contacts_free(contacts);

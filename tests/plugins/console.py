@@ -15,7 +15,7 @@ import urllib.parse
 from lib import packet as p
 from lib.accounts import add, change
 from lib.browser import DESK, PHONE, Browser
-from lib.cluster import free_port
+from lib.cluster import await_map, free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.pair import Secured
@@ -154,6 +154,13 @@ def the_cluster_page_shows_each_node_and_one_that_has_died(cluster):
     cluster.nodes[2].kill()
     browser.sees(".node:has(.pill.bad) h3", "node3")
     browser.sees(".verdict", "may not survive")
+    await_map(cluster[1], lambda map: map.is_served_by(cluster.nodes[:2]))
+    browser.sees(".node .pill.bad", "dead; failed over")
+    look(browser, "cluster-degraded")
+    browser.evaluate("location.hash = '#/overview'")
+    browser.sees(".loads:has(.figures) .verdict h1", "Degraded")
+    browser.sees(".verdict", "node3 is down. Start or reconnect node3")
+    look(browser, "overview-degraded")
 
 
 @test

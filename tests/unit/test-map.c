@@ -290,8 +290,25 @@ START_TEST(only_a_cluster_that_never_had_two_members_gives_way)
 }
 END_TEST
 
-UNIT_MAIN("map", a_map_is_read_as_it_was_written, the_first_format_stays_readable,
-          every_changed_byte_and_every_cut_is_damage,
+START_TEST(lost_nodes_are_read_and_passed_on)
+{
+	GError *error = NULL;
+	g_autoptr(Map) map = decode_with("\x82\x09\0\7\0\0\0\0\0\0\0n\x83\1\0\3", 16, NULL);
+	g_autoptr(Map) draft = map_edit(map);
+
+	ck_assert(map_seal(draft, NULL));
+
+	g_autoptr(Map) next = map_decode(wire_view(draft->encoded), NULL);
+
+	ck_assert_uint_eq(map_find_known_disk(next, "n"), 7);
+	ck_assert_uint_eq(next->full_size, 3);
+	ck_assert_ptr_null(decode_with("\x82\1\0\7", 4, &error));
+	assert_error(&error, MAP_ERROR, MAP_ERROR_DAMAGED, "a lost node");
+}
+END_TEST
+
+UNIT_MAIN("map", lost_nodes_are_read_and_passed_on, a_map_is_read_as_it_was_written,
+          the_first_format_stays_readable, every_changed_byte_and_every_cut_is_damage,
           optional_fields_of_later_versions_are_passed_on,
           other_fields_and_states_of_later_versions_are_refused,
           a_map_that_is_too_large_is_neither_written_nor_read,

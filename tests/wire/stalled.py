@@ -7,6 +7,7 @@ import signal
 
 from lib import packet as p
 from lib.cluster import all_retained
+from lib.control import Operator, ask, with_control
 from lib.journal import broker_with_a_journal
 from lib.tap import config, run, test, versions
 from lib.users import resume, roles, write, write_users
@@ -68,6 +69,23 @@ def expect_refusal(broker, name, version=5, **how):
     client = broker.open(version)
     client.connect(name, **how)
     client.expect_refused(QUOTA_EXCEEDED, UNAVAILABLE)
+
+
+@test
+def the_verdict_names_the_disk_and_no_command_succeeds_before_there_is_space(broker):
+    broker.stop()
+    with_control(broker).start()
+    leave_session(broker, "away", "kept")
+    stall(broker)
+    assert ask(broker, "health")[0]["cause"] == "disk_full"
+    assert "nothing was published" in ask(broker, "publish", topic="t", payload="1", retain=True)[0]["error"]
+    operator = Operator(broker)
+    operator.send("kick", client="away", end_session=True)
+    wait_until(lambda: not ask(broker, "clients", client="away"), 10)
+    assert not operator.has_line()
+    unflag(broker, "stalled")
+    assert [line["type"] for line in operator.rest()] == ["kicked"]
+    wait_until(lambda: ask(broker, "health")[0]["health"] == "healthy", 10)
 
 
 @test

@@ -202,7 +202,8 @@ agent_check_removal(const Agent *agent, const char *name, bool force)
 	const MapMember *member = map != NULL ? map_find_name(map, name) : NULL;
 
 	if (member == NULL)
-		return AGENT_NO_SUCH_MEMBER;
+		return map != NULL && map_find_known_disk(map, name) != 0 ? AGENT_REMOVING
+		                                                          : AGENT_NO_SUCH_MEMBER;
 	if (member->disk == agent->self.disk || !roster_is_member_dead(&agent->roster, map, member))
 		return AGENT_MEMBER_ANSWERS;
 	if (!force && !agent_hears_most_voters(agent, 0))
@@ -220,11 +221,11 @@ agent_remove(Agent *agent, const char *name, bool force)
 	if (result != AGENT_REMOVING)
 		return result;
 
-	const MapMember *member = map_find_name(agent->map, name);
+	uint64_t disk = map_find_known_disk(agent->map, name);
 
-	g_array_append_val(agent->removed, member->disk);
+	g_array_append_val(agent->removed, disk);
 	if (force)
-		g_array_append_val(agent->forced, member->disk);
+		g_array_append_val(agent->forced, disk);
 	agent->swap_ms = agent->roster.now_ms;
 	return AGENT_REMOVING;
 }
@@ -252,6 +253,13 @@ void
 agent_set_takes_over(Agent *agent, bool takes_over)
 {
 	agent->self.takes_over = takes_over;
+}
+
+bool
+agent_should_list_replica(const Agent *agent)
+{
+	return agent->self.n_replicas > 0 && agent->map->n_members > 1 &&
+	       placement_may_fail_over(&agent->self, agent->map);
 }
 
 AgentGuess

@@ -256,6 +256,9 @@ typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGu
 
 AgentGuess agent_guess(const Agent *agent, const MapMember *member); /* one of the saved map */
 
+/* Whether the options and the saved map, which must exist, let this node's journal fail over. */
+bool agent_should_list_replica(const Agent *agent);
+
 /* Why the store cannot be used; NULL: nothing is known against it. */
 const char *agent_get_store_problem(const Agent *agent);
 

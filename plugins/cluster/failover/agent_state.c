@@ -185,7 +185,7 @@ forget_removed(const Agent *agent, GArray *disks)
 	for (unsigned i = disks->len; i-- > 0;) {
 		uint64_t disk = g_array_index(disks, uint64_t, i);
 
-		if (map_find_disk(agent->map, disk) == NULL ||
+		if ((map_find_disk(agent->map, disk) == NULL && !map_is_lost(agent->map, disk)) ||
 		    roster_find_disk(&agent->roster, agent->map->cluster, disk) != NULL)
 			g_array_remove_index(disks, i);
 	}

@@ -2,6 +2,7 @@
 /* plan.c - who proposes what */
 #include "failover/plan.h"
 
+#include "failover/lost.h"
 #include "store/voters.h"
 
 typedef struct {
@@ -516,7 +517,9 @@ make(Plan *plan)
 	if (in->adopted != NULL && in->goal == PLAN_STAY &&
 	    map_find_journal(plan->map, in->adopted->id) == NULL)
 		adopt(plan, in->adopted);
-	return in->needs_version ? edit(plan) : plan->draft;
+	if (plan->draft != NULL || in->needs_version || lost_has_removal(in->map, in->removed))
+		lost_update(edit(plan), in->map, in->self, in->removed);
+	return plan->draft;
 }
 
 Map *

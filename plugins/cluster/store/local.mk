@@ -20,6 +20,7 @@ libagent_la_SOURCES = \
 	plugins/cluster/failover/agent_status.c \
 	plugins/cluster/failover/agent_store.c \
 	plugins/cluster/failover/placement.c plugins/cluster/failover/placement.h \
+	plugins/cluster/failover/lost.c plugins/cluster/failover/lost.h \
 	plugins/cluster/failover/plan.c plugins/cluster/failover/plan.h \
 	plugins/cluster/failover/recall.c plugins/cluster/failover/recall.h \
 	plugins/cluster/failover/roster.c plugins/cluster/failover/roster.h

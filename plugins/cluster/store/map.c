@@ -43,6 +43,9 @@ clear_map(void *data)
 		clear_member(&map->members[i]);
 	for (unsigned i = 0; i < map->n_journals; i++)
 		clear_journal(&map->journals[i]);
+	for (unsigned i = 0; i < map->n_lost; i++)
+		g_ref_string_release(map->lost[i].name);
+	g_free(map->lost);
 	g_free(map->members);
 	g_free(map->journals);
 	g_free(map->overruled);
@@ -73,6 +76,9 @@ map_edit(const Map *map)
 	draft->members = g_memdup2(map->members, map->n_members * sizeof(MapMember));
 	draft->journals = g_memdup2(map->journals, map->n_journals * sizeof(MapJournal));
 	draft->overruled = g_memdup2(map->overruled, map->n_overruled * sizeof(MapOverruled));
+	draft->lost = g_memdup2(map->lost, map->n_lost * sizeof(MapLost));
+	for (unsigned i = 0; i < map->n_lost; i++)
+		g_ref_string_acquire(map->lost[i].name);
 	ref_bytes(map->ancestors);
 	ref_bytes(map->unknown);
 	for (unsigned i = 0; i < map->n_members; i++) {
@@ -270,6 +276,43 @@ map_remove_members(Map *draft, const bool *goes)
 			draft->members[n_left++] = draft->members[i];
 	}
 	draft->n_members = n_left;
+}
+
+uint64_t
+map_find_known_disk(const Map *map, const char *name)
+{
+	const MapMember *member = map_find_name(map, name);
+
+	for (unsigned i = 0; member == NULL && i < map->n_lost; i++)
+		if (g_str_equal(map->lost[i].name, name))
+			return map->lost[i].disk;
+	return member != NULL ? member->disk : 0;
+}
+
+bool
+map_is_lost(const Map *map, uint64_t disk)
+{
+	for (unsigned i = 0; i < map->n_lost; i++)
+		if (map->lost[i].disk == disk)
+			return true;
+	return false;
+}
+
+void
+map_add_lost(Map *draft, const char *name, uint64_t disk)
+{
+	g_assert(draft->encoded == NULL);
+	draft->lost = g_renew(MapLost, draft->lost, draft->n_lost + 1);
+	draft->lost[draft->n_lost++] = (MapLost){g_ref_string_new(name), disk};
+}
+
+void
+map_remove_lost(Map *draft, unsigned i)
+{
+	g_assert(draft->encoded == NULL && i < draft->n_lost);
+	g_ref_string_release(draft->lost[i].name);
+	draft->n_lost--;
+	memmove(&draft->lost[i], &draft->lost[i + 1], (draft->n_lost - i) * sizeof(MapLost));
 }
 
 MapJournal *

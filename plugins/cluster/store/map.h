@@ -62,6 +62,12 @@ typedef struct {
 	uint64_t journal, disk;
 } MapOverruled;
 
+/* A former member that has died: see failover/lost.h. */
+typedef struct {
+	char    *name; /* GRefString */
+	uint64_t disk;
+} MapLost;
+
 typedef struct {
 	uint64_t    cluster;
 	uint64_t    version;    /* the first one is 1 */
@@ -71,6 +77,8 @@ typedef struct {
 	MapMember  *members;
 	MapJournal *journals;
 	MapOverruled *overruled;
+	MapLost      *lost; /* the oldest one first */
+	unsigned      n_lost, full_size;
 	GBytes       *ancestors; /* see map_set_parent(); may be NULL */
 	GBytes       *unknown;
 	GBytes       *encoded; /* NULL in a draft */
@@ -88,6 +96,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Map, map_unref)
 MapMember  *map_find_disk(const Map *map, uint64_t disk);
 MapMember  *map_find_name(const Map *map, const char *name);
 MapJournal *map_find_journal(const Map *map, uint64_t id);
+
+/* The disk of the member or lost node with this name; 0: there is none. */
+uint64_t map_find_known_disk(const Map *map, const char *name);
+bool     map_is_lost(const Map *map, uint64_t disk);
 
 /* Call this after changing a name, a disk or an id in a draft that has been searched. */
 void map_reindex(Map *draft);
@@ -119,6 +131,8 @@ void        map_remove_members(Map *draft, const bool *goes); /* one for each me
 MapJournal *map_add_journal(Map *draft, uint64_t id, const char *origin);
 void        map_remove_journal(Map *draft, MapJournal *journal);
 void        map_overrule(Map *draft, uint64_t journal, uint64_t disk);
+void        map_add_lost(Map *draft, const char *name, uint64_t disk);
+void        map_remove_lost(Map *draft, unsigned i);
 
 bool map_copies_has(const MapCopies *copies, uint64_t disk);
 bool map_copies_add(MapCopies *copies, uint64_t disk); /* false: it is full */

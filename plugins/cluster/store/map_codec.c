@@ -18,7 +18,9 @@ enum {
 	TOP_MEMBER,
 	TOP_JOURNAL,
 	TOP_OVERRULED,
-	TOP_ANCESTORS = FIRST_OPTIONAL + 1
+	TOP_ANCESTORS = FIRST_OPTIONAL + 1,
+	TOP_LOST, /* a disk of eight bytes, and a name */
+	TOP_FULL_SIZE,
 };
 
 enum {
@@ -214,6 +216,16 @@ put_journal(Out *out, const MapJournal *journal)
 	end_field(out, begin);
 }
 
+static void
+put_lost(Out *out, const MapLost *lost)
+{
+	size_t begin = begin_field(out, TOP_LOST);
+
+	wire_put_numbers(out->bytes, &lost->disk, 1);
+	put_raw(out, vmq_bytes(lost->name));
+	end_field(out, begin);
+}
+
 bool
 map_seal(Map *draft, GError **error)
 {
@@ -243,6 +255,9 @@ map_seal(Map *draft, GError **error)
 		put_raw(&out, wire_view(draft->ancestors));
 		end_field(&out, begin);
 	}
+	for (unsigned i = 0; i < draft->n_lost; i++)
+		put_lost(&out, &draft->lost[i]);
+	put_number(&out, TOP_FULL_SIZE, draft->full_size);
 	put_raw(&out, wire_view(draft->unknown));
 	wire_put_checksum(out.bytes);
 	if (out.is_too_long || out.bytes->len > MAP_MAX_BYTES) {
@@ -255,9 +270,15 @@ map_seal(Map *draft, GError **error)
 
 /* ---- reading ---- */
 
-/* The next field with a tag below `n_tags`, or `also`; false at the end. Others go to `unknown`. */
 static bool
-next_field(Reader *in, unsigned n_tags, unsigned also, unsigned *tag, VmqBytes *value,
+is_known_option(unsigned tag)
+{
+	return tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE;
+}
+
+/* The next field with a known tag; false at the end. Others go to `unknown`. */
+static bool
+next_field(Reader *in, unsigned n_tags, bool is_top, unsigned *tag, VmqBytes *value,
            GByteArray **unknown)
 {
 	while (in->rest.size > 0) {
@@ -267,7 +288,7 @@ next_field(Reader *in, unsigned n_tags, unsigned also, unsigned *tag, VmqBytes *
 		*value = reader_take(in, reader_take_le(in, 2));
 		if (in->why != NULL)
 			break;
-		if (*tag > 0 && (*tag < n_tags || *tag == also))
+		if (*tag > 0 && (*tag < n_tags || (is_top && is_known_option(*tag))))
 			return true;
 		if (*tag < FIRST_OPTIONAL) {
 			reader_refuse(in, is_later);
@@ -288,7 +309,7 @@ take_fields(Reader *outer, VmqBytes record, VmqBytes *values, unsigned n_tags)
 	GByteArray *unknown = NULL;
 	VmqBytes    value;
 
-	for (unsigned tag; next_field(&in, n_tags, 0, &tag, &value, &unknown);) {
+	for (unsigned tag; next_field(&in, n_tags, false, &tag, &value, &unknown);) {
 		if (values[tag].data != NULL)
 			reader_refuse(&in, "a field occurs twice");
 		values[tag] = value;
@@ -374,6 +395,21 @@ take_overruled(Reader *in, VmqBytes value, Map *map)
 		reader_refuse(in, "an overruled copy has the wrong size");
 }
 
+static void
+take_lost(Reader *in, VmqBytes value, Map *map)
+{
+	Reader   lost = {.rest = value};
+	uint64_t disk = wire_take(&lost);
+	char     name[MAP_MAX_NAME + 1];
+
+	if (lost.why != NULL || disk == 0 || *to_name(lost.rest, name) == '\0')
+		reader_refuse(in, "a lost node lacks its identity or its name");
+	else if (map->n_lost == MAP_MAX_MEMBERS)
+		reader_refuse(in, is_large);
+	else
+		map_add_lost(map, name, disk);
+}
+
 static const char *
 take_map(VmqBytes bytes, Map *map)
 {
@@ -392,8 +428,7 @@ take_map(VmqBytes bytes, Map *map)
 	reader_take(&in, MAGIC_BYTES);
 	if (reader_take_le(&in, 1) != FORMAT)
 		reader_refuse(&in, is_later);
-	for (unsigned tag;
-	     next_field(&in, TOP_OVERRULED + 1, TOP_ANCESTORS, &tag, &value, &unknown);) {
+	for (unsigned tag; next_field(&in, TOP_OVERRULED + 1, true, &tag, &value, &unknown);) {
 		if (tag == TOP_CLUSTER)
 			map->cluster = to_number(&in, value);
 		else if (tag == TOP_VERSION)
@@ -408,6 +443,10 @@ take_map(VmqBytes bytes, Map *map)
 			take_journal(&in, value, map);
 		else if (tag == TOP_OVERRULED)
 			take_overruled(&in, value, map);
+		else if (tag == TOP_LOST)
+			take_lost(&in, value, map);
+		else if (tag == TOP_FULL_SIZE)
+			map->full_size = (unsigned) MIN(to_number(&in, value), MAP_MAX_MEMBERS);
 		else if (map->ancestors == NULL)
 			map->ancestors = g_bytes_new(value.data, value.size);
 	}

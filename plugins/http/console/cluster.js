@@ -4,24 +4,23 @@ import {ask} from './api.js';
 import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {by, bytes, duration, number, sentence} from './format.js';
-import {examine, is_held} from './health.js';
-import {sign} from './icons.js';
+import {bad_verdict, examine, headline, is_held} from './health.js';
 import {NODE, errors, facts, pill, section, table} from './parts.js';
 import {poll} from './poll.js';
 
 const MEMBER_LEVELS = {up: 'good', leaving: 'warn'};
 
-function verdict({nodes, peers}, map) {
+function verdict({health, nodes, peers}, map) {
 	const line = map.of('cluster')[0];
-	const head = (level, title, ...texts) =>
-		h('header.verdict', sign(level), h('div', h('h1', title), texts.map((text) => h('p.soft', text))));
+	if (health.health !== 'healthy')
+		return bad_verdict(health, ...line ? [sentence(line.verdict.split(':')[0])] : []);
 	if (line?.survives)
-		return head('good', 'The cluster survives the loss of any one node', 'Each journal has a copy on another node.');
+		return headline('good', 'The cluster survives the loss of any one node', 'Each journal has a copy on another node.');
 	if (line)
-		return head('warn', 'The cluster may not survive the loss of a node', sentence(line.verdict.replace(/^the cluster may not [^:]*: /, '')));
+		return headline('warn', 'The cluster may not survive the loss of a node', sentence(line.verdict.replace(/^the cluster may not [^:]*: /, '')));
 	if (nodes.length === 1 && !peers.length)
-		return head('warn', 'This broker runs alone', 'No other node has a copy of its sessions and messages.');
-	return head('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => sentence(error.error)));
+		return headline('warn', 'This broker runs alone', 'No other node has a copy of its sessions and messages.');
+	return headline('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => sentence(error.error)));
 }
 
 function node_card(name, {nodes, peers, history}, member) {

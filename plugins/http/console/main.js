@@ -9,7 +9,7 @@ import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
 import {by, sentence} from './format.js';
 import * as groups from './groups.js';
-import {is_held} from './health.js';
+import {is_held, level_of_health} from './health.js';
 import {icon, sign} from './icons.js';
 import * as overview from './overview.js';
 import {button, field, form} from './parts.js';
@@ -44,7 +44,8 @@ function show_alarms() {
 	patch($('#alarms'),
 		failure && alarm('The broker does not answer', `What is below may be old. (${failure.message})`),
 		nodes.filter(is_held).map((node) => alarm(`${node.node || 'The broker'} is on hold`, sentence(node.hold_text || node.hold))));
-	const colour = failure || nodes.some(is_held) ? 'c8313b' : nodes.some((node) => node.state !== 'ready') ? 'd08a1d' : '16855a';
+	const levels = nodes.map(level_of_health);
+	const colour = failure || levels.includes('bad') ? 'c8313b' : levels.includes('warn') ? 'd08a1d' : '16855a';
 	$('link[rel=icon]').href =
 		`data:image/svg+xml,<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><circle cx="8" cy="8" r="7" fill="%23${colour}"/></svg>`;
 }

@@ -4,21 +4,19 @@ import {ask, link} from './api.js';
 import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {count, duration, number, sum} from './format.js';
-import {examine, is_held} from './health.js';
-import {sign} from './icons.js';
+import {bad_verdict, examine, headline} from './health.js';
 import {Paging} from './paging.js';
 import {NODE, client_link, section, table} from './parts.js';
 import {poll} from './poll.js';
 
-function verdict({nodes, problems}) {
-	const n_held = nodes.filter(is_held).length, n = problems.length + n_held;
-	const level = n_held || problems.some((problem) => problem.level === 'bad') ? 'bad' : n ? 'warn' : 'good';
+function verdict({health, nodes, problems}) {
+	const n = problems.length;
+	const summary = [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
+		count(sum(nodes, 'subscriptions'), 'subscription'),
+		'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ');
 	return [
-		h('header.verdict', sign(level), h('div',
-			h('h1', n === 0 ? 'All is well' : n === 1 ? 'One thing needs attention' : n + ' things need attention'),
-			h('p.soft', [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
-				count(sum(nodes, 'subscriptions'), 'subscription'),
-				'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ')))),
+		health.health !== 'healthy' ? bad_verdict(health, summary) : n === 0 ? headline('good', 'All is well', summary) :
+			headline('warn', `Healthy, but ${n === 1 ? 'one thing needs' : n + ' things need'} attention`, summary),
 		h('div.problems', problems.map(({level, node, text, page}) =>
 			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)))];
 }

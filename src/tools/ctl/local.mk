@@ -7,6 +7,7 @@ vibemqctl_SOURCES = src/tools/ctl/connection.c src/tools/ctl/connection.h src/to
 vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/ctl/arguments.c src/tools/ctl/arguments.h \
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
 	src/tools/ctl/report.h src/tools/ctl/restore.c
+vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/auth
 vibemqctl_LDADD = libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS)
 

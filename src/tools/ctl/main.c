@@ -10,6 +10,7 @@
 #include "tools/ctl/connection.h"
 #include "tools/ctl/groups.h"
 #include "tools/ctl/password.h"
+#include "tools/ctl/status.h"
 #include "tools/ctl/table.h"
 #include "tools/ctl/top.h"
 #include "tools/ctl/warnings.h"
@@ -208,7 +209,8 @@ print_answer(Connection *connection, const Command *command, GError **error)
 	unsigned    n = 0;
 	const char *text, *first_type = NULL;
 	g_autoptr(Warnings) warnings = warnings_new();
-	g_autoptr(GPtrArray) groups =
+	bool is_status = g_str_equal(command->name, "status");
+	g_autoptr(GPtrArray) gathered =
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
@@ -217,27 +219,35 @@ print_answer(Connection *connection, const Command *command, GError **error)
 
 		if (options.is_json)
 			n += fputs(text, stdout) > 0;
+		if (g_str_equal(type, "health"))
+			status = status_of_health(line);
 		if (g_str_equal(type, "error")) {
 			const char *node = get_text(line, "node");
 
 			fprintf(stderr, "vibemqctl: %s%s%s\n", node, *node != '\0' ? ": " : "",
 			        get_text(line, "error"));
 			status = EXIT_FAILURE;
-		} else if (warnings_take(warnings, line)) {
-			continue;
+		} else if (warnings_take(warnings, line) || options.is_json) {
+			if (command->is_live)
+				fflush(stdout);
 		} else if (command->is_live) {
 			table_print_live(line);
-		} else if (!options.is_json && g_str_equal(command->name, "groups")) {
-			g_ptr_array_add(groups, json_object_ref(line));
-		} else if (!options.is_json) {
+			n++;
+		} else if (is_status || g_str_equal(command->name, "groups")) {
+			g_ptr_array_add(gathered, json_object_ref(line));
+		} else {
 			/* Of a client without a session, only a table of connections is left. */
 			if (first_type == NULL && !g_str_equal(type, "connection"))
 				first_type = g_intern_string(type);
 			table_add(table, line,
-			          command->is_record && g_strcmp0(type, first_type) == 0);
+			          command->is_record && (g_strcmp0(type, first_type) == 0 ||
+			                                 g_str_equal(type, "problem")));
 		}
 	}
-	groups_add_tables(table, groups);
+	if (is_status)
+		status_add_tables(table, gathered);
+	else
+		groups_add_tables(table, gathered);
 	n += table_end(table, problem == NULL ? &problem : NULL);
 	warnings_print(warnings);
 	if (problem != NULL) {

@@ -153,7 +153,8 @@ on_peer(JsonObject *line, void *data, GError **error)
 	Nodes       *nodes = data;
 	const char  *peer = line_text(line, "peer"), *state = line_text(line, "state");
 
-	if (!line_is(line, "peer") || !nodes_count(nodes, peer) || g_str_equal(state, "stopped"))
+	if (!line_is(line, "peer") || !nodes_count(nodes, peer) || g_str_equal(state, "stopped") ||
+	    g_str_has_suffix(state, "failed over"))
 		return true;
 	for (unsigned i = 0; i < nodes->found->len; i++)
 		if (g_str_equal(nodes_get(nodes, i)->name, peer))
@@ -259,11 +260,10 @@ nodes_check_without(const Nodes *nodes, GError **error)
 		return false;
 	for (char *const *name = nodes->without; *name != NULL; name++)
 		if (!g_hash_table_contains(names, *name))
-			return nodes_fail(
-				error,
-				"--without: there is no node \"%s\", or it has failed over "
-				"and need not be left out; \"vibemqctl peers\" lists the nodes",
-				*name);
+			return nodes_fail(error,
+			                  "--without: there is no node \"%s\"; \"vibemqctl peers\" "
+			                  "lists the nodes",
+			                  *name);
 	return true;
 }
 

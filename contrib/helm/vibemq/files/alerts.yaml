@@ -10,6 +10,26 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "The broker or its machine is down, or the token of Prometheus is wrong."
 
+      - alert: VibemqNotServing
+        expr: vibemq_health == 2
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} serves no clients"
+          description: >-
+            {{ range printf "vibemq_health_info{instance=%q}" $labels.instance | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
+      - alert: VibemqDegraded
+        expr: vibemq_health > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not healthy"
+          description: >-
+            {{ range printf "vibemq_health_info{instance=%q}" $labels.instance | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
       - alert: VibemqNotReady
         expr: vibemq_ready == 0
         for: 5m
@@ -24,7 +44,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.peer }}"
-          description: "Messages for clients of that node wait. \"vibemqctl peers\" shows how the nodes see each other."
+          description: "That node is dead or cannot be reached. \"vibemqctl peers\" shows how the nodes see each other."
 
       - alert: VibemqNoCopy
         expr: vibemq_cluster_has_copy == 0

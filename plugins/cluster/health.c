@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* health.c - what the cluster adds to the verdict of this node */
+#include "health.h"
+
+#include "failover/member.h"
+#include "relay/peer.h"
+
+#include <vibemq/control.h>
+
+static const Agent *
+get_agent(const Cluster *cluster)
+{
+	return cluster->member != NULL ? member_get_agent(cluster->member) : NULL;
+}
+
+static int
+compare_names(gconstpointer a, gconstpointer b)
+{
+	return strcmp(*(char *const *) a, *(char *const *) b);
+}
+
+GPtrArray *
+health_find_down(const Cluster *cluster)
+{
+	const Agent *agent = get_agent(cluster);
+	const Map   *map = agent != NULL ? agent_get_map(agent) : NULL;
+	GPtrArray   *names = g_ptr_array_new_null_terminated(1, NULL, TRUE);
+
+	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
+		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP &&
+		    !g_str_equal(map->members[i].name, cluster->node_id))
+			g_ptr_array_add(names, map->members[i].name);
+
+	/* An earlier version joins without striking its name off. */
+	for (unsigned i = 0; map != NULL && i < map->n_lost; i++)
+		if (map_find_name(map, map->lost[i].name) == NULL &&
+		    !g_str_equal(map->lost[i].name, cluster->node_id))
+			g_ptr_array_add(names, map->lost[i].name);
+	FOR_EACH_PEER (peer, cluster)
+		if (!peer_is_listed(peer) && !peer_has_links(peer) && peer->life != PEER_ALIVE &&
+		    !peer->said_goodbye && (map == NULL || map_find_name(map, peer->name) == NULL))
+			g_ptr_array_add(names, peer->name);
+	g_ptr_array_sort(names, compare_names);
+	return names;
+}
+
+static void
+check_nodes(const Cluster *cluster, VmqHealth *health)
+{
+	g_autoptr(GPtrArray) down = health_find_down(cluster);
+	g_autofree char *names = g_strjoinv(", ", (char **) down->pdata);
+	g_autofree char *remedy =
+		g_strdup_printf("start or reconnect %s%s", names,
+	                        cluster->has_map ? "; replace a node that is gone for good, or run "
+	                                           "`vibemqctl cluster remove NODE`"
+	                                         : "");
+
+	for (unsigned i = 0; i < down->len; i++)
+		vmq_health_list_down(health, down->pdata[i]);
+	if (down->len > 0) {
+		vmq_health_report(health, VMQ_DEGRADED, "node_down", remedy, "%s %s down", names,
+		                  down->len > 1 ? "are" : "is");
+		return;
+	}
+	FOR_EACH_PEER (peer, cluster)
+		if (!peer_has_links(peer) && !peer->entry.is_draining && !peer->said_goodbye)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "no_link",
+				"check the network between the two, and peer_advertise_addr",
+				"%s has no link with %s, so messages between them wait",
+				cluster->node_id, peer->name);
+}
+
+static void
+check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHealth *health)
+{
+	g_autofree MapLoad *loads = map_count_loads(map);
+
+	for (unsigned i = 0; i < map->n_journals; i++)
+		if (map->journals[i].state == MAP_DRAINING)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "handover",
+				"wait; if this lasts, look for \"cannot retire yet\" in the logs",
+				"the sessions of %s are moving to other nodes",
+				map->journals[i].origin);
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (loads[i].n_written == 0 &&
+		    agent_guess(agent, &map->members[i]) == AGENT_MEMBER_UP)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "no_journal",
+				"wait; if this lasts, run `vibemqctl health` on that node",
+				"%s has no journal, so it serves no clients", map->members[i].name);
+	if (cluster->lacks_copy ||
+	    (agent_should_list_replica(agent) && agent_count_listed(agent, cluster->journal) == 1))
+		vmq_health_report(
+			health, VMQ_DEGRADED, "no_replica",
+			"wait; if this lasts, check the disks and logs of the other nodes",
+			"the journal of %s has no replica that is in sync", cluster->node_id);
+}
+
+static void
+check(void *state, VmqHealth *health)
+{
+	const Cluster *cluster = state;
+	const Agent   *agent = get_agent(cluster);
+
+	if (agent != NULL && agent_get_store_problem(agent) != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "coordinator", NULL,
+		                  "no failover is possible: %s", agent_get_store_problem(agent));
+	check_nodes(cluster, health);
+	if (agent == NULL || agent_get_map(agent) == NULL)
+		return;
+	if (member_get_old_node(cluster->member) != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "old_node",
+		                  "upgrade it, and give it the options of the others",
+		                  "%s has no cluster map, so nothing fails over",
+		                  member_get_old_node(cluster->member));
+	check_journals(cluster, agent, agent_get_map(agent), health);
+}
+
+void
+health_add_check(Cluster *cluster)
+{
+	vmq_health_add_check(cluster->host, check, cluster);
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* health.c - the one verdict of a node: healthy, degraded or not serving */
+#include "control/health.h"
+
+#include "control/commands.h"
+#include "control/survey.h"
+#include "core/core.h"
+#include "core/hold.h"
+#include "core/memory.h"
+#include "journal/journal.h"
+#include "net/listener.h"
+
+typedef struct {
+	VmqHealthLevel level;
+	char          *cause, *reason, *remedy;
+} Problem;
+
+struct VmqHealth {
+	GArray    *problems;
+	GPtrArray *down; /* names of nodes */
+};
+
+typedef struct {
+	VmqHealthCheck func;
+	void          *state;
+} Check;
+
+static const char *const level_names[] = {"healthy", "degraded", "not serving"};
+
+static const char *(*name_state)(void);
+static GSList *checks;
+
+void
+vmq_health_add_check(G_GNUC_UNUSED VmqHost *host, VmqHealthCheck check, void *state)
+{
+	checks = g_slist_append(checks, g_memdup2(&(Check){check, state}, sizeof(Check)));
+}
+
+/* Cuts off what follows the last colon or semicolon. */
+static const char *
+cut_remedy(char *text)
+{
+	for (size_t i = strlen(text); i-- > 0;) {
+		if ((text[i] != ':' && text[i] != ';') || text[i + 1] != ' ')
+			continue;
+		text[i] = '\0';
+		return text + i + 2;
+	}
+	return "read the log of the node";
+}
+
+void
+vmq_health_report(VmqHealth *health, VmqHealthLevel level, const char *cause, const char *remedy,
+                  const char *format, ...)
+{
+	Problem problem = {.level = level, .cause = g_strdup(cause)};
+	va_list arguments;
+
+	g_assert(level == VMQ_DEGRADED || level == VMQ_NOT_SERVING);
+	va_start(arguments, format);
+	problem.reason = g_strdup_vprintf(format, arguments);
+	va_end(arguments);
+	problem.remedy = g_strdup(remedy != NULL ? remedy : cut_remedy(problem.reason));
+	g_array_append_val(health->problems, problem);
+}
+
+void
+vmq_health_list_down(VmqHealth *health, const char *node)
+{
+	g_ptr_array_add(health->down, g_strdup(node));
+}
+
+/* ---- this node ---- */
+
+bool
+health_is_ready(void)
+{
+	return g_str_equal(name_state(), "ready");
+}
+
+static void
+check_service(VmqHealth *health)
+{
+	const char *text, *hold = hold_get(&text);
+
+	if (text != NULL)
+		vmq_health_report(health, hold_explain() != NULL ? VMQ_NOT_SERVING : VMQ_DEGRADED,
+		                  hold, NULL, "%s", text);
+	if (hold_explain() == NULL && !health_is_ready())
+		vmq_health_report(
+			health, VMQ_NOT_SERVING, "not_ready",
+			g_str_equal(name_state(), "draining")
+				? "stop it, or let clients in again with `vibemqctl reload`"
+				: "wait, and read its log if this lasts",
+			"this node is %s", name_state());
+}
+
+static void
+check_resources(VmqHealth *health)
+{
+	ListenerInfo listener;
+
+	if (journal_is_open() && (vmq_journal_is_full() || journal_is_stalled()))
+		vmq_health_report(health, VMQ_DEGRADED, "disk_full", "free some space",
+		                  "the disk of the journal is full, so messages and sessions that "
+		                  "need it are refused");
+	if (memory_is_short())
+		vmq_health_report(health, VMQ_DEGRADED, "memory",
+		                  "raise it, or find long queues with `vibemqctl top`",
+		                  "limits.memory_limit is reached, so clients are refused and "
+		                  "messages dropped");
+	for (unsigned i = 0; listeners_get(i, &listener); i++)
+		if (listener.expires_s < 0)
+			vmq_health_report(health, VMQ_DEGRADED, "certificate",
+			                  "renew it, and reload",
+			                  "a certificate or the crl of the listener %s has expired",
+			                  listener.address);
+}
+
+static void
+clear_problem(void *data)
+{
+	Problem *problem = data;
+
+	g_free(problem->cause);
+	g_free(problem->reason);
+	g_free(problem->remedy);
+}
+
+static int
+worst_first(gconstpointer a, gconstpointer b)
+{
+	return (int) ((const Problem *) b)->level - (int) ((const Problem *) a)->level;
+}
+
+static VmqHealth
+examine(void)
+{
+	VmqHealth health = {g_array_new(FALSE, FALSE, sizeof(Problem)),
+	                    g_ptr_array_new_with_free_func(g_free)};
+
+	g_array_set_clear_func(health.problems, clear_problem);
+	check_service(&health);
+	check_resources(&health);
+	for (const GSList *link = checks; link != NULL; link = link->next) {
+		const Check *check = link->data;
+
+		check->func(check->state, &health);
+	}
+	g_array_sort(health.problems, worst_first); /* stable */
+	return health;
+}
+
+static void
+clear_health(VmqHealth *health)
+{
+	g_array_unref(health->problems);
+	g_ptr_array_unref(health->down);
+}
+
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(VmqHealth, clear_health)
+
+/* ---- answers ---- */
+
+/* Problem 0 is the verdict, also if there is none. */
+static void
+put_problem(VmqAnswer *answer, const VmqHealth *health, unsigned i)
+{
+	Problem problem = i < health->problems->len ? g_array_index(health->problems, Problem, i)
+	                                            : (Problem){VMQ_HEALTHY};
+
+	vmq_answer_text(answer, "health", level_names[problem.level]);
+	vmq_answer_text(answer, "cause", problem.cause);
+	vmq_answer_text(answer, "reason", problem.reason);
+	vmq_answer_text(answer, "remedy", problem.remedy);
+}
+
+void
+vmq_answer_health(VmqAnswer *answer)
+{
+	g_auto(VmqHealth) health = examine();
+
+	put_problem(answer, &health, 0);
+}
+
+void
+health_put_down(const VmqRequest *request, VmqAnswer *answer)
+{
+	g_auto(VmqHealth) health = examine();
+
+	for (unsigned i = 0; request->node == NULL && i < health.down->len; i++) {
+		vmq_answer_line(answer, "down");
+		vmq_answer_text(answer, "peer", health.down->pdata[i]);
+	}
+}
+
+/* Whatever another node suffers from, this one still serves. */
+static void
+take_other_verdict(VmqHealth *health, JsonObject *status)
+{
+	const char *node = survey_get_text(status, "node"),
+		   *reason = survey_get_text(status, "reason");
+
+	if (*reason == '\0' || g_str_equal(node, core.node_id))
+		return;
+	for (unsigned i = 0; i < health->problems->len; i++)
+		if (g_str_equal(g_array_index(health->problems, Problem, i).reason, reason))
+			return;
+	vmq_health_report(health, VMQ_DEGRADED, survey_get_text(status, "cause"),
+	                  survey_get_text(status, "remedy"), "%s reports: %s", node, reason);
+}
+
+static void
+warn_if_unasked(VmqAnswer *answer, JsonObject *line)
+{
+	if (!json_object_has_member(line, "error"))
+		return;
+
+	g_autofree char *text =
+		g_strdup_printf("%s has not told its own verdict: %s",
+	                        survey_get_text(line, "node"), survey_get_text(line, "error"));
+
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning", text);
+}
+
+static VmqAnswerState
+run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+           uint64_t *position)
+{
+	const GPtrArray *others = NULL;
+
+	if (request->node == NULL && core.node_id != NULL) {
+		if (*position == 0)
+			*position = (uintptr_t) survey_new(0, "status", NULL);
+		others = survey_get_lines((Survey *) (uintptr_t) *position);
+		if (others == NULL)
+			return VMQ_ANSWER_LATER;
+	}
+
+	g_auto(VmqHealth) health = examine();
+
+	for (unsigned i = 0; others != NULL && i < others->len; i++)
+		take_other_verdict(&health, others->pdata[i]);
+	for (unsigned i = 0; i < MAX(health.problems->len, 1); i++) {
+		vmq_answer_line(answer, i == 0 ? "health" : "problem");
+		put_problem(answer, &health, i);
+	}
+	for (unsigned i = 0; others != NULL && i < others->len; i++)
+		warn_if_unasked(answer, others->pdata[i]);
+	return VMQ_ANSWER_DONE;
+}
+
+static void
+end_health(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	survey_free((Survey *) (uintptr_t) position);
+}
+
+static const VmqCommand commands[] = {
+	{.name = "health",
+         .help = "tells whether the broker is healthy, degraded or not serving, why, and what to "
+                 "do",
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
+         .run = run_health,
+         .end = end_health},
+	{.name = NULL},
+};
+
+void
+health_start(const char *(*get_state)(void) )
+{
+	name_state = get_state;
+	vmq_commands_add(NULL, commands, NULL);
+}
+
+void
+health_stop(void)
+{
+	g_clear_slist(&checks, g_free);
+}

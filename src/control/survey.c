@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* survey.c - a command asks the nodes for something small, and gets all their lines at once */
+#include "control/survey.h"
+
+struct Survey {
+	VmqAsk    *ask; /* NULL: all have answered */
+	GPtrArray *lines;
+};
+
+static void
+on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
+{
+	Survey          *survey = data;
+	g_autofree char *all =
+		g_strndup(lines.size > 0 ? (const char *) lines.data : "", lines.size);
+	g_auto(GStrv) texts = g_strsplit(all, "\n", -1);
+
+	for (char **text = texts; *text != NULL; text++) {
+		g_autoptr(JsonNode) node = **text != '\0' ? json_from_string(*text, NULL) : NULL;
+
+		if (node != NULL && JSON_NODE_HOLDS_OBJECT(node))
+			g_ptr_array_add(survey->lines, json_node_dup_object(node));
+	}
+	if (is_last)
+		g_clear_pointer(&survey->ask, vmq_ask_free);
+	else
+		vmq_ask_next(ask);
+}
+
+Survey *
+survey_new(unsigned flags, const char *command, ...)
+{
+	Survey *survey = g_new0(Survey, 1);
+	g_autoptr(JsonObject) request = json_object_new();
+	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
+	va_list pairs;
+
+	json_object_set_string_member(request, "command", command);
+	va_start(pairs, command);
+	for (const char *key; (key = va_arg(pairs, const char *)) != NULL;)
+		json_object_set_string_member(request, key, va_arg(pairs, const char *));
+	va_end(pairs);
+	json_node_set_object(node, request);
+
+	g_autofree char *text = json_to_string(node, FALSE);
+
+	survey->lines = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
+	survey->ask = vmq_ask_new(NULL, vmq_bytes(text), flags, on_lines, survey);
+	return survey;
+}
+
+void
+survey_free(Survey *survey)
+{
+	if (survey == NULL)
+		return;
+	vmq_ask_free(survey->ask);
+	g_ptr_array_unref(survey->lines);
+	g_free(survey);
+}
+
+const GPtrArray *
+survey_get_lines(const Survey *survey)
+{
+	return survey->ask == NULL ? survey->lines : NULL;
+}
+
+const char *
+survey_get_text(JsonObject *line, const char *key)
+{
+	const char *text = json_object_get_string_member_with_default(line, key, NULL);
+
+	return text != NULL ? text : "";
+}
+
+int64_t
+survey_get_number(JsonObject *line, const char *key)
+{
+	return json_object_get_int_member_with_default(line, key, 0);
+}

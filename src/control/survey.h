@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * survey.h - a command asks the nodes for something small, and gets all their lines at once
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include <json-glib/json-glib.h>
+#include <vibemq/control.h>
+
+typedef struct Survey Survey;
+
+/* Pairs of an argument and its value follow, and NULL. `flags` are VmqAskFlags. */
+Survey *survey_new(unsigned flags, const char *command, ...) G_GNUC_NULL_TERMINATED;
+void    survey_free(Survey *survey); /* accepts NULL */
+
+/* The lines, as JsonObject; NULL: not all nodes have answered or failed yet. */
+const GPtrArray *survey_get_lines(const Survey *survey);
+
+/* A member that is missing is empty, or 0. */
+const char *survey_get_text(JsonObject *line, const char *key);
+int64_t     survey_get_number(JsonObject *line, const char *key);

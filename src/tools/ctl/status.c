@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status.c - shows the verdicts of "status" and "health" */
+#include "tools/ctl/status.h"
+
+#include "tools/ctl/nodes.h"
+
+#define EXIT_DEGRADED    3
+#define EXIT_NOT_SERVING 4
+
+static JsonObject *
+make_line(const char *type, const char *node)
+{
+	JsonObject *line = json_object_new();
+
+	json_object_set_string_member(line, "type", type);
+	if (*node != '\0')
+		json_object_set_string_member(line, "node", node);
+	return line;
+}
+
+/* Nodes with the same reason share a record. */
+static void
+note_reason(GTree *reasons, JsonObject *status)
+{
+	const char *reason = line_text(status, "reason"), *node = line_text(status, "node");
+	JsonObject *record = g_tree_lookup(reasons, reason);
+
+	if (record != NULL) {
+		g_autofree char *nodes = g_strjoin(", ", line_text(record, "node"), node, NULL);
+
+		json_object_set_string_member(record, "node", nodes);
+		return;
+	}
+	record = make_line("problem", node);
+	json_object_set_string_member(record, "reason", reason);
+	json_object_set_string_member(record, "remedy", line_text(status, "remedy"));
+	g_tree_insert(reasons, (char *) line_text(record, "reason"), record);
+}
+
+static gboolean
+add_record(G_GNUC_UNUSED gpointer reason, gpointer record, gpointer table)
+{
+	table_add(table, record, true);
+	return FALSE;
+}
+
+static int
+compare_texts(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer unused)
+{
+	return g_strcmp0(a, b);
+}
+
+void
+status_add_tables(Table *table, const GPtrArray *lines)
+{
+	static const char *const told_below[] = {"cause", "reason", "remedy", "hold_text"};
+	g_autoptr(GHashTable) listed = g_hash_table_new(g_str_hash, g_str_equal);
+	g_autoptr(GTree) reasons =
+		g_tree_new_full(compare_texts, NULL, NULL, (GDestroyNotify) json_object_unref);
+
+	for (unsigned i = 0; i < lines->len; i++) {
+		JsonObject *line = lines->pdata[i];
+
+		if (!line_is(line, "status"))
+			continue;
+		if (json_object_has_member(line, "reason")) {
+			note_reason(reasons, line);
+			for (size_t k = 0; k < G_N_ELEMENTS(told_below); k++)
+				json_object_remove_member(line, told_below[k]);
+		}
+		g_hash_table_add(listed, (char *) line_text(line, "node"));
+		table_add(table, line, false);
+	}
+	for (unsigned i = 0; i < lines->len; i++) {
+		const char *peer = line_text(lines->pdata[i], "peer");
+
+		if (!line_is(lines->pdata[i], "down") || !g_hash_table_add(listed, (char *) peer))
+			continue;
+
+		g_autoptr(JsonObject) row = make_line("status", peer);
+
+		json_object_set_string_member(row, "state", "down");
+		table_add(table, row, false);
+	}
+	g_tree_foreach(reasons, add_record, table);
+}
+
+int
+status_of_health(JsonObject *line)
+{
+	const char *health = line_text(line, "health");
+
+	return g_str_equal(health, "healthy")    ? EXIT_SUCCESS
+	       : g_str_equal(health, "degraded") ? EXIT_DEGRADED
+	                                         : EXIT_NOT_SERVING;
+}

@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""verdict.py - commands, metrics and alerts show one verdict, and dead nodes stay in sight"""
+import json
+import os
+import re
+import subprocess
+
+from lib.cluster import await_map, await_whole
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.dead_nodes import Nodes
+from lib.etcd import Etcd
+from lib.pair import Secured
+from lib.tap import run, test, within
+from lib.users import write
+from lib.wait import wait_until
+from lib.web import add_http, fetch
+
+RULES = os.path.join(os.path.abspath(os.environ["VMQ_TOP_SRCDIR"]), "contrib", "prometheus", "vibemq.yaml")
+HEALTHY, DEGRADED, NOT_SERVING = 0, 3, 4
+
+
+def with_http(nodes):
+    add_http(nodes[1])
+    return nodes
+
+
+def await_output(node, command, pattern, status=0):
+    """A node that stands still for a moment changes the verdict, so each look may have to be repeated."""
+    def look():
+        with start_vibemqctl(node, command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+            return process.communicate()[0], process.returncode
+
+    def matches():
+        output, code = look()
+        return code == status and re.search(pattern, output, re.M)
+    wait_until(matches, 60, look)
+
+
+def await_metrics(node, *texts):
+    def look():
+        metrics = fetch(node, "/metrics")[1]
+        return all(text in metrics for text in texts) and metrics
+    return wait_until(look, 60, lambda: ask(node, "health"))[0]
+
+
+def check_alerts(node, metrics, *alerts, description=None):
+    """Exactly these alerts fire if Prometheus reads these metrics for three minutes."""
+    series = [{"series": '%s{instance="i",%s}' % (name, labels), "values": value + "+0x3"}
+              for name, labels, value in re.findall(r"^(\w+)(?:{(.*)})? (\S+)$", metrics, re.M)]
+    case = {"interval": "1m", "input_series": series, "promql_expr_test": [{
+        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "3m",
+        "exp_samples": [{"labels": '{alertname="%s"}' % alert, "value": 1} for alert in alerts]}]}
+    if description:
+        case["alert_rule_test"] = [{"eval_time": "3m", "alertname": "VibemqDegraded", "exp_alerts": [{
+            "exp_labels": {"instance": "i", "severity": "warning"},
+            "exp_annotations": {"summary": "i is not healthy", "description": description}}]}]
+    path = write(node, "alerts.yaml", json.dumps({"rule_files": [RULES], "tests": [case]}))
+    result = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def lose(nodes, victim):
+    nodes.crash(victim)
+    await_map(nodes[1], lambda map: victim.name not in map.members)
+    await_output(nodes[1], "health", victim.name + " is down", DEGRADED)
+
+
+@test
+@within(120)
+def a_single_broker_has_a_verdict():
+    broker = with_control(Daemon({"plugins": []}))
+    add_http(broker)
+    with broker:
+        assert vibemqctl(broker, "health").split() == ["health", "healthy"]
+        ask(broker, "drain")
+        await_output(broker, "health", "not serving\n.*\nreason +this node is draining\nremedy .*reload", NOT_SERVING)
+        check_alerts(broker, await_metrics(broker, "\nvibemq_health 2"), "VibemqDegraded", "VibemqNotServing",
+                     description="this node is draining: stop it, or let clients in again with `vibemqctl reload`")
+
+
+@test
+@within(300)
+def a_dead_node_is_shown_everywhere_and_fires_alerts_until_it_is_back():
+    with with_http(Nodes()) as nodes:
+        one = nodes[1]
+        check_alerts(one, await_metrics(one, "\nvibemq_health 0"))
+        nodes.crash(nodes[3])
+        await_map(one, lambda map: map.is_served_by(nodes.nodes[:2]))
+        await_output(one, "health", "^reason +node3 is down\nremedy +start or reconnect node3", DEGRADED)
+        await_output(one, "status", "^node2 +ready +none +degraded .*\nnode3 +down .*\n\n.*\nreason +node3 is down")
+        await_output(one, "cluster", "^health +degraded\n.*\nreason +node3 is down")
+        await_output(one, "peers", "^node2 +node3 +dead; failed over")
+        metrics = await_metrics(one, 'reason="node3 is down"', '_up{peer="node3"} 0', '_up{peer="node2"} 1')
+        check_alerts(one, metrics, "VibemqDegraded", "VibemqPeerDown")
+        nodes[3].start()
+        await_output(one, "health", "healthy", HEALTHY)
+        ask(nodes[2], "drain")
+        await_output(one, "health", "node2 reports: this node is draining", DEGRADED)
+
+
+@test
+@within(400)
+def a_node_that_has_left_the_map_is_missed_until_it_is_replaced_or_removed():
+    with Nodes(n=4) as nodes:
+        lose(nodes, nodes[4])
+        await_whole(nodes.nodes[:3])
+        nodes[2].stop()
+        nodes[2].start()        # it has no disk, and replaces nobody
+        await_whole(nodes.nodes[:3])
+        await_output(nodes[2], "status", "^node4 +down")
+        nodes.add().start()
+        await_whole(nodes.without(nodes[4]))
+        await_output(nodes[1], "health", "healthy", HEALTHY)
+        lose(nodes, nodes[5])
+        vibemqctl(nodes[1], "cluster", "remove", "node5")
+        await_output(nodes[2], "health", "healthy", HEALTHY)
+        nodes[3].stop()
+        await_output(nodes[1], "health", "healthy", HEALTHY)
+
+
+@test
+@within(240)
+def a_coordinator_that_is_away_fires_an_alert():
+    with Etcd() as etcd, with_http(Nodes(n=1, coordinator="etcd", etcd={"endpoints": [etcd.url]})) as nodes:
+        await_output(nodes[1], "health", "healthy", HEALTHY)
+        etcd.kill()
+        await_output(nodes[1], "health", "no failover is possible: etcd at .*\nremedy", DEGRADED)
+        check_alerts(nodes[1], await_metrics(nodes[1], 'cause="coordinator"'), "VibemqDegraded")
+        etcd.start()
+        await_output(nodes[1], "health", "healthy", HEALTHY)
+
+
+@test
+@within(180)
+def nodes_without_a_map_miss_a_dead_one_too():
+    with Secured(n=2, gossip_interval="200ms") as nodes:
+        await_output(nodes[1], "health", "node2 has not told its own verdict", HEALTHY)
+        nodes[2].kill()
+        await_output(nodes[1], "health", "node2 is down", DEGRADED)
+
+
+run()
