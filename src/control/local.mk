@@ -13,15 +13,21 @@ libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/fin
 	src/control/topics.c src/control/topics.h src/control/value.c src/control/value.h
 libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c src/control/survey.h
+libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
-dist_check_SCRIPTS += tests/cluster/verdict.py tests/cluster/safe_changes.py
+dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-answers
 tests_unit_test_answers_SOURCES = tests/unit/test-answers.c
 tests_unit_test_answers_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_answers_LDADD = libcontrol.la $(UNIT_LIBS)
+
+check_PROGRAMS += tests/unit/test-balance
+tests_unit_test_balance_SOURCES = tests/unit/test-balance.c
+tests_unit_test_balance_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_balance_LDADD = libcontrol.la $(UNIT_LIBS)
 endif

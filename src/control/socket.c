@@ -11,6 +11,7 @@
 #include "control/live.h"
 #include "control/messages.h"
 #include "control/publisher.h"
+#include "control/rebalance.h"
 #include "control/restore.h"
 #include "control/top.h"
 #include "control/topics.h"
@@ -157,6 +158,7 @@ control_start(void)
 	vmq_commands_add(NULL, backup_commands, NULL);
 	vmq_commands_add(NULL, restore_commands, NULL);
 	vmq_commands_add(NULL, groups_commands, NULL);
+	vmq_commands_add(NULL, rebalance_commands, NULL);
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
 	history_start();

@@ -59,7 +59,7 @@ survey_free(Survey *survey)
 	g_free(survey);
 }
 
-const GPtrArray *
+GPtrArray *
 survey_get_lines(const Survey *survey)
 {
 	return survey->ask == NULL ? survey->lines : NULL;

@@ -16,7 +16,7 @@ Survey *survey_new(unsigned flags, const char *command, ...) G_GNUC_NULL_TERMINA
 void    survey_free(Survey *survey); /* accepts NULL */
 
 /* The lines, as JsonObject; NULL: not all nodes have answered or failed yet. */
-const GPtrArray *survey_get_lines(const Survey *survey);
+GPtrArray *survey_get_lines(const Survey *survey);
 
 /* A member that is missing is empty, or 0. */
 const char *survey_get_text(JsonObject *line, const char *key);

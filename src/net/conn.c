@@ -3,11 +3,13 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
+#include "core/client.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/retained.h"
 #include "mqtt/reason.h"
+#include "net/address.h"
 #include "net/admission.h"
 #include "net/bans.h"
 #include "net/recent.h"
@@ -68,6 +70,24 @@ conns_close_oldest(unsigned n, VmqReason reason)
 		conn_close(conn, reason, "the broker will stop soon");
 		n--;
 	}
+}
+
+unsigned
+conns_send_elsewhere(unsigned n)
+{
+	unsigned n_closed = 0;
+
+	for (Conn *conn = last_conn, *prev; conn != NULL && n_closed < n; conn = prev) {
+		prev = conn->prev;
+		if (conn->state != CONN_ACTIVE || conn_holds_connack(conn) ||
+		    client_is_inside(&conn->client) ||
+		    address_unix_name(conn->client.address) != NULL)
+			continue;
+		conn_close(conn, VMQ_REASON_USE_ANOTHER_SERVER,
+		           "an operator rebalances the cluster");
+		n_closed++;
+	}
+	return n_closed;
 }
 
 /* Whether its session may be older than the connection, or outlive it. */

@@ -29,6 +29,9 @@ void conns_close_all(VmqReason reason);
  */
 void conns_close_oldest(unsigned n, VmqReason reason);
 
+/* The same for clients that can reach another node. Returns how many it has closed. */
+unsigned conns_send_elsewhere(unsigned n);
+
 /*
  * While the node is cut off from its cluster, clients whose sessions outlive their connections are
  * disconnected and refused. Called on control, for all workers.
