@@ -226,6 +226,7 @@
 #    file_size: 16MiB
     # How much is written until the files are cleaned, besides as much as the last cleaning has written.
 #    clean_after: 32MiB
+#    hang_timeout: 20s
     # When they are written: before each acknowledgement (always), or once a second, so that a crash loses the
     # last second (1s).
 #    sync: always

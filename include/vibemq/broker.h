@@ -133,6 +133,25 @@ VMQ_EXPORT void vmq_set_waiting(VmqHost *host, const char *reason);
 VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
 
 /*
+ * The plugin that keeps the journal tells whether its disk has stopped answering. Meanwhile the broker is
+ * not ready, and a cluster takes it for dead.
+ *
+ * Threads: control.
+ */
+VMQ_EXPORT void vmq_set_disk_hung(bool is_hung);
+VMQ_EXPORT bool vmq_disk_is_hung(void);
+
+/*
+ * Returns a descriptor (close-on-exec) with the configuration in use, and the files that vmq_text_load()
+ * has read for it; or -1 with errno. A vibemqd that finds such a descriptor's number in the variable
+ * VMQ_CONF_FD starts with that. Only a broker with the plugin cluster remembers its configuration.
+ *
+ * Threads: control, after the start.
+ */
+#define VMQ_CONF_FD "VMQ_CONF_FD"
+VMQ_EXPORT int vmq_conf_export(void);
+
+/*
  * Tells operators why acknowledgements wait or clients are refused: `name` is one word, "none" if they do
  * not, and `text` a sentence with the next step, or NULL.
  *

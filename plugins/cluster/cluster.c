@@ -324,7 +324,8 @@ on_datagram(VmqBytes datagram, const NodeAddress *from, void *data)
 	    !protection_open(cluster->protection, datagram, from, &gossip, &sender))
 		return;
 	if (cluster->member != NULL)
-		introductions_note_sender(member_get_introductions(cluster->member), from, &sender);
+		introductions_note_sender(member_get_introductions(cluster->member), from, &sender,
+		                          protection_is_own(cluster->protection, datagram));
 	gossip_receive(cluster->gossip, gossip, from, &sender, vmq_now_ms());
 	if (!knew_all && gossip_knows_all(cluster->gossip))
 		readiness_update(cluster->readiness);
@@ -692,6 +693,8 @@ on_started(void *data)
 	if (cluster->takeover == NULL)
 		return;
 	cluster_set_stage(cluster, CLUSTER_RESTORED);
+	if (cluster->stand_in != NULL)
+		stand_in_note_start(cluster->stand_in);
 	restart_remember(cluster);
 	if (cluster->move_sessions)
 		cluster_add_capability(cluster, CLUSTER_CAP_MOVES);

@@ -2,6 +2,8 @@
 /* disk_posix.c - a folder of the file system */
 #include "disk.h"
 
+#include "calls.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -46,6 +48,7 @@ fail(GError **error, const char *what, const char *path)
 static GPtrArray *
 list_folder(const char *path, GError **error)
 {
+	CALLS_WATCH();
 	g_autoptr(GDir) dir = g_dir_open(path, 0, error);
 
 	if (dir == NULL)
@@ -67,6 +70,7 @@ on_list(Disk *disk, GError **error)
 static DiskFile *
 on_open(Disk *disk, const char *name, bool create, GError **error)
 {
+	CALLS_WATCH();
 	PosixDisk       *posix = (PosixDisk *) disk;
 	g_autofree char *path = g_build_filename(posix->path, name, NULL);
 	int fd = openat(posix->folder, name, O_RDWR | O_CLOEXEC | (create ? O_CREAT | O_EXCL : 0),
@@ -86,6 +90,7 @@ on_open(Disk *disk, const char *name, bool create, GError **error)
 static void
 on_close(DiskFile *file)
 {
+	CALLS_WATCH();
 	close(file->fd);
 	g_free(file->path);
 	g_free(file);
@@ -94,6 +99,7 @@ on_close(DiskFile *file)
 static bool
 on_get_size(DiskFile *file, uint64_t *size, GError **error)
 {
+	CALLS_WATCH();
 	struct stat status;
 
 	if (fstat(file->fd, &status) != 0)
@@ -120,6 +126,7 @@ overwrite_in_place(int fd)
 static bool
 on_is_copied_on_write(DiskFile *file)
 {
+	CALLS_WATCH();
 	struct statfs status;
 	int           flags = 0;
 
@@ -130,6 +137,7 @@ on_is_copied_on_write(DiskFile *file)
 static bool
 on_allocate(DiskFile *file, uint64_t size, GError **error)
 {
+	CALLS_WATCH();
 	int code;
 
 	overwrite_in_place(file->fd);
@@ -143,6 +151,7 @@ on_allocate(DiskFile *file, uint64_t size, GError **error)
 static bool
 on_read(DiskFile *file, uint64_t offset, void *to, size_t size, GError **error)
 {
+	CALLS_WATCH();
 	for (size_t done = 0; done < size;) {
 		ssize_t n =
 			pread(file->fd, (char *) to + done, size - done, (off_t) (offset + done));
@@ -162,6 +171,7 @@ on_read(DiskFile *file, uint64_t offset, void *to, size_t size, GError **error)
 static bool
 on_write(DiskFile *file, uint64_t offset, const void *from, size_t size, GError **error)
 {
+	CALLS_WATCH();
 	for (size_t done = 0; done < size;) {
 		ssize_t n = pwrite(file->fd, (const char *) from + done, size - done,
 		                   (off_t) (offset + done));
@@ -177,12 +187,14 @@ on_write(DiskFile *file, uint64_t offset, const void *from, size_t size, GError 
 static bool
 on_sync(DiskFile *file, GError **error)
 {
+	CALLS_WATCH();
 	return fdatasync(file->fd) == 0 || fail(error, "sync", file->path);
 }
 
 static bool
 on_sync_names(Disk *disk, GError **error)
 {
+	CALLS_WATCH();
 	PosixDisk *posix = (PosixDisk *) disk;
 
 	return fsync(posix->folder) == 0 || fail(error, "sync", posix->path);
@@ -191,6 +203,7 @@ on_sync_names(Disk *disk, GError **error)
 static bool
 on_remove(Disk *disk, const char *name, GError **error)
 {
+	CALLS_WATCH();
 	PosixDisk       *posix = (PosixDisk *) disk;
 	g_autofree char *path = g_build_filename(posix->path, name, NULL);
 
@@ -200,6 +213,7 @@ on_remove(Disk *disk, const char *name, GError **error)
 static uint64_t
 on_get_free_bytes(Disk *disk)
 {
+	CALLS_WATCH();
 	PosixDisk     *posix = (PosixDisk *) disk;
 	struct statvfs status;
 
@@ -211,6 +225,7 @@ on_get_free_bytes(Disk *disk)
 static void
 on_free(Disk *disk)
 {
+	CALLS_WATCH();
 	PosixDisk *posix = (PosixDisk *) disk;
 
 	if (posix->lock >= 0)
@@ -270,6 +285,7 @@ disk_posix_wait(const char *path, unsigned timeout_ms)
 static bool
 sync_folder(const char *path, GError **error)
 {
+	CALLS_WATCH();
 	int  fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	bool is_synced = (fd >= 0 && fsync(fd) == 0) || fail(error, "sync", path);
 
@@ -292,6 +308,7 @@ create_folder(const char *path, GError **error)
 static bool
 open_folder(PosixDisk *posix, GError **error)
 {
+	CALLS_WATCH();
 	if (!create_folder(posix->path, error))
 		return false;
 	posix->folder = open(posix->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -361,6 +378,7 @@ on_open_folder(Folders *folders, const char *name, GError **error)
 static bool
 on_remove_folder(Folders *folders, const char *name, GError **error)
 {
+	CALLS_WATCH();
 	g_autofree char *path = get_path(folders, name);
 	g_autoptr(GPtrArray) names = list_folder(path, NULL);
 
@@ -376,6 +394,7 @@ on_remove_folder(Folders *folders, const char *name, GError **error)
 static bool
 on_rename_folder(Folders *folders, const char *name, const char *to, GError **error)
 {
+	CALLS_WATCH();
 	g_autofree char *path = get_path(folders, name), *to_path = get_path(folders, to);
 
 	return (rename(path, to_path) == 0 || fail(error, "rename", path)) &&

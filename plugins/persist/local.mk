@@ -1,6 +1,7 @@
 # plugins/persist: the journal of the broker on disk; includes <vibemq/*.h> only
 noinst_LTLIBRARIES += libwal.la
 libwal_la_SOURCES = \
+	plugins/persist/calls.c plugins/persist/calls.h \
 	plugins/persist/catalog.c plugins/persist/catalog.h \
 	plugins/persist/commit.c plugins/persist/commit.h \
 	plugins/persist/crc32c.c plugins/persist/crc32c.h \
@@ -12,7 +13,8 @@ libwal_la_LIBADD = $(GLIB_LIBS)
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.
 plugin_LTLIBRARIES += persist.la
-persist_la_SOURCES = plugins/persist/persist.c plugins/persist/vault.c plugins/persist/vault.h
+persist_la_SOURCES = plugins/persist/persist.c plugins/persist/vault.c plugins/persist/vault.h \
+	plugins/persist/watchdog.c plugins/persist/watchdog.h
 persist_la_CFLAGS = $(AM_CFLAGS)
 persist_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 persist_la_LIBADD = libwal.la $(GLIB_LIBS)
@@ -74,3 +76,8 @@ tests_fuzz_fuzz_catalog_SOURCES = tests/fuzz/fuzz-catalog.c tests/fake/memory-di
 tests_fuzz_fuzz_catalog_LDADD = libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
+
+dist_check_SCRIPTS += tests/cluster/fitness.py
+check_LTLIBRARIES += tests/fake/hanging_disk.la
+tests_fake_hanging_disk_la_SOURCES = tests/fake/hanging_disk.c
+tests_fake_hanging_disk_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)

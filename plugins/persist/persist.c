@@ -6,6 +6,7 @@
  */
 #include "vault.h"
 #include "wal.h"
+#include "watchdog.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -51,6 +52,7 @@ typedef struct {
 	char     *path;
 	Disk     *disk;
 	Wal      *wal;
+	Watchdog *watchdog;
 	Counters  counters;
 	uint64_t  n_counted_bytes; /* of files, as the counter has it */
 	bool      is_full;         /* what needs room is refused */
@@ -94,6 +96,9 @@ static const VmqOption options[] = {
 	{.key = "clean_after", .type = VMQ_OPTION_SIZE, .fallback = "32MiB",
 	 .min = 64 * 1024, .max = INT64_C(1024) * 1024 * MIB,
 	 .help = "the journal is cleaned after so many bytes, and as many as it needs afterwards"},
+	{.key = "hang_timeout", .type = VMQ_OPTION_DURATION, .fallback = "20s",
+	 .min = 0, .max = 3600000,
+	 .help = "how long the disk may take to answer before the broker is not ready; 0: for ever"},
 	VMQ_OPTIONS_END,
 };
 /* clang-format on */
@@ -608,6 +613,7 @@ free_store(void *data)
 {
 	Store *store = data;
 
+	watchdog_free(store->watchdog);
 	vmq_replicas_offer(store->host, NULL, NULL);
 	g_atomic_rc_box_release((void *) store->leave_bytes);
 	wal_close(store->wal);
@@ -654,6 +660,8 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 	};
 	if (open_log(store, error) && wal_maintain(store->wal, &(bool){false}, error)) {
 		check_space(store);
+		store->watchdog = watchdog_new(store->path,
+		                               (unsigned) vmq_conf_get_int(conf, "hang_timeout"));
 		vmq_journal_set_more_room(host, get_more_room);
 		vmq_replicas_offer(host, &replicas_ops, store);
 		if (vmq_journal_open(host, &ops, store, is_lazy ? 1000 : 0))

@@ -27,6 +27,7 @@ static atomic_bool           is_json;
 static _Atomic(const char *) debug_globs;
 static _Atomic unsigned      n_lost; /* lines that were lost and not reported yet */
 static const char           *process_name;
+static atomic_int            quiet_level = VMQ_LOG_DEBUG;
 
 static const char *const names[] = {"error", "warn", "info", "debug"};
 static const int         priorities[] = {3, 4, 6, 7}; /* sd-daemon(3) */
@@ -48,6 +49,12 @@ log_set_debug(const char *globs)
 {
 	/* The string is never freed, since another thread may be reading it. */
 	atomic_store_explicit(&debug_globs, g_intern_string(globs), memory_order_release);
+}
+
+void
+log_set_quiet(VmqLogLevel level)
+{
+	quiet_level = level;
 }
 
 void
@@ -337,6 +344,12 @@ is_wanted(VmqLogLevel level)
 static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
                                            unsigned n_suppressed, const char *format, va_list args)
 {
+	if (level != VMQ_LOG_DEBUG && (int) level >= quiet_level) {
+		if (!vmq_log_wants_debug(area))
+			return;
+		level = VMQ_LOG_DEBUG;
+	}
+
 	char             text[LINE_MAX_BYTES];
 	g_autofree char *message = print_message(format, args);
 	size_t           length = g_strlcpy(text, message, sizeof(text));

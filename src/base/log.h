@@ -24,6 +24,9 @@ bool log_goes_to_journal(void);
 /* Each line has this name, which is not copied. NULL: none. Before other threads are started. */
 void log_set_name(const char *name);
 
+/* Lines of this level, and less important ones, become debug lines. */
+void log_set_quiet(VmqLogLevel level);
+
 /* A limit for lines of which an operator wants to see each one, but not a flood. */
 typedef struct {
 	unsigned    most; /* at once, and then one in each interval */

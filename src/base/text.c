@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* text.c - the reader of all text files; vibemq/text.h describes it */
-#include <vibemq/text.h>
+#include "base/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -357,9 +357,41 @@ vmq_text_read(int fd, const char *name, VmqTextFlags flags, size_t max_bytes, GE
 	return decode(text, error) ? g_steal_pointer(&text) : NULL;
 }
 
+static _Thread_local GHashTable *known_files;
+
+void
+text_use_files(GHashTable *files)
+{
+	known_files = files;
+}
+
+static void
+free_block(void *block)
+{
+	block_clear(block);
+	g_free(block);
+}
+
+static void
+remember(const VmqText *text)
+{
+	Block *copy = g_new0(Block, 1);
+
+	block_add(copy, text->raw.data, text->raw.size);
+	g_hash_table_insert(known_files, g_strdup(text->name),
+	                    g_bytes_new_with_free_func(copy->data, copy->size, free_block, copy));
+}
+
 VmqText *
 vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes, GError **error)
 {
+	GBytes *known = known_files != NULL ? g_hash_table_lookup(known_files, path) : NULL;
+
+	if (known != NULL && (max_bytes == 0 || g_bytes_get_size(known) <= max_bytes))
+		return vmq_text_new(
+			(VmqBytes){g_bytes_get_data(known, NULL), g_bytes_get_size(known)}, path,
+			flags, error);
+
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 
 	if (fd < 0)
@@ -368,6 +400,8 @@ vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes, GError **e
 	VmqText *text = vmq_text_read(fd, path, flags, max_bytes, error);
 
 	close(fd);
+	if (text != NULL && known_files != NULL)
+		remember(text);
 	return text;
 }
 

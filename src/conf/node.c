@@ -85,6 +85,25 @@ node_find(const VmqConf *mapping, const char *key)
 	return node_entry(mapping, GPOINTER_TO_UINT(i));
 }
 
+VmqConf *
+node_take(VmqConf *mapping, const char *key)
+{
+	NodeEntry *entry = node_find(mapping, key);
+
+	if (entry == NULL)
+		return NULL;
+
+	VmqConf *value = g_steal_pointer(&entry->value);
+	unsigned i = (unsigned) (entry - node_entry(mapping, 0));
+
+	g_hash_table_remove(mapping->index, key);
+	g_array_remove_index(mapping->entries, i);
+	for (; i < node_length(mapping); i++)
+		g_hash_table_insert(mapping->index, node_entry(mapping, i)->key,
+		                    GUINT_TO_POINTER(i));
+	return value;
+}
+
 void
 node_keep(VmqConf *sequence, const char *const *names)
 {

@@ -52,6 +52,9 @@ unsigned   node_length(const VmqConf *node);
 NodeEntry *node_entry(const VmqConf *node, unsigned i);
 NodeEntry *node_find(const VmqConf *mapping, const char *key); /* or NULL */
 
+/* Removes a key, and returns its value, which the caller frees; or NULL. */
+VmqConf *node_take(VmqConf *mapping, const char *key);
+
 /* Removes all items of a sequence but those with one of these names. */
 void node_keep(VmqConf *sequence, const char *const *names);
 

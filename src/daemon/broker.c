@@ -22,6 +22,7 @@
 #include "core/sys.h"
 #include "core/throttle.h"
 #include "daemon/drain.h"
+#include "daemon/in_use.h"
 #include "daemon/notify.h"
 #include "daemon/operate.h"
 #include "daemon/relief.h"
@@ -95,6 +96,7 @@ static struct {
 	enum { HOOK_DUE, HOOK_RUNNING, HOOK_DONE } ready_hook;
 	bool        hooks_are_idle;
 	bool        is_cut_off; /* see vmq_set_cut_off() */
+	bool        is_disk_hung;
 	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
 	int64_t stop_ms; /* when it was first told to stop; 0: not yet */
 } broker;
@@ -157,6 +159,8 @@ on_long_wait(void *unused)
 static const char *
 name_ready_state(void)
 {
+	if (broker.is_disk_hung)
+		return "waiting for its disk";
 	return broker.is_cut_off ? "cut off from the other nodes" : "ready";
 }
 
@@ -167,6 +171,23 @@ vmq_set_cut_off(bool is_cut_off)
 	conns_set_cut_off(is_cut_off);
 	if (broker.state == BROKER_READY)
 		notify_status(name_ready_state());
+}
+
+void
+vmq_set_disk_hung(bool is_hung)
+{
+	broker.is_disk_hung = is_hung;
+	vmq_set_hold(is_hung ? "disk_hung" : "none",
+	             is_hung ? "the disk does not answer: check it, or the server of the volume"
+	                     : NULL);
+	if (broker.state == BROKER_READY)
+		notify_status(name_ready_state());
+}
+
+bool
+vmq_disk_is_hung(void)
+{
+	return broker.is_disk_hung;
 }
 
 static void
@@ -298,6 +319,7 @@ reload(GError **error)
 		          (*error)->message);
 		vmq_conf_free(conf);
 	}
+	in_use_end(is_valid ? conf : NULL);
 	if (was_ready)
 		notify_send("READY=1");
 	return is_valid;
@@ -648,6 +670,8 @@ start(GError **error)
 		conf_prefix_place(settings->control, "path", error);
 		return false;
 	}
+	in_use_end(broker.conf);
+	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);
 	broker.state = BROKER_RESTORING;
 	signals_watch(stop_early, NULL);
 	journal_prepare(restore);

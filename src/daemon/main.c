@@ -5,7 +5,7 @@
 #include "daemon/broker.h"
 #include "daemon/check_config.h"
 #include "daemon/cmdline.h"
-#include "daemon/file_watch.h"
+#include "daemon/in_use.h"
 #include "daemon/settings.h"
 #include "daemon/version.h"
 #include "plugin/plugin.h"
@@ -18,21 +18,21 @@ static Cmdline cmdline;
 static char   *port_address; /* the address that -p stands for, or NULL */
 
 /*
- * A process that stands in for a dead node has no listeners, and no other plugin.
+ * A process that stands in for a dead node has no listeners, and only the plugins that its wills need.
  */
-static const char *const plugins_of_stand_in[] = {"cluster", NULL};
+static const char *const plugins_of_stand_in[] = {"cluster", "sparkplug", NULL};
 
 /* Reads the configuration, at the start and for each reload. */
 static VmqConf *
 load(Settings *settings, GError **error)
 {
-	file_watch_note_reading();
-
 	const char *stand_in = g_getenv(BROKER_STAND_IN);
-	g_autoptr(VmqConf) conf = conf_load_all(cmdline.config_file, error);
+	g_autoptr(VmqConf) conf = in_use_begin(cmdline.config_file, error);
 
 	if (conf != NULL && stand_in != NULL && node_find(conf, "plugins") != NULL)
 		node_keep(node_find(conf, "plugins")->value, plugins_of_stand_in);
+	if (conf != NULL && stand_in != NULL)
+		vmq_conf_free(node_take(conf, "listeners"));
 	if (conf == NULL || !settings_read(conf, settings, error))
 		return NULL;
 	if (port_address != NULL) {
@@ -43,6 +43,8 @@ load(Settings *settings, GError **error)
 	}
 	if (stand_in != NULL) {
 		settings->limits.memory_limit = 0; /* its node counts its memory */
+		settings->sys_interval_ms = 0;
+		settings->watch_files = NULL; /* its node tells it to reload */
 		settings->n_listeners = 0;
 		settings->has_default_listener = false;
 		settings->control_path = settings->status_file = NULL;
@@ -68,6 +70,8 @@ run(void)
 	VmqConf *conf;
 
 	log_set_name(g_getenv(BROKER_STAND_IN));
+	if (g_getenv(BROKER_STAND_IN) != NULL)
+		log_set_quiet(VMQ_LOG_WARN); /* its node has warned about this configuration */
 	conf = load(&settings, &error);
 	if (conf == NULL || !plugins_load(conf, &error))
 		return fail(conf, error);

@@ -273,6 +273,7 @@ def what_had_not_left_a_dead_node_arrives_once(nodes):
 def a_publisher_does_not_overtake_what_its_dead_node_had_kept_for_a_third_one(nodes):
     successor = replica_of(nodes, nodes[1])
     third, = nodes.without(nodes[1], successor)
+    successor.reload(log={"level": "debug"})        # for the lines of its stand-in
     reader = third.client("reader")
     reader.subscribed("a", qos=2)
     make_up_for_stalls(nodes)

@@ -35,7 +35,7 @@ def a_stop_leaves_nothing_and_the_node_can_return_and_die(nodes):
     for node, name in ((nodes[2], "a"), (nodes[3], "b")):
         cluster.await_map(node, lambda map: set(map.members) == {"node2", "node3"})
         take(find_session(node, name), b"1")
-        assert not node.logged("stands in"), node.log()
+        assert not node.logged("takes over its|hands out"), node.log()
     nodes[1].start()
     cluster.await_whole(nodes.nodes)
     take(find_session(nodes[1], "a"))
@@ -91,7 +91,7 @@ def a_hand_over_goes_on_when_half_of_the_time_is_over(nodes):
     assert nodes[1].wait_exit() == 0
     assert nodes[1].logged("this node has left the cluster"), nodes[1].log()
     await_no_remains(nodes.without(nodes[1]))
-    assert not any(node.logged("stands in") for node in nodes.nodes)
+    assert not any(node.logged("takes over its|hands out") for node in nodes.nodes)
     take(find_session(nodes[3], "c"), b"1")
 
 

@@ -2,7 +2,6 @@
 """dead_nodes.py - a cluster with a map whose nodes fail over, and steps that its tests share"""
 import contextlib
 import os
-import re
 import signal
 import socket
 
@@ -77,7 +76,7 @@ def with_and_without_disks(function):
 def stand_ins(node):
     """The process ids of the stand-ins that a node has now."""
     found = []
-    for pid in re.findall(r"process (\d+) of this node stands in", node.whole_log()):
+    for pid in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError), open("/proc/%s/stat" % pid, encoding="utf-8") as file:
             if int(file.read().rpartition(")")[2].split()[1]) == node.process.pid:
                 found.append(int(pid))

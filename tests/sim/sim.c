@@ -107,7 +107,8 @@ happen(Sim *sim, const Event *event)
 static bool
 is_slow(const Sim *sim, const Node *node)
 {
-	return MAX(MAX(node->frozen_ms, node->delay_ms), node->slow_disk_ms) > sim->now_ms;
+	return MAX(MAX(node->frozen_ms, node->delay_ms), MAX(node->slow_disk_ms, node->hang_ms)) >
+	       sim->now_ms;
 }
 
 static void
@@ -285,6 +286,20 @@ sim_slow_disk(Sim *sim, unsigned nodes, int64_t ms)
 
 	for (Node *node = NULL; (node = next(sim, nodes, node)) != NULL;)
 		node->slow_disk_ms = end_ms;
+}
+
+/* sim_heal() does not end it, as the answers of the disk are scheduled already. */
+void
+sim_hang_disk(Sim *sim, unsigned nodes, int64_t ms)
+{
+	int64_t end_ms = until(sim, "hung disk", nodes, 0, ms);
+
+	for (Node *node = NULL; (node = next(sim, nodes, node)) != NULL;) {
+		if (!node->has_disk || node->hang_ms > sim->now_ms)
+			continue;
+		node->hang_ms = end_ms;
+		node->hang_unnoticed_ms = sim->now_ms + SIM_HANG_TIMEOUT_MS;
+	}
 }
 
 void

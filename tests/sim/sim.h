@@ -32,6 +32,7 @@
 
 #define SIM_ACK_TIMEOUT_MS    1000
 #define SIM_TAKEOVER_AFTER_MS 4000
+#define SIM_HANG_TIMEOUT_MS   3000
 
 typedef struct Sim Sim;
 
@@ -99,6 +100,7 @@ void sim_delay(Sim *sim, unsigned nodes,
                int64_t ms);                          /* what they send is late, mixed, or doubled */
 void sim_clog(Sim *sim, unsigned nodes, int64_t ms); /* their links take no parts of journals */
 void sim_slow_disk(Sim *sim, unsigned nodes, int64_t ms);
+void sim_hang_disk(Sim *sim, unsigned nodes, int64_t ms); /* noticed after SIM_HANG_TIMEOUT_MS */
 void sim_lose_dns(Sim *sim, int64_t ms);
 
 typedef enum { STORE_LATE, STORE_MUTE /* works, but never answers */, STORE_AWAY } SimStoreFault;

@@ -24,7 +24,8 @@ sim_get_disk_ms(Node *node)
 {
 	if (!node->has_disk)
 		return 0;
-	return 1 + sim_below(node->sim, node->slow_disk_ms > node->sim->now_ms ? 2500 : 15);
+	return MAX(node->hang_ms - node->sim->now_ms, 0) + 1 +
+	       sim_below(node->sim, node->slow_disk_ms > node->sim->now_ms ? 2500 : 15);
 }
 
 Copy *

@@ -309,6 +309,8 @@ sim_tick_node(Sim *sim, Node *node)
 			tend_link(sim, node, &sim->nodes[i]);
 	if (agent_get_map(node->agent) == NULL)
 		tell_seeds(sim, node);
+	agent_set_disk_hung(node->agent,
+	                    node->hang_unnoticed_ms <= sim->now_ms && node->hang_ms > sim->now_ms);
 	agent_tick(node->agent, sim->now_ms);
 	sim_tick_journals(node);
 	if (agent_get_phase(node->agent) != AGENT_STOPPED && node->kill_ms > sim->now_ms)

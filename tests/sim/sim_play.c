@@ -12,6 +12,7 @@ typedef enum {
 	FAULT_DELAY,
 	FAULT_FREEZE,
 	FAULT_SLOW_DISK,
+	FAULT_HUNG_DISK,
 	FAULT_STORE,
 	FAULT_KILL,
 	FAULT_POWER,
@@ -110,6 +111,8 @@ play(Sim *sim, Fault fault)
 		sim_freeze(sim, few, ms);
 	} else if (fault == FAULT_SLOW_DISK) {
 		sim_slow_disk(sim, few, ms);
+	} else if (fault == FAULT_HUNG_DISK) {
+		sim_hang_disk(sim, few, ms);
 	} else if (fault == FAULT_STORE && sim->config.is_external) {
 		unsigned some = pick_some(sim);
 

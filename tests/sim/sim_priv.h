@@ -88,6 +88,7 @@ typedef struct {
 	/* until when */
 	int64_t       cut_ms[SIM_NODES], reject_ms[SIM_NODES];
 	int64_t       down_ms, frozen_ms, delay_ms, clog_ms, slow_disk_ms, store_fault_ms, kill_ms;
+	int64_t       hang_ms, hang_unnoticed_ms;
 	SimStoreFault store_fault;
 } Node;
 

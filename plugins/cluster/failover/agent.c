@@ -49,6 +49,7 @@ agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_
 	                          .roster = &agent->roster};
 	roster_init(&agent->roster, setup->process, setup->ack_timeout_ms, setup->takeover_after_ms,
 	            now_ms);
+	agent->failovers = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	agent->out = g_byte_array_new();
 	agent->removed = g_array_new(false, false, sizeof(uint64_t));
 	agent->forced = g_array_new(false, false, sizeof(uint64_t));
@@ -90,6 +91,7 @@ agent_free(Agent *agent)
 	map_unref(agent->latest);
 	map_unref(agent->saving);
 	map_unref(agent->map);
+	g_hash_table_unref(agent->failovers);
 	g_byte_array_unref(agent->out);
 	g_array_unref(agent->removed);
 	g_array_unref(agent->forced);
@@ -189,8 +191,9 @@ agent_set_seeds(Agent *agent, bool are_resolved, const AgentSeed *seeds, unsigne
 	agent->are_seeds_resolved = are_resolved;
 	g_array_set_size(agent->seeds, 0);
 	for (unsigned i = 0; i < n; i++) {
-		AgentSeed seed = {g_strdup(seeds[i].address), seeds[i].process, seeds[i].is_old};
+		AgentSeed seed = seeds[i];
 
+		seed.address = g_strdup(seed.address);
 		g_array_append_val(agent->seeds, seed);
 	}
 }
@@ -249,6 +252,15 @@ agent_find_process(const Agent *agent, uint64_t disk)
 	return contact->process;
 }
 
+/* The others may have been silent for the same reason, if all volumes have one server. */
+void
+agent_set_disk_hung(Agent *agent, bool is_hung)
+{
+	if (agent->is_disk_hung && !is_hung)
+		roster_forgive(&agent->roster);
+	agent->is_disk_hung = is_hung;
+}
+
 void
 agent_set_takes_over(Agent *agent, bool takes_over)
 {
@@ -270,6 +282,30 @@ agent_guess(const Agent *agent, const MapMember *member)
 		return AGENT_MEMBER_UP;
 	return roster_is_member_dead(&agent->roster, agent->map, member) ? AGENT_MEMBER_DEAD
 	                                                                 : AGENT_MEMBER_SILENT;
+}
+
+bool
+agent_awaits_repair(const Agent *agent)
+{
+	const Map *map = agent->map;
+
+	if (map == NULL || !placement_may_fail_over(&agent->self, map))
+		return false;
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapJournal *entry = &map->journals[i];
+		unsigned          n_alive = 0;
+
+		for (unsigned k = 0; k < entry->in_sync.n; k++) {
+			const MapMember *member = map_find_disk(map, entry->in_sync.disks[k]);
+
+			n_alive +=
+				member != NULL && agent_guess(agent, member) != AGENT_MEMBER_DEAD;
+		}
+		if (n_alive == 1 && !map_copies_has(&entry->in_sync, agent->self.disk) &&
+		    (entry->in_sync.n > 1 || entry->state == MAP_DRAINING))
+			return true;
+	}
+	return false;
 }
 
 const char *

@@ -12,6 +12,9 @@
  *    may be an old one (agent_compare.c).
  *  - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
  *
+ * A node is *fit* while its disk answers and it reaches the members that serve. An unfit one is not
+ * ready, changes no member or journal in the map, and is dead for the others.
+ *
  * The *host* is whoever gives the agent links, a disk and journals: the plugin, or the simulator in
  * tests/sim, which is also an example. The host must keep these promises:
  *
@@ -53,6 +56,8 @@ typedef enum {
 	HOLD_MAP,         /* the map has to change, and the store does not answer */
 	HOLD_FENCED, /* that has lasted for takeover_after: close persistent clients, without wills */
 	HOLD_CUT,    /* it has no journal, because it does not reach a member that others do */
+	HOLD_ISOLATED, /* it reaches the store, but not the members that serve (standing.h) */
+	HOLD_DISK_HUNG,
 	HOLD_STOPPING,
 } AgentHold;
 
@@ -164,6 +169,7 @@ typedef struct {
 	const char *address;
 	uint64_t    process; /* that answers there; 0: none */
 	bool        is_old;  /* a node without an agent answers there, which knows no cluster */
+	bool is_twin; /* another node answers there, and advertises the address of this one */
 } AgentSeed;
 
 /* The addresses of the seeds, without this node's. Until the first call they are not resolved. */
@@ -177,6 +183,7 @@ void agent_set_takes_over(Agent *agent, bool takes_over);
 
 /* ---- the disk and the journals; calls for a journal that is closed by now are ignored ---- */
 
+void agent_set_disk_hung(Agent *agent, bool is_hung);
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
 void agent_sync_failed(Agent *agent, uint64_t journal); /* the rest of the stream is ignored */
@@ -209,6 +216,9 @@ bool agent_end_stream(Agent *agent, uint64_t journal);
 bool agent_adopt(Agent *agent, uint64_t journal, const char *origin);
 bool agent_is_adopting(const Agent *agent);
 bool agent_has_adopted(const Agent *agent); /* the last one was opened here */
+
+/* The host has read a journal that it drains. For the log. */
+void agent_note_sessions(const Agent *agent, uint64_t journal, uint64_t n_sessions);
 
 /* All that the journal had is safe in others, and it will never get anything again. */
 void agent_drained(Agent *agent, uint64_t journal);
@@ -258,6 +268,9 @@ AgentGuess agent_guess(const Agent *agent, const MapMember *member); /* one of t
 
 /* Whether the options and the saved map, which must exist, let this node's journal fail over. */
 bool agent_should_list_replica(const Agent *agent);
+
+/* Whether a journal depends on the disk of one other member, and is due to get another replica. */
+bool agent_awaits_repair(const Agent *agent);
 
 /* Why the store cannot be used; NULL: nothing is known against it. */
 const char *agent_get_store_problem(const Agent *agent);

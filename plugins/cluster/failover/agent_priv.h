@@ -4,6 +4,7 @@
 
 #include "failover/agent.h"
 #include "failover/plan.h"
+#include "failover/standing.h"
 #include "store/builtin.h"
 
 struct Agent {
@@ -52,6 +53,10 @@ struct Agent {
 	Founding founding, logged_founding;
 	bool     are_seeds_resolved, must_found;
 
+	Standing    standing;
+	bool        is_disk_hung;
+	GHashTable *failovers; /* that are under way, by journal: see agent_log.c */
+
 	bool       gives_way;   /* see plan.h */
 	bool       has_applied; /* see agent.h */
 	AgentPhase phase;
@@ -96,8 +101,11 @@ void agent_answer_writers(Agent *agent, const Map *old);
 /* A journal that is being compared; NULL: none. */
 const Holding *agent_find_compared(const Agent *agent);
 
-/* agent_status.c: the phase, the hold, and the log */
-void agent_update_status(Agent *agent);
+/* agent_log.c */
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
+const char *agent_name_disk(const Map *map, uint64_t disk);
 void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
+
+/* agent_status.c: the phase and the hold */
+void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);

@@ -1,78 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_status.c - the phase of a node, the one reason why it holds acknowledgements, and the log */
+/* agent_status.c - the phase of a node, and the one reason why it holds acknowledgements */
 #include "failover/agent_priv.h"
 
 #define BIT(n) (1u << (n))
-
-void
-agent_log(const Agent *agent, AgentLevel level, const char *format, ...)
-{
-	va_list args;
-
-	if (agent->ops->log == NULL)
-		return;
-	va_start(args, format);
-
-	g_autofree char *text = g_strdup_vprintf(format, args);
-
-	va_end(args);
-	agent->ops->log(agent->data, level, text);
-}
-
-static const char *
-get_name(const Map *map, uint64_t disk)
-{
-	const MapMember *member = map_find_disk(map, disk);
-
-	return member != NULL ? member->name : "a former member";
-}
-
-static void
-log_journal(const Agent *agent, const Map *map, const MapJournal *was)
-{
-	const MapJournal *is = map_find_journal(map, was->id);
-
-	if (map_is_overruled(map, was->id, was->writer_disk) &&
-	    (is == NULL || is->writer_disk != was->writer_disk))
-		agent_log(
-			agent, AGENT_LOG_ERROR,
-			"all listed copies of the journal of %s are gone, and %s; a disk that "
-			"returns will set its copy aside",
-			was->origin,
-			is != NULL
-				? "it continues from another one, which may lack the last messages"
-				: "its sessions and messages are lost");
-	else if (is == NULL)
-		agent_log(agent, AGENT_LOG_INFO, "the journal of %s has retired", was->origin);
-	else if (is->writer_disk != was->writer_disk)
-		agent_log(agent, AGENT_LOG_WARN, "failover: %s has taken over the journal of %s",
-		          get_name(map, is->writer_disk), was->origin);
-	else if (is->writer == agent->self.process && is->in_sync.n == 1 && was->in_sync.n > 1)
-		agent_log(agent, AGENT_LOG_WARN,
-		          "the journal of %s has no listed replica, so it cannot fail over: add a "
-		          "node",
-		          was->origin);
-}
-
-void
-agent_log_changes(const Agent *agent, const Map *old, const Map *map)
-{
-	if (old == NULL || old->cluster != map->cluster) {
-		agent_log(agent, AGENT_LOG_INFO,
-		          "this node's cluster is %016" G_GINT64_MODIFIER "x", map->cluster);
-		return;
-	}
-	for (unsigned i = 0; i < map->n_members; i++)
-		if (map_find_disk(old, map->members[i].disk) == NULL)
-			agent_log(agent, AGENT_LOG_INFO, "%s has joined the cluster",
-			          map->members[i].name);
-	for (unsigned i = 0; i < old->n_members; i++)
-		if (map_find_name(map, old->members[i].name) == NULL)
-			agent_log(agent, AGENT_LOG_INFO, "%s is no member any more",
-			          old->members[i].name);
-	for (unsigned i = 0; i < old->n_journals; i++)
-		log_journal(agent, map, &old->journals[i]);
-}
 
 /* ---- the phase ---- */
 
@@ -205,6 +135,8 @@ find_hold(Agent *agent)
 	const Holding *compared = agent_find_compared(agent);
 
 	agent->obstacle = own != NULL ? find_obstacle(agent, own) : 0;
+	if (agent->is_disk_hung)
+		return HOLD_DISK_HUNG;
 	if (own != NULL && agent->obstacle == 0)
 		return HOLD_NONE;
 	if (own == NULL && agent->phase >= AGENT_STOPPING)
@@ -213,6 +145,8 @@ find_hold(Agent *agent)
 		return HOLD_DISK;
 	if (agent->map == NULL)
 		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
+	if (agent->standing.state == STANDING_ISOLATED)
+		return HOLD_ISOLATED;
 	if (own == NULL && compared != NULL && compared->comparison.heir == 0) {
 		agent->obstacle = compared->comparison.awaited;
 		return HOLD_REPLICA;
@@ -297,6 +231,9 @@ agent_update_status(Agent *agent)
 		if (agent->stop_within_ms != 0)
 			agent_stop(agent, agent->stop_within_ms, agent->roster.now_ms);
 	}
+	if (agent->map != NULL)
+		standing_update(&agent->standing, &agent->self, agent->map,
+		                agent->phase != AGENT_JOINING);
 	check_way(agent);
 	set_hold(agent, find_hold(agent));
 	log_hold(agent);
@@ -311,9 +248,9 @@ agent_get_hold(const Agent *agent)
 const char *
 agent_get_hold_name(AgentHold hold)
 {
-	static const char *const names[] = {"none",    "founding", "name_in_use", "disk",
-	                                    "replica", "map",      "fenced",      "cut",
-	                                    "stopping"};
+	static const char *const names[] = {"none",     "founding",  "name_in_use", "disk",
+	                                    "replica",  "map",       "fenced",      "cut",
+	                                    "isolated", "disk_hung", "stopping"};
 
 	G_STATIC_ASSERT(G_N_ELEMENTS(names) == HOLD_STOPPING + 1);
 	return names[hold];
@@ -324,6 +261,19 @@ explain_founding(const Agent *agent, GString *text)
 {
 	const Roster *roster = &agent->roster;
 
+	for (unsigned i = 0; i < agent->seeds->len; i++) {
+		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
+
+		if (!seed->is_twin)
+			continue;
+		g_string_printf(
+			text,
+			"the seed %s advertises the same address as this node, as containers on "
+			"different hosts do: set gossip_advertise_addr and peer_advertise_addr "
+			"of each node to addresses at which the others reach it",
+			seed->address);
+		return;
+	}
 	g_string_append(text, "this node knows no cluster, and waits for");
 	if (agent->founding == FOUNDING_WAITS_FOR_NAMES) {
 		g_string_append(text, " the names of its seeds to resolve");
@@ -339,7 +289,8 @@ explain_founding(const Agent *agent, GString *text)
 	} else {
 		g_string_append(text, " the map of another node");
 	}
-	g_string_append(text, ": check `seeds`, or run `vibemqctl cluster found`");
+	g_string_append(text, ": check `seeds` and each node's peer_advertise_addr, or run "
+	                      "`vibemqctl cluster found`");
 }
 
 static void
@@ -352,6 +303,9 @@ explain_map(const Agent *agent, GString *text)
 	                              : "clients wait for a change of the cluster map: ");
 	if (agent->store_problem != NULL) {
 		g_string_append(text, agent->store_problem);
+	} else if (!standing_may_act(&agent->standing)) {
+		g_string_append(text, "this node hears too few members, and asks through the "
+		                      "coordinator whether the others are alive");
 	} else if (map == NULL || agent_hears_most_voters(agent, 0)) {
 		g_string_append(text, "the store has not answered yet; check it if this lasts");
 	} else {
@@ -369,7 +323,7 @@ explain_map(const Agent *agent, GString *text)
 static void
 explain_replica(const Agent *agent, GString *text)
 {
-	const char    *name = get_name(agent->map, agent->obstacle);
+	const char    *name = agent_name_disk(agent->map, agent->obstacle);
 	const Holding *compared = agent_find_compared(agent);
 
 	if (agent_get_journal(agent) != 0)
@@ -434,6 +388,18 @@ agent_get_hold_text(const Agent *agent)
 		break;
 	case HOLD_CUT:
 		explain_cut(agent, text);
+		break;
+	case HOLD_ISOLATED:
+		g_string_append(
+			text,
+			"this node reaches the coordinator, but not the members that serve: check "
+			"that `seeds` resolve, the network between the nodes, their secret, and "
+			"their gossip_advertise_addr and peer_advertise_addr");
+		break;
+	case HOLD_DISK_HUNG:
+		g_string_append(text,
+		                "the disk of this node does not answer, so its sessions fail over "
+		                "if they can: check the disk, or the server of the volume");
 		break;
 	case HOLD_STOPPING:
 		g_string_append(text, "this node stops: clients have to use another one");

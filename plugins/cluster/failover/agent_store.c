@@ -59,6 +59,8 @@ agent_greet(Agent *agent, uint64_t process)
 {
 	Hello hello = {.disk = agent->self.disk, .cluster = founding_describe(agent->latest)};
 
+	if (agent->is_disk_hung)
+		return;
 	if (agent->latest != NULL)
 		hello.version = agent->latest->version;
 	if (agent->map != NULL && agent->map->cluster == hello.cluster.id)
@@ -241,6 +243,9 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 {
 	Agent *agent = data;
 
+	/* Only answers that bring no news count, so not that to the call itself. */
+	if (error != NULL || (map != NULL && map->version == known))
+		standing_note_store(&agent->standing, error == NULL, agent->roster.now_ms);
 	if (error != NULL) {
 		set_problem(agent, error->message);
 		return;
@@ -263,6 +268,8 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 	if (agent->latest != NULL &&
 	    (map == NULL || map->version < agent->latest->version || !check_history(agent, map)))
 		return;
+	if (map != NULL && map->call != 0 && map->answerer == 0)
+		agent->swap_ms = MIN(agent->swap_ms, agent->roster.now_ms + RETRY_MS);
 	agent->is_store_behind = false;
 	set_problem(agent, NULL);
 	if (map == NULL || (agent->latest != NULL && map->version == agent->latest->version))
@@ -489,7 +496,7 @@ agent_ask_store(Agent *agent)
 		                        agent->latest != NULL ? agent->latest->version : 0);
 	}
 	if (now_ms < agent->swap_ms || agent->n_saved != agent->n_changes ||
-	    agent->phase == AGENT_STOPPED)
+	    agent->phase == AGENT_STOPPED || agent->is_disk_hung)
 		return;
 	if (agent->latest == NULL) {
 		try_founding(agent);
@@ -498,14 +505,19 @@ agent_ask_store(Agent *agent)
 	agent_forget_removals(agent);
 
 	PlanInput input = describe(agent, agent->map);
-	g_autoptr(Map) next = should_not_swap(agent) ? NULL : plan_next(&input);
+	bool      may_swap = !should_not_swap(agent);
+	g_autoptr(Map) next =
+		may_swap ? standing_plan(&agent->standing, &agent->self, agent->map) : NULL;
 
+	if (next == NULL && may_swap && standing_may_act(&agent->standing))
+		next = plan_next(&input);
 	if (next != NULL && agent->builtin != NULL)
 		map_set_parent(next, agent->map);
 	if (next == NULL) {
 		agent->n_swaps = 0;
 	} else if (seal(agent, next)) {
 		agent->has_applied |= map_find_disk(agent->map, agent->self.disk) == NULL &&
+		                      map_find_disk(next, agent->self.disk) != NULL &&
 		                      agent->phase < AGENT_STOPPING;
 		expect_copies(agent, next);
 		agent_post_swap(agent, next);

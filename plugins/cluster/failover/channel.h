@@ -24,9 +24,10 @@ typedef enum {
 	CHANNEL_SNAPSHOT,
 
 	/* From it. */
-	CHANNEL_ADDRESS, /* where it accepts links */
-	CHANNEL_UNITS,   /* the position behind them, and whole units */
-	CHANNEL_EMPTY,   /* see drain.h */
+	CHANNEL_ADDRESS,  /* where it accepts links */
+	CHANNEL_UNITS,    /* the position behind them, and whole units */
+	CHANNEL_EMPTY,    /* see drain.h */
+	CHANNEL_SESSIONS, /* how many it has restored */
 } ChannelType;
 
 typedef struct Channel Channel;

@@ -2,6 +2,7 @@
 /* introductions.c - what the agent learns from gossip */
 #include "failover/introductions.h"
 
+#include "gossip/udp.h"
 #include "relay/peer.h"
 
 /*
@@ -13,8 +14,15 @@
 /* A node without a map that is silent for so long is not waited for. */
 #define OLD_SILENT_MS 60000
 
+typedef enum {
+	SEED_OTHER,
+	SEED_SELF,
+	SEED_TWIN, /* another node, which advertises the address of this one */
+} SeedKind;
+
 typedef struct {
 	NodeAddress address, sender; /* the second one is in the identity of its node */
+	SeedKind    kind;
 } Seed;
 
 struct Introductions {
@@ -33,6 +41,20 @@ find_seed(const GArray *seeds, const NodeAddress *address)
 	return NULL;
 }
 
+/*
+ * No answer comes from 127.0.1.1, which Debian gives to the name of the host. A loopback address with the
+ * port of this node can be another node only if this one listens at one, too.
+ */
+static bool
+is_own_address(const Cluster *cluster, const NodeAddress *address)
+{
+	NodeAddress bound = udp_get_address(cluster->udp);
+
+	return node_address_equal(address, &cluster->gossip_address.address) ||
+	       (address->port == bound.port && node_address_is_loopback(address) &&
+	        !node_address_is_loopback(&bound));
+}
+
 /* A name may have addresses of both versions of IP, and its node answers at one of them. */
 void
 introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
@@ -47,8 +69,10 @@ introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, 
 		has_version |= seeds[i].ip_version == version;
 	for (unsigned i = 0; i < n; i++) {
 		const Seed *known = find_seed(former, &seeds[i]);
-		Seed        seed = {seeds[i], known != NULL ? known->sender : seeds[i]};
+		Seed        seed = known != NULL ? *known : (Seed){seeds[i], seeds[i], SEED_OTHER};
 
+		if (is_own_address(introductions->cluster, &seeds[i]))
+			seed.kind = SEED_SELF;
 		if ((seeds[i].ip_version == version || !has_version) &&
 		    find_seed(introductions->seeds, &seeds[i]) == NULL)
 			g_array_append_val(introductions->seeds, seed);
@@ -59,12 +83,26 @@ introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, 
 
 void
 introductions_note_sender(Introductions *introductions, const NodeAddress *from,
-                          const NodeAddress *sender)
+                          const NodeAddress *sender, bool is_own)
 {
 	Seed *seed = find_seed(introductions->seeds, from);
+	bool  is_twin = !is_own &&
+	               node_address_equal(sender, &introductions->cluster->gossip_address.address);
+	char text[NODE_ADDRESS_BYTES];
 
 	if (seed != NULL)
-		seed->sender = *sender;
+		*seed = (Seed){*from, *sender,
+		               is_own    ? SEED_SELF
+		               : is_twin ? SEED_TWIN
+		                         : SEED_OTHER};
+	if (!is_twin)
+		return;
+	node_address_format(sender, text);
+	vmq_warn_limited(
+		60000, "cluster",
+		"another node advertises %s, as this one does, so they cannot be one cluster: "
+		"set gossip_advertise_addr and peer_advertise_addr on each",
+		text);
 }
 
 static uint64_t
@@ -114,13 +152,15 @@ introductions_tell_seeds(const Introductions *introductions, Agent *agent)
 		const Node *node = find_latest_at(gossip_state(cluster->gossip), &seed->sender);
 		char        text[NODE_ADDRESS_BYTES];
 
-		if (node_address_equal(&seed->sender, &cluster->gossip_address.address))
+		if (seed->kind == SEED_SELF)
 			continue;
 		node_address_format(&seed->address, text);
 		g_ptr_array_add(texts, g_strdup(text));
 
-		AgentSeed told = {texts->pdata[texts->len - 1], node != NULL ? get_process(node) : 0,
-		                  node != NULL && is_old(node) && node->received_ms != 0};
+		AgentSeed told = {texts->pdata[texts->len - 1],
+		                  node != NULL ? get_process(node) : 0,
+		                  node != NULL && is_old(node) && node->received_ms != 0,
+		                  seed->kind == SEED_TWIN};
 
 		g_array_append_val(seeds, told);
 	}
@@ -187,7 +227,7 @@ introductions_list(const Introductions *introductions, GArray *processes)
 		const Seed *seed = &g_array_index(introductions->seeds, Seed, i);
 		const Node *node = find_latest_at(state, &seed->sender);
 
-		if (!node_address_equal(&seed->sender, &cluster->gossip_address.address) &&
+		if (seed->kind != SEED_SELF &&
 		    (node == NULL || (get_process(node) == 0 && !is_old(node))))
 			return false;
 	}
@@ -208,8 +248,11 @@ introductions_find_old(const Introductions *introductions)
 		    g_str_equal(name, introductions->cluster->node_id) ||
 		    peer_node_has_left(introductions->cluster, node))
 			continue;
-		if (gossip_is_present(gossip, name) ||
-		    (node->received_ms != 0 && vmq_now_ms() - node->received_ms < OLD_SILENT_MS))
+		/* An old stand-in has the name of a node, and may have begun after that one's upgrade. */
+		if (gossip_is_present(gossip, name)
+		            ? gossip_newest(gossip, name) == node
+		            : node->received_ms != 0 &&
+		                      vmq_now_ms() - node->received_ms < OLD_SILENT_MS)
 			return name;
 	}
 	return NULL;

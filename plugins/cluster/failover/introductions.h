@@ -20,7 +20,7 @@ void introductions_set_seeds(Introductions *introductions, const NodeAddress *se
 
 /* A datagram has come. A seed may be another address of a node, also of this one. */
 void introductions_note_sender(Introductions *introductions, const NodeAddress *from,
-                               const NodeAddress *sender);
+                               const NodeAddress *sender, bool is_own);
 
 /* Until the agent knows a cluster. */
 void introductions_tell_seeds(const Introductions *introductions, Agent *agent);

@@ -129,7 +129,8 @@ may_lack_nodes(const Agent *agent)
 	AgentHold hold = agent_get_hold(agent);
 
 	return vmq_stop_timeout_ms() == 0 &&
-	       (hold == HOLD_FOUNDING || hold == HOLD_MAP || hold == HOLD_FENCED);
+	       (hold == HOLD_FOUNDING || hold == HOLD_MAP || hold == HOLD_FENCED ||
+	        hold == HOLD_ISOLATED || hold == HOLD_NAME_IN_USE);
 }
 
 static void
@@ -149,6 +150,7 @@ on_timer(void *data)
 		introductions_tell_seeds(member->introductions, member->agent);
 	if (may_lack_nodes(member->agent))
 		seeds_hurry(member->cluster->seeds);
+	agent_set_disk_hung(member->agent, vmq_disk_is_hung());
 	agent_tick(member->agent, vmq_now_ms());
 	if (is_deposed(member))
 		return;

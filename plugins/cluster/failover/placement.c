@@ -199,6 +199,38 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
 	return score << 16 | ((member->disk ^ entry->id) & UINT16_MAX);
 }
 
+/*
+ * If all nodes are overloaded, each of them misses ack_timeout now and then. A copy must not begin anew
+ * elsewhere each time, and the writer must not go on alone. `best` is the best that answers now, or 0.
+ */
+static uint64_t
+bear_with_slow(const Viewpoint *self, const Map *map, const MapJournal *entry, const Writer *writer,
+               uint64_t best)
+{
+	const Roster *roster = self->roster;
+
+	if (best != 0 && (writer_has_feed(writer, best) ||
+	                  !roster_is_slow(roster, roster_find_last(roster, best))))
+		return best;
+
+	unsigned n_voters = count_voters(map);
+
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const MapMember *member = &map->members[i];
+		const Contact   *contact = roster_find(roster, member->process);
+
+		if (!roster_is_slow(roster, contact) || member->is_leaving ||
+		    (contact->hello.flags & HELLO_STOPPING) != 0 ||
+		    map_copies_has(&entry->in_sync, member->disk) ||
+		    map_is_overruled(map, entry->id, member->disk) ||
+		    !may_list(self, map, n_voters, member->disk))
+			continue;
+		if (best == 0 || writer_has_feed(writer, member->disk))
+			best = member->disk;
+	}
+	return best;
+}
+
 MapCopies
 placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                  const Writer *writer)
@@ -228,6 +260,8 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 				best_score = score;
 			}
 		}
+		if (chosen.n == 0 && writer != NULL)
+			best = bear_with_slow(self, map, entry, writer, best);
 		if (best == 0)
 			break;
 		map_copies_add(&chosen, best);

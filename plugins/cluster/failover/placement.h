@@ -13,7 +13,7 @@
  * latter lists a replica that it could not drop only if it has no other.
  *
  * A silent replica is dropped in the step that lists its successor, so nothing is acknowledged with
- * one copy. The last one is dropped only if no other node can take its place.
+ * one copy. The last one is dropped only if no other node can take its place, not even a slow one.
  *
  * Pure.
  */

@@ -3,10 +3,13 @@
 #include "failover/program.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <spawn.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include <vibemq/broker.h>
 
 /* NULL: it is gone. */
 static char *
@@ -48,14 +51,33 @@ program_get_cpu_ns(pid_t pid)
 	return (int64_t) used.tv_sec * 1000000000 + used.tv_nsec;
 }
 
+/* Returns a descriptor above `above`, and names it in the environment; or -1 with errno. */
+static int
+export_configuration(char ***environment, int above)
+{
+	int  made = vmq_conf_export();
+	char number[16];
+
+	if (made < 0)
+		return -1;
+
+	int fd = fcntl(made, F_DUPFD_CLOEXEC, above + 1);
+
+	close(made);
+	g_snprintf(number, sizeof(number), "%d", fd);
+	*environment = g_environ_setenv(*environment, VMQ_CONF_FD, number, TRUE);
+	return fd;
+}
+
 void
 program_restart(void)
 {
 	g_autofree char *program = program_find();
 	g_auto(GStrv) arguments = program_get_arguments("vibemqd");
 	g_auto(GStrv) environment = g_get_environ();
+	int conf = export_configuration(&environment, STDERR_FILENO);
 
-	if (program != NULL)
+	if (program != NULL && conf >= 0 && fcntl(conf, F_SETFD, 0) == 0)
 		execve(program, arguments, environment);
 }
 
@@ -69,11 +91,19 @@ program_spawn(const char *title, char **environment, int input, int other, int o
 
 	if (program == NULL)
 		return ENOENT;
+
+	g_auto(GStrv) variables = g_strdupv(environment);
+	int conf = export_configuration(&variables, other_as);
+
+	if (conf < 0)
+		return errno;
 	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, conf, conf); /* it stays open */
 	posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
 	if (other >= 0)
 		posix_spawn_file_actions_adddup2(&actions, other, other_as);
-	error = posix_spawn(pid, program, &actions, NULL, arguments, environment);
+	error = posix_spawn(pid, program, &actions, NULL, arguments, variables);
+	close(conf);
 	posix_spawn_file_actions_destroy(&actions);
 	return error;
 }

@@ -2,6 +2,7 @@
 /*
  * program.h - starts the program of this process again
  *
+ * The new process gets the configuration in use, whatever the files say by now.
  * If an update has replaced its file, the new one is started, which fits its plugins.
  *
  * Threads: control.

@@ -7,6 +7,9 @@
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
+/* In join_timeout. A repair can be impossible, for example because disks are full. */
+#define REPAIR_WITHIN 12
+
 /* ---- the directory ---- */
 
 /* The advertised address may be one that only other machines reach. */
@@ -110,10 +113,24 @@ get_awaited(AgentHold hold)
 		[HOLD_MAP] = "the cluster map",
 		[HOLD_FENCED] = "the cluster map",
 		[HOLD_CUT] = "links with all members",
+		[HOLD_ISOLATED] = "links with the members that serve",
+		[HOLD_DISK_HUNG] = "its disk",
 		[HOLD_STOPPING] = NULL,
 	};
 
 	return awaited[hold];
+}
+
+/* A rolling update ends the next node as soon as this one is ready, and that may have the last copy. */
+static const char *
+find_awaited(const Cluster *cluster, const Agent *agent, RollStatus *told)
+{
+	if (agent_get_hold(agent) != HOLD_NONE || cluster->is_ready || !agent_awaits_repair(agent))
+		return get_awaited(agent_get_hold(agent));
+	if (told->repair_ms == 0)
+		told->repair_ms = vmq_now_ms() + (int64_t) REPAIR_WITHIN * cluster->join_timeout_ms;
+	return vmq_now_ms() < told->repair_ms ? "new replicas in place of those of a dead node"
+	                                      : NULL;
 }
 
 static void
@@ -149,7 +166,7 @@ explain_stranded(const Map *map, const MapJournal *journal)
 		if (member != NULL)
 			g_string_append_printf(text, "start or reconnect %s, or ", member->name);
 	}
-	g_string_append(text, "see `vibemqctl cluster remove`");
+	g_string_append(text, "see `vibemqctl cluster remove` if they are gone for good");
 	return g_string_free(text, false);
 }
 
@@ -192,15 +209,20 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 	    hold != HOLD_STOPPING)
 		vmq_counter_add(cluster->counters.copy_behind, 1);
 
+	bool is_unfit = hold == HOLD_FENCED || hold == HOLD_ISOLATED || hold == HOLD_DISK_HUNG;
+
 	/* Clients that were sent away come back only when acknowledgements flow. */
-	if (cluster->is_fenced != (hold == HOLD_FENCED || (cluster->is_fenced && hold != HOLD_NONE))) {
+	if (cluster->is_fenced != (is_unfit || (cluster->is_fenced && hold != HOLD_NONE))) {
 		cluster->is_fenced = !cluster->is_fenced;
 		vmq_set_cut_off(cluster->is_fenced);
 	}
 	told->hold = hold;
-	if (cluster->awaited == get_awaited(hold) && cluster->lacks_copy == lacks_copy)
+
+	const char *awaited = find_awaited(cluster, agent, told);
+
+	if (cluster->awaited == awaited && cluster->lacks_copy == lacks_copy)
 		return;
-	cluster->awaited = get_awaited(hold);
+	cluster->awaited = awaited;
 	cluster->lacks_copy = lacks_copy;
 	cluster->on_peer_changed(cluster);
 }

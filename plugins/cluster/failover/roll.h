@@ -15,6 +15,7 @@ typedef struct {
 	AgentHold hold;
 	uint64_t  stranded; /* a journal whose listed copies are all down */
 	int64_t   has_copy, n_copies; /* as the counters have them */
+	int64_t repair_ms; /* until then a node that starts waits for repairs; 0: it has not begun to */
 } RollStatus;
 
 /* Sets the directory of the cluster if it has changed, and returns whether it has. */

@@ -5,6 +5,9 @@
 /* A hello names at most so many processes that are heard, and as many that have ended. */
 #define MAX_NAMED (2 * MAP_MAX_MEMBERS)
 
+/* A process is slow for so many ack_timeout from the beginning, and from the end, of a pause. */
+#define SLOW_FOR 5
+
 static void
 free_contact(void *contact)
 {
@@ -41,6 +44,13 @@ roster_set_time(Roster *roster, int64_t now_ms)
 	roster->now_ms = now_ms;
 	for (unsigned i = 0; pause_ms > roster->ack_timeout_ms && i < roster->contacts->len; i++)
 		((Contact *) roster->contacts->pdata[i])->sign_ms += pause_ms;
+}
+
+void
+roster_forgive(Roster *roster)
+{
+	for (unsigned i = 0; i < roster->contacts->len; i++)
+		((Contact *) roster->contacts->pdata[i])->sign_ms = roster->now_ms;
 }
 
 Contact *
@@ -84,6 +94,18 @@ roster_is_heard(const Roster *roster, const Contact *contact)
 {
 	return contact != NULL && contact->hello.disk != 0 && !contact->has_ended &&
 	       roster->now_ms - contact->heard_ms < roster->ack_timeout_ms;
+}
+
+bool
+roster_is_slow(const Roster *roster, const Contact *contact)
+{
+	if (contact == NULL || contact->has_ended)
+		return false;
+
+	int64_t since_ms =
+		roster_is_heard(roster, contact) ? contact->resumed_ms : contact->heard_ms;
+
+	return since_ms != 0 && roster->now_ms - since_ms < SLOW_FOR * roster->ack_timeout_ms;
 }
 
 Contact *
@@ -307,6 +329,8 @@ roster_take_hello(Roster *roster, uint64_t process, Reader *in)
 
 	bool has_new_disk = contact->hello.disk != hello.disk;
 
+	if (!has_new_disk && !roster_is_heard(roster, contact))
+		contact->resumed_ms = roster->now_ms;
 	contact->hello = hello;
 	if (has_new_disk)
 		index_disks(roster);

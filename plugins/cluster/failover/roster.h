@@ -6,6 +6,7 @@
  * hears, so one broken link makes nobody dead. All this only decides when a node tries something.
  *
  *	heard	its own hello has come within ack_timeout
+ *	slow	its hellos have lately paused for longer than that, as on an overloaded machine
  *	dead	nobody has heard it for takeover_after; or for ack_timeout, if its port refuses
  *		connections. A node that hears fewer than half of the members waits twice as long, so
  *		that with an external store the larger side of a cut comes first.
@@ -39,6 +40,7 @@ typedef struct Contact {
 	bool     is_linked;
 	bool     has_ended, is_said_to_have_ended;
 	int64_t  heard_ms;
+	int64_t  resumed_ms; /* when it was last heard again after a pause; 0: never */
 	int64_t  sign_ms;    /* when anybody last heard it, or it was new here, or a new writer */
 	int64_t  vouched_ms; /* when another one last said that it hears it; 0: never */
 	int64_t  apart_ms;   /* since when only others have heard it; 0: that is not so */
@@ -66,6 +68,9 @@ void roster_clear(Roster *roster);
 /* Time in which this process has stood still does not count against the others. */
 void roster_set_time(Roster *roster, int64_t now_ms);
 
+/* The silence of the others counts from now on. */
+void roster_forgive(Roster *roster);
+
 /* Begins to watch the processes of the map, which may be NULL, and forgets others that are dead. */
 void roster_update(Roster *roster, const Map *map);
 
@@ -82,6 +87,7 @@ void           roster_put_hello(const Roster *roster, const Hello *own, GByteArr
 const Contact *roster_take_hello(Roster *roster, uint64_t process, Reader *in);
 
 bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts NULL */
+bool roster_is_slow(const Roster *roster, const Contact *contact);  /* accepts NULL */
 
 /* NULL: there is none. The second one finds only a process that is heard. */
 Contact *roster_find(const Roster *roster, uint64_t process);

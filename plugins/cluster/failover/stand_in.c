@@ -162,6 +162,14 @@ stand_in_new(Cluster *cluster, const char *address, GError **error)
 }
 
 void
+stand_in_note_start(const StandIn *stand_in)
+{
+	int64_t n = vmq_counter_read(vmq_counter_register("vibemq_sessions", ""));
+
+	channel_send(stand_in->channel, CHANNEL_SESSIONS, (uint64_t) n, (VmqBytes){0});
+}
+
+void
 stand_in_free(StandIn *stand_in)
 {
 	if (stand_in == NULL)

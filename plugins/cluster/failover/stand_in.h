@@ -16,3 +16,6 @@
 /* In init(), if the environment has STAND_IN_FOR. `address` is where it accepts links. */
 StandIn *stand_in_new(Cluster *cluster, const char *address, GError **error);
 void     stand_in_free(StandIn *stand_in); /* accepts NULL */
+
+/* The broker has restored the journal. */
+void stand_in_note_start(const StandIn *stand_in);

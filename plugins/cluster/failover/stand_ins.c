@@ -241,6 +241,8 @@ on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 		take_units(process, bytes, number);
 	} else if (type == CHANNEL_ADDRESS && process->address == NULL) {
 		process->address = g_strndup((const char *) bytes.data, bytes.size);
+	} else if (type == CHANNEL_SESSIONS) {
+		agent_note_sessions(process->all->agent, process->tap.journal, number);
 	} else if (type == CHANNEL_EMPTY) {
 		process->is_empty = true;
 		agent_drained(process->all->agent, process->tap.journal);
@@ -251,7 +253,6 @@ static const ChannelEvents channel_events = {on_message, on_closed};
 
 /* ---- its start ---- */
 
-/* The configuration is that of this node, except for what a variable overrides. */
 static char **
 make_environment(const Process *process, bool has_copy)
 {
@@ -263,8 +264,7 @@ make_environment(const Process *process, bool has_copy)
 		last != NULL ? (uint64_t) last->at_ms : 0);
 
 	environment = g_environ_setenv(environment, STAND_IN_FOR, process->name, TRUE);
-	environment = g_environ_setenv(environment, CHANNEL_SETUP, setup, TRUE);
-	return g_environ_setenv(environment, "VIBEMQ__SYS_INTERVAL", "0", TRUE);
+	return g_environ_setenv(environment, CHANNEL_SETUP, setup, TRUE);
 }
 
 static void
@@ -317,8 +317,9 @@ start(Process *process, int copy)
 	if (process->tap.given > 0)
 		agent_renew(process->all->agent, process->tap.journal);
 	tell_directory(process);
-	vmq_info("cluster", "process %d of this node stands in for %s, and gives its sessions away",
-	         (int) process->pid, process->name);
+	vmq_debug("cluster",
+	          "process %d of this node stands in for %s, and gives its sessions away",
+	          (int) process->pid, process->name);
 }
 
 static void

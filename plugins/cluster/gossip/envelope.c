@@ -169,6 +169,13 @@ envelope_is(VmqBytes datagram)
 	return datagram.size >= 2 && memcmp(datagram.data, magic, 2) == 0;
 }
 
+bool
+envelope_is_own(const Envelopes *envelopes, VmqBytes envelope)
+{
+	return memcmp(envelope.data + offsetof(Head, salt), envelopes->head.salt,
+	              ENVELOPE_SALT_BYTES) == 0;
+}
+
 const uint8_t *
 envelope_get_key_id(VmqBytes envelope)
 {

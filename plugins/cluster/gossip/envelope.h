@@ -61,6 +61,9 @@ VmqBytes envelope_seal(Envelopes *envelopes, const NodeAddress *self, VmqBytes d
 EnvelopeStatus envelope_open(Envelopes *envelopes, VmqBytes envelope, int64_t now_ms,
                              VmqBytes *datagram, NodeAddress *address);
 
+/* Whether an envelope that was opened was also sealed here. Two nodes can name the same address. */
+bool envelope_is_own(const Envelopes *envelopes, VmqBytes envelope);
+
 /* The id of its key, SECRET_ID_BYTES long, after envelope_open() has returned ENVELOPE_UNKNOWN_KEY. */
 const uint8_t *envelope_get_key_id(VmqBytes envelope);
 

@@ -208,22 +208,16 @@ bool
 secret_load(const char *path, Secret *secret, GError **error)
 {
 	const char *obstacle = find_obstacle(path);
-	char       *text;
-	gsize       size;
+	g_autoptr(VmqText) text = NULL;
 
-	if (obstacle != NULL) {
+	/* A file that is gone may have been passed on: see vmq_conf_export(). */
+	if (obstacle == NULL || access(path, R_OK) != 0)
+		text = vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_FILE_BYTES,
+		                     obstacle == NULL ? error : NULL);
+	if (text == NULL && obstacle != NULL)
 		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "cannot read \"%s\": %s", path,
 		            obstacle);
-		return false;
-	}
-	if (!g_file_get_contents(path, &text, &size, error))
-		return false;
-
-	bool is_good = secret_parse((VmqBytes){(const uint8_t *) text, size}, path, secret, error);
-
-	explicit_bzero(text, size);
-	g_free(text);
-	return is_good;
+	return text != NULL && secret_parse(vmq_text_get_raw(text), path, secret, error);
 }
 
 bool

@@ -187,6 +187,12 @@ protection_open(Protection *protection, VmqBytes datagram, const NodeAddress *fr
 	}
 }
 
+bool
+protection_is_own(const Protection *protection, VmqBytes datagram)
+{
+	return envelope_is(datagram) && envelope_is_own(protection->envelopes, datagram);
+}
+
 /* ---- links ---- */
 
 /*

@@ -51,6 +51,9 @@ VmqBytes protection_seal(Protection *protection, const NodeAddress *self, VmqByt
 bool protection_open(Protection *protection, VmqBytes datagram, const NodeAddress *from,
                      VmqBytes *gossip, NodeAddress *sender);
 
+/* Whether this process has sealed a datagram that was opened. */
+bool protection_is_own(const Protection *protection, VmqBytes datagram);
+
 /*
  * Sets how links are encrypted that this node accepts. To be called again after a reload has
  * changed something.

@@ -14,7 +14,8 @@ libagent_la_SOURCES = \
 	plugins/cluster/replication/stream.c plugins/cluster/replication/stream.h \
 	plugins/cluster/replication/writer.c plugins/cluster/replication/writer.h \
 	plugins/cluster/failover/agent.c plugins/cluster/failover/agent.h \
-	plugins/cluster/failover/agent_compare.c \
+	plugins/cluster/failover/agent_compare.c plugins/cluster/failover/agent_log.c \
+	plugins/cluster/failover/standing.c plugins/cluster/failover/standing.h \
 	plugins/cluster/failover/agent_journals.c plugins/cluster/failover/agent_priv.h \
 	plugins/cluster/failover/agent_state.c \
 	plugins/cluster/failover/agent_status.c \
@@ -77,6 +78,11 @@ tests_sim_test_stops_SOURCES = tests/sim/test-stops.c tests/sim/steps.h
 tests_sim_test_stops_LDADD = $(SIM_LIBS)
 tests_sim_test_stops_LDFLAGS = $(SIM_LINKING)
 tests_sim_test_stops_CFLAGS = $(ENGINE_TEST_CFLAGS)
+check_PROGRAMS += tests/sim/test-fitness
+tests_sim_test_fitness_SOURCES = tests/sim/test-fitness.c tests/sim/steps.h
+tests_sim_test_fitness_LDADD = $(SIM_LIBS)
+tests_sim_test_fitness_LDFLAGS = $(SIM_LINKING)
+tests_sim_test_fitness_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_sim_test_life_SOURCES = tests/sim/test-life.c tests/sim/steps.h
 tests_sim_test_life_LDADD = $(SIM_LIBS)
 tests_sim_test_life_LDFLAGS = $(SIM_LINKING)

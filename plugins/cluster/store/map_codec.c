@@ -21,6 +21,8 @@ enum {
 	TOP_ANCESTORS = FIRST_OPTIONAL + 1,
 	TOP_LOST, /* a disk of eight bytes, and a name */
 	TOP_FULL_SIZE,
+	TOP_CALL = 140,
+	TOP_ANSWERER,
 };
 
 enum {
@@ -242,6 +244,8 @@ map_seal(Map *draft, GError **error)
 	put_number(&out, TOP_VERSION, draft->version);
 	put_number(&out, TOP_FOUNDED, draft->founded_ms);
 	put_number(&out, TOP_SHARED, draft->was_shared);
+	put_number(&out, TOP_CALL, draft->call);
+	put_number(&out, TOP_ANSWERER, draft->answerer);
 	for (unsigned i = 0; i < draft->n_members; i++)
 		put_member(&out, &draft->members[i]);
 	for (unsigned i = 0; i < draft->n_journals; i++)
@@ -273,7 +277,8 @@ map_seal(Map *draft, GError **error)
 static bool
 is_known_option(unsigned tag)
 {
-	return tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE;
+	return (tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE) || tag == TOP_CALL ||
+	       tag == TOP_ANSWERER;
 }
 
 /* The next field with a known tag; false at the end. Others go to `unknown`. */
@@ -437,6 +442,10 @@ take_map(VmqBytes bytes, Map *map)
 			map->founded_ms = to_number(&in, value);
 		else if (tag == TOP_SHARED)
 			map->was_shared = to_number(&in, value) != 0;
+		else if (tag == TOP_CALL)
+			map->call = to_number(&in, value);
+		else if (tag == TOP_ANSWERER)
+			map->answerer = to_number(&in, value);
 		else if (tag == TOP_MEMBER)
 			take_member(&in, value, map);
 		else if (tag == TOP_JOURNAL)
