@@ -129,6 +129,11 @@ put_progress(Rebalance *rebalance, const GPtrArray *loads, BalanceState state, V
 static bool
 take_loads(Rebalance *rebalance, const GPtrArray *loads, VmqAnswer *answer)
 {
+	if (rebalance->n_nodes != 0 && rebalance->n_nodes != loads->len) {
+		vmq_answer_error(answer, "stopped, because a node has come or gone: try again when "
+		                         "`vibemqctl health` says healthy");
+		return true;
+	}
 	if (loads->len < 2) {
 		vmq_answer_error(answer,
 		                 "there is nothing to balance: fewer than two nodes take clients");
@@ -139,7 +144,7 @@ take_loads(Rebalance *rebalance, const GPtrArray *loads, VmqAnswer *answer)
 
 	for (unsigned i = 0; i < loads->len; i++)
 		clients[i] = survey_get_number(loads->pdata[i], "clients");
-	if (rebalance->n_nodes != loads->len)
+	if (rebalance->n_nodes == 0)
 		balance_begin(&rebalance->balance, clients, loads->len, vmq_now_ms());
 	rebalance->n_nodes = loads->len;
 

@@ -6,7 +6,7 @@ import json
 import select
 import subprocess
 
-from lib.control import ask, start_vibemqctl, vibemqctl
+from lib.control import Operator, ask, start_vibemqctl, vibemqctl
 from lib.dead_nodes import SESSION, USE_ANOTHER_SERVER, find_session, for_test
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
@@ -38,14 +38,18 @@ def clients_behind_a_load_balancer_are_spread_over_the_nodes_that_take_some(node
 @test
 @within(120)
 @config(n=2)
-def it_stops_if_it_does_not_help(nodes):
+def it_stops_if_it_does_not_help_or_a_node_goes(nodes):
     clients = [nodes[1].client(name) for name in "abcdef"]
     wait_until(lambda: [node.status()["clients"] for node in nodes.nodes] == [len(clients), 0], 30)
     assert "from 1 to" in vibemqctl(nodes[1], "rebalance", "--rate", "0", status=1)
     assert nodes[1].status()["clients"] == len(clients)
     assert "stopped" in vibemqctl(nodes[1], "rebalance", "--wait", "1", status=1)
     assert nodes[1].status()["clients"] >= len(clients) / 2
+    operator = Operator(nodes[1])
+    operator.send("rebalance", wait=1000)
+    wait_until(lambda: operator.line()["type"] == "rebalance", 30)
     ask(nodes[2], "drain")
+    assert "a node has come or gone" in operator.rest()[-1]["error"]
     assert "fewer than two nodes" in vibemqctl(nodes[1], "rebalance", status=1)
 
 
