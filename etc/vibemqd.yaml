@@ -155,6 +155,9 @@
 #  clients:
     #- { user: telegraf, max_inflight: 1000, max_queued_messages: 100000 }
     #- { client_id: "sensor-*", max_publish_rate: 10 }
+  # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.
+#  groups:
+    #- { name: billing, strategy: by_publisher }
   # The bytes of messages that one worker has sent to another and that are not processed yet. Above this
   # limit the broker throttles their publishers: 64KiB to 16GiB.
 #  max_handover_bytes: 8MiB

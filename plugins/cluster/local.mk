@@ -16,6 +16,7 @@ libengines_la_SOURCES = \
 	plugins/cluster/gossip/secret.c plugins/cluster/gossip/secret.h \
 	plugins/cluster/gossip/state.c plugins/cluster/gossip/state.h \
 	plugins/cluster/link/frame.c plugins/cluster/link/frame.h \
+	plugins/cluster/link/frame_priv.h plugins/cluster/link/frame_put.c \
 	plugins/cluster/relay/cover.c plugins/cluster/relay/cover.h \
 	plugins/cluster/ownership/claims.c plugins/cluster/ownership/claims.h \
 	plugins/cluster/ownership/claims_late.c \
@@ -44,6 +45,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/ownership/peer_presence.c plugins/cluster/ownership/peer_presence.h \
 	plugins/cluster/relay/missed.c plugins/cluster/relay/missed.h \
 	plugins/cluster/relay/entry.h \
+	plugins/cluster/relay/credit.c plugins/cluster/relay/credit.h \
 	plugins/cluster/relay/groups.c plugins/cluster/relay/groups.h \
 	plugins/cluster/relay/interest.c plugins/cluster/relay/interest.h \
 	plugins/cluster/relay/observers.c plugins/cluster/relay/observers.h \

@@ -3,6 +3,7 @@
 #include "subscribers.h"
 
 #include "relay/confirm.h"
+#include "relay/credit.h"
 #include "relay/groups.h"
 #include "relay/interest.h"
 #include "relay/missed.h"
@@ -26,8 +27,11 @@ subscribers_on_group_changed(void *state, const char *group)
 	const Cluster *cluster = state;
 
 	missed_note_local(cluster->missed, group);
-	if (cluster->groups != NULL)
-		groups_update(cluster->groups, group);
+	if (cluster->groups == NULL)
+		return;
+	groups_update(cluster->groups, group);
+	FOR_EACH_PEER (peer, cluster)
+		credits_note_change(peer->credits, group);
 }
 
 void

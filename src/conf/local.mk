@@ -36,6 +36,6 @@ tests_unit_test_yaml_LDADD = $(CONF_TEST_LIBS)
 tests_unit_test_yaml_CFLAGS = $(UNIT_CFLAGS)
 endif
 
-# limits.clients, whose table the test of the manual reads, too
+# limits.clients and limits.groups, whose tables the test of the manual reads, too
 libsettings_la_SOURCES += src/daemon/settings_rules.c src/daemon/settings_rules.h
 nodist_tests_docs_options_la_SOURCES = src/core/limits.c src/daemon/settings_rules.c

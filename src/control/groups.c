@@ -32,8 +32,11 @@ put_sum(VmqAnswer *answer, const Sum *sum)
 	if (sum->filter == NULL)
 		return;
 
+	GroupStrategy strategy = limits_get_group_strategy(core_limits(), sum->filter);
+
 	vmq_answer_line(answer, "group");
 	vmq_answer_text(answer, "group", sum->filter);
+	vmq_answer_text(answer, "strategy", group_strategy_names[strategy]);
 	vmq_answer_number(answer, "members", sum->n_members);
 	vmq_answer_number(answer, "connected", sum->n_connected);
 	vmq_answer_number(answer, "sent", sum->n_sent);

@@ -9,7 +9,7 @@
 #include "core/presence.h"
 #include "run/worker.h"
 
-void (*deliver_kept)(const char *group);
+void (*deliver_to_keeper)(VmqMsg *msg, VmqAddr keeper, const VmqGrant *grant, Way way);
 
 /* The messages of one turn for one other worker. */
 typedef struct {
@@ -42,20 +42,49 @@ on_gone(VmqMsg *msg, const Match *match, uint32_t group)
 		deliver_to_group(msg, group);
 }
 
+static inline void
+give(const Slots *slots, VmqMsg *msg, const Match *match, const uint32_t *ids)
+{
+	const Slot *slot = slots_find(slots, match->addr);
+	VmqGrant    grant = match_grant(match, ids);
+
+	if (slot != NULL)
+		((const VmqSinkOps *) slot->kind)->deliver(slot->owner, msg, &grant);
+	else
+		on_gone(msg, match, grant.group);
+}
+
+static void
+note_arrival(const VmqMsg *msg, const Match *match, const uint32_t *ids)
+{
+	if (match_way(match, ids) != WAY_UNCOUNTED)
+		dispatch_note_arrival(core.router, match_grant(match, ids).group, match->addr,
+		                      match_way(match, ids), (uint32_t) msg_bytes(msg));
+}
+
+static G_GNUC_NO_INLINE void
+give_job(const Slots *slots, VmqMsg *msg, const Match *match, const uint32_t *ids)
+{
+	Way      way = match_way(match, ids);
+	VmqGrant grant = match_grant(match, ids);
+
+	if (way == WAY_TO_QUEUE || way == WAY_TO_FRONT)
+		deliver_to_keeper(msg, match->addr, &grant, way);
+	else
+		give(slots, msg, match, ids);
+	note_arrival(msg, match, ids);
+}
+
 static void
 deliver_here(VmqMsg *msg, const Match *matches, unsigned n, const uint32_t *ids)
 {
 	const Slots *slots = worker_slots(worker_here());
 
-	for (unsigned i = 0; i < n; i++) {
-		const Slot *slot = slots_find(slots, matches[i].addr);
-		VmqGrant    grant = match_grant(&matches[i], ids);
-
-		if (slot != NULL)
-			((const VmqSinkOps *) slot->kind)->deliver(slot->owner, msg, &grant);
+	for (unsigned i = 0; i < n; i++)
+		if (matches[i].flags & MATCH_SHARED)
+			give_job(slots, msg, &matches[i], ids);
 		else
-			on_gone(msg, &matches[i], grant.group);
-	}
+			give(slots, msg, &matches[i], ids);
 }
 
 static bool
@@ -67,9 +96,11 @@ is_outdated(const VmqMsg *msg)
 static void
 drop_here(VmqMsg *msg, const Matches *matches)
 {
-	for (unsigned i = 0; i < matches->n; i++)
+	for (unsigned i = 0; i < matches->n; i++) {
 		write_drop(msg, &matches->items[i],
 		           match_grant(&matches->items[i], matches->ids).group);
+		note_arrival(msg, &matches->items[i], matches->ids);
+	}
 }
 
 static void
@@ -166,8 +197,11 @@ send_to_workers(VmqMsg *msg, const Matches *matches)
 void
 deliver_send(VmqMsg *msg, const Matches *matches)
 {
-	if (is_outdated(msg))
+	if (is_outdated(msg)) {
+		for (unsigned i = 0; i < matches->n; i++)
+			note_arrival(msg, &matches->items[i], matches->ids);
 		return;
+	}
 	if (!journal_is_open()) {
 		send_to_workers(msg, matches);
 		return;
@@ -184,12 +218,42 @@ deliver_send(VmqMsg *msg, const Matches *matches)
 }
 
 bool
-deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags)
+deliver_is_late_will(const VmqMsg *msg)
+{
+	return msg->has_connection &&
+	       presence_forbids_publishing(connection_name_read(vmq_msg_get_connection(msg)));
+}
+
+static GroupStrategy
+get_strategy(const char *group)
+{
+	return limits_get_group_strategy(core_limits(), group);
+}
+
+Job
+deliver_describe(const VmqMsg *msg, JobKind kind)
+{
+	return (Job){.kind = kind,
+	             .qos = msg->qos,
+	             .is_refused = vmq_msg_get_refusals(msg) > 0,
+	             .is_forwarded = msg->origin_size > 0,
+	             .sender = msg->sender,
+	             .bytes = (uint32_t) msg_bytes(msg),
+	             .topic = msg_topic(msg),
+	             .node = core.node_id,
+	             .get_strategy = core_limits()->n_group_rules > 0 ? get_strategy : NULL};
+}
+
+bool
+deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 {
 	Matches matches = {0};
+	Job     job = deliver_describe(msg, kind);
 
+	if (kind == JOB_RETURNED && deliver_is_late_will(msg))
+		return true;
 	matches_add_group(&matches, group);
-	router_choose_members(core.router, flags, &matches);
+	dispatch_assign(core.router, flags, &job, &matches);
 
 	bool has_member = matches.n > 0;
 
@@ -201,7 +265,7 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags)
 bool
 deliver_to_group(VmqMsg *msg, uint32_t group)
 {
-	bool has_member = deliver_to_member(msg, group, 0);
+	bool has_member = deliver_to_member(msg, group, 0, JOB_RETURNED);
 
 	if (!has_member)
 		vmq_counter_add(core.counters.dropped_with_member, 1);
@@ -212,6 +276,7 @@ void
 deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data)
 {
 	Matches all = {0}, chosen = {0};
+	Job     job = deliver_describe(msg, JOB_NEW);
 
 	if (msg->last_group == router_last_group(core.router))
 		return;
@@ -223,7 +288,7 @@ deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data)
 		if (name != NULL && (wants == NULL || wants(name, data)))
 			matches_add_group(&chosen, all.groups[i]);
 	}
-	router_choose_members(core.router, 0, &chosen);
+	dispatch_assign(core.router, 0, &job, &chosen);
 	deliver_send(msg, &chosen);
 	matches_free(&all);
 	matches_free(&chosen);

@@ -10,15 +10,20 @@
 #pragma once
 
 #include "core/message.h"
-#include "route/router.h"
+#include "route/dispatch.h"
 
 void deliver_send(VmqMsg *msg, const Matches *matches);
 
+/* A will that has waited for a group may have been passed by later messages of its client. Counts it. */
+bool deliver_is_late_will(const VmqMsg *msg);
+
+Job deliver_describe(const VmqMsg *msg, JobKind kind);
+
 /*
- * Delivers `msg` to the next member of a shared group. Returns false if the group has no members,
+ * Delivers `msg` to a member or the queue of a shared group. Returns false if the group has no members,
  * or none on this node with ROUTE_LOCAL_ONLY.
  */
-bool deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags);
+bool deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind);
 
 /*
  * The same for a message that a member of the group had. If there is no other, it counts as
@@ -29,8 +34,5 @@ bool deliver_to_group(VmqMsg *msg, uint32_t group);
 /* See vmq_group_deliver_new_if(). `wants` may be NULL. */
 void deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data);
 
-/*
- * A shared group has a connected member again, on another node: its keeper gives away the messages
- * that wait. broker.c sets this to a function of src/session.
- */
-extern void (*deliver_kept)(const char *group);
+/* Gets the messages on WAY_TO_QUEUE and WAY_TO_FRONT. src/session sets it. */
+extern void (*deliver_to_keeper)(VmqMsg *msg, VmqAddr keeper, const VmqGrant *grant, Way way);

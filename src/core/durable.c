@@ -8,6 +8,7 @@
 #include "core/registry.h"
 #include "core/retained.h"
 #include "journal/steady.h"
+#include "route/dispatch.h"
 #include "run/commit.h"
 #include "run/worker.h"
 
@@ -69,6 +70,7 @@ write_content(const VmqMsg *msg, uint64_t name)
 	                    .flags = (msg->retain ? RECORD_RETAIN : 0) |
 	                             (uint64_t) msg->publisher.worker * RECORD_WORKER,
 	                    .stamp = msg->stamp,
+	                    .id = msg->sender,
 	                    .topic = msg_topic(msg),
 	                    .properties = msg_properties(msg),
 	                    .payload = msg_payload(msg),
@@ -418,7 +420,7 @@ durable_is_needed(VmqMsg *msg, RouteFlags flags)
 	if (msg->qos == 0)
 		return false;
 	router_match(core.router, msg_topic(msg), flags, &matches);
-	router_choose_members(core.router, flags, &matches);
+	dispatch_assign(core.router, flags, NULL, &matches);
 	for (unsigned i = 0; i < matches.n; i++)
 		is_needed |= matches.items[i].flags & MATCH_DURABLE && matches.items[i].qos > 0 &&
 		             !is_withheld(msg, &matches.items[i]);
@@ -486,6 +488,7 @@ make_msg(uint64_t name, const Record *record)
 
 	vmq_presence_set_connection((VmqBytes){0});
 	msg->name = name;
+	msg->sender = record->id & VMQ_MAX_SENDER;
 	if (record->time_ms != 0)
 		msg->expires_ms =
 			MAX((int64_t) (record->time_ms - (uint64_t) steady_ahead_ms()), 1);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* limits.c - finds the entry of limits.clients that applies */
+/* limits.c - finds the entry of limits.clients or limits.groups that applies */
 #include "core/limits.h"
 
 #include "mqtt/topic.h"
 
 const char *const drop_policy_names[] = {"newest", "oldest", "disconnect", NULL};
+const char *const group_strategy_names[] = {"prefer_local", "round_robin", "by_publisher",
+                                            "by_topic", NULL};
 
 static size_t
 skip_character(VmqBytes text, size_t at)
@@ -58,4 +60,19 @@ limits_find_rule(const Limits *limits, const char *client_id, const char *userna
 			return i + 1;
 	}
 	return 0;
+}
+
+GroupStrategy
+limits_get_group_strategy(const Limits *limits, const char *filter)
+{
+	if (limits->n_group_rules == 0)
+		return GROUP_PREFER_LOCAL;
+
+	VmqBytes rest = vmq_bytes(filter);
+	VmqBytes name = mqtt_filter_strip_share(&rest);
+
+	for (unsigned i = 0; i < limits->n_group_rules; i++)
+		if (matches(limits->group_rules[i].name, name))
+			return limits->group_rules[i].strategy;
+	return GROUP_PREFER_LOCAL;
 }

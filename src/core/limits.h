@@ -7,6 +7,8 @@
  */
 #pragma once
 
+#include "route/job.h"
+
 #include "base/options.h"
 
 #include <stdint.h>
@@ -127,6 +129,12 @@ typedef struct {
 	ClientLimits limits; /* with the values of the section `limits` where the entry has none */
 } ClientRule;
 
+/* An entry of limits.groups. */
+typedef struct {
+	const char   *name; /* a pattern */
+	GroupStrategy strategy;
+} GroupRule;
+
 typedef struct {
 	/* For the clients that no rule matches. session_limits() has those of a certain client. */
 	union {
@@ -135,7 +143,8 @@ typedef struct {
 			CLIENT_FIELDS
 		};
 	};
-	uint8_t  n_client_rules;
+	uint8_t  n_client_rules, n_group_rules;
+	bool     needs_senders;    /* a group has GROUP_BY_PUBLISHER */
 	bool     has_publish_rate; /* for any client */
 	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
 
@@ -148,6 +157,7 @@ typedef struct {
 	bool log_connections; /* each client that connects or disconnects */
 
 	ClientRule client_rules[LIMITS_MAX_RULES];
+	GroupRule  group_rules[LIMITS_MAX_RULES];
 } Limits;
 
 /* Returns 1 + the index of the first rule that matches, or 0. `username` is NULL if there is none. */
@@ -160,5 +170,9 @@ limits_of_rule(const Limits *limits, unsigned rule)
 	return rule == 0 ? &limits->of_others : &limits->client_rules[rule - 1].limits;
 }
 
-/* As the configuration writes them, in the order of the enum. */
+/* `filter` is "$share/GROUP/FILTER". Allocates nothing, so it may be asked for each message. */
+GroupStrategy limits_get_group_strategy(const Limits *limits, const char *filter);
+
+/* As the configuration writes them, in the order of the enums. */
 extern const char *const drop_policy_names[];
+extern const char *const group_strategy_names[];

@@ -9,6 +9,8 @@
 #include "core/presence.h"
 #include "mqtt/writer.h"
 
+#include <vibemq/group.h>
+
 /* VmqDraft has no room for it: plugins of earlier releases know its size. */
 static _Thread_local ConnectionName connection;
 
@@ -216,6 +218,7 @@ vmq_msg_new_copy(const VmqDraft *draft, const VmqMsg *original)
 
 	VmqMsg *msg = vmq_msg_new(&copy);
 
+	msg->sender = original->sender;
 	connection = outer;
 	return msg;
 }
@@ -297,6 +300,12 @@ uint8_t
 vmq_msg_get_refusals(const VmqMsg *msg)
 {
 	return msg->has_group ? (uint8_t) msg_group(msg)[-1] : 0;
+}
+
+uint16_t
+vmq_msg_get_sender(const VmqMsg *msg)
+{
+	return msg->sender;
 }
 
 VmqAddr

@@ -20,11 +20,12 @@
 struct VmqMsg {
 	gint     refs;
 	uint8_t  qos;
+	uint8_t  length_size; /* of the varint before the properties */
 	bool     retain      : 1;
 	bool     is_change   : 1; /* it has replaced a retained message */
 	bool     has_connection : 1; /* see vmq_msg_get_connection() */
-	uint8_t  length_size; /* of the varint before the properties */
-	uint8_t  repeat;      /* VmqRepeat */
+	uint16_t repeat         : 2; /* VmqRepeat */
+	uint16_t sender         : 11; /* see vmq_msg_get_sender() */
 	uint16_t topic_size;
 	uint16_t origin_size; /* with its NUL; 0: this node */
 	uint32_t properties_size, payload_size;

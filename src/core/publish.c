@@ -12,6 +12,7 @@
 #include "core/traffic.h"
 #include "mqtt/topic.h"
 #include "route/cache.h"
+#include "route/choice.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>
@@ -137,8 +138,15 @@ deliver(VmqMsg *msg, const Matches *matches)
 static VmqReason
 route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 {
-	if (depth == 0)
-		return deliver(msg, route_cache_match(core.router, topic, flags));
+	const Matches *found = depth == 0 ? route_cache_match(core.router, topic, flags) : NULL;
+
+	if (G_LIKELY(found != NULL && found->n_groups == 0))
+		return deliver(msg, found);
+
+	Job job = deliver_describe(msg, JOB_NEW);
+
+	if (found != NULL)
+		return deliver(msg, route_cache_assign(core.router, found, flags, &job));
 
 	/*
 	 * A sink publishes in its deliver(). The last result of the cache is still in use there, so
@@ -147,7 +155,7 @@ route(VmqMsg *msg, VmqBytes topic, RouteFlags flags)
 	Matches matches = {0};
 
 	router_match(core.router, topic, flags, &matches);
-	router_choose_members(core.router, flags, &matches);
+	dispatch_assign(core.router, flags, &job, &matches);
 
 	VmqReason reason = deliver(msg, &matches);
 
@@ -207,9 +215,10 @@ deliver_refused(VmqDraft draft, RouteFlags flags)
 	draft.stamp = 0;
 
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));
+	Job job = deliver_describe(msg, JOB_NEW);
 
 	router_match(core.router, draft.topic, flags, &matches);
-	router_choose_members(core.router, flags, &matches);
+	dispatch_assign(core.router, flags, &job, &matches);
 	for (unsigned i = 0; i < matches.n; i++)
 		if (MIN(qos, matches.items[i].qos) < 2)
 			matches.items[n++] = matches.items[i];
@@ -238,7 +247,10 @@ route_to_group(VmqMsg *msg, const char *group, RouteFlags flags)
 	if (msg_origin(msg) != NULL && lacks_room(msg, flags, KEEP_AS_NEEDED))
 		return VMQ_REASON_SERVER_BUSY;
 	n_deliveries++;
-	return deliver_to_member(msg, router_find_group(core.router, group), flags)
+	return deliver_to_member(msg, router_find_group(core.router, group), flags,
+	                         msg_origin(msg) != NULL || vmq_msg_get_refusals(msg) == 0
+	                                 ? JOB_NEW
+	                                 : JOB_RETURNED)
 	               ? VMQ_REASON_SUCCESS
 	               : VMQ_REASON_NO_MATCHING_SUBSCRIBERS;
 }
@@ -268,6 +280,14 @@ publish_copy(const VmqDraft *draft, const VmqMsg *msg)
 		publish_submit(&copy);
 }
 
+static uint16_t
+find_sender(const VmqDraft *draft)
+{
+	if (draft->client != NULL)
+		return (uint16_t) (choice_hash(vmq_bytes(draft->client->id)) % VMQ_MAX_SENDER + 1);
+	return vmq_addr_is_none(draft->publisher) ? draft->publisher.slot & VMQ_MAX_SENDER : 0;
+}
+
 static VmqReason
 submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 {
@@ -291,6 +311,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 
 	g_autoptr(VmqMsg) msg = msg_freeze(&draft, worker_now_ms(worker_here()));
 
+	if (G_UNLIKELY(core_limits()->needs_senders))
+		msg->sender = find_sender(&draft);
 	n_deliveries += draft.topic.size / TOPIC_BYTES;
 	if (draft.origin != NULL || topic_is_sys(draft.topic))
 		flags |= ROUTE_LOCAL_ONLY;

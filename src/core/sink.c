@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sink.c - sinks of plugins: functions of <vibemq/sink.h>, and one of <vibemq/group.h> */
+/* sink.c - sinks of plugins: functions of <vibemq/sink.h>, and some of <vibemq/group.h> */
 #include "core/sink.h"
 
 #include "core/bulk.h"
@@ -200,12 +200,23 @@ vmq_unsubscribe(VmqAddr addr, const char *filter)
 void
 vmq_group_set_members(VmqAddr addr, const char *group, VmqMembers members)
 {
+	vmq_group_set_node(addr, group, members, NULL);
+}
+
+void
+vmq_group_set_room(VmqAddr addr, const char *group, VmqGroupRoom room)
+{
+	dispatch_offer_node(core.router, router_find_group(core.router, group), addr, room);
+}
+
+void
+vmq_group_set_node(VmqAddr addr, const char *group, VmqMembers members, const char *node)
+{
 	PluginSink *self = find(addr);
 
 	if (self == NULL)
 		return;
-	if (router_set_members(core.router, group, addr, members, self->name != NULL))
-		deliver_kept(group);
+	router_set_node(core.router, group, addr, members, self->name != NULL, node);
 	if (members.n_connected + members.n_away == 0) {
 		if (g_hash_table_remove(self->filters, group))
 			put(self, (Record){.type = RECORD_UNSUBSCRIBE, .filter = vmq_bytes(group)});

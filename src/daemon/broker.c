@@ -659,7 +659,7 @@ start(GError **error)
 	broker.drain_timer = vmq_timer_new(on_drain_timeout, NULL);
 	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
 	throttle_client = session_set_throttled;
-	deliver_kept = sessions_deliver_kept;
+	sessions_start_groups();
 	memory_watch();
 	control_start();
 	operate_start(&operations);

@@ -146,6 +146,8 @@ static const VmqOption limits_options[] = {
 	 .help = "topics with a retained message; 0: no limit"},
 	{.key = "clients", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_client_options,
 	 .reload = true, .help = "other limits for certain users or client identifiers"},
+	{.key = "groups", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_group_options,
+	 .reload = true, .help = "how certain shared groups choose a member"},
 	VMQ_OPTIONS_END,
 };
 

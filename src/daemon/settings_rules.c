@@ -26,6 +26,14 @@ const VmqOption settings_rules_client_options[] = {
 	 .help = "which message is dropped when the queue of such a client is full"},
 	VMQ_OPTIONS_END,
 };
+
+const VmqOption settings_rules_group_options[] = {
+	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .reload = true,
+	 .help = "the GROUP of $share/GROUP/FILTER, or a pattern with * and ?"},
+	{.key = "strategy", .type = VMQ_OPTION_ENUM, .choices = group_strategy_names,
+	 .required = true, .reload = true, .help = "which member gets a message"},
+	VMQ_OPTIONS_END,
+};
 /* clang-format on */
 
 static unsigned
@@ -112,6 +120,31 @@ add_client_rule(const VmqConf *entry, Limits *limits, GError **error)
 }
 
 static bool
+add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
+{
+	GroupRule *rule = &limits->group_rules[limits->n_group_rules++];
+
+	if (!read_pattern(entry, "name", &rule->name, error))
+		return false;
+	if (strpbrk(rule->name, "/+#") != NULL) {
+		vmq_conf_set_error(entry, error, "name",
+		                   "\"%s\" matches no group: write only the GROUP of "
+		                   "$share/GROUP/FILTER, or a pattern with * and ?",
+		                   rule->name);
+		return false;
+	}
+	rule->strategy = (GroupStrategy) read_choice(entry, "strategy", group_strategy_names);
+	limits->needs_senders |= rule->strategy == GROUP_BY_PUBLISHER;
+	for (const GroupRule *earlier = limits->group_rules; earlier < rule; earlier++) {
+		if (covers(earlier->name, rule->name)) {
+			warn_of_hidden(entry);
+			break;
+		}
+	}
+	return true;
+}
+
+static bool
 read_list(const VmqConf *section, const char                                        *key,
           bool (*add)(const VmqConf *entry, Limits *limits, GError **error), Limits *limits,
           GError **error)
@@ -137,7 +170,8 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 	limits->is_inflight_default = true;
 	limits->is_inflight_bytes_default = true;
 	read_values(section, true, &limits->of_others);
-	if (!read_list(section, "clients", add_client_rule, limits, error))
+	if (!read_list(section, "clients", add_client_rule, limits, error) ||
+	    !read_list(section, "groups", add_group_rule, limits, error))
 		return false;
 	for (unsigned rule = 0; rule <= limits->n_client_rules; rule++) {
 		const ClientLimits *own = limits_of_rule(limits, rule);

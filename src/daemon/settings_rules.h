@@ -11,8 +11,9 @@
 
 #include <vibemq/conf.h>
 
-/* The table for the entries of limits.clients. */
+/* The tables for the entries of limits.clients and limits.groups. */
 extern const VmqOption settings_rules_client_options[];
+extern const VmqOption settings_rules_group_options[];
 
-/* Reads that list and Limits.of_others from the section `limits`, which has been checked. */
+/* Reads both lists and Limits.of_others from the section `limits`, which has been checked. */
 bool settings_rules_read(const VmqConf *section, Limits *limits, GError **error);

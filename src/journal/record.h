@@ -158,7 +158,8 @@
 	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */ \
 	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
 	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
-	ADDED(7, MESSAGE, key)     /* the same, if it is a will */
+	ADDED(7, MESSAGE, key)     /* the same, if it is a will */ \
+	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 
 typedef enum {

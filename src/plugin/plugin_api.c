@@ -67,8 +67,12 @@ vmq_local_filters_foreach(VmqHost *host, VmqFilterEach each, void *data)
 VmqMembers
 vmq_group_count(VmqHost *host, const char *group)
 {
+	VmqMembers members = router_count_members(core.router, group);
+
 	(void) host;
-	return router_count_members(core.router, group);
+	members.n_away += dispatch_take_census(core.router, router_find_group(core.router, group))
+	                          .n_suspended;
+	return members;
 }
 
 char *
@@ -82,7 +86,14 @@ bool
 vmq_group_deliver(VmqHost *host, const char *group, VmqMsg *msg)
 {
 	(void) host;
-	return deliver_to_member(msg, router_find_group(core.router, group), 0);
+	return deliver_to_member(msg, router_find_group(core.router, group), 0, JOB_RETURNED);
+}
+
+VmqGroupLoad
+vmq_group_get_load(VmqHost *host, const char *group)
+{
+	(void) host;
+	return dispatch_get_load(core.router, router_find_group(core.router, group));
 }
 
 void

@@ -148,8 +148,8 @@ find_entry(uint64_t hash)
 	return &set[i % SET_SIZE];
 }
 
-static const Matches *
-find(Router *router, VmqBytes topic, RouteFlags flags)
+const Matches *
+route_cache_match(Router *router, VmqBytes topic, RouteFlags flags)
 {
 	/* Read before the search: if the router changes meanwhile, the result is out of date. */
 	uint32_t generation = router_generation(router);
@@ -186,14 +186,10 @@ find(Router *router, VmqBytes topic, RouteFlags flags)
 }
 
 const Matches *
-route_cache_match(Router *router, VmqBytes topic, RouteFlags flags)
+route_cache_assign(Router *router, const Matches *found, RouteFlags flags, const Job *job)
 {
-	const Matches *found = find(router, topic, flags);
-
-	if (found->n_groups == 0)
-		return found;
 	matches_copy(&cache.chosen, found);
-	router_choose_members(router, flags, &cache.chosen);
+	dispatch_assign(router, flags, job, &cache.chosen);
 	return &cache.chosen;
 }
 

@@ -11,17 +11,16 @@
  */
 #pragma once
 
-#include "route/router.h"
+#include "route/dispatch.h"
 
 #define ROUTE_CACHE_MAX_BYTES   (16 * 1024 * 1024)
 #define ROUTE_CACHE_MAX_MATCHES 64  /* longer results are not stored */
 #define ROUTE_CACHE_MAX_TOPIC   256 /* bytes; results for longer topics are not stored */
 
-/*
- * router_match() followed by router_choose_members(). The result is valid until the next call on
- * this worker.
- */
+/* router_match(), and dispatch_assign() on a copy. Results are valid until this worker's next call. */
 const Matches *route_cache_match(Router *router, VmqBytes topic, RouteFlags flags);
+const Matches *route_cache_assign(Router *router, const Matches *found, RouteFlags flags,
+                                  const Job *job);
 
 /* Frees the cache of this worker. */
 void route_cache_clear(void);

@@ -75,7 +75,7 @@ matches_copy(Matches *to, const Matches *from)
 }
 
 void
-matches_add_member(Matches *matches, const Match *member, uint32_t group)
+matches_add_member(Matches *matches, const Match *member, uint32_t group, Way way)
 {
 	Match *match = matches_extend(matches, 1);
 
@@ -84,6 +84,7 @@ matches_add_member(Matches *matches, const Match *member, uint32_t group)
 	match->id = matches->n_ids;
 	add_id(matches, group);
 	add_id(matches, member->id);
+	add_id(matches, way);
 }
 
 static int

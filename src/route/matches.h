@@ -16,6 +16,8 @@
  */
 #pragma once
 
+#include "route/job.h"
+
 #include <vibemq/sink.h>
 
 typedef struct {
@@ -28,7 +30,7 @@ typedef struct {
 
 /*
  * The sink gets the message as a member of a shared group. `id` is always an index here:
- * Matches.ids has the number of the group there, followed by the Subscription Identifier.
+ * Matches.ids has the number of the group there, followed by the Subscription Identifier and the Way.
  */
 #define MATCH_SHARED 0x80
 
@@ -41,7 +43,7 @@ typedef struct {
 /* For durable_receive(): see RECORD_DECIDED. */
 #define MATCH_DECIDED 0x10
 
-/* The sink is no member of its shared group, but keeps the messages while none is connected. */
+/* The sink is the queue of its shared group. With VMQ_GRANT_RELAY it does not count as a member. */
 #define MATCH_KEEPER 0x20
 
 typedef struct {
@@ -69,7 +71,7 @@ void matches_add_group(Matches *matches, uint32_t group);
 Match *matches_extend(Matches *matches, unsigned n);
 
 /* Adds the member that was chosen for a shared group. `member` has one identifier or none. */
-void matches_add_member(Matches *matches, const Match *member, uint32_t group);
+void matches_add_member(Matches *matches, const Match *member, uint32_t group, Way way);
 
 /* Sorts items[first] and all after it by address. */
 void matches_sort(Matches *matches, unsigned first);
@@ -89,7 +91,7 @@ static inline unsigned
 match_count_ids(const Match *match)
 {
 	if (match->flags & MATCH_SHARED)
-		return 2;
+		return 3;
 	return match->n_ids > 1 ? match->n_ids : 0;
 }
 
@@ -107,4 +109,10 @@ match_grant(const Match *match, const uint32_t *ids)
 	                  .flags = match->flags,
 	                  .n_ids = match->n_ids,
 	                  .ids = match->n_ids > 1 ? ids + match->id : &match->id};
+}
+
+static inline Way
+match_way(const Match *match, const uint32_t *ids)
+{
+	return match->flags & MATCH_SHARED ? (Way) ids[match->id + 2] : WAY_UNCOUNTED;
 }

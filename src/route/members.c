@@ -10,6 +10,7 @@ members_free(Members *members)
 	grants_free(&members->connected);
 	grants_free(&members->disconnected);
 	grants_free(&members->keeper);
+	grants_free(&members->suspended);
 	grants_free(&members->nodes);
 }
 
@@ -41,15 +42,25 @@ bool
 members_are_none(const Members *members)
 {
 	return members->connected.n + members->disconnected.n + members->keeper.n +
-	               members->nodes.n ==
+	               members->suspended.n + members->nodes.n ==
 	       0;
+}
+
+const Match *
+members_find_lasting_keeper(const Members *members)
+{
+	for (uint32_t i = 0; i < members->keeper.n; i++)
+		if (!(grants_at(&members->keeper, i)->flags & VMQ_GRANT_RELAY))
+			return grants_at(&members->keeper, i);
+	return NULL;
 }
 
 VmqMembers
 members_count(const Members *members)
 {
 	return (VmqMembers){.n_connected = members->connected.n,
-	                    .n_away = members->disconnected.n + members->keeper.n};
+	                    .n_away = members->disconnected.n +
+	                              (members_find_lasting_keeper(members) != NULL)};
 }
 
 static bool
@@ -67,30 +78,18 @@ members_count_durable(Members *members, const Match *before, const Match *after)
 
 /* ---- members on other nodes ---- */
 
-/*
- * The grant of such a sink needs no Subscription Identifier: its fields have the numbers of
- * members.
- */
-
-static uint32_t
-count_on(const Match *node, bool is_connected)
-{
-	return is_connected ? node->id : node->n_ids;
-}
-
 uint64_t
 members_count_elsewhere(const Members *members, bool is_connected)
 {
 	uint64_t n = 0;
 
 	for (uint32_t i = 0; i < members->nodes.n; i++)
-		n += count_on(grants_at(&members->nodes, i), is_connected);
+		n += members_count_on(grants_at(&members->nodes, i), is_connected);
 	return n;
 }
 
 bool
-members_set_node(Members *members, VmqAddr sink, VmqMembers on_node, bool is_durable,
-                 bool *is_first)
+members_set_node(Members *members, VmqAddr sink, VmqMembers on_node, bool is_durable)
 {
 	Match *existing = grants_find(&members->nodes, sink);
 	Match  node = {.addr = sink,
@@ -101,8 +100,6 @@ members_set_node(Members *members, VmqAddr sink, VmqMembers on_node, bool is_dur
 
 	if (is_durable)
 		node.flags |= MATCH_DURABLE;
-	*is_first = on_node.n_connected > 0 && members->keeper.n > 0 && members->connected.n == 0 &&
-	            members_count_elsewhere(members, true) == 0;
 	if (existing != NULL)
 		*existing = node;
 	else
@@ -122,23 +119,31 @@ choose_node(const Members *members, unsigned turn, bool is_connected, Match *cho
 	if (n == 0)
 		return false;
 	left = turn % n;
-	for (uint32_t i = 0; left >= count_on(node = grants_at(&members->nodes, i), is_connected);
-	     i++)
-		left -= count_on(node, is_connected);
+	for (uint32_t i = 0;
+	     left >= members_count_on(node = grants_at(&members->nodes, i), is_connected); i++)
+		left -= members_count_on(node, is_connected);
 	*chosen = *node;
 	chosen->id = chosen->n_ids = 0;
 	return true;
 }
 
 static bool
-choose_here(const Members *members, const GrantList *list, unsigned turn, Match *chosen)
+choose_here(const GrantList *list, unsigned turn, Match *chosen)
 {
 	if (list->n == 0)
 		return false;
 	*chosen = *grants_at(list, turn % list->n);
-	if (members->n_durable > 0)
-		chosen->flags |= MATCH_DURABLE;
 	return true;
+}
+
+static bool
+choose_keeper(const Members *members, Match *chosen)
+{
+	const Match *keeper = members_find_lasting_keeper(members);
+
+	if (keeper != NULL)
+		*chosen = *keeper;
+	return keeper != NULL;
 }
 
 bool
@@ -147,10 +152,10 @@ members_choose(Members *members, bool elsewhere, bool is_closing, Match *chosen)
 	unsigned turn = atomic_fetch_add_explicit(&members->next, 1, memory_order_relaxed);
 
 	elsewhere = elsewhere && members->nodes.n > 0;
-	return (!is_closing && choose_here(members, &members->connected, turn, chosen)) ||
+	return (!is_closing && choose_here(&members->connected, turn, chosen)) ||
 	       (elsewhere && choose_node(members, turn, true, chosen)) ||
-	       choose_here(members, &members->keeper, turn, chosen) ||
-	       choose_here(members, &members->disconnected, turn, chosen) ||
+	       choose_keeper(members, chosen) ||
+	       choose_here(&members->disconnected, turn, chosen) ||
 	       (elsewhere && choose_node(members, turn, false, chosen)) ||
-	       choose_here(members, &members->connected, turn, chosen);
+	       choose_here(&members->connected, turn, chosen);
 }

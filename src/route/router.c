@@ -190,6 +190,8 @@ router_add(Router *router, const char *filter, VmqAddr sink, const VmqGrant *gra
 		grants_add(list, &item);
 		router->n_grants++;
 	}
+	if (group != NULL)
+		dispatch_note_change(router, group, sink, NULL);
 	end_change(router);
 	return changed;
 }
@@ -208,16 +210,17 @@ remove_grant(Router *router, Filter *filter, VmqBytes group_name, VmqAddr sink)
 	}
 
 	const Match *existing = grants_find(list, sink);
+	bool         has_ended =
+		existing != NULL && count_local(filter, group != NULL, is_local(existing), false);
 
-	if (existing == NULL)
-		return false;
-
-	bool has_ended = count_local(filter, group != NULL, is_local(existing), false);
-
+	if (existing != NULL) {
+		if (group != NULL)
+			members_count_durable(&group->members, existing, NULL);
+		grants_remove(list, sink);
+		router->n_grants--;
+	}
 	if (group != NULL)
-		members_count_durable(&group->members, existing, NULL);
-	grants_remove(list, sink);
-	router->n_grants--;
+		dispatch_note_change(router, group, sink, NULL);
 	if (group != NULL && members_are_none(&group->members))
 		remove_group(router, filter, group);
 	return has_ended;
@@ -256,12 +259,14 @@ router_set_connected(Router *router, const char *filter, VmqAddr sink, bool is_c
 	const TreeNode *node = tree_find(router->root, path);
 	Group          *group = node != NULL ? find_group(router, node->value, name.group) : NULL;
 
-	if (group != NULL)
+	if (group != NULL) {
 		members_set_connected(&group->members, sink, is_connected);
+		dispatch_note_change(router, group, sink, NULL);
+	}
 	end_change(router);
 }
 
-static const Group *
+static Group *
 find_group_of(const Router *router, const FilterName *name)
 {
 	TREE_PATH(path, name->plain);
@@ -269,6 +274,27 @@ find_group_of(const Router *router, const FilterName *name)
 
 	return node != NULL && node->value != NULL ? find_group(router, node->value, name->group)
 	                                           : NULL;
+}
+
+void
+router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_suspended)
+{
+	FilterName name = parse(filter);
+
+	brlock_write(router->lock);
+	Group *group = find_group_of(router, &name);
+
+	if (group != NULL &&
+	    is_suspended != (grants_find(&group->members.suspended, sink) != NULL)) {
+		if (is_suspended)
+			grants_add(&group->members.suspended, &(Match){.addr = sink});
+		else
+			grants_remove(&group->members.suspended, sink);
+		dispatch_note_change(router, group, sink, NULL);
+	}
+	brlock_write_done(router->lock);
+	if (!is_suspended) /* ends the group if nothing else is left of it */
+		router_remove(router, filter, VMQ_ADDR_NONE);
 }
 
 bool
@@ -316,28 +342,28 @@ router_count_connected_elsewhere(Router *router, const char *filter)
 	return n;
 }
 
-bool
-router_set_members(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
-                   bool is_durable)
+void
+router_set_node(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
+                bool is_durable, const char *node)
 {
 	FilterName name = parse(filter);
-	bool       is_first;
 
 	if (members.n_connected == 0 && members.n_away == 0) {
 		router_remove(router, filter, sink);
-		return false;
+		return;
 	}
 	TREE_PATH(path, name.plain);
 	begin_change(router);
 	Group *group = add_group(router, add_filter(router, path), filter, name.group);
+	bool   is_new = members_set_node(&group->members, sink, members, is_durable);
 
-	if (members_set_node(&group->members, sink, members, is_durable, &is_first)) {
+	dispatch_note_change(router, group, sink, node);
+	if (is_new) {
 		router->n_grants++;
 		end_change(router);
 	} else {
 		brlock_write_done(router->lock); /* the results of earlier searches stay valid */
 	}
-	return is_first;
 }
 
 uint32_t
@@ -450,12 +476,10 @@ router_sweep_hashed(Router *router, Hashed *set)
 
 /* ---- searches ---- */
 
-static _Thread_local uint64_t n_steps;
-
 uint64_t
 router_steps(void)
 {
-	return n_steps;
+	return router_n_steps;
 }
 
 typedef struct {
@@ -530,7 +554,7 @@ search_tree(const TreeNode *root, Search *search)
 		bool has_wildcards = step.depth > 0 || path->levels[0].text.size == 0 ||
 		                     path->levels[0].text.data[0] != '$';
 
-		n_steps++;
+		router_n_steps++;
 		if (step.node->hash_sign != NULL && has_wildcards)
 			take_filter(search, step.node->hash_sign->value);
 		if (step.depth == path->n) {
@@ -561,7 +585,7 @@ search_hashed(const GArray *all, VmqBytes text, Search *search)
 		*matches_extend(search->out, 1) = grants->grant;
 		search->n_lists++;
 	}
-	n_steps += all->len;
+	router_n_steps += all->len;
 }
 
 static void
@@ -637,30 +661,6 @@ router_keep_new_groups(Router *router, uint32_t last_group, Matches *matches)
 	matches->n_groups = n;
 }
 
-void
-router_choose_members(Router *router, RouteFlags flags, Matches *matches)
-{
-	unsigned worker = vmq_worker_here(), first = matches->n;
-
-	brlock_read(router->lock, worker);
-	for (unsigned i = 0; i < matches->n_groups; i++) {
-		uint32_t number = matches->groups[i];
-		Group   *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
-		Match    member;
-
-		if (group == NULL || !members_choose(&group->members, !(flags & ROUTE_LOCAL_ONLY),
-		                                     router->is_closing, &member))
-			continue;
-		if (router->keeps_members && !(member.flags & VMQ_GRANT_RELAY))
-			member.flags |= MATCH_DURABLE;
-		matches_add_member(matches, &member, number);
-	}
-	brlock_read_done(router->lock, worker);
-	n_steps += matches->n_groups;
-	matches->n_groups = 0;
-	matches_sort(matches, first);
-}
-
 unsigned
 router_count(Router *router)
 {
@@ -687,6 +687,7 @@ router_new(unsigned n_workers)
 	router->hashed = g_array_new(FALSE, FALSE, sizeof(HashedGrants));
 	router->groups = g_hash_table_new(NULL, NULL);
 	router->groups_by_name = g_hash_table_new(hash_group, is_same_group);
+	router->seats = dispatch_new_seats();
 	return router;
 }
 
@@ -711,6 +712,7 @@ router_free(Router *router)
 	tree_free(router->root, filter_free);
 	g_hash_table_unref(router->groups);
 	g_hash_table_unref(router->groups_by_name);
+	g_hash_table_unref(router->seats);
 	g_array_unref(router->hashed);
 	grants_free(&router->retained);
 	grants_free(&router->all);

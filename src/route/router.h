@@ -11,15 +11,7 @@
  * result of the first is the same for all messages with one topic and can be cached:
  *
  *     router_match()           finds the plain subscriptions, and the numbers of the groups
- *     router_choose_members()  adds one member of each of these groups to them
- *
- * The connected members of a group are chosen in turn. While none is connected, the message waits
- * in the group's keeper (session/groups.c). If there is none, the disconnected members are chosen
- * in turn, and the message waits in the session of the chosen one.
- *
- * A group can have members on other nodes. The sink that relays to such a node takes part in the
- * choice in place of its members. A node with connected members is chosen if none is connected
- * here, and one whose members are all away only if there is no member here at all.
+ *     dispatch_assign()        adds one member, or the queue, of each of these groups to them
  *
  * Owner:   broker.c, from before the first worker starts until the last ends. Threads: any worker.
  * A search takes the calling worker's own read lock, so searches never wait
@@ -58,23 +50,28 @@ bool router_remove(Router *router, const char *filter, VmqAddr sink);
 /* Notes for a member of a shared group whether its client is connected. */
 void router_set_connected(Router *router, const char *filter, VmqAddr sink, bool is_connected);
 
+/*
+ * A member that is about to be removed for lack of rights may get them back. Meanwhile the group and
+ * its queues stay.
+ */
+void router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_suspended);
+
 /* No group ever has this number. */
 #define ROUTER_GONE_GROUP UINT32_MAX
 
 /* Whether a shared group has members on this node, connected or not. */
 bool router_has_members(Router *router, const char *filter);
 
-/* The same as numbers. The keeper counts as a member that is away. */
+/* The same as numbers. A lasting keeper counts as a member that is away. */
 VmqMembers router_count_members(Router *router, const char *filter);
 uint64_t   router_count_connected_elsewhere(Router *router, const char *filter);
 
 /*
  * `sink` relays to another node, on which the shared group has these members. If there are none,
- * the sink leaves the group. Returns true if the group's keeper can now give its messages to a
- * connected member.
+ * the sink leaves the group. With the name of the `node` it gets a seat (seat.h), with NULL none.
  */
-bool router_set_members(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
-                        bool is_durable);
+void router_set_node(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
+                     bool is_durable, const char *node);
 
 /*
  * The number of a shared group, and back to the filter "$share/<group>/<filter>", which the caller
@@ -116,14 +113,6 @@ typedef enum {
 void router_match(Router *router, VmqBytes topic, RouteFlags flags, Matches *out);
 
 /*
- * Adds one member for each group in matches->groups, and empties that list. A group that has no
- * members any more is skipped. With ROUTE_LOCAL_ONLY, members on other nodes do not count. The
- * members follow the other matches, sorted by worker, and are not merged with them: a client that
- * also has a plain subscription gets the message twice.
- */
-void router_choose_members(Router *router, RouteFlags flags, Matches *matches);
-
-/*
  * Groups with members on other nodes may become known after a message was published. Afterwards
  * router_match() finds them, and router_keep_new_groups() leaves out the others: `last_group` is
  * Matches.last_group of the first search. While a sink wants all messages, a group that has ended
@@ -134,7 +123,7 @@ void     router_keep_new_groups(Router *router, uint32_t last_group, Matches *ma
 
 /*
  * The broker stops, and closes the connections of all clients. From now on connected members of
- * this node are chosen only if a group has no others.
+ * this node are chosen only if a group has no others, and no group gets a new queue.
  */
 void router_close_members(Router *router);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* router_priv.h - the inside of the router, for router.c and router_interest.c */
+/* router_priv.h - the inside of the router, for router.c, router_interest.c and dispatch.c */
 #pragma once
 
 #include "route/members.h"
@@ -24,6 +24,16 @@ struct Group {
 	uint32_t     number;
 	Group       *next, *prev;             /* of the same filter */
 	Members      members;
+
+	/* For dispatch.c. */
+	VmqAddr          keeper;
+	uint32_t         most_members;
+	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */
+	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
+	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
+	_Atomic uint64_t woken_at;  /* Router.n_woken when it last had a head start */
+	atomic_bool      is_blocked, is_watched; /* the keeper, or a plugin, waits for room */
+
 	char         text[]; /* "$share/<name>/<filter>" */
 };
 
@@ -53,6 +63,17 @@ struct Router {
 	atomic_bool is_closing;     /* see router_close_members() */
 	atomic_bool keeps_members;  /* see router_keep_members() */
 
+	GHashTable        *seats; /* a set of Seat */
+	const struct DispatchOps *ops;
+	_Atomic uint64_t   n_woken;
+
 	_Atomic uint32_t generation;
 	_Atomic uint32_t last_group; /* the number that was used last */
 };
+
+extern _Thread_local uint64_t router_n_steps; /* see router_steps() */
+
+GHashTable *dispatch_new_seats(void);
+
+/* With the write lock: the sink has joined, changed or left. `node` is that of router_set_node(). */
+void dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node);

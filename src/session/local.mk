@@ -1,6 +1,7 @@
 # src/session: the state of each client; does no input or output
 noinst_LTLIBRARIES += libsession.la
-libsession_la_SOURCES = src/session/delivery.h src/session/groups.c src/session/inspect.c src/session/inspect.h src/session/queue.c src/session/queue.h \
+libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/member.c \
+	src/session/inspect.c src/session/inspect.h src/session/queue.c src/session/queue.h \
 	src/session/receive.c src/session/received.c src/session/received.h \
 	src/session/retained_scan.c src/session/retained_scan.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h \
@@ -15,7 +16,8 @@ libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
-EXTRA_DIST += tests/lib/users.py
+dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py
+EXTRA_DIST += tests/lib/pools.py tests/lib/users.py
 
 if HAVE_CHECK
 SESSION_TEST_LIBS = libsession.la $(UNIT_LIBS)

@@ -75,6 +75,7 @@ merge_begin(Session *session, const ImageSession *stored)
 		if (g_strcmp0(listener, session->listener) != 0)
 			session->listener = NULL;
 		take_terms(session, stored);
+		keeper_update(session);
 	}
 	session_write_state(session);
 }

@@ -725,6 +725,7 @@ copy_without_name(const VmqMsg *msg)
 	VmqMsg  *copy = msg_freeze(&draft, 0);
 
 	copy->expires_ms = msg->expires_ms;
+	copy->sender = msg->sender;
 	return copy;
 }
 
@@ -763,5 +764,6 @@ vmq_session_end_move(VmqAddr addr)
 	} else {
 		session_set_note(session, NULL);
 		session_stop_moving(session);
+		member_give_back(session);
 	}
 }

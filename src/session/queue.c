@@ -132,6 +132,25 @@ queue_put_first(Queue *queue, uint8_t qos)
 }
 
 void
+queue_advance_last(Queue *queue, uint32_t n, uint32_t n_ahead)
+{
+	g_assert(n + n_ahead <= queue->n);
+	if (n == 0)
+		return;
+
+	g_autofree Delivery *last = g_new(Delivery, n);
+
+	for (uint32_t i = 0; i < n; i++)
+		last[i] = *at(queue, queue->n - n + i);
+	queue->head = (queue->head - n) & (queue->room - 1);
+	for (uint32_t i = 0; i < n_ahead; i++)
+		*at(queue, i) = *at(queue, n + i);
+	for (uint32_t i = 0; i < n; i++)
+		*at(queue, n_ahead + i) = last[i];
+	queue->is_mixed = true;
+}
+
+void
 queue_clear(Queue *queue)
 {
 	Delivery delivery;

@@ -29,6 +29,9 @@ const Delivery *queue_peek(const Queue *queue, uint32_t i); /* counted from the 
 /* Moves all deliveries with at most this QoS before the others. Both kinds keep their order. */
 void queue_put_first(Queue *queue, uint8_t qos);
 
+/* Moves the last `n` deliveries behind the first `n_ahead`, at the cost of moving only these. */
+void queue_advance_last(Queue *queue, uint32_t n, uint32_t n_ahead);
+
 /*
  * Whether one more delivery of `bytes` would exceed the limits for all queues of the broker
  * together, max_queued_messages_total and max_queued_bytes_total. Each worker adds its changes to

@@ -192,6 +192,7 @@ restore_messages(const Image *image, const ImageSession *stored)
 		                        !(image_read(waiting->record).flags & RECORD_DECIDED);
 		queue_push(&session->queue, delivery);
 	}
+	keeper_update(session);
 }
 
 /* Messages for members of shared groups that had just gone when the broker crashed. */
@@ -238,6 +239,7 @@ restore_each(const Image *image, void (*restore)(const Image *image, const Image
 void
 sessions_restore(const Image *image)
 {
+	keepers_set_restoring(true);
 	restore_each(image, restore_session);
 }
 
@@ -252,5 +254,6 @@ sessions_restore_messages(const Image *image)
 void
 sessions_restore_timers(void)
 {
+	keepers_set_restoring(false);
 	sessions_foreach(restore_timers);
 }

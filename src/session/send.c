@@ -12,7 +12,7 @@
 #include "core/memory.h"
 #include "core/trace.h"
 #include "journal/steady.h"
-#include "route/router.h"
+#include "route/dispatch.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>
@@ -87,8 +87,10 @@ send_qos0(Session *session, const Delivery *delivery)
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
 		session_note_drop(session, delivery->msg, too_large);
-	else if (delivery->is_shared)
+	else if (delivery->is_shared) {
 		shares_count(session, delivery->group);
+		member_update(session);
+	}
 }
 
 void
@@ -137,6 +139,7 @@ send_new(Session *session, Delivery delivery)
 		drop_too_large(session, flight);
 	else
 		window_mark_sent(&session->window, flight);
+	member_update(session);
 }
 
 /* Sends a message from an earlier connection again [MQTT-4.4.0-1], even if it has expired. */
@@ -170,7 +173,8 @@ log_drops(Session *session)
 {
 	vmq_warn("session",
 	         "%u messages for client=%s at %s were dropped, because its queue was full",
-	         session->n_dropped, session->owner.client_id, session->client->address);
+	         session->n_dropped, session->owner.client_id,
+	         session->client != NULL ? session->client->address : "-");
 	session->n_dropped = 0;
 	session->is_full_logged = false;
 }
@@ -201,20 +205,51 @@ session_get_max_queued(const Session *session)
 	return limits->max_queued_messages;
 }
 
-/* Returns the limit that a message of `size` bytes would exceed; `name` NULL: none. */
+/* 0: no limit. */
+typedef struct {
+	uint64_t n, bytes;
+} Capacity;
+
+/*
+ * Messages of a shared group have as much room as those of all its members, wherever they wait. A rule
+ * that names the group's queue says exactly how much.
+ */
+static Capacity
+get_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
+{
+	if (delivery == NULL || !delivery->is_shared)
+		return (Capacity){session_get_max_queued(session), limits->max_queued_bytes};
+
+	uint64_t n_members = dispatch_take_census(core.router, delivery->group).most_members;
+	const ClientLimits *usual = &core_limits()->of_others;
+	bool                is_keeper = session->rare->keeper != NULL;
+	Capacity one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
+	                limits->max_queued_bytes};
+
+	n_members = CLAMP(n_members, 1, UINT16_MAX);
+	if (!is_keeper || limits->max_queued_messages == usual->max_queued_messages)
+		one.n *= n_members;
+	if (!is_keeper || limits->max_queued_bytes == usual->max_queued_bytes)
+		one.bytes *= n_members;
+	return one;
+}
+
+/* Returns the limit that the delivery would exceed, or any for NULL; `name` NULL: none. */
 static QueueLimit
-find_exceeded_limit(const Session *session, size_t size)
+find_exceeded_limit(const Session *session, const Delivery *delivery)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 	const Queue        *queue = &session->queue;
+	size_t              size = delivery != NULL ? delivery_bytes(delivery) : 0;
 
 	if (memory_is_exhausted())
 		return (QueueLimit){"limits.memory_limit", core.counters.dropped_memory};
 	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages &&
-	    queue->n >= session_get_max_queued(session))
+	    queue->n >= get_capacity(session, limits, delivery).n)
 		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
 		                    core.counters.dropped_queue_full};
-	if (limits->max_queued_bytes != 0 && queue->bytes + size > limits->max_queued_bytes)
+	if (limits->max_queued_bytes != 0 && queue->bytes + size > limits->max_queued_bytes &&
+	    queue->bytes + size > get_capacity(session, limits, delivery).bytes)
 		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
 		                    core.counters.dropped_queue_full};
 	if (queue_is_total_exceeded(core_limits(), size))
@@ -226,7 +261,7 @@ find_exceeded_limit(const Session *session, size_t size)
 const char *
 session_get_exceeded_limit(const Session *session)
 {
-	return find_exceeded_limit(session, 0).name;
+	return find_exceeded_limit(session, NULL).name;
 }
 
 static void
@@ -260,13 +295,13 @@ count_drop(Session *session, const Delivery *dropped, const char *which, QueueLi
 bool
 session_has_room_for(const Session *session, const Delivery *delivery)
 {
-	return find_exceeded_limit(session, delivery_bytes(delivery)).name == NULL;
+	return find_exceeded_limit(session, delivery).name == NULL;
 }
 
 void
 session_offer(Session *session, Delivery delivery)
 {
-	QueueLimit limit = find_exceeded_limit(session, delivery_bytes(&delivery));
+	QueueLimit limit = find_exceeded_limit(session, &delivery);
 
 	if (limit.name == NULL) {
 		session_receive(session, delivery);
@@ -276,19 +311,40 @@ session_offer(Session *session, Delivery delivery)
 	delivery_clear(&delivery);
 }
 
+/*
+ * Messages that are published after a subscription was made are queued until its retained messages
+ * have been sent. But when the queue is half full it is sent first, because a full queue loses
+ * messages.
+ */
+static bool
+is_half_full(const Session *session)
+{
+	const ClientLimits *limits = session_limits_fast(session);
+
+	return (limits->max_queued_messages != 0 &&
+	        session->queue.n > limits->max_queued_messages / 2) ||
+	       (limits->max_queued_bytes != 0 &&
+	        session->queue.bytes > limits->max_queued_bytes / 2);
+}
+
 /* See crowd.h. */
 static bool
 is_crowded(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
+	const Queue        *queue = &session->queue;
 
-	if (session->outlet == NULL || session->n_dropped > 0)
+	if (session->n_dropped > 0 || !is_half_full(session))
 		return false;
-	return (limits->max_queued_messages != 0 &&
-	        session->queue.n > limits->max_queued_messages / 2 &&
-	        session->queue.n > session_get_max_queued(session) / 2) ||
-	       (limits->max_queued_bytes != 0 &&
-	        session->queue.bytes > limits->max_queued_bytes / 2);
+
+	const Delivery *job = session->rare->keeper != NULL ? queue_peek(queue, 0) : NULL;
+	Capacity        most = get_capacity(session, limits, job);
+
+	if (job != NULL ? !dispatch_take_census(core.router, job->group).has_connected
+	                : session->outlet == NULL)
+		return false;
+	return (most.n != 0 && queue->n > most.n / 2) ||
+	       (most.bytes != 0 && queue->bytes > most.bytes / 2);
 }
 
 /* Takes the delivery. If a limit is exceeded, limits.drop_policy chooses the message to drop. */
@@ -299,7 +355,7 @@ enqueue(Session *session, Delivery delivery)
 	QueueLimit    limit;
 	Delivery      oldest;
 
-	while ((limit = find_exceeded_limit(session, delivery_bytes(&delivery))).name != NULL) {
+	while ((limit = find_exceeded_limit(session, &delivery)).name != NULL) {
 		bool drops_oldest = limits->drop_policy == DROP_OLDEST && !memory_is_exhausted();
 
 		if (!drops_oldest || !queue_pop(&session->queue, &oldest)) {
@@ -326,25 +382,14 @@ enqueue(Session *session, Delivery delivery)
 	queue_push(&session->queue, delivery);
 	if (msg_origin(delivery.msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
+	if (delivery.is_shared) {
+		keeper_update(session);
+		member_update(session);
+		member_give_back(session);
+	}
 	if (journal_is_stalled() && session->outlet != NULL && delivery.qos < 2) /* it may pass */
 		worker_at_turn_end(worker_here(), TURN_WORK,
 		                   &session_change_rare(session)->continue_scans);
-}
-
-/*
- * Messages that are published after a subscription was made are queued until its retained messages
- * have been sent. But when the queue is half full it is sent first, because a full queue loses
- * messages.
- */
-static bool
-is_half_full(const Session *session)
-{
-	const ClientLimits *limits = session_limits_fast(session);
-
-	return (limits->max_queued_messages != 0 &&
-	        session->queue.n > limits->max_queued_messages / 2) ||
-	       (limits->max_queued_bytes != 0 &&
-	        session->queue.bytes > limits->max_queued_bytes / 2);
 }
 
 /*
@@ -623,12 +668,22 @@ find_sendable(Session *session)
 
 /* ---- all that waits ---- */
 
+void
+session_note_progress(Session *session)
+{
+	static VmqLogLimit log_limit;
+	unsigned           n_suppressed;
+
+	crowd_update(session->addr, is_crowded(session));
+	if (session->n_dropped > 0 && session->queue.n == 0 &&
+	    vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
+		log_drops(session);
+}
+
 /* Returns whether it has sent something. */
 static bool
 send_queue(Session *session)
 {
-	static VmqLogLimit log_limit;
-	unsigned           n_suppressed;
 	Delivery           delivery;
 	bool               has_sent = false;
 
@@ -648,11 +703,8 @@ send_queue(Session *session)
 			session_offer(session, copy);
 		has_sent = true;
 	}
-	if (has_sent)
-		crowd_update(session->addr, is_crowded(session));
-	if (session->n_dropped > 0 && session->queue.n == 0 &&
-	    vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
-		log_drops(session);
+	if (has_sent || session->n_dropped > 0)
+		session_note_progress(session);
 	return has_sent;
 }
 
@@ -698,11 +750,13 @@ session_pump(Session *session)
 	if (!window_is_all_sent(&session->window)) {
 		if (journal_is_stalled())
 			send_queue(session);
+		member_update(session);
 		return;
 	}
 	do
 		send_retained(session);
 	while (send_queue(session));
+	member_update(session);
 }
 
 void
@@ -726,4 +780,5 @@ session_resume(Session *session)
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		if (!flight->is_sent && flight->delivery.msg == NULL)
 			send_again(session, flight);
+	member_update(session);
 }

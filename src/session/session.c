@@ -162,9 +162,10 @@ session_free(Session *session)
 	g_assert(session->outlet == NULL);
 	session_stop_moving(session);
 	session_forget_late_will(session);
-	vmq_counter_add(core.counters.sessions, -1);
+	vmq_counter_add(core.counters.sessions, -!session_is_keeper(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
+	member_end(session);
 	slots_remove(worker_slots(worker_here()), session->addr);
 	window_clear(&session->window);
 	queue_clear(&session->queue);
@@ -204,7 +205,7 @@ session_redispatch_queue(Session *session)
  * acknowledged. A QoS 2 message that was sent is lost if no PUBREC has come: the client may have
  * received it, so no other member may get it [MQTT-4.8.2-5].
  *
- * Before the session ends, its messages stay with it, even if the client is disconnected
+ * Before the session ends, the messages that it was sent stay with it, even if the client is disconnected
  * [MQTT-4.8.2-4] or has unsubscribed [MQTT-3.10.4-3].
  */
 static void
@@ -238,6 +239,7 @@ void
 session_end(Session *session)
 {
 	g_hash_table_remove(sessions, &session->owner);
+	keeper_drop_all(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */
@@ -259,6 +261,7 @@ session_hollow(Session *session, const char *move)
 {
 	g_hash_table_remove(sessions, &session->owner);
 	set_left(session, move);
+	keeper_stop(session);
 	session_write_left(session);
 	stop_timers(session);
 	stop_scans(session);
@@ -384,6 +387,7 @@ sessions_free(void)
 		g_hash_table_unref(both[i]);
 	}
 	movers_stop_worker();
+	dispatch_stop_worker();
 }
 
 /* ---- creating a session ---- */
@@ -449,7 +453,7 @@ session_new(const SessionOwner *owner)
 	                                .username = g_strdup(none_if_empty(owner->username))};
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
-	vmq_counter_add(core.counters.sessions, 1);
+	vmq_counter_add(core.counters.sessions, !session_is_keeper(session));
 	session->addr = slots_add(worker_slots(worker_here()), session, &session_sink_ops);
 	rights_begin(session);
 	return session;
@@ -691,6 +695,8 @@ void
 session_await_client(Session *session, int64_t away_ms)
 {
 	session_set_expiry_timer(session, away_ms);
+	keeper_update(session);
+	member_give_back(session);
 	if (session->will != NULL && will_delay_s(session->will) == 0)
 		publish_will(session);
 	else if (session->will != NULL)

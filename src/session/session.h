@@ -130,8 +130,8 @@ bool session_is_moving(const Session *session);
 /* While a SUBACK waits, messages are queued, unless the queue could overflow. */
 void session_await_suback(Session *session, bool waits);
 
-/* The deliver_kept of core/deliver.h. */
-void sessions_deliver_kept(const char *group);
+/* Shared groups get queues. Once, when there is a router. */
+void sessions_start_groups(void);
 
 VmqAddr session_addr(const Session *session);
 

@@ -5,13 +5,15 @@
  * session.c has the table of sessions and handles connections, subscriptions.c handles SUBSCRIBE
  * and UNSUBSCRIBE, receive.c other packets from the client, and send.c messages to the client.
  * successors.c repeats retained messages that have passed older ones while the journal was stalled.
- * groups.c keeps messages for shared groups. write.c writes what changes into the journal, and
+ * keeper.c and member.c serve shared groups. write.c writes what changes into the journal, and
  * restore.c reads it after a restart. move.c moves sessions to other nodes and back, and
  * merge.c merges two sessions of a client. rights.c and withhold.c apply rights that have changed.
  */
 #pragma once
 
 #include "journal/image.h"
+#include "route/matches.h"
+#include "route/seat.h"
 #include "run/agenda.h"
 #include "run/timer.h"
 #include "session/queue.h"
@@ -68,6 +70,8 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
+typedef struct Keeper Keeper;
+
 /* What most sessions never need. */
 typedef struct {
 	Session   *session;
@@ -75,6 +79,10 @@ typedef struct {
 	TurnTask   forget; /* see session_forget() */
 	TurnTask   update_groups;
 	GPtrArray *groups_to_update; /* filters of shared groups; see session_update_groups() */
+	Seat      *seat;             /* if `is_member` */
+	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
+	TurnTask   give_back;        /* see member_give_back() */
+	Keeper    *keeper;           /* NULL: it is none, or has left */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
@@ -118,6 +126,7 @@ struct Session {
 	bool is_full_logged : 1; /* a log line about the full queue was written */
 	bool was_in_stall : 1; /* connected during the present stall, so messages may have passed */
 	bool has_receive_maximum : 1; /* of SessionTerms */
+	bool is_member           : 1; /* it has had a shared subscription */
 
 	uint8_t  hold;         /* SessionHold */
 	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */
@@ -424,14 +433,44 @@ bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
 /* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
 void merge_add_message(Session *session, const ImageDelivery *stored);
 
-/* ---- groups.c ---- */
+/* ---- keeper.c ---- */
 
-/* Whether this is no client's session, but the keeper of a shared group. */
 bool session_is_keeper(const Session *session);
+bool keeper_is_lasting(const Session *session);
 
-/* A member of the group is connected now, or has unsubscribed. */
+/* The router has got the session's subscription; it is about to lose it, or the session leaves. */
+void keeper_begin(Session *session);
+void keeper_stop(Session *session);
+
+/* Somebody else has changed the queue or the expiry. Does nothing for other sessions. */
+void keeper_update(Session *session);
+
+/* The session ends. Its messages are lost, unless the broker stops: then members get them. */
+void keeper_drop_all(Session *session);
+
+/* In between, keepers neither end nor give anything away: sessions and messages are still missing. */
+void keepers_set_restoring(bool is_restoring);
+
+/* A member is connected now, or has unsubscribed. The last one gets the backlog. Any worker. */
 void group_joined(const char *filter);
-void group_left(const char *filter);
+void group_left(const char *filter, Match member);
+
+/* ---- member.c ---- */
+
+void member_begin(Session *session); /* before each shared subscription */
+void member_end(Session *session);   /* it has no subscriptions any more */
+void member_offer_room(Session *session);
+
+/* Has to follow whatever lets the client be sent more, and should follow the opposite. */
+static inline void
+member_update(Session *session)
+{
+	if (G_UNLIKELY(session->is_member))
+		member_offer_room(session);
+}
+
+/* If the client is away, its groups get the messages back that it was never sent. */
+void member_give_back(Session *session);
 
 /* ---- successors.c ---- */
 
@@ -461,6 +500,9 @@ void session_receive(Session *session, Delivery delivery);
 /* The same, but no other message makes way for it, and the client stays connected. */
 void session_offer(Session *session, Delivery delivery);
 bool session_has_room_for(const Session *session, const Delivery *delivery); /* in its queue */
+
+/* Messages have left the queue. */
+void session_note_progress(Session *session);
 
 /* The message is not in flight any more. */
 void session_complete(Session *session, InFlight *flight);

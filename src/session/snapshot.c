@@ -276,9 +276,10 @@ load_session(const ImageSession *stored, bool is_first)
 	else if (is_first && !session_is_keeper(session)) /* each node had a queue for the group */
 		merge_begin(session, stored);
 	load_records(session, stored);
-	if (session_is_keeper(session) &&
-	    router_count_members(core.router, owner.client_id).n_connected > 0)
-		sessions_deliver_kept(owner.client_id);
+	if (session_is_keeper(session))
+		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
+	keeper_update(session);
+	member_give_back(session);
 	return NULL;
 }
 

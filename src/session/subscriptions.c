@@ -39,6 +39,8 @@ count_filter(Session *session, const char *filter, int step)
 		memory_allocated(bytes);
 
 	session->filter_bytes += step > 0 ? bytes : -bytes;
+	if (session_is_keeper(session))
+		return;
 	vmq_counter_add(core.counters.subscriptions, step);
 	if (is_shared(filter))
 		vmq_counter_add(core.counters.shared_subscriptions, step);
@@ -68,25 +70,40 @@ grant_of(const SubscribeRequest *request)
 }
 
 static void
-route(const Session *session, const SubscribeRequest *request)
+end_suspension(const Session *session, const char *filter)
+{
+	if (session->rights.has_left_groups && is_shared(filter))
+		router_set_suspended(core.router, filter, session->addr, false);
+}
+
+static void
+route(Session *session, const SubscribeRequest *request)
 {
 	VmqGrant grant = grant_of(request);
 
 	if (session->is_durable)
 		grant.flags |= MATCH_DURABLE;
 	if (session_is_keeper(session))
-		grant.flags |= MATCH_KEEPER;
+		grant.flags |=
+			keeper_is_lasting(session) ? MATCH_KEEPER : MATCH_KEEPER | VMQ_GRANT_RELAY;
+	else if (is_shared(request->filter))
+		member_begin(session);
 	if (router_add(core.router, request->filter, session->addr, &grant))
 		hooks_filter_changed(request->filter);
 	if (is_shared(request->filter)) {
+		end_suspension(session, request->filter);
 		shares_add(session, request->filter);
 		hooks_group_changed(request->filter);
+		if (session_is_keeper(session) && session->left == NULL &&
+		    g_str_equal(request->filter, session->id))
+			keeper_begin(session);
 	}
 }
 
 static void
-unroute(const Session *session, const char *filter)
+unroute(Session *session, const char *filter)
 {
+	keeper_stop(session);
 	if (is_shared(filter))
 		shares_remove(session, filter);
 	if (router_remove(core.router, filter, session->addr))
@@ -106,6 +123,7 @@ update_group(Session *session, const char *filter)
 {
 	if (!rights_may_join(session, filter)) {
 		session->rights.has_left_groups = true;
+		router_set_suspended(core.router, filter, session->addr, true);
 		unroute(session, filter);
 		return;
 	}
@@ -182,6 +200,7 @@ session_update_groups(Session *session)
 		note_group(session, g_tree_node_key(node));
 	if (session->rare->groups_to_update != NULL)
 		update_noted_groups(session);
+	member_update(session);
 }
 
 void
@@ -347,6 +366,11 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 			session_add_scan(session, request);
 		return VMQ_REASON_SUCCESS;
 	}
+	if (is_new && session->is_durable && is_shared(request->filter)) {
+		session_change_rare(session)->joined_in =
+			journal_unit(); /* SUBACK comes before a backlog */
+		member_update(session);
+	}
 	session_add_filter(session, request);
 	if (is_denied)
 		rights_doubt(session);
@@ -372,6 +396,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 static void
 leave(Session *session, const char *filter)
 {
+	end_suspension(session, filter);
 	unroute(session, filter);
 	count_filter(session, filter, -1);
 }
@@ -386,8 +411,13 @@ session_unsubscribe(Session *session, const char *filter)
 	session_write_unsubscribe(session, filter);
 	if (session->is_durable)
 		session->promised = session->unit;
-	if (is_shared(filter))
-		group_left(filter);
+	if (is_shared(filter)) {
+		SubscribeRequest had =
+			session_read_filter(g_tree_lookup_node(session->filters, filter));
+
+		group_left(filter, (Match){session->addr, had.id, had.id != 0, had.qos,
+		                           had.flags | (session->is_durable ? MATCH_DURABLE : 0)});
+	}
 	if (session->scans != NULL)
 		retained_scans_remove(session->scans, filter); /* [MQTT-3.10.4-2] */
 	session_find_retained(session);

@@ -221,7 +221,10 @@ def groups_get_more_than_a_spool_holds_in_several_steps(nodes):
     member = late.client("", timeout=60)
     member.subscribed(*groups, qos=2)
     nodes[3].thaw()
-    assert take(member, *JOBS * len(groups)) == sorted(JOBS * len(groups))
+    got = take(member, *JOBS * len(groups))
+    for n in range(len(got)):   # each group has its own queue, and keeps the order in that
+        counts = [got[:n].count(job) for job in JOBS]
+        assert counts == sorted(counts, reverse=True), got
     cluster.await_whole(nodes.nodes)
     cluster.await_settled(late)
 

@@ -55,7 +55,7 @@ def a_member_on_another_node_gets_the_messages(nodes):
     await_groups_of(nodes[3], nodes[1])
     give_jobs(nodes[1], first)
     got = kill_and_take_jobs(nodes[1], second)
-    assert got == JOBS, got
+    assert sorted(got) == sorted(JOBS), got     # it gets the others before the window of the first
 
 
 @test

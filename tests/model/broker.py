@@ -67,6 +67,7 @@ class Delivery:
         self.filter = filter            # of a retained message: the subscription that it is sent for
         # Messages without payload look all the same.
         self.is_ordered = filter is None and message.payload != b""
+        self.absent = {session: session.left for session in terms if group and not session.connection}
         self.possible_group = None      # when it came, it looked like one of this group
         self.later_terms = {}           # of sessions that have subscribed anew and then may get it from others
 
@@ -134,6 +135,7 @@ class Flight:
 
 class Session:
     def __init__(self, broker, name, node, user):
+        self.left = 0                   # when its last connection has ended
         self.broker, self.name, self.node, self.user = broker, name, node, user
         self.filters, self.flights = {}, {}     # subscriptions by filter, Flights by packet identifier
         self.waiting = Waiting()
@@ -254,7 +256,17 @@ class Session:
             return again
         now = time.monotonic()          # on a busy machine a step may last until a message expires
         return again + [d for d in self.waiting
-                        if d.must and now < d.message.until and all(session.is_ready() for session in d.terms)]
+                        if d.must and now < d.message.until and self.is_due(d)]
+
+    def is_due(self, delivery):
+        """A job of a group does not wait for members that are away, unless it may have been sent to one."""
+        if delivery.group and not self.is_member(delivery):
+            return all(session.is_ready() for session in delivery.terms)
+        return all(session.is_ready() or delivery.absent.get(session, -1) == session.left and not session.connection
+                   for session in delivery.terms)
+
+    def is_member(self, delivery):
+        return delivery.group[0] in self.filters
 
     def forget_optional(self):
         """All is quiet: what may have come and did not will not come."""
@@ -268,6 +280,7 @@ class Session:
 class Broker:
     def __init__(self, limits, has_journal=False, is_cluster=False):
         self.is_cluster, self.published_wills = is_cluster, {}
+        self.deserted = {}              # by filter: in a cluster, the queue of a group outlasts its last member
         self.has_journal, self.is_stopping = has_journal, False
         self.is_inflight_default = "max_inflight" not in limits
         self.limits = {"max_inflight": 32, "max_queued_messages": 1000, "drop_policy": "newest", **limits}
@@ -422,6 +435,8 @@ class Broker:
         is_new = filter not in session.filters
         session.filters[filter] = subscription
         group, _ = split_share(filter)
+        if group:
+            self.share_backlog(session, filter)
         if group or subscription.handling == 2 or (subscription.handling == 1 and not is_new):
             return
         self.excuse([delivery for delivery in session.waiting if delivery.filter == filter])
@@ -438,6 +453,19 @@ class Broker:
 
     def members(self, filter):
         return [session for session in self.sessions.values() if filter in session.filters]
+
+    def share_backlog(self, session, filter):
+        """What waits for the group may go to this member, with the terms that it has now."""
+        waiting = {d for other in self.sessions.values() for d in other.waiting if d.group and d.message.qos}
+        waiting.update(self.deserted.pop(filter, ()))
+        for delivery in sorted((d for d in waiting if d.group[0] == filter), key=lambda d: d.number):
+            terms = self.terms(delivery.message, [session.filters[filter]])
+            if session in delivery.terms:
+                delivery.later_terms.setdefault(session, []).append(terms)
+                delivery.is_ordered &= terms[0] == delivery.terms[session][0]
+            else:
+                delivery.terms[session] = terms
+                session.waiting.add(delivery)
 
     def note_end(self, filter):
         """A group without members is no more; one that is made later is another one."""
@@ -459,6 +487,8 @@ class Broker:
         else:
             for will in self.published_wills.pop(message.publisher, []):
                 will.is_outdated = self.is_cluster
+                self.excuse([delivery for session in self.sessions.values() for delivery in session.waiting
+                             if delivery.group and delivery.message.is_outdated])
         if message.expiry:
             message.until = time.monotonic() + message.expiry
             self.after(message.expiry, lambda: self.expire(message))
@@ -502,7 +532,7 @@ class Broker:
                 sorted(s.id for s in subscriptions if s.id))
 
     def owe(self, message, terms, group=None):
-        must = all(session.connection or qos for session, (qos, _, _) in terms.items())
+        must = any(session.connection or qos for session, (qos, _, _) in terms.items())
         must &= all([self.has_room(session) for session in terms]) and not (group and self.is_stopping)
         delivery = Delivery(message, terms, must, self.count(), group)
         for session in terms:
@@ -520,8 +550,8 @@ class Broker:
         return True
 
     def owe_group(self, message, filter, members):
-        """One of those who are connected gets it; if nobody is, one who is away."""
-        if not self.is_stopping:        # else they are just leaving
+        """Any member that has room gets it. With QoS 0, one who is connected; if nobody is, one who is away."""
+        if not self.is_stopping and not message.qos:        # else they are just leaving, or it can wait
             members = [session for session in members if session.connection] or members
         return self.owe(message, {s: self.terms(message, [s.filters[filter]]) for s in members},
                         (filter, self.ends[filter]))
@@ -541,6 +571,8 @@ class Broker:
                 delivery.terms[session] = terms
             delivery.must &= self.has_room(session) and terms[0] == 1               # [MQTT-4.8.2-5]
             session.waiting.add(delivery)
+        if not delivery.terms and self.is_cluster:
+            self.deserted.setdefault(filter, []).append(delivery)
         delivery.is_ordered = False
         delivery.must &= not delivery.message.is_outdated       # it comes before later messages, or not at all
         delivery.must &= bool(members) and ends == self.ends[filter]

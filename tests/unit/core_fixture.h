@@ -22,6 +22,7 @@ fixture_limits(void)
 	return (Limits){.max_inflight = 32,
 	                .receive_maximum = 32,
 	                .max_queued_messages = 100,
+	                .max_unsent_bytes = 1 << 20,
 	                .max_handover_bytes = 1 << 20,
 	                .session_expiry_max_s = UINT32_MAX,
 	                .retained_available = true};
@@ -34,7 +35,7 @@ fixture_start(unsigned n_workers)
 
 	core_start(n_workers, &limits, 0);
 	throttle_client = session_set_throttled;
-	deliver_kept = sessions_deliver_kept;
+	sessions_start_groups();
 	workers_start(n_workers);
 }
 

@@ -105,10 +105,11 @@ START_TEST(a_part_of_the_matches_leaves_the_identifiers_of_the_others_behind)
 	msg = message_of("a", "", 0);
 	for (unsigned group = 1; group <= 1000; group++)
 		matches_add_member(&matches, &(Match){.addr = sink(group), .n_ids = 1, .id = 7},
-		                   group);
+		                   group, WAY_UNCOUNTED);
 	batch_pack(&batch, msg, matches.items + 500, 1, &matches);
 	matches_clear(&matches);
-	matches_add_member(&matches, &(Match){.addr = sink(501), .n_ids = 1, .id = 7}, 501);
+	matches_add_member(&matches, &(Match){.addr = sink(501), .n_ids = 1, .id = 7}, 501,
+	                   WAY_UNCOUNTED);
 	batch_pack(&alone, msg, matches.items, 1, &matches);
 	matches_free(&matches);
 

@@ -122,7 +122,8 @@ END_TEST
 static void
 expect_result(const char *topic, const char *expected)
 {
-	g_autofree char *found = routes_text(route_cache_match(router, vmq_bytes(topic), 0));
+	const Matches   *cached = route_cache_match(router, vmq_bytes(topic), 0);
+	g_autofree char *found = routes_text(route_cache_assign(router, cached, 0, NULL));
 
 	ck_assert_str_eq(found, expected);
 }

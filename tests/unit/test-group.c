@@ -101,11 +101,11 @@ START_TEST(messages_of_a_member_that_leaves_go_to_another_node)
 	setup();
 	join(&member, "member");
 	fixture_publish("a", "sent", 1);
-	fixture_publish("a", "waits", 2);
-	expect_relayed("");
+	fixture_publish("a", "surplus", 2);
+	expect_relayed("surplus:" GROUP);
 	fake_outlet_expect(&member, "a=sent@1#1");
 	fake_outlet_detach(&member, WILL_DROPPED);
-	expect_relayed("sent:" GROUP " waits:" GROUP);
+	expect_relayed("sent:" GROUP);
 	ck_assert_int_eq(vmq_counter_read(core.counters.dropped_with_member), 0);
 	g_string_free(member.sent, TRUE);
 	teardown();

@@ -42,6 +42,7 @@ static void
 end_session(void)
 {
 	ck_assert(fake_outlet_detach(&leaving, WILL_DROPPED));
+	fixture_process_mail();
 }
 
 static int64_t
@@ -69,6 +70,7 @@ START_TEST(another_member_gets_unacknowledged_and_queued_messages_in_order)
 	fixture_publish("a", "7", 2);
 	fake_outlet_expect(&leaving, "a=1@1#1 a=2@1#2 a=3@1#3");
 	session_recv_puback(session, 2);
+	fixture_process_mail();
 	fake_outlet_expect(&leaving, "a=4@1#4");
 	connect_other(2);
 	end_session();

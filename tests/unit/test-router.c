@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mqtt/topic.h"
-#include "route/router.h"
+#include "route/dispatch.h"
 #include "route/tree.h"
 #include "routes.h"
 #include "run/worker.h"
@@ -59,7 +59,7 @@ match_shared(const char *topic, RouteFlags flags)
 
 	router_match(router, vmq_bytes(topic), flags, &matches);
 	ck_assert_uint_gt(matches.n_groups, 0);
-	router_choose_members(router, flags, &matches);
+	dispatch_assign(router, flags, NULL, &matches);
 	ck_assert_uint_eq(matches.n_groups, 0);
 	char *found = routes_text(&matches);
 
@@ -204,7 +204,7 @@ START_TEST(members_of_several_groups_are_sorted_by_worker)
 	}
 	router_match(router, vmq_bytes("a"), 0, &matches);
 	first_step = router_steps();
-	router_choose_members(router, 0, &matches);
+	dispatch_assign(router, 0, NULL, &matches);
 	ck_assert_uint_eq(matches.n, 100);
 	ck_assert_uint_eq(router_steps() - first_step, 100);
 	for (unsigned i = 1; i < matches.n; i++)
@@ -274,7 +274,7 @@ START_TEST(the_journal_has_the_messages_of_a_group_with_a_durable_member)
 	expect_shared("a", "2/1d");
 	add("$share/g/a", 4, 1, 0, 0);
 	expect_shared("a", "2/1");
-	router_set_members(router, "$share/g/a", sink(5), (VmqMembers){.n_away = 1}, true);
+	router_set_node(router, "$share/g/a", sink(5), (VmqMembers){.n_away = 1}, true, NULL);
 	expect_shared("a", "2/1");
 	take("$share/g/a", 5);
 	add("$share/g/a", 1, 1, MATCH_KEEPER | MATCH_DURABLE, 0);
@@ -288,8 +288,8 @@ END_TEST
 static void
 set_node(unsigned slot, uint32_t n_connected, uint32_t n_away)
 {
-	router_set_members(router, "$share/g/a", sink(slot), (VmqMembers){n_connected, n_away},
-	                   false);
+	router_set_node(router, "$share/g/a", sink(slot), (VmqMembers){n_connected, n_away}, false,
+	                NULL);
 }
 
 START_TEST(another_node_is_chosen_if_its_members_can_get_a_message_sooner)

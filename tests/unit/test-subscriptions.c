@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "core_fixture.h"
 #include "fake/clock.h"
 #include "fake/outlet.h"
-#include "core_fixture.h"
-#include "route/router.h"
+#include "route/dispatch.h"
 #include "session/session_priv.h"
 #include "unit.h"
 
@@ -150,7 +150,7 @@ count_chosen(void)
 	unsigned n = 0;
 
 	router_match(core.router, vmq_bytes("t"), 0, &matches);
-	router_choose_members(core.router, 0, &matches);
+	dispatch_assign(core.router, 0, NULL, &matches);
 	for (unsigned i = 0; i < matches.n; i++)
 		n += vmq_addr_equal(matches.items[i].addr, session->addr);
 	matches_free(&matches);

@@ -161,7 +161,9 @@ def entries_that_cannot_be_meant_are_named_with_their_place(broker):
             ({"clients": [{"user": "", "client_id": "*"}]}, True, "user: is empty"),
             ({"clients": [{"user": "a", "max_qos": 1}]}, True, "max_qos"),
             ({"clients": [{"user": "u%d" % i} for i in range(201)]}, True, "more than 200"),
-            ({"clients": [{"user": "a*"}, {"user": "ann", "client_id": "x"}]}, False, "never applies")):
+            ({"clients": [{"user": "a*"}, {"user": "ann", "client_id": "x"}]}, False, "never applies"),
+            ({"groups": [{"name": "$share/g/t", "strategy": "by_topic"}]}, True, "only the GROUP"),
+            ({"groups": [{"name": "g", "strategy": "sticky"}]}, True, "by_publisher")):
         broker.settings["limits"] = limits
         path = broker.write_settings()
         done = subprocess.run([broker.binary, "--check-config", "-c", path], capture_output=True, text=True,

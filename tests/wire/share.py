@@ -182,16 +182,17 @@ def an_unacknowledged_qos_1_message_goes_to_another_member_when_the_session_ends
 
 @test
 @config(limits={"max_inflight": 1})
-def queued_messages_of_any_qos_go_to_another_member_when_the_session_ends(broker):
+def queued_messages_of_any_qos_go_to_another_member_at_once(broker):
     leaves, stays = member(broker, "leaves"), broker.client("stays")
     publisher = broker.client("p")
     for i in range(4):
         publisher.published("a", b"%d" % i, 1 + i % 2)
     leaves.expect_publish("a", b"0")        # the other messages are queued
     stays.subscribed(FILTER, qos=2)
-    leaves.disconnect(0, {"session_expiry_interval": 0})
-    for i in range(4):
+    for i in range(1, 4):
         stays.taken("a", b"%d" % i, qos=1 + i % 2, dup=0)
+    leaves.disconnect(0, {"session_expiry_interval": 0})
+    stays.taken("a", b"0", qos=1, dup=0)
 
 
 @test
@@ -210,7 +211,9 @@ def the_messages_of_an_expired_session_go_to_other_members(broker):
             for i in range(3, 5):
                 publisher.published(topic, b"%d" % i, 1)    # they are queued, because there is no other member
             stays.subscribed("$share/g/" + topic, "plain", qos=1)
-        for i in range(5):
+            unsent = [stays.acknowledged(stays.expect(p.PUBLISH)).payload for _ in range(2)]
+        assert unsent == [b"3", b"4"], unsent
+        for i in range(3):
             stays.taken(topic, b"%d" % i, timeout=expiry + 10)
         stays.expect_quiet()
     with_enough_time(attempt, 1, 5, 25)
@@ -301,10 +304,11 @@ def the_messages_of_the_last_member_are_dropped_and_counted_when_its_session_end
     for i in range(3):
         last.expect_publish("a", b"%d" % i)
     last.disconnect(0, {"session_expiry_interval": 0})
+    wait_until(lambda: broker.logged("3 messages for group=.* are lost, as its last member has gone"), 5, broker.log)
     late = broker.client("late")
     late.subscribed(FILTER, qos=2)
     late.expect_quiet()
-    assert broker.logged("session of client=last ended: 6 messages of its shared groups are lost"), broker.log()
+    assert broker.logged("session of client=last ended: 3 messages of its shared groups are lost"), broker.log()
     late.drop()
     assert counted(broker)["vibemq_dropped_with_member_total"] == 6
 

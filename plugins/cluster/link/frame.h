@@ -49,6 +49,7 @@ typedef enum {
 	FRAME_AGENT,      /* a message of failover/agent.h, in `payload` */
 	FRAME_VERSION,    /* what follows may need the version `number` of the cluster map */
 	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
+	FRAME_ROOM,       /* what the sender's members of a shared group can take (credit.h) */
 	FRAME_N_TYPES,
 } FrameType;
 
@@ -141,6 +142,12 @@ typedef struct {
 	uint64_t messages, bytes;
 } FramePortion;
 
+typedef struct {
+	VmqBytes     group;
+	FramePortion arrived;        /* since the last ROOM for the group */
+	uint32_t     n_idle, n_free; /* behind these, as in VmqGroupRoom */
+} FrameRoom;
+
 /* Which members are set depends on the type. */
 typedef struct {
 	FrameType    type;
@@ -161,6 +168,7 @@ typedef struct {
 	FrameCopy    copy;     /* COPY, COPY_STATE */
 	FrameCommand command;  /* COMMAND */
 	FramePortion portion;  /* PORTION */
+	FrameRoom     room;     /* ROOM */
 	FrameRegistry registry; /* REGISTRY */
 	VmqBytes     trailer; /* the bytes after the message, for trailer_decode() */
 } Frame;
@@ -211,6 +219,7 @@ typedef enum {
 	TRAILER_REFUSALS,
 	TRAILER_WORKER,
 	TRAILER_CONNECTION,
+	TRAILER_SENDER,
 	TRAILER_N_TYPES,
 } TrailerType;
 
@@ -231,6 +240,7 @@ typedef struct {
 	VmqBytes group;      /* the receivers, as in VmqDraft.group; data NULL: all subscribers */
 	uint64_t refusals;   /* how many nodes had no member of this group */
 	uint8_t  worker;     /* of the node, which has published the message: see marks.h */
+	uint16_t sender;     /* with a group: vmq_msg_get_sender() */
 	VmqBytes connection; /* of a will: see <vibemq/presence.h> */
 } Trailer;
 
@@ -254,6 +264,7 @@ void frame_put_sync(GByteArray *out, const GPtrArray *filters);
 void frame_put_update(GByteArray *out, const GPtrArray *added, const GPtrArray *removed);
 void frame_put_paused(GByteArray *out, bool is_first);
 void frame_put_portion(GByteArray *out, FramePortion portion);
+void frame_put_room(GByteArray *out, const FrameRoom *room);
 void frame_put_ack(GByteArray *out, uint64_t number);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);

@@ -103,6 +103,7 @@ find_sessions(void *data)
 {
 	Found *found = data;
 
+	vmq_keepers_close(found->cluster->has_map);
 	found->n_groups = vmq_sessions_foreach(on_session, found->sessions);
 	if (found->cluster->has_map) {
 		vmq_keepers_foreach(on_session, found->sessions);

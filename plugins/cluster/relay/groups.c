@@ -91,6 +91,12 @@ groups_update(Groups *groups, const char *name)
 	groups->tell(groups->cluster, frame, is_joined ? name : NULL);
 }
 
+bool
+groups_has_told(const Groups *groups, const char *group)
+{
+	return g_hash_table_contains(groups->told, group);
+}
+
 /* ---- messages ---- */
 
 VmqMsg *

@@ -32,6 +32,8 @@ void groups_start(Groups *groups); /* the node begins to serve clients */
 /* Tells the peers how many members a group has on this node, if that has changed. */
 void groups_update(Groups *groups, const char *group);
 
+bool groups_has_told(const Groups *groups, const char *group); /* that it has members here */
+
 /* Tells the node at the other end of the link about all groups. */
 void groups_send_all(const Groups *groups, Link *link);
 

@@ -331,6 +331,7 @@ void
 inbox_read_draft(const Frame *frame, const Trailer *trailer, VmqDraft *draft)
 {
 	draft->publisher.worker = trailer->worker;
+	draft->publisher.slot = trailer->sender;
 	draft->topic = frame->topic;
 	draft->payload = frame->payload;
 	draft->qos = MIN(frame->qos, 2);

@@ -239,6 +239,8 @@ outbox_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish
 	                     .refusals = vmq_msg_get_refusals(msg)};
 	if (trailer->flags & TRAILER_WILL)
 		trailer->connection = vmq_msg_get_connection(msg);
+	if (group != NULL)
+		trailer->sender = vmq_msg_get_sender(msg);
 	if (origin == NULL)
 		trailer->worker = vmq_msg_get_publisher(msg).worker;
 }

@@ -224,6 +224,9 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 		inbox_receive(peer->inbox, link, frame);
 	} else if (frame->type == FRAME_ACK) {
 		outbox_take_ack(peer->outbox, link, frame->number);
+		credits_settle(peer->credits);
+	} else if (frame->type == FRAME_ROOM) {
+		credits_take_room(peer->credits, &frame->room);
 	} else if (frame->type == FRAME_VERSION) {
 		take_version(peer, link, frame->number);
 	} else if (frame->type == FRAME_PAUSED) {
@@ -343,6 +346,7 @@ peer_check_gossip(Peer *peer)
 			peer_check_fate(peer);
 	}
 	outbox_set_full(peer->outbox, is_full);
+	credits_settle(peer->credits);
 }
 
 /* ---- start and end ---- */
@@ -429,6 +433,7 @@ peer_new(Cluster *cluster, const char *key)
 	peer->filters = filters_new(peer);
 	peer->portions = portions_new(peer);
 	peer->fate = fate_new();
+	peer->credits = credits_new(peer);
 	peer_groups_init(peer);
 	peer_tell(peer, PEER_EVENT_ADDED);
 	return peer;
@@ -463,6 +468,7 @@ peer_free(Peer *peer)
 		return;
 	peer_tell(peer, PEER_EVENT_FREED);
 	peer_groups_clear(peer);
+	credits_free(peer->credits);
 	portions_free(peer->portions);
 	filters_free(peer->filters);
 	push_free(peer->push);

@@ -14,6 +14,7 @@
  */
 #pragma once
 
+#include "relay/credit.h"
 #include "relay/dialler.h"
 #include "relay/fate.h"
 #include "relay/filters.h"

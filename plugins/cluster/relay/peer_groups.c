@@ -2,6 +2,7 @@
 /* peer_groups.c - another node: its members of shared groups, and messages for them */
 #include "relay/peer_groups.h"
 
+#include "relay/credit.h"
 #include "relay/dialler.h"
 #include "relay/groups.h"
 #include "relay/missed.h"
@@ -13,8 +14,8 @@
 
 #define LOG_INTERVAL_MS 10000
 
-/* Memory for a group besides three copies of its name: two here, and one in the router. */
-#define GROUP_OVERHEAD_BYTES 600
+/* Memory for a group besides four copies of its name: three here, and one in the router. */
+#define GROUP_OVERHEAD_BYTES 800
 
 struct PeerGroups {
 	GHashTable *members; /* name -> VmqMembers */
@@ -35,7 +36,8 @@ tell_broker(Peer *peer, const char *name, VmqMembers members)
 		return;
 	if (peer_get_dialled(peer) == NULL)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
-	vmq_group_set_members(peer_get_sink(peer), name, members);
+	vmq_group_set_node(peer_get_sink(peer), name, members, peer->name);
+	credits_reset(peer->credits, name, members.n_connected);
 	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
 
@@ -54,7 +56,7 @@ peer_join_groups(Peer *peer)
 static void
 count_group(Peer *peer, const char *name, int step)
 {
-	size_t bytes = GROUP_OVERHEAD_BYTES + 3 * strlen(name);
+	size_t bytes = GROUP_OVERHEAD_BYTES + 4 * strlen(name);
 
 	peer->cluster->group_bytes += step > 0 ? bytes : -bytes;
 }
@@ -65,6 +67,7 @@ remove_group(Peer *peer, const char *name)
 	if (!g_hash_table_contains(peer->groups->members, name))
 		return;
 	tell_broker(peer, name, (VmqMembers){0});
+	credits_reset(peer->credits, name, 0);
 	count_group(peer, name, -1);
 	g_hash_table_remove(peer->groups->members, name);
 }
@@ -215,6 +218,7 @@ peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
 	g_autoptr(VmqMsg) copy = groups_copy(msg, group, vmq_msg_get_refusals(msg));
 
 	outbox_send(peer->outbox, copy);
+	credits_note_sent(peer->credits, copy);
 }
 
 /* The new number of members goes first. So the peer does not choose this node again. */
@@ -241,6 +245,8 @@ peer_publish_to_group(Peer *peer, VmqDraft *draft)
 	reason = is_returned && draft->n_refusals == VMQ_MAX_REFUSALS
 	                 ? VMQ_REASON_NO_MATCHING_SUBSCRIBERS
 	                 : vmq_publish(cluster->host, draft);
+	if (reason == VMQ_REASON_SUCCESS && !is_returned)
+		credits_note_received(peer->credits, draft);
 	if (reason != VMQ_REASON_NO_MATCHING_SUBSCRIBERS)
 		return reason;
 	if (!is_returned) {

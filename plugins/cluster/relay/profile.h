@@ -53,6 +53,7 @@ struct Peer {
 	struct Outbox     *outbox;
 	struct Push       *push;
 	struct Filters    *filters;
+	struct Credits    *credits;
 	struct PeerGroups *groups;
 	struct Portions   *portions;
 	struct Inbox      *inbox;

@@ -253,6 +253,12 @@ spool_next_number(const Spool *spool)
 	return spool->next_number;
 }
 
+uint64_t
+spool_oldest_number(const Spool *spool)
+{
+	return spool->n > 0 ? entry_at(spool, 0)->number : spool->next_number;
+}
+
 /* ---- sending ---- */
 
 VmqMsg *

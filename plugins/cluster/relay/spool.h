@@ -55,6 +55,7 @@ bool spool_can_pass(const Spool *spool, const VmqMsg *msg);
 
 /* Appends such a message, which the caller sends now, with the number of spool_next_number(). */
 void     spool_add_sent(Spool *spool, VmqMsg *msg, const VmqGrant *grant);
+uint64_t spool_oldest_number(const Spool *spool); /* the next one if it is empty */
 uint64_t spool_next_number(const Spool *spool); /* numbers begin with 1 */
 
 /*

@@ -14,7 +14,7 @@ function card(parts, members) {
 	return h('article.card.stack',
 		h('header.spread', h('h2.name', parts[0].group),
 			pill(connected ? 'good' : 'warn', `${number(connected)} of ${number(sum(parts, 'members'))} connected`)),
-		facts({Sent: number(sent), Backlog: number(backlog),
+		facts({Strategy: distinct(parts, 'strategy').join(', '), Sent: number(sent), Backlog: number(backlog),
 			Oldest: backlog > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped'))}),
 		members.length > 0 && table([
 			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},

@@ -35,6 +35,8 @@ add_part(JsonObject *sum, JsonObject *part)
 		                           g_str_equal(keys[i], "oldest_s") ? MAX(one, other)
 		                                                            : one + other);
 	}
+	if (!g_str_equal(get_text(sum, "strategy"), get_text(part, "strategy")))
+		json_object_set_string_member(sum, "strategy", "differs between nodes");
 }
 
 void

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * choice.h - finds the connected member of a shared group that gets a job now, by the group's strategy
+ *
+ * Threads: any worker, with the router's read lock.
+ */
+#pragma once
+
+#include "route/job.h"
+#include "route/members.h"
+#include "route/seat.h"
+
+typedef struct {
+	Members      *members;
+	GHashTable   *seats; /* a set of Seat */
+	uint32_t      group, own_name;
+	GroupStrategy strategy;
+	const Job    *job;
+	bool          here, elsewhere; /* where members are looked for */
+	bool          takes_place;     /* in the member's seat */
+
+	Match    chosen;
+	unsigned n_steps;
+} Choice;
+
+bool choice_make(Choice *choice); /* false: the job has to wait */
+
+/* The same in all versions and on all nodes, which have to agree on the member for a key. */
+uint32_t choice_hash(VmqBytes name);
+
+static inline Seat *
+choice_find_seat(GHashTable *seats, VmqAddr sink, uint32_t group)
+{
+	return g_hash_table_lookup(seats, &(SeatKey){match_key(sink), group});
+}

@@ -1,0 +1,515 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* dispatch.c - a shared group is a work queue */
+#include "route/dispatch.h"
+
+#include "route/choice.h"
+#include "route/router_priv.h"
+#include "run/worker.h"
+
+_Thread_local uint64_t router_n_steps;
+
+static Group *
+lock_group(Router *router, uint32_t number)
+{
+	brlock_read(router->lock, vmq_worker_here());
+	return g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
+}
+
+static void
+unlock(Router *router)
+{
+	brlock_read_done(router->lock, vmq_worker_here());
+}
+
+/* ---- waking those who wait for room ---- */
+
+typedef struct {
+	void (*func)(const char *group);
+	char *group;
+} Call;
+
+/* Of the groups that wait for one member, the one that has waited longest is woken so much earlier. */
+#define HEAD_START_MS 1
+
+static _Thread_local struct {
+	TurnTask task;
+	Timer    timer;
+	GArray  *for_task, *for_timer; /* of Call; NULL: none */
+} later;
+
+static void
+make_calls(GArray **calls)
+{
+	g_autoptr(GArray) all = g_steal_pointer(calls);
+
+	for (guint i = 0; i < all->len; i++)
+		g_array_index(all, Call, i).func(g_array_index(all, Call, i).group);
+}
+
+static void
+on_turn_end(G_GNUC_UNUSED TurnTask *task)
+{
+	make_calls(&later.for_task);
+}
+
+static void
+on_timer(G_GNUC_UNUSED Timer *timer)
+{
+	make_calls(&later.for_timer);
+}
+
+static void
+call_clear(void *call)
+{
+	g_free(((Call *) call)->group);
+}
+
+static void
+call_later(GArray **calls, void (*func)(const char *group), const Group *group)
+{
+	Call call = {func, g_strdup(group->text)};
+
+	if (*calls == NULL) {
+		*calls = g_array_new(FALSE, FALSE, sizeof(Call));
+		g_array_set_clear_func(*calls, call_clear);
+		later.task.run = on_turn_end;
+		later.timer.func = on_timer;
+		if (calls == &later.for_task)
+			worker_at_turn_end(worker_here(), TURN_POST, &later.task);
+		else
+			worker_set_timer(worker_here(), &later.timer, vmq_now_ms() + HEAD_START_MS);
+	}
+	g_array_append_val(*calls, call);
+}
+
+void
+dispatch_stop_worker(void)
+{
+	if (later.for_task != NULL)
+		worker_cancel(worker_here(), &later.task);
+	if (later.for_timer != NULL)
+		worker_stop_timer(worker_here(), &later.timer);
+	g_clear_pointer(&later.for_task, g_array_unref);
+	g_clear_pointer(&later.for_timer, g_array_unref);
+}
+
+static bool
+take_flag(atomic_bool *flag)
+{
+	return *flag && atomic_exchange(flag, false);
+}
+
+static void
+wake_keeper(const Router *router, Group *group)
+{
+	if (take_flag(&group->is_blocked))
+		call_later(&later.for_task, router->ops->wake_keeper, group);
+}
+
+static void
+tell_room(const Router *router, Group *group)
+{
+	if (take_flag(&group->is_watched))
+		call_later(&later.for_task, router->ops->tell_room, group);
+}
+
+static void
+wake_groups(Router *router, Seat *seat)
+{
+	GHashTableIter iter;
+	gpointer       group;
+	bool           has_news = false;
+	Group         *first = NULL;
+
+	for (SeatNeed need = NEED_IDLE; need < NEED_NOTHING; need++)
+		if (seat->is_awaited[need] && seat_left_after(seat, need, seat->n_coming) > 0)
+			has_news |= take_flag(&seat->is_awaited[need]);
+	if (!has_news)
+		return;
+	if (seat->key.group != 0) { /* the caller has a lock */
+		wake_keeper(router,
+		            g_hash_table_lookup(router->groups, GUINT_TO_POINTER(seat->key.group)));
+		return;
+	}
+	router_n_steps += g_hash_table_size(seat->groups);
+	g_hash_table_iter_init(&iter, seat->groups);
+	while (g_hash_table_iter_next(&iter, &group, NULL)) {
+		tell_room(router, group);
+		if (!take_flag(&((Group *) group)->is_blocked))
+			continue;
+		if (first == NULL) {
+			first = group;
+			continue;
+		}
+
+		bool is_longer = ((Group *) group)->woken_at < first->woken_at;
+
+		call_later(&later.for_timer, router->ops->wake_keeper, is_longer ? first : group);
+		first = is_longer ? group : first;
+	}
+	if (first != NULL) {
+		first->woken_at = ++router->n_woken;
+		call_later(&later.for_task, router->ops->wake_keeper, first);
+	}
+}
+
+/* ---- seats ---- */
+
+static guint
+hash_seat(gconstpointer data)
+{
+	const SeatKey *key = data;
+
+	return (guint) ((key->sink + key->group) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
+}
+
+static gboolean
+is_same_seat(gconstpointer a, gconstpointer b)
+{
+	const SeatKey *one = a, *other = b;
+
+	return one->sink == other->sink && one->group == other->group;
+}
+
+static void
+seat_free(void *seat)
+{
+	g_clear_pointer(&((Seat *) seat)->groups, g_hash_table_unref);
+	g_free(seat);
+}
+
+GHashTable *
+dispatch_new_seats(void)
+{
+	return g_hash_table_new_full(hash_seat, is_same_seat, seat_free, NULL);
+}
+
+static Seat *
+add_seat(Router *router, VmqAddr sink, uint32_t group, const char *name)
+{
+	Seat *seat = g_new0(Seat, 1);
+
+	seat->key = (SeatKey){match_key(sink), group};
+	seat->name = choice_hash(vmq_bytes(name));
+	seat->groups = group == 0 ? g_hash_table_new(NULL, NULL) : NULL;
+	g_hash_table_add(router->seats, seat);
+	return seat;
+}
+
+Seat *
+dispatch_open_seat(Router *router, VmqAddr session, const char *name)
+{
+	brlock_write(router->lock);
+	Seat *seat = add_seat(router, session, 0, name);
+
+	brlock_write_done(router->lock);
+	return seat;
+}
+
+void
+dispatch_close_seat(Router *router, Seat *seat)
+{
+	g_assert(g_hash_table_size(seat->groups) == 0);
+	brlock_write(router->lock);
+	g_hash_table_remove(router->seats, seat);
+	brlock_write_done(router->lock);
+}
+
+void
+dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room)
+{
+	bool is_more = room.n_idle > seat->n_idle || room.n_free > seat->n_free ||
+	               room.bytes > seat->bytes;
+
+	atomic_store_explicit(&seat->n_idle, room.n_idle, memory_order_release);
+	atomic_store_explicit(&seat->n_free, room.n_free, memory_order_release);
+	if (!is_more) {
+		atomic_store_explicit(&seat->bytes, room.bytes, memory_order_release);
+		return;
+	}
+	seat->bytes = room.bytes;
+	wake_groups(router, seat);
+}
+
+void
+dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room)
+{
+	Seat *seat = lock_group(router, number) != NULL
+	                     ? choice_find_seat(router->seats, sink, number)
+	                     : NULL;
+
+	if (seat != NULL)
+		dispatch_offer(router, seat, room);
+	unlock(router);
+}
+
+static uint64_t
+count_members(const Members *members)
+{
+	return (uint64_t) members->connected.n + members->disconnected.n +
+	       members_count_elsewhere(members, true) + members_count_elsewhere(members, false);
+}
+
+void
+dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node)
+{
+	Seat    *seat = choice_find_seat(router->seats, sink, 0);
+	bool     is_member = grants_find(members_find(&group->members, sink), sink) != NULL;
+	uint64_t n = count_members(&group->members);
+
+	if (seat != NULL && is_member)
+		g_hash_table_add(seat->groups, group);
+	else if (seat != NULL)
+		g_hash_table_remove(seat->groups, group);
+	else if (!is_member)
+		g_hash_table_remove(router->seats, &(SeatKey){match_key(sink), group->number});
+	else if (node != NULL && choice_find_seat(router->seats, sink, group->number) == NULL)
+		add_seat(router, sink, group->number, node);
+	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
+	if (n == 0 && !vmq_addr_is_none(group->keeper))
+		group->is_blocked = true;
+	wake_keeper(router, group);
+}
+
+/* ---- the way of a job ---- */
+
+static bool
+has_member_that_queues(const Members *members)
+{
+	for (uint32_t i = 0; i < members->disconnected.n; i++, router_n_steps++)
+		if (grants_at(&members->disconnected, i)->qos > 0)
+			return true;
+	return members->connected.n > 0 || members_find_lasting_keeper(members) != NULL;
+}
+
+/*
+ * If all members are away, a new job waits where it was published, which keeps its order wherever they
+ * return. But a node without a journal passes it to their node, which may have one.
+ */
+static bool
+waits_here(const Router *router, const Group *group, const Choice *choice)
+{
+	const Members *members = &group->members;
+
+	if (has_member_that_queues(members))
+		return true;
+	if (!choice->elsewhere)
+		return false;
+	if (members->nodes.n == 0) /* the keeper outlives the last member for a while */
+		return router->keeps_members && group->n_waiting > 0;
+	return router->keeps_members || choice->job->kind == JOB_RETURNED || group->n_waiting > 0 ||
+	       members_count_elsewhere(members, true) > 0;
+}
+
+/* No sink has the last slot. The worker makes a keeper when the job arrives. */
+static Match
+address_keeper(const Router *router, const Group *group)
+{
+	Match match = {.addr = group->keeper, .qos = 2};
+
+	if (vmq_addr_is_none(match.addr))
+		match.addr =
+			(VmqAddr){(uint8_t) router->ops->find_worker(group->text), 1, UINT32_MAX};
+	return match;
+}
+
+static Way
+find_way(const Router *router, Group *group, Choice *choice)
+{
+	const Job *job = choice->job;
+
+	if (job->kind == JOB_QUEUED) {
+		choice->takes_place = true;
+		group->is_blocked = true; /* first, so that no room goes unnoticed */
+		if (group->n_older > 0 || !choice_make(choice))
+			return WAY_NONE;
+		atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
+		return WAY_FROM_QUEUE;
+	}
+	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->keeper)))
+		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
+	choice->takes_place = true;
+	if (group->n_waiting == 0 && choice_make(choice))
+		return WAY_DIRECT;
+	if (!waits_here(router, group, choice))
+		return WAY_NONE;
+	choice->chosen = address_keeper(router, group);
+	return job->kind == JOB_RETURNED ? WAY_TO_FRONT : WAY_TO_QUEUE;
+}
+
+static bool
+is_older(Way way)
+{
+	return way == WAY_DIRECT || way == WAY_TO_FRONT;
+}
+
+static void
+assign(Router *router, Group *group, Choice *choice, Matches *matches)
+{
+	const Job *job = choice->job;
+	Way        way = WAY_NONE;
+
+	if (job != NULL && job->get_strategy != NULL)
+		choice->strategy = job->get_strategy(group->text);
+	if (choice->strategy >= GROUP_BY_PUBLISHER && job->node != NULL)
+		choice->own_name = choice_hash(vmq_bytes(job->node));
+	if (job != NULL)
+		way = find_way(router, group, choice);
+	if (way == WAY_NONE && (job == NULL || job->kind != JOB_QUEUED) &&
+	    members_choose(&group->members, choice->elsewhere, router->is_closing, &choice->chosen))
+		way = WAY_UNCOUNTED;
+	if (way == WAY_NONE)
+		return;
+	if (is_older(way))
+		group->n_older++;
+	if (way > WAY_DIRECT)
+		group->n_waiting++;
+	if (!(choice->chosen.flags & VMQ_GRANT_RELAY) &&
+	    (router->keeps_members || group->members.n_durable > 0))
+		choice->chosen.flags |= MATCH_DURABLE;
+	matches_add_member(matches, &choice->chosen, group->number, way);
+}
+
+void
+dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *matches)
+{
+	unsigned first = matches->n;
+
+	brlock_read(router->lock, vmq_worker_here());
+	for (unsigned i = 0; i < matches->n_groups; i++) {
+		Group *group =
+			g_hash_table_lookup(router->groups, GUINT_TO_POINTER(matches->groups[i]));
+
+		if (group == NULL)
+			continue;
+
+		Choice choice = {.members = &group->members,
+		                 .seats = router->seats,
+		                 .group = group->number,
+		                 .job = job,
+		                 .here = !router->is_closing,
+		                 .elsewhere = !(flags & ROUTE_LOCAL_ONLY)};
+
+		assign(router, group, &choice, matches);
+		router_n_steps += MAX(choice.n_steps, 1);
+	}
+	unlock(router);
+	matches->n_groups = 0;
+	matches_sort(matches, first);
+}
+
+void
+dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way, uint32_t bytes)
+{
+	Group *group = lock_group(router, number);
+	Seat  *seat = NULL;
+
+	if (way == WAY_DIRECT || way == WAY_FROM_QUEUE) {
+		seat = choice_find_seat(router->seats, receiver, 0);
+		if (seat == NULL)
+			seat = choice_find_seat(router->seats, receiver, number);
+		else if (group != NULL)
+			group->n_taken++;
+	}
+	if (seat != NULL) {
+		seat_give_back(seat, bytes);
+		wake_groups(router, seat);
+	}
+	if (group != NULL && is_older(way) && --group->n_older == 0)
+		wake_keeper(router, group);
+	if (group != NULL && way > WAY_DIRECT)
+		group->n_waiting--;
+	if (group != NULL && way != WAY_TO_QUEUE)
+		tell_room(router, group);
+	unlock(router);
+}
+
+/* ---- the keeper ---- */
+
+void
+dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper)
+{
+	brlock_write(router->lock);
+	((Group *) g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number)))->keeper = keeper;
+	brlock_write_done(router->lock);
+}
+
+void
+dispatch_count_queued(Router *router, uint32_t number, int32_t n)
+{
+	Group *group = lock_group(router, number);
+
+	group->n_waiting += (uint32_t) n;
+	if (n < 0)
+		tell_room(router, group);
+	unlock(router);
+}
+
+/* ---- questions ---- */
+
+GroupCensus
+dispatch_take_census(Router *router, uint32_t number)
+{
+	const Group *group = lock_group(router, number);
+	GroupCensus  census = {0};
+
+	if (group != NULL) {
+		const Members *members = &group->members;
+
+		census.has_members =
+			count_members(members) > 0 || members_find_lasting_keeper(members) != NULL;
+		census.has_connected =
+			members->connected.n + members_count_elsewhere(members, true) > 0;
+		census.n_suspended = members->suspended.n;
+		census.most_members = group->most_members;
+	}
+	unlock(router);
+	return census;
+}
+
+/* What a member counts for that takes any number of messages. */
+#define UNLIMITED 1024
+
+static uint32_t
+count_room(const Router *router, const Match *member, SeatNeed need)
+{
+	Seat *seat = choice_find_seat(router->seats, member->addr, 0);
+
+	if (seat == NULL)
+		return UNLIMITED;
+	return member->qos == 0 ? seat_left(seat, NEED_BYTES) * UNLIMITED : seat_left(seat, need);
+}
+
+VmqGroupLoad
+dispatch_get_load(Router *router, uint32_t number)
+{
+	Group       *group = lock_group(router, number);
+	VmqGroupLoad load = {0};
+
+	if (group != NULL) {
+		const GrantList *list = &group->members.connected;
+
+		group->is_watched = true;
+		load.n_waiting = group->n_waiting;
+		load.n_taken = group->n_taken;
+		for (uint32_t i = 0;
+		     !router->is_closing && i < list->n && load.n_idle < 4 * UNLIMITED; i++) {
+			load.n_idle += count_room(router, grants_at(list, i), NEED_IDLE);
+			load.n_free += count_room(router, grants_at(list, i), NEED_FREE);
+		}
+	}
+	unlock(router);
+	return load;
+}
+
+bool
+dispatch_is_open(const Router *router)
+{
+	return router->ops != NULL && !router->is_closing;
+}
+
+void
+dispatch_start(Router *router, const DispatchOps *ops)
+{
+	router->ops = ops;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * dispatch.h - a shared group is a work queue
+ *
+ * A job with QoS 1 or 2 goes to a connected member that has room (seat.h, choice.h). If there is none, or
+ * if other jobs wait, it goes to the group's queue on this node, the *keeper* (session/keeper.c):
+ *
+ *     publisher ──► member with room, here or on another node
+ *         └──► keeper ──► the same, later
+ *
+ * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
+ * a job is in the queue or on its way from or to it. The keeper in turn waits for older jobs to arrive.
+ *
+ * Threads: any worker, unless a function says otherwise.
+ */
+#pragma once
+
+#include "route/job.h"
+#include "route/router.h"
+#include "route/seat.h"
+
+typedef struct DispatchOps {
+	unsigned (*find_worker)(const char *group); /* of its keeper */
+
+	/* At the end of a turn, and without a lock. */
+	void (*wake_keeper)(const char *group); /* there may be room, or the members have changed */
+	void (*tell_room)(const char *group);   /* see dispatch_get_load() */
+} DispatchOps;
+
+/* Before the first message. Without it, each job is bound to a member at once. */
+void dispatch_start(Router *router, const DispatchOps *ops);
+void dispatch_stop_worker(void); /* when it has no sinks any more */
+
+/*
+ * Adds a receiver for each group in matches->groups, and empties that list. A group that cannot take the
+ * job is skipped. With ROUTE_LOCAL_ONLY, members on other nodes do not count. The receivers follow the
+ * other matches, sorted by worker, and are not merged with them: a client that also has a plain
+ * subscription gets the message twice. `job` NULL: the members take turns, and nothing is counted.
+ */
+void dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *matches);
+
+/* The receiver has got the job, or never will. */
+void dispatch_note_arrival(Router *router, uint32_t group, VmqAddr receiver, Way way,
+                           uint32_t bytes);
+
+/* ---- members; on their own worker ---- */
+
+/* A session has its seat from before its first shared subscription until after its last one. */
+Seat *dispatch_open_seat(Router *router, VmqAddr session, const char *name);
+void  dispatch_close_seat(Router *router, Seat *seat);
+void  dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room);
+
+/* For the sink that relays to a node: see vmq_group_set_room(). */
+void dispatch_offer_node(Router *router, uint32_t group, VmqAddr sink, VmqGroupRoom room);
+
+/* ---- the keeper; on its own worker ---- */
+
+/* VMQ_ADDR_NONE: it takes no more jobs. */
+void dispatch_set_keeper(Router *router, uint32_t group, VmqAddr keeper);
+
+/* Its queue has got so much longer. */
+void dispatch_count_queued(Router *router, uint32_t group, int32_t n);
+
+/* ---- questions ---- */
+
+typedef struct {
+	bool     has_members, has_connected; /* on any node */
+	uint32_t n_suspended;                /* see router_set_suspended() */
+	uint32_t most_members;               /* at one time, since the group began */
+} GroupCensus;
+
+GroupCensus  dispatch_take_census(Router *router, uint32_t group);
+VmqGroupLoad dispatch_get_load(Router *router, uint32_t group); /* see vmq_group_get_load() */
+bool         dispatch_is_open(const Router *router); /* false after router_close_members() */

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job.h - a message for a shared group, as far as the choice of a member depends on it */
+#pragma once
+
+#include <vibemq/types.h>
+
+/* Which member gets a message. */
+typedef enum {
+	GROUP_PREFER_LOCAL, /* one on the publisher's node, while one there keeps up */
+	GROUP_ROUND_ROBIN,  /* the members on all nodes take turns */
+	GROUP_BY_PUBLISHER, /* the same one for all messages of a publisher */
+	GROUP_BY_TOPIC,
+} GroupStrategy;
+
+typedef enum {
+	JOB_NEW,
+	JOB_RETURNED, /* a member had it, so it is older than those in the group's queue */
+	JOB_QUEUED,   /* the first one of that queue */
+} JobKind;
+
+typedef struct {
+	JobKind     kind;
+	uint8_t     qos;
+	bool        is_refused; /* by a member that may not read it, or by a node without members */
+	bool        is_forwarded; /* another node has sent it here */
+	uint16_t    sender;       /* vmq_msg_get_sender() */
+	uint32_t    bytes;
+	VmqBytes    topic;
+	const char *node; /* the name of this one; NULL: there is no cluster */
+	GroupStrategy (*get_strategy)(const char *group); /* NULL: GROUP_PREFER_LOCAL */
+} Job;
+
+/* Where a job is going. The router counts it until dispatch_note_arrival(), except on WAY_UNCOUNTED. */
+typedef enum {
+	WAY_UNCOUNTED, /* to a member, whether that has room or not */
+	WAY_DIRECT,    /* to a member with room, as nothing waits */
+	WAY_TO_QUEUE,
+	WAY_TO_FRONT, /* of the queue */
+	WAY_FROM_QUEUE,
+	WAY_NONE,
+} Way;

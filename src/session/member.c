@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member.c - a session in shared groups: it offers its room, and returns what it cannot be sent */
+#include "session/session_priv.h"
+
+#include "base/container.h"
+#include "core/deliver.h"
+#include "journal/journal.h"
+#include "run/worker.h"
+#include "session/inspect.h"
+
+/* With more messages in flight a member does not keep up, and is chosen only if no other one does. */
+#define KEEPS_UP_MESSAGES 32
+
+/* The most that are on their way to a member at a time. */
+#define OFFER_MESSAGES 4096
+#define OFFER_BYTES    (UINT64_C(1) << 20)
+
+static VmqGroupRoom
+find_room(const Session *session)
+{
+	const Window *window = &session->window;
+
+	if (session->outlet == NULL || session->hold != HOLD_NONE ||
+	    !journal_is_safe(session->rare->joined_in) || !session->outlet->has_room(session->conn))
+		return (VmqGroupRoom){0};
+
+	const ClientLimits *limits = session_limits_fast(session);
+	uint64_t            max_bytes = session_max_inflight_bytes(session, limits);
+	uint64_t            bytes = MIN(OFFER_BYTES, memory_bound(core_limits()->max_unsent_bytes));
+	uint32_t            n = MIN(seat_less(session->client_receive_maximum, window->n_quota),
+	                            seat_less(session_max_inflight(session, limits), window->n_in_flight));
+
+	if (max_bytes != 0)
+		bytes = MIN(bytes, max_bytes - MIN(max_bytes, window->bytes));
+	if (session->queue.n > 0)
+		n = 0;
+	if (session->queue.n_qos0 > 0 || session->scans != NULL || !window_is_all_sent(window))
+		bytes = 0; /* not even with QoS 0 */
+	return (VmqGroupRoom){.n_idle = MIN(n, seat_less(KEEPS_UP_MESSAGES, window->n_in_flight)),
+	                      .n_free = MIN(n, OFFER_MESSAGES),
+	                      .bytes = (uint32_t) bytes};
+}
+
+void
+member_offer_room(Session *session)
+{
+	dispatch_offer(core.router, session->rare->seat, find_room(session));
+}
+
+void
+member_begin(Session *session)
+{
+	if (session->is_member)
+		return;
+	session_change_rare(session)->seat =
+		dispatch_open_seat(core.router, session->addr, session->id);
+	session->is_member = true;
+	member_offer_room(session);
+}
+
+void
+member_end(Session *session)
+{
+	if (!session->is_member)
+		return;
+	session->is_member = false;
+	worker_cancel(worker_here(), &session_change_rare(session)->give_back);
+	dispatch_close_seat(core.router, g_steal_pointer(&session_change_rare(session)->seat));
+}
+
+static void
+on_give_back(TurnTask *task)
+{
+	SessionRare *rare = container_of(task, SessionRare, give_back);
+	Session     *session = rare->session;
+	Delivery     delivery;
+
+	/* A session that is arriving is about to get its client. */
+	if (session->outlet != NULL || session->move != NULL || session->note != NULL ||
+	    session->left != NULL || !dispatch_is_open(core.router))
+		return;
+	if (rare->groups_to_update != NULL) { /* the router may still take it for connected */
+		worker_at_turn_end(worker_here(), TURN_WORK, task);
+		return;
+	}
+	worker_take_steps(worker_here(), session->queue.n);
+
+	g_autoptr(GArray) returned = g_array_new(FALSE, FALSE, sizeof(Delivery));
+
+	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
+		if (delivery.is_shared && delivery.qos > 0 &&
+		    dispatch_take_census(core.router, delivery.group).has_members)
+			g_array_append_val(returned, delivery);
+		else
+			queue_push(&session->queue, delivery);
+	}
+	session->rights.n_unchecked = MIN(session->rights.n_unchecked, session->queue.n);
+	for (guint i = 0; i < returned->len; i++) {
+		delivery = g_array_index(returned, Delivery, i);
+		session_write_drop(session, &delivery);
+		deliver_to_group(delivery.msg, delivery.group);
+		delivery_clear(&delivery);
+	}
+}
+
+void
+member_give_back(Session *session)
+{
+	if (!session->is_member || session->outlet != NULL || session->queue.n == 0)
+		return;
+	session_change_rare(session)->give_back.run = on_give_back;
+	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->give_back);
+}
