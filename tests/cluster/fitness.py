@@ -106,7 +106,8 @@ def one_node_that_returns_without_the_others_names_them_and_serves_when_they_are
 @test
 @within(120)
 def nodes_that_advertise_one_address_found_no_clusters_and_name_the_options(stack):
-    nodes = unstarted(stack, gossip_advertise_addr=cluster.gossip_address(9), peer_advertise_addr=cluster.peer_address(9))
+    nodes = unstarted(stack, gossip_advertise_addr=cluster.gossip_address(9),
+                      peer_advertise_addr=cluster.peer_address(9))
     for node in nodes.nodes:
         node.spawn()
     for node in nodes.nodes:
