@@ -465,6 +465,7 @@ class Broker:
                 delivery.is_ordered &= terms[0] == delivery.terms[session][0]
             else:
                 delivery.terms[session] = terms
+                self.has_room(session)      # it counts among those that push the oldest out
                 session.waiting.add(delivery)
 
     def note_end(self, filter):
