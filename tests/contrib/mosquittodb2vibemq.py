@@ -3,9 +3,11 @@
 """mosquittodb2vibemq.py - clients continue at vibemqd with the sessions that they had at mosquitto"""
 import contextlib
 import os
+import runpy
 import struct
 import subprocess
 import sys
+import tracemalloc
 
 from lib import mosquitto
 from lib import packet as p
@@ -181,6 +183,16 @@ def a_file_that_cannot_be_read_is_refused(broker):
         with open(broker.path("wrong.db"), "wb") as file:
             file.write(wrong)
         assert why in translate(broker.path("wrong.db"), status=2)
+
+
+@test
+def the_rest_of_the_file_is_not_copied_for_each_chunk(_):
+    chunks, data = runpy.run_path(PROGRAM)["chunks"], (struct.pack(">II", 2, 1000) + bytes(1000)) * 1000
+    tracemalloc.start()
+    n = sum(1 for _ in chunks(data))
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert n == 1000 and peak < len(data) / 2, (n, peak)
 
 
 run(given=broker_with_persistence)
