@@ -15,8 +15,8 @@ from lib.accounts import add, change, users
 from lib.backups import END_BYTES, START, entry, persistent, read, sealed, summary, write
 from lib.cluster import all_retained
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
-from lib.daemon import Daemon
-from lib.tap import PATIENCE, config, run, test, within
+from lib.daemon import Daemon, is_sanitized
+from lib.tap import PATIENCE, config, run, skip, test, within
 from lib.wait import wait_until
 
 
@@ -298,6 +298,18 @@ def no_backup_is_read_or_loaded_over_http(_):
                 server.request("POST", "/api/" + path, headers={"Authorization": "Bearer " + token})
                 answer = server.getresponse()
                 assert answer.status == 400 and b"only at the control socket" in answer.read()
+
+
+@test
+def an_entry_that_does_not_fit_into_memory_is_an_error(broker):
+    if is_sanitized():
+        skip("a sanitizer does not start with so little memory")
+    size = 16 << 20
+    path = write(broker.dir, "forged", sealed(START + entry(3, bytes(size))))
+    with start_vibemqctl(broker, "restore", path, stderr=subprocess.PIPE,
+                         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (size, size))) as process:
+        error = process.communicate()[1]
+    assert process.returncode == 1 and "the entry at byte 18 cannot be used" in error, error
 
 
 run(given=lambda one: new_broker(**one.config))

@@ -334,6 +334,22 @@ fail_at(GError **error, uint64_t offset, const char *fault)
 	return false;
 }
 
+/* The size comes from the file, so a lack of memory is an error of the input. */
+static bool
+make_room(Buf *bytes, size_t size)
+{
+	if (size <= bytes->room)
+		return true;
+
+	uint8_t *data = g_try_realloc(bytes->data, size);
+
+	if (data == NULL)
+		return false;
+	bytes->data = data;
+	bytes->room = size;
+	return true;
+}
+
 /* Each entry is checked whenever it is read, since somebody may write to the file meanwhile. */
 static bool
 read_entry(FILE *file, uint64_t offset, uint64_t end, Buf *bytes, BackupEntry *entry,
@@ -349,6 +365,9 @@ read_entry(FILE *file, uint64_t offset, uint64_t end, Buf *bytes, BackupEntry *e
 
 	if (size > end - offset || content_size > BACKUP_MAX_BYTES)
 		return fail_at(error, offset, "its size is wrong");
+	if (!make_room(bytes, (size_t) size))
+		return fail_at(error, offset,
+		               "its size is wrong, or there is too little memory for it");
 	if (!read_bytes(file, buf_reserve(bytes, content_size), content_size, error))
 		return false;
 	buf_added(bytes, content_size);
