@@ -63,6 +63,8 @@ roles_find_doubt(const char *filter)
 		return ROLES_STAR_ADVICE;
 	if (strchr(filter, '{') != NULL && g_regex_match_simple(ROLES_BRACES, filter, 0, 0))
 		return ROLES_BRACES_ADVICE;
+	if (strstr(filter, "/ /") != NULL)
+		return "a level is one space: the wildcard is +, or %2B in a URL or a form";
 	return NULL;
 }
 

@@ -2,6 +2,8 @@
 /* server.c - HTTP connections */
 #include "server.h"
 
+#include "form.h"
+
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -251,24 +253,71 @@ is_form(const VmqHttpRequest *request)
 	return vmq_http_equals_fold(type, "application/x-www-form-urlencoded");
 }
 
-/* Returns false if the request has a body that is not accepted. */
-static bool
-measure_body(const VmqHttpRequest *request, size_t *size)
+typedef enum { BODY_COMPLETE, BODY_PARTIAL, BODY_MALFORMED, BODY_TOO_LARGE, BODY_NO_FORM } Body;
+
+static Body
+read_chunks(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size_t *size)
+{
+	VmqBytes coding = {0};
+
+	/* A proxy in front might find another end of such a body (RFC 9112, 6.1). */
+	if (!vmq_http_next_field(request, "Transfer-Encoding", &coding) ||
+	    !vmq_http_equals_fold(coding, "chunked") || request->is_version_1_0 ||
+	    vmq_http_next_field(request, "Transfer-Encoding", &coding) ||
+	    vmq_http_next_field(request, "Content-Length", &(VmqBytes){0}))
+		return BODY_MALFORMED;
+	rest.size = MIN(rest.size, FORM_BYTES);
+
+	VmqHttpResult result = form_join_chunks(rest, form, size);
+
+	if (result == VMQ_HTTP_INVALID)
+		return BODY_MALFORMED;
+	if (result == VMQ_HTTP_NEED_MORE)
+		return rest.size == FORM_BYTES ? BODY_TOO_LARGE : BODY_PARTIAL;
+	return form->len == 0 || is_form(request) ? BODY_COMPLETE : BODY_NO_FORM;
+}
+
+/* `rest` follows the head. *size is how many of its bytes belong to the request. */
+static Body
+read_body(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size_t *size)
 {
 	VmqBytes length = {0};
 	guint64  n = 0;
 
+	if (vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0}))
+		return read_chunks(request, rest, form, size);
 	for (unsigned i = 0; vmq_http_next_field(request, "Content-Length", &length); i++) {
 		g_autofree char *text = g_strndup((const char *) length.data, length.size);
 		guint64          before = n;
 
-		if (!g_ascii_string_to_unsigned(text, 10, 0, FORM_BYTES, &n, NULL) ||
+		if (!g_ascii_string_to_unsigned(text, 10, 0, UINT64_MAX, &n, NULL) ||
 		    (i > 0 && n != before))
-			return false;
+			return BODY_MALFORMED;
 	}
+	if (n > FORM_BYTES)
+		return BODY_TOO_LARGE;
+	if (n > rest.size)
+		return BODY_PARTIAL;
 	*size = (size_t) n;
-	return (n == 0 || is_form(request)) &&
-	       !vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0});
+	g_byte_array_append(form, rest.data, (guint) n);
+	return n == 0 || is_form(request) ? BODY_COMPLETE : BODY_NO_FORM;
+}
+
+static void
+refuse_body(Exchange *exchange, Body body)
+{
+	exchange->keeps_open = false;
+	if (body == BODY_MALFORMED)
+		exchange_refuse(exchange, "400 Bad Request", "",
+		                "a body needs either one Content-Length or well-formed chunks");
+	else
+		exchange_refuse(
+			exchange,
+			body == BODY_NO_FORM ? "415 Unsupported Media Type"
+					     : "413 Content Too Large",
+			"",
+			"the arguments belong behind the path, as in /api/kick?client=a, or into a "
+			"form (application/x-www-form-urlencoded) of at most 64 KiB");
 }
 
 static void
@@ -306,21 +355,21 @@ take_request(Exchange *exchange, VmqBytes bytes)
 	case VMQ_HTTP_COMPLETE:
 		break;
 	}
-	if (!measure_body(&request, &body_size)) {
-		begin_answer(exchange, &request);
-		exchange->keeps_open = false;
-		exchange_refuse(
-			exchange, "413 Content Too Large", "",
-			"the arguments belong behind the path, as in /api/kick?client=a, or into a "
-			"form (application/x-www-form-urlencoded) of at most 64 KiB");
-		return size;
-	}
-	if (bytes.size - size < body_size) {
+
+	g_autoptr(GByteArray) form = g_byte_array_sized_new(1);
+	Body body = read_body(&request, (VmqBytes){bytes.data + size, bytes.size - size}, form,
+	                      &body_size);
+
+	if (body == BODY_PARTIAL) {
 		exchange->is_partial = true;
 		return 0;
 	}
 	begin_answer(exchange, &request);
-	exchange->form = (VmqBytes){bytes.data + size, body_size};
+	if (body != BODY_COMPLETE) {
+		refuse_body(exchange, body);
+		return size;
+	}
+	exchange->form = (VmqBytes){form->data, form->len};
 	exchange->server->handler(exchange->server->data, exchange, &request);
 	exchange->form = (VmqBytes){0};
 	return size + body_size;

@@ -23,6 +23,20 @@ add_argument(G_GNUC_UNUSED JsonObject *object, const char *name, JsonNode *value
 	g_string_append_c(form, '&');
 }
 
+/* A body in chunks is complete with its last byte, and no earlier. */
+static void
+check_chunks(VmqBytes bytes)
+{
+	g_autoptr(GByteArray) form = g_byte_array_new();
+	size_t size;
+
+	if (form_join_chunks(bytes, form, &size) != VMQ_HTTP_COMPLETE)
+		return;
+	g_assert(form->len < size && size <= bytes.size);
+	bytes.size = size - 1;
+	g_assert(form_join_chunks(bytes, form, &size) == VMQ_HTTP_NEED_MORE);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -31,6 +45,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	VmqBytes form = end != NULL ? (VmqBytes){end + 1, size - path.size - 1} : (VmqBytes){0};
 	g_autofree char *request = size > 0 ? form_read(path, form) : NULL;
 
+	check_chunks(form);
 	if (request == NULL)
 		return 0;
 

@@ -236,7 +236,7 @@ def proxies_may_use_http_1_0(broker):
 def wrong_requests_are_refused(broker):
     for request, status in ((b"\x16\x03\x01\x02", b"400"), (b"GET / HTTP/2\r\n\r\n", b"400"),
                             (b"GET / HTTP/1.1\r\nX: " + b"x" * 9000, b"400"),
-                            (b"POST /api/kick HTTP/1.1\r\nContent-Length: 8\r\n\r\nclient=a", b"413"),
+                            (b"POST /api/kick HTTP/1.1\r\nContent-Length: 8\r\n\r\nclient=a", b"415"),
                             (b"PUT / HTTP/1.1\r\nConnection: close\r\n\r\n", b"405"),
                             (b"POST /metrics HTTP/1.1\r\nConnection: close\r\n\r\n", b"405")):
         assert broker.talk(request).startswith(b"HTTP/1.1 " + status), request

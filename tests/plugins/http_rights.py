@@ -13,6 +13,7 @@ from lib.users import write
 from lib.wait import wait_until
 from lib.web import TOKEN, Broker
 
+CHUNKED = b"Transfer-Encoding: chunked\r\n\r\n"
 FORM = b"POST /api/publish?topic=a HTTP/1.1\r\nConnection: close\r\nAuthorization: Bearer %s\r\n" % TOKEN.encode() + (
     b"Content-Type: application/x-www-form-urlencoded; charset=UTF-8\r\n")
 
@@ -128,9 +129,11 @@ def arguments_may_come_in_a_form(broker):
         talk.sendall(body[20000:])
         assert talk.makefile("rb").read().startswith(b"HTTP/1.1 200")
     reader.expect_publish("a", b"a b+" + b"x" * 60000)
-    for rest, status in ((b"Content-Length: 65537\r\n\r\n", b"413"), (b"Content-Length: -1\r\n\r\n", b"413"),
-                         (b"Content-Length: 0\r\nContent-Length: 1\r\n\r\n", b"413"),
-                         (b"Transfer-Encoding: chunked\r\n\r\n", b"413"),
+    for rest, status in ((b"Content-Length: 65537\r\n\r\n", b"413"), (b"Content-Length: -1\r\n\r\n", b"400"),
+                         (b"Content-Length: 0\r\nContent-Length: 1\r\n\r\n", b"400"),
+                         (CHUNKED + b"10000\r\n".ljust(65536, b"x"), b"413"), (CHUNKED + b"-1\r\n", b"400"),
+                         (CHUNKED + b"1\r\nab\r\n", b"400"), (CHUNKED + b"0\n\n", b"400"),
+                         (b"Content-Length: 0\r\n" + CHUNKED, b"400"), (b"Transfer-Encoding: gzip\r\n\r\n", b"400"),
                          (b"Content-Length: 7\r\n\r\ntopic=b", b"400"),
                          (b"Content-Length: 10\r\n\r\npayload=\0x", b"400"),
                          (b"Content-Length: 11\r\n\r\npayload=%00", b"400")):
@@ -179,6 +182,35 @@ def with_tls_only_https_is_answered_and_a_reload_renews_the_certificate(broker):
         del broker.options["tls"]
         broker.reload()
         assert subject() == "second" and broker.logged("only a restart can add or remove tls")
+
+
+@test
+def a_form_may_come_in_chunks(broker):
+    reader = broker.client("reader")
+    reader.subscribed("a")
+    with socket.create_connection(broker.address(), 20 * PATIENCE) as talk:
+        for part in FORM + CHUNKED + b"A;x=y\r\npay", b"load=%2\r", b"\n2\r\nB1\r\n0\r\nA: b\r\n", b"\r\n":
+            broker.await_idle()
+            talk.sendall(part)
+        assert talk.makefile("rb").read().startswith(b"HTTP/1.1 200")
+    reader.expect_publish("a", b"+1")
+
+
+@test
+def a_plus_is_a_space_unless_it_is_a_level_of_a_filter(broker):
+    reader = broker.client("reader")
+    reader.subscribed("#")
+    assert broker.ask("/api/publish?topic=a+b&payload=/+/%2B", "POST", TOKEN)[0] == 200
+    reader.expect_publish("a b", b"/ /+")
+    broker.stop()
+    broker.settings["plugins"].append({"name": "auth"})
+    broker.start()
+    form = b"deny=doors/+/open,+/a+b/+, +"
+    head = FORM.replace(b"publish?topic=a", b"role-set?role=r&publish=a/+,+b")
+    assert broker.talk(head + b"Content-Length: %d\r\n\r\n" % len(form) + form).startswith(b"HTTP/1.1 200")
+    role, = broker.lines("role-list", token=TOKEN)
+    assert (role["publish"], role["deny"]) == ("a/+,b", "doors/+/open,+/a b/+,+")
+    assert "%2B" in broker.ask("/api/role-set?role=r&deny=a%2F+%2Fb", "POST", TOKEN)[1]
 
 
 run(given)
