@@ -422,6 +422,14 @@ read_mount_point(const VmqConf *conf, ListenerOptions *options, GError **error)
 		                   text);
 		return false;
 	}
+	if (g_regex_match_simple("%(?!u|[0-9A-F]{2})[A-Za-z({]|[$][{]|[{<$] *(?i:user|client)",
+	                         text, 0, 0)) {
+		vmq_conf_set_error(conf, error, "mount_point",
+		                   "\"%s\" would be the same prefix for all clients: the only "
+		                   "placeholder is %%u, for the user name",
+		                   text);
+		return false;
+	}
 	options->mount = text;
 	return true;
 }

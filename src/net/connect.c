@@ -12,6 +12,7 @@
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "mqtt/encode.h"
+#include "net/mount.h"
 #include "session/inspect.h"
 #include "session/rights.h"
 #include "session/session.h"
@@ -532,9 +533,55 @@ on_leave(TurnTask *task)
 	worker_post(session_worker_for(conn->client.id), &move->mail);
 }
 
+/* False: the topic is too long at the mount point `to`. */
+static bool
+remount_will(ConnectRequest *request, const char *from, const char *to)
+{
+	Will    *old = request->will;
+	VmqDraft draft = *will_draft(old);
+
+	mount_strip(from, &draft.topic);
+	g_free(request->will_topic);
+	request->will_topic = g_strdup_printf("%s%.*s", to, (int) draft.topic.size,
+	                                      (const char *) draft.topic.data);
+	draft.topic = vmq_bytes(request->will_topic);
+	request->will = will_new(&draft, will_delay_s(old));
+	will_free(old);
+	return draft.topic.size <= MQTT_MAX_STRING;
+}
+
+/* The user is known only now, since a token or AUTH may name it. False: the client is denied. */
+static bool
+mount_user(Conn *conn)
+{
+	if (conn->mount == NULL || strstr(conn->mount, MOUNT_USER) == NULL)
+		return true;
+
+	const char *own = mount_for_user(conn->mount, conn->client.username);
+
+	if (own == NULL) {
+		conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED,
+		          "the mount_point of its listener needs a user name that is one topic "
+		          "level, without wildcards, control characters or a leading $");
+		return false;
+	}
+	if (conn->request->will != NULL && !remount_will(conn->request, conn->mount, own)) {
+		conn_deny(conn, VMQ_REASON_TOPIC_NAME_INVALID, "its will topic is too long");
+		return false;
+	}
+	conn->mount = own;
+	return true;
+}
+
 void
 conn_allow(Conn *conn, GBytes *reply)
 {
+	stream_set_rationed(conn->stream, false);
+	if (reply != NULL)
+		conn_change_rare(conn)->auth_reply = reply;
+	if (!mount_user(conn))
+		return;
+
 	const ConnectRequest *request = conn->request;
 	VmqAccess             access = {.kind = VMQ_ACCESS_PUBLISH,
 	                                .client = &conn->client,
@@ -542,9 +589,6 @@ conn_allow(Conn *conn, GBytes *reply)
 	                                .qos = request->will_qos,
 	                                .retain = request->will_retain};
 
-	stream_set_rationed(conn->stream, false);
-	if (reply != NULL)
-		conn_change_rare(conn)->auth_reply = reply;
 	if (request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
 		if (!access.is_tolerated) {
 			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");

@@ -4,6 +4,21 @@
 
 #include "mqtt/topic.h"
 
+const char *
+mount_for_user(const char *mount, const char *username)
+{
+	if (username == NULL || *username == '$' || !mqtt_topic_is_valid(vmq_bytes(username)))
+		return NULL;
+	for (const char *at = username; *at != '\0'; at = g_utf8_next_char(at))
+		if (*at == '/' || g_unichar_iscntrl(g_utf8_get_char(at)))
+			return NULL;
+
+	g_autoptr(GString) own = g_string_new(mount);
+
+	g_string_replace(own, MOUNT_USER, username, 0);
+	return own->len < UINT16_MAX ? g_intern_string(own->str) : NULL;
+}
+
 bool
 mount_topic(const char *mount, VmqBytes *topic, Buf *scratch)
 {

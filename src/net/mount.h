@@ -12,6 +12,12 @@
 
 #include "base/buf.h"
 
+/* In the mount point of a listener, this stands for the user name. */
+#define MOUNT_USER "%u"
+
+/* The mount point of a user, interned. NULL: there is no name, or it could reach the topics of others. */
+const char *mount_for_user(const char *mount, const char *username);
+
 /* Adds the prefix to *topic, which then points into `scratch`. */
 bool mount_topic(const char *mount, VmqBytes *topic, Buf *scratch);
 

@@ -17,8 +17,8 @@
 /* A set of Session.owner, compared without the user name. */
 static _Thread_local GHashTable *sessions;
 
-/* The mount points that they have or had, interned. There are few, as listeners have them. */
-static _Thread_local GPtrArray *mounts;
+/* Those of them that have a mount point, ordered by client identifier and mount point. */
+static _Thread_local GTree *mounted;
 
 /* Those that have moved to another node, and still have subscriptions here: name of the move -> Session.owner. */
 static _Thread_local GHashTable *hollow;
@@ -42,6 +42,22 @@ is_same_client(gconstpointer a, gconstpointer b)
 	const SessionOwner *one = a, *other = b;
 
 	return one->mount == other->mount && g_str_equal(one->client_id, other->client_id);
+}
+
+static int
+compare_clients(gconstpointer a, gconstpointer b)
+{
+	const SessionOwner *one = a, *other = b;
+	int                 order = strcmp(one->client_id, other->client_id);
+
+	return order != 0 ? order : g_strcmp0(one->mount, other->mount);
+}
+
+static void
+unlist(Session *session)
+{
+	g_hash_table_remove(sessions, &session->owner);
+	g_tree_remove(mounted, &session->owner);
 }
 
 /* As g_hash_table_iter_next(), for `sessions`; NULL at the end. */
@@ -238,7 +254,7 @@ redispatch(Session *session)
 void
 session_end(Session *session)
 {
-	g_hash_table_remove(sessions, &session->owner);
+	unlist(session);
 	keeper_drop_all(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	redispatch(session);
@@ -259,7 +275,7 @@ set_left(Session *session, const char *move)
 void
 session_hollow(Session *session, const char *move)
 {
-	g_hash_table_remove(sessions, &session->owner);
+	unlist(session);
 	set_left(session, move);
 	keeper_stop(session);
 	session_write_left(session);
@@ -356,6 +372,7 @@ sessions_end_all(void)
 		if (session->is_durable && journal_outlives_broker())
 			continue;
 		g_hash_table_iter_steal(&iter);
+		g_tree_remove(mounted, &session->owner);
 		g_ptr_array_add(ended, session);
 		/* First all of them, so that none gets the messages of another one. */
 		session_unsubscribe_all(session);
@@ -372,7 +389,7 @@ sessions_free(void)
 {
 	GHashTable *both[] = {g_steal_pointer(&sessions), g_steal_pointer(&hollow)};
 
-	g_clear_pointer(&mounts, g_ptr_array_unref);
+	g_clear_pointer(&mounted, g_tree_unref);
 	rights_stop_worker();
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(both); i++) {
@@ -467,10 +484,10 @@ session_add(const SessionOwner *owner)
 	if (sessions == NULL)
 		sessions = g_hash_table_new(hash_client, is_same_client);
 	g_hash_table_add(sessions, &session->owner);
-	if (mounts == NULL)
-		mounts = g_ptr_array_new();
-	if (!g_ptr_array_find(mounts, owner->mount, NULL))
-		g_ptr_array_add(mounts, (char *) owner->mount);
+	if (mounted == NULL)
+		mounted = g_tree_new(compare_clients);
+	if (owner->mount != NULL && !session_is_keeper(session))
+		g_tree_replace(mounted, &session->owner, session);
 	return session;
 }
 
@@ -495,15 +512,18 @@ session_find(const SessionOwner *owner)
 Session *
 sessions_next_of(const char *client_id, uint64_t *position)
 {
-	while (mounts != NULL && *position < mounts->len) {
-		SessionOwner owner = {.client_id = client_id,
-		                      .mount = mounts->pdata[(*position)++]};
-		Session     *session = session_find(&owner);
+	/* The position is the last mount point, or 1 after the session that has none. */
+	SessionOwner last = {client_id, *position > 1 ? (char *) (uintptr_t) *position : NULL,
+	                     NULL};
+	Session     *session = *position == 0 ? session_find(&last) : NULL;
+	GTreeNode   *next = mounted != NULL ? g_tree_upper_bound(mounted, &last) : NULL;
 
-		if (session != NULL && !session_is_keeper(session))
-			return session;
-	}
-	return NULL;
+	if (session == NULL && next != NULL)
+		session = g_tree_node_value(next);
+	if (session == NULL || !g_str_equal(session->owner.client_id, client_id))
+		return NULL;
+	*position = MAX((uintptr_t) session->owner.mount, 1);
+	return session;
 }
 
 void

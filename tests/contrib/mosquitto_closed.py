@@ -34,7 +34,7 @@ def a_listener_that_would_be_less_secure_is_left_out(folder):
                        ("enable_proxy_protocol 2\nproxy_protocol_v2_require_tls true", "to the proxy with TLS"),
                        ("protocol websockets\nwebsockets_origin example.org", "not an origin"),
                        ("mount_point a", "must end with a slash"),
-                       ("mount_point a/+/", "wildcards"),
+                       ("mount_point a/+/", "wildcards"), ("mount_point %u/", "placeholder"),
                        ("bind_interface eth0", "write that of eth0"),
                        ("socket_domain ipv6", "only for IPv6"),
                        ("use_username_as_clientid true", "choose their identifiers"),

@@ -287,4 +287,15 @@ def a_new_password_applies_to_the_next_authentication_after_the_reload(broker):
     client.expect_closed(0x87)
 
 
+@test
+def the_mount_point_has_the_name_of_the_exchange(broker):
+    broker.stop()
+    broker.settings["listeners"] = [{"address": "127.0.0.1:0", "mount_point": "%u/"}]
+    broker.start()
+    reader = log_in(broker, Scram("alice", "secret"), "reader")
+    reader.subscribed("#")
+    log_in(broker, Scram("alice", "secret"), will=p.Will("state", b"gone")).socket.close()
+    reader.expect_publish("state", b"gone")
+
+
 run(lambda one: Guarded(one.config))

@@ -35,6 +35,8 @@ def mount(line: Line) -> str:
     prefix = values.uncommented(line)
     if not values.is_topic(prefix) or prefix.startswith("$"):
         raise Untranslatable('"%s": a mount point cannot contain wildcards or begin with $' % prefix)
+    if re.search(r"%(?![0-9A-F]{2})[A-Za-z({]|[$][{]|[{<$] *(?i:user|client)", prefix):
+        raise Untranslatable('"%s": vibemqd would take a part of this mount point for a placeholder' % prefix)
     if not prefix.endswith("/"):
         raise Untranslatable('"%s": a mount point must end with a slash, which would change the topics' % prefix)
     return prefix
