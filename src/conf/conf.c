@@ -4,6 +4,7 @@
 
 #include "conf/doubt.h"
 #include "conf/value.h"
+#include "conf/yaml.h"
 
 #include <string.h>
 
@@ -70,7 +71,9 @@ set_unknown_key(const NodeEntry *entry, const VmqOption *options, bool is_plugin
 	const char      *nearest = value_nearest(entry->key, (const char *const *) keys->pdata);
 	g_autofree char *all = g_strjoinv(", ", (char **) keys->pdata);
 
-	if (section != NULL)
+	if (doubt_lacks_space(entry->key))
+		node_set_error(entry->place, error, COLON_NEEDS_SPACE);
+	else if (section != NULL)
 		node_set_error(entry->place, error,
 		               "\"%s\" is a key of the section \"%s\": write it there", entry->key,
 		               section);
@@ -170,6 +173,38 @@ check_scalar(VmqConf *node, const VmqOption *option, GError **error)
 	return check_number(node, option, error);
 }
 
+/* Only a variable can give a value without quotes that begins with a bracket. "[::1]:7946" is no list. */
+static bool
+expand_list(NodeEntry *entry, const VmqOption *option, GError **error)
+{
+	VmqConf    *node = entry->value;
+	const char *text = node->is_plain && node->text != NULL ? node->text : "";
+	bool        takes_list = option->type == VMQ_OPTION_LIST ||
+	                  (option->type == VMQ_OPTION_SECTIONS && option->section != NULL);
+
+	text += strspn(text, " \t\n");
+	if (!takes_list || *text != '[')
+		return true;
+
+	g_autofree char *host = g_strndup(text + 1, strcspn(text + 1, "%]"));
+
+	if (strchr(host, ':') != NULL && g_hostname_is_ip_address(host))
+		return true;
+
+	VmqConf *list = yaml_read_list(text, node->place);
+
+	if (list == NULL) {
+		node_set_error(node->place, error,
+		               "%s: this is not a list: write [a, b], with quotes around items "
+		               "such as \"#\" and \"[::1]:7946\"",
+		               option->key);
+		return false;
+	}
+	entry->value = list;
+	vmq_conf_free(node);
+	return true;
+}
+
 /* Makes a list of a single scalar. "key:" without a value means the default. */
 static bool
 check_list(NodeEntry *entry, const VmqOption *option, GError **error)
@@ -246,8 +281,10 @@ check_sections(VmqConf *node, const VmqOption *option, GError **error)
 	if (node->kind == NODE_SCALAR && node->text == NULL)
 		return true;
 	if (node->kind != NODE_SEQUENCE) {
-		node_set_error(node->place, error,
-		               "%s: takes a list, each item beginning with \"- \"", option->key);
+		node_set_error(node->place, error, "%s: takes a list, %s", option->key,
+		               node->place.line == 0 && option->section != NULL
+		                       ? "all in one variable: [{key: value}, ...]"
+		                       : "each item beginning with \"- \"");
 		return false;
 	}
 	for (unsigned i = 0; i < node_length(node); i++) {
@@ -277,7 +314,8 @@ check_section(NodeEntry *entry, const VmqOption *option, GError **error)
 	}
 	if (node->kind != NODE_MAPPING) {
 		node_set_error(node->place, error,
-		               "%s: takes a section, \"key: value\" lines below it", option->key);
+		               "%s: takes a section, \"key: value\" lines below it%s", option->key,
+		               doubt_lacks_space(node->text) ? "; " COLON_NEEDS_SPACE : "");
 		return false;
 	}
 	return conf_check(node, option->section, error);
@@ -353,7 +391,8 @@ check_mapping(VmqConf *mapping, const VmqOption *options, bool is_plugin, GError
 				set_unknown_key(entry, options, is_plugin, error);
 			return false;
 		}
-		if (!doubt_check(entry->value, option, error) || !check_entry(entry, option, error))
+		if (!expand_list(entry, option, error) ||
+		    !doubt_check(entry->value, option, error) || !check_entry(entry, option, error))
 			return false;
 	}
 	for (const VmqOption *option = options; option != NULL && option->key != NULL; option++)

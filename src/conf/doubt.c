@@ -37,6 +37,13 @@ doubt_find_lookalike(const char *text)
 	return NULL;
 }
 
+bool
+doubt_lacks_space(const char *text)
+{
+	return text != NULL &&
+	       g_regex_match_simple("^[- ]*[a-z][a-z0-9_]*:(?!//)\\S", text, G_REGEX_RAW, 0);
+}
+
 static bool
 check_text(VmqConf *node, const VmqOption *option, GError **error)
 {
@@ -55,8 +62,9 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 	if (node->is_plain && (strstr(text, ", ") != NULL || strstr(text, "; ") != NULL)) {
 		node_set_error(node->place, error,
 		               "%s: write several values as a list: [a, b]; if this is one value, "
-		               "put it into quotes",
-		               option->key);
+		               "put it into quotes%s",
+		               option->key,
+		               node->place.line == 0 ? " and brackets: [\"a, b\"]" : "");
 		return false;
 	}
 	if (node->has_bare_hash && g_str_has_suffix(text, "/"))

@@ -16,3 +16,8 @@ bool doubt_check(VmqConf *value, const VmqOption *option, GError **error);
 
 /* What is wrong with a key or value that has no quotes, to be freed; or NULL. */
 char *doubt_find_lookalike(const char *text);
+
+#define COLON_NEEDS_SPACE "a space must follow the colon: write \"key: value\""
+
+/* Whether the text begins like "key:value", which YAML reads as one word. Accepts NULL. */
+bool doubt_lacks_space(const char *text);

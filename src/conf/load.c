@@ -33,13 +33,45 @@ parse(const VmqText *text, const char *path, GError **error)
 	                 error);
 }
 
-/* Reads a file of the broker's own configuration. */
+/* The names of variables that look like settings and are none, but for those of Kubernetes' Services. */
+static GPtrArray *
+list_strays(void)
+{
+	g_auto(GStrv) names = g_listenv();
+	GPtrArray *strays = g_ptr_array_new_with_free_func(g_free);
+
+	for (char **name = names; *name != NULL; name++)
+		if (!g_str_has_prefix(*name, PREFIX) &&
+		    g_regex_match_simple(
+			    "^VIBEMQD?(.*__|[_.](LISTENERS?|LIMITS|PLUGINS?|LOG|WORKERS|"
+			    "STATUS_FILE|SERVER_REFERENCE|AUTH|ACL|CLUSTER)([_.]|$))",
+			    *name, G_REGEX_CASELESS | G_REGEX_RAW, 0) &&
+		    !g_regex_match_simple("_SERVICE_(HOST|PORT)|[^_]_PORT($|_[0-9]+_)", *name,
+		                          G_REGEX_RAW, 0))
+			g_ptr_array_add(strays, g_strdup(*name));
+	return strays;
+}
+
+static void
+remove_used(GPtrArray *strays, VmqBytes text)
+{
+	for (guint i = strays->len; i-- > 0;) {
+		g_autofree char *use = g_strconcat("${", strays->pdata[i], NULL);
+
+		if (memmem(text.data, text.size, use, strlen(use)) != NULL)
+			g_ptr_array_remove_index(strays, i);
+	}
+}
+
+/* Reads a file of the broker's own configuration. The variables that it uses are no `strays`. */
 static VmqConf *
-read_file(const char *path, GError **error)
+read_file(const char *path, GPtrArray *strays, GError **error)
 {
 	g_autoptr(VmqText) text = load_text(path, error);
 	g_autofree char *foreign = text != NULL ? foreign_explain(text, path) : NULL;
 
+	if (text != NULL)
+		remove_used(strays, vmq_text_get(text));
 	if (foreign != NULL)
 		g_set_error_literal(error, CONF_ERROR, 0, foreign);
 	return text != NULL && foreign == NULL ? parse(text, path, error) : NULL;
@@ -109,7 +141,7 @@ list_folder(const char *folder, GError **error)
 }
 
 static bool
-merge_folder(VmqConf *root, const char *path, GError **error)
+merge_folder(VmqConf *root, const char *path, GPtrArray *strays, GError **error)
 {
 	g_autofree char *parent = g_path_get_dirname(path);
 	g_autofree char *folder = g_build_filename(parent, "conf.d", NULL);
@@ -118,7 +150,7 @@ merge_folder(VmqConf *root, const char *path, GError **error)
 	if (files == NULL)
 		return false;
 	for (guint i = 0; i < files->len; i++) {
-		VmqConf *over = read_file(files->pdata[i], error);
+		VmqConf *over = read_file(files->pdata[i], strays, error);
 
 		if (over == NULL)
 			return false;
@@ -253,12 +285,18 @@ VmqConf *
 conf_load_all(const char *path, GError **error)
 {
 	g_auto(GStrv) environment = g_get_environ();
+	g_autoptr(GPtrArray) strays = list_strays();
 	g_autoptr(VmqConf) root = path != NULL
-	                                  ? read_file(path, error)
+	                                  ? read_file(path, strays, error)
 	                                  : node_new(NODE_MAPPING, (NodePlace){"no file", 0, 0});
 
-	if (root == NULL || (path != NULL && !merge_folder(root, path, error)) ||
+	if (root == NULL || (path != NULL && !merge_folder(root, path, strays, error)) ||
 	    !conf_override(root, (const char *const *) environment, error))
 		return NULL;
+	for (guint i = 0; i < strays->len; i++)
+		vmq_warn("settings",
+		         "the variable %s has no effect: write two underscores after VIBEMQ and "
+		         "after each section, as in " PREFIX "LIMITS__MAX_PACKET_SIZE",
+		         (char *) strays->pdata[i]);
 	return g_steal_pointer(&root);
 }

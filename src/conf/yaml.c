@@ -12,6 +12,7 @@
 typedef struct {
 	yaml_parser_t parser;
 	yaml_event_t  event; /* the current one */
+	yaml_mark_t   last_start; /* of the last scalar before it */
 	const char   *text;
 	size_t        size;
 	const char   *file;
@@ -87,6 +88,9 @@ explain(const Reader *reader, const char *line)
 		if (g_str_has_prefix(host + strspn(host, "0123456789abcdefABCDEF:"), "]:"))
 			return "an address with brackets needs quotes, as in \"[::]:1883\"";
 	}
+	if (g_strcmp0(reader->parser.problem, "found character that cannot start any token") == 0 &&
+	    strpbrk(line, "%@`") != NULL)
+		return "a value that begins with %, @ or ` needs quotes, as in \"%u/\"";
 	if (is_open_quote(reader))
 		return "this quote is not closed";
 	if (g_strcmp0(reader->parser.problem, "mapping values are not allowed in this context") ==
@@ -130,9 +134,35 @@ explain_earlier(const Reader *reader, NodePlace place, GError **error)
 	return false;
 }
 
+/* libyaml reads "key:value" as a text, and fails at the next key. */
+static bool
+explain_colon(const Reader *reader, NodePlace place, GError **error)
+{
+	const char *problem = reader->parser.problem;
+
+	if (g_strcmp0(problem, "could not find expected ':'") == 0)
+		place = place_of(reader, reader->parser.context_mark);
+	else if (g_strcmp0(problem, "mapping values are not allowed in this context") == 0 ||
+	         g_str_has_prefix(problem != NULL ? problem : "", "did not find expected"))
+		place = place_of(reader, reader->last_start);
+	else
+		return false;
+
+	g_autofree char *line = copy_line(reader, place.line);
+
+	/* "- host:1883" is an item of a list, unless a key continues it. */
+	if (!doubt_lacks_space(line) ||
+	    (line[strspn(line, " ")] == '-' && reader->parser.error == YAML_PARSER_ERROR))
+		return false;
+	node_set_error(place, error, COLON_NEEDS_SPACE);
+	return true;
+}
+
 static bool
 next_event(Reader *reader, GError **error)
 {
+	if (reader->event.type == YAML_SCALAR_EVENT)
+		reader->last_start = reader->event.start_mark;
 	yaml_event_delete(&reader->event);
 	if (yaml_parser_parse(&reader->parser, &reader->event))
 		return true;
@@ -142,7 +172,7 @@ next_event(Reader *reader, GError **error)
 	g_autofree char *line = copy_line(reader, place.line);
 	const char      *explanation = explain(reader, line);
 
-	if (explain_earlier(reader, place, error))
+	if (explain_earlier(reader, place, error) || explain_colon(reader, place, error))
 		return false;
 	if (explanation != NULL) {
 		node_set_error(place, error, "%s", explanation);
@@ -191,8 +221,11 @@ append_variable(GString *out, const char *inside, size_t size, NodePlace place, 
 	if (value == NULL && dash == NULL) {
 		node_set_error(place, error,
 		               "the environment variable %s is not set: set it, or write "
-		               "${%s:-default}",
-		               name, name);
+		               "${%s:-default}%s",
+		               name, name,
+		               g_str_equal(name, "username") || g_str_equal(name, "clientid")
+		                       ? "; access rules have %u and %c, and mount_point has %u"
+		                       : "");
 		return false;
 	}
 	if (value != NULL && (*value != '\0' || dash == NULL))
@@ -477,7 +510,9 @@ read_document(Reader *reader, GError **error)
 		return node_new(NODE_MAPPING, top);
 	if (root->kind != NODE_MAPPING) {
 		node_set_error(root->place, error,
-		               "a configuration consists of \"key: value\" lines");
+		               doubt_lacks_space(root->text)
+		                       ? COLON_NEEDS_SPACE
+		                       : "a configuration consists of \"key: value\" lines");
 		return NULL;
 	}
 	return g_steal_pointer(&root);
@@ -512,4 +547,29 @@ yaml_read(const char *text, size_t size, const char *file, GError **error)
 	yaml_event_delete(&reader.event);
 	yaml_parser_delete(&reader.parser);
 	return root;
+}
+
+static void
+set_places(VmqConf *node, NodePlace place)
+{
+	node->place = place;
+	for (unsigned i = 0; i < node_length(node); i++) {
+		node_entry(node, i)->place = place;
+		set_places(node_entry(node, i)->value, place);
+	}
+}
+
+VmqConf *
+yaml_read_list(const char *text, NodePlace place)
+{
+	g_autoptr(GString) document = g_string_new("list: ");
+
+	g_string_replace(g_string_append(document, text), "$", "$$", 0);
+
+	g_autoptr(VmqConf) root = yaml_read(document->str, document->len, place.file, NULL);
+
+	if (node_length(root) != 1 || node_entry(root, 0)->value->kind != NODE_SEQUENCE)
+		return NULL;
+	set_places(root, place);
+	return node_take(root, "list");
 }

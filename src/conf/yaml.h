@@ -24,3 +24,6 @@
  * for error messages.
  */
 VmqConf *yaml_read(const char *text, size_t size, const char *file, GError **error);
+
+/* Reads "[a, b]" from a variable, and replaces nothing in it. All nodes get `place`. NULL: it is no list. */
+VmqConf *yaml_read_list(const char *text, NodePlace place);

@@ -259,4 +259,44 @@ def a_mosquitto_conf_is_answered_with_its_converter(folder):
     assert "mosquitto" not in check(folder, "workers 1\nlog: {level: info}\n", EX_CONFIG)
 
 
+@test
+def a_variable_may_hold_a_list(folder):
+    versions = "listeners:\n  - address: 127.0.0.1:1\n    protocol_versions: ${V}\n"
+    for good in "[3.1, 5.0]", '["3.1","5.0"]', " [5.0]\n", "5.0":
+        assert check(folder, versions, V=good) == ""
+    for bad, why in (("[5.0, '${X}']", '"${X}" is not one of'), ("[::1]:1", '"[::1]:1" is not one of'),
+                     ("[3.1, 5.0", "not a list"), ("[3.1]\nb: c", "not a list")):
+        assert why in check(folder, versions, EX_CONFIG, V=bad)
+    assert 'VIBEMQ__LISTENERS: address: "x"' in check(
+        folder, "", EX_CONFIG, VIBEMQ__LISTENERS="[{address: 127.0.0.1:1}, {address: x}]")
+
+
+@test
+def a_variable_that_only_looks_like_a_setting_is_named(folder):
+    for name in "VIBEMQ_PLUGINS__AUTH__USERS", "VIBEMQ_PLUGINS_AUTH_USERS", "vibemq__workers", "VIBEMQ_WORKERS":
+        assert name + " has no effect" in check(folder, "", **{name: "1"})
+    others = ("SERVICE_PORT", "CLUSTER_SERVICE_HOST", "AUTH_PORT", "AUTH_PORT_80_TCP_ADDR", "CONTROL", "WORKERS")
+    assert "VIBEMQ" not in check(folder, "workers: ${VIBEMQ_WORKERS}", **{"VIBEMQ_" + name: "1" for name in others})
+
+
+@test
+def a_missing_space_or_missing_quotes_are_named(folder):
+    for text, line in (("workers:1", 1), ("workers:1\n\nlog: {}", 1), ("log: {}\nworkers:1\nlimits: {}", 2),
+                       ("log:\n  level:info", 2), ("log: {level:info}", 1), ("workers:1 # one\nlog: {}", 1),
+                       ("plugins:\n  - name:auth\n    acl: a", 2), (AUTH + "acl:/a\n", 4)):
+        error = check(folder, text, EX_CONFIG)
+        assert "v.yaml:%d:" % line in error and "a space must follow" in error, (text, error)
+    for line in "deny: %u/a", "deny: [a, %c/#]":
+        assert "needs quotes" in check_role(folder, line, EX_CONFIG)
+
+
+@test
+def a_mount_point_with_an_unknown_placeholder_is_refused(folder):
+    listener = "listeners: [{address: 127.0.0.1:1, mount_point: '%s'}]"
+    for prefix in "%c/", "%U/", "%u/%c/", "{username}/", "${username}/", "$${clientid}/", "t/$user/", "%(user)s/":
+        assert "mount_point" in check(folder, listener % prefix, EX_CONFIG)
+    for prefix in "%u/", "100%/", "caf%C3%A9/":
+        check(folder, listener % prefix)
+
+
 run(given=new_folder)
