@@ -8,6 +8,7 @@
 
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
+#include <vibemq/text.h>
 
 /* The most entries that are looked at for one part. */
 #define LOOK_AT_ONCE 2000
@@ -19,6 +20,7 @@
 typedef struct {
 	Ban       ban; /* owns its name, but not its reason */
 	VmqSaving saving;
+	bool      is_applied;
 } Change;
 
 static void
@@ -133,15 +135,47 @@ run_change(const VmqRequest *request, VmqAnswer *answer, uint64_t *position,
 			vmq_answer_error(answer, "%s", error->message);
 			return VMQ_ANSWER_DONE;
 		}
+		change->is_applied = true;
 	}
 	return vmq_registry_confirm(&change->saving, answer, "ban", change->ban.name, result);
+}
+
+/* A client may have any name, so an unlikely one is banned all the same. */
+static void
+warn_if_odd(const char *name, VmqAnswer *answer)
+{
+	const char *odd = vmq_text_find_invisible(vmq_bytes(name));
+
+	if (strpbrk(name, "\r\n\t") != NULL)
+		odd = "a carriage return, a line feed or a tab";
+	else if (*name == ' ' || g_str_has_suffix(name, " "))
+		odd = "a space at its beginning or end";
+	else if (*name == '"' && g_str_has_suffix(name, "\""))
+		odd = "quotes around it";
+	else if (strchr(name, '*') != NULL)
+		odd = "a *, which is no wildcard here";
+	if (odd == NULL)
+		return;
+
+	g_autofree char *text = g_strdup_printf(
+		"only exactly this name is banned, and it has %s; if that is not meant, "
+		"ban the name without it",
+		odd);
+
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning", text);
 }
 
 static VmqAnswerState
 run_ban(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
         uint64_t *position)
 {
-	return run_change(request, answer, position, add_ban, "added");
+	VmqAnswerState state = run_change(request, answer, position, add_ban, "added");
+	const Change  *change = (Change *) (uintptr_t) *position;
+
+	if (state == VMQ_ANSWER_DONE && change->is_applied)
+		warn_if_odd(change->ban.name, answer);
+	return state;
 }
 
 static VmqAnswerState

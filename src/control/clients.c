@@ -2,8 +2,11 @@
 /* clients.c - the commands about clients */
 #include "control/clients.h"
 
+#include "control/commands.h"
+#include "control/survey.h"
 #include "core/client.h"
 #include "core/core.h"
+#include "net/listener.h"
 #include "net/recent.h"
 #include "net/subnet.h"
 
@@ -310,11 +313,46 @@ kick(VmqAnswer *answer, Session *session, bool ends)
 
 	vmq_answer_line(answer, "kicked");
 	vmq_answer_text(answer, "client", info.owner.client_id);
+	vmq_answer_text(answer, "mount_point", info.owner.mount);
 	vmq_answer_switch(answer, "connection_closed", info.client != NULL);
 	vmq_answer_switch(answer, "session_ended", ends);
 	vmq_info("control", "client=%s: an operator has closed its connection%s",
 	         info.owner.client_id, ends ? " and ended its session" : "");
 	session_kick(session, ends);
+}
+
+typedef enum { TENANTS_PENDING, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
+
+/*
+ * Whether clients at several mount points of the cluster have this identifier. The first worker asks
+ * the nodes with may-publish, which has one short line for each session, and the others use its lines.
+ */
+static Tenants
+count_tenants(VmqRequest *request, const char *client)
+{
+	if (request->carried == NULL && vmq_worker_here() == 0 && listeners_use_mounts()) {
+		Survey *survey = survey_new(0, "may-publish", "client", client, "topic", "$SYS",
+		                            "limit", "1000", NULL);
+
+		request->carried =
+			g_bytes_new_with_free_func(survey, 1, (GDestroyNotify) survey_free, survey);
+	}
+	if (request->carried == NULL)
+		return TENANTS_ONE;
+
+	const GPtrArray *lines = survey_get_lines(g_bytes_get_data(request->carried, NULL));
+	const char      *seen = NULL;
+
+	for (guint i = 0; lines != NULL && i < lines->len; i++) {
+		const char *mount = survey_get_text(lines->pdata[i], "mount_point");
+
+		if (!g_str_equal(survey_get_text(lines->pdata[i], "type"), "publisher"))
+			continue;
+		if (seen != NULL && !g_str_equal(seen, mount))
+			return TENANTS_SEVERAL;
+		seen = mount;
+	}
+	return lines != NULL ? TENANTS_ONE : TENANTS_PENDING;
 }
 
 /* Closing a connection costs as much as looking at so many. */
@@ -325,16 +363,31 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 {
 	const char *client = vmq_request_get(request, "client");
 	const char *user = vmq_request_get(request, "user");
+	const char *mount = vmq_request_get(request, "mount_point");
+	bool        is_narrowed = user != NULL || vmq_request_get(request, "address") != NULL;
 	bool        ends = vmq_request_get(request, "end_session") != NULL;
 	Subnet      network;
 
 	(void) unused;
-	if (client == NULL && user == NULL && vmq_request_get(request, "address") == NULL) {
+	if (client == NULL && !is_narrowed) {
 		vmq_answer_error(answer, "kick needs the argument client, user or address");
 		return VMQ_ANSWER_DONE;
 	}
 	if (!read_network(request, answer, &network))
 		return VMQ_ANSWER_DONE;
+
+	Tenants tenants = is_narrowed || mount != NULL
+	                          ? TENANTS_ONE
+	                          : count_tenants((VmqRequest *) request, client);
+
+	if (tenants == TENANTS_PENDING)
+		return VMQ_ANSWER_LATER;
+	if (tenants == TENANTS_SEVERAL) {
+		vmq_answer_error(answer,
+		                 "clients at several mount points have this identifier: choose one "
+		                 "with --mount-point or --user; \"clients\" lists them");
+		return VMQ_ANSWER_DONE;
+	}
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
 		Session *session = client != NULL ? sessions_next_of(client, position)
 		                                  : sessions_next(position);
@@ -345,6 +398,8 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		SessionInfo info = session_inspect(session);
 
 		if ((user != NULL && g_strcmp0(info.owner.username, user) != 0) ||
+		    (mount != NULL &&
+		     g_strcmp0(info.owner.mount, *mount != '\0' ? mount : NULL) != 0) ||
 		    !is_from(&info, request, &network) ||
 		    (client == NULL && info.client == NULL && !ends))
 			continue;
@@ -419,6 +474,9 @@ static const VmqArgument arguments_of_kick[] = {
 	{.name = "address",
          .value = "NETWORK",
          .help = "all clients from this IP address, or a network like 10.0.0.0/8"},
+	{.name = "mount_point",
+         .value = "PREFIX",
+         .help = "only clients at this mount point; if it is empty, those at none"},
 	{.name = "end_session",
          .changes = true,
          .help = "end the session, too: its subscriptions and messages are lost"},

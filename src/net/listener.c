@@ -124,6 +124,14 @@ bind_socket(Listener *listener, uint16_t mode, GError **error)
 	return listener->fd >= 0;
 }
 
+static bool uses_mounts;
+
+bool
+listeners_use_mounts(void)
+{
+	return uses_mounts;
+}
+
 bool
 listeners_prepare(const char *address, bool ipv6_only, const ListenerOptions *options,
                   const LayerSettings *layer_settings, GError **error)
@@ -145,6 +153,7 @@ listeners_prepare(const char *address, bool ipv6_only, const ListenerOptions *op
 	listener->next_layers = layers;
 	listener->next_options = g_memdup2(options, sizeof(*options));
 	listener->next_options->mount = g_intern_string(options->mount);
+	uses_mounts |= options->mount != NULL;
 	return true;
 }
 

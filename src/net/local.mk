@@ -71,3 +71,4 @@ tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz
 dist_check_SCRIPTS += tests/cluster/subacks.py
+dist_check_SCRIPTS += tests/wire/tenants.py

@@ -8,7 +8,7 @@ from lib.cluster import await_whole, drain
 from lib.control import Operator, ask, vibemqctl, with_control
 from lib.pair import Secured
 from lib.tap import config, run, test, within
-from lib.users import write
+from lib.users import login, write
 from lib.wait import wait_until
 from lib.web import TOKEN
 
@@ -17,6 +17,8 @@ def for_test(one):
     cluster = Secured(secured=True)
     for node in cluster.nodes:
         with_control(node)
+        if "listeners" in one.config:
+            node.settings["listeners"] = one.config["listeners"]
     if one.config.get("has_http"):
         cluster[1].settings["plugins"].append(
             {"name": "http", "address": "127.0.0.1:0", "token_file": write(cluster[1], "token", TOKEN)})
@@ -130,6 +132,19 @@ def a_node_that_does_not_answer_is_named(cluster):
     errors = [line for line in lines if line["type"] == "error"]
     assert [line["node"] for line in errors] == ["node3"], lines
     assert sum(line["type"] == "status" for line in lines) == 2, lines
+
+
+@test
+@config(listeners=[{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "mount_point": "%u/"}])
+def a_kick_does_not_hit_tenants_at_other_nodes(cluster):
+    ann, bob = login(cluster[2], "ann", "c", at=1), login(cluster[3], "bob", "c", at=1)
+    assert "several mount points" in vibemqctl(cluster[1], "kick", "c", status=1)
+    vibemqctl(cluster[1], "kick", "c", "--mount-point", "bob/")
+    bob.expect_closed()
+    ann.pinged()
+    wait_until(lambda: len(ask(cluster[1], "clients")) == 1)
+    vibemqctl(cluster[1], "kick", "c")
+    ann.expect_closed()
 
 
 run(given=for_test)

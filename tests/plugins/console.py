@@ -402,4 +402,29 @@ def groups_show_their_shares_and_backlogs_as_the_metrics_do(broker):
     look(browser, "groups")
 
 
+@test
+@within(240)
+def saving_unchanged_roles_takes_no_rights(broker):
+    restart_with(broker, {"name": "auth"})
+    add(broker, "eve")
+    browser = open_page(broker, "Users")
+    browser.click(".people button", "Roles")
+    browser.submit("dialog")
+    browser.sees(".toast", "unchanged")
+    login(broker, "eve").subscribed("#")
+
+
+@test
+@within(240)
+@config(listeners=[{"address": "127.0.0.1:0", "mount_point": "%u/"}])
+def the_client_of_one_tenant_is_disconnected(broker):
+    ann, bob = login(broker, "ann", "door"), login(broker, "bob", "door")
+    browser = open_page(broker, "Clients")
+    browser.click("td a", "door")
+    browser.click("button", "Disconnect in bob/")
+    browser.submit("dialog")
+    bob.expect(p.DISCONNECT, timeout=60)
+    ann.pinged()
+
+
 run(given)

@@ -132,4 +132,13 @@ def a_flapping_client_or_address_is_banned_if_that_is_asked_for(broker):
         change(broker, "unban", **whom)
 
 
+@test
+def a_name_that_is_hardly_meant_causes_a_warning(broker):
+    for name, why in ("c\r", "carriage return"), ("\ufeffc", "byte order mark"), ("c ", "space"), ("c*", "wildcard"):
+        for kind in "client", "user":
+            assert why in change(broker, "ban", **{kind: name})[0]
+            assert not change(broker, "unban", **{kind: name})
+    assert not change(broker, "ban", client="Küche 1")
+
+
 run(for_test)

@@ -295,8 +295,8 @@ def the_shell_completes_what_the_broker_knows(broker):
         leave_session(broker, name, "a")
     assert complete(broker, "vibemqctl cl") == ["client", "clients"]
     assert complete(broker, "vibemqctl --js") == ["--json"] and "kick" in complete(broker, "vibemqctl --json ")
-    assert complete(broker, "vibemqctl kick --") == ["--address", "--end-session", "--json", "--node", "--sort",
-                                                     "--user"]
+    assert complete(broker, "vibemqctl kick --") == ["--address", "--end-session", "--json", "--mount-point",
+                                                     "--node", "--sort", "--user"]
     assert complete(broker, "vibemqctl why x --t") == ["--to"]
     assert complete(broker, "vibemqctl why x --to b") == [r"b\ c"] == complete(broker, r"vibemqctl client b\ ")
     assert complete(broker, "vibemqctl kick a:b:") == ["1", "2"]    # Readline has the rest

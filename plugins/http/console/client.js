@@ -11,17 +11,21 @@ import {poll} from './poll.js';
 /* A client may have any number of subscriptions. */
 const MAX_LINES = 500;
 
-function ask_to_kick(client, then) {
+function ask_to_kick({client, mount_point}, then) {
 	ask_first({title: `Disconnect ${client}?`, text: 'It may connect again. A ban keeps it out.', action: 'Disconnect', is_harmful: true, then,
 		fields: field('End its session, too: its subscriptions and queued messages are lost', 'end_session', {type: 'checkbox', value: 'true'}),
-		run: (values) => change('kick', {client, ...values}),
+		run: (values) => change('kick', {client, mount_point, ...values}),
 		done: (answer) => answer.of('kicked').length ? `${client} was disconnected.` : `${client} had gone already.`});
 }
 
-function ask_to_end(client, then) {
+function ask_to_end({client, mount_point}, then) {
 	ask_first({title: `End the session of ${client}?`, text: 'Its subscriptions and queued messages are lost.', action: 'End session',
-		is_harmful: true, then, run: () => change('kick', {client, end_session: true}), done: () => `${client} has no session any more.`});
+		is_harmful: true, then, run: () => change('kick', {client, mount_point, end_session: true}), done: () => `${client} has no session any more.`});
 }
+
+const kick_button = (one, mount_point, then) => may('change') && button(
+	(one.connected ? 'Disconnect' : 'End session') + (mount_point ? ' in ' + mount_point : ''),
+	() => (one.connected ? ask_to_kick : ask_to_end)({client: one.client, mount_point}, then));
 
 const describe = (one) => h('div.card', facts({
 	State: one.connected ? pill('good', 'connected for ' + duration(one.connected_for_s)) : pill('idle', 'away for ' + duration(one.away_s)),
@@ -60,11 +64,12 @@ export function show({id = ''}, signal) {
 		const answer = await ask('client', {client: id, limit: MAX_LINES}), sessions = answer.of('client'), one = sessions[0];
 		patch(root, heading(h('span.name', id), null,
 			h('a.button', {href: link('trace', {client: id})}, 'Trace'), h('a.button', {href: link('why', {to: id})}, 'Why'),
-			may('change') && one &&
-				(one.connected ? button('Disconnect', () => ask_to_kick(id, update)) : button('End session', () => ask_to_end(id, update))),
+			sessions.length === 1 && kick_button(one, undefined, update),
 			may('change') && has('ban') &&
 				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address}, update))),
-		errors(answer), one ? sessions.map(describe) : note('idle', 'This client is not connected, and has no session.'), lists(answer),
+		errors(answer),
+		sessions.map((line) => [describe(line), sessions.length > 1 && h('p', kick_button(line, line.mount_point ?? '', update))]),
+		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer),
 		answer.lines.length === MAX_LINES && note('idle', `Only the first of ${count(one?.subscriptions, 'subscription')} are shown.`));
 	});
 	return [h('a.back', {href: link('clients')}, '← Clients'), root];

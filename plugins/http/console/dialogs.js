@@ -13,15 +13,15 @@ export function toast(level, text) {
 }
 
 /*
- * run(values) makes the change, and returns the answer. done(answer) returns a text about it. The dialog stays open
- * if run() throws.
+ * run(values) makes the change, and returns the answer, or null if there is nothing to change. done(answer) returns a
+ * text about it. The dialog stays open if run() throws.
  */
 export function ask_first({title, text, fields, action, is_harmful, run, done, then}) {
 	async function submit(values) {
 		const answer = await run(values);
 		dialog.close();
 		toast('good', done(answer, values));
-		for (const line of answer.of('warning'))
+		for (const line of answer?.of('warning') ?? [])
 			toast('warn', line.warning);
 		then?.();
 	}

@@ -21,7 +21,9 @@ const actions = ({user, roles: had}, then) => [
 	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(),
 		run: (values) => change('user-passwd', {user, ...values}), done: () => `${user} has a new password.`}), 'small'),
 	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: roles(had),
-		run: (values) => change('user-roles', {user, roles: tidy(values.roles)}), done: () => `The roles of ${user} were saved.`}), 'small'),
+		/* Saving no roles would take all rights from a user who has never had any. */
+		run: (values) => tidy(values.roles) === tidy(had) ? null : change('user-roles', {user, roles: tidy(values.roles)}),
+		done: (answer) => `The roles of ${user} ${answer ? 'were saved' : 'are unchanged'}.`}), 'small'),
 	button('Remove', () => ask_first({title: `Remove ${user}?`, text: 'Its clients are disconnected.', action: 'Remove', is_harmful: true, then,
 		run: () => change('user-remove', {user}), done: () => `${user} was removed.`}), 'small')];
 
