@@ -156,11 +156,19 @@ on_handed_over(Cluster *cluster)
 		vmq_stop_done(cluster->host);
 }
 
+static void
+empty_group_queues(G_GNUC_UNUSED void *unused)
+{
+	vmq_keepers_close(false);
+}
+
 void
 goodbye_hand_over(Cluster *cluster)
 {
 	if (cluster->stand_in != NULL) /* its node starts another one, or ends, too */
 		_exit(EXIT_SUCCESS);
+	for (unsigned i = 0; !cluster->move_sessions && i < vmq_workers(); i++)
+		vmq_invoke(i, empty_group_queues, NULL, NULL);
 	if (cluster->gossip == NULL || !cluster->move_sessions)
 		return;
 	vmq_stop_hold(cluster->host);

@@ -150,7 +150,7 @@ try_owner(Choice *choice, uint32_t key)
 	const Match   *node = NULL;
 
 	any.takes_place = false;
-	if (choice->takes_place && !try_all(&any, NEED_FREE))
+	if (choice->takes_place && !try_here(&any, NEED_FREE) && !try_nodes(&any, NEED_FREE, 0))
 		return false;
 	if (choice->elsewhere)
 		node = find_owner(

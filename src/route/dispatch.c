@@ -296,7 +296,8 @@ waits_here(const Router *router, const Group *group, const Choice *choice)
 	if (!choice->elsewhere)
 		return false;
 	if (members->nodes.n == 0) /* the keeper outlives the last member for a while */
-		return router->keeps_members && group->n_waiting > 0;
+		return router->keeps_members &&
+		       (choice->job->kind == JOB_RETURNED || group->n_waiting > 0);
 	return router->keeps_members || choice->job->kind == JOB_RETURNED || group->n_waiting > 0 ||
 	       members_count_elsewhere(members, true) > 0;
 }
@@ -421,6 +422,9 @@ dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way
 		group->n_waiting--;
 	if (group != NULL && way != WAY_TO_QUEUE)
 		tell_room(router, group);
+	if (group != NULL && members_are_none(&group->members) &&
+	    group->n_waiting + group->n_older == 0)
+		call_later(&later.for_task, router->ops->prune, group);
 	unlock(router);
 }
 
@@ -505,7 +509,19 @@ dispatch_get_load(Router *router, uint32_t number)
 bool
 dispatch_is_open(const Router *router)
 {
-	return router->ops != NULL && !router->is_closing;
+	return router->ops != NULL && !router->is_closed;
+}
+
+bool
+dispatch_awaits_members(const Router *router)
+{
+	return router->keeps_members;
+}
+
+void
+dispatch_close(Router *router)
+{
+	router->is_closed = true;
 }
 
 void

@@ -25,10 +25,12 @@ typedef struct DispatchOps {
 	/* At the end of a turn, and without a lock. */
 	void (*wake_keeper)(const char *group); /* there may be room, or the members have changed */
 	void (*tell_room)(const char *group);   /* see dispatch_get_load() */
+	void (*prune)(const char *group);       /* router_prune_group() */
 } DispatchOps;
 
 /* Before the first message. Without it, each job is bound to a member at once. */
 void dispatch_start(Router *router, const DispatchOps *ops);
+void dispatch_close(Router *router); /* no group gets a new queue any more */
 void dispatch_stop_worker(void); /* when it has no sinks any more */
 
 /*
@@ -71,4 +73,7 @@ typedef struct {
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t group);
 VmqGroupLoad dispatch_get_load(Router *router, uint32_t group); /* see vmq_group_get_load() */
-bool         dispatch_is_open(const Router *router); /* false after router_close_members() */
+bool         dispatch_is_open(const Router *router);            /* false after dispatch_close() */
+
+/* Whether returned jobs wait although their group has no member: that may be changing its node. */
+bool dispatch_awaits_members(const Router *router);

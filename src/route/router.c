@@ -221,7 +221,8 @@ remove_grant(Router *router, Filter *filter, VmqBytes group_name, VmqAddr sink)
 	}
 	if (group != NULL)
 		dispatch_note_change(router, group, sink, NULL);
-	if (group != NULL && members_are_none(&group->members))
+	if (group != NULL && members_are_none(&group->members) &&
+	    group->n_waiting + group->n_older == 0)
 		remove_group(router, filter, group);
 	return has_ended;
 }
@@ -281,8 +282,11 @@ router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_s
 {
 	FilterName name = parse(filter);
 
-	brlock_write(router->lock);
-	Group *group = find_group_of(router, &name);
+	TREE_PATH(path, name.plain);
+	begin_change(router);
+	Group *group = is_suspended
+	                       ? add_group(router, add_filter(router, path), filter, name.group)
+	                       : find_group_of(router, &name);
 
 	if (group != NULL &&
 	    is_suspended != (grants_find(&group->members.suspended, sink) != NULL)) {
@@ -292,9 +296,15 @@ router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_s
 			grants_remove(&group->members.suspended, sink);
 		dispatch_note_change(router, group, sink, NULL);
 	}
-	brlock_write_done(router->lock);
-	if (!is_suspended) /* ends the group if nothing else is left of it */
-		router_remove(router, filter, VMQ_ADDR_NONE);
+	end_change(router);
+	if (!is_suspended)
+		router_prune_group(router, filter);
+}
+
+void
+router_prune_group(Router *router, const char *filter)
+{
+	router_remove(router, filter, VMQ_ADDR_NONE);
 }
 
 bool

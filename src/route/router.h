@@ -51,10 +51,13 @@ bool router_remove(Router *router, const char *filter, VmqAddr sink);
 void router_set_connected(Router *router, const char *filter, VmqAddr sink, bool is_connected);
 
 /*
- * A member that is about to be removed for lack of rights may get them back. Meanwhile the group and
- * its queues stay.
+ * A sink that is no member keeps the group and its queues alive: it has lost its rights and may get them
+ * back, or it is returning messages.
  */
 void router_set_suspended(Router *router, const char *filter, VmqAddr sink, bool is_suspended);
+
+/* Ends a group that was left only for messages on their way, if these have arrived. */
+void router_prune_group(Router *router, const char *filter);
 
 /* No group ever has this number. */
 #define ROUTER_GONE_GROUP UINT32_MAX
@@ -123,7 +126,7 @@ void     router_keep_new_groups(Router *router, uint32_t last_group, Matches *ma
 
 /*
  * The broker stops, and closes the connections of all clients. From now on connected members of
- * this node are chosen only if a group has no others, and no group gets a new queue.
+ * this node are chosen only if a group has no others.
  */
 void router_close_members(Router *router);
 

@@ -61,6 +61,7 @@ struct Router {
 	GHashTable *groups_by_name; /* GroupKey -> Group */
 	Pasts       pasts;          /* only while `all` has a sink */
 	atomic_bool is_closing;     /* see router_close_members() */
+	atomic_bool is_closed;      /* see dispatch_close() */
 	atomic_bool keeps_members;  /* see router_keep_members() */
 
 	GHashTable        *seats; /* a set of Seat */

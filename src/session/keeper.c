@@ -46,6 +46,7 @@ struct Keeper {
 	uint32_t n_back;     /* and at its back, from where they have to follow those */
 	bool     is_lasting; /* for the router */
 	bool     is_needed;  /* false: `linger` runs */
+	bool     has_heir;   /* who may return the backlog: see bequeath() */
 	Timer    linger;
 	TurnTask give;
 };
@@ -212,7 +213,8 @@ on_give(TurnTask *task)
 
 	bool is_needed = keeper->is_lasting || (is_wanted && session->queue.n > 0);
 
-	if (!is_wanted && may_end(session) && (session->queue.n == 0 || core.node_id == NULL) &&
+	if (!is_wanted && may_end(session) && !keeper->has_heir &&
+	    (session->queue.n == 0 || core.node_id == NULL) &&
 	    dispatch_take_census(core.router, keeper->group).most_members > 0) {
 		session_end(session);
 		return;
@@ -371,6 +373,7 @@ bequeath(Keeper *keeper, const Match *heir)
 {
 	Matches matches = {0};
 
+	keeper->has_heir = keeper->session->queue.n > 0 && dispatch_awaits_members(core.router);
 	matches_add_member(&matches, heir, keeper->group, WAY_UNCOUNTED);
 	for (uint32_t n = keeper->session->queue.n; n > 0; n--) {
 		sort_returned(keeper);
@@ -430,10 +433,16 @@ wake(const char *filter)
 	tell_keeper(filter, NEWS_ROOM, (Match){0});
 }
 
+static void
+prune(const char *filter)
+{
+	router_prune_group(core.router, filter);
+}
+
 void
 sessions_start_groups(void)
 {
-	static const DispatchOps ops = {session_worker_for, wake, hooks_group_changed};
+	static const DispatchOps ops = {session_worker_for, wake, hooks_group_changed, prune};
 
 	deliver_to_keeper = on_message;
 	dispatch_start(core.router, &ops);
@@ -458,6 +467,6 @@ end_if_empty(Session *session)
 void
 vmq_keepers_close(bool can_move)
 {
-	router_close_members(core.router);
+	dispatch_close(core.router);
 	sessions_foreach(can_move ? end_if_empty : end_if_passing);
 }

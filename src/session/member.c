@@ -4,9 +4,12 @@
 
 #include "base/container.h"
 #include "core/deliver.h"
+#include "core/hooks.h"
 #include "journal/journal.h"
 #include "run/worker.h"
 #include "session/inspect.h"
+
+#include <vibemq/log.h>
 
 /* With more messages in flight a member does not keep up, and is chosen only if no other one does. */
 #define KEEPS_UP_MESSAGES 32
@@ -110,4 +113,123 @@ member_give_back(Session *session)
 		return;
 	session_change_rare(session)->give_back.run = on_give_back;
 	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->give_back);
+}
+
+/* ---- a member ends ---- */
+
+unsigned
+session_redispatch_queue(Session *session)
+{
+	unsigned n_lost = 0;
+	Delivery delivery;
+
+	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
+		if (delivery.is_shared)
+			session_write_drop(session, &delivery);
+		if (delivery.is_shared && !msg_is_expired(delivery.msg, vmq_now_ms()))
+			n_lost += !deliver_to_group(delivery.msg, delivery.group);
+		delivery_clear(&delivery);
+	}
+	return n_lost;
+}
+
+/*
+ * When a session ends, messages that it got as a member of shared groups go to other members (MQTT
+ * 5.0, 4.8.2): those that were not sent yet, and QoS 1 messages that the client has not
+ * acknowledged. A QoS 2 message that was sent is lost if no PUBREC has come: the client may have
+ * received it, so no other member may get it [MQTT-4.8.2-5].
+ *
+ * Before the session ends, the messages that it was sent stay with it, even if the client is disconnected
+ * [MQTT-4.8.2-4] or has unsubscribed [MQTT-3.10.4-3].
+ */
+void
+session_redispatch(Session *session)
+{
+	uint32_t i = 0;
+	unsigned n_lost = 0;
+
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
+		const Delivery *sent = &flight->delivery;
+
+		if (!sent->is_shared)
+			continue;
+		session_write_done(session, flight);
+		if (sent->qos == 2 && !flight->is_unsent) {
+			vmq_counter_add(core.counters.dropped_with_member, 1);
+			n_lost++;
+		} else if (!msg_is_expired(sent->msg, vmq_now_ms())) {
+			n_lost += !deliver_to_group(sent->msg, sent->group);
+		}
+	}
+	n_lost += session_redispatch_queue(session);
+	if (n_lost > 0)
+		vmq_info_limited(
+			1000, "session",
+			"session of client=%s ended: %u messages of its shared groups are lost, "
+			"because no other member could get them",
+			session->owner.client_id, n_lost);
+}
+
+static void
+hold_group(const char *filter, bool holds)
+{
+	VmqAddr nobody = {.worker = (uint8_t) vmq_worker_here(), .slot = UINT32_MAX};
+
+	router_set_suspended(core.router, filter, nobody, holds);
+}
+
+static void
+release_group(void *filter)
+{
+	hold_group(filter, false);
+	hooks_group_changed(filter);
+	g_free(filter);
+}
+
+static void
+hold_group_of(GHashTable *held, const Delivery *delivery)
+{
+	if (!delivery->is_shared || g_hash_table_contains(held, GUINT_TO_POINTER(delivery->group)))
+		return;
+
+	char *filter = router_name_group(core.router, delivery->group);
+
+	if (filter == NULL)
+		return;
+	hold_group(filter, true);
+	g_hash_table_insert(held, GUINT_TO_POINTER(delivery->group), filter);
+}
+
+GHashTable *
+member_hold_groups(const Session *session)
+{
+	if (!session->is_member || !dispatch_awaits_members(core.router))
+		return NULL;
+
+	GHashTable *held = g_hash_table_new_full(NULL, NULL, NULL, release_group);
+	uint32_t    i = 0;
+
+	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		hold_group_of(held, &flight->delivery);
+	for (i = 0; i < session->queue.n; i++)
+		hold_group_of(held, queue_peek(&session->queue, i));
+	return held;
+}
+
+void
+member_return_stored(const ImageDelivery *stored, const Delivery *delivery)
+{
+	char *filter = NULL;
+
+	if (delivery->group == ROUTER_GONE_GROUP && dispatch_awaits_members(core.router))
+		filter = record_dup(image_read(stored->record).filter);
+	if (filter == NULL || !g_str_has_prefix(filter, "$share/") ||
+	    !vmq_filter_is_valid(filter)) {
+		deliver_to_group(delivery->msg, delivery->group);
+		g_free(filter);
+		return;
+	}
+	hold_group(filter, true);
+	deliver_to_group(delivery->msg, router_find_group(core.router, filter));
+	release_group(filter);
 }

@@ -179,7 +179,7 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	}
 	/* If a shared group had chosen this member, nobody else has the message. */
 	if (delivery.is_shared && !is_bound)
-		deliver_to_group(delivery.msg, delivery.group);
+		member_return_stored(stored, &delivery);
 	else if (!delivery.is_shared && session != NULL)
 		give_if_subscribed(session, delivery.msg, delivery.retain);
 	delivery_clear(&delivery);

@@ -203,7 +203,7 @@ choose_members(const ImageSession *ownerless)
 		Delivery delivery = session_restore_delivery(link->data);
 
 		durable_drop((VmqAddr){0}, delivery.msg, delivery.group);
-		deliver_to_group(delivery.msg, delivery.group);
+		member_return_stored(link->data, &delivery);
 		delivery_clear(&delivery);
 	}
 }

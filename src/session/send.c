@@ -205,6 +205,12 @@ session_get_max_queued(const Session *session)
 	return limits->max_queued_messages;
 }
 
+/*
+ * What another node sends for a member here was within the limits there, and comes only as fast as
+ * members take messages. It may exceed the limits here by this factor, which older nodes can reach.
+ */
+#define FORWARDED_FACTOR 4
+
 /* 0: no limit. */
 typedef struct {
 	uint64_t n, bytes;
@@ -220,17 +226,19 @@ get_capacity(const Session *session, const ClientLimits *limits, const Delivery 
 	if (delivery == NULL || !delivery->is_shared)
 		return (Capacity){session_get_max_queued(session), limits->max_queued_bytes};
 
-	uint64_t n_members = dispatch_take_census(core.router, delivery->group).most_members;
+	GroupCensus         census = dispatch_take_census(core.router, delivery->group);
+	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
 	const ClientLimits *usual = &core_limits()->of_others;
 	bool                is_keeper = session->rare->keeper != NULL;
 	Capacity one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
 	                limits->max_queued_bytes};
 
-	n_members = CLAMP(n_members, 1, UINT16_MAX);
 	if (!is_keeper || limits->max_queued_messages == usual->max_queued_messages)
 		one.n *= n_members;
 	if (!is_keeper || limits->max_queued_bytes == usual->max_queued_bytes)
 		one.bytes *= n_members;
+	if (is_keeper && census.has_connected && msg_origin(delivery->msg) != NULL)
+		return (Capacity){one.n * FORWARDED_FACTOR, one.bytes * FORWARDED_FACTOR};
 	return one;
 }
 

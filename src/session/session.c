@@ -199,65 +199,15 @@ session_free(Session *session)
 	g_free(session);
 }
 
-unsigned
-session_redispatch_queue(Session *session)
-{
-	unsigned n_lost = 0;
-	Delivery delivery;
-
-	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
-		if (delivery.is_shared)
-			session_write_drop(session, &delivery);
-		if (delivery.is_shared && !msg_is_expired(delivery.msg, vmq_now_ms()))
-			n_lost += !deliver_to_group(delivery.msg, delivery.group);
-		delivery_clear(&delivery);
-	}
-	return n_lost;
-}
-
-/*
- * When a session ends, messages that it got as a member of shared groups go to other members (MQTT
- * 5.0, 4.8.2): those that were not sent yet, and QoS 1 messages that the client has not
- * acknowledged. A QoS 2 message that was sent is lost if no PUBREC has come: the client may have
- * received it, so no other member may get it [MQTT-4.8.2-5].
- *
- * Before the session ends, the messages that it was sent stay with it, even if the client is disconnected
- * [MQTT-4.8.2-4] or has unsubscribed [MQTT-3.10.4-3].
- */
-static void
-redispatch(Session *session)
-{
-	uint32_t i = 0;
-	unsigned n_lost = 0;
-
-	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
-		const Delivery *sent = &flight->delivery;
-
-		if (!sent->is_shared)
-			continue;
-		session_write_done(session, flight);
-		if (sent->qos == 2 && !flight->is_unsent) {
-			vmq_counter_add(core.counters.dropped_with_member, 1);
-			n_lost++;
-		} else if (!msg_is_expired(sent->msg, vmq_now_ms())) {
-			n_lost += !deliver_to_group(sent->msg, sent->group);
-		}
-	}
-	n_lost += session_redispatch_queue(session);
-	if (n_lost > 0)
-		vmq_debug("session",
-		          "session of client=%s ended: %u messages of its shared groups are lost, "
-		          "because no other member could get them",
-		          session->owner.client_id, n_lost);
-}
-
 void
 session_end(Session *session)
 {
+	G_GNUC_UNUSED g_autoptr(GHashTable) groups = member_hold_groups(session);
+
 	unlist(session);
 	keeper_drop_all(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
-	redispatch(session);
+	session_redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */
 	session_write_end(session);
 	session_free(session);
@@ -365,6 +315,7 @@ sessions_end_all(void)
 	GHashTableIter iter;
 	Session       *session;
 
+	dispatch_close(core.router);
 	if (sessions == NULL)
 		return;
 	g_hash_table_iter_init(&iter, sessions);
@@ -378,7 +329,7 @@ sessions_end_all(void)
 		session_unsubscribe_all(session);
 	}
 	for (guint i = 0; i < ended->len; i++) {
-		redispatch(ended->pdata[i]);
+		session_redispatch(ended->pdata[i]);
 		publish_will(ended->pdata[i]);
 		session_free(ended->pdata[i]);
 	}

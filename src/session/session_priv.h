@@ -177,12 +177,6 @@ void session_replace(Session *session, const char *username);
 void session_end(Session *session);
 
 /*
- * Empties the queue: messages of shared groups go to other members, or come back if there is none.
- * Returns the number of those that nobody gets.
- */
-unsigned session_redispatch_queue(Session *session);
-
-/*
  * Removes everything but the subscriptions, and the session from the table, so that its client can
  * have a new one. `move` names what is left, which session_forget() ends.
  */
@@ -471,6 +465,19 @@ member_update(Session *session)
 
 /* If the client is away, its groups get the messages back that it was never sent. */
 void member_give_back(Session *session);
+
+/*
+ * Empties the queue: messages of shared groups go to other members, or come back if there is none.
+ * Returns the number of those that nobody gets.
+ */
+unsigned session_redispatch_queue(Session *session);
+void     session_redispatch(Session *session); /* those in flight, too */
+
+/* The groups of its messages outlast its subscriptions until the result is freed. It may be NULL. */
+GHashTable *member_hold_groups(const Session *session);
+
+/* Gives a message back to its group for a member that is gone. */
+void member_return_stored(const ImageDelivery *stored, const Delivery *delivery);
 
 /* ---- successors.c ---- */
 

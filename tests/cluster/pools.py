@@ -3,6 +3,7 @@
 from lib import cluster, dead_nodes
 from lib.pools import Worker, all_jobs, finish, hold, publish_jobs, work_until
 from lib.tap import config, run, test, within
+from lib.wait import wait_until
 
 
 def for_test(one):
@@ -10,16 +11,21 @@ def for_test(one):
                              **one.config.get("options", {}))
     for node in nodes.nodes:
         node.settings["limits"] = {"groups": [{"name": "g", "strategy": one.config.get("strategy", "prefer_local")}]}
+        node.settings["limits"].update(one.config.get("limits", {}))
         node.settings["drain_timeout"] = "120s"
     return nodes
+
+
+def await_news(nodes, node):
+    """The others know the node's members: messages follow that news on its links."""
+    for other in nodes.without(node):
+        dead_nodes.await_known(other, node)
 
 
 def hire(nodes, places, **how):
     workers = [Worker(nodes[i], "w%d" % n, **how) for n, i in enumerate(places)]
     for i in set(places):
-        for other in nodes.without(nodes[i]):
-            dead_nodes.await_known(nodes[i], other)
-            dead_nodes.await_known(other, nodes[i])
+        await_news(nodes, nodes[i])
     return workers
 
 
@@ -75,6 +81,98 @@ def a_backlog_fails_over(nodes):
 @config(options={"max_spool_messages": 200})
 def a_node_that_stops_hands_its_backlog_over(nodes):
     lose_the_node_with_the_backlog(nodes, lambda node: node.stop())
+
+
+def replace_the_only_worker(nodes, n, end):
+    worker, = hire(nodes, [1])
+    publish_jobs(nodes[1].client("p"), range(n))
+    hold([worker], 4)
+    if end:
+        end(nodes[1])
+        cluster.await_map(nodes[2], lambda map: map.is_served_by(nodes.nodes[1:]))
+    else:
+        worker.client.drop()
+    assert finish([Worker(nodes[3], "new")], n) == list(range(n))
+
+
+@test
+@within(180)
+def the_window_of_the_last_member_waits_for_the_next_one(nodes):
+    replace_the_only_worker(nodes, 4, None)
+
+
+@test
+@within(180)
+def the_window_of_the_last_member_outlasts_a_stop_of_its_node(nodes):
+    replace_the_only_worker(nodes, 4, lambda node: node.stop())
+
+
+@test
+@within(180)
+@config(options={})
+def the_window_of_the_last_member_outlasts_a_crash_of_its_node(nodes):
+    replace_the_only_worker(nodes, 4, nodes.crash)
+
+
+@test
+@within(180)
+def a_backlog_without_members_is_handed_over(nodes):
+    replace_the_only_worker(nodes, 100, lambda node: node.stop())
+
+
+@test
+@within(180)
+def a_hung_member_keeps_nothing_from_one_that_acknowledges_in_batches(nodes):
+    batches = Worker(nodes[3], "batches", 1000)
+    hung, = hire(nodes, [2], window=1)
+    for i in range(2):
+        publish_jobs(nodes.nodes[i].client("p%d" % i), range(i * 150, i * 150 + 150))
+    hold([hung], 1)
+    hold([batches], 299)
+
+
+@test
+@within(180)
+def a_node_whose_member_hangs_gets_a_share_of_a_member_with_an_endless_backlog(nodes):
+    hung, busy = hire(nodes, (1, 2))
+    near = nodes[2].client("near")
+    publish_jobs(near, range(100))
+    hold([hung, busy], 4)
+    publish_jobs(nodes[1].client("far"), range(100), topic="jobs/far")
+
+    def has_all():
+        publish_jobs(near, range(len(busy.unfinished)))
+        busy.work()
+        return busy.topics.count("jobs/far") == 100
+    wait_until(has_all, 60, "the jobs of node1")
+
+
+@test
+@within(180)
+@config(limits={"max_queued_bytes": "100KiB"})
+def full_queues_lose_nothing_when_their_member_returns(nodes):
+    hire(nodes, [3], expiry=1000)[0].client.drop()
+    await_news(nodes, nodes[3])
+    for i in range(3):
+        publish_jobs(nodes.nodes[i].client("p%d" % i), range(i * 10, i * 10 + 10), size=10000)
+    worker = Worker(nodes[3], "w0", expiry=1000, session_present=1)
+    await_news(nodes, nodes[3])
+    assert finish([worker], 30) == list(range(30))
+
+
+@test
+@within(180)
+@config(strategy="by_topic")
+def a_hung_member_holds_up_only_its_own_topics(nodes):
+    hung, *others = hire(nodes, (1, 2, 3))
+    for turn, i in enumerate((3, 2, 2, 1)):
+        source = nodes[i].client("p%d" % i)
+        for key in range(20):
+            publish_jobs(source, [turn * 20 + key], topic="jobs/%d" % key)
+        if turn == 0:
+            finish([hung, *others], 20)
+    assert len(hung.jobs) > 2
+    assert finish(others, 80 - 4 * len(hung.jobs)) == [job for job in range(80) if job % 20 not in hung.jobs]
 
 
 def count_shares(nodes):

@@ -82,7 +82,8 @@ class Delivery:
 
     def line(self, session):
         """Messages of one publisher, topic and QoS keep their order [MQTT-4.6.0-5]."""
-        return self.message.publisher, self.message.topic, self.terms[session][0], self.group
+        can_wait = self.group and self.message.qos > 0      # what is published with QoS 0 passes a group's queue
+        return self.message.publisher, self.message.topic, self.terms[session][0], self.group, can_wait
 
     def __repr__(self):
         return "%s for %s%s" % (self.message, "/".join(session.name for session in self.terms),

@@ -160,6 +160,7 @@ take_room(Reader *in)
 	room.arrived = take_portion(in);
 	room.n_idle = (uint32_t) take_number(in, 4);
 	room.n_free = (uint32_t) take_number(in, 4);
+	room.n_share = (uint32_t) take_number(in, 4);
 	return room;
 }
 

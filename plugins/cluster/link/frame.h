@@ -146,6 +146,8 @@ typedef struct {
 	VmqBytes     group;
 	FramePortion arrived;        /* since the last ROOM for the group */
 	uint32_t     n_idle, n_free; /* behind these, as in VmqGroupRoom */
+	uint32_t
+		n_share; /* without room: the part of what the members have lately taken that is due to each node */
 } FrameRoom;
 
 /* Which members are set depends on the type. */

@@ -237,11 +237,12 @@ void
 frame_put_room(GByteArray *out, const FrameRoom *room)
 {
 	guint    start;
-	uint8_t *at = begin(out, FRAME_ROOM, 5 * NUMBER_BYTES + room->group.size, &start);
+	uint8_t *at = begin(out, FRAME_ROOM, 6 * NUMBER_BYTES + room->group.size, &start);
 
 	at = put_bytes(at, room->group);
 	at = put_number(put_number(at, room->arrived.messages), room->arrived.bytes);
-	end(out, start, put_number(put_number(at, room->n_idle), room->n_free));
+	at = put_number(put_number(at, room->n_idle), room->n_free);
+	end(out, start, put_number(at, room->n_share));
 }
 
 void

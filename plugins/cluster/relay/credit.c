@@ -24,6 +24,9 @@
 /* Of a group with connected members on the peer's node. */
 typedef struct {
 	uint32_t     n_idle, n_free;
+	uint32_t     shared_n,
+		looked_n; /* VmqGroupLoad.n_taken here at the last share, and the last look */
+	bool         is_stalled; /* members here have taken nothing between the last two looks */
 	FramePortion unreported;
 	uint64_t     end; /* the spool's number behind the last of these */
 	char         group[];
@@ -78,6 +81,8 @@ offer(const Credits *credits, const Credit *credit)
 	VmqGroupRoom room = {.n_idle = (uint32_t) less(MIN(credit->n_idle, most), n),
 	                     .n_free = (uint32_t) less(MIN(credit->n_free, most), n)};
 
+	if (credit->is_stalled)
+		room.n_idle = room.n_free;
 	if (n < most)
 		room.bytes = (uint32_t) less(CLAMP(bytes, 1, MOST_BYTES), credit->unreported.bytes);
 	vmq_group_set_room(peer_get_sink(credits->peer), credit->group, room);
@@ -131,7 +136,36 @@ credits_take_room(Credits *credits, const FrameRoom *room)
 	credit->unreported.bytes = less(credit->unreported.bytes, room->arrived.bytes);
 	credit->n_idle = room->n_idle;
 	credit->n_free = room->n_free;
+	if (room->n_share > 0) { /* as far as the members here have done less */
+		uint32_t n_taken = vmq_group_get_load(credits->peer->cluster->host, group).n_taken;
+
+		credit->n_idle = credit->n_free =
+			(uint32_t) less(room->n_share, n_taken - credit->shared_n);
+		credit->shared_n = n_taken;
+	}
 	offer(credits, credit);
+}
+
+void
+credits_look(Credits *credits)
+{
+	GHashTableIter iter;
+	gpointer       value;
+
+	credits_settle(credits);
+	g_hash_table_iter_init(&iter, credits->credits);
+	while (g_hash_table_iter_next(&iter, NULL, &value)) {
+		Credit *credit = value;
+
+		if (credit->n_idle == credit->n_free && !credit->is_stalled)
+			continue;
+
+		VmqGroupLoad load = vmq_group_get_load(credits->peer->cluster->host, credit->group);
+
+		credit->is_stalled = load.n_waiting > 0 && load.n_taken == credit->looked_n;
+		credit->looked_n = load.n_taken;
+		offer(credits, credit);
+	}
 }
 
 static gboolean
@@ -181,16 +215,18 @@ find_room(const Credits *credits, Report *report)
 	uint64_t       most = MAX(vmq_clients_get_room(0).messages / n_peers, 1);
 	uint64_t       n_free =
 		less((uint64_t) load.n_free + measure_pace(report, load.n_taken), load.n_waiting);
+	uint32_t n_share = 0;
 
-	/* Else a backlog here would keep the messages of a node without members waiting for ever. */
-	if (n_free == 0 && !g_hash_table_contains(credits->credits, report->group))
-		n_free = (load.n_taken - report->shared_n) / (n_peers + 1);
-	if (n_free > 0)
+	/* Else a backlog here would keep the messages of a node without working members waiting for ever. */
+	if (n_free == 0 && report->from_ms == vmq_now_ms())
+		n_share = (uint32_t) MIN((load.n_taken - report->shared_n) / (n_peers + 1),
+		                         MIN(most, GUESS_UNTOLD));
+	if (n_free + n_share > 0)
 		report->shared_n = load.n_taken;
 	n_free = MIN(MIN(n_free, most), UINT32_MAX);
 	return (FrameRoom){vmq_bytes(report->group), report->told.arrived,
 	                   (uint32_t) MIN(less(load.n_idle, load.n_waiting), n_free),
-	                   (uint32_t) n_free};
+	                   (uint32_t) n_free, n_share};
 }
 
 static gboolean
@@ -201,7 +237,8 @@ send_report(gpointer key, G_GNUC_UNUSED gpointer value, gpointer data)
 	Link     *link = peer_get_dialled(credits->peer);
 	FrameRoom room = find_room(credits, report);
 
-	if (room.arrived.messages == 0 && room.n_idle == 0 && room.n_free <= report->told.n_free)
+	if (room.arrived.messages == 0 && room.n_idle + room.n_share == 0 &&
+	    room.n_free <= report->told.n_free)
 		return TRUE;
 	if (link != NULL && link_can(link, "room")) { /* else the next link makes the peer guess */
 		g_autoptr(GByteArray) frame = g_byte_array_new();

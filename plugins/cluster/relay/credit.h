@@ -30,6 +30,9 @@ void credits_take_room(Credits *credits, const FrameRoom *room);
 /* What has left the spool needs no report: it may have expired, and older nodes report nothing. */
 void credits_settle(Credits *credits);
 
+/* Once per gossip interval. While the members here take nothing, any room there is as good as an idle member. */
+void credits_look(Credits *credits);
+
 /* ---- receiving ---- */
 
 void credits_note_received(Credits *credits, const VmqDraft *draft);

@@ -346,7 +346,7 @@ peer_check_gossip(Peer *peer)
 			peer_check_fate(peer);
 	}
 	outbox_set_full(peer->outbox, is_full);
-	credits_settle(peer->credits);
+	credits_look(peer->credits);
 }
 
 /* ---- start and end ---- */
