@@ -323,9 +323,18 @@ hooks_started(void)
 	NOTIFY_ALL(on_started);
 }
 
+static atomic_bool were_ready;
+
+bool
+hooks_were_ready(void)
+{
+	return were_ready;
+}
+
 void
 hooks_ready(void)
 {
+	were_ready = true;
 	NOTIFY_ALL(on_ready);
 }
 

@@ -58,6 +58,7 @@ bool hooks_rewrite(VmqDraft *draft); /* returns whether a plugin has this hook *
 void hooks_restore(const VmqKeptSink *kept);
 void hooks_started(void);
 void hooks_ready(void);
+bool hooks_were_ready(void); /* on any worker */
 void hooks_clients_closed(void);
 void hooks_stopping(void);
 void hooks_reload(unsigned plugin, const VmqConf *conf); /* `plugin`: in the order of hooks_add() */

@@ -38,6 +38,8 @@ static void
 begin_exchange(Conn *conn)
 {
 	conn->exchange = g_new0(Exchange, 1);
+	conn->exchange->is_early =
+		core.node_id != NULL && !hooks_were_ready() && conn->state != CONN_ACTIVE;
 	conn->exchange->due_ms = vmq_now_ms() + core_limits()->connect_timeout_ms;
 	conn->exchange->addr = slots_add(worker_slots(worker_here()), conn, &exchange_kind);
 }
@@ -75,6 +77,18 @@ succeed(Conn *conn, GBytes *reply)
 		conn_allow(conn, reply != NULL ? g_bytes_ref(reply) : NULL);
 }
 
+/* Many clients give up for good when they are told that their password is wrong. */
+static void
+deny(Conn *conn, const Answer *answer)
+{
+	if (conn->exchange->is_early && (answer->reason == VMQ_REASON_BAD_USER_NAME_OR_PASSWORD ||
+	                                 answer->reason == VMQ_REASON_NOT_AUTHORIZED))
+		conn_deny(conn, VMQ_REASON_SERVER_UNAVAILABLE,
+		          "its login has failed, but this node is not ready and may lack users");
+	else
+		conn_deny(conn, answer->reason, answer->why);
+}
+
 /* Frees the reply. */
 static void
 handle_answer(Conn *conn, Answer *answer)
@@ -95,7 +109,7 @@ handle_answer(Conn *conn, Answer *answer)
 		succeed(conn, reply);
 		break;
 	case VMQ_DENY:
-		conn_deny(conn, answer->reason, answer->why); /* [MQTT-4.12.0-4], [MQTT-4.12.1-2] */
+		deny(conn, answer); /* [MQTT-4.12.0-4], [MQTT-4.12.1-2] */
 		break;
 	case VMQ_CONTINUE:
 		if (conn->rare->auth_method == NULL) /* [MQTT-4.12.0-6] */

@@ -68,6 +68,7 @@ typedef struct {
 	GDestroyNotify free_plugin_data; /* NULL: nothing to free */
 	int64_t        due_ms;           /* an active client must have finished by then */
 	bool           is_settled;       /* on_auth was called: no other plugin is asked */
+	bool           is_early;         /* it began before the node had the users of its cluster */
 } Exchange;
 
 /* What a plugin has for on_claim; until the connection ends. */

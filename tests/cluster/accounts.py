@@ -11,6 +11,8 @@ from lib.tap import run, test
 from lib.users import login, roles, write, write_users
 from lib.wait import wait_until
 
+SERVER_UNAVAILABLE = 0x88
+
 
 def for_test(one):
     """There are no replicas and no failover, so a node can start alone."""
@@ -41,6 +43,20 @@ def a_change_at_any_node_is_in_force_on_all_nodes(cluster):
     change(cluster[3], "ban", client="c")
     other.expect_closed(ADMINISTRATIVE)
     wait_until(lambda: try_login(cluster[1], None, client_id="c") == BANNED, 30)
+
+
+@test
+def a_node_that_still_lacks_the_users_calls_no_password_wrong(cluster):
+    cluster[2].stop()
+    add(cluster[1], "eve")
+    cluster[1].freeze()
+    try:
+        cluster[2].start()
+        assert [try_login(cluster[2], user) for user in ("eve", "nobody")] == [SERVER_UNAVAILABLE] * 2
+    finally:
+        cluster[1].thaw()
+    cluster[2].await_ready()
+    assert [try_login(cluster[2], user) for user in ("eve", "nobody")] == [LET_IN, BAD_PASSWORD]
 
 
 @test
