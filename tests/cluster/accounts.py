@@ -55,7 +55,7 @@ def a_node_that_still_lacks_the_users_calls_no_password_wrong(cluster):
         assert [try_login(cluster[2], user) for user in ("eve", "nobody")] == [SERVER_UNAVAILABLE] * 2
     finally:
         cluster[1].thaw()
-    cluster[2].await_ready()
+    wait_until(lambda: cluster[2].status().get("state") == "ready", 30, cluster[2].log)
     assert [try_login(cluster[2], user) for user in ("eve", "nobody")] == [LET_IN, BAD_PASSWORD]
 
 
