@@ -342,13 +342,23 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 	                          member_has_replica(cluster->member, peer->entry.journal));
 }
 
-/* A dead node whose journal has retired. */
+static bool
+has_journal(const Cluster *cluster, const char *name)
+{
+	for (unsigned i = 0; cluster->directory != NULL && i < cluster->directory->len; i++)
+		if (g_str_equal(g_array_index(cluster->directory, DirectoryEntry, i).name, name))
+			return true;
+	return false;
+}
+
+/* A silent node is no peer if its journal has retired, or if this node has none. */
 static void
-put_former_peer(VmqAnswer *answer, const char *name)
+put_former_peer(VmqAnswer *answer, const Cluster *cluster, const char *name)
 {
 	vmq_answer_line(answer, "peer");
 	vmq_answer_text(answer, "peer", name);
-	vmq_answer_text(answer, "state", "dead; failed over");
+	vmq_answer_text(answer, "state",
+	                has_journal(cluster, name) ? "not reached" : "dead; failed over");
 	vmq_answer_number(answer, "unacknowledged", 0);
 	vmq_answer_number(answer, "acknowledged", 0);
 	vmq_answer_number(answer, "filters", 0);
@@ -370,7 +380,7 @@ run_peers(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	}
 	for (unsigned i = 0; i < down->len; i++)
 		if (g_hash_table_add(listed, down->pdata[i]))
-			put_former_peer(answer, down->pdata[i]);
+			put_former_peer(answer, commands->cluster, down->pdata[i]);
 	return VMQ_ANSWER_DONE;
 }
 

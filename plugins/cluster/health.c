@@ -45,18 +45,28 @@ health_find_down(const Cluster *cluster)
 }
 
 static void
-check_nodes(const Cluster *cluster, VmqHealth *health)
+check_nodes(const Cluster *cluster, AgentHold hold, VmqHealth *health)
 {
 	g_autoptr(GPtrArray) down = health_find_down(cluster);
 	g_autofree char *names = g_strjoinv(", ", (char **) down->pdata);
 	g_autofree char *remedy =
 		g_strdup_printf("start or reconnect %s%s", names,
-	                        cluster->has_map ? "; replace a node that is gone for good, or run "
+	                        cluster->has_map ? "; if it runs, ask it with `vibemqctl health`; "
+	                                           "replace a node that is gone for good, or run "
 	                                           "`vibemqctl cluster remove NODE`"
 	                                         : "");
 
 	for (unsigned i = 0; i < down->len; i++)
 		vmq_health_list_down(health, down->pdata[i]);
+	if (hold == HOLD_DISK_HUNG) /* the others drop their links because of that */
+		return;
+	if (down->len > 0 && (hold == HOLD_FENCED || hold == HOLD_CUT || hold == HOLD_ISOLATED)) {
+		vmq_health_report(
+			health, VMQ_DEGRADED, "node_down",
+			"start what is down, or check the network: others may still serve",
+			"%s does not reach %s", cluster->node_id, names);
+		return;
+	}
 	if (down->len > 0) {
 		vmq_health_report(health, VMQ_DEGRADED, "node_down", remedy, "%s %s down", names,
 		                  down->len > 1 ? "are" : "is");
@@ -107,7 +117,7 @@ check(void *state, VmqHealth *health)
 	if (agent != NULL && agent_get_store_problem(agent) != NULL)
 		vmq_health_report(health, VMQ_DEGRADED, "coordinator", NULL,
 		                  "no failover is possible: %s", agent_get_store_problem(agent));
-	check_nodes(cluster, health);
+	check_nodes(cluster, agent != NULL ? agent_get_hold(agent) : HOLD_NONE, health);
 	if (agent == NULL || agent_get_map(agent) == NULL)
 		return;
 	if (member_get_old_node(cluster->member) != NULL)

@@ -89,9 +89,10 @@ find_silent_member(const Agent *agent, const Map *map)
 	const MapJournal *journal = find_journal_only_at(map, names);
 
 	if (journal == NULL)
-		return g_strdup_printf("%s does not answer: start it, or add another node", *names);
-	return g_strdup_printf("no node with a copy of the journal of %s answers: start one, or "
-	                       "give its data up with `vibemqctl cluster remove --force`",
+		return g_strdup_printf(
+			"%s does not answer: start or reconnect it, or add another node", *names);
+	return g_strdup_printf("no node with a copy of the journal of %s answers here: start one; "
+	                       "if one runs, check the network, and ask it for its view",
 	                       journal->origin);
 }
 
@@ -105,6 +106,14 @@ find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 		return silence;
 	if (map->n_members == 1)
 		return g_strdup("it has one node");
+
+	g_autofree MapLoad *loads = map_count_loads(map);
+
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (loads[i].n_written == 0)
+			return g_strdup_printf(
+				"%s has no journal: if that lasts, run `vibemqctl health` there",
+				map->members[i].name);
 	for (unsigned i = 0; cluster->store == NULL && i < map->n_members; i++)
 		if (!voters_can_spare(map, n_voters, map->members[i].disk))
 			return g_strdup_printf(

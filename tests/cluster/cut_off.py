@@ -158,6 +158,7 @@ def of_two_members_that_do_not_reach_each_other_one_gives_way(nodes):
         publish(nodes[3], b"2")
         for name in ("node1", "node2"):
             take(find_session(nodes[3], name), b"1", b"2")
+        cluster.await_map(nodes[3], lambda map: "has no journal" in map.summary["verdict"])
     finally:
         heal()
     cluster.await_whole(nodes.nodes)

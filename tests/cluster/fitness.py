@@ -83,6 +83,9 @@ def a_node_that_reaches_only_the_coordinator_does_not_join(stack):
     status = await_hold(lonely, "isolated")
     assert status["state"] != "ready" and "seeds" in status["hold_text"], status
     assert set(nodes[1].map().members) == {"node1", "node2"}
+    assert [line["state"] for line in lonely.answer("peers")] == ["not reached"] * 2
+    assert "--force" not in lonely.map().summary["verdict"]
+    wait_until(lambda: "node3 does not reach node1, node2" in str(lonely.answer("health")), 60, lonely.log)
     connect(nodes[1], "new")
     lonely.stop()
 

@@ -77,9 +77,11 @@ log_completion(const Agent *agent, const Failover *failover, const char *origin)
 	const Map *map = agent->map;
 	int64_t    tenths = (agent->roster.now_ms - failover->began_ms + 50) / 100;
 	unsigned   n_up = 0, n_voters = 0, n_votes = 0;
+	g_autofree MapLoad *loads = map_count_loads(map);
 
 	for (unsigned i = 0; i < map->n_members; i++) {
-		bool is_up = agent_guess(agent, &map->members[i]) != AGENT_MEMBER_DEAD;
+		bool is_up = loads[i].n_written > 0 &&
+		             agent_guess(agent, &map->members[i]) != AGENT_MEMBER_DEAD;
 
 		n_up += is_up;
 		n_voters += map->members[i].votes;

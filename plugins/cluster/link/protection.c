@@ -262,8 +262,8 @@ protection_note_refused(Protection *protection, const Link *link, const char *wh
 	}
 	vmq_counter_add(protection->refused, 1);
 	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
-	                 "a link from %s was refused: %s; if that repeats, check secret_file and "
-	                 "secret_mode of that node",
+	                 "a link from %s was refused: %s; if that repeats, check the network, and "
+	                 "secret_file and secret_mode of that node",
 	                 link_get_address(link), why);
 }
 
