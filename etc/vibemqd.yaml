@@ -343,6 +343,8 @@
     # silent before it counts as dead.
 #    takeover: false
 #    takeover_after: 5s
+    # What is added to drain_timeout if the nodes that stay still depend on this one.
+#    stop_overtime: 15s
     # This has no effect any more.
 #    takeover_port: 0
     # Where the cluster map is kept: by the nodes (builtin), in etcd, or in a ConfigMap (kubernetes).

@@ -9,7 +9,7 @@ x-image: &image
 x-node: &node
   <<: *image
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 45s
   depends_on:
     secret:
       condition: service_completed_successfully

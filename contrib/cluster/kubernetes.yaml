@@ -138,7 +138,7 @@ spec:
       serviceAccountName: vibemq
       automountServiceAccountToken: true
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 90 # for the hook preStop, and then drain_timeout
+      terminationGracePeriodSeconds: 90 # for the hook preStop, drain_timeout and stop_overtime
       securityContext:
         runAsNonRoot: true
         runAsUser: 1883

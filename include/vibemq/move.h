@@ -189,4 +189,7 @@ VMQ_EXPORT void vmq_session_end_move(VmqAddr session);
  */
 VMQ_EXPORT void vmq_sessions_share_ids(unsigned index, unsigned n);
 
+/* Postpones all deadlines of a broker that is stopping, so that moves can go on. Threads: control. */
+VMQ_EXPORT void vmq_sessions_extend_stop(uint32_t by_ms);
+
 G_END_DECLS

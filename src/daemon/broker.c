@@ -48,6 +48,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <vibemq/move.h>
+
 /* How often old tombstones and expired retained messages are removed. */
 #define SWEEP_MS (60 * 1000)
 #define SWEEPS_PER_DAY (24 * 60)
@@ -98,7 +100,7 @@ static struct {
 	bool        is_cut_off; /* see vmq_set_cut_off() */
 	bool        is_disk_hung;
 	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
-	int64_t stop_ms; /* when it was first told to stop; 0: not yet */
+	int64_t stop_ms; /* when it was first told to stop, plus extensions; 0: not yet */
 } broker;
 
 /* Returns the limits in `settings`. For memory_limit: auto it chooses one and logs it. */
@@ -405,6 +407,15 @@ set_deadline(unsigned tenths)
 
 	vmq_timer_set(broker.drain_timer, (unsigned) MAX(end_ms - vmq_now_ms(), 0));
 	broker.deadline = tenths;
+}
+
+void
+vmq_sessions_extend_stop(uint32_t by_ms)
+{
+	g_return_if_fail(broker.state >= BROKER_CLOSING_CLIENTS);
+	broker.stop_ms += by_ms;
+	set_deadline(broker.deadline);
+	notify_extend(by_ms + core.stop_timeout_ms + STOP_MARGIN_MS);
 }
 
 /* Until clients are served, the journal survives any end. */

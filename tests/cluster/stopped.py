@@ -5,6 +5,7 @@ import functools
 import itertools
 import signal
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import cluster, packet as p
@@ -92,6 +93,22 @@ def a_hand_over_goes_on_when_half_of_the_time_is_over(nodes):
     assert nodes[1].logged("this node has left the cluster"), nodes[1].log()
     await_no_remains(nodes.without(nodes[1]))
     assert not any(node.logged("takes over its|hands out") for node in nodes.nodes)
+    take(find_session(nodes[3], "c"), b"1")
+
+
+@test
+@within(180)
+@config(on_disk=True, takeover=False, stop_overtime="10m", settings={"drain_timeout": "20s"})
+def a_node_with_the_only_listed_copy_outlasts_drain_timeout(nodes):
+    leave_session(nodes[1], "c", qos=2)
+    publish(nodes[1], b"1")
+    nodes[3].freeze()
+    nodes[1].signal(signal.SIGTERM)
+    wait_until(lambda: nodes[1].logged("stop_overtime is added"), 60, nodes[1].log)
+    time.sleep(13)      # the rest of drain_timeout
+    nodes[3].thaw()
+    assert nodes[1].wait_exit() == 0
+    assert nodes[1].logged("this node has left the cluster"), nodes[1].log()
     take(find_session(nodes[3], "c"), b"1")
 
 

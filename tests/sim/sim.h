@@ -72,6 +72,7 @@ typedef struct {
 	uint64_t max_backlog;
 	int64_t  stop_ms;   /* after so long a node that stops is killed; 0: 20 seconds */
 	bool     goes_back; /* sim_play() has that fault, too */
+	unsigned slow_sync_ms; /* the longest sync of sim_slow_disk(); 0: 2.5 seconds */
 	SimBreak broken;
 } SimConfig;
 

@@ -22,10 +22,13 @@ typedef struct {
 int64_t
 sim_get_disk_ms(Node *node)
 {
+	unsigned slow_ms =
+		node->sim->config.slow_sync_ms != 0 ? node->sim->config.slow_sync_ms : 2500;
+
 	if (!node->has_disk)
 		return 0;
 	return MAX(node->hang_ms - node->sim->now_ms, 0) + 1 +
-	       sim_below(node->sim, node->slow_disk_ms > node->sim->now_ms ? 2500 : 15);
+	       sim_below(node->sim, node->slow_disk_ms > node->sim->now_ms ? slow_ms : 15);
 }
 
 Copy *

@@ -134,7 +134,33 @@ START_TEST(a_writer_waits_for_a_slow_member_rather_than_going_on_alone)
 }
 END_TEST
 
-UNIT_MAIN("fitness", a_writer_waits_for_a_slow_member_rather_than_going_on_alone,
+START_TEST(seven_of_nine_leave_on_slow_disks_and_may_end_once_none_is_indispensable)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		g_autoptr(Sim) sim = start((SimConfig){
+			.seed = i, .n_nodes = SIM_NODES, .stop_ms = FOREVER, .slow_sync_ms = 400});
+		unsigned leaving = ALL_NODES & ~(NODE(0) | NODE(1));
+		bool     is_one_needed = true;
+
+		sim_slow_disk(sim, ALL_NODES, 30 * SECONDS);
+		sim_scale_down(sim, leaving);
+		RUN(sim, 2 * SECONDS);
+		for (int64_t ms = 2 * SECONDS; is_one_needed; ms += 100) {
+			ck_assert_int_lt(ms, 25 * SECONDS);
+			RUN(sim, 100);
+			is_one_needed = false;
+			for (unsigned n = 0; n < SIM_NODES; n++)
+				is_one_needed |= sim_get_agent(sim, n) != NULL &&
+				                 agent_is_indispensable(sim_get_agent(sim, n));
+		}
+		sim_destroy(sim, leaving);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
+UNIT_MAIN("fitness", seven_of_nine_leave_on_slow_disks_and_may_end_once_none_is_indispensable,
+          a_writer_waits_for_a_slow_member_rather_than_going_on_alone,
           a_new_node_that_reaches_only_the_store_waits_also_through_an_outage_of_the_store,
           a_member_that_reaches_only_the_store_fails_over_and_takes_nothing,
           of_nodes_that_all_reach_only_the_store_one_serves, the_last_survivor_takes_over,

@@ -301,7 +301,8 @@ START_TEST(the_third_vote_stays_until_the_two_that_remain_list_no_replicas)
 		g_autoptr(Sim) sim = start((SimConfig){.seed = round, .n_nodes = 3});
 
 		sim_scale_down(sim, NODE(2));
-		for (int i = 0; i < 10000 && count_voters(sim) == 3; i++)
+		/* The simulated moves alone may take 8 seconds. */
+		for (int i = 0; i < 15000 && count_voters(sim) == 3; i++)
 			RUN(sim, 1);
 		ck_assert_uint_eq(count_voters(sim), 2);
 		for (unsigned i = 0; i < sim_get_map(sim)->n_journals; i++)

@@ -33,6 +33,7 @@ struct Agent {
 	/* Changes of that are counted, and the outbox waits for them. */
 	uint64_t n_changes, n_saving, n_saved;
 	int64_t  saving_ms;
+	int64_t  save_takes_ms; /* a moving average */
 	Map     *saving;
 	Map     *map; /* the saved one, on which the agent acts */
 	GQueue   outbox;

@@ -207,6 +207,7 @@ agent_saved(Agent *agent, int64_t now_ms)
 	g_assert(agent->n_saving > agent->n_saved);
 	roster_set_time(&agent->roster, now_ms);
 	agent->n_saved = agent->n_saving;
+	agent->save_takes_ms = (agent->save_takes_ms + now_ms - agent->saving_ms) / 2;
 	map_set(&agent->map, agent->saving);
 	if (agent->map != old) {
 		roster_update(&agent->roster, agent->map);

@@ -90,6 +90,46 @@ agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms)
 	agent_greet(agent, 0);
 }
 
+static bool
+does_stay(const Agent *agent, const MapMember *member)
+{
+	if (member == NULL || member->disk == agent->self.disk || member->is_leaving)
+		return false;
+
+	const Contact *last = roster_find_last(&agent->roster, member->disk);
+
+	return last != NULL && (last->hello.flags & HELLO_STOPPING) == 0 &&
+	       agent_guess(agent, member) != AGENT_MEMBER_DEAD;
+}
+
+bool
+agent_is_indispensable(const Agent *agent)
+{
+	const Map *map = agent->map;
+	unsigned   n_voters = 0, n_staying = 0;
+	bool       votes = false;
+
+	if (agent->phase != AGENT_LEAVING)
+		return false;
+	for (unsigned i = 0; i < map->n_journals; i++) {
+		const MapCopies *copies = &map->journals[i].in_sync;
+		bool             is_needed = map_copies_has(copies, agent->self.disk);
+
+		for (unsigned k = 0; is_needed && k < copies->n; k++)
+			is_needed = !does_stay(agent, map_find_disk(map, copies->disks[k]));
+		if (is_needed)
+			return true;
+	}
+	for (unsigned i = 0; agent->builtin != NULL && i < map->n_members; i++) {
+		const MapMember *member = &map->members[i];
+
+		n_voters += member->votes;
+		n_staying += member->votes && does_stay(agent, member);
+		votes |= member->votes && member->disk == agent->self.disk;
+	}
+	return votes && n_staying <= n_voters / 2;
+}
+
 bool
 agent_has_applied(const Agent *agent)
 {
@@ -210,7 +250,12 @@ check_way(Agent *agent)
 		          "this node does not reach %s, although others do, so its journal fails over "
 		          "if it can: check the network between the two",
 		          apart->name);
+
+	bool has_healed = agent->gives_way && apart == NULL;
+
 	agent->gives_way = apart != NULL;
+	if (has_healed) /* at once, or the others would take its next journal, too */
+		agent_greet(agent, 0);
 }
 
 void
@@ -315,8 +360,8 @@ explain_map(const Agent *agent, GString *text)
 			    roster_find_disk(&agent->roster, map->cluster, map->members[i].disk) ==
 			            NULL)
 				g_string_append_printf(text, " %s", map->members[i].name);
-		g_string_append(
-			text, "; start or reconnect them, or see `vibemqctl cluster remove`");
+		g_string_append(text, "; start or reconnect them, or see `vibemqctl cluster "
+		                      "remove` if they are gone for good");
 	}
 }
 

@@ -7,6 +7,9 @@
 #define RETRY_MS  200
 #define DOUBLINGS 4
 
+/* So many saves may lie between two steps of a ballot. */
+#define SAVES_PER_STEP 4
+
 /* Other nodes tell of new maps, so an external store is read only once in so many ack_timeout. */
 #define READ_EVERY 3
 
@@ -281,10 +284,15 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 		agent_flush(agent);
 }
 
+/* A ballot is under way. On slow disks it outlasts RETRY_MS, and proposers would keep ending each other's. */
 static void
 on_vote_changed(void *data)
 {
-	((Agent *) data)->n_changes++;
+	Agent  *agent = data;
+	int64_t step_ms = MIN(SAVES_PER_STEP * agent->save_takes_ms, RETRY_MS << (DOUBLINGS - 1));
+
+	agent->n_changes++;
+	agent->swap_ms = MAX(agent->swap_ms, agent->roster.now_ms + step_ms);
 }
 
 static void

@@ -15,6 +15,10 @@
 #include <unistd.h>
 
 #include <vibemq/log.h>
+#include <vibemq/move.h>
+
+/* Of drain_timeout. The broker may end the moves after half of it. */
+#define OVERTIME_FROM_PERCENT 40
 
 struct Member {
 	Cluster       *cluster;
@@ -34,6 +38,7 @@ struct Member {
 
 	VmqTimer   *timer;
 	int64_t     ticked_ms;
+	int64_t     overtime_from_ms; /* 0: it does not stop, or has no overtime left */
 	bool        is_stale; /* the directory or the hold may have changed */
 	bool        is_tending;
 	const char *old_node; /* interned */
@@ -133,6 +138,19 @@ may_lack_nodes(const Agent *agent)
 	        hold == HOLD_ISOLATED || hold == HOLD_NAME_IN_USE);
 }
 
+/* A failover finishes a stop that is cut short, but only with a copy of each journal and a majority. */
+static void
+consider_overtime(Member *member)
+{
+	if (member->overtime_from_ms == 0 || vmq_now_ms() < member->overtime_from_ms ||
+	    member->cluster->stopping || !agent_is_indispensable(member->agent))
+		return;
+	member->overtime_from_ms = 0;
+	vmq_warn("cluster", "the nodes that stay still need a journal or the vote of this one, so "
+	                    "stop_overtime is added to drain_timeout: do not kill this node");
+	vmq_sessions_extend_stop((uint32_t) member->config.stop_overtime_ms);
+}
+
 static void
 on_timer(void *data)
 {
@@ -163,6 +181,7 @@ on_timer(void *data)
 	adoption_tend(member->adoption, member->old_node == NULL);
 	roll_tell_status(member->cluster, member->agent, member->keeper, &member->status,
 	                 member->config.n_replicas);
+	consider_overtime(member);
 	if (agent_get_phase(member->agent) == AGENT_STOPPED)
 		tell_stopped(member);
 }
@@ -597,6 +616,9 @@ void
 member_stop(Member *member, void (*on_stopped)(Cluster *cluster))
 {
 	member->on_stopped = on_stopped;
+	if (member->config.stop_overtime_ms > 0)
+		member->overtime_from_ms =
+			vmq_now_ms() + vmq_stop_timeout_ms() * OVERTIME_FROM_PERCENT / 100;
 	if (member_get_agent(member) != NULL)
 		agent_stop(member->agent, vmq_stop_timeout_ms(), vmq_now_ms());
 	else if (!is_running(member))

@@ -21,7 +21,7 @@ typedef struct {
 	bool        takes_over;
 	bool        is_name_chosen; /* else it is the host's, which may change with each container */
 	unsigned    n_replicas;
-	int64_t     ack_timeout_ms, takeover_after_ms;
+	int64_t     ack_timeout_ms, takeover_after_ms, stop_overtime_ms;
 	uint64_t    max_backlog;
 	Store      *store; /* NULL: the built-in one. It is closed before member_free(). */
 } MemberConfig;
