@@ -54,6 +54,14 @@ groups:
           summary: "No other node has a copy of the journal of {{ $labels.instance }}"
           description: "If its machine is lost, so are its sessions. Its log says why there is no copy."
 
+      - alert: VibemqNoFailover
+        expr: vibemq_cluster_survives == 0 and max_over_time(vibemq_cluster_survives[1d]) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} may no longer survive the loss of a node"
+          description: "Perhaps a node was stopped and has not returned. \"vibemqctl cluster\" says what is missing."
+
       - alert: VibemqPeerSlow
         expr: vibemq_peer_waiting_messages > 10000
         for: 5m

@@ -452,6 +452,7 @@ become_member(Cluster *cluster, const VmqConf *conf, char *const *seeds, GError 
 		.ack_timeout_ms = MAX(vmq_conf_get_int(conf, "ack_timeout"), 4 * AGENT_TICK_MS),
 		.takeover_after_ms = vmq_conf_get_int(conf, "takeover_after"),
 		.stop_overtime_ms = vmq_conf_get_int(conf, "stop_overtime"),
+		.get_survives = map_commands_get_survives,
 		.max_backlog = (uint64_t) vmq_conf_get_int(conf, "max_copy_backlog"),
 	};
 

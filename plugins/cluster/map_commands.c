@@ -154,6 +154,16 @@ find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 	return NULL;
 }
 
+bool
+map_commands_get_survives(const Cluster *cluster)
+{
+	const Agent     *agent = member_get_agent(cluster->member);
+	const Map       *map = agent != NULL ? agent_get_map(agent) : NULL;
+	g_autofree char *weakness = map != NULL ? find_weakness(cluster, agent, map) : NULL;
+
+	return map != NULL && weakness == NULL;
+}
+
 static void
 put_summary(VmqAnswer *answer, const Cluster *cluster, const Agent *agent, const Map *map)
 {

@@ -9,3 +9,6 @@
 #include "relay/shared.h"
 
 void map_commands_add(Cluster *cluster); /* in init() */
+
+/* What "cluster" answers as `survives`. The node must have a Member. */
+bool map_commands_get_survives(const Cluster *cluster);

@@ -103,7 +103,7 @@ def a_dead_node_is_shown_everywhere_and_fires_alerts_until_it_is_back():
 @test
 @within(400)
 def a_node_that_has_left_the_map_is_missed_until_it_is_replaced_or_removed():
-    with Nodes(n=4) as nodes:
+    with with_http(Nodes(n=4)) as nodes:
         lose(nodes, nodes[4])
         await_whole(nodes.nodes[:3])
         nodes[2].stop()
@@ -116,8 +116,10 @@ def a_node_that_has_left_the_map_is_missed_until_it_is_replaced_or_removed():
         lose(nodes, nodes[5])
         vibemqctl(nodes[1], "cluster", "remove", "node5")
         await_output(nodes[2], "health", "healthy", HEALTHY)
+        await_metrics(nodes[1], "\nvibemq_cluster_survives 1")
         nodes[3].stop()
         await_output(nodes[1], "health", "healthy", HEALTHY)
+        await_metrics(nodes[1], "\nvibemq_cluster_survives 0")
 
 
 @test

@@ -646,6 +646,10 @@ member_new(Cluster *cluster, const MemberConfig *config)
 	member->config = *config;
 	member->process = identity_draw();
 	member->introductions = introductions_new(cluster);
+	member->status.get_survives = config->get_survives;
+	member->status.survives_gauge =
+		vmq_counter_register("vibemq_cluster_survives",
+	                             "1 if the cluster would survive the loss of any one node");
 	member->timer = vmq_timer_new(on_timer, member);
 	vmq_journal_follow(cluster->host, &follower_ops, member);
 	return member;

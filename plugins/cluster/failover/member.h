@@ -24,6 +24,7 @@ typedef struct {
 	int64_t     ack_timeout_ms, takeover_after_ms, stop_overtime_ms;
 	uint64_t    max_backlog;
 	Store      *store; /* NULL: the built-in one. It is closed before member_free(). */
+	bool (*get_survives)(const Cluster *cluster); /* for the metric */
 } MemberConfig;
 
 /* In init(), when there is gossip. It begins when the broker has read its journal. */

@@ -204,6 +204,7 @@ roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, Rol
 		n_copies += keeper_has_replica(keeper, map->journals[i].id);
 	set_gauge(cluster->counters.has_copy, &told->has_copy, has_copy);
 	set_gauge(cluster->counters.copies, &told->n_copies, n_copies);
+	set_gauge(told->survives_gauge, &told->survives, told->get_survives(cluster));
 	tell_hold(agent, told);
 	if (hold != told->hold && told->hold == HOLD_NONE && cluster->stage == CLUSTER_STARTED &&
 	    hold != HOLD_STOPPING)

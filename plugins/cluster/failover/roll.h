@@ -10,11 +10,14 @@
 #include "failover/contacts.h"
 #include "replication/keeper.h"
 
-/* What was told last. All zeros at first. */
+/* What was told last. All zeros at first, but for the gauge and its source. */
 typedef struct {
+	VmqCounter survives_gauge;
+	bool (*get_survives)(const Cluster *cluster);
+
 	AgentHold hold;
 	uint64_t  stranded; /* a journal whose listed copies are all down */
-	int64_t   has_copy, n_copies; /* as the counters have them */
+	int64_t    has_copy, n_copies, survives; /* as the counters have them */
 	int64_t repair_ms; /* until then a node that starts waits for repairs; 0: it has not begun to */
 } RollStatus;
 
