@@ -33,6 +33,12 @@ listeners_get(G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED ListenerInfo *info)
 	return false;
 }
 
+bool
+listeners_use_mounts(void)
+{
+	return false;
+}
+
 const ListenerOptions *
 listener_options(const Listener *given)
 {
