@@ -62,8 +62,8 @@ def expect_everything(broker):
     packets = [reader.expect_publish("q/%d" % i, BINARY, qos=1 + i % 2, dup=1, id=i + 1) for i in (2, 3)]
     assert packets[0].properties == dict(PROPERTIES, subscription_identifier=[7]), packets[0].properties
     packets.append(reader.expect_publish("q/waits", b"waits", qos=1))
-    packets.append(reader.expect_publish("s", b"shared", qos=1))
     packets.append(reader.expect_publish("q/twice", b"once", qos=2))
+    packets.append(reader.expect_publish("s", b"shared", qos=1))      # from the group's queue
     for packet in packets:
         reader.acknowledged(packet)
     writer = broker.client("writer", clean=False, username="user", properties=EXPIRY, session_present=1)

@@ -143,8 +143,12 @@ print_sizes(const Journal *journal)
 			n_for_plugins += session->waiting.length + session->in_flight.length;
 			continue;
 		}
-		n_filters += session->filters != NULL ? g_hash_table_size(session->filters) : 0;
 		n_waiting += session->waiting.length;
+		if (g_strcmp0(session->mount, "$share") == 0) { /* the queue of a shared group */
+			n_sinks++;
+			continue;
+		}
+		n_filters += session->filters != NULL ? g_hash_table_size(session->filters) : 0;
 		n_in_flight += session->in_flight.length;
 	}
 	g_hash_table_iter_init(&iter, image->retained);
