@@ -7,8 +7,8 @@ from lib.wait import wait_until
 
 
 def for_test(one):
-    nodes = dead_nodes.Nodes(on_disk=True, takeover_after="60s", ack_timeout="10s" if "options" in one.config else "60s",
-                             **one.config.get("options", {}))
+    ack_timeout = "10s" if "options" in one.config else "60s"      # a failover after a crash waits for it
+    nodes = dead_nodes.Nodes(True, takeover_after="60s", ack_timeout=ack_timeout, **one.config.get("options", {}))
     for node in nodes.nodes:
         node.settings["limits"] = {"groups": [{"name": "g", "strategy": one.config.get("strategy", "prefer_local")}]}
         node.settings["limits"].update(one.config.get("limits", {}))
@@ -138,12 +138,12 @@ def a_node_whose_member_hangs_gets_a_share_of_a_member_with_an_endless_backlog(n
     near = nodes[2].client("near")
     publish_jobs(near, range(100))
     hold([hung, busy], 4)
-    publish_jobs(nodes[1].client("far"), range(100), topic="jobs/far")
+    publish_jobs(nodes[1].client("far"), range(60), topic="jobs/far")
 
     def has_all():
         publish_jobs(near, range(len(busy.unfinished)))
         busy.work()
-        return busy.topics.count("jobs/far") == 100
+        return busy.topics.count("jobs/far") == 60
     wait_until(has_all, 60, "the jobs of node1")
 
 

@@ -129,8 +129,9 @@ def messages_that_wait_for_a_new_member_survive_a_crash(nodes):
         assert publisher.published("a", payload, 1).reason == 0
     for link in links:
         link.go_on()
-    while publisher.published("a", b"late", 1).reason != 0x10:      # then node1 knows that the group has ended
-        pass
+    publisher.subscribed("behind", qos=1)
+    await_interest(nodes[2].client(""), "behind")
+    publisher.taken("behind")       # then node1 knows that the group has ended
     nodes[1].kill()
     nodes[1].start()
     new = nodes[1].client("new", **SESSION)

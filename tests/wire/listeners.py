@@ -103,7 +103,8 @@ def a_session_does_not_bring_subscriptions_to_a_listener_that_forbids_them(broke
         if present:
             client.taken("secret/plan", b"x")
         else:
-            assert broker.logged("client=monitor: its session ends, and 1 messages .* subscribe to .*secret/#"), broker.log()
+            assert broker.logged("client=monitor: its session ends, .* subscribe to .*secret/#"), broker.log()
+            assert broker.logged("1 messages for group=.*secret/# are lost"), broker.log()
         client.expect_quiet()
         client.disconnect()
 
