@@ -11,6 +11,8 @@
  * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
  * a job is in the queue or on its way from or to it. The keeper in turn waits for older jobs to arrive.
  *
+ * A `number` is that of a group: see router_find_group().
+ *
  * Threads: any worker, unless a function says otherwise.
  */
 #pragma once
@@ -42,7 +44,7 @@ void dispatch_stop_worker(void); /* when it has no sinks any more */
 void dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *matches);
 
 /* The receiver has got the job, or never will. */
-void dispatch_note_arrival(Router *router, uint32_t group, VmqAddr receiver, Way way,
+void dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way,
                            uint32_t bytes);
 
 /* ---- members; on their own worker ---- */
@@ -53,15 +55,15 @@ void  dispatch_close_seat(Router *router, Seat *seat);
 void  dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room);
 
 /* For the sink that relays to a node: see vmq_group_set_room(). */
-void dispatch_offer_node(Router *router, uint32_t group, VmqAddr sink, VmqGroupRoom room);
+void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room);
 
 /* ---- the keeper; on its own worker ---- */
 
 /* VMQ_ADDR_NONE: it takes no more jobs. */
-void dispatch_set_keeper(Router *router, uint32_t group, VmqAddr keeper);
+void dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper);
 
 /* Its queue has got so much longer. */
-void dispatch_count_queued(Router *router, uint32_t group, int32_t n);
+void dispatch_count_queued(Router *router, uint32_t number, int32_t n);
 
 /* ---- questions ---- */
 
@@ -71,8 +73,8 @@ typedef struct {
 	uint32_t most_members;               /* at one time, since the group began */
 } GroupCensus;
 
-GroupCensus  dispatch_take_census(Router *router, uint32_t group);
-VmqGroupLoad dispatch_get_load(Router *router, uint32_t group); /* see vmq_group_get_load() */
+GroupCensus  dispatch_take_census(Router *router, uint32_t number);
+VmqGroupLoad dispatch_get_load(Router *router, uint32_t number); /* see vmq_group_get_load() */
 bool         dispatch_is_open(const Router *router);            /* false after dispatch_close() */
 
 /* Whether returned jobs wait although their group has no member: that may be changing its node. */

@@ -98,8 +98,8 @@ put_trailer(uint8_t *at, const Trailer *trailer)
 {
 	if (trailer == NULL)
 		return at;
-	memcpy(at, TRAILER_TAG, TRAILER_TAG_BYTES);
-	at += TRAILER_TAG_BYTES;
+	for (size_t i = 0; i < TRAILER_TAG_BYTES; i++)
+		at = put_u8(at, (uint8_t) TRAILER_TAG[i]);
 	if (trailer->caps.size > 0)
 		at = put_bytes(put_u8(at, TRAILER_CAPS), trailer->caps);
 	if (trailer->properties.size > 0)
