@@ -12,12 +12,16 @@ from lib.tap import run, test, versions, within
 NEVER = 0x20    # Retain Handling
 
 
+def narrow_vibemqd():
+    """All messages of long_queue() would fit into the bridge's Receive Maximum, and leave no queue."""
+    far = vibemqd()
+    far.settings.setdefault("limits", {})["max_inflight"] = 32
+    return far
+
+
 def queueing(version):
     """With MQTT 5.0, mosquitto 2.0.11 ignores the Receive Maximum, so its queue goes onto the line at once."""
-    far = mosquitto() if version < 5 else vibemqd()
-    if version == 5:    # all messages of long_queue() would fit into the bridge's Receive Maximum
-        far.settings.setdefault("limits", {})["max_inflight"] = 32
-    return paired(far, version, wire=Barrier)
+    return paired(mosquitto() if version < 5 else narrow_vibemqd(), version, wire=Barrier)
 
 
 @contextlib.contextmanager
@@ -101,7 +105,7 @@ def retained_qos_2_in_a_long_queue_arrives_once_also_after_a_restart(version):
             sent.append(b"on" if len(sent) % 4 < 2 else b"off")
             writer.published("far/t/in/a", sent[-1], 2, retain=True)
 
-    with paired(vibemqd(), version, wire=Barrier) as pair:
+    with paired(narrow_vibemqd(), version, wire=Barrier) as pair:
         add_journal(pair.site)
         pair.retain(pair.far, {"in/a": b"on", "in/same": b"x"}, 2)
         pair.agree_on({"in/a": b"on", "in/same": b"x"})
