@@ -224,6 +224,13 @@ turn(Worker *worker)
 
 /* ---- the turn as a GSource ---- */
 
+/* Never -1, with which the worker would sleep through all its timers. */
+static gint
+to_timeout(int64_t left_ms)
+{
+	return (gint) CLAMP(left_ms, 0, G_MAXINT);
+}
+
 static gboolean
 on_prepare(GSource *source, gint *timeout)
 {
@@ -234,7 +241,7 @@ on_prepare(GSource *source, gint *timeout)
 	if (is_unfinished(worker))
 		*timeout = 0;
 	else if (next != INT64_MAX)
-		*timeout = (gint) CLAMP(next - clock_monotonic_ms(), 0, G_MAXINT);
+		*timeout = to_timeout(next - clock_monotonic_ms());
 	return *timeout == 0;
 }
 

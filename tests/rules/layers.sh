@@ -152,6 +152,12 @@ the_codec_does_no_input_or_output_and_reads_no_clock()
 	done
 }
 
+# These macros evaluate their arguments several times, so a clock that ticks in between escapes their bounds.
+no_macro_reads_the_monotonic_clock_twice()
+{
+	sources src plugins | xargs grep -HnE '(MIN|MAX|CLAMP)[(][^;]*(clock_monotonic_.s|g_get_monotonic_time)[(]'
+}
+
 # src/tools/bench is a program of its own.
 threads_and_locks_are_only_in_src_run()
 {
@@ -245,7 +251,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..10
+echo 1..11
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -288,6 +294,10 @@ echo '#include <sys/socket.h>' | example src/mqtt/socket.c
 echo 'int64_t now = g_get_monotonic_time();' | example src/mqtt/clock.c
 echo '#include <sys/socket.h>' | example src/net/socket.c
 check the_codec_does_no_input_or_output_and_reads_no_clock src/mqtt/socket.c src/mqtt/clock.c
+
+echo 'left = MAX(end - clock_monotonic_ms(), 0);' | example src/run/twice.c
+echo 'then = clock_monotonic_ms() - MAX(age, 0);' | example src/run/once.c
+check no_macro_reads_the_monotonic_clock_twice src/run/twice.c
 
 echo '#include <pthread.h>' | example src/net/thread.c
 echo 'static GMutex lock;' | example plugins/x/lock.c
