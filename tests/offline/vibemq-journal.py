@@ -62,8 +62,8 @@ def expect_everything(broker):
     packets = [reader.expect_publish("q/%d" % i, BINARY, qos=1 + i % 2, dup=1, id=i + 1) for i in (2, 3)]
     assert packets[0].properties == dict(PROPERTIES, subscription_identifier=[7]), packets[0].properties
     packets.append(reader.expect_publish("q/waits", b"waits", qos=1))
-    packets.append(reader.expect_publish("q/twice", b"once", qos=2))
-    packets.append(reader.expect_publish("s", b"shared", qos=1))      # from the group's queue
+    packets += [reader.expect(p.PUBLISH) for _ in range(2)]     # one waits for the journal, one in the group's queue
+    assert {(m.topic, m.payload, m.qos) for m in packets[-2:]} == {("q/twice", b"once", 2), ("s", b"shared", 1)}
     for packet in packets:
         reader.acknowledged(packet)
     writer = broker.client("writer", clean=False, username="user", properties=EXPIRY, session_present=1)
