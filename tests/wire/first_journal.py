@@ -71,8 +71,10 @@ def the_journal_of_the_first_version_is_read(broker):
         packet = reader.expect_publish("q/%d" % i, b"%d" % i, qos=1 + i % 2, dup=1, id=i + 1)
         assert packet.properties == dict(PROPERTIES, subscription_identifier=[7]), packet.properties
     reader.taken("q/waits", b"x" * 5000, qos=1)
-    reader.taken("s", b"shared", qos=1)
-    reader.taken("q/twice", b"once", qos=2)
+    last = [reader.expect(p.PUBLISH) for _ in range(2)]     # one waits for the journal, one in the group's queue
+    assert {(m.topic, m.payload, m.qos) for m in last} == {("q/twice", b"once", 2), ("s", b"shared", 1)}
+    for packet in last:
+        reader.acknowledged(packet)
     writer = connect(broker, "writer", session_present=1)
     writer.publish("q/twice", b"once", 2, id=9, dup=True)
     writer.expect_ack(p.PUBREC, 9)
