@@ -140,6 +140,8 @@ start_node(Map *draft)
 	if (!has_counters) {
 		cluster_register_counters(&counters);
 		cluster_register_map_counters(&counters);
+		self.status.survives_gauge = vmq_counter_register("vibemq_cluster_survives", "");
+		self.status.get_survives = map_commands_get_survives;
 		has_counters = true;
 	}
 	config.self = (NodeId){name, 1, {4, {192, 0, 2, 0}, 7946}};
