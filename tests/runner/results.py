@@ -24,6 +24,8 @@ ALLOWED_SKIPS = (
      lambda kind: os.geteuid() != 0),
     # A sanitizer has clocks of its own, and must be the first library. The release build runs these tests.
     (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
+    # Its shadow memory exceeds any limit on the address space. The release build runs these tests, too.
+    (r"a sanitizer does not start with so little memory", lambda kind: kind in ("asan", "tsan")),
 )
 
 MOST_PRINTED = 16000    # characters of a failure; its log has the rest
