@@ -37,6 +37,7 @@ include src/conf/local.mk
 include src/mqtt/local.mk
 include src/run/local.mk
 include src/journal/local.mk
+include src/segment/local.mk
 include src/route/local.mk
 include src/core/local.mk
 include src/session/local.mk

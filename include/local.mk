@@ -5,3 +5,4 @@ dist_pluginheader_DATA += \
 	include/vibemq/log.h include/vibemq/loop.h include/vibemq/message.h include/vibemq/presence.h \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \
 	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h
+dist_pluginheader_DATA += include/vibemq/segment.h

@@ -76,16 +76,17 @@ allowed_folders()
 	src/run/*) echo run base ;;
 	src/route/*) echo route mqtt run base ;;
 	src/journal/*) echo journal mqtt run base ;;
-	src/core/*) echo core journal route mqtt run base ;;
-	src/session/*) echo session core journal route mqtt run base ;;
-	src/net/*) echo net session core journal route mqtt run base ;;
-	src/control/*) echo control net session core journal route mqtt run base ;;
+	src/segment/*) echo segment journal mqtt run base ;;
+	src/core/*) echo core segment journal route mqtt run base ;;
+	src/session/*) echo session core segment journal route mqtt run base ;;
+	src/net/*) echo net session core segment journal route mqtt run base ;;
+	src/control/*) echo control net session core segment journal route mqtt run base ;;
 	src/tools/ctl/*) echo tools/ctl tools/passwd journal ;;
 	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
 	src/tools/bench/*) echo tools/bench mqtt base ;;
-	src/tools/offline/*) echo tools/offline journal mqtt base . ;; # "." is plugins/persist, which has the log
-	src/plugin/*) echo plugin control net session core journal route mqtt run conf base ;;
-	src/daemon/*) echo daemon plugin control net session core journal route mqtt run conf base ;;
+	src/tools/offline/*) echo tools/offline segment journal mqtt base . ;; # "." is plugins/persist, which has the log
+	src/plugin/*) echo plugin control net session core segment journal route mqtt run conf base ;;
+	src/daemon/*) echo daemon plugin control net session core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
 	plugins/bridge/*) echo mqtt base . ;; # the codec is compiled into it
