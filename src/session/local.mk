@@ -8,7 +8,7 @@ libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/
 	src/session/subscriptions.c src/session/late_will.c src/session/will.c src/session/will.h \
 	src/session/merge.c src/session/move.c src/session/move_note.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
 	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
-	src/session/room.c src/session/rights.h src/session/successors.c src/session/withhold.c \
+	src/session/room.c src/session/room.h \
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
 	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
 	src/session/write.c
