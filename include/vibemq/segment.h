@@ -50,6 +50,26 @@ VMQ_EXPORT VmqSegmentResult vmq_segment_check(const VmqSegmentName *name, uint64
 
 /* ---- the shelf ---- */
 
+#define VMQ_SHELF_FOLDER       "segments"
+#define VMQ_SHELF_ASIDE_FOLDER "aside-segments"
+
+/* What becomes of segments that the journal does not name, unless a plugin takes over. */
+typedef enum {
+	VMQ_SHELF_OWN,      /* they are removed */
+	VMQ_SHELF_DOUBTFUL, /* they are set aside, as the journal is damaged or new */
+	VMQ_SHELF_SHARED,   /* they stay, as the journals of other nodes may name them */
+} VmqShelfKind;
+
+/*
+ * For the plugin that keeps the journal, once, in init(). The two folders are made in `path` when they are
+ * needed. If `max_bytes` is 0, segments may take half of the space that would be free without them.
+ */
+VMQ_EXPORT bool vmq_shelf_open(VmqHost *host, const char *path, VmqShelfKind kind,
+                               uint64_t max_bytes, GError **error);
+
+/* Segments leave so much of the disk free. Threads: any. */
+VMQ_EXPORT void vmq_shelf_set_leave(VmqHost *host, uint64_t n_bytes);
+
 VMQ_EXPORT bool     vmq_shelf_exists(void);   /* from on_started on, this does not change */
 VMQ_EXPORT uint64_t vmq_shelf_get_room(void); /* in bytes */
 
@@ -101,7 +121,7 @@ VMQ_EXPORT void vmq_segments_set_mode(VmqHost *host, VmqSegmentsMode mode);
 
 /*
  * Calls done(data) when the journal has been restored, and on_used() has been called for every name that
- * any worker had before this call.
+ * any worker had before this call. It is not called if the broker ends first.
  */
 VMQ_EXPORT void vmq_segments_sync(VmqHost *host, void (*done)(void *data), void *data);
 

@@ -14,6 +14,7 @@
 
 #include <vibemq/journal.h>
 #include <vibemq/plugin.h>
+#include <vibemq/segment.h>
 
 #define DEFAULT_PATH "/var/lib/vibemq"
 
@@ -75,6 +76,7 @@ typedef struct {
 	int64_t began_us, logged_us;
 	bool    is_unknown; /* the broker did not understand a unit */
 	bool    is_damaged; /* some units are lost */
+	bool    has_units;
 	bool    is_read_again;
 	VmqJournalCopy *other;      /* that of a stand-in; NULL: the log is the broker's own */
 } Store;
@@ -96,6 +98,9 @@ static const VmqOption options[] = {
 	{.key = "clean_after", .type = VMQ_OPTION_SIZE, .fallback = "32MiB",
 	 .min = 64 * 1024, .max = INT64_C(1024) * 1024 * MIB,
 	 .help = "the journal is cleaned after so many bytes, and as many as it needs afterwards"},
+	{.key = "max_segment_bytes", .type = VMQ_OPTION_SIZE,
+	 .min = 64 * 1024, .max = INT64_MAX,
+	 .help = "the disk space for all long queues; default: half of the room on the disk"},
 	{.key = "hang_timeout", .type = VMQ_OPTION_DURATION, .fallback = "20s",
 	 .min = 0, .max = 3600000,
 	 .help = "how long the disk may take to answer before the broker is not ready; 0: for ever"},
@@ -231,6 +236,7 @@ on_unit(uint64_t number, VmqBytes unit, void *data)
 {
 	Store *store = data;
 
+	store->has_units = true;
 	if (vmq_journal_begins_round(unit))
 		store->round.first_unit = number;
 	if (vmq_journal_begins_anew(unit))
@@ -371,6 +377,7 @@ check_space(Store *store)
 
 	vmq_journal_set_room(store->host, wal_get_room(store->wal), wal_get_reserve(store->wal));
 	*store->leave_bytes = LEFT_RESERVES * wal_get_reserve(store->wal);
+	vmq_shelf_set_leave(store->host, 2 * *store->leave_bytes); /* replicas come first, too */
 	set_full(store, space == WAL_FULL || wal_lacks_blocks(store->wal) ||
 	                        (store->is_full && space != WAL_ROOMY));
 }
@@ -643,6 +650,22 @@ register_counters(void)
 	};
 }
 
+/* A stand-in passes on the names of segments, and has none itself. */
+static bool
+open_shelf(const Store *store, const VmqConf *conf, GError **error)
+{
+	g_autofree char *catalog = g_build_filename(store->path, CATALOG_FOLDER, NULL);
+	VmqShelfKind     kind = VMQ_SHELF_OWN;
+
+	if (g_file_test(catalog, G_FILE_TEST_EXISTS))
+		kind = VMQ_SHELF_SHARED;
+	else if (store->is_damaged || !store->has_units)
+		kind = VMQ_SHELF_DOUBTFUL;
+	return g_getenv(STAND_IN) != NULL ||
+	       vmq_shelf_open(store->host, store->path, kind,
+	                      (uint64_t) vmq_conf_get_int(conf, "max_segment_bytes"), error);
+}
+
 static void *
 init(VmqHost *host, const VmqConf *conf, GError **error)
 {
@@ -658,7 +681,8 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 	                   .first_segment_bytes = wal_default_config.first_segment_bytes},
 		.leave_bytes = g_atomic_rc_box_alloc0(sizeof(*store->leave_bytes)),
 	};
-	if (open_log(store, error) && wal_maintain(store->wal, &(bool){false}, error)) {
+	if (open_log(store, error) && wal_maintain(store->wal, &(bool){false}, error) &&
+	    open_shelf(store, conf, error)) {
 		check_space(store);
 		store->watchdog = watchdog_new(store->path,
 		                               (unsigned) vmq_conf_get_int(conf, "hang_timeout"));

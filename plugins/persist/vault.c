@@ -8,7 +8,6 @@
 
 #include <vibemq/log.h>
 
-#define CATALOG_FOLDER "cluster"
 #define REPLICA_PREFIX "replica-"
 #define JOURNAL_FORMAT "%016" G_GINT64_MODIFIER "x"
 

@@ -19,6 +19,8 @@
 
 #include <vibemq/replicas.h>
 
+#define CATALOG_FOLDER "cluster"
+
 typedef struct {
 	const char *path;    /* for messages */
 	Folders    *folders; /* the vault takes it over, also if it cannot be opened */

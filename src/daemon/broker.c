@@ -37,6 +37,8 @@
 #include "route/router.h"
 #include "run/offload.h"
 #include "run/worker.h"
+#include "segment/shelf.h"
+#include "segment/store.h"
 #include "session/restore.h"
 #include "session/rights.h"
 #include "session/round.h"
@@ -570,6 +572,7 @@ open_to_clients(void)
 	signals_watch(stop, on_hang_up);
 	sys_publish_every(broker.settings.sys_interval_ms);
 	operate_apply(&broker.settings);
+	segments_start();
 	hooks_started();
 	sinks_end_restore();
 	for (unsigned i = 1; i < vmq_workers(); i++)
@@ -720,6 +723,7 @@ tear_down(void)
 		 */
 		hooks_close();
 		offload_stop();
+		segments_stop();
 		journal_stop();
 		round_abandon();
 		vmq_retire(NULL, on_hooks_idle);
@@ -728,6 +732,7 @@ tear_down(void)
 		journal_close();
 		round_stop();
 		sinks_end_restore();
+		shelf_close();
 		plugins_exit();
 		offload_stop(); /* a finished job may have started another */
 

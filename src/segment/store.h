@@ -31,3 +31,7 @@ void segment_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, 
                  VmqInvokeFunc drop);
 void segment_read(const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data,
                   VmqInvokeFunc drop);
+
+/* For the daemon, on control: all sessions have been restored; the journal is about to be closed. */
+void segments_start(void);
+void segments_stop(void);

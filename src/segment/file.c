@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file.c - segments as files in a folder */
+#include "segment/file.h"
+
+#include "segment/block.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SUFFIX            ".seg"
+#define UNFINISHED_SUFFIX ".new"
+
+/* No segment is so large, so it is not read into memory. */
+#define MAX_FILE_BYTES (UINT64_C(1) << 30)
+
+guint
+segment_name_hash(gconstpointer name)
+{
+	guint hash;
+
+	memcpy(&hash, name, sizeof(hash));
+	return hash;
+}
+
+gboolean
+segment_name_equal(gconstpointer a, gconstpointer b)
+{
+	return memcmp(a, b, sizeof(VmqSegmentName)) == 0;
+}
+
+static char *
+make_path(const char *folder, const VmqSegmentName *name, const char *suffix)
+{
+	SegmentText printed = segment_name_print(name);
+
+	return g_strconcat(folder, "/", printed.text, suffix, NULL);
+}
+
+char *
+segment_file_path(const char *folder, const VmqSegmentName *name)
+{
+	return make_path(folder, name, SUFFIX);
+}
+
+static bool
+parse_name(const char *text, const char *suffix, VmqSegmentName *name)
+{
+	size_t n_digits = strspn(text, "0123456789abcdef");
+
+	if (n_digits != 2 * sizeof(name->bytes) || !g_str_equal(text + n_digits, suffix))
+		return false;
+	for (size_t i = 0; i < sizeof(name->bytes); i++)
+		name->bytes[i] = (uint8_t) (g_ascii_xdigit_value(text[2 * i]) * 16 +
+		                            g_ascii_xdigit_value(text[2 * i + 1]));
+	return true;
+}
+
+bool
+segment_file_list(const char *folder, bool tidies, SegmentFileFunc func, void *data, GError **error)
+{
+	struct stat status;
+
+	if (stat(folder, &status) != 0 && errno == ENOENT)
+		return true;
+
+	g_autoptr(GDir) dir = g_dir_open(folder, 0, error);
+
+	for (const char *text; dir != NULL && (text = g_dir_read_name(dir)) != NULL;) {
+		g_autofree char *path = g_build_filename(folder, text, NULL);
+		VmqSegmentName   name;
+
+		if (parse_name(text, SUFFIX, &name) && stat(path, &status) == 0)
+			func(&name, (uint64_t) status.st_size, data);
+		else if (tidies && parse_name(text, UNFINISHED_SUFFIX, &name))
+			unlink(path);
+	}
+	return dir != NULL;
+}
+
+/* An error of the system may pass, so it never counts as damage. */
+static VmqSegmentResult
+explain_errno(const char *verb, const char *path, char **why)
+{
+	int  number = errno;
+	bool is_full = number == ENOSPC || number == EDQUOT;
+
+	*why = g_strdup_printf("cannot %s %s: %s; %s", verb, path, g_strerror(number),
+	                       is_full ? "free some space" : "check the disk and the permissions");
+	return is_full ? VMQ_SEGMENT_FULL : VMQ_SEGMENT_AWAY;
+}
+
+/* Sets `n_good` to the size of the blocks before the first one that is cut or bad. */
+static VmqSegmentResult
+check_to_end(const VmqSegmentName *name, uint64_t offset, VmqBytes bytes, size_t *n_good)
+{
+	VmqSegmentResult result = VMQ_SEGMENT_OK;
+	bool             has_end = false;
+
+	for (*n_good = 0; result == VMQ_SEGMENT_OK && !has_end && *n_good < bytes.size;) {
+		Block block;
+
+		result = block_open(&block, name, offset + *n_good,
+		                    (VmqBytes){bytes.data + *n_good, bytes.size - *n_good});
+		has_end = block.is_last;
+		*n_good += result == VMQ_SEGMENT_OK ? block.size : 0;
+		block_clear(&block);
+	}
+	return result == VMQ_SEGMENT_OK && (!has_end || *n_good < bytes.size) ? VMQ_SEGMENT_DAMAGED
+	                                                                      : result;
+}
+
+static VmqSegmentResult
+explain_check(VmqSegmentResult result, const char *path, uint64_t offset, char **why)
+{
+	if (result == VMQ_SEGMENT_LATER)
+		*why = g_strdup_printf("%s was written by a later version of vibemqd, which is "
+		                       "needed to read it",
+		                       path);
+	else
+		*why = g_strdup_printf("%s is cut or damaged at byte %" G_GUINT64_FORMAT, path,
+		                       offset);
+	return result;
+}
+
+/* ---- writing ---- */
+
+/* Closes `fd`, and keeps errno. */
+static bool
+close_after(int fd, bool is_done)
+{
+	int number = errno;
+
+	close(fd);
+	errno = number;
+	return is_done;
+}
+
+static bool
+sync_folder(const char *folder)
+{
+	int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return fd >= 0 && close_after(fd, fsync(fd) == 0);
+}
+
+/* The parent is synced each time, as the process that made the folder may have ended before that. */
+static bool
+make_folder(const char *folder)
+{
+	g_autofree char *parent = g_path_get_dirname(folder);
+
+	return (mkdir(folder, 0700) == 0 || errno == EEXIST) && sync_folder(parent);
+}
+
+static bool
+write_synced(const char *path, VmqBytes bytes)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	if (fd < 0)
+		return false;
+	for (size_t at = 0; at < bytes.size;) {
+		ssize_t n = write(fd, bytes.data + at, bytes.size - at);
+
+		if (n < 0 && errno != EINTR)
+			return close_after(fd, false);
+		at += (size_t) MAX(n, 0);
+	}
+	if (fsync(fd) != 0)
+		return close_after(fd, false);
+	/* The cache counts as memory of a container, and the file may not be read for hours. */
+	posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+	return close_after(fd, true);
+}
+
+VmqSegmentResult
+segment_file_write(const char *folder, const VmqSegmentName *name, GBytes *file, char **why)
+{
+	g_autofree char *path = segment_file_path(folder, name);
+	g_autofree char *unfinished = make_path(folder, name, UNFINISHED_SUFFIX);
+	VmqBytes         bytes = {g_bytes_get_data(file, NULL), g_bytes_get_size(file)};
+	size_t           n_good;
+	VmqSegmentResult result = check_to_end(name, 0, bytes, &n_good);
+
+	if (result != VMQ_SEGMENT_OK)
+		return explain_check(result, unfinished, n_good, why);
+	if (make_folder(folder) && write_synced(unfinished, bytes) &&
+	    rename(unfinished, path) == 0 && sync_folder(folder))
+		return VMQ_SEGMENT_OK;
+	result = explain_errno("write", path, why);
+	unlink(unfinished);
+	return result;
+}
+
+VmqSegmentResult
+segment_file_remove(const char *folder, const VmqSegmentName *name, const char *aside, char **why)
+{
+	g_autofree char *path = segment_file_path(folder, name);
+	g_autofree char *to = aside != NULL ? segment_file_path(aside, name) : NULL;
+	bool is_gone = to != NULL ? make_folder(aside) && rename(path, to) == 0 && sync_folder(aside)
+	                          : unlink(path) == 0;
+
+	return is_gone || errno == ENOENT ? VMQ_SEGMENT_OK : explain_errno("remove", path, why);
+}
+
+/* ---- reading ---- */
+
+/* Fills `buf` with so many bytes from `offset` on, or with all that there are. */
+static bool
+read_part(const char *path, uint64_t offset, uint64_t most, Buf *buf)
+{
+	int         fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct stat status;
+
+	if (fd < 0)
+		return false;
+	if (fstat(fd, &status) != 0)
+		return close_after(fd, false);
+
+	uint64_t all = (uint64_t) status.st_size;
+	size_t   size = (size_t) MIN(most, all - MIN(all, offset));
+
+	for (ssize_t n = 1; n != 0 && buf_size(buf) < size;) {
+		size_t at = buf_size(buf);
+
+		n = pread(fd, buf_reserve(buf, size - at), size - at, (off_t) (offset + at));
+		if (n < 0 && errno != EINTR)
+			return close_after(fd, false);
+		buf_added(buf, (size_t) MAX(n, 0));
+	}
+	return close_after(fd, true);
+}
+
+static bool
+read_blocks(const char *path, uint64_t offset, Buf *buf)
+{
+	size_t size;
+
+	return read_part(path, offset, VMQ_SEGMENT_READ_BYTES, buf) &&
+	       (block_measure(buf_bytes(buf), &size) != VMQ_SEGMENT_OK || size <= buf_size(buf) ||
+	        read_part(path, offset, size, buf));
+}
+
+static VmqSegmentResult
+read_checked(const char *folder, const VmqSegmentName *name, uint64_t offset, bool is_whole,
+             GBytes **blocks, char **why)
+{
+	g_autofree char *path = segment_file_path(folder, name);
+	Buf              buf = {0};
+	size_t           n_good;
+	VmqSegmentResult result = VMQ_SEGMENT_MISSING;
+
+	if (is_whole ? read_part(path, 0, MAX_FILE_BYTES, &buf) : read_blocks(path, offset, &buf)) {
+		result = check_to_end(name, offset, buf_bytes(&buf), &n_good);
+		if (result == VMQ_SEGMENT_OK || (!is_whole && n_good > 0)) {
+			*blocks = g_bytes_new_take(g_realloc(buf.data, n_good), n_good);
+			return VMQ_SEGMENT_OK;
+		}
+		explain_check(result, path, offset + n_good, why);
+	} else if (errno == ENOENT) {
+		*why = g_strdup_printf("%s is missing", path);
+	} else {
+		result = explain_errno("read", path, why);
+	}
+	buf_free(&buf);
+	return result;
+}
+
+VmqSegmentResult
+segment_file_read(const char *folder, const VmqSegmentName *name, uint64_t offset, GBytes **blocks,
+                  char **why)
+{
+	return read_checked(folder, name, offset, false, blocks, why);
+}
+
+VmqSegmentResult
+segment_file_get(const char *folder, const VmqSegmentName *name, GBytes **file, char **why)
+{
+	return read_checked(folder, name, 0, true, file, why);
+}
