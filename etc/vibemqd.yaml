@@ -230,6 +230,8 @@
     # How much is written until the files are cleaned, besides as much as the last cleaning has written.
 #    clean_after: 32MiB
 #    hang_timeout: 20s
+    # The disk space for all long queues; by default half of the room on the disk.
+#    max_segment_bytes: 10GiB
     # When they are written: before each acknowledgement (always), or once a second, so that a crash loses the
     # last second (1s).
 #    sync: always

@@ -16,6 +16,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/acl.tar.xz \
 	tests/fuzz/corpus/catalog.tar.xz \
 	tests/fuzz/corpus/backup.tar.xz \
+	tests/fuzz/corpus/block.tar.xz \
 	tests/fuzz/corpus/envelope.tar.xz \
 	tests/fuzz/corpus/form.tar.xz \
 	tests/fuzz/corpus/frame.tar.xz \
