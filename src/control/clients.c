@@ -3,6 +3,7 @@
 #include "control/clients.h"
 
 #include "control/commands.h"
+#include "control/paging.h"
 #include "control/survey.h"
 #include "core/client.h"
 #include "core/core.h"
@@ -182,9 +183,20 @@ begin_session(Progress *progress, const Session *session)
 	return true;
 }
 
+static bool
+is_asked_for(const VmqRequest *request, const char *filter)
+{
+	const char *topic = vmq_request_get(request, "topic");
+	size_t      group_size;
+
+	return is_like(filter, vmq_request_get(request, "filter")) &&
+	       (topic == NULL ||
+	        vmq_filter_matches(vmq_filter_strip_share(filter, &group_size), vmq_bytes(topic)));
+}
+
 /* Returns false if there are more than this part may have. */
 static bool
-put_subscriptions(VmqAnswer *answer, const Session *session, const char *pattern,
+put_subscriptions(VmqAnswer *answer, const Session *session, const VmqRequest *request,
                   Progress *progress)
 {
 	const char      *client_id = session_inspect(session).owner.client_id;
@@ -197,7 +209,7 @@ put_subscriptions(VmqAnswer *answer, const Session *session, const char *pattern
 		progress->filter = g_strdup(subscription.filter);
 		progress->n_left -=
 			MIN(progress->n_left - 1, strlen(subscription.filter) / LOOK_BYTES);
-		if (is_like(subscription.filter, pattern))
+		if (is_asked_for(request, subscription.filter))
 			put_subscription(answer, client_id, &subscription);
 	}
 	return false;
@@ -207,9 +219,14 @@ static VmqAnswerState
 run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
 	const char *client = vmq_request_get(request, "client");
+	const char *topic = vmq_request_get(request, "topic");
 	Progress   *progress = go_on(position);
 
 	(void) unused;
+	if (topic != NULL && !vmq_topic_is_valid(vmq_bytes(topic))) {
+		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
+		return VMQ_ANSWER_DONE;
+	}
 	for (; progress->n_left > 0 && !vmq_answer_is_full(answer); progress->n_left--) {
 		uint64_t       next = progress->position;
 		const Session *session = next_like(client, &next);
@@ -218,8 +235,7 @@ run_subscriptions(void *unused, const VmqRequest *request, VmqAnswer *answer, ui
 			return VMQ_ANSWER_DONE;
 		begin_session(progress, session);
 		if (is_like(session_inspect(session).owner.client_id, client) &&
-		    !put_subscriptions(answer, session, vmq_request_get(request, "filter"),
-		                       progress))
+		    !put_subscriptions(answer, session, request, progress))
 			break;
 		progress->position = next;
 	}
@@ -297,7 +313,7 @@ run_client(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	}
 	if (begin_session(progress, session))
 		put_details(answer, session);
-	if (put_subscriptions(answer, session, NULL, progress)) {
+	if (put_subscriptions(answer, session, request, progress)) {
 		put_drops(answer, session);
 		progress->position = next;
 	}
@@ -440,7 +456,60 @@ run_flapping(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 	return VMQ_ANSWER_DONE;
 }
 
+/* ---- clients that were refused ---- */
+
+/* Of each worker. Anybody can be refused, so there may be many. */
+#define REFUSALS_MOST 50
+
+typedef struct {
+	VmqAnswer  *answer;
+	const char *text;
+	unsigned    n;
+} Refusals;
+
+static bool
+put_refusal(const char *client_id, const RecentEnd *end, void *data)
+{
+	Refusals  *found = data;
+	VmqAnswer *answer = found->answer;
+
+	if (!paging_matches(client_id, found->text) &&
+	    !paging_matches(end->username, found->text) &&
+	    !paging_matches(end->address, found->text))
+		return true;
+	if (++found->n > REFUSALS_MOST) {
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning",
+		                "older refusals are left out; search for a text");
+		return false;
+	}
+	vmq_answer_line(answer, "refused");
+	vmq_answer_text(answer, "client", client_id);
+	vmq_answer_text(answer, "user", end->username);
+	vmq_answer_text(answer, "address", end->address);
+	vmq_answer_number(answer, "ago_s", (vmq_now_ms() - end->at_ms) / 1000);
+	vmq_answer_text(answer, "why", end->why);
+	return true;
+}
+
+static VmqAnswerState
+run_refused(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+            G_GNUC_UNUSED uint64_t *position)
+{
+	recent_foreach_refused(put_refusal,
+	                       &(Refusals){answer, vmq_request_get(request, "text"), 0});
+	return VMQ_ANSWER_DONE;
+}
+
 /* ---- the table ---- */
+
+static const VmqArgument arguments_of_refused[] = {
+	{.name = "text",
+         .value = "TEXT",
+         .is_first = true,
+         .help = "only clients whose identifier, user or address has this text"},
+	{.name = NULL},
+};
 
 static const VmqArgument arguments_of_clients[] = {
 	{.name = "client",
@@ -489,6 +558,7 @@ static const VmqArgument arguments_of_subscriptions[] = {
          .is_first = true,
          .help = "only filters that are like this: * stands for any text, ? for a character"},
 	{.name = "client", .value = "PATTERN", .help = "only those of clients that are like this"},
+	{.name = "topic", .value = "TOPIC", .help = "only filters that match this topic"},
 	{.name = NULL},
 };
 
@@ -513,6 +583,11 @@ const VmqCommand clients_commands[] = {
          .help = "lists the clients that connect again and again",
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_flapping},
+	{.name = "refused",
+         .help = "lists the clients that were refused last, and why",
+         .arguments = arguments_of_refused,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_refused},
 	{.name = "subscriptions",
          .help = "lists subscriptions",
          .arguments = arguments_of_subscriptions,

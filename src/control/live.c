@@ -132,6 +132,23 @@ put_topic(const VmqRequest *request, VmqAnswer *answer, const Traffic *traffic, 
 	return true;
 }
 
+static void
+put_recent(const VmqRequest *request, VmqAnswer *answer, const TrafficRecent *recent)
+{
+	int64_t wall_offset_ms = clock_wall_ms() - clock_monotonic_ms();
+
+	for (unsigned i = 1; i <= MIN(recent->n, TRAFFIC_RECENT); i++) {
+		const TrafficMessage *message = &recent->messages[(recent->n - i) % TRAFFIC_RECENT];
+
+		vmq_answer_line(answer, "recent");
+		vmq_answer_number(answer, "at_ms", wall_offset_ms + message->at_ms);
+		vmq_answer_number(answer, "qos", message->qos);
+		vmq_answer_number(answer, "payload_bytes", message->payload_size);
+		value_put(request, answer, (VmqBytes){message->value, message->value_size},
+		          message->payload_size, VALUE_PREVIEW_BYTES);
+	}
+}
+
 static VmqAnswerState
 put_page(const VmqRequest *request, VmqAnswer *answer, const Traffic *traffic, Paging *paging)
 {
@@ -200,6 +217,30 @@ end_traffic(G_GNUC_UNUSED void *unused, uint64_t position)
 	g_free(walk);
 }
 
+static VmqAnswerState
+run_recent(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+           G_GNUC_UNUSED uint64_t *position)
+{
+	const char *topic = vmq_request_get(request, "topic");
+
+	traffic_begin(vmq_now_ms());
+	if (vmq_topic_is_valid(vmq_bytes(topic)))
+		put_recent(request, answer, traffic_follow(vmq_bytes(topic)));
+	else
+		vmq_answer_error(answer, "\"%s\" is not a topic name", topic);
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument arguments_of_recent[] = {
+	{.name = "topic",
+         .value = "TOPIC",
+         .is_first = true,
+         .is_required = true,
+         .help = "the topic"},
+	VALUE_ARGUMENT,
+	{.name = NULL},
+};
+
 static const VmqArgument arguments[] = {
 	TOPICS_ARGUMENTS,
 	{.name = "topic",
@@ -214,6 +255,12 @@ static const VmqCommand commands[] = {
          .arguments = arguments,
          .flags = VMQ_COMMAND_EACH_WORKER,
          .run = run_traffic,
+         .end = end_traffic},
+	{.name = "recent",
+         .help = "records a topic for a minute, and lists its last messages so far",
+         .arguments = arguments_of_recent,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_recent,
          .end = end_traffic},
 	{.name = NULL},
 };

@@ -49,6 +49,61 @@ traffic_per_minute(const Traffic *traffic, TrafficRate rate, int64_t now_ms)
 	return n_by_span * 60000 / SPAN_MS / CLAMP(passed_ms, 1000, SPAN_MS);
 }
 
+/* ---- topics that are followed ---- */
+
+static GList *
+find_followed(const Traffic *traffic, VmqBytes topic)
+{
+	for (GList *link = traffic->followed.head; link != NULL; link = link->next) {
+		const TrafficRecent *recent = link->data;
+
+		if (recent->topic_size == topic.size &&
+		    memcmp(recent->topic, topic.data, topic.size) == 0)
+			return link;
+	}
+	return NULL;
+}
+
+static void
+add_recent(TrafficRecent *recent, const TrafficTopic *last)
+{
+	TrafficMessage *message = &recent->messages[recent->n++ % TRAFFIC_RECENT];
+
+	message->at_ms = last->at_ms;
+	message->qos = last->qos;
+	message->payload_size = last->payload_size;
+	message->value_size = MIN(last->value_size, sizeof(message->value));
+	if (message->value_size > 0)
+		memcpy(message->value, last->value, message->value_size);
+}
+
+const TrafficRecent *
+traffic_follow(VmqBytes topic)
+{
+	GQueue *followed = &traffic_here->followed;
+	GList  *link = find_followed(traffic_here, topic);
+
+	if (link != NULL) {
+		g_queue_unlink(followed, link);
+		g_queue_push_head_link(followed, link);
+		return link->data;
+	}
+
+	TREE_PATH(path, topic);
+	const TreeNode     *node = tree_find(traffic_here->root, path);
+	const TrafficTopic *last = node != NULL ? node->value : NULL;
+	TrafficRecent      *recent = g_malloc0(sizeof(TrafficRecent) + topic.size);
+
+	recent->topic_size = topic.size;
+	memcpy(recent->topic, topic.data, topic.size);
+	if (last != NULL && last->n_messages > 0)
+		add_recent(recent, last);
+	if (followed->length == TRAFFIC_FOLLOWED)
+		g_free(g_queue_pop_tail(followed));
+	g_queue_push_head(followed, recent);
+	return recent;
+}
+
 /* ---- recording ---- */
 
 static bool
@@ -133,11 +188,14 @@ traffic_record(const VmqMsg *msg, int64_t now_ms)
 
 	TrafficTopic *topic = node->value;
 	bool          is_new = topic->n_messages++ == 0;
+	const GList  *followed = find_followed(traffic, name);
 
 	topic->at_ms = now_ms;
 	topic->qos = msg->qos;
 	count(&topic->rate, span);
 	keep_value(topic, msg_payload(msg));
+	if (followed != NULL)
+		add_recent(followed->data, topic);
 	for (; node->parent != NULL; node = node->parent) {
 		TrafficTopic *above = node->value;
 
@@ -180,6 +238,7 @@ free_all(void *data)
 
 	while (traffic->topics->len > 0)
 		free_last_topic(traffic);
+	g_queue_clear_full(&traffic->followed, g_free);
 	tree_free(traffic->root, NULL);
 	g_ptr_array_unref(traffic->topics);
 	g_free(traffic);

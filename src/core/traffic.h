@@ -38,7 +38,25 @@ typedef struct {
 	uint8_t     qos;
 } TrafficTopic;
 
+/* Of a few topics that are *followed*, the beginnings of the last messages are kept. */
+#define TRAFFIC_FOLLOWED 16
+#define TRAFFIC_RECENT   10
+
 typedef struct {
+	int64_t  at_ms;
+	uint32_t value_size, payload_size;
+	uint8_t  qos, value[200];
+} TrafficMessage;
+
+typedef struct {
+	uint64_t       n; /* ever; message i is at i % TRAFFIC_RECENT */
+	TrafficMessage messages[TRAFFIC_RECENT];
+	size_t         topic_size;
+	uint8_t        topic[];
+} TrafficRecent;
+
+typedef struct {
+	GQueue     followed; /* of TrafficRecent, the one that was asked for last first */
 	TreeNode  *root;
 	GPtrArray *topics; /* of TrafficTopic, each after its parent */
 	int64_t    since_ms;
@@ -52,6 +70,7 @@ void           traffic_end(void);             /* frees the tree in the next turn
 void           traffic_stop(void);            /* when the workers have ended */
 
 /* To be called only if there is a `traffic_here`. */
+const TrafficRecent *traffic_follow(VmqBytes topic);
 void traffic_record(const VmqMsg *msg, int64_t now_ms);
 
 /* On average over the last ten seconds. */

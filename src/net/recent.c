@@ -328,6 +328,18 @@ recent_collect(const char *client_id, GPtrArray *ends)
 	g_ptr_array_sort(ends, by_age);
 }
 
+void
+recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end, void *data),
+                       void *data)
+{
+	for (GList *link = refused[vmq_worker_here()].order.head; link != NULL; link = link->next) {
+		const Past *past = link->data;
+
+		if (!each(past->key, past->ends[0], data))
+			return;
+	}
+}
+
 static void
 visit(Pasts *pasts, void (*each)(const Flapping *flapping, void *data), void *data)
 {

@@ -32,6 +32,10 @@ void recent_note_refusal(const VmqClient *client, const char *why);
 /* Appends the RecentEnd that this worker has of a client, the newest first. */
 void recent_collect(const char *client_id, GPtrArray *ends);
 
+/* The last refusal of each client that this worker remembers, the newest first, until `each` is false. */
+void recent_foreach_refused(bool (*each)(const char *client_id, const RecentEnd *end, void *data),
+                            void *data);
+
 typedef struct {
 	const char      *client_id; /* NULL: an address is flapping */
 	const char      *address;

@@ -427,4 +427,46 @@ def the_client_of_one_tenant_is_disconnected(broker):
     ann.pinged()
 
 
+@test
+@within(240)
+def a_search_finds_clients_that_were_refused(broker):
+    for name in HTML, "other":
+        change(broker, "ban", client=name)
+        client = broker.open()
+        client.connect(name)
+        client.expect(p.CONNACK, reason=0x8A)
+    browser = open_page(broker, "Clients")
+    browser.fill("[aria-label=State]", "refused")
+    browser.sees(".heading", "2 refusals")
+    browser.fill("[aria-label=State]", "any")
+    browser.fill("[type=search]", "IMG")
+    browser.lists(".refused td.main", [HTML])
+    browser.sees(".refused", "banned")
+    look(browser, "refused")
+    browser.click(".refused a")
+    browser.sees("section", "Earlier connections")
+
+
+@test
+@within(240)
+def a_topic_shows_its_subscribers_its_last_messages_and_axes(broker):
+    for name, wanted in (HTML, "+"), ("member", "$share/g/t"), ("other", "t/+"):
+        leave_session(broker, name, wanted)
+    publisher = broker.client("publisher")
+    publisher.published("t", b"20", 1, retain=True)
+    browser = open_page(broker, "Topics")
+    browser.click(".pick", "20")
+    browser.lists(".subscribers a", [HTML, "member"])
+    values = [str(n) for n in range(21, 33)] + [HTML, "37"]
+    for value in values:
+        publisher.published("t", value.encode(), 1)
+    browser.lists(".recent .value", values[::-1][:10])
+    browser.lists(".y-axis span", ["40", "30", "20"])
+    browser.sees(".x-axis", " ago")
+    look(browser, "topic-subscribers")
+    for command in "recent", "subscriptions":
+        assert "not a topic name" in ask(broker, command, topic="#")[0]["error"]
+    assert not any("value" in line for line in ask(broker, "recent", topic="t"))
+
+
 run(given)

@@ -1,13 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* chart.js - a line through numbers */
+/* chart.js - a line through numbers, with its axes */
 import {h} from './dom.js';
+import {duration} from './format.js';
 
-/* `points` are [x, y], each from 0 to 1. */
-export function chart(points, colour) {
-	const places = points.map(([x, y]) => [(100 * x).toFixed(2), (97 - 92 * y).toFixed(2)]);
+/* The time between two lines of the command history. */
+const HISTORY_STEP_S = 5;
+
+const compact = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 12});
+const label = (n) => Math.abs(n) >= 1e15 || (n && Math.abs(n) < 1e-6) ? String(+n.toPrecision(6)) : compact.format(n);
+
+/* Three round numbers at equal distances that enclose the range, the highest first. */
+function ticks(least, most) {
+	const unit = 10 ** Math.floor(Math.log10(most / 2 - least / 2 || Math.abs(most) || 1));
+	for (const step of [1, 2, 3, 5, 10, 20].map((factor) => factor * unit)) {
+		const first = Math.floor(least / step);
+		if ((first + 2) * step >= most)
+			return [2, 1, 0].map((i) => (first + i) * step);
+	}
+	return [most, most / 2 + least / 2, least];
+}
+
+/* `points` are [seconds ago, value], the oldest first. The axis of the values includes those of `range`. */
+export function chart(points, colour, range = []) {
+	const values = [...range, ...points.map(([, value]) => value)], span_s = points[0]?.[0] || 0;
+	const marks = ticks(Math.min(...values), Math.max(...values)), [top, , bottom] = marks;
+	const places = points.map(([ago_s, value]) => [1 - ago_s / span_s, (top - value) / (top - bottom)].map((n) => (100 * n || 0).toFixed(2)));
 	const line = places.map((place) => place.join(' ')).join('L');
-	return h('svg.chart.' + colour, {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
-		places.length > 1 && [h('path.area', {d: `M${places[0][0]} 100L${line}L${places.at(-1)[0]} 100Z`}), h('path.line', {d: 'M' + line})]);
+	return h('div.plot',
+		h('div.y-axis', marks.map((n) => h('span', label(n)))),
+		h('svg.chart.' + colour, {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
+			h('path.grid', {d: 'M0 0H100M0 50H100M0 100H100'}),
+			places.length > 1 && [h('path.area', {d: `M0 100L${line}V100Z`}), h('path.line', {d: 'M' + line})]),
+		h('div.x-axis', h('span', span_s > 0 && duration(span_s < 60 ? Math.ceil(span_s) : span_s + 30) + ' ago'), h('span', 'now')));
 }
 
 /* The sum of all nodes at each time, with the oldest first. Each node has its lines of `history` in this order. */
@@ -23,6 +47,5 @@ export function add_up(history, ...keys) {
 
 /* Totals of add_up(), with zero at the bottom. */
 export function history_chart(totals, colour) {
-	const most = Math.max(1, ...totals) * 1.1;
-	return chart(totals.map((n, i) => [i / (totals.length - 1), n / most]), colour);
+	return chart(totals.map((n, i) => [(totals.length - 1 - i) * HISTORY_STEP_S, n]), colour, [0, 2]);
 }

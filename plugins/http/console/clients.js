@@ -2,9 +2,9 @@
 /* clients.js - the page that searches, sorts and pages through all clients */
 import {ask, link} from './api.js';
 import {h, patch} from './dom.js';
-import {count, duration, number, sum} from './format.js';
+import {ago, count, duration, number, sum} from './format.js';
 import {Paging} from './paging.js';
-import {client_link, errors, heading, search, select, table} from './parts.js';
+import {NODE, client_link, errors, heading, search, section, select, table} from './parts.js';
 import {poll} from './poll.js';
 
 const amount = (key) => (line) => line[key] > 0 && number(line[key]);
@@ -24,9 +24,19 @@ const COLUMNS = {
 	dropped: {title: 'Dropped', kind: 'number', get: amount('dropped')},
 };
 
+function refusals(answer) {
+	const lines = answer.of('refused').sort((a, b) => a.ago_s - b.ago_s);
+	return section('Refused', answer.of('warning')[0]?.warning, errors(answer), h('div.card.list.refused', table([
+		{title: 'Client', kind: 'main', get: (line) => line.client ? client_link(line.client) : h('i.soft', 'no identifier')},
+		COLUMNS.user, COLUMNS.address, NODE,
+		{title: 'Why', kind: 'text', get: (line) => line.why},
+		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
+	], lines, 'No such client was refused lately.')));
+}
+
 export function show({text, state, by, reverse}, signal) {
 	const view = {text, state, by: Object.hasOwn(COLUMNS, by) ? by : 'client', reverse: reverse === 'true'};
-	const paging = new Paging(50), list = h('div.card.list'), total = h('span'), trouble = h('div');
+	const paging = new Paging(50), list = h('div.card.list'), total = h('span'), trouble = h('div'), refused = h('div');
 
 	function choose(changes) {
 		Object.assign(view, changes);
@@ -45,14 +55,21 @@ export function show({text, state, by, reverse}, signal) {
 
 	const update = poll(signal, 5000, async () => {
 		const asked = {...view, after: paging.after, count: paging.count};
+		const only_refused = asked.state === 'refused';
+		const found = (only_refused || (asked.text && (asked.state ?? 'any') === 'any')) && await ask('refused', {text: asked.text});
+		patch(refused, (only_refused || (found && found.of('refused').length > 0)) ? refusals(found) : null);
+		list.hidden = trouble.hidden = order.hidden = only_refused;
+		if (only_refused)
+			return patch(total, count(found.of('refused').length, 'refusal'));
 		const answer = await ask('find', asked), n = sum(answer.of('page'), 'total');
 		const page = paging.merge(answer.of('client'), answer.of('page'), asked.reverse);
 		patch(total, count(n, 'client'), asked.text ? ' found' : '');
 		patch(trouble, errors(answer));
 		patch(list, table(Object.entries(COLUMNS).map(sortable), page.rows,
-			asked.text ? `No identifier, user or address contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
+			asked.text ? `No identifier, user or address of a session contains “${asked.text}”.` : 'There are no clients.'), paging.buttons(page, n, update));
 	});
 	return [heading('Clients', total, search('Identifier, user or address', text, (text) => choose({text})),
-		select({'aria-label': 'State', onchange: (event) => choose({state: event.target.value})}, {any: 'All', connected: 'Connected', away: 'Away'}, state),
-		order), trouble, list];
+		select({'aria-label': 'State', onchange: (event) => choose({state: event.target.value})},
+			{any: 'All', connected: 'Connected', away: 'Away', refused: 'Refused'}, state),
+		order), trouble, list, refused];
 }

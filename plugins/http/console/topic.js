@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* topic.js - one topic beside the tree: its last value, a chart of its numbers, and its retained message */
+/* topic.js - one topic beside the tree: its last messages, a chart of their numbers, and its subscribers */
 import {ask, change, link, may} from './api.js';
 import {merge_traffic} from './branch.js';
 import {chart} from './chart.js';
 import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
-import {ago, bytes, count, duration, number, rate} from './format.js';
-import {button, errors, facts, field} from './parts.js';
-import {numbers, payload} from './payload.js';
+import {ago, by, bytes, clock, count, duration, number, rate} from './format.js';
+import {button, client_link, errors, facts, field} from './parts.js';
+import {numbers, payload, preview} from './payload.js';
 import {poll} from './poll.js';
 
 /* At most one is taken in a second. */
 const MAX_SAMPLES = 300;
+const MAX_RECENT = 10;
+const MAX_SUBSCRIBERS = 20;
 
 function ask_to_clear(topic, has_own, then) {
 	ask_first({title: `Clear the retained ${has_own ? 'message of' : 'messages below'} ${topic}?`, action: 'Clear', is_harmful: true, then,
@@ -35,9 +37,21 @@ function draw_chart(view, redraw) {
 	return h('div.series',
 		paths[0] !== '' && h('div.chips', paths.map((one) => h('button.chip', {'aria-pressed': String(one === path), onclick: pick(one)}, one))),
 		span_ms > 0 ? [
-			chart(samples.map((sample, i) => [(sample.at_ms - samples[0].at_ms) / span_ms, most > least ? (values[i] - least) / (most - least) : .5]), 'accent'),
-			h('div.spread.soft', h('small', 'last ', duration(span_ms / 1000)), h('small', `from ${least} to ${most}`))] :
+			chart(samples.map((sample, i) => [(performance.now() - sample.at_ms) / 1000, values[i]]), 'accent'),
+			h('small.soft', `from ${least} to ${most}`)] :
 			h('small.soft', 'A chart begins with the next message.'));
+}
+
+const draw_recent = (lines) => lines.length > 1 && [h('h3', 'Last messages'), h('ul.lines.recent', lines.map((line) =>
+	h('li', h('small.soft', clock(line.at_ms).slice(0, 8)), h('span.value', preview(line)), h('small.soft', 'QoS ' + line.qos))))];
+
+function draw_subscribers(answer) {
+	const lines = answer.of('subscription').sort(by('client'));
+	return [h('h3', 'Subscribers'), errors(answer), h('ul.lines.subscribers',
+		lines.slice(0, MAX_SUBSCRIBERS).map((line) =>
+			h('li', client_link(line.client), h('span.value', {title: line.filter}, line.filter), h('small.soft', 'QoS ' + line.qos))),
+		!answer.lines.length && h('li.soft', 'No subscription matches this topic.'),
+		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', 'There are more; vibemqctl subscriptions --topic lists all.'))];
 }
 
 function draw(view, {topic, redraw, on_cleared}) {
@@ -53,6 +67,7 @@ function draw(view, {topic, redraw, on_cleared}) {
 		retained && live && (is_same ? h('small.soft', 'This message is retained.') :
 			[h('h3', 'Retained ', h('span.soft', ago(retained.ago_s))), payload(retained)]),
 		retained?.expires_after_s != null && h('small.soft', 'The retained message expires in ', duration(retained.expires_after_s), '.'),
+		draw_recent(view.recent), view.subscribers && draw_subscribers(view.subscribers),
 		h('footer',
 			may('change') && h('a.button.small', {href: link('publish', {topic})}, 'Publish'),
 			h('a.button.small', {href: link('trace', {topic: last ? topic : topic + '/#'})}, 'Trace'),
@@ -63,19 +78,25 @@ function draw(view, {topic, redraw, on_cleared}) {
 
 export function show_topic(topic, signal, on_change, on_close) {
 	const view = {samples: []}, body = h('div.stack.loads');
-	const redraw = () => patch(body, draw(view, {topic, redraw, on_cleared}));
+	const redraw = () => view.answers && patch(body, draw(view, {topic, redraw, on_cleared}));
 	function on_cleared() {
 		update();
 		on_change();
 	}
 	const update = poll(signal, 1000, async () => {
 		const values = may('payloads');
-		view.answers = await Promise.all([ask('traffic', {topic, values}), ask('retained', {filter: topic, values, limit: 1})]);
+		view.answers = await Promise.all([ask('traffic', {topic, values}), ask('retained', {filter: topic, values, limit: 1}),
+			ask('recent', {topic, values})]);
+		view.recent = view.answers[2].of('recent').sort((a, b) => b.at_ms - a.at_ms).slice(0, MAX_RECENT);
 		view.live = merge_traffic(view.answers[0].of('traffic'));
 		view.retained = view.answers[1].of('retained')[0];
 		const last = view.live || view.retained, messages = view.live?.messages || 0;
 		if (last && messages !== view.samples.at(-1)?.messages)
 			view.samples = [...view.samples.slice(1 - MAX_SAMPLES), {messages, at_ms: performance.now(), numbers: numbers(last)}];
+		redraw();
+	});
+	poll(signal, 10000, async () => {
+		view.subscribers = await ask('subscriptions', {topic, limit: MAX_SUBSCRIBERS + 1});
 		redraw();
 	});
 	return h('article.card.topic', h('header', h('h2.name.code', topic), button('Close', on_close, 'small')), body);
