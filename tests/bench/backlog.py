@@ -5,6 +5,7 @@ Every queue is drained in the end, and each message must come once, in order and
 """
 import argparse
 import concurrent.futures
+import ctypes
 import json
 import math
 import os
@@ -17,9 +18,9 @@ from brokers import LIMITS, Durable, Vibemqd, our_version
 from lib import packet as p
 from lib.cluster import await_whole
 from lib.daemon import BUILD, Daemon, die_with_parent
-from lib.dead_nodes import crash, find_session
+from lib.dead_nodes import SESSION, crash, find_session
 from lib.pair import Secured
-from machine import TICKS_PER_S, describe
+from machine import describe
 from rabbitmq import rabbitmq
 
 ROWS = ("memory", "cpu", "start", "acks", "connack", "failover", "short")
@@ -42,8 +43,9 @@ def sequence(address, *words):
 
 
 def cpu_s(pid):
-    with open("/proc/%d/stat" % pid, encoding="utf-8") as file:
-        return sum(map(int, file.read().rpartition(")")[2].split()[11:13])) / TICKS_PER_S
+    clock = ctypes.c_int()
+    assert ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) == 0
+    return time.clock_gettime(clock.value)
 
 
 def peak_mib(pid):
@@ -103,9 +105,8 @@ def compare_costs(options):
 
 def p99_ms_during(daemon, step):
     """Of acknowledgements that wait for the disk, as their messages are for another absent client."""
-    receiver = daemon.client("other", version=4, clean=False)
-    if not receiver.connack.session_present:
-        receiver.subscribed("other", qos=1)
+    receiver = daemon.client("other", properties=SESSION["properties"])
+    receiver.subscribed("other", qos=1)
     receiver.socket.close()
     publisher, times = daemon.client("probe"), []
 
