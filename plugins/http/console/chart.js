@@ -7,7 +7,12 @@ import {duration} from './format.js';
 const HISTORY_STEP_S = 5;
 
 const compact = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 12});
-const label = (n) => Math.abs(n) >= 1e15 || (n && Math.abs(n) < 1e-6) ? String(+n.toPrecision(6)) : compact.format(n);
+
+/* 20K, but 1013.2 */
+function label(n) {
+	const plain = String(+n.toPrecision(12)), short = compact.format(n);
+	return short.length < plain.length ? short : plain;
+}
 
 /* Three round numbers at equal distances that enclose the range, the highest first. */
 function ticks(least, most) {
