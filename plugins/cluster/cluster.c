@@ -5,6 +5,7 @@
 #include "choice.h"
 #include "commands.h"
 #include "entries.h"
+#include "failover/backlogs.h"
 #include "failover/drain.h"
 #include "failover/member.h"
 #include "failover/stand_in.h"
@@ -603,6 +604,8 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	if (!protect(cluster, conf, error) ||
 	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
 		return false;
+	if (cluster->member == NULL)
+		backlogs_do_without_member(cluster);
 	vmq_set_node_id(cluster->host, is_stand_in ? cluster->key : cluster->node_id);
 	return true;
 }

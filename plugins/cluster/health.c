@@ -109,6 +109,22 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 }
 
 static void
+check_segments(const Cluster *cluster, VmqHealth *health)
+{
+	DepotStatus status = member_get_segments(cluster->member);
+
+	if (status.n_away > 0)
+		vmq_health_report(health, VMQ_DEGRADED, "segments_away", NULL,
+		                  "long queues wait for %u segments that no node in reach has: start "
+		                  "or reconnect %s",
+		                  status.n_away, status.absent);
+	if (status.n_short > 0)
+		vmq_health_report(health, VMQ_DEGRADED, "segments_short",
+		                  "wait; if this lasts, check the disks and logs of all nodes",
+		                  "%u segments of long queues have too few copies", status.n_short);
+}
+
+static void
 check(void *state, VmqHealth *health)
 {
 	const Cluster *cluster = state;
@@ -126,6 +142,7 @@ check(void *state, VmqHealth *health)
 		                  "%s has no cluster map, so nothing fails over",
 		                  member_get_old_node(cluster->member));
 	check_journals(cluster, agent, agent_get_map(agent), health);
+	check_segments(cluster, health);
 }
 
 void

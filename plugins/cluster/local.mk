@@ -83,6 +83,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/replication/keeper_memory.c plugins/cluster/replication/keeper_priv.h \
 	plugins/cluster/failover/absent.c plugins/cluster/failover/absent.h \
 	plugins/cluster/failover/adoption.c plugins/cluster/failover/adoption.h \
+	plugins/cluster/failover/backlogs.c plugins/cluster/failover/backlogs.h \
 	plugins/cluster/failover/channel.c plugins/cluster/failover/channel.h \
 	plugins/cluster/failover/contacts.c plugins/cluster/failover/contacts.h \
 	plugins/cluster/failover/drain.c plugins/cluster/failover/drain.h \
@@ -108,7 +109,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/restart.c plugins/cluster/restart.h
 cluster_la_CFLAGS = $(CLUSTER_CFLAGS)
 cluster_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-cluster_la_LIBADD = libengines.la libagent.la libremote.la $(GLIB_LIBS)
+cluster_la_LIBADD = libengines.la libdepot.la libagent.la libremote.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 ENGINE_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/cluster
@@ -221,3 +222,4 @@ tests_fuzz_fuzz_gossip_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_gossip_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
 include plugins/cluster/store/local.mk
+include plugins/cluster/segments/local.mk

@@ -124,6 +124,23 @@ find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 	return NULL;
 }
 
+static char *
+find_weak_segments(const Cluster *cluster)
+{
+	DepotStatus status = member_get_segments(cluster->member);
+
+	if (status.untold != NULL)
+		return g_strdup_printf("%s has not told yet which segments it has", status.untold);
+	if (status.n_away > 0)
+		return g_strdup_printf("%u segments of long queues are out of reach: start or reconnect %s",
+		                       status.n_away, status.absent);
+	if (status.n_single > 0)
+		return g_strdup_printf("%u segments of long queues have only one copy: if that lasts, "
+		                       "check that a second node has a disk with room",
+		                       status.n_single);
+	return NULL;
+}
+
 /* Why the loss of some node would not be survived, to be freed; NULL: it would. */
 static char *
 find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
@@ -151,7 +168,7 @@ find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 			                       "check `takeover` and the log of that node",
 			                       journal->origin);
 	}
-	return NULL;
+	return find_weak_segments(cluster);
 }
 
 bool
@@ -267,7 +284,7 @@ may_remove(const Agent *agent, const char *name, bool force, VmqAnswer *answer)
 
 /* All of them or none: a command that was refused must have given up no disk. */
 static bool
-begin_removal(Agent *agent, char **names, bool force, VmqAnswer *answer)
+begin_removal(const Cluster *cluster, Agent *agent, char **names, bool force, VmqAnswer *answer)
 {
 	if (*names == NULL) {
 		vmq_answer_error(answer, "name a member: see `vibemqctl cluster`");
@@ -280,6 +297,12 @@ begin_removal(Agent *agent, char **names, bool force, VmqAnswer *answer)
 		vmq_answer_error(answer, "these nodes have all listed copies of a journal, so "
 		                         "acknowledged messages and sessions may be lost without "
 		                         "them. If they never return, add --force");
+		return false;
+	}
+	if (!force && member_get_segments(cluster->member).n_away > 0) {
+		vmq_answer_error(answer, "long queues have segments that no node in reach has, so "
+		                         "acknowledged messages may be lost without these nodes. If "
+		                         "they never return, add --force");
 		return false;
 	}
 	for (char **name = names; *name != NULL; name++)
@@ -301,7 +324,7 @@ run_remove(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	g_auto(GStrv) names = g_strsplit(list, ",", map_find_known_disk(map, list) != 0 ? 1 : -1);
 
 	if (is_first &&
-	    !begin_removal(agent, names, vmq_request_get(request, "force") != NULL, answer))
+	    !begin_removal(state, agent, names, vmq_request_get(request, "force") != NULL, answer))
 		return VMQ_ANSWER_DONE;
 	if (is_first)
 		*position = (uint64_t) vmq_now_ms() + PATIENCE_MS;

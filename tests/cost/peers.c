@@ -46,6 +46,12 @@ member_get_old_node(G_GNUC_UNUSED const Member *member)
 	return NULL;
 }
 
+DepotStatus
+member_get_segments(G_GNUC_UNUSED const Member *member)
+{
+	return (DepotStatus){0};
+}
+
 bool
 member_has_replica(G_GNUC_UNUSED const Member *member, G_GNUC_UNUSED uint64_t journal)
 {

@@ -56,7 +56,7 @@ search_code()
 # ---- layers ----
 
 # Each of them uses only those before it. calls.sh reads this line, too.
-cluster_folders='gossip link store relay ownership migration replication failover'
+cluster_folders='gossip link store relay ownership migration replication segments failover'
 
 # cluster_folders_up_to FILE: its own folder in plugins/cluster, and those before it.
 cluster_folders_up_to()

@@ -252,6 +252,26 @@ agent_find_process(const Agent *agent, uint64_t disk)
 	return contact->process;
 }
 
+uint64_t
+agent_find_heard(const Agent *agent, const MapMember *member, bool *is_stopping)
+{
+	if (member->disk == agent->self.disk) {
+		*is_stopping = agent->self.is_stopping;
+		return agent->self.process;
+	}
+
+	const Contact *contact = roster_find_member(&agent->roster, agent->map, member->disk);
+
+	*is_stopping = contact != NULL && (contact->hello.flags & HELLO_STOPPING) != 0;
+	return contact != NULL ? contact->process : 0;
+}
+
+void
+agent_set_has_segments(Agent *agent, bool has_segments)
+{
+	agent->has_segments = has_segments;
+}
+
 /* The others may have been silent for the same reason, if all volumes have one server. */
 void
 agent_set_disk_hung(Agent *agent, bool is_hung)

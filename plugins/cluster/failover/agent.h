@@ -119,6 +119,9 @@ typedef struct {
 	void (*on_changed)(void *data);
 
 	void (*log)(void *data, AgentLevel level, const char *text);
+
+	/* Whether a dead member, or this one when it leaves, must stay for its segments. May be NULL. */
+	bool (*needs_member)(void *data, const MapMember *member);
 } AgentOps;
 
 typedef struct {
@@ -178,6 +181,11 @@ void agent_set_seeds(Agent *agent, bool are_resolved, const AgentSeed *seeds, un
 /* The process that has the disk of a member, as far as this node knows; 0: it is no member. */
 uint64_t agent_find_process(const Agent *agent, uint64_t disk);
 
+/* The same for a member of the saved map, but 0 unless it is this node or is heard. */
+uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_stopping);
+
+void agent_set_has_segments(Agent *agent, bool has_segments); /* see MapMember */
+
 /* Changes AgentSetup.takes_over. */
 void agent_set_takes_over(Agent *agent, bool takes_over);
 
@@ -234,7 +242,7 @@ bool agent_has_applied(const Agent *agent);
 /* Leads to AGENT_STOPPED, unless the store is away. The host means to end within `within_ms`. */
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
-/* Whether it hands over to nodes that stay, which would lack a journal or a majority if it ended now. */
+/* Whether it hands over to nodes that stay, which would lack data or a majority if it ended now. */
 bool agent_is_indispensable(const Agent *agent);
 
 /* Founds a cluster without waiting for the seeds. False: it, or a node that it hears, knows one. */

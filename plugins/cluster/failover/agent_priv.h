@@ -56,6 +56,7 @@ struct Agent {
 
 	Standing    standing;
 	bool        is_disk_hung;
+	bool        has_segments;
 	GHashTable *failovers; /* that are under way, by journal: see agent_log.c */
 
 	bool       gives_way;   /* see plan.h */

@@ -352,6 +352,9 @@ describe(Agent *agent, const Map *map)
 		.adopted = agent->adopted.id != 0 ? &agent->adopted : NULL,
 		.removed = agent->removed,
 		.forced = agent->forced,
+		.has_segments = agent->has_segments,
+		.needs_member = agent->ops->needs_member,
+		.data = agent->data,
 	};
 }
 

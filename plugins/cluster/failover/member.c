@@ -4,6 +4,7 @@
 
 #include "failover/absent.h"
 #include "failover/adoption.h"
+#include "failover/backlogs.h"
 #include "failover/identity.h"
 #include "failover/own_journal.h"
 #include "failover/roll.h"
@@ -26,6 +27,7 @@ struct Member {
 	uint64_t       process;
 	uint64_t       version; /* of the journal that the broker has read */
 	Introductions *introductions;
+	Backlogs      *backlogs;
 
 	/* NULL until the broker has read its journal. */
 	Keeper     *keeper;
@@ -146,7 +148,7 @@ consider_overtime(Member *member)
 	    member->cluster->stopping || !agent_is_indispensable(member->agent))
 		return;
 	member->overtime_from_ms = 0;
-	vmq_warn("cluster", "the nodes that stay still need a journal or the vote of this one, so "
+	vmq_warn("cluster", "the nodes that stay still need data or the vote of this one, so "
 	                    "stop_overtime is added to drain_timeout: do not kill this node");
 	vmq_sessions_extend_stop((uint32_t) member->config.stop_overtime_ms);
 }
@@ -169,6 +171,7 @@ on_timer(void *data)
 	if (may_lack_nodes(member->agent))
 		seeds_hurry(member->cluster->seeds);
 	agent_set_disk_hung(member->agent, vmq_disk_is_hung());
+	backlogs_tick(member->backlogs, member->agent, member->old_node);
 	agent_tick(member->agent, vmq_now_ms());
 	if (is_deposed(member))
 		return;
@@ -219,7 +222,11 @@ static bool
 on_message(void *data, uint64_t process, VmqBytes message)
 {
 	Member *member = data;
-	bool    is_valid = is_deposed(member) ||
+
+	if (message.size > 0 && message.data[0] == WIRE_SEGMENT)
+		return depot_receive(backlogs_get_depot(member->backlogs), process, message);
+
+	bool is_valid = is_deposed(member) ||
 	                (adoption_receive(member->adoption, process, message) &&
 	                 agent_receive(member->agent, process, message, vmq_now_ms()));
 
@@ -259,6 +266,7 @@ on_saved(void *data)
 	if (is_deposed(member))
 		return;
 	agent_saved(member->agent, vmq_now_ms());
+	backlogs_tick(member->backlogs, member->agent, member->old_node);
 	tend(member);
 }
 
@@ -435,6 +443,12 @@ on_log(void *data, AgentLevel level, const char *text)
 	vmq_log(levels[level], "cluster", "%s", text);
 }
 
+static bool
+needs_member(void *data, const MapMember *other)
+{
+	return depot_needs_member(backlogs_get_depot(((const Member *) data)->backlogs), other);
+}
+
 static const AgentOps agent_ops = {
 	.send = on_send,
 	.save = on_save,
@@ -450,6 +464,7 @@ static const AgentOps agent_ops = {
 	.get_extent = on_get_extent,
 	.on_changed = on_changed,
 	.log = on_log,
+	.needs_member = needs_member,
 };
 
 /* ---- the broker's journal ---- */
@@ -556,6 +571,12 @@ member_has_replica(const Member *member, uint64_t journal)
 	return member->keeper != NULL && keeper_has_replica(member->keeper, journal);
 }
 
+DepotStatus
+member_get_segments(const Member *member)
+{
+	return depot_get_status(backlogs_get_depot(member->backlogs));
+}
+
 const char *
 member_get_old_node(const Member *member)
 {
@@ -646,6 +667,8 @@ member_new(Cluster *cluster, const MemberConfig *config)
 	member->config = *config;
 	member->process = identity_draw();
 	member->introductions = introductions_new(cluster);
+	member->backlogs =
+		backlogs_new(cluster, member->process, 1 + config->n_replicas, &member->contacts);
 	member->status.get_survives = config->get_survives;
 	member->status.survives_gauge =
 		vmq_counter_register("vibemq_cluster_survives",
@@ -660,6 +683,7 @@ member_free(Member *member)
 {
 	if (member == NULL)
 		return;
+	backlogs_free(member->backlogs);
 	contacts_free(member->contacts);
 	keeper_free(member->keeper);
 	stand_ins_free(member->stand_ins);

@@ -6,6 +6,7 @@
  *	keeper.h	the state and the replicas		identity.h	whether they are whole
  *	own_journal.h	the journal of this broker		stand_ins.h	those of dead nodes
  *	absent.h	those that cannot fail over		adoption.h	those from before the map
+ *	backlogs.h	the segments of long queues
  *
  * It tells the peers (directory.h) and the broker what the agent has decided.
  *
@@ -15,6 +16,7 @@
 
 #include "failover/agent.h"
 #include "failover/introductions.h"
+#include "segments/depot.h"
 
 typedef struct {
 	const char *zone; /* NULL: the name */
@@ -34,6 +36,7 @@ void    member_free(Member *member); /* accepts NULL */
 Agent         *member_get_agent(const Member *member); /* NULL: it has not begun, or has ended */
 Introductions *member_get_introductions(const Member *member);
 bool           member_has_replica(const Member *member, uint64_t journal);
+DepotStatus    member_get_segments(const Member *member);
 
 /* A node without a map, because of which nothing fails over; NULL: there is none. */
 const char *member_get_old_node(const Member *member);

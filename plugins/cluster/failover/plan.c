@@ -144,7 +144,7 @@ enter(Plan *plan)
 	g_ref_string_release(member->zone);
 	member->zone = g_ref_string_new(self->zone);
 	member->disk = self->disk;
-	member->process = self->process;
+	member->process = member->segments_process = self->process;
 	member->has_disk = self->has_disk;
 	member->is_leaving = false;
 	map_reindex(plan->draft);
@@ -153,9 +153,10 @@ enter(Plan *plan)
 }
 
 static bool
-is_needed(const MapMember *member, MapLoad load)
+is_needed(const Plan *plan, const MapMember *member, MapLoad load)
 {
-	return load.n_copies > 0 || member->votes;
+	return load.n_copies > 0 || member->votes ||
+	       (plan->in->needs_member != NULL && plan->in->needs_member(plan->in->data, member));
 }
 
 /* Whether this node has a copy that it will be able to delete soon. */
@@ -179,13 +180,13 @@ static bool
 should_go(const Plan *plan, const MapMember *member, MapLoad load, const bool *goes)
 {
 	if (member->disk == plan->self->disk)
-		return plan->in->goal == PLAN_LEAVE && !is_needed(member, load) &&
+		return plan->in->goal == PLAN_LEAVE && !is_needed(plan, member, load) &&
 		       !has_copy_to_delete(plan);
 	if (has_disk(plan->in->removed, member->disk))
 		return has_disk(plan->in->forced, member->disk) ||
 		       find_dependent(plan->map, member->disk, goes) == NULL;
 	return roster_is_member_dead(plan->self->roster, plan->map, member) &&
-	       !is_needed(member, load);
+	       !is_needed(plan, member, load);
 }
 
 static void
@@ -499,6 +500,17 @@ adopt(Plan *plan, const MapJournal *adopted)
 	entry->in_sync = (MapCopies){1, {plan->self->disk}};
 }
 
+/* That keeps earlier versions out, so it waits until none is a member. */
+static void
+tell_of_segments(Plan *plan)
+{
+	uint64_t disk = plan->self->disk;
+	bool     has = plan->in->has_segments && map_find_without_segments(plan->map, disk) == NULL;
+
+	if (map_find_disk(plan->map, disk)->has_segments != has)
+		map_find_disk(edit(plan), disk)->has_segments = has;
+}
+
 static Map *
 make(Plan *plan)
 {
@@ -506,6 +518,7 @@ make(Plan *plan)
 
 	if (!enter(plan))
 		return NULL;
+	tell_of_segments(plan);
 	if (in->goal == PLAN_LEAVE && !map_find_disk(plan->map, in->self->disk)->is_leaving)
 		map_find_disk(edit(plan), in->self->disk)->is_leaving = true;
 	for (unsigned i = 0; i < in->map->n_journals; i++)

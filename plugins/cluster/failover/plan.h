@@ -67,6 +67,10 @@ typedef struct {
 	const MapJournal *adopted;   /* one that is to enter it as draining, or NULL */
 	const GArray     *removed;   /* disks of members that an operator removes */
 	const GArray     *forced;    /* those of them for which data may be lost */
+
+	bool has_segments;                                           /* see MapMember */
+	bool (*needs_member)(void *data, const MapMember *member); /* see AgentOps */
+	void *data;
 } PlanInput;
 
 /* A draft of the next map; NULL: there is nothing to change. */

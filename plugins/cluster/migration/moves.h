@@ -129,3 +129,6 @@ void moves_forget(Moves *moves, const void *peer);
 
 /* Whether no session is moving from this node to another one. */
 bool moves_have_left(const Moves *moves);
+
+/* Whether this move from this node has not ended. */
+bool moves_is_leaving(const Moves *moves, uint64_t number);

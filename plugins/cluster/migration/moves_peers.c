@@ -286,3 +286,9 @@ moves_on_overdue(void *data)
 			is_new && !move->is_let_go ? ", so the session cannot move on" : "",
 			missing != NULL ? missing : move->other);
 }
+
+bool
+moves_is_leaving(const Moves *moves, uint64_t number)
+{
+	return g_hash_table_contains(moves->leaving, &number);
+}

@@ -382,3 +382,23 @@ peer_moves_observe(Observers *observers, Moves *moves)
 	observers_add(observers, PEER_EVENT_EXPECTED, on_expected, moves);
 	observers_add(observers, PEER_EVENT_FREED, on_freed, moves);
 }
+
+bool
+peers_keep_forgotten_session(const Cluster *cluster)
+{
+	FOR_EACH_PEER (peer, cluster) {
+		const Spool *spool = peer_get_spool(peer);
+
+		for (unsigned i = 0; peer_is_listed(peer) && i < spool_get_length(spool); i++) {
+			uint64_t      number;
+			const VmqMsg *msg = spool_get_message(spool, i, &number);
+			MoveMessage   message;
+
+			if (move_message_is(vmq_msg_get_topic(msg)) &&
+			    move_message_read(vmq_msg_get_payload(msg), &message) &&
+			    message.type == MOVE_STATE && !moves_is_leaving(cluster->moves, message.number))
+				return true;
+		}
+	}
+	return false;
+}

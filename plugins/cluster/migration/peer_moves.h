@@ -24,3 +24,6 @@ bool peer_takes_sessions(const Peer *peer);
  * there; call this again then. A listed peer must have said over its present links that none does.
  */
 bool peer_may_send_sessions(Peer *peer);
+
+/* Whether a spool has records of a session whose move has ended here, and with it the use of its segments. */
+bool peers_keep_forgotten_session(const Cluster *cluster);

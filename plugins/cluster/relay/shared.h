@@ -145,6 +145,7 @@ struct Cluster {
 	bool        is_listed, is_draining;      /* what the directory says of it */
 	bool        is_delivering, is_drained;   /* see drain.h */
 	bool        is_fenced, lacks_copy;       /* see roll.h */
+	bool        has_old_member;              /* one that does not know segments */
 	int64_t     doubts_until_ms;             /* see note_standstill() in member.c */
 	const char *awaited;                     /* likewise; NULL: acknowledgements flow */
 

@@ -41,6 +41,9 @@ typedef struct {
 	bool     votes;      /* in the built-in store */
 	bool     is_leaving; /* it hands everything over, and gets nothing new */
 	GBytes  *unknown;    /* fields of later versions, which are passed on; may be NULL */
+
+	uint64_t segments_process; /* the last one of a version that knows segments */
+	bool     has_segments; /* it says that the cluster has some. Earlier versions refuse such a map. */
 } MapMember;
 
 /* An active journal takes new sessions. A draining one gives them away, and then leaves the map. */
@@ -102,6 +105,12 @@ MapJournal *map_find_journal(const Map *map, uint64_t id);
 /* The disk of the member or lost node with this name; 0: there is none. */
 uint64_t map_find_known_disk(const Map *map, const char *name);
 bool     map_is_lost(const Map *map, uint64_t disk);
+
+bool map_knows_segments(const MapMember *member);
+bool map_has_segments(const Map *map); /* any member says so */
+
+/* A member of an earlier version, other than that with this disk; NULL: there is none. */
+const MapMember *map_find_without_segments(const Map *map, uint64_t own_disk);
 
 /* Call this after changing a name, a disk or an id in a draft that has been searched. */
 void map_reindex(Map *draft);

@@ -16,6 +16,7 @@ typedef enum {
 	WIRE_PART,      /* replication/stream.h */
 	WIRE_RECEIPT,
 	WIRE_RECALL, /* failover/recall.h */
+	WIRE_SEGMENT, /* segments/memo.h */
 } WireType;
 
 #define WIRE_CHECKSUM_BYTES 8

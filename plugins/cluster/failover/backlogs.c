@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backlogs.c - gives the depot the shelf, the queues of the broker, and the agent's links */
+#include "failover/backlogs.h"
+
+#include "migration/peer_moves.h"
+
+#define LOG_INTERVAL_MS 60000
+
+struct Backlogs {
+	Cluster         *cluster;
+	Contacts *const *contacts;
+	const Agent     *agent;
+	Depot           *depot;
+	VmqTimer        *timer;
+	GHashTable      *calls; /* a set of those that the broker has not answered */
+	bool             is_starting;
+	const char      *old_node; /* because of which nothing is sealed; interned */
+	VmqCounter       n_short, n_away, n_repaired;
+};
+
+typedef struct {
+	Backlogs *backlogs;
+	uint64_t  ticket;
+} Call;
+
+/* ---- what the depot asks for ---- */
+
+static Call *
+add_call(Backlogs *backlogs, uint64_t ticket)
+{
+	Call *call = g_new(Call, 1);
+
+	*call = (Call){backlogs, ticket};
+	g_hash_table_add(backlogs->calls, call);
+	return call;
+}
+
+static void
+on_answer(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
+{
+	const Call *call = data;
+
+	depot_answer(call->backlogs->depot, call->ticket, result, blocks, why);
+	g_hash_table_remove(call->backlogs->calls, call);
+}
+
+static void
+on_load(void *data, uint64_t ticket, const VmqSegmentName *name, uint64_t offset)
+{
+	if (offset == DEPOT_WHOLE)
+		vmq_shelf_get(name, on_answer, add_call(data, ticket));
+	else
+		vmq_shelf_read(name, offset, on_answer, add_call(data, ticket));
+}
+
+static void
+on_store(void *data, uint64_t ticket, const VmqSegmentName *name, GBytes *file)
+{
+	vmq_shelf_put(name, file, on_answer, add_call(data, ticket));
+}
+
+static void
+on_remove(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
+{
+	vmq_shelf_remove(name);
+}
+
+/* Until the replicas are renewed, they may have names that the restored journal lacks. */
+static void
+on_synced(void *data)
+{
+	const Cluster *cluster = ((const Call *) data)->backlogs->cluster;
+	bool           knows_all = cluster->stage == CLUSTER_STARTED && !cluster->stopping &&
+	                 !peers_keep_forgotten_session(cluster);
+
+	on_answer(knows_all ? VMQ_SEGMENT_OK : VMQ_SEGMENT_AWAY, NULL, NULL, data);
+}
+
+static void
+on_sync(void *data, uint64_t ticket)
+{
+	vmq_segments_sync(((const Backlogs *) data)->cluster->host, on_synced, add_call(data, ticket));
+}
+
+static void
+on_send(void *data, uint64_t process, VmqBytes message)
+{
+	Contacts *contacts = *((const Backlogs *) data)->contacts;
+
+	if (contacts != NULL)
+		contacts_send(contacts, process, message, false);
+}
+
+static uint64_t
+on_find(void *data, const MapMember *member, bool *is_stopping)
+{
+	return agent_find_heard(((const Backlogs *) data)->agent, member, is_stopping);
+}
+
+static void
+on_wake(void *data)
+{
+	vmq_timer_set(((const Backlogs *) data)->timer, 0);
+}
+
+static void
+on_damaged(G_GNUC_UNUSED void *data, const char *why)
+{
+	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+	                 "a segment on this node is damaged or missing, and is replaced if another "
+	                 "node has it: %s",
+	                 why != NULL ? why : "check the disk");
+}
+
+static void
+on_repaired(void *data, VmqSegmentResult result, const char *why)
+{
+	const Backlogs *backlogs = data;
+
+	if (result == VMQ_SEGMENT_OK)
+		vmq_counter_add(backlogs->n_repaired, 1);
+	else if (!backlogs->cluster->stopping)
+		vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+		                 "a segment has too few copies, and cannot get another one yet: %s", why);
+}
+
+static const DepotOps depot_ops = {on_send, on_find, on_load,    on_store,   on_remove,
+                                   on_sync, on_wake, on_damaged, on_repaired};
+
+/* ---- what the queues ask for. Without a depot they have only the shelf. ---- */
+
+static void
+on_put(void *depot, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
+{
+	if (depot != NULL)
+		depot_put(depot, name, file, done, data);
+	else
+		vmq_shelf_put(name, file, done, data);
+}
+
+static void
+on_read(void *depot, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data)
+{
+	if (depot != NULL)
+		depot_read(depot, name, offset, done, data);
+	else
+		vmq_shelf_read(name, offset, done, data);
+}
+
+static void
+on_used(void *depot, const VmqSegmentName *name)
+{
+	if (depot != NULL)
+		depot_use(depot, name);
+}
+
+static void
+on_unused(void *depot, const VmqSegmentName *name, bool is_private)
+{
+	if (depot != NULL)
+		depot_unuse(depot, name, is_private);
+	else if (is_private)
+		vmq_shelf_remove(name);
+}
+
+static const VmqSegmentOps segment_ops = {on_put, on_read, on_used, on_unused};
+
+/* Sessions that never move have their segments as on a single broker. */
+void
+backlogs_do_without_member(const Cluster *cluster)
+{
+	if (!cluster->move_sessions)
+		return;
+	vmq_segments_take_over(cluster->host, &segment_ops, NULL);
+	if (cluster->stand_in == NULL)
+		vmq_segments_set_mode(cluster->host, VMQ_SEGMENTS_READ);
+}
+
+/* ---- the member ---- */
+
+/* By the map, so it does not matter who is running. */
+static void
+choose_mode(Backlogs *backlogs, const Map *map, const char *old_node)
+{
+	Cluster         *cluster = backlogs->cluster;
+	const MapMember *old = map_find_without_segments(map, agent_get_disk(backlogs->agent));
+
+	cluster->has_old_member = old != NULL;
+	old_node = g_intern_string(old != NULL ? old->name : old_node);
+	if (old_node != NULL && backlogs->old_node == NULL && vmq_shelf_exists())
+		vmq_info("cluster",
+		         "node %s cannot keep segments, so long queues stay in memory and have "
+		         "lower limits until that node is upgraded",
+		         old_node);
+	backlogs->old_node = old_node;
+	vmq_segments_set_mode(cluster->host, old_node == NULL && vmq_shelf_exists()
+	                                             ? VMQ_SEGMENTS_SEAL
+	                                             : VMQ_SEGMENTS_READ);
+}
+
+static void
+on_shelved(const VmqSegmentName *name, void *depot)
+{
+	depot_add_copy(depot, name);
+}
+
+static void
+on_restored(void *depot)
+{
+	vmq_shelf_foreach(on_shelved, depot);
+	depot_start(depot);
+}
+
+static void
+on_timer(void *data)
+{
+	depot_run(((const Backlogs *) data)->depot, vmq_now_ms());
+}
+
+void
+backlogs_tick(Backlogs *backlogs, Agent *agent, const char *old_node)
+{
+	const Map *map = agent_get_map(agent);
+
+	if (map == NULL)
+		return;
+	backlogs->agent = agent;
+	choose_mode(backlogs, map, old_node);
+	if (!backlogs->is_starting && backlogs->cluster->stage >= CLUSTER_RESTORED) {
+		backlogs->is_starting = true;
+		vmq_segments_sync(backlogs->cluster->host, on_restored, backlogs->depot);
+	}
+	depot_look(backlogs->depot, map, agent_get_disk(agent), vmq_now_ms());
+	depot_run(backlogs->depot, vmq_now_ms());
+
+	DepotStatus status = depot_get_status(backlogs->depot);
+
+	agent_set_has_segments(agent, status.has_segments);
+	vmq_counter_add(backlogs->n_short, status.n_short - vmq_counter_read(backlogs->n_short));
+	vmq_counter_add(backlogs->n_away, status.n_away - vmq_counter_read(backlogs->n_away));
+}
+
+Depot *
+backlogs_get_depot(const Backlogs *backlogs)
+{
+	return backlogs->depot;
+}
+
+Backlogs *
+backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *const *contacts)
+{
+	Backlogs *backlogs = g_new0(Backlogs, 1);
+
+	backlogs->cluster = cluster;
+	backlogs->contacts = contacts;
+	backlogs->depot = depot_new(process, n_copies, &depot_ops, backlogs);
+	backlogs->timer = vmq_timer_new(on_timer, backlogs);
+	backlogs->calls = g_hash_table_new_full(NULL, NULL, g_free, NULL);
+	backlogs->n_short = vmq_counter_register("vibemq_cluster_segments_short",
+	                                         "Segments in the cluster that wait for another copy");
+	backlogs->n_away = vmq_counter_register("vibemq_cluster_segments_away",
+	                                        "Segments that no node has which answers");
+	backlogs->n_repaired = vmq_counter_register(
+		"vibemq_cluster_segments_repaired_total",
+		"Segments that this node has copied to another because copies were missing");
+	vmq_segments_take_over(cluster->host, &segment_ops, backlogs->depot);
+	return backlogs;
+}
+
+void
+backlogs_free(Backlogs *backlogs)
+{
+	depot_free(backlogs->depot);
+	vmq_timer_free(backlogs->timer);
+	g_hash_table_unref(backlogs->calls);
+	g_free(backlogs);
+}

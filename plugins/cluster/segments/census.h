@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * census.h - which member has, and which uses, each segment
+ *
+ * Each node tells every other member all its names once, and from then on the changes. What a node knows
+ * of others may be out of date, so it never decides that a segment is missing, or is not used.
+ *
+ * Pure.        Owner: the depot, whose other parts also get the time and the host from here.
+ */
+#pragma once
+
+#include "segments/host.h"
+#include "segments/memo.h"
+
+typedef enum {
+	CENSUS_HAS = 1,
+	CENSUS_DAMAGED = 2, /* with HAS: the copy does not count, but other blocks of it may be good */
+	CENSUS_USES = 4,
+	CENSUS_PUTS = 8,   /* the first copies are being made */
+	CENSUS_ENDED = 16, /* only in news: no journal can have the name, so delete the copy */
+} CensusBits;
+
+/* A member that knows segments. Only the census changes it. */
+typedef struct {
+	uint64_t         disk, process;
+	const MapMember *member; /* NULL only for this node, while it is none */
+	bool             is_heard, is_stopping;
+	bool             is_known; /* this process has told all its names */
+	GHashTable      *names;    /* to CensusBits */
+
+	/* A node draws a higher token whenever it has forgotten the names of the other one. */
+	uint64_t    own_token, its_token;
+	uint64_t    taken_id;
+	GHashTable *untold; /* names, to CENSUS_ENDED or 0 */
+	GByteArray *news;   /* that it has not confirmed; NULL: none */
+	uint64_t    news_id;
+	int64_t     repeat_ms;
+	bool        is_greeted;
+} Fellow;
+
+typedef struct {
+	const DepotOps *ops;
+	void           *data;
+	int64_t         now_ms;
+	uint64_t        last_id; /* of requests, tickets and tokens */
+	Map            *map;
+	Fellow         *self;
+	GPtrArray      *fellows; /* with `self` */
+	GHashTable     *by_disk;
+	GQueue          loopback;    /* GBytes: what this node has sent to itself */
+	uint64_t        n_changes;   /* of names */
+	uint64_t        n_upheavals; /* changes of the map, or of the state of a fellow */
+	char           *awaited;     /* a node that has stopped and may soon be back; NULL: none */
+	int64_t         awaited_until_ms;
+} Census;
+
+/* Tables whose keys are names, which they copy. */
+GHashTable *names_new(void);
+void        names_put(GHashTable *names, const void *name, unsigned bits);
+unsigned    names_get(GHashTable *names, const void *name);
+
+void census_init(Census *census, uint64_t process, const DepotOps *ops, void *data);
+void census_clear(Census *census);
+void census_start(Census *census); /* this node knows all its own names */
+void census_look(Census *census, const Map *map, uint64_t own_disk);
+void census_take(Census *census, Fellow *from, const Memo *memo);
+void census_run(Census *census);
+
+/* The bits of this node. */
+void census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear);
+void census_remove_copy(Census *census, const VmqSegmentName *name);
+
+Fellow *census_find(const Census *census, uint64_t process); /* NULL: none */
+void    census_send(Census *census, uint64_t process, Memo memo);
+
+/* A node that does not answer and may have the segment, or any (NULL). NULL: there is none. */
+const char *census_find_absent(const Census *census, const VmqSegmentName *name);
+
+bool     fellow_is_up(const Fellow *fellow);
+bool     fellow_has_disk(const Fellow *fellow);
+bool     fellow_has_copy(const Fellow *fellow, const VmqSegmentName *name); /* an undamaged one */
+uint32_t fellow_rank(const Fellow *fellow, const VmqSegmentName *name); /* the same on all nodes */

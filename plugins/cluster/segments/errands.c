@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* errands.c - asks one member after the other, until a segment is read, or has enough copies */
+#include "segments/errands.h"
+
+#include "segments/request.h"
+
+/* Of each kind. This bounds the memory, and what is on a link. */
+#define ACTIVE_ERRANDS 4
+
+#define MAX_REQUESTS 4 /* of one errand at a time */
+
+typedef struct {
+	ErrandKind     kind;
+	VmqSegmentName name;
+	uint64_t       offset;
+	GBytes        *bytes; /* that are put, or were read */
+	VmqSegmentDone done;
+	void          *data;
+
+	GArray          *asked;       /* disks */
+	uint64_t         n_upheavals; /* of the census, when the first one was asked */
+	Request          requests[MAX_REQUESTS];
+	unsigned         n_done;
+	VmqSegmentResult failure; /* the one that leaves most hope */
+	char            *why;
+} Errand;
+
+/* ---- whom to ask ---- */
+
+static bool
+was_asked(const Errand *errand, const Fellow *fellow)
+{
+	for (guint i = 0; i < errand->asked->len; i++)
+		if (g_array_index(errand->asked, uint64_t, i) == fellow->disk)
+			return true;
+	return false;
+}
+
+static bool
+is_new_zone(const Census *census, const Errand *errand, const char *zone)
+{
+	for (guint i = 0; i < census->fellows->len; i++) {
+		const Fellow *other = census->fellows->pdata[i];
+
+		if (fellow_is_up(other) && fellow_has_disk(other) && !other->is_stopping &&
+		    strcmp(other->member->zone, zone) == 0 &&
+		    (was_asked(errand, other) || fellow_has_copy(other, &errand->name)))
+			return false;
+	}
+	return true;
+}
+
+/* Higher is better; 0: not this one. Each criterion counts only if those before it are equal. */
+static uint64_t
+get_score(const Census *census, const Errand *errand, const Fellow *fellow)
+{
+	bool     has_copy = fellow_has_copy(fellow, &errand->name);
+	bool     is_self = fellow == census->self;
+	uint64_t score = 1;
+
+	if (!fellow_is_up(fellow) || !fellow_has_disk(fellow) || was_asked(errand, fellow))
+		return 0;
+	if (errand->kind == ERRAND_READ) {
+		score = score << 1 | has_copy;
+		score = score << 1 | is_self;
+	} else if ((fellow->is_stopping && !is_self) ||
+	           (errand->kind == ERRAND_COPY && (has_copy || is_self))) {
+		return 0;
+	} else {
+		score = score << 1 | !fellow->is_stopping;
+		score = score << 1 | is_self;
+		score = score << 1 | ((names_get(fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
+		score = score << 1 | is_new_zone(census, errand, fellow->member->zone);
+	}
+	return score << 32 | fellow_rank(fellow, &errand->name);
+}
+
+static void
+ask_next(Census *census, Errand *errand, Request *request)
+{
+	const Fellow *best = NULL;
+	uint64_t      best_score = 0;
+
+	if (errand->asked->len == 0)
+		errand->n_upheavals = census->n_upheavals;
+	for (guint i = 0; i < census->fellows->len; i++) {
+		uint64_t score = get_score(census, errand, census->fellows->pdata[i]);
+
+		if (score > best_score) {
+			best = census->fellows->pdata[i];
+			best_score = score;
+		}
+	}
+	if (best == NULL)
+		return;
+	g_array_append_val(errand->asked, best->disk);
+	request_begin(request, census, best->process,
+	              (Memo){errand->kind == ERRAND_READ ? MEMO_PULL : MEMO_KEEP,
+	                     .offset = errand->offset, .name = errand->name});
+}
+
+/* ---- the result ---- */
+
+/* Takes over `why`. */
+static void
+note_failure(Errand *errand, VmqSegmentResult failure, char *why)
+{
+	static const int hope[] = {[VMQ_SEGMENT_MISSING] = 1,
+	                           [VMQ_SEGMENT_DAMAGED] = 2,
+	                           [VMQ_SEGMENT_LATER] = 3,
+	                           [VMQ_SEGMENT_FULL] = 4,
+	                           [VMQ_SEGMENT_AWAY] = 5};
+
+	if (hope[failure] <= hope[errand->failure]) {
+		g_free(why);
+		return;
+	}
+	g_free(errand->why);
+	errand->failure = failure;
+	errand->why = why;
+}
+
+/* The disks that the map lists for the journal of this node, without those that are about to go. */
+static unsigned
+count_required(const Errands *all)
+{
+	const Census *census = all->census;
+	unsigned      most = 1;
+
+	for (unsigned i = 0; i < census->map->n_journals; i++) {
+		const MapJournal *journal = &census->map->journals[i];
+		unsigned          n = 1;
+
+		if (journal->writer_disk != census->self->disk)
+			continue;
+		for (unsigned k = 0; k < journal->in_sync.n; k++) {
+			const Fellow *other =
+				g_hash_table_lookup(census->by_disk, &journal->in_sync.disks[k]);
+
+			n += other != NULL && fellow_has_disk(other) && !other->is_stopping;
+		}
+		most = MAX(most, n);
+	}
+	return MIN(most, all->n_copies);
+}
+
+/* Everybody who answers has been asked. */
+static VmqSegmentResult
+judge(const Errands *all, Errand *errand)
+{
+	const Census *census = all->census;
+
+	if (errand->n_done >= (errand->kind == ERRAND_PUT ? count_required(all) : 1))
+		return VMQ_SEGMENT_OK;
+	if (errand->kind != ERRAND_READ) {
+		if (errand->failure == VMQ_SEGMENT_OK)
+			note_failure(errand, VMQ_SEGMENT_AWAY,
+			             g_strdup("too few nodes with a disk answer: see `vibemqctl cluster`"));
+		return errand->failure;
+	}
+
+	const char *absent = census_find_absent(census, &errand->name);
+
+	if (absent != NULL)
+		note_failure(errand, VMQ_SEGMENT_AWAY,
+		             g_strdup_printf("no node that answers has a good copy: start or reconnect "
+		                             "%s; if it is gone for good, `vibemqctl cluster remove %s "
+		                             "--force` gives these messages up",
+		                             absent, absent));
+
+	/* A copy may have gone to a node that had been asked already. */
+	if (errand->n_upheavals != census->n_upheavals || census->self->member == NULL)
+		note_failure(errand, VMQ_SEGMENT_AWAY, g_strdup("the members are changing: wait"));
+	note_failure(errand, VMQ_SEGMENT_MISSING, g_strdup("no member of the cluster has a disk"));
+	return errand->failure;
+}
+
+static void
+finish(Errands *all, Errand *errand, VmqSegmentResult result)
+{
+	g_queue_remove(&all->queues[errand->kind], errand);
+	if (errand->kind == ERRAND_PUT) {
+		g_hash_table_remove(all->transfers->offers, &errand->name);
+		census_change(all->census, &errand->name, 0, CENSUS_PUTS);
+	}
+	errand->done(result, errand->kind == ERRAND_READ ? errand->bytes : NULL,
+	             result != VMQ_SEGMENT_OK ? errand->why : NULL, errand->data);
+	for (unsigned i = 0; i < MAX_REQUESTS; i++)
+		request_clear(&errand->requests[i]);
+	g_bytes_unref(errand->bytes);
+	g_array_unref(errand->asked);
+	g_free(errand->why);
+	g_free(errand);
+}
+
+/* Returns whether it goes on. Each request is made again, to the next member, until it succeeds. */
+static bool
+run_errand(Errands *all, Errand *errand)
+{
+	unsigned n_wanted = errand->kind == ERRAND_PUT ? MIN(all->n_copies, MAX_REQUESTS) : 1;
+	bool     is_open = false;
+
+	errand->n_done = 0;
+	for (unsigned i = 0; i < n_wanted; i++) {
+		Request *request = &errand->requests[i];
+
+		request_run(request, all->census);
+		if (request->state == REQUEST_ENDED && request->result != VMQ_SEGMENT_OK) {
+			note_failure(errand, request->result, g_steal_pointer(&request->why));
+			request_clear(request);
+		}
+		if (request->state == REQUEST_NONE)
+			ask_next(all->census, errand, request);
+		is_open |= request->state == REQUEST_OPEN;
+		errand->n_done += request->state == REQUEST_ENDED;
+	}
+	if (is_open)
+		return true;
+	if (errand->kind == ERRAND_READ && errand->n_done > 0)
+		errand->bytes = request_steal_bytes(&errand->requests[0]);
+	if (errand->kind == ERRAND_COPY)
+		all->copied_bytes += errand->requests[0].size;
+	finish(all, errand, judge(all, errand));
+	return false;
+}
+
+/* ---- events ---- */
+
+void
+errands_run(Errands *all)
+{
+	for (GQueue *queue = all->queues; queue < all->queues + N_ERRAND_KINDS; queue++) {
+		guint n_active = 0;
+
+		/* Those that a callback adds wait for the next run. */
+		for (guint n = queue->length; n > 0 && n_active < ACTIVE_ERRANDS; n--)
+			n_active += run_errand(all, g_queue_peek_nth(queue, n_active));
+	}
+}
+
+void
+errands_take(Errands *all, const Fellow *from, const Memo *memo)
+{
+	for (GQueue *queue = all->queues; queue < all->queues + N_ERRAND_KINDS; queue++) {
+		for (guint i = 0; i < MIN(queue->length, ACTIVE_ERRANDS); i++) {
+			Errand *errand = g_queue_peek_nth(queue, i);
+
+			for (unsigned k = 0; k < MAX_REQUESTS; k++)
+				request_take(&errand->requests[k], all->census, from, memo);
+		}
+	}
+}
+
+static void
+add(Errands *all, Errand *errand)
+{
+	errand->asked = g_array_new(false, false, sizeof(uint64_t));
+	g_queue_push_tail(&all->queues[errand->kind], g_memdup2(errand, sizeof(*errand)));
+	all->census->ops->wake(all->census->data);
+}
+
+void
+errands_read(Errands *all, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done,
+             void *data)
+{
+	add(all, &(Errand){ERRAND_READ, *name, offset, NULL, done, data});
+}
+
+void
+errands_put(Errands *all, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
+{
+	g_hash_table_insert(all->transfers->offers, g_memdup2(name, sizeof(*name)), file);
+	census_change(all->census, name, CENSUS_PUTS, 0);
+	add(all, &(Errand){ERRAND_PUT, *name, 0, g_bytes_ref(file), done, data});
+}
+
+void
+errands_copy(Errands *all, const VmqSegmentName *name, VmqSegmentDone done, void *data)
+{
+	for (const GList *link = all->queues[ERRAND_COPY].head; link != NULL; link = link->next)
+		if (memcmp(&((const Errand *) link->data)->name, name, sizeof(*name)) == 0)
+			return;
+	add(all, &(Errand){ERRAND_COPY, *name, 0, NULL, done, data});
+}
+
+void
+errands_clear(Errands *all)
+{
+	for (GQueue *queue = all->queues; queue < all->queues + N_ERRAND_KINDS; queue++) {
+		for (Errand *errand; (errand = g_queue_peek_head(queue)) != NULL;) {
+			note_failure(errand, VMQ_SEGMENT_AWAY, g_strdup("this node stops"));
+			finish(all, errand, VMQ_SEGMENT_AWAY);
+		}
+	}
+}

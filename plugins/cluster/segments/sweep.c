@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sweep.c - deletes this node's copies of segments that no journal names */
+#include "segments/sweep.h"
+
+#define PAUSE_MS 3000
+
+typedef struct {
+	uint64_t    process, id;
+	GHashTable *unused;
+	uint64_t    asked_id, ticket; /* the request that waits for DepotOps.sync; ticket 0: none */
+	int64_t     until_ms;
+} Watch;
+
+static void
+send_names(Census *census, uint64_t process, Memo memo, GHashTable *names)
+{
+	g_autoptr(GByteArray) list = g_byte_array_new();
+	GHashTableIter iter;
+	gpointer       name;
+
+	g_hash_table_iter_init(&iter, names);
+	while (g_hash_table_iter_next(&iter, &name, NULL))
+		g_byte_array_append(list, name, sizeof(VmqSegmentName));
+	memo.bytes = wire_view_array(list);
+	census_send(census, process, memo);
+}
+
+/* ---- the writer of a journal ---- */
+
+static void
+free_watch(void *watch)
+{
+	g_hash_table_unref(((Watch *) watch)->unused);
+	g_free(watch);
+}
+
+static Watch *
+find_watch(const Sweep *sweep, uint64_t process, uint64_t id)
+{
+	for (guint i = 0; i < sweep->watches->len; i++) {
+		Watch *watch = sweep->watches->pdata[i];
+
+		if (watch->process == process && watch->id == id)
+			return watch;
+	}
+	return NULL;
+}
+
+/* It outlasts the sweep, so a late MEMO_WATCH cannot begin it again while its answers count. */
+static Watch *
+add_watch(Sweep *sweep, uint64_t process, const Memo *memo)
+{
+	const Census *census = sweep->census;
+	Watch        *watch = g_new(Watch, 1);
+
+	*watch = (Watch){process, memo->id, names_new(),
+	                 .until_ms = census->now_ms + 3 * MEMO_TIMEOUT_MS};
+	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
+		if (!(names_get(census->self->names, memo->bytes.data + at) & CENSUS_USES))
+			names_put(watch->unused, memo->bytes.data + at, 0);
+	g_ptr_array_add(sweep->watches, watch);
+	return watch;
+}
+
+static void
+take_question(Sweep *sweep, uint64_t process, const Memo *memo)
+{
+	Census *census = sweep->census;
+	Watch  *watch = find_watch(sweep, process, memo->own_token);
+
+	if (watch == NULL && memo->kind == MEMO_WATCH)
+		watch = add_watch(sweep, process, memo);
+	if (watch == NULL || watch->ticket != 0)
+		return;
+	watch->asked_id = memo->id;
+	watch->ticket = ++census->last_id;
+	census->ops->sync(census->data, watch->ticket);
+}
+
+void
+sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced)
+{
+	for (guint i = 0; i < sweep->watches->len; i++) {
+		Watch *watch = sweep->watches->pdata[i];
+
+		if (watch->ticket != ticket)
+			continue;
+		watch->ticket = 0;
+		if (is_synced)
+			send_names(sweep->census, watch->process, (Memo){MEMO_UNUSED, watch->asked_id},
+			           watch->unused);
+	}
+}
+
+void
+sweep_note_use(Sweep *sweep, const VmqSegmentName *name)
+{
+	for (guint i = 0; i < sweep->watches->len; i++)
+		g_hash_table_remove(((Watch *) sweep->watches->pdata[i])->unused, name);
+}
+
+/* ---- the node with the copies ---- */
+
+static void
+set_state(Sweep *sweep, SweepState next)
+{
+	Census *census = sweep->census;
+
+	g_assert(next == SWEEP_IDLE || next == sweep->state + 1);
+	sweep->state = next;
+	sweep->id = ++census->last_id;
+	sweep->repeat_ms = 0;
+	sweep->until_ms = census->now_ms + (next == SWEEP_IDLE ? PAUSE_MS : MEMO_TIMEOUT_MS);
+	g_array_set_size(sweep->awaited, 0);
+	if (next == SWEEP_IDLE)
+		g_hash_table_remove_all(sweep->names);
+	for (unsigned i = 0; next != SWEEP_IDLE && i < census->map->n_journals; i++)
+		g_array_append_val(sweep->awaited, census->map->journals[i].writer);
+}
+
+bool
+sweep_hears_all_journals(const Census *census)
+{
+	bool has_own = false;
+
+	for (unsigned i = 0; i < census->map->n_journals; i++) {
+		const MapJournal *journal = &census->map->journals[i];
+		const Fellow     *writer =
+                        journal->writer_disk == census->self->disk
+				    ? census->self
+				    : g_hash_table_lookup(census->by_disk, &journal->writer_disk);
+
+		if (journal->state != MAP_ACTIVE || writer == NULL || !fellow_is_up(writer) ||
+		    writer->process != journal->writer)
+			return false;
+		has_own |= writer == census->self;
+	}
+	return has_own;
+}
+
+/* What a stopping node has, it would pass on again. */
+static bool
+seems_needed(const Census *census, const VmqSegmentName *name)
+{
+	for (guint i = 0; i < census->fellows->len; i++) {
+		const Fellow *fellow = census->fellows->pdata[i];
+
+		if (fellow_is_up(fellow) && (names_get(fellow->names, name) &
+		                             (CENSUS_USES | (fellow->is_stopping ? CENSUS_HAS : 0))))
+			return true;
+	}
+	return false;
+}
+
+static void
+begin(Sweep *sweep)
+{
+	const Census  *census = sweep->census;
+	GHashTableIter iter;
+	gpointer       name, bits;
+
+	g_hash_table_iter_init(&iter, census->self->names);
+	while (g_hash_table_size(sweep->names) < MEMO_MAX_NAMES &&
+	       g_hash_table_iter_next(&iter, &name, &bits))
+		if ((GPOINTER_TO_UINT(bits) & CENSUS_HAS) && !seems_needed(census, name))
+			names_put(sweep->names, name, 0);
+	set_state(sweep, g_hash_table_size(sweep->names) > 0 ? SWEEP_WATCHING : SWEEP_IDLE);
+	sweep->watch_id = sweep->id;
+	sweep->version = census->map->version;
+}
+
+static void
+take_unused(Sweep *sweep, uint64_t process, const Memo *memo)
+{
+	GHashTable *common = names_new();
+
+	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
+		if (g_hash_table_contains(sweep->names, memo->bytes.data + at))
+			names_put(common, memo->bytes.data + at, 0);
+	g_hash_table_unref(sweep->names);
+	sweep->names = common;
+	for (guint i = sweep->awaited->len; i-- > 0;)
+		if (g_array_index(sweep->awaited, uint64_t, i) == process)
+			g_array_remove_index_fast(sweep->awaited, i);
+}
+
+void
+sweep_take(Sweep *sweep, const Fellow *from, const Memo *memo)
+{
+	if (memo->kind == MEMO_WATCH || memo->kind == MEMO_REPORT)
+		take_question(sweep, from->process, memo);
+	else if (memo->kind == MEMO_UNUSED && memo->id == sweep->id && memo->version == sweep->version)
+		take_unused(sweep, from->process, memo);
+}
+
+static void
+finish(Sweep *sweep)
+{
+	GHashTableIter iter;
+	gpointer       name;
+
+	g_hash_table_iter_init(&iter, sweep->names);
+	while (g_hash_table_iter_next(&iter, &name, NULL))
+		census_remove_copy(sweep->census, name);
+	set_state(sweep, SWEEP_IDLE);
+}
+
+static void
+ask(Sweep *sweep)
+{
+	sweep->repeat_ms = sweep->census->now_ms + MEMO_REPEAT_MS;
+	for (guint i = 0; i < sweep->awaited->len; i++) {
+		uint64_t process = g_array_index(sweep->awaited, uint64_t, i);
+		Memo     memo = {sweep->state == SWEEP_WATCHING ? MEMO_WATCH : MEMO_REPORT, sweep->id,
+		                 .own_token = sweep->watch_id};
+
+		if (memo.kind == MEMO_WATCH)
+			send_names(sweep->census, process, memo, sweep->names);
+		else
+			census_send(sweep->census, process, memo);
+	}
+}
+
+void
+sweep_run(Sweep *sweep)
+{
+	const Census *census = sweep->census;
+	bool          is_over = census->now_ms >= sweep->until_ms;
+
+	for (guint i = sweep->watches->len; i-- > 0;)
+		if (census->now_ms >= ((const Watch *) sweep->watches->pdata[i])->until_ms)
+			g_ptr_array_remove_index_fast(sweep->watches, i);
+	if (sweep->state == SWEEP_IDLE) {
+		if (is_over && sweep_hears_all_journals(census))
+			begin(sweep);
+	} else if (is_over || census->map->version != sweep->version) {
+		set_state(sweep, SWEEP_IDLE);
+	} else if (sweep->awaited->len == 0 && sweep->state == SWEEP_WATCHING) {
+		set_state(sweep, SWEEP_REPORTING);
+	} else if (sweep->awaited->len == 0) {
+		finish(sweep);
+	}
+	if (census->now_ms >= sweep->repeat_ms)
+		ask(sweep);
+}
+
+void
+sweep_init(Sweep *sweep, Census *census)
+{
+	*sweep = (Sweep){census, .names = names_new(),
+	                 .awaited = g_array_new(false, false, sizeof(uint64_t)),
+	                 .watches = g_ptr_array_new_with_free_func(free_watch)};
+}
+
+void
+sweep_clear(Sweep *sweep)
+{
+	g_hash_table_unref(sweep->names);
+	g_array_unref(sweep->awaited);
+	g_ptr_array_unref(sweep->watches);
+}

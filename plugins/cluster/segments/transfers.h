@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * transfers.h - this node's shelf serves the members, and this node like any other
+ *
+ * A *loan* is what was read for a MEMO_PULL, until its last piece is sent. A *fetch* follows a MEMO_KEEP: it
+ * pulls the file from the node that has asked, and stores it. Pure.
+ */
+#pragma once
+
+#include "segments/census.h"
+
+typedef struct {
+	Census     *census;
+	GQueue      loans, fetches;
+	GHashTable *offers; /* name -> borrowed GBytes: new files, which are lent from memory */
+} Transfers;
+
+void transfers_init(Transfers *all, Census *census);
+void transfers_clear(Transfers *all);
+void transfers_take(Transfers *all, const Fellow *from, const Memo *memo);
+void transfers_answer(Transfers *all, uint64_t ticket, VmqSegmentResult result, GBytes *bytes,
+                      const char *why);
+void transfers_run(Transfers *all);
