@@ -26,6 +26,8 @@
     # proxies. By default these are loopback and private networks.
 #    proxy_protocol: false
 #    from:
+    # Whether the user name is the Common Name of a certificate that such a proxy has verified.
+#    proxy_identity: false
     # The versions of MQTT that clients of this listener may use.
 #    protocol_versions: [3.1, 3.1.1, 5.0]
     # Limits for this listener, in addition to those in the section limits: connections (0: no limit),

@@ -276,7 +276,7 @@ operate_apply(const Settings *settings)
 		const SettingsListener *one = &settings->listeners[i];
 		RightsListener          listener = {
 				 .address = g_intern_string(one->address),
-				 .identifies = one->layers.has_tls &&
+				 .identifies = one->layers.proxy_identifies ||
 		                               one->layers.tls.identity != TLS_IDENTITY_NONE,
 				 .allows_anonymous = one->options.allow_anonymous,
                 };

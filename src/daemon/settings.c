@@ -105,6 +105,8 @@ static const VmqOption listener_table[] = {
 	 .help = "clients connect with WebSocket"},
 	{.key = "proxy_protocol", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
 	 .help = "whether a proxy tells the addresses of its clients (PROXY protocol)"},
+	{.key = "proxy_identity", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
+	 .help = "whether the Common Name of a certificate that the proxy has verified is the user"},
 	{.key = "from", .type = VMQ_OPTION_LIST, .reload = true,
 	 .help = "networks of these proxies; by default loopback and private networks"},
 	{.key = "mount_point", .type = VMQ_OPTION_STRING, .reload = true,
@@ -552,8 +554,8 @@ warn_of_other_sites(const VmqConf *conf, const LayerSettings *layers)
 {
 	g_autoptr(GError) warning = NULL;
 
-	if (!layers->has_websocket || layers->origins[0] != NULL || layers->tls.client_ca == NULL ||
-	    layers->tls.identity == TLS_IDENTITY_NONE)
+	if (!layers->has_websocket || layers->origins[0] != NULL ||
+	    !layers_use_certificates(layers))
 		return;
 	vmq_conf_set_error(conf, &warning, "websocket",
 	                   "the page of any site can connect as the user whose certificate the "
@@ -599,7 +601,8 @@ static bool
 read_layers(const VmqConf *conf, LayerSettings *layers, GError **error)
 {
 	layers->has_proxy = vmq_conf_get_bool(conf, "proxy_protocol");
-	if (layers->has_proxy && !is_written(conf, "from"))
+	layers->proxy_identifies = vmq_conf_get_bool(conf, "proxy_identity");
+	if (layers->has_proxy && !layers->proxy_identifies && !is_written(conf, "from"))
 		memcpy(layers->proxies, private_networks, sizeof(private_networks));
 	layers->has_tls = is_written(conf, "tls");
 	layers->has_websocket = is_written(conf, "websocket");

@@ -14,15 +14,38 @@ struct Layers {
 	Networks          *forwarders; /* with X-Forwarded-For; NULL: none */
 	VmqTls            *tls;
 	WebsocketSettings *websocket;
+	bool               proxy_identifies;
 };
+
+bool
+layers_use_certificates(const LayerSettings *settings)
+{
+	return settings->proxy_identifies ||
+	       (settings->tls.client_ca != NULL && settings->tls.identity != TLS_IDENTITY_NONE);
+}
+
+static bool
+check_proxy_identity(const LayerSettings *settings, GError **error)
+{
+	if (!settings->proxy_identifies || (settings->proxies[0] != NULL && !settings->has_tls))
+		return true;
+	g_set_error_literal(
+		error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
+		settings->has_tls
+			? "with proxy_identity, TLS ends at the proxy: remove one of the two"
+			: "proxy_identity needs proxy_protocol: true and the addresses of the "
+			  "proxies in \"from\", because these can log in as any user");
+	return false;
+}
 
 Layers *
 layers_new(const LayerSettings *settings, GError **error)
 {
 	Layers *layers = g_new0(Layers, 1);
-	bool    is_good = true;
+	bool    is_good = check_proxy_identity(settings, error);
 
-	if (settings->has_proxy)
+	layers->proxy_identifies = settings->proxy_identifies;
+	if (is_good && settings->has_proxy)
 		is_good = (layers->proxies = networks_new(settings->proxies, error)) != NULL;
 	if (is_good && settings->forwarders[0] != NULL)
 		is_good = (layers->forwarders = networks_new(settings->forwarders, error)) != NULL;
@@ -64,7 +87,7 @@ layers_apply(const Layers *layers, VmqStream *stream)
 				vmq_stream_get_address(stream));
 			return false;
 		}
-		stream_wrap(stream, proxy_accept, NULL);
+		stream_wrap(stream, proxy_accept, GINT_TO_POINTER(layers->proxy_identifies));
 	}
 	if (layers->tls != NULL)
 		stream_wrap(stream, tls_accept, layers->tls);

@@ -15,6 +15,7 @@
 
 typedef struct {
 	bool        has_proxy;
+	bool        proxy_identifies; /* it tells the names in the certificates of its clients */
 	const char *proxies[LAYERS_MAX_ITEMS + 1]; /* "10.0.0.0/8"; none: nobody may connect */
 
 	bool           has_tls;
@@ -28,6 +29,8 @@ typedef struct {
 } LayerSettings;
 
 typedef struct Layers Layers;
+
+bool layers_use_certificates(const LayerSettings *settings); /* for the names of users */
 
 /* Reads the files that the settings name. NULL with `error` if one cannot be used. */
 Layers *layers_new(const LayerSettings *settings, GError **error);

@@ -16,6 +16,10 @@
 
 static const uint8_t v2_signature[12] = "\r\n\r\n\0\r\nQUIT\n";
 
+enum { HEAD = 16, LOCAL = 0x20, PROXIED = 0x21 };
+enum { UNSPECIFIED = 0, TCP4 = 0x11, TCP6 = 0x21, UNIX_STREAM = 0x31 };
+enum { ITEM_HEAD = 3, CHECKSUM = 3, ITEM_TLS = 0x20, ITEM_COMMON_NAME = 0x22 };
+
 static bool
 begins_with(VmqBytes bytes, const void *prefix, size_t size)
 {
@@ -117,7 +121,6 @@ has_right_checksum(VmqBytes header, size_t place)
 static bool
 has_whole_items(VmqBytes header, size_t at)
 {
-	enum { ITEM_HEAD = 3, CHECKSUM = 3 };
 	size_t checksum_at = 0;
 
 	while (at + ITEM_HEAD <= header.size) {
@@ -133,12 +136,16 @@ has_whole_items(VmqBytes header, size_t at)
 	return at == header.size && (checksum_at == 0 || has_right_checksum(header, checksum_at));
 }
 
+static size_t
+size_of_addresses(uint8_t family)
+{
+	return family == TCP4 ? 12 : family == TCP6 ? 36 : family == UNIX_STREAM ? 216 : 0;
+}
+
 /* Signature, version and command, family and transport, length of what follows: addresses first. */
 static ProxyResult
 parse_v2(VmqBytes bytes, size_t *size, char **address)
 {
-	enum { HEAD = 16, LOCAL = 0x20, PROXIED = 0x21 };
-	enum { UNSPECIFIED = 0, TCP4 = 0x11, TCP6 = 0x21, UNIX_STREAM = 0x31 };
 	const uint8_t *data = bytes.data;
 
 	if (bytes.size < HEAD)
@@ -152,10 +159,7 @@ parse_v2(VmqBytes bytes, size_t *size, char **address)
 	if (data[12] == LOCAL || data[13] == UNSPECIFIED)
 		return PROXY_COMPLETE;
 
-	size_t addresses = data[13] == TCP4          ? 12
-	                   : data[13] == TCP6        ? 36
-	                   : data[13] == UNIX_STREAM ? 216
-	                                             : 0;
+	size_t addresses = size_of_addresses(data[13]);
 
 	if (addresses == 0 || !has_whole_items((VmqBytes){data, *size}, HEAD + addresses))
 		return PROXY_INVALID;
@@ -181,14 +185,61 @@ proxy_parse(VmqBytes bytes, size_t *size, char **address)
 	}
 }
 
+/* ---- the client's certificate ---- */
+
+/* The value of the item with this type, from `at` on. False: there are two, or an item is cut off. */
+static bool
+find_item(VmqBytes items, size_t at, uint8_t type, VmqBytes *value)
+{
+	*value = (VmqBytes){0};
+	while (at + ITEM_HEAD <= items.size) {
+		size_t length = read_be16(items.data + at + 1);
+
+		if (items.data[at] == type && value->data != NULL)
+			return false;
+		if (items.data[at] == type)
+			*value = (VmqBytes){items.data + at + ITEM_HEAD, length};
+		at += ITEM_HEAD + length;
+	}
+	return at == items.size;
+}
+
+/*
+ * The item for TLS has a byte of flags, the result of the verification in four bytes, and items of its
+ * own. The result can be 0 without any certificate, so the flags must tell that there was one: in this
+ * connection, or in the TLS session that it resumes.
+ */
+bool
+proxy_read_name(VmqBytes header, char **name)
+{
+	enum { TLS_HEAD = 5, USES_TLS = 1, HAS_CERTIFICATE = 2 | 4 };
+	VmqBytes tls, text;
+
+	*name = NULL;
+	if (version_of(header) != 2 || header.data[12] == LOCAL || header.data[13] == UNSPECIFIED)
+		return true;
+	if (!find_item(header, HEAD + size_of_addresses(header.data[13]), ITEM_TLS, &tls))
+		return false;
+	if (tls.size < TLS_HEAD)
+		return tls.data == NULL;
+	if (!(tls.data[0] & USES_TLS) || !(tls.data[0] & HAS_CERTIFICATE) ||
+	    read_be16(tls.data + 1) != 0 || read_be16(tls.data + 3) != 0)
+		return true;
+	if (!find_item(tls, TLS_HEAD, ITEM_COMMON_NAME, &text) || text.size == 0 ||
+	    !g_utf8_validate_len((const char *) text.data, text.size, NULL))
+		return false;
+	*name = g_strndup((const char *) text.data, text.size);
+	return true;
+}
+
 /* ---- the transport ---- */
 
 typedef struct {
 	Transport  transport;
 	Transport *lower;
 	Buf        in; /* the header, as far as it has come; later bytes that came with it */
-	char      *address;
-	bool       is_complete;
+	char      *address, *user;
+	bool       identifies, is_complete;
 } Proxy;
 
 static int
@@ -221,6 +272,14 @@ proxy_handshake(Transport *transport)
 			return EAGAIN;
 		break;
 	case PROXY_COMPLETE:
+		if (proxy->identifies &&
+		    !proxy_read_name((VmqBytes){buf_bytes(&proxy->in).data, size}, &proxy->user)) {
+			transport->why =
+				"its proxy tells no usable Common Name, which proxy_identity "
+				"requires; haproxy needs send-proxy-v2-ssl-cn";
+			return EPROTO;
+		}
+		transport->user = proxy->user;
 		buf_consume(&proxy->in, size);
 		proxy->is_complete = true;
 		transport->has_own_address = proxy->address != NULL;
@@ -292,6 +351,7 @@ proxy_close(Transport *transport)
 	proxy->lower->ops->close(proxy->lower);
 	buf_free(&proxy->in);
 	g_free(proxy->address);
+	g_free(proxy->user);
 	g_free(proxy);
 }
 
@@ -305,11 +365,11 @@ static const TransportOps proxy_ops = {
 };
 
 Transport *
-proxy_accept(Transport *lower, void *unused)
+proxy_accept(Transport *lower, void *identifies)
 {
 	Proxy *proxy = g_new0(Proxy, 1);
 
-	(void) unused;
+	proxy->identifies = identifies != NULL;
 	proxy->transport.ops = &proxy_ops;
 	transport_inherit(&proxy->transport, lower);
 	proxy->lower = lower;

@@ -22,5 +22,11 @@ typedef enum { PROXY_COMPLETE, PROXY_NEED_MORE, PROXY_INVALID } ProxyResult;
  */
 ProxyResult proxy_parse(VmqBytes bytes, size_t *size, char **address);
 
-/* Above `lower`, which it takes over. */
-Transport *proxy_accept(Transport *lower, void *unused);
+/*
+ * For a header that is PROXY_COMPLETE. *name: the Common Name of the client's certificate, to be freed;
+ * NULL unless the proxy has verified one. False: it has, but does not tell exactly one usable name.
+ */
+bool proxy_read_name(VmqBytes header, char **name);
+
+/* Above `lower`, which it takes over. Unless `identifies` is NULL, that name is the user. */
+Transport *proxy_accept(Transport *lower, void *identifies);

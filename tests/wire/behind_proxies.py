@@ -5,6 +5,7 @@ import struct
 import subprocess
 
 from lib import packet as p
+from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.layers import conversation
 from lib.secure import Websocket
@@ -113,6 +114,55 @@ def limits_count_the_clients_and_not_their_proxy():
             assert address_of(broker, forwarding(host)) == host + ":0"
         conversation(broker, forwarding("192.0.2.1")).expect_end()
         assert broker.logged(r"from 192\.0\.2\.1:0 refused: limits.max_connections_per_address")
+
+
+def item(kind, value):
+    return struct.pack(">BH", kind, len(value)) + value
+
+
+def certificate(*names, flags=7, verify=0):
+    return item(0x20, struct.pack(">BI", flags, verify) + item(0x21, b"TLSv1.3") +
+                b"".join(item(0x22, name) for name in names))
+
+
+def user_of(broker, *layers):
+    name = "c%d" % len(broker.conversations)
+    conversation(broker, *layers).connected(name, username="claimed").pinged()
+    return ask(broker, "client", client=name)[0]["user"]
+
+
+IDENTIFYING = {"proxy_protocol": True, "proxy_identity": True, "from": ["127.0.0.1/32"]}
+
+
+@test
+def the_name_of_a_certificate_counts_only_if_the_proxy_has_verified_it():
+    verified = sending(v2(IPV4 + certificate("gerät".encode())))
+    with with_control(daemon(**IDENTIFYING)) as broker:
+        assert user_of(broker, verified) == "gerät"
+        assert user_of(broker, sending(v2(IPV4 + certificate(b"resumed", flags=5)))) == "resumed"
+        for items in (b"", item(0x22, b"x"), certificate(b"x", verify=21), certificate(b"x", verify=1 << 24),
+                      certificate(b"x", flags=1), certificate(b"x", flags=6)):
+            assert user_of(broker, sending(v2(IPV4 + items))) == "claimed", items
+        for header in v2(IPV4 + certificate(b"x"), command=0x20), b"PROXY UNKNOWN\r\n":
+            assert user_of(broker, sending(header)) == "claimed", header
+        for items in (certificate(), certificate(b""), certificate(b"a\0b"), certificate(b"\xff"), item(0x20, b"\7"),
+                      certificate(b"a", b"b"), certificate(b"a") * 2, item(0x20, b"\7\0\0\0\0\x22\0\5a")):
+            conversation(broker, sending(v2(IPV4 + items) + p.connect(5, "c"))).expect_end()
+        wait_until(lambda: broker.logged("no usable Common Name"), 10, broker.log)
+    with with_control(daemon(websocket={"path": "/mqtt"}, **IDENTIFYING)) as broker:
+        assert user_of(broker, verified, Websocket) == "gerät"
+    with with_control(daemon(proxy_protocol=True)) as broker:
+        assert user_of(broker, verified) == "claimed"
+
+
+@test
+def proxies_that_name_users_must_be_listed():
+    for more in {}, {"proxy_protocol": True}:
+        broker = daemon(proxy_identity=True, **more)
+        done = subprocess.run([broker.binary, "--check-config", "-c", broker.write_settings()], capture_output=True,
+                              text=True, check=False)
+        broker.close()
+        assert done.returncode != 0 and "can log in as any user" in done.stderr, done.stderr
 
 
 @test
