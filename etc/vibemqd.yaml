@@ -79,6 +79,9 @@
 # disconnected for longer can bring the message back.
 #retained_tombstone_ttl: 24h
 
+# Whether connects and disconnects are published to $SYS/brokers/NODE/clients/ID/connected and disconnected.
+#client_events: false
+
 # How often the broker publishes its state in $SYS/broker/#, see vibemqd(8). 0: never.
 #sys_interval: 10s
 

@@ -13,6 +13,8 @@
 
 #include <vibemq/message.h>
 
+#include <string.h>
+
 G_BEGIN_DECLS
 
 #define VMQ_CONNECTION_BYTES 16
@@ -34,5 +36,17 @@ VMQ_EXPORT GByteArray *vmq_presence_read(uint64_t *position, size_t max_bytes);
 
 /* Takes what another node has read. `origin` is its name as in VmqDraft. */
 VMQ_EXPORT void vmq_presence_add(const char *origin, VmqBytes connections);
+
+#define VMQ_CLIENT_EVENTS "$SYS/brokers/"
+
+/* The events `connected` and `disconnected` are the only topics below $SYS that other nodes get. */
+static inline bool
+vmq_topic_is_client_event(VmqBytes topic)
+{
+	size_t head = strlen(VMQ_CLIENT_EVENTS), tail = strlen("connected");
+
+	return topic.size > head + tail && memcmp(topic.data, VMQ_CLIENT_EVENTS, head) == 0 &&
+	       memcmp(topic.data + topic.size - tail, "connected", tail) == 0;
+}
 
 G_END_DECLS

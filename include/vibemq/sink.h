@@ -86,7 +86,7 @@ VMQ_EXPORT size_t vmq_bulk_count(VmqAddr sink);
 /* Whether the sink also gets every retained message that is published on this node. */
 VMQ_EXPORT void vmq_sink_want_retained(VmqAddr sink, bool wanted);
 
-/* The same for every message but those of $SYS. Unlike a filter, this does not survive a restart. */
+/* The same for all that other nodes may get. Unlike a filter, this does not survive a restart. */
 VMQ_EXPORT void vmq_sink_want_all(VmqAddr sink, bool wanted);
 
 /*

@@ -16,6 +16,7 @@
 #include "run/worker.h"
 
 #include <vibemq/log.h>
+#include <vibemq/presence.h>
 
 #include <string.h>
 
@@ -314,7 +315,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	if (G_UNLIKELY(core_limits()->needs_senders))
 		msg->sender = find_sender(&draft);
 	n_deliveries += draft.topic.size / TOPIC_BYTES;
-	if (draft.origin != NULL || topic_is_sys(draft.topic))
+	if (draft.origin != NULL ||
+	    (topic_is_sys(draft.topic) && !vmq_topic_is_client_event(draft.topic)))
 		flags |= ROUTE_LOCAL_ONLY;
 	if (draft.group != NULL) {
 		if (*draft.group != '\0')

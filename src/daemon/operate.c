@@ -13,6 +13,7 @@
 #include "daemon/file_watch.h"
 #include "daemon/version.h"
 #include "net/listener.h"
+#include "session/events.h"
 #include "session/rights.h"
 
 #include <errno.h>
@@ -272,6 +273,7 @@ operate_apply(const Settings *settings)
 {
 	GArray *listeners = g_array_new(FALSE, FALSE, sizeof(RightsListener));
 
+	events_set_on(settings->client_events);
 	for (unsigned i = 0; i < settings->n_listeners; i++) {
 		const SettingsListener *one = &settings->listeners[i];
 		RightsListener          listener = {

@@ -633,6 +633,7 @@ read_listener(const VmqConf *from, SettingsListener *listener, GError **error)
 	ListenerOptions *to = &listener->options;
 
 	listener->conf = from;
+	to->has_tls = is_written(from, "tls");
 	LISTENER_OPTIONS(READ_NUMBER, READ_SWITCH)
 	return read_address(from, listener, error) && read_mode(from, &to->socket_mode, error) &&
 	       read_layers(from, &listener->layers, error) &&

@@ -39,6 +39,8 @@ extern const VmqOption settings_options[];
 	       "whether MQTT 5 clients should keep using server_reference") \
 	TIME(int64_t, retained_tombstone_ttl, ms, "24h", 60000, INT64_C(31536000000), \
 	     "how long nodes remember that a retained message was cleared") \
+	SWITCH(client_events, "false", \
+	       "whether connects and disconnects are published below $SYS/brokers/") \
 	TIME(uint32_t, sys_interval, ms, "10s", 0, 65535000, \
 	     "how often the broker publishes its state in $SYS/broker/#; 0: never")
 /* clang-format on */

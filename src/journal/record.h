@@ -156,6 +156,8 @@
 	ADDED(2, SESSION, skew_ms) \
 	ADDED(3, SESSION, stamp)   /* in a cluster: that of the last connection */ \
 	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */ \
+	ADDED(11, SESSION, topic)  /* while its client is connected: see session/events.h */ \
+	ADDED(12, SESSION, payload) \
 	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
 	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
 	ADDED(7, MESSAGE, key)     /* the same, if it is a will */ \

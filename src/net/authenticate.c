@@ -339,6 +339,8 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 		return VMQ_REASON_SUCCESS;
 	}
 	conn->request = request;
+	if (events_are_on() && !client_is_inside(&conn->client))
+		request->for_event = conn_events_describe(&connect->properties);
 	conn->max_packet_size = request->max_packet_size;
 	conn->wants_problem_info = request->wants_problem_info;
 	conn->client.id = g_steal_pointer(&request->client_id);

@@ -376,6 +376,7 @@ rare_free(ConnRare *rare)
 	}
 	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
 	g_free(rare->auth_method);
+	g_free(rare->for_event);
 	g_free(rare->rate);
 	g_free(rare);
 }
@@ -493,12 +494,16 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	conn_list_remove(conn);
 	admission_release(conn->listener, conn->client.address);
 	if (session != NULL) {
+		Announcement *announcement = events_take(session);
+
 		vmq_counter_add(core.counters.disconnects, 1);
 		conn_return_held(conn, session);
 		session_detach(session, conn->normal_end ? WILL_DROPPED : WILL_DUE,
 		               last_before_leaving(conn));
 		/* After session_detach(), as a plugin may publish a message for this session. */
 		hooks_client_offline(&conn->client, reason);
+		if (announcement != NULL)
+			conn_events_end(conn, announcement, reason);
 	}
 	/* When the client sees the end, its session gets no more messages if it ends, too. */
 	stream_finish(g_steal_pointer(&conn->stream));

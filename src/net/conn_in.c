@@ -94,8 +94,13 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 	VmqBytes topic = draft->topic;
 
 	mount_strip(conn->mount, &topic); /* it is not the client's */
-	if (G_UNLIKELY(topic.data[0] == '$'))
+	if (G_UNLIKELY(topic.data[0] == '$')) {
 		prefixes_warn(&conn->client, topic);
+		if (conn->mount != NULL && prefixes_imitate_event(topic)) {
+			vmq_counter_add(core.counters.publishes_refused, 1);
+			return VMQ_REASON_NOT_AUTHORIZED;
+		}
+	}
 
 	const char *part = conn_find_control(topic, &publish->properties);
 
@@ -298,6 +303,8 @@ on_disconnect(Conn *conn, const MqttPacket *packet)
 			return VMQ_REASON_PROTOCOL_ERROR;
 		session_set_expiry(conn->session, disconnect->properties.session_expiry_s);
 	}
+	if (conn->has_events)
+		conn_change_rare(conn)->for_event = conn_events_describe(&disconnect->properties);
 	conn->normal_end = disconnect->reason == VMQ_REASON_SUCCESS; /* [MQTT-3.14.4-3] */
 	conn_close(conn, VMQ_REASON_SUCCESS, "disconnected by the client");
 	return VMQ_REASON_SUCCESS;

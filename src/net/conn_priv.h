@@ -6,6 +6,7 @@
  *
  *     conn_trace.c    what operators who watch are told
  *     conn_log.c      the log lines about a connection
+ *     conn_events.c   what client events say about it
  *     conn_out.c      the packets that a client is sent
  *     conn_subacks.c  SUBACKs that wait for other nodes
  *     conn.c          states, pauses, the timer, closing
@@ -28,6 +29,7 @@
 #include "net/listener.h"
 #include "net/stream.h"
 #include "run/worker.h"
+#include "session/events.h"
 #include "session/session.h"
 
 #include <vibemq/hooks.h>
@@ -95,6 +97,7 @@ typedef struct {
 	Conn        *conn;
 	GBytes      *auth_reply;  /* Authentication Data for CONNACK; NULL: none */
 	char        *auth_method; /* of CONNECT; NULL: none */
+	char        *for_event;   /* conn_events_describe() of its DISCONNECT; NULL: none came */
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
 	Timer        rate_timer;  /* ends PAUSE_RATE */
@@ -140,6 +143,7 @@ struct Conn {
 	bool normal_end         : 1; /* the client sent DISCONNECT: its will is not published */
 	bool is_probe           : 1; /* of a load balancer or health check, not of a client */
 	bool is_bridge          : 1; /* MqttConnect.is_bridge */
+	bool            has_events         : 1; /* conn_events_begin() was called */
 };
 
 ConnRare *conn_change_rare(Conn *conn);
@@ -248,6 +252,12 @@ void subacks_free(Subacks *batch);                          /* accepts NULL */
 
 /* Returns the connection if this was the last answer that it waited for. Ignores other tickets. */
 Conn *subacks_answer(VmqTicket ticket);
+
+/* ---- conn_events.c ---- */
+
+char *conn_events_describe(const MqttProperties *properties); /* as a JSON object, to be freed */
+void  conn_events_begin(Conn *conn, const ConnectRequest *request);
+void  conn_events_end(const Conn *conn, Announcement *announcement, VmqReason reason);
 
 /* ---- conn_log.c ---- */
 

@@ -382,6 +382,8 @@ attach_session(Conn *conn)
 		conn_pause(conn, PAUSE_JOURNAL);
 	else
 		session_resume(conn->session);
+	if (request->for_event != NULL)
+		conn_events_begin(conn, request);
 }
 
 /* ---- connections of the same client at other nodes ---- */

@@ -9,6 +9,7 @@
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
 #include "net/mount.h"
+#include "net/prefixes.h"
 
 #include <string.h>
 #include <sys/random.h>
@@ -101,7 +102,7 @@ read_will(ConnectRequest *request, const MqttConnect *connect, const ListenerOpt
 	if (!mqtt_topic_is_valid(topic) || mqtt_topic_levels(topic) > limits->max_topic_levels ||
 	    !mount_topic(options->mount, &topic, &mounted))
 		reason = VMQ_REASON_TOPIC_NAME_INVALID;
-	else if (topic_is_sys(topic))
+	else if (topic_is_sys(topic) || prefixes_imitate_event(connect->will.topic))
 		/* The will is ignored, as bridges of mosquitto publish their state below $SYS. */
 		vmq_counter_add(core.counters.publishes_refused, 1);
 	else
@@ -197,5 +198,6 @@ connect_request_free(ConnectRequest *request)
 	g_free(request->username);
 	g_free(request->will_topic);
 	g_free(request->auth_method);
+	g_free(request->for_event);
 	g_free(request);
 }

@@ -22,6 +22,7 @@ typedef struct {
 	bool     will_retain;
 	char    *auth_method; /* NULL: none */
 	GBytes  *auth_data;   /* NULL: none; overwritten when freed */
+	char    *for_event;   /* its properties as JSON; NULL: the client causes no events */
 	uint32_t expiry_s;    /* Session Expiry Interval */
 	uint32_t max_packet_size;
 	uint16_t receive_maximum;

@@ -40,6 +40,7 @@
 typedef struct {
 	LISTENER_OPTIONS(FIELD_NUMBER, FIELD_SWITCH)
 	uint8_t     protocol_levels; /* a bit for each version of MQTT: 1 << 3, 1 << 4, 1 << 5 */
+	bool        has_tls;
 	uint16_t    socket_mode;     /* of a Unix socket: who may connect */
 	char        id_prefix[LISTENER_ID_PREFIX_BYTES]; /* of assigned client identifiers */
 	const char *mount;                               /* mount point, interned; NULL: none */

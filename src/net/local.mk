@@ -9,7 +9,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/tls.h src/net/tls_context.c src/net/tls_priv.h src/net/proxy.c src/net/proxy.h src/net/http.c \
 	src/net/forwarded.c src/net/forwarded.h src/net/tls_files.c \
 	src/net/inside.c src/net/networks.c src/net/networks.h src/net/tls_choice.c src/net/tls_ciphers.c \
-	src/net/conn_rate.c src/net/prefixes.c src/net/prefixes.h \
+	src/net/conn_events.c src/net/conn_rate.c src/net/prefixes.c src/net/prefixes.h \
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
@@ -72,3 +72,5 @@ EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz
 dist_check_SCRIPTS += tests/cluster/subacks.py
 dist_check_SCRIPTS += tests/wire/tenants.py
+dist_check_SCRIPTS += tests/cluster/client_events.py tests/wire/client_events.py
+EXTRA_DIST += tests/lib/client_events.py

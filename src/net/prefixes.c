@@ -2,6 +2,8 @@
 /* prefixes.c - topics that mean something special in EMQX */
 #include "net/prefixes.h"
 
+#include "session/events.h"
+
 #include <stdatomic.h>
 
 #include <vibemq/log.h>
@@ -35,8 +37,14 @@ prefixes_warn(const VmqClient *client, VmqBytes topic)
 		{"$exclusive/", "the subscription is not exclusive, and does not match the topic "
 	                        "behind it; subscribe without it"},
 	};
-	static atomic_bool is_told[G_N_ELEMENTS(known)];
+	static atomic_bool is_told[G_N_ELEMENTS(known)], is_told_of_events;
 
+	if (!events_are_on() && uses(client, topic, VMQ_CLIENT_EVENTS) &&
+	    !atomic_exchange(&is_told_of_events, true))
+		vmq_warn("conn",
+		         "client=%s at %s uses %s, where this node publishes nothing: for events "
+		         "about its clients, set client_events",
+		         client->id, client->address, VMQ_CLIENT_EVENTS);
 	for (unsigned i = 0; i < G_N_ELEMENTS(known); i++)
 		if (uses(client, topic, known[i].prefix) && !atomic_exchange(&is_told[i], true))
 			vmq_warn("conn",
@@ -44,4 +52,10 @@ prefixes_warn(const VmqClient *client, VmqBytes topic)
 			         "unlike in EMQX: %s",
 			         client->id, client->address, known[i].prefix,
 			         known[i].consequence);
+}
+
+bool
+prefixes_imitate_event(VmqBytes topic)
+{
+	return events_are_on() && vmq_topic_is_client_event(topic);
 }

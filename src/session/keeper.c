@@ -119,7 +119,10 @@ give_first(Keeper *keeper, Matches *matches)
 	}
 	matches_clear(matches);
 	matches_add_group(matches, keeper->group);
-	dispatch_assign(core.router, topic_is_sys(job.topic) ? ROUTE_LOCAL_ONLY : 0, &job, matches);
+
+	bool is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
+
+	dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
 	if (matches->n == 0)
 		return false;
 	remove_first(keeper);

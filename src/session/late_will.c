@@ -4,6 +4,7 @@
  *
  * Most devices have a will, so a full disk that refused it would lock them out. Nor can it take the
  * reserve, which is for acknowledgements: any number of devices may come, and each may leave a message.
+ * The announcement of a connection (events.h) is treated like a will.
  */
 #include "session/session_priv.h"
 
@@ -30,6 +31,12 @@ session_forget_late_will(Session *session)
 		worker_stop_timer(worker_here(), &timer);
 }
 
+static bool
+leaves_message(const Session *session)
+{
+	return session->will != NULL || session->rare->announcement != NULL;
+}
+
 /* Returns false if there is no room. */
 static bool
 write_first(void)
@@ -39,7 +46,7 @@ write_first(void)
 	if (!journal_has_room(will_bytes(session->will), true))
 		return false;
 	session_forget_late_will(session);
-	if (session->will == NULL)
+	if (!leaves_message(session))
 		return true;
 	session->has_kept_will = !session->is_durable;
 	session_write_state(session);
@@ -63,7 +70,7 @@ on_timer(Timer *unused)
 void
 session_place_will(Session *session)
 {
-	bool is_wanted = session->will != NULL && journal_is_open();
+	bool is_wanted = leaves_message(session) && journal_is_open();
 	bool is_late = is_wanted && journal_is_full();
 
 	session_forget_late_will(session);
@@ -76,9 +83,9 @@ session_place_will(Session *session)
 	g_queue_push_tail(&late, session);
 	session_change_rare(session)->late_will = late.tail;
 	journal_count_deferred();
-	vmq_warn_limited(
-		60000, "journal",
-		"the will of client=%s is only in memory until the disk of the journal has "
-		"room for it: a crash loses it. Free some space",
-		session->owner.client_id);
+	vmq_warn_limited(60000, "journal",
+	                 "the %s of client=%s is only in memory until the disk of the journal has "
+	                 "room for it: a crash loses it. Free some space",
+	                 session->will != NULL ? "will" : "disconnect event",
+	                 session->owner.client_id);
 }

@@ -12,6 +12,7 @@ libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
 	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
 	src/session/write.c
+libsession_la_SOURCES += src/session/events.c src/session/events.h
 libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py

@@ -102,6 +102,7 @@ restore_session(const Image *image, const ImageSession *stored)
 	session->cleaned = settings.message;
 	/* A client that was connected at a crash has left now. */
 	session->left_ms = settings.time_ms != 0 ? settings.time_ms : (uint64_t) steady_now_ms();
+	events_restore(session, &settings);
 	session_write_state(session); /* with its new address */
 	if (stored->note != NULL) {
 		VmqBytes note = image_read(stored->note).payload;
@@ -213,6 +214,7 @@ choose_members(const ImageSession *ownerless)
 static void
 restore_timers(Session *session)
 {
+	events_end_restored(session);
 	if (session->expiry_s == 0)
 		session_end(session);
 	else

@@ -192,6 +192,7 @@ session_free(Session *session)
 	g_free(session->left);
 	if (session->rare != &no_rare) {
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
+		events_free(session->rare->announcement);
 		g_free(session->rare->drops);
 		g_free(session_change_rare(session));
 	}
@@ -562,6 +563,7 @@ session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 		                 "taken over: client=%s, its older connection from %s is closed",
 		                 session->owner.client_id, session->client->address);
 		vmq_counter_add(core.counters.takeovers, 1);
+		events_note_takeover(session, clean_start);
 		session->outlet->evict(session->conn);
 		/* The session may have ended with its connection. */
 		session = session_find(owner);
@@ -706,6 +708,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 void
 session_prepare_takeover(Session *session, bool ends)
 {
+	events_note_takeover(session, ends);
 	if (ends)
 		session->expiry_s = 0;
 	if (session->expiry_s > 0 && session->will != NULL && will_delay_s(session->will) > 0) {

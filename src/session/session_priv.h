@@ -16,6 +16,7 @@
 #include "route/seat.h"
 #include "run/agenda.h"
 #include "run/timer.h"
+#include "session/events.h"
 #include "session/queue.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
@@ -86,6 +87,7 @@ typedef struct {
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
+	Announcement        *announcement; /* NULL: no event is due when its connection ends */
 } SessionRare;
 
 /* The fields that each delivery reads come first, so that they share cache lines. */
@@ -121,7 +123,7 @@ struct Session {
 	uint64_t left_ms;    /* when the client disconnected: see journal/steady.h */
 	bool is_durable : 1; /* the journal has it until it ends, even if its expiry is 0 by now */
 	bool is_known   : 1; /* the journal may have messages of shared groups for it */
-	bool has_kept_will  : 1; /* the journal has its will, although it is not durable */
+	bool     has_kept_will  : 1; /* the journal has its will or announcement; not if durable */
 	bool was_attached   : 1; /* to a connection of this process */
 	bool is_full_logged : 1; /* a log line about the full queue was written */
 	bool was_in_stall : 1; /* connected during the present stall, so messages may have passed */

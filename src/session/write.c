@@ -10,6 +10,8 @@ static void
 put(Session *session, Record record)
 {
 	record.session = record_addr(session->addr);
+	if (record.type == RECORD_SESSION)
+		events_write(session, &record);
 	journal_write(&record);
 	if (session->is_durable) /* else its client does not wait for the journal */
 		session->unit = journal_unit();

@@ -6,6 +6,7 @@
 #include "relay/outbox.h"
 
 #include <vibemq/hash.h>
+#include <vibemq/presence.h>
 
 /* So many filters are added or removed in a turn. Each takes a few microseconds. */
 #define FILTERS_AT_ONCE 256
@@ -228,6 +229,7 @@ send_everything(Filters *filters)
 	                 filters->peer->name, filters_count(filters));
 	begin_list(filters);
 	filters_add(filters, "#");
+	filters_add(filters, VMQ_CLIENT_EVENTS "#");
 	end_list(filters);
 	remove_old(filters, UINT_MAX);
 	filters->gets_everything = true;

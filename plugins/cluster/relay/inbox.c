@@ -265,10 +265,12 @@ receive_move(Inbox *inbox, const Link *link, const Frame *frame, uint64_t number
 
 /* ---- messages ---- */
 
-/* Topics below $SYS describe the node that publishes them. */
+/* Topics below $SYS describe the node that publishes them. Clients of VibeMQ could forge events. */
 static bool
-is_sys(VmqBytes topic)
+is_local(VmqBytes topic, const Link *link)
 {
+	if (vmq_topic_is_client_event(topic))
+		return !link_can(link, "events");
 	return topic.size >= 4 && memcmp(topic.data, "$SYS", 4) == 0 &&
 	       (topic.size == 4 || topic.data[4] == '/');
 }
@@ -385,7 +387,7 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 		draft.repeat = choose_repeat(inbox->cluster, draft.origin);
 	if (draft.is_will)
 		vmq_presence_set_connection(trailer.connection);
-	if (!is_sys(frame->topic) && frame->origin.size <= LINK_MAX_NAME)
+	if (!is_local(frame->topic, link) && frame->origin.size <= LINK_MAX_NAME)
 		reason = trailer.group.size > 0 ? peer_publish_to_group(inbox->peer, &draft)
 		                                : vmq_publish(inbox->cluster->host, &draft);
 	if (draft.is_will)

@@ -245,7 +245,7 @@ outbox_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish
 		trailer->worker = vmq_msg_get_publisher(msg).worker;
 }
 
-/* Makes outbox->frame. `number` is 0 if no acknowledgement is needed. False: it is too large. */
+/* Makes outbox->frame. `number` is 0 if no acknowledgement is needed. False: the peer refuses it. */
 static bool
 make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
 {
@@ -253,6 +253,8 @@ make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
 	FramePublish publish;
 	Trailer      trailer;
 
+	if (vmq_topic_is_client_event(vmq_msg_get_topic(msg)) && !link_can(outbox->link, "events"))
+		return false;
 	outbox_describe(outbox->cluster, msg, &publish, &trailer);
 
 	g_autoptr(VmqMsg) translated = peer_translate_sent(outbox->peer, &publish);

@@ -48,7 +48,7 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room"
+	"registry echo presence room events"
 
 /* With a journal: this node and the sessions of its clients survive a restart. */
 #define CLUSTER_CAP_JOURNAL "journal"
