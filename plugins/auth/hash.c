@@ -3,6 +3,7 @@
 
 #include "argon2_hash.h"
 #include "base64.h"
+#include "salted.h"
 #include "scram.h"
 
 #include <crypt.h>
@@ -81,7 +82,7 @@ hash_is_known(const char *hash)
 	ScramVerifier verifier;
 
 	return parse_mosquitto(hash, &parsed) || scram_verifier_parse(hash, &verifier) ||
-	       is_crypt(hash) || argon2_hash_find_fault(hash) == NULL;
+	       is_crypt(hash) || salted_is_valid(hash) || argon2_hash_find_fault(hash) == NULL;
 }
 
 /*
@@ -173,6 +174,8 @@ hash_verify(const char *hash, const char *password)
 		return scram_verifier_matches(&verifier, password);
 	if (g_str_has_prefix(hash, ARGON2_HASH_PREFIX))
 		return argon2_hash_matches(hash, password);
+	if (g_str_has_prefix(hash, SALTED_PREFIX))
+		return salted_matches(hash, password);
 	return verify_crypt(hash, password);
 }
 

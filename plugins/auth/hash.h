@@ -2,7 +2,7 @@
 /*
  * hash.h - checks a password against its hash
  *
- * Four kinds of hash are known:
+ * Five kinds of hash are known:
  *
  *   - those of crypt(5) that are not legacy: $y$ (yescrypt), $gy$ (gost-yescrypt), $7$ (scrypt),
  *     $2a$, $2b$, $2y$ (bcrypt), $6$ (sha512crypt) and $5$ (sha256crypt)
@@ -11,6 +11,7 @@
  *         $6$salt$hash               a single SHA512 of password and salt
  *   - verifiers of SCRAM-SHA-256 (scram.h)
  *   - those of Argon2 (argon2_hash.h)
+ *   - those that were imported from EMQX (salted.h)
  *
  * crypt and mosquitto use $6$ and $7$ for different hashes. A hash of mosquitto is the Base64 of 64
  * bytes, so it ends with "==", and no hash of crypt contains "=".

@@ -32,6 +32,7 @@ libauth_la_SOURCES = \
 	plugins/auth/requests.c plugins/auth/requests.h \
 	plugins/auth/rights.c plugins/auth/rights.h \
 	plugins/auth/roles.c plugins/auth/roles.h \
+	plugins/auth/salted.c plugins/auth/salted.h \
 	plugins/auth/saslprep.c plugins/auth/saslprep.h \
 	plugins/auth/scram.c plugins/auth/scram.h \
 	plugins/auth/settings.c plugins/auth/settings.h \

@@ -306,6 +306,107 @@ remove_user(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 	return vmq_registry_change(find_live(ACCOUNTS_USER, change->name), NULL, error);
 }
 
+/* ---- many users, for "vibemqctl user import" ---- */
+
+typedef enum { LOAD_ADDED, LOAD_CHANGED, LOAD_UNCHANGED, LOAD_REFUSED } Loaded;
+
+static bool
+is_same_user(const Account *account, const char *hash, const char *roles)
+{
+	g_auto(GStrv) list = accounts_split(roles);
+
+	if (account == NULL || !g_str_equal(account->hash, hash))
+		return false;
+	return roles == NULL ||
+	       (account->is_limited &&
+	        g_strv_equal((const char *const *) list, (const char *const *) account->roles));
+}
+
+static Loaded
+load_user(Change *user, const VmqRequest *request, GError **error)
+{
+	const VmqEntry  *old = find_live(ACCOUNTS_USER, user->name);
+	const char      *roles = vmq_request_get(request, "roles");
+	g_autofree char *key = g_strconcat(ACCOUNTS_USER, user->name, NULL);
+	g_autofree char *value = g_strconcat("hash=", user->hash, "\nroles=", roles, NULL);
+
+	if (old != NULL && is_same_user(old->object, user->hash, roles))
+		return LOAD_UNCHANGED;
+	if (old != NULL && vmq_request_get(request, "replace") == NULL) {
+		refuse(error, "this user exists already: --replace changes it");
+		return LOAD_REFUSED;
+	}
+	if (old == NULL && !check_new_user(user, request, error))
+		return LOAD_REFUSED;
+	if (vmq_request_get(request, "check") != NULL ? !vmq_registry_check(key, value, error)
+	                                              : !put_user(user, request, error))
+		return LOAD_REFUSED;
+	return old != NULL ? LOAD_CHANGED : LOAD_ADDED;
+}
+
+static void
+load_users(const Settings *settings, const VmqRequest *request, VmqAnswer *answer)
+{
+	gsize              size;
+	g_autofree guchar *data = g_base64_decode(vmq_request_get(request, "data"), &size);
+	g_autofree char   *text = g_strndup((const char *) data, size);
+	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+	unsigned n[LOAD_REFUSED + 1] = {0};
+	bool     is_unlimited = false;
+
+	for (char **line = lines; *line != NULL && **line != '\0'; line++) {
+		g_auto(GStrv) fields = g_strsplit(*line, "\t", 3);
+		g_autoptr(GError) error = NULL;
+
+		if (g_strv_length(fields) == 3) {
+			Change user = {.settings = settings, .name = fields[1], .hash = fields[2]};
+
+			n[load_user(&user, request, &error)]++;
+			is_unlimited |= may_use_every_topic(settings, accounts_find(user.name));
+		} else {
+			refuse(&error, "a line needs a place, a name and a hash");
+		}
+		if (error == NULL)
+			continue;
+		vmq_answer_line(answer, "refused");
+		vmq_answer_number(answer, "place", g_ascii_strtoll(*line, NULL, 10));
+		vmq_answer_text(answer, "why", error->message);
+	}
+	vmq_answer_line(answer, "loaded");
+	vmq_answer_number(answer, "added", n[LOAD_ADDED]);
+	vmq_answer_number(answer, "changed", n[LOAD_CHANGED]);
+	vmq_answer_number(answer, "unchanged", n[LOAD_UNCHANGED]);
+	if (vmq_request_get(request, "check") != NULL)
+		return;
+	vmq_info("auth", "an operator imports users: %u were added, and %u changed", n[LOAD_ADDED],
+	         n[LOAD_CHANGED]);
+	if (is_unlimited) {
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning",
+		                "users without roles may use every topic, because no acl is set");
+	}
+}
+
+static VmqAnswerState
+run_user_load(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	g_autoptr(GError) error = NULL;
+
+	if (*position == 0) {
+		Change all = {.settings = atomic_load((_Atomic(Settings *) *) state)};
+
+		if (check_roles(&all, request, &error))
+			load_users(all.settings, request, answer);
+		else
+			vmq_answer_error(answer, "%s", error->message);
+		if (error != NULL || vmq_request_get(request, "check") != NULL)
+			return VMQ_ANSWER_DONE;
+		*position = (uintptr_t) g_rc_box_new0(Change);
+	}
+	return vmq_registry_confirm(&((Change *) (uintptr_t) *position)->saving, answer, "users",
+	                            NULL, "imported");
+}
+
 /* ---- roles ---- */
 
 /* A file gets a warning for these. Here somebody waits for the answer, and can correct it. */
@@ -479,6 +580,14 @@ static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = N
 static const VmqArgument of_user_roles[] = {NAME_OF("user"), ROLES(true), {.name = NULL}};
 static const VmqArgument of_user_remove[] = {NAME_OF("user"), {.name = NULL}};
 static const VmqArgument of_user_list[] = {LIKE("user"), {.name = NULL}};
+static const VmqArgument of_user_load[] = {
+	{.name = "data", .value = "BASE64", .is_required = true,
+	 .help = "a line for each user: its place in the file, its name and its hash, with tabs"},
+	ROLES(false),
+	{.name = "replace", .help = "users that exist are changed"},
+	{.name = "check", .help = "only check the users"},
+	{.name = NULL},
+};
 static const VmqArgument of_role_remove[] = {NAME_OF("role"), {.name = NULL}};
 static const VmqArgument of_role_list[] = {LIKE("role"), {.name = NULL}};
 static const VmqArgument of_role_set[] = {
@@ -499,6 +608,8 @@ static const VmqCommand commands[] = {
 	 run_user_remove, end_change},
 	{"user-list", "lists these users, but not those of password files", of_user_list,
 	 VMQ_COMMAND_ONE_NODE, run_user_list, end_list},
+	{"user-load", "makes many users", of_user_load, CHANGES | VMQ_COMMAND_INTERNAL,
+	 run_user_load, end_change},
 	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,
 	 CHANGES, run_role_set, end_change},
 	{"role-remove", "removes such a role, if no user has it", of_role_remove, CHANGES,

@@ -16,7 +16,7 @@ arguments_refuse(const char *command, const char *why)
 static void
 print_help(const GOptionEntry *entries)
 {
-	printf("  %-22s %s\n", "FILE", "the backup; - stands for a pipe");
+	printf("  %-22s %s\n", "FILE", "the path of the file; - stands for a pipe");
 	for (const GOptionEntry *at = entries; at->long_name != NULL; at++) {
 		const char      *value = at->arg_description != NULL ? at->arg_description : "";
 		g_autofree char *text = g_strdup_printf("--%s %s", at->long_name, value);

@@ -8,8 +8,11 @@ vibemqctl_SOURCES += src/tools/ctl/archive.c src/tools/ctl/archive.h src/tools/c
 	src/tools/ctl/backup.c src/tools/ctl/backup.h src/tools/ctl/nodes.c src/tools/ctl/nodes.h src/tools/ctl/report.c \
 	src/tools/ctl/report.h src/tools/ctl/restore.c
 vibemqctl_SOURCES += src/tools/ctl/status.c src/tools/ctl/status.h
-vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/auth
-vibemqctl_LDADD = libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS)
+USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools/ctl/user_table.c \
+	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c
+vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)
+vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
+vibemqctl_LDADD = libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/backup.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
@@ -19,3 +22,12 @@ tests_fuzz_fuzz_backup_SOURCES = tests/fuzz/fuzz-backup.c src/tools/ctl/archive.
 tests_fuzz_fuzz_backup_LDADD = libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_backup_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
+
+dist_check_SCRIPTS += tests/wire/user_import.py
+check_PROGRAMS += tests/fuzz/fuzz-users
+tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER) $(FUZZ_MAIN)
+tests_fuzz_fuzz_users_LDADD = libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+tests_fuzz_fuzz_users_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_users_CFLAGS = $(vibemqctl_CFLAGS)
+EXTRA_DIST += tests/fuzz/corpus/users.tar.xz
+corpus/unpacked: tests/fuzz/corpus/users.tar.xz

@@ -3,12 +3,13 @@
  * vibemqctl - looks into a broker that is running, and gives it commands
  *
  * The broker tells which commands there are, so plugins can add some, and this program need not know them. Only
- * the answer of "top" is shown in a way of its own, and "backup" and "restore" run here.
+ * the answer of "top" is shown in a way of its own, and "backup", "restore" and "user import" run here.
  */
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/backup.h"
 #include "tools/ctl/connection.h"
 #include "tools/ctl/groups.h"
+#include "tools/ctl/import.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/status.h"
 #include "tools/ctl/table.h"
@@ -65,13 +66,13 @@ get_switch(JsonObject *line, const char *key)
 
 /* Lists a command, or notes that it is one of the group that was named. */
 static void
-note_command(Command *command, JsonObject *line)
+note_command(Command *command, const char *name, const char *help)
 {
-	g_autofree char *words = g_strdelimit(g_strdup(get_text(line, "command")), "-", ' ');
+	g_autofree char *words = g_strdelimit(g_strdup(name), "-", ' ');
 	g_autofree char *group = g_strconcat(command->name != NULL ? command->name : "", " ", NULL);
 
 	if (command->name == NULL)
-		printf("  %-14s %s\n", words, get_text(line, "help"));
+		printf("  %-14s %s\n", words, help);
 	else if (g_str_has_prefix(words, group))
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
@@ -93,7 +94,9 @@ learn_command(Connection *connection, Command *command, GError **error)
 		bool is_ours = g_strcmp0(get_text(line, "command"), command->name) == 0;
 
 		if (is_command)
-			note_command(command, line);
+			note_command(command, get_text(line, "command"), get_text(line, "help"));
+		if (is_command && g_str_equal(get_text(line, "command"), "user-list"))
+			note_command(command, "user-import", IMPORT_HELP);
 		if (is_ours && is_command) {
 			command->is_found = true;
 			command->is_record = get_switch(line, "record");
@@ -293,6 +296,9 @@ run(Connection *connection, Command *command, char **words, GError **error)
 
 	if (!learn_words(connection, command, &words, error))
 		return EXIT_FAILURE;
+	if (g_str_equal(command->name, "user-import"))
+		return import_run(&(ImportOptions){connection, options.node, options.is_json},
+		                  words);
 	if (!command->is_found) {
 		g_autofree char *verbs =
 			g_strconcat("add one of these: ", command->verbs->str, NULL);

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* import.c - the command "user import" */
+#include "tools/ctl/import.h"
+
+#include "salted.h"
+#include "tools/ctl/arguments.h"
+#include "tools/ctl/user_rows.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <vibemq/text.h>
+
+#define COMMAND "user import"
+
+/* With one more user, and in Base64, this is less than a request may have. */
+#define BATCH_BYTES 32768
+
+#define MAX_FILE_BYTES ((size_t) 512 << 20)
+#define FAULTS_SHOWN   20
+
+typedef struct {
+	const ImportOptions *options;
+	Hashing              hashing;
+	char                *roles, *superuser_roles;
+	gboolean             replaces, is_dry;
+
+	UserTable *table;
+	GArray    *users;    /* of ImportedUser */
+	GPtrArray *warnings; /* each text once */
+	bool       is_checking;
+	unsigned   n_added, n_changed, n_unchanged;
+} Import;
+
+/* Takes the text. */
+static void
+add_warning(Import *import, char *text)
+{
+	if (g_ptr_array_find_with_equal_func(import->warnings, text, g_str_equal, NULL))
+		g_free(text);
+	else
+		g_ptr_array_add(import->warnings, text);
+}
+
+static bool
+fail(GError **error, const char *why)
+{
+	g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_FAILED, why);
+	return false;
+}
+
+/* ---- the broker ---- */
+
+static const char *
+get_text(JsonObject *line, const char *key)
+{
+	return json_object_get_string_member_with_default(line, key, "");
+}
+
+static unsigned
+get_number(JsonObject *line, const char *key)
+{
+	return (unsigned) json_object_get_int_member_with_default(line, key, 0);
+}
+
+/* `error` is not NULL. */
+static bool
+read_answer(Import *import, GError **error)
+{
+	for (JsonObject *line;
+	     (line = connection_read(import->options->connection, NULL, error)) != NULL;) {
+		const char *type = get_text(line, "type");
+
+		if (g_str_equal(type, "error"))
+			return fail(error, get_text(line, "error"));
+		if (g_str_equal(type, "warning"))
+			add_warning(import, g_strdup(get_text(line, "warning")));
+		if (g_str_equal(type, "refused"))
+			user_table_fail(import->table, get_number(line, "place"), "%s",
+			                get_text(line, "why"));
+		import->n_added += get_number(line, "added");
+		import->n_changed += get_number(line, "changed");
+		import->n_unchanged += get_number(line, "unchanged");
+	}
+	return *error == NULL && (import->is_checking || import->table->faults->len == 0);
+}
+
+/* Empties the batch. */
+static bool
+send_batch(Import *import, GString *batch, const char *roles, GError **error)
+{
+	g_autoptr(JsonObject) request = json_object_new();
+	g_autofree char *data = g_base64_encode((const guchar *) batch->str, batch->len);
+
+	g_string_truncate(batch, 0);
+	json_object_set_string_member(request, "command", "user-load");
+	json_object_set_string_member(request, "data", data);
+	if (import->options->node != NULL)
+		json_object_set_string_member(request, "node", import->options->node);
+	if (roles != NULL)
+		json_object_set_string_member(request, "roles", roles);
+	if (import->replaces)
+		json_object_set_boolean_member(request, "replace", TRUE);
+	if (import->is_checking)
+		json_object_set_boolean_member(request, "check", TRUE);
+	return connection_ask(import->options->connection, request, error) &&
+	       read_answer(import, error);
+}
+
+static bool
+send_users(Import *import, bool are_superusers, GError **error)
+{
+	g_autoptr(GString) batch = g_string_new(NULL);
+	const char *roles = are_superusers && import->superuser_roles != NULL
+	                            ? import->superuser_roles
+	                            : import->roles;
+
+	for (guint i = 0; i < import->users->len; i++) {
+		ImportedUser *user = &g_array_index(import->users, ImportedUser, i);
+
+		if (user->is_superuser != are_superusers)
+			continue;
+		if (user->hash == NULL)
+			user->hash = salted_make(user->password);
+		if (user->hash == NULL)
+			return fail(error, "OpenSSL cannot hash a password");
+		g_string_append_printf(batch, "%u\t%s\t%s\n", user->place, user->name, user->hash);
+		if (batch->len >= BATCH_BYTES && !send_batch(import, batch, roles, error))
+			return false;
+	}
+	return batch->len == 0 || send_batch(import, batch, roles, error);
+}
+
+static bool
+send_all(Import *import, GError **error)
+{
+	import->n_added = import->n_changed = import->n_unchanged = 0;
+	return send_users(import, false, error) && send_users(import, true, error) &&
+	       import->table->faults->len == 0;
+}
+
+/* ---- the file ---- */
+
+static void
+warn_of_file(Import *import)
+{
+	bool has_superuser = false, has_guess = false;
+
+	for (guint i = 0; i < import->table->ignored->len; i++) {
+		g_autofree char *name = g_strescape(import->table->ignored->pdata[i], NULL);
+
+		add_warning(import, g_strdup_printf("the column \"%s\" is ignored", name));
+	}
+	for (guint i = 0; i < import->users->len; i++) {
+		const ImportedUser *user = &g_array_index(import->users, ImportedUser, i);
+
+		has_superuser |= user->is_superuser;
+		has_guess |= user->hash != NULL && g_str_has_prefix(user->hash, SALTED_PREFIX);
+	}
+	if (has_superuser && import->superuser_roles == NULL)
+		add_warning(import, g_strdup("superusers have no more rights than the others; "
+		                             "--superuser-roles gives them roles of their own"));
+	if (has_guess && import->hashing.algorithm == NULL)
+		add_warning(import, g_strdup("the length of each hash has chosen its algorithm; if "
+		                             "EMQX has pbkdf2, add --algorithm and --replace"));
+}
+
+/* False without an error: the table has faults. */
+static bool
+import_file(Import *import, const char *path, GError **error)
+{
+	g_autoptr(VmqText) text =
+		g_str_equal(path, "-")
+			? vmq_text_read(STDIN_FILENO, path, VMQ_TEXT_PLAIN, MAX_FILE_BYTES, error)
+			: vmq_text_load(path, VMQ_TEXT_PLAIN, MAX_FILE_BYTES, error);
+
+	if (text == NULL)
+		return false;
+	import->table = user_table_read((const char *) vmq_text_get(text).data);
+	import->users = user_rows_convert(import->table, &import->hashing);
+	if (import->table->faults->len > 0)
+		return false;
+	if (import->users->len == 0)
+		return fail(error, "the file has no users");
+	warn_of_file(import);
+	if (!send_all(import, error))
+		return false;
+	import->is_checking = false;
+	return import->is_dry || send_all(import, error);
+}
+
+/* ---- the command ---- */
+
+static void
+print_failure(const Import *import, const char *path, const GError *error)
+{
+	guint n = import->table != NULL ? import->table->faults->len : 0;
+
+	for (guint i = 0; i < MIN(n, FAULTS_SHOWN); i++)
+		fprintf(stderr, "vibemqctl: %s: %s\n", path,
+		        (const char *) import->table->faults->pdata[i]);
+	if (n > FAULTS_SHOWN)
+		fprintf(stderr, "vibemqctl: %s: and %u more faults\n", path, n - FAULTS_SHOWN);
+	if (error != NULL)
+		fprintf(stderr, "vibemqctl: %s\n", error->message);
+	if (import->is_checking)
+		fputs("vibemqctl: nothing was changed\n", stderr);
+	else
+		fprintf(stderr,
+		        "vibemqctl: the import has stopped after %u users: repeat it with "
+		        "--replace\n",
+		        import->n_added + import->n_changed + import->n_unchanged);
+}
+
+static void
+print_success(const Import *import)
+{
+	if (import->options->is_json)
+		printf("{\"type\":\"%s\",\"added\":%u,\"changed\":%u,\"unchanged\":%u}\n",
+		       import->is_dry ? "checked" : "imported", import->n_added, import->n_changed,
+		       import->n_unchanged);
+	else
+		printf("%s: %u added, %u changed, %u unchanged\n",
+		       import->is_dry ? "Would import" : "Imported", import->n_added,
+		       import->n_changed, import->n_unchanged);
+	for (guint i = 0; i < import->warnings->len; i++)
+		fprintf(stderr, "vibemqctl: warning: %s\n",
+		        (const char *) import->warnings->pdata[i]);
+}
+
+static void
+import_clear(Import *import)
+{
+	g_clear_pointer(&import->users, g_array_unref);
+	g_clear_pointer(&import->table, user_table_free);
+	g_ptr_array_unref(import->warnings);
+	g_free(import->hashing.algorithm);
+	g_free(import->hashing.salt_position);
+	g_free(import->hashing.mac_fun);
+	g_free(import->roles);
+	g_free(import->superuser_roles);
+}
+
+int
+import_run(const ImportOptions *options, char **words)
+{
+	Import             import = {.options = options, .is_checking = true};
+	const GOptionEntry entries[] = {
+		{"algorithm", 0, 0, G_OPTION_ARG_STRING, &import.hashing.algorithm,
+	         "plain, md5, sha, sha256, sha512, bcrypt or pbkdf2", "NAME"},
+		{"salt-position", 0, 0, G_OPTION_ARG_STRING, &import.hashing.salt_position,
+	         "prefix, suffix or disable; by default a login tries the first two", "WORD"},
+		{"mac-fun", 0, 0, G_OPTION_ARG_STRING, &import.hashing.mac_fun,
+	         "the digest of pbkdf2, such as sha256", "NAME"},
+		{"iterations", 0, 0, G_OPTION_ARG_INT, &import.hashing.iterations,
+	         "those of pbkdf2", "N"},
+		{"roles", 0, 0, G_OPTION_ARG_STRING, &import.roles, "the roles of the users",
+	         "LIST"},
+		{"superuser-roles", 0, 0, G_OPTION_ARG_STRING, &import.superuser_roles,
+	         "instead of these, for users with is_superuser", "LIST"},
+		{"replace", 0, 0, G_OPTION_ARG_NONE, &import.replaces, "change users that exist",
+	         NULL},
+		{"dry-run", 0, 0, G_OPTION_ARG_NONE, &import.is_dry, "only check the file", NULL},
+		{NULL},
+	};
+	g_autoptr(GError) error = NULL;
+	int              status;
+	g_autofree char *path = arguments_read(COMMAND, words, entries, &status);
+	const char      *mistake = user_rows_check_hashing(&import.hashing);
+
+	import.warnings = g_ptr_array_new_with_free_func(g_free);
+	if (path != NULL && mistake != NULL) {
+		status = arguments_refuse(COMMAND, mistake);
+	} else if (path != NULL && import_file(&import, path, &error)) {
+		print_success(&import);
+	} else if (path != NULL) {
+		print_failure(&import, path, error);
+		status = EXIT_FAILURE;
+	}
+	import_clear(&import);
+	return status;
+}

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* user_rows.c - turns the rows of a file for EMQX into users */
+#include "tools/ctl/user_rows.h"
+
+#include "hash.h"
+#include "salted.h"
+
+#include <string.h>
+#include <vibemq/text.h>
+
+#define MAX_NAME_BYTES 4096
+#define BCRYPT_LENGTH  60
+
+static const char *const simple_digests[] = {"md5", "sha", "sha256", "sha512", NULL};
+
+static bool
+is(const char *option, const char *word)
+{
+	return g_strcmp0(option, word) == 0;
+}
+
+const char *
+user_rows_check_hashing(const Hashing *hashing)
+{
+	const char *name = hashing->algorithm, *position = hashing->salt_position;
+
+	if (name != NULL && !g_strv_contains(simple_digests, name) && !is(name, "plain") &&
+	    !is(name, "bcrypt") && !is(name, "pbkdf2"))
+		return "--algorithm is plain, md5, sha, sha256, sha512, bcrypt or pbkdf2";
+	if (position != NULL && !is(position, "prefix") && !is(position, "suffix") &&
+	    !is(position, "disable"))
+		return "--salt-position is prefix, suffix or disable";
+	if (!is(name, "pbkdf2"))
+		return hashing->mac_fun != NULL || hashing->iterations != 0
+		               ? "--mac-fun and --iterations need --algorithm pbkdf2"
+		               : NULL;
+	if (hashing->mac_fun == NULL || salted_get_size(hashing->mac_fun) == 0)
+		return "pbkdf2 needs --mac-fun: md5, sha, sha224, sha256, sha384 or sha512";
+	if (hashing->iterations < 1 || hashing->iterations > SALTED_MAX_ITERATIONS)
+		return "pbkdf2 needs --iterations, from 1 to " G_STRINGIFY(SALTED_MAX_ITERATIONS);
+	return NULL;
+}
+
+/* ---- one row: these return its fault, or NULL ---- */
+
+/* With the algorithm plain, EMQX stores salt and password side by side. */
+static const char *
+take_plain(ImportedUser *user, const char *stored, const char *salt, const char *position)
+{
+	if (!is(position, "suffix") && g_str_has_prefix(stored, salt))
+		user->password = g_strdup(stored + strlen(salt));
+	else if (!is(position, "prefix") && g_str_has_suffix(stored, salt))
+		user->password = g_strndup(stored, strlen(stored) - strlen(salt));
+	else
+		return "password_hash does not contain the salt: check --salt-position";
+	return *user->password == '\0' || strlen(user->password) >= HASH_MAX_PASSWORD
+	               ? "a password has 1 to 511 bytes"
+	               : NULL;
+}
+
+static const char *
+guess_algorithm(const char *hash)
+{
+	for (const char *const *digest = simple_digests; *digest != NULL; digest++)
+		if (strlen(hash) == 2 * salted_get_size(*digest))
+			return *digest;
+	return g_str_has_prefix(hash, "$2") ? "bcrypt" : "";
+}
+
+static const char *
+take_hash(ImportedUser *user, const char *hash, const char *salt, const Hashing *hashing)
+{
+	const char *name = hashing->algorithm != NULL ? hashing->algorithm : guess_algorithm(hash);
+	const char *position = hashing->salt_position;
+	char        iterations[16];
+
+	if (salt == NULL || (is(position, "disable") && !is(name, "pbkdf2")))
+		salt = "";
+	if (strlen(salt) > SALTED_MAX_BYTES)
+		return "the salt is longer than 256 bytes";
+	if (vmq_text_find_invisible(vmq_bytes(salt)) != NULL)
+		return "the salt has an invisible character, such as a no-break space: remove it";
+	if (is(name, "plain"))
+		return take_plain(user, hash, salt, position);
+	if (is(name, "bcrypt")) { /* it contains its salt; the broker checks the rest */
+		user->hash = g_strdup(hash);
+		return g_str_has_prefix(hash, "$2") && strlen(hash) == BCRYPT_LENGTH &&
+		                       strpbrk(hash, "\t\n") == NULL
+		               ? NULL
+		               : "a password_hash of bcrypt begins with $2 and has 60 characters";
+	}
+	if (position == NULL || is(position, "disable"))
+		position = "either";
+	g_snprintf(iterations, sizeof(iterations), "%d", hashing->iterations);
+	user->hash = is(name, "pbkdf2")
+	                     ? salted_join(hashing->mac_fun, iterations, vmq_bytes(salt), hash)
+	                     : salted_join(name, position, vmq_bytes(salt), hash);
+	return salted_is_valid(user->hash)
+	               ? NULL
+	               : "password_hash is not hexadecimal, or its length does not fit the "
+	                 "algorithm: check the value, and --algorithm";
+}
+
+/* Spreadsheets translate true and false. */
+static const char *
+take_superuser(ImportedUser *user, const char *text)
+{
+	static const char *const yes[] = {"true", "1",    "yes",       "wahr",       "vrai",
+	                                  "vero", "waar", "verdadero", "verdadeiro", NULL};
+	static const char *const no[] = {"false", "0",     "no",     "falsch",
+	                                 "faux",  "falso", "onwaar", NULL};
+	g_autofree char         *word = g_ascii_strdown(text != NULL ? text : "false", -1);
+
+	user->is_superuser = g_strv_contains(yes, word);
+	return user->is_superuser || g_strv_contains(no, word)
+	               ? NULL
+	               : "is_superuser must be true or false";
+}
+
+static const char *
+take_row(ImportedUser *user, char *const *cells, const Hashing *hashing)
+{
+	const char *fault = take_superuser(user, cells[COLUMN_SUPERUSER]);
+
+	if (user->name == NULL)
+		return "user_id is missing";
+	if (strlen(user->name) > MAX_NAME_BYTES || strpbrk(user->name, "\t\n") != NULL)
+		return "user_id is longer than 4096 bytes, or has a tab or a line break";
+	if (cells[COLUMN_NAMESPACE] != NULL)
+		return "users have no namespace here: give them distinct names, and remove it";
+	if ((cells[COLUMN_HASH] == NULL) == (cells[COLUMN_PASSWORD] == NULL))
+		return "a user needs either password_hash or password";
+	if (fault != NULL)
+		return fault;
+	return cells[COLUMN_HASH] != NULL
+	               ? take_hash(user, cells[COLUMN_HASH], cells[COLUMN_SALT], hashing)
+	               : take_plain(user, cells[COLUMN_PASSWORD], "", NULL);
+}
+
+/* ---- all rows ---- */
+
+static void
+user_clear(void *data)
+{
+	ImportedUser *user = data;
+
+	g_free(user->hash);
+	g_free(user->password);
+}
+
+GArray *
+user_rows_convert(UserTable *table, const Hashing *hashing)
+{
+	GArray *users = g_array_new(FALSE, FALSE, sizeof(ImportedUser));
+	g_autoptr(GHashTable) rows = g_hash_table_new(g_str_hash, g_str_equal);
+
+	g_array_set_clear_func(users, user_clear);
+	for (guint i = 0; i < table->rows->len; i++) {
+		UserRow       *row = &g_array_index(table->rows, UserRow, i);
+		ImportedUser   user = {.place = row->place, .name = row->cells[COLUMN_USER]};
+		const char    *fault = take_row(&user, row->cells, hashing);
+		const UserRow *twin = fault == NULL ? g_hash_table_lookup(rows, user.name) : NULL;
+
+		if (fault == NULL && twin == NULL) {
+			g_hash_table_insert(rows, row->cells[COLUMN_USER], row);
+			g_array_append_val(users, user);
+			continue;
+		}
+		if (twin != NULL)
+			user_table_fail(table, row->place, "%s %u has the same user_id: remove one",
+			                table->is_json ? "entry" : "line", twin->place);
+		else
+			user_table_fail(table, row->place, "%s", fault);
+		user_clear(&user);
+	}
+	return users;
+}

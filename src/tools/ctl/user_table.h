@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * user_table.h - reads the rows of a file of users for EMQX: CSV, or an array of JSON objects
+ *
+ * CSV is read as spreadsheets save it. The first line with a column user_id is the header, and tells the
+ * separator. Lines above it and empty rows are skipped.
+ *
+ * Fails: with a text for each fault, which begins with its place and quotes no password or hash.
+ */
+#pragma once
+
+#include <glib.h>
+#include <stdbool.h>
+
+typedef enum {
+	COLUMN_USER,
+	COLUMN_HASH,
+	COLUMN_SALT,
+	COLUMN_PASSWORD,
+	COLUMN_SUPERUSER,
+	COLUMN_NAMESPACE,
+	N_COLUMNS,
+} UserColumn;
+
+typedef struct {
+	unsigned place;            /* the number of its line, or of its entry in JSON */
+	char    *cells[N_COLUMNS]; /* UTF-8; NULL: missing or empty */
+} UserRow;
+
+typedef struct {
+	bool       is_json;
+	GArray    *rows;             /* of UserRow; without those that could not be read */
+	GPtrArray *faults, *ignored; /* texts; the names of some unknown columns */
+} UserTable;
+
+/* `text` has LF at the ends of its lines. */
+UserTable *user_table_read(const char *text);
+void       user_table_free(UserTable *table);
+
+/* Adds a fault, and returns false. */
+bool user_table_fail(UserTable *table, unsigned place, const char *format, ...) G_GNUC_PRINTF(3, 4);
+
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(UserTable, user_table_free)

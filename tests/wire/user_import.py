@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""user_import.py - vibemqctl makes users from the files of EMQX"""
+import ctypes
+import hashlib
+import json
+import os
+import time
+
+from lib.accounts import BAD_PASSWORD, LET_IN, add, change, try_login, users
+from lib.control import ask, vibemqctl, with_control
+from lib.tap import figure, run, test, within
+from lib.users import Guarded, roles
+
+HEADER = "user_id,password_hash,salt,is_superuser\n"
+SALT, PASSWORD = "00ff$ä", "pass wörd"
+
+
+def for_test(_):
+    return with_control(Guarded(roles(admin=["#"], ann=["ann/#"])))
+
+
+def digest(text=SALT + PASSWORD, name="sha256"):
+    return hashlib.new(name, text.encode()).hexdigest()
+
+
+def row(name, hash=digest(), superuser="false"):
+    return "%s,%s,%s,%s\n" % (name, hash, SALT, superuser)
+
+
+def load(broker, content, *words, status=0):
+    path = os.path.join(broker.dir, "users")
+    with open(path, "wb") as file:
+        file.write(content.encode() if isinstance(content, str) else content)
+    return vibemqctl(broker, "user", "import", path, *words, status=status)
+
+
+def bcrypt():
+    crypt = ctypes.CDLL("libcrypt.so.1").crypt
+    crypt.restype = ctypes.c_char_p
+    return crypt(PASSWORD.encode(), b"$2b$04$" + b"e" * 22).decode()
+
+
+@test
+def users_keep_their_passwords_with_every_algorithm(broker):
+    def pbkdf2(name, size):
+        return hashlib.pbkdf2_hmac(name, PASSWORD.encode(), SALT.encode(), 9, size).hex()
+    cases = [(digest(name=name), "") for name in ("md5", "sha1", "sha256", "sha512")] + [
+        (digest(PASSWORD + SALT).upper(), ""), (bcrypt(), ""), (digest(), "--algorithm sha256 --salt-position prefix"),
+        (digest(PASSWORD + SALT), "--salt-position suffix"), (digest(PASSWORD), "--salt-position disable"),
+        (pbkdf2("sha256", None), "--algorithm pbkdf2 --mac-fun sha256 --iterations 9"),
+        (pbkdf2("sha1", 50), "--algorithm pbkdf2 --mac-fun sha --iterations 9"),
+        (PASSWORD + SALT, "--algorithm plain"), (PASSWORD, "--algorithm plain --salt-position disable")]
+    for i, (hash, words) in enumerate(cases):
+        assert "1 added" in load(broker, HEADER + row("u%d" % i, hash), *words.split())
+    load(broker, HEADER + row("other"), "--salt-position", "suffix")
+    broker.kill()
+    broker.start()
+    for i, case in enumerate(cases):
+        assert try_login(broker, "u%d" % i, PASSWORD) == LET_IN, case
+        assert try_login(broker, "u%d" % i, PASSWORD + "x") == BAD_PASSWORD, case
+    assert try_login(broker, "other", PASSWORD) == BAD_PASSWORD
+
+
+@test
+def json_and_what_spreadsheets_save_give_the_same_users(broker):
+    plain = HEADER + row("007") + row("zoë", superuser="true")
+    options = ("--roles", "ann", "--superuser-roles", "admin")
+    load(broker, plain, *options)
+    assert {one["user"]: one["roles"] for one in ask(broker, "user-list")} == {"007": "ann", "zoë": "admin"}
+    for content in (
+            plain.replace("\n", "\r\n").encode("utf-8-sig"), plain.replace(",", "\t").encode("utf-16"),
+            "sep=;\nUsers;;;\n\n" + plain.replace(",", ";").replace("true", "WAHR") + ";;;\n",
+            plain.replace(",", " , ").replace("user_id", "User ID").strip(), plain.replace("\n", ",,\n"), plain + HEADER,
+            "".join('"a ""note"",","%s"\n' % '","'.join(line.split(",")[::-1]) for line in plain.splitlines()),
+            json.dumps([{"user_id": name, "password_hash": digest(), "salt": SALT, "is_superuser": name != "007"}
+                        for name in ("007", "zoë")], indent=1)):
+        assert "0 added, 0 changed, 2 unchanged" in load(broker, content, *options), content
+    load(broker, 'user_id,password\neve," a,""b"\n')
+    assert try_login(broker, "eve", ' a,"b') == LET_IN
+
+
+@test
+def a_bad_row_is_named_and_changes_nothing(broker):
+    add(broker, "old")
+    good = HEADER + "".join(row("u%d" % i) for i in range(500))     # more than one request
+    for bad, why in ((row("x", digest()[1:]), "length"), (row(""), "user_id is missing"), (row("u0"), "line 2 has"),
+                     (row("x", superuser="perhaps"), "true or false"), (row("a,b"), "longer than the header"),
+                     ("x," + digest(), "salt is missing"), (row('"x'), "quote"), (row("8.6E+14"), "spreadsheet"),
+                     (row("ann"), "password file"), (row("old"), "--replace"), (row("a\x01"), "control character"),
+                     (row("x", "$2z" + "e" * 57), "not of a kind"), (row("x", ""), "either")):
+        said = load(broker, good + bad, status=1)
+        assert "line 502: " in said and why in said and "nothing was changed" in said and digest()[1:] not in said, said
+    for content, why in (("", "header"), (HEADER, "no users"), (good.encode("latin-1"), "480 more faults"),
+                         ('[{"user_id":"a","password":"b"},{"user_id":7}]', "entry 2: user_id"), ("[\n{]", "line 2"),
+                         ('{"data":[]}', "array"), ("[" * 100000, "not valid"), ("user_id,password\na, b", "space"),
+                         ("user_id,password,namespace\na,b,c", "namespace"), ("user_id,salt,salt", "two columns")):
+        assert why in load(broker, content, status=1), why
+    assert "no role" in load(broker, good + row("x", superuser="true"), "--superuser-roles", "none", status=1)
+    assert "--mac-fun" in load(broker, good, "--algorithm", "pbkdf2", status=2)
+    assert "500 added" in load(broker, good, "--dry-run")
+    assert users(broker) == ["old"]
+
+
+@test
+def an_import_that_has_stopped_can_be_repeated_and_keeps_roles(broker):
+    content = HEADER + row("a") + row("b") + row("c")
+    broker.reload(limits={"max_registry_entries": 2})
+    assert "stopped after 2 users" in load(broker, content, status=1)
+    change(broker, "user-roles", user="a", roles="ann")
+    change(broker, "user-passwd", user="a", password="other")
+    broker.reload(limits={"max_registry_entries": 3})
+    assert "1 added, 1 changed, 1 unchanged" in load(broker, content, "--replace")
+    assert try_login(broker, "a", PASSWORD) == LET_IN and ask(broker, "user-list", user="a")[0]["roles"] == "ann"
+
+
+@test
+@within(180)
+def tens_of_thousands_of_users_are_imported(broker):
+    began = time.monotonic()
+    assert "20000 added" in load(broker, HEADER + "".join(row("u%d" % i) for i in range(20000)))
+    figure("20,000 users are imported in %.1f s" % (time.monotonic() - began))
+    assert try_login(broker, "u19999", PASSWORD) == LET_IN
+
+
+run(given=for_test)
