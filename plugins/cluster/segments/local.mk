@@ -14,3 +14,16 @@ libdepot_la_SOURCES = \
 	plugins/cluster/segments/host.h
 libdepot_la_CFLAGS = $(CLUSTER_CFLAGS)
 libdepot_la_LIBADD = $(GLIB_LIBS)
+
+if HAVE_CHECK
+check_PROGRAMS += tests/sim/test-segments
+tests_sim_test_segments_SOURCES = tests/sim/test-segments.c tests/sim/depots.c tests/sim/depots.h
+tests_sim_test_segments_LDADD = libdepot.la libagent.la $(UNIT_LIBS)
+tests_sim_test_segments_CFLAGS = $(ENGINE_TEST_CFLAGS)
+endif
+
+check_PROGRAMS += tests/fuzz/fuzz-memo
+tests_fuzz_fuzz_memo_SOURCES = tests/fuzz/fuzz-memo.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_memo_LDADD = libdepot.la libagent.la $(GLIB_LIBS)
+tests_fuzz_fuzz_memo_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_memo_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
