@@ -38,6 +38,15 @@ VMQ_EXPORT void vmq_answer_switch(VmqAnswer *answer, const char *key, bool value
  */
 VMQ_EXPORT void vmq_answer_error(VmqAnswer *answer, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
+/*
+ * vmq_answer_text(answer, VMQ_ERROR_CODE, ...) may follow an error, to tell programs its kind.
+ * Without it, the request was wrong.
+ */
+#define VMQ_ERROR_CODE        "code"
+#define VMQ_ERROR_NOT_FOUND   "not_found"
+#define VMQ_ERROR_CONFLICT    "conflict"    /* it exists already, or is in use */
+#define VMQ_ERROR_UNAVAILABLE "unavailable" /* the same request may succeed later */
+
 /* Whether the part has enough lines, and the others should be left for the next one. */
 VMQ_EXPORT bool vmq_answer_is_full(const VmqAnswer *answer);
 
@@ -71,7 +80,8 @@ typedef enum {
 typedef struct {
 	/*
 	 * vibemqctl asks for a "PASSWORD", which is never logged. If the value ends with ",...", it is a
-	 * list, and may be given several times.
+	 * list, and may be given several times. In "NAME=VALUE,...", %XX stands for a byte. Over
+	 * HTTP, "N" and "NUMBER" are whole numbers, and other values are strings.
 	 */
 	const char *name;  /* "filter": --filter for vibemqctl */
 	const char *value; /* what its value is, such as "FILTER"; NULL: it is a switch */
@@ -106,6 +116,9 @@ typedef struct {
 
 /* `commands` ends with one that has no name, and is not copied. Call this in init(). */
 VMQ_EXPORT void vmq_commands_add(VmqHost *host, const VmqCommand *commands, void *state);
+
+/* The commands of the broker and of all plugins, from index 0 on; NULL: there are no more. */
+VMQ_EXPORT const VmqCommand *vmq_commands_get(VmqHost *host, unsigned index);
 
 /* Gives the answer of "status" another member, or takes it away if `value` is NULL. Copies both. */
 VMQ_EXPORT void vmq_status_set(const char *key, const char *value);

@@ -15,14 +15,15 @@
 
 static const char *const lists_of_roles[] = {"publish", "subscribe", "deny"};
 
+#define refuse(error_, ...) refuse_as(G_FILE_ERROR_INVAL, error_, __VA_ARGS__)
+
 /* Always returns false. */
-static bool G_GNUC_PRINTF(2, 3) refuse(GError **error, const char *format, ...)
+static bool G_GNUC_PRINTF(3, 4) refuse_as(int code, GError **error, const char *format, ...)
 {
 	va_list arguments;
 
 	va_start(arguments, format);
-	g_propagate_error(error,
-	                  g_error_new_valist(G_FILE_ERROR, G_FILE_ERROR_INVAL, format, arguments));
+	g_propagate_error(error, g_error_new_valist(G_FILE_ERROR, code, format, arguments));
 	va_end(arguments);
 	return false;
 }
@@ -185,6 +186,10 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 	if ((change->step == STEP_CHECK || change->step == STEP_APPLY) &&
 	    !go_on(change, action, request, &error)) {
 		vmq_answer_error(answer, "%s", error->message);
+		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
+			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
+		if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_EXIST))
+			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_CONFLICT);
 		return VMQ_ANSWER_DONE;
 	}
 	if (change->step != STEP_CONFIRM)
@@ -257,11 +262,13 @@ check_new_user(const Change *change, const VmqRequest *request, GError **error)
 	if (!is_used)
 		return refuse(error, "no listener would accept this user: cluster_users is off");
 	if (find_live(ACCOUNTS_USER, change->name) != NULL)
-		return refuse(error, "this user exists already: \"user passwd\" and \"user roles\" "
-		                     "change it");
+		return refuse_as(G_FILE_ERROR_EXIST, error,
+		                 "this user exists already: \"user passwd\" and \"user roles\" "
+		                 "change it");
 	if (is_in_a_file(change->settings, change->name))
-		return refuse(error, "a password file has this user, and would decide about it: "
-		                     "remove it there first, and reload");
+		return refuse_as(G_FILE_ERROR_EXIST, error,
+		                 "a password file has this user, and would decide about it: "
+		                 "remove it there first, and reload");
 	return check_roles(change, request, error);
 }
 
@@ -270,9 +277,10 @@ check_old_user(const Change *change, const VmqRequest *request, GError **error)
 {
 	if (find_live(ACCOUNTS_USER, change->name) != NULL)
 		return check_roles(change, request, error);
-	return refuse(error, is_in_a_file(change->settings, change->name)
-	                             ? "this user is in a password file: use vibemq-passwd"
-	                             : "there is no such user; \"user list\" lists them");
+	return refuse_as(G_FILE_ERROR_NOENT, error,
+	                 is_in_a_file(change->settings, change->name)
+	                         ? "this user is in a password file: use vibemq-passwd"
+	                         : "there is no such user; \"user list\" lists them");
 }
 
 /* Adds a user, or changes what the request has. */
@@ -449,7 +457,8 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 	const char      *after = last;
 
 	if (role == NULL)
-		return refuse(error, "there is no such role; \"role list\" lists them");
+		return refuse_as(G_FILE_ERROR_NOENT, error,
+		                 "there is no such role; \"role list\" lists them");
 	for (unsigned i = 0; i < LOOK_AT_ONCE; i++) {
 		const VmqEntry *user = vmq_registry_next(ACCOUNTS_USER, after);
 		const Account  *account = user != NULL ? user->object : NULL;
@@ -460,9 +469,9 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 		}
 		if (account != NULL &&
 		    g_strv_contains((const char *const *) account->roles, change->name))
-			return refuse(error,
-			              "the user \"%s\" has this role: \"user roles\" changes that",
-			              user->key + strlen(ACCOUNTS_USER));
+			return refuse_as(G_FILE_ERROR_EXIST, error,
+			                 "the user \"%s\" has this role: \"user roles\" changes that",
+			                 user->key + strlen(ACCOUNTS_USER));
 		after = user->key;
 	}
 	change->after = g_strdup(after);

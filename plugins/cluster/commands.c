@@ -203,7 +203,7 @@ give_up(Running *running, const char *why)
 		VMQ_ANSWER_ERROR ",\"node\":\"%s\",\"error\":\"%s%s\"}\n", node, why,
 		running->may_have_changed
 			? ", and may have made the change or not\"" VMQ_ANSWER_OUTCOME "\"unknown"
-			: "");
+			: "\",\"" VMQ_ERROR_CODE "\":\"" VMQ_ERROR_UNAVAILABLE);
 
 	running->is_done = true;
 	running->on_lines(NULL, vmq_bytes(line), true, running->data);

@@ -138,7 +138,11 @@ vmq_answer_error(VmqAnswer *answer, const char *format, ...)
 	va_start(arguments, format);
 	text = g_strdup_vprintf(format, arguments);
 	va_end(arguments);
+
+	g_autofree char *placed =
+		answer->place != NULL ? g_strconcat(answer->place, ": ", text, NULL) : NULL;
+
 	answer->has_error = true;
 	vmq_answer_line(answer, "error");
-	vmq_answer_text(answer, "error", text);
+	vmq_answer_text(answer, "error", placed != NULL ? placed : text);
 }

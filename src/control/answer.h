@@ -13,6 +13,7 @@
 struct VmqAnswer {
 	GString    *text;
 	const char *node; /* a member of each line; NULL: this node has no name */
+	const char *place; /* in the request; errors begin with it. May be NULL */
 	bool        is_line_open;
 	bool        has_error;
 };

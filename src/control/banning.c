@@ -42,6 +42,14 @@ refuse(GError **error, const char *why)
 }
 
 static bool
+refuse_missing(GError **error)
+{
+	g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_NOENT,
+	                    "there is no such ban; \"bans\" lists them");
+	return false;
+}
+
+static bool
 read_name(const VmqRequest *request, Ban *ban, GError **error)
 {
 	const char *name = NULL;
@@ -113,7 +121,7 @@ remove_ban(G_GNUC_UNUSED const VmqRequest *request, Ban *ban, GError **error)
 	const VmqEntry *entry = bans_find(ban->kind, ban->name);
 
 	if (bans_get(entry) == NULL)
-		return refuse(error, "there is no such ban; \"bans\" lists them");
+		return refuse_missing(error);
 	if (!vmq_registry_change(entry, NULL, error))
 		return false;
 	log_change(ban, "unbanned");
@@ -133,6 +141,8 @@ run_change(const VmqRequest *request, VmqAnswer *answer, uint64_t *position,
 		if (!read_name(request, &change->ban, &error) ||
 		    !apply(request, &change->ban, &error)) {
 			vmq_answer_error(answer, "%s", error->message);
+			if (g_error_matches(error, G_FILE_ERROR, G_FILE_ERROR_NOENT))
+				vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_NOT_FOUND);
 			return VMQ_ANSWER_DONE;
 		}
 		change->is_applied = true;

@@ -23,6 +23,14 @@ vmq_commands_add(VmqHost *host, const VmqCommand *added, void *state)
 		g_array_append_val(commands, ((Command){added, state}));
 }
 
+const VmqCommand *
+vmq_commands_get(G_GNUC_UNUSED VmqHost *host, unsigned index)
+{
+	return commands != NULL && index < commands->len
+	               ? g_array_index(commands, Command, index).command
+	               : NULL;
+}
+
 const Command *
 commands_find(const char *name)
 {
@@ -266,6 +274,16 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 		vmq_answer_error(answer, "the request names no command");
 	else
 		vmq_answer_error(answer, "there is no command %s; \"commands\" lists them", name);
+	return false;
+}
+
+bool
+request_read_arguments(VmqRequest *request, const char *command, VmqBytes json, VmqAnswer *answer)
+{
+	*request = (VmqRequest){.values = read_values(json), .command = commands_find(command)};
+	if (request->values != NULL)
+		return check_arguments(request, answer);
+	vmq_answer_error(answer, "this is not an object of texts, numbers and switches in one line");
 	return false;
 }
 

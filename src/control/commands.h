@@ -36,4 +36,8 @@ struct VmqRequest {
 bool request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer);
 void request_clear(VmqRequest *request);
 
+/* The same for an object that has only arguments of `command`, which exists. */
+bool request_read_arguments(VmqRequest *request, const char *command, VmqBytes json,
+                            VmqAnswer *answer);
+
 bool request_is_durable(const VmqRequest *request); /* see VMQ_COMMAND_DURABLE */

@@ -10,9 +10,6 @@
 
 #include <vibemq/loop.h>
 
-/* Many HTTP clients give up after 30 s, and would not learn the outcome. */
-#define PATIENCE_MS 25000
-
 static bool
 may_wait(const VmqSaving *wait)
 {
@@ -33,7 +30,7 @@ VmqAnswerState
 confirm_await_service(VmqSaving *wait, VmqAnswer *answer)
 {
 	if (wait->until_ms == 0)
-		wait->until_ms = vmq_now_ms() + PATIENCE_MS;
+		wait->until_ms = vmq_now_ms() + CONFIRM_PATIENCE_MS;
 	if (!registry_is_open())
 		return give_up(answer, "unchanged", "nothing was changed",
 		               "this node is starting or stopping: try again, or at another node");
@@ -49,7 +46,7 @@ VmqAnswerState
 confirm_await_journal(VmqSaving *wait, VmqAnswer *answer)
 {
 	if (wait->until_ms == 0)
-		*wait = (VmqSaving){vmq_journal_mark(), vmq_now_ms() + PATIENCE_MS};
+		*wait = (VmqSaving){vmq_journal_mark(), vmq_now_ms() + CONFIRM_PATIENCE_MS};
 	if (vmq_journal_is_safe(wait->mark))
 		return VMQ_ANSWER_DONE;
 	if (may_wait(wait))

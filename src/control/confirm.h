@@ -12,6 +12,9 @@
 
 #include <vibemq/registry.h>
 
+/* Many HTTP clients give up after 30 s, and would not learn the outcome. */
+#define CONFIRM_PATIENCE_MS 25000
+
 /* Waits until this node acknowledges. Control. */
 VmqAnswerState confirm_await_service(VmqSaving *wait, VmqAnswer *answer);
 

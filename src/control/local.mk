@@ -7,6 +7,7 @@ libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/as
 	src/control/banning.c src/control/banning.h src/control/confirm.c src/control/confirm.h src/control/facts.c src/control/facts.h \
 	src/control/why.c src/control/why.h
 libcontrol_la_SOURCES += src/control/backup.c src/control/backup.h src/control/restore.c src/control/restore.h
+libcontrol_la_SOURCES += src/control/compose.c src/control/compose.h src/control/publishing.c src/control/publishing.h
 libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/find.c src/control/find.h \
 	src/control/live.c src/control/live.h src/control/paging.c src/control/paging.h \
 	src/control/publisher.c src/control/publisher.h src/control/similar.c src/control/similar.h \

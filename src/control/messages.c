@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* messages.c - the commands that list, clear and publish messages */
+/* messages.c - the command that lists and clears retained messages */
 #include "control/messages.h"
 
 #include "base/clock.h"
@@ -8,15 +8,11 @@
 #include "core/publish.h"
 #include "core/retained.h"
 #include "journal/journal.h"
-#include "mqtt/topic.h"
-#include "mqtt/utf8.h"
 
 #include <vibemq/loop.h>
 
 /* The most nodes of the tree of topics that one part visits: about a millisecond. */
 #define STEPS_AT_ONCE 5000
-
-#define DISK_IS_FULL "the disk of the journal is full: free some space"
 
 static VmqReason
 clear(const VmqMsg *msg)
@@ -70,6 +66,7 @@ run_retained(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_
 			vmq_answer_error(answer, "not all messages were cleared: %s",
 			                 journal_is_full() ? DISK_IS_FULL
 			                                   : vmq_reason_name(reason));
+			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 			return VMQ_ANSWER_DONE;
 		}
 		vmq_answer_line(answer, "retained");
@@ -96,68 +93,6 @@ static const VmqArgument arguments[] = {
 	{.name = NULL},
 };
 
-/* ---- publish ---- */
-
-/* The rules are those for a client. Returns why the message breaks one; NULL: it does not. */
-static const char *
-check_draft(const VmqDraft *draft)
-{
-	const Limits *limits = core_limits();
-
-	if (!vmq_topic_is_valid(draft->topic))
-		return "this is not a topic name: it may not be empty, nor have + or #";
-	if (topic_is_sys(draft->topic))
-		return "only the broker publishes below $SYS";
-	if (!limits->allow_control_characters && mqtt_utf8_has_control(draft->topic))
-		return "the topic has a control character (limits.allow_control_characters)";
-	if (mqtt_topic_levels(draft->topic) > limits->max_topic_levels)
-		return "the topic has more levels than limits.max_topic_levels";
-	if (draft->qos > limits->max_qos)
-		return "the QoS is higher than limits.max_qos";
-	if (draft->retain && !limits->retained_available)
-		return "no message can be retained (limits.retained_available)";
-	if (draft->topic.size + draft->payload.size > limits->max_packet_size)
-		return "the message is larger than limits.max_packet_size";
-	/* With QoS 0 it would be retained now, and written only when there is room. */
-	if (draft->retain && draft->payload.size > 0 && journal_is_open() &&
-	    !journal_has_room(sizeof(VmqMsg) + draft->topic.size + draft->payload.size, true))
-		return DISK_IS_FULL;
-	return NULL;
-}
-
-static VmqAnswerState
-run_publish(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-            G_GNUC_UNUSED uint64_t *position)
-{
-	const char *payload = vmq_request_get(request, "payload");
-	VmqDraft    draft = VMQ_DRAFT_INIT;
-	int         qos = messages_read_qos(request, answer, 0);
-
-	if (qos < 0)
-		return VMQ_ANSWER_DONE;
-	draft.topic = vmq_bytes(vmq_request_get(request, "topic"));
-	draft.payload = vmq_bytes(payload != NULL ? payload : "");
-	draft.qos = (uint8_t) qos;
-	draft.retain = vmq_request_get(request, "retain") != NULL;
-
-	const char *mistake = check_draft(&draft);
-	VmqReason   reason = mistake == NULL ? publish_submit(&draft) : VMQ_REASON_SUCCESS;
-
-	if (mistake != NULL || vmq_reason_is_failure(reason)) {
-		vmq_answer_error(answer, "nothing was published: %s",
-		                 mistake != NULL ? mistake : vmq_reason_name(reason));
-		return VMQ_ANSWER_DONE;
-	}
-	vmq_answer_line(answer, "published");
-	vmq_answer_bytes(answer, "topic", draft.topic);
-	vmq_answer_number(answer, "qos", draft.qos);
-	vmq_answer_switch(answer, "retained", draft.retain);
-	vmq_answer_number(answer, "payload_bytes", (int64_t) draft.payload.size);
-	if (!draft.retain || core.node_id == NULL) /* other nodes take all retained messages */
-		vmq_answer_switch(answer, "has_subscribers", reason == VMQ_REASON_SUCCESS);
-	return VMQ_ANSWER_DONE;
-}
-
 int
 messages_read_qos(const VmqRequest *request, VmqAnswer *answer, int fallback)
 {
@@ -172,24 +107,7 @@ messages_read_qos(const VmqRequest *request, VmqAnswer *answer, int fallback)
 	return -1;
 }
 
-static const VmqArgument arguments_of_publish[] = {
-	{.name = "topic",
-         .value = "TOPIC",
-         .is_first = true,
-         .is_required = true,
-         .help = "the topic of the message"},
-	{.name = "payload", .value = "PAYLOAD", .help = "its text; default: none"},
-	{.name = "qos", .value = "N", .help = "0, 1 or 2; default: 0"},
-	{.name = "retain", .help = "keep it for later subscribers"},
-	{.name = NULL},
-};
-
 const VmqCommand messages_commands[] = {
-	{.name = "publish",
-         .help = "publishes a message",
-         .arguments = arguments_of_publish,
-         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
-         .run = run_publish},
 	{.name = "retained",
          .help = "lists retained messages",
          .arguments = arguments,

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* messages.h - the commands that list, clear and publish messages */
+/* messages.h - the command that lists and clears retained messages */
 #pragma once
 
 #include <vibemq/control.h>
+
+#define DISK_IS_FULL "the disk of the journal is full: free some space"
 
 extern const VmqCommand messages_commands[];
 

@@ -11,6 +11,7 @@
 #include "control/live.h"
 #include "control/messages.h"
 #include "control/publisher.h"
+#include "control/publishing.h"
 #include "control/rebalance.h"
 #include "control/restore.h"
 #include "control/top.h"
@@ -149,6 +150,7 @@ control_start(void)
 	vmq_commands_add(NULL, clients_commands, NULL);
 	vmq_commands_add(NULL, find_commands, NULL);
 	banning_start();
+	vmq_commands_add(NULL, publishing_commands, NULL);
 	vmq_commands_add(NULL, messages_commands, NULL);
 	vmq_commands_add(NULL, topics_commands, NULL);
 	live_start();

@@ -50,12 +50,29 @@ struct VmqThrottle {
 
 void (*throttle_client)(VmqAddr publisher, bool is_throttled);
 
+static int n_holding_commands; /* throttles */
+
+bool
+throttle_holds_commands(void)
+{
+	return n_holding_commands > 0;
+}
+
+static void
+apply(VmqAddr publisher, bool is_throttled)
+{
+	if (vmq_addr_equal(publisher, THROTTLE_COMMANDS))
+		n_holding_commands += is_throttled ? 1 : -1;
+	else
+		throttle_client(publisher, is_throttled);
+}
+
 static void
 on_throttled(void *data)
 {
 	g_autofree VmqAddr *publisher = data;
 
-	throttle_client(*publisher, true);
+	apply(*publisher, true);
 }
 
 static void
@@ -63,7 +80,7 @@ on_released(void *data)
 {
 	g_autofree VmqAddr *publisher = data;
 
-	throttle_client(*publisher, false);
+	apply(*publisher, false);
 }
 
 /* On this worker at once, as the client could otherwise still be read from in this turn. */
@@ -71,7 +88,7 @@ static void
 set_throttled(VmqAddr publisher, bool is_throttled)
 {
 	if (publisher.worker == vmq_worker_here())
-		throttle_client(publisher, is_throttled);
+		apply(publisher, is_throttled);
 	else
 		vmq_invoke(publisher.worker, is_throttled ? on_throttled : on_released,
 		           g_memdup2(&publisher, sizeof(publisher)), g_free);

@@ -9,3 +9,8 @@
  * src/session. Several throttles may stop the same client. Each of them resumes it once.
  */
 extern void (*throttle_client)(VmqAddr publisher, bool is_throttled);
+
+/* The publisher of the messages of all commands. No sink has this address. */
+#define THROTTLE_COMMANDS ((VmqAddr){.generation = 1, .slot = UINT32_MAX})
+
+bool throttle_holds_commands(void); /* control */
