@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/text.h>
 
@@ -28,7 +29,11 @@ const VmqOption access_options[] = {
          .reload = true},
 	{.key = "rights",
          .type = VMQ_OPTION_LIST,
-         .help = "read, change, payloads; every token may read",
+         .help = "read, change, payloads, publish; with publish alone, a token may not read",
+         .reload = true},
+	{.key = "topics",
+         .type = VMQ_OPTION_LIST,
+         .help = "with the right publish: filters for the topics that it may publish to",
          .reload = true},
 	VMQ_OPTIONS_END,
 };
@@ -40,6 +45,7 @@ clear_holder(void *data)
 
 	g_free(holder->name);
 	g_free(holder->token);
+	g_strfreev(holder->topics);
 }
 
 /* The log could not tell who has used a token that two have. */
@@ -69,10 +75,11 @@ check_token(const GArray *holders, const char *name, const VmqText *text, const 
 	return true;
 }
 
-/* Without a `name`, each token is named after its line. */
+/* Each holder is a copy of `like`. If that has no name, each token is named after its line. */
 static bool
-read_file(GArray *holders, const char *path, const char *name, unsigned rights, GError **error)
+read_file(GArray *holders, const char *path, const Holder *like, GError **error)
 {
+	const char *name = like->name;
 	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_COMMENTS, 0, error);
 
 	if (text == NULL)
@@ -89,7 +96,7 @@ read_file(GArray *holders, const char *path, const char *name, unsigned rights, 
 
 		Holder holder = {name != NULL ? g_strdup(name)
 		                              : g_strdup_printf("token_file:%u", line.number),
-		                 rights, g_strdup(line.text)};
+		                 like->rights, g_strdup(line.text), g_strdupv(like->topics)};
 
 		g_array_append_val(holders, holder);
 	}
@@ -102,8 +109,8 @@ typedef struct {
 } Reader;
 
 static bool
-read_option(const Reader *reader, const VmqConf *conf, const char *key, const char *name,
-            unsigned rights, GError **error)
+read_option(const Reader *reader, const VmqConf *conf, const char *key, const Holder *like,
+            GError **error)
 {
 	const char *path = vmq_conf_get_string(conf, key);
 	GArray     *holders = reader->access->holders;
@@ -112,7 +119,7 @@ read_option(const Reader *reader, const VmqConf *conf, const char *key, const ch
 	g_autoptr(GError) cause = NULL;
 
 	if ((!is_in_use || g_file_test(path, G_FILE_TEST_EXISTS)) &&
-	    !read_file(holders, path, name, rights, &cause)) {
+	    !read_file(holders, path, like, &cause)) {
 		vmq_conf_set_error(conf, error, key, "%s", cause->message);
 		return false;
 	}
@@ -131,12 +138,41 @@ count_items(const VmqConf *list)
 	return list != NULL ? vmq_conf_length(list) : 0;
 }
 
+/* A mistake here must not leave a token with more rights than were meant. */
+static bool
+read_topics(const VmqConf *item, unsigned rights, GStrv *topics, GError **error)
+{
+	const VmqConf *list = vmq_conf_get(item, "topics");
+
+	if (!(rights & ACCESS_PUBLISH) && list == NULL)
+		return true;
+	if (!(rights & ACCESS_PUBLISH) || rights & ACCESS_CHANGE || count_items(list) == 0) {
+		vmq_conf_set_error(item, error, list != NULL ? "topics" : "rights",
+		                   "to limit a token, give it the right publish without change, and "
+		                   "topics such as [\"sensors/#\"]");
+		return false;
+	}
+	*topics = g_new0(char *, count_items(list) + 1);
+	for (unsigned i = 0; i < count_items(list); i++) {
+		const char *filter = vmq_conf_scalar(vmq_conf_at(list, i));
+
+		if (!vmq_filter_is_valid(filter) || g_str_has_prefix(filter, "$share/")) {
+			vmq_conf_set_error(item, error, "topics", "\"%s\" is not a topic filter",
+			                   filter);
+			return false;
+		}
+		(*topics)[i] = g_strdup(filter);
+	}
+	return true;
+}
+
 static bool
 read_item(const Reader *reader, const VmqConf *item, GError **error)
 {
 	const char    *name = vmq_conf_get_string(item, "name");
 	const VmqConf *list = vmq_conf_get(item, "rights");
 	unsigned       rights = 0;
+	g_auto(GStrv) topics = NULL;
 
 	if (*name == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0') {
 		vmq_conf_set_error(item, error, "name",
@@ -150,13 +186,22 @@ read_item(const Reader *reader, const VmqConf *item, GError **error)
 			rights |= ACCESS_CHANGE;
 		} else if (g_str_equal(right, "payloads")) {
 			rights |= ACCESS_PAYLOADS;
-		} else if (!g_str_equal(right, "read")) {
+		} else if (g_str_equal(right, "publish")) {
+			rights |= ACCESS_PUBLISH;
+		} else if (g_str_equal(right, "read")) {
+			rights |= ACCESS_READ;
+		} else {
 			vmq_conf_set_error(item, error, "rights",
-			                   "\"%s\" is none of read, change and payloads", right);
+			                   "\"%s\" is none of read, change, payloads and publish",
+			                   right);
 			return false;
 		}
 	}
-	return read_option(reader, item, "file", name, rights, error);
+	if (rights != ACCESS_PUBLISH)
+		rights |= ACCESS_READ;
+	return read_topics(item, rights, &topics, error) &&
+	       read_option(reader, item, "file", &(Holder){(char *) name, rights, NULL, topics},
+	                   error);
 }
 
 Access *
@@ -170,7 +215,8 @@ access_read(const VmqConf *conf, const Access *old, GError **error)
 	g_array_set_clear_func(access->holders, clear_holder);
 	access->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	if (vmq_conf_get_string(conf, "token_file") != NULL &&
-	    !read_option(&reader, conf, "token_file", NULL, ACCESS_CHANGE, error))
+	    !read_option(&reader, conf, "token_file",
+	                 &(Holder){.rights = ACCESS_READ | ACCESS_CHANGE}, error))
 		return NULL;
 	for (unsigned i = 0; i < count_items(items); i++)
 		if (!read_item(&reader, vmq_conf_at(items, i), error))
@@ -237,6 +283,26 @@ access_find(const Access *access, const VmqHttpRequest *request)
 			found = holder;
 	}
 	return found;
+}
+
+bool
+access_may_publish(const Holder *holder, const char *topic)
+{
+	for (char **filter = holder->topics; filter != NULL && *filter != NULL; filter++)
+		if (vmq_topic_is_valid(vmq_bytes(topic)) &&
+		    vmq_filter_matches(*filter, vmq_bytes(topic)))
+			return true;
+	return holder->rights & ACCESS_CHANGE;
+}
+
+const char *
+access_explain(const Holder *holder)
+{
+	if (holder->token == NULL)
+		return "without the option token_file, nothing can be changed";
+	if (holder->rights == ACCESS_PUBLISH)
+		return "this token may only publish to its topics, with POST /api/v1/publish";
+	return "this token does not have the right \"change\"";
 }
 
 bool

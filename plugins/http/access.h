@@ -8,14 +8,26 @@
 /* A shorter token is refused. */
 #define ACCESS_TOKEN_MIN 32
 
-/* What somebody may do besides reading. */
-typedef enum { ACCESS_CHANGE = 1, ACCESS_PAYLOADS = 2 } AccessRights;
+typedef enum {
+	ACCESS_CHANGE = 1,
+	ACCESS_PAYLOADS = 2,
+	ACCESS_READ = 4,
+	ACCESS_PUBLISH = 8, /* to Holder.topics; never together with ACCESS_CHANGE */
+} AccessRights;
 
 typedef struct {
 	char    *name;   /* for the log */
 	unsigned rights; /* AccessRights */
-	char    *token;
+	char    *token;  /* NULL: everybody on this machine */
+	GStrv    topics; /* filters; NULL without ACCESS_PUBLISH */
 } Holder;
+
+#define ACCESS_WRONG_TOPIC "topic: this token may not publish there"
+
+bool access_may_publish(const Holder *holder, const char *topic);
+
+/* What to tell a holder who lacks the right to read or to change. */
+const char *access_explain(const Holder *holder);
 
 /* The options of an item of `tokens`. */
 extern const VmqOption access_options[];

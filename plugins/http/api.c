@@ -76,6 +76,19 @@ free_call(void *data)
 	g_free(call);
 }
 
+bool
+api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder *holder)
+{
+	g_autofree char *text = form_read(command, exchange_get_form(exchange));
+	g_autoptr(JsonNode) node = text != NULL ? json_from_string(text, NULL) : NULL;
+	JsonObject *request = node != NULL ? json_node_get_object(node) : NULL;
+
+	return request != NULL &&
+	       g_str_equal(json_object_get_string_member(request, "command"), "publish") &&
+	       access_may_publish(holder,
+	                          json_object_get_string_member_with_default(request, "topic", ""));
+}
+
 void
 api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name, unsigned flags)
 {

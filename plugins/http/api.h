@@ -2,6 +2,7 @@
 /* api.h - runs a command of operators, and answers with its lines */
 #pragma once
 
+#include "access.h"
 #include "server.h"
 
 #include <vibemq/control.h>
@@ -12,3 +13,6 @@
  */
 void api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name,
                 unsigned flags);
+
+/* Whether this is the command publish, with a topic that `holder` may publish to. */
+bool api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder *holder);

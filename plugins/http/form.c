@@ -2,8 +2,6 @@
 /* form.c - reads a command and its arguments from a path and a form */
 #include "form.h"
 
-#include <json-glib/json-glib.h>
-
 /* What stands between two places of a path, without its escapes; NULL: they are wrong. */
 static char *
 unescape(const char *start, const char *end)
@@ -53,14 +51,20 @@ add_argument(JsonObject *request, const char *argument)
 	return true;
 }
 
-static bool
-add_arguments(JsonObject *request, const char *text)
+bool
+form_add_arguments(JsonObject *request, const char *text, char **why)
 {
 	g_auto(GStrv) arguments = g_strsplit(text, "&", -1);
 
-	for (char **argument = arguments; *argument != NULL; argument++)
-		if (**argument != '\0' && !add_argument(request, *argument))
-			return false;
+	for (char **argument = arguments; *argument != NULL; argument++) {
+		if (**argument == '\0' || add_argument(request, *argument))
+			continue;
+		if (why != NULL)
+			*why = g_strdup_printf("%.*s: this comes twice, has NUL, or is not UTF-8 with "
+			                       "escapes such as %%23",
+			                       (int) strcspn(*argument, "="), *argument);
+		return false;
+	}
 	return true;
 }
 
@@ -72,7 +76,7 @@ add_form(JsonObject *request, VmqBytes form)
 
 	g_autofree char *text = g_strndup((const char *) form.data, form.size);
 
-	return strlen(text) == form.size && add_arguments(request, text);
+	return strlen(text) == form.size && form_add_arguments(request, text, NULL);
 }
 
 char *
@@ -88,7 +92,8 @@ form_read(VmqBytes command, VmqBytes form)
 	if (!g_utf8_validate(text, -1, NULL))
 		return NULL;
 	json_object_set_string_member(request, "command", text);
-	if (!add_arguments(request, query != NULL ? query + 1 : "") || !add_form(request, form))
+	if (!form_add_arguments(request, query != NULL ? query + 1 : "", NULL) ||
+	    !add_form(request, form))
 		return NULL;
 	json_node_set_object(node, request);
 	return json_to_string(node, FALSE);
@@ -129,22 +134,25 @@ form_join_chunks(VmqBytes bytes, GByteArray *form, size_t *size)
 	VmqHttpResult result;
 	VmqBytes      line = {0};
 	guint64       n;
+	size_t        at = 0;
 
 	*size = 0;
-	while ((result = take_line(bytes, size, &line)) == VMQ_HTTP_COMPLETE) {
+	while ((result = take_line(bytes, &at, &line)) == VMQ_HTTP_COMPLETE) {
 		if (place == AT_SIZE) {
 			if (!read_chunk_size(line, &n))
 				return VMQ_HTTP_INVALID;
-			if (n > bytes.size - *size)
+			if (n > bytes.size - at)
 				return VMQ_HTTP_NEED_MORE;
-			g_byte_array_append(form, bytes.data + *size, (guint) n);
-			*size += (size_t) n;
+			g_byte_array_append(form, bytes.data + at, (guint) n);
+			at += (size_t) n;
 			place = n > 0 ? AFTER_DATA : IN_TRAILER;
 		} else if (place == AFTER_DATA) {
 			if (line.size > 0)
 				return VMQ_HTTP_INVALID;
 			place = AT_SIZE;
+			*size = at;
 		} else if (line.size == 0) {
+			*size = at;
 			break;
 		}
 	}

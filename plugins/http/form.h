@@ -2,6 +2,8 @@
 /* form.h - reads a command and its arguments from a path and a form */
 #pragma once
 
+#include <json-glib/json-glib.h>
+
 #include <vibemq/http.h>
 
 /*
@@ -10,5 +12,11 @@
  */
 char *form_read(VmqBytes command, VmqBytes form);
 
-/* Appends the content of the chunked body with which `bytes` begin. *size is how many bytes it takes. */
+/* Adds the arguments in `text` as strings. If it fails, it sets *why, to be freed; `why` may be NULL. */
+bool form_add_arguments(JsonObject *request, const char *text, char **why);
+
+/*
+ * Appends the content of the chunked body with which `bytes` begin. *size is how many bytes it takes,
+ * or with VMQ_HTTP_NEED_MORE where its incomplete chunk begins.
+ */
 VmqHttpResult form_join_chunks(VmqBytes bytes, GByteArray *form, size_t *size);

@@ -6,6 +6,7 @@
 #include "metrics.h"
 #include "page.h"
 #include "server.h"
+#include "v1.h"
 
 #include <vibemq/plugin.h>
 
@@ -26,6 +27,7 @@ typedef struct {
 	Holder   everybody;      /* without tokens */
 	bool     trusts_proxies; /* without tokens: they decide themselves who may read */
 	bool     has_tls;
+	size_t   max_body_size;
 } Http;
 
 /* For on_check(), which gets no state. NULL: the plugin has not started. */
@@ -143,9 +145,7 @@ answer_metrics(const Asked *asked)
 static void
 refuse_change(const Asked *asked)
 {
-	const char *why = has_tokens(asked->http)
-	                          ? "this token does not have the right \"change\""
-	                          : "without the option token_file, nothing can be changed";
+	const char *why = access_explain(asked->holder);
 
 	/* The arguments may be passwords. */
 	g_autofree char *command =
@@ -163,12 +163,19 @@ answer_api(const Asked *asked)
 	const Holder *holder = asked->holder;
 	bool          may_change = vmq_http_equals(asked->request->method, "POST");
 
-	if (may_change && !(holder->rights & ACCESS_CHANGE))
+	if (!(holder->rights & (may_change ? ACCESS_CHANGE : ACCESS_READ)) &&
+	    !(may_change && api_is_allowed_publish(asked->exchange, asked->rest, holder)))
 		refuse_change(asked);
 	else
 		api_answer(asked->http->host, asked->exchange, asked->rest, holder->name,
 		           (may_change ? VMQ_ASK_MAY_CHANGE : 0) |
 		                   (holder->rights & ACCESS_PAYLOADS ? VMQ_ASK_PAYLOADS : 0));
+}
+
+static void
+answer_v1(const Asked *asked)
+{
+	v1_answer(asked->http->host, asked->exchange, asked->request, asked->rest, asked->holder);
 }
 
 /* Names need no escapes. */
@@ -177,10 +184,11 @@ answer_whoami(const Asked *asked)
 {
 	const Holder    *holder = asked->holder;
 	g_autofree char *text =
-		g_strdup_printf("{\"name\":\"%s\",\"has_token\":%s,\"rights\":[\"read\"%s%s]}\n",
+		g_strdup_printf("{\"name\":\"%s\",\"has_token\":%s,\"rights\":[\"read\"%s%s%s]}\n",
 	                        holder->name, has_tokens(asked->http) ? "true" : "false",
 	                        holder->rights & ACCESS_CHANGE ? ",\"change\"" : "",
-	                        holder->rights & ACCESS_PAYLOADS ? ",\"payloads\"" : "");
+	                        holder->rights & ACCESS_PAYLOADS ? ",\"payloads\"" : "",
+	                        holder->rights & ACCESS_PUBLISH ? ",\"publish\"" : "");
 
 	exchange_answer(asked->exchange, "200 OK", "Content-Type: application/json\r\n",
 	                vmq_bytes(text));
@@ -200,6 +208,8 @@ typedef struct {
 	const char *path;
 	bool        is_folder; /* the path may go on */
 	bool        is_public; /* it needs no token */
+	bool        is_api;    /* answer() checks the rights; otherwise it needs ACCESS_READ */
+	bool        is_json;   /* answer() also checks the method and the body */
 	const char *method;    /* besides GET and HEAD; may be NULL */
 	void (*answer)(const Asked *asked);
 } Route;
@@ -211,7 +221,8 @@ static const Route routes[] = {
 	{.path = "/health/ready", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
 	{.path = "/metrics", .answer = answer_metrics},
 	{.path = "/whoami", .answer = answer_whoami},
-	{.path = "/api/", .is_folder = true, .method = "POST", .answer = answer_api},
+	{.path = "/api/v1/", .is_folder = true, .is_api = true, .is_json = true, .answer = answer_v1},
+	{.path = "/api/", .is_folder = true, .is_api = true, .method = "POST", .answer = answer_api},
 };
 
 /* Sets the rest of `asked`. */
@@ -300,18 +311,34 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 			"are answered");
 	else if (route == NULL)
 		exchange_refuse(exchange, "404 Not Found", "",
-		                "there are /, /metrics, /health/live, /health/ready, /whoami and "
-		                "/api/COMMAND");
-	else if (!is_method(route, request->method))
+		                "there are /, /metrics, /health/live, /health/ready, /whoami, "
+		                "/api/v1/openapi.json and /api/COMMAND");
+	else if (!route->is_json && !is_method(route, request->method))
 		refuse_method(exchange, route);
 	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
 		                "option token_file or tokens");
+	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
+		exchange_refuse(exchange, "403 Forbidden", "", access_explain(asked.holder));
 	else if (!has_tokens(http) && !route->is_public && !http->trusts_proxies)
 		answer_locally(&asked, route);
 	else
 		route->answer(&asked);
+}
+
+/* A request without a valid token gets its 401 before its body takes any memory. */
+static size_t
+get_json_limit(void *data, const VmqHttpRequest *request)
+{
+	const Http  *http = data;
+	const Route *route = find_route(&(Asked){.request = request});
+
+	if (route == NULL || !route->is_json)
+		return 0;
+	if (has_tokens(http) && access_find(http->access, request) == NULL)
+		return 1;
+	return http->max_body_size;
 }
 
 /* ---- start, reload and end ---- */
@@ -348,6 +375,13 @@ static const VmqOption options[] = {
          .type = VMQ_OPTION_SECTION,
          .section = tls_options,
          .help = "with this, only HTTPS is answered",
+         .reload = true},
+	{.key = "max_body_size",
+         .type = VMQ_OPTION_SIZE,
+         .fallback = "2MiB",
+         .min = 1024,
+         .max = 512 << 20,
+         .help = "the largest body of a request to /api/v1",
          .reload = true},
 	{.key = "show_payloads",
          .type = VMQ_OPTION_BOOL,
@@ -409,7 +443,9 @@ static void
 read_switches(Http *http, const VmqConf *conf)
 {
 	http->trusts_proxies = vmq_conf_get_bool(conf, "trust_proxies");
-	http->everybody.rights = vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0;
+	http->everybody.rights =
+		ACCESS_READ | (vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0);
+	http->max_body_size = (size_t) vmq_conf_get_int(conf, "max_body_size");
 }
 
 static void
@@ -476,8 +512,8 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 	read_switches(http, conf);
 	http->access = access_read(conf, NULL, error);
 	if (http->access != NULL && read_tls(conf, &tls, error))
-		http->server =
-			server_new(vmq_conf_get_string(conf, "address"), on_request, http, &cause);
+		http->server = server_new(vmq_conf_get_string(conf, "address"), on_request,
+		                          get_json_limit, http, &cause);
 	if (cause != NULL)
 		g_propagate_prefixed_error(error, g_steal_pointer(&cause), "address: ");
 	if (http->server == NULL) {

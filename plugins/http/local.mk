@@ -8,11 +8,19 @@ http_la_SOURCES = plugins/http/access.c plugins/http/access.h \
 	plugins/http/metrics.c plugins/http/metrics.h \
 	plugins/http/page.h \
 	plugins/http/server.c plugins/http/server.h
+http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
+	plugins/http/merge.c plugins/http/merge.h \
+	plugins/http/openapi.c plugins/http/openapi.h \
+	plugins/http/reply.c plugins/http/reply.h \
+	plugins/http/schema.c plugins/http/schema.h \
+	plugins/http/strict.c plugins/http/strict.h \
+	plugins/http/v1.c plugins/http/v1.h
 http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/plugins/http_proxies.py tests/plugins/http_rights.py
+dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 EXTRA_DIST += tests/lib/browser.py tests/lib/web.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
@@ -20,6 +28,13 @@ tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c $(FUZZ
 tests_fuzz_fuzz_form_LDADD = $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_form_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_form_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
+
+check_PROGRAMS += tests/fuzz/fuzz-body
+tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz-body.c plugins/http/arguments.c plugins/http/schema.c \
+	plugins/http/strict.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_body_LDADD = $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 
 # The files of the console, as lists of numbers.
 console_files = plugins/http/console/index.html plugins/http/console/api.js plugins/http/console/bans.js \

@@ -3,6 +3,7 @@
 #include "server.h"
 
 #include "form.h"
+#include "strict.h"
 
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -17,7 +18,7 @@
 /* There is room for another part of an answer when no more than this is unsent. */
 #define UNSENT_BYTES (256 * 1024)
 
-/* The longest body of a request. */
+/* The longest form. */
 #define FORM_BYTES (64 * 1024)
 
 struct Server {
@@ -27,6 +28,8 @@ struct Server {
 	void         *data;
 	GPtrArray    *exchanges;
 	VmqCounter    requests, refused, closed_full, closed_silent;
+
+	ServerJsonLimit get_json_limit;
 };
 
 typedef enum {
@@ -44,6 +47,12 @@ struct Exchange {
 	uint64_t      n_sent;     /* when `silence` was set */
 	bool          is_partial; /* a part of a request has come */
 	VmqBytes      form;
+
+	/* The body of the request. */
+	size_t json_limit;  /* see ServerJsonLimit */
+	size_t n_checked;   /* bytes of its chunks that are known to be complete */
+	bool   was_invited; /* with 100 Continue */
+	bool   is_unread;   /* it is larger than `json_limit` */
 
 	/* The answer. */
 	bool is_head;    /* without a body */
@@ -172,13 +181,19 @@ exchange_answer(Exchange *exchange, const char *status, const char *fields, VmqB
 void
 exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why)
 {
-	g_autofree char *all =
-		g_strconcat("Content-Type: text/plain; charset=utf-8\r\n", fields, NULL);
-	g_autofree char *line = g_strconcat(why, "\n", NULL);
+	bool             is_json = exchange->json_limit > 0;
+	g_autofree char *all = g_strconcat(
+		is_json ? SERVER_JSON : "Content-Type: text/plain; charset=utf-8\r\n", fields, NULL);
+	g_autoptr(GString) body = g_string_new(is_json ? "{\"error\":" : why);
 
+	if (is_json) {
+		strict_quote(body, why);
+		g_string_append_c(body, '}');
+	}
 	vmq_counter_add(exchange->server->refused, 1);
-	vmq_debug("http", "%s: %s: %s", vmq_stream_get_address(exchange->stream), status, why);
-	exchange_answer(exchange, status, all, vmq_bytes(line));
+	vmq_debug("http", "%s: %s: %s", vmq_stream_get_address(exchange->stream), status, body->str);
+	g_string_append_c(body, '\n');
+	exchange_answer(exchange, status, all, vmq_bytes(body->str));
 }
 
 void
@@ -237,26 +252,48 @@ exchange_get_form(const Exchange *exchange)
 	return exchange->form;
 }
 
-static bool
-is_form(const VmqHttpRequest *request)
+size_t
+exchange_get_exceeded_limit(const Exchange *exchange)
+{
+	return exchange->is_unread ? exchange->json_limit : 0;
+}
+
+static size_t
+get_body_limit(const Exchange *exchange)
+{
+	return exchange->json_limit > 0 ? exchange->json_limit : FORM_BYTES;
+}
+
+bool
+server_has_type(const VmqHttpRequest *request, const char *wanted)
 {
 	VmqBytes type = {0};
 
-	if (!vmq_http_equals(request->method, "POST") ||
-	    !vmq_http_next_field(request, "Content-Type", &type))
+	if (!vmq_http_next_field(request, "Content-Type", &type))
 		return false;
 
 	const uint8_t *parameters = memchr(type.data, ';', type.size);
 
 	if (parameters != NULL)
 		type.size = (size_t) (parameters - type.data);
-	return vmq_http_equals_fold(type, "application/x-www-form-urlencoded");
+	while (type.size > 0 && g_ascii_isspace(type.data[type.size - 1]))
+		type.size--;
+	return vmq_http_equals_fold(type, wanted);
+}
+
+static bool
+may_have_body(const Exchange *exchange, const VmqHttpRequest *request)
+{
+	return exchange->json_limit > 0 ||
+	       (vmq_http_equals(request->method, "POST") &&
+	        server_has_type(request, "application/x-www-form-urlencoded"));
 }
 
 typedef enum { BODY_COMPLETE, BODY_PARTIAL, BODY_MALFORMED, BODY_TOO_LARGE, BODY_NO_FORM } Body;
 
 static Body
-read_chunks(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size_t *size)
+read_chunks(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GByteArray *form,
+            size_t *size)
 {
 	VmqBytes coding = {0};
 
@@ -266,26 +303,33 @@ read_chunks(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size
 	    vmq_http_next_field(request, "Transfer-Encoding", &coding) ||
 	    vmq_http_next_field(request, "Content-Length", &(VmqBytes){0}))
 		return BODY_MALFORMED;
-	rest.size = MIN(rest.size, FORM_BYTES);
+	rest.size = MIN(rest.size, get_body_limit(exchange));
 
-	VmqHttpResult result = form_join_chunks(rest, form, size);
+	/* A reload may have lowered the limit. */
+	size_t        start = MIN(exchange->n_checked, rest.size);
+	VmqHttpResult result =
+		form_join_chunks((VmqBytes){rest.data + start, rest.size - start}, form, size);
 
+	exchange->n_checked += *size;
 	if (result == VMQ_HTTP_INVALID)
 		return BODY_MALFORMED;
 	if (result == VMQ_HTTP_NEED_MORE)
-		return rest.size == FORM_BYTES ? BODY_TOO_LARGE : BODY_PARTIAL;
-	return form->len == 0 || is_form(request) ? BODY_COMPLETE : BODY_NO_FORM;
+		return rest.size == get_body_limit(exchange) ? BODY_TOO_LARGE : BODY_PARTIAL;
+	if (start > 0)
+		form_join_chunks(rest, g_byte_array_set_size(form, 0), size);
+	return form->len == 0 || may_have_body(exchange, request) ? BODY_COMPLETE : BODY_NO_FORM;
 }
 
 /* `rest` follows the head. *size is how many of its bytes belong to the request. */
 static Body
-read_body(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size_t *size)
+read_body(Exchange *exchange, const VmqHttpRequest *request, VmqBytes rest, GByteArray *form,
+          size_t *size)
 {
 	VmqBytes length = {0};
 	guint64  n = 0;
 
 	if (vmq_http_next_field(request, "Transfer-Encoding", &(VmqBytes){0}))
-		return read_chunks(request, rest, form, size);
+		return read_chunks(exchange, request, rest, form, size);
 	for (unsigned i = 0; vmq_http_next_field(request, "Content-Length", &length); i++) {
 		g_autofree char *text = g_strndup((const char *) length.data, length.size);
 		guint64          before = n;
@@ -294,13 +338,13 @@ read_body(const VmqHttpRequest *request, VmqBytes rest, GByteArray *form, size_t
 		    (i > 0 && n != before))
 			return BODY_MALFORMED;
 	}
-	if (n > FORM_BYTES)
+	if (n > get_body_limit(exchange))
 		return BODY_TOO_LARGE;
 	if (n > rest.size)
 		return BODY_PARTIAL;
 	*size = (size_t) n;
 	g_byte_array_append(form, rest.data, (guint) n);
-	return n == 0 || is_form(request) ? BODY_COMPLETE : BODY_NO_FORM;
+	return n == 0 || may_have_body(exchange, request) ? BODY_COMPLETE : BODY_NO_FORM;
 }
 
 static void
@@ -317,14 +361,16 @@ refuse_body(Exchange *exchange, Body body)
 					     : "413 Content Too Large",
 			"",
 			"the arguments belong behind the path, as in /api/kick?client=a, or into a "
-			"form (application/x-www-form-urlencoded) of at most 64 KiB");
+			"form (application/x-www-form-urlencoded) of at most 64 KiB; JSON goes to "
+			"/api/v1/COMMAND");
 }
 
 static void
 begin_answer(Exchange *exchange, const VmqHttpRequest *request)
 {
 	exchange->state = EXCHANGE_ANSWERS;
-	exchange->is_partial = false;
+	exchange->is_partial = exchange->was_invited = false;
+	exchange->n_checked = 0;
 	exchange->added_fields = "";
 	exchange->is_head = vmq_http_equals(request->method, "HEAD");
 	exchange->is_chunked = !request->is_version_1_0;
@@ -334,6 +380,16 @@ begin_answer(Exchange *exchange, const VmqHttpRequest *request)
 	vmq_counter_add(exchange->server->requests, 1);
 }
 
+/* Some clients wait for this before they send a body. */
+static void
+invite_body(Exchange *exchange, const VmqHttpRequest *request)
+{
+	if (!exchange->was_invited && !request->is_version_1_0 &&
+	    vmq_http_has_token(request, "Expect", "100-continue"))
+		write_text(exchange, "HTTP/1.1 100 Continue\r\n\r\n");
+	exchange->was_invited = true;
+}
+
 /* Returns how many bytes the first request has; 0: it is not complete. */
 static size_t
 take_request(Exchange *exchange, VmqBytes bytes)
@@ -341,6 +397,7 @@ take_request(Exchange *exchange, VmqBytes bytes)
 	VmqHttpRequest request;
 	size_t         size = 0, body_size = 0;
 
+	exchange->json_limit = 0;
 	switch (vmq_http_parse(bytes, &request, &size)) {
 	case VMQ_HTTP_NEED_MORE:
 		exchange->is_partial = bytes.size > 0;
@@ -355,17 +412,22 @@ take_request(Exchange *exchange, VmqBytes bytes)
 	case VMQ_HTTP_COMPLETE:
 		break;
 	}
+	exchange->json_limit = exchange->server->get_json_limit(exchange->server->data, &request);
 
 	g_autoptr(GByteArray) form = g_byte_array_sized_new(1);
-	Body body = read_body(&request, (VmqBytes){bytes.data + size, bytes.size - size}, form,
-	                      &body_size);
+	Body body = read_body(exchange, &request, (VmqBytes){bytes.data + size, bytes.size - size},
+	                      form, &body_size);
 
 	if (body == BODY_PARTIAL) {
 		exchange->is_partial = true;
+		invite_body(exchange, &request);
 		return 0;
 	}
 	begin_answer(exchange, &request);
-	if (body != BODY_COMPLETE) {
+	if (body == BODY_TOO_LARGE && exchange->json_limit > 0) {
+		exchange->is_unread = true;
+		exchange->keeps_open = false;
+	} else if (body != BODY_COMPLETE) {
 		refuse_body(exchange, body);
 		return size;
 	}
@@ -395,7 +457,7 @@ on_bytes(void *data, VmqBytes bytes)
 	}
 	if (exchange->state == EXCHANGE_CLOSES)
 		return bytes.size;
-	if (bytes.size - used > VMQ_HTTP_HEAD_MAX + FORM_BYTES ||
+	if (bytes.size - used > VMQ_HTTP_HEAD_MAX + get_body_limit(exchange) ||
 	    (bytes.size - used > VMQ_HTTP_HEAD_MAX && exchange->state == EXCHANGE_ANSWERS)) {
 		vmq_counter_add(exchange->server->refused, 1);
 		vmq_warn_limited(
@@ -413,6 +475,9 @@ on_drained(void *data)
 {
 	Exchange *exchange = data;
 
+	/* A client that still sends would get a reset, and not the answer. on_silence() ends it. */
+	if (exchange->is_unread)
+		return;
 	if (exchange->state == EXCHANGE_CLOSES)
 		close_exchange(exchange);
 	else if (exchange->go_on != NULL)
@@ -470,7 +535,8 @@ on_stream(VmqStream *stream, void *data)
 }
 
 Server *
-server_new(const char *address, ServerHandler handler, void *data, GError **error)
+server_new(const char *address, ServerHandler handler, ServerJsonLimit get_json_limit, void *data,
+           GError **error)
 {
 	Server      *server = g_new0(Server, 1);
 	VmqAcceptor *acceptor = vmq_acceptor_new(address, on_stream, server, error);
@@ -481,6 +547,7 @@ server_new(const char *address, ServerHandler handler, void *data, GError **erro
 	}
 	server->acceptor = acceptor;
 	server->handler = handler;
+	server->get_json_limit = get_json_limit;
 	server->data = data;
 	server->exchanges = g_ptr_array_new_with_free_func(free_exchange);
 	server->requests = vmq_counter_register("vibemq_http_requests_total", "HTTP requests");

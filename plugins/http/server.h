@@ -18,7 +18,19 @@ typedef struct Exchange Exchange;
 /* Answers the request at once or later. `request` is valid until the function returns. */
 typedef void (*ServerHandler)(void *data, Exchange *exchange, const VmqHttpRequest *request);
 
-Server     *server_new(const char *address, ServerHandler handler, void *data, GError **error);
+/*
+ * Looks at the head of a request. 0: its body can only be a form. Otherwise the body may have this
+ * many bytes, the handler checks its type and exchange_get_exceeded_limit(), and refusals are JSON.
+ */
+typedef size_t (*ServerJsonLimit)(void *data, const VmqHttpRequest *request);
+
+#define SERVER_JSON "Content-Type: application/json\r\n"
+
+/* Whether this is the Content-Type, with any parameters. */
+bool server_has_type(const VmqHttpRequest *request, const char *wanted);
+
+Server     *server_new(const char *address, ServerHandler handler, ServerJsonLimit get_json_limit,
+                       void *data, GError **error);
 const char *server_get_address(const Server *server);
 void        server_free(Server *server); /* accepts NULL */
 
@@ -27,8 +39,11 @@ void server_set_tls(Server *server, VmqTls *tls);
 
 const char *exchange_get_address(const Exchange *exchange); /* of the client */
 
-/* The body of the request, which can only be a form. It is valid as long as the request. */
+/* The body of the request: a form, or JSON. It is valid as long as the request. */
 VmqBytes exchange_get_form(const Exchange *exchange);
+
+/* Not 0: the body was not read, because it is larger than this. */
+size_t exchange_get_exceeded_limit(const Exchange *exchange);
 
 /* Header fields for the next answer, whoever gives it. `fields` is a static string. */
 void exchange_add_fields(Exchange *exchange, const char *fields);
@@ -36,7 +51,7 @@ void exchange_add_fields(Exchange *exchange, const char *fields);
 /* `status` is "200 OK", for example, and `fields` are header fields, each with its end of line. */
 void exchange_answer(Exchange *exchange, const char *status, const char *fields, VmqBytes body);
 
-/* The same, as a short text. */
+/* The same, as a short text or as {"error":why}. */
 void exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why);
 
 /* An answer of unknown length. exchange_write() returns whether there is room for more. */

@@ -18,6 +18,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/backup.tar.xz \
 	tests/fuzz/corpus/block.tar.xz \
 	tests/fuzz/corpus/envelope.tar.xz \
+	tests/fuzz/corpus/body.tar.xz \
 	tests/fuzz/corpus/form.tar.xz \
 	tests/fuzz/corpus/frame.tar.xz \
 	tests/fuzz/corpus/gossip.tar.xz \

@@ -75,6 +75,20 @@ def add_http(node):
     node.settings["plugins"].append({"name": "http", "address": "127.0.0.1:0", "token_file": path})
 
 
+def call(node, path, body=None, token=TOKEN, method=None, **fields):
+    """Returns the status and the object of an answer of /api/v1. A dict is sent as JSON, another body as it is."""
+    connection = http.client.HTTPConnection(node.logged(r"http: .*http://([\d.]+:\d+)").group(1), timeout=60 * PATIENCE)
+    try:
+        connection.request(method or ("GET" if body is None else "POST"), "/api/v1/" + path,
+                           json.dumps(body) if isinstance(body, dict) else body,
+                           {"Authorization": "Bearer " + token, "Content-Type": "application/json", **fields})
+        answer = connection.getresponse()
+        assert answer.getheader("Content-Type") == "application/json", answer.read()
+        return answer.status, json.load(answer)
+    finally:
+        connection.close()
+
+
 def fetch(node, path, method="GET"):
     """Returns the status and the text of an answer."""
     connection = http.client.HTTPConnection(node.logged(r"http: .*http://([\d.]+:\d+)").group(1), timeout=60 * PATIENCE)

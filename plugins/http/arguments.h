@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* arguments.h - checks the members of a request of /api/v1, and writes them as commands take them */
+#pragma once
+
+#include "schema.h"
+
+#include <json-glib/json-glib.h>
+
+/*
+ * Returns a request for vmq_ask_new(). NULL with *why, which is to be freed, and names the member
+ * but not its value. The texts of a query become numbers and switches in `given`, where they should.
+ */
+char *arguments_read(VmqHost *host, const VmqCommand *command, Where where, JsonObject *given,
+                     char **why);

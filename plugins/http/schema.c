@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* schema.c - the members that a request of /api/v1 may have */
+#include "schema.h"
+
+/* Every program reads numbers up to this one exactly. */
+#define MAX_NUMBER ((INT64_C(1) << 53) - 1)
+
+static const VmqArgument node = {
+	.name = "node", .value = "NODE", .help = "the only node that shall run the command"};
+static const VmqArgument limit = {
+	.name = "limit", .value = "N", .help = "the most items of the answer; default: all"};
+
+const VmqCommand *
+schema_find_command(VmqHost *host, const char *name)
+{
+	const VmqCommand *command;
+
+	for (unsigned i = 0; (command = vmq_commands_get(host, i)) != NULL; i++)
+		if (g_str_equal(command->name, name))
+			return command->flags & VMQ_COMMAND_INTERNAL ? NULL : command;
+	return NULL;
+}
+
+static bool
+has_argument(const VmqCommand *command, const char *name, const char *value)
+{
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++)
+		if (g_str_equal(at->name, name) && g_strcmp0(at->value, value) == 0)
+			return true;
+	return false;
+}
+
+bool
+schema_is_paged(const VmqCommand *command)
+{
+	return has_argument(command, "after", "KEY") && has_argument(command, "count", "NUMBER") &&
+	       has_argument(command, "reverse", NULL);
+}
+
+static Kind
+find_kind(const char *value, Where where)
+{
+	if (value == NULL)
+		return KIND_SWITCH;
+	if (g_str_equal(value, "N") || g_str_equal(value, "NUMBER"))
+		return KIND_NUMBER;
+	if (where == IN_QUERY)
+		return KIND_TEXT;
+	if (g_str_equal(value, "MESSAGES"))
+		return KIND_MESSAGES;
+	if (g_str_equal(value, "NAME=VALUE,..."))
+		return KIND_PAIRS;
+	return g_str_has_suffix(value, ",...") ? KIND_LIST : KIND_TEXT;
+}
+
+static void
+add_member(GArray *members, const VmqCommand *command, const VmqArgument *argument, Where where)
+{
+	Member member = {argument, find_kind(argument->value, where), 0, MAX_NUMBER};
+	bool   is_count = g_str_equal(argument->name, "count") && schema_is_paged(command);
+
+	if (is_count || argument == &limit)
+		member.min = 1;
+	if (is_count)
+		member.max = SCHEMA_COUNT_MAX;
+	if (g_str_equal(argument->name, "qos"))
+		member.max = 2;
+	if (g_str_equal(argument->name, "expiry_s"))
+		member.max = UINT32_MAX;
+	g_array_append_val(members, member);
+}
+
+GArray *
+schema_list_members(const VmqCommand *command, Where where)
+{
+	GArray *members = g_array_new(FALSE, FALSE, sizeof(Member));
+	bool    may_change = command->flags & VMQ_COMMAND_CHANGES;
+
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		if (at->changes && where == IN_QUERY)
+			continue;
+		may_change |= at->changes;
+		add_member(members, command, at, where);
+	}
+	if (where != IN_BATCH)
+		add_member(members, command, &node, where);
+	/* A limit would end a change in its middle, and leave out the pages of some workers. */
+	if (!may_change && !schema_is_paged(command))
+		add_member(members, command, &limit, where);
+	return members;
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * fuzz-body.c - reads any bytes as the body of a request to /api/v1
+ *
+ * Rights are checked on what strict.c has read, and the command gets what json-glib reads from the
+ * request. So both must see the same topic.
+ */
+#include "arguments.h"
+#include "strict.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const VmqArgument arguments[] = {
+	{.name = "messages", .value = "MESSAGES"},
+	{.name = "topic", .value = "TOPIC", .is_required = true, .help = "a topic"},
+	{.name = "qos", .value = "N"},
+	{.name = "retain"},
+	{.name = "roles", .value = "ROLE,..."},
+	{.name = "pairs", .value = "NAME=VALUE,..."},
+	{.name = NULL},
+};
+
+static const VmqCommand commands[] = {
+	{.name = "all", .arguments = arguments},
+	{.name = "publish", .arguments = arguments + 1},
+};
+
+const VmqCommand *
+vmq_commands_get(G_GNUC_UNUSED VmqHost *host, unsigned index)
+{
+	return index < G_N_ELEMENTS(commands) ? &commands[index] : NULL;
+}
+
+static const char *
+get_topic(JsonNode *node)
+{
+	return json_object_get_string_member(json_node_get_object(node), "topic");
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	g_autofree char *why = NULL;
+	g_autoptr(JsonNode) body = strict_parse((VmqBytes){data, size}, &why);
+
+	g_assert((body == NULL) == (why != NULL));
+	if (body == NULL || !JSON_NODE_HOLDS_OBJECT(body))
+		return 0;
+
+	g_autofree char *request =
+		arguments_read(NULL, commands, IN_BODY, json_node_get_object(body), &why);
+
+	g_assert((request == NULL) == (why != NULL));
+	if (request == NULL)
+		return 0;
+
+	g_autoptr(JsonNode) again = json_from_string(request, NULL);
+
+	g_assert(again != NULL && g_str_equal(get_topic(body), get_topic(again)));
+	return 0;
+}
