@@ -105,6 +105,7 @@ def a_slow_link_makes_requests_wait_and_loses_nothing(nodes):
             assert sent < 4000, "the spool overflows"
             request, sent = send(sent), sent + 100
             wait_until(lambda: request.done() or is_throttled(), 60)
+        nodes[1].await_idle()
         waiting = [send(first) for first in range(sent, 5000, 100)]
         assert not wait(waiting[:1], 0.3).done
         link.cut()

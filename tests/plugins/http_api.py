@@ -19,7 +19,8 @@ from lib.wait import wait_until
 from lib.web import OTHER_TOKEN, TOKEN, Broker, call
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-HEAD = b"POST /api/v1/publish HTTP/1.1\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\n" % TOKEN.encode()
+HEAD = b"POST /api/v1/publish HTTP/1.1\r\nAuthorization: Bearer %s\r\n" % TOKEN.encode()
+HEAD += b"Content-Type: application/json\r\n"
 
 
 def given(one):
@@ -96,13 +97,15 @@ def a_message_arrives_with_its_bytes_and_properties(broker):
         "user_properties": [{"name": name, "value": value} for name, value in pairs]})
     got = dict(reader.expect_publish("a b", payload).properties)
     assert 900 < got.pop("message_expiry_interval") <= 1000
-    assert got == {"content_type": "x/y", "response_topic": "r", "correlation_data": b"\0\xff", "user_property": pairs}, got
+    assert got == {"content_type": "x/y", "response_topic": "r", "correlation_data": b"\0\xff",
+                   "user_property": pairs}, got
 
     text = "".join(map(chr, range(1, 300))) + "\\u0000\uffff\U0001F600" + "[" * 2000
     message = {"topic": "t", "payload": text, "utf8": True, "user_properties": {"z": "1", "a": ","}}
     items(broker, "publish", message)
     items(broker, "bulk-publish", {"messages": [message]})
-    vibemqctl(broker, "publish", "t", "--payload", text, "--utf8", "--user-properties", "z=1", "--user-properties", "a=%2C")
+    vibemqctl(broker, "publish", "t", "--payload", text, "--utf8", "--user-properties", "z=1", "--user-properties",
+              "a=%2C")
     for _ in range(3):
         got = reader.expect_publish("t", text.encode()).properties
         assert got == {"payload_format_indicator": 1, "user_property": [("z", "1"), ("a", ",")]}, got
@@ -134,7 +137,8 @@ def a_large_change_is_completed_and_counts_what_it_does_not_list(broker):
 @test
 @config(limits={"max_retained_messages": 2})
 def a_batch_that_fails_in_its_middle_lists_what_was_published(broker):
-    status, answer = call(broker, "bulk-publish", {"messages": [{"topic": t, "payload": "x", "retain": True} for t in "abcd"]})
+    status, answer = call(broker, "bulk-publish",
+                          {"messages": [{"topic": t, "payload": "x", "retain": True} for t in "abcd"]})
     assert status == 503 and answer["error"].startswith("messages[2] and those after it"), answer
     assert [item["topic"] for item in answer["items"]] == ["a", "b"]
 
@@ -142,14 +146,16 @@ def a_batch_that_fails_in_its_middle_lists_what_was_published(broker):
 @test
 def a_wrong_message_is_named_and_nothing_of_its_batch_is_published(broker):
     reader = listen(broker)
-    for wrong in ({"Qos": 1}, {"qos": "1"}, {"qos": 3}, {"qos": 0.5}, {"qos": 2**64 + 1}, {"qos": True}, {"retain": "false"},
+    for wrong in ({"Qos": 1}, {"qos": "1"}, {"qos": 3}, {"qos": 0.5}, {"qos": 2**64 + 1}, {"qos": True},
+                  {"retain": "false"},
                   {"retain": 0}, {"payload": None}, {"payload": {}}, {"payload": "a\0b"}, {"payload": "\ud800"},
                   {"command": "reload"}, {"limit": 1}, {"topic": "a/#"}, {"topic": ""}, {"expiry_s": 2**32},
                   {"payload_base64": "AA"}, {"payload_base64": "A-_A"}, {"payload_base64": "", "payload": ""},
                   {"utf8": True, "payload_base64": "/w=="}, {"response_topic": "+"}, {"content_type": "x" * 65536},
                   {"user_properties": {"a": 1}}, {"user_properties": [{"name": "a"}]}, {"user_properties": "a=b"}):
         refused(broker, 400, next(iter(wrong)), "publish", {"topic": "a", **wrong})
-        refused(broker, 400, "messages[150]", "bulk-publish", {"messages": [{"topic": "a"}] * 150 + [{"topic": "a", **wrong}]})
+        refused(broker, 400, "messages[150]", "bulk-publish",
+                {"messages": [{"topic": "a"}] * 150 + [{"topic": "a", **wrong}]})
     items(broker, "publish", {"topic": "first"})
     reader.expect_publish("first")
 
@@ -157,15 +163,20 @@ def a_wrong_message_is_named_and_nothing_of_its_batch_is_published(broker):
 @test
 def what_is_not_strictly_json_is_refused_with_its_place(broker):
     for body, why in ((b'{"topic":"a",\n "t\\u006fpic":"b"}', "topic: line 2, column 14: this member comes twice"),
-                      (b'{"topic":"a"}\0', "column 14: there is a NUL"), (b'{"topic":"\xff"}', "column 11: this is not UTF-8"),
+                      (b'{"topic":"a"}\0', "column 14: there is a NUL"),
+                      (b'{"topic":"\xff"}', "column 11: this is not UTF-8"),
                       (b'{"a":' + b"[" * 100000, "a" + "[0]" * 7 + ": line 1, column 14: this is nested deeper"),
-                      (b'{"topic":"a"}{}', "column 14"), (b'{"topic":"a",}', "column 14"), (b"{'topic':'a'}", "column 2"),
-                      (b'{"topic":"a"/**/}', "column 13"), (b'{"topic":"a', "topic: line 1"), (b'{"qos":01}', "column 9"),
+                      (b'{"topic":"a"}{}', "column 14"), (b'{"topic":"a",}', "column 14"),
+                      (b"{'topic':'a'}", "column 2"),
+                      (b'{"topic":"a"/**/}', "column 13"), (b'{"topic":"a', "topic: line 1"),
+                      (b'{"qos":01}', "column 9"),
                       (b'{"qos":NaN}', "qos: line 1"), (b'{"a":"\\', "no such escape"), (b'{"a":[1,]}', "a[1]"),
                       (b"[" + b"0," * 100000, "more than 100000 values"), (dict.fromkeys(range(257)), "more than 256"),
-                      (b"[]", "must be an object"), (b"", "topic: this is required"), ({"\x1f\"": 1}, "\x1f\": there is no")):
+                      (b"[]", "must be an object"), (b"", "topic: this is required"),
+                      ({"\x1f\"": 1}, "\x1f\": there is no")):
         refused(broker, 400, why, "publish", body)
-    items(broker, "publish", b'\xef\xbb\xbf {"topic" : "a\\/b"}\r\n', **{"Content-Type": "Application/JSON ; charset=utf-8"})
+    items(broker, "publish", b'\xef\xbb\xbf {"topic" : "a\\/b"}\r\n',
+          **{"Content-Type": "Application/JSON ; charset=utf-8"})
     for query in ("count=x", "count=0", "count=1&count=2", "text=%00", "text=%ff", "reverse=no", "command=reload"):
         refused(broker, 400, query.split("=")[0] + ": ", "find?" + query)
 
@@ -178,7 +189,8 @@ def failures_have_the_usual_status(broker):
     refused(broker, 409, "exists already", "user-add", user)
     refused(broker, 409, "role", "role-remove", {"role": "r"})
     refused(broker, 400, "publish[1]", "role-set", {"role": "r", "publish": ["a", "b,#"]})
-    for request in (["nothing"], [""], ["backup-read"], ["client?client=x"], ["status?node=x"], ["unban", {"client": "x"}],
+    for request in (["nothing"], [""], ["backup-read"], ["client?client=x"], ["status?node=x"],
+                    ["unban", {"client": "x"}],
                     ["user-remove", {"user": "x"}], ["role-remove", {"role": "x"}]):
         refused(broker, 404, "there is no", *request)
     refused(broker, 401, "Bearer", "publish", {"topic": "a"}, token=OTHER_TOKEN)
@@ -216,7 +228,8 @@ def a_trace_comes_line_by_line(broker):
         return select.select([connection.sock], [], [], 0)[0]
     wait_until(has_answer, 60)
     answer = connection.getresponse()
-    assert answer.getheader("Content-Type") == "application/x-ndjson" and json.loads(answer.readline())["type"] != "error"
+    assert answer.getheader("Content-Type") == "application/x-ndjson"
+    assert json.loads(answer.readline())["type"] != "error"
     connection.close()
 
 
@@ -231,9 +244,11 @@ def a_limited_token_can_only_publish_to_its_topics(broker):
         assert broker.ask(path, token=token)[0] == 403, path
     for topic in ("doors", "orders2", "/orders/1", "a/b/state", "$x/state", "+/state", ""):
         refused(broker, 403, "topic: ", "publish", {"topic": topic}, token)
-        refused(broker, 403, "messages[1].topic", "bulk-publish", {"messages": [{"topic": "orders"}, {"topic": topic}]}, token)
+        refused(broker, 403, "messages[1].topic", "bulk-publish",
+                {"messages": [{"topic": "orders"}, {"topic": topic}]}, token)
         assert broker.ask("/api/publish?topic=" + topic, "POST", token)[0] == 403
-    for request in ("publish?topic=orders&topic=x", "publish?topic=orders&command=reload", 'bulk-publish?messages={"topic":"x"}'):
+    for request in ("publish?topic=orders&topic=x", "publish?topic=orders&command=reload",
+                    'bulk-publish?messages={"topic":"x"}'):
         assert broker.ask("/api/" + request, "POST", token)[0] == 403
     items(broker, "publish", {"topic": "orders/1"}, token)
     items(broker, "bulk-publish", {"messages": [{"topic": "a/state"}]}, token)
