@@ -106,7 +106,8 @@ put_rules(GString *out, const VmqArgument *argument)
 		if (g_str_equal(argument->value, texts[i].value))
 			keywords = texts[i].keywords;
 	put(out, keywords);
-	if (argument->is_required && g_str_equal(argument->value, "TOPIC"))
+	/* The empty branch has the topics that begin with a slash. */
+	if (g_str_equal(argument->value, "TOPIC") && !g_str_equal(argument->name, "branch"))
 		put(out, ",'minLength':1");
 }
 
