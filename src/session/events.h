@@ -16,7 +16,6 @@
  */
 #pragma once
 
-#include "journal/record.h"
 #include "session/session.h"
 
 typedef struct Announcement Announcement;
@@ -28,20 +27,9 @@ bool events_are_on(void);
 /* The session has just been attached. `of_both` and `of_connected` are members of the events. */
 void events_begin(Session *session, const char *of_both, const char *of_connected);
 
-/* A newer connection of the client is about to close this one. */
-void events_note_takeover(Session *session, bool is_clean_start);
-
 /*
  * Take the announcement before session_detach(), which may free the session; NULL: it has none.
  * events_end() then publishes and frees it. `reason` is a word, and `properties` a JSON object or NULL.
  */
 Announcement *events_take(Session *session);
 void          events_end(Announcement *announcement, const char *reason, const char *properties);
-void          events_free(Announcement *announcement); /* accepts NULL */
-
-/* Put the announcement, if there is one, into RECORD_SESSION, and take it from there. */
-void events_write(const Session *session, Record *record);
-void events_restore(Session *session, const Record *record);
-
-/* Reports the end of a connection that a restored session had at the crash. */
-void events_end_restored(Session *session);

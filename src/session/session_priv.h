@@ -16,7 +16,6 @@
 #include "route/seat.h"
 #include "run/agenda.h"
 #include "run/timer.h"
-#include "session/events.h"
 #include "session/queue.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
@@ -87,7 +86,7 @@ typedef struct {
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
-	Announcement        *announcement; /* NULL: no event is due when its connection ends */
+	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 } SessionRare;
 
 /* The fields that each delivery reads come first, so that they share cache lines. */
@@ -224,6 +223,20 @@ session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 
 	return memory_bound(is_exempt ? 0 : limits->max_inflight_bytes);
 }
+
+/* ---- events.c ---- */
+
+/* A newer connection of the client is about to close this one. */
+void events_note_takeover(Session *session, bool is_clean_start);
+
+void events_free(struct Announcement *announcement); /* accepts NULL */
+
+/* Put the announcement, if there is one, into RECORD_SESSION, and take it from there. */
+void events_write(const Session *session, Record *record);
+void events_restore(Session *session, const Record *record);
+
+/* Reports the end of a connection that a restored session had at the crash. */
+void events_end_restored(Session *session);
 
 /* ---- late_will.c ---- */
 

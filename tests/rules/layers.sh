@@ -81,7 +81,7 @@ allowed_folders()
 	src/session/*) echo session core segment journal route mqtt run base ;;
 	src/net/*) echo net session core segment journal route mqtt run base ;;
 	src/control/*) echo control net session core segment journal route mqtt run base ;;
-	src/tools/ctl/*) echo tools/ctl tools/passwd journal ;;
+	src/tools/ctl/*) echo tools/ctl tools/passwd journal . ;; # "." is plugins/auth, for imported users
 	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
 	src/tools/bench/*) echo tools/bench mqtt base ;;
 	src/tools/offline/*) echo tools/offline segment journal mqtt base . ;; # "." is plugins/persist, which has the log
