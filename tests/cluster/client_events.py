@@ -58,6 +58,16 @@ def the_clients_of_a_dead_node_are_reported_to_groups_and_to_sessions_that_are_a
 
 
 @test
+def a_node_with_too_many_filters_gets_events_too():
+    with cluster.Cluster(2, settings=ON, max_filter_bytes="64KiB") as nodes:
+        watcher = watch(nodes[2], "d")
+        watcher.subscribed(*("many/%d" % i for i in range(3000)))
+        cluster.await_interest(nodes[1].client("p"), "other")
+        nodes[1].client("d")
+        event(watcher, node="node1", kind="connected")
+
+
+@test
 def only_events_cross_and_only_from_nodes_that_guard_them():
     with cluster.Cluster(1, settings=ON) as nodes:
         watcher, topic = watch(nodes[1], "d"), "$SYS/brokers/n/clients/d/connected"

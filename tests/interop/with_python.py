@@ -142,6 +142,18 @@ def vibemqd_sees_filters_come_and_go(pair):
 
 
 @test
+def the_python_node_is_sent_no_client_events(pair):
+    pair.await_links()
+    pair.node.reload(client_events=True)
+    pair.py.tell("sub", "$SYS/#")
+    pair.py.tell("sub", "end")
+    cluster.await_interest(pair.node.client("p"), "end")
+    pair.node.client("d").published("end", b"last", 1)
+    pair.await_frame(type="publish", topic="end", payload=b"last")
+    assert not pair.py.take("frame", lambda e: e["frame"].get("topic", "").startswith("$SYS"))
+
+
+@test
 def messages_from_clients_of_vibemqd_reach_the_python_node(pair):
     pair.await_links()
     pair.py.tell("sub", "to/py/#")
