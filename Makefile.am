@@ -49,7 +49,9 @@ include src/tools/passwd/local.mk
 include src/tools/offline/local.mk
 include plugins/cluster/local.mk
 include plugins/auth/local.mk
+include plugins/inside/library.mk
 include plugins/bridge/local.mk
+include plugins/export/local.mk
 include plugins/persist/local.mk
 include plugins/http/local.mk
 include plugins/sparkplug/local.mk

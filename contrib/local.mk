@@ -20,6 +20,7 @@ EXTRA_DIST += \
 	contrib/debian/cluster.yaml \
 	contrib/debian/control \
 	contrib/debian/copyright \
+	contrib/debian/export.yaml \
 	contrib/debian/http.yaml \
 	contrib/debian/persist.yaml \
 	contrib/debian/rules \
@@ -34,6 +35,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemq-cluster.install \
 	contrib/debian/vibemq-dev.examples \
 	contrib/debian/vibemq-dev.install \
+	contrib/debian/vibemq-export.install \
 	contrib/debian/vibemq-http.install \
 	contrib/debian/vibemq-sparkplug.install \
 	contrib/debian/vibemqd.docs \

@@ -24,6 +24,7 @@ dist_manual_DATA += docs/proxies.md
 dist_manual_DATA += docs/monitoring.md
 dist_manual_DATA += docs/bridges.md docs/workers.md
 dist_manual_DATA += docs/browsers.md
+dist_manual_DATA += docs/exports.md
 dist_manual_DATA += docs/from-emqx.md
 dist_manual_DATA += docs/upgrading-to-0.1.md
 dist_manual_DATA += docs/internals-bridge.md

@@ -294,6 +294,11 @@
   # Birth certificates of Sparkplug are retained: vibemq-sparkplug(7).
 #  - name: sparkplug
 
+  # Messages go to databases, web services and Kafka: vibemq-export(7) has the other options.
+#  - name: export
+#    to:
+#      - { name: history, topics: ["sensors/#"], postgresql: "postgresql://mqtt@localhost/iot" }
+
   # Several nodes that work as one broker: vibemq-cluster(7). Each node can have the same section.
 #  - name: cluster
 #    enabled: true

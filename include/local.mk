@@ -6,3 +6,4 @@ dist_pluginheader_DATA += \
 	include/vibemq/metrics.h include/vibemq/move.h include/vibemq/plugin.h include/vibemq/sink.h include/vibemq/stream.h \
 	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h
 dist_pluginheader_DATA += include/vibemq/segment.h
+dist_pluginheader_DATA += include/vibemq/tap.h

@@ -197,13 +197,32 @@ on_started(void *state)
 	start(state);
 }
 
+static const char *
+get_name(const void *remote)
+{
+	return remote_name(remote);
+}
+
+static Queueing
+get_queueing(const void *remote)
+{
+	return remote_get_queueing(remote);
+}
+
 static void
 on_ready(void *state)
 {
-	Bridge *bridge = state;
+	static const StartupKind kind = {.noun = "bridge",
+	                                 .request = "{\"command\":\"bridges\"}",
+	                                 .wait = "the subscriptions of its bridges",
+	                                 .get_name = get_name,
+	                                 .get_queueing = get_queueing};
+	Bridge                  *bridge = state;
 
 	bridge->status.has_joined = true;
-	bridge->startup = startup_new(bridge->host, bridge->remotes, bridge->start_timeouts);
+	for (guint i = 0; i < bridge->remotes->len; i++)
+		remote_choose_again(bridge->remotes->pdata[i]);
+	bridge->startup = startup_new(bridge->host, &kind, bridge->remotes, bridge->start_timeouts);
 }
 
 /* This broker has closed their connections. */

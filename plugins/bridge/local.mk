@@ -1,5 +1,4 @@
-# plugins/bridge: copies messages between this broker and others. Besides <vibemq/*.h> it has a copy of the
-# codec, which is compiled into it: src/mqtt and the buffers that this needs.
+# plugins/bridge: copies messages between this broker and others.
 noinst_LTLIBRARIES += librelay.la
 librelay_la_SOURCES = \
 	plugins/bridge/echoes.c plugins/bridge/echoes.h \
@@ -17,7 +16,6 @@ librelay_la_CFLAGS = $(AM_CFLAGS)
 
 plugin_LTLIBRARIES += bridge.la
 bridge_la_SOURCES = plugins/bridge/bridge.c \
-	plugins/bridge/inquiry.c plugins/bridge/inquiry.h \
 	plugins/bridge/lookup.c plugins/bridge/lookup.h \
 	plugins/bridge/mirror.c plugins/bridge/mirror.h \
 	plugins/bridge/overflow.c plugins/bridge/overflow.h \
@@ -28,15 +26,12 @@ bridge_la_SOURCES = plugins/bridge/bridge.c \
 	plugins/bridge/remote.c plugins/bridge/remote.h \
 	plugins/bridge/report.c plugins/bridge/report.h \
 	plugins/bridge/settings.c plugins/bridge/settings.h \
-	plugins/bridge/startup.c plugins/bridge/startup.h \
 	plugins/bridge/status.c plugins/bridge/status.h \
 	plugins/bridge/sync.c plugins/bridge/sync.h \
-	plugins/bridge/traffic.c plugins/bridge/traffic.h \
-	src/base/buf.c src/mqtt/decode.c src/mqtt/encode.c src/mqtt/packet.c src/mqtt/property.c src/mqtt/reason.c \
-	src/mqtt/topic.c src/mqtt/utf8.c
-bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE
+	plugins/bridge/traffic.c plugins/bridge/traffic.h
+bridge_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -D_GNU_SOURCE -I$(top_srcdir)/plugins/inside
 bridge_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-bridge_la_LIBADD = librelay.la $(GLIB_LIBS) $(JSON_LIBS)
+bridge_la_LIBADD = librelay.la libinside.la
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-bridge-relay

@@ -2,6 +2,8 @@
 /* overflow.c - notices that this broker has dropped messages for a connected bridge */
 #include "overflow.h"
 
+#include "handshake.h"
+
 /* A new session counts from 0 again. */
 static void
 take_answer(Overflow *overflow, const QueueFigures *figures)
@@ -21,7 +23,7 @@ overflow_check(Overflow *overflow, VmqHost *host, const char *name)
 		take_answer(overflow, inquiry_find(overflow->inquiry, name));
 		inquiry_free(overflow->inquiry);
 	}
-	overflow->inquiry = inquiry_new(host, name);
+	overflow->inquiry = inquiry_new(host, LOCAL_ID_PREFIX, name);
 }
 
 void

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "settings.h"
+#include "startup.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/control.h>
@@ -36,14 +37,6 @@ Remote *remote_reload(Remote *remote, RemoteSettings *settings);
 
 /* Begins at once if the cluster has chosen this node meanwhile. */
 void remote_choose_again(Remote *remote);
-
-/* Whether this broker collects the outgoing messages of a bridge. */
-typedef enum {
-	QUEUEING_NEEDLESS,  /* no topic goes out */
-	QUEUEING_ELSEWHERE, /* this node is not chosen */
-	QUEUEING_SOON,
-	QUEUEING_HERE,
-} Queueing;
 
 Queueing remote_get_queueing(const Remote *remote);
 

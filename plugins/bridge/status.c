@@ -2,6 +2,7 @@
 /* status.c - the command "bridges" */
 #include "status.h"
 
+#include "handshake.h"
 #include "inquiry.h"
 #include "remote.h"
 
@@ -12,7 +13,7 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 
 	(void) request;
 	if (*position == 0)
-		*position = (uintptr_t) inquiry_new(source->host, "*");
+		*position = (uintptr_t) inquiry_new(source->host, LOCAL_ID_PREFIX, "*");
 
 	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
 
@@ -24,9 +25,7 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		Queueing            queueing = remote_get_queueing(remote);
 
 		remote_describe(remote, figures != NULL ? figures->backlog : -1, answer);
-		if (queueing != QUEUEING_NEEDLESS &&
-		    (queueing != QUEUEING_ELSEWHERE || !source->has_joined))
-			vmq_answer_switch(answer, "queueing", queueing == QUEUEING_HERE);
+		startup_describe(queueing, source->has_joined, answer);
 	}
 	return VMQ_ANSWER_DONE;
 }

@@ -13,6 +13,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
 libcore_la_SOURCES += src/core/limits.c
+libcore_la_SOURCES += src/core/tap.c src/core/tap.h
 libcore_la_LIBADD = libroute.la libsegment.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

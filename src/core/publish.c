@@ -9,6 +9,7 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/retained.h"
+#include "core/tap.h"
 #include "core/traffic.h"
 #include "mqtt/topic.h"
 #include "route/cache.h"
@@ -197,7 +198,7 @@ lacks_room(VmqMsg *msg, RouteFlags flags, Keeping keeping)
 	if (journal_is_stalled() && (keeping == KEEP_ID || cannot_clear(msg)))
 		return true;
 	return journal_is_open() && msg->qos > 0 && !journal_has_room(msg_bytes(msg), false) &&
-	       durable_is_needed(msg, flags);
+	       (durable_is_needed(msg, flags) || (taps_exist() && taps_want(msg)));
 }
 
 /*
@@ -281,6 +282,19 @@ publish_copy(const VmqDraft *draft, const VmqMsg *msg)
 		publish_submit(&copy);
 }
 
+static VmqReason
+route_tapped(VmqMsg *copy)
+{
+	return route(copy, msg_topic(copy), 0);
+}
+
+/* Only for an original with QoS 1 or 2 has lacks_room() decided that the copies are kept. */
+static VmqReason
+route_tapped_if_room(VmqMsg *copy)
+{
+	return lacks_room(copy, 0, KEEP_AS_NEEDED) ? VMQ_REASON_QUOTA_EXCEEDED : route_tapped(copy);
+}
+
 static uint16_t
 find_sender(const VmqDraft *draft)
 {
@@ -301,6 +315,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 	if ((draft.group == NULL || draft.origin != NULL) && hooks_rewrite(&draft) &&
 	    !mqtt_topic_is_valid(draft.topic))
 		return VMQ_REASON_TOPIC_NAME_INVALID;
+	if (G_UNLIKELY(tap_owns(draft.topic)) && draft.origin == NULL)
+		return VMQ_REASON_NOT_AUTHORIZED;
 	if (draft.origin == NULL)
 		draft.publisher.worker = vmq_worker_here();
 	if (!clock_stamp_is_possible(draft.stamp))
@@ -341,6 +357,9 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 		traffic_record(msg, worker_now_ms(worker_here()));
 	/* on_retained_changed may have published, and so have ended what on_rewrite gave the draft. */
 	reason = route(msg, msg_topic(msg), flags);
+	if (G_UNLIKELY(taps_exist()) &&
+	    taps_copy(msg, draft.client, msg->qos > 0 ? route_tapped : route_tapped_if_room))
+		reason = VMQ_REASON_SUCCESS;
 	if (draft.has_copy)
 		publish_copy(&draft, msg);
 	return reason;

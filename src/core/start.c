@@ -7,6 +7,7 @@
 #include "core/presence.h"
 #include "core/registry.h"
 #include "core/retained.h"
+#include "core/tap.h"
 #include "core/traffic.h"
 #include "route/router.h"
 
@@ -35,6 +36,7 @@ core_stop(void)
 	presence_stop();
 	backlog_reset();
 	durable_reset();
+	taps_reset();
 	core.node_id = NULL;
 	core.copy_prefix = NULL;
 }

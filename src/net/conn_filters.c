@@ -5,6 +5,7 @@
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/tap.h"
 #include "mqtt/decode.h"
 #include "mqtt/topic.h"
 #include "net/mount.h"
@@ -75,6 +76,9 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t
 		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,
 		                     "$queue/ needs a valid topic filter, and cannot have No Local",
 		                     why);
+	if (tap_owns_filter(filter) && !client_is_inside(&conn->client))
+		return refuse_filter(conn, VMQ_REASON_NOT_AUTHORIZED,
+		                     VMQ_TAP_PREFIX " is reserved for the queues of exports", why);
 	prefixes_warn(&conn->client, meant);
 	if (conn_has_too_many_levels(asked->filter))
 		return refuse_filter(conn, VMQ_REASON_TOPIC_FILTER_INVALID,

@@ -643,4 +643,5 @@ conn_accept(VmqStream *stream, void *listener)
 	stream_count_sent(stream, &core.counters.bytes_out);
 	/* Packets that follow CONNECT are kept until the client is connected: this limits them. */
 	stream_set_max_read(stream, core_limits()->max_connect_size);
+	conn_await_taps(conn);
 }

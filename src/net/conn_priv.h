@@ -330,6 +330,9 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
 bool conn_rate_admit(Conn *conn, size_t size);
 
+/* For a new connection: see vmq_taps_hold_clients(). */
+void conn_await_taps(Conn *conn);
+
 /* ---- conn_filters.c ---- */
 
 bool      conn_has_too_many_levels(VmqBytes topic);

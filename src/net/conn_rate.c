@@ -12,9 +12,12 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
+#include "core/tap.h"
 #include "mqtt/encode.h"
 
 #include <vibemq/log.h>
+
+#define HOLD_CHECK_MS 20
 
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S  (1000 * NS_PER_MS)
@@ -120,4 +123,26 @@ conn_rate_admit(Conn *conn, size_t size)
 	budget_take(&rate->messages, 1);
 	budget_take(&rate->bytes, size);
 	return true;
+}
+
+static void
+on_hold_timer(Timer *timer)
+{
+	if (taps_hold_clients())
+		worker_set_timer(worker_here(), timer, vmq_now_ms() + HOLD_CHECK_MS);
+	else
+		conn_resume(container_of(timer, ConnRare, rate_timer)->conn, PAUSE_RATE);
+}
+
+void
+conn_await_taps(Conn *conn)
+{
+	if (!taps_hold_clients() || conn->listener == listener_inside())
+		return;
+
+	Timer *timer = &conn_change_rare(conn)->rate_timer;
+
+	conn_pause(conn, PAUSE_RATE);
+	timer->func = on_hold_timer;
+	on_hold_timer(timer);
 }

@@ -11,6 +11,7 @@
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/tap.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
 #include "session/inspect.h"
@@ -232,6 +233,8 @@ set_limits(Conn *conn, const ConnectRequest *request)
 		(uint16_t) MIN(options->topic_alias_maximum, limits->topic_alias_maximum);
 	conn->alias_maximum_out = (uint16_t) MIN(alias_maximum_out, limits->topic_alias_maximum);
 	conn->max_qos = MIN(options->max_qos, limits->max_qos);
+	if (client_is_inside(&conn->client) && tap_owns(vmq_bytes(conn->client.id)))
+		conn->max_qos = 1;
 	conn->may_retain = limits->retained_available;
 	conn->may_use_wildcards = limits->wildcard_available;
 	conn->may_share = limits->shared_available;

@@ -34,6 +34,7 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
   ./dev bench --failover                    measures how long clients wait when a node fails
   ./dev bench --backlog [ROW ...]           measures what a long queue costs, beside RabbitMQ
+  ./dev bench --export [MESSAGES]           measures an export into PostgreSQL, beside COPY and a script
   ./dev bench --logins                      measures how many clients get in when all log in at once
 """
 

@@ -71,7 +71,7 @@ def the_configurations_of_the_nodes_are_accepted():
 def the_packages_have_a_file_for_each_plugin():
     """It is accepted as it is, and without the comment signs."""
     folder = os.path.join(TOP, "contrib", "debian")
-    for plugin in ("auth", "bridge", "cluster", "http", "persist", "sparkplug"):
+    for plugin in ("auth", "bridge", "cluster", "export", "http", "persist", "sparkplug"):
         with open(os.path.join(folder, plugin + ".yaml"), encoding="utf-8") as file:
             text = file.read()
         assert_accepted(text)

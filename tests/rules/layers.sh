@@ -89,7 +89,7 @@ allowed_folders()
 	src/daemon/*) echo daemon plugin control net session core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
-	plugins/bridge/*) echo mqtt base . ;; # the codec is compiled into it
+	plugins/bridge/* | plugins/export/*) echo mqtt base . ;; # they have the codec and plugins/inside
 	plugins/cluster/*/*) cluster_folders_up_to "$1" ;;
 	plugins/cluster/*) echo . "$cluster_folders" ;;
 	plugins/* | contrib/*) echo . ;;

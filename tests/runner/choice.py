@@ -31,7 +31,8 @@ NOT_QUICK = (
 )
 
 # They wait most of the time, so they begin first, and compilers and other tests use the cores meanwhile.
-WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*", "tests/released/journals.py")
+WAITING = ("tests/cluster/*", "tests/interop/*", "tests/plugins/bridge*", "tests/plugins/export*",
+           "tests/released/journals.py")
 
 
 def matches(name, patterns):

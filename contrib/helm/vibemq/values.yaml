@@ -92,6 +92,13 @@ persistence:
   size: 2Gi
   storageClass: ""
 
+# Messages go to databases, web services and Kafka.
+exports:
+  # The list `to` of vibemq-export(7).
+  to: []
+  # A Secret with their passwords and certificates. It is at /run/secrets/exports; changes need no restart.
+  existingSecret: ""
+
 # A pod that stops sends its clients away within `seconds`, and then has `handoverSeconds` to give its
 # sessions to the other pods.
 drain:

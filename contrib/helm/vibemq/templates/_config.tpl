@@ -47,6 +47,14 @@
 
 {{- if $v.persistence.enabled }}{{ $plugins = append $plugins (dict "name" "persist") }}{{ end -}}
 
+{{- with ($v.exports).to -}}
+  {{- $plugins = append $plugins (dict "name" "export" "to" .) -}}
+  {{- range . -}}
+    {{- $files := values (pick . "password_file" "token_file" "secret_file" "ca_file" "cert" "key") | sortAlpha -}}
+    {{- $watched = concat $watched $files | uniq -}}
+  {{- end -}}
+{{- end -}}
+
 {{- if eq $v.console.access "token" -}}
   {{- $admin := dict "name" "admin" "file" "/run/secrets/console/token" "rights" (list "read" "change" "payloads") -}}
   {{- $metrics := dict "name" "metrics" "file" "/run/secrets/console/metrics" "rights" (list "read") -}}

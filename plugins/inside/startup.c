@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* startup.c - keeps a node from being ready until messages are queued for its bridges */
+/* startup.c - keeps a node from being ready until messages are queued for the clients of a plugin */
 #include "startup.h"
-
-#include "remote.h"
 
 #include <json-glib/json-glib.h>
 #include <vibemq/log.h>
@@ -18,12 +16,14 @@
 #define UNCLAIMED_MS     1000
 
 struct Startup {
+	const StartupKind *kind;
+
 	VmqHost         *host;
-	const GPtrArray *remotes;
+	const GPtrArray *clients;
 	VmqCounter       timeouts;
 	VmqTimer        *timer;
 	VmqAsk          *ask;      /* NULL: it has been answered */
-	GHashTable      *queueing; /* the names of the bridges that some node has reported so */
+	GHashTable      *queueing; /* the names of the clients that some node has reported so */
 	int64_t          began_ms, asked_ms, claimed_ms;
 };
 
@@ -37,7 +37,8 @@ read_line(Startup *startup, const char *text)
 		return;
 
 	JsonObject *line = json_node_get_object(node);
-	const char *name = json_object_get_string_member_with_default(line, "bridge", NULL);
+	const char *name =
+		json_object_get_string_member_with_default(line, startup->kind->noun, NULL);
 
 	if (name != NULL && json_object_get_boolean_member_with_default(
 				    line, "queueing", json_object_has_member(line, "backlog")))
@@ -68,23 +69,23 @@ ask_nodes(Startup *startup)
 	if (startup->ask != NULL && vmq_now_ms() - startup->asked_ms < ASK_AGAIN_MS)
 		return;
 	vmq_ask_free(startup->ask);
-	startup->ask = vmq_ask_new(startup->host, vmq_bytes("{\"command\":\"bridges\"}"), 0,
-	                           on_lines, startup);
+	startup->ask =
+		vmq_ask_new(startup->host, vmq_bytes(startup->kind->request), 0, on_lines, startup);
 	startup->asked_ms = vmq_now_ms();
 }
 
-/* Returns a bridge that is still waited for, or NULL. */
-static const Remote *
+/* Returns a client that is still waited for, or NULL. */
+static const void *
 find_missing(const Startup *startup)
 {
-	for (guint i = 0; i < startup->remotes->len; i++) {
-		const Remote *remote = startup->remotes->pdata[i];
-		Queueing      queueing = remote_get_queueing(remote);
+	for (guint i = 0; i < startup->clients->len; i++) {
+		const void *client = startup->clients->pdata[i];
+		Queueing    queueing = startup->kind->get_queueing(client);
 
 		if (queueing == QUEUEING_SOON ||
 		    (queueing == QUEUEING_ELSEWHERE &&
-		     !g_hash_table_contains(startup->queueing, remote_name(remote))))
-			return remote;
+		     !g_hash_table_contains(startup->queueing, startup->kind->get_name(client))))
+			return client;
 	}
 	return NULL;
 }
@@ -92,43 +93,45 @@ find_missing(const Startup *startup)
 static void
 check(void *data)
 {
-	Startup      *startup = data;
-	const Remote *missing = find_missing(startup);
+	Startup    *startup = data;
+	const void *missing = find_missing(startup);
 
-	if (missing != NULL && remote_get_queueing(missing) == QUEUEING_SOON)
+	if (missing != NULL && startup->kind->get_queueing(missing) == QUEUEING_SOON)
 		startup->claimed_ms = vmq_now_ms();
 	if (missing != NULL && vmq_now_ms() < MIN(startup->began_ms + START_TIMEOUT_MS,
 	                                          startup->claimed_ms + UNCLAIMED_MS)) {
 		ask_nodes(startup);
 		vmq_timer_set(startup->timer, POLL_MS);
-		vmq_set_waiting(startup->host, "the subscriptions of its bridges");
+		vmq_set_waiting(startup->host, startup->kind->wait);
 		return;
 	}
 	if (missing != NULL) {
 		vmq_counter_add(startup->timeouts, 1);
-		vmq_warn("bridge",
-		         "%s: no node has reported in time that it queues messages for this bridge, "
+		vmq_warn(startup->kind->noun,
+		         "%s: no node has reported in time that it queues messages for this %s, "
 		         "so the first ones may not be forwarded; check that all nodes have the "
-		         "bridge and a cluster secret",
-		         remote_name(missing));
+		         "%s and a cluster secret",
+		         startup->kind->get_name(missing), startup->kind->noun,
+		         startup->kind->noun);
 	}
 	g_clear_pointer(&startup->ask, vmq_ask_free);
+	if (startup->kind->on_over != NULL)
+		startup->kind->on_over();
 	vmq_set_waiting(startup->host, NULL);
 }
 
 Startup *
-startup_new(VmqHost *host, const GPtrArray *remotes, VmqCounter timeouts)
+startup_new(VmqHost *host, const StartupKind *kind, const GPtrArray *clients, VmqCounter timeouts)
 {
 	Startup *startup = g_new0(Startup, 1);
 
+	startup->kind = kind;
 	startup->host = host;
-	startup->remotes = remotes;
+	startup->clients = clients;
 	startup->timeouts = timeouts;
 	startup->timer = vmq_timer_new(check, startup);
 	startup->queueing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	startup->began_ms = startup->claimed_ms = vmq_now_ms();
-	for (guint i = 0; i < remotes->len; i++)
-		remote_choose_again(remotes->pdata[i]);
 	check(startup);
 	return startup;
 }
@@ -142,4 +145,11 @@ startup_free(Startup *startup)
 	vmq_timer_free(startup->timer);
 	g_hash_table_unref(startup->queueing);
 	g_free(startup);
+}
+
+void
+startup_describe(Queueing queueing, bool has_joined, VmqAnswer *answer)
+{
+	if (queueing != QUEUEING_NEEDLESS && (queueing != QUEUEING_ELSEWHERE || !has_joined))
+		vmq_answer_switch(answer, "queueing", queueing == QUEUEING_HERE);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inquiry.h - asks this broker about the sessions of bridges
+ * inquiry.h - asks this broker about the sessions of bridges or exports
  *
  * A session lives on any worker, so the command "clients" has to find it, and the answer comes later.
  *
@@ -17,11 +17,14 @@ typedef struct {
 	int64_t n_dropped; /* since the session began, or the broker */
 } QueueFigures;
 
-/* `name` is that of a bridge, or "*" for all. */
-Inquiry *inquiry_new(VmqHost *host, const char *name);
+/* A client identifier is `prefix` and a name. The name "*" stands for all. */
+Inquiry *inquiry_new(VmqHost *host, const char *prefix, const char *name);
 void     inquiry_free(Inquiry *inquiry); /* at any time; accepts NULL */
 
 bool inquiry_is_answered(const Inquiry *inquiry);
 
-/* NULL: the bridge has no session here. */
+/* NULL: it has no session here. */
 const QueueFigures *inquiry_find(const Inquiry *inquiry, const char *name);
+
+/* The names that were found, and NULL. The caller frees only the array. */
+const char **inquiry_list(const Inquiry *inquiry);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inquiry.c - asks this broker about the sessions of bridges */
+/* inquiry.c - asks this broker about the sessions of bridges or exports */
 #include "inquiry.h"
-
-#include "handshake.h"
 
 #include <json-glib/json-glib.h>
 
@@ -11,7 +9,8 @@
 
 struct Inquiry {
 	VmqAsk     *ask;     /* NULL: it has been answered */
-	GHashTable *figures; /* client identifier -> QueueFigures */
+	GHashTable *figures; /* name -> QueueFigures */
+	size_t      prefix_size;
 };
 
 static void
@@ -29,9 +28,10 @@ read_line(Inquiry *inquiry, const char *text)
 	                                   json_object_get_int_member(line, "in_flight"),
 	                        .n_dropped = json_object_get_int_member(line, "dropped")};
 
-	g_hash_table_insert(inquiry->figures,
-	                    g_strdup(json_object_get_string_member(line, "client")),
-	                    g_memdup2(&figures, sizeof(figures)));
+	g_hash_table_insert(
+		inquiry->figures,
+		g_strdup(json_object_get_string_member(line, "client") + inquiry->prefix_size),
+		g_memdup2(&figures, sizeof(figures)));
 }
 
 static void
@@ -51,9 +51,9 @@ on_lines(VmqAsk *ask, VmqBytes bytes, bool is_last, void *data)
 }
 
 static char *
-make_request(const char *name)
+make_request(const char *prefix, const char *name)
 {
-	g_autofree char *id = g_strconcat(LOCAL_ID_PREFIX, name, NULL);
+	g_autofree char *id = g_strconcat(prefix, name, NULL);
 	g_autoptr(JsonObject) request = json_object_new();
 	g_autoptr(JsonNode) node = json_node_init_object(json_node_alloc(), request);
 
@@ -63,11 +63,12 @@ make_request(const char *name)
 }
 
 Inquiry *
-inquiry_new(VmqHost *host, const char *name)
+inquiry_new(VmqHost *host, const char *prefix, const char *name)
 {
 	Inquiry         *inquiry = g_new0(Inquiry, 1);
-	g_autofree char *request = make_request(name);
+	g_autofree char *request = make_request(prefix, name);
 
+	inquiry->prefix_size = strlen(prefix);
 	inquiry->figures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 	inquiry->ask = vmq_ask_new(host, vmq_bytes(request), VMQ_ASK_ONLY_HERE, on_lines, inquiry);
 	return inquiry;
@@ -92,7 +93,11 @@ inquiry_is_answered(const Inquiry *inquiry)
 const QueueFigures *
 inquiry_find(const Inquiry *inquiry, const char *name)
 {
-	g_autofree char *id = g_strconcat(LOCAL_ID_PREFIX, name, NULL);
+	return g_hash_table_lookup(inquiry->figures, name);
+}
 
-	return g_hash_table_lookup(inquiry->figures, id);
+const char **
+inquiry_list(const Inquiry *inquiry)
+{
+	return (const char **) g_hash_table_get_keys_as_array(inquiry->figures, NULL);
 }

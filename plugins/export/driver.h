@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * driver.h - what the engine knows of a kind of target
+ *
+ * Threads: check() runs on control. send() and close() run on a thread of the export, and may block.
+ */
+#pragma once
+
+#include "item.h"
+
+#include <stdatomic.h>
+
+#include <vibemq/conf.h>
+
+typedef struct Driver Driver;
+
+/* An entry of `to`. It never changes after check(). Texts are NULL if they are not set. */
+typedef struct {
+	const Driver *driver;
+	char         *name, *target, *dead_letter_topic;
+	char         *destination; /* the table, the measurement or Kafka's topic */
+	char        **topics;
+	char        **extras; /* `headers` or `properties` */
+	GArray       *picks;  /* of Pick */
+	char         *username, *password, *token, *secret;
+	char         *ca_file, *cert, *key;
+	GPtrArray    *hidden; /* secrets, which no message may show */
+	unsigned      batch_size, timeout_ms, n_connections;
+	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
+} Settings;
+
+typedef struct {
+	const Settings    *settings;
+	const atomic_bool *is_cancelled;
+	int64_t            due_us;
+	char              *error;          /* one line of UTF-8 without secrets */
+	unsigned           retry_after_ms; /* what the target has asked for */
+} Attempt;
+
+/* What is to be done with the items that are still open. */
+typedef enum {
+	SEND_TAKEN,   /* the target has them */
+	SEND_AGAIN,   /* send them at once; there are fewer now */
+	SEND_REFUSED, /* one of them is bad, or they are too many: send each half */
+	SEND_FAILED,  /* they are not to blame: try later */
+} SendResult;
+
+struct Driver {
+	const char        *name;    /* the option with the address */
+	const char *const *options; /* those that not all drivers have */
+	unsigned           batch_size;
+
+	bool (*check)(Settings *settings, const VmqConf *conf, GError **error);
+
+	/* *state is NULL at first. All items are open. With none, it tests the target if it can. */
+	SendResult (*send)(void **state, Attempt *attempt, Item **items, unsigned n);
+	void (*close)(void *state);
+};
+
+extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
+
+/* A driver that waits asks attempt_is_over() so often. If it is, there is an error. */
+#define ATTEMPT_POLL_MS 100
+bool attempt_is_over(Attempt *attempt);
+
+/* The target has answered something, so its time begins again. */
+void attempt_extend(Attempt *attempt);
+
+/* Sets the error, and returns SEND_FAILED. */
+SendResult attempt_fail(Attempt *attempt, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
+/* Decides the fate of each item, in their order. False, with an error: some are still open. */
+bool attempt_run(Attempt *attempt, void **state, const GPtrArray *items);
+
+void attempt_hide(Settings *settings, const char *secret); /* accepts NULL */

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* feed.c - the client that reads the queue of an export */
+#include "feed.h"
+
+#include "mqtt/decode.h"
+#include "mqtt/encode.h"
+
+#include <vibemq/plugin.h>
+
+#define CHECK_MS 500
+
+struct Feed {
+	char             *id; /* of the client, and the topic of its messages */
+	uint16_t          window;
+	const FeedEvents *events;
+	void             *data;
+	VmqStream        *stream; /* NULL: it is not connected */
+	bool              is_subscribed, needs_pings;
+	VmqTimer         *timer;
+	Buf               out;
+};
+
+static void
+send_out(Feed *feed)
+{
+	vmq_stream_write(feed->stream, buf_bytes(&feed->out));
+	buf_clear(&feed->out);
+}
+
+static void
+disconnect(Feed *feed)
+{
+	if (feed->stream == NULL)
+		return;
+	mqtt_encode_disconnect(&feed->out, MQTT_V5, &(MqttDisconnect){0});
+	send_out(feed);
+	vmq_stream_flush(feed->stream);
+	g_clear_pointer(&feed->stream, vmq_stream_free);
+}
+
+static void
+on_closed(void *data, const char *why)
+{
+	Feed *feed = data;
+
+	g_clear_pointer(&feed->stream, vmq_stream_free);
+	feed->is_subscribed = feed->needs_pings = false;
+	feed->events->on_lost(feed->data, why);
+}
+
+static VmqReason
+on_packet(Feed *feed, const MqttPacket *packet)
+{
+	switch (packet->type) {
+	case MQTT_PUBLISH:
+		if (packet->publish.qos > 0) /* no copy has less */
+			feed->events->on_item(feed->data, item_new(&packet->publish));
+		return VMQ_REASON_SUCCESS;
+	case MQTT_CONNACK:
+		feed->needs_pings =
+			mqtt_has(&packet->connack.properties, MQTT_PROP_SERVER_KEEP_ALIVE);
+		return packet->connack.reason;
+	case MQTT_SUBACK:
+		feed->is_subscribed = true;
+		return packet->suback.reasons.data[0];
+	case MQTT_DISCONNECT:
+		return packet->disconnect.reason;
+	default:
+		return VMQ_REASON_SUCCESS;
+	}
+}
+
+static size_t
+on_bytes(void *data, VmqBytes bytes)
+{
+	Feed  *feed = data;
+	size_t at = 0;
+
+	for (size_t used = 0; at < bytes.size; at += used) {
+		MqttPacket       packet;
+		VmqReason        reason;
+		MqttDecodeStatus status =
+			mqtt_decode_from_server((VmqBytes){bytes.data + at, bytes.size - at},
+		                                MQTT_V5, 0, &packet, &used, &reason);
+
+		if (status == MQTT_NEED_MORE)
+			break;
+		if (status == MQTT_DECODED)
+			reason = on_packet(feed, &packet);
+		if (vmq_reason_is_failure(reason)) {
+			bool is_usual = reason == VMQ_REASON_SERVER_SHUTTING_DOWN ||
+			                reason == VMQ_REASON_SESSION_TAKEN_OVER;
+
+			on_closed(feed, is_usual ? NULL : vmq_reason_name(reason));
+			return bytes.size;
+		}
+	}
+	feed->events->on_read(feed->data);
+	return at;
+}
+
+static void
+connect_here(Feed *feed)
+{
+	static const VmqStreamEvents events = {.on_bytes = on_bytes, .on_closed = on_closed};
+	g_autoptr(GError) error = NULL;
+	Buf part = {0};
+
+	feed->stream = vmq_stream_connect_inside(&events, feed, &error);
+	if (feed->stream == NULL) {
+		on_closed(feed, error->message);
+		return;
+	}
+	mqtt_property_append_u16(&part, MQTT_PROP_RECEIVE_MAXIMUM, feed->window);
+	mqtt_property_append_u32(&part, MQTT_PROP_SESSION_EXPIRY, UINT32_MAX);
+	mqtt_encode_connect(&feed->out, &(MqttConnect){.level = MQTT_V5,
+	                                               .client_id = vmq_bytes(feed->id),
+	                                               .properties.raw = buf_bytes(&part)});
+	buf_clear(&part);
+	mqtt_subscribe_append(
+		&part, MQTT_V5,
+		&(MqttSubscription){.filter = vmq_bytes(feed->id), .qos = 1, .retain_handling = 2});
+	mqtt_encode_subscribe(
+		&feed->out, MQTT_V5,
+		&(MqttSubscribe){.packet_id = 1, .n_filters = 1, .filters = buf_bytes(&part)});
+	buf_free(&part);
+	send_out(feed);
+}
+
+void
+feed_check(Feed *feed)
+{
+	bool is_chosen = vmq_choose_node(feed->id) != VMQ_DENY;
+
+	vmq_timer_set(feed->timer, CHECK_MS);
+	if (is_chosen && feed->stream == NULL && !vmq_stop_is_requested()) {
+		connect_here(feed);
+	} else if (!is_chosen && feed->stream != NULL) {
+		disconnect(feed);
+		on_closed(feed, NULL);
+	} else if (feed->needs_pings) {
+		mqtt_encode_pingreq(&feed->out);
+		send_out(feed);
+	}
+}
+
+static void
+on_timer(void *feed)
+{
+	feed_check(feed);
+}
+
+Feed *
+feed_new(const char *name, uint16_t window, const FeedEvents *events, void *data)
+{
+	Feed *feed = g_new(Feed, 1);
+
+	*feed = (Feed){.id = g_strconcat(VMQ_TAP_PREFIX, name, NULL),
+	               .window = window,
+	               .events = events,
+	               .data = data};
+	feed->timer = vmq_timer_new(on_timer, feed);
+	vmq_timer_set(feed->timer, 0);
+	return feed;
+}
+
+void
+feed_free(Feed *feed)
+{
+	disconnect(feed);
+	vmq_timer_free(feed->timer);
+	buf_free(&feed->out);
+	g_free(feed->id);
+	g_free(feed);
+}
+
+void
+feed_acknowledge(Feed *feed, const Item *item)
+{
+	mqtt_encode_ack(&feed->out, MQTT_V5, MQTT_PUBACK, &(MqttAck){.packet_id = item->packet_id});
+	send_out(feed);
+}
+
+Queueing
+feed_get_queueing(const Feed *feed)
+{
+	if (feed->is_subscribed)
+		return QUEUEING_HERE;
+	return vmq_choose_node(feed->id) == VMQ_DENY ? QUEUEING_ELSEWHERE : QUEUEING_SOON;
+}

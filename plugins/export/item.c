@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* item.c - a message on its way from the queue to the target */
+#include "item.h"
+
+static bool
+take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
+{
+	MqttProperty property;
+
+	if (!mqtt_property_next(rest, &property) || property.id != MQTT_PROP_USER)
+		return false;
+	*name = property.name;
+	*value = property.value;
+	return true;
+}
+
+static bool
+read_label(Item *item, VmqBytes label)
+{
+	if (label.size < VMQ_TAP_LABEL_SIZE)
+		return false;
+	for (unsigned i = 0; i < VMQ_TAP_LABEL_SIZE; i++)
+		if (!g_ascii_isxdigit(label.data[i]))
+			return false;
+	memcpy(item->id, label.data, VMQ_TAP_ID_SIZE);
+	for (unsigned i = 0; i < 16; i++)
+		item->time_ns = item->time_ns << 4 | (unsigned) g_ascii_xdigit_value(item->id[i]);
+	item->qos = label.data[VMQ_TAP_ID_SIZE] & 3;
+	item->retain = label.data[VMQ_TAP_ID_SIZE + 1] == '1';
+	return true;
+}
+
+static VmqBytes
+copy_to(uint8_t *to, VmqBytes bytes)
+{
+	if (bytes.size > 0)
+		memcpy(to, bytes.data, bytes.size);
+	return (VmqBytes){to, bytes.size};
+}
+
+Item *
+item_new(const MqttPublish *publish)
+{
+	Item *item = g_malloc(sizeof(Item) + publish->properties.raw.size + publish->payload.size);
+	VmqBytes label;
+
+	*item = (Item){.packet_id = publish->packet_id};
+	item->properties = copy_to(item->bytes, publish->properties.raw);
+	item->payload = copy_to(item->bytes + item->properties.size, publish->payload);
+	if (!take_pair(&item->properties, &label, &item->topic) ||
+	    !take_pair(&item->properties, &item->client_id, &item->username) ||
+	    !take_pair(&item->properties, &item->address, &item->node) ||
+	    !read_label(item, label)) {
+		item->topic = item->client_id = item->properties = vmq_bytes("");
+		item_refuse(item, "it was published directly to the topic of the queue");
+	}
+	return item;
+}
+
+void
+item_free(void *data)
+{
+	Item *item = data;
+
+	g_free(item->refusal);
+	g_free(item);
+}
+
+void
+item_refuse(Item *item, const char *why)
+{
+	g_assert(item->fate == FATE_OPEN);
+	item->fate = FATE_REFUSED;
+	item->refusal = g_strdup(why);
+}
+
+static VmqBytes
+find_level(VmqBytes topic, unsigned level)
+{
+	for (size_t first = 0, i = 0; i <= topic.size; i++) {
+		if (i < topic.size && topic.data[i] != '/')
+			continue;
+		if (--level == 0)
+			return (VmqBytes){topic.data + first, i - first};
+		first = i + 1;
+	}
+	return (VmqBytes){0};
+}
+
+VmqBytes
+item_pick(const Item *item, VmqBytes json, const Pick *pick, GString *scratch)
+{
+	if (pick->level != 0)
+		return find_level(item->topic, pick->level);
+	return value_get_text(value_find(json, pick->path, scratch), scratch);
+}
+
+/* ---- the event, with the members that programs for EMQX expect ---- */
+
+static void
+append_key(GString *out, VmqBytes key)
+{
+	if (out->str[out->len - 1] != '{')
+		g_string_append_c(out, ',');
+	text_append_quoted(out, key);
+	g_string_append_c(out, ':');
+}
+
+static void
+append_member(GString *out, const char *key, VmqBytes text)
+{
+	append_key(out, vmq_bytes(key));
+	text_append_quoted(out, text);
+}
+
+static void
+append_binary(GString *out, const char *key, VmqBytes bytes)
+{
+	g_autofree char *encoded =
+		text_is_valid(bytes) ? NULL : g_base64_encode(bytes.data, bytes.size);
+
+	append_member(out, key, encoded != NULL ? vmq_bytes(encoded) : bytes);
+	if (encoded != NULL)
+		g_string_append_printf(out, ",\"%s_encoding\":\"base64\"", key);
+}
+
+static void
+append_properties(GString *out, VmqBytes properties)
+{
+	MqttProperty one;
+
+	g_string_append(out, ",\"pub_props\":{\"User-Property\":{");
+	for (VmqBytes rest = properties; mqtt_property_next(&rest, &one);) {
+		if (one.id != MQTT_PROP_USER)
+			continue;
+		append_key(out, one.name);
+		text_append_quoted(out, one.value);
+	}
+	g_string_append_c(out, '}');
+	for (VmqBytes rest = properties; mqtt_property_next(&rest, &one);) {
+		if (one.id == MQTT_PROP_CONTENT_TYPE)
+			append_member(out, "Content-Type", one.value);
+		else if (one.id == MQTT_PROP_RESPONSE_TOPIC)
+			append_member(out, "Response-Topic", one.value);
+		else if (one.id == MQTT_PROP_CORRELATION_DATA)
+			append_binary(out, "Correlation-Data", one.value);
+		else if (one.id == MQTT_PROP_PAYLOAD_FORMAT)
+			g_string_append_printf(out, ",\"Payload-Format-Indicator\":%u", one.number);
+	}
+	g_string_append_c(out, '}');
+}
+
+static VmqBytes
+find_host(VmqBytes address)
+{
+	size_t size = address.size;
+
+	while (size > 0 && address.data[size - 1] != ':')
+		size--;
+	if (size >= 3 && address.data[0] == '[' && address.data[size - 2] == ']')
+		return (VmqBytes){address.data + 1, size - 3};
+	return size > 0 ? (VmqBytes){address.data, size - 1} : address;
+}
+
+void
+item_append_event(const Item *item, GString *out)
+{
+	g_string_append(out, "{\"event\":\"message.publish\"");
+	append_member(out, "id", vmq_bytes(item->id));
+	append_member(out, "clientid", item->client_id);
+	append_member(out, "username", item->username);
+	append_member(out, "topic", item->topic);
+	append_binary(out, "payload", item->payload);
+	append_properties(out, item->properties);
+	append_member(out, "peerhost", find_host(item->address));
+	append_member(out, "peername", item->address);
+	append_member(out, "node", item->node);
+	g_string_append_printf(out,
+	                       ",\"qos\":%u,\"flags\":{\"retain\":%s,\"dup\":false}"
+	                       ",\"publish_received_at\":%" G_GUINT64_FORMAT
+	                       ",\"timestamp\":%" G_GUINT64_FORMAT "}",
+	                       item->qos, item->retain ? "true" : "false", item->time_ns / 1000000,
+	                       item->time_ns / 1000000);
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kafka.c - the driver that makes one record of each message
+ *
+ * librdkafka has only the present batch, and repeats it in order. A failure ends the producer.
+ */
+#include "driver.h"
+
+#include <librdkafka/rdkafka.h>
+
+#define ERROR_SIZE 512
+
+typedef struct {
+	rd_kafka_t          *producer;
+	rd_kafka_resp_err_t *reports; /* one for each item of the batch */
+	unsigned             n_awaited;
+	char                 trouble[ERROR_SIZE]; /* the last one of a connection */
+	bool                 is_hopeless;
+} Kafka;
+
+static void
+on_report(rd_kafka_t *producer, const rd_kafka_message_t *message, void *data)
+{
+	Kafka *kafka = data;
+
+	(void) producer;
+	*(rd_kafka_resp_err_t *) message->_private = message->err;
+	kafka->n_awaited--;
+}
+
+static void
+on_error(rd_kafka_t *producer, int code, const char *reason, void *data)
+{
+	Kafka *kafka = data;
+
+	(void) producer;
+	if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || *kafka->trouble == '\0')
+		g_strlcpy(kafka->trouble, reason, sizeof(kafka->trouble));
+	if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || code == RD_KAFKA_RESP_ERR__FATAL)
+		kafka->is_hopeless = true;
+}
+
+static bool
+set(rd_kafka_conf_t *conf, const char *name, const char *value, char *error)
+{
+	return value == NULL ||
+	       rd_kafka_conf_set(conf, name, value, error, ERROR_SIZE) == RD_KAFKA_CONF_OK;
+}
+
+/* NULL with a text in `error`. */
+static rd_kafka_conf_t *
+configure(const Settings *settings, char *error)
+{
+	static const char *const protocols[2][2] = {{"plaintext", "ssl"},
+	                                            {"sasl_plaintext", "sasl_ssl"}};
+	bool                     has_user = settings->username != NULL, is_good = true;
+	rd_kafka_conf_t         *conf = rd_kafka_conf_new();
+
+	const char *pairs[][2] = {
+		{"bootstrap.servers", settings->target},
+		{"client.id", "vibemq"},
+		{"enable.idempotence", "true"},
+		{"max.in.flight", "1"},            /* the order holds also without idempotence */
+		{"partitioner", "murmur2_random"}, /* as in Java */
+		{"message.timeout.ms", "0"},
+		{"message.max.bytes", "67108864"}, /* the server decides */
+		{"security.protocol", protocols[has_user][settings->has_tls]},
+		{"ssl.endpoint.identification.algorithm", "https"},
+		{"ssl.ca.location", settings->ca_file},
+		{"ssl.certificate.location", settings->cert},
+		{"ssl.key.location", settings->key},
+		{"sasl.mechanism", has_user ? "PLAIN" : NULL},
+		{"sasl.username", settings->username},
+		{"sasl.password", settings->password},
+	};
+
+	for (unsigned i = 0; is_good && i < G_N_ELEMENTS(pairs); i++)
+		is_good = set(conf, pairs[i][0], pairs[i][1], error);
+	for (char **extra = settings->extras; is_good && *extra != NULL; extra++) {
+		g_auto(GStrv) pair = g_strsplit(*extra, "=", 2);
+
+		is_good = set(conf, pair[0], pair[1], error);
+	}
+	if (is_good)
+		return conf;
+	rd_kafka_conf_destroy(conf);
+	return NULL;
+}
+
+static bool
+open_producer(Kafka *kafka, const Settings *settings)
+{
+	rd_kafka_conf_t *conf = configure(settings, kafka->trouble);
+
+	if (conf == NULL)
+		return false;
+	rd_kafka_conf_set_opaque(conf, kafka);
+	rd_kafka_conf_set_dr_msg_cb(conf, on_report);
+	rd_kafka_conf_set_error_cb(conf, on_error);
+	rd_kafka_conf_set_log_cb(conf, NULL);
+	kafka->reports = g_new(rd_kafka_resp_err_t, settings->batch_size);
+	kafka->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, kafka->trouble, ERROR_SIZE);
+	if (kafka->producer == NULL)
+		rd_kafka_conf_destroy(conf);
+	return kafka->producer != NULL;
+}
+
+static void
+kafka_close(void *state)
+{
+	Kafka *kafka = state;
+
+	if (kafka->producer != NULL) {
+		rd_kafka_purge(kafka->producer, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+		rd_kafka_poll(kafka->producer, 0);
+		rd_kafka_destroy(kafka->producer);
+	}
+	g_free(kafka->reports);
+	g_free(kafka);
+}
+
+/* Events of the broker itself have no client, so their topic is the key. */
+static void
+produce(Kafka *kafka, const Settings *settings, const Item *item, rd_kafka_resp_err_t *report)
+{
+	g_autoptr(GString) value = g_string_new(NULL);
+	bool     by_topic = settings->is_keyed_by_topic || item->client_id.size == 0;
+	VmqBytes key = by_topic ? item->topic : item->client_id;
+
+	if (settings->sends_bare_payload)
+		text_append(value, item->payload);
+	else
+		item_append_event(item, value);
+	*report = rd_kafka_producev(
+		kafka->producer, RD_KAFKA_V_TOPIC(settings->destination),
+		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
+		RD_KAFKA_V_VALUE(value->str, value->len),
+		RD_KAFKA_V_TIMESTAMP((int64_t) (item->time_ns / 1000000)),
+		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
+		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
+		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);
+	if (*report == RD_KAFKA_RESP_ERR_NO_ERROR) {
+		*report = RD_KAFKA_RESP_ERR__IN_PROGRESS;
+		kafka->n_awaited++;
+	}
+}
+
+static bool
+blames_record(rd_kafka_resp_err_t code)
+{
+	return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
+	       code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE ||
+	       code == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
+	       code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
+}
+
+/*
+ * The server refuses records together, so only one that fails alone is known to be bad. Otherwise all from
+ * the first failure on are sent again, and the last record of each key is still its newest message.
+ */
+static SendResult
+read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
+{
+	unsigned first = 0, n_failed = 0;
+
+	for (; first < n && kafka->reports[first] == RD_KAFKA_RESP_ERR_NO_ERROR; first++)
+		items[first]->fate = FATE_TAKEN;
+	if (kafka->is_hopeless || (kafka->n_awaited > 0 && *kafka->trouble != '\0'))
+		return attempt_fail(attempt, "%s", kafka->trouble);
+	if (kafka->n_awaited > 0)
+		return attempt_fail(attempt, "Kafka has not confirmed the records (timeout); check "
+		                             "that the topic exists and has enough replicas");
+	if (first == n)
+		return SEND_TAKEN;
+	attempt_fail(attempt, "%s", rd_kafka_err2str(kafka->reports[first]));
+	if (!blames_record(kafka->reports[first]))
+		return SEND_FAILED;
+	for (unsigned i = first; i < n; i++)
+		n_failed += kafka->reports[i] != RD_KAFKA_RESP_ERR_NO_ERROR;
+	if (n_failed > 1)
+		return SEND_REFUSED;
+	item_refuse(items[first], attempt->error);
+	return SEND_TAKEN;
+}
+
+static SendResult
+probe(Kafka *kafka, Attempt *attempt)
+{
+	while (!kafka->is_hopeless && !attempt_is_over(attempt)) {
+		char *cluster = rd_kafka_clusterid(kafka->producer, 0);
+
+		if (cluster != NULL) {
+			rd_kafka_mem_free(kafka->producer, cluster);
+			return SEND_TAKEN;
+		}
+		if (rd_kafka_controllerid(kafka->producer, 0) >= 0)
+			return SEND_TAKEN;
+		rd_kafka_poll(kafka->producer, ATTEMPT_POLL_MS);
+	}
+	return *kafka->trouble != '\0' ? attempt_fail(attempt, "%s", kafka->trouble) : SEND_FAILED;
+}
+
+static SendResult
+kafka_send(void **state, Attempt *attempt, Item **items, unsigned n)
+{
+	Kafka *kafka = *state;
+
+	if (kafka == NULL) {
+		*state = kafka = g_new0(Kafka, 1);
+		if (!open_producer(kafka, attempt->settings))
+			return attempt_fail(attempt, "%s", kafka->trouble);
+	} else { /* what has happened between two batches may be long over */
+		rd_kafka_poll(kafka->producer, 0);
+		kafka->is_hopeless = false;
+		*kafka->trouble = '\0';
+	}
+	if (n == 0)
+		return probe(kafka, attempt);
+	for (unsigned i = 0; i < n; i++)
+		produce(kafka, attempt->settings, items[i], &kafka->reports[i]);
+	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt))
+		rd_kafka_poll(kafka->producer, ATTEMPT_POLL_MS);
+	return read_reports(kafka, attempt, items, n);
+}
+
+static const char *
+find_fault(Settings *settings)
+{
+	if (!g_regex_match_simple("^[][\\w.:-]+(, ?[][\\w.:-]+)*$", settings->target, 0, 0))
+		return "kafka: write HOST:PORT, or several with commas; for TLS, set tls: true";
+	if (!g_regex_match_simple("\\A[A-Za-z0-9._-]+\\z", settings->destination, 0, 0))
+		return "kafka_topic: use only letters, digits, \".\", \"_\" and \"-\"";
+	if ((settings->username != NULL) != (settings->password != NULL))
+		return "set both username and password_file, or neither";
+	for (char **extra = settings->extras; *extra != NULL; extra++) {
+		if (!g_regex_match_simple("^[a-z0-9._]+=", *extra, 0, 0))
+			return "properties: write each as name=value";
+		if (g_regex_match_simple("^[^=]*(acks=(?!(all|-1)$)|only.error=|transactional)",
+		                         *extra, 0, 0))
+			return "properties: each record must be confirmed by all replicas; remove "
+			       "acks, "
+			       "delivery.report.only.error and transactional.id";
+		if (g_regex_match_simple("^[^=]*(password|secret|pem|config)=", *extra, 0, 0))
+			attempt_hide(settings, strchr(*extra, '=') + 1);
+	}
+	return NULL;
+}
+
+static bool
+kafka_check(Settings *settings, const VmqConf *conf, GError **error)
+{
+	char             text[ERROR_SIZE] = "";
+	const char      *fault = find_fault(settings);
+	rd_kafka_conf_t *made = fault == NULL ? configure(settings, text) : NULL;
+
+	if (made == NULL) {
+		vmq_conf_set_error(conf, error, NULL, "%s", fault != NULL ? fault : text);
+		return false;
+	}
+	rd_kafka_conf_destroy(made);
+	return true;
+}
+
+const Driver kafka_driver = {
+	.name = "kafka",
+	.options = (const char *const[]){"kafka_topic", "partition_by", "format", "tls",
+                                         "properties", NULL},
+	.batch_size = 2000,
+	.check = kafka_check,
+	.send = kafka_send,
+	.close = kafka_close,
+};

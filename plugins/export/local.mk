@@ -1,0 +1,36 @@
+# plugins/export: writes messages to databases, web services and Kafka
+noinst_LTLIBRARIES += libformats.la
+libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
+	plugins/export/json.c plugins/export/json.h \
+	plugins/export/line.c plugins/export/line.h \
+	plugins/export/rows.c plugins/export/rows.h
+
+plugin_LTLIBRARIES += export.la
+export_la_SOURCES = plugins/export/export.c \
+	plugins/export/driver.c plugins/export/driver.h \
+	plugins/export/engine.c plugins/export/engine.h \
+	plugins/export/feed.c plugins/export/feed.h \
+	plugins/export/pq.c plugins/export/pq.h \
+	plugins/export/sender.c plugins/export/sender.h \
+	plugins/export/settings.c plugins/export/settings.h \
+	plugins/export/status.c plugins/export/status.h \
+	plugins/export/web.c plugins/export/web.h \
+	plugins/export/influx.c plugins/export/kafka.c plugins/export/postgresql.c plugins/export/webhook.c
+export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) -I$(top_srcdir)/plugins/inside
+# Its libraries cannot be unloaded.
+export_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
+export_la_LIBADD = libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)
+
+check_PROGRAMS += tests/fuzz/fuzz-export
+tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_export_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_export_LDADD = libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_export_LDFLAGS = $(FUZZ_LINKING)
+EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
+corpus/unpacked: tests/fuzz/corpus/export.tar.xz
+
+EXTRA_DIST += tests/lib/exports.py tests/bench/export.py
+dist_check_SCRIPTS += tests/plugins/export_cluster.py
+dist_check_SCRIPTS += tests/plugins/export_operation.py
+dist_check_SCRIPTS += tests/plugins/export_postgresql.py
+dist_check_SCRIPTS += tests/plugins/export_targets.py

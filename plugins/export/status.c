@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status.c - the command "exports", the check of health, and queues without an export */
+#include "status.h"
+
+#include "engine.h"
+
+#include <vibemq/log.h>
+
+#define POLL_MS   20
+#define SEARCH_MS 60000 /* a failover may bring such a queue */
+
+#define ORPHAN_REMEDY                                                                \
+	"configure it again with \"topics: []\" to send them, or discard them with " \
+	"vibemqctl kick '" VMQ_TAP_PREFIX "NAME' --end-session"
+
+static bool
+is_configured(const Status *status, const char *name)
+{
+	for (guint i = 0; i < status->engines->len; i++)
+		if (g_str_equal(engine_get_name(status->engines->pdata[i]), name))
+			return true;
+	return false;
+}
+
+static void
+describe_queue(const QueueFigures *figures, VmqAnswer *answer)
+{
+	if (figures == NULL)
+		return;
+	vmq_answer_number(answer, "backlog", figures->backlog);
+	vmq_answer_number(answer, "dropped", figures->n_dropped);
+}
+
+/* `answer` may be NULL. Before the start and during the stop there are no engines to compare with. */
+static void
+find_orphans(Status *status, const Inquiry *inquiry, VmqAnswer *answer)
+{
+	g_autofree const char **names = inquiry_list(inquiry);
+	g_autofree char        *known = g_steal_pointer(&status->orphan);
+
+	for (const char **name = names; *name != NULL && status->timer != NULL; name++) {
+		const QueueFigures *figures = inquiry_find(inquiry, *name);
+
+		if (figures->backlog == 0 || is_configured(status, *name))
+			continue;
+		if (status->orphan == NULL)
+			status->orphan = g_strdup(*name);
+		if (g_strcmp0(known, status->orphan) != 0)
+			vmq_warn("export",
+			         "%s: this export was removed, but its queue still has "
+			         "%" G_GINT64_FORMAT " messages; " ORPHAN_REMEDY,
+			         *name, figures->backlog);
+		if (answer == NULL)
+			continue;
+		vmq_answer_line(answer, "export");
+		vmq_answer_text(answer, "export", *name);
+		vmq_answer_text(answer, "state", "removed");
+		describe_queue(figures, answer);
+	}
+}
+
+/* During a move, the queue is here for a moment. So it has to be found twice. */
+static void
+find_stranded(Status *status, const Inquiry *inquiry)
+{
+	bool had_one = status->has_stranded;
+
+	status->has_stranded = false;
+	for (guint i = 0; i < status->engines->len; i++) {
+		const Engine       *engine = status->engines->pdata[i];
+		const QueueFigures *figures = inquiry_find(inquiry, engine_get_name(engine));
+
+		if (figures == NULL || figures->backlog == 0 ||
+		    engine_get_queueing(engine) != QUEUEING_ELSEWHERE)
+			continue;
+		status->has_stranded = true;
+		if (had_one)
+			vmq_warn("export",
+			         "%s: its queue grows here, but the node that is to run it does not "
+			         "fetch it; give all nodes the export and a cluster secret",
+			         engine_get_name(engine));
+	}
+}
+
+static void
+on_timer(void *data)
+{
+	Status *status = data;
+
+	if (status->search == NULL) {
+		status->search = inquiry_new(status->host, VMQ_TAP_PREFIX, "*");
+	} else if (inquiry_is_answered(status->search)) {
+		find_orphans(status, status->search, NULL);
+		find_stranded(status, status->search);
+		g_clear_pointer(&status->search, inquiry_free);
+	}
+	vmq_timer_set(status->timer, status->search != NULL ? POLL_MS : SEARCH_MS);
+}
+
+void
+status_search(Status *status)
+{
+	if (status->timer == NULL)
+		status->timer = vmq_timer_new(on_timer, status);
+	vmq_timer_set(status->timer, 0);
+}
+
+static VmqAnswerState
+run_exports(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	Status *status = state;
+
+	(void) request;
+	if (*position == 0)
+		*position = (uintptr_t) inquiry_new(status->host, VMQ_TAP_PREFIX, "*");
+
+	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
+
+	if (!inquiry_is_answered(inquiry))
+		return VMQ_ANSWER_LATER;
+	for (guint i = 0; i < status->engines->len; i++) {
+		const Engine *engine = status->engines->pdata[i];
+
+		vmq_answer_line(answer, "export");
+		engine_describe(engine, answer);
+		startup_describe(engine_get_queueing(engine), status->has_joined, answer);
+		describe_queue(inquiry_find(inquiry, engine_get_name(engine)), answer);
+		engine_describe_work(engine, answer);
+	}
+	find_orphans(status, inquiry, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+static void
+end_exports(void *state, uint64_t position)
+{
+	(void) state;
+	inquiry_free((Inquiry *) (uintptr_t) position);
+}
+
+/* The verdict may be shown without a login, so it does not quote the target. */
+static void
+check_health(void *state, VmqHealth *health)
+{
+	const Status *status = state;
+
+	for (guint i = 0; i < status->engines->len; i++)
+		if (engine_get_trouble(status->engines->pdata[i]) != NULL)
+			vmq_health_report(health, VMQ_DEGRADED, "export",
+			                  "\"vibemqctl exports\" shows the error",
+			                  "the export %s fails, so its messages wait",
+			                  engine_get_name(status->engines->pdata[i]));
+	if (status->orphan != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "export", ORPHAN_REMEDY,
+		                  "the export %s was removed, but messages wait for it",
+		                  status->orphan);
+}
+
+static const VmqCommand commands[] = {
+	{.name = "exports",
+         .help = "lists the exports, their backlogs and their last errors",
+         .run = run_exports,
+         .end = end_exports},
+	{.name = NULL},
+};
+
+void
+status_init(Status *status, VmqHost *host, const GPtrArray *engines)
+{
+	*status = (Status){.host = host, .engines = engines};
+	vmq_commands_add(host, commands, status);
+	vmq_health_add_check(host, check_health, status);
+}
+
+void
+status_clear(Status *status)
+{
+	g_clear_pointer(&status->timer, vmq_timer_free);
+	g_clear_pointer(&status->search, inquiry_free);
+	g_clear_pointer(&status->orphan, g_free);
+}

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tap.c - copies of messages, for the queue of an export */
+#include "core/tap.h"
+
+#include "core/core.h"
+#include "mqtt/property.h"
+#include "run/worker.h"
+
+#include <vibemq/broker.h>
+#include <vibemq/log.h>
+#include <vibemq/presence.h>
+
+typedef struct {
+	char  *topic;
+	char **filters;
+} Tap;
+
+GPtrArray *_Atomic taps_in_use;
+
+static atomic_bool is_holding;
+static VmqCounter  n_unqueued;
+
+static void
+tap_free(void *data)
+{
+	Tap *tap = data;
+
+	g_free(tap->topic);
+	g_strfreev(tap->filters);
+	g_free(tap);
+}
+
+void
+vmq_taps_set(const VmqTap *taps, unsigned n)
+{
+	GPtrArray *list = g_ptr_array_new_with_free_func(tap_free);
+
+	if (!taps_exist())
+		n_unqueued =
+			vmq_counter_register("vibemq_export_unqueued_total",
+		                             "Messages that could not be queued for an export");
+	for (unsigned i = 0; i < n; i++) {
+		Tap tap = {g_strconcat(VMQ_TAP_PREFIX, taps[i].name, NULL),
+		           g_strdupv(taps[i].filters)};
+
+		g_ptr_array_add(list, g_memdup2(&tap, sizeof(tap)));
+	}
+	list = atomic_exchange(&taps_in_use, list);
+	if (list != NULL)
+		vmq_retire(list, (GDestroyNotify) g_ptr_array_unref);
+}
+
+void
+taps_reset(void)
+{
+	if (taps_exist())
+		g_ptr_array_unref(atomic_exchange(&taps_in_use, NULL));
+}
+
+void
+vmq_taps_hold_clients(bool holds)
+{
+	is_holding = holds;
+}
+
+bool
+taps_hold_clients(void)
+{
+	return is_holding;
+}
+
+bool
+tap_owns_filter(const char *filter)
+{
+	size_t unused;
+
+	return tap_owns(vmq_bytes(vmq_filter_strip_share(filter, &unused)));
+}
+
+/* A message for a group is one that another node has returned. */
+static bool
+wants(const Tap *tap, const VmqMsg *msg)
+{
+	if (msg_origin(msg) != NULL || msg->has_group || msg->repeat != VMQ_REPEAT_NO)
+		return false;
+	for (char **filter = tap->filters; *filter != NULL; filter++)
+		if (vmq_filter_matches(*filter, msg_topic(msg)))
+			return true;
+	return false;
+}
+
+bool
+taps_want(const VmqMsg *msg)
+{
+	const GPtrArray *list = taps_in_use;
+
+	for (guint i = 0; i < list->len; i++)
+		if (wants(list->pdata[i], msg))
+			return true;
+	return false;
+}
+
+static void
+put_hex(uint8_t *to, uint64_t number)
+{
+	for (unsigned i = 16; i-- > 0; number >>= 4)
+		to[i] = (uint8_t) "0123456789abcdef"[number & 15];
+}
+
+/*
+ * Points with one time replace each other, so each worker has its own part of a microsecond. After the
+ * clock was set back, times come again, but with another random part.
+ */
+static void
+put_id(uint8_t *to)
+{
+	static _Thread_local uint64_t last_clock_ns, last_ns, chance;
+	uint64_t                      clock_ns =
+		(uint64_t) g_get_real_time() * 1000 + vmq_worker_here() * 1000 / WORKER_MAX;
+
+	if (chance == 0 || clock_ns < last_clock_ns) {
+		chance = (uint64_t) g_random_int() << 32 | g_random_int();
+		last_ns = 0;
+	}
+	last_clock_ns = clock_ns;
+	last_ns = MAX(clock_ns, last_ns + 1);
+	put_hex(to, last_ns);
+	put_hex(to + 16, chance);
+}
+
+/* A name from a certificate or a plugin has not passed the decoder. */
+static VmqBytes
+as_string(const char *text)
+{
+	bool is_valid =
+		text != NULL && strlen(text) <= UINT16_MAX && g_utf8_validate(text, -1, NULL);
+
+	return vmq_bytes(is_valid ? text : "");
+}
+
+static Buf
+make_properties(const VmqMsg *msg, const VmqClient *client)
+{
+	Buf     out = worker_take_buf(worker_here());
+	uint8_t label[VMQ_TAP_LABEL_SIZE];
+
+	put_id(label);
+	label[VMQ_TAP_ID_SIZE] = (uint8_t) ('0' + msg->qos);
+	label[VMQ_TAP_ID_SIZE + 1] = msg->retain ? '1' : '0';
+	mqtt_property_append_user(&out, (VmqBytes){label, sizeof(label)}, msg_topic(msg));
+	mqtt_property_append_user(&out, as_string(client->id), as_string(client->username));
+	mqtt_property_append_user(&out, as_string(client->address), as_string(core.node_id));
+	buf_append_bytes(&out, msg_properties(msg));
+	return out;
+}
+
+static void
+note_loss(const Tap *tap, VmqReason reason)
+{
+	vmq_counter_add(n_unqueued, 1);
+	vmq_warn_limited(10000, "export", "%s: a message is not exported, because %s",
+	                 tap->topic + strlen(VMQ_TAP_PREFIX),
+	                 reason == VMQ_REASON_NO_MATCHING_SUBSCRIBERS
+	                         ? "no node has its queue yet; give all nodes the same exports"
+	                         : "the disk of the journal is full");
+}
+
+bool
+taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg *copy))
+{
+	static const VmqClient nobody;
+	const GPtrArray       *list = taps_in_use;
+	Buf                    properties = {0};
+	bool                   is_taken = false;
+
+	for (guint i = 0; i < list->len; i++) {
+		const Tap *tap = list->pdata[i];
+
+		if (!wants(tap, msg))
+			continue;
+		if (buf_size(&properties) == 0)
+			properties = make_properties(msg, client != NULL ? client : &nobody);
+
+		VmqDraft draft = {.topic = vmq_bytes(tap->topic),
+		                  .payload = msg_payload(msg),
+		                  .properties = buf_bytes(&properties),
+		                  .expiry_s = VMQ_NO_EXPIRY,
+		                  .qos = 1,
+		                  .publisher = msg->publisher};
+		g_autoptr(VmqMsg) copy = vmq_msg_new_copy(&draft, msg);
+		VmqReason reason = route(copy);
+
+		if (reason == VMQ_REASON_SUCCESS)
+			is_taken = true;
+		else
+			note_loss(tap, reason);
+	}
+	if (buf_size(&properties) > 0)
+		worker_give_buf(worker_here(), &properties);
+	return is_taken;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * tap.h - makes the copies of <vibemq/tap.h>
+ *
+ * Threads: any worker.
+ */
+#pragma once
+
+#include "core/message.h"
+
+#include <stdatomic.h>
+
+#include <vibemq/tap.h>
+
+extern GPtrArray *_Atomic taps_in_use; /* NULL: no plugin has ever set any */
+
+static inline bool
+taps_exist(void)
+{
+	return atomic_load_explicit(&taps_in_use, memory_order_relaxed) != NULL;
+}
+
+static inline bool
+tap_owns(VmqBytes topic)
+{
+	return topic.size >= strlen(VMQ_TAP_PREFIX) &&
+	       memcmp(topic.data, VMQ_TAP_PREFIX, strlen(VMQ_TAP_PREFIX)) == 0;
+}
+
+/* Whether a session is the queue of an export. */
+static inline bool
+tap_owns_session(const char *mount, const char *client_id)
+{
+	return mount != NULL && strcmp(mount, INSIDE_MOUNT) == 0 && tap_owns(vmq_bytes(client_id));
+}
+
+/* Whether a subscription could read copies. */
+bool tap_owns_filter(const char *filter);
+
+bool taps_hold_clients(void);
+
+/* These two need taps_exist(). `route` delivers a copy; the result is whether one has succeeded. */
+bool taps_want(const VmqMsg *msg);
+bool taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg *copy));
+
+void taps_reset(void); /* after the workers have ended */

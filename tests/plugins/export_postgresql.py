@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""export_postgresql.py - each message is one row"""
+import contextlib
+import json
+import random
+import shutil
+import time
+
+from lib.exports import Exporter, empty_postgres
+from lib.proxy import Proxy
+from lib.secure import Authority
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+NUMBERS = [b"%d" % i for i in range(50)]
+
+
+@test
+@within(90)
+def with_only_a_url_a_table_is_made(db):
+    broker = Exporter(postgresql=db.url)
+    del broker.export["name"]
+    with broker:
+        client, before = broker.client("device"), time.time()
+        for qos in (0, 1, 2):
+            client.published("a/b", b'{"t": 21.5}', qos, retain=qos == 2)
+        broker.await_line("postgresql", exported=3, backlog=0, state="running", lag_s=0)
+        assert db.sql("SELECT topic, client_id, username, qos, retain, payload, raw FROM postgresql ORDER BY id") == \
+            [("a/b", "device", None, qos, qos == 2, {"t": 21.5}, None) for qos in (0, 1, 2)]
+        assert all(before <= at.timestamp() <= time.time() for at in db.column("time", "postgresql"))
+
+
+@test
+@within(90)
+def any_topic_and_payload_stays_data(db):
+    raw = [b"ON", b"", b"NaN", b'"\\ud800"', b"a\0b", b'"\xff"', b'"\\u0000"', b"1e999999", b"[" * 9000 + b"]" * 9000,
+           b"\\.\n", b"\\N", b"[1,]", b"01", b"{} {}", bytes(range(256)) * 4000]
+    sample = b' {"a":\t[1, -2.5e3, true, null, {}],\r\n"b\\\\": "\\ud83d\\ude00 \\" \xc3\xa4", "c": {"d": []}}'
+    chance, payloads = random.Random(1), raw + [sample]
+    for _ in range(1500):
+        at = chance.randrange(len(sample))
+        payloads.append(sample[:at] + bytes(chance.choices(sample, k=chance.randrange(2))) + sample[at + 1:])
+    topic = "'); DROP TABLE out; --\\N\\/" + chance.randbytes(1500).hex()
+    with Exporter(postgresql=db.url) as broker:
+        broker.send(*payloads, topic=topic)
+        broker.await_line(exported=len(payloads), dead_letters=0)
+    assert db.sql("SELECT DISTINCT topic FROM out") == [(topic,)]
+    for sent, (value, kept) in zip(payloads, db.sql("SELECT payload, raw FROM out ORDER BY id"), strict=True):
+        meant = None
+        with contextlib.suppress(ValueError):
+            meant = None if sent in raw else json.loads(json.dumps(json.loads(sent), ensure_ascii=False).encode())
+        assert (value, None if kept is None else bytes(kept)) == (meant, None if meant else sent), sent[:200]
+
+
+@test
+@within(90)
+def levels_and_members_become_columns_and_a_bad_value_a_dead_letter(db):
+    with Exporter(postgresql=db.url, table="public.it's", columns=[{"name": "site", "level": 2}]) as broker:
+        broker.await_line(state="running")
+        broker.export["columns"] += [{"name": "t", "type": "double precision"}, {"name": "A b", "member": "g.1.x"}]
+        broker.reload()
+        dead_letter = broker.watch_dead_letters()
+        broker.send(b'{"t":1,"g":[0,{"x":"\\t\\u00e4"}]}', b'{"t":"warm"}', b'{"t":null}', b"ON", topic="s/berlin")
+        letter = dead_letter()
+        assert "22P02" in letter["reason"] and letter["message"]["payload"] == '{"t":"warm"}', letter
+        broker.await_line(exported=3, dead_letters=1, backlog=0)
+        assert db.sql('SELECT site, t, "A b" FROM "it\'s" ORDER BY id') == \
+            [("berlin", 1, "\tä"), ("berlin", None, None), ("berlin", None, None)]
+        assert "warm" not in broker.log()
+
+
+@test
+@within(120)
+def a_table_that_fits_no_message_keeps_them_all(db):
+    tables = (("(id uuid, payload text)", "unique index"), ("(id serial PRIMARY KEY, payload text)", "has the type"),
+              ("(id uuid PRIMARY KEY, data text)", "nothing of the payloads"),
+              ("(id uuid PRIMARY KEY, payload text, other int NOT NULL)", "23502"),
+              ("(id uuid, time timestamptz, payload text, UNIQUE (id, time)) PARTITION BY RANGE (time)",
+               "no partition"))
+    for i, (columns, _) in enumerate(tables):
+        db.sql("CREATE TABLE t%d %s" % (i, columns))
+    with Exporter(postgresql=db.url, table="t0") as broker:
+        broker.send(b"ON", b"OFF")
+        for i, (_, error) in enumerate(tables):
+            broker.change(table="t%d" % i)
+            broker.await_error(error)
+        db.sql("CREATE TABLE part PARTITION OF t4 DEFAULT")
+        broker.await_line(exported=2, dead_letters=0)
+        assert db.column("payload", "t4") == ["ON", "OFF"]
+
+
+@test
+@within(120)
+def an_outage_and_a_crash_change_neither_messages_nor_their_time(db):
+    with Exporter(persists=True, postgresql=db.url) as broker:
+        broker.await_line(state="running")
+        db.stop()
+        broker.send(*NUMBERS[:25], qos=0)
+        broker.send(*NUMBERS[25:])
+        broker.await_line(state="retrying", backlog=50)
+        broker.kill()
+        killed = time.time()
+        db.start()
+        broker.start().await_line(exported=50, backlog=0)
+        assert db.column("payload") == list(range(50)) and max(db.column("time")).timestamp() < killed
+
+
+@test
+@within(120)
+def a_commit_without_an_answer_is_not_repeated(db):
+    with Proxy(("127.0.0.1", 0), ("127.0.0.1", db.port)) as proxy, \
+            Exporter(postgresql=db.url.replace(str(db.port), str(proxy.listener.getsockname()[1]))) as broker:
+        broker.await_line(state="running")
+        db.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS "
+               "'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';"
+               "CREATE TRIGGER hold AFTER INSERT ON out EXECUTE FUNCTION hold()")
+        with contextlib.closing(db.driver.connect(db.url)) as holder:
+            holder.cursor().execute("SELECT pg_advisory_lock(1)")
+            broker.send(*NUMBERS[:25])
+            wait_until(lambda: db.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), 30)
+            connection = proxy.connections[-1]
+            connection.stop()
+        wait_until(lambda: db.column("payload"), 30)
+        broker.send(*NUMBERS[25:])
+        connection.cut()
+        broker.await_line(exported=50, dead_letters=0, backlog=0)
+        assert db.column("payload") == list(range(50)) and broker.line()["failures"] > 0
+
+
+@test
+@within(120)
+def a_connection_that_hangs_within_its_copy_does_not_block_the_next(db):
+    """That is what a frozen node leaves behind."""
+    with Proxy(("127.0.0.1", 0), ("127.0.0.1", db.port)) as proxy:
+        url = db.url.replace(str(db.port), str(proxy.listener.getsockname()[1]))
+        proxy.admitting = False
+        with Exporter(postgresql=url, timeout="1h") as broker:
+            broker.send(*(b"%d" % i + b" " * 20000 for i in range(50)))
+            broker.await_line(backlog=50)
+            proxy.stop_after, proxy.admitting = 600000, True
+            wait_until(lambda: db.sql("SELECT 1 FROM pg_stat_progress_copy WHERE tuples_processed > 5") and
+                       proxy.connections[-1].stop_after is None, 30)
+            broker.change(postgresql=db.url)
+            broker.await_line(exported=50, dead_letters=0)
+            proxy.connections[-1].go_on()
+            assert db.column("payload") == list(range(50))
+
+
+@test
+@within(120)
+def a_wrong_certificate_or_password_keeps_everything(db):
+    db.sql("CREATE ROLE writer LOGIN PASSWORD 'right:@/ one'; CREATE TABLE out (id uuid PRIMARY KEY, payload json);"
+           "GRANT USAGE ON SCHEMA public TO writer; GRANT INSERT, SELECT (id) ON out TO writer")
+    with Authority() as authority, Authority() as stranger:
+        files = authority.certificate("db")
+        db.settings += ["ssl=on"] + ["ssl_%s_file=%s" % (k, db.own(shutil.copy(v, db.dir))) for k, v in files.items()]
+        db.stop()
+        db.start()
+        with Exporter(postgresql=db.url, username="writer", password_file="hunter2",
+                      ca_file=stranger.path("ca.pem")) as broker:
+            broker.send(b"1")
+            broker.await_error("certificate verify failed")
+            broker.change(ca_file=authority.path("ca.pem"))
+            broker.await_error("password authentication failed")
+            broker.change(password_file="right:@/ one")
+            broker.await_line(exported=1)
+            assert db.column("payload") == [1] and not broker.logged("hunter2|right:")
+    del db.settings[-3:]
+    db.stop()
+
+
+run(empty_postgres)

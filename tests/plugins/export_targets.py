@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""export_targets.py - webhooks, line protocol and Kafka"""
+import base64
+import hmac
+import json
+import signal
+import time
+
+from lib.exports import Exporter, Hook, Influx, Kafka, Victoria, flood
+from lib.secure import Authority
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+
+@test
+def a_webhook_is_signed_and_keeps_its_identifier_and_body():
+    key = bytes(range(24))
+    with Hook() as hook, Exporter(webhook=hook.url, secret_file="whsec_" + base64.b64encode(key).decode(),
+                                  token_file="t0ken", headers=["X-Site: one"]) as broker:
+        hook.answer = lambda _: (200 if hook.requests else 503, b"")
+        broker.client('de"vice').published("a\\b", b"\xff\r\n", 2, properties={"content_type": "image/png"})
+        broker.await_line(exported=1, failures=1)
+        first, second = hook.requests
+        (event,) = hook.events()
+        assert first.body == second.body and first.headers["webhook-id"] == second.headers["webhook-id"] == event["id"]
+        signed = ("%s.%s." % (event["id"], second.headers["webhook-timestamp"])).encode() + second.body
+        assert second.headers["webhook-signature"] == \
+            "v1," + base64.b64encode(hmac.digest(key, signed, "sha256")).decode()
+        assert (second.headers["Authorization"], second.headers["X-Site"]) == ("Bearer t0ken", "one")
+        wanted = {"event": "message.publish", "clientid": 'de"vice', "topic": "a\\b", "qos": 2, "peerhost": "127.0.0.1",
+                  "payload": "/w0K", "payload_encoding": "base64",
+                  "pub_props": {"User-Property": {}, "Content-Type": "image/png"}}
+        assert {name: event[name] for name in wanted} == wanted
+
+
+@test
+@within(90)
+def only_an_answer_about_the_message_makes_a_dead_letter():
+    with Hook() as hook, Exporter(webhook=hook.url + "?key=hunter2", token_file="hunter3") as broker:
+        hook.always(500)
+        hook.headers = b"Location: /elsewhere\r\n"
+        dead_letter = broker.watch_dead_letters()
+        broker.send(b"1", b"bad signature", b"2")
+        for status in (307, 400, 401, 403, 404, 408, 429):
+            hook.always(status, b"Invalid signature")
+            broker.reload()
+            broker.await_error("status %d" % status)
+        hook.answer = lambda request: (400, b"hunter3\n\xff" + request.body) if b"bad s" in request.body else (200, b"")
+        assert dead_letter()["reason"].startswith("HTTP status 400: *** ")
+        broker.await_line(exported=2, dead_letters=1, backlog=0)
+        assert hook.payloads() == ["1", "2"] and not broker.logged("hunter")
+
+
+@test
+def retry_after_is_obeyed():
+    with Hook() as hook, Exporter(webhook=hook.url) as broker:
+        hook.headers, began = b"Retry-After: 2\r\n", time.monotonic()
+        hook.answer = lambda _: (200 if hook.requests else 429, b"")
+        broker.send(b"1")
+        broker.await_line(exported=1)
+        assert time.monotonic() - began > 1
+
+
+@test
+@within(60)
+def a_webhook_gets_the_messages_of_each_client_in_order():
+    with Hook() as hook, Exporter(webhook=hook.url) as broker:
+        hook.answer = lambda _: (503 if len(hook.requests) % 40 == 7 else 200, b"")
+        for name in "abcde":
+            flood(broker.client(name), "t", (b"%d" % i for i in range(30)))
+        broker.await_line(exported=150)
+        for name in "abcde":
+            assert [int(one["payload"]) for one in hook.events() if one["clientid"] == name] == list(range(30))
+
+
+@test
+@within(60)
+def https_checks_the_server_and_shows_a_certificate():
+    with Authority() as authority, Hook(authority) as hook, Exporter(webhook=hook.url) as broker:
+        broker.send(b"1")
+        broker.await_error("certificate")
+        broker.change(ca_file=authority.path("ca.pem"), username="u", password_file="p", **authority.certificate("own"))
+        broker.await_line(exported=1)
+        assert [one.headers["Authorization"] for one in hook.requests] == ["Basic dTpw"]
+
+
+@test
+@within(120)
+def influxdb_gets_members_as_fields_and_each_point_once():
+    tags = [{"name": "site", "level": 2}, {"name": "unit"}]
+    with Influx() as db, Exporter(influx=db.url.partition("?")[0], tags=tags) as broker:
+        dead_letter, topic = broker.watch_dead_letters(), 'a\\b/x ,="y'
+        broker.send(b'{"t":21,"unit":"C","g":{"a b":[true,null,-1E+2]},"time":5,"s":"\\"\\nevil x=1\\\\"}', topic=topic)
+        broker.await_error("status 400")
+        broker.change(influx=db.url)
+        broker.await_error("status 404")
+        db.get("/query", b"", q="CREATE DATABASE iot")
+        broker.await_line(exported=1)
+        broker.send(b'{"t":21.5}', b'{"t":"warm"}', b"7", b"ON", b"true", b"", b'{"a\\nb":1}', b"1e999")
+        broker.send(b"1", topic="a\\")
+        for words in ("conflict", "no value", "control character", "too large", "backslash"):
+            assert words in dead_letter()["reason"], words
+        broker.await_line(exported=5, backlog=0)
+        assert db.points() == [
+            {"topic": topic, "site": 'x ,="y', "unit": "C", "t": 21, "g_a b_0": True, "g_a b_2": -100, "time_": 5,
+             "s": '"\\nevil x=1\\'},
+            *({"topic": "a", name: value}
+              for name, value in (("t", 21.5), ("value", 7), ("text", "ON"), ("flag", True)))
+        ], db.points()
+
+
+@test
+@within(120)
+def victoriametrics_gets_the_numbers():
+    with Victoria() as db, Exporter(influx=db.url, strings=False, measurement="m") as broker:
+        broker.send(b'{"t":21.5,"state":"ON","open":true}', topic="a b,c")
+        wait_until(lambda: db.series() == {("m_t", "a b,c"): [21.5], ("m_open", "a b,c"): [1]}, 60, db.series)
+
+
+@test
+def a_batch_that_is_too_large_is_split_into_the_same_lines():
+    with Hook() as hook, Exporter(influx=hook.url, token_file="t") as broker:
+        hook.always(503)
+        broker.send(*(b"%d" % i for i in range(20)))
+        whole, _ = wait_until(lambda: next((one for one in hook.requests if one.body.count(b"\n") == 20), None), 25)
+        hook.answer = lambda request: (413 if request.body.count(b"\n") > 3 else 200, b"")
+        broker.await_line(exported=20, dead_letters=0)
+        assert b"".join(one.body for one in hook.requests if one.status == 200) == whole.body
+        assert whole.headers["Authorization"] == "Token t"
+
+
+@test
+@within(120)
+def kafka_gets_each_key_in_order_across_an_outage():
+    with Kafka() as kafka, Exporter(kafka=kafka.brokers) as broker:
+        broker.await_line(state="running")
+        clients = {name: broker.client(name) for name in "abc"}
+        for client in clients.values():
+            flood(client, "t", (b"%d" % i for i in range(100)))
+        broker.await_line(exported=300)
+        kafka.process.send_signal(signal.SIGSTOP)
+        broker.change(timeout="200ms")
+        for client in clients.values():
+            flood(client, "t", (b"%d" % i for i in range(100, 200)))
+        broker.await_line(state="retrying", backlog=300)
+        kafka.process.send_signal(signal.SIGCONT)
+        broker.change(timeout="30s")
+        broker.await_line(exported=600, backlog=0)
+        records = kafka.records("out")
+        for name in clients:
+            own = {one["headers"][1]: json.loads(one["payload"]) for one in records if one["key"] == name}
+            assert [int(event["payload"]) for event in own.values()] == list(range(200))
+            assert all(event["id"] == header for header, event in own.items())
+
+
+@test
+@within(120)
+def a_record_that_is_too_large_becomes_a_dead_letter():
+    with Kafka() as kafka, Exporter(kafka="127.0.0.1:%d" % kafka.port, kafka_topic="bare", format="payload",
+                                    partition_by="topic", properties=["message.max.bytes=2000"]) as broker:
+        dead_letter = broker.watch_dead_letters()
+        broker.send(b"1", b"x" * 3000, b"2")
+        broker.await_error("refused")
+        broker.change(kafka=kafka.brokers)
+        assert "too large" in dead_letter()["reason"]
+        broker.await_line(exported=2, backlog=0)
+        assert [(one["key"], one["payload"]) for one in kafka.records("bare")] == [("a", "1"), ("a", "2")]
+
+
+@test
+@within(60)
+def the_certificate_of_kafka_is_checked():
+    """The mock cluster has no TLS, but any server will do for a handshake."""
+    with Authority() as authority, Hook(authority) as hook, \
+            Exporter(kafka="127.0.0.1:%d" % hook.server_port, tls=True) as broker:
+        broker.await_error("certificate verify failed")
+
+
+run()
