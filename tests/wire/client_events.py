@@ -17,7 +17,8 @@ FORGED = "$SYS/brokers/n/clients/d/connected"
 
 def on_disk():
     broker = Daemon(dict(ON))
-    broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "journal"), "file_size": "64KiB"}]
+    broker.settings["plugins"] = [{"name": "persist", "path": os.path.join(broker.dir, "journal"),
+                                   "file_size": "64KiB"}]
     return broker
 
 
@@ -44,8 +45,8 @@ def events_have_the_members_that_programs_for_emqx_expect():
         watcher, before = watch(broker, "d"), int(time.time() * 1000)
         device = broker.client("d", username="ann", password="secret", keep_alive=600, properties={
             "session_expiry_interval": 7, "receive_maximum": 5, "user_property": [("a", '"'), ("b", "2")]})
-        both = {"clientid": "d", "username": "ann", "ipaddress": "127.0.0.1", "sockport": device.socket.getpeername()[1],
-                "protocol": "mqtt", "proto_name": "MQTT", "proto_ver": 5, "client_attrs": {}}
+        both = {"clientid": "d", "username": "ann", "ipaddress": "127.0.0.1", "protocol": "mqtt",
+                "sockport": device.socket.getpeername()[1], "proto_name": "MQTT", "proto_ver": 5, "client_attrs": {}}
         first = event(watcher, kind="connected", keepalive=600, clean_start=True, expiry_interval=7000,
                       receive_maximum=5, **both)
         assert first["conn_props"] == {"User-Property": {"a": '"', "b": "2"}, "Session-Expiry-Interval": 7,

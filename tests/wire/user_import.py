@@ -71,7 +71,8 @@ def json_and_what_spreadsheets_save_give_the_same_users(broker):
     for content in (
             plain.replace("\n", "\r\n").encode("utf-8-sig"), plain.replace(",", "\t").encode("utf-16"),
             "sep=;\nUsers;;;\n\n" + plain.replace(",", ";").replace("true", "WAHR") + ";;;\n",
-            plain.replace(",", " , ").replace("user_id", "User ID").strip(), plain.replace("\n", ",,\n"), plain + HEADER,
+            plain.replace(",", " , ").replace("user_id", "User ID").strip(), plain.replace("\n", ",,\n"),
+            plain + HEADER,
             "".join('"a ""note"",","%s"\n' % '","'.join(line.split(",")[::-1]) for line in plain.splitlines()),
             json.dumps([{"user_id": name, "password_hash": digest(), "salt": SALT, "is_superuser": name != "007"}
                         for name in ("007", "zoë")], indent=1)):
