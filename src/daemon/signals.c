@@ -50,12 +50,16 @@ signals_block(void)
 	sigprocmask(SIG_BLOCK, &set, NULL);
 }
 
+/* One read in a turn, which has each signal once: SIGHUP may come again before each reload has ended. */
 static void
 on_signal(int fd, G_GNUC_UNUSED VmqIo ready, G_GNUC_UNUSED void *unused)
 {
-	struct signalfd_siginfo info;
+	struct signalfd_siginfo pending[8];
+	ssize_t                 n = read(fd, pending, sizeof(pending)) / (ssize_t) sizeof(pending[0]);
 
-	while (read(fd, &info, sizeof(info)) == sizeof(info)) {
+	for (ssize_t i = 0; i < n; i++) {
+		struct signalfd_siginfo info = pending[i];
+
 		if (info.ssi_signo == SIGHUP)
 			signals.reload();
 		else if (info.ssi_signo == SIGTERM || info.ssi_signo == SIGINT)

@@ -3,6 +3,7 @@
 import errno
 import os
 import re
+import select
 import signal
 import socket
 
@@ -203,6 +204,32 @@ def a_change_of_the_node_id_needs_a_restart_and_every_reload_says_so(broker):
     for n in (1, 2):
         broker.reload(plugins=[dict(section, node_id="n2", seeds=["127.0.0.1:1"])])
         assert count(broker, KEPT + "cluster.node_id, cluster.seeds\n") == n, broker.log()
+
+
+@test
+@config(workers=1)
+def clients_are_served_while_the_next_reload_is_always_due(broker):
+    """The file is a pipe, so each reload lasts until the test has sent another SIGHUP."""
+    def is_answered():
+        with open(path, "w") as pipe:
+            os.unlink(path)
+            os.mkfifo(path)
+            broker.signal(signal.SIGHUP)
+            pipe.write(text)
+        client.send(p.PINGREQ_BYTES)
+        return select.select([client.socket], [], [], 0)[0]
+    client, path = broker.client("c"), broker.write_settings()
+    with open(path) as file:
+        text = file.read()
+    os.unlink(path)
+    os.mkfifo(path)
+    broker.signal(signal.SIGHUP)
+    try:
+        assert any(is_answered() for _ in range(20))
+    finally:
+        broker.kill()
+    os.unlink(path)
+    broker.start()
 
 
 run(daemon.for_test)
