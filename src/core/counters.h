@@ -95,6 +95,8 @@
 	        "Messages larger than the Maximum Packet Size of their client") \
 	COUNTER(dropped_with_member, "vibemq_dropped_with_member_total", \
 	        "Messages for a shared group that were lost with the session of a member") \
+	COUNTER(dropped_with_segment, "vibemq_dropped_with_segment_total", \
+	        "Queued messages that were lost because their segment was missing or damaged") \
 	COUNTER(catch_all_sinks, "vibemq_catch_all_spools", \
 	        "Spools that take every message, because the subscriptions of a node are not known") \
 	COUNTER(wills, "vibemq_wills_total", "Will Messages published") \

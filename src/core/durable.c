@@ -60,12 +60,11 @@ static _Thread_local struct {
 	uint64_t name, before, unit;
 } last;
 
-static void
-write_content(const VmqMsg *msg, uint64_t name)
+Record
+durable_describe(const VmqMsg *msg)
 {
 	VmqClient source;
 	Record    record = {.type = RECORD_MESSAGE,
-	                    .message = name,
 	                    .qos = msg->qos,
 	                    .flags = (msg->retain ? RECORD_RETAIN : 0) |
 	                             (uint64_t) msg->publisher.worker * RECORD_WORKER,
@@ -86,7 +85,7 @@ write_content(const VmqMsg *msg, uint64_t name)
 		record.listener = record_string(source.listener);
 		record.flags |= source.has_lost_data ? RECORD_LOST_DATA : 0;
 	}
-	journal_write(&record);
+	return record;
 }
 
 /*
@@ -105,7 +104,11 @@ durable_write(VmqMsg *msg)
 	last.unit = journal_unit();
 	if (!journal_is_copying())
 		atomic_store_explicit(&msg->round, journal_round(), memory_order_relaxed);
-	write_content(msg, name);
+
+	Record record = durable_describe(msg);
+
+	record.message = name;
+	journal_write(&record);
 	return name;
 }
 
@@ -356,17 +359,10 @@ durable_retain(VmqMsg *msg, bool is_kept)
 	journal_set_haste(HASTE_NOW);
 }
 
-void
-durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
+Record
+durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids)
 {
-	g_autofree char *filter =
-		grant->group != 0 ? router_name_group(core.router, grant->group) : NULL;
-	Record record = {.type = RECORD_RECEIVER,
-	                 .session = record_addr(session),
-	                 .message = durable_write(msg),
-	                 .qos = qos,
-	                 .filter = record_string(filter)};
-	Buf    ids = {0};
+	Record record = {.type = RECORD_RECEIVER, .qos = qos};
 
 	if (retain)
 		record.flags |= RECORD_RETAIN;
@@ -374,12 +370,29 @@ durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos
 		record.flags |= RECORD_SHARED;
 	if (grant->flags & MATCH_DECIDED)
 		record.flags |= RECORD_DECIDED;
+	if (grant->flags & MATCH_AHEAD)
+		record.flags |= RECORD_AHEAD;
+	buf_clear(ids);
 	for (unsigned i = 0; i < grant->n_ids; i++) {
 		uint32_t id = GUINT32_TO_LE(grant->ids[i]);
 
-		buf_append(&ids, &id, sizeof(id));
+		buf_append(ids, &id, sizeof(id));
 	}
-	record.ids = buf_bytes(&ids);
+	record.ids = buf_bytes(ids);
+	return record;
+}
+
+void
+durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
+{
+	g_autofree char *filter =
+		grant->group != 0 ? router_name_group(core.router, grant->group) : NULL;
+	Buf    ids = {0};
+	Record record = durable_describe_receiver(grant, qos, retain, &ids);
+
+	record.session = record_addr(session);
+	record.message = durable_write(msg);
+	record.filter = record_string(filter);
 	journal_write(&record);
 	buf_free(&ids);
 }
@@ -457,8 +470,8 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 
 /* ---- restoring ---- */
 
-static VmqMsg *
-make_msg(uint64_t name, const Record *record)
+VmqMsg *
+durable_make(uint64_t name, const Record *record)
 {
 	g_autofree char *origin = record_dup(record->origin);
 	g_autofree char *client_id = record_dup(record->client_id);
@@ -505,7 +518,7 @@ durable_restore(Image *image)
 		ImageMessage *message = link->data;
 		Record        record = image_read(message->record);
 
-		VmqMsg *msg = make_msg(message->name, &record);
+		VmqMsg *msg = durable_make(message->name, &record);
 
 		if (image->open_round != 0 && message->round == image->open_round)
 			msg->round = ROUND_RESUMED;

@@ -6,6 +6,7 @@
 #include "mqtt/topic.h"
 
 #include <vibemq/registry.h>
+#include <vibemq/segment.h>
 
 #define MAX_ID MQTT_MAX_REMAINING /* of a Subscription Identifier (3.8.2.1.2) */
 
@@ -76,6 +77,11 @@ find_missing(const Record *record)
 		               : "key is missing, or key or payload is not a short text";
 	case RECORD_INCOMING:
 		return record->packet_id > 0 ? NULL : "packet_id is missing";
+	case RECORD_SEGMENT:
+		return record->key.size == sizeof(VmqSegmentName) &&
+		                       MAX(record->count, record->offset) <= UINT32_MAX
+		               ? NULL
+		               : "key is not the name of a segment, or count or offset is too large";
 	default:
 		return NULL;
 	}

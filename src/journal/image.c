@@ -167,6 +167,7 @@ forget_state(Image *image, ImageSession *session)
 	g_clear_pointer(&session->incoming, g_hash_table_unref);
 	g_clear_pointer(&session->will, g_free);
 	g_clear_pointer(&session->note, g_free);
+	image_forget_segments(session);
 }
 
 static void
@@ -515,6 +516,10 @@ apply_to_session(Image *image, const Record *record, VmqBytes encoded)
 	case RECORD_INCOMING:
 	case RECORD_RELEASED:
 		on_incoming(session, record);
+		break;
+	case RECORD_SEGMENT:
+		image_on_time(image, record);
+		image_on_segment(session, record, encoded);
 		break;
 	case RECORD_NOTE:
 		on_note(session, record, encoded);

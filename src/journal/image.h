@@ -46,6 +46,8 @@ typedef struct {
 	GHashTable  *incoming;  /* packet identifier -> digest, or 0; NULL: none */
 	GQueue       waiting;   /* of ImageDelivery: not sent yet */
 	GQueue       in_flight; /* the same in the order in which they were sent */
+	GQueue       segments;  /* of ImageRecord, RECORD_SEGMENT, in their order */
+	GHashTable  *segment_links; /* by name; NULL: none */
 } ImageSession;
 
 typedef struct ImageDelivery ImageDelivery;

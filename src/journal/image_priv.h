@@ -3,7 +3,7 @@
  * image_priv.h - the inside of an image, for the files that implement it
  *
  * messages.c has the messages and the retained ones, deliveries.c stores the deliveries, times.c has
- * the clocks, image.c everything else.
+ * the clocks, segments.c the names of segments, image.c everything else.
  */
 #pragma once
 
@@ -43,7 +43,7 @@ void           image_free_deliveries(Image *image, ImageSession *session); /* no
 void image_unlink_delivery(Image *image, ImageDelivery *delivery);
 void image_link_delivery(Image *image, ImageDelivery *delivery);
 
-void image_on_time(Image *image, const Record *record); /* MESSAGE or SESSION */
+void image_on_time(Image *image, const Record *record); /* MESSAGE, SESSION or SEGMENT */
 void image_on_process(Image *image);                    /* START */
 void image_on_clock(Image *image, const Record *record);
 
@@ -52,3 +52,6 @@ void image_use_wall_clock(Image *image);
 
 /* RECORD_ENTRY */
 void image_on_entry(Image *image, const Record *record, VmqBytes encoded);
+
+void image_on_segment(ImageSession *session, const Record *record, VmqBytes encoded);
+void image_forget_segments(ImageSession *session);

@@ -106,7 +106,7 @@ write_record(const Record *record)
 	size_t before = buf_size(&mine.unit);
 
 	if (mine.copy != NULL) {
-		record_encode(mine.copy, record);
+		record_add_to_unit(mine.copy, record);
 		return;
 	}
 	if (!journal_open_)
@@ -116,7 +116,7 @@ write_record(const Record *record)
 		mine.append.run = append;
 		worker_at_turn_end(worker_here(), TURN_LOG, &mine.append);
 	}
-	record_encode(&mine.unit, record);
+	record_add_to_unit(&mine.unit, record);
 	mine.unit_haste = MAX(mine.unit_haste, mine.haste);
 	mine.bytes += buf_size(&mine.unit) - before;
 }
@@ -150,8 +150,8 @@ write_with_time(const Record *record)
 void
 journal_write(const Record *record)
 {
-	if (record->time_ms != 0 &&
-	    (record->type == RECORD_MESSAGE || record->type == RECORD_SESSION))
+	if (record->time_ms != 0 && (record->type == RECORD_MESSAGE ||
+	                             record->type == RECORD_SESSION || record->type == RECORD_SEGMENT))
 		write_with_time(record);
 	else
 		write_record(record);

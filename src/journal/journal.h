@@ -31,7 +31,7 @@ journal_is_open(void)
 	return G_UNLIKELY(journal_open_);
 }
 
-/* `time_ms` of MESSAGE and SESSION is a steady time: see steady.h. */
+/* `time_ms` of MESSAGE, SESSION and SEGMENT is a steady time: see steady.h. */
 void journal_write(const Record *record);
 
 /*

@@ -37,6 +37,8 @@
  *    before RECORD_VERSION: nodes tell each other the former, and a node sends no records to one
  *    that reads less than it writes.
  * 4. Units of all versions from 1 on stay readable. Version 2 added NOTE, PROGRESS and RECORD_SINK.
+ *    Version 3 added SEGMENT. Only units with such a record have it, and a cluster makes segments only
+ *    when all members read them.
  *
  * Threads: any.    Memory: a decoded record points into the bytes that it was read from.
  */
@@ -45,7 +47,9 @@
 #include "base/buf.h"
 
 #define RECORD_VERSION      2 /* of the units that are written */
-#define RECORD_VERSION_READ 2 /* the highest one that can be read */
+#define RECORD_VERSION_READ 3 /* the highest one that can be read */
+
+#define RECORD_VERSION_OF_SEGMENT 3
 
 /* clang-format off */
 #define RECORD_NUMBERS(NUMBER) \
@@ -60,7 +64,10 @@
 	NUMBER(id)          /* a Subscription Identifier; 0: none */ \
 	NUMBER(protocol)    /* the client's, as in CONNECT */ \
 	NUMBER(stamp)       /* of a retained message */ \
-	NUMBER(skew_ms)     /* signed: how far the clock of `time_ms` had been set since START */
+	NUMBER(skew_ms)     /* signed: how far the clock of `time_ms` had been set since START */ \
+	NUMBER(count)       /* of the deliveries in a segment */ \
+	NUMBER(size)        /* their bytes in memory */ \
+	NUMBER(offset)      /* of a block in a segment */
 
 /* A value without data is not the same as an empty one: a user name may be missing or empty. */
 #define RECORD_STRINGS(STRING) \
@@ -148,7 +155,16 @@
 	 * A VmqEntry: `payload` is its value, `message` when it was added, and `time_ms` when it is \
 	 * forgotten. Without a stamp, it has been. An older reader must not take it for a message. \
 	 */ \
-	TYPE(ENTRY, HAS(key) | HAS(payload) | HAS(message) | HAS(stamp) | HAS(time_ms))
+	TYPE(ENTRY, HAS(key) | HAS(payload) | HAS(message) | HAS(stamp) | HAS(time_ms)) \
+	\
+	/* \
+	 * What is left of the segment named `key` (segment/block.h). A new name goes behind the \
+	 * others of its session, and `count` 0 removes one. The first `id` deliveries at `offset` do \
+	 * not count. `qos` is 0 if some have QoS 0. The first one was queued at `time_ms`, which is \
+	 * `stamp` by the clock of the file. By that clock all have expired at `message`; 0: never. \
+	 */ \
+	TYPE(SEGMENT, HAS(session) | HAS(key) | HAS(count) | HAS(size) | HAS(offset) | HAS(id) | HAS(qos) | \
+	              HAS(flags) | HAS(time_ms) | HAS(skew_ms) | HAS(stamp) | HAS(message))
 
 /* The tag, the type that has got the field, and the field. */
 #define RECORD_ADDED_FIELDS(ADDED) \
@@ -178,9 +194,10 @@ typedef enum {
 	RECORD_LEFT =
 		512, /* SESSION: it has moved to another node; `listener` is the name of the move */
 	RECORD_MOVED = 1024,     /* PROGRESS: that began at another node; `message` is a stamp */
-	RECORD_MERGED = 2048,    /* SESSION: it was merged with one from another node */
+	RECORD_MERGED = 2048,    /* SESSION: it was merged with one from another node; SEGMENT: of that */
 	RECORD_DECIDED = 4096,   /* RECEIVER: a session that is arriving has taken the message */
 	RECORD_LONGEST = 8192,   /* WILL: `interval_s` + 1, see VmqDraft.has_longest_expiry */
+	RECORD_AHEAD = 16384,    /* RECEIVER: before the segments and the other deliveries that wait */
 	RECORD_WORKER = 1 << 16, /* MESSAGE: times the worker that published it */
 } RecordFlags;
 
@@ -202,6 +219,15 @@ typedef struct {
 
 /* The type must not be RECORD_UNKNOWN. */
 void record_encode(Buf *out, const Record *record);
+
+/* The same for a unit, which begins with its version: raises that if the record needs it. */
+static inline void
+record_add_to_unit(Buf *unit, const Record *record)
+{
+	record_encode(unit, record);
+	if (record->type == RECORD_SEGMENT)
+		unit->data[unit->start] = RECORD_VERSION_OF_SEGMENT;
+}
 
 /* Reads a record from the start of `rest`, and removes it there. False if it is malformed. */
 bool record_decode(VmqBytes *rest, Record *record);

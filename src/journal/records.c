@@ -123,6 +123,8 @@ put_session(const Writer *writer, const ImageSession *session)
 		                     .id = GPOINTER_TO_UINT(
 					     g_hash_table_lookup(session->incoming, link->data))});
 	put_deliveries(writer, &session->in_flight);
+	for (const GList *link = session->segments.head; link != NULL; link = link->next)
+		put(writer, image_read(link->data));
 	put_deliveries(writer, &session->waiting);
 }
 
@@ -204,6 +206,8 @@ add_session(Measure *measure, const ImageSession *session)
 	add_table(measure, session->progress);
 	if (session->incoming != NULL)
 		measure->size += (uint64_t) g_hash_table_size(session->incoming) * NUMBERS_BYTES;
+	for (const GList *link = session->segments.head; link != NULL; link = link->next)
+		add_record(measure, link->data);
 	add_deliveries(measure, &session->in_flight);
 	add_deliveries(measure, &session->waiting);
 }

@@ -2,8 +2,8 @@
 /*
  * times.c - the times in an image, when clocks are wrong or are set
  *
- * Two records have a time that matters later: when a message expires, and when the client of a
- * session has left. `time_ms` is a reading of the wall clock, and `time_ms - skew_ms` the same
+ * Three records have a time that matters later: when a message expires, when a segment begins, and when
+ * the client of a session has left. `time_ms` is a reading of the wall clock, and `time_ms - skew_ms` the same
  * moment on the steady clock of the process that wrote it (steady.h). CLOCK says how far both clocks
  * had come.
  *
@@ -59,6 +59,18 @@ move_record(ImageRecord **stored, bool is_steady, uint64_t by_ms)
 	buf_free(&encoded);
 }
 
+static void
+move_session(ImageSession *session, bool is_steady, uint64_t by_ms)
+{
+	move_record(&session->settings, is_steady, by_ms);
+	for (GList *link = session->segments.head; link != NULL; link = link->next) {
+		ImageRecord *stored = link->data;
+
+		move_record(&stored, is_steady, by_ms);
+		link->data = stored;
+	}
+}
+
 /* Adds `by_ms` to the steady times, or to the readings of the wall clock. */
 static void
 move_all(Image *image, bool is_steady, uint64_t by_ms)
@@ -73,7 +85,7 @@ move_all(Image *image, bool is_steady, uint64_t by_ms)
 		move_record(&((ImageMessage *) link->data)->record, is_steady, by_ms);
 	g_hash_table_iter_init(&iter, image->sessions);
 	while (g_hash_table_iter_next(&iter, &session, NULL))
-		move_record(&((ImageSession *) session)->settings, is_steady, by_ms);
+		move_session(session, is_steady, by_ms);
 }
 
 static void

@@ -43,6 +43,9 @@ typedef struct {
 /* For durable_receive(): see RECORD_DECIDED. */
 #define MATCH_DECIDED 0x10
 
+/* Only for durable_receive(): RECORD_AHEAD. */
+#define MATCH_AHEAD 0x08
+
 /* The sink is the queue of its shared group. With VMQ_GRANT_RELAY it does not count as a member. */
 #define MATCH_KEEPER 0x20
 

@@ -12,7 +12,10 @@
  *
  * Threads: the worker that the group's name chooses, unless a function says otherwise.
  */
+#include "session/sealed.h"
+#include "session/sealing.h"
 #include "session/session_priv.h"
+#include "session/unsealing.h"
 
 #include "base/container.h"
 #include "core/crowd.h"
@@ -67,6 +70,15 @@ keeper_is_lasting(const Session *session)
 
 /* ---- the queue ---- */
 
+/* The router adds up differences of 32 bits. */
+static uint32_t
+get_length(const Session *session)
+{
+	uint64_t n = session->queue.n + sealed_count(session);
+
+	return (uint32_t) MIN(n, INT32_MAX / 2);
+}
+
 static void
 count_queue(Keeper *keeper, uint32_t n)
 {
@@ -83,6 +95,9 @@ sort_returned(Keeper *keeper)
 	Queue *queue = &keeper->session->queue;
 
 	keeper->n_front = MIN(keeper->n_front, queue->n - keeper->n_back);
+	if (queue->has_segments && keeper->n_front > 0 &&
+	    !queue_peek(queue, keeper->n_front - 1)->is_ahead)
+		keeper->n_front = 0; /* they have been sealed */
 	queue_advance_last(queue, keeper->n_back, keeper->n_front);
 	keeper->n_front += keeper->n_back;
 	keeper->n_back = 0;
@@ -139,7 +154,7 @@ give_some(Keeper *keeper)
 	Matches  matches = {0};
 	uint32_t n_before = session->queue.n;
 
-	while (session->queue.n > 0) {
+	while (!queue_is_empty(&session->queue)) {
 		uint64_t steps = router_steps();
 
 		if (worker_steps_left(worker_here()) == 0) {
@@ -147,15 +162,37 @@ give_some(Keeper *keeper)
 			break;
 		}
 		sort_returned(keeper);
-		if (!give_first(keeper, &matches))
+		if (!unsealing_has_next(session) || !give_first(keeper, &matches))
 			break;
 		worker_take_steps(worker_here(),
 		                  STEPS_PER_MESSAGE + (unsigned) (router_steps() - steps));
 	}
 	matches_free(&matches);
-	count_queue(keeper, session->queue.n);
+	count_queue(keeper, get_length(session));
 	if (session->queue.n < n_before)
 		session_note_progress(session);
+	if (queue_is_empty(&session->queue))
+		sealing_stop(session);
+}
+
+uint32_t
+keeper_get_group(const Session *session)
+{
+	return session->rare->keeper != NULL ? session->rare->keeper->group : 0;
+}
+
+void
+keeper_sort(Session *session)
+{
+	if (session->rare->keeper != NULL)
+		sort_returned(session->rare->keeper);
+}
+
+void
+keeper_give(Session *session)
+{
+	if (session->rare->keeper != NULL)
+		give_some(session->rare->keeper);
 }
 
 void
@@ -163,14 +200,14 @@ keeper_drop_all(Session *session)
 {
 	Keeper *keeper = session->rare->keeper;
 
-	if (keeper == NULL || session->queue.n == 0 || !dispatch_is_open(core.router))
+	if (keeper == NULL || queue_is_empty(&session->queue) || !dispatch_is_open(core.router))
 		return;
-	vmq_counter_add(core.counters.dropped_with_member, session->queue.n);
+	vmq_counter_add(core.counters.dropped_with_member, get_length(session));
 	if (!dispatch_take_census(core.router, keeper->group).has_members)
 		vmq_warn_limited(10000, "session",
 		                 "%u messages for group=%s are lost, as its last member has gone; "
 		                 "limits.durable_groups would keep them",
-		                 session->queue.n, session->owner.client_id);
+		                 get_length(session), session->owner.client_id);
 	keeper->n_back = 0;
 	while (session->queue.n > 0)
 		remove_first(keeper);
@@ -198,7 +235,7 @@ on_linger(Timer *timer)
 	Keeper  *keeper = container_of(timer, Keeper, linger);
 	Session *session = keeper->session;
 
-	if (may_end(session) && (session->queue.n == 0 || is_deserted(keeper)))
+	if (may_end(session) && (queue_is_empty(&session->queue) || is_deserted(keeper)))
 		session_end(session);
 	else
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + LINGER_MS);
@@ -211,13 +248,13 @@ on_give(TurnTask *task)
 	Session *session = keeper->session;
 	bool     is_wanted = !is_deserted(keeper);
 
-	keeper->is_needed |= is_wanted && session->queue.n > 0;
+	keeper->is_needed |= is_wanted && !queue_is_empty(&session->queue);
 	give_some(keeper);
 
-	bool is_needed = keeper->is_lasting || (is_wanted && session->queue.n > 0);
+	bool is_needed = keeper->is_lasting || (is_wanted && !queue_is_empty(&session->queue));
 
 	if (!is_wanted && may_end(session) && !keeper->has_heir &&
-	    (session->queue.n == 0 || core.node_id == NULL) &&
+	    (queue_is_empty(&session->queue) || core.node_id == NULL) &&
 	    dispatch_take_census(core.router, keeper->group).most_members > 0) {
 		session_end(session);
 		return;
@@ -238,10 +275,20 @@ subscribe(Session *session)
 	session_write_state(session);
 	session_add_filter(session, &request);
 	session_write_subscribe(session, &request);
+	sealed_write_all(session);
 	if (keeper_is_lasting(session))
 		vmq_debug("session",
 		          "group=%s keeps messages from now on while no member is connected",
 		          request.filter);
+}
+
+void
+keeper_make_durable(Session *session)
+{
+	if (session->rare->keeper == NULL || session->is_durable || !journal_is_open())
+		return;
+	session->is_durable = true;
+	subscribe(session);
 }
 
 void
@@ -253,8 +300,8 @@ keeper_update(Session *session)
 		return;
 	if (keeper->is_lasting != keeper_is_lasting(session))
 		subscribe(session);
-	if (session->queue.n > keeper->n_counted)
-		count_queue(keeper, session->queue.n);
+	if (get_length(session) > keeper->n_counted)
+		count_queue(keeper, get_length(session));
 	if (!are_restoring)
 		worker_at_turn_end(worker_here(), TURN_WORK, &keeper->give);
 }
@@ -321,8 +368,12 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 
 	delivery.is_written = is_written;
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
-		bool is_in_place = keeper->n_front == session->queue.n;
+		bool is_in_place = keeper->n_front == session->queue.n && !session->queue.has_segments;
 
+		if (session->queue.has_segments) {
+			session_write_drop(session, &delivery);
+			delivery.is_ahead = true;
+		}
 		session_write_delivery(session, &delivery);
 		queue_push(&session->queue, delivery);
 		++*(is_in_place ? &keeper->n_front : &keeper->n_back);
@@ -330,6 +381,22 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 		sort_returned(keeper);
 		session_receive(session, delivery);
 	}
+	keeper_update(session);
+}
+
+void
+keeper_take_over(Session *session, const ImageDelivery *stored)
+{
+	Record   receiver = image_read(stored->record);
+	Delivery delivery =
+		session_read_receiver(stored->message->object, &receiver, keeper_get_group(session));
+
+	delivery.is_ahead = receiver.flags & RECORD_AHEAD;
+	keeper_make_durable(session);
+	keeper_sort(session);
+	session_write_delivery(session, &delivery);
+	queue_push(&session->queue, delivery);
+	sealing_consider(session);
 	keeper_update(session);
 }
 
@@ -353,10 +420,8 @@ on_message(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 		deliver_to_group(msg, grant->group);
 		return;
 	}
-	if (is_durable && !session->is_durable) {
-		session->is_durable = true;
-		subscribe(session);
-	}
+	if (is_durable)
+		keeper_make_durable(session);
 	take(session, msg, is_durable && is_named, way);
 }
 
@@ -376,6 +441,10 @@ bequeath(Keeper *keeper, const Match *heir)
 {
 	Matches matches = {0};
 
+	if (keeper->session->queue.has_segments) { /* too much; it lingers for the next member */
+		keeper->has_heir = true;
+		return;
+	}
 	keeper->has_heir = keeper->session->queue.n > 0 && dispatch_awaits_members(core.router);
 	matches_add_member(&matches, heir, keeper->group, WAY_UNCOUNTED);
 	for (uint32_t n = keeper->session->queue.n; n > 0; n--) {
@@ -456,14 +525,14 @@ sessions_start_groups(void)
 static void
 end_if_passing(Session *session)
 {
-	if (session->rare->keeper != NULL && may_end(session))
+	if (session->rare->keeper != NULL && may_end(session) && !session->queue.has_segments)
 		session_end(session);
 }
 
 static void
 end_if_empty(Session *session)
 {
-	if (session->queue.n == 0)
+	if (queue_is_empty(&session->queue))
 		end_if_passing(session);
 }
 

@@ -35,9 +35,9 @@ find_room(const Session *session)
 
 	if (max_bytes != 0)
 		bytes = MIN(bytes, max_bytes - MIN(max_bytes, window->bytes));
-	if (session->queue.n > 0)
+	if (!queue_is_empty(&session->queue))
 		n = 0;
-	if (session->queue.n_qos0 > 0 || session->scans != NULL || !window_is_all_sent(window))
+	if (queue_has_qos0(&session->queue) || session->scans != NULL || !window_is_all_sent(window))
 		bytes = 0; /* not even with QoS 0 */
 	return (VmqGroupRoom){.n_idle = MIN(n, seat_less(KEEPS_UP_MESSAGES, window->n_in_flight)),
 	                      .n_free = MIN(n, OFFER_MESSAGES),

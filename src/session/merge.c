@@ -123,19 +123,23 @@ session_leave_forbidden(Session *session, const VmqClient *client)
 	session->rights.has_left_denied = true; /* messages for them wait, or are on their way */
 }
 
-static void
-give_if_subscribed(Session *session, VmqMsg *msg, bool retain)
+bool
+merge_fit_delivery(Session *session, Delivery *delivery)
 {
-	Matches own = {0};
+	Delivery other = *delivery;
+	Matches  own = {0};
 
-	router_match_own(core.router, msg_topic(msg), session->addr, &own);
+	*delivery = (Delivery){0};
+	router_match_own(core.router, msg_topic(other.msg), session->addr, &own);
 	if (own.n > 0) {
 		VmqGrant grant = match_grant(&own.items[0], own.ids);
 
-		session_receive(session,
-		                delivery_new(msg, &grant, MIN(msg->qos, grant.qos), retain));
+		*delivery = delivery_new(other.msg, &grant, MIN(other.msg->qos, grant.qos), other.retain);
+		delivery->is_ahead = other.is_ahead;
 	}
 	matches_free(&own);
+	delivery_clear(&other);
+	return delivery->msg != NULL;
 }
 
 /*
@@ -180,9 +184,10 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	/* If a shared group had chosen this member, nobody else has the message. */
 	if (delivery.is_shared && !is_bound)
 		member_return_stored(stored, &delivery);
-	else if (!delivery.is_shared && session != NULL)
-		give_if_subscribed(session, delivery.msg, delivery.retain);
-	delivery_clear(&delivery);
+	if (delivery.is_shared || session == NULL)
+		delivery_clear(&delivery);
+	else if (merge_fit_delivery(session, &delivery))
+		session_receive(session, delivery);
 }
 
 /* ---- a session that has left comes back ---- */

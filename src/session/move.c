@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* move.c - a session moves to another node: functions of <vibemq/move.h> */
+#include "session/sealed.h"
 #include "session/session_priv.h"
 
 #include "core/core.h"
@@ -155,10 +156,11 @@ pass_in_parts(VmqBytes records, VmqBytes start, VmqRecordsFunc each, void *data)
 		record_decode(&rest, &record);
 		if (buf_size(&part) - start_size >= PART_BYTES &&
 		    (record.type == RECORD_SUBSCRIBE || record.type == RECORD_INCOMING ||
-		     record.type == RECORD_MESSAGE)) {
+		     record.type == RECORD_MESSAGE || record.type == RECORD_SEGMENT)) {
 			each(buf_bytes(&part), data);
 			buf_clear(&part);
 			buf_append_bytes(&part, start);
+			part.data[0] = records.data[0]; /* the version */
 			start_size = start.size;
 		}
 		buf_append(&part, at, (size_t) (rest.data - at));
@@ -432,9 +434,20 @@ is_arriving(const Session *session)
 	return session != NULL && session->move != NULL && session->merge == MERGE_NONE;
 }
 
+static bool
+is_ahead(const ImageDelivery *stored)
+{
+	return !stored->is_sent && image_read(stored->record).flags & RECORD_AHEAD;
+}
+
 static void
 add_message(Session *session, const ImageDelivery *stored)
 {
+	if (session != NULL && session->rare->keeper != NULL && !stored->is_sent &&
+	    (session->queue.has_segments || is_ahead(stored))) {
+		keeper_take_over(session, stored);
+		return;
+	}
 	if (session != NULL && session_is_keeper(session)) /* a member may be connected */
 		session = NULL;
 	if (!is_arriving(session)) {
@@ -518,7 +531,16 @@ add_records(Session *session, const ImageSession *stored)
 	}
 	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next)
 		add_message(session, link->data);
-	for (const GList *link = stored->waiting.head; link != NULL; link = link->next)
+
+	const GList *link = stored->waiting.head;
+
+	for (; link != NULL && is_ahead(link->data); link = link->next)
+		add_message(session, link->data);
+	if (session != NULL && link != stored->waiting.head)
+		queue_put_ahead_first(&session->queue);
+	if (session != NULL)
+		sealed_take_over(session, stored);
+	for (; link != NULL; link = link->next)
 		add_message(session, link->data);
 }
 

@@ -114,19 +114,44 @@ queue_peek(const Queue *queue, uint32_t i)
 	return at(queue, i);
 }
 
-void
-queue_put_first(Queue *queue, uint8_t qos)
+static bool
+has_at_most(const Delivery *delivery, uint8_t qos)
+{
+	return delivery->qos <= qos;
+}
+
+static bool
+is_ahead(const Delivery *delivery, G_GNUC_UNUSED uint8_t qos)
+{
+	return delivery->is_ahead;
+}
+
+static void
+partition(Queue *queue, bool (*is_first)(const Delivery *delivery, uint8_t qos), uint8_t qos)
 {
 	g_autofree Delivery *others = g_new(Delivery, queue->n);
 	uint32_t             n_first = 0, n_others = 0;
 
 	for (uint32_t i = 0; i < queue->n; i++)
-		if (at(queue, i)->qos <= qos)
+		if (is_first(at(queue, i), qos))
 			*at(queue, n_first++) = *at(queue, i);
 		else
 			others[n_others++] = *at(queue, i);
 	for (uint32_t i = 0; i < n_others; i++)
 		*at(queue, n_first + i) = others[i];
+}
+
+void
+queue_put_ahead_first(Queue *queue)
+{
+	partition(queue, is_ahead, 0);
+	queue->is_mixed = queue->n > 0;
+}
+
+void
+queue_put_first(Queue *queue, uint8_t qos)
+{
+	partition(queue, has_at_most, qos);
 	if (qos == 1)
 		queue->is_mixed = false;
 }

@@ -14,11 +14,25 @@
 typedef struct {
 	Delivery *ring; /* `room` entries, a power of two; NULL while empty */
 	uint32_t  head, n, room;
-	uint32_t  n_qos0     : 30; /* deliveries with QoS 0 */
+	uint32_t  n_qos0     : 28; /* deliveries with QoS 0 */
+	uint32_t  has_segments    : 1; /* these two belong to sealed.c */
+	uint32_t  has_sealed_qos0 : 1;
 	uint32_t  is_mixed   : 1;  /* false: only QoS 2 is behind a delivery with QoS 2 */
 	uint32_t  has_listed : 1;  /* for send_retained() in send.c; reset when it becomes empty */
 	size_t    bytes;
 } Queue;
+
+static inline bool
+queue_is_empty(const Queue *queue)
+{
+	return queue->n == 0 && !queue->has_segments;
+}
+
+static inline bool
+queue_has_qos0(const Queue *queue)
+{
+	return queue->n_qos0 > 0 || queue->has_sealed_qos0;
+}
 
 void queue_clear(Queue *queue);
 void queue_push(Queue *queue, Delivery delivery);
@@ -28,6 +42,7 @@ const Delivery *queue_peek(const Queue *queue, uint32_t i); /* counted from the 
 
 /* Moves all deliveries with at most this QoS before the others. Both kinds keep their order. */
 void queue_put_first(Queue *queue, uint8_t qos);
+void queue_put_ahead_first(Queue *queue); /* the same for Delivery.is_ahead */
 
 /* Moves the last `n` deliveries behind the first `n_ahead`, at the cost of moving only these. */
 void queue_advance_last(Queue *queue, uint32_t n, uint32_t n_ahead);

@@ -2,6 +2,8 @@
 /* restore.c - brings back the sessions that the journal has */
 #include "session/restore.h"
 
+#include "session/sealed.h"
+#include "session/sealing.h"
 #include "session/session_priv.h"
 
 #include "core/core.h"
@@ -147,26 +149,32 @@ find_group(const Record *receiver)
 }
 
 Delivery
+session_read_receiver(VmqMsg *msg, const Record *receiver, uint32_t group)
+{
+	g_autofree uint32_t *ids = g_malloc(receiver->ids.size);
+	size_t               n_ids = receiver->ids.size / sizeof(uint32_t);
+	VmqGrant             grant = {
+                .n_ids = (uint16_t) (group != 0 ? MIN(n_ids, 1) : n_ids), .ids = ids, .group = group};
+
+	for (unsigned i = 0; i < grant.n_ids; i++) {
+		memcpy(&ids[i], receiver->ids.data + i * sizeof(uint32_t), sizeof(uint32_t));
+		ids[i] = GUINT32_FROM_LE(ids[i]);
+	}
+	return delivery_new(msg, &grant, (uint8_t) receiver->qos, receiver->flags & RECORD_RETAIN);
+}
+
+Delivery
 session_restore_delivery(const ImageDelivery *stored)
 {
 	if (stored->message == NULL)
 		return (Delivery){.qos = 2};
 
-	Record               record = image_read(stored->record);
-	g_autofree uint32_t *ids = g_malloc(record.ids.size);
-	VmqGrant             grant = {.n_ids = (uint16_t) (record.ids.size / sizeof(uint32_t)),
-	                              .ids = ids,
-	                              .group = find_group(&record)};
-
-	for (unsigned i = 0; i < grant.n_ids; i++) {
-		memcpy(&ids[i], record.ids.data + i * sizeof(uint32_t), sizeof(uint32_t));
-		ids[i] = GUINT32_FROM_LE(ids[i]);
-	}
-
-	Delivery delivery = delivery_new(stored->message->object, &grant, (uint8_t) record.qos,
-	                                 record.flags & RECORD_RETAIN);
+	Record   record = image_read(stored->record);
+	Delivery delivery =
+		session_read_receiver(stored->message->object, &record, find_group(&record));
 
 	delivery.is_written = true;
+	delivery.is_ahead = !stored->is_sent && record.flags & RECORD_AHEAD;
 	return delivery;
 }
 
@@ -178,6 +186,7 @@ restore_messages(const Image *image, const ImageSession *stored)
 	SessionOwner owner = owner_of(stored);
 	Session     *session =
                 stored->move != NULL ? session_find_left(stored->move) : session_find(&owner);
+	bool has_ahead = false;
 
 	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next) {
 		const ImageDelivery *sent = link->data;
@@ -189,10 +198,14 @@ restore_messages(const Image *image, const ImageSession *stored)
 		const ImageDelivery *waiting = link->data;
 		Delivery             delivery = session_restore_delivery(waiting);
 
-		delivery.is_undecided = session->note != NULL &&
+		delivery.is_undecided = session->note != NULL && !delivery.is_ahead &&
 		                        !(image_read(waiting->record).flags & RECORD_DECIDED);
+		has_ahead |= delivery.is_ahead;
 		queue_push(&session->queue, delivery);
 	}
+	if (has_ahead)
+		queue_put_ahead_first(&session->queue);
+	sealed_restore(session, stored);
 	keeper_update(session);
 }
 
@@ -215,6 +228,7 @@ static void
 restore_timers(Session *session)
 {
 	events_end_restored(session);
+	sealing_consider(session);
 	if (session->expiry_s == 0)
 		session_end(session);
 	else

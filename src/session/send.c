@@ -4,7 +4,10 @@
 #include "session/shares.h"
 #include "session/rights.h"
 #include "session/room.h"
+#include "session/sealing.h"
+#include "session/sealed.h"
 #include "session/session_priv.h"
+#include "session/unsealing.h"
 
 #include "core/core.h"
 #include "core/durable.h"
@@ -179,6 +182,7 @@ enqueue(Session *session, Delivery delivery)
 	session_write_delivery(session, &delivery);
 	queue_push(&session->queue, delivery);
 	room_note_push(session, &delivery);
+	sealing_consider(session);
 	if (delivery.is_shared) {
 		keeper_update(session);
 		member_update(session);
@@ -197,7 +201,7 @@ static bool
 has_to_wait(const Session *session, uint8_t qos)
 {
 	if (session->hold != HOLD_NONE || waits_for_disk(session, qos) ||
-	    (qos == 0 ? session->queue.n_qos0 > 0 : session->queue.n > 0))
+	    (qos == 0 ? queue_has_qos0(&session->queue) : !queue_is_empty(&session->queue)))
 		return true;
 	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
 	       !room_is_half_full(session) && !(qos == 0 && is_jammed(session));
@@ -448,15 +452,16 @@ find_sendable(Session *session)
 {
 	const Queue *queue = &session->queue;
 
-	if (queue->n == 0)
+	if (!unsealing_has_next(session))
 		return false;
 	if ((session->scans == NULL || room_is_half_full(session)) &&
 	    window_is_all_sent(&session->window) && has_room_for_new(session)) {
-		if (is_queue_stuck(session) && queue->is_mixed)
+		if (is_queue_stuck(session) && queue->is_mixed && !queue->has_segments)
 			let_pass(session, 1);
 		return !is_queue_stuck(session);
 	}
-	if (queue->n_qos0 == 0 || !is_jammed(session) || !session->outlet->has_room(session->conn))
+	if (queue->n_qos0 == 0 || queue->has_segments || !is_jammed(session) ||
+	    !session->outlet->has_room(session->conn))
 		return false;
 	if (queue_peek(queue, 0)->qos > 0)
 		let_pass(session, 0);
@@ -478,7 +483,7 @@ send_queue(Session *session)
 		bool     has_copy =
 			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);
 
-		delivery.is_passed = false;
+		delivery.is_passed = delivery.is_ahead = false;
 		session->rights.n_unchecked -= !is_checked;
 		if (is_checked || may_read(session, delivery.msg))
 			send_waiting(session, delivery);
@@ -490,7 +495,18 @@ send_queue(Session *session)
 	}
 	if (has_sent || session->n_dropped > 0)
 		session_note_progress(session);
+	if (has_sent && queue_is_empty(&session->queue))
+		sealing_stop(session);
 	return has_sent;
+}
+
+void
+session_wake(Session *session)
+{
+	keeper_update(session);
+	if (session->outlet != NULL)
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
 }
 
 static _Thread_local bool was_stalled;
@@ -566,4 +582,36 @@ session_resume(Session *session)
 		if (!flight->is_sent && flight->delivery.msg == NULL)
 			send_again(session, flight);
 	member_update(session);
+}
+
+/* ---- nothing is sent any more ---- */
+
+void
+session_pause(Session *session)
+{
+	if (session->scans != NULL)
+		retained_scans_pause(session->scans);
+	unsealing_stop(session);
+}
+
+void
+session_end_segments(Session *session)
+{
+	sealed_drop_all(session);
+}
+
+void
+session_leave_segments(Session *session)
+{
+	sealing_stop(session);
+	unsealing_stop(session);
+	sealed_leave(session);
+}
+
+void
+session_free_segments(Session *session)
+{
+	sealing_stop(session);
+	unsealing_stop(session);
+	sealed_free(session);
 }

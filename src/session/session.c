@@ -183,6 +183,7 @@ session_free(Session *session)
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
+	session_free_segments(session);
 	slots_remove(worker_slots(worker_here()), session->addr);
 	window_clear(&session->window);
 	queue_clear(&session->queue);
@@ -211,6 +212,7 @@ session_end(Session *session)
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	session_redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */
+	session_end_segments(session);
 	session_write_end(session);
 	session_free(session);
 }
@@ -230,6 +232,7 @@ session_hollow(Session *session, const char *move)
 	unlist(session);
 	set_left(session, move);
 	keeper_stop(session);
+	session_leave_segments(session);
 	session_write_left(session);
 	stop_timers(session);
 	stop_scans(session);
@@ -258,6 +261,7 @@ on_forget(TurnTask *task)
 	}
 	g_hash_table_remove(hollow, session->left);
 	session_redispatch_queue(session);
+	session_end_segments(session);
 	session_write_end(session);
 	session_free(session);
 }
@@ -699,8 +703,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 
 	session_write_state(session);
 	rights_detach(session);
-	if (session->scans != NULL)
-		retained_scans_pause(session->scans);
+	session_pause(session);
 	session_update_groups(session);
 	session_await_client(session, 0);
 	return false;

@@ -70,7 +70,10 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
-typedef struct Keeper Keeper;
+typedef struct Keeper    Keeper;
+typedef struct Sealed    Sealed;
+typedef struct Sealing   Sealing;
+typedef struct Unsealing Unsealing;
 
 /* What most sessions never need. */
 typedef struct {
@@ -83,6 +86,9 @@ typedef struct {
 	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
 	TurnTask   give_back;        /* see member_give_back() */
 	Keeper    *keeper;           /* NULL: it is none, or has left */
+	Sealed    *sealed;           /* these three are NULL unless the queue is long */
+	Sealing   *sealing;
+	Unsealing *unsealing;
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
@@ -392,6 +398,7 @@ void session_restore_will(Session *session, const ImageRecord *stored, VmqStamp 
 void     session_restore_filter(Session *session, const char *filter, const ImageRecord *stored,
                                 const ImageRecord *progress);
 Delivery session_restore_delivery(const ImageDelivery *stored);
+Delivery session_read_receiver(VmqMsg *msg, const Record *receiver, uint32_t group);
 
 /* ---- move_note.c ---- */
 
@@ -442,6 +449,9 @@ bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
 /* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
 void merge_add_message(Session *session, const ImageDelivery *stored);
 
+/* Gives it the terms of the session's own subscriptions. False: none matches, and it is cleared. */
+bool merge_fit_delivery(Session *session, Delivery *delivery);
+
 /* ---- keeper.c ---- */
 
 bool session_is_keeper(const Session *session);
@@ -453,6 +463,15 @@ void keeper_stop(Session *session);
 
 /* Somebody else has changed the queue or the expiry. Does nothing for other sessions. */
 void keeper_update(Session *session);
+
+/* These do nothing for other sessions, either. */
+uint32_t keeper_get_group(const Session *session);
+void     keeper_make_durable(Session *session);
+void     keeper_sort(Session *session); /* before somebody else relies on the order of the queue */
+void     keeper_give(Session *session); /* to the members that have room, now */
+
+/* A message of the keeper on another node, whose segments this one takes over. */
+void keeper_take_over(Session *session, const ImageDelivery *stored);
 
 /* The session ends. Its messages are lost, unless the broker stops: then members get them. */
 void keeper_drop_all(Session *session);
@@ -525,6 +544,16 @@ bool session_has_room_for(const Session *session, const Delivery *delivery); /* 
 
 /* Messages have left the queue. */
 void session_note_progress(Session *session);
+
+/* The session ends, and its segments with it. It leaves, and keeps their names. It is freed. */
+void session_end_segments(Session *session);
+void session_leave_segments(Session *session);
+void session_free_segments(Session *session);
+
+void session_pause(Session *session); /* its client has gone */
+
+/* Its segments have changed: sends what can be sent, at the end of the turn. */
+void session_wake(Session *session);
 
 /* The message is not in flight any more. */
 void session_complete(Session *session, InFlight *flight);

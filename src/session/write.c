@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* write.c - writes the changes of a durable session into the journal */
+#include "session/sealed.h"
 #include "session/session_priv.h"
 
 #include "base/clock.h"
@@ -184,6 +185,8 @@ write_receiver(Session *session, Delivery *delivery)
 
 	if (is_arriving && !delivery->is_undecided)
 		grant.flags |= MATCH_DECIDED;
+	if (delivery->is_ahead)
+		grant.flags |= MATCH_AHEAD;
 	durable_receive(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain);
 	session->unit = journal_unit();
 	delivery->is_written = true;
@@ -335,7 +338,10 @@ copy_everything(Session *session)
 		copy_delivery(session, &flight->delivery);
 		session_write_sent(session, flight);
 	}
-	for (i = 0; i < session->queue.n; i++)
+	for (i = 0; i < session->queue.n && in_queue(&session->queue, i)->is_ahead; i++)
+		copy_delivery(session, in_queue(&session->queue, i));
+	sealed_write_all(session);
+	for (; i < session->queue.n; i++)
 		copy_delivery(session, in_queue(&session->queue, i));
 	if (session->move != NULL && session->move->ops->each_kept != NULL)
 		session->move->ops->each_kept(session->move->data, copy_kept, session);

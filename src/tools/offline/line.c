@@ -17,7 +17,7 @@ static const char *const types[] = {
 static const char *const flags[] = {"retain",  "shared",        "no_local", "retain_as_published",
                                     "scan",    "copy",          "first",    "lost_data",
                                     "sink",    "left",          "moved",    "merged",
-                                    "decided", "longest_expiry"};
+                                    "decided", "longest_expiry", "ahead"};
 
 /* Not a flag, but in the same number. */
 #define WORKER "worker"

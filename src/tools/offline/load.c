@@ -65,6 +65,7 @@ static const uint16_t needs_of[RECORD_N_TYPES] = {
 	[RECORD_ACCEPTED] = SESSION | PACKET_ID,
 	[RECORD_NOTE] = SESSION,
 	[RECORD_ENTRY] = STAMP,
+	[RECORD_SEGMENT] = SESSION,
 };
 
 /* The member of a shared group that was to get a message may have gone. */
@@ -191,7 +192,7 @@ add_record(const Record *record, void *data)
 		unit = &g_array_index(units, Buf, units->len - 1);
 		buf_append_u8(unit, RECORD_VERSION);
 	}
-	record_encode(unit, record);
+	record_add_to_unit(unit, record);
 }
 
 static void
