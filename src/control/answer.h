@@ -16,6 +16,7 @@ struct VmqAnswer {
 	const char *place; /* in the request; errors begin with it. May be NULL */
 	bool        is_line_open;
 	bool        has_error;
+	bool        awaits_disk; /* so VMQ_ANSWER_LATER means a short time */
 };
 
 void answer_begin(VmqAnswer *answer, const char *node);

@@ -211,7 +211,9 @@ on_part(void *data)
 	if (lines.size > 0 || is_last) {
 		deliver(ask->sources->pdata[0], lines, is_last);
 	} else if (ask->state == VMQ_ANSWER_LATER) {
-		vmq_timer_set(ask->later, ask->request.changes ? CHANGE_LATER_MS : LATER_MS);
+		bool is_soon = ask->request.changes || ask->answer.awaits_disk;
+
+		vmq_timer_set(ask->later, is_soon ? CHANGE_LATER_MS : LATER_MS);
 		pass_on(ask, lines, false); /* a trace may be silent for ever */
 	} else {
 		start_part(ask);

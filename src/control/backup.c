@@ -2,6 +2,7 @@
 /* backup.c - the commands with which vibemqctl reads a backup from a node */
 #include "control/backup.h"
 
+#include "control/answer.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/retained.h"
@@ -262,16 +263,26 @@ run_read(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	if (read == NULL)
 		return VMQ_ANSWER_DONE;
 
-	Reading *reading = go_on(request, position);
+	Reading     *reading = go_on(request, position);
+	SnapshotStep step = SNAPSHOT_MORE;
 
 	while (!reading->has_all && reading->n_steps++ < STEPS_AT_ONCE &&
 	       buf_size(&reading->unsent) < LINE_BYTES && !vmq_answer_is_full(answer)) {
 		if (reading->snapshot == NULL)
 			reading->has_all = !read(reading, answer);
-		else if (!snapshot_put_part(reading->snapshot, &reading->unsent))
+		else if ((step = snapshot_put_part(reading->snapshot, &reading->unsent)) == SNAPSHOT_DONE)
 			g_clear_pointer(&reading->snapshot, snapshot_free);
+		else if (step != SNAPSHOT_MORE)
+			break;
+	}
+	if (step == SNAPSHOT_FAILED) {
+		vmq_answer_error(answer, "%s", snapshot_get_failure(reading->snapshot));
+		return VMQ_ANSWER_DONE;
 	}
 	put_data(reading, answer);
+	answer->awaits_disk = step == SNAPSHOT_WAITS;
+	if (answer->awaits_disk)
+		return VMQ_ANSWER_LATER;
 	return reading->has_all && buf_size(&reading->unsent) == 0 ? VMQ_ANSWER_DONE
 	                                                           : VMQ_ANSWER_MORE;
 }

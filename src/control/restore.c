@@ -270,7 +270,19 @@ load_batch(const VmqRequest *request, VmqAnswer *answer)
 	}
 }
 
-/* The next batch waits while the journal is behind, as publishers do. */
+static bool
+awaits_segment(GBytes *batch)
+{
+	VmqBytes    rest = bytes_of(batch);
+	BackupEntry entry;
+
+	while (backup_cut(&rest, &entry))
+		if (entry.kind == BACKUP_MORE && snapshot_load_is_behind(&entry))
+			return true;
+	return false;
+}
+
+/* The next batch waits while the disk is behind, as publishers do. */
 static VmqAnswerState
 run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -285,6 +297,8 @@ run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *
 	if (*position == 0 && request->carried != NULL)
 		load_batch(request, answer);
 	*position = 1;
+	if (request->carried != NULL && awaits_segment(request->carried))
+		return VMQ_ANSWER_LATER;
 	return journal_is_open() && most != 0 && commit_unsafe_bytes() > most ? VMQ_ANSWER_LATER
 	                                                                      : VMQ_ANSWER_DONE;
 }

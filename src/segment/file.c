@@ -45,8 +45,8 @@ segment_file_path(const char *folder, const VmqSegmentName *name)
 	return make_path(folder, name, SUFFIX);
 }
 
-static bool
-parse_name(const char *text, const char *suffix, VmqSegmentName *name)
+bool
+segment_name_parse(const char *text, const char *suffix, VmqSegmentName *name)
 {
 	size_t n_digits = strspn(text, "0123456789abcdef");
 
@@ -72,9 +72,9 @@ segment_file_list(const char *folder, bool tidies, SegmentFileFunc func, void *d
 		g_autofree char *path = g_build_filename(folder, text, NULL);
 		VmqSegmentName   name;
 
-		if (parse_name(text, SUFFIX, &name) && stat(path, &status) == 0)
+		if (segment_name_parse(text, SUFFIX, &name) && stat(path, &status) == 0)
 			func(&name, (uint64_t) status.st_size, data);
-		else if (tidies && parse_name(text, UNFINISHED_SUFFIX, &name))
+		else if (tidies && segment_name_parse(text, UNFINISHED_SUFFIX, &name))
 			unlink(path);
 	}
 	return dir != NULL;

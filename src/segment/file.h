@@ -14,6 +14,9 @@
 guint    segment_name_hash(gconstpointer name);
 gboolean segment_name_equal(gconstpointer a, gconstpointer b);
 
+/* Whether `text` is what segment_name_print() gives, and then `suffix`. */
+bool segment_name_parse(const char *text, const char *suffix, VmqSegmentName *name);
+
 char *segment_file_path(const char *folder, const VmqSegmentName *name);
 
 /* A folder that does not exist is empty. `tidies`: files that were not finished are removed. */

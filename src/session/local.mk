@@ -10,6 +10,7 @@ libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/
 	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
 	src/session/room.c src/session/room.h \
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
+	src/session/sealed_copy.c src/session/sealed_copy.h \
 	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
 	src/session/write.c
 libsession_la_SOURCES += src/session/events.c src/session/events.h

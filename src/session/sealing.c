@@ -87,6 +87,14 @@ sealing_is_possible(const Session *session)
 	       segments_get_mode() == VMQ_SEGMENTS_SEAL;
 }
 
+bool
+sealing_is_running(const Session *session)
+{
+	const Sealing *sealing = session->rare->sealing;
+
+	return sealing != NULL && (sealing->state == SEALING_WAITS || sealing->state == SEALING_WRITES);
+}
+
 /* A member must be able to give the messages of its groups back at once. */
 static bool
 is_sealable(const Delivery *delivery, void *session)

@@ -17,6 +17,9 @@
 /* Whether the queue is bounded by the disk: it is persistent or a group's, and segments can be made. */
 bool sealing_is_possible(const Session *session);
 
+/* Whether a segment is being written, or waits for its turn. */
+bool sealing_is_running(const Session *session);
+
 void sealing_look(Session *session);
 
 /* Has to follow queue_push(). */

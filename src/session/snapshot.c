@@ -2,6 +2,8 @@
 /* snapshot.c - a session as it is at one moment, for a backup, and back */
 #include "session/snapshot.h"
 
+#include "session/sealed_copy.h"
+#include "session/sealing.h"
 #include "session/session_priv.h"
 
 #include "core/core.h"
@@ -24,6 +26,9 @@ struct Snapshot {
 	GArray  *messages; /* of Held */
 	unsigned n_put;    /* messages */
 	bool     has_begun;
+
+	unsigned    n_ahead; /* messages that come before those of `sealed` */
+	SealedCopy *sealed;  /* NULL: none is left */
 };
 
 const Session *
@@ -68,6 +73,17 @@ hold(Snapshot *snapshot, const Delivery *delivery, uint16_t packet_id)
 	g_array_append_val(snapshot->messages, held);
 }
 
+static void
+hold_queue(Snapshot *snapshot, const Queue *queue, bool is_ahead)
+{
+	for (uint32_t i = 0; i < queue->n; i++) {
+		const Delivery *delivery = queue_peek(queue, i);
+
+		if (delivery->qos > 0 && delivery->is_ahead == is_ahead)
+			hold(snapshot, delivery, 0);
+	}
+}
+
 /* Writing marks what has been written, so it gets a copy of the session, without the messages. */
 static void
 describe(Snapshot *snapshot, const Session *session)
@@ -107,12 +123,10 @@ snapshot_new(const Session *session)
 	describe(snapshot, session);
 	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		hold(snapshot, &flight->delivery, flight->packet_id);
-	for (i = 0; i < queue->n; i++) {
-		const Delivery *delivery = &queue->ring[(queue->head + i) & (queue->room - 1)];
-
-		if (delivery->qos > 0)
-			hold(snapshot, delivery, 0);
-	}
+	hold_queue(snapshot, queue, true);
+	snapshot->n_ahead = snapshot->messages->len;
+	snapshot->sealed = sealed_copy_new(session);
+	hold_queue(snapshot, queue, false);
 	return snapshot;
 }
 
@@ -124,6 +138,7 @@ snapshot_free(Snapshot *snapshot)
 	for (unsigned i = snapshot->n_put; i < snapshot->messages->len; i++)
 		delivery_clear(&g_array_index(snapshot->messages, Held, i).delivery);
 	g_array_unref(snapshot->messages);
+	sealed_copy_free(snapshot->sealed);
 	buf_free(&snapshot->start);
 	buf_free(&snapshot->settings);
 	g_free(snapshot);
@@ -164,19 +179,32 @@ write_message(const Snapshot *snapshot, const Held *held)
 		journal_write(&sent);
 }
 
+/* False: there is none now. */
+static bool
+take_message(Snapshot *snapshot, Held *held)
+{
+	if (snapshot->sealed != NULL && snapshot->n_put == snapshot->n_ahead) {
+		held->packet_id = 0;
+		return sealed_copy_next(snapshot->sealed, &held->delivery);
+	}
+	if (snapshot->n_put == snapshot->messages->len)
+		return false;
+	*held = g_array_index(snapshot->messages, Held, snapshot->n_put++);
+	return true;
+}
+
 /* Without the version that journal_copy_to() puts in front. */
 static void
 move_messages(Snapshot *snapshot, Buf *part, size_t most)
 {
-	Buf records = {0};
+	Buf  records = {0};
+	Held held;
 
 	journal_copy_to(&records);
-	while (snapshot->n_put < snapshot->messages->len &&
-	       buf_size(part) + buf_size(&records) < most) {
-		Held *held = &g_array_index(snapshot->messages, Held, snapshot->n_put++);
-
-		write_message(snapshot, held);
-		delivery_clear(&held->delivery);
+	while (buf_size(part) + buf_size(&records) < most && take_message(snapshot, &held)) {
+		if (held.packet_id != 0 || held.delivery.qos > 0)
+			write_message(snapshot, &held);
+		delivery_clear(&held.delivery);
 	}
 	journal_copy_to(NULL);
 	g_assert(records.data != NULL);
@@ -185,7 +213,27 @@ move_messages(Snapshot *snapshot, Buf *part, size_t most)
 	buf_free(&records);
 }
 
-bool
+const char *
+snapshot_get_failure(const Snapshot *snapshot)
+{
+	return sealed_copy_get_failure(snapshot->sealed);
+}
+
+static SnapshotStep
+find_next_step(Snapshot *snapshot)
+{
+	if (snapshot->sealed != NULL && sealed_copy_has_ended(snapshot->sealed))
+		g_clear_pointer(&snapshot->sealed, sealed_copy_free);
+	if (snapshot->sealed == NULL)
+		return buf_size(&snapshot->settings) > 0 || snapshot->n_put < snapshot->messages->len
+		               ? SNAPSHOT_MORE
+		               : SNAPSHOT_DONE;
+	if (snapshot_get_failure(snapshot) != NULL)
+		return SNAPSHOT_FAILED;
+	return sealed_copy_is_waiting(snapshot->sealed) ? SNAPSHOT_WAITS : SNAPSHOT_MORE;
+}
+
+SnapshotStep
 snapshot_put_part(Snapshot *snapshot, Buf *out)
 {
 	size_t most = buf_size(&snapshot->start) + PART_BYTES;
@@ -196,10 +244,11 @@ snapshot_put_part(Snapshot *snapshot, Buf *out)
 	while (buf_size(&snapshot->settings) > 0 && buf_size(&part) < most)
 		move_setting(snapshot, &part);
 	move_messages(snapshot, &part, most);
-	backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION, buf_bytes(&part));
+	if (!snapshot->has_begun || buf_size(&part) > buf_size(&snapshot->start))
+		backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION, buf_bytes(&part));
 	buf_free(&part);
 	snapshot->has_begun = true;
-	return buf_size(&snapshot->settings) > 0 || snapshot->n_put < snapshot->messages->len;
+	return find_next_step(snapshot);
 }
 
 /* ---- loading one ---- */
@@ -280,6 +329,7 @@ load_session(const ImageSession *stored, bool is_first)
 		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
 	keeper_update(session);
 	member_give_back(session);
+	sealing_consider(session);
 	return NULL;
 }
 
@@ -296,4 +346,16 @@ snapshot_load(const BackupEntry *part)
 
 	session_free_records(image);
 	return why;
+}
+
+bool
+snapshot_load_is_behind(const BackupEntry *part)
+{
+	Record           first = backup_first_record(part);
+	g_autofree char *client_id = record_dup(first.client_id), *mount = record_dup(first.mount);
+	SessionOwner     owner = {.client_id = client_id, .mount = g_intern_string(mount)};
+	const Session   *session =
+		session_worker_for(client_id) == vmq_worker_here() ? session_find(&owner) : NULL;
+
+	return session != NULL && sealing_is_running(session);
 }

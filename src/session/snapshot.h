@@ -3,7 +3,8 @@
  * snapshot.h - a session as it is at one moment, for a backup, and back
  *
  * A snapshot holds references to the messages of its session, which goes on meanwhile. It has what
- * the journal would have, except for the will. Its parts are the entries of journal/backup.h.
+ * the journal would have, except for the will, and with the messages of segments in place of their
+ * names. Its parts are the entries of journal/backup.h.
  *
  * Threads: the worker of the session; snapshot_free() on any.
  */
@@ -27,11 +28,22 @@ BackupKey snapshot_get_key(const Session *session);
 Snapshot *snapshot_new(const Session *session);
 void      snapshot_free(Snapshot *snapshot); /* accepts NULL */
 
-/* Appends the next part. Returns whether there are more. */
-bool snapshot_put_part(Snapshot *snapshot, Buf *out);
+typedef enum {
+	SNAPSHOT_MORE,
+	SNAPSHOT_WAITS, /* for a segment: call again in a later turn */
+	SNAPSHOT_DONE,
+	SNAPSHOT_FAILED,
+} SnapshotStep;
+
+/* Appends the next part, if there is one now. */
+SnapshotStep snapshot_put_part(Snapshot *snapshot, Buf *out);
+const char  *snapshot_get_failure(const Snapshot *snapshot); /* after SNAPSHOT_FAILED */
 
 /*
  * Makes a session from its first part, or adds a further one. If the client has a session here
  * already, the two are merged. Returns why the part was left out, or NULL.
  */
 const char *snapshot_load(const BackupEntry *part);
+
+/* Whether the session of this part is here, and further parts should wait until it has written a segment. */
+bool snapshot_load_is_behind(const BackupEntry *part);

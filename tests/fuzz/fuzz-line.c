@@ -11,7 +11,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	g_autoptr(GPtrArray) memory = g_ptr_array_new_with_free_func(g_free);
 	g_autoptr(GError) error = NULL;
 	Record record;
-	bool   is_read = line_read(line, &record, memory, &error);
+	bool   is_sealed, is_read = line_read(line, &record, &is_sealed, memory, &error);
 
 	g_assert(is_read == (error == NULL));
 	return 0;

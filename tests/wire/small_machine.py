@@ -8,12 +8,12 @@ import contextlib
 import os
 import pathlib
 import re
-import subprocess
 import time
 
 from lib.cluster import all_retained
 from lib.control import ask, with_control
-from lib.daemon import Daemon, die_with_parent, share_plugin
+from lib.daemon import Daemon, share_plugin
+from lib.disks import fill, mounted
 from lib.packet import PUBACK, Will
 from lib.tap import run, test, versions, within
 from lib.wait import wait_until
@@ -33,27 +33,6 @@ def broker_on_disk(one):
         broker.stop()
     finally:
         broker.close()
-
-
-@contextlib.contextmanager
-def mounted(broker, folder, size):
-    """The broker sees a new file system there. Yields the path at which the test sees it."""
-    os.makedirs(folder, exist_ok=True)
-    command = "mount -t tmpfs -o size=%s,mode=755 none %s && echo mounted && exec cat" % (size, folder)
-    with subprocess.Popen(["unshare", "--mount", "sh", "-c", command], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          preexec_fn=die_with_parent) as owner:
-        assert owner.stdout.readline() == b"mounted\n"
-        broker.binary = os.path.join(broker.dir, "in-namespace")
-        with open(broker.binary, "w", encoding="utf-8") as file:
-            file.write('#!/bin/sh\nexec nsenter --mount --target=%d %s "$@"\n' % (owner.pid, Daemon.binary))
-        os.chmod(broker.binary, 0o755)
-        yield pathlib.Path("/proc/%d/root%s" % (owner.pid, folder))
-
-
-def fill(disk):
-    with contextlib.suppress(OSError), open(disk / "other", "wb", buffering=0) as file:
-        while file.write(bytes(4096)):
-            pass
 
 
 def make_holes(disk):

@@ -8,6 +8,7 @@
 
 #define MAX_EXACT_DOUBLE (INT64_C(1) << 53)
 #define BASE64           "_base64"
+#define SEALED           "sealed_"
 
 static const char *const types[] = {
 #define TYPE_NAME(type_, fields_) #type_,
@@ -86,12 +87,13 @@ write_string(JsonObject *object, const Field *field, VmqBytes string)
 }
 
 char *
-line_write(const Record *record)
+line_write(const Record *record, bool is_sealed)
 {
 	const char *base = (const char *) record;
 	g_autoptr(JsonObject) object = json_object_new();
 	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
-	g_autofree char *type = g_ascii_strdown(types[record->type], -1);
+	g_autofree char *plain = g_ascii_strdown(types[record->type], -1);
+	g_autofree char *type = g_strconcat(is_sealed ? SEALED : "", plain, NULL);
 
 	json_object_set_string_member(object, "type", type);
 	for (size_t i = 0; i < G_N_ELEMENTS(numbers); i++) {
@@ -122,10 +124,19 @@ refuse(GError **error, const char *name, const char *why)
 }
 
 static bool
+is_sealed_type(const char *name)
+{
+	return name != NULL && (g_ascii_strcasecmp(name, SEALED "message") == 0 ||
+	                        g_ascii_strcasecmp(name, SEALED "receiver") == 0);
+}
+
+static bool
 read_type(JsonNode *node, Record *record, GError **error)
 {
 	const char *name = json_node_get_string(node);
 
+	if (is_sealed_type(name))
+		name += strlen(SEALED);
 	for (size_t i = 0; name != NULL && i < G_N_ELEMENTS(types); i++)
 		if (g_ascii_strcasecmp(name, types[i]) == 0) {
 			record->type = (RecordType) i;
@@ -234,7 +245,7 @@ read_member(const char *name, JsonNode *node, Record *record, GPtrArray *memory,
 }
 
 bool
-line_read(const char *line, Record *record, GPtrArray *memory, GError **error)
+line_read(const char *line, Record *record, bool *is_sealed, GPtrArray *memory, GError **error)
 {
 	g_autoptr(JsonNode) node = NULL;
 	JsonObjectIter iter;
@@ -262,5 +273,6 @@ line_read(const char *line, Record *record, GPtrArray *memory, GError **error)
 	while (json_object_iter_next(&iter, &name, &value))
 		if (!read_member(name, value, record, memory, error))
 			return false;
+	*is_sealed = is_sealed_type(json_object_get_string_member(object, "type"));
 	return true;
 }

@@ -134,46 +134,83 @@ apply(Image *image, const Record *record)
 	buf_free(&unit);
 }
 
-static bool
-apply_line(Image *image, const char *line, GError **error)
-{
-	g_autoptr(GPtrArray) memory = g_ptr_array_new_with_free_func(g_free);
-	Record      record;
-	const char *fault;
+typedef struct {
+	Image     *image;
+	Repacking *repacking;
+	unsigned   segment_line; /* the number of the last one */
+} Loading;
 
-	if (!line_read(line, &record, memory, error))
-		return false;
-	fault = find_fault(image, &record);
+static const char *
+check_and_apply(Image *image, const Record *record)
+{
+	const char *fault = find_fault(image, record);
+
+	if (fault == NULL)
+		apply(image, record);
+	return fault;
+}
+
+static bool
+accept_line(unsigned number, const char *fault, GError **error)
+{
 	if (fault != NULL)
-		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, fault);
-	else
-		apply(image, &record);
+		g_set_error(error, G_FILE_ERROR, G_FILE_ERROR_INVAL, "line %u: %s", number, fault);
 	return fault == NULL;
 }
 
+static bool
+end_segment(Loading *loading, GError **error)
+{
+	Record record = {0};
+
+	return !repack_is_open(loading->repacking) ||
+	       (accept_line(loading->segment_line, repack_end(loading->repacking, &record), error) &&
+	        accept_line(loading->segment_line, check_and_apply(loading->image, &record), error));
+}
+
+static bool
+apply_line(Loading *loading, const VmqTextLine *line, GError **error)
+{
+	g_autoptr(GPtrArray) memory = g_ptr_array_new_with_free_func(g_free);
+	Record record;
+	bool   is_sealed = false;
+
+	if (!line_read(line->text, &record, &is_sealed, memory, error)) {
+		g_prefix_error(error, "line %u: ", line->number);
+		return false;
+	}
+	if (is_sealed)
+		return accept_line(line->number, repack_add(loading->repacking, &record), error);
+	if (!end_segment(loading, error))
+		return false;
+	if (record.type != RECORD_SEGMENT)
+		return accept_line(line->number, check_and_apply(loading->image, &record), error);
+	loading->segment_line = line->number;
+	return accept_line(line->number, repack_begin(loading->repacking, &record), error);
+}
+
 Image *
-load_read(FILE *in, GError **error)
+load_read(FILE *in, Repacking *repacking, GError **error)
 {
 	g_autoptr(VmqText) text =
 		vmq_text_read(fileno(in), "standard input", VMQ_TEXT_PLAIN, 0, error);
-	Image      *image = text != NULL ? image_new() : NULL;
+	Loading     loading = {.image = image_new(), .repacking = repacking};
 	VmqTextLine line = {0};
+	bool        is_right = text != NULL;
 
-	while (image != NULL && vmq_text_next(text, &line)) {
-		if (apply_line(image, line.text, error))
-			continue;
-		g_prefix_error(error, "line %u: ", line.number);
-		g_clear_pointer(&image, image_free);
-	}
+	while (is_right && vmq_text_next(text, &line))
+		is_right = apply_line(&loading, &line, error);
 	/* The program that should have written the lines may have failed. */
-	if (image != NULL && line.number == 0) {
+	if (is_right && line.number == 0) {
 		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_IO,
 		                    "there are no lines to load");
-		g_clear_pointer(&image, image_free);
+		is_right = false;
 	}
-	if (image != NULL)
-		image_finish(image);
-	return image;
+	if (is_right && end_segment(&loading, error))
+		image_finish(loading.image);
+	else
+		g_clear_pointer(&loading.image, image_free);
+	return loading.image;
 }
 
 /* ---- writing ---- */

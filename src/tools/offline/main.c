@@ -3,6 +3,7 @@
 #include "journal/records.h"
 #include "tools/offline/line.h"
 #include "tools/offline/load.h"
+#include "tools/offline/unpack.h"
 #include "wal.h"
 
 #include <errno.h>
@@ -21,6 +22,8 @@ typedef struct {
 	WalStats    stats;
 	unsigned    n_damages;
 	bool        is_unknown; /* a unit was not understood */
+	Unpacking   unpacking;
+	VmqBytes    client_id; /* of the session whose records are visited */
 } Journal;
 
 /* ---- opening ---- */
@@ -117,12 +120,35 @@ open_journal(Journal *journal, GError **error)
 /* ---- commands ---- */
 
 static void
-print_line(const Record *record, void *unused)
+visit_record(const Record *record, void *data)
 {
-	g_autofree char *line = line_write(record);
+	Journal *journal = data;
 
-	(void) unused;
-	puts(line);
+	if (record->type == RECORD_SESSION)
+		journal->client_id = record->client_id;
+	if (record->type == RECORD_SEGMENT) {
+		unpack_segment(&journal->unpacking, record, journal->client_id);
+	} else if (journal->unpacking.prints) {
+		g_autofree char *line = line_write(record, false);
+
+		puts(line);
+	}
+}
+
+static bool
+is_whole(const Journal *journal)
+{
+	return journal->n_damages == 0 && journal->unpacking.n_faults == 0;
+}
+
+static void
+print_verdict(const Journal *journal)
+{
+	printf("%s: no damage in %" G_GUINT64_FORMAT " KiB", journal->path,
+	       journal->stats.used_bytes / 1024);
+	if (journal->unpacking.n_segments > 0)
+		printf(" of the journal and %u segments", journal->unpacking.n_segments);
+	putchar('\n');
 }
 
 static void
@@ -130,7 +156,8 @@ print_sizes(const Journal *journal)
 {
 	const Image   *image = journal->image;
 	uint64_t n_filters = 0, n_waiting = 0, n_in_flight = 0, n_retained = 0, n_for_plugins = 0;
-	unsigned n_sinks = 0;
+	uint64_t n_sealed = 0;
+	unsigned n_sinks = 0, n_segments = 0;
 	GHashTableIter iter;
 	gpointer       item;
 
@@ -144,6 +171,9 @@ print_sizes(const Journal *journal)
 			continue;
 		}
 		n_waiting += session->waiting.length;
+		n_segments += session->segments.length;
+		for (const GList *link = session->segments.head; link != NULL; link = link->next)
+			n_sealed += image_read(link->data).count;
 		if (g_strcmp0(session->mount, "$share") == 0) { /* the queue of a shared group */
 			n_sinks++;
 			continue;
@@ -159,12 +189,15 @@ print_sizes(const Journal *journal)
 	}
 	printf("sessions: %u\n", g_hash_table_size(image->sessions) - n_sinks);
 	printf("subscriptions: %" G_GUINT64_FORMAT "\n", n_filters);
-	printf("queued messages: %" G_GUINT64_FORMAT "\n", n_waiting);
+	printf("queued messages: %" G_GUINT64_FORMAT "\n", n_waiting + n_sealed);
 	printf("messages in flight: %" G_GUINT64_FORMAT "\n", n_in_flight);
 	printf("messages for other nodes: %" G_GUINT64_FORMAT "\n", n_for_plugins);
 	printf("retained messages: %" G_GUINT64_FORMAT "\n", n_retained);
 	printf("bytes in use: %" G_GUINT64_FORMAT "\n", journal->stats.used_bytes);
 	printf("bytes of all files: %" G_GUINT64_FORMAT "\n", journal->stats.file_bytes);
+	if (n_segments > 0)
+		printf("segments: %u\nqueued messages in segments: %" G_GUINT64_FORMAT "\n",
+		       n_segments, n_sealed);
 }
 
 static bool
@@ -176,8 +209,16 @@ load(Journal *journal, GError **error)
 		return false;
 	}
 	image_free(journal->image);
-	journal->image = load_read(stdin, error);
-	return journal->image != NULL && load_write(journal->image, journal->disk, error);
+
+	Repacking *repacking = repack_new();
+
+	journal->image = load_read(stdin, repacking, error);
+
+	bool is_written = journal->image != NULL && repack_write(repacking, error) &&
+	                  load_write(journal->image, journal->disk, error);
+
+	repack_free(repacking);
+	return is_written;
 }
 
 static bool
@@ -187,17 +228,23 @@ run(Journal *journal, const char *command, GError **error)
 		return false;
 	if (strcmp(command, "load") == 0)
 		return load(journal, error);
-	if (journal->stats.file_bytes == 0) {
+
+	bool only_counts = strcmp(command, "stat") == 0;
+
+	journal->unpacking = (Unpacking){journal->path, .prints = strcmp(command, "dump") == 0};
+	if (journal->stats.file_bytes == 0 && !only_counts &&
+	    !unpack_folder(&journal->unpacking, error))
+		return false;
+	if (journal->stats.file_bytes == 0 && journal->unpacking.n_segments == 0) {
 		g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_NOENT, "there is no journal");
 		return false;
 	}
-	if (strcmp(command, "dump") == 0)
-		records_foreach(journal->image, print_line, NULL);
-	else if (strcmp(command, "stat") == 0)
+	if (only_counts)
 		print_sizes(journal);
-	else if (journal->n_damages == 0)
-		printf("%s: no damage in %" G_GUINT64_FORMAT " KiB\n", journal->path,
-		       journal->stats.used_bytes / 1024);
+	else
+		records_foreach(journal->image, visit_record, journal);
+	if (strcmp(command, "check") == 0 && is_whole(journal))
+		print_verdict(journal);
 	if (fflush(stdout) != 0 || ferror(stdout))
 		return fail(error, "write to standard output");
 	return true;
@@ -246,5 +293,5 @@ main(int argc, char **argv)
 		journal.disk->free(journal.disk);
 	if (!is_done)
 		return stop(EXIT_FAILURE, argv[2], error->message);
-	return journal.n_damages == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+	return is_whole(&journal) ? EXIT_SUCCESS : EXIT_FAILURE;
 }
