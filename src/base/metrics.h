@@ -13,7 +13,7 @@
 
 #include <stdatomic.h>
 
-#define METRICS_MAX_COUNTERS 192
+#define METRICS_MAX_COUNTERS 320
 #define METRICS_MAX_WORKERS  64
 
 typedef struct {
