@@ -10,6 +10,7 @@ dist_manual_DATA += docs/from-mosquitto.md
 dist_manual_DATA += docs/from-vibemq.md
 dist_manual_DATA += docs/internals-journal.md
 dist_manual_DATA += docs/internals-moves.md
+dist_manual_DATA += docs/internals-backlogs.md
 dist_manual_DATA += docs/troubleshooting.md
 dist_manual_DATA += docs/users-and-tls.md
 dist_manual_DATA += docs/backups.md

@@ -70,6 +70,9 @@ typedef enum {
 	VMQ_LEAVE_DONE,
 } VmqLeaveResult;
 
+/* Whether its queue has segments (segment.h), so that only a node which can read them may get it. */
+VMQ_EXPORT bool vmq_session_has_segments(const VmqSessionOwner *owner);
+
 /*
  * Passes the session to `each`: its subscriptions, its messages with QoS 1 and 2, and what is in
  * flight. A new session with this owner is another one. If the plugin passes the records on with

@@ -53,7 +53,7 @@ VMQ_EXPORT VmqSegmentResult vmq_segment_check(const VmqSegmentName *name, uint64
 #define VMQ_SHELF_FOLDER       "segments"
 #define VMQ_SHELF_ASIDE_FOLDER "aside-segments"
 
-/* What becomes of segments that the journal does not name, unless a plugin takes over. */
+/* What becomes of segments that the journal does not name. None is removed if a plugin takes over. */
 typedef enum {
 	VMQ_SHELF_OWN,      /* they are removed */
 	VMQ_SHELF_DOUBTFUL, /* they are set aside, as the journal is damaged or new */

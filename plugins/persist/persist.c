@@ -661,6 +661,8 @@ open_shelf(const Store *store, const VmqConf *conf, GError **error)
 		kind = VMQ_SHELF_SHARED;
 	else if (store->is_damaged || !store->has_units)
 		kind = VMQ_SHELF_DOUBTFUL;
+	if (kind == VMQ_SHELF_SHARED && store->is_damaged)
+		vault_keep_segments(store->path);
 	return g_getenv(STAND_IN) != NULL ||
 	       vmq_shelf_open(store->host, store->path, kind,
 	                      (uint64_t) vmq_conf_get_int(conf, "max_segment_bytes"), error);

@@ -4,9 +4,12 @@
 
 #include "catalog.h"
 
+#include <errno.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include <vibemq/log.h>
+#include <vibemq/segment.h>
 
 #define REPLICA_PREFIX "replica-"
 #define JOURNAL_FORMAT "%016" G_GINT64_MODIFIER "x"
@@ -85,6 +88,33 @@ remove_folder(Vault *vault, uint64_t journal, uint64_t number)
 		         error->message);
 }
 
+void
+vault_keep_segments(const char *path)
+{
+	g_autofree char *shelf = g_build_filename(path, VMQ_SHELF_FOLDER, NULL);
+	g_autofree char *aside = g_build_filename(path, VMQ_SHELF_ASIDE_FOLDER, NULL);
+	g_autoptr(GDir) dir = g_dir_open(shelf, 0, NULL);
+	unsigned n = 0;
+
+	for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+		g_autofree char *from = g_build_filename(shelf, name, NULL);
+		g_autofree char *to = g_build_filename(aside, name, NULL);
+
+		if (g_mkdir_with_parents(aside, 0700) == 0 && link(from, to) == 0)
+			n++;
+		else if (errno != EEXIST && errno != ENOENT)
+			vmq_warn_limited(60000, "persist",
+			                 "cannot link %s: %s. The cluster deletes the segments that "
+			                 "it does not use, so copy them now if you need them",
+			                 to, g_strerror(errno));
+	}
+	if (n > 0)
+		vmq_warn("persist",
+		         "%u segments are also kept in %s, as a journal that is damaged or set aside "
+		         "may name them. Remove that folder when you do not need it",
+		         n, aside);
+}
+
 /* Returns whether the folder has gone from its place. */
 static bool
 move_aside(Vault *vault, const CatalogEntry *entry)
@@ -93,6 +123,7 @@ move_aside(Vault *vault, const CatalogEntry *entry)
 	g_autofree char *to = name_aside(name + strlen(REPLICA_PREFIX));
 	g_autoptr(GError) error = NULL;
 
+	vault_keep_segments(vault->path);
 	if (vault->folders->rename(vault->folders, name, to, &error))
 		vmq_warn("persist",
 		         "a replica was set aside as %s/%s. It may have messages that the cluster "

@@ -51,3 +51,6 @@ bool  vault_discard(void *handle, bool sets_aside, GError **error);
 		.begin = vault_begin, .add = vault_add, .replace = vault_replace,                \
 		.read = vault_read, .discard = vault_discard,                                    \
 	}
+
+/* Gives each segment below this folder a second name, which the cluster does not delete. */
+void vault_keep_segments(const char *path);

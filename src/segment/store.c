@@ -331,7 +331,7 @@ segments_start(void)
 	store.timer = vmq_timer_new(on_poll, NULL);
 	while (store.syncs.length > 0)
 		vmq_retire(g_queue_pop_head(&store.syncs), on_synced);
-	if (store.ops == NULL && vmq_shelf_exists())
+	if (vmq_shelf_exists() && (store.ops == NULL || shelf_get_kind() == VMQ_SHELF_DOUBTFUL))
 		vmq_segments_sync(NULL, tidy, NULL);
 	begin_batch();
 }

@@ -204,6 +204,15 @@ find(const VmqSessionOwner *given, Session **session)
 	return VMQ_LEAVE_NO_SESSION;
 }
 
+bool
+vmq_session_has_segments(const VmqSessionOwner *owner)
+{
+	SessionOwner   own = to_owner(owner);
+	const Session *session = session_find(&own);
+
+	return session != NULL && sealed_list(session) != NULL;
+}
+
 VmqLeaveResult
 vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveOps *ops, void *data,
                   VmqRecordsFunc each, VmqAddr *addr)

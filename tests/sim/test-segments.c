@@ -5,6 +5,7 @@
  * VMQ_SEED is the first seed, and VMQ_RUNS the number of runs with random faults.
  */
 #include "depots.h"
+#include "segments/memo.h"
 #include "unit.h"
 
 #include <stdio.h>
@@ -293,7 +294,24 @@ START_TEST(repair_sends_small_pieces_at_a_bounded_rate)
 }
 END_TEST
 
-UNIT_MAIN("segments", random_faults_delete_no_named_segment_and_leave_none_over,
+START_TEST(a_node_that_joins_learns_more_names_than_one_message_has)
+{
+	world_begin(1, 2);
+	world.is_rough = true;
+	for (unsigned i = 0; i < 2 * MEMO_MAX_NAMES; i++)
+		depot_use(NODE(1)->depot, &(VmqSegmentName){{(uint8_t) i, (uint8_t) (i >> 8)}});
+	node_start(NODE(3));
+	world_run(20 * SECONDS);
+	ck_assert_ptr_null(depot_get_status(NODE(3)->depot).untold);
+	node_crash(NODE(2));
+	world_run(SECONDS);
+	ck_assert_uint_eq(depot_get_status(NODE(3)->depot).n_away, 2 * MEMO_MAX_NAMES);
+	end();
+}
+END_TEST
+
+UNIT_MAIN("segments", a_node_that_joins_learns_more_names_than_one_message_has,
+          random_faults_delete_no_named_segment_and_leave_none_over,
           the_simulator_notices_each_rule_that_is_broken,
           a_backlog_that_does_not_change_causes_no_messages,
           a_put_goes_round_a_full_disk_and_fails_with_one_copy,

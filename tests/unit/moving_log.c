@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* moving_log.c - the counters and the log of the nodes of moving.h and crashing.h */
+/* moving_log.c - what the nodes of moving.h and crashing.h share: mainly the counters and the log */
 #include "moving.h"
 
 #include <vibemq/log.h>
+
+bool
+vmq_session_has_segments(const VmqSessionOwner *owner)
+{
+	(void) owner;
+	return false;
+}
 
 VmqCounter
 vmq_counter_register(const char *name, const char *help)

@@ -106,6 +106,9 @@ struct Move {
 	/* The other node is a journal of the map, so what it still has will come. */
 	bool is_agreed;
 
+	/* On the old node: the other one, and whoever may stand in for it, can read segments. */
+	bool takes_segments;
+
 	/* Set by control: the other node is forgotten, so the session must not be sent there. */
 	_Atomic bool is_cancelled;
 

@@ -371,6 +371,13 @@ move_leave(void *data)
 		answer_when_safe(move);
 		return;
 	}
+	if (!move->takes_segments && vmq_session_has_segments(&owner)) {
+		move->must_stay = true;
+		vmq_warn_limited(10000, "cluster",
+		                 "the session of client=%s has a long queue on disk, and cannot move to "
+		                 "%s: that needs this version and a cluster map on all nodes",
+		                 move->client_id, move->other);
+	}
 	move->result =
 		vmq_session_leave(&owner, move->name, &old_ops, move, send_state, &move->session);
 	move->must_stay |= move->result == VMQ_LEAVE_FULL && vmq_journal_is_full();

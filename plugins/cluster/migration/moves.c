@@ -298,8 +298,8 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 	move->load = moves->ops->get_load(peer);
 	move->is_agreed = moves->ops->is_listed(peer);
 	move->worker = vmq_client_worker(client_id);
-	if (move->is_agreed)
-		move->passes = passes_ref(get_passes(moves, move->worker));
+	move->takes_segments = move->is_agreed && !moves->cluster->has_old_member;
+	move->passes = move->is_agreed ? passes_ref(get_passes(moves, move->worker)) : NULL;
 	move->client_id = g_strdup(client_id);
 	move->mount = g_strdup(mount);
 	move->name = key_of(move->number, move->other);

@@ -27,3 +27,5 @@ tests_fuzz_fuzz_memo_SOURCES = tests/fuzz/fuzz-memo.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_memo_LDADD = libdepot.la libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_memo_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_memo_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
+
+dist_check_SCRIPTS += tests/cluster/backlogs.py
