@@ -21,6 +21,7 @@
 #include "core/sink.h"
 #include "core/sys.h"
 #include "core/throttle.h"
+#include "daemon/auto_limits.h"
 #include "daemon/drain.h"
 #include "daemon/in_use.h"
 #include "daemon/notify.h"
@@ -69,12 +70,6 @@
 /* The time that stopping may take in addition to drain_timeout. */
 #define STOP_MARGIN_MS 10000
 
-/*
- * The share of a control group's memory that the process may fill. The kernel also counts other
- * memory, such as socket buffers, and the process grows between two measurements.
- */
-#define MEMORY_SHARE_PERCENT 80
-
 typedef enum {
 	BROKER_STARTING,
 	BROKER_RESTORING, /* plugins have begun, and the journal is awaited or read */
@@ -104,39 +99,6 @@ static struct {
 	enum { MOVES_END = 5, LONG_MOVES_END = 9, STOP_END = 10 } deadline; /* see set_deadline() */
 	int64_t stop_ms; /* when it was first told to stop, plus extensions; 0: not yet */
 } broker;
-
-/* Returns the limits in `settings`. For memory_limit: auto it chooses one and logs it. */
-static Limits
-limits_of(const Settings *settings)
-{
-	static uint64_t logged_group; /* so that reloads do not repeat the line */
-	Limits          limits = settings->limits;
-
-	if (limits.memory_limit != SETTINGS_AUTO) {
-		logged_group = 0;
-		return limits;
-	}
-
-	uint64_t group = control_group_memory("/");
-	bool     is_logged = group == logged_group;
-
-	logged_group = group;
-	if (group == CONTROL_GROUP_NO_LIMIT) {
-		limits.memory_limit = 0;
-		if (!is_logged)
-			vmq_info("broker",
-			         "limits.memory_limit: auto: there is no limit, because no control "
-			         "group sets one");
-		return limits;
-	}
-	limits.memory_limit = group / 100 * MEMORY_SHARE_PERCENT;
-	if (!is_logged)
-		vmq_info("broker",
-		         "limits.memory_limit: auto: the limit is %" G_GUINT64_FORMAT
-		         " KiB, %d %% of the %" G_GUINT64_FORMAT " KiB of the control group",
-		         limits.memory_limit / 1024, MEMORY_SHARE_PERCENT, group / 1024);
-	return limits;
-}
 
 /* ---- readiness: the broker is ready when no plugin waits for anything ---- */
 
@@ -267,7 +229,7 @@ apply(VmqConf *conf, Settings *settings)
 
 	settings_keep_until_restart(&broker.settings, settings, unchanged);
 
-	Limits limits = limits_of(settings);
+	Limits limits = auto_limits_resolve(settings);
 
 	core_set_limits(&limits);
 	memory_watch();
@@ -655,7 +617,7 @@ static bool
 start(GError **error)
 {
 	const Settings *settings = &broker.settings;
-	Limits          limits = limits_of(settings);
+	Limits          limits = auto_limits_resolve(settings);
 	unsigned        n_workers =
                 settings->workers != 0 ? settings->workers : control_group_usable_cores();
 

@@ -4,6 +4,7 @@ noinst_LTLIBRARIES += libsettings.la
 libsettings_la_SOURCES = src/daemon/cmdline.c src/daemon/cmdline.h src/daemon/settings.c src/daemon/settings.h
 libsettings_la_LIBADD = libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
+	src/daemon/auto_limits.c src/daemon/auto_limits.h \
 	src/daemon/broker.c src/daemon/broker.h \
 	src/daemon/check_config.c src/daemon/check_config.h \
 	src/daemon/drain.c src/daemon/drain.h \
