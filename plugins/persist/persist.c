@@ -99,7 +99,7 @@ static const VmqOption options[] = {
 	 .min = 64 * 1024, .max = INT64_C(1024) * 1024 * MIB,
 	 .help = "the journal is cleaned after so many bytes, and as many as it needs afterwards"},
 	{.key = "max_segment_bytes", .type = VMQ_OPTION_SIZE,
-	 .min = 64 * 1024, .max = INT64_MAX,
+	 .min = 64 * 1024, .max = INT64_C(1000000) * 1024 * MIB,
 	 .help = "the disk space for all long queues; default: half of the room on the disk"},
 	{.key = "hang_timeout", .type = VMQ_OPTION_DURATION, .fallback = "20s",
 	 .min = 0, .max = 3600000,

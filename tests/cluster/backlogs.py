@@ -197,4 +197,19 @@ def a_session_with_segments_does_not_move_to_a_node_without_a_map(nodes):
     take_backlog(find_session(nodes[1], "backend"))
 
 
+@test
+@within(240)
+def a_backup_reads_segments_from_other_nodes(nodes):
+    leave_backlog(nodes)
+    for path in files(nodes[1]).values():
+        path.unlink()
+    backup = str(pathlib.Path(nodes[2].dir, "backup"))
+    vibemqctl(nodes[2], "backup", backup)
+    nodes[1].client("backend").disconnect()
+    await_free_disks(nodes.nodes)
+    vibemqctl(nodes[3], "restore", backup)
+    await_copies(nodes.nodes)
+    take_backlog(connect(nodes[2], "backend"))
+
+
 run(given=for_test)
