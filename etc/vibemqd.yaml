@@ -143,9 +143,11 @@
 #  max_inflight_bytes: 16MiB
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
   # In a cluster the default is 100000 messages until a client has been away for two minutes.
+  # With the plugin persist, a persistent session by default has any number of messages, and 1GiB or a
+  # fiftieth of the disk.
 #  max_queued_messages: 1000
 #  max_queued_bytes: 16MiB
-  # The same for all clients together. 0: no limit.
+  # The same for all clients together: the largest queue loses messages. 0: no limit.
 #  max_queued_messages_total: 0
 #  max_queued_bytes_total: 0
   # What is dropped when a queue is full: the newest message, the oldest ones, or the newest message and
@@ -179,7 +181,8 @@
 #  session_expiry_max: 0s
 
   # The memory of the broker. Above this limit it accepts no connections and subscriptions, and drops
-  # messages that it would have to retain or queue, until it uses 5 % less. If necessary, it ends the
+  # messages that it would have to retain, until it uses 5 % less. The largest queues lose messages.
+  # If that is not enough, it ends the
   # largest sessions of clients that are not connected. auto: 80 % of the limit of the control group,
   # such as a container or a service. 0: no limit.
 #  memory_limit: auto

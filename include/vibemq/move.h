@@ -177,6 +177,45 @@ VMQ_EXPORT void vmq_session_pin(VmqAddr session, bool is_pinned);
 /* Gives a message to the session that was kept with VMQ_MOVE_KEEP. */
 VMQ_EXPORT void vmq_session_give(VmqAddr session, VmqMsg *msg, const VmqGrant *grant);
 
+/*
+ * ---- loans ----
+ *
+ * A message of 64 KiB or more that several sessions wait for can go ahead of them as a *loan*. The plugin gives
+ * it a number that no other loan in the cluster has. The records of the sessions then have only that number,
+ * and the sessions share the message on the new node, too.
+ */
+
+#define VMQ_LOAN_PENDING UINT64_MAX
+
+/* Returns the number of the loan; 0: there is none; VMQ_LOAN_PENDING: it has not been sent yet. */
+typedef uint64_t (*VmqLendFunc)(VmqMsg *msg, void *data);
+
+/*
+ * Only as the last step of has_room(), which returns its result: false if a loan is pending. `func` is asked
+ * about each large message of the session, and again while vmq_session_leave() describes it.
+ */
+VMQ_EXPORT bool vmq_session_lend(VmqAddr session, VmqLendFunc func, void *data);
+
+/* Whether it has more than one reference now, beside two for each loan that holds it. Any thread. */
+VMQ_EXPORT bool vmq_msg_is_shared(const VmqMsg *msg);
+
+/*
+ * The large messages with a payload of this size that have been in a queue or a loan here, and still exist. One of
+ * them may spare the transfer of a loan. The array holds references. Any thread.
+ */
+VMQ_EXPORT GPtrArray *vmq_loan_find_by_size(size_t size);
+
+/* A message with QoS 1 or 2 as records, in one part, and back; NULL: they are malformed. Any worker. */
+VMQ_EXPORT void    vmq_loan_pack(VmqMsg *msg, VmqRecordsFunc each, void *data);
+VMQ_EXPORT VmqMsg *vmq_loan_unpack(VmqBytes records);
+
+/*
+ * On the new node, and on control: sessions that arrive between these two calls can name the loan. A kept sink
+ * must have the message all that time (vmq_sink_accept()).
+ */
+VMQ_EXPORT void vmq_loan_hold(uint64_t loan, VmqMsg *msg);
+VMQ_EXPORT void vmq_loan_release(uint64_t loan);
+
 /* ---- either node ---- */
 
 /*

@@ -194,6 +194,19 @@ warn_of_unknown_seeds(const VmqConf *conf, char *const *seeds)
 	}
 }
 
+static void
+warn_of_empty_spools(const VmqConf *conf, const char *key)
+{
+	g_autoptr(GError) warning = NULL;
+
+	if (vmq_conf_get_int(conf, key) != 0)
+		return;
+	vmq_conf_set_error(conf, &warning, key,
+	                   "0 does not mean \"no limit\" here: no message is kept for a node whose link "
+	                   "is down. Write a large number, or remove the option");
+	vmq_warn("cluster", "%s", warning->message);
+}
+
 bool
 check_conf(const VmqConf *conf, GError **error)
 {
@@ -234,6 +247,8 @@ check_conf(const VmqConf *conf, GError **error)
 	if (has_secret(conf) && is_on(conf, "copy", false) && !check_has_map(conf))
 		vmq_warn("cluster", "there are no replicas, because `copy` needs move_sessions and "
 		                    "secret_mode: enforce");
+	warn_of_empty_spools(conf, "max_spool_messages");
+	warn_of_empty_spools(conf, "max_spool_bytes");
 	if (vmq_checks_all())
 		warn_of_unknown_seeds(conf, seeds);
 	return own_address_check(conf, "gossip_advertise_addr", error) &&

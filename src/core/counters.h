@@ -79,6 +79,8 @@
 	        "Retained messages refused because of max_retained_messages or memory_limit") \
 	COUNTER(journal_refused, "vibemq_journal_refused_total", \
 	        "Messages and other requests refused because the disk of the journal was full") \
+	COUNTER(reserve_refused, "vibemq_reserve_refused_total", \
+	        "Messages for absent clients refused to keep memory free for a failover") \
 	COUNTER(retained_withheld, "vibemq_retained_withheld_total", \
 	        "Retained messages not sent because of check_retain_source") \
 	COUNTER(dropped_queue_full, "vibemq_dropped_queue_full_total", \

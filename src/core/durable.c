@@ -88,6 +88,8 @@ durable_describe(const VmqMsg *msg)
 	return record;
 }
 
+_Thread_local uint64_t (*durable_find_loan)(VmqMsg *msg);
+
 /*
  * Writing it once in each unit is enough. An older unit may have it, too, but the message may have
  * been needed by nobody since then, and have been forgotten.
@@ -108,6 +110,10 @@ durable_write(VmqMsg *msg)
 	Record record = durable_describe(msg);
 
 	record.message = name;
+	if (G_UNLIKELY(durable_find_loan != NULL))
+		record.packet_id = durable_find_loan(msg);
+	if (record.packet_id != 0)
+		record.payload.size = 0;
 	journal_write(&record);
 	return name;
 }
@@ -385,6 +391,13 @@ durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *
 void
 durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain)
 {
+	durable_receive_after(session, msg, grant, qos, retain, 0);
+}
+
+void
+durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain,
+                      uint64_t after)
+{
 	g_autofree char *filter =
 		grant->group != 0 ? router_name_group(core.router, grant->group) : NULL;
 	Buf    ids = {0};
@@ -392,6 +405,7 @@ durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos
 
 	record.session = record_addr(session);
 	record.message = durable_write(msg);
+	record.stamp = after > record.message ? after : 0;
 	record.filter = record_string(filter);
 	journal_write(&record);
 	buf_free(&ids);

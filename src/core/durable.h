@@ -32,6 +32,9 @@ VmqMsg *durable_make(uint64_t name, const Record *record); /* from a MESSAGE wit
  */
 uint64_t durable_write(VmqMsg *msg);
 
+/* While this is set, a message for which it gives a number is written with that, and without its payload. */
+extern _Thread_local uint64_t (*durable_find_loan)(VmqMsg *msg);
+
 /*
  * `msg` was stored as the retained message of its topic, or has cleared the topic. With QoS 0 it is
  * written lazily (run/commit.h), or when there is room.
@@ -47,6 +50,10 @@ void durable_send(VmqMsg *msg, const Matches *matches);
 
 /* The session gets the message, with the QoS and RETAIN flag that it will be sent with. */
 void durable_receive(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos, bool retain);
+
+/* The same, but after a restart it is behind the messages with names up to `after`, whatever its own is. */
+void durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8_t qos,
+                           bool retain, uint64_t after);
 
 /* Whether the message could only be published if the journal has room for it. */
 bool durable_is_needed(VmqMsg *msg, RouteFlags flags);

@@ -111,11 +111,11 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "whether a retained message is sent only if its publisher may still publish it")
 /* clang-format on */
 
-/* The switches tell that max_queued_messages, max_inflight and max_inflight_bytes were not set. */
+/* The switches tell that max_queued_* and max_inflight* were not set. */
 #define CLIENT_FIELDS               \
 	CLIENT_LIMITS(FIELD_NUMBER) \
 	DropPolicy drop_policy;     \
-	bool       is_queue_default, is_inflight_default, is_inflight_bytes_default;
+	bool       is_queue_default, is_queue_bytes_default, is_inflight_default, is_inflight_bytes_default;
 
 typedef struct {
 	CLIENT_FIELDS

@@ -4,12 +4,14 @@
 
 #include "core/core.h"
 #include "core/hooks.h"
+#include "core/reserve.h"
 
 #include <fcntl.h>
 #include <malloc.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <vibemq/log.h>
@@ -29,7 +31,7 @@
 static _Atomic uint64_t children_bytes; /* when control last measured them */
 static atomic_uint      n_admitted;     /* since then */
 
-static atomic_bool  is_tight, is_short, is_exhausted;
+static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
 static VmqTimer    *timer;
 static int64_t      next_trim_ms;
 static bool         is_trimming;
@@ -52,6 +54,18 @@ bool
 memory_is_exhausted(void)
 {
 	return atomic_load_explicit(&is_exhausted, memory_order_relaxed);
+}
+
+bool
+memory_is_pressed(void)
+{
+	return atomic_load_explicit(&is_pressed, memory_order_relaxed) || memory_is_exhausted();
+}
+
+bool
+memory_is_overdrawn(void)
+{
+	return atomic_load_explicit(&is_overdrawn, memory_order_relaxed);
 }
 
 bool
@@ -104,6 +118,26 @@ measure(void)
 	return read_resident("/proc/self/statm", true);
 }
 
+/* A child inherits its files in memory as its first descriptors. They are in no resident set. */
+#define INHERITED_FDS 8
+
+static uint64_t
+measure_memfds(long pid)
+{
+	uint64_t bytes = 0;
+
+	for (int fd = 0; fd < INHERITED_FDS; fd++) {
+		char        path[64], target[sizeof("/memfd:")] = "";
+		struct stat status;
+
+		g_snprintf(path, sizeof(path), "/proc/%ld/fd/%d", pid, fd);
+		if (readlink(path, target, sizeof(target) - 1) > 0 && g_str_equal(target, "/memfd:") &&
+		    stat(path, &status) == 0)
+			bytes += (uint64_t) status.st_blocks * 512;
+	}
+	return bytes;
+}
+
 /* Those that the main thread has started. They share the program and its libraries with this one. */
 static uint64_t
 measure_children(void)
@@ -116,7 +150,7 @@ measure_children(void)
 	read_text(path, pids, sizeof(pids));
 	for (char *at = pids; (pid = strtol(at, &at, 10)) > 0 && *at == ' ';) {
 		g_snprintf(path, sizeof(path), "/proc/%ld/statm", pid);
-		bytes += read_resident(path, false);
+		bytes += read_resident(path, false) + measure_memfds(pid);
 	}
 	return bytes;
 }
@@ -209,8 +243,19 @@ set_short(bool now, uint64_t bytes, uint64_t limit)
 	vmq_counter_add(core.counters.memory_reached, 1);
 	vmq_warn("memory",
 	         "%" G_GUINT64_FORMAT " KiB in use: limits.memory_limit of %" G_GUINT64_FORMAT
-	         " KiB is reached; no new %s, subscriptions, retained or queued messages",
+	         " KiB is reached; no new %s, subscriptions or retained messages, and the "
+	         "largest queues drop messages",
 	         bytes / 1024, limit / 1024, hooks_has_claim() ? "sessions" : "connections");
+}
+
+static void
+set_levels(uint64_t bytes, uint64_t limit)
+{
+	uint64_t children = children_bytes, own = bytes - MIN(bytes, children);
+
+	is_pressed = limit != 0 && own >= limit / 100 * 85;
+	is_overdrawn = limit != 0 && own >= limit / 100 * 110;
+	reserve_measure(limit);
 }
 
 static void
@@ -221,13 +266,14 @@ on_look(void *unused)
 
 	(void) unused;
 	n_admitted = 0;
+	set_levels(bytes, limit);
 	is_tight = limit != 0 && hooks_has_claim() && bytes >= limit - limit / 10;
 	if (limit == 0) {
 		set_short(false, bytes, limit);
 		return;
 	}
 	set_short(bytes >= (memory_is_short() ? low_mark(limit) : limit), bytes, limit);
-	if (memory_is_tight())
+	if (memory_is_tight() || memory_is_pressed() || children_bytes > 0)
 		trim();
 	vmq_timer_set(timer, LOOK_MS);
 }
@@ -247,11 +293,12 @@ memory_look(void)
 	uint64_t      limit = limits != NULL ? limits->memory_limit : 0;
 
 	memory_until_look = (int64_t) MAX(limit / LOOK_PART, LOOK_BYTES);
-	if (limit == 0 || memory_is_exhausted())
+	if (limit == 0)
 		return;
 
 	uint64_t bytes = measure() + children_bytes;
 
+	set_levels(bytes, limit);
 	if (bytes >= limit)
 		set_short(true, bytes, limit);
 }
@@ -269,4 +316,5 @@ memory_unwatch(void)
 {
 	g_clear_pointer(&timer, vmq_timer_free);
 	is_tight = is_short = is_exhausted = false;
+	set_levels(0, 0);
 }

@@ -7,10 +7,11 @@
  * part of the limit.
  *
  * Memory is short from the moment that the limit is reached until 5 % of it are free again.
- * Meanwhile the broker accepts no connection, subscription, retained or queued message, and keeps
- * only MEMORY_SHORT_BYTES for a client that does not read or acknowledge.
+ * Meanwhile the broker accepts no connection, subscription or retained message, and keeps
+ * only MEMORY_SHORT_BYTES for a client that does not read or acknowledge. For queues, see
+ * session/budget.h.
  *
- * Child processes, such as stand-ins, count as a part of this one. A node of a cluster keeps its
+ * Child processes, such as stand-ins, count with their memfds. A node of a cluster keeps its
  * sessions, so it refuses new ones earlier: memory is tight from 90 % of the limit on.
  *
  * Threads: memory_is_*(), memory_admit(), memory_bound() and memory_allocated() on any worker; all
@@ -30,6 +31,9 @@ void memory_set_relief(MemoryRelief relieve); /* NULL: none */
 /* Begins to measure if there is a limit. Call it again after core_set_limits(). */
 void memory_watch(void);
 void memory_unwatch(void);
+
+bool memory_is_pressed(void);   /* from 85 % of the limit on, without the child processes */
+bool memory_is_overdrawn(void); /* likewise, from 110 % on */
 
 bool memory_is_tight(void); /* also while it is short */
 bool memory_is_short(void);

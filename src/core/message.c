@@ -230,13 +230,66 @@ vmq_msg_ref(VmqMsg *msg)
 	return msg;
 }
 
+static struct {
+	GMutex      lock;
+	GHashTable *set; /* NULL: it is empty */
+} listed;
+
+void
+msg_list(VmqMsg *msg)
+{
+	if (msg->payload_size < MSG_LARGE_BYTES || msg->is_will ||
+	    (msg->has_group && *msg_group(msg) != '\0'))
+		return;
+	g_mutex_lock(&listed.lock);
+	if (listed.set == NULL)
+		listed.set = g_hash_table_new(NULL, NULL);
+	g_hash_table_add(listed.set, msg);
+	g_mutex_unlock(&listed.lock);
+}
+
+GPtrArray *
+msg_find_listed(size_t payload_size)
+{
+	GPtrArray     *found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+	GHashTableIter iter;
+	gpointer       msg;
+
+	g_mutex_lock(&listed.lock);
+	if (listed.set != NULL) {
+		g_hash_table_iter_init(&iter, listed.set);
+		while (g_hash_table_iter_next(&iter, &msg, NULL))
+			if (((const VmqMsg *) msg)->payload_size == payload_size)
+				g_ptr_array_add(found, vmq_msg_ref(msg));
+	}
+	g_mutex_unlock(&listed.lock);
+	return found;
+}
+
+/* Returns whether it was the last reference. */
+static bool
+unref_large(VmqMsg *msg)
+{
+	bool is_last;
+
+	g_mutex_lock(&listed.lock);
+	is_last = g_atomic_int_dec_and_test(&msg->refs);
+	if (is_last && listed.set != NULL && g_hash_table_remove(listed.set, msg) &&
+	    g_hash_table_size(listed.set) == 0)
+		g_clear_pointer(&listed.set, g_hash_table_unref);
+	g_mutex_unlock(&listed.lock);
+	return is_last;
+}
+
 void
 vmq_msg_unref(VmqMsg *msg)
 {
 	if (msg == NULL)
 		return;
-	/* The last reference needs no atomic decrement: no other thread can take a new one. */
-	if (g_atomic_int_get(&msg->refs) != 1 && !g_atomic_int_dec_and_test(&msg->refs))
+	/* The last reference of a small one needs no atomic decrement: no other thread can take a new one. */
+	if (G_UNLIKELY(msg->payload_size >= MSG_LARGE_BYTES)
+	            ? !unref_large(msg)
+	            : g_atomic_int_get(&msg->refs) != 1 && !g_atomic_int_dec_and_test(&msg->refs))
 		return;
 	count(-1, -(int64_t) msg->payload_size);
 	g_free(msg);

@@ -180,3 +180,9 @@ draft_has_longest_expiry(const VmqDraft *draft)
 
 /* Makes a message from a draft, and copies everything that the draft points to. */
 VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);
+
+/* A message with such a payload can be listed. The list has no reference, and loses it when it is freed. */
+#define MSG_LARGE_BYTES (64 * 1024)
+
+void       msg_list(VmqMsg *msg);
+GPtrArray *msg_find_listed(size_t payload_size); /* with references */

@@ -8,6 +8,8 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "core/memory.h"
+#include "core/reserve.h"
 #include "core/retained.h"
 #include "core/tap.h"
 #include "core/traffic.h"
@@ -97,7 +99,8 @@ retain(const VmqDraft *draft, VmqMsg *msg, bool is_new, const uint64_t *newest, 
 		*reason = refuse_to_retain(draft, "limits.max_retained_messages");
 		break;
 	case RETAINED_NO_MEMORY:
-		*reason = refuse_to_retain(draft, "limits.memory_limit");
+		*reason = refuse_to_retain(draft, memory_is_short() ? "limits.memory_limit"
+		                                                    : RESERVE_NAME);
 		break;
 	}
 	/*
@@ -339,6 +342,8 @@ submit(const VmqDraft *given, const uint64_t *newest, Keeping keeping)
 			return route_to_group(msg, draft.group, flags);
 		flags |= ROUTE_PLAIN_ONLY;
 	}
+	if (G_UNLIKELY(reserve_level >= RESERVE_FULL) && reserve_refuses(&draft, flags))
+		return VMQ_REASON_QUOTA_EXCEEDED;
 	if (lacks_room(msg, flags, keeping)) {
 		if (newest == NULL)
 			return refuse_for_full_disk(msg, &draft, flags);

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "core/core.h"
 #include "core/memory.h"
+#include "core/reserve.h"
 #include "route/tree.h"
 #include "run/brlock.h"
 #include "run/worker.h"
@@ -126,6 +127,8 @@ check_room(const Retained *store, const VmqMsg *msg, const VmqMsg *old)
 	if (is_additional && store->max_messages != 0 && store->n >= store->max_messages)
 		return RETAINED_FULL;
 	if (memory_is_short() && (is_additional || msg_bytes(msg) > msg_bytes(old)))
+		return RETAINED_NO_MEMORY;
+	if (reserve_level == RESERVE_OVER && is_additional && msg_origin(msg) == NULL && !msg->is_will)
 		return RETAINED_NO_MEMORY;
 	return RETAINED_CHANGED;
 }

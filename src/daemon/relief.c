@@ -6,6 +6,7 @@
 #include "core/hooks.h"
 #include "core/retained.h"
 #include "net/conn.h"
+#include "session/budget.h"
 #include "session/session.h"
 
 #include <vibemq/log.h>
@@ -34,11 +35,30 @@ on_connections_shed(void *bytes)
 		vmq_invoke(i, end_sessions, bytes, NULL);
 }
 
+/* Queues are sealed or cut so many times in a row before connections are closed. A pause ends the row. */
+#define QUEUE_ATTEMPTS 3
+#define ROW_PAUSE_MS   5000
+
+/* A node of a cluster cuts none, for the same reason for which it ends no session. */
+static bool
+do_queues_pay(uint64_t bytes)
+{
+	static int64_t  last_ms;
+	static unsigned n_attempts;
+
+	if (vmq_now_ms() - last_ms > ROW_PAUSE_MS)
+		n_attempts = 0;
+	last_ms = vmq_now_ms();
+	return budget_reclaim(bytes, !hooks_has_claim()) && n_attempts++ < QUEUE_ATTEMPTS;
+}
+
 void
 relief_free(uint64_t bytes)
 {
 	void *share = GSIZE_TO_POINTER(bytes / vmq_workers() + 1); /* of each worker */
 
+	if (do_queues_pay(bytes))
+		return;
 	vmq_warn_limited(60000, "memory",
 	                 "%" G_GUINT64_FORMAT " KiB above limits.memory_limit: closing the "
 	                 "connections that use most memory; %u retained messages stay (see "

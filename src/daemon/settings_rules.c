@@ -58,6 +58,7 @@ read_values(const VmqConf *from, bool has_defaults, ClientLimits *to)
 	if (has_defaults || vmq_conf_has(from, "drop_policy"))
 		to->drop_policy = (DropPolicy) read_choice(from, "drop_policy", drop_policy_names);
 	to->is_queue_default &= !vmq_conf_has(from, "max_queued_messages");
+	to->is_queue_bytes_default &= !vmq_conf_has(from, "max_queued_bytes");
 	to->is_inflight_default &= !vmq_conf_has(from, "max_inflight");
 	to->is_inflight_bytes_default &= !vmq_conf_has(from, "max_inflight_bytes");
 }
@@ -167,6 +168,7 @@ bool
 settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 {
 	limits->is_queue_default = true;
+	limits->is_queue_bytes_default = true;
 	limits->is_inflight_default = true;
 	limits->is_inflight_bytes_default = true;
 	read_values(section, true, &limits->of_others);

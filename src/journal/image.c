@@ -50,6 +50,7 @@ on_receiver(Image *image, ImageSession *session, const Record *record, VmqBytes 
 		delivery = image_add_delivery(
 			image, session, image_get_message(image, record->message), record->message);
 	image_set_receiver(image, delivery, encoded);
+	delivery->is_placed = record->stamp != 0;
 	delivery->is_repeated = true;
 }
 
@@ -645,14 +646,22 @@ image_free(Image *image)
 	g_free(image);
 }
 
+/* Deliveries with the same place keep the order in which they were written. */
+static uint64_t
+get_place(const ImageDelivery *delivery)
+{
+	return delivery->is_placed && !delivery->is_sent ? image_read(delivery->record).stamp
+	                                                 : delivery->key;
+}
+
 /* The key of a delivery that waits is the name of its message, which says when it was published. */
 static int
 by_key(gconstpointer a, gconstpointer b, gpointer unused)
 {
-	const ImageDelivery *x = a, *y = b;
+	uint64_t x = get_place(a), y = get_place(b);
 
 	(void) unused;
-	return (x->key > y->key) - (x->key < y->key);
+	return (x > y) - (x < y);
 }
 
 /* Sinks may use larger packet identifiers than clients. */

@@ -59,6 +59,7 @@ struct ImageDelivery {
 	uint64_t       key; /* the name of the message, or the packet identifier once it is sent */
 	bool           is_sent;
 	bool           is_repeated; /* if its session is Image.copied: it was written again */
+	bool           is_placed;   /* `record` has a stamp */
 	ImageRecord   *record;      /* RECORD_RECEIVER; may be NULL if `message` is */
 };
 

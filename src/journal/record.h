@@ -177,6 +177,8 @@
 	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
 	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
 	ADDED(7, MESSAGE, key)     /* the same, if it is a will */ \
+	ADDED(13, MESSAGE, packet_id) /* only in a move: the loan that has its payload */ \
+	ADDED(14, RECEIVER, stamp) /* it is sorted as if its message had this later name */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

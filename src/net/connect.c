@@ -11,6 +11,7 @@
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/reserve.h"
 #include "core/tap.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
@@ -271,15 +272,18 @@ check_session(Conn *conn, const SessionOwner *owner)
 static bool
 deny_if_full(Conn *conn, const SessionOwner *owner)
 {
-	bool has_session;
+	bool has_session, is_tight = memory_is_tight();
+	bool is_burden = reserve_level == RESERVE_OVER && conn->request->expiry_s > 0;
 
-	if (!memory_is_tight() || !hooks_has_claim() || client_is_inside(&conn->client) ||
+	if (!(is_tight || is_burden) || !hooks_has_claim() || client_is_inside(&conn->client) ||
 	    !session_is_claimable(owner, &has_session) || has_session)
 		return false;
 	vmq_counter_add(core.counters.refused_memory, 1);
 	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,
-	          "this node takes no new sessions, because it uses 90 % of limits.memory_limit: "
-	          "add nodes, or raise the limit");
+	          is_tight ? "this node takes no new sessions, because it uses 90 % of "
+	                     "limits.memory_limit: add nodes, or raise the limit"
+	                   : "this node takes no new persistent sessions, because it uses " RESERVE_NAME
+	                     ": add nodes, or raise the limit");
 	return true;
 }
 

@@ -69,7 +69,7 @@ static struct {
 	uint64_t     coming_bytes; /* of puts that have not ended */
 
 	_Atomic bool     exists, is_tight;
-	_Atomic uint64_t disk_bytes, leave_bytes;
+	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes;
 } shelf;
 
 static struct {
@@ -128,6 +128,7 @@ review_budget(void)
 		                 "space, or raise max_segment_bytes",
 		                 shelf.folder, shelf.needed_bytes / 1024, limit / 1024);
 	shelf.is_tight = is_tight;
+	shelf.used_bytes = shelf.needed_bytes;
 }
 
 static void
@@ -152,6 +153,12 @@ uint64_t
 shelf_get_disk_bytes(void)
 {
 	return shelf.disk_bytes;
+}
+
+uint64_t
+shelf_get_used_bytes(void)
+{
+	return shelf.used_bytes;
 }
 
 bool

@@ -76,6 +76,12 @@ segments_get_disk_bytes(void)
 	return shelf_get_disk_bytes();
 }
 
+uint64_t
+segments_get_used_bytes(void)
+{
+	return shelf_get_used_bytes();
+}
+
 bool
 segments_are_tight(void)
 {

@@ -19,6 +19,8 @@ uint64_t segments_get_disk_bytes(void);
 /* Whether nine tenths of the shelf are used, not counting what awaits removal. */
 bool segments_are_tight(void);
 
+uint64_t segments_get_used_bytes(void); /* of the shelf, likewise */
+
 /*
  * Uses are counted. One begins before segment_put(), or in the turn in which a session gets the name.
  * segment_release() takes effect when all that this worker has written until the end of this turn is safe

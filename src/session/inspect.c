@@ -5,6 +5,7 @@
 #include "core/trace.h"
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/sealed.h"
 #include "session/session_priv.h"
 
 /* A power of two, because the number of all drops may wrap around. */
@@ -52,7 +53,7 @@ session_inspect(const Session *session)
 		.expiry_s = session->expiry_s,
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,
-		.n_queued = session->queue.n,
+		.n_queued = session->queue.n + (uint32_t) sealed_count(session),
 		.n_qos0_queued = session->queue.n_qos0,
 		.queued_bytes = session->queue.bytes + session->window.bytes,
 		.n_dropped = session->rare->drops != NULL ? session->rare->drops->n : 0,

@@ -8,7 +8,8 @@ libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/
 	src/session/subscriptions.c src/session/late_will.c src/session/will.c src/session/will.h \
 	src/session/merge.c src/session/move.c src/session/move_note.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
 	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
-	src/session/room.c src/session/room.h \
+	src/session/room.c src/session/room.h src/session/budget.c src/session/budget.h \
+	src/session/drops.c src/session/drops.h src/session/loan.c src/session/loan.h \
 	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
 	src/session/sealed_copy.c src/session/sealed_copy.h \
 	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
@@ -23,6 +24,7 @@ dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py
 dist_check_SCRIPTS += tests/wire/backlogs.py
+dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py
 EXTRA_DIST += tests/lib/backlogs.py
 EXTRA_DIST += tests/lib/pools.py tests/lib/users.py
 

@@ -9,7 +9,9 @@
 #include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/loan.h"
 #include "session/movers.h"
+#include "session/room.h"
 
 #include <vibemq/log.h>
 
@@ -233,6 +235,7 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 	if (!given->is_left_over) /* the client is back [MQTT-3.1.3-9] */
 		g_clear_pointer(&session->will, will_free);
 	describe(session, each, data);
+	loan_end_lending();
 	session_hollow(session, move);
 	start_moving(session, ops, data);
 	return VMQ_LEAVE_DONE;
@@ -474,6 +477,7 @@ add_message(Session *session, const ImageDelivery *stored)
 	Delivery delivery = session_restore_delivery(stored);
 
 	delivery.is_written = false;
+	delivery.is_placed = !is_sent && delivery.msg->name != 0;
 	if (!is_sent) {
 		g_autoptr(VmqMsg) msg = vmq_msg_ref(delivery.msg);
 
@@ -538,19 +542,24 @@ add_records(Session *session, const ImageSession *stored)
 			                 (uint16_t) GPOINTER_TO_UINT(key));
 		}
 	}
+
+	bool shares_loans = is_arriving(session) && !session_is_keeper(session);
+
+	room_set_unlimited(true);
 	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next)
-		add_message(session, link->data);
+		loan_resolve(session, link->data, shares_loans, add_message);
 
 	const GList *link = stored->waiting.head;
 
 	for (; link != NULL && is_ahead(link->data); link = link->next)
-		add_message(session, link->data);
+		loan_resolve(session, link->data, shares_loans, add_message);
 	if (session != NULL && link != stored->waiting.head)
 		queue_put_ahead_first(&session->queue);
 	if (session != NULL)
 		sealed_take_over(session, stored);
 	for (; link != NULL; link = link->next)
-		add_message(session, link->data);
+		loan_resolve(session, link->data, shares_loans, add_message);
+	room_set_unlimited(false);
 }
 
 void
@@ -741,29 +750,10 @@ vmq_session_pin(VmqAddr addr, bool is_pinned)
 		session->n_pins--;
 }
 
-static VmqMsg *
-copy_without_name(const VmqMsg *msg)
-{
-	VmqDraft draft = {.topic = msg_topic(msg),
-	                  .payload = msg_payload(msg),
-	                  .properties = msg_properties(msg),
-	                  .expiry_s = VMQ_NO_EXPIRY,
-	                  .qos = msg->qos,
-	                  .retain = msg->retain,
-	                  .origin = msg_origin(msg),
-	                  .stamp = msg->stamp,
-	                  .publisher = msg->publisher};
-	VmqMsg  *copy = msg_freeze(&draft, 0);
-
-	copy->expires_ms = msg->expires_ms;
-	copy->sender = msg->sender;
-	return copy;
-}
-
 void
 session_give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant)
 {
-	g_autoptr(VmqMsg) later = copy_without_name(msg);
+	g_autoptr(VmqMsg) later = loan_copy(msg);
 	VmqGrant again = *grant;
 
 	durable_drop(session->addr, (VmqMsg *) msg, grant->group);

@@ -8,12 +8,12 @@
 
 /* ---- the totals of all queues ---- */
 
-static _Atomic int64_t total_n, total_bytes;
+static _Atomic int64_t total_n, total_bytes, total_memory_bytes;
 
 /* The changes that this worker has not yet added to the totals. */
 static _Thread_local struct {
 	TurnTask add;
-	int64_t  n, bytes;
+	int64_t  n, bytes, sealed_bytes;
 } pending;
 
 static void
@@ -22,7 +22,9 @@ on_add_to_totals(TurnTask *task)
 	(void) task;
 	atomic_fetch_add_explicit(&total_n, pending.n, memory_order_relaxed);
 	atomic_fetch_add_explicit(&total_bytes, pending.bytes, memory_order_relaxed);
-	pending.n = pending.bytes = 0;
+	atomic_fetch_add_explicit(&total_memory_bytes, pending.bytes - pending.sealed_bytes,
+	                          memory_order_relaxed);
+	pending.n = pending.bytes = pending.sealed_bytes = 0;
 }
 
 static void
@@ -34,16 +36,30 @@ count(int64_t n, int64_t bytes)
 	worker_at_turn_end(worker_here(), TURN_POST, &pending.add);
 }
 
+void
+queue_count_sealed(int64_t n, int64_t bytes)
+{
+	count(n, bytes);
+	pending.sealed_bytes += bytes;
+}
+
+QueueTotals
+queue_get_totals(void)
+{
+	int64_t n = total_n + pending.n, bytes = total_bytes + pending.bytes;
+	int64_t in_memory = total_memory_bytes + pending.bytes - pending.sealed_bytes;
+
+	return (QueueTotals){(uint64_t) n, (uint64_t) bytes, (uint64_t) in_memory};
+}
+
 bool
 queue_is_total_exceeded(const Limits *limits, size_t bytes)
 {
-	int64_t n = atomic_load_explicit(&total_n, memory_order_relaxed) + pending.n + 1;
-	int64_t n_bytes = atomic_load_explicit(&total_bytes, memory_order_relaxed) + pending.bytes +
-	                  (int64_t) bytes;
 	uint32_t max_n = limits->max_queued_messages_total;
 	uint64_t max_bytes = limits->max_queued_bytes_total;
 
-	return (max_n != 0 && n > max_n) || (max_bytes != 0 && n_bytes > (int64_t) max_bytes);
+	return (max_n != 0 && queue_get_totals().n >= max_n) ||
+	       (max_bytes != 0 && queue_get_totals().bytes + bytes > max_bytes);
 }
 
 /* ---- one queue ---- */
@@ -77,6 +93,8 @@ queue_push(Queue *queue, Delivery delivery)
 
 	if (delivery.is_shared && delivery.queued_s == 0)
 		delivery.queued_s = (uint32_t) (vmq_now_ms() / 1000);
+	if (G_UNLIKELY(bytes >= MSG_LARGE_BYTES))
+		msg_list(delivery.msg);
 	if (queue->n == queue->room)
 		grow(queue);
 	if (delivery.qos < 2 && queue->n > 0 && at(queue, queue->n - 1)->qos == 2)
@@ -106,6 +124,16 @@ queue_pop(Queue *queue, Delivery *delivery)
 		queue->is_mixed = queue->has_listed = false;
 	}
 	return true;
+}
+
+bool
+queue_pop_last(Queue *queue, Delivery *delivery)
+{
+	if (queue->n > 0) { /* the last one becomes the first */
+		queue->head = (queue->head - 1) & (queue->room - 1);
+		*at(queue, 0) = *at(queue, queue->n);
+	}
+	return queue_pop(queue, delivery);
 }
 
 const Delivery *

@@ -37,6 +37,7 @@ queue_has_qos0(const Queue *queue)
 void queue_clear(Queue *queue);
 void queue_push(Queue *queue, Delivery delivery);
 bool queue_pop(Queue *queue, Delivery *delivery); /* the oldest; false when empty */
+bool queue_pop_last(Queue *queue, Delivery *delivery);
 
 const Delivery *queue_peek(const Queue *queue, uint32_t i); /* counted from the oldest */
 
@@ -54,3 +55,11 @@ void queue_advance_last(Queue *queue, uint32_t n, uint32_t n_ahead);
  * other workers are therefore known one turn later.
  */
 bool queue_is_total_exceeded(const Limits *limits, size_t bytes);
+
+/* The first two include what is in segments. */
+typedef struct {
+	uint64_t n, bytes, memory_bytes;
+} QueueTotals;
+
+QueueTotals queue_get_totals(void);
+void        queue_count_sealed(int64_t n, int64_t bytes); /* a change */

@@ -174,6 +174,7 @@ session_restore_delivery(const ImageDelivery *stored)
 		session_read_receiver(stored->message->object, &record, find_group(&record));
 
 	delivery.is_written = true;
+	delivery.is_placed = stored->is_placed;
 	delivery.is_ahead = !stored->is_sent && record.flags & RECORD_AHEAD;
 	return delivery;
 }

@@ -6,31 +6,33 @@
 #include "core/crowd.h"
 #include "core/hooks.h"
 #include "core/memory.h"
+#include "core/reserve.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
+#include "segment/store.h"
+#include "session/budget.h"
 #include "session/inspect.h"
+#include "session/sealed.h"
+#include "session/sealing.h"
 
 #include <vibemq/log.h>
 
-/* The shortest time between two log lines about full queues, unless a client reconnects. */
-#define DROPS_INTERVAL_MS 1000
+/* ---- how much a queue holds ---- */
 
-void
-room_log_drops(Session *session)
+/* The default for a queue that the disk bounds: so much, or this part of the disk if that is less. */
+#define DISK_BYTES   (UINT64_C(1) << 30)
+#define DISK_DIVISOR 50
+
+/* So much of it may wait for a disk that is slow or full, but at most half of limits.memory_limit. */
+#define UNSEALED_BYTES (UINT64_C(256) << 20)
+
+/* A stand-in makes no segments, but the node that gets the session from it will. */
+static bool
+is_bounded_by_disk(const Session *session)
 {
-	vmq_warn("session",
-	         "%u messages for client=%s at %s were dropped, because its queue was full",
-	         session->n_dropped, session->owner.client_id,
-	         session->client != NULL ? session->client->address : "-");
-	session->n_dropped = 0;
-	session->is_full_logged = false;
+	return session->queue.has_segments || sealing_is_possible(session) ||
+	       (session->is_durable && segments_get_mode() == VMQ_SEGMENTS_PASS);
 }
-
-/* A limit of a queue, and the counter of the messages that are dropped because of it. */
-typedef struct {
-	const char *name;
-	VmqCounter  counter;
-} QueueLimit;
 
 /*
  * After a node or a link has failed, the messages of many seconds come at once, and a client needs time
@@ -40,8 +42,8 @@ typedef struct {
 #define BACKLOG_MESSAGES 100000
 #define BACKLOG_MS       (2 * 60 * 1000)
 
-uint32_t
-session_get_max_queued(const Session *session)
+static uint32_t
+get_max_in_memory(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
@@ -58,20 +60,15 @@ session_get_max_queued(const Session *session)
  */
 #define FORWARDED_FACTOR 4
 
-/* 0: no limit. */
-typedef struct {
-	uint64_t n, bytes;
-} Capacity;
-
 /*
  * Messages of a shared group have as much room as those of all its members, wherever they wait. A rule
  * that names the group's queue says exactly how much.
  */
 static Capacity
-get_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
+get_memory_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
 {
 	if (delivery == NULL || !delivery->is_shared)
-		return (Capacity){session_get_max_queued(session), limits->max_queued_bytes};
+		return (Capacity){get_max_in_memory(session), limits->max_queued_bytes};
 
 	GroupCensus         census = dispatch_take_census(core.router, delivery->group);
 	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
@@ -84,67 +81,116 @@ get_capacity(const Session *session, const ClientLimits *limits, const Delivery 
 		one.n *= n_members;
 	if (!is_keeper || limits->max_queued_bytes == usual->max_queued_bytes)
 		one.bytes *= n_members;
-	if (is_keeper && census.has_connected && msg_origin(delivery->msg) != NULL)
+	if (is_keeper && census.has_connected && delivery->msg != NULL &&
+	    msg_origin(delivery->msg) != NULL)
 		return (Capacity){one.n * FORWARDED_FACTOR, one.bytes * FORWARDED_FACTOR};
 	return one;
 }
 
-/* Returns the limit that the delivery would exceed, or any for NULL; `name` NULL: none. */
+static Capacity
+get_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
+{
+	Capacity most = get_memory_capacity(session, limits, delivery);
+
+	if (!is_bounded_by_disk(session))
+		return most;
+
+	uint64_t of_disk = segments_get_disk_bytes() / DISK_DIVISOR;
+
+	if (limits->is_queue_default)
+		most.n = 0;
+	if (limits->is_queue_bytes_default)
+		most.bytes = MAX(most.bytes, of_disk != 0 ? MIN(of_disk, DISK_BYTES) : DISK_BYTES);
+	return most;
+}
+
+Capacity
+room_get_capacity(const Session *session)
+{
+	Delivery job = {.is_shared = session->rare->keeper != NULL, .group = keeper_get_group(session)};
+
+	return get_capacity(session, session_limits_fast(session), &job);
+}
+
+uint32_t
+session_get_max_queued(const Session *session)
+{
+	uint64_t n = room_get_capacity(session).n;
+
+	return (uint32_t) MIN(n, UINT32_MAX);
+}
+
+/* ---- whether it is full ---- */
+
+static Capacity
+measure(const Session *session)
+{
+	const Queue *queue = &session->queue;
+
+	if (G_LIKELY(!queue->has_segments))
+		return (Capacity){queue->n, queue->bytes};
+	return (Capacity){queue->n + sealed_count(session), queue->bytes + sealed_bytes(session)};
+}
+
+static bool
+is_above_half(Capacity used, Capacity most)
+{
+	return (most.n != 0 && used.n > most.n / 2) || (most.bytes != 0 && used.bytes > most.bytes / 2);
+}
+
+/* Returns the limit of this queue alone that the delivery would exceed, or any for NULL. */
+static QueueLimit
+find_own_limit(const Session *session, const Delivery *delivery, size_t size)
+{
+	const ClientLimits *limits = session_limits_fast(session);
+	Capacity            used = measure(session);
+
+	/* No capacity is below the options. */
+	if ((limits->max_queued_messages == 0 || used.n < limits->max_queued_messages) &&
+	    (limits->max_queued_bytes == 0 || used.bytes + size <= limits->max_queued_bytes))
+		return (QueueLimit){0};
+
+	Capacity most =
+		delivery != NULL ? get_capacity(session, limits, delivery) : room_get_capacity(session);
+
+	if (most.n != 0 && used.n >= most.n)
+		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
+		                    core.counters.dropped_queue_full};
+	if (most.bytes != 0 && used.bytes + size > most.bytes)
+		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
+		                    core.counters.dropped_queue_full};
+	return (QueueLimit){0};
+}
+
+static QueueLimit
+find_unsealed_limit(const Session *session)
+{
+	const ClientLimits *limits = session_limits_fast(session);
+	uint64_t            half = core_limits()->memory_limit / 2;
+
+	if (G_LIKELY(session->queue.bytes < limits->max_queued_bytes) ||
+	    session->queue.bytes < (half != 0 ? MIN(half, UNSEALED_BYTES) : UNSEALED_BYTES) ||
+	    !limits->is_queue_bytes_default || !is_bounded_by_disk(session))
+		return (QueueLimit){0};
+	return (QueueLimit){"the part of limits.max_queued_bytes that may wait for the disk",
+	                    core.counters.dropped_queue_full};
+}
+
 static QueueLimit
 find_exceeded_limit(const Session *session, const Delivery *delivery)
 {
-	const ClientLimits *limits = session_limits_fast(session);
-	const Queue        *queue = &session->queue;
-	size_t              size = delivery != NULL ? delivery_bytes(delivery) : 0;
+	size_t     size = delivery != NULL ? delivery_bytes(delivery) : 0;
+	QueueLimit limit = find_own_limit(session, delivery, size);
 
-	if (memory_is_exhausted())
-		return (QueueLimit){"limits.memory_limit", core.counters.dropped_memory};
-	if (limits->max_queued_messages != 0 && queue->n >= limits->max_queued_messages &&
-	    queue->n >= get_capacity(session, limits, delivery).n)
-		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
-		                    core.counters.dropped_queue_full};
-	if (limits->max_queued_bytes != 0 && queue->bytes + size > limits->max_queued_bytes &&
-	    queue->bytes + size > get_capacity(session, limits, delivery).bytes)
-		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
-		                    core.counters.dropped_queue_full};
-	if (queue_is_total_exceeded(core_limits(), size))
-		return (QueueLimit){"limits.max_queued_messages_total or max_queued_bytes_total",
-		                    core.counters.dropped_all_queues_full};
-	return (QueueLimit){0};
+	if (limit.name == NULL)
+		limit = find_unsealed_limit(session);
+	return limit.name != NULL ? limit : budget_get_limit(budget_find_exceeded(session, size));
 }
 
 const char *
 session_get_exceeded_limit(const Session *session)
 {
 	return find_exceeded_limit(session, NULL).name;
-}
-
-static void
-count_drop(Session *session, const Delivery *dropped, const char *which, QueueLimit limit)
-{
-	static VmqLogLimit log_limit;
-	unsigned           n_suppressed;
-
-	vmq_counter_add(limit.counter, 1);
-	session_note_drop(session, dropped->msg, limit.name);
-	session->n_dropped++;
-	crowd_update(session->addr, false);
-	/* If the line is suppressed now, one of the next drops of this client is logged. */
-	if (session->is_full_logged ||
-	    !vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
-		return;
-	session->is_full_logged = true;
-
-	const char *window_limit = session_get_window_limit(session);
-	char        cause[160] = "";
-
-	if (window_limit != NULL)
-		g_snprintf(cause, sizeof(cause),
-		           "; its window is full: %u messages are not acknowledged (%s)",
-		           session->window.n_in_flight, window_limit);
-	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s%s",
-	         session->owner.client_id, session->client != NULL ? session->client->address : "-",
-	         which, limit.name, cause);
 }
 
 bool
@@ -162,8 +208,7 @@ session_offer(Session *session, Delivery delivery)
 		session_receive(session, delivery);
 		return;
 	}
-	count_drop(session, &delivery, "newest", limit);
-	delivery_clear(&delivery);
+	drops_refuse(session, &delivery, limit);
 }
 
 /*
@@ -176,57 +221,103 @@ room_is_half_full(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
-	return (limits->max_queued_messages != 0 &&
-	        session->queue.n > limits->max_queued_messages / 2) ||
-	       (limits->max_queued_bytes != 0 &&
-	        session->queue.bytes > limits->max_queued_bytes / 2);
+	return is_above_half(measure(session),
+	                     (Capacity){limits->max_queued_messages, limits->max_queued_bytes});
 }
 
 /* See crowd.h. */
 static bool
 is_crowded(const Session *session)
 {
-	const ClientLimits *limits = session_limits_fast(session);
-	const Queue        *queue = &session->queue;
-
 	if (session->n_dropped > 0 || !room_is_half_full(session))
 		return false;
+	if (session->rare->keeper == NULL)
+		return session->outlet != NULL &&
+		       is_above_half(measure(session), room_get_capacity(session));
+	return session->queue.n > 0 &&
+	       dispatch_take_census(core.router, keeper_get_group(session)).has_connected &&
+	       is_above_half(measure(session), get_capacity(session, session_limits_fast(session),
+	                                                    queue_peek(&session->queue, 0)));
+}
 
-	const Delivery *job = session->rare->keeper != NULL ? queue_peek(queue, 0) : NULL;
-	Capacity        most = get_capacity(session, limits, job);
+/* ---- a new message ---- */
 
-	if (job != NULL ? !dispatch_take_census(core.router, job->group).has_connected
-	                : session->outlet == NULL)
-		return false;
-	return (most.n != 0 && queue->n > most.n / 2) ||
-	       (most.bytes != 0 && queue->bytes > most.bytes / 2);
+static _Thread_local bool are_limits_off;
+
+void
+room_set_unlimited(bool is_unlimited)
+{
+	are_limits_off = is_unlimited;
+}
+
+/* Drops older messages if the policy allows it. Returns the limit that the delivery still exceeds. */
+static QueueLimit
+make_way(Session *session, const Delivery *delivery)
+{
+	bool       drops_oldest = session_limits_fast(session)->drop_policy == DROP_OLDEST;
+	size_t     size = delivery_bytes(delivery);
+	QueueLimit limit = find_unsealed_limit(session);
+
+	if (limit.name != NULL)
+		return limit;
+	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
+		if (!drops_oldest || drops_take_oldest(session, limit) == 0)
+			return limit;
+
+	Budget budget = budget_find_exceeded(session, size);
+
+	if (G_LIKELY(budget == BUDGET_NONE)) {
+		budget_charge(session, size);
+		return limit;
+	}
+	limit = budget_get_limit(budget);
+	if (!drops_oldest ||
+	    (budget == BUDGET_MEMORY && (session->queue.has_segments || memory_is_exhausted())))
+		return limit;
+	for (uint64_t due = budget == BUDGET_MESSAGES ? 1 : size; due > 0;) {
+		uint64_t freed = drops_take_oldest(session, limit);
+
+		if (freed == 0)
+			return limit;
+		due -= MIN(due, freed);
+	}
+	return (QueueLimit){0};
 }
 
 bool
 room_make(Session *session, Delivery *delivery)
 {
-	const ClientLimits *limits = session_limits_fast(session);
-	QueueLimit    limit;
-	Delivery      oldest;
+	QueueLimit limit = are_limits_off ? (QueueLimit){0} : make_way(session, delivery);
 
-	while ((limit = find_exceeded_limit(session, delivery)).name != NULL) {
-		bool drops_oldest = limits->drop_policy == DROP_OLDEST && !memory_is_exhausted();
+	if (G_LIKELY(limit.name == NULL))
+		return true;
+	drops_refuse(session, delivery, limit);
+	drops_disconnect(session);
+	return false;
+}
 
-		if (!drops_oldest || !queue_pop(&session->queue, &oldest)) {
-			count_drop(session, delivery, "newest", limit);
-			session_write_drop(session, delivery);
-			delivery_clear(delivery);
-			if (limits->drop_policy == DROP_DISCONNECT && session->outlet != NULL)
-				session->outlet->close(session->conn, VMQ_REASON_QUOTA_EXCEEDED,
-				                       "its queue is full, and limits.drop_policy "
-				                       "is disconnect");
-			return false;
-		}
-		count_drop(session, &oldest, "oldest", limit);
-		session_write_drop(session, &oldest);
-		delivery_clear(&oldest);
-	}
-	return true;
+/* The second half will take about as long as the first, which has begun with the oldest message. */
+static void
+warn_at_half(const Session *session, const Delivery *pushed)
+{
+	static _Thread_local VmqAddr last; /* a queue may hover there */
+	Capacity                     used = measure(session), most = room_get_capacity(session);
+
+	if (!is_above_half(used, most) || vmq_addr_equal(last, session->addr) ||
+	    is_above_half((Capacity){used.n - 1, used.bytes - delivery_bytes(pushed)}, most))
+		return;
+	last = session->addr;
+
+	const Segment *first = sealed_list(session)->data;
+	int64_t        age_s = (steady_now_ms() - first->oldest_ms - first->shift_ms) / 1000;
+	g_autofree char *name = g_shell_quote(session->owner.client_id);
+
+	vmq_warn_limited(1000, "session",
+	                 "the queue of client=%s is half full, with %" G_GUINT64_FORMAT
+	                 " messages and %" G_GUINT64_FORMAT " MiB. Unless it is read, it drops messages "
+	                 "in about %" G_GINT64_FORMAT " min. If it is abandoned: vibemqctl %s %s",
+	                 session->owner.client_id, used.n, used.bytes >> 20, MAX(age_s, 0) / 60 + 1,
+	                 session->rare->keeper != NULL ? "queue purge" : "kick --end-session", name);
 }
 
 void
@@ -234,16 +325,15 @@ room_note_push(Session *session, const Delivery *delivery)
 {
 	if (msg_origin(delivery->msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
+	if (session->queue.has_segments)
+		warn_at_half(session, delivery);
 }
 
 void
 session_note_progress(Session *session)
 {
-	static VmqLogLimit log_limit;
-	unsigned           n_suppressed;
-
 	crowd_update(session->addr, is_crowded(session));
-	if (session->n_dropped > 0 && session->queue.n == 0 &&
-	    vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))
-		room_log_drops(session);
+	drops_log_if_over(session);
+	if (G_UNLIKELY(reserve_level >= RESERVE_FULL))
+		reserve_open_queue(session->addr);
 }

@@ -19,5 +19,13 @@ void room_note_push(Session *session, const Delivery *delivery);
 
 bool room_is_half_full(const Session *session);
 
-/* Logs Session.n_dropped, and resets it. */
-void room_log_drops(Session *session);
+/* 0: no limit. Messages in segments count, too. */
+typedef struct {
+	uint64_t n, bytes;
+} Capacity;
+
+/* The limits that apply to the queue now. */
+Capacity room_get_capacity(const Session *session);
+
+/* In between, no limit applies on this worker: what comes in a move was within the limits where it has been. */
+void room_set_unlimited(bool is_unlimited);

@@ -145,6 +145,7 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 {
 	sealed->n += (uint64_t) sign * segment->n;
 	sealed->bytes += (uint64_t) sign * segment->bytes;
+	queue_count_sealed(sign * segment->n, sign * (int64_t) segment->bytes);
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
 	sealed->session->queue.has_sealed_qos0 = sealed->n_with_qos0 > 0;
 }
@@ -212,6 +213,7 @@ sealed_free(Session *session)
 	if (sealed == NULL)
 		return;
 	worker_stop_timer(worker_here(), &sealed->expiry);
+	queue_count_sealed(-(int64_t) sealed->n, -(int64_t) sealed->bytes);
 	g_hash_table_unref(sealed->names);
 	g_queue_clear_full(&sealed->segments, g_free);
 	g_free(sealed->obstacle);
@@ -254,6 +256,25 @@ uint64_t
 sealed_drop_newest(Session *session)
 {
 	return drop(session, false);
+}
+
+uint64_t
+sealed_drop_one(Session *session, bool is_oldest)
+{
+	Sealed  *sealed = session->rare->sealed;
+	Segment *segment = (is_oldest ? sealed->segments.head : sealed->segments.tail)->data;
+	uint64_t bytes = segment->bytes / segment->n;
+
+	count(sealed, segment, -1);
+	segment->n--;
+	segment->n_skipped += is_oldest;
+	segment->bytes -= bytes;
+	count(sealed, segment, 1);
+	if (segment->n > 0)
+		write_segment(session, segment);
+	else
+		drop(session, is_oldest);
+	return MAX(bytes, 1);
 }
 
 uint64_t

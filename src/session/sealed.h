@@ -59,6 +59,9 @@ uint64_t sealed_drop_oldest(Session *session); /* one segment */
 uint64_t sealed_drop_newest(Session *session);
 uint64_t sealed_drop_all(Session *session);
 
+/* Drops one delivery unread. Returns its bytes, which are taken to be the average of its segment. */
+uint64_t sealed_drop_one(Session *session, bool is_oldest);
+
 void sealed_write_all(Session *session);
 
 /* The session has left. It keeps the names until it is forgotten, when the other journal has them. */

@@ -429,6 +429,12 @@ sealing_hurry(Session *session)
 	return sealing->state != SEALING_GROWS ? weight : 0;
 }
 
+bool
+sealing_has_failed(const Session *session)
+{
+	return session->rare->sealing != NULL && session->rare->sealing->pause_ms != 0;
+}
+
 void
 sealing_stop(Session *session)
 {

@@ -33,5 +33,7 @@ sealing_consider(Session *session)
 /* Memory is needed. Returns the bytes that will soon be free because the queue is sealed; may be 0. */
 uint64_t sealing_hurry(Session *session);
 
+bool sealing_has_failed(const Session *session); /* the last time that it was tried */
+
 /* The queue is empty, or the session ends or leaves. */
 void sealing_stop(Session *session);

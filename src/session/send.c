@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
+#include "session/drops.h"
 #include "session/inspect.h"
 #include "session/shares.h"
 #include "session/rights.h"
@@ -574,7 +575,7 @@ session_resume(Session *session)
 	if (session->n_throttles > 0)
 		session->outlet->set_throttled(session->conn, true);
 	if (session->n_dropped > 0)
-		room_log_drops(session);
+		drops_log(session);
 	session_pump(session);
 
 	/* PUBREL does not wait for room [MQTT-3.3.4-10], [MQTT-4.9.0-3]. */

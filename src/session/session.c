@@ -130,11 +130,11 @@ session_held_bytes(const Session *session)
 /* The approximate size of an entry in the table of packet identifiers. */
 #define RECEIVED_BYTES 32
 
-/* The memory of a session whose client is not connected, roughly; 0 if the client is connected. */
+/* The memory of a session whose client is not connected, roughly; 0 if it must not end for that. */
 static size_t
 disconnected_bytes(const Session *session)
 {
-	if (session->outlet != NULL)
+	if (session->outlet != NULL || session->queue.has_segments || session_is_keeper(session))
 		return 0;
 	return sizeof(Session) + session->window.bytes + session->queue.bytes +
 	       session_held_bytes(session) + (size_t) session->received.n * RECEIVED_BYTES;

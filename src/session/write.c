@@ -177,6 +177,18 @@ group_of(const Delivery *delivery)
 	return delivery->is_shared ? delivery->group : 0;
 }
 
+/* The latest name before the delivery, which is in the queue or about to be pushed. */
+static uint64_t
+find_place(const Session *session, const Delivery *delivery)
+{
+	uint64_t latest = 0;
+
+	for (uint32_t i = 0; i < session->queue.n && in_queue(&session->queue, i) != delivery; i++)
+		if (in_queue(&session->queue, i)->is_ahead == delivery->is_ahead)
+			latest = MAX(latest, in_queue(&session->queue, i)->msg->name);
+	return latest;
+}
+
 static void
 write_receiver(Session *session, Delivery *delivery)
 {
@@ -187,7 +199,9 @@ write_receiver(Session *session, Delivery *delivery)
 		grant.flags |= MATCH_DECIDED;
 	if (delivery->is_ahead)
 		grant.flags |= MATCH_AHEAD;
-	durable_receive(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain);
+	durable_receive_after(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain,
+	                      delivery->is_placed && !journal_is_copying() ? find_place(session, delivery)
+	                                                                   : 0);
 	session->unit = journal_unit();
 	delivery->is_written = true;
 }

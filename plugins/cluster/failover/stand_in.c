@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -16,6 +17,8 @@
 
 #define READ_BYTES ((size_t) 256 * 1024)
 
+#define TRIM_MS 250
+
 enum { SETUP_JOURNAL, SETUP_DISK, SETUP_HAS_DISK, SETUP_HAS_COPY, SETUP_FED_MS, SETUP_N };
 
 struct StandIn {
@@ -23,6 +26,8 @@ struct StandIn {
 	Channel *channel;
 	bool     has_copy;
 	int64_t  fed_ms;
+
+	VmqTimer *trim_timer;
 };
 
 /* ---- the journal ---- */
@@ -33,10 +38,15 @@ read_copy(int64_t fed_ms)
 	VmqJournalCopy     *copy = vmq_journal_copy_new();
 	g_autofree uint8_t *bytes = g_malloc(READ_BYTES);
 	ssize_t             n;
+	off_t               done = 0;
 
 	while ((n = read(CHANNEL_COPY_FD, bytes, READ_BYTES)) > 0 &&
-	       vmq_journal_copy_add(copy, (VmqBytes){bytes, (size_t) n}))
-		continue;
+	       vmq_journal_copy_add(copy, (VmqBytes){bytes, (size_t) n})) {
+		/* The file is in memory, and the node makes a new one for each stand-in. */
+		if (fallocate(CHANNEL_COPY_FD, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, done, n) != 0)
+			vmq_debug("cluster", "the replica stays in memory: %s", g_strerror(errno));
+		done += n;
+	}
 	if (n != 0 || !vmq_journal_copy_is_complete(copy)) {
 		vmq_error("cluster", "the replica of the journal cannot be restored: %s",
 		          n < 0 ? g_strerror(errno) : "it is damaged, or from a later version");
@@ -119,6 +129,20 @@ prefer_as_victim(void)
 		close(fd);
 }
 
+/* What this process has given away, its node may have got. */
+static void
+on_trim_timer(void *data)
+{
+	int64_t begin_us = g_get_monotonic_time();
+
+#ifdef HAVE_MALLOC_TRIM
+	malloc_trim(0);
+#endif
+	/* It takes at most a twentieth of the time. */
+	vmq_timer_set(((const StandIn *) data)->trim_timer,
+	              TRIM_MS + (unsigned) ((g_get_monotonic_time() - begin_us) / 50));
+}
+
 static bool
 read_setup(guint64 numbers[SETUP_N], GError **error)
 {
@@ -149,6 +173,8 @@ stand_in_new(Cluster *cluster, const char *address, GError **error)
 
 	prefer_as_victim();
 	stand_in->cluster = cluster;
+	stand_in->trim_timer = vmq_timer_new(on_trim_timer, stand_in);
+	vmq_timer_set(stand_in->trim_timer, TRIM_MS);
 	stand_in->has_copy = setup[SETUP_HAS_COPY] != 0;
 	stand_in->fed_ms = (int64_t) setup[SETUP_FED_MS];
 	stand_in->channel = channel_new(STDIN_FILENO, &channel_events, stand_in);
@@ -175,5 +201,6 @@ stand_in_free(StandIn *stand_in)
 	if (stand_in == NULL)
 		return;
 	channel_free(stand_in->channel);
+	vmq_timer_free(stand_in->trim_timer);
 	g_free(stand_in);
 }

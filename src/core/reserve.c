@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reserve.c - keeps memory free for a failover */
+#include "core/reserve.h"
+
+#include "core/core.h"
+#include "journal/follow.h"
+#include "journal/record.h"
+#include "segment/store.h"
+
+#include <stdatomic.h>
+
+#include <vibemq/log.h>
+
+/* The share, as a part of the limit. Without a disk, replicas are in memory, too. */
+#define DISK_DIVISOR   5
+#define MEMORY_DIVISOR 10
+
+/* What a stand-in needs for these while it restores them, beside payloads. */
+#define MESSAGE_BYTES      300
+#define SESSION_BYTES      400
+#define SUBSCRIPTION_BYTES 200
+
+_Atomic ReserveLevel reserve_level;
+
+static struct {
+	GMutex      lock;
+	GHashTable *queues; /* a set of record_addr(); NULL: none */
+} closed;
+
+static ReserveLevel
+find_level(int64_t share)
+{
+	int64_t bytes = vmq_counter_read(core.counters.message_bytes) +
+	                vmq_counter_read(core.counters.messages) * MESSAGE_BYTES +
+	                vmq_counter_read(core.counters.sessions) * SESSION_BYTES +
+	                vmq_counter_read(core.counters.subscriptions) * SUBSCRIPTION_BYTES;
+
+	if (bytes >= share * 7 / 4)
+		return RESERVE_OVER;
+	return bytes >= share ? RESERVE_FULL : RESERVE_FREE;
+}
+
+void
+reserve_measure(uint64_t memory_limit)
+{
+	ReserveLevel level = RESERVE_FREE;
+
+	if (memory_limit != 0 && follow_is_safe())
+		level = find_level((int64_t) memory_limit /
+		                   (segments_get_disk_bytes() != 0 ? DISK_DIVISOR : MEMORY_DIVISOR));
+	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)
+		return;
+	g_mutex_lock(&closed.lock);
+	g_clear_pointer(&closed.queues, g_hash_table_unref);
+	g_mutex_unlock(&closed.lock);
+}
+
+static guint
+hash_queue(gconstpointer key)
+{
+	uint64_t addr = *(const uint64_t *) key;
+
+	return (guint) (addr >> 24 ^ addr);
+}
+
+void
+reserve_close_queue(VmqAddr session)
+{
+	uint64_t key = record_addr(session);
+
+	g_mutex_lock(&closed.lock);
+	if (reserve_level >= RESERVE_FULL) {
+		if (closed.queues == NULL)
+			closed.queues = g_hash_table_new_full(hash_queue, g_int64_equal, g_free, NULL);
+		g_hash_table_add(closed.queues, g_memdup2(&key, sizeof(key)));
+	}
+	g_mutex_unlock(&closed.lock);
+}
+
+void
+reserve_open_queue(VmqAddr session)
+{
+	uint64_t key = record_addr(session);
+
+	g_mutex_lock(&closed.lock);
+	if (closed.queues != NULL)
+		g_hash_table_remove(closed.queues, &key);
+	g_mutex_unlock(&closed.lock);
+}
+
+static bool
+are_closed(const Matches *matches)
+{
+	bool are_all;
+
+	g_mutex_lock(&closed.lock);
+	are_all = closed.queues != NULL;
+	for (unsigned i = 0; are_all && i < matches->n; i++)
+		are_all = g_hash_table_contains(closed.queues,
+		                                &(uint64_t){record_addr(matches->items[i].addr)});
+	g_mutex_unlock(&closed.lock);
+	return are_all;
+}
+
+bool
+reserve_refuses(const VmqDraft *draft, RouteFlags flags)
+{
+	Matches matches = {0};
+	bool    is_refused;
+
+	if (draft->qos == 0 || draft->retain || draft->is_will || draft->origin != NULL ||
+	    draft->client == NULL)
+		return false;
+	router_match(core.router, draft->topic, flags, &matches);
+	is_refused = matches.n > 0 && matches.n_groups == 0 && are_closed(&matches);
+	matches_free(&matches);
+	if (!is_refused)
+		return false;
+	vmq_counter_add(core.counters.reserve_refused, 1);
+	vmq_warn_limited(10000, "publish",
+	                 "a message of client=%s for absent clients was refused: a failover needs the "
+	                 "rest of limits.memory_limit. See `vibemqctl queues`, or raise the limit",
+	                 draft->client->id);
+	return true;
+}

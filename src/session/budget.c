@@ -1,0 +1,439 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* budget.c - what all queues of a node share */
+#include "session/budget.h"
+
+#include "core/reserve.h"
+#include "run/worker.h"
+#include "segment/store.h"
+#include "session/sealed.h"
+#include "session/sealing.h"
+
+#define N_BUDGETS BUDGET_NONE
+
+/* What a tour has found is valid for so long. A debt of the disk needs longer to amount to a segment. */
+#define VALID_MS      2000
+#define DISK_VALID_MS 600000
+
+/* The pause after a tour grows with its work. */
+#define LEAST_PAUSE_MS 10
+#define STEPS_PER_MS   500
+
+/* Queues matter for memory from this part of its limit on. From the second one on they are its main use. */
+#define MATTER_DIVISOR 16
+#define MAIN_DIVISOR   4
+
+/* A smaller queue does not pay for the disk: it can stay in memory. */
+#define LEAST_DISK_BYTES (UINT64_C(16) << 20)
+
+typedef struct {
+	atomic_bool      is_wanted; /* by the next tour */
+	_Atomic uint64_t debt;      /* since the last one */
+	_Atomic uint64_t largest;
+	_Atomic int64_t  weighed_ms; /* 0: never */
+
+	/* Control. */
+	uint64_t ceiling; /* the sum of all queues up to which nothing is cut */
+	uint64_t unpaid;  /* less than a message, or than a segment */
+} Account;
+
+/* One budget in a tour. */
+typedef struct {
+	GArray  *weights; /* of uint64_t; NULL: this tour is not about it */
+	uint64_t debt, level, due;
+} Bill;
+
+typedef struct {
+	Bill     bills[N_BUDGETS];
+	uint64_t n_steps;
+	uint64_t reclaimed;
+	bool     is_cutting;
+} Tour;
+
+static Account accounts[N_BUDGETS];
+
+static struct {
+	atomic_bool is_on; /* one is under way, or the pause after it */
+	Timer       pause;
+	uint64_t    reclaimed; /* see budget_reclaim() */
+} tours;
+
+QueueLimit
+budget_get_limit(Budget budget)
+{
+	if (budget == BUDGET_NONE)
+		return (QueueLimit){0};
+	if (budget == BUDGET_MEMORY)
+		return (QueueLimit){memory_is_pressed() || reserve_level != RESERVE_OVER
+		                            ? "limits.memory_limit"
+		                            : RESERVE_NAME,
+		                    core.counters.dropped_memory};
+	return (QueueLimit){budget == BUDGET_DISK
+	                            ? "max_segment_bytes of the plugin persist"
+	                            : "limits.max_queued_messages_total or max_queued_bytes_total",
+	                    core.counters.dropped_all_queues_full};
+}
+
+/* ---- who pays ---- */
+
+static uint64_t
+weigh(const Session *session, Budget budget)
+{
+	if (budget == BUDGET_MEMORY)
+		return session->queue.bytes;
+	if (budget == BUDGET_MESSAGES)
+		return session->queue.n + sealed_count(session);
+	if (budget == BUDGET_DISK && !session->queue.has_segments)
+		return 0;
+	return session->queue.bytes + sealed_bytes(session);
+}
+
+static bool
+do_queues_use(unsigned divisor)
+{
+	return queue_get_totals().memory_bytes > core_limits()->memory_limit / divisor;
+}
+
+static bool
+goes_to_disk(const Session *session)
+{
+	return (session->queue.has_segments || session->queue.bytes >= SEALING_LEAST_BYTES) &&
+	       sealing_is_possible(session) && !sealing_has_failed(session);
+}
+
+/* Whether the session does not pay, however large it is. */
+static bool
+is_spared(const Session *session, Budget budget)
+{
+	if (budget == BUDGET_DISK) /* copies of other nodes may fill it */
+		return weigh(session, budget) < LEAST_DISK_BYTES ||
+		       queue_get_totals().bytes < segments_get_used_bytes() / MAIN_DIVISOR;
+	if (budget != BUDGET_MEMORY)
+		return false;
+	if (!do_queues_use(MATTER_DIVISOR))
+		return session->outlet != NULL || session->rare->keeper != NULL ||
+		       sealing_is_possible(session);
+	return goes_to_disk(session) && !memory_is_overdrawn();
+}
+
+/* 0: it has no limit of this kind. */
+static uint64_t
+get_total_limit(Budget budget)
+{
+	if (budget == BUDGET_MESSAGES)
+		return core_limits()->max_queued_messages_total;
+	return budget == BUDGET_BYTES ? core_limits()->max_queued_bytes_total : 0;
+}
+
+static bool
+is_used_up(const Session *session, Budget budget, size_t size)
+{
+	if (budget == BUDGET_MEMORY)
+		return memory_is_exhausted();
+	if (budget == BUDGET_DISK)
+		return session->queue.has_segments && segments_are_tight();
+
+	uint64_t most = get_total_limit(budget);
+
+	return most != 0 && (budget == BUDGET_MESSAGES ? queue_get_totals().n + 1
+	                                               : queue_get_totals().bytes + size) > most;
+}
+
+/* The largest queue stops growing before memory is short: otherwise not even its own client could connect. */
+static bool
+is_memory_scarce(void)
+{
+	return (memory_is_pressed() && do_queues_use(MAIN_DIVISOR)) ||
+	       (reserve_level == RESERVE_OVER && do_queues_use(MATTER_DIVISOR));
+}
+
+static bool
+is_recent(const Account *account, int64_t valid_ms)
+{
+	return account->weighed_ms != 0 && vmq_now_ms() - account->weighed_ms < valid_ms;
+}
+
+/* A connected client gets the benefit of the doubt: if its queue stays, the next tour cuts it. */
+static bool
+is_largest(const Session *session, Budget budget)
+{
+	uint64_t largest = accounts[budget].largest, weight = weigh(session, budget);
+
+	return is_recent(&accounts[budget], VALID_MS) && weight >= largest - largest / 8 &&
+	       (session->outlet == NULL || session->n_dropped > 0 || budget == BUDGET_DISK ||
+	        (budget == BUDGET_MEMORY && weight > MEMORY_SHORT_BYTES));
+}
+
+/* ---- a tour ---- */
+
+static void
+tour_free(void *data)
+{
+	Tour *tour = data;
+
+	for (Budget budget = 0; budget < N_BUDGETS; budget++)
+		g_clear_pointer(&tour->bills[budget].weights, g_array_unref);
+	g_free(tour);
+}
+
+static void
+weigh_for(Tour *tour, Session *session)
+{
+	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
+		uint64_t weight = weigh(session, budget);
+
+		if (tour->bills[budget].weights != NULL && weight > 0)
+			g_array_append_val(tour->bills[budget].weights, weight);
+	}
+	if (tour->bills[BUDGET_MEMORY].weights != NULL && sealing_hurry(session) > 0)
+		tour->n_steps += session->queue.n;
+}
+
+/* The weight of what the session would lose next, roughly. Its own weight is not 0. */
+static uint64_t
+weigh_piece(const Session *session, Budget budget)
+{
+	if (budget == BUDGET_DISK)
+		return ((const Segment *) sealed_list(session)->data)->bytes;
+	return weigh(session, budget) /
+	       (budget == BUDGET_MEMORY ? session->queue.n : weigh(session, BUDGET_MESSAGES));
+}
+
+static void
+cut(Session *session, Budget budget, Bill *bill)
+{
+	bool     is_oldest = session_limits_fast(session)->drop_policy == DROP_OLDEST;
+	uint64_t weight;
+
+	while ((weight = weigh(session, budget)) > bill->level && !is_spared(session, budget) &&
+	       bill->due >= weigh_piece(session, budget)) {
+		QueueLimit limit = budget_get_limit(budget);
+
+		if (budget == BUDGET_DISK)
+			drops_take_segment(session, is_oldest, limit);
+		else if (budget == BUDGET_MEMORY && session->queue.has_segments)
+			drops_take_from_memory(session, limit);
+		else if (is_oldest)
+			drops_take_oldest(session, limit);
+		else
+			drops_take_newest(session, limit);
+		bill->due -= MIN(bill->due, weight - weigh(session, budget));
+	}
+}
+
+static void
+cut_for(Tour *tour, Session *session)
+{
+	uint32_t n_dropped = session->n_dropped;
+
+	for (Budget budget = 0; budget < N_BUDGETS; budget++)
+		if (tour->bills[budget].due > 0)
+			cut(session, budget, &tour->bills[budget]);
+	if (session->n_dropped == n_dropped)
+		return;
+	session_wake(session);
+	drops_disconnect(session);
+}
+
+static void on_visited(void *data);
+
+static void
+visit(void *data)
+{
+	Tour        *tour = data;
+	const Slots *slots = worker_slots(worker_here());
+	unsigned     next = vmq_worker_here() + 1;
+
+	tour->n_steps += slots->n_slots;
+	for (uint32_t i = 0; i < slots->n_slots; i++) {
+		Session *session = slots->slots[i].owner;
+
+		if (session == NULL || slots->slots[i].kind != &session_sink_ops ||
+		    queue_is_empty(&session->queue) || session->left != NULL)
+			continue;
+		if (tour->is_cutting)
+			cut_for(tour, session);
+		else
+			weigh_for(tour, session);
+	}
+	vmq_invoke(next % vmq_workers(), next < vmq_workers() ? visit : on_visited, tour, tour_free);
+}
+
+static uint64_t
+sum_above(const GArray *weights, uint64_t level)
+{
+	uint64_t sum = 0;
+
+	for (guint i = 0; i < weights->len; i++)
+		sum += MAX(g_array_index(weights, uint64_t, i), level) - level;
+	return sum;
+}
+
+/* The highest level above which the queues have `due`. If that is 0, the weight of the largest. */
+static uint64_t
+find_level(const GArray *weights, uint64_t due)
+{
+	uint64_t low = 0, high = 0;
+
+	for (guint i = 0; i < weights->len; i++)
+		high = MAX(high, g_array_index(weights, uint64_t, i));
+	while (due > 0 && low < high) {
+		uint64_t middle = high - (high - low) / 2;
+
+		if (sum_above(weights, middle) >= due)
+			low = middle;
+		else
+			high = middle - 1;
+	}
+	return high;
+}
+
+static void
+reckon(Budget budget, Bill *bill, uint64_t reclaimed)
+{
+	Account *account = &accounts[budget];
+	uint64_t sum = sum_above(bill->weights, 0);
+
+	if (!is_recent(account, budget == BUDGET_DISK ? DISK_VALID_MS : VALID_MS))
+		account->ceiling = account->unpaid = 0;
+
+	/* The weights may include debts that were made during this tour. The next one collects these. */
+	uint64_t debt = bill->debt + account->unpaid, all_debt = debt + account->debt;
+
+	account->ceiling = MAX(account->ceiling, get_total_limit(budget));
+	account->ceiling = MAX(account->ceiling, sum - MIN(sum, all_debt));
+	if (reclaimed > 0)
+		account->ceiling = sum - MIN(sum, reclaimed);
+	bill->due = MIN(debt + reclaimed, sum - MIN(sum, account->ceiling));
+	bill->level = find_level(bill->weights, bill->due);
+	account->largest = bill->level;
+	account->weighed_ms = vmq_now_ms();
+}
+
+static void on_pause(Timer *timer);
+
+static void
+on_visited(void *data)
+{
+	Tour *tour = data;
+	bool  is_due = false;
+
+	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
+		Bill *bill = &tour->bills[budget];
+
+		if (bill->weights == NULL)
+			continue;
+		if (!tour->is_cutting)
+			reckon(budget, bill, budget == BUDGET_MEMORY ? tour->reclaimed : 0);
+		accounts[budget].unpaid = bill->due;
+		is_due |= bill->due > 0;
+	}
+	if (is_due && !tour->is_cutting) {
+		tour->is_cutting = true;
+		vmq_invoke(0, visit, tour, tour_free);
+		return;
+	}
+	tours.pause.func = on_pause;
+	worker_set_timer(worker_here(), &tours.pause,
+	                 vmq_now_ms() + LEAST_PAUSE_MS +
+	                         (int64_t) MIN(tour->n_steps / STEPS_PER_MS, VALID_MS / 2));
+	tour_free(tour);
+}
+
+static void
+begin_tour(void *unused)
+{
+	Tour *tour = g_new0(Tour, 1);
+
+	(void) unused;
+	for (Budget budget = 0; budget < N_BUDGETS; budget++)
+		if (atomic_exchange(&accounts[budget].is_wanted, false))
+			tour->bills[budget] = (Bill){g_array_new(FALSE, FALSE, sizeof(uint64_t)),
+			                             .debt = atomic_exchange(&accounts[budget].debt, 0)};
+	tour->reclaimed = tours.reclaimed;
+	tours.reclaimed = 0;
+	if (!memory_is_exhausted()) /* the debt is forgiven */
+		tour->bills[BUDGET_MEMORY].debt = accounts[BUDGET_MEMORY].unpaid = 0;
+	visit(tour);
+}
+
+static void
+want_tour(Budget budget)
+{
+	if (!accounts[budget].is_wanted)
+		accounts[budget].is_wanted = true;
+	if (!tours.is_on && !atomic_exchange(&tours.is_on, true))
+		vmq_invoke(0, begin_tour, NULL, NULL);
+}
+
+static void
+on_pause(Timer *timer)
+{
+	(void) timer;
+	tours.is_on = false;
+	for (Budget budget = 0; budget < N_BUDGETS; budget++)
+		if (accounts[budget].is_wanted)
+			want_tour(budget);
+}
+
+/* ---- new messages ---- */
+
+static bool
+is_all_free(const Session *session, size_t size)
+{
+	return reserve_level == RESERVE_FREE && !memory_is_pressed() &&
+	       !queue_is_total_exceeded(core_limits(), size) && !is_used_up(session, BUDGET_DISK, size);
+}
+
+Budget
+budget_find_exceeded(const Session *session, size_t size)
+{
+	if (G_LIKELY(is_all_free(session, size)))
+		return BUDGET_NONE;
+	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
+		if (!is_used_up(session, budget, size) &&
+		    !(budget == BUDGET_MEMORY && is_memory_scarce()))
+			continue;
+		want_tour(budget);
+		if (is_largest(session, budget) && !is_spared(session, budget))
+			return budget;
+	}
+	return BUDGET_NONE;
+}
+
+/* Whether its publishers had better be refused, because no other node could take more of it over. */
+static bool
+is_burden(const Session *session)
+{
+	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
+	       session_limits_fast(session)->drop_policy != DROP_OLDEST && !goes_to_disk(session) &&
+	       (session->queue.bytes >= SEALING_LEAST_BYTES || reserve_level == RESERVE_OVER);
+}
+
+void
+budget_charge(const Session *session, size_t size)
+{
+	if (G_LIKELY(is_all_free(session, size)))
+		return;
+	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
+		if (!is_used_up(session, budget, size) ||
+		    (budget == BUDGET_MEMORY && is_spared(session, budget)))
+			continue;
+		accounts[budget].debt += budget == BUDGET_MESSAGES ? 1 : size;
+		want_tour(budget);
+	}
+	if (memory_is_pressed() && goes_to_disk(session))
+		want_tour(BUDGET_MEMORY);
+	if (is_burden(session))
+		reserve_close_queue(session->addr);
+}
+
+bool
+budget_reclaim(uint64_t bytes, bool may_drop)
+{
+	bool is_cause = do_queues_use(MATTER_DIVISOR) && queue_get_totals().memory_bytes >= bytes;
+
+	if (is_cause && may_drop)
+		tours.reclaimed = bytes;
+	want_tour(BUDGET_MEMORY);
+	return is_cause;
+}

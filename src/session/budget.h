@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * budget.h - what all queues of a node share: memory, the disk, and the two limits with _total
+ *
+ * When a budget is used up, the largest queue pays. It takes no more messages. A smaller queue still does, which
+ * is a *debt*. A *tour* then visits each worker twice: it weighs the queues, and cuts the largest ones down to one
+ * level. It cuts no more than the debt, and only as far as the queues together have grown. So a message that is soon
+ * delivered costs nothing, and neither does a session that arrives or a limit that is lowered.
+ *
+ * Threads: the worker of the session.
+ */
+#pragma once
+
+#include "session/drops.h"
+
+typedef enum { BUDGET_MEMORY, BUDGET_MESSAGES, BUDGET_BYTES, BUDGET_DISK, BUDGET_NONE } Budget;
+
+/* The budget that the session would have to pay for if it queued `size` more bytes. */
+Budget budget_find_exceeded(const Session *session, size_t size);
+
+QueueLimit budget_get_limit(Budget budget);
+
+/* The session is about to queue `size` more bytes, and has not paid for them. */
+void budget_charge(const Session *session, size_t size);
+
+/*
+ * Memory is short by `bytes`. Queues are sealed, and with `may_drop` the largest of the others are cut. Returns
+ * false if queues are not the cause. Threads: control.
+ */
+bool budget_reclaim(uint64_t bytes, bool may_drop);

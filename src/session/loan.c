@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* loan.c - large messages that moving sessions share */
+#include "session/loan.h"
+
+#include "core/durable.h"
+#include "run/worker.h"
+
+#include <vibemq/log.h>
+
+/* ---- the old node ---- */
+
+static _Thread_local struct {
+	VmqLendFunc func;
+	void       *data;
+} lender;
+
+static uint64_t
+ask_lender(VmqMsg *msg)
+{
+	return msg->payload_size >= MSG_LARGE_BYTES ? lender.func(msg, lender.data) : 0;
+}
+
+static bool
+is_pending(const Delivery *delivery)
+{
+	return delivery->msg != NULL && delivery->qos > 0 &&
+	       ask_lender(delivery->msg) == VMQ_LOAN_PENDING;
+}
+
+static uint64_t
+find_number(VmqMsg *msg)
+{
+	uint64_t loan = ask_lender(msg);
+
+	return loan != VMQ_LOAN_PENDING ? loan : 0;
+}
+
+bool
+vmq_session_lend(VmqAddr session, VmqLendFunc func, void *data)
+{
+	Session *self = session_find_at(session);
+	bool     waits = false;
+	uint32_t i = 0;
+
+	lender.func = func;
+	lender.data = data;
+	for (const InFlight *flight; (flight = window_next(&self->window, &i)) != NULL;)
+		waits |= is_pending(&flight->delivery);
+	for (i = 0; i < self->queue.n; i++)
+		waits |= is_pending(queue_peek(&self->queue, i));
+	durable_find_loan = waits ? NULL : find_number;
+	return !waits;
+}
+
+void
+loan_end_lending(void)
+{
+	durable_find_loan = NULL;
+}
+
+/* As the only message of a session, so that the other node reads it as it reads all others. */
+void
+vmq_loan_pack(VmqMsg *msg, VmqRecordsFunc each, void *data)
+{
+	VmqAddr nobody = {.slot = 1, .generation = 1};
+	Buf     records = {0};
+
+	journal_copy_to(&records);
+	journal_write(&(Record){.type = RECORD_SESSION,
+	                        .session = record_addr(nobody),
+	                        .client_id = vmq_bytes("-")});
+	durable_receive(nobody, msg, &(VmqGrant){0}, msg->qos, false);
+	journal_copy_to(NULL);
+	each(buf_bytes(&records), data);
+	buf_free(&records);
+}
+
+/* ---- the new node ---- */
+
+static struct {
+	GMutex      lock;
+	GHashTable *messages;    /* the number of a loan -> VmqMsg; NULL: there are none */
+	GHashTable *counts;      /* VmqMsg -> how many of these have it; likewise */
+	atomic_bool are_written; /* control has handed over the unit with the latest one */
+	TurnTask    note_written;
+} held;
+
+/* With the lock. Returns the new count. */
+static int
+count_holds(const VmqMsg *msg, int step)
+{
+	int n = GPOINTER_TO_INT(g_hash_table_lookup(held.counts, msg)) + step;
+
+	if (n > 0)
+		g_hash_table_insert(held.counts, (void *) msg, GINT_TO_POINTER(n));
+	else
+		g_hash_table_remove(held.counts, msg);
+	return n;
+}
+
+/* Two nodes may lend each other the same message, and neither loan must keep the other alive. */
+bool
+vmq_msg_is_shared(const VmqMsg *msg)
+{
+	int n_holds;
+
+	g_mutex_lock(&held.lock);
+	n_holds = held.counts != NULL ? count_holds(msg, 0) : 0;
+	g_mutex_unlock(&held.lock);
+	return g_atomic_int_get(&msg->refs) > 1 + 2 * n_holds;
+}
+
+GPtrArray *
+vmq_loan_find_by_size(size_t size)
+{
+	return msg_find_listed(size);
+}
+
+VmqMsg *
+vmq_loan_unpack(VmqBytes records)
+{
+	const ImageSession *stored;
+	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
+	VmqMsg             *msg = NULL;
+
+	if (image == NULL)
+		return NULL;
+	if (stored->waiting.length == 1)
+		msg = vmq_msg_ref(((ImageDelivery *) stored->waiting.head->data)->message->object);
+	session_free_records(image);
+	return msg;
+}
+
+static void
+on_written(TurnTask *task)
+{
+	(void) task;
+	held.are_written = true;
+}
+
+void
+vmq_loan_hold(uint64_t loan, VmqMsg *msg)
+{
+	msg_list(msg);
+	held.are_written = false;
+	held.note_written.run = on_written;
+	worker_at_turn_end(worker_here(), TURN_POST, &held.note_written);
+	g_mutex_lock(&held.lock);
+	if (held.messages == NULL) {
+		held.counts = g_hash_table_new(NULL, NULL);
+		held.messages = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free,
+		                                      (GDestroyNotify) vmq_msg_unref);
+	}
+	count_holds(msg, 1);
+	g_hash_table_insert(held.messages, g_memdup2(&loan, sizeof(loan)), vmq_msg_ref(msg));
+	g_mutex_unlock(&held.lock);
+}
+
+void
+vmq_loan_release(uint64_t loan)
+{
+	g_mutex_lock(&held.lock);
+	if (held.messages != NULL) {
+		count_holds(g_hash_table_lookup(held.messages, &loan), -1);
+		g_hash_table_remove(held.messages, &loan);
+		if (g_hash_table_size(held.messages) == 0) {
+			g_clear_pointer(&held.messages, g_hash_table_unref);
+			g_clear_pointer(&held.counts, g_hash_table_unref);
+		}
+	}
+	g_mutex_unlock(&held.lock);
+}
+
+static uint64_t
+get_number(const ImageDelivery *stored)
+{
+	const ImageMessage *message = stored->message;
+
+	if (message == NULL || ((const VmqMsg *) message->object)->payload_size > 0)
+		return 0;
+	return image_read(message->record).packet_id;
+}
+
+static VmqMsg *
+find_held(uint64_t loan)
+{
+	VmqMsg *msg;
+
+	g_mutex_lock(&held.lock);
+	msg = held.messages != NULL ? g_hash_table_lookup(held.messages, &loan) : NULL;
+	if (msg != NULL)
+		vmq_msg_ref(msg);
+	g_mutex_unlock(&held.lock);
+	if (msg == NULL)
+		vmq_warn_limited(10000, "session",
+		                 "a large message of a session from another node is lost: it was sent "
+		                 "ahead, but the journal here does not have it any more");
+	return msg;
+}
+
+VmqMsg *
+loan_copy(const VmqMsg *msg)
+{
+	VmqDraft draft = {.topic = msg_topic(msg),
+	                  .payload = msg_payload(msg),
+	                  .properties = msg_properties(msg),
+	                  .expiry_s = VMQ_NO_EXPIRY,
+	                  .qos = msg->qos,
+	                  .retain = msg->retain,
+	                  .origin = msg_origin(msg),
+	                  .stamp = msg->stamp,
+	                  .publisher = msg->publisher};
+	VmqMsg  *copy = msg_freeze(&draft, 0);
+
+	copy->expires_ms = msg->expires_ms;
+	copy->sender = msg->sender;
+	return copy;
+}
+
+void
+loan_resolve(Session *session, const ImageDelivery *stored, bool is_shared, LoanAdd add)
+{
+	uint64_t loan = get_number(stored);
+
+	if (loan == 0) {
+		add(session, stored);
+		return;
+	}
+
+	g_autoptr(VmqMsg) lent = find_held(loan);
+
+	if (lent == NULL)
+		return;
+
+	g_autoptr(VmqMsg) msg = is_shared ? vmq_msg_ref(lent) : loan_copy(lent);
+	void *without_payload = stored->message->object;
+
+	if (is_shared && journal_is_open() && held.are_written)
+		durable_copy(msg); /* then its content is not written again */
+	stored->message->object = msg;
+	add(session, stored);
+	stored->message->object = without_payload;
+}
