@@ -14,7 +14,9 @@
 #include "gossip/udp.h"
 #include "link/protection.h"
 #include "map_commands.h"
+#include "migration/borrower.h"
 #include "migration/handover.h"
+#include "migration/lender.h"
 #include "migration/peer_moves.h"
 #include "options.h"
 #include "ownership/peer_claims.h"
@@ -554,6 +556,7 @@ cluster_exit(void *data)
 	entries_free(cluster->entries);
 	takeover_free(cluster->takeover);
 	moves_free(cluster->moves);
+	lender_stop();
 	confirm_free(cluster->confirm);
 	interest_free(cluster->interest);
 	groups_free(cluster->groups);
@@ -595,6 +598,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 		map_commands_add(cluster);
 	cluster->takeover = takeover_new(cluster);
 	cluster->moves = moves_new(cluster, &peer_moves_ops);
+	lender_start(cluster, peer_tell_of_loan);
 	peer_claims_observe(cluster->observers, cluster->takeover);
 	peer_presence_observe(cluster);
 	peer_moves_observe(cluster->observers, cluster->moves);
@@ -670,6 +674,9 @@ on_restore(void *data, const VmqKeptSink *kept)
 		return;
 	if (kept->client_id != NULL || g_str_equal(kept->name, MOVES_LEDGER_NAME))
 		moves_restore(cluster->moves, kept);
+	else if (g_str_has_prefix(kept->name, BORROWER_SINK_PREFIX))
+		peer_restore_loans(peer_find_or_add(cluster, kept->name + strlen(BORROWER_SINK_PREFIX)),
+		                   kept);
 	else if (g_str_has_prefix(kept->name, PEER_SINK_PREFIX))
 		peer_restore(peer_find_or_add(cluster, kept->name + strlen(PEER_SINK_PREFIX)),
 		             kept);
@@ -703,6 +710,8 @@ on_started(void *data)
 	restart_remember(cluster);
 	if (cluster->move_sessions)
 		cluster_add_capability(cluster, CLUSTER_CAP_MOVES);
+	if (cluster->has_map)
+		cluster_add_capability(cluster, LENDER_CAP);
 	directory_apply(cluster);
 	groups_start(cluster->groups);
 	early_start(cluster->early);

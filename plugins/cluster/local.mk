@@ -78,6 +78,9 @@ cluster_la_SOURCES = \
 	plugins/cluster/migration/moves_priv.h \
 	plugins/cluster/migration/moves_restart.c \
 	plugins/cluster/migration/passes.c plugins/cluster/migration/passes.h \
+	plugins/cluster/migration/borrower.c plugins/cluster/migration/borrower.h \
+	plugins/cluster/migration/likeness.c plugins/cluster/migration/likeness.h \
+	plugins/cluster/migration/lender.c plugins/cluster/migration/lender.h \
 	plugins/cluster/migration/peer_moves.c plugins/cluster/migration/peer_moves.h \
 	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper.h \
 	plugins/cluster/replication/keeper_memory.c plugins/cluster/replication/keeper_priv.h \

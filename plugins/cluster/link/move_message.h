@@ -26,6 +26,11 @@ typedef enum {
 	MOVE_OVER,      /* old to new, the answer to ARRIVED: it does not have this move any more */
 	MOVE_FORWARD,   /* a journal that drains to an heir: a message for a node without a map */
 	MOVE_LET_GO,    /* new to old: the move goes on, but the session does not wait for it */
+	MOVE_LOAN,      /* old to new: a large message that sessions name by `number` from now on */
+	MOVE_HOLDING,   /* new to old, a batch: it holds these loans */
+	MOVE_RELEASE,   /* the answer, a batch: no session names these any more */
+	MOVE_OFFER,     /* old to new, before LOAN: what the message is like; `claim` is its expiry */
+	MOVE_FOUND,     /* the answer: it holds one of its own as this loan; with MOVE_NONE: send it */
 } MoveType;
 
 typedef enum {

@@ -91,6 +91,9 @@ struct Move {
 	int64_t           timeout_ms;                   /* how long a client that connects waits */
 	int64_t           made_ms;
 
+	/* On the old node: whether the large messages of the session have gone ahead. NULL: none do. */
+	bool (*lend)(Move *move);
+
 	/* move_leave() reports whether the session exists, but does not send it. */
 	bool must_stay;
 
@@ -146,6 +149,7 @@ struct Move {
 	int64_t   begin_ms, linger_ms;
 	bool      is_expecting; /* it knows all nodes that set marks */
 	bool      is_named;     /* on the old node: the new one knows which client it is */
+	bool      has_asked_for_loans;
 
 	/* On the new node. */
 	uint64_t n_held;        /* messages that have had to wait for the old node, ever */

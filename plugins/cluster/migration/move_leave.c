@@ -146,13 +146,14 @@ on_old_end(void *data)
 static bool
 has_room(void *data, size_t bytes)
 {
-	const Move *move = data;
-	SpoolLoad  *load = move->load;
+	Move      *move = data;
+	SpoolLoad *load = move->load;
 
 	if (move->must_stay || move->is_cancelled)
 		return false;
 	return g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) <
-	       (bytes > SMALL_BYTES ? MAX_WAITING_KIB : MAX_SMALL_WAITING_KIB);
+	               (bytes > SMALL_BYTES ? MAX_WAITING_KIB : MAX_SMALL_WAITING_KIB) &&
+	       (move->lend == NULL || move->lend(move));
 }
 
 static const VmqMoveOps old_ops = {

@@ -300,6 +300,8 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 	move->worker = vmq_client_worker(client_id);
 	move->takes_segments = move->is_agreed && !moves->cluster->has_old_member;
 	move->passes = move->is_agreed ? passes_ref(get_passes(moves, move->worker)) : NULL;
+	if (moves->ops->lend != NULL && moves->ops->takes_loans(peer))
+		move->lend = moves->ops->lend;
 	move->client_id = g_strdup(client_id);
 	move->mount = g_strdup(mount);
 	move->name = key_of(move->number, move->other);

@@ -20,6 +20,8 @@
 #include "relay/shared.h"
 #include "relay/spool.h"
 
+struct Move;
+
 /* How peers are reached. `peer` is a Peer. */
 typedef struct {
 	const char *(*get_key)(const void *peer); /* in cluster->peers */
@@ -66,6 +68,10 @@ typedef struct {
 
 	/* Whether a stand-in writes the peer's journal. The function may be NULL. */
 	bool (*is_stand_in)(const void *peer);
+
+	/* Move.lend; the function may be NULL. */
+	bool (*lend)(struct Move *move);
+	bool (*takes_loans)(const void *peer);
 
 	/* Some claims can be answered. */
 	void (*on_answers)(Cluster *cluster);

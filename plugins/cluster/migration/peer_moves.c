@@ -2,6 +2,8 @@
 /* peer_moves.c - another node: sessions move to it and come from it */
 #include "migration/peer_moves.h"
 
+#include "migration/borrower.h"
+#include "migration/lender.h"
 #include "ownership/peer_claims.h"
 #include "ownership/takeover.h"
 
@@ -12,6 +14,8 @@ struct PeerMoves {
 	bool    is_stopping; /* it has said so: it takes no sessions */
 	bool    sends_none;  /* this node stops, and no session comes from the peer any more */
 	int64_t answered_ms; /* when it last said whether any does; 0: it was not asked */
+
+	Borrower *borrower; /* NULL: the peer has lent nothing */
 };
 
 /* ---- functions for moves.h ---- */
@@ -210,6 +214,12 @@ is_stand_in(const void *peer)
 	return peer_is_listed(peer) && peer_is_stand_in(peer);
 }
 
+static bool
+takes_loans(const void *peer)
+{
+	return lender_serves(peer);
+}
+
 static void
 on_answers(Cluster *cluster)
 {
@@ -232,6 +242,8 @@ const MovesOps peer_moves_ops = {
 	.find_former = find_former,
 	.take_back = take_back,
 	.is_stand_in = is_stand_in,
+	.lend = lender_lend,
+	.takes_loans = takes_loans,
 	.on_answers = on_answers,
 };
 
@@ -313,6 +325,109 @@ hear_of_stop(Peer *peer, VmqBytes payload)
 	return true;
 }
 
+/* ---- loans ---- */
+
+void
+peer_tell_of_loan(const Peer *peer, const MoveMessage *message)
+{
+	Link *link = peer_get_dialled(peer);
+
+	if (link != NULL && link_can(link, LENDER_CAP) &&
+	    link_get_unsent(link) < peer->cluster->max_unsent_bytes)
+		tell(peer, message);
+}
+
+static void
+tell_loans(const Peer *peer, MoveType type, const uint64_t *numbers, unsigned n)
+{
+	g_autoptr(VmqMsg) msg = move_message_new_batch(&(MoveMessage){.type = type}, numbers, n);
+	MoveMessage batch;
+
+	if (move_message_read(vmq_msg_get_payload(msg), &batch))
+		peer_tell_of_loan(peer, &batch);
+}
+
+static void
+ask_lender(void *peer, const uint64_t *numbers, unsigned n)
+{
+	tell_loans(peer, MOVE_HOLDING, numbers, n);
+}
+
+static Borrower *
+get_borrower(Peer *peer)
+{
+	if (peer->moves->borrower == NULL)
+		peer->moves->borrower = borrower_new(peer->key, ask_lender, peer);
+	return peer->moves->borrower;
+}
+
+void
+peer_restore_loans(Peer *peer, const VmqKeptSink *kept)
+{
+	borrower_restore(get_borrower(peer), kept);
+}
+
+/* A session that is on its way may name a loan that the lender has forgotten since. */
+static void
+answer_borrower(const Peer *peer, const MoveMessage *holding)
+{
+	g_autoptr(GArray) numbers = move_message_get_numbers(holding);
+
+	for (guint i = numbers->len; i-- > 0;)
+		if (lender_uses(g_array_index(numbers, uint64_t, i)))
+			g_array_remove_index_fast(numbers, i);
+	if (numbers->len > 0 && !sends_sessions(peer))
+		tell_loans(peer, MOVE_RELEASE, &g_array_index(numbers, uint64_t, 0),
+		           MIN(numbers->len, MOVE_MAX_BATCH));
+}
+
+static void
+answer_offer(Peer *peer, const MoveMessage *offer)
+{
+	OfferResult result = borrower_consider(get_borrower(peer), offer);
+
+	if (result != OFFER_PENDING)
+		peer_tell_of_loan(peer, &(MoveMessage){.type = MOVE_FOUND,
+		                                       .flags = result == OFFER_HELD ? 0 : MOVE_NONE,
+		                                       .number = offer->number});
+}
+
+static void
+release_loans(const Peer *peer, const MoveMessage *release)
+{
+	g_autoptr(GArray) numbers = move_message_get_numbers(release);
+
+	if (peer->moves->borrower == NULL)
+		return;
+	for (guint i = 0; i < numbers->len; i++)
+		borrower_release(peer->moves->borrower, g_array_index(numbers, uint64_t, i));
+	if (borrower_is_empty(peer->moves->borrower))
+		g_clear_pointer(&peer->moves->borrower, borrower_free);
+}
+
+/* Returns false if this is another message. */
+static bool
+hear_of_loans(Peer *peer, VmqBytes payload)
+{
+	MoveMessage message;
+
+	if (!move_message_read(payload, &message))
+		return false;
+	if (message.type == MOVE_LOAN)
+		borrower_take(get_borrower(peer), message.number, message.records);
+	else if (message.type == MOVE_OFFER)
+		answer_offer(peer, &message);
+	else if (message.type == MOVE_FOUND)
+		lender_take_answer(&message);
+	else if (message.type == MOVE_HOLDING)
+		answer_borrower(peer, &message);
+	else if (message.type == MOVE_RELEASE)
+		release_loans(peer, &message);
+	else
+		return false;
+	return true;
+}
+
 /* ---- events of peers ---- */
 
 static void
@@ -331,12 +446,13 @@ static void
 on_dial_ended(Peer *peer, G_GNUC_UNUSED void *moves)
 {
 	peer->moves->sends_none = false;
+	lender_forget(peer); /* it may return with less than it has acknowledged */
 }
 
 static void
 on_move(Peer *peer, uint64_t number, VmqBytes payload, void *moves)
 {
-	if (!hear_of_stop(peer, payload))
+	if (!hear_of_stop(peer, payload) && !hear_of_loans(peer, payload))
 		moves_receive(moves, peer, number, payload);
 }
 
@@ -366,6 +482,8 @@ on_expected(Peer *peer, void *moves)
 static void
 on_freed(Peer *peer, void *moves)
 {
+	lender_forget(peer);
+	g_clear_pointer(&peer->moves->borrower, borrower_free);
 	if (peer->cluster->has_map && !peer->cluster->stopping)
 		moves_forget(moves, peer);
 }

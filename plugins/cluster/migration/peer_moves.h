@@ -27,3 +27,8 @@ bool peer_may_send_sessions(Peer *peer);
 
 /* Whether a spool has records of a session whose move has ended here, and with it the use of its segments. */
 bool peers_keep_forgotten_session(const Cluster *cluster);
+
+/* After a restart: the sink with the loans of the peer (borrower.h). */
+void peer_restore_loans(Peer *peer, const VmqKeptSink *kept);
+
+void peer_tell_of_loan(const Peer *peer, const MoveMessage *message); /* a LenderTell */
