@@ -79,6 +79,38 @@ groups:
           summary: "{{ $labels.instance }} drops messages"
           description: "Clients read too slowly, or are away for too long. \"vibemqctl --sort dropped clients\" names them."
 
+      - alert: VibemqQueueFillsUp
+        expr: predict_linear(vibemq_queue_full_percent[10m], 3600) > 100 and vibemq_queue_full_percent > 20
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue {{ $labels.queue }} at {{ $labels.instance }} will be full within an hour"
+          description: "Then messages are dropped. Bring its consumer back, or raise its limit; see \"vibemqctl queues\"."
+
+      - alert: VibemqQueuesHalfFull
+        expr: vibemq_queues_half_full > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has queues that are more than half full"
+          description: "A full queue drops messages. \"vibemqctl queues --by full\" names them."
+
+      - alert: VibemqSegmentsNearLimit
+        expr: vibemq_persist_segment_bytes / (vibemq_persist_segment_limit_bytes > 0) > 0.7
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queues take {{ $value | humanizePercentage }} of their room on the disk of {{ $labels.instance }}"
+          description: "Near the limit, the largest queue loses messages. \"vibemqctl queues\" names it."
+
+      - alert: VibemqExportLags
+        expr: vibemq_export_lag_seconds > 300 or vibemq_export_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The export {{ $labels.export }} at {{ $labels.instance }} fails or falls behind"
+          description: "Its messages wait in its queue. \"vibemqctl exports\" shows the last error."
+
       - alert: VibemqMemoryNearLimit
         expr: vibemq_memory_bytes / vibemq_memory_limit_bytes > 0.9
         for: 5m

@@ -6,7 +6,8 @@
 #include <vibemq/hash.h>
 #include <vibemq/metrics.h>
 
-const char *const metrics_commands[] = {"status", "listeners", "peers", "bridges", "groups", NULL};
+const char *const metrics_commands[] = {"status", "listeners",   "peers",   "bridges",
+                                        "groups", "queues-here", "exports", NULL};
 
 /* A series for each line of a type. */
 typedef struct {
@@ -45,6 +46,20 @@ static const Series all_series[] = {
          "backlog", NULL},
 	{"vibemq_bridge_refused_filters", "Subscriptions that the other broker refuses", "bridge",
          "bridge", "refused_filters", NULL},
+	{"vibemq_export_up", "Whether this node runs the export, and its target takes messages",
+         "export", "export", "state", "running"},
+	{"vibemq_export_failing", "Whether the export waits to try its target again", "export",
+         "export", "state", "retrying"},
+	{"vibemq_export_backlog_messages", "Messages that the target has not confirmed", "export",
+         "export", "backlog", NULL},
+	{"vibemq_export_lag_seconds", "The age of the oldest of them", "export", "export", "lag_s",
+         NULL},
+	{"vibemq_export_error_age_seconds", "The time since the last error of the export", "export",
+         "export", "error_ago_s", NULL},
+	{"vibemq_export_sent_total", "Messages that the target has taken from this node", "export",
+         "export", "exported", NULL},
+	{"vibemq_export_rejected_total", "Messages of the export that became dead letters",
+         "export", "export", "dead_letters", NULL},
 };
 
 static void
@@ -92,7 +107,8 @@ get_value(const Series *series, JsonObject *line)
 static void
 put_series(GString *out, const Series *series, JsonArray *lines)
 {
-	put_head(out, series->name, series->help, "gauge");
+	put_head(out, series->name, series->help,
+	         g_str_has_suffix(series->name, "_total") ? "counter" : "gauge");
 	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
 		JsonObject *line = json_array_get_object_element(lines, i);
 
@@ -154,6 +170,70 @@ put_group_series(GString *out, const Series *series, JsonArray *lines)
 	while (g_hash_table_iter_next(&iter, &key, &value))
 		g_string_append_printf(out, "%s%s %" G_GINT64_FORMAT "\n", series->name,
 		                       (char *) key, *(int64_t *) value);
+}
+
+/* Each worker has a line with the totals of its queues. */
+static const Series total_series[] = {
+	{"vibemq_queues", "Queues that have messages", "all_queues", NULL, "queues", NULL},
+	{"vibemq_queues_half_full", "Queues that are more than half full", "all_queues", NULL,
+         "half_full", NULL},
+	{"vibemq_queues_stuck", "Queues whose next segment cannot be read", "all_queues", NULL,
+         "stuck", NULL},
+	{"vibemq_queued_messages", "Messages in all queues, in memory and in segments",
+         "all_queues", NULL, "messages", NULL},
+	{"vibemq_queued_bytes", "Their size before compression", "all_queues", NULL, "size_bytes",
+         NULL},
+};
+
+static void
+put_total(GString *out, const Series *series, JsonArray *lines)
+{
+	int64_t sum = 0;
+
+	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
+		JsonObject *line = json_array_get_object_element(lines, i);
+
+		if (g_str_equal(json_object_get_string_member(line, "type"), series->type))
+			sum += get_value(series, line);
+	}
+	put_counter(series->name, series->help, sum, out);
+}
+
+/* Shorter queues come and go, and each would leave its series in Prometheus. */
+#define QUEUE_LEAST_MESSAGES 1000
+#define QUEUE_LEAST_BYTES    1000000
+
+static const Series queue_series[] = {
+	{"vibemq_queue_messages", "Messages in one of the largest queues", "queue", NULL,
+         "messages", NULL},
+	{"vibemq_queue_bytes", "Their size before compression", "queue", NULL, "size_bytes", NULL},
+	{"vibemq_queue_age_seconds", "The age of the oldest of them", "queue", NULL, "oldest_s",
+         NULL},
+	{"vibemq_queue_full_percent", "How much of its limit the queue uses", "queue", NULL,
+         "percent_full", NULL},
+};
+
+static void
+put_queue_series(GString *out, const Series *series, JsonArray *lines)
+{
+	static const char *const labels[] = {"queue", "kind", "mount_point"};
+
+	put_head(out, series->name, series->help, "gauge");
+	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
+		JsonObject *line = json_array_get_object_element(lines, i);
+
+		if (!g_str_equal(json_object_get_string_member(line, "type"), series->type) ||
+		    !json_object_has_member(line, series->member) ||
+		    (json_object_get_int_member(line, "messages") < QUEUE_LEAST_MESSAGES &&
+		     json_object_get_int_member(line, "size_bytes") < QUEUE_LEAST_BYTES))
+			continue;
+		g_string_append(out, series->name);
+		for (size_t k = 0; k < G_N_ELEMENTS(labels); k++)
+			if (json_object_has_member(line, labels[k]))
+				put_label(out, labels[k],
+				          json_object_get_string_member(line, labels[k]));
+		g_string_append_printf(out, " %" G_GINT64_FORMAT "\n", get_value(series, line));
+	}
 }
 
 static void
@@ -225,6 +305,10 @@ metrics_print(JsonArray *lines)
 		put_series(out, &all_series[i], lines);
 	for (unsigned i = 0; i < G_N_ELEMENTS(group_series); i++)
 		put_group_series(out, &group_series[i], lines);
+	for (unsigned i = 0; i < G_N_ELEMENTS(total_series); i++)
+		put_total(out, &total_series[i], lines);
+	for (unsigned i = 0; i < G_N_ELEMENTS(queue_series); i++)
+		put_queue_series(out, &queue_series[i], lines);
 	put_hold(out, lines);
 	put_health(out, json_array_get_object_element(lines, 0));
 	vmq_counter_foreach(put_counter, out);

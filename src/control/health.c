@@ -9,6 +9,7 @@
 #include "core/memory.h"
 #include "journal/journal.h"
 #include "net/listener.h"
+#include "session/stuck.h"
 
 typedef struct {
 	VmqHealthLevel level;
@@ -118,6 +119,22 @@ check_resources(VmqHealth *health)
 }
 
 static void
+check_queues(VmqHealth *health)
+{
+	unsigned          n;
+	const StuckQueue *one = stuck_find(&n);
+
+	if (one == NULL)
+		return;
+
+	g_autofree char *others = n > 1 ? g_strdup_printf(" (one of %u)", n) : g_strdup("");
+
+	vmq_health_report(health, VMQ_DEGRADED, "queue_stuck", one->why,
+	                  "the queue %s%s waits for a segment that cannot be read", one->name,
+	                  others);
+}
+
+static void
 clear_problem(void *data)
 {
 	Problem *problem = data;
@@ -142,6 +159,7 @@ examine(void)
 	g_array_set_clear_func(health.problems, clear_problem);
 	check_service(&health);
 	check_resources(&health);
+	check_queues(&health);
 	for (const GSList *link = checks; link != NULL; link = link->next) {
 		const Check *check = link->data;
 

@@ -12,6 +12,8 @@
 #include "control/messages.h"
 #include "control/publisher.h"
 #include "control/publishing.h"
+#include "control/queue.h"
+#include "control/queues.h"
 #include "control/rebalance.h"
 #include "control/restore.h"
 #include "control/top.h"
@@ -160,6 +162,8 @@ control_start(void)
 	vmq_commands_add(NULL, backup_commands, NULL);
 	vmq_commands_add(NULL, restore_commands, NULL);
 	vmq_commands_add(NULL, groups_commands, NULL);
+	vmq_commands_add(NULL, queues_commands, NULL);
+	vmq_commands_add(NULL, queue_commands, NULL);
 	vmq_commands_add(NULL, rebalance_commands, NULL);
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);

@@ -19,6 +19,7 @@
 #include "route/router.h"
 #include "session/inspect.h"
 #include "session/rights.h"
+#include "session/waiting.h"
 
 #include <vibemq/loop.h>
 
@@ -367,7 +368,10 @@ check_queue(VmqAnswer *answer, const Session *session, const SessionInfo *info)
 {
 	const char *limit = session_get_exceeded_limit(session);
 	const char *window_limit = session_get_window_limit(session);
+	const char *obstacle = waiting_inspect(session).obstacle;
 
+	if (obstacle != NULL)
+		put_check(answer, "segment", GRADE_BAD, "the queue is stuck: %s", obstacle);
 	if (window_limit != NULL)
 		put_check(answer, "window", limit != NULL ? GRADE_BAD : GRADE_MAYBE,
 		          "full: %u messages are not acknowledged (%s), so the queue grows",
@@ -383,6 +387,8 @@ check_queue(VmqAnswer *answer, const Session *session, const SessionInfo *info)
 	          "%u messages wait (%s: %u), and %u are not acknowledged", info->n_queued,
 	          CLIENT_LIMIT_NAME(session_limits(session), max_queued_messages),
 	          session_get_max_queued(session), info->n_in_flight);
+	if (obstacle != NULL)
+		return (Outcome){GRADE_MAYBE, "queued until that segment can be read"};
 	return (Outcome){GRADE_GOOD, info->client == NULL
 	                                     ? "queued until the client connects"
 	                                     : "queued until the client has acknowledged others"};

@@ -99,6 +99,7 @@
 	        "Messages for a shared group that were lost with the session of a member") \
 	COUNTER(dropped_with_segment, "vibemq_dropped_with_segment_total", \
 	        "Queued messages that were lost because their segment was missing or damaged") \
+	COUNTER(purged, "vibemq_purged_total", "Messages that operators have purged from queues") \
 	COUNTER(catch_all_sinks, "vibemq_catch_all_spools", \
 	        "Spools that take every message, because the subscriptions of a node are not known") \
 	COUNTER(wills, "vibemq_wills_total", "Will Messages published") \
@@ -108,6 +109,8 @@
 	/* The present state of the broker, and events that concern all of it. */ \
 	COUNTER(messages, "vibemq_messages", "Messages in memory") \
 	COUNTER(message_bytes, "vibemq_message_payload_bytes", "Bytes of payload in memory") \
+	COUNTER(sealed, "vibemq_sealed_messages", "Queued messages in segments") \
+	COUNTER(sealed_bytes, "vibemq_sealed_bytes", "Bytes of queues in segments, before compression") \
 	COUNTER(in_flight, "vibemq_messages_in_flight", \
 	        "Messages that were sent to clients and not yet acknowledged") \
 	COUNTER(sessions, "vibemq_sessions", "Sessions, with and without a connection") \

@@ -74,6 +74,18 @@ dropped(void)
 }
 
 static int64_t
+stored(void)
+{
+	return READ(messages) + READ(sealed);
+}
+
+static int64_t
+stored_bytes(void)
+{
+	return READ(message_bytes) + READ(sealed_bytes);
+}
+
+static int64_t
 retained(void)
 {
 	return retained_count(core.retained);
@@ -104,9 +116,9 @@ static const Value values[] = {
 	COUNTER("messages/received", packets_in),
 	MEASURE("messages/sent", packets_sent),
 	COUNTER("messages/inflight", in_flight),
-	COUNTER("messages/stored", messages), /* deprecated in mosquitto */
-	COUNTER("store/messages/count", messages),
-	COUNTER("store/messages/bytes", message_bytes),
+	MEASURE("messages/stored", stored), /* deprecated in mosquitto */
+	MEASURE("store/messages/count", stored),
+	MEASURE("store/messages/bytes", stored_bytes),
 	COUNTER("subscriptions/count", subscriptions),
 	COUNTER("shared_subscriptions/count", shared_subscriptions),
 	MEASURE("retained messages/count", retained),

@@ -25,8 +25,8 @@ typedef struct {
 	bool is_shared  : 1; /* the client gets it as a member of a shared group; n_ids is 0 or 1 */
 	union {
 		uint32_t *ids;   /* if n_ids is above 1; the delivery owns them */
-		struct {         /* if is_shared */
-			uint32_t group; /* the number of the group */
+		struct {         /* otherwise */
+			uint32_t group; /* its number, if is_shared */
 			uint32_t
 				queued_s; /* when it was first queued, as vmq_now_ms(); 0: not yet */
 		};

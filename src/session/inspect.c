@@ -18,7 +18,7 @@ struct SessionDrops {
 
 /* Slots keep their place while others come and go, so they can be visited in parts. */
 Session *
-sessions_next(uint64_t *position)
+sessions_next_with_keepers(uint64_t *position)
 {
 	const Slots *table = worker_slots(worker_here());
 
@@ -26,11 +26,31 @@ sessions_next(uint64_t *position)
 		const Slot    *slot = &table->slots[(*position)++];
 		const Session *session = slot->owner;
 
-		if (session != NULL && slot->kind == &session_sink_ops && session->left == NULL &&
-		    !session_is_keeper(session))
+		if (session != NULL && slot->kind == &session_sink_ops && session->left == NULL)
 			return slot->owner;
 	}
 	return NULL;
+}
+
+Session *
+sessions_next(uint64_t *position)
+{
+	Session *session;
+
+	do
+		session = sessions_next_with_keepers(position);
+	while (session != NULL && session_is_keeper(session));
+	return session;
+}
+
+Session *
+session_named(const char *client_id, const char *mount)
+{
+	const char *interned = g_quark_to_string(g_quark_try_string(mount));
+
+	if (mount != NULL && interned == NULL)
+		return NULL;
+	return session_find(&(SessionOwner){.client_id = client_id, .mount = interned});
 }
 
 Session *
@@ -53,9 +73,10 @@ session_inspect(const Session *session)
 		.expiry_s = session->expiry_s,
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,
-		.n_queued = session->queue.n + (uint32_t) sealed_count(session),
+		.n_queued = (uint32_t) MIN(session->queue.n + sealed_count(session), UINT32_MAX),
 		.n_qos0_queued = session->queue.n_qos0,
-		.queued_bytes = session->queue.bytes + session->window.bytes,
+		.queued_bytes =
+			session->queue.bytes + sealed_bytes(session) + session->window.bytes,
 		.n_dropped = session->rare->drops != NULL ? session->rare->drops->n : 0,
 		.has_will = session->will != NULL,
 		.is_durable = session->is_durable,

@@ -14,6 +14,10 @@
  * end. Between two calls, other sessions may come and go, also in later turns.
  */
 Session *sessions_next(uint64_t *position);
+Session *sessions_next_with_keepers(uint64_t *position); /* also the queues of shared groups */
+
+/* The session or keeper with this name and mount point, which may be NULL; NULL: there is none. */
+Session *session_named(const char *client_id, const char *mount);
 
 /* The session with this address; NULL: it has ended. */
 Session *session_at(VmqAddr addr);

@@ -68,3 +68,7 @@ tests_unit_test_window_SOURCES = tests/unit/test-window.c
 tests_unit_test_window_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_window_CFLAGS = $(UNIT_CFLAGS)
 endif
+
+# Queues as operators see them.
+libsession_la_SOURCES += src/session/peek.c src/session/peek.h src/session/stuck.c src/session/stuck.h \
+	src/session/waiting.c src/session/waiting.h

@@ -91,7 +91,7 @@ queue_push(Queue *queue, Delivery delivery)
 {
 	size_t bytes = delivery_bytes(&delivery);
 
-	if (delivery.is_shared && delivery.queued_s == 0)
+	if (delivery.n_ids <= 1 && delivery.queued_s == 0)
 		delivery.queued_s = (uint32_t) (vmq_now_ms() / 1000);
 	if (G_UNLIKELY(bytes >= MSG_LARGE_BYTES))
 		msg_list(delivery.msg);

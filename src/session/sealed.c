@@ -8,6 +8,7 @@
 #include "run/worker.h"
 #include "segment/file.h"
 #include "segment/store.h"
+#include "session/stuck.h"
 
 /* It exists while the queue has segments. */
 struct Sealed {
@@ -16,7 +17,7 @@ struct Sealed {
 	GHashTable *names; /* a set of Segment.name */
 	uint64_t    n, bytes;
 	uint32_t    n_with_qos0; /* segments */
-	char       *obstacle;
+	StuckQueue *stuck;
 	Timer       expiry; /* of the first segment */
 };
 
@@ -41,14 +42,19 @@ sealed_list(const Session *session)
 const char *
 sealed_get_obstacle(const Session *session)
 {
-	return session->queue.has_segments ? session->rare->sealed->obstacle : NULL;
+	const StuckQueue *stuck = session->queue.has_segments ? session->rare->sealed->stuck : NULL;
+
+	return stuck != NULL ? stuck->why : NULL;
 }
 
 void
 sealed_set_obstacle(Session *session, const char *why)
 {
-	g_free(session->rare->sealed->obstacle);
-	session->rare->sealed->obstacle = g_strdup(why);
+	if (g_strcmp0(why, sealed_get_obstacle(session)) == 0)
+		return;
+	g_clear_pointer(&session->rare->sealed->stuck, stuck_remove);
+	if (why != NULL)
+		session->rare->sealed->stuck = stuck_add(session->owner.client_id, why);
 }
 
 /* ---- records ---- */
@@ -111,7 +117,7 @@ sealed_make_delivery(const Segment *segment, Record message, const Record *recei
 	int64_t  queued_ms = segment->oldest_ms + segment->shift_ms - steady_ahead_ms();
 
 	msg->last_group = router_last_group(core.router); /* as in durable_release() */
-	if (delivery.is_shared)
+	if (delivery.n_ids <= 1)
 		delivery.queued_s = (uint32_t) MAX(queued_ms / 1000, 1);
 	return delivery;
 }
@@ -131,7 +137,7 @@ watch_first(Sealed *sealed)
 {
 	const Segment *first = sealed->segments.head->data;
 
-	g_clear_pointer(&sealed->obstacle, g_free);
+	g_clear_pointer(&sealed->stuck, stuck_remove);
 	if (first->expires_ms == 0 || sealed->session->left != NULL)
 		worker_stop_timer(worker_here(), &sealed->expiry);
 	else
@@ -146,6 +152,8 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 	sealed->n += (uint64_t) sign * segment->n;
 	sealed->bytes += (uint64_t) sign * segment->bytes;
 	queue_count_sealed(sign * segment->n, sign * (int64_t) segment->bytes);
+	vmq_counter_add(core.counters.sealed, sign * segment->n);
+	vmq_counter_add(core.counters.sealed_bytes, sign * (int64_t) segment->bytes);
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
 	sealed->session->queue.has_sealed_qos0 = sealed->n_with_qos0 > 0;
 }
@@ -216,7 +224,9 @@ sealed_free(Session *session)
 	queue_count_sealed(-(int64_t) sealed->n, -(int64_t) sealed->bytes);
 	g_hash_table_unref(sealed->names);
 	g_queue_clear_full(&sealed->segments, g_free);
-	g_free(sealed->obstacle);
+	g_clear_pointer(&sealed->stuck, stuck_remove);
+	vmq_counter_add(core.counters.sealed, -(int64_t) sealed->n);
+	vmq_counter_add(core.counters.sealed_bytes, -(int64_t) sealed->bytes);
 	g_clear_pointer(&session_change_rare(session)->sealed, g_free);
 	session->queue.has_segments = session->queue.has_sealed_qos0 = false;
 }

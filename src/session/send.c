@@ -2,13 +2,14 @@
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/drops.h"
 #include "session/inspect.h"
-#include "session/shares.h"
 #include "session/rights.h"
 #include "session/room.h"
-#include "session/sealing.h"
 #include "session/sealed.h"
+#include "session/sealing.h"
 #include "session/session_priv.h"
+#include "session/shares.h"
 #include "session/unsealing.h"
+#include "session/waiting.h"
 
 #include "core/core.h"
 #include "core/durable.h"
@@ -182,6 +183,8 @@ enqueue(Session *session, Delivery delivery)
 		                    .payload_size = delivery.msg->payload_size});
 	session_write_delivery(session, &delivery);
 	queue_push(&session->queue, delivery);
+	if (G_UNLIKELY(session->rare->meter != NULL))
+		session->rare->meter->n_pushed++;
 	room_note_push(session, &delivery);
 	sealing_consider(session);
 	if (delivery.is_shared) {

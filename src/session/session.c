@@ -196,6 +196,7 @@ session_free(Session *session)
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
 		events_free(session->rare->announcement);
 		g_free(session->rare->drops);
+		g_free(session->rare->meter);
 		g_free(session_change_rare(session));
 	}
 	g_clear_pointer(&session->note, g_bytes_unref);

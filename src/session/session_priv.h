@@ -93,6 +93,7 @@ typedef struct {
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
+	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
 } SessionRare;
 
 /* The fields that each delivery reads come first, so that they share cache lines. */

@@ -4,8 +4,7 @@
 
 #include "route/router.h"
 #include "session/session_priv.h"
-
-#include <vibemq/loop.h>
+#include "session/waiting.h"
 
 typedef struct {
 	uint64_t       key;
@@ -63,14 +62,6 @@ shares_count(const Session *session, uint32_t group)
 		entry->n_sent++;
 }
 
-static uint32_t
-get_waited_s(const Queue *queue)
-{
-	if (queue->n == 0 || !queue_peek(queue, 0)->is_shared)
-		return 0;
-	return (uint32_t) (vmq_now_ms() / 1000) - queue_peek(queue, 0)->queued_s;
-}
-
 bool
 shares_next(GroupMember *member)
 {
@@ -80,12 +71,13 @@ shares_next(GroupMember *member)
 
 		if (entry->session->left != NULL) /* its new node lists it */
 			continue;
-		*member = (GroupMember){.key = entry->key,
-		                        .group = (uint32_t) (entry->key >> 32),
-		                        .session = entry->session,
-		                        .n_sent = entry->n_sent,
-		                        .is_keeper = session_is_keeper(entry->session),
-		                        .waited_s = get_waited_s(&entry->session->queue)};
+		*member =
+			(GroupMember){.key = entry->key,
+		                      .group = (uint32_t) (entry->key >> 32),
+		                      .session = entry->session,
+		                      .n_sent = entry->n_sent,
+		                      .is_keeper = session_is_keeper(entry->session),
+		                      .waited_s = (uint32_t) waiting_get_oldest_s(entry->session)};
 		return true;
 	}
 	return false;

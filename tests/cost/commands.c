@@ -114,6 +114,13 @@ find_clients(unsigned n)
 }
 
 static void
+list_queues(unsigned n)
+{
+	start_with_sessions(n);
+	measure("{'command':'queues-here'}", 50);
+}
+
+static void
 show_top(unsigned n)
 {
 	start_with_sessions(n);
@@ -430,6 +437,7 @@ const Cost cost_commands[] = {
 	{"command-clients", 2500, list_clients, "clients, with n sessions"},
 	{"command-client", 1024, show_each_client, "client, for n / 16 of n sessions"},
 	{"command-find", 2500, find_clients, "find, with n sessions"},
+	{"command-queues", 2500, list_queues, "queues, with n sessions"},
 	{"command-top", 2500, show_top, "top, with n sessions"},
 	{"command-subscriptions", 2500, list_subscriptions, "subscriptions, with n sessions"},
 	{"command-kick", 500, kick_clients, "kick, for n connections"},

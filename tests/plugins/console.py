@@ -18,6 +18,7 @@ from lib.browser import DESK, PHONE, Browser
 from lib.cluster import await_map, free_port
 from lib.control import ask, with_control
 from lib.daemon import Daemon
+from lib.exports import Hook
 from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
@@ -467,6 +468,61 @@ def a_topic_shows_its_subscribers_its_last_messages_and_axes(broker):
     for command in "recent", "subscriptions":
         assert "not a topic name" in ask(broker, command, topic="#")[0]["error"]
     assert not any("value" in line for line in ask(broker, "recent", topic="t"))
+
+
+@test
+@within(240)
+@config(limits={"durable_groups": True, "max_queued_messages": 4})
+def queues_are_listed_looked_into_and_purged(broker):
+    for name, wanted in (HTML, "#"), ("backend", "t"), ("member", "$share/g/t"):
+        leave_session(broker, name, wanted)
+    for topic in HTML, "t", "t", "t":
+        broker.client().published(topic, HTML.encode(), 1)
+    browser = open_page(broker, "Queues")
+    browser.lists("td.main", [HTML, "$share/g/t", "backend"])
+    browser.sees(".heading", "10 messages")
+    browser.lists(".pill.bad", ["full"])
+    look(browser, "queues")
+    browser.click("td a", HTML)
+    browser.lists(".messages [data-title=Payload]", [HTML] * 4)
+    browser.sees("button", "Purge")
+    look(browser, "queue")
+    browser.click("button", "Purge")
+    browser.submit("dialog")
+    browser.sees(".toast", "4 messages purged")
+    browser.sees(".messages", "No messages wait")
+    browser.leave()
+    open_page(broker, "Queues", broker.reader).click("td a", "$share/g/t")
+    browser.lists(".messages td.main", ["t"] * 3)
+    browser.sees(".facts", "group")
+    assert not browser.texts("button", "Purge") and not browser.texts("main", HTML)
+
+
+@test
+@within(240)
+@config(limits={"max_inflight": 1})
+def exports_show_their_states_and_errors_as_the_metrics_do(broker):
+    browser = open_page(broker, "Exports")
+    browser.sees("main", "There are no exports")
+    browser.leave()
+    with Hook() as good, Hook() as bad:
+        bad.always(503, HTML.encode())
+        restart_with(broker, {"name": "export", "to": [
+            {"name": name, "topics": ["t"], "webhook": hook.url} for name, hook in (("good", good), ("bad", bad))]})
+        wait_until(lambda: [line["state"] for line in ask(broker, "exports")] == ["running"] * 2, 60)
+        broker.client().published("t", b"1", 1)
+        for line in ('up{export="good"} 1', 'sent_total{export="good"} 1', 'failing{export="bad"} 1',
+                     'backlog_messages{export="bad"} 1', 'lag_seconds{export="bad"} '):
+            wait_until(lambda: "vibemq_export_" + line in broker.ask("/metrics", token=broker.token)[1], 60, line)
+        open_page(broker, "Exports")
+        browser.sees("article:has(.pill.good)", "good")
+        assert "Lag" in browser.sees("article:has(.note.bad)", "503")
+        look(browser, "exports")
+        broker.client().published("t", b"2", 1)
+        browser.click("article:has(.note.bad) a", "Queue")
+        browser.lists(".messages td.main", ["t"])
+        assert [line["kind"] for line in ask(broker, "queue-purge", queue="$export/bad")] == ["export"]
+        broker.stop()
 
 
 run(given)

@@ -64,6 +64,7 @@ export function show({id = ''}, signal) {
 		const answer = await ask('client', {client: id, limit: MAX_LINES}), sessions = answer.of('client'), one = sessions[0];
 		patch(root, heading(h('span.name', id), null,
 			h('a.button', {href: link('trace', {client: id})}, 'Trace'), h('a.button', {href: link('why', {to: id})}, 'Why'),
+			sessions.some((line) => line.queued) && h('a.button', {href: link('queues', {text: id})}, 'Queue'),
 			sessions.length === 1 && kick_button(one, undefined, update),
 			may('change') && has('ban') &&
 				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address}, update))),

@@ -33,7 +33,7 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	const problems = [];
 	const add = (level, node, text, page) => problems.push({level, node, text, page});
 	for (const line of health.of('problem'))
-		add(level_of_health(line), '', `${line.reason}. ${sentence(line.remedy)}`, 'cluster');
+		add(level_of_health(line), '', `${line.reason}. ${sentence(line.remedy)}`, {queue_stuck: 'queues', export: 'exports'}[line.cause] || 'cluster');
 	for (const error of status.errors)
 		add('bad', error.node, error.error, 'cluster');
 	check_nodes(add, nodes);

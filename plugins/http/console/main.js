@@ -7,6 +7,7 @@ import * as client from './client.js';
 import * as clients from './clients.js';
 import * as cluster from './cluster.js';
 import {h, patch} from './dom.js';
+import * as exports from './exports.js';
 import {by, sentence} from './format.js';
 import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
@@ -15,6 +16,8 @@ import * as overview from './overview.js';
 import {button, field, form} from './parts.js';
 import {poll} from './poll.js';
 import * as publish from './publish.js';
+import * as queue from './queue.js';
+import * as queues from './queues.js';
 import * as roles from './roles.js';
 import * as topics from './topics.js';
 import * as trace from './trace.js';
@@ -22,8 +25,10 @@ import * as users from './users.js';
 import * as why from './why.js';
 
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
-const PAGES = new Map(Object.entries({overview, cluster, clients, client, groups, topics, publish, why, trace, users, roles, bans, bridges}));
-const MENU = [['overview', 'cluster'], ['clients', 'groups', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'], ['bridges']];
+const PAGES = new Map(Object.entries(
+	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports}));
+const MENU = [['overview', 'cluster'], ['clients', 'groups', 'queues', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'],
+	['bridges', 'exports']];
 
 const $ = (selector) => document.querySelector(selector);
 const title_of = (name) => name[0].toUpperCase() + name.slice(1);

@@ -5,9 +5,9 @@ import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {count, duration, number, sum} from './format.js';
 import {bad_verdict, examine, headline} from './health.js';
-import {Paging} from './paging.js';
-import {NODE, client_link, section, table} from './parts.js';
+import {NODE, section, table} from './parts.js';
 import {poll} from './poll.js';
+import {queue_link} from './queues.js';
 
 function verdict({health, nodes, problems}) {
 	const n = problems.length;
@@ -35,13 +35,12 @@ function figures({nodes, history, dropped}) {
 }
 
 async function queues() {
-	const paging = new Paging(8);
-	const {rows} = paging.merge((await ask('find', {by: 'queued', count: paging.count})).of('client'), []);
 	return table([
-		{title: 'Client', kind: 'main', get: (line) => client_link(line.client)}, NODE,
-		{title: 'State', kind: 'soft', get: (line) => line.connected ? 'connected' : 'away for ' + duration(line.away_s)},
-		{title: 'Queued', kind: 'number', get: (line) => number(line.queued)},
-	], rows.filter((line) => line.queued), 'No messages wait for clients.');
+		{title: 'Queue', kind: 'main', get: queue_link}, NODE,
+		{title: 'State', kind: 'soft', get: (line) => line.state},
+		{title: 'Oldest', kind: 'number', get: (line) => duration(line.oldest_s)},
+		{title: 'Messages', kind: 'number', get: (line) => number(line.messages)},
+	], (await ask('queues', {by: 'messages', count: 8})).of('queue'), 'No messages wait.');
 }
 
 async function drops() {

@@ -166,13 +166,14 @@ find_key(const Table *table, const char *name)
 	return NULL;
 }
 
-/* By node if no column was chosen, because nodes answer in any order. */
+/* By node if no column was chosen, because nodes answer in any order. The broker sorts queues. */
 static void
 sort_rows(Table *table)
 {
 	const char *key = table->sort != NULL ? find_key(table, table->sort) : "node";
 
-	if (key == NULL || (table->sort == NULL && table->keys->len > 0))
+	if (key == NULL ||
+	    (table->sort == NULL && (table->keys->len > 0 || g_str_equal(table->type, "queue"))))
 		return;
 	g_ptr_array_sort_with_data(table->rows, compare_rows, (gpointer) key);
 	if (table->sort == NULL)

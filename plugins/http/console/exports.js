@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exports.js - the page of the exports to databases and other services */
+import {ask, link} from './api.js';
+import {h, patch} from './dom.js';
+import {ago, by, duration, number, sum} from './format.js';
+import {errors, facts, heading, note, pill} from './parts.js';
+import {poll} from './poll.js';
+
+const LEVELS = {running: 'good', starting: 'warn', retrying: 'bad', removed: 'warn'};
+
+/* In a cluster each node has a line for the export, with its own counts, and one of them runs it. */
+function card(lines) {
+	const line = lines.find((line) => line.state !== 'standby') || lines[0], level = LEVELS[line.state] || 'idle';
+	const total = (key) => lines.some((line) => key in line) && number(sum(lines, key));
+	return h('article.card.stack',
+		h('header.spread', h('h2.name', line.export), pill(level, line.state)),
+		facts({Target: line.kind, Node: level !== 'idle' && line.node, Backlog: total('backlog'), Lag: line.lag_s != null && duration(line.lag_s),
+			Exported: total('exported'), 'Dead letters': total('dead_letters'), Failures: total('failures'), Dropped: total('dropped')}),
+		line.state === 'removed' && note('warn', 'It is no longer configured, but its queue still has messages.'),
+		line.last_error && note(level === 'bad' ? 'bad' : 'idle', h('b', `Last error, ${ago(line.error_ago_s)}: `), line.last_error),
+		sum(lines, 'backlog') > 0 && h('p', h('a.button.small', {href: link('queue', {queue: '$export/' + line.export})}, 'Queue')));
+}
+
+export function show(_, signal) {
+	const root = h('div.stack.loads');
+	poll(signal, 3000, async () => {
+		const answer = await ask('exports'), lines = answer.of('export').sort(by('export'));
+		patch(root, errors(answer), [...new Set(lines.map((line) => line.export))].map((name) => card(lines.filter((line) => line.export === name))),
+			!lines.length && note('idle', 'There are no exports. They are set up in the configuration; see vibemq-export(7).'));
+	});
+	return [heading('Exports', 'Messages on their way to databases and other services.'), root];
+}

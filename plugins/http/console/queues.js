@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queues.js - the page of the largest queues of the cluster */
+import {ask, link} from './api.js';
+import {h, patch} from './dom.js';
+import {bytes, count, duration, number, sentence} from './format.js';
+import {NODE, errors, heading, note, pill, search, select, table} from './parts.js';
+import {poll} from './poll.js';
+
+const ORDERS = {size: 'Largest', messages: 'Longest', oldest: 'Oldest', full: 'Fullest'};
+
+export const queue_link = ({queue, mount_point}) =>
+	[h('a.name', {href: link('queue', {queue, mount_point})}, queue), mount_point && h('small.soft', ' in ' + mount_point)];
+
+function outlook(line) {
+	if (line.empty_in_s != null)
+		return pill('good', 'empty in ' + duration(line.empty_in_s));
+	if (line.percent_full >= 100)
+		return pill('bad', 'full');
+	return line.full_in_s != null && pill('warn', 'full in ' + duration(line.full_in_s));
+}
+
+export const FIGURES = [
+	NODE,
+	{title: 'State', kind: 'bare', get: (line) => line.state && pill({stuck: 'bad', connected: 'good'}[line.state] || 'idle', line.state)},
+	{title: 'Messages', kind: 'number', get: (line) => number(line.messages)},
+	{title: 'Size', kind: 'number', get: (line) => bytes(line.size_bytes)},
+	{title: 'On disk', kind: 'number', get: (line) => line.on_disk_bytes > 0 && bytes(line.on_disk_bytes)},
+	{title: 'Full', kind: 'number', get: (line) => line.percent_full != null && line.percent_full + ' %'},
+	{title: 'Oldest', kind: 'number', get: (line) => duration(line.oldest_s)},
+	{title: 'In/s', kind: 'number', get: (line) => line.in_per_s != null && number(line.in_per_s)},
+	{title: 'Out/s', kind: 'number', get: (line) => line.out_per_s != null && number(line.out_per_s)},
+	{title: 'Outlook', kind: 'bare', get: outlook},
+];
+
+export const troubles = (answer, lines) => [errors(answer), answer.of('warning').map((line) => note('warn', sentence(line.warning))),
+	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', line.queue), ' is stuck: ', line.why))];
+
+export function show({text, by}, signal) {
+	const view = {text, by}, total = h('span'), root = h('div.stack.loads');
+	function choose(changes) {
+		Object.assign(view, changes);
+		if (!signal.aborted)
+			history.replaceState(null, '', link('queues', view));
+		update();
+	}
+	const update = poll(signal, 3000, async () => {
+		const answer = await ask('queues', {queue: view.text && `*${view.text}*`, by: view.by});
+		const lines = answer.of('queue'), [all] = answer.of('all_queues');
+		patch(total, all && `${count(all.messages, 'message')} (${bytes(all.size_bytes)}) in ${count(all.queues, 'queue')}`,
+			all?.queues > lines.length && `; the first ${lines.length} are shown`);
+		patch(root, troubles(answer, lines), h('div.card.list', table([{title: 'Queue', kind: 'main', get: queue_link}, ...FIGURES], lines,
+			view.text ? `No messages wait in a queue whose name contains “${view.text}”.` : 'No messages wait.')));
+	});
+	return [heading('Queues', total, search('Name', text, (text) => choose({text})),
+		select({'aria-label': 'Order', onchange: (event) => choose({by: event.target.value})}, ORDERS, by)), root];
+}

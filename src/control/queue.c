@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queue.c - the commands about one queue: queue show, queue purge */
+#include "control/queue.h"
+
+#include "control/value.h"
+#include "core/core.h"
+#include "mqtt/property.h"
+#include "session/inspect.h"
+#include "session/peek.h"
+#include "session/waiting.h"
+
+#include <vibemq/log.h>
+#include <vibemq/metrics.h>
+
+#define EXPORT_PREFIX "$export/"
+
+#define SHOWN_DEFAULT 10
+#define SHOWN_MOST    500
+
+/* ---- names ---- */
+
+typedef struct {
+	const char *name, *prefix, *mount;
+} Kind;
+
+static const Kind kinds[] = {
+	{"group", "$share/", "$share"},
+	{"bridge", "bridge.", INSIDE_MOUNT},
+	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
+	{"session", "", NULL},
+};
+
+/* What a name means without a mount point. */
+static const Kind *
+find_kind(const char *name)
+{
+	const Kind *kind = kinds;
+
+	while (!g_str_has_prefix(name, kind->prefix))
+		kind++;
+	return kind;
+}
+
+void
+queue_put_name(VmqAnswer *answer, const char *type, const Session *session)
+{
+	SessionOwner owner = session_inspect(session).owner;
+	const Kind  *kind = find_kind(owner.client_id);
+	bool         is_usual = g_strcmp0(kind->mount, owner.mount) == 0;
+
+	vmq_answer_line(answer, type);
+	vmq_answer_text(answer, "queue", owner.client_id);
+	if (!is_usual)
+		vmq_answer_text(answer, "mount_point", owner.mount != NULL ? owner.mount : "");
+	vmq_answer_text(answer, "kind", is_usual ? kind->name : "session");
+}
+
+/* The request alone decides which queue is meant, so no node takes that of another tenant for it. */
+static Session *
+find_queue(const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *name = vmq_request_get(request, "queue");
+	const char *given = vmq_request_get(request, "mount_point");
+	const char *mount = given == NULL ? find_kind(name)->mount : *given != '\0' ? given : NULL;
+	Session    *session = session_named(name, mount);
+
+	if (session == NULL && given == NULL && sessions_next_of(name, &(uint64_t){0}) != NULL) {
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(
+			answer, "warning",
+			"a queue of this name was left out, because it has to be chosen with "
+			"--mount-point; \"queues\" shows its mount point");
+	}
+	return session;
+}
+
+/* ---- queue show ---- */
+
+static Peek *
+begin_show(const VmqRequest *request, VmqAnswer *answer)
+{
+	const char *count = vmq_request_get(request, "count");
+	guint64     n = SHOWN_DEFAULT;
+
+	if (count != NULL && !g_ascii_string_to_unsigned(count, 10, 1, SHOWN_MOST, &n, NULL)) {
+		vmq_answer_error(answer, "count: \"%s\" is not a number from 1 to %d", count,
+		                 SHOWN_MOST);
+		return NULL;
+	}
+
+	const Session *session = find_queue(request, answer);
+
+	return session != NULL ? peek_new(session, (unsigned) n) : NULL;
+}
+
+/* An export queues copies, whose first property has the original topic (<vibemq/tap.h>). */
+static VmqBytes
+get_topic(const VmqRequest *request, const Peeked *message)
+{
+	VmqBytes     properties = message->properties;
+	MqttProperty first;
+
+	if (vmq_request_get(request, "mount_point") == NULL &&
+	    g_str_has_prefix(vmq_request_get(request, "queue"), EXPORT_PREFIX) &&
+	    mqtt_property_next(&properties, &first) && first.id == MQTT_PROP_USER)
+		return first.value;
+	return message->topic;
+}
+
+static VmqAnswerState
+run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+         uint64_t *position)
+{
+	if (*position == 0)
+		*position = (uintptr_t) begin_show(request, answer);
+
+	Peek      *peek = (Peek *) (uintptr_t) *position;
+	Peeked     message;
+	PeekResult result;
+
+	if (peek == NULL)
+		return VMQ_ANSWER_DONE;
+	while ((result = peek_next(peek, &message)) == PEEK_FOUND) {
+		vmq_answer_line(answer, "queued");
+		vmq_answer_bytes(answer, "topic", get_topic(request, &message));
+		vmq_answer_number(answer, "qos", message.qos);
+		vmq_answer_switch(answer, "in_segment", message.is_sealed);
+		vmq_answer_number(answer, "payload_bytes", (int64_t) message.payload.size);
+		value_put(request, answer, message.payload, message.payload.size, VALUE_MAX_BYTES);
+		if (vmq_answer_is_full(answer))
+			return VMQ_ANSWER_MORE;
+	}
+	if (result == PEEK_FAILED) {
+		vmq_answer_error(answer, "%s", peek_get_failure(peek));
+		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+	}
+	return result == PEEK_WAITS ? VMQ_ANSWER_LATER : VMQ_ANSWER_DONE;
+}
+
+static void
+end_show(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	if (position != 0)
+		peek_free((Peek *) (uintptr_t) position);
+}
+
+/* ---- queue purge ---- */
+
+static VmqAnswerState
+run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+          G_GNUC_UNUSED uint64_t *position)
+{
+	Session *session = find_queue(request, answer);
+
+	if (session == NULL)
+		return VMQ_ANSWER_DONE;
+
+	Waiting  before = waiting_inspect(session);
+	uint32_t n_in_flight = session_inspect(session).n_in_flight;
+
+	if (!waiting_purge(session)) {
+		vmq_answer_error(
+			answer, "the queue is moving between nodes, and was not purged: try again");
+		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+		return VMQ_ANSWER_DONE;
+	}
+	vmq_counter_add(core.counters.purged, (int64_t) before.n);
+	vmq_info("control",
+	         "client=%s: an operator has purged %" G_GUINT64_FORMAT " messages from its queue",
+	         vmq_request_get(request, "queue"), before.n);
+	queue_put_name(answer, "purged", session);
+	vmq_answer_number(answer, "purged", (int64_t) before.n);
+	vmq_answer_number(answer, "size_bytes", (int64_t) before.bytes);
+	vmq_answer_number(answer, "still_in_flight", n_in_flight);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- the table ---- */
+
+/* clang-format off */
+#define QUEUE_ARGUMENTS \
+	{.name = "queue", .value = "NAME", .is_first = true, .is_required = true, \
+	 .help = "the whole name, as \"queues\" shows it"}, \
+	{.name = "mount_point", .value = "PREFIX", .help = "its mount point, if \"queues\" shows one"}
+/* clang-format on */
+
+static const VmqArgument arguments_of_show[] = {
+	QUEUE_ARGUMENTS,
+	{.name = "count", .value = "NUMBER", .help = "how many messages, up to 500; default: 10"},
+	VALUE_ARGUMENT,
+	{.name = NULL},
+};
+
+static const VmqArgument arguments_of_purge[] = {QUEUE_ARGUMENTS, {.name = NULL}};
+
+const VmqCommand queue_commands[] = {
+	{.name = "queue-show",
+         .help = "lists the first messages of a queue, and leaves them there",
+         .arguments = arguments_of_show,
+         .flags = VMQ_COMMAND_EACH_WORKER,
+         .run = run_show,
+         .end = end_show},
+	{.name = "queue-purge",
+         .help = "deletes all messages of a queue; subscriptions stay",
+         .arguments = arguments_of_purge,
+         .flags = VMQ_COMMAND_EACH_WORKER | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .run = run_purge},
+	{.name = NULL},
+};

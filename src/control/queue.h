@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queue.h - the commands about one queue: queue show, queue purge */
+#pragma once
+
+#include "session/session.h"
+
+#include <vibemq/control.h>
+
+extern const VmqCommand queue_commands[];
+
+/* Begins a line with the name and the kind of a session's queue. */
+void queue_put_name(VmqAnswer *answer, const char *type, const Session *session);

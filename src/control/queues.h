@@ -1,0 +1,7 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queues.h - the command queues: the largest queues of the cluster */
+#pragma once
+
+#include <vibemq/control.h>
+
+extern const VmqCommand queues_commands[];

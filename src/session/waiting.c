@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* waiting.c - a whole queue, in memory and in segments, as operators see it */
+#include "session/waiting.h"
+
+#include "base/clock.h"
+#include "journal/steady.h"
+#include "route/dispatch.h"
+#include "session/room.h"
+#include "session/sealed.h"
+#include "session/sealing.h"
+#include "session/unsealing.h"
+
+#include <vibemq/loop.h>
+
+/* An average over more time says little about the present. */
+#define METER_MOST_MS 20000
+
+uint64_t
+waiting_count(const Session *session)
+{
+	return session->queue.n + sealed_count(session);
+}
+
+static uint64_t
+count_bytes(const Session *session)
+{
+	return session->queue.bytes + sealed_bytes(session);
+}
+
+/* The name of a message in the journal is a VmqStamp, and outlasts a restart. */
+static int64_t
+get_age_s(const Delivery *delivery)
+{
+	uint64_t name = delivery->msg->name;
+	int64_t  named_s = name != 0 ? (clock_wall_ms() - (int64_t) (name >> 16)) / 1000 : 0;
+	uint32_t queued_s =
+		delivery->n_ids <= 1 ? (uint32_t) (vmq_now_ms() / 1000) - delivery->queued_s : 0;
+
+	return MAX(named_s, (int64_t) queued_s);
+}
+
+int64_t
+waiting_get_oldest_s(const Session *session)
+{
+	const GList   *segments = sealed_list(session);
+	const Segment *first = segments != NULL ? segments->data : NULL;
+	int64_t        sealed_s =
+                first != NULL ? (steady_now_ms() - first->oldest_ms - first->shift_ms) / 1000 : 0;
+	int64_t other_s = session->queue.n > 0 ? get_age_s(queue_peek(&session->queue, 0)) : 0;
+
+	return MAX(sealed_s, other_s);
+}
+
+static int64_t
+get_percent(uint64_t used, uint64_t most)
+{
+	return most != 0 ? (int64_t) ((used * 100 + most / 2) / most) : -1;
+}
+
+static bool
+is_served(const Session *session)
+{
+	if (session->rare->keeper == NULL)
+		return session->outlet != NULL;
+	return dispatch_take_census(core.router, keeper_get_group(session)).has_connected;
+}
+
+Waiting
+waiting_inspect(const Session *session)
+{
+	Capacity most = room_get_capacity(session);
+	uint64_t n = waiting_count(session), bytes = count_bytes(session);
+
+	return (Waiting){.n = n,
+	                 .bytes = bytes,
+	                 .sealed_bytes = sealed_bytes(session),
+	                 .oldest_s = waiting_get_oldest_s(session),
+	                 .percent = MAX(get_percent(n, most.n), get_percent(bytes, most.bytes)),
+	                 .is_served = is_served(session),
+	                 .obstacle = sealed_get_obstacle(session)};
+}
+
+/* ---- rates ---- */
+
+static int64_t
+get_time_s(uint64_t distance, uint64_t step, int64_t step_ms)
+{
+	return (int64_t) MIN((double) distance / (double) step * (double) step_ms / 1000,
+	                     INT32_MAX);
+}
+
+static int64_t
+get_full_in_s(uint64_t before, uint64_t now, uint64_t most, int64_t passed_ms)
+{
+	if (most == 0 || now <= before)
+		return -1;
+	return get_time_s(most - MIN(now, most), now - before, passed_ms);
+}
+
+/* What a move or a member of a group brings is not counted when it is pushed, but shows as growth. */
+static QueueRates
+compare(const QueueMeter *before, const QueueMeter *now, Capacity most)
+{
+	int64_t passed_ms = now->since_ms - before->since_ms;
+	int64_t growth = (int64_t) now->n - (int64_t) before->n;
+	int64_t n_in = MAX((int64_t) before->n_pushed, growth);
+	int64_t by_count_s = get_full_in_s(before->n, now->n, most.n, passed_ms);
+	int64_t by_size_s = get_full_in_s(before->bytes, now->bytes, most.bytes, passed_ms);
+
+	return (QueueRates){
+		.in_per_s = (n_in * 1000 + passed_ms / 2) / passed_ms,
+		.out_per_s = ((n_in - growth) * 1000 + passed_ms / 2) / passed_ms,
+		.full_in_s = by_count_s < 0 || by_size_s < 0 ? MAX(by_count_s, by_size_s)
+	                                                     : MIN(by_count_s, by_size_s),
+		.empty_in_s = growth < 0 ? get_time_s(now->n, (uint64_t) -growth, passed_ms) : -1};
+}
+
+const QueueRates *
+waiting_measure(Session *session)
+{
+	QueueMeter *meter = session->rare->meter;
+	QueueMeter  now = {.since_ms = vmq_now_ms(),
+	                   .n = waiting_count(session),
+	                   .bytes = count_bytes(session)};
+
+	if (meter == NULL)
+		meter = session_change_rare(session)->meter = g_memdup2(&now, sizeof(now));
+	if (now.since_ms - meter->since_ms >= METER_LEAST_MS) {
+		now.has_rates = now.since_ms - meter->since_ms <= METER_MOST_MS;
+		now.rates = compare(meter, &now, room_get_capacity(session));
+		*meter = now;
+	}
+	return meter->has_rates ? &meter->rates : NULL;
+}
+
+/* ---- purging ---- */
+
+bool
+waiting_purge(Session *session)
+{
+	Delivery delivery;
+
+	if (session->move != NULL || session->note != NULL)
+		return false;
+	keeper_sort(session);
+	sealing_stop(session);
+	unsealing_stop(session);
+	sealed_drop_all(session);
+	while (queue_pop(&session->queue, &delivery)) {
+		session_write_drop(session, &delivery);
+		delivery_clear(&delivery);
+	}
+	session->rights.n_unchecked = 0;
+	g_clear_pointer(&session_change_rare(session)->meter, g_free);
+	keeper_sort(session); /* it forgets which ones were returned */
+	session_note_progress(session);
+	session_wake(session);
+	return true;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * waiting.h - a whole queue, in memory and in segments, as operators see it
+ *
+ * Messages in flight are not part of it.
+ *
+ * Threads: the worker of the session.
+ */
+#pragma once
+
+#include "session/session.h"
+
+typedef struct {
+	uint64_t    n, bytes;
+	uint64_t    sealed_bytes; /* a part of `bytes` */
+	int64_t     oldest_s;
+	int64_t     percent;   /* of the nearest of its own limits; -1: it has none */
+	bool        is_served; /* its client, or a member of its group, is connected */
+	const char *obstacle;  /* sealed_get_obstacle() */
+} Waiting;
+
+uint64_t waiting_count(const Session *session);
+Waiting  waiting_inspect(const Session *session);
+int64_t  waiting_get_oldest_s(const Session *session);
+
+/* ---- rates: they are counted only for queues that somebody has looked at ---- */
+
+#define METER_LEAST_MS 1000
+
+typedef struct {
+	int64_t in_per_s, out_per_s;
+	int64_t full_in_s, empty_in_s; /* -1: never, at these rates */
+} QueueRates;
+
+typedef struct QueueMeter {
+	uint64_t   n_pushed; /* since `since_ms` */
+	int64_t    since_ms;
+	uint64_t   n, bytes; /* at that time */
+	bool       has_rates;
+	QueueRates rates; /* before it */
+} QueueMeter;
+
+/* The rates since a recent call. NULL: there was none; ask again after METER_LEAST_MS. */
+const QueueRates *waiting_measure(Session *session);
+
+/* Empties the queue. False: the session is moving, and nothing was done. */
+bool waiting_purge(Session *session);
