@@ -47,6 +47,8 @@ get_max_in_memory(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
+	if (limits->is_queue_default && session_is_export(session))
+		return BACKLOG_MESSAGES;
 	if (limits->is_queue_default && hooks_has_claim() &&
 	    (session->outlet != NULL || session->move != NULL ||
 	     steady_now_ms() - (int64_t) session->left_ms < BACKLOG_MS))

@@ -6,7 +6,6 @@
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/durable.h"
-#include "core/tap.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"
@@ -742,7 +741,7 @@ session_set_throttled(VmqAddr addr, bool is_throttled)
 void
 session_set_expiry(Session *session, uint32_t expiry_s)
 {
-	bool is_exempt = tap_owns_session(session->owner.mount, session->owner.client_id);
+	bool is_exempt = session_is_export(session);
 
 	session->expiry_s = is_exempt ? expiry_s : MIN(expiry_s, core_limits()->session_expiry_max_s);
 }

@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include "core/tap.h"
 #include "journal/image.h"
 #include "route/matches.h"
 #include "route/seat.h"
@@ -213,12 +214,20 @@ session_limits_fast(const Session *session)
 	return G_LIKELY(limits->n_client_rules == 0) ? &limits->of_others : session_limits(session);
 }
 
+static inline bool
+session_is_export(const Session *session)
+{
+	return tap_owns_session(session->owner.mount, session->owner.client_id);
+}
+
 /* The broker's limit for messages in flight. The client's Receive Maximum applies, too. */
 static inline uint32_t
 session_max_inflight(const Session *session, const ClientLimits *limits)
 {
-	return limits->is_inflight_default && session->has_receive_maximum ? UINT16_MAX
-	                                                                   : limits->max_inflight;
+	bool is_lifted = session->has_receive_maximum &&
+	                 (limits->is_inflight_default || session_is_export(session));
+
+	return is_lifted ? UINT16_MAX : limits->max_inflight;
 }
 
 /* The default bounds only what a Receive Maximum adds to max_inflight. 0: no limit. */

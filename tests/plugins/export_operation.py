@@ -16,13 +16,15 @@ from lib.wait import wait_until
 @test
 def limits_for_clients_do_not_end_the_queue(hook):
     broker = Exporter(influx=hook.url, batch_size=100, topics=["a", "+"])
-    broker.settings["limits"] = {"max_qos": 0, "session_expiry_max": "1s", "wildcard_available": False}
+    broker.settings["limits"] = {"max_qos": 0, "session_expiry_max": "1s", "wildcard_available": False,
+                                 "max_inflight": 5}
     hook.always(503)
     with broker:
         broker.send(b"1", topic="not/this", qos=0)
         broker.send(*[b"1"] * 3000, qos=0)
         broker.await_line(backlog=3000, dropped=0, state="retrying")
-        assert "expires_after_s" not in ask(broker, "client", client="$export/out")[0]
+        session = ask(broker, "client", client="$export/out")[0]
+        assert "expires_after_s" not in session and session["in_flight"] == 300, session
         assert ask(broker, "health")[0]["cause"] == "export" and "HTTP status 503" in vibemqctl(broker, "exports")
         wait_until(lambda: broker.line()["lag_s"] > 0, 10)
         hook.always(200)
