@@ -273,10 +273,11 @@ proxy_handshake(Transport *transport)
 		break;
 	case PROXY_COMPLETE:
 		if (proxy->identifies &&
-		    !proxy_read_name((VmqBytes){buf_bytes(&proxy->in).data, size}, &proxy->user)) {
+		    (!proxy_read_name((VmqBytes){buf_bytes(&proxy->in).data, size}, &proxy->user) ||
+		     proxy->user == NULL)) {
 			transport->why =
-				"its proxy tells no usable Common Name, which proxy_identity "
-				"requires; haproxy needs send-proxy-v2-ssl-cn";
+				"its proxy tells no usable Common Name of a verified certificate, which "
+				"proxy_identity requires; haproxy needs send-proxy-v2-ssl-cn";
 			return EPROTO;
 		}
 		transport->user = proxy->user;

@@ -142,9 +142,9 @@ def the_name_of_a_certificate_counts_only_if_the_proxy_has_verified_it():
         assert user_of(broker, sending(v2(IPV4 + certificate(b"resumed", flags=5)))) == "resumed"
         for items in (b"", item(0x22, b"x"), certificate(b"x", verify=21), certificate(b"x", verify=1 << 24),
                       certificate(b"x", flags=1), certificate(b"x", flags=6)):
-            assert user_of(broker, sending(v2(IPV4 + items))) == "claimed", items
+            conversation(broker, sending(v2(IPV4 + items) + p.connect(5, "c", username="x"))).expect_end()
         for header in v2(IPV4 + certificate(b"x"), command=0x20), b"PROXY UNKNOWN\r\n":
-            assert user_of(broker, sending(header)) == "claimed", header
+            conversation(broker, sending(header + p.connect(5, "c", username="x"))).expect_end()
         for items in (certificate(), certificate(b""), certificate(b"a\0b"), certificate(b"\xff"), item(0x20, b"\7"),
                       certificate(b"a", b"b"), certificate(b"a") * 2, item(0x20, b"\7\0\0\0\0\x22\0\5a")):
             conversation(broker, sending(v2(IPV4 + items) + p.connect(5, "c"))).expect_end()
