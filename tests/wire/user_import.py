@@ -98,6 +98,8 @@ def a_bad_row_is_named_and_changes_nothing(broker):
                          ("user_id,password,namespace\na,b,c", "namespace"), ("user_id,salt,salt", "two columns")):
         assert why in load(broker, content, status=1), why
     assert "no role" in load(broker, good + row("x", superuser="true"), "--superuser-roles", "none", status=1)
+    assert "longer than the header" in load(broker, "user_id,password,\na,pw,rest", status=1)
+    assert "needs --roles" in load(broker, good, "--replace", "--superuser-roles", "admin", status=2)
     assert "--mac-fun" in load(broker, good, "--algorithm", "pbkdf2", status=2)
     assert "500 added" in load(broker, good, "--dry-run")
     assert users(broker) == ["old"]

@@ -268,6 +268,9 @@ import_run(const ImportOptions *options, char **words)
 	g_autofree char *path = arguments_read(COMMAND, words, entries, &status);
 	const char      *mistake = user_rows_check_hashing(&import.hashing);
 
+	if (import.replaces && import.superuser_roles != NULL && import.roles == NULL)
+		mistake = "--replace with --superuser-roles needs --roles, too: otherwise a former "
+			  "superuser would keep its roles";
 	import.warnings = g_ptr_array_new_with_free_func(g_free);
 	if (path != NULL && mistake != NULL) {
 		status = arguments_refuse(COMMAND, mistake);

@@ -214,7 +214,8 @@ fill_row(UserTable *table, UserRow *row, const GArray *header, const GArray *cel
 		const Cell *cell = i < cells->len ? &g_array_index(cells, Cell, i) : NULL;
 		bool        has_text = cell != NULL && *cell->text != '\0';
 
-		if (name == NULL && has_text)
+		/* A first column without a name numbers the rows. */
+		if (has_text && (name == NULL || (i > 0 && *name->text == '\0')))
 			return user_table_fail(table, row->place,
 			                       "the row is longer than the header: put quotes "
 			                       "around a value that contains the separator");
