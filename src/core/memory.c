@@ -25,6 +25,9 @@
  */
 #define TRIM_MS 1500
 
+/* The same while a stand-in runs: sessions pass through many buffers then. */
+#define FAILOVER_TRIM_MS 300
+
 /* Connections in each LOOK_MS while memory is short. A handshake of TLS takes 40 KiB. */
 #define SHORT_ADMISSIONS 50
 
@@ -191,6 +194,21 @@ low_mark(uint64_t limit)
 
 /* ---- returning memory to the kernel ---- */
 
+/* glibc otherwise learns to keep blocks of up to 32 MiB, and twice that at the end of each thread's heap. */
+void
+memory_return_large_blocks(void)
+{
+#ifdef HAVE_MALLOC_TRIM
+	static bool is_done;
+
+	if (!is_done) {
+		mallopt(M_MMAP_THRESHOLD, 2 * 1024 * 1024);
+		mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);
+	}
+	is_done = true;
+#endif
+}
+
 static bool may_relieve; /* it was allowed when the present trim began */
 
 static void
@@ -222,7 +240,7 @@ trim(void)
 		return;
 	is_trimming = true;
 	may_relieve = relieve != NULL;
-	next_trim_ms = vmq_now_ms() + TRIM_MS;
+	next_trim_ms = vmq_now_ms() + (children_bytes > 0 && !memory_is_exhausted() ? FAILOVER_TRIM_MS : TRIM_MS);
 	vmq_offload(on_trim, on_trimmed, NULL);
 }
 
@@ -273,6 +291,8 @@ on_look(void *unused)
 		return;
 	}
 	set_short(bytes >= (memory_is_short() ? low_mark(limit) : limit), bytes, limit);
+	if (children_bytes > 0)
+		memory_return_large_blocks();
 	if (memory_is_tight() || memory_is_pressed() || children_bytes > 0)
 		trim();
 	vmq_timer_set(timer, LOOK_MS);

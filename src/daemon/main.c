@@ -2,6 +2,7 @@
 /* main.c - vibemqd: from the command line to a running broker */
 #include "base/log.h"
 #include "conf/conf.h"
+#include "core/memory.h"
 #include "daemon/broker.h"
 #include "daemon/check_config.h"
 #include "daemon/cmdline.h"
@@ -43,6 +44,7 @@ load(Settings *settings, GError **error)
 	}
 	if (stand_in != NULL) {
 		settings->limits.memory_limit = 0; /* its node counts its memory */
+		memory_return_large_blocks();
 		settings->sys_interval_ms = 0;
 		settings->watch_files = NULL; /* its node tells it to reload */
 		settings->n_listeners = 0;
