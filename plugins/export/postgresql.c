@@ -261,16 +261,13 @@ postgresql_send(void **state, Attempt *attempt, Item **items, unsigned n)
 			return SEND_FAILED;
 	}
 
-	g_autoptr(GString) rows = g_string_new(NULL);
-
-	rows_append(rows, db->columns, items, n);
-
-	g_autoptr(PGresult) result = pq_run(db->conn, attempt, db->copy->str, rows);
+	Rows rows = {db->columns, items, n};
+	g_autoptr(PGresult) result = pq_run(db->conn, attempt, db->copy->str, &rows);
 	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
 	if (pq_is_ok(result))
 		return SEND_TAKEN;
-	if (code == NULL || rows->len == 0)
+	if (code == NULL || n == 0 || (n == 1 && items[0]->fate != FATE_OPEN))
 		return SEND_FAILED;
 	if (g_str_equal(code, "23505"))
 		return skip_stored(db, attempt, items, n);
@@ -335,7 +332,7 @@ postgresql_check(Settings *settings, const VmqConf *conf, GError **error)
 const Driver postgresql_driver = {
 	.name = "postgresql",
 	.options = (const char *const[]){"table", "columns", NULL},
-	.batch_size = 2000,
+	.batch_size = 5000,
 	.check = postgresql_check,
 	.send = postgresql_send,
 	.close = postgresql_close,

@@ -2,9 +2,11 @@
 /* pq.c - calls of libpq that block, but no longer than their attempt may take */
 #include "pq.h"
 
+#include "rows.h"
+
 #include <poll.h>
 
-#define PART_BYTES ((size_t) 256 * 1024)
+#define PART_ROWS 256u
 
 static bool
 await(PGconn *conn, Attempt *attempt, short events)
@@ -95,10 +97,14 @@ exchange(PGconn *conn, Attempt *attempt)
 }
 
 static bool
-put_rows(PGconn *conn, Attempt *attempt, const GString *rows)
+put_rows(PGconn *conn, Attempt *attempt, const Rows *rows)
 {
-	for (size_t at = 0; rows != NULL && at < rows->len; at += PART_BYTES) {
-		if (PQputCopyData(conn, rows->str + at, (int) MIN(PART_BYTES, rows->len - at)) != 1)
+	g_autoptr(GString) part = g_string_new(NULL);
+
+	for (unsigned at = 0; rows != NULL && at < rows->n; at += PART_ROWS) {
+		rows_append(g_string_truncate(part, 0), rows->columns, rows->items + at,
+		            MIN(PART_ROWS, rows->n - at));
+		if (PQputCopyData(conn, part->str, (int) part->len) != 1)
 			return fail(conn, attempt);
 		if (!exchange(conn, attempt))
 			return false;
@@ -116,7 +122,7 @@ pq_is_ok(const PGresult *result)
 
 /* The details of an error would quote the row. */
 PGresult *
-pq_run(PGconn *conn, Attempt *attempt, const char *sql, const GString *rows)
+pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows)
 {
 	g_autoptr(PGresult) last = NULL;
 

@@ -8,6 +8,13 @@
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PGresult, PQclear)
 
+/* The items of a COPY. They are written in parts, so that the server works meanwhile. */
+typedef struct {
+	const GArray *columns;
+	Item        **items;
+	unsigned      n;
+} Rows;
+
 /* NULL: the attempt has an error. */
 PGconn *pq_connect(Attempt *attempt);
 
@@ -15,7 +22,7 @@ PGconn *pq_connect(Attempt *attempt);
  * Runs statements as one transaction; a COPY among them gets `rows`. Returns the last result, which may be
  * NULL. Unless pq_is_ok(), the attempt has an error.
  */
-PGresult *pq_run(PGconn *conn, Attempt *attempt, const char *sql, const GString *rows);
+PGresult *pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows);
 bool      pq_is_ok(const PGresult *result);
 
 /* The same, for statements whose rows are not needed. */

@@ -135,15 +135,15 @@ def a_connection_that_hangs_within_its_copy_does_not_block_the_next(db):
         url = db.url.replace(str(db.port), str(proxy.listener.getsockname()[1]))
         proxy.admitting = False
         with Exporter(postgresql=url, timeout="1h") as broker:
-            broker.send(*(b"%d" % i + b" " * 20000 for i in range(50)))
-            broker.await_line(backlog=50)
+            broker.send(*(b"%d" % i + b" " * 200 for i in range(3000)))
+            broker.await_line(backlog=3000)
             proxy.stop_after, proxy.admitting = 600000, True
             wait_until(lambda: db.sql("SELECT 1 FROM pg_stat_progress_copy WHERE tuples_processed > 5") and
                        proxy.connections[-1].stop_after is None, 30)
             broker.change(postgresql=db.url)
-            broker.await_line(exported=50, dead_letters=0)
+            broker.await_line(exported=3000, dead_letters=0)
             proxy.connections[-1].go_on()
-            assert db.column("payload") == list(range(50))
+            assert db.column("payload") == list(range(3000))
 
 
 @test
