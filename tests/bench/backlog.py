@@ -34,7 +34,8 @@ SHORT = (("100 pairs", Vibemqd, "pairs -q 1 -w 16 -d 2 --warmup 0.5"),
 
 
 def row(what, measured, goal="", is_met=None):
-    print("| %s | %s | %s | %s |" % (what, measured, goal, {None: "", True: "met", False: "MISSED"}[is_met]), flush=True)
+    verdict = {None: "", True: "met", False: "MISSED"}[is_met]
+    print("| %s | %s | %s | %s |" % (what, measured, goal, verdict), flush=True)
 
 
 def sequence(address, *words):

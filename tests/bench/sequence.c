@@ -64,9 +64,10 @@ static Frame
 receive(MqttType type, unsigned n)
 {
 	Frame      frame = {0};
-	ScanStatus status;
+	ScanStatus status = SCAN_MORE;
 
-	while ((status = scan_frame(buf_bytes(&in).data, buf_size(&in), &frame)) == SCAN_MORE) {
+	while (in.data == NULL ||
+	       (status = scan_frame(buf_bytes(&in).data, buf_size(&in), &frame)) == SCAN_MORE) {
 		flush();
 
 		ssize_t size = recv(fd, buf_reserve(&in, READ_SIZE), READ_SIZE, 0);
