@@ -137,7 +137,7 @@ on_hold_timer(Timer *timer)
 void
 conn_await_taps(Conn *conn)
 {
-	if (!taps_hold_clients() || conn->listener == listener_inside())
+	if (!taps_hold_clients() || client_is_inside(&conn->client))
 		return;
 
 	Timer *timer = &conn_change_rare(conn)->rate_timer;
