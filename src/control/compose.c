@@ -5,6 +5,7 @@
 #include "control/messages.h"
 #include "core/core.h"
 #include "core/message.h"
+#include "core/tap.h"
 #include "mqtt/property.h"
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
@@ -202,6 +203,8 @@ check_draft(const VmqDraft *draft)
 		return "this is not a topic name: it may not be empty, nor have + or #";
 	if (topic_is_sys(draft->topic))
 		return "only the broker publishes below $SYS";
+	if (tap_owns(draft->topic))
+		return "only the broker publishes below " VMQ_TAP_PREFIX;
 	if (!limits->allow_control_characters && mqtt_utf8_has_control(draft->topic))
 		return "the topic has a control character (limits.allow_control_characters)";
 	if (mqtt_topic_levels(draft->topic) > limits->max_topic_levels)
