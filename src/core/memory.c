@@ -36,7 +36,7 @@ static atomic_uint      n_admitted;     /* since then */
 
 static atomic_bool  is_pressed, is_tight, is_short, is_exhausted, is_overdrawn;
 static VmqTimer    *timer;
-static int64_t      next_trim_ms;
+static int64_t      next_trim_ms, next_early_trim_ms;
 static bool         is_trimming;
 static uint64_t     most_seen;
 static MemoryRelief relieve;
@@ -236,11 +236,14 @@ on_trimmed(void *unused)
 static void
 trim(void)
 {
-	if (is_trimming || vmq_now_ms() < next_trim_ms)
+	/* One that was only a precaution does not delay the relief. */
+	int64_t *next_ms = memory_is_exhausted() ? &next_trim_ms : &next_early_trim_ms;
+
+	if (is_trimming || vmq_now_ms() < *next_ms)
 		return;
 	is_trimming = true;
-	may_relieve = relieve != NULL;
-	next_trim_ms = vmq_now_ms() + (children_bytes > 0 && !memory_is_exhausted() ? FAILOVER_TRIM_MS : TRIM_MS);
+	may_relieve = relieve != NULL && memory_is_exhausted();
+	*next_ms = vmq_now_ms() + (children_bytes > 0 && !memory_is_exhausted() ? FAILOVER_TRIM_MS : TRIM_MS);
 	vmq_offload(on_trim, on_trimmed, NULL);
 }
 

@@ -21,6 +21,22 @@ end_sessions(void *bytes)
 	sessions_end_disconnected(GPOINTER_TO_SIZE(bytes));
 }
 
+/* Queues are sealed or cut so many times in a row before sessions end. A pause ends the row. */
+#define QUEUE_ATTEMPTS 3
+#define ROW_PAUSE_MS   5000
+
+static bool
+do_queues_pay(uint64_t bytes)
+{
+	static int64_t  last_ms;
+	static unsigned n_attempts;
+
+	if (vmq_now_ms() - last_ms > ROW_PAUSE_MS)
+		n_attempts = 0;
+	last_ms = vmq_now_ms();
+	return budget_reclaim(bytes) && n_attempts++ < QUEUE_ATTEMPTS;
+}
+
 /*
  * Every worker has run conns_shed(). Sessions end only if none had a connection to close: otherwise
  * a worker would end its sessions because of connections that another one has. A node of a cluster keeps
@@ -31,25 +47,10 @@ on_connections_shed(void *bytes)
 {
 	if (hooks_has_claim() || vmq_counter_read(core.counters.connections_shed) != n_shed_before)
 		return;
+	if (do_queues_pay((uint64_t) GPOINTER_TO_SIZE(bytes) * vmq_workers()))
+		return;
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, end_sessions, bytes, NULL);
-}
-
-/* Queues are sealed or cut so many times in a row before connections are closed. A pause ends the row. */
-#define QUEUE_ATTEMPTS 3
-#define ROW_PAUSE_MS   5000
-
-/* A node of a cluster cuts none, for the same reason for which it ends no session. */
-static bool
-do_queues_pay(uint64_t bytes)
-{
-	static int64_t  last_ms;
-	static unsigned n_attempts;
-
-	if (vmq_now_ms() - last_ms > ROW_PAUSE_MS)
-		n_attempts = 0;
-	last_ms = vmq_now_ms();
-	return budget_reclaim(bytes, !hooks_has_claim()) && n_attempts++ < QUEUE_ATTEMPTS;
 }
 
 void
@@ -57,8 +58,6 @@ relief_free(uint64_t bytes)
 {
 	void *share = GSIZE_TO_POINTER(bytes / vmq_workers() + 1); /* of each worker */
 
-	if (do_queues_pay(bytes))
-		return;
 	vmq_warn_limited(60000, "memory",
 	                 "%" G_GUINT64_FORMAT " KiB above limits.memory_limit: closing the "
 	                 "connections that use most memory; %u retained messages stay (see "
@@ -67,6 +66,7 @@ relief_free(uint64_t bytes)
 	                 bytes / 1024, retained_count(core.retained),
 	                 vmq_counter_read(core.counters.sessions),
 	                 vmq_counter_read(core.counters.message_bytes) / 1024);
+	budget_seal_all();
 	n_shed_before = vmq_counter_read(core.counters.connections_shed);
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, conns_shed, share, NULL);

@@ -427,13 +427,18 @@ budget_charge(const Session *session, size_t size)
 		reserve_close_queue(session->addr);
 }
 
-bool
-budget_reclaim(uint64_t bytes, bool may_drop)
+void
+budget_seal_all(void)
 {
-	bool is_cause = do_queues_use(MATTER_DIVISOR) && queue_get_totals().memory_bytes >= bytes;
-
-	if (is_cause && may_drop)
-		tours.reclaimed = bytes;
 	want_tour(BUDGET_MEMORY);
-	return is_cause;
+}
+
+bool
+budget_reclaim(uint64_t bytes)
+{
+	if (!do_queues_use(MATTER_DIVISOR) || queue_get_totals().memory_bytes < bytes)
+		return false;
+	tours.reclaimed = bytes;
+	want_tour(BUDGET_MEMORY);
+	return true;
 }

@@ -23,8 +23,11 @@ QueueLimit budget_get_limit(Budget budget);
 /* The session is about to queue `size` more bytes, and has not paid for them. */
 void budget_charge(const Session *session, size_t size);
 
+/* Memory is needed: the queues of all workers are sealed if they can be. */
+void budget_seal_all(void);
+
 /*
- * Memory is short by `bytes`. Queues are sealed, and with `may_drop` the largest of the others are cut. Returns
+ * Memory is short by `bytes`. The largest queues are cut, unless they are being sealed. Returns
  * false if queues are not the cause. Threads: control.
  */
-bool budget_reclaim(uint64_t bytes, bool may_drop);
+bool budget_reclaim(uint64_t bytes);

@@ -326,7 +326,7 @@ def strangers_do_not_end_the_sessions_of_others():
                     one.sendall(b"\x16\3\1\4\0\1\2\1\x44")
         wait_until(lambda: can_connect(broker), 60, "a new client that is accepted")
         for i in range(100):
-            broker.open().connected("c%d" % i, clean=False, session_present=1)
+            broker.open().connected("c%d" % i, clean=False, session_present=1).expect(p.PUBLISH)
 
 
 @test

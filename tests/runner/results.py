@@ -26,6 +26,8 @@ ALLOWED_SKIPS = (
     (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
     # Its shadow memory exceeds any limit on the address space. The release build runs these tests, too.
     (r"a sanitizer does not start with so little memory", lambda kind: kind in ("asan", "tsan")),
+    # Tests of limits.memory_limit. The release build runs them.
+    (r"sanitizers, which use much of the resident memory", lambda kind: kind in ("asan", "tsan")),
 )
 
 MOST_PRINTED = 16000    # characters of a failure; its log has the rest

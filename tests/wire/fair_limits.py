@@ -7,7 +7,7 @@ from lib import daemon, packet as p
 from lib.backlogs import await_segments, backend, drain, leave, pile_up
 from lib.control import ask, with_control
 from lib.pools import POOL, of_group
-from lib.tap import config, run, test, within
+from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
 UNLIMITED = {"max_queued_messages": 0, "max_queued_bytes": 0}
@@ -73,6 +73,11 @@ def the_policy_can_choose_its_oldest_ones(broker):
     expect_jobs(broker, range(400, 1100))
 
 
+def need_true_memory():
+    if daemon.is_sanitized():
+        skip("built with sanitizers, which use much of the resident memory themselves")
+
+
 def fill_the_memory(broker):
     """A consumer with a narrow window gets all that is published afterwards."""
     healthy, source = backend(broker, "healthy", 1, ("live",)), broker.client(timeout=60)
@@ -89,6 +94,7 @@ def fill_the_memory(broker):
 @test
 @within(120)
 def an_absent_client_that_fills_the_memory_costs_others_nothing_and_keeps_its_session(broker):
+    need_true_memory()
     leave(backend(broker))
     fill_the_memory(broker)
     broker.reload(limits=UNLIMITED)
@@ -99,11 +105,13 @@ def an_absent_client_that_fills_the_memory_costs_others_nothing_and_keeps_its_se
 @within(120)
 @config(limits={**UNLIMITED, "durable_groups": True})
 def the_queue_of_a_group_is_cut_but_not_ended_for_memory(broker):
+    need_true_memory()
     leave(backend(broker, filters=(POOL,)))
     pile_up(broker, range(1000), size=30000)
     wait_until(lambda: of_group(broker, "backlog") == 1000, 60, "the backlog")
-    broker.reload(limits={**UNLIMITED, "durable_groups": True, "memory_limit": "%dKiB" % (broker.resident_kib() - 4096)})
-    wait_until(lambda: of_group(broker, "backlog") < 1000 or broker.logged("above limits.memory_limit"), 60, "relief")
+    limit = "%dKiB" % (broker.resident_kib() - 4096)
+    broker.reload(limits={**UNLIMITED, "durable_groups": True, "memory_limit": limit})
+    wait_until(lambda: of_group(broker, "backlog") < 1000, 60, "relief")
     broker.reload(limits={**UNLIMITED, "durable_groups": True})
     assert drain(backend(broker, "second", filters=(POOL,)), 9)[:10] == list(range(10))
 
@@ -156,15 +164,15 @@ def the_largest_queue_pays_for_the_disk(broker):
     leave(backend(broker))
     leave(backend(broker, "small", filters=("small",)))
     source = broker.client(timeout=60)
-    for _ in range(200):
-        for _ in range(10):
-            source.expect(p.PUBACK, 60, id=source.publish("jobs/a", os.urandom(60000), 1))
-        if broker.logged("queue full: client=backend .*max_segment_bytes"):
-            break
-    else:
-        assert False, broker.log()
-    pile_up(broker, range(600), topic="small")
-    expect_jobs(broker, range(600), "small")
+
+    def publish(n):
+        for id in [source.publish("jobs/a", os.urandom(500000), 1) for _ in range(n)]:
+            source.expect(p.PUBACK, 60, id=id)
+    publish(105)
+    wait_until(lambda: broker.logged("so the largest ones lose messages"), 90, broker.log)
+    wait_until(lambda: publish(1) or broker.logged("queue full: client=backend .*max_segment_bytes"), 30, broker.log)
+    pile_up(broker, range(300), topic="small")
+    expect_jobs(broker, range(300), "small")
 
 
 run(given=for_test)
