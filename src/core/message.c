@@ -7,6 +7,7 @@
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/presence.h"
+#include "run/lock.h"
 #include "mqtt/writer.h"
 
 #include <vibemq/group.h>
@@ -231,9 +232,9 @@ vmq_msg_ref(VmqMsg *msg)
 }
 
 static struct {
-	GMutex      lock;
+	Lock        lock;
 	GHashTable *set; /* NULL: it is empty */
-} listed;
+} listed = {.lock = LOCK_INIT};
 
 void
 msg_list(VmqMsg *msg)
@@ -241,11 +242,11 @@ msg_list(VmqMsg *msg)
 	if (msg->payload_size < MSG_LARGE_BYTES || msg->is_will ||
 	    (msg->has_group && *msg_group(msg) != '\0'))
 		return;
-	g_mutex_lock(&listed.lock);
+	lock_take(&listed.lock);
 	if (listed.set == NULL)
 		listed.set = g_hash_table_new(NULL, NULL);
 	g_hash_table_add(listed.set, msg);
-	g_mutex_unlock(&listed.lock);
+	lock_release(&listed.lock);
 }
 
 GPtrArray *
@@ -255,14 +256,14 @@ msg_find_listed(size_t payload_size)
 	GHashTableIter iter;
 	gpointer       msg;
 
-	g_mutex_lock(&listed.lock);
+	lock_take(&listed.lock);
 	if (listed.set != NULL) {
 		g_hash_table_iter_init(&iter, listed.set);
 		while (g_hash_table_iter_next(&iter, &msg, NULL))
 			if (((const VmqMsg *) msg)->payload_size == payload_size)
 				g_ptr_array_add(found, vmq_msg_ref(msg));
 	}
-	g_mutex_unlock(&listed.lock);
+	lock_release(&listed.lock);
 	return found;
 }
 
@@ -272,12 +273,12 @@ unref_large(VmqMsg *msg)
 {
 	bool is_last;
 
-	g_mutex_lock(&listed.lock);
+	lock_take(&listed.lock);
 	is_last = g_atomic_int_dec_and_test(&msg->refs);
 	if (is_last && listed.set != NULL && g_hash_table_remove(listed.set, msg) &&
 	    g_hash_table_size(listed.set) == 0)
 		g_clear_pointer(&listed.set, g_hash_table_unref);
-	g_mutex_unlock(&listed.lock);
+	lock_release(&listed.lock);
 	return is_last;
 }
 

@@ -2,9 +2,11 @@
 /* reserve.c - keeps memory free for a failover */
 #include "core/reserve.h"
 
+#include "core/client.h"
 #include "core/core.h"
 #include "journal/follow.h"
 #include "journal/record.h"
+#include "run/lock.h"
 #include "segment/store.h"
 
 #include <stdatomic.h>
@@ -23,9 +25,9 @@
 _Atomic ReserveLevel reserve_level;
 
 static struct {
-	GMutex      lock;
+	Lock        lock;
 	GHashTable *queues; /* a set of record_addr(); NULL: none */
-} closed;
+} closed = {.lock = LOCK_INIT};
 
 static ReserveLevel
 find_level(int64_t share)
@@ -50,9 +52,9 @@ reserve_measure(uint64_t memory_limit)
 		                   (segments_get_disk_bytes() != 0 ? DISK_DIVISOR : MEMORY_DIVISOR));
 	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)
 		return;
-	g_mutex_lock(&closed.lock);
+	lock_take(&closed.lock);
 	g_clear_pointer(&closed.queues, g_hash_table_unref);
-	g_mutex_unlock(&closed.lock);
+	lock_release(&closed.lock);
 }
 
 static guint
@@ -68,13 +70,13 @@ reserve_close_queue(VmqAddr session)
 {
 	uint64_t key = record_addr(session);
 
-	g_mutex_lock(&closed.lock);
+	lock_take(&closed.lock);
 	if (reserve_level >= RESERVE_FULL) {
 		if (closed.queues == NULL)
 			closed.queues = g_hash_table_new_full(hash_queue, g_int64_equal, g_free, NULL);
 		g_hash_table_add(closed.queues, g_memdup2(&key, sizeof(key)));
 	}
-	g_mutex_unlock(&closed.lock);
+	lock_release(&closed.lock);
 }
 
 void
@@ -82,10 +84,10 @@ reserve_open_queue(VmqAddr session)
 {
 	uint64_t key = record_addr(session);
 
-	g_mutex_lock(&closed.lock);
+	lock_take(&closed.lock);
 	if (closed.queues != NULL)
 		g_hash_table_remove(closed.queues, &key);
-	g_mutex_unlock(&closed.lock);
+	lock_release(&closed.lock);
 }
 
 static bool
@@ -93,12 +95,12 @@ are_closed(const Matches *matches)
 {
 	bool are_all;
 
-	g_mutex_lock(&closed.lock);
+	lock_take(&closed.lock);
 	are_all = closed.queues != NULL;
 	for (unsigned i = 0; are_all && i < matches->n; i++)
 		are_all = g_hash_table_contains(closed.queues,
 		                                &(uint64_t){record_addr(matches->items[i].addr)});
-	g_mutex_unlock(&closed.lock);
+	lock_release(&closed.lock);
 	return are_all;
 }
 

@@ -10,8 +10,9 @@
  */
 #pragma once
 
-#include "core/message.h"
 #include "route/router.h"
+
+#include <vibemq/message.h>
 
 typedef enum {
 	RESERVE_FREE,

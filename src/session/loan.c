@@ -3,6 +3,7 @@
 #include "session/loan.h"
 
 #include "core/durable.h"
+#include "run/lock.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>
@@ -78,12 +79,12 @@ vmq_loan_pack(VmqMsg *msg, VmqRecordsFunc each, void *data)
 /* ---- the new node ---- */
 
 static struct {
-	GMutex      lock;
+	Lock        lock;
 	GHashTable *messages;    /* the number of a loan -> VmqMsg; NULL: there are none */
 	GHashTable *counts;      /* VmqMsg -> how many of these have it; likewise */
 	atomic_bool are_written; /* control has handed over the unit with the latest one */
 	TurnTask    note_written;
-} held;
+} held = {.lock = LOCK_INIT};
 
 /* With the lock. Returns the new count. */
 static int
@@ -104,9 +105,9 @@ vmq_msg_is_shared(const VmqMsg *msg)
 {
 	int n_holds;
 
-	g_mutex_lock(&held.lock);
+	lock_take(&held.lock);
 	n_holds = held.counts != NULL ? count_holds(msg, 0) : 0;
-	g_mutex_unlock(&held.lock);
+	lock_release(&held.lock);
 	return g_atomic_int_get(&msg->refs) > 1 + 2 * n_holds;
 }
 
@@ -145,7 +146,7 @@ vmq_loan_hold(uint64_t loan, VmqMsg *msg)
 	held.are_written = false;
 	held.note_written.run = on_written;
 	worker_at_turn_end(worker_here(), TURN_POST, &held.note_written);
-	g_mutex_lock(&held.lock);
+	lock_take(&held.lock);
 	if (held.messages == NULL) {
 		held.counts = g_hash_table_new(NULL, NULL);
 		held.messages = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free,
@@ -153,13 +154,13 @@ vmq_loan_hold(uint64_t loan, VmqMsg *msg)
 	}
 	count_holds(msg, 1);
 	g_hash_table_insert(held.messages, g_memdup2(&loan, sizeof(loan)), vmq_msg_ref(msg));
-	g_mutex_unlock(&held.lock);
+	lock_release(&held.lock);
 }
 
 void
 vmq_loan_release(uint64_t loan)
 {
-	g_mutex_lock(&held.lock);
+	lock_take(&held.lock);
 	if (held.messages != NULL) {
 		count_holds(g_hash_table_lookup(held.messages, &loan), -1);
 		g_hash_table_remove(held.messages, &loan);
@@ -168,7 +169,7 @@ vmq_loan_release(uint64_t loan)
 			g_clear_pointer(&held.counts, g_hash_table_unref);
 		}
 	}
-	g_mutex_unlock(&held.lock);
+	lock_release(&held.lock);
 }
 
 static uint64_t
@@ -186,11 +187,11 @@ find_held(uint64_t loan)
 {
 	VmqMsg *msg;
 
-	g_mutex_lock(&held.lock);
+	lock_take(&held.lock);
 	msg = held.messages != NULL ? g_hash_table_lookup(held.messages, &loan) : NULL;
 	if (msg != NULL)
 		vmq_msg_ref(msg);
-	g_mutex_unlock(&held.lock);
+	lock_release(&held.lock);
 	if (msg == NULL)
 		vmq_warn_limited(10000, "session",
 		                 "a large message of a session from another node is lost: it was sent "

@@ -45,7 +45,7 @@ static struct {
 	LenderTell tell;
 	bool       has_forgotten; /* during on_timer(), where sending can end a link */
 
-	GMutex      lock;     /* for the rest. Only control removes something. */
+	GPtrArray  *requests; /* that are not ready */
 	GHashTable *messages; /* VmqMsg -> Lent; NULL: the lender has stopped */
 	GHashTable *loans;    /* a set, by number */
 } lender;
@@ -78,64 +78,124 @@ find_loan(const Lent *lent, const char *peer)
 
 /* ---- sessions that leave ---- */
 
-static Loan *
-add_loan(VmqMsg *msg, const char *peer)
+static void
+use_loan(VmqMsg *msg, const char *peer)
 {
 	Lent *lent = g_hash_table_lookup(lender.messages, msg);
-	Loan *loan = g_new(Loan, 1);
+	Loan *loan = find_loan(lent, peer);
 
 	if (lent == NULL) {
 		lent = g_new(Lent, 1);
-		*lent = (Lent){vmq_msg_ref(msg), g_ptr_array_new_with_free_func(loan_free),
-		               .used_ms = vmq_now_ms()};
+		*lent = (Lent){vmq_msg_ref(msg), .loans = g_ptr_array_new_with_free_func(loan_free)};
 		g_hash_table_insert(lender.messages, msg, lent);
 	}
+	lent->used_ms = vmq_now_ms();
+	if (loan != NULL)
+		return;
+	loan = g_new(Loan, 1);
 	*loan = (Loan){((uint64_t) g_random_int() << 31 ^ g_random_int()) + 1, peer, LOAN_OFFERED, 0};
 	g_ptr_array_add(lent->loans, loan);
 	g_hash_table_add(lender.loans, loan);
-	return loan;
 }
 
-static uint64_t
-on_large_message(VmqMsg *msg, void *data)
+/* The worker of a session fills it. Then it belongs to control until it is ready. It counts references. */
+typedef struct {
+	const char  *peer;
+	GHashTable  *numbers; /* VmqMsg -> uint64_t; 0: it travels with the session */
+	_Atomic bool is_ready;
+} Request;
+
+static void
+request_clear(void *request)
 {
-	const Move *move = data;
-	uint64_t    number = 0;
-
-	g_mutex_lock(&lender.lock);
-	if (lender.messages != NULL) {
-		Lent       *lent = g_hash_table_lookup(lender.messages, msg);
-		const Loan *loan = find_loan(lent, move->other);
-
-		if (lent != NULL)
-			lent->used_ms = vmq_now_ms();
-		if (loan == NULL && !move->has_asked_for_loans && vmq_msg_is_shared(msg))
-			loan = add_loan(msg, move->other);
-		if (loan != NULL)
-			number = loan->state == LOAN_SENT ? loan->number : VMQ_LOAN_PENDING;
-	}
-	g_mutex_unlock(&lender.lock);
-	return number;
+	g_hash_table_unref(((Request *) request)->numbers);
 }
 
 static void
-wake(void *unused)
+request_unref(void *request)
 {
-	(void) unused;
-	if (lender.timer != NULL)
-		vmq_timer_set(lender.timer, 0);
+	g_atomic_rc_box_release_full(request, request_clear);
+}
+
+/* Returns false while one of its loans has not been sent. */
+static bool
+fulfil(Request *request)
+{
+	GHashTableIter iter;
+	gpointer       msg, number;
+
+	g_hash_table_iter_init(&iter, request->numbers);
+	while (g_hash_table_iter_next(&iter, &msg, &number)) {
+		const Loan *loan = find_loan(g_hash_table_lookup(lender.messages, msg), request->peer);
+
+		if (loan != NULL && loan->state != LOAN_SENT)
+			return false;
+		*(uint64_t *) number = loan != NULL ? loan->number : 0;
+	}
+	request->is_ready = true;
+	return true;
+}
+
+static void
+on_request(void *data)
+{
+	Request       *request = data;
+	GHashTableIter iter;
+	gpointer       msg;
+
+	if (lender.timer == NULL || !g_hash_table_contains(lender.cluster->peers, request->peer)) {
+		request->is_ready = true;
+		request_unref(request);
+		return;
+	}
+	g_hash_table_iter_init(&iter, request->numbers);
+	while (g_hash_table_iter_next(&iter, &msg, NULL))
+		use_loan(msg, request->peer);
+	g_ptr_array_add(lender.requests, request);
+	vmq_timer_set(lender.timer, 0);
+}
+
+/* ---- on the worker of the session ---- */
+
+static uint64_t
+ask_for(VmqMsg *msg, void *data)
+{
+	Move    *move = data;
+	Request *request = move->loans;
+
+	if (!vmq_msg_is_shared(msg))
+		return 0;
+	if (request == NULL) {
+		request = move->loans = g_atomic_rc_box_new0(Request);
+		move->free_loans = request_unref;
+		request->peer = move->other;
+		request->numbers =
+			g_hash_table_new_full(NULL, NULL, (GDestroyNotify) vmq_msg_unref, g_free);
+	}
+	g_hash_table_insert(request->numbers, vmq_msg_ref(msg), g_new0(uint64_t, 1));
+	return VMQ_LOAN_PENDING;
+}
+
+static uint64_t
+look_up(VmqMsg *msg, void *request)
+{
+	const uint64_t *number = g_hash_table_lookup(((const Request *) request)->numbers, msg);
+
+	return number != NULL ? *number : 0;
 }
 
 /* A session asks only once, or a stream of large messages could keep it here for ever. */
 bool
 lender_lend(Move *move)
 {
-	bool is_ready = vmq_session_lend(move->session, on_large_message, move);
+	Request *request = move->loans;
 
-	if (!is_ready && !move->has_asked_for_loans)
-		vmq_invoke(0, wake, NULL, NULL);
-	move->has_asked_for_loans = true;
-	return is_ready;
+	if (request != NULL)
+		return request->is_ready && vmq_session_lend(move->session, look_up, request);
+	if (vmq_session_lend(move->session, ask_for, move))
+		return true;
+	vmq_invoke(0, on_request, g_atomic_rc_box_acquire(move->loans), request_unref);
+	return false;
 }
 
 /* ---- sending ---- */
@@ -174,13 +234,10 @@ offer(const Peer *peer, Lent *lent, Loan *loan)
 void
 lender_take_answer(const MoveMessage *found)
 {
-	Loan *loan;
+	Loan *loan = g_hash_table_lookup(lender.loans, &found->number);
 
-	g_mutex_lock(&lender.lock);
-	loan = g_hash_table_lookup(lender.loans, &found->number);
 	if (loan != NULL && loan->state == LOAN_OFFERED)
 		loan->state = found->flags & MOVE_NONE ? LOAN_WANTED : LOAN_SENT;
-	g_mutex_unlock(&lender.lock);
 }
 
 static void
@@ -192,9 +249,7 @@ send_if_room(const Peer *peer, Wanted *wanted)
 	g_atomic_rc_box_release(load);
 	if (!has_room)
 		return;
-	g_mutex_lock(&lender.lock);
 	wanted->loan->state = LOAN_SENDING;
-	g_mutex_unlock(&lender.lock);
 	wanted->sink = peer_get_sink(peer);
 	vmq_loan_pack(wanted->lent->msg, send_records, wanted);
 	vmq_counter_add(lender.n_sent, 1);
@@ -225,11 +280,12 @@ on_timer(void *unused)
 	g_autoptr(GArray) wanted = g_array_new(FALSE, FALSE, sizeof(Wanted));
 
 	(void) unused;
-	g_mutex_lock(&lender.lock);
 	g_hash_table_foreach_remove(lender.messages, review, wanted);
+	for (guint i = lender.requests->len; i-- > 0;)
+		if (fulfil(lender.requests->pdata[i]))
+			g_ptr_array_remove_index_fast(lender.requests, i);
 	if (g_hash_table_size(lender.messages) > 0)
 		vmq_timer_set(lender.timer, wanted->len > 0 ? BUSY_MS : IDLE_MS);
-	g_mutex_unlock(&lender.lock);
 	lender.has_forgotten = false;
 	for (guint i = 0, n_offers = 0; i < wanted->len && !lender.has_forgotten; i++) {
 		Wanted     *one = &g_array_index(wanted, Wanted, i);
@@ -259,12 +315,7 @@ lender_serves(const Peer *peer)
 bool
 lender_uses(uint64_t number)
 {
-	bool is_used;
-
-	g_mutex_lock(&lender.lock);
-	is_used = lender.loans != NULL && g_hash_table_contains(lender.loans, &number);
-	g_mutex_unlock(&lender.lock);
-	return is_used;
+	return lender.loans != NULL && g_hash_table_contains(lender.loans, &number);
 }
 
 static gboolean
@@ -281,10 +332,8 @@ void
 lender_forget(const Peer *peer)
 {
 	lender.has_forgotten = true;
-	g_mutex_lock(&lender.lock);
 	if (lender.messages != NULL)
 		g_hash_table_foreach_remove(lender.messages, remove_loan, peer->key);
-	g_mutex_unlock(&lender.lock);
 }
 
 /* ---- life ---- */
@@ -298,6 +347,7 @@ lender_start(Cluster *cluster, LenderTell tell)
 	lender.n_sent = vmq_counter_register(
 		"vibemq_cluster_messages_lent_total",
 		"Large messages that were sent to a node once for all sessions that move there");
+	lender.requests = g_ptr_array_new_with_free_func(request_unref);
 	lender.messages = g_hash_table_new_full(NULL, NULL, NULL, lent_free);
 	lender.loans = g_hash_table_new(g_int64_hash, g_int64_equal);
 }
@@ -306,8 +356,7 @@ void
 lender_stop(void)
 {
 	g_clear_pointer(&lender.timer, vmq_timer_free);
-	g_mutex_lock(&lender.lock);
+	g_clear_pointer(&lender.requests, g_ptr_array_unref);
 	g_clear_pointer(&lender.messages, g_hash_table_unref);
 	g_clear_pointer(&lender.loans, g_hash_table_unref);
-	g_mutex_unlock(&lender.lock);
 }

@@ -154,6 +154,8 @@ move_free(void *data)
 	passes_unref(move->passes);
 	g_slist_free_full(move->askers, g_free);
 	g_free(move->name);
+	if (move->loans != NULL)
+		move->free_loans(move->loans);
 	g_free(move->client_id);
 	g_free(move->mount);
 	g_free(move->username);

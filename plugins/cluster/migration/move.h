@@ -149,7 +149,10 @@ struct Move {
 	int64_t   begin_ms, linger_ms;
 	bool      is_expecting; /* it knows all nodes that set marks */
 	bool      is_named;     /* on the old node: the new one knows which client it is */
-	bool      has_asked_for_loans;
+
+	/* What `lend` has asked for, and how it is freed; NULL: nothing. */
+	void          *loans;
+	GDestroyNotify free_loans;
 
 	/* On the new node. */
 	uint64_t n_held;        /* messages that have had to wait for the old node, ever */
