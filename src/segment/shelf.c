@@ -22,6 +22,8 @@
 
 #define LOG_MS 60000
 
+#define BLAME_DIVISOR 4 /* of the disk */
+
 typedef struct {
 	VmqSegmentName name;
 	uint64_t       size;
@@ -111,11 +113,22 @@ set_gauge(VmqCounter gauge, uint64_t value)
 	vmq_counter_add(gauge, (int64_t) value - vmq_counter_read(gauge));
 }
 
+/*
+ * A queue pays for the room that queues have used up. If other files have taken it, the disk is simply
+ * full: queues wait in memory, and the journal refuses what it cannot keep.
+ */
+static bool
+are_segments_to_blame(void)
+{
+	return shelf.needed_bytes > (shelf.max_bytes != 0 ? shelf.max_bytes / 10 * 9
+	                                                  : shelf.disk_bytes / BLAME_DIVISOR);
+}
+
 static void
 review_budget(void)
 {
 	uint64_t limit = get_limit();
-	bool     is_tight = shelf.needed_bytes > limit / 10 * 9;
+	bool     is_tight = shelf.needed_bytes > limit / 10 * 9 && are_segments_to_blame();
 
 	set_gauge(counters.files, g_hash_table_size(shelf.entries));
 	set_gauge(counters.bytes, shelf.file_bytes);

@@ -198,7 +198,9 @@ def a_backlog_is_delivered_from_a_disk_that_another_program_has_filled(broker):
         leave(backend(broker))
         n = pile_up_noise(broker, 0, lambda: counter(broker, "persist_segments") >= 8)
         fill(disk)
-        wait_until(lambda: broker.logged("long queues take .* Free some space"), 60)
+        wait_until(lambda: counter(broker, "persist_segment_limit_bytes") < counter(broker, "persist_segment_bytes"),
+                   60)
+        assert not broker.logged("the largest ones lose messages")
         broker.kill()
         fill(disk)
         broker.start()
