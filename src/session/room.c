@@ -103,6 +103,13 @@ get_capacity(const Session *session, const ClientLimits *limits, const Delivery 
 		most.n = 0;
 	if (limits->is_queue_bytes_default)
 		most.bytes = MAX(most.bytes, of_disk != 0 ? MIN(of_disk, DISK_BYTES) : DISK_BYTES);
+	if (session->rare->keeper != NULL) { /* what it has taken over had room on other nodes */
+		uint64_t n, bytes;
+
+		sealed_measure_merged(session, &n, &bytes);
+		most.n += MIN(n, most.n * FORWARDED_FACTOR);
+		most.bytes += MIN(bytes, most.bytes * FORWARDED_FACTOR);
+	}
 	return most;
 }
 
@@ -227,11 +234,28 @@ room_is_half_full(const Session *session)
 	                     (Capacity){limits->max_queued_messages, limits->max_queued_bytes});
 }
 
+/* More than other nodes keep for this one by default. */
+#define AMPLE_MESSAGES 200000
+#define AMPLE_BYTES    (UINT64_C(128) << 20)
+
+/* A queue on disk can be more than half full for hours. */
+static bool
+has_ample_room(const Session *session)
+{
+	if (!session->queue.has_segments)
+		return false;
+
+	Capacity used = measure(session), most = room_get_capacity(session);
+
+	return (most.n == 0 || used.n + AMPLE_MESSAGES < most.n) &&
+	       (most.bytes == 0 || used.bytes + AMPLE_BYTES < most.bytes);
+}
+
 /* See crowd.h. */
 static bool
 is_crowded(const Session *session)
 {
-	if (session->n_dropped > 0 || !room_is_half_full(session))
+	if (session->n_dropped > 0 || !room_is_half_full(session) || has_ample_room(session))
 		return false;
 	if (session->rare->keeper == NULL)
 		return session->outlet != NULL &&

@@ -16,6 +16,7 @@ struct Sealed {
 	GQueue      segments;
 	GHashTable *names; /* a set of Segment.name */
 	uint64_t    n, bytes;
+	uint64_t    n_merged, merged_bytes;
 	uint32_t    n_with_qos0; /* segments */
 	StuckQueue *stuck;
 	Timer       expiry; /* of the first segment */
@@ -31,6 +32,13 @@ uint64_t
 sealed_bytes(const Session *session)
 {
 	return session->queue.has_segments ? session->rare->sealed->bytes : 0;
+}
+
+void
+sealed_measure_merged(const Session *session, uint64_t *n, uint64_t *bytes)
+{
+	*n = session->queue.has_segments ? session->rare->sealed->n_merged : 0;
+	*bytes = session->queue.has_segments ? session->rare->sealed->merged_bytes : 0;
 }
 
 const GList *
@@ -154,6 +162,10 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 	queue_count_sealed(sign * segment->n, sign * (int64_t) segment->bytes);
 	vmq_counter_add(core.counters.sealed, sign * segment->n);
 	vmq_counter_add(core.counters.sealed_bytes, sign * (int64_t) segment->bytes);
+	if (segment->is_merged) {
+		sealed->n_merged += (uint64_t) sign * segment->n;
+		sealed->merged_bytes += (uint64_t) sign * segment->bytes;
+	}
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
 	sealed->session->queue.has_sealed_qos0 = sealed->n_with_qos0 > 0;
 }
@@ -207,7 +219,7 @@ sealed_take_over(Session *session, const ImageSession *stored)
 	for (const GList *link = stored->segments.head; link != NULL; link = link->next) {
 		Segment segment = read_segment(link->data);
 
-		segment.is_merged |= session->merge == MERGE_SUBSCRIBED && !session_is_keeper(session);
+		segment.is_merged |= session->merge == MERGE_SUBSCRIBED || session_is_keeper(session);
 		keeper_make_durable(session);
 		sealed_add(session, &segment);
 	}

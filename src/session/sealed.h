@@ -31,11 +31,12 @@ typedef struct {
 
 	bool has_qos0;
 	bool is_private; /* see VmqSegmentOps */
-	bool is_merged;  /* MERGE_SUBSCRIBED applies to its messages */
+	bool is_merged;  /* MERGE_SUBSCRIBED applies to its messages; of a keeper: from another node */
 } Segment;
 
 uint64_t sealed_count(const Session *session); /* deliveries */
 uint64_t sealed_bytes(const Session *session);
+void     sealed_measure_merged(const Session *session, uint64_t *n, uint64_t *bytes);
 
 /* Of Segment, the oldest first; NULL: there are none. */
 const GList *sealed_list(const Session *session);

@@ -24,7 +24,11 @@
 #define SHARED_BYTES   (32 * MEBIBYTE)
 #define SHARED_DIVISOR 16
 
-/* A large message that others wait for, too, would be copied for each. A queue keeps twice the above of them. */
+/*
+ * A large message that others wait for, too, would be copied for each. A queue keeps twice the above of them.
+ * If more than a few queues share them, they stay until memory is needed.
+ */
+#define FEW_QUEUES  8
 #define LARGE_BYTES ((size_t) 64 * 1024)
 
 /* What a delivery takes in the queue and in the copies of the journal, without its message. */
@@ -139,8 +143,8 @@ is_due(Sealing *sealing)
 	if (queue->bytes < enough || queue->bytes < sealing->weighed_at + sealing->weighed_at / 8)
 		return false;
 	sealing->weighed_at = queue->bytes;
-	if (queue->bytes >= 2 * shared)
-		return weigh(session, 1, true) > 0;
+	if (queue->bytes >= 2 * shared && weigh(session, UINT64_MAX, true) >= queue->bytes / FEW_QUEUES)
+		return true;
 	return weigh(session, enough, false) >= enough;
 }
 

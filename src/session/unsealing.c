@@ -189,7 +189,7 @@ push_deliveries(Session *session, Block *block, Segment *rest)
 
 		rest->n--;
 		rest->bytes -= MIN(rest->bytes, bytes);
-		if (rest->is_merged && !merge_fit_delivery(session, &delivery))
+		if (rest->is_merged && group == 0 && !merge_fit_delivery(session, &delivery))
 			continue;
 		delivery.is_ahead = true;
 		session_write_delivery(session, &delivery);

@@ -135,6 +135,20 @@ def the_last_node_gets_the_queue_of_a_group(nodes):
 
 @test
 @within(240)
+def segments_that_a_group_takes_over_do_not_use_up_its_limit(nodes):
+    for node in nodes.nodes:
+        node.reload(limits={"max_queued_messages": MESSAGES + BATCH})
+    leave_backlog(nodes, "$share/g/a")
+    cluster.stop_together(nodes[1], nodes[2])
+    publisher = nodes[3].client("")
+    for i in range(5 * BATCH):
+        publisher.expect(p.PUBACK, 60, id=publisher.publish("a", b"later %d" % i, 1))
+    client, n = find_session(nodes[3], "backend"), MESSAGES + 5 * BATCH
+    assert len({client.acknowledged(client.expect(p.PUBLISH, 90)).payload for _ in range(n)}) == n
+
+
+@test
+@within(240)
 def another_copy_is_read_in_place_of_a_damaged_one(nodes):
     leave_backlog(nodes)
     damage(oldest_file(nodes[1]))

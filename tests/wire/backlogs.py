@@ -192,9 +192,10 @@ def a_group_of_clean_sessions_outlasts_a_slow_hour(broker):
 @test
 @within(120)
 def large_messages_that_many_wait_for_stay_in_memory_once(broker):
-    for i in range(3):
+    broker.reload(limits={"max_queued_bytes": "1GiB"})
+    for i in range(12):
         leave(backend(broker, "device%d" % i))
-    pile_up(broker, range(10), size=900000)
+    pile_up(broker, range(90), size=900000)
     broker.stop()
     assert not segments(broker)
     broker.start()
