@@ -2,6 +2,7 @@
 /* admission.c - limits on connections, checked before a client has sent anything */
 #include "net/admission.h"
 
+#include "core/client.h"
 #include "core/core.h"
 #include "core/hooks.h"
 #include "core/memory.h"
@@ -86,7 +87,9 @@ admission_acquire(Listener *listener, const char *address)
 	bool     is_admitted;
 
 	vmq_counter_add(core.counters.connections, 1);
-	if (memory_is_short() && !(hooks_has_claim() && memory_admit()))
+	if (g_strcmp0(listener_address(listener), CLIENT_INSIDE) == 0) /* it drains a queue */
+		is_admitted = enter_address(address, (TallyBounds){0});
+	else if (memory_is_short() && !(hooks_has_claim() && memory_admit()))
 		is_admitted = refuse(address, "limits.memory_limit", core.counters.refused_memory);
 	else if (max != 0 && n > max)
 		is_admitted = refuse(address, "limits.max_connections", core.counters.refused_full);

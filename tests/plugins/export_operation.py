@@ -32,6 +32,19 @@ def limits_for_clients_do_not_end_the_queue(hook):
 
 
 @test
+def a_full_node_still_begins_an_export(hook):
+    broker = Exporter(webhook=hook.url)
+    broker.settings["limits"] = {"max_connections": 2}
+    with broker:
+        client = broker.client("device")
+        broker.exports.append({"name": "late", "webhook": hook.url})
+        broker.reload()
+        broker.await_line("late", queueing=True)
+        client.published("a", b"1", 1)
+        broker.await_line("late", exported=1, failures=0)
+
+
+@test
 def the_very_first_message_is_exported(hook):
     broker, address = Exporter(persists=True, webhook=hook.url), ("127.0.0.1", free_port(socket.SOCK_STREAM))
     broker.settings["listeners"] = [{"address": "%s:%d" % address}]
