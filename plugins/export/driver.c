@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* driver.c - one attempt to give a batch to a target, and the search for its bad messages */
+/* driver.c - the time and the error of one attempt to give a batch to a target */
 #include "driver.h"
 
 #define MAX_ERROR_SIZE 500
+#define SHORT_WORD     3
 
 void
 attempt_hide(Settings *settings, const char *secret)
@@ -36,6 +37,7 @@ attempt_fail(Attempt *attempt, const char *format, ...)
 	}
 	g_free(attempt->error);
 	attempt->error = g_strchomp(g_strdup(text->str));
+	attempt->own_size = strlen(attempt->error);
 	return SEND_FAILED;
 }
 
@@ -50,52 +52,80 @@ attempt_is_over(Attempt *attempt)
 {
 	if (!*attempt->is_cancelled && g_get_monotonic_time() < attempt->due_us)
 		return false;
+	attempt->has_timed_out = !*attempt->is_cancelled;
 	attempt_fail(attempt, "the target has not answered for %u ms (timeout)",
 	             attempt->settings->timeout_ms);
 	return true;
 }
 
-/* Moves the open ones to the front, and returns their number. */
-static unsigned
-keep_open(Item **items, unsigned n)
+void
+attempt_quote(Attempt *attempt, const char *answer)
 {
-	unsigned n_open = 0;
+	size_t own_size = attempt->own_size;
 
-	for (unsigned i = 0; i < n; i++)
-		if (items[i]->fate == FATE_OPEN)
-			items[n_open++] = items[i];
-	return n_open;
+	if (*answer != '\0')
+		attempt_fail(attempt, "%s: %s", attempt->error, answer);
+	attempt->own_size = MIN(own_size, attempt->own_size);
 }
 
-/* The portion halves with each refusal and doubles with each success. */
-bool
-attempt_run(Attempt *attempt, void **state, const GPtrArray *items)
+static bool
+is_of_word(char byte)
 {
-	g_autofree Item **open = g_memdup2(items->pdata, items->len * sizeof(gpointer));
-	unsigned          n_open = keep_open(open, items->len), portion = n_open;
+	return g_ascii_isalnum(byte) || (byte & 0x80) != 0;
+}
 
-	do {
-		unsigned n = MIN(portion, n_open);
+/* A long word also counts as a part of another, because answers are cut. `text` begins with a space. */
+static bool
+has_word(const GString *text, const char *word, size_t size)
+{
+	const char *end = text->str + text->len;
 
-		attempt_extend(attempt);
-		if (attempt_is_over(attempt))
-			return false;
+	for (const char *at = text->str; (at = memmem(at, (size_t) (end - at), word, size)) != NULL;
+	     at++)
+		if (size > SHORT_WORD || (!is_of_word(at[-1]) && !is_of_word(at[size])))
+			return true;
+	return false;
+}
 
-		SendResult result = attempt->settings->driver->send(state, attempt, open, n);
+void
+attempt_censor(Attempt *attempt, Item **items, unsigned n)
+{
+	const char *at = attempt->error + attempt->own_size;
+	GString    *out = g_string_new_len(attempt->error, (gssize) attempt->own_size);
+	g_autoptr(GString) sent = g_string_new(" ");
 
-		if (result == SEND_FAILED)
-			return false;
-		if (result == SEND_TAKEN) {
-			for (unsigned i = 0; i < n; i++)
-				if (open[i]->fate == FATE_OPEN)
-					open[i]->fate = FATE_TAKEN;
-			portion = 2 * n;
-		} else if (result == SEND_REFUSED && n > 1) {
-			portion = n / 2;
-		} else if (result == SEND_REFUSED && n == 1) {
-			item_refuse(open[0], attempt->error);
-		}
-		n_open = keep_open(open, n_open);
-	} while (n_open > 0);
-	return true;
+	g_string_append(sent, attempt->settings->target);
+	for (unsigned i = 0; i < n && *at != '\0'; i++) {
+		VmqBytes         payload = items[i]->payload;
+		g_autofree char *encoded =
+			text_is_valid(payload) ? NULL : g_base64_encode(payload.data, payload.size);
+
+		text_append(g_string_append_c(sent, ' '), payload);
+		text_append(g_string_append_c(sent, ' '), items[i]->properties);
+		if (encoded != NULL)
+			g_string_append_printf(sent, " %s", encoded);
+	}
+	while (*at != '\0') {
+		size_t size = 0;
+
+		while (is_of_word(at[size]))
+			size++;
+		if (size == 0)
+			g_string_append_c(out, *at++);
+		else if (at[-1] == '\\' || has_word(sent, at, size)) /* an escape disguises it */
+			g_string_append_c(out, '*');
+		else
+			g_string_append_len(out, at, (gssize) size);
+		at += size;
+	}
+	g_free(attempt->error);
+	attempt->error = g_string_free(out, false);
+}
+
+void
+attempt_refuse(Attempt *attempt, Item *item)
+{
+	item_refuse(item, attempt->error);
+	attempt_censor(attempt, &item, 1);
+	item->censored = g_strdup(attempt->error);
 }

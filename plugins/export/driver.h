@@ -35,13 +35,16 @@ typedef struct {
 	int64_t            due_us;
 	char              *error;          /* one line of UTF-8 without secrets */
 	unsigned           retry_after_ms; /* what the target has asked for */
+	size_t             own_size;       /* the rest of `error` quotes the target */
+	bool               has_timed_out;
 } Attempt;
 
 /* What is to be done with the items that are still open. */
 typedef enum {
 	SEND_TAKEN,   /* the target has them */
-	SEND_AGAIN,   /* send them at once; there are fewer now */
+	SEND_AGAIN,   /* send them at once; they are fewer now, or changed */
 	SEND_REFUSED, /* one of them is bad, or they are too many: send each half */
+	SEND_DOUBTED, /* the same, or the fault is the target's */
 	SEND_FAILED,  /* they are not to blame: try later */
 } SendResult;
 
@@ -69,7 +72,13 @@ void attempt_extend(Attempt *attempt);
 /* Sets the error, and returns SEND_FAILED. */
 SendResult attempt_fail(Attempt *attempt, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
-/* Decides the fate of each item, in their order. False, with an error: some are still open. */
-bool attempt_run(Attempt *attempt, void **state, const GPtrArray *items);
+/* Appends the target's answer to the error. It may repeat the request. */
+void attempt_quote(Attempt *attempt, const char *answer);
+
+/* Removes the words from that answer which the items or the URL have. */
+void attempt_censor(Attempt *attempt, Item **items, unsigned n);
+
+/* Makes the error the reason of a dead letter. */
+void attempt_refuse(Attempt *attempt, Item *item);
 
 void attempt_hide(Settings *settings, const char *secret); /* accepts NULL */

@@ -10,6 +10,8 @@
 
 #define GATHER_MS        20
 #define MAX_BATCH_BYTES  ((size_t) 4 * 1024 * 1024)
+#define MIN_BATCH_BYTES  ((size_t) 16 * 1024)
+#define MAX_TOPIC_SHOWN  200u
 #define BATCHES_AHEAD    3
 #define FIRST_PAUSE_MS   100u
 #define LONGEST_PAUSE_MS 10000u
@@ -37,8 +39,9 @@ struct Engine {
 	unsigned      pause_ms;
 	uint64_t      sending_ns; /* the arrival of the first message of the batch; 0: none */
 	int64_t       counts[N_COUNTS];
-	char         *last_error;
-	int64_t       error_ms;
+	size_t        sending_bytes, max_bytes; /* of a batch; a timeout halves them */
+	char         *last_error, *last_dead_letter;
+	int64_t       error_ms, dead_letter_ms;
 	VmqLogLimit   failure_log, refusal_log;
 };
 
@@ -60,6 +63,15 @@ note_failure(Engine *engine, const char *why)
 	vmq_log_limited(&engine->failure_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
 	                "%s: its messages stay in the queue, and it keeps trying: %s",
 	                engine->settings->name, why);
+}
+
+static char *
+name_message(const char *why, const char *role, const Item *item)
+{
+	g_autofree char *topic = g_utf8_make_valid((const char *) item->topic.data,
+	                                           (gssize) MIN(item->topic.size, MAX_TOPIC_SHOWN));
+
+	return g_strdup_printf("%s (%s: id=%s topic=%s)", why, role, item->id, topic);
 }
 
 /* ---- dead letters ---- */
@@ -104,7 +116,7 @@ publish_dead_letter(const Engine *engine, const Item *item)
 
 /*
  * False: the message has to stay. Two exports could refuse each other's dead letters for ever, so those
- * get none. The reason may quote the payload, and is not logged.
+ * get none.
  */
 static bool
 give_up(Engine *engine, const Item *item)
@@ -114,13 +126,15 @@ give_up(Engine *engine, const Item *item)
 
 	if (vmq_reason_is_failure(reason))
 		return false;
-	vmq_log_limited(
-		&engine->refusal_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
-		"%s: the target cannot take a message%s; subscribers of %s get such messages "
-		"with the reason: topic=%.*s",
-		engine->settings->name, reason == VMQ_REASON_SUCCESS ? "" : ", which is lost",
-		engine->settings->dead_letter_topic, (int) item->topic.size,
-		(const char *) item->topic.data);
+	g_free(engine->last_dead_letter);
+	engine->last_dead_letter = name_message(
+		item->censored != NULL ? item->censored : item->refusal, "message", item);
+	engine->dead_letter_ms = vmq_now_ms();
+	vmq_log_limited(&engine->refusal_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
+	                "%s: the target cannot take a message, which is lost unless %s has a "
+	                "subscriber with QoS 1: %s",
+	                engine->settings->name, engine->settings->dead_letter_topic,
+	                engine->last_dead_letter);
 	return true;
 }
 
@@ -159,9 +173,12 @@ pause_after(Engine *engine, const char *why, unsigned least_ms)
 {
 	engine->pause_ms = CLAMP(2 * engine->pause_ms, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
 
-	unsigned pause_ms = engine->pause_ms - g_random_int() % (engine->pause_ms / 2);
+	unsigned         pause_ms = engine->pause_ms - g_random_int() % (engine->pause_ms / 2);
+	const Item      *first = g_queue_peek_head(&engine->waiting);
+	g_autofree char *named =
+		first != NULL ? name_message(why, "first in the queue", first) : NULL;
 
-	note_failure(engine, why);
+	note_failure(engine, named != NULL ? named : why);
 	engine->phase = PHASE_PAUSING;
 	vmq_timer_set(engine->timer, MAX(pause_ms, least_ms));
 }
@@ -176,6 +193,9 @@ on_sent(void *data, GPtrArray *items, const Attempt *failure)
 	engine->phase = PHASE_IDLE;
 	engine->sending_ns = 0;
 	if (failure != NULL) {
+		if (failure->has_timed_out && engine->sending_bytes > 0)
+			engine->max_bytes =
+				CLAMP(engine->sending_bytes / 2, MIN_BATCH_BYTES, MAX_BATCH_BYTES);
 		if (failure->settings == engine->settings) /* else a reload may have mended it */
 			pause_after(engine, failure->error, failure->retry_after_ms);
 	} else if (!is_settled) {
@@ -185,11 +205,13 @@ on_sent(void *data, GPtrArray *items, const Attempt *failure)
 			vmq_info_limited(1000, "export", "%s: it works again",
 			                 engine->settings->name);
 		engine->target = TARGET_WORKS;
+		engine->max_bytes = MIN(engine->max_bytes + engine->max_bytes / 8, MAX_BATCH_BYTES);
 		engine->pause_ms = 0;
 	}
 	go_on(engine);
 }
 
+/* Suspects do not count, because only the messages behind them can show who is to blame. */
 static void
 send_batch(void *data)
 {
@@ -197,13 +219,18 @@ send_batch(void *data)
 	GPtrArray *batch = g_ptr_array_new_with_free_func(item_free);
 
 	g_assert(engine->phase != PHASE_SENDING);
-	for (size_t bytes = 0; engine->waiting.length > 0 && bytes < MAX_BATCH_BYTES &&
-	                       batch->len < engine->settings->batch_size;) {
+	engine->sending_bytes = 0;
+	for (unsigned n = 0; engine->waiting.length > 0 &&
+	                     engine->sending_bytes < engine->max_bytes &&
+	                     n < engine->settings->batch_size;) {
 		Item *item = g_queue_pop_head(&engine->waiting);
 
 		if (batch->len == 0)
 			engine->sending_ns = item->time_ns;
-		bytes += item->topic.size + item->payload.size;
+		if (item->suspicion.n_failures == 0) {
+			engine->sending_bytes += item->topic.size + item->payload.size;
+			n++;
+		}
 		g_ptr_array_add(batch, item);
 	}
 	if (engine->sender == NULL)
@@ -274,6 +301,7 @@ engine_new(const Shared *shared, Settings *settings)
 	Engine *engine = g_new0(Engine, 1);
 
 	engine->shared = shared;
+	engine->max_bytes = MAX_BATCH_BYTES;
 	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->timer = vmq_timer_new(send_batch, engine);
 	open_feed(engine);
@@ -312,6 +340,7 @@ engine_free(void *data)
 	vmq_timer_free(engine->timer);
 	settings_unref(engine->settings);
 	g_free(engine->last_error);
+	g_free(engine->last_dead_letter);
 	g_free(engine);
 }
 
@@ -371,6 +400,11 @@ engine_describe_work(const Engine *engine, VmqAnswer *answer)
 	vmq_answer_number(answer, "exported", engine->counts[COUNT_EXPORTED]);
 	vmq_answer_number(answer, "dead_letters", engine->counts[COUNT_DEAD_LETTERS]);
 	vmq_answer_number(answer, "failures", engine->counts[COUNT_FAILURES]);
+	if (engine->last_dead_letter != NULL) {
+		vmq_answer_number(answer, "dead_letter_ago_s",
+		                  (vmq_now_ms() - engine->dead_letter_ms) / 1000);
+		vmq_answer_text(answer, "last_dead_letter", engine->last_dead_letter);
+	}
 	if (engine->last_error == NULL)
 		return;
 	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - engine->error_ms) / 1000);

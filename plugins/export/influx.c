@@ -10,16 +10,25 @@
 
 #define MAX_BODY_BYTES ((size_t) 8 * 1024 * 1024)
 
-/* 400 is also the answer to a URL without a database. */
 static bool
-blames_lines(const Lane *lane)
+complains_of(const Lane *lane, const char *words)
 {
-	static const char *const words[] = {"partial write", "pars", "conflict", "line"};
+	return lane->status == 400 && strstr(lane->answer->str, words) != NULL;
+}
 
-	for (unsigned i = 0; lane->status == 400 && i < G_N_ELEMENTS(words); i++)
-		if (lane_mentions(lane, words[i]))
-			return true;
-	return lane->status == 413 || lane->status == 422;
+/* At a wrong path, InfluxDB 2 answers 200 with a page. Some versions refuse a write without points. */
+static SendResult
+read_answer(const Lane *lane, Attempt *attempt, unsigned n)
+{
+	if ((lane->status / 100 == 2 && lane->answer->len == 0) ||
+	    (n == 0 && (complains_of(lane, " points") || complains_of(lane, " empty"))))
+		return SEND_TAKEN;
+
+	SendResult result = lane_fail(lane, attempt);
+
+	return complains_of(lane, "partial write") || complains_of(lane, "unable to parse '")
+	               ? SEND_REFUSED
+	               : result;
 }
 
 static SendResult
@@ -45,11 +54,7 @@ influx_send(void **state, Attempt *attempt, Item **items, unsigned n)
 		return SEND_TAKEN;
 	web_post(web, lane, attempt->settings, "Token ",
 	         (const char *[]){"Content-Type: text/plain; charset=utf-8", NULL});
-	if (web_await(web, attempt) == NULL)
-		return SEND_FAILED;
-	if (lane->status / 100 == 2 || (n == 0 && lane->status == 400)) /* it may want a point */
-		return SEND_TAKEN;
-	return blames_lines(lane) ? lane_refuse(lane, attempt) : lane_fail(lane, attempt);
+	return web_await(web, attempt) != NULL ? read_answer(lane, attempt, n) : SEND_FAILED;
 }
 
 static bool

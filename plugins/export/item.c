@@ -63,6 +63,7 @@ item_free(void *data)
 	Item *item = data;
 
 	g_free(item->refusal);
+	g_free(item->censored);
 	g_free(item);
 }
 
@@ -72,6 +73,27 @@ item_refuse(Item *item, const char *why)
 	g_assert(item->fate == FATE_OPEN);
 	item->fate = FATE_REFUSED;
 	item->refusal = g_strdup(why);
+}
+
+VmqBytes
+item_get_key(const Item *item, bool by_topic)
+{
+	return by_topic || item->client_id.size == 0 ? item->topic : item->client_id;
+}
+
+/* The last level of a client event is left out, so that those of one client keep their order. */
+unsigned
+item_hash_key(const Item *item, bool by_topic)
+{
+	VmqBytes key = item_get_key(item, by_topic);
+	unsigned hash = 0;
+
+	if (key.size > 5 && memcmp(key.data, "$SYS/", 5) == 0)
+		while (key.data[key.size - 1] != '/')
+			key.size--;
+	for (size_t i = 0; i < key.size; i++)
+		hash = hash * 31 + key.data[i];
+	return hash;
 }
 
 static VmqBytes

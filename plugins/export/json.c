@@ -184,6 +184,7 @@ payload_as_json(VmqBytes payload)
 	Cursor   in = {payload.data, payload.data + payload.size};
 	VmqBytes value = take_value(&in);
 
+	take(&in, '\0'); /* programs in C often send it */
 	return in.at == in.end && text_is_valid(value) ? value : (VmqBytes){0};
 }
 

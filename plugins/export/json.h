@@ -13,8 +13,8 @@
 #define JSON_MAX_DEPTH 64
 
 /*
- * The value without the spaces around it. Missing also if PostgreSQL could not store it: with \u0000,
- * half a surrogate pair, or a number that has over 1,000 characters or over three digits of exponent.
+ * The value without spaces around it and a final NUL. Missing also if PostgreSQL could not store it: with
+ * \u0000, half a surrogate pair, or a number that has over 1,000 characters or over three digits of exponent.
  */
 VmqBytes payload_as_json(VmqBytes payload);
 

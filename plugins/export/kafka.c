@@ -8,7 +8,8 @@
 
 #include <librdkafka/rdkafka.h>
 
-#define ERROR_SIZE 512
+#define ERROR_SIZE  512
+#define METADATA_MS 1000
 
 typedef struct {
 	rd_kafka_t          *producer;
@@ -98,7 +99,6 @@ open_producer(Kafka *kafka, const Settings *settings)
 	rd_kafka_conf_set_dr_msg_cb(conf, on_report);
 	rd_kafka_conf_set_error_cb(conf, on_error);
 	rd_kafka_conf_set_log_cb(conf, NULL);
-	kafka->reports = g_new(rd_kafka_resp_err_t, settings->batch_size);
 	kafka->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, kafka->trouble, ERROR_SIZE);
 	if (kafka->producer == NULL)
 		rd_kafka_conf_destroy(conf);
@@ -119,13 +119,11 @@ kafka_close(void *state)
 	g_free(kafka);
 }
 
-/* Events of the broker itself have no client, so their topic is the key. */
 static void
 produce(Kafka *kafka, const Settings *settings, const Item *item, rd_kafka_resp_err_t *report)
 {
 	g_autoptr(GString) value = g_string_new(NULL);
-	bool     by_topic = settings->is_keyed_by_topic || item->client_id.size == 0;
-	VmqBytes key = by_topic ? item->topic : item->client_id;
+	VmqBytes key = item_get_key(item, settings->is_keyed_by_topic);
 
 	if (settings->sends_bare_payload)
 		text_append(value, item->payload);
@@ -154,17 +152,31 @@ blames_record(rd_kafka_resp_err_t code)
 	       code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
 }
 
-/*
- * The server refuses records together, so only one that fails alone is known to be bad. Otherwise all from
- * the first failure on are sent again, and the last record of each key is still its newest message.
- */
+/* Behind a failure, the records of its key are sent again, so that the last is still the newest. */
+static void
+mark_taken(const Kafka *kafka, const Settings *settings, Item **items, unsigned n)
+{
+	g_autoptr(GHashTable) failed = g_hash_table_new(NULL, NULL);
+
+	for (unsigned i = 0; i < n; i++) {
+		void *key = GUINT_TO_POINTER(item_hash_key(items[i], settings->is_keyed_by_topic));
+
+		if (kafka->reports[i] != RD_KAFKA_RESP_ERR_NO_ERROR)
+			g_hash_table_add(failed, key);
+		else if (!g_hash_table_contains(failed, key))
+			items[i]->fate = FATE_TAKEN;
+	}
+}
+
+/* The server refuses records together, so only one that fails alone is known to be bad. */
 static SendResult
 read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 {
 	unsigned first = 0, n_failed = 0;
 
-	for (; first < n && kafka->reports[first] == RD_KAFKA_RESP_ERR_NO_ERROR; first++)
-		items[first]->fate = FATE_TAKEN;
+	mark_taken(kafka, attempt->settings, items, n);
+	while (first < n && items[first]->fate == FATE_TAKEN)
+		first++;
 	if (kafka->is_hopeless || (kafka->n_awaited > 0 && *kafka->trouble != '\0'))
 		return attempt_fail(attempt, "%s", kafka->trouble);
 	if (kafka->n_awaited > 0)
@@ -183,6 +195,28 @@ read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 	return SEND_TAKEN;
 }
 
+/* This wait cannot be interrupted, so it is short, and a late answer counts as a good one. */
+static SendResult
+probe_topic(Kafka *kafka, Attempt *attempt)
+{
+	const char                *name = attempt->settings->destination;
+	rd_kafka_topic_t          *topic = rd_kafka_topic_new(kafka->producer, name, NULL);
+	const rd_kafka_metadata_t *found;
+	SendResult                 result = SEND_TAKEN;
+
+	if (topic == NULL)
+		return attempt_fail(attempt, "%s", rd_kafka_err2str(rd_kafka_last_error()));
+	if (rd_kafka_metadata(kafka->producer, false, topic, &found, METADATA_MS) ==
+	    RD_KAFKA_RESP_ERR_NO_ERROR) {
+		if (found->topic_cnt > 0 && found->topics->err != RD_KAFKA_RESP_ERR_NO_ERROR)
+			result = attempt_fail(attempt, "the topic %s: %s", name,
+			                      rd_kafka_err2str(found->topics->err));
+		rd_kafka_metadata_destroy(found);
+	}
+	rd_kafka_topic_destroy(topic);
+	return result;
+}
+
 static SendResult
 probe(Kafka *kafka, Attempt *attempt)
 {
@@ -191,10 +225,10 @@ probe(Kafka *kafka, Attempt *attempt)
 
 		if (cluster != NULL) {
 			rd_kafka_mem_free(kafka->producer, cluster);
-			return SEND_TAKEN;
+			return probe_topic(kafka, attempt);
 		}
 		if (rd_kafka_controllerid(kafka->producer, 0) >= 0)
-			return SEND_TAKEN;
+			return probe_topic(kafka, attempt);
 		rd_kafka_poll(kafka->producer, ATTEMPT_POLL_MS);
 	}
 	return *kafka->trouble != '\0' ? attempt_fail(attempt, "%s", kafka->trouble) : SEND_FAILED;
@@ -212,14 +246,20 @@ kafka_send(void **state, Attempt *attempt, Item **items, unsigned n)
 	} else { /* what has happened between two batches may be long over */
 		rd_kafka_poll(kafka->producer, 0);
 		kafka->is_hopeless = false;
-		*kafka->trouble = '\0';
 	}
+	*kafka->trouble = '\0';
 	if (n == 0)
 		return probe(kafka, attempt);
+	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
 	for (unsigned i = 0; i < n; i++)
 		produce(kafka, attempt->settings, items[i], &kafka->reports[i]);
-	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt))
+	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt)) {
+		unsigned n_awaited = kafka->n_awaited;
+
 		rd_kafka_poll(kafka->producer, ATTEMPT_POLL_MS);
+		if (kafka->n_awaited < n_awaited)
+			attempt_extend(attempt);
+	}
 	return read_reports(kafka, attempt, items, n);
 }
 

@@ -11,6 +11,7 @@ typedef struct {
 	const Settings *settings;
 	GString        *out, *name, *scratch;
 	size_t          start;
+	VmqBytes        json;
 	unsigned        n_fields;
 	const char     *fault;
 } Line;
@@ -43,30 +44,36 @@ append_tag(Line *line, const char *name, VmqBytes value)
 	append_name(line, value);
 }
 
-static bool
-is_tag(const Line *line, bool of_level)
+/* The tag with the name of the present field, or NULL. */
+static const Pick *
+find_tag(const Line *line)
 {
 	const GArray *picks = line->settings->picks;
 
 	for (guint i = 0; i < picks->len; i++) {
 		const Pick *pick = &g_array_index(picks, Pick, i);
 
-		if ((pick->level != 0) == of_level && g_str_equal(pick->name, line->name->str))
-			return true;
+		if (g_str_equal(pick->name, line->name->str))
+			return pick;
 	}
-	return false;
+	return NULL;
 }
 
+/* A field keeps its first type, so the name tells the `kind` of all but numbers, which have NULL. */
 static void
-begin_field(Line *line)
+begin_field(Line *line, const char *kind)
 {
 	static const char *const taken[] = {"", "time", "topic", "_field", "_measurement", NULL};
 
+	if (!value_has_children(line->json))
+		g_string_assign(line->name, kind != NULL ? kind : "value");
+	else if (kind != NULL)
+		g_string_append(g_string_append_c(line->name, '_'), kind);
 	if (strchr(line->name->str, '"') != NULL)
 		line->fault = "the name of a field has a quotation mark";
 	g_string_append_c(line->out, line->n_fields++ == 0 ? ' ' : ',');
 	append_name(line, text_of(line->name));
-	if (g_strv_contains(taken, line->name->str) || is_tag(line, true))
+	if (g_strv_contains(taken, line->name->str) || find_tag(line) != NULL)
 		g_string_append_c(line->out, '_');
 	g_string_append_c(line->out, '=');
 }
@@ -76,7 +83,7 @@ append_string(Line *line, VmqBytes text)
 {
 	if (!line->settings->has_strings)
 		return;
-	begin_field(line);
+	begin_field(line, "text");
 	g_string_append_c(line->out, '"');
 	for (size_t i = 0; i < text.size; i++) {
 		char byte = (char) text.data[i];
@@ -95,13 +102,22 @@ append_string(Line *line, VmqBytes text)
 static void
 append_scalar(Line *line, VmqBytes value)
 {
-	if (value.data[0] == 'n' || is_tag(line, false))
+	const Pick *tag = find_tag(line);
+
+	if (value.data[0] == 'n' ||
+	    (tag != NULL && tag->level == 0 &&
+	     value_find(line->json, tag->path, line->scratch).data == value.data))
 		return;
 	if (value.data[0] == '"') {
-		append_string(line, value_get_text(value, line->scratch));
-		return;
+		VmqBytes text = value_get_text(value, line->scratch);
+
+		value = line->settings->has_strings ? (VmqBytes){0} : payload_as_json(text);
+		if (value.size == 0 || (value.data[0] != '-' && !g_ascii_isdigit(value.data[0]))) {
+			append_string(line, text);
+			return;
+		}
 	}
-	begin_field(line);
+	begin_field(line, g_ascii_isalpha(value.data[0]) ? "flag" : NULL);
 	text_append(line->out, value);
 	if (!isfinite(g_ascii_strtod(line->out->str + line->out->len - value.size, NULL)))
 		line->fault = "a number is too large for a float";
@@ -141,16 +157,11 @@ append_members(Line *line, VmqBytes json)
 	}
 }
 
-/* A bare text has another field than a bare number, because a field keeps its first type. */
 static void
 append_fields(Line *line, VmqBytes payload, VmqBytes json)
 {
-	uint8_t first = json.size > 0 ? json.data[0] : '"';
-
-	g_string_assign(line->name, first == '{'                   ? ""
-	                            : first == '"'                 ? "text"
-	                            : first == 't' || first == 'f' ? "flag"
-	                                                           : "value");
+	line->json = json;
+	g_string_assign(line->name, json.size > 0 && json.data[0] == '[' ? "value" : "");
 	if (value_has_children(json))
 		append_members(line, json);
 	else if (json.size > 0)

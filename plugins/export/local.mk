@@ -7,6 +7,8 @@ libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
 
 plugin_LTLIBRARIES += export.la
 export_la_SOURCES = plugins/export/export.c \
+	plugins/export/batch.c plugins/export/batch.h \
+	plugins/export/census.c plugins/export/census.h \
 	plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/feed.c plugins/export/feed.h \
@@ -16,7 +18,8 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/web.c plugins/export/web.h \
 	plugins/export/influx.c plugins/export/kafka.c plugins/export/postgresql.c plugins/export/webhook.c
-export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) -I$(top_srcdir)/plugins/inside
+export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
+	-I$(top_srcdir)/plugins/inside
 # Its libraries cannot be unloaded.
 export_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
 export_la_LIBADD = libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)
@@ -30,6 +33,7 @@ EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
 corpus/unpacked: tests/fuzz/corpus/export.tar.xz
 
 EXTRA_DIST += tests/lib/exports.py tests/bench/export.py
+dist_check_SCRIPTS += tests/plugins/export_blame.py
 dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py

@@ -25,6 +25,9 @@
 	"(SELECT attnum FROM pg_attribute WHERE attrelid = a.attrelid AND attname = 'time'))) " \
 	"FROM pg_attribute a WHERE attnum > 0 AND NOT attisdropped AND attrelid = to_regclass("
 
+/* The classes of SQLSTATE that blame the server or the table, unless is_fault_of_row(). */
+#define OF_THE_SERVER "^(08|2[2358]|4[02]|5|XX)"
+
 static const struct {
 	const char *name, *type;
 	const char *usable; /* the types that an existing column may have, each between "|" */
@@ -99,6 +102,25 @@ make_missing(Database *db, Attempt *attempt)
 	return sql->len == strlen(LOCK_TIMEOUT) || pq_do(db->conn, attempt, sql->str);
 }
 
+static Form
+find_form(const char *marked_type)
+{
+	static const char *const types[FORM_OTHER] = {
+		[FORM_TEXT] = TEXTS,
+		[FORM_JSON] = "|json|jsonb|",
+		[FORM_BYTES] = "|bytea|",
+		[FORM_NUMBER] = "|double precision|real|numeric|",
+		[FORM_INTEGER] = "|bigint|integer|smallint|",
+		[FORM_BOOLEAN] = "|boolean|",
+		[FORM_TIME] = "|timestamp with time zone|timestamp without time zone|",
+	};
+	Form form = 0;
+
+	while (form < FORM_OTHER && strstr(types[form], marked_type) == NULL)
+		form++;
+	return form;
+}
+
 /* A column whose type fits no message must not turn all of them into dead letters. */
 static bool
 use_column(Database *db, Attempt *attempt, const PGresult *description, Column column)
@@ -117,9 +139,7 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 		             column.name, db->table->str, type, usual[column.source].type);
 		return false;
 	}
-	column.form = strstr("|json|jsonb|", marked) != NULL ? FORM_JSON
-	              : g_str_equal(type, "bytea")           ? FORM_BYTES
-	                                                     : FORM_TEXT;
+	column.form = find_form(marked);
 	g_string_append(db->copy, db->columns->len > 0 ? ", " : " (");
 	pq_append_name(db->copy, column.name);
 	g_array_append_val(db->columns, column);
@@ -274,7 +294,12 @@ postgresql_send(void **state, Attempt *attempt, Item **items, unsigned n)
 	/* A database that has run out of transaction numbers answers with class 54, too. */
 	if (g_str_has_prefix(code, "54") && !pq_do(db->conn, attempt, "SELECT txid_current()"))
 		return SEND_FAILED;
-	return is_fault_of_row(db, result, code) ? SEND_REFUSED : SEND_FAILED;
+	if (!is_fault_of_row(db, result, code)) /* a trigger can raise any code */
+		return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
+	if (n > 1 || !g_str_has_prefix(code, "22") || items[0]->omits_typed)
+		return SEND_REFUSED;
+	items[0]->omits_typed = true;
+	return SEND_AGAIN;
 }
 
 /* ---- settings ---- */

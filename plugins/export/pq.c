@@ -33,10 +33,37 @@ ignore_notice(void *unused, const char *text)
 	(void) text;
 }
 
-/* The URL overrides what comes before it. With tcp_user_timeout, libpq leaves a dead host for the next. */
-static PGconn *
-begin_connecting(const Settings *settings)
+static const char *
+find_option(const PQconninfoOption *url, const char *key)
 {
+	for (; url != NULL && url->keyword != NULL; url++)
+		if (g_str_equal(url->keyword, key) && url->val != NULL)
+			return url->val;
+	return "";
+}
+
+/* A list with commas that begins with its entry `first`; NULL: it has none such. */
+static char *
+rotate(const PQconninfoOption *url, const char *key, unsigned first)
+{
+	const char *list = find_option(url, key), *at = list;
+
+	for (unsigned i = 0; i < first; i++, at++) {
+		at = strchr(at, ',');
+		if (at == NULL)
+			return NULL;
+	}
+	return first == 0 ? g_strdup(list)
+	                  : g_strdup_printf("%s,%.*s", at, (int) (at - list - 1), list);
+}
+
+/* The URL overrides what comes before it. NULL: it has no host with the index `first`. */
+static PGconn *
+begin_connecting(const Settings *settings, const PQconninfoOption *url, unsigned first)
+{
+	g_autofree char *hosts = rotate(url, "host", first);
+	g_autofree char *addresses = rotate(url, "hostaddr", first);
+	g_autofree char *ports = rotate(url, "port", first);
 	g_autofree char *name = g_strconcat("vibemq export ", settings->name, NULL);
 	const char      *pairs[][2] = {
 		     {"sslmode", settings->has_tls ? "verify-full" : NULL},
@@ -44,6 +71,9 @@ begin_connecting(const Settings *settings)
 		     {"tcp_user_timeout", "20000"},
 		     {"target_session_attrs", "read-write"},
 		     {"dbname", settings->target},
+		     {"host", hosts},
+		     {"hostaddr", addresses},
+		     {"port", ports},
 		     {"application_name", name},
 		     {"client_encoding", "UTF8"},
 		     {"user", settings->username},
@@ -59,13 +89,12 @@ begin_connecting(const Settings *settings)
 		keys[i] = pairs[i][0];
 		values[i] = pairs[i][1];
 	}
-	return PQconnectStartParams(keys, values, true);
+	return hosts != NULL || addresses != NULL ? PQconnectStartParams(keys, values, true) : NULL;
 }
 
-PGconn *
-pq_connect(Attempt *attempt)
+static PGconn *
+finish_connecting(PGconn *conn, Attempt *attempt)
 {
-	PGconn                   *conn = begin_connecting(attempt->settings);
 	PostgresPollingStatusType status =
 		PQstatus(conn) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
 
@@ -79,6 +108,30 @@ pq_connect(Attempt *attempt)
 		fail(conn, attempt);
 	PQfinish(conn);
 	return NULL;
+}
+
+/* Without blocking, libpq leaves a host that refuses, but knows no timeout for a silent one. */
+PGconn *
+pq_connect(Attempt *attempt)
+{
+	PQconninfoOption *url = PQconninfoParse(attempt->settings->target, NULL);
+	gint64            limit_s = g_ascii_strtoll(find_option(url, "connect_timeout"), NULL, 10);
+	PGconn           *conn;
+
+	for (unsigned i = 0; (conn = begin_connecting(attempt->settings, url, i)) != NULL; i++) {
+		attempt->has_timed_out = false;
+		attempt_extend(attempt);
+		if (limit_s > 0 && limit_s < attempt->settings->timeout_ms / 1000)
+			attempt->due_us = g_get_monotonic_time() + limit_s * G_USEC_PER_SEC;
+		conn = finish_connecting(conn, attempt);
+		if (!attempt->has_timed_out)
+			break;
+	}
+	if (conn == NULL && (attempt->has_timed_out || attempt->error == NULL))
+		attempt_fail(attempt, "no server has accepted the connection (timeout)");
+	attempt_extend(attempt);
+	PQconninfoFree(url);
+	return conn;
 }
 
 /* Until everything is sent, and PQgetResult() would not block. */
@@ -143,12 +196,16 @@ pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows)
 		if (PQresultStatus(last) == PGRES_COPY_IN && !put_rows(conn, attempt, rows))
 			return NULL;
 	}
-	if (PQresultErrorField(last, PG_DIAG_SQLSTATE) != NULL)
-		attempt_fail(attempt, "%s (SQLSTATE %s)",
-		             PQresultErrorField(last, PG_DIAG_MESSAGE_PRIMARY),
-		             PQresultErrorField(last, PG_DIAG_SQLSTATE));
-	else if (!pq_is_ok(last))
+
+	const char *code = PQresultErrorField(last, PG_DIAG_SQLSTATE);
+	const char *text = PQresultErrorField(last, PG_DIAG_MESSAGE_PRIMARY);
+
+	if (code != NULL && text != NULL) {
+		attempt_fail(attempt, "SQLSTATE %s", code);
+		attempt_quote(attempt, text);
+	} else if (!pq_is_ok(last)) {
 		fail(conn, attempt);
+	}
 	return g_steal_pointer(&last);
 }
 

@@ -2,7 +2,9 @@
 /* rows.c - messages in the text format of PostgreSQL's COPY */
 #include "rows.h"
 
-#define NS_PER_S 1000000000
+#define NS_PER_S   1000000000
+#define MAX_UNIX_S 1e10 /* a larger time has a smaller unit */
+#define MAX_EXACT  9e15 /* of integers in a double */
 
 typedef enum { PAYLOAD_UNASKED, PAYLOAD_STORED, PAYLOAD_UNFIT } PayloadState;
 
@@ -77,6 +79,8 @@ append_payload(Writer *writer, Form form, VmqBytes payload)
 	} else {
 		bool fits = form == FORM_JSON ? writer->json.size > 0 : text_is_valid(payload);
 
+		if (fits && form == FORM_JSON && payload.data[payload.size - 1] == '\0')
+			payload.size--;
 		append_text(writer->out, fits ? payload : null);
 		writer->payload = fits ? PAYLOAD_STORED : PAYLOAD_UNFIT;
 	}
@@ -105,6 +109,68 @@ get_text(Writer *writer, const Column *column, const Item *item)
 	}
 }
 
+static bool
+read_number(const char *text, double *number)
+{
+	char *end;
+
+	*number = g_ascii_strtod(text, &end);
+	return end != text && *end == '\0';
+}
+
+static bool
+append_unix_time(Writer *writer, double count)
+{
+	double us = count * G_USEC_PER_SEC;
+
+	if (!(count >= 0 && count < MAX_UNIX_S * NS_PER_S))
+		return false;
+	while (us >= MAX_UNIX_S * G_USEC_PER_SEC)
+		us /= 1000;
+	append_time(writer, ((uint64_t) (2 * us) + 1) / 2 * 1000);
+	return true;
+}
+
+/* False: the type has no such value. What is not sure is left to the server. */
+static bool
+append_converted(Writer *writer, Form form, VmqBytes value)
+{
+	static const char *const flags[] = {"true", "false", "t",   "f", "yes", "no", "y",
+	                                    "n",    "on",    "off", "1", "0",   NULL};
+	g_autofree char *text = g_ascii_strdown((const char *) value.data, (gssize) value.size);
+	double           number;
+	bool             is_number = read_number(g_strstrip(text), &number);
+
+	if (form == FORM_TIME && is_number)
+		return append_unix_time(writer, number);
+	if (form == FORM_INTEGER && is_number && ABS(number) < MAX_EXACT) {
+		gint64 whole = (gint64) number;
+
+		if (ABS(number - (double) whole) > 0)
+			return false;
+		g_string_append_printf(writer->out, "%" G_GINT64_FORMAT, whole);
+		return true;
+	}
+	if (((form == FORM_NUMBER || form == FORM_INTEGER) && !is_number) ||
+	    (form == FORM_BOOLEAN && !g_strv_contains(flags, text)) ||
+	    (form == FORM_TIME && strpbrk(text, "0123456789") == NULL))
+		return false;
+	append_text(writer->out, value);
+	return true;
+}
+
+/* An unfit value is NULL if the row has the payload. Otherwise the server refuses it. */
+static void
+append_typed(Writer *writer, const Column *column, const Item *item)
+{
+	VmqBytes value = get_text(writer, column, item);
+	bool     is_spare = writer->payload == PAYLOAD_STORED;
+
+	if (value.data == NULL || (is_spare && item->omits_typed) ||
+	    !append_converted(writer, column->form, value))
+		append_text(writer->out, is_spare ? null : value);
+}
+
 static void
 append_row(Writer *writer, const GArray *columns, Item *item)
 {
@@ -119,6 +185,8 @@ append_row(Writer *writer, const GArray *columns, Item *item)
 			append_time(writer, item->time_ns);
 		else if (column->source == SOURCE_PAYLOAD || column->source == SOURCE_RAW)
 			append_payload(writer, column->form, item->payload);
+		else if (column->source == SOURCE_PICK && column->form > FORM_JSON)
+			append_typed(writer, column, item);
 		else
 			append_text(writer->out, get_text(writer, column, item));
 		g_string_append_c(writer->out, i + 1 < columns->len ? '\t' : '\n');

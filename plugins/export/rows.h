@@ -17,7 +17,16 @@ typedef enum {
 	SOURCE_PICK,
 } Source;
 
-typedef enum { FORM_TEXT, FORM_JSON, FORM_BYTES } Form;
+typedef enum {
+	FORM_TEXT,
+	FORM_JSON,
+	FORM_BYTES,
+	FORM_NUMBER,
+	FORM_INTEGER,
+	FORM_BOOLEAN,
+	FORM_TIME,
+	FORM_OTHER,
+} Form;
 
 typedef struct {
 	const char *name;

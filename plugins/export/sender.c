@@ -2,6 +2,7 @@
 /* sender.c - the thread on which the driver of an export runs */
 #include "sender.h"
 
+#include "batch.h"
 #include "settings.h"
 
 #include <vibemq/loop.h>
@@ -57,7 +58,7 @@ work(void *data)
 		close_driver(sender);
 		sender->opened = g_atomic_rc_box_acquire(job->settings);
 	}
-	job->has_succeeded = attempt_run(&job->attempt, &sender->state, job->items);
+	job->has_succeeded = batch_run(&job->attempt, &sender->state, job->items);
 	if (!job->has_succeeded)
 		close_driver(sender);
 }

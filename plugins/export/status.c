@@ -75,10 +75,11 @@ find_stranded(Status *status, const Inquiry *inquiry)
 			continue;
 		status->has_stranded = true;
 		if (had_one)
-			vmq_warn("export",
-			         "%s: its queue grows here, but the node that is to run it does not "
-			         "fetch it; give all nodes the export and a cluster secret",
-			         engine_get_name(engine));
+			vmq_warn(
+				"export",
+				"%s: its queue grows here, but the node that is to run it does not "
+				"fetch it; give all nodes the export and a cluster secret",
+				engine_get_name(engine));
 	}
 }
 
@@ -89,6 +90,9 @@ on_timer(void *data)
 
 	if (status->search == NULL) {
 		status->search = inquiry_new(status->host, VMQ_TAP_PREFIX, "*");
+		g_clear_pointer(&status->census, census_free);
+		if (status->has_joined && status->engines->len > 0)
+			status->census = census_new(status->host, status->engines);
 	} else if (inquiry_is_answered(status->search)) {
 		find_orphans(status, status->search, NULL);
 		find_stranded(status, status->search);
@@ -177,5 +181,6 @@ status_clear(Status *status)
 {
 	g_clear_pointer(&status->timer, vmq_timer_free);
 	g_clear_pointer(&status->search, inquiry_free);
+	g_clear_pointer(&status->census, census_free);
 	g_clear_pointer(&status->orphan, g_free);
 }

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "census.h"
 #include "inquiry.h"
 
 #include <vibemq/loop.h>
@@ -15,8 +16,9 @@ typedef struct {
 	const GPtrArray *engines;
 	bool             has_joined; /* on_ready was called */
 	VmqTimer        *timer;
-	Inquiry         *search; /* NULL: none is running */
-	char            *orphan; /* a removed export whose queue has messages; NULL: none */
+	Census          *census;
+	Inquiry         *search;       /* NULL: none is running */
+	char            *orphan;       /* a removed export whose queue has messages; NULL: none */
 	bool             has_stranded; /* the last search has found messages for another node */
 } Status;
 

@@ -4,6 +4,20 @@
 
 #define MAX_ANSWER_BYTES  4096
 #define MAX_RETRY_AFTER_S 300
+#define MIN_SECRET_SIZE   6
+
+/* A server may repeat the header Authorization in its answer. */
+static void
+hide_login(Settings *settings, const char *user, const char *password)
+{
+	if (user == NULL)
+		return;
+
+	g_autofree char *pair = g_strconcat(user, ":", password, NULL);
+	g_autofree char *encoded = g_base64_encode((const guchar *) pair, strlen(pair));
+
+	attempt_hide(settings, encoded);
+}
 
 static const char *
 find_fault(Settings *settings)
@@ -24,6 +38,8 @@ find_fault(Settings *settings)
 		return "password_file needs a username";
 	if (settings->password != NULL && settings->token != NULL)
 		return "set either password_file or token_file";
+	hide_login(settings, settings->username, settings->password);
+	hide_login(settings, g_uri_get_user(uri), g_uri_get_password(uri));
 	attempt_hide(settings, g_uri_get_password(uri));
 	attempt_hide(settings, g_uri_get_query(uri));
 	return NULL;
@@ -45,6 +61,12 @@ web_check(Settings *settings, const VmqConf *conf, GError **error)
 			return false;
 		}
 		attempt_hide(settings, *header);
+
+		g_auto(GStrv) words = g_strsplit(*header, " ", -1);
+
+		for (char **word = words + 1; *word != NULL; word++)
+			if (strlen(*word) >= MIN_SECRET_SIZE)
+				attempt_hide(settings, *word);
 	}
 	return true;
 }
@@ -112,6 +134,15 @@ web_free(void *state)
 	g_free(web);
 }
 
+static bool
+is_replaced(const Settings *settings, const char *header)
+{
+	for (char **extra = settings->extras; *extra != NULL; extra++)
+		if (g_ascii_strncasecmp(*extra, header, strcspn(header, ":") + 1) == 0)
+			return true;
+	return false;
+}
+
 void
 web_post(Web *web, Lane *lane, const Settings *settings, const char *scheme,
          const char *const *headers)
@@ -119,7 +150,8 @@ web_post(Web *web, Lane *lane, const Settings *settings, const char *scheme,
 	curl_slist_free_all(lane->headers);
 	lane->headers = curl_slist_append(NULL, "Expect:");
 	for (; *headers != NULL; headers++)
-		lane->headers = curl_slist_append(lane->headers, *headers);
+		if (!is_replaced(settings, *headers))
+			lane->headers = curl_slist_append(lane->headers, *headers);
 	for (char **extra = settings->extras; *extra != NULL; extra++)
 		lane->headers = curl_slist_append(lane->headers, *extra);
 	if (settings->token != NULL) {
@@ -152,12 +184,27 @@ end_request(Web *web, const CURLMsg *message)
 	return lane;
 }
 
+static curl_off_t
+count_uploaded(const Web *web)
+{
+	curl_off_t sum = 0;
+
+	for (unsigned i = 0; i < web->n_lanes; i++) {
+		curl_off_t size = 0;
+
+		curl_easy_getinfo(web->lanes[i].easy, CURLINFO_SIZE_UPLOAD_T, &size);
+		sum += size;
+	}
+	return sum;
+}
+
 Lane *
 web_await(Web *web, Attempt *attempt)
 {
 	attempt_extend(attempt);
 	while (!attempt_is_over(attempt)) {
-		int unused;
+		int        unused;
+		curl_off_t uploaded = count_uploaded(web);
 
 		curl_multi_perform(web->multi, &unused);
 
@@ -165,30 +212,31 @@ web_await(Web *web, Attempt *attempt)
 
 		if (message != NULL)
 			return end_request(web, message);
+		if (count_uploaded(web) != uploaded)
+			attempt_extend(attempt);
 		curl_multi_poll(web->multi, NULL, 0, ATTEMPT_POLL_MS, NULL);
 	}
 	return NULL;
-}
-
-bool
-lane_mentions(const Lane *lane, const char *text)
-{
-	g_autofree char *answer = g_ascii_strdown(lane->answer->str, -1);
-
-	return strstr(answer, text) != NULL;
 }
 
 static const char *
 advise(long status)
 {
 	if (status / 100 == 3)
-		return "; redirects are not followed, so write the new URL";
+		return " (redirects are not followed, so write the new URL)";
 	if (status == 401 || status == 403)
-		return "; check the password, token or secret";
-	if (status == 404)
-		return "; check the URL's path, and that the database exists if it names one";
-	return status == 400 ? "; check the URL with its scheme and parameters, and the secret"
-	                     : "";
+		return " (check the password, token or secret)";
+	return status == 404 || status / 100 == 2 ? " (check the URL)" : "";
+}
+
+static SendResult
+blame(long status)
+{
+	if (status == 409 || status == 413 || status == 422)
+		return SEND_REFUSED;
+	if (status < 400 || status > 500 || status == 401 || status == 408 || status == 429)
+		return SEND_FAILED;
+	return SEND_DOUBTED;
 }
 
 SendResult
@@ -201,12 +249,21 @@ lane_fail(const Lane *lane, Attempt *attempt)
 	curl_easy_getinfo(lane->easy, CURLINFO_RETRY_AFTER, &after_s);
 	after_s = CLAMP(after_s, 0, MAX_RETRY_AFTER_S);
 	attempt->retry_after_ms = MAX(attempt->retry_after_ms, (unsigned) after_s * 1000);
-	return attempt_fail(attempt, "HTTP status %ld%s", lane->status, advise(lane->status));
+	attempt_fail(attempt, "HTTP status %ld%s", lane->status, advise(lane->status));
+	attempt_quote(attempt, lane->answer->str);
+	return after_s > 0 ? SEND_FAILED : blame(lane->status);
 }
 
 SendResult
-lane_refuse(const Lane *lane, Attempt *attempt)
+web_probe(Attempt *attempt)
 {
-	attempt_fail(attempt, "HTTP status %ld: %s", lane->status, lane->answer->str);
-	return SEND_REFUSED;
+	Web       *web = web_new(attempt->settings, 1);
+	SendResult result = SEND_FAILED;
+
+	curl_easy_setopt(web->lanes->easy, CURLOPT_CONNECT_ONLY, 1L);
+	web_post(web, web->lanes, attempt->settings, "", (const char *[]){NULL});
+	if (web_await(web, attempt) != NULL)
+		result = web->lanes->code == CURLE_OK ? SEND_TAKEN : lane_fail(web->lanes, attempt);
+	web_free(web);
+	return result;
 }

@@ -32,12 +32,8 @@ void web_post(Web *web, Lane *lane, const Settings *settings, const char *scheme
 /* Returns a lane whose request has ended; NULL: the attempt is over. */
 Lane *web_await(Web *web, Attempt *attempt);
 
-/* Whether the answer has this text, which is in lower case. */
-bool lane_mentions(const Lane *lane, const char *text);
-
-/*
- * Makes the answer the attempt's error. Its body may repeat the request, so only a refusal, which
- * is not logged, quotes that.
- */
+/* Makes the answer the attempt's error, and says whom its status blames. */
 SendResult lane_fail(const Lane *lane, Attempt *attempt);
-SendResult lane_refuse(const Lane *lane, Attempt *attempt);
+
+/* Connects, and sends no request. */
+SendResult web_probe(Attempt *attempt);

@@ -58,35 +58,6 @@ post_next(Web *web, Lane *lane, const Settings *settings, GQueue *queue)
 	         (const char *[]){"Content-Type: application/json", id, stamp, signature, NULL});
 }
 
-static unsigned
-choose_lane(const Web *web, const Item *item)
-{
-	unsigned hash = 0;
-
-	for (size_t i = 0; i < item->client_id.size; i++)
-		hash = hash * 31 + item->client_id.data[i];
-	return hash % web->n_lanes;
-}
-
-/*
- * Servers also answer 400 to a wrong signature, and to HTTP at a port for HTTPS. But a word that the
- * request has, too, may only be an echo, with which a publisher could stop the export.
- */
-static bool
-blames_message(const Lane *lane)
-{
-	if (lane->status != 400)
-		return lane->status == 409 || lane->status == 413 || lane->status == 422;
-
-	static const char *const words[] = {"signature", "https port", "https server"};
-	g_autofree char         *request = g_ascii_strdown(lane->body->str, -1);
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(words); i++)
-		if (lane_mentions(lane, words[i]) && strstr(request, words[i]) == NULL)
-			return false;
-	return true;
-}
-
 /* After a failure nothing more is posted, but the answers that are due still count. */
 static SendResult
 run_lanes(Web *web, Attempt *attempt, GQueue *queues)
@@ -106,10 +77,9 @@ run_lanes(Web *web, Attempt *attempt, GQueue *queues)
 
 		if (lane->status / 100 == 2) {
 			item->fate = FATE_TAKEN;
-		} else if (blames_message(lane)) {
-			lane_refuse(lane, attempt);
-			item_refuse(item, attempt->error);
-		} else if (failed == NULL) {
+		} else if (lane_fail(lane, attempt) == SEND_REFUSED) {
+			attempt_refuse(attempt, item);
+		} else if (failed == NULL || lane_fail(lane, attempt) == SEND_FAILED) {
 			failed = lane;
 		}
 		if (failed == NULL)
@@ -121,6 +91,8 @@ run_lanes(Web *web, Attempt *attempt, GQueue *queues)
 static SendResult
 webhook_send(void **state, Attempt *attempt, Item **items, unsigned n)
 {
+	if (n == 0)
+		return web_probe(attempt);
 	if (*state == NULL)
 		*state = web_new(attempt->settings, attempt->settings->n_connections);
 
@@ -128,7 +100,7 @@ webhook_send(void **state, Attempt *attempt, Item **items, unsigned n)
 	g_autofree GQueue *queues = g_new0(GQueue, web->n_lanes);
 
 	for (unsigned i = 0; i < n; i++)
-		g_queue_push_tail(&queues[choose_lane(web, items[i])], items[i]);
+		g_queue_push_tail(&queues[item_hash_key(items[i], false) % web->n_lanes], items[i]);
 
 	SendResult result = run_lanes(web, attempt, queues);
 

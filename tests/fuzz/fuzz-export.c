@@ -25,6 +25,7 @@ check(Item *item)
 	char  name[] = "a", index[] = "1";
 	char *path[] = {name, index, NULL};
 	Pick  picks[] = {{.name = name, .path = path}, {.name = index, .level = 2}};
+	Pick  whole = {.name = name, .path = path + 2};
 	g_autoptr(GArray) tags = g_array_new(false, false, sizeof(Pick));
 	g_autoptr(GArray) columns = g_array_new(false, false, sizeof(Column));
 	g_autoptr(GString) out = g_string_new(NULL);
@@ -44,8 +45,13 @@ check(Item *item)
 
 		g_array_append_val(columns, column);
 	}
+	for (Form form = 0; form <= FORM_OTHER; form++) {
+		Column column = {name, SOURCE_PICK, form, &whole};
+
+		g_array_append_val(columns, column);
+	}
 	rows_append(g_string_truncate(out, 0), columns, &item, 1);
-	g_assert(count(out, '\n') == 1 && count(out, '\t') == SOURCE_PICK);
+	g_assert(count(out, '\n') == 1 && count(out, '\t') == columns->len - 1);
 	g_assert(count(out, '\r') == 0 && text_is_valid(text_of(out)));
 }
 

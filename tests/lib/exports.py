@@ -2,6 +2,7 @@
 """exports.py - a broker with an export, and the servers that it writes to"""
 import atexit
 import contextlib
+import ctypes
 import functools
 import glob
 import http.server
@@ -250,6 +251,26 @@ class Kafka(Server):
         done = subprocess.run(["kcat", "-C", "-b", self.brokers, "-t", topic, "-e", "-J", "-q"],
                               stdout=subprocess.PIPE, check=True)
         return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+class SteeredKafka:
+    """The same cluster within this process, where it can be given faults."""
+
+    def __enter__(self):
+        library = self.library = ctypes.CDLL("librdkafka.so.1")
+        library.rd_kafka_new.restype = library.rd_kafka_mock_cluster_new.restype = ctypes.c_void_p
+        library.rd_kafka_mock_cluster_bootstraps.restype = ctypes.c_char_p
+        self.owner = ctypes.c_void_p(library.rd_kafka_new(0, None, None, ctypes.c_size_t(0)))
+        self.cluster = ctypes.c_void_p(library.rd_kafka_mock_cluster_new(self.owner, 1))
+        self.brokers = self.steer("cluster_bootstraps").decode()
+        return self
+
+    def steer(self, function, *arguments):
+        return getattr(self.library, "rd_kafka_mock_" + function)(self.cluster, *arguments)
+
+    def __exit__(self, *_):
+        self.steer("cluster_destroy")
+        self.library.rd_kafka_destroy(self.owner)
 
 
 class HookHandler(http.server.BaseHTTPRequestHandler):

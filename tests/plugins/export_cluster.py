@@ -132,6 +132,8 @@ def a_queue_that_the_chosen_node_does_not_fetch_is_reported(db):
             keeper.reload()     # otherwise it searches once a minute
             return keeper.logged("out: its queue grows here")
         wait_until(has_warned, 30, keeper.log)
+        wait_until(lambda: keeper.logged("out: the node %s lacks this export" % chosen.name), 90, keeper.log)
+        assert not any(keeper.logged("the node %s lacks" % node.name) for node in others)
 
 
 run(empty_postgres)

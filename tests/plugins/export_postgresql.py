@@ -4,6 +4,7 @@ import contextlib
 import json
 import random
 import shutil
+import socket
 import time
 
 from lib.exports import Exporter, empty_postgres
@@ -54,9 +55,10 @@ def any_topic_and_payload_stays_data(db):
 
 @test
 @within(90)
-def levels_and_members_become_columns_and_a_bad_value_a_dead_letter(db):
+def levels_and_members_become_columns_and_a_forbidden_value_a_dead_letter(db):
     with Exporter(postgresql=db.url, table="public.it's", columns=[{"name": "site", "level": 2}]) as broker:
         broker.await_line(state="running")
+        db.sql("""ALTER TABLE "it's" ADD CHECK ((payload->>'t')::float > 0)""")
         broker.export["columns"] += [{"name": "t", "type": "double precision"}, {"name": "A b", "member": "g.1.x"}]
         broker.reload()
         dead_letter = broker.watch_dead_letters()
@@ -66,7 +68,48 @@ def levels_and_members_become_columns_and_a_bad_value_a_dead_letter(db):
         broker.await_line(exported=3, dead_letters=1, backlog=0)
         assert db.sql('SELECT site, t, "A b" FROM "it\'s" ORDER BY id') == \
             [("berlin", 1, "\tä"), ("berlin", None, None), ("berlin", None, None)]
-        assert "warm" not in broker.log()
+        assert "warm" not in broker.log() and "22P02" in broker.line()["last_dead_letter"]
+
+
+@test
+@within(90)
+def a_value_is_converted_or_null_while_the_row_has_the_payload(db):
+    types = {"at": "timestamptz", "n": "bigint", "t": "double precision", "b": "boolean"}
+    cases = (((1700000000, 21.0, "2.5", "ON"), (1700000000, 21, 2.5, True)),
+             ((1700000000500, 2 ** 60 + 1, "", 0), (1700000000.5, 2 ** 60 + 1, None, False)),
+             (("2023-11-14T22:13:20Z", 21.5, "unavailable", "open"), (1700000000, None, None, None)),
+             (("never", "007", {}, None), (None, 7, None, None)),
+             (("0000-00-00", 1e30, None, None), (None,) * 4))
+    with Exporter(postgresql=db.url, columns=[{"name": k, "type": v} for k, v in types.items()]) as broker:
+        broker.send(*(json.dumps(dict(zip(types, sent))).encode() + b"\0" for sent, _ in cases))
+        broker.await_line(exported=len(cases))
+        assert db.sql("SELECT date_part('epoch', at), n, t, b FROM out ORDER BY id") == [row for _, row in cases]
+        db.sql("CREATE TABLE bare (id uuid PRIMARY KEY)")
+        broker.change(table="bare")
+        broker.send(b'{"t":"unavailable"}')
+        broker.await_line(dead_letters=1)
+
+
+@test
+@within(90)
+def a_trigger_that_refuses_one_row_does_not_stop_the_others(db):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, payload jsonb); CREATE FUNCTION picky() RETURNS trigger "
+           "LANGUAGE plpgsql AS $$BEGIN IF NEW.payload = '1' THEN RAISE 'no'; END IF; RETURN NEW; END$$;"
+           "CREATE TRIGGER picky BEFORE INSERT ON out FOR EACH ROW EXECUTE FUNCTION picky()")
+    with Exporter(postgresql=db.url) as broker:
+        broker.send(*NUMBERS)
+        broker.await_line(exported=49, dead_letters=1)
+        assert db.column("payload") == [0, *range(2, 50)] and "P0001" in broker.line()["last_dead_letter"]
+
+
+@test
+@within(90)
+def a_silent_host_is_left_for_the_next(db):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = db.url.replace("@", "@127.0.0.1:%d," % silent.getsockname()[1]) + "?connect_timeout=2"
+        with Exporter(postgresql=url, timeout="1h") as broker:
+            broker.send(b"1")
+            broker.await_line(exported=1)
 
 
 @test

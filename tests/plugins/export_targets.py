@@ -6,7 +6,7 @@ import json
 import signal
 import time
 
-from lib.exports import Exporter, Hook, Influx, Kafka, Victoria, flood
+from lib.exports import Exporter, Hook, Influx, Kafka, SteeredKafka, Victoria, flood
 from lib.secure import Authority
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -37,16 +37,16 @@ def a_webhook_is_signed_and_keeps_its_identifier_and_body():
 @within(90)
 def only_an_answer_about_the_message_makes_a_dead_letter():
     with Hook() as hook, Exporter(webhook=hook.url + "?key=hunter2", token_file="hunter3") as broker:
-        hook.always(500)
+        hook.always(503)
         hook.headers = b"Location: /elsewhere\r\n"
         dead_letter = broker.watch_dead_letters()
         broker.send(b"1", b"bad signature", b"2")
-        for status in (307, 400, 401, 403, 404, 408, 429):
+        for status in (307, 401, 408, 429):
             hook.always(status, b"Invalid signature")
             broker.reload()
             broker.await_error("status %d" % status)
-        hook.answer = lambda request: (400, b"hunter3\n\xff" + request.body) if b"bad s" in request.body else (200, b"")
-        assert dead_letter()["reason"].startswith("HTTP status 400: *** ")
+        hook.answer = lambda request: (422, b"hunter3\n\xff" + request.body) if b"bad s" in request.body else (200, b"")
+        assert dead_letter()["reason"].startswith("HTTP status 422: *** ")
         broker.await_line(exported=2, dead_letters=1, backlog=0)
         assert hook.payloads() == ["1", "2"] and not broker.logged("hunter")
 
@@ -87,8 +87,9 @@ def https_checks_the_server_and_shows_a_certificate():
 @test
 @within(120)
 def influxdb_gets_members_as_fields_and_each_point_once():
-    tags = [{"name": "site", "level": 2}, {"name": "unit"}]
+    tags = [{"name": "site", "level": 2}, {"name": "unit"}, {"name": "id", "member": "device.id"}]
     with Influx() as db, Exporter(influx=db.url.partition("?")[0], tags=tags) as broker:
+        broker.await_error("database is required")
         dead_letter, topic = broker.watch_dead_letters(), 'a\\b/x ,="y'
         broker.send(b'{"t":21,"unit":"C","g":{"a b":[true,null,-1E+2]},"time":5,"s":"\\"\\nevil x=1\\\\"}', topic=topic)
         broker.await_error("status 400")
@@ -96,16 +97,21 @@ def influxdb_gets_members_as_fields_and_each_point_once():
         broker.await_error("status 404")
         db.get("/query", b"", q="CREATE DATABASE iot")
         broker.await_line(exported=1)
-        broker.send(b'{"t":21.5}', b'{"t":"warm"}', b"7", b"ON", b"true", b"", b'{"a\\nb":1}', b"1e999")
+        broker.send(b'{"t":21.5}\0', b'{"t":"warm"}', b'{"id":3}', b"7", b"ON", b"true")
+        broker.await_line(exported=7)
+        db.get("/write", b"out old=1i", db="iot")
+        broker.send(b'{"old":1}', b"", b'{"a\\nb":1}', b"1e999")
         broker.send(b"1", topic="a\\")
         for words in ("conflict", "no value", "control character", "too large", "backslash"):
             assert words in dead_letter()["reason"], words
-        broker.await_line(exported=5, backlog=0)
+        broker.await_line(exported=7, backlog=0)
         assert db.points() == [
-            {"topic": topic, "site": 'x ,="y', "unit": "C", "t": 21, "g_a b_0": True, "g_a b_2": -100, "time_": 5,
-             "s": '"\\nevil x=1\\'},
+            {"topic": topic, "site": 'x ,="y', "unit": "C", "t": 21, "g_a b_0_flag": True, "g_a b_2": -100,
+             "time_": 5, "s_text": '"\\nevil x=1\\'},
             *({"topic": "a", name: value}
-              for name, value in (("t", 21.5), ("value", 7), ("text", "ON"), ("flag", True)))
+              for name, value in (("t", 21.5), ("t_text", "warm"), ("id_", 3), ("value", 7), ("text", "ON"),
+                                  ("flag", True))),
+            {"old": 1}
         ], db.points()
 
 
@@ -113,8 +119,8 @@ def influxdb_gets_members_as_fields_and_each_point_once():
 @within(120)
 def victoriametrics_gets_the_numbers():
     with Victoria() as db, Exporter(influx=db.url, strings=False, measurement="m") as broker:
-        broker.send(b'{"t":21.5,"state":"ON","open":true}', topic="a b,c")
-        wait_until(lambda: db.series() == {("m_t", "a b,c"): [21.5], ("m_open", "a b,c"): [1]}, 60, db.series)
+        broker.send(b'{"t":"21.5","state":"ON","open":true}', topic="a b,c")
+        wait_until(lambda: db.series() == {("m_t", "a b,c"): [21.5], ("m_open_flag", "a b,c"): [1]}, 60, db.series)
 
 
 @test
@@ -165,6 +171,25 @@ def a_record_that_is_too_large_becomes_a_dead_letter():
         assert "too large" in dead_letter()["reason"]
         broker.await_line(exported=2, backlog=0)
         assert [(one["key"], one["payload"]) for one in kafka.records("bare")] == [("a", "1"), ("a", "2")]
+
+
+@test
+@within(120)
+def kafka_names_an_unknown_topic_and_repeats_only_the_keys_that_failed():
+    with SteeredKafka() as kafka:
+        kafka.steer("topic_create", b"out", 3, 1)
+        kafka.steer("topic_set_error", b"other", 3)
+        kafka.steer("partition_set_leader", b"out", 0, -1)
+        with Exporter(kafka=kafka.brokers, kafka_topic="other", partition_by="topic") as broker:
+            broker.await_error("the topic other: .*Unknown topic")
+            client = broker.client("device")
+            for i in range(30):
+                client.published("t%d" % i, b"1", 1)
+            broker.change(kafka_topic="out", timeout="2s")
+            wait_until(lambda: broker.line()["exported"] >= 15, 60, broker.line)
+            broker.await_error("has not confirmed")
+            kafka.steer("partition_set_leader", b"out", 0, 1)
+            broker.await_line(exported=30, dead_letters=0)
 
 
 @test

@@ -18,6 +18,7 @@ function card(lines) {
 			Exported: total('exported'), 'Dead letters': total('dead_letters'), Failures: total('failures'), Dropped: total('dropped')}),
 		line.state === 'removed' && note('warn', 'It is no longer configured, but its queue still has messages.'),
 		line.last_error && note(level === 'bad' ? 'bad' : 'idle', h('b', `Last error, ${ago(line.error_ago_s)}: `), line.last_error),
+		line.last_dead_letter && note('warn', h('b', `Last dead letter, ${ago(line.dead_letter_ago_s)}: `), line.last_dead_letter),
 		sum(lines, 'backlog') > 0 && h('p', h('a.button.small', {href: link('queue', {queue: '$export/' + line.export})}, 'Queue')));
 }
 

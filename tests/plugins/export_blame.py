@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""export_blame.py - whether a message or its target is to blame, and what the operator is told"""
+import json
+import random
+import socket
+import threading
+
+from lib.cluster import free_port
+from lib.control import ask
+from lib.exports import Exporter, Hook
+from lib.tap import run, test, within
+from lib.wait import wait_until
+
+NUMBERS = [b"%d" % i for i in range(20)]
+
+
+@test
+@within(120)
+def a_target_that_refuses_everything_loses_nothing(hook):
+    for kind, status, text in (("webhook", 400, "{}"), ("influx", 400, "unsupported line"), ("influx", 200, "<html>")):
+        hook.always(status, text.encode())
+        with Exporter(**{kind: hook.url}) as broker:
+            broker.send(*NUMBERS)
+            for n in range(broker.line()["failures"], broker.line()["failures"] + 7):
+                broker.reload()     # it ends the pause
+                wait_until(lambda: broker.line()["failures"] > n, 25, broker.line)
+            broker.await_line(state="retrying", backlog=20, exported=0, dead_letters=0)
+            assert text in broker.line()["last_error"] and ask(broker, "health")[0]["cause"] == "export"
+            hook.always(204)
+            broker.reload()
+            broker.await_line(exported=20, dead_letters=0)
+
+
+@test
+@within(120)
+def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(hook):
+    for kind, status, size in (("webhook", 500, 200), ("influx", 400, 1)):
+        hook.answer = lambda request: (status, b"cannot read Poison") if b"Poison" in request.body else (200, b"")
+        with Exporter(batch_size=size, **{kind: hook.url}) as broker:
+            dead_letter = broker.watch_dead_letters()
+            broker.send(b"Poison", b"Poison", topic="lamp")
+            broker.await_error("first in the queue: id=[0-9a-f]{32} topic=lamp")
+            broker.send(*NUMBERS[:3])
+            wait_until(lambda: broker.line()["backlog"] == 0, 60, broker.line)
+            broker.await_line(exported=3, dead_letters=2)
+            assert dead_letter()["reason"].endswith("cannot read Poison")
+            assert "cannot read * (message: id=" in broker.line()["last_dead_letter"]
+            wait_until(lambda: broker.logged("cannot take a message.*cannot read.*topic=lamp"), 20, broker.log)
+            assert not broker.logged("Poison")
+
+
+@test
+@within(120)
+def a_target_that_fails_at_random_gets_everything_in_order(hook):
+    chance = random.Random(1)
+    hook.answer = lambda _: (500 if chance.random() < 0.7 else 200, b"")
+    with Exporter(webhook=hook.url) as broker:
+        broker.send(*NUMBERS)
+        wait_until(lambda: broker.line()["backlog"] == 0, 90, broker.line)
+        assert hook.payloads() == [one.decode() for one in NUMBERS]
+
+
+@test
+def a_closed_port_is_reported_before_a_message_comes(hook):
+    with Exporter(webhook="http://127.0.0.1:%d" % free_port(socket.SOCK_STREAM)) as broker:
+        broker.await_error("connect")
+        broker.change(webhook=hook.url)
+        broker.await_line(state="running")
+        assert not hook.requests
+
+
+@test
+def own_headers_replace_the_usual_ones_and_stay_secret(hook):
+    hook.answer = lambda request: (422, " ".join(map(request.headers.get, ("X-Key", "Authorization"))).encode())
+    with Exporter(webhook=hook.url, headers=["X-Key: hunter2", "content-type: a/b"],
+                  username="u", password_file="hunter3") as broker:
+        dead_letter = broker.watch_dead_letters()
+        broker.send(b"1")
+        assert dead_letter()["reason"] == "HTTP status 422: *** Basic ***"
+        assert hook.requests[0].headers.get_all("Content-Type") == ["a/b"]
+
+
+@test
+@within(90)
+def a_batch_that_takes_too_long_becomes_smaller(hook):
+    over = threading.Event()
+    hook.always(503)
+    with Exporter(influx=hook.url, timeout="500ms") as broker:
+        broker.send(*[b"x" * 5000] * 20)
+        hook.answer = lambda request: (503 if len(request.body) > 40000 and over.wait() else 204, b"")
+        try:
+            broker.await_line(exported=20, dead_letters=0)
+        finally:
+            over.set()
+
+
+@test
+@within(60)
+def the_events_of_one_client_do_not_wait_for_those_of_another(hook):
+    broker = Exporter(webhook=hook.url, topics=["$SYS/brokers/+/clients/+/+"])
+    broker.settings["client_events"] = True
+    hook.always(503)
+    with broker:
+        for name in "abcd":
+            broker.client(name).disconnect()
+        wait_until(lambda: len({json.loads(one.body)["topic"] for one in hook.requests}) == 4, 25)
+        hook.always(200)
+        broker.await_line(exported=8)
+        for name in "abcd":
+            assert [one["topic"].split("/")[-1] for one in hook.events() if "/%s/" % name in one["topic"]] == \
+                ["connected", "disconnected"]
+
+
+run(lambda _: Hook())
