@@ -26,6 +26,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/jwt.tar.xz \
 	tests/fuzz/corpus/line.tar.xz \
 	tests/fuzz/corpus/map.tar.xz \
+	tests/fuzz/corpus/memo.tar.xz \
 	tests/fuzz/corpus/mqtt.tar.xz \
 	tests/fuzz/corpus/passwd.tar.xz \
 	tests/fuzz/corpus/proxy.tar.xz \

@@ -175,6 +175,7 @@ def a_mistake_is_named_with_its_place_and_without_the_password(hook):
             ({"kafka": "127.0.0.1", "properties": ["colour=red"]}, "colour")):
         broker = Exporter(**options)
         done = subprocess.run([broker.binary, "-c", broker.write_settings()],
+                              env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir),
                               capture_output=True, text=True, timeout=60)
         broker.close()
         assert done.returncode != 0 and "vibemqd.yaml:" in done.stderr, done.stderr

@@ -140,7 +140,7 @@ END_TEST
 START_TEST(units_of_a_later_version_are_refused)
 {
 	g_autoptr(GByteArray) units = g_byte_array_new();
-	uint8_t         later[] = {RECORD_VERSION + 1, RECORD_ROUND_END};
+	uint8_t         later[] = {RECORD_VERSION_READ + 1, RECORD_ROUND_END};
 	VmqJournalCopy *copy = vmq_journal_copy_new();
 
 	copy_pack_unit(units, (VmqBytes){later, sizeof(later)});

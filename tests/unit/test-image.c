@@ -150,7 +150,7 @@ START_TEST(a_unit_of_a_later_version_is_refused)
 {
 	setup(RECORD_FIRST);
 	ck_assert(
-		!image_apply(image, (VmqBytes){(const uint8_t[]){RECORD_VERSION + 1, 0, 0, 0}, 4}));
+		!image_apply(image, (VmqBytes){(const uint8_t[]){RECORD_VERSION_READ + 1, 0, 0, 0}, 4}));
 	ck_assert(!image_apply(image, (VmqBytes){0}));
 	image_free(image);
 }
