@@ -141,6 +141,9 @@ VMQ_EXPORT void vmq_set_cut_off(bool is_cut_off);
 VMQ_EXPORT void vmq_set_disk_hung(bool is_hung);
 VMQ_EXPORT bool vmq_disk_is_hung(void);
 
+/* limits.memory_limit in bytes; 0: there is none. Threads: any worker. */
+VMQ_EXPORT uint64_t vmq_memory_get_limit(void);
+
 /*
  * Returns a descriptor (close-on-exec) with the configuration in use, and the files that vmq_text_load()
  * has read for it; or -1 with errno. A vibemqd that finds such a descriptor's number in the variable

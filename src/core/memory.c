@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -340,4 +341,10 @@ memory_unwatch(void)
 	g_clear_pointer(&timer, vmq_timer_free);
 	is_tight = is_short = is_exhausted = false;
 	set_levels(0, 0);
+}
+
+uint64_t
+vmq_memory_get_limit(void)
+{
+	return core_limits()->memory_limit;
 }

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """memory.py - a node above limits.memory_limit refuses new sessions, and keeps and takes those that there are"""
 from lib import packet as p
+from lib.cluster import await_whole
+from lib.daemon import is_sanitized
 from lib.mqtt import Closed
 from lib.pair import Secured
-from lib.tap import run, test, within
+from lib.tap import run, skip, test, within
 from lib.wait import wait_until
 
 KEPT = {"version": 4, "clean": False}
@@ -25,6 +27,24 @@ def a_full_node_refuses_only_new_sessions(nodes):
         wait_until(lambda: answer(nodes[1], name, **KEPT) == (0, 1), 30, "the session " + name)
     nodes[1].reload(limits={"memory_limit": 0})
     nodes[1].client("new")
+
+
+@test
+@within(120)
+def a_flood_for_a_node_that_is_down_is_throttled_and_others_are_not(nodes):
+    if is_sanitized():
+        skip("sanitizers, which use much of the resident memory")
+    await_whole(nodes.nodes)
+    nodes[1].reload(limits={"memory_limit": "128MiB"})
+    nodes[2].client("there", **KEPT).subscribed("t", qos=1)
+    flood, modest = nodes[1].client("flood"), nodes[1].client("modest")
+    nodes[2].kill()
+    wait_until(lambda: nodes[1].logged("peer node2 down"), 30)
+    while not nodes[1].logged("publishers are throttled until the sessions of node2"):
+        flood.expect(p.PUBACK, 60, id=flood.publish("t", bytes(1000000), 1))
+    modest.published("t", b"x", 1)
+    flood.expect(p.PUBACK, 60, id=flood.publish("t", b"it goes on", 1))
+    assert not nodes[1].logged("messages are dropped"), nodes[1].log()
 
 
 def answer(node, name, version=5, **how):

@@ -392,6 +392,8 @@ def messages_of_a_group_that_the_client_has_left_arrive_once(broker):
         broker.client("pub").published("t", payload, 2)
     sent = client.expect_publish("t", b"sent")
     client.unsubscribed("$share/a/t")
+    broker.await_idle()     # the group's worker hands its queue over
+    written(client)
     crash(broker)
     rounds(broker, broker.client("pub"), 2)
     client = persistent_client(broker, "sub", session_present=1)

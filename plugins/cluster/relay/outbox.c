@@ -3,6 +3,7 @@
 #include "relay/outbox.h"
 
 #include "link/move_message.h"
+#include "relay/brake.h"
 #include "relay/peer_names.h"
 
 #include <vibemq/presence.h>
@@ -55,6 +56,7 @@ struct Outbox {
 	int64_t      progress_ms;    /* when the peer was last known to keep up with the spool */
 	VmqThrottle *throttle;       /* by the bytes that the link has not sent */
 	VmqThrottle *spool_throttle; /* by the messages in the spool */
+	Brake       *brake;
 	GByteArray  *frame;          /* the last one that was made */
 };
 
@@ -78,6 +80,7 @@ void
 outbox_set_link(Outbox *outbox, Link *link)
 {
 	outbox->link = link;
+	brake_set_linked(outbox->brake, link != NULL);
 	set_state(outbox, link != NULL ? OUTBOX_LINKED : OUTBOX_UNLINKED);
 	if (link == NULL)
 		vmq_throttle_release(outbox->throttle);
@@ -464,6 +467,7 @@ outbox_end_early(Outbox *outbox)
 static void
 send_now_or_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
+	brake_count(outbox->brake, msg);
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
 	if (outbox_can_send(outbox) && spool_can_pass(outbox->spool, msg) &&
@@ -659,6 +663,7 @@ outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
 	outbox->throttle = vmq_throttle_new(get_unsent_bytes, outbox, cluster->stuck_timeout_ms);
 	outbox->spool_throttle =
 		vmq_throttle_new(get_spooled_messages, outbox, cluster->stuck_timeout_ms);
+	outbox->brake = brake_new(peer);
 	return outbox;
 }
 
@@ -668,6 +673,7 @@ outbox_free(Outbox *outbox)
 	outbox_set_keeping(outbox, KEEPING_NOTHING);
 	vmq_throttle_free(outbox->throttle);
 	vmq_throttle_free(outbox->spool_throttle);
+	brake_free(outbox->brake);
 	outbox->cluster->next_number =
 		MAX(outbox->cluster->next_number, spool_next_number(outbox->spool));
 	spool_free(outbox->spool);
