@@ -508,7 +508,8 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
     with Hook() as good, Hook() as bad:
         bad.always(503, HTML.encode())
         restart_with(broker, {"name": "export", "to": [
-            {"name": name, "topics": ["t"], "webhook": hook.url} for name, hook in (("good", good), ("bad", bad))]})
+            {"name": name, "topics": ["t"], "webhook": hook.url, "batch_size": 1}
+            for name, hook in (("good", good), ("bad", bad))]})
         wait_until(lambda: [line["state"] for line in ask(broker, "exports")] == ["running"] * 2, 60)
         broker.client().published("t", b"1", 1)
         for line in ('up{export="good"} 1', 'sent_total{export="good"} 1', 'failing{export="bad"} 1',
@@ -518,7 +519,8 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         browser.sees("article:has(.pill.good)", "good")
         assert "Lag" in browser.sees("article:has(.note.bad)", "503")
         look(browser, "exports")
-        broker.client().published("t", b"2", 1)
+        for _ in range(3):      # three batches are in flight
+            broker.client().published("t", b"2", 1)
         browser.click("article:has(.note.bad) a", "Queue")
         browser.lists(".messages td.main", ["t"])
         assert [line["kind"] for line in ask(broker, "queue-purge", queue="$export/bad")] == ["export"]
