@@ -330,6 +330,6 @@ sealed_leave(Session *session)
 {
 	for (const GList *link = sealed_list(session); link != NULL; link = link->next)
 		((Segment *) link->data)->is_private = false;
-	if (session->queue.has_segments)
+	if (sealed_list(session) != NULL)
 		watch_first(session->rare->sealed);
 }
