@@ -4,8 +4,9 @@
 from lib import cluster, dead_nodes, packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.control import ask
+from lib.daemon import shadow
 from lib.pools import hold
-from lib.tap import config, run, test, within
+from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
 LARGE = 300000
@@ -128,6 +129,8 @@ def a_session_keeps_all_its_messages_at_a_node_with_lower_limits(nodes):
 @test
 @within(180)
 def a_node_refuses_messages_that_no_other_could_take_over(nodes):
+    if shadow() > 1:
+        skip("built with sanitizers, which use much of the resident memory themselves")
     cluster.await_whole(nodes.nodes)
     node = nodes[1]
     limit = (node.resident_kib() * 4 + 32768) * 1024

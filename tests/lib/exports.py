@@ -24,7 +24,7 @@ import urllib.request
 from lib import packet as p
 from lib.cluster import free_port
 from lib.control import ask, with_control
-from lib.daemon import Daemon, die_with_parent
+from lib.daemon import Daemon, die_with_parent, shadow
 from lib.tap import skip
 from lib.wait import wait_until
 
@@ -60,6 +60,11 @@ class Exporter(Daemon):
         self.settings["plugins"] = [{"name": "export", "to": self.exports}]
         if persists:
             self.settings["plugins"].append({"name": "persist", "path": os.path.join(self.dir, "journal")})
+
+    def start(self):
+        if any("kafka" in one for one in self.exports) and shadow() > 1:
+            skip("the thread sanitizer crashes in the C11 threads of librdkafka")
+        return super().start()
 
     def change(self, **options):
         for key, value in options.items():

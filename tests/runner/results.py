@@ -26,6 +26,8 @@ ALLOWED_SKIPS = (
     (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
     # Its shadow memory exceeds any limit on the address space. The release build runs these tests, too.
     (r"a sanitizer does not start with so little memory", lambda kind: kind in ("asan", "tsan")),
+    # It does not notice thrd_create(). The other builds run these tests.
+    (r"the thread sanitizer crashes in the C11 threads", lambda kind: kind == "tsan"),
     # Tests of limits.memory_limit. The release build runs them.
     (r"sanitizers, which use much of the resident memory", lambda kind: kind in ("asan", "tsan")),
 )
