@@ -42,6 +42,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemqd.examples \
 	contrib/debian/vibemqd.install \
 	contrib/debian/vibemqd.links \
+	contrib/debian/vibemq-export.lintian-overrides \
 	contrib/debian/vibemqd.lintian-overrides \
 	contrib/debian/vibemqd.postinst \
 	contrib/debian/vibemqd.postrm \
