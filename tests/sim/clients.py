@@ -23,14 +23,13 @@ class Connection(End):
     def on_open(self):
         client = self.client
         if client.connection is self:
-            self.write(p.connect(5, client.name, client.is_clean,
-                                 properties={"session_expiry_interval": 0 if client.is_clean else 86400}))
+            self.write(p.connect(5, client.name, client.is_clean, properties=client.properties))
 
     def on_bytes(self, got):
         self.unread += got
         while self.client.connection is self and len(self.unread) >= 2:
-            start = 2 if self.unread[1] < 128 else 3    # no packet of a story has 16 KiB
-            end = start + (self.unread[1] & 127) + 128 * sum(self.unread[2:start])
+            start = next((i for i, byte in enumerate(self.unread[1:5], 2) if byte < 128), 5)
+            end = start + sum((byte & 127) << 7 * i for i, byte in enumerate(self.unread[1:start]))
             if len(self.unread) < end:
                 return
             packet, self.unread = p.decode(5, self.unread[0], self.unread[start:end]), self.unread[end:]
@@ -52,7 +51,9 @@ class Client:
         self.world, self.ledger = world, ledger
         self.name, self.qos, self.is_clean = name, qos, is_clean
         self.share = group and "$share/" + group
+        self.properties = {"session_expiry_interval": 0 if is_clean else 86400}
         self.connection, self.is_online = None, False
+        self.node = None            # that it has dialled last
         self.awaited = None         # a node that it dials until that lets it in
         self.ids, self.n_sessions = itertools.count(1), 0
         self.on_message = self.on_online = lambda *_: None
@@ -73,8 +74,9 @@ class Client:
     def connect(self):
         nodes = [node for node in self.world.nodes if node.state != "down"]
         if nodes:
-            self.connection = Connection(self, (self.awaited or self.world.random.choice(nodes)).host)
-            self.note("dials node%d", self.connection.far_host)
+            self.node = self.awaited or self.world.random.choice(nodes)
+            self.connection = Connection(self, self.node.host)
+            self.note("dials %s", self.node.name)
             self.world.after(CONNECT_TIMEOUT, self.give_up, self.connection)
 
     def give_up(self, connection):
@@ -85,7 +87,7 @@ class Client:
         self.leave(10 if self.awaited else self.world.random.randrange(20, 600))
 
     def leave(self, pause, closes=True):
-        """After the pause it connects to any node."""
+        """After the pause it connects to any node. With None, it stays away until connect()."""
         self.note("leaves node%d", self.connection.far_host)
         if closes and self.connection.other:
             self.connection.send(self.connection.other.on_end)
@@ -94,7 +96,8 @@ class Client:
         self.subscriptions = {key: one for key, one in self.subscriptions.items() if one.granted < math.inf}
         if self.is_clean:
             self.end_session()
-        self.world.after(pause, self.connect)
+        if pause is not None:
+            self.world.after(pause, self.connect)
 
     def end_session(self):
         for subscription in self.subscriptions.values():
@@ -115,10 +118,10 @@ class Client:
 
     # -- what the story makes it do; nothing while it is offline
 
-    def publish(self, topic):
+    def publish(self, topic, size=0):
         if self.is_online and len(self.in_flight) < WINDOW:
             id = next(self.ids)
-            self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now)
+            self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now, size)
             self.transmit(id)
 
     def transmit(self, id):
@@ -127,7 +130,7 @@ class Client:
             self.connection.write(p.ack(p.PUBREL, 5, id))
             return
         self.note("sends message %d to %s, id %d", message.number, message.topic, id)
-        self.connection.write(p.publish(5, message.topic, b"%d" % message.number, self.qos, id, dup=bool(message.ways)))
+        self.connection.write(p.publish(5, message.topic, message.payload(), self.qos, id, dup=bool(message.ways)))
         message.ways.append((self.connection.far_host, self.connection))
 
     def spell(self, filter):
@@ -181,7 +184,8 @@ class Client:
                 then()
 
     def on_publish(self, packet):
-        message = self.ledger.messages[int(packet.payload)]
+        message = self.ledger.messages[int(packet.payload.partition(b" ")[0])]
+        assert packet.payload == message.payload(), "%s got a damaged %s" % (self.name, message)
         assert (packet.topic, packet.qos) == (message.topic, min(self.qos, message.qos)), (self.name, packet)
         self.note("gets message %d, id %d%s", message.number, packet.id, ", DUP" * packet.dup)
         self.connection.write(p.ack(p.PUBREC if packet.qos == 2 else p.PUBACK, 5, packet.id))

@@ -43,6 +43,12 @@ def promises_hold_while_nodes_fail():
 
 @test
 @patiently
+def promises_hold_for_queues_with_segments():
+    check("backlog")
+
+
+@test
+@patiently
 def messages_are_missed_if_suback_does_not_wait():
     def kinds_of_faults(seed, *libraries):
         return {fault.partition(":")[0] for fault in play(seed, ["calm"] * 2, libraries).ledger.faults}

@@ -19,8 +19,13 @@ class Message:
     topic: str
     qos: int
     sent: int                                       # for the first time
+    size: int
     ways: list = field(default_factory=list)        # (host, connection) of each PUBLISH
     acknowledged: float = math.inf
+
+    def payload(self):
+        word = b"%d " % self.number
+        return word * max(1, self.size // len(word))
 
     def __str__(self):
         return "message %d (%s, QoS %d, sent to node%d at %s)" % (
@@ -60,8 +65,8 @@ class Ledger:
         self.latest = {}                                # by reader and way
         self.faults = []
 
-    def add_message(self, topic, qos, now):
-        self.messages.append(Message(len(self.messages), topic, qos, now))
+    def add_message(self, topic, qos, now, size=0):
+        self.messages.append(Message(len(self.messages), topic, qos, now, size))
         return self.messages[-1]
 
     def receive(self, reader, message, qos, now):

@@ -22,11 +22,14 @@ REDIAL = 2000                   # after a repair, nodes have their links again w
 RECOVERY = 4000
 PATIENCE = 120000
 
+BULK_BYTES = 60000                          # a larger message would not be sealed while it is shared
+SEGMENT_BYTES = (4 << 20) + 2 * BULK_BYTES  # no segment has as many
+
 
 class Story:
     def __init__(self, world, events):
         self.world, self.random, self.network, self.ledger = world, world.random, world.network, Ledger()
-        self.has_disks = self.random.random() < 0.7
+        self.has_disks = self.random.random() < 0.7 or "backlog" in events
         self.clients, self.requests = [], itertools.count()
         self.busy_until, self.is_over = 0, False
         for _ in range(self.random.randint(3, len(HOSTS) - events.count("join"))):
@@ -182,6 +185,48 @@ class Story:
 
     def join(self, *_):
         self.greet(self.add_node())
+
+    # -- long queues
+
+    def backlog(self, *_):
+        """An absent session and a group get segments. Their nodes die while the queues grow, and while they shrink."""
+        source = self.add_client("source", 2, False)
+        readers = [self.add_client("reader", 2, False, filter="bulk/session"),
+                   self.add_client("reader", 2, False, "bulk", "bulk/group")]
+        for reader in readers:
+            self.expect(lambda: reader.is_online and not reader.asked, reader.name + " has subscribed")
+            reader.leave(None)
+        for reader in self.random.sample(readers, 2):
+            def grow():
+                for _ in range(10):
+                    source.publish(*reader.subscriptions, BULK_BYTES)
+            self.expect(lambda: grow() or self.find_segments(reader), reader.name + " has several segments")
+            node = self.find_segments(reader)
+            for i in range(4):
+                self.world.after(30 * i * i, grow)
+            self.world.run(self.random.randrange(300))
+            self.kill(node, None)
+            self.world.run(RECOVERY)
+        for reader in readers:
+            assert self.find_segments(reader), "the segments of %s are gone" % reader.name
+        for reader in readers:
+            reader.properties["receive_maximum"] = 4
+            reader.on_message = functools.partial(self.interrupt, reader)
+            reader.connect()
+            for _ in range(20):
+                self.world.after(self.random.randrange(3000), source.publish, *reader.subscriptions)
+        self.world.run(self.random.randrange(1000))
+        self.kill(self.random.choice(readers).node, None)
+
+    def find_segments(self, reader):
+        """A node on which the queue of the reader, or of its group, has more than one segment."""
+        return next((node for node in self.world.nodes for line in node.ask("queues")
+                     if line["type"] == "queue" and line["on_disk_bytes"] > SEGMENT_BYTES and
+                     (line["kind"] == "group") == bool(reader.share)), None)
+
+    def interrupt(self, reader, _):
+        if self.random.random() < 0.05:
+            reader.leave(self.random.randrange(600))
 
     # -- the whole
 

@@ -7,6 +7,7 @@ clock jumps to the next event when all processes wait. Times are in milliseconds
 import contextlib
 import heapq
 import itertools
+import json
 import os
 import random
 import re
@@ -105,7 +106,8 @@ class Node:
         disk = {"name": "persist", "path": self.path, "file_size": "256KiB"}
         with open(self.path + ".yaml", "w", encoding="utf-8") as file:
             file.write(yaml({"workers": workers, "listeners": [{"address": address_of(host, CLIENT_PORT)}],
-                             "control": {"path": self.path + ".sock"}, "limits": {"max_queued_messages": 100000},
+                             "control": {"path": self.path + ".sock"},
+                             "limits": {"max_queued_messages": 100000, "max_queued_bytes": "1GiB"},
                              "log": {"level": os.environ.get("VMQ_LOG_LEVEL", "info")},
                              "plugins": [cluster, disk] if has_disk else [cluster]}))
 
@@ -158,6 +160,22 @@ class Node:
                 assert (state, status) == ("stopping", 0), "%s ended with %d: %s" % (
                     self.name, status, self.log()[-3000:])
         self.world.network.collect()
+
+    def ask(self, command, **arguments):
+        """The lines with which this node answers at its control socket. The world goes on meanwhile."""
+        with socket.socket(socket.AF_UNIX) as operator:
+            operator.connect(self.path + ".sock")
+            operator.sendall(json.dumps(dict(arguments, command=command, node=self.name)).encode() + b"\n")
+            answer, deadline = b"", self.world.now + 10000
+            while not re.search(rb'"type":"end".*\n', answer):
+                assert self.world.now < deadline, "%s does not answer %s" % (self.name, command)
+                self.wake()
+                self.world.run(1)
+                with contextlib.suppress(BlockingIOError):
+                    answer += operator.recv(1 << 20, socket.MSG_DONTWAIT)
+        lines = [json.loads(line) for line in answer.splitlines()[:-1]]
+        assert all(line["type"] != "error" for line in lines), lines
+        return lines
 
     def log(self):
         with open(self.path + ".log", encoding="utf-8", errors="replace") as file:
