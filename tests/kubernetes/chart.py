@@ -88,9 +88,6 @@ def wrong_values_are_refused_by_name(server):
                           ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
                           ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
                           ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
-                          ({"auth": {"acl": {"roles": []}, "options": {"acl": "/a"}}}, "auth.options.acl, not both"),
-                          ({"cluster": {"replicas": 2, "options": {"replicas": 1}}}, "options.replicas, not both"),
-                          ({"service": {"spec": {"ports": [{"name": "wss"}]}}}, "none of the enabled ports"),
                           ({"mqtt": {"enabled": False}}, "no client could connect"),
                           ({"console": {"ingress": {"enabled": True}}}, "needs console.ingress.host"),
                           ({**MONITORED, "console": {"access": "loopback"}}, "need console.access: token")):
@@ -192,6 +189,51 @@ def ports_of_the_service_can_be_changed_and_added(server):
         assert objects["Service", "vibemq"]["spec"]["ports"] == [
             {"name": "mqtt", "port": 1883, "targetPort": "mqtt", "nodePort": 31883}, extra]
         assert {"port": 1884} in objects["NetworkPolicy", "vibemq"]["spec"]["ingress"][0]["ports"]
+
+
+def notes(server, values):
+    return server.helm("install", "--dry-run=client", "vibemq", CHART, values=values).partition("\nNOTES:")[2]
+
+
+@test
+def an_option_wins_over_the_value_beside_it_and_the_notes_warn(server):
+    for plugin, name, value, option, wins in (
+            ("auth", "allowAnonymous", True, "allow_anonymous", False), ("auth", "acl", {"roles": []}, "acl", "/a"),
+            ("cluster", "replicas", 2, "replicas", 1), ("cluster", "existingSecret", "a", "secret_file", "/b")):
+        values = {plugin: {name: value, "options": {option: wins}}}
+        config = yaml.safe_load(render(server, values)["ConfigMap", "vibemq"]["data"]["vibemqd.yaml"])
+        assert [one[option] for one in config["plugins"] if one["name"] == plugin] == [wins]
+        said = notes(server, values)
+        assert "WARNING: %s.%s has no effect" % (plugin, name) in said and "need no password" not in said, said
+        assert "WARNING" not in notes(server, {plugin: {name: value}})
+
+
+@test
+def other_values_without_effect_cause_a_warning(server):
+    for name, values in (("service.spec.selector", {"service": {"spec": {"selector": {"a": "b"}}}}),
+                         ("service.spec.ports", {"service": {"spec": {"ports": [{"name": "wss"}, {"port": 1884}]}}}),
+                         ("console.existingSecret", {"console": {"access": "loopback", "existingSecret": "a"}})):
+        assert render(server, values)["Service", "vibemq"] == render(server, {})["Service", "vibemq"]
+        assert name + " has no effect" in notes(server, values)
+    assert "WARNING" not in notes(server, {"service": {"spec": {"ports": [{"port": 1883}, {"name": "a", "port": 1}]}}})
+
+
+@test
+def added_listeners_are_open_in_the_network_policy(server):
+    def numbers(values):
+        ports = render(server, values)["NetworkPolicy", "vibemq"]["spec"]["ingress"][0]["ports"]
+        return [one["port"] for one in ports if one["port"] not in ("mqtt", "console")]
+
+    addresses = ("0.0.0.0:1884", "[::]:1884", "${POD_IP}:1885", "[::]:${A:-1}", "${B:-[::]:1887}", "[::]:${C:-2}",
+                 "127.0.0.1:3", "[::1]:4", "localhost:5", "unix:/run/vibemq/a:6")
+    values = {"config": {"listeners": [{"address": one} for one in addresses]},
+              "service": {"spec": {"ports": [{"name": "plant", "port": 1884}]}},
+              "extraEnv": [{"name": "A", "value": "1886"},
+                           {"name": "C", "valueFrom": {"secretKeyRef": {"name": "a", "key": "b"}}}]}
+    assert numbers(values) == [1884, 1885, 1886, 1887]
+    said = notes(server, values)
+    assert said.count("WARNING") == 1 and "the port of the listener [::]:${C:-2}" in said, said
+    assert numbers({"extraEnv": [{"name": "VIBEMQ__LISTENERS", "value": "[{address: '[::]:1888'}]"}]}) == [1888]
 
 
 @test

@@ -124,7 +124,7 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
-# Only pods of this cluster reach the ports for gossip and links.
+# Only pods of this cluster reach the ports for gossip and links. Those of all listeners are open.
 networkPolicy:
   enabled: true
 

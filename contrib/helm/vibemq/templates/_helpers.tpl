@@ -48,12 +48,39 @@ wss: 8084
 {{- range .Values.service.spec.ports -}}
   {{- $name := hasKey $ports (toString .name) | ternary .name (get $names (toString .port) | default .name) | default "" -}}
   {{- $port := mergeOverwrite (get $ports $name | default dict) . -}}
-  {{- if not (and $name $port.port) -}}
-    {{- fail (printf "service.spec.ports: %s is none of the enabled ports, so it needs a name and a port" (toJson .)) -}}
-  {{- end -}}
-  {{- $_ := set $ports $name $port -}}
+  {{- if and $name $port.port }}{{ $_ := set $ports $name $port }}{{ end -}}
 {{- end -}}
 {{- toYaml $ports -}}
+{{- end }}
+
+{{/*
+The listeners from config and extraEnv that other machines can reach: their `ports`, and the addresses whose port is `unknown`
+before the pod starts.
+*/}}
+{{- define "vibemq.addedPorts" -}}
+{{- $ports := list -}}
+{{- $unknown := list -}}
+{{- $env := dict -}}
+{{- range .Values.extraEnv }}{{ $_ := set $env .name (empty .valueFrom | ternary (.value | default "" | toString) "?") }}{{ end -}}
+{{- $listeners := (.Values.config).listeners | default list -}}
+{{- with $env.VIBEMQ__LISTENERS }}{{ $listeners = fromYamlArray . }}{{ end -}}
+{{- range $listeners -}}
+  {{- $written := "in VIBEMQ__LISTENERS" -}}
+  {{- if kindIs "map" . }}{{ $written = toString .address }}{{ end -}}
+  {{- $address := $written -}}
+  {{- range regexFindAll "[$][{][^}]*[}]" $address -1 -}}
+    {{- $parts := trimPrefix "${" . | trimSuffix "}" | splitn ":-" 2 -}}
+    {{- $address = replace . (get $env $parts._0 | default $parts._1 | default "?") $address -}}
+  {{- end -}}
+  {{- if not (regexMatch "^(unix:|localhost:|127[.]|\\[::1\\])" $address) -}}
+    {{- with regexFind ":[0-9]+$" $address | trimPrefix ":" | atoi -}}
+      {{- $ports = append $ports . -}}
+    {{- else -}}
+      {{- $unknown = append $unknown $written -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- dict "ports" $ports "unknown" $unknown | toYaml -}}
 {{- end }}
 
 {{- define "vibemq.podSecurityContext" -}}
@@ -105,25 +132,6 @@ wss: 8084
 {{- if and $v.auth.users $v.auth.existingSecret }}
 {{- fail "set auth.users or auth.existingSecret, not both" }}
 {{- end }}
-{{- /* Each row: a value, whether it is set, the option that would replace it, and what the value makes of that. */}}
-{{- range list
-  (list "auth.acl" $v.auth.acl "auth" "acl" "/etc/vibemq/acl.yaml")
-  (list "auth.allowAnonymous" $v.auth.allowAnonymous "auth" "allow_anonymous" true)
-  (list "cluster.replicas" (gt (int $v.cluster.replicas) 1) "cluster" "replicas" $v.cluster.replicas) }}
-{{- $options := (get $v (index . 2)).options }}
-{{- if and (index . 1) (ne (dig (index . 3) (last .) $options | toString) (last . | toString)) }}
-{{- fail (printf "set %s or %s.options.%s, not both" (first .) (index . 2) (index . 3)) }}
-{{- end }}
-{{- end }}
-{{- if and $v.cluster.existingSecret (not (hasPrefix "/run/secrets/vibemq/" ($v.cluster.options.secret_file | default "/run/secrets/vibemq/"))) }}
-{{- fail "set cluster.existingSecret or cluster.options.secret_file, not both" }}
-{{- end }}
-{{- if $v.service.spec.selector }}
-{{- fail "the chart selects the pods: remove service.spec.selector" }}
-{{- end }}
-{{- if and (ne $v.console.access "token") $v.console.existingSecret }}
-{{- fail "console.existingSecret needs console.access: token" }}
-{{- end }}
 {{- if and (ne $v.console.access "token") (or $v.console.ingress.enabled $v.metrics.serviceMonitor.enabled) }}
 {{- fail "an Ingress and a ServiceMonitor need console.access: token" }}
 {{- end }}
@@ -141,5 +149,44 @@ wss: 8084
 {{- end }}
 {{- if hasKey ($v.podLabels | default dict) "app" }}
 {{- fail "the label app selects the pods: remove it from podLabels" }}
+{{- end }}
+{{- end }}
+
+{{/* Values without effect, a line for each. Earlier charts rendered them, so they are not refused. */}}
+{{- define "vibemq.warnings" -}}
+{{- $v := .Values -}}
+{{- /* Each row: a value, whether it is set, the option that replaces it, and what the value makes of that. */}}
+{{- range list
+  (list "auth.acl" $v.auth.acl "auth" "acl" "/etc/vibemq/acl.yaml")
+  (list "auth.allowAnonymous" $v.auth.allowAnonymous "auth" "allow_anonymous" true)
+  (list "cluster.replicas" (gt (int $v.cluster.replicas) 1) "cluster" "replicas" $v.cluster.replicas) }}
+{{- $options := (get $v (index . 2)).options }}
+{{- if and (index . 1) (ne (dig (index . 3) (last .) $options | toString) (last . | toString)) }}
+WARNING: {{ first . }} has no effect, because {{ index . 2 }}.options.{{ index . 3 }} replaces it. Remove one of them.
+{{- end }}
+{{- end }}
+{{- if and $v.cluster.existingSecret (not (hasPrefix "/run/secrets/vibemq/" ($v.cluster.options.secret_file | default "/run/secrets/vibemq/"))) }}
+WARNING: cluster.existingSecret has no effect, because cluster.options.secret_file replaces it. Remove one of them.
+{{- end }}
+{{- if $v.service.spec.selector }}
+WARNING: service.spec.selector has no effect, because the chart selects the pods. Remove it.
+{{- end }}
+{{- if and (ne $v.console.access "token") $v.console.existingSecret }}
+WARNING: console.existingSecret has no effect without console.access: token.
+{{- end }}
+{{- $ports := include "vibemq.servicePorts" . | fromYaml | values }}
+{{- range $item := $v.service.spec.ports }}
+{{- $isUsed := false }}
+{{- range $ports }}
+{{- $isUsed = or $isUsed (eq (toString .name) (toString $item.name)) (eq (toString .port) (toString $item.port)) }}
+{{- end }}
+{{- if not $isUsed }}
+WARNING: {{ toJson $item }} in service.spec.ports has no effect. It is none of the enabled ports, so it needs a name and a port.
+{{- end }}
+{{- end }}
+{{- if $v.networkPolicy.enabled }}
+{{- range (include "vibemq.addedPorts" . | fromYaml).unknown }}
+WARNING: the chart cannot tell the port of the listener {{ . }}. The NetworkPolicy blocks it, unless it is in service.spec.ports.
+{{- end }}
 {{- end }}
 {{- end }}

@@ -14,10 +14,14 @@ spec:
         {{- range $name, $_ := include "vibemq.ports" . | fromYaml }}
         - port: {{ $name }}
         {{- end }}
+        {{- $added := (include "vibemq.addedPorts" . | fromYaml).ports }}
         {{- range $name, $port := include "vibemq.servicePorts" . | fromYaml }}
         {{- if ne $name (toString $port.targetPort) }}
-        - port: {{ $port.targetPort | default $port.port }}
+        {{- $added = append $added ($port.targetPort | default $port.port) }}
         {{- end }}
+        {{- end }}
+        {{- range uniq $added }}
+        - port: {{ . }}
         {{- end }}
         {{- if eq .Values.console.access "token" }}
         - port: console
