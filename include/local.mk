@@ -1,4 +1,7 @@
 # include: the headers that plugins may include
+#
+# include/vibemq is installed, so what a release has there never changes. What only the plugins of this tree
+# need goes into include/internal, is included as <internal/NAME.h>, and is listed in EXTRA_DIST.
 dist_pluginheader_DATA += \
 	include/vibemq/abi.h include/vibemq/broker.h include/vibemq/client.h include/vibemq/conf.h include/vibemq/control.h \
 	include/vibemq/group.h include/vibemq/hash.h include/vibemq/hooks.h include/vibemq/http.h include/vibemq/journal.h \

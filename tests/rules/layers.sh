@@ -132,13 +132,14 @@ no_files_include_each_other_in_a_circle()
 		sed -n 's/^tsort: \([^ :]*\)$/\1: is in a circle of files that include each other/p'
 }
 
-# Plugins include only headers that are installed.
+# Plugins include only headers of include/. Those in include/internal are not installed.
 angle_brackets_are_for_public_and_system_headers()
 {
 	sources include src plugins contrib | while read -r file; do
 		sed -n 's/^[ \t]*#[ \t]*include[ \t]*<\([^>]*\)>.*/\1/p' "$file" | while read -r header; do
-			case $header in
-			vibemq/*) [ -f "include/$header" ] || echo "$file: there is no <$header>" ;;
+			case $header:$file in
+			internal/*:include/vibemq/* | internal/*:contrib/*) echo "$file: <$header> is not installed" ;;
+			vibemq/* | internal/*) [ -f "include/$header" ] || echo "$file: there is no <$header>" ;;
 			*) ! [ -f "src/$header" ] || echo "$file: <$header> belongs in quotes" ;;
 			esac
 		done
@@ -289,7 +290,10 @@ echo '#pragma once' | example src/core/router.h
 echo '#include <vibemq/there.h>' | example plugins/x/right.c
 echo '#include <core/router.h>' | example plugins/x/ours.c
 echo '#include <vibemq/private.h>' | example plugins/x/none.c
-check angle_brackets_are_for_public_and_system_headers plugins/x/ours.c plugins/x/none.c
+echo '#pragma once' | example include/internal/own.h
+echo '#include <internal/own.h>' | example plugins/x/own.c
+echo '#include <internal/own.h>' | example include/vibemq/leak.h
+check angle_brackets_are_for_public_and_system_headers plugins/x/ours.c plugins/x/none.c include/vibemq/leak.h
 
 echo '#include <sys/socket.h>' | example src/mqtt/socket.c
 echo 'int64_t now = g_get_monotonic_time();' | example src/mqtt/clock.c
