@@ -3,7 +3,9 @@
 #include "control/clients.h"
 
 #include "control/commands.h"
+#include "control/groups.h"
 #include "control/paging.h"
+#include "control/queue.h"
 #include "control/survey.h"
 #include "core/client.h"
 #include "core/core.h"
@@ -337,7 +339,7 @@ kick(VmqAnswer *answer, Session *session, bool ends)
 	session_kick(session, ends);
 }
 
-typedef enum { TENANTS_PENDING, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
+typedef enum { TENANTS_PENDING, TENANTS_NONE, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
 
 /*
  * Whether clients at several mount points of the cluster have this identifier. The first worker asks
@@ -346,7 +348,8 @@ typedef enum { TENANTS_PENDING, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
 static Tenants
 count_tenants(VmqRequest *request, const char *client)
 {
-	if (request->carried == NULL && vmq_worker_here() == 0 && listeners_use_mounts()) {
+	if (request->carried == NULL && vmq_worker_here() == 0 &&
+	    (listeners_use_mounts() || queue_name_is_special(client))) {
 		Survey *survey = survey_new(0, "may-publish", "client", client, "topic", "$SYS",
 		                            "limit", "1000", NULL);
 
@@ -360,7 +363,9 @@ count_tenants(VmqRequest *request, const char *client)
 	const char      *seen = NULL;
 
 	for (guint i = 0; lines != NULL && i < lines->len; i++) {
-		const char *mount = survey_get_text(lines->pdata[i], "mount_point");
+		const char *mount = json_object_has_member(lines->pdata[i], "inside")
+		                            ? INSIDE_MOUNT
+		                            : survey_get_text(lines->pdata[i], "mount_point");
 
 		if (!g_str_equal(survey_get_text(lines->pdata[i], "type"), "publisher"))
 			continue;
@@ -368,7 +373,7 @@ count_tenants(VmqRequest *request, const char *client)
 			return TENANTS_SEVERAL;
 		seen = mount;
 	}
-	return lines != NULL ? TENANTS_ONE : TENANTS_PENDING;
+	return lines == NULL ? TENANTS_PENDING : seen != NULL ? TENANTS_ONE : TENANTS_NONE;
 }
 
 /* Closing a connection costs as much as looking at so many. */
@@ -403,6 +408,16 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		                 "clients at several mount points have this identifier: choose one "
 		                 "with --mount-point or --user; \"clients\" lists them");
 		return VMQ_ANSWER_DONE;
+	}
+	if (ends && !is_narrowed && g_str_has_prefix(client, "$share/")) {
+		if (tenants == TENANTS_NONE || g_strcmp0(mount, GROUP_MOUNT) == 0)
+			return groups_end(client, answer, position);
+		if (mount == NULL && groups_have(client)) {
+			vmq_answer_error(answer, "a group and a client have this name: add "
+			                         "--mount-point '" GROUP_MOUNT "' for the group, or the "
+			                         "client's mount point, which may be ''");
+			return VMQ_ANSWER_DONE;
+		}
 	}
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
 		Session *session = client != NULL ? sessions_next_of(client, position)
@@ -538,7 +553,10 @@ static const VmqArgument arguments_of_client[] = {
 };
 
 static const VmqArgument arguments_of_kick[] = {
-	{.name = "client", .value = "ID", .is_first = true, .help = "the client identifier"},
+	{.name = "client",
+         .value = "ID",
+         .is_first = true,
+         .help = "the client identifier; with end_session also a group, $share/NAME/FILTER"},
 	{.name = "user", .value = "NAME", .help = "all clients with this user name"},
 	{.name = "address",
          .value = "NETWORK",

@@ -6,6 +6,10 @@
 #include "route/router.h"
 #include "session/inspect.h"
 #include "session/shares.h"
+#include "session/waiting.h"
+
+#include <vibemq/broker.h>
+#include <vibemq/log.h>
 
 /* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
 #define LOOK_AT_ONCE 1000
@@ -130,6 +134,82 @@ end_groups(G_GNUC_UNUSED void *unused, uint64_t position)
 		g_free(progress->sum.filter);
 	g_free(progress);
 }
+
+/* ---- ending a group ---- */
+
+bool
+groups_have(const char *name)
+{
+	return g_str_has_prefix(name, "$share/") && vmq_filter_is_valid(name) &&
+	       router_find_group(core.router, name) != 0;
+}
+
+static void
+end_queue(const char *name, Session *queue, VmqAnswer *answer)
+{
+	uint64_t n = waiting_count(queue);
+
+	waiting_purge(queue);
+	session_kick(queue, true);
+	vmq_counter_add(core.counters.purged, (int64_t) n);
+	vmq_info("control",
+	         "group=%s: an operator has ended it, with %" G_GUINT64_FORMAT " messages", name,
+	         n);
+	vmq_answer_line(answer, "group_ended");
+	vmq_answer_text(answer, "group", name);
+	vmq_answer_number(answer, "purged", (int64_t) n);
+}
+
+static void
+remove_member(const char *name, Session *member, VmqAnswer *answer)
+{
+	SessionOwner owner = session_inspect(member).owner;
+
+	session_drop_filter(member, name);
+	vmq_info("control", "client=%s: an operator has unsubscribed it from group=%s",
+	         owner.client_id, name);
+	vmq_answer_line(answer, "unsubscribed");
+	vmq_answer_text(answer, "client", owner.client_id);
+	vmq_answer_text(answer, "mount_point", owner.mount);
+	vmq_answer_text(answer, "unsubscribed_from", name);
+}
+
+/* The queue is subscribed to its group, too. shares_next() lacks members that have lost their rights. */
+VmqAnswerState
+groups_end(const char *name, VmqAnswer *answer, uint64_t *position)
+{
+	/* MQTT cannot tell a client that it has lost a subscription. */
+	if (groups_have(name) && (router_count_members(core.router, name).n_connected > 0 ||
+	                          router_count_connected_elsewhere(core.router, name) > 0)) {
+		vmq_answer_error(answer, "members of this group are connected: stop or ban those "
+		                         "that \"groups\" lists, or only empty it with \"queue purge\"");
+		return VMQ_ANSWER_DONE;
+	}
+	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+		Session *session = sessions_next_with_keepers(position);
+
+		if (session == NULL)
+			return VMQ_ANSWER_DONE;
+
+		SessionInfo info = session_inspect(session);
+
+		if (info.client != NULL || !session_has_filter(session, name))
+			continue;
+		if (info.is_moving) {
+			vmq_answer_error(answer, "the group's queue or a member is moving between "
+			                         "nodes, and stays: try again");
+			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+			return VMQ_ANSWER_DONE;
+		}
+		if (g_strcmp0(info.owner.mount, GROUP_MOUNT) == 0)
+			end_queue(name, session, answer);
+		else
+			remove_member(name, session, answer);
+	}
+	return VMQ_ANSWER_MORE;
+}
+
+/* ---- the table ---- */
 
 static const VmqArgument arguments[] = {
 	{.name = "group",

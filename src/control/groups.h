@@ -5,3 +5,15 @@
 #include <vibemq/control.h>
 
 extern const VmqCommand groups_commands[];
+
+/* In place of a mount point, this chooses a group rather than a client of the same name. */
+#define GROUP_MOUNT "$share"
+
+/* Whether this node knows a group of this name, "$share/NAME/FILTER". */
+bool groups_have(const char *name);
+
+/*
+ * This worker's part of ending a group: absent members lose their subscription, and the queue ends.
+ * The answer has an error if a member is connected. *position is 0 at first.
+ */
+VmqAnswerState groups_end(const char *name, VmqAnswer *answer, uint64_t *position);

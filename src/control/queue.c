@@ -2,6 +2,7 @@
 /* queue.c - the commands about one queue: queue show, queue purge */
 #include "control/queue.h"
 
+#include "control/groups.h"
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
@@ -24,7 +25,7 @@ typedef struct {
 } Kind;
 
 static const Kind kinds[] = {
-	{"group", "$share/", "$share"},
+	{"group", "$share/", GROUP_MOUNT},
 	{"bridge", "bridge.", INSIDE_MOUNT},
 	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
 	{"session", "", NULL},
@@ -39,6 +40,12 @@ find_kind(const char *name)
 	while (!g_str_has_prefix(name, kind->prefix))
 		kind++;
 	return kind;
+}
+
+bool
+queue_name_is_special(const char *name)
+{
+	return find_kind(name)->mount != NULL;
 }
 
 void

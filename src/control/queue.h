@@ -10,3 +10,6 @@ extern const VmqCommand queue_commands[];
 
 /* Begins a line with the name and the kind of a session's queue. */
 void queue_put_name(VmqAnswer *answer, const char *type, const Session *session);
+
+/* Whether a group, a bridge or an export could have this name. A client can have any. */
+bool queue_name_is_special(const char *name);

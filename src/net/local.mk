@@ -71,6 +71,6 @@ tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz
 dist_check_SCRIPTS += tests/cluster/subacks.py
-dist_check_SCRIPTS += tests/wire/tenants.py
+dist_check_SCRIPTS += tests/wire/tenants.py tests/wire/chosen_names.py
 dist_check_SCRIPTS += tests/cluster/client_events.py tests/wire/client_events.py
 EXTRA_DIST += tests/lib/client_events.py

@@ -80,6 +80,7 @@ session_inspect(const Session *session)
 		.n_dropped = session->rare->drops != NULL ? session->rare->drops->n : 0,
 		.has_will = session->will != NULL,
 		.is_durable = session->is_durable,
+		.is_moving = session->move != NULL || session->note != NULL,
 		.is_throttled = session->n_throttles > 0,
 		.is_reading = is_connected && session->outlet->has_room(session->conn),
 	};

@@ -32,6 +32,7 @@ typedef struct {
 	uint64_t         n_dropped; /* messages that the client did not get */
 	bool             has_will;
 	bool             is_durable; /* it survives a restart */
+	bool             is_moving;  /* between nodes */
 	bool is_throttled; /* nothing is read from the client, because a receiver is slow */
 	bool is_reading;   /* it takes what it is sent */
 } SessionInfo;

@@ -230,6 +230,9 @@ typedef struct {
 VmqReason session_subscribe(Session *session, const SubscribeRequest *request);
 VmqReason session_unsubscribe(Session *session, const char *filter);
 
+/* Unsubscribes without telling a group's queue, so the session inherits nothing. */
+void session_drop_filter(Session *session, const char *filter);
+
 /*
  * Publishes a message. For QoS 2 the packet identifier is remembered until PUBREL, and a second
  * PUBLISH with the same identifier is not published again [MQTT-4.3.3-10]. Returns the reason for

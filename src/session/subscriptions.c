@@ -401,8 +401,8 @@ leave(Session *session, const char *filter)
 	count_filter(session, filter, -1);
 }
 
-VmqReason
-session_unsubscribe(Session *session, const char *filter)
+static VmqReason
+unsubscribe(Session *session, const char *filter, bool tells_group)
 {
 	if (!has(session, filter))
 		return VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
@@ -411,7 +411,7 @@ session_unsubscribe(Session *session, const char *filter)
 	session_write_unsubscribe(session, filter);
 	if (session->is_durable)
 		session->promised = session->unit;
-	if (is_shared(filter)) {
+	if (tells_group) {
 		SubscribeRequest had =
 			session_read_filter(g_tree_lookup_node(session->filters, filter));
 
@@ -424,6 +424,18 @@ session_unsubscribe(Session *session, const char *filter)
 	session->n_no_local -= has_no_local(session, filter);
 	g_tree_remove(session->filters, filter);
 	return VMQ_REASON_SUCCESS;
+}
+
+VmqReason
+session_unsubscribe(Session *session, const char *filter)
+{
+	return unsubscribe(session, filter, is_shared(filter));
+}
+
+void
+session_drop_filter(Session *session, const char *filter)
+{
+	unsubscribe(session, filter, false);
 }
 
 /* A change of the router's tree costs about as much as visiting so many objects. */

@@ -4,6 +4,7 @@
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.control import ask, vibemqctl
 from lib.dead_nodes import find_session, for_test
+from lib.pools import POOL, Worker, of_group
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -44,6 +45,25 @@ def sealed_messages_are_shown_and_purged_after_a_move(nodes):
         assert [int(line["value"]) for line in lines] == list(range(1, 21)) and lines[-1]["in_segment"]
     assert wait_until(lambda: ask(nodes[1], "queue-purge", queue="backend")[0].get("purged"), 60)[0] == 399
     assert ask(nodes[1], "queues")[0]["messages"] == 0
+
+
+@test
+@within(180)
+@config(on_disk=True)
+def a_group_ends_on_all_nodes_once_no_member_is_connected(nodes):
+    for node in nodes.nodes:
+        node.reload(limits={"durable_groups": True})
+    leave(Worker(nodes[1], "gone"))
+    leave(Worker(nodes[2], "away", expiry=3600))
+    last = Worker(nodes[3], "last")
+    assert {line["type"] for line in ask(nodes[1], "kick", client=POOL, end_session=True)} == {"error"}
+    leave(last)
+    for node in nodes.nodes:
+        pile_up(node, range(5))
+    wait_until(lambda: of_group(nodes[1], "backlog") == 15, 60)
+    vibemqctl(nodes[2], "kick", POOL, "--end-session")
+    wait_until(lambda: not ask(nodes[1], "groups"), 30, lambda: ask(nodes[1], "groups"))
+    assert ask(nodes[1], "queues")[-1]["messages"] == 0
 
 
 run(for_test)

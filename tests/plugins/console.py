@@ -401,6 +401,9 @@ def groups_show_their_shares_and_backlogs_as_the_metrics_do(broker):
     assert "50 %" in browser.sees("tr", HTML)
     assert "Oldest" in browser.sees("article", "0 of 1 connected")
     look(browser, "groups")
+    browser.click("button", "End group")
+    browser.submit("dialog")
+    browser.lists("article h2", ["$share/g/t"])
 
 
 @test

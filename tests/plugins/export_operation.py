@@ -117,6 +117,18 @@ def a_renamed_export_leaves_a_queue_that_is_reported_and_does_not_grow(hook):
 
 
 @test
+def a_kick_tells_an_export_from_a_client_of_its_name(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url) as broker:
+        broker.send(b"1")
+        broker.client("$export/out")
+        assert "several mount points" in vibemqctl(broker, "kick", "$export/out", "--end-session", status=1)
+        vibemqctl(broker, "kick", "$export/out", "--end-session", "--mount-point", "")
+        assert [line["mount_point"] for line in ask(broker, "clients", client="$export/out")] == ["$inside"]
+        broker.await_line(backlog=1)
+
+
+@test
 def an_operator_can_discard_the_queue_of_a_removed_export(hook):
     hook.always(503)
     with Exporter(webhook=hook.url) as broker:
