@@ -2,6 +2,7 @@
 /* engine.c - one export: makes batches of its messages, retries them, and acknowledges them */
 #include "engine.h"
 
+#include "base/quote.h"
 #include "feed.h"
 #include "sender.h"
 #include "settings.h"
@@ -11,7 +12,6 @@
 #define GATHER_MS        20
 #define MAX_BATCH_BYTES  ((size_t) 4 * 1024 * 1024)
 #define MIN_BATCH_BYTES  ((size_t) 16 * 1024)
-#define MAX_TOPIC_SHOWN  200u
 #define BATCHES_AHEAD    3
 #define FIRST_PAUSE_MS   100u
 #define LONGEST_PAUSE_MS 10000u
@@ -68,10 +68,10 @@ note_failure(Engine *engine, const char *why)
 static char *
 name_message(const char *why, const char *role, const Item *item)
 {
-	g_autofree char *topic = g_utf8_make_valid((const char *) item->topic.data,
-	                                           (gssize) MIN(item->topic.size, MAX_TOPIC_SHOWN));
+	g_autoptr(GString) topic = g_string_new(NULL);
 
-	return g_strdup_printf("%s (%s: id=%s topic=%s)", why, role, item->id, topic);
+	quote_value(topic, (const char *) item->topic.data, item->topic.size);
+	return g_strdup_printf("%s (%s: id=%s topic=%s)", why, role, item->id, topic->str);
 }
 
 /* ---- dead letters ---- */

@@ -11,7 +11,7 @@
 
 #define ORPHAN_REMEDY                                                                \
 	"configure it again with \"topics: []\" to send them, or discard them with " \
-	"vibemqctl kick '" VMQ_TAP_PREFIX "NAME' --end-session"
+	"vibemqctl kick '" VMQ_TAP_PREFIX "NAME' --end-session --mount-point '$inside'"
 
 static bool
 is_configured(const Status *status, const char *name)

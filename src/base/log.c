@@ -2,6 +2,8 @@
 /* log.c - writes the log to standard error */
 #include "base/log.h"
 
+#include "base/quote.h"
+
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <poll.h>
@@ -18,9 +20,6 @@
 
 /* With more than this, a pipe could take only a part of a line. */
 #define JSON_MAX_BYTES 4096
-
-/* The most of a line that one value of a client takes, so that what follows it always has room. */
-#define VALUE_MAX_BYTES 256
 
 static _Atomic int           threshold = VMQ_LOG_INFO;
 static atomic_bool           is_json;
@@ -126,41 +125,12 @@ write_start(char *line, size_t room, VmqLogLevel level)
 
 /* ---- what clients have chosen ---- */
 
-/* Whether a character can neither end a value, nor begin another one, nor hide what follows. */
-static bool
-is_harmless(gunichar c)
-{
-	return g_unichar_validate(c) && g_unichar_isgraph(c) && !g_unichar_isspace(c) && c != '=' &&
-	       c != '"' && c != '\\';
-}
-
-static void
-append_value(GString *line, const char *value, size_t size)
-{
-	size_t start = line->len;
-
-	for (const char *at = value, *end = value + size; at < end;) {
-		bool   is_kept = is_harmless(g_utf8_get_char_validated(at, end - at));
-		size_t n = is_kept ? (size_t) (g_utf8_next_char(at) - at) : 1;
-
-		if (line->len - start >= VALUE_MAX_BYTES) {
-			g_string_append(line, "\\...");
-			return;
-		}
-		if (is_kept)
-			g_string_append_len(line, at, (gssize) n);
-		else
-			g_string_append_printf(line, "\\x%02x", (unsigned char) *at);
-		at += n;
-	}
-}
-
 /* The conversion of the next value in a format that a client has chosen, or NULL. */
 static const char *
 find_value(const char *format)
 {
-	static const char *const fields[] = {"client", "user",  "topic",
-	                                     "filter", "group", "subject"};
+	static const char *const fields[] = {"client", "user",    "topic",      "filter",
+	                                     "group",  "subject", "mount_point"};
 
 	for (const char *at = format; (at = strstr(at, "=%")) != NULL; at++) {
 		if (!g_str_has_prefix(at, "=%s") && !g_str_has_prefix(at, "=%.*s"))
@@ -210,7 +180,7 @@ static char *G_GNUC_PRINTF(1, 0) print_message(const char *format, va_list args)
 		if (start < done || end < start || end > raw->len)
 			break; /* another thread has changed an argument */
 		g_string_append_len(line, raw->str + done, (gssize) (start - done));
-		append_value(line, raw->str + start, end - start);
+		quote_value(line, raw->str + start, end - start);
 		done = end;
 	}
 	g_string_append(line, raw->str + done);
@@ -340,7 +310,7 @@ is_wanted(VmqLogLevel level)
 	       (int) level <= atomic_load_explicit(&threshold, memory_order_relaxed);
 }
 
-/* Appends, if n_suppressed is not 0, how many such lines were not written. */
+/* Adds, if n_suppressed is not 0, how many such lines were not written. An advised command stays last. */
 static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
                                            unsigned n_suppressed, const char *format, va_list args)
 {
@@ -353,12 +323,13 @@ static void G_GNUC_PRINTF(4, 0) write_line(VmqLogLevel level, const char *area,
 	char             text[LINE_MAX_BYTES];
 	g_autofree char *message = print_message(format, args);
 	size_t           length = g_strlcpy(text, message, sizeof(text));
-	size_t           size = MIN(length, sizeof(text) - 1);
+	const char      *command = strstr(message, ": vibemqctl ");
+	size_t size = MIN(command != NULL ? (size_t) (command - message) : length, sizeof(text) - 1);
 	unsigned         n_lost_before = atomic_exchange(&n_lost, 0);
 
 	if (n_suppressed > 0)
-		snprintf(text + size, sizeof(text) - size, " (%u more since the last such line)",
-		         n_suppressed);
+		snprintf(text + size, sizeof(text) - size, " (%u more since the last such line)%s",
+		         n_suppressed, message + size);
 	replace_controls(text);
 	if (n_lost_before > 0 && !write_lost(n_lost_before))
 		atomic_fetch_add(&n_lost, n_lost_before + 1);

@@ -18,16 +18,18 @@ struct Audit {
 /* The kinds of values (VmqArgument.value) that are known not to be secret. */
 static const char *const public_kinds[] = {
 	"AREAS",   "DURATION", "FILTER",  "FILTER,...", "ID",   "N",     "NAME",
-	"NETWORK", "NODE",     "PATTERN", "ROLE,...",   "TEXT", "TOPIC", NULL};
+	"NETWORK", "NODE",     "PATTERN", "ROLE,...",   "TEXT", "TOPIC", "PREFIX", NULL};
 
-/* In quotes and in ASCII, so that no value can imitate other arguments or lines. */
+/* In quotes and in ASCII, so that no value can imitate other arguments, fields or lines. */
 static void
 add_text(GString *line, const char *value)
 {
 	g_autofree char *start = g_strndup(value, VALUE_BYTES);
 	g_autofree char *escaped = g_strescape(start, NULL);
+	g_autoptr(GString) text = g_string_new(escaped);
 
-	g_string_append_printf(line, " \"%s\"%s", escaped,
+	g_string_replace(text, "=", "\\075", 0);
+	g_string_append_printf(line, " \"%s\"%s", text->str,
 	                       strlen(value) > VALUE_BYTES ? "..." : "");
 }
 

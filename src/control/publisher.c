@@ -2,6 +2,7 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/publisher.h"
 
+#include "base/quote.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
@@ -243,7 +244,7 @@ publisher_ask(const char *client_id, const char *topic)
 	json_object_set_string_member(request, "topic", topic);
 	json_node_set_object(node, request);
 
-	g_autofree char *text = json_to_string(node, FALSE);
+	g_autofree char *text = quote_mend_json(json_to_string(node, FALSE));
 
 	asking->publisher.groups = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	asking->ask = vmq_ask_new(NULL, vmq_bytes(text), 0, on_lines, asking);

@@ -8,6 +8,7 @@
  */
 #include "control/queues.h"
 
+#include "base/quote.h"
 #include "control/commands.h"
 #include "control/paging.h"
 #include "control/queue.h"
@@ -263,7 +264,7 @@ static void
 pass_on(VmqAnswer *answer, JsonObject *line)
 {
 	g_autoptr(JsonNode) node = json_node_init_object(json_node_alloc(), line);
-	g_autofree char *text = json_to_string(node, FALSE);
+	g_autofree char *text = quote_mend_json(json_to_string(node, FALSE));
 
 	answer_end(answer);
 	g_string_append_printf(answer->text, "%s\n", text);

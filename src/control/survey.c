@@ -2,6 +2,8 @@
 /* survey.c - a command asks the nodes for something small, and gets all their lines at once */
 #include "control/survey.h"
 
+#include "base/quote.h"
+
 struct Survey {
 	VmqAsk    *ask; /* NULL: all have answered */
 	GPtrArray *lines;
@@ -42,7 +44,7 @@ survey_new(unsigned flags, const char *command, ...)
 	va_end(pairs);
 	json_node_set_object(node, request);
 
-	g_autofree char *text = json_to_string(node, FALSE);
+	g_autofree char *text = quote_mend_json(json_to_string(node, FALSE));
 
 	survey->lines = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	survey->ask = vmq_ask_new(NULL, vmq_bytes(text), flags, on_lines, survey);

@@ -2,6 +2,7 @@
 /* room.c - the limits of one queue */
 #include "session/room.h"
 
+#include "base/quote.h"
 #include "core/core.h"
 #include "core/crowd.h"
 #include "core/hooks.h"
@@ -336,14 +337,16 @@ warn_at_half(const Session *session, const Delivery *pushed)
 
 	const Segment *first = sealed_list(session)->data;
 	int64_t        age_s = (steady_now_ms() - first->oldest_ms - first->shift_ms) / 1000;
-	g_autofree char *name = g_shell_quote(session->owner.client_id);
+	bool           is_inside = g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	g_autofree char *command =
+		quote_command("kick --end-session", session->owner.client_id, session->owner.mount);
 
 	vmq_warn_limited(1000, "session",
 	                 "the queue of client=%s is half full, with %" G_GUINT64_FORMAT
 	                 " messages and %" G_GUINT64_FORMAT " MiB. Unless it is read, it drops messages "
-	                 "in about %" G_GINT64_FORMAT " min. If it is abandoned: vibemqctl %s %s",
+	                 "in about %" G_GINT64_FORMAT " min. If it is abandoned%s: %s",
 	                 session->owner.client_id, used.n, used.bytes >> 20, MAX(age_s, 0) / 60 + 1,
-	                 session->rare->keeper != NULL ? "queue purge" : "kick --end-session", name);
+	                 is_inside ? ", remove it from the settings, reload, and run" : "", command);
 }
 
 void

@@ -38,8 +38,8 @@ def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(ho
         hook.answer = lambda request: (status, b"cannot read Poison") if b"Poison" in request.body else (200, b"")
         with Exporter(batch_size=size, **{kind: hook.url}) as broker:
             dead_letter = broker.watch_dead_letters()
-            broker.send(b"Poison", b"Poison", topic="lamp")
-            broker.await_error("first in the queue: id=[0-9a-f]{32} topic=lamp")
+            broker.send(b"Poison", b"Poison", topic="lamp user=x")
+            broker.await_error(r"first in the queue: id=[0-9a-f]{32} topic=lamp\\x20user\\x3dx")
             broker.send(*NUMBERS[:3])
             wait_until(lambda: broker.line()["backlog"] == 0, 60, broker.line)
             broker.await_line(exported=3, dead_letters=2)

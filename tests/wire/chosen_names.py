@@ -1,14 +1,21 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """chosen_names.py - whatever a client calls itself, commands, their answers and the log's advice stay right"""
+import json
 import os
+import re
+import subprocess
 
 from lib.accounts import refusal
 from lib.backlogs import await_no_segments, await_segments, backend, leave, pile_up
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.journal import PROGRAM
 from lib.pools import POOL, Worker, of_group
 from lib.tap import run, test, within
+from lib.wait import wait_until
+
+CONTROLS = "".join(map(chr, [*range(1, 32), *range(127, 160)]))
 
 
 def for_test(_):
@@ -53,6 +60,60 @@ def a_kick_tells_a_group_from_a_client_of_its_name(broker):
     assert not ask(broker, "groups")
     namesake.pinged()
     assert [line["type"] for line in ask(broker, "kick", client=POOL, end_session=True)] == ["kicked"]
+
+
+def follow_advice(broker, event, n=1, shell="sh"):
+    """Pastes the command of the nth line about the event into a shell."""
+    def commands():
+        return re.findall(event + ".*?: (vibemqctl .*)", broker.log())
+    wait_until(lambda: len(commands()) == n, 30, broker.log)
+    path = os.path.dirname(os.path.abspath(broker.binary)) + ":" + os.environ["PATH"]
+    subprocess.run([shell, "-c", commands()[-1]], env=dict(os.environ, PATH=path, VIBEMQ_CONTROL=broker.control),
+                   stdout=subprocess.DEVNULL, check=True)
+    assert "client=forged" not in broker.log()
+
+
+def fill_half(broker, topic):
+    pile_up(broker, range(590), topic=topic, size=20000)
+    await_segments(broker, 1)
+    pile_up(broker, range(20), topic=topic)
+
+
+@test
+@within(120)
+def the_advice_for_a_half_full_queue_ends_it_and_spares_namesakes(broker):
+    name = "x client=forged 'a' \"$HOME\" \\ \x1f\u202e"
+    leave(backend(broker, name, at=1, username="o' client=forged"))
+    namesake = broker.client(name)
+    fill_half(broker, "o' client=forged/jobs/a")
+    follow_advice(broker, "half full")
+    assert ask(broker, "queues")[-1]["messages"] == 0
+    namesake.pinged()
+
+
+@test
+@within(120)
+def the_advice_for_a_half_full_group_ends_it(broker):
+    leave(Worker(broker, "gone"))
+    fill_half(broker, "jobs/a")
+    follow_advice(broker, "half full")
+    assert not ask(broker, "groups")
+
+
+@test
+def control_characters_reach_neither_json_nor_a_terminal(broker):
+    leave(backend(broker, CONTROLS, username=CONTROLS))
+    pile_up(broker, [1])
+    printed = ""
+    for words in (["queues"], ["clients"], ["find"], ["subscriptions"], ["client", CONTROLS],
+                  ["may-publish", "jobs/a", "--client", CONTROLS], ["queue", "purge", CONTROLS]):
+        text = vibemqctl(broker, "--json", *words)
+        assert any(CONTROLS in json.loads(line).values() for line in text.splitlines()), words
+        printed += text + vibemqctl(broker, *words)
+    broker.stop()
+    dump = subprocess.check_output([PROGRAM, "dump", broker.journal], encoding="utf-8")
+    assert any(CONTROLS in json.loads(line).values() for line in dump.splitlines())
+    assert set(printed + dump + broker.log()) & set(CONTROLS) == {"\n"}
 
 
 run(given=for_test)

@@ -170,7 +170,9 @@ take_word(const Command *command, char ***words, JsonObject *request, GError **e
 {
 	const char      *word = *(*words)++;
 	bool             has_name = g_str_has_prefix(word, "--");
-	g_autofree char *name = has_name ? g_strdelimit(g_strdup(word + 2), "-", '_') : NULL;
+	const char      *equals = has_name ? strchr(word, '=') : NULL;
+	g_autofree char *name =
+		has_name ? g_strdelimit(g_strndup(word + 2, strcspn(word + 2, "=")), "-", '_') : NULL;
 	JsonObject      *argument = find_argument(command, name);
 
 	if (name != NULL && g_str_has_prefix(name, "password") &&
@@ -180,6 +182,10 @@ take_word(const Command *command, char ***words, JsonObject *request, GError **e
 		            "type it when asked, or write it to the standard input");
 	if (argument == NULL)
 		return fail(error, word, "the command has no such argument");
+	if (equals != NULL)
+		return json_object_has_member(argument, "value")
+		               ? set_value(request, argument, equals + 1, error)
+		               : fail(error, word, "takes no value");
 	if (!json_object_has_member(argument, "value")) {
 		json_object_set_boolean_member(request, name, TRUE);
 		return true;

@@ -2,6 +2,7 @@
 /* line.c - records as JSON */
 #include "tools/offline/line.h"
 
+#include "base/quote.h"
 #include "tools/offline/strict.h"
 
 #include <json-glib/json-glib.h>
@@ -110,7 +111,7 @@ line_write(const Record *record, bool is_sealed)
 		write_string(object, &strings[i],
 		             *(const VmqBytes *) (const void *) (base + strings[i].offset));
 	json_node_set_object(node, object);
-	return json_to_string(node, FALSE);
+	return quote_mend_json(json_to_string(node, FALSE));
 }
 
 /* ---- reading ---- */
