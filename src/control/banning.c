@@ -18,7 +18,7 @@
 
 /* A command that changes a ban. */
 typedef struct {
-	Ban       ban; /* owns its name, but not its reason */
+	Ban       ban; /* owns its name, but not its mount point and reason */
 	VmqSaving saving;
 	bool      is_applied;
 } Change;
@@ -66,6 +66,9 @@ read_name(const VmqRequest *request, Ban *ban, GError **error)
 	}
 	if (n != 1)
 		return refuse(error, "give exactly one of the arguments client, user and address");
+	ban->mount = (char *) vmq_request_get(request, "mount_point");
+	if (ban->mount != NULL && ban->kind != BAN_CLIENT)
+		return refuse(error, "mount_point: only the ban of a client identifier can have one");
 	if (ban->kind == BAN_ADDRESS) {
 		if (!subnet_parse(name, &subnet, error))
 			return false;
@@ -73,6 +76,12 @@ read_name(const VmqRequest *request, Ban *ban, GError **error)
 		name = text;
 	}
 	ban->name = g_strdup(name);
+
+	const Ban *wider = bans_get(bans_find(ban->kind, name, NULL));
+
+	if (ban->mount != NULL && wider != NULL && wider->mount == NULL)
+		return refuse(error, "this identifier is banned at all mount points: unban it "
+		                     "without a mount point first");
 	return true;
 }
 
@@ -115,15 +124,25 @@ add_ban(const VmqRequest *request, Ban *ban, GError **error)
 	return true;
 }
 
+/* Without a mount point, the bans of a client identifier end at all of them. */
 static bool
 remove_ban(G_GNUC_UNUSED const VmqRequest *request, Ban *ban, GError **error)
 {
-	const VmqEntry *entry = bans_find(ban->kind, ban->name);
+	g_autoptr(GPtrArray) keys = g_ptr_array_new_with_free_func(g_free);
+	g_autofree char *prefix = bans_key_at(ban->name, "");
+	const VmqEntry  *entry = bans_find(ban->kind, ban->name, ban->mount);
 
-	if (bans_get(entry) == NULL)
+	if (bans_get(entry) != NULL)
+		g_ptr_array_add(keys, g_strdup(entry->key));
+	entry = ban->kind == BAN_CLIENT && ban->mount == NULL ? vmq_registry_next(prefix, NULL) : NULL;
+	for (; entry != NULL; entry = vmq_registry_next(prefix, entry->key))
+		if (bans_get(entry) != NULL)
+			g_ptr_array_add(keys, g_strdup(entry->key));
+	if (keys->len == 0)
 		return refuse_missing(error);
-	if (!vmq_registry_change(entry, NULL, error))
-		return false;
+	for (unsigned i = 0; i < keys->len; i++)
+		if (!vmq_registry_change(vmq_registry_find(keys->pdata[i], ""), NULL, error))
+			return false;
 	log_change(ban, "unbanned");
 	return true;
 }
@@ -203,11 +222,34 @@ put_ban(VmqAnswer *answer, const Ban *ban, VmqStamp added)
 	vmq_answer_line(answer, "ban");
 	vmq_answer_text(answer, "kind", bans_kind_names[ban->kind]);
 	vmq_answer_text(answer, "name", ban->name);
+	vmq_answer_text(answer, "mount_point", ban->mount);
 	vmq_answer_number(answer, "since_s", (int64_t) (added >> 16) / 1000);
 	if (ban->until_ms != 0)
 		vmq_answer_number(answer, "left_s", (ban->until_ms - clock_wall_ms() + 999) / 1000);
 	vmq_answer_switch(answer, "automatic", ban->is_automatic);
 	vmq_answer_text(answer, "reason", ban->reason);
+}
+
+/* The key after which the list begins. The bans at mount points come first. */
+static char *
+find_start(const VmqRequest *request)
+{
+	const char *after = vmq_request_get(request, "after");
+	const char *mount = vmq_request_get(request, "after_mount_point");
+
+	if (after == NULL || !g_str_has_prefix(after, "client/"))
+		return g_strconcat(BANS_PREFIX, after, NULL);
+
+	const char      *name = after + strlen("client/");
+	g_autofree char *prefix = bans_key_at(name, "");
+
+	if (mount != NULL && *mount != '\0')
+		return bans_key_at(name, mount);
+	/* A program that knows no mount points goes on behind all of them. */
+	if (mount == NULL && bans_get(bans_find(BAN_CLIENT, name, NULL)) == NULL &&
+	    vmq_registry_next(prefix, NULL) != NULL)
+		return bans_key_at(name, "\xff");
+	return g_strconcat(BANS_PREFIX, after, NULL);
 }
 
 /* `position` is the last key that was looked at. */
@@ -216,9 +258,7 @@ run_bans(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
          uint64_t *position)
 {
 	const char      *pattern = vmq_request_get(request, "name");
-	g_autofree char *last =
-		*position != 0 ? (char *) (uintptr_t) *position
-			       : g_strconcat(BANS_PREFIX, vmq_request_get(request, "after"), NULL);
+	g_autofree char *last = *position != 0 ? (char *) (uintptr_t) *position : find_start(request);
 	const char      *after = last;
 
 	*position = 0;
@@ -248,7 +288,9 @@ end_bans(G_GNUC_UNUSED void *unused, uint64_t position)
 #define WHOM \
 	{.name = "client", .value = "NAME", .is_first = true, .help = "a client identifier"}, \
 	{.name = "user", .value = "NAME", .help = "a user name"}, \
-	{.name = "address", .value = "NETWORK", .help = "an IP address, or a network like 10.0.0.0/8"}
+	{.name = "address", .value = "NETWORK", .help = "an IP address, or a network like 10.0.0.0/8"}, \
+	{.name = "mount_point", .value = "PREFIX", \
+	 .help = "only the client at this mount point; if it is empty, that at none"}
 /* clang-format on */
 
 static const VmqArgument arguments_of_ban[] = {
@@ -270,6 +312,7 @@ static const VmqArgument arguments_of_bans[] = {
 	{.name = "after",
          .value = "KIND/NAME",
          .help = "only bans that come after this one, such as user/ann"},
+	{.name = "after_mount_point", .value = "PREFIX", .help = "the mount point of that ban"},
 	{.name = NULL},
 };
 

@@ -273,6 +273,7 @@ put_connections(VmqAnswer *answer, const char *client_id)
 		if (end->lasted_ms >= 0)
 			vmq_answer_number(answer, "lasted_s", end->lasted_ms / 1000);
 		vmq_answer_text(answer, "address", end->address);
+		vmq_answer_text(answer, "mount_point", end->mount);
 		vmq_answer_text(answer, "user", end->username);
 		vmq_answer_text(answer, "why", end->why);
 	}
@@ -449,6 +450,7 @@ put_flapping(const Flapping *flapping, void *answer)
 		return;
 	vmq_answer_line(answer, "flapping");
 	vmq_answer_text(answer, "client", flapping->client_id);
+	vmq_answer_text(answer, "mount_point", flapping->last->mount);
 	vmq_answer_text(answer, "address", flapping->address);
 	vmq_answer_number(answer, "connects", flapping->n_connects);
 	vmq_answer_number(answer, "window_s", core_limits()->flapping_window_ms / 1000);
@@ -500,6 +502,7 @@ put_refusal(const char *client_id, const RecentEnd *end, void *data)
 	}
 	vmq_answer_line(answer, "refused");
 	vmq_answer_text(answer, "client", client_id);
+	vmq_answer_text(answer, "mount_point", end->mount);
 	vmq_answer_text(answer, "user", end->username);
 	vmq_answer_text(answer, "address", end->address);
 	vmq_answer_number(answer, "ago_s", (vmq_now_ms() - end->at_ms) / 1000);

@@ -13,6 +13,7 @@
 #include "core/core.h"
 #include "core/hooks.h"
 #include "mqtt/encode.h"
+#include "net/mount.h"
 
 /* The Slot.kind of a connection with an Exchange. */
 static const char exchange_kind;
@@ -350,7 +351,10 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 		conn_change_rare(conn)->auth_method = g_steal_pointer(&request->auth_method);
 	if (conn_close_if_shut_out(conn))
 		return VMQ_REASON_SUCCESS;
-	if (conn_close_if_banned(conn)) /* before it costs the check of a password */
+
+	g_autofree char *mount = mount_for_claim(conn->mount, conn->client.username);
+
+	if (conn_close_if_banned(conn, mount)) /* before it costs the check of a password */
 		return VMQ_REASON_SUCCESS;
 	conn->asked = -1;
 	if (client_is_inside(&conn->client)) {

@@ -11,6 +11,8 @@
 /* The most sessions that a worker looks at in one turn. */
 #define LOOK_AT_ONCE 500
 
+#define MOUNTED "client-at/"
+
 const char *const bans_kind_names[BAN_N_KINDS] = {"client", "user", "address"};
 
 static const char *const prefixes[BAN_N_KINDS] = {BANS_PREFIX "client/", BANS_PREFIX "user/",
@@ -30,10 +32,34 @@ bans_get(const VmqEntry *entry)
 	return ban != NULL && (ban->until_ms == 0 || ban->until_ms > clock_wall_ms()) ? ban : NULL;
 }
 
-const VmqEntry *
-bans_find(BanKind kind, const char *name)
+char *
+bans_key_at(const char *client_id, const char *mount)
 {
-	return has_kind[kind] ? vmq_registry_find(prefixes[kind], name) : NULL;
+	g_autofree char *name = g_uri_escape_string(client_id, NULL, TRUE);
+
+	return g_strconcat(BANS_PREFIX MOUNTED, name, "/", mount, NULL);
+}
+
+const VmqEntry *
+bans_find(BanKind kind, const char *name, const char *mount)
+{
+	if (!has_kind[kind])
+		return NULL;
+	if (mount == NULL || *mount == '\0')
+		return vmq_registry_find(prefixes[kind], name);
+
+	g_autofree char *key = bans_key_at(name, mount);
+
+	return vmq_registry_find(key, "");
+}
+
+static bool
+is_client_banned(const char *client_id, const char *mount)
+{
+	const Ban *ban = bans_get(bans_find(BAN_CLIENT, client_id, NULL));
+
+	return (ban != NULL && ban->mount == NULL) ||
+	       bans_get(bans_find(BAN_CLIENT, client_id, mount)) != NULL;
 }
 
 static bool
@@ -51,21 +77,21 @@ is_address_banned(const char *address)
 		char   name[SUBNET_TEXT_BYTES];
 
 		subnet_format(&network, name);
-		if (bans_get(bans_find(BAN_ADDRESS, name)) != NULL)
+		if (bans_get(bans_find(BAN_ADDRESS, name, NULL)) != NULL)
 			return true;
 	}
 	return false;
 }
 
 const char *
-bans_check(const VmqClient *client)
+bans_check(const VmqClient *client, const char *mount)
 {
 	const char *why = NULL;
 
-	if (bans_get(bans_find(BAN_CLIENT, client->id)) != NULL)
+	if (is_client_banned(client->id, mount))
 		why = "its client identifier is banned";
 	else if (client->username != NULL &&
-	         bans_get(bans_find(BAN_USER, client->username)) != NULL)
+	         bans_get(bans_find(BAN_USER, client->username, NULL)) != NULL)
 		why = "its user is banned";
 	else if (is_address_banned(client->address))
 		why = "its address is banned";
@@ -77,8 +103,8 @@ bans_check(const VmqClient *client)
 static void
 close_if_banned(Session *session)
 {
-	const VmqClient *client = session_inspect(session).client;
-	const char      *why = client != NULL ? bans_check(client) : NULL;
+	SessionInfo info = session_inspect(session);
+	const char *why = info.client != NULL ? bans_check(info.client, info.owner.mount) : NULL;
 
 	if (why == NULL)
 		return;
@@ -137,6 +163,7 @@ ban_free(void *data)
 	Ban *ban = data;
 
 	g_free(ban->name);
+	g_free(ban->mount);
 	g_free(ban->reason);
 	g_free(ban);
 }
@@ -155,29 +182,45 @@ is_valid_name(BanKind kind, const char *name)
 	return g_str_equal(text, name);
 }
 
+static bool
+read_key(const char *key, Ban *ban)
+{
+	const char *end = g_str_has_prefix(key, MOUNTED) ? strchr(key + strlen(MOUNTED), '/') : NULL;
+
+	if (end != NULL) {
+		ban->kind = BAN_CLIENT;
+		ban->name = g_uri_unescape_segment(key + strlen(MOUNTED), end, NULL);
+		ban->mount = g_strdup(end + 1);
+	}
+	for (BanKind kind = 0; ban->name == NULL && kind < BAN_N_KINDS; kind++) {
+		const char *prefix = prefixes[kind] + strlen(BANS_PREFIX);
+
+		ban->kind = kind;
+		if (g_str_has_prefix(key, prefix))
+			ban->name = g_strdup(key + strlen(prefix));
+	}
+	return ban->name != NULL && is_valid_name(ban->kind, ban->name);
+}
+
 static void *
 parse(const char *key, const char *value, GError **error)
 {
 	g_autofree char *until = vmq_registry_get_field(value, "until_ms");
 	g_autofree char *automatic = vmq_registry_get_field(value, "automatic");
+	g_autofree char *unmounted = vmq_registry_get_field(value, "unmounted");
 	gint64           until_ms = 0;
+	Ban             *ban = g_new0(Ban, 1);
 
-	for (BanKind kind = 0; kind < BAN_N_KINDS; kind++) {
-		const char *prefix = prefixes[kind] + strlen(BANS_PREFIX);
-
-		if (!g_str_has_prefix(key, prefix) || !is_valid_name(kind, key + strlen(prefix)) ||
-		    (until != NULL &&
-		     !g_ascii_string_to_signed(until, 10, 0, INT64_MAX, &until_ms, NULL)))
-			continue;
-
-		Ban ban = {.kind = kind,
-		           .name = g_strdup(key + strlen(prefix)),
-		           .reason = vmq_registry_get_field(value, "reason"),
-		           .until_ms = until_ms,
-		           .is_automatic = automatic != NULL};
-
-		return g_memdup2(&ban, sizeof(ban));
+	if (read_key(key, ban) &&
+	    (until == NULL || g_ascii_string_to_signed(until, 10, 0, INT64_MAX, &until_ms, NULL))) {
+		if (unmounted != NULL && ban->mount == NULL)
+			ban->mount = g_strdup("");
+		ban->reason = vmq_registry_get_field(value, "reason");
+		ban->until_ms = until_ms;
+		ban->is_automatic = automatic != NULL;
+		return ban;
 	}
+	ban_free(ban);
 	g_set_error_literal(error, G_FILE_ERROR, G_FILE_ERROR_INVAL,
 	                    "a ban needs a client, a user or an address that is not empty");
 	return NULL;
@@ -204,13 +247,17 @@ on_changed(G_GNUC_UNUSED void *unused, const VmqEntry *entry, G_GNUC_UNUSED bool
 bool
 bans_add(const Ban *ban, GError **error)
 {
-	g_autofree char *key = g_strconcat(prefixes[ban->kind], ban->name, NULL);
+	g_autofree char *key = ban->mount != NULL && *ban->mount != '\0'
+	                               ? bans_key_at(ban->name, ban->mount)
+	                               : g_strconcat(prefixes[ban->kind], ban->name, NULL);
 	g_autoptr(GString) value = g_string_new(NULL);
 
 	g_assert(ban->reason == NULL || strchr(ban->reason, '\n') == NULL);
 	g_string_append_printf(value, "until_ms=%" G_GINT64_FORMAT "\n", ban->until_ms);
 	if (ban->reason != NULL)
 		g_string_append_printf(value, "reason=%s\n", ban->reason);
+	if (g_strcmp0(ban->mount, "") == 0)
+		g_string_append(value, "unmounted=true\n");
 	if (ban->is_automatic)
 		g_string_append(value, "automatic=true\n");
 	return vmq_registry_add(key, value->str, ban->until_ms, error);

@@ -138,9 +138,9 @@ conns_set_cut_off(bool now)
 }
 
 bool
-conn_close_if_banned(Conn *conn)
+conn_close_if_banned(Conn *conn, const char *mount)
 {
-	const char *why = bans_check(&conn->client);
+	const char *why = bans_check(&conn->client, mount);
 
 	if (why == NULL)
 		return false;
@@ -483,9 +483,9 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
-		recent_note_end(&conn->client, reason, why);
+		recent_note_end(&conn->client, conn->mount, reason, why);
 	else if (conn->client.id != NULL)
-		recent_note_refusal(&conn->client, why);
+		recent_note_refusal(&conn->client, conn->mount, why);
 	if (trace_is_on())
 		conn_trace_closed(conn, why);
 	conn_set_state(conn, CONN_CLOSING);

@@ -155,7 +155,7 @@ ConnRare *conn_change_rare(Conn *conn);
 void conn_close_later(Conn *conn, VmqReason reason, const char *why);
 
 /* Refuses a client that is not connected yet, if a ban concerns it. */
-bool conn_close_if_banned(Conn *conn);
+bool conn_close_if_banned(Conn *conn, const char *mount);
 
 /* The part of a message that limits.allow_control_characters forbids, such as "topic"; or NULL. */
 static inline const char *

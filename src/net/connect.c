@@ -257,7 +257,7 @@ check_session(Conn *conn, const SessionOwner *owner)
 		return false;
 	}
 	if (conn_close_if_cut_off(conn) || conn_close_if_shut_out(conn) ||
-	    conn_close_if_banned(conn))
+	    conn_close_if_banned(conn, conn->mount))
 		return false;
 	if (journal_is_full() &&
 	    session_needs_disk(owner, conn->request->clean_start, conn->request->expiry_s)) {

@@ -19,6 +19,18 @@ mount_for_user(const char *mount, const char *username)
 	return own->len < UINT16_MAX ? g_intern_string(own->str) : NULL;
 }
 
+char *
+mount_for_claim(const char *mount, const char *username)
+{
+	if (mount == NULL)
+		return NULL;
+
+	GString *own = g_string_new(mount);
+
+	g_string_replace(own, MOUNT_USER, username != NULL ? username : "", 0);
+	return g_string_free(own, FALSE);
+}
+
 bool
 mount_topic(const char *mount, VmqBytes *topic, Buf *scratch)
 {

@@ -18,6 +18,9 @@
 /* The mount point of a user, interned. NULL: there is no name, or it could reach the topics of others. */
 const char *mount_for_user(const char *mount, const char *username);
 
+/* The same for a name that is not checked yet, or NULL. It is not interned: the caller frees it. */
+char *mount_for_claim(const char *mount, const char *username);
+
 /* Adds the prefix to *topic, which then points into `scratch`. */
 bool mount_topic(const char *mount, VmqBytes *topic, Buf *scratch);
 

@@ -3,10 +3,12 @@
 #include "net/recent.h"
 
 #include "base/clock.h"
+#include "base/quote.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/registry.h"
 #include "net/bans.h"
+#include "net/mount.h"
 #include "net/subnet.h"
 #include "run/worker.h"
 
@@ -20,9 +22,16 @@
 /* An IPv6 host normally has all addresses of a network of this size. */
 #define HOST_BITS 64
 
+#define MOUNTS_MOST 100 /* of recent_collect() */
+
+typedef struct {
+	const char *key, *mount; /* both of make_key(); mount NULL: none */
+} Name;
+
 /* What is remembered of a client, or of an address. */
 typedef struct {
 	GList      link;
+	Name       name;
 	RecentEnd *ends[RECENT_ENDS]; /* the newest first; NULL: there are no more */
 	int64_t    window_ms;         /* when the present window began */
 	unsigned   n_now, n_before;   /* disconnects in it, and in the one just before it */
@@ -30,8 +39,8 @@ typedef struct {
 } Past;
 
 typedef struct {
-	GHashTable *by_key; /* NULL: it was never needed */
-	GQueue      order;  /* the newest first */
+	GTree *by_name; /* NULL: it was never needed */
+	GQueue order;   /* the newest first */
 } Pasts;
 
 /* Anybody can be refused. These have a table of their own, so that they displace no others. */
@@ -48,13 +57,13 @@ make_key(const char *name, char key[KEY_BYTES])
 	return key;
 }
 
-static Past *
-find(const Pasts *pasts, const char *name)
+static int
+compare_names(gconstpointer a, gconstpointer b)
 {
-	char key[KEY_BYTES];
+	const Name *x = a, *y = b;
+	int         order = strcmp(x->key, y->key);
 
-	return pasts->by_key != NULL ? g_hash_table_lookup(pasts->by_key, make_key(name, key))
-	                             : NULL;
+	return order != 0 ? order : g_strcmp0(x->mount, y->mount);
 }
 
 static void
@@ -62,37 +71,39 @@ forget_oldest(Pasts *pasts)
 {
 	Past *past = g_queue_pop_tail_link(&pasts->order)->data;
 
-	g_hash_table_remove(pasts->by_key, past->key);
+	g_tree_remove(pasts->by_name, &past->name);
+	g_free((char *) past->name.mount);
 	for (unsigned i = 0; i < RECENT_ENDS; i++)
 		g_free(past->ends[i]);
 	g_free(past);
 }
 
 static Past *
-past_new(Pasts *pasts, const char *name)
+past_new(Pasts *pasts, const Name *name)
 {
-	char        buffer[KEY_BYTES];
-	const char *key = make_key(name, buffer);
-	Past       *past = g_malloc0(sizeof(Past) + strlen(key) + 1);
+	Past *past = g_malloc0(sizeof(Past) + strlen(name->key) + 1);
 
 	past->link.data = past;
-	g_stpcpy(past->key, key);
-	if (pasts->by_key == NULL)
-		pasts->by_key = g_hash_table_new(vmq_str_hash, g_str_equal);
-	g_hash_table_insert(pasts->by_key, past->key, past);
+	g_stpcpy(past->key, name->key);
+	past->name = (Name){past->key, g_strdup(name->mount)};
+	if (pasts->by_name == NULL)
+		pasts->by_name = g_tree_new(compare_names);
+	g_tree_insert(pasts->by_name, &past->name, past);
 	return past;
 }
 
 /* Takes `end`. The table keeps `most` names, and at least this one. */
 static Past *
-add(Pasts *pasts, const char *name, RecentEnd *end, unsigned most)
+add(Pasts *pasts, const char *text, const char *mount, RecentEnd *end, unsigned most)
 {
-	Past *past = find(pasts, name);
+	char  keys[2][KEY_BYTES];
+	Name  name = {make_key(text, keys[0]), mount != NULL ? make_key(mount, keys[1]) : NULL};
+	Past *past = pasts->by_name != NULL ? g_tree_lookup(pasts->by_name, &name) : NULL;
 
 	if (past != NULL)
 		g_queue_unlink(&pasts->order, &past->link);
 	else
-		past = past_new(pasts, name);
+		past = past_new(pasts, &name);
 	for (unsigned i = 0; i < 2 && pasts->order.length >= MAX(most, 1); i++)
 		forget_oldest(pasts); /* two, as a reload may have lowered the limit */
 	g_queue_push_head_link(&pasts->order, &past->link);
@@ -100,6 +111,7 @@ add(Pasts *pasts, const char *name, RecentEnd *end, unsigned most)
 	for (unsigned i = RECENT_ENDS - 1; i > 0; i--)
 		past->ends[i] = past->ends[i - 1];
 	past->ends[0] = end;
+	end->mount = past->name.mount;
 	return past;
 }
 
@@ -165,6 +177,7 @@ free_ban(void *data)
 	Ban *ban = data;
 
 	g_free(ban->name);
+	g_free(ban->mount);
 	g_free(ban);
 }
 
@@ -181,7 +194,8 @@ add_ban(void *data)
 		vmq_warn_limited(10000, "conn",
 		                 "a flapping client is not banned: half of "
 		                 "limits.max_registry_entries is reached");
-	} else if (bans_get(bans_find(ban->kind, ban->name)) == NULL && !bans_add(ban, &error)) {
+	} else if (bans_get(bans_find(ban->kind, ban->name, ban->mount)) == NULL &&
+	           !bans_add(ban, &error)) {
 		vmq_warn_limited(10000, "conn", "a flapping client is not banned: %s",
 		                 error->message);
 	}
@@ -189,10 +203,11 @@ add_ban(void *data)
 }
 
 static void
-ban_later(BanKind kind, const char *name)
+ban_later(BanKind kind, const char *name, const char *mount)
 {
 	Ban ban = {.kind = kind,
 	           .name = g_strdup(name),
+	           .mount = g_strdup(kind == BAN_CLIENT && mount == NULL ? "" : mount),
 	           .reason = (char *) "it has connected again and again",
 	           .until_ms = clock_wall_ms() + core_limits()->flapping_ban_time_ms,
 	           .is_automatic = true};
@@ -211,25 +226,31 @@ has_rival(const Past *past)
 }
 
 static void
-warn(const Past *past, BanKind kind, const char *name)
+warn(const Past *past, BanKind kind, const char *name, const char *mount)
 {
 	const Limits    *limits = core_limits();
 	const RecentEnd *last = past->ends[0];
+	bool             bans = limits->flapping_ban_time_ms != 0;
+	g_autofree char *unban = kind == BAN_CLIENT
+	                                 ? quote_command("unban", name, mount)
+	                                 : g_strconcat("vibemqctl unban --address ", name, NULL);
 	g_autofree char *what = g_strdup_printf(
-		"has connected %u times within %u s, last from %s (%s): %s", past->n_now,
+		"has connected %u times within %u s, last from %s (%s): %s%s", past->n_now,
 		limits->flapping_window_ms / 1000, last->address, last->why,
-		limits->flapping_ban_time_ms != 0
-			? "it is banned for limits.flapping_ban_time; \"vibemqctl unban\" ends that"
-			: "check the device and its network, or set limits.flapping_ban_time");
+		bans ? "it is banned for limits.flapping_ban_time. To end that: "
+		     : "check the device and its network, or set limits.flapping_ban_time",
+		bans ? unban : "");
 
-	if (kind == BAN_CLIENT)
+	if (mount != NULL)
+		vmq_warn("conn", "mount_point=%s client=%s %s", mount, name, what);
+	else if (kind == BAN_CLIENT)
 		vmq_warn("conn", "client=%s %s", name, what);
 	else
 		vmq_warn("conn", "address %s %s", name, what);
 }
 
 static void
-count(Past *past, BanKind kind, const char *name)
+count(Past *past, BanKind kind, const char *name, const char *mount)
 {
 	const Limits *limits = core_limits();
 	bool          bans = limits->flapping_ban_time_ms != 0, was_flapping;
@@ -242,11 +263,11 @@ count(Past *past, BanKind kind, const char *name)
 	if (!was_flapping) {
 		vmq_counter_add(core.counters.flapping, 1);
 		if (bans || !has_rival(past))
-			warn(past, kind, name);
+			warn(past, kind, name, mount);
 	}
 	/* A client that was unbanned may connect as often again. */
 	if (bans && past->n_now % limits->flapping_count == 0)
-		ban_later(kind, name);
+		ban_later(kind, name, mount);
 }
 
 /* On control. */
@@ -263,7 +284,8 @@ count_address(void *data)
 	}
 	host = subnet_widen(&host, MIN(host.n_bits, HOST_BITS));
 	subnet_format(&host, name);
-	count(add(&addresses, name, end, core_limits()->max_recent_clients), BAN_ADDRESS, name);
+	count(add(&addresses, name, NULL, end, core_limits()->max_recent_clients), BAN_ADDRESS, name,
+	      NULL);
 }
 
 /* ---- connections that end ---- */
@@ -276,14 +298,14 @@ is_remembered(const VmqClient *client)
 }
 
 void
-recent_note_end(const VmqClient *client, VmqReason reason, const char *why)
+recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why)
 {
 	if (!is_remembered(client))
 		return;
 
 	const Limits *limits = core_limits();
 	RecentEnd    *end = end_new(client, vmq_now_ms() - client->connected_ms, why);
-	Past         *past = add(&connected[vmq_worker_here()], client->id, end,
+	Past         *past = add(&connected[vmq_worker_here()], client->id, mount, end,
 	                         limits->max_recent_clients / vmq_workers());
 
 	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
@@ -294,14 +316,16 @@ recent_note_end(const VmqClient *client, VmqReason reason, const char *why)
 	if (limits->flapping_by_address)
 		vmq_invoke(0, count_address, end_new(client, end->lasted_ms, why), g_free);
 	else
-		count(past, BAN_CLIENT, client->id);
+		count(past, BAN_CLIENT, client->id, mount);
 }
 
 void
-recent_note_refusal(const VmqClient *client, const char *why)
+recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 {
+	g_autofree char *own = mount_for_claim(mount, client->username);
+
 	if (is_remembered(client))
-		add(&refused[vmq_worker_here()], client->id, end_new(client, -1, why),
+		add(&refused[vmq_worker_here()], client->id, own, end_new(client, -1, why),
 		    core_limits()->max_recent_clients / 4 / vmq_workers());
 }
 
@@ -315,16 +339,28 @@ by_age(gconstpointer a, gconstpointer b)
 	return (x->at_ms < y->at_ms) - (x->at_ms > y->at_ms);
 }
 
+static void
+collect(const Pasts *pasts, const char *client_id, GPtrArray *ends)
+{
+	char       key[KEY_BYTES];
+	Name       first = {make_key(client_id, key), NULL};
+	GTreeNode *node = pasts->by_name != NULL ? g_tree_lower_bound(pasts->by_name, &first) : NULL;
+
+	for (unsigned i = 0; node != NULL && i < MOUNTS_MOST; i++, node = g_tree_node_next(node)) {
+		const Past *past = g_tree_node_value(node);
+
+		if (!g_str_equal(past->key, first.key))
+			return;
+		for (unsigned k = 0; k < RECENT_ENDS && past->ends[k] != NULL; k++)
+			g_ptr_array_add(ends, past->ends[k]);
+	}
+}
+
 void
 recent_collect(const char *client_id, GPtrArray *ends)
 {
-	const Past *pasts[] = {find(&refused[vmq_worker_here()], client_id),
-	                       find(&connected[vmq_worker_here()], client_id)};
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(pasts); i++)
-		for (unsigned k = 0; pasts[i] != NULL && k < RECENT_ENDS; k++)
-			if (pasts[i]->ends[k] != NULL)
-				g_ptr_array_add(ends, pasts[i]->ends[k]);
+	collect(&refused[vmq_worker_here()], client_id, ends);
+	collect(&connected[vmq_worker_here()], client_id, ends);
 	g_ptr_array_sort(ends, by_age);
 }
 
@@ -375,7 +411,7 @@ clear(Pasts *pasts)
 {
 	while (pasts->order.length > 0)
 		forget_oldest(pasts);
-	g_clear_pointer(&pasts->by_key, g_hash_table_unref);
+	g_clear_pointer(&pasts->by_name, g_tree_unref);
 }
 
 void

@@ -5,6 +5,7 @@
  * Each worker remembers the clients whose connections have ended last, also those without a session. A
  * client is *flapping* from its limits.flapping_count-th disconnect within one limits.flapping_window, until
  * a window passes with fewer. That is logged once, and with limits.flapping_ban_time the client is banned.
+ * Clients at different mount points are different clients.
  * With limits.flapping_by_address, control counts the disconnects of each address instead.
  *
  * Threads: each worker has its own clients.
@@ -22,14 +23,14 @@ typedef struct {
 	int64_t     lasted_ms; /* -1: the client was refused */
 	bool        was_taken_over;
 	const char *address, *why;
-	const char *username; /* NULL: none */
+	const char *username, *mount; /* NULL: none */
 } RecentEnd;
 
 /* A connection has ended; or a client that has sent CONNECT was refused. */
-void recent_note_end(const VmqClient *client, VmqReason reason, const char *why);
-void recent_note_refusal(const VmqClient *client, const char *why);
+void recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why);
+void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
-/* Appends the RecentEnd that this worker has of a client, the newest first. */
+/* Appends the RecentEnd that this worker has of an identifier, at up to 100 mount points, the newest first. */
 void recent_collect(const char *client_id, GPtrArray *ends);
 
 /* The last refusal of each client that this worker remembers, the newest first, until `each` is false. */

@@ -116,4 +116,14 @@ def control_characters_reach_neither_json_nor_a_terminal(broker):
     assert set(printed + dump + broker.log()) & set(CONTROLS) == {"\n"}
 
 
+@test
+def the_advice_for_an_automatic_ban_lifts_it(broker):
+    broker.reload(limits={"flapping_count": 1, "flapping_window": "1h", "flapping_ban_time": "1h"})
+    for n, name in enumerate(("--json", "-n", "a/b%2F ü\n", "x client=forged"), 1):
+        broker.client(name, at=1, username="-n").disconnect()
+        wait_until(lambda: [ban["name"] for ban in ask(broker, "bans")] == [name], 30)
+        follow_advice(broker, "it is banned", n, "bash")
+        assert not ask(broker, "bans")
+
+
 run(given=for_test)

@@ -4,11 +4,12 @@
 import os
 
 from lib import packet as p
-from lib.accounts import ADMINISTRATIVE, LET_IN, NOT_AUTHORIZED, refusal, try_login
+from lib.accounts import ADMINISTRATIVE, BANNED, LET_IN, NOT_AUTHORIZED, change, refusal, try_login
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.tap import run, test
 from lib.users import login, resume
+from lib.wait import wait_until
 
 
 def for_test(_):
@@ -69,6 +70,48 @@ def a_kick_hits_one_tenant(broker):
         vibemqctl(broker, "kick", "c", "--end-session", *words)
         clients.pop(mount).expect_closed(ADMINISTRATIVE)
     other.pinged()
+
+
+def mounts(broker, command, **arguments):
+    return [line.get("mount_point") for line in ask(broker, command, **arguments)]
+
+
+@test
+def flapping_is_counted_and_banned_for_each_mount_point(broker):
+    broker.reload(limits={"flapping_count": 3, "flapping_window": "1h", "flapping_ban_time": "1h"})
+    for user in "ann", "bob", "eve", "%u":
+        login(broker, user, "c").disconnect()
+    assert not ask(broker, "flapping")
+    assert sorted(mounts(broker, "client", client="c")) == ["%u/", "ann/", "bob/", "eve/"]
+    steady = login(broker, "bob", "c")
+    for user, at in [("ann", 0), ("%u", 0)] * 2 + [("ann", 1)] * 3:
+        login(broker, user, "c", at=at).disconnect()
+    wait_until(lambda: mounts(broker, "bans") == ["%u/", "ann/", ""], 30)
+    steady.pinged()
+    broker.stop()
+    broker.start()
+    for user, at, code in ("ann", 0, BANNED), ("%u", 0, BANNED), ("ann", 1, BANNED), ("bob", 0, LET_IN):
+        assert try_login(broker, user, client_id="c", at=at) == code
+    wait_until(lambda: set(mounts(broker, "refused")) == {"%u/", "ann/", None}, 30)
+    change(broker, "unban", client="c")
+    assert not ask(broker, "bans")
+
+
+@test
+def an_operator_bans_an_identifier_at_one_mount_point_or_at_all(broker):
+    ann, bob = login(broker, "ann", "c"), login(broker, "bob", "c")
+    for name, mount in ("c", "ann/"), ("c", "eve/"), ("d", "bob/"):
+        change(broker, "ban", client=name, mount_point=mount)
+    ann.expect_closed(ADMINISTRATIVE)
+    bob.pinged()
+    assert mounts(broker, "bans", after="client/c", after_mount_point="ann/") == ["eve/", "bob/"]
+    assert mounts(broker, "bans", after="client/c") == ["bob/"]
+    change(broker, "unban", client="c", mount_point="eve/")
+    assert mounts(broker, "bans") == ["ann/", "bob/"]
+    change(broker, "ban", client="c")
+    bob.expect_closed(ADMINISTRATIVE)
+    for command in "ban", "unban":
+        assert "at all mount points" in refusal(broker, command, client="c", mount_point="")
 
 
 run(given=for_test)

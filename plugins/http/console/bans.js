@@ -15,18 +15,23 @@ const DURATIONS = {'10m': '10 minutes', '1h': '1 hour', '1d': '1 day', '7d': '1 
 /* "192.0.2.1:80" and "[2001:db8::1]:80" lose their ports. A Unix socket has no address. */
 const host_of = (address) => address?.startsWith('unix:') ? undefined : address?.replace(/^\[(.*)\]:\d+$|^([^:]*):\d+$/, '$1$2');
 
-/* `known` has what is known of a client, to choose from: {client, user, address}. */
+const place = ({mount_point}) => mount_point && h('small.soft', ' in ' + mount_point);
+
+/* `known` has what is known of a client, to choose from: {client, mount_point, user, address}. */
 export function ask_to_ban(known, then) {
 	const names = {...known, address: host_of(known.address)}, first = Object.keys(KINDS).find((kind) => names[kind]) || 'client';
 	const onchange = ({target}) => target.form.elements.who.value = names[target.value] ?? '';
-	ask_first({title: 'Ban', text: 'Such clients are disconnected, and refused by all nodes.', action: 'Ban', is_harmful: true, then,
+	ask_first({title: 'Ban', action: 'Ban', is_harmful: true, then,
+		text: 'Such clients are disconnected, and refused by all nodes.' + (known.mount_point ? ` An identifier is banned only in ${known.mount_point}.` : ''),
 		fields: [field('By', 'kind', {choices: KINDS, value: first, onchange}), field('Name', 'who', {required: true, value: names[first]}),
 			field('For', 'for', {choices: DURATIONS, value: '1h'}), field('Reason', 'reason')],
-		run: ({kind, who, ...rest}) => change('ban', {[kind]: who, ...rest}), done: (_, {who}) => `${who} is banned.`});
+		run: ({kind, who, ...rest}) => change('ban', {[kind]: who, mount_point: kind === 'client' && known.mount_point, ...rest}),
+		done: (_, {who}) => `${who} is banned.`});
 }
 
-function ask_to_lift({kind, name}, then) {
-	ask_first({title: `Lift the ban on ${name}?`, action: 'Lift', then, run: () => change('unban', {[kind]: name}), done: () => `The ban on ${name} was lifted.`});
+function ask_to_lift({kind, name, mount_point}, then) {
+	ask_first({title: `Lift the ban on ${name}?`, action: 'Lift', then, run: () => change('unban', {[kind]: name, mount_point}),
+		done: () => `The ban on ${name} was lifted.`});
 }
 
 export function show(_, signal) {
@@ -34,17 +39,17 @@ export function show(_, signal) {
 	let text;
 	const update = poll(signal, 5000, async () => {
 		const [bans, flapping] = await Promise.all([
-			ask('bans', {name: text && `*${text}*`, after: paging.after, limit: paging.count + 1}), ask('flapping', {limit: MAX_FLAPPING})]);
-		const page = paging.cut(bans.of('ban'), (ban) => ban.kind + '/' + ban.name);
+			ask('bans', {name: text && `*${text}*`, ...paging.after, limit: paging.count + 1}), ask('flapping', {limit: MAX_FLAPPING})]);
+		const page = paging.cut(bans.of('ban'), (ban) => ({after: ban.kind + '/' + ban.name, after_mount_point: ban.mount_point}));
 		patch(root, errors(bans, flapping), h('div.card.list.banned', table([
-			{title: 'Banned', kind: 'main', get: (ban) => h('span.name', ban.name)},
+			{title: 'Banned', kind: 'main', get: (ban) => [h('span.name', ban.name), place(ban)]},
 			{title: 'By', kind: 'soft', get: (ban) => ban.kind},
 			{title: 'Reason', kind: 'text', get: (ban) => (ban.automatic || ban.reason) && [ban.automatic && pill('warn', 'automatic'), ban.reason]},
 			{title: 'Ends', get: (ban) => ban.left_s == null ? 'never' : 'in ' + duration(ban.left_s)},
 			{title: '', kind: 'actions', get: (ban) => may('change') && button('Lift', () => ask_to_lift(ban, update), 'small')},
 		], page.rows, text ? `No banned name contains “${text}”.` : 'Nobody is banned.'), paging.buttons(page, null, update)),
 		section('Clients that reconnect again and again', null, h('div.card.list.flapping', table([
-			{title: 'Client', kind: 'main', get: (line) => line.client ? client_link(line.client) : h('span.soft', 'several')},
+			{title: 'Client', kind: 'main', get: (line) => line.client ? [client_link(line.client), place(line)] : h('span.soft', 'several')},
 			{title: 'Address', kind: 'soft', get: (line) => line.address}, NODE,
 			{title: 'Connects', kind: 'bare', get: (line) => `${count(line.connects, 'time')} in ${duration(line.window_s)}`},
 			{title: 'Last end', kind: 'text', get: (line) => line.why},

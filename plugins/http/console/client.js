@@ -55,6 +55,7 @@ const lists = (answer) => [
 		{title: 'Why it ended', kind: 'main.plain', get: (line) => line.why},
 		{title: 'Address', kind: 'soft', get: (line) => line.address},
 		{title: 'User', kind: 'text', get: (line) => line.user},
+		{title: 'Mount point', kind: 'soft', get: (line) => line.mount_point},
 		{title: 'Lasted', get: (line) => line.lasted_s == null ? 'refused' : duration(line.lasted_s)},
 		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}])];
 
@@ -67,7 +68,8 @@ export function show({id = ''}, signal) {
 			sessions.some((line) => line.queued) && h('a.button', {href: link('queues', {text: id})}, 'Queue'),
 			sessions.length === 1 && kick_button(one, undefined, update),
 			may('change') && has('ban') &&
-				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address}, update))),
+				button('Ban', () => ask_to_ban({client: id, user: one?.user, address: one?.address,
+					mount_point: sessions.length === 1 && one.mount_point}, update))),
 		errors(answer),
 		sessions.map((line) => [describe(line), sessions.length > 1 && h('p', kick_button(line, line.mount_point ?? '', update))]),
 		!one && note('idle', 'This client is not connected, and has no session.'), lists(answer),
