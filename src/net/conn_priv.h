@@ -101,6 +101,8 @@ typedef struct {
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
 	Timer        rate_timer;  /* ends PAUSE_RATE */
+	Timer        gone_timer;  /* looks whether a slowed client has gone */
+	bool         is_gone;     /* it has, so its rates do not apply any more */
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
@@ -329,6 +331,9 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
 bool conn_rate_admit(Conn *conn, size_t size);
+
+/* As conn_pause() for PAUSE_RATE or PAUSE_THROTTLED, but the pause ends if the client has gone. */
+void conn_slow(Conn *conn, PauseReason reason);
 
 /* For a new connection: see vmq_taps_hold_clients(). */
 void conn_await_taps(Conn *conn);

@@ -8,16 +8,26 @@
  * A PINGREQ waits behind the messages, perhaps still in the client's own socket, and a client that
  * gets no answer gives the connection up with all that is in it. So a client that stays slowed is sent
  * PINGRESP before its PINGREQ has been read.
+ *
+ * A client that has gone sends nothing more, and slowing it would only delay its will and keep its place.
+ * The rest of its bytes, which may end with DISCONNECT, is then read in spite of its rates.
  */
 #include "net/conn_priv.h"
 
 #include "base/container.h"
+#include "core/memory.h"
 #include "core/tap.h"
 #include "mqtt/encode.h"
 
 #include <vibemq/log.h>
 
 #define HOLD_CHECK_MS 20
+
+/* Most pauses are over by then. So a client that closes after each burst is still slowed. */
+#define GONE_CHECK_MS 2000
+
+/* A throttle has room for about one more read. More could push the messages of others out of a spool. */
+#define UNTHROTTLED_BYTES (64 * 1024)
 
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S  (1000 * NS_PER_MS)
@@ -42,6 +52,41 @@ struct ConnRate {
 	int64_t caught_up_ms; /* without another pause, the client counts as slowed until then */
 	int64_t pingresp_ms;  /* when the next one is due, while it is slowed */
 };
+
+static bool
+is_exempt(const Conn *conn)
+{
+	return conn->rare->is_gone && !memory_is_short();
+}
+
+static void
+on_gone_timer(Timer *timer)
+{
+	ConnRare *rare = container_of(timer, ConnRare, gone_timer);
+	Conn     *conn = rare->conn;
+
+	rare->is_gone = stream_ends_within(conn->stream, SIZE_MAX);
+	if (is_exempt(conn)) {
+		conn_resume(conn, PAUSE_RATE);
+		if (stream_ends_within(conn->stream, UNTHROTTLED_BYTES))
+			conn_resume(conn, PAUSE_THROTTLED);
+	}
+	if (conn->paused & (PAUSE_RATE | PAUSE_THROTTLED))
+		worker_set_timer(worker_here(), timer, vmq_now_ms() + GONE_CHECK_MS);
+}
+
+void
+conn_slow(Conn *conn, PauseReason reason)
+{
+	Timer *timer = &conn_change_rare(conn)->gone_timer;
+
+	if (conn->state == CONN_CLOSING)
+		return;
+	conn_pause(conn, reason);
+	timer->func = on_gone_timer;
+	if (timer->place == 0)
+		worker_set_timer(worker_here(), timer, vmq_now_ms() + GONE_CHECK_MS);
+}
 
 /* How long the next message has to wait. A new rate, after a reload, begins with a whole budget. */
 static int64_t
@@ -92,7 +137,7 @@ slow_down(Conn *conn, int64_t wait_ms, const char *limit)
 		                 "its messages are read later",
 		                 conn->client.id, conn->client.address, limit);
 	}
-	conn_pause(conn, PAUSE_RATE);
+	conn_slow(conn, PAUSE_RATE);
 	timer->func = on_pause_over;
 	worker_set_timer(worker_here(), timer,
 	                 vmq_now_ms() + CLAMP(wait_ms, PAUSE_LEAST_MS, PAUSE_MOST_MS));
@@ -104,7 +149,7 @@ conn_rate_admit(Conn *conn, size_t size)
 	const ClientLimits *limits = session_limits(conn->session);
 
 	if ((limits->max_publish_rate == 0 && limits->max_publish_bytes_rate == 0) ||
-	    client_is_inside(&conn->client))
+	    client_is_inside(&conn->client) || is_exempt(conn))
 		return true;
 	if (conn->rare->rate == NULL)
 		conn_change_rare(conn)->rate = g_new0(ConnRate, 1);

@@ -157,7 +157,7 @@ static void
 on_set_throttled(void *conn, bool is_throttled)
 {
 	if (is_throttled)
-		conn_pause(conn, PAUSE_THROTTLED);
+		conn_slow(conn, PAUSE_THROTTLED);
 	else
 		conn_resume(conn, PAUSE_THROTTLED);
 }

@@ -124,6 +124,14 @@ stream_is_open(const VmqStream *stream)
 }
 
 bool
+stream_ends_within(const VmqStream *stream, size_t bytes)
+{
+	return stream->state == STREAM_DEAD ||
+	       ((stream->has_ended || stream->state == STREAM_RESET) &&
+	        tcp_get_unread(stream->transport->fd) <= bytes);
+}
+
+bool
 stream_was_refused(const VmqStream *stream)
 {
 	return stream->was_refused;

@@ -84,6 +84,9 @@ void stream_want_drained(VmqStream *stream);
 /* False once the connection is lost, also while the owner still gets bytes that came before. */
 bool stream_is_open(const VmqStream *stream);
 
+/* Whether the other side has closed or reset the connection, and at most `bytes` wait in the socket. */
+bool stream_ends_within(const VmqStream *stream, size_t bytes);
+
 /* Whether a transport, such as TLS, ended the connection; on_closed() was told why. */
 bool stream_was_refused(const VmqStream *stream);
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 static ssize_t
@@ -44,6 +45,14 @@ tcp_is_at_end(Transport *tcp)
 	ssize_t n = recv(tcp->fd, &byte, 1, MSG_PEEK);
 
 	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
+}
+
+size_t
+tcp_get_unread(int fd)
+{
+	int n = 0;
+
+	return ioctl(fd, FIONREAD, &n) == 0 ? (size_t) n : 0;
 }
 
 static bool

@@ -10,3 +10,6 @@ Transport *tcp_new(int fd);
 
 /* Begins to connect; handshake() returns the result. NULL, with errno set: it failed at once. */
 Transport *tcp_connect(const Address *address);
+
+/* How many bytes have arrived at a socket and were not read yet. */
+size_t tcp_get_unread(int fd);

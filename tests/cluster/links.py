@@ -494,6 +494,25 @@ def publishers_are_throttled_when_a_peer_acknowledges_too_little(nodes):
 
 
 @test
+@within(90)
+@config(behind_proxy=(2,), max_spool_messages=400, stuck_timeout="60s", settings={"limits": {"max_queued_messages": 0}})
+def a_throttled_publisher_that_has_gone_is_closed_and_loses_nothing(nodes):
+    _, subscriber = subscribed_across(nodes, "t")
+    publisher, link, n = nodes[1].client("gone"), nodes.proxies[2].await_connection(), 0
+    link.stop()
+    while nodes[1].answer("peers")[0]["unacknowledged"] >= n:
+        publisher.send(b"".join(p.publish(5, "t", b"%d" % i, 1, i + 1) for i in range(n, n + 20)))
+        n += 20
+        nodes[1].await_idle()
+    publisher.send(b"".join(p.publish(5, "t", b"%d" % i, 1, i + 1) for i in range(n, n + 50)) + p.disconnect(5))
+    publisher.socket.shutdown(socket.SHUT_WR)
+    wait_until(lambda: nodes[1].logged("disconnected: client=gone .*by the client"), 30)
+    link.cut()
+    for i in range(n + 50):
+        subscriber.ack(p.PUBACK, subscriber.expect(p.PUBLISH, timeout=20, payload=b"%d" % i).id)
+
+
+@test
 @config(behind_proxy=(1, 2))
 def messages_whose_acknowledgement_is_lost_are_not_delivered_twice(nodes):
     publisher, subscriber = subscribed_across(nodes, "t")

@@ -3,6 +3,7 @@
 import base64
 import fcntl
 import hashlib
+import itertools
 import pathlib
 import socket
 import ssl
@@ -88,6 +89,35 @@ def messages_before_a_reset_are_published_with_tls_and_websocket():
                                  ({**secure, **web}, [tls(authority.context()), Websocket])):
             with small_reads(with_users(listener)) as broker:
                 publish_and_leave(broker, *layers)
+
+
+@test
+def a_slowed_client_that_has_gone_is_read_to_its_end():
+    """At its rate, each message would take 1000 s."""
+    with Authority() as authority:
+        authority.certificate("server")
+        layered = {**PLAIN, "tls": certified(authority), "websocket": {"path": "/mqtt"}}
+        with Daemon({"listeners": [PLAIN, layered], "limits": {"max_publish_bytes_rate": 1}}) as broker:
+            readers = []
+            for is_layered, resets, end in itertools.product((0, 1), (0, 1), (b"", p.disconnect(5))):
+                name, reader = "device%d" % len(readers), broker.client()
+                reader.subscribed(name)
+                readers.append((name, reader, end))
+                talk = conversation(broker, tls(authority.context()), Websocket) if is_layered else broker.open()
+                talk.connect(name, will=p.Will(name, b"will"))
+                talk.expect(p.CONNACK)
+                talk.send(b"".join(p.publish(5, name, b"%1000d" % i) for i in range(40)) + end)
+                if resets:
+                    reset(talk)
+                else:
+                    talk.socket.close()
+            for name, reader, end in readers:
+                wait_until(lambda: broker.logged("disconnected: client=%s " % name), 30, broker.log)
+                for i in range(40):
+                    reader.expect_publish(name, b"%1000d" % i)
+                if not end:
+                    reader.expect_publish(name, b"will")
+                reader.expect_quiet()
 
 
 @test
