@@ -38,6 +38,8 @@
 #    topic_alias_maximum_out: 65535
     # A prefix for all topics of the clients of this listener, such as tenant1/.
 #    mount_point:
+    # Whether that is plain text. Otherwise %u in it stands for the user name.
+#    literal_mount_point: false
     # Whether clients without a user name are accepted, if the plugins allow it.
 #    allow_anonymous: true
     # Whether clients without a client identifier are assigned one, and how it begins.

@@ -28,6 +28,7 @@
 #include "daemon/operate.h"
 #include "daemon/relief.h"
 #include "daemon/signals.h"
+#include "daemon/stranded.h"
 #include "net/address.h"
 #include "net/admission.h"
 #include "net/conn.h"
@@ -608,6 +609,7 @@ restore(void)
 		return;
 	}
 	durable_restore(image);
+	stranded_report(&broker.settings, image);
 	sinks_restore(image);
 	restore_next(image);
 }

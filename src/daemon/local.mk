@@ -14,6 +14,7 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 	src/daemon/operate.c src/daemon/operate.h \
 	src/daemon/relief.c src/daemon/relief.h \
 	src/daemon/signals.c src/daemon/signals.h \
+	src/daemon/stranded.c src/daemon/stranded.h \
 	src/daemon/version.h \
 	src/daemon/main.c
 nodist_vibemqd_SOURCES = version.c

@@ -10,6 +10,7 @@
 #include "mqtt/topic.h"
 #include "mqtt/utf8.h"
 #include "net/address.h"
+#include "net/mount.h"
 #include "net/unix_socket.h"
 
 #include <string.h>
@@ -424,11 +425,11 @@ read_mount_point(const VmqConf *conf, ListenerOptions *options, GError **error)
 		                   text);
 		return false;
 	}
-	if (g_regex_match_simple("%(?!u|[0-9A-F]{2})[A-Za-z({]|[$][{]|[{<$] *(?i:user|client)",
-	                         text, 0, 0)) {
+	if (!options->literal_mount_point && mount_has_foreign_placeholder(text)) {
 		vmq_conf_set_error(conf, error, "mount_point",
 		                   "\"%s\" would be the same prefix for all clients: the only "
-		                   "placeholder is %%u, for the user name",
+		                   "placeholder is %%u, for the user name. If that is meant, set "
+		                   "literal_mount_point: true",
 		                   text);
 		return false;
 	}

@@ -563,7 +563,7 @@ remount_will(ConnectRequest *request, const char *from, const char *to)
 static bool
 mount_user(Conn *conn)
 {
-	if (conn->mount == NULL || strstr(conn->mount, MOUNT_USER) == NULL)
+	if (!conn->request->mounts_user)
 		return true;
 
 	const char *own = mount_for_user(conn->mount, conn->client.username);

@@ -155,6 +155,7 @@ connect_request_new(const MqttConnect *connect, const ListenerOptions *options, 
 
 	request->clean_start = connect->clean_start;
 	request->keep_alive_s = connect->keep_alive_s;
+	request->mounts_user = !options->literal_mount_point && mount_names_user(options->mount);
 	read_properties(request, connect);
 	if (user != NULL)
 		request->username = g_strdup(user);

@@ -31,6 +31,7 @@ typedef struct {
 	uint16_t keep_alive_s;
 	bool     clean_start;
 	bool has_assigned_id; /* the client sent no client identifier, and the broker made one */
+	bool mounts_user;     /* the mount point of its listener needs the user name */
 	bool wants_problem_info;
 	bool wants_response_info;
 } ConnectRequest;

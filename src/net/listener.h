@@ -30,6 +30,8 @@
 	       "topic aliases that each client may use") \
 	NUMBER(uint16_t, topic_alias_maximum_out, INT, "65535", 0, 65535, \
 	       "topic aliases that the broker uses for each client") \
+	SWITCH(literal_mount_point, "false", \
+	       "whether the mount point is plain text, also where it looks like a placeholder") \
 	SWITCH(allow_anonymous, "true", \
 	       "whether clients without a user name may ask the plugins for access") \
 	SWITCH(allow_empty_client_id, "true", \

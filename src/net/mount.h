@@ -15,6 +15,22 @@
 /* In the mount point of a listener, this stands for the user name. */
 #define MOUNT_USER "%u"
 
+static inline bool
+mount_names_user(const char *mount)
+{
+	return mount != NULL && strstr(mount, MOUNT_USER) != NULL;
+}
+
+/* Whether it has a placeholder of another broker, such as %c, ${x}, {username} or $user. */
+static inline bool
+mount_has_foreign_placeholder(const char *mount)
+{
+	return g_regex_match_simple("%[cCU](?![^\\W_])|[$%][{][^/]+[}]|%[(]\\w+[)]s|"
+	                            "(%(?!u)|(?<![^\\W_])[$]|[{<] *(?=[^/]*[}>]))"
+	                            "(?i:user(name|id)?|client(id)?)(?![^\\W_])",
+	                            mount, 0, 0);
+}
+
 /* The mount point of a user, interned. NULL: there is no name, or it could reach the topics of others. */
 const char *mount_for_user(const char *mount, const char *username);
 

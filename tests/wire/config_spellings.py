@@ -293,10 +293,12 @@ def a_missing_space_or_missing_quotes_are_named(folder):
 @test
 def a_mount_point_with_an_unknown_placeholder_is_refused(folder):
     listener = "listeners: [{address: 127.0.0.1:1, mount_point: '%s'}]"
-    for prefix in "%c/", "%U/", "%u/%c/", "{username}/", "${username}/", "$${clientid}/", "t/$user/", "%(user)s/":
+    for prefix in "%c/", "%U/", "%u/%c/", "{username}/", "${username}/", "$${clientid}/", "t/$user/", "%(user)s/", \
+            "dev-%c_x/", "%clientid%/", "{{ client_id }}/", "<user>/", "t_$USERNAME/":
         assert "mount_point" in check(folder, listener % prefix, EX_CONFIG)
     for prefix in "%u/", "100%/", "caf%C3%A9/":
         check(folder, listener % prefix)
+    check(folder, "listeners: [{address: 127.0.0.1:1, mount_point: '%c/', literal_mount_point: true}]")
 
 
 run(given=new_folder)

@@ -60,6 +60,39 @@ def each_tenant_finds_its_own_session_after_a_restart(broker):
 
 
 @test
+def text_that_only_resembles_a_placeholder_is_literal(broker):
+    outside = broker.client("outside", at=1)
+    outside.subscribed("#")
+    for mount in ("50%off/", "k%c3%bcche/", "a$user/", "100%cotton/", "5%(net)/", "a/$users/", "{clients}/", "a<user/",
+                  "9%x/", "%cö/"):
+        broker.settings["listeners"][0]["mount_point"] = mount
+        broker.reload()
+        broker.client().published("a", b"", 1)
+        outside.expect_publish(mount + "a")
+
+
+@test
+def the_start_says_how_to_reach_what_is_stored_below_a_literal_placeholder(broker):
+    def restart(is_literal):
+        broker.stop()
+        broker.settings["listeners"][0]["literal_mount_point"] = is_literal
+        return broker.start().logged(r'(\d+) sessions and (\d+) retained .* "%u/".* literal_mount_point: true')
+
+    resume(broker, "bob", 0, "c").published("own", b"x", 1, retain=True)
+    assert not restart(False) and not restart(True)
+    client = resume(broker, "ann", 0, "c")
+    client.subscribed("a", qos=1)
+    client.disconnect()
+    broker.client().published("a", b"old", 1, retain=True)
+    assert restart(False).groups() == ("1", "1")
+    assert not restart(True)
+    resume(broker, "ann", 1, "c").taken("a", b"old")
+    client = broker.client()
+    client.subscribed("#")
+    client.expect_publish("a", b"old", retain=1)
+
+
+@test
 def a_kick_hits_one_tenant(broker):
     clients = {user + "/": login(broker, user, "c") for user in ("eve", "ann", "bob")}
     clients[None], other = broker.client("c", at=1), login(broker, "ann", "d")

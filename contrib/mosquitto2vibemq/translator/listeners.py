@@ -35,8 +35,10 @@ def mount(line: Line) -> str:
     prefix = values.uncommented(line)
     if not values.is_topic(prefix) or prefix.startswith("$"):
         raise Untranslatable('"%s": a mount point cannot contain wildcards or begin with $' % prefix)
-    if re.search(r"%(?![0-9A-F]{2})[A-Za-z({]|[$][{]|[{<$] *(?i:user|client)", prefix):
-        raise Untranslatable('"%s": vibemqd would take a part of this mount point for a placeholder' % prefix)
+    if re.search(r"%u|%[cCU](?![^\W_])|[$%][{][^/]+[}]|%[(]\w+[)]s|"      # as in src/net/mount.h
+                 r"(%|(?<![^\W_])[$]|[{<] *(?=[^/]*[}>]))(?i:user(name|id)?|client(id)?)(?![^\W_])", prefix):
+        raise Untranslatable('"%s": vibemqd would take a part of this mount point for a placeholder, unless you '
+                             'set literal_mount_point' % prefix)
     if not prefix.endswith("/"):
         raise Untranslatable('"%s": a mount point must end with a slash, which would change the topics' % prefix)
     return prefix
