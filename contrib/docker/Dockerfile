@@ -15,7 +15,7 @@ RUN apt-get update \
 COPY . /src
 WORKDIR /src/build
 RUN cd .. && ./bootstrap && cd build \
- && ../configure -q --enable-lto --prefix=/usr --sysconfdir=/etc --localstatedir=/var \
+ && ../configure -q --enable-lto --with-postgresql --with-kafka --prefix=/usr --sysconfdir=/etc --localstatedir=/var \
  && make -s -j"$(nproc)" \
  && make -s install-strip DESTDIR=/out \
  && rm -rf /out/usr/include /out/usr/share /out/usr/lib/pkgconfig \

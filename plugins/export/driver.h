@@ -52,6 +52,7 @@ struct Driver {
 	const char        *name;    /* the option with the address */
 	const char *const *options; /* those that not all drivers have */
 	unsigned           batch_size;
+	const char        *missing; /* the library that this build lacks; NULL: it has the driver */
 
 	bool (*check)(Settings *settings, const VmqConf *conf, GError **error);
 
@@ -61,6 +62,11 @@ struct Driver {
 };
 
 extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
+
+/* Other targets refuse these options also in a build without the two drivers. */
+#define POSTGRESQL_OPTIONS ((const char *const[]){"table", "columns", NULL})
+#define KAFKA_OPTIONS \
+	((const char *const[]){"kafka_topic", "partition_by", "format", "tls", "properties", NULL})
 
 /* A driver that waits asks attempt_is_over() so often. If it is, there is an error. */
 #define ATTEMPT_POLL_MS 100

@@ -303,8 +303,7 @@ kafka_check(Settings *settings, const VmqConf *conf, GError **error)
 
 const Driver kafka_driver = {
 	.name = "kafka",
-	.options = (const char *const[]){"kafka_topic", "partition_by", "format", "tls",
-                                         "properties", NULL},
+	.options = KAFKA_OPTIONS,
 	.batch_size = 2000,
 	.check = kafka_check,
 	.send = kafka_send,

@@ -12,14 +12,23 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/feed.c plugins/export/feed.h \
-	plugins/export/pq.c plugins/export/pq.h \
 	plugins/export/sender.c plugins/export/sender.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/status.c plugins/export/status.h \
 	plugins/export/web.c plugins/export/web.h \
-	plugins/export/influx.c plugins/export/kafka.c plugins/export/postgresql.c plugins/export/webhook.c
+	plugins/export/influx.c plugins/export/webhook.c
 export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
 	-I$(top_srcdir)/plugins/inside
+if HAVE_PQ
+export_la_SOURCES += plugins/export/postgresql.c plugins/export/pq.c plugins/export/pq.h
+else
+export_la_CFLAGS += -DWITHOUT_PQ
+endif
+if HAVE_KAFKA
+export_la_SOURCES += plugins/export/kafka.c
+else
+export_la_CFLAGS += -DWITHOUT_KAFKA
+endif
 # Its libraries cannot be unloaded.
 export_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
 export_la_LIBADD = libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)

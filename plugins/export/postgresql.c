@@ -356,7 +356,7 @@ postgresql_check(Settings *settings, const VmqConf *conf, GError **error)
 
 const Driver postgresql_driver = {
 	.name = "postgresql",
-	.options = (const char *const[]){"table", "columns", NULL},
+	.options = POSTGRESQL_OPTIONS,
 	.batch_size = 5000,
 	.check = postgresql_check,
 	.send = postgresql_send,

@@ -8,6 +8,13 @@
 
 #define MAX_SECRET_BYTES 65536
 
+#ifdef WITHOUT_PQ
+const Driver postgresql_driver = {"postgresql", POSTGRESQL_OPTIONS, .missing = "libpq"};
+#endif
+#ifdef WITHOUT_KAFKA
+const Driver kafka_driver = {"kafka", KAFKA_OPTIONS, .missing = "librdkafka"};
+#endif
+
 static const Driver *const drivers[] = {&postgresql_driver, &influx_driver, &webhook_driver,
                                         &kafka_driver};
 
@@ -88,6 +95,13 @@ choose_driver(Settings *settings, const VmqConf *conf, GError **error)
 	if (n != 1)
 		return fail(conf, error, NULL,
 		            "an export needs exactly one of postgresql, influx, webhook and kafka");
+	if (settings->driver->missing != NULL) {
+		vmq_conf_set_error(conf, error, settings->driver->name,
+		                   "vibemq was built without this driver; install the development "
+		                   "files of %s, and build it again after ./configure --with-%s",
+		                   settings->driver->missing, settings->driver->name);
+		return false;
+	}
 	for (unsigned i = 0; i < G_N_ELEMENTS(drivers); i++) {
 		for (const char *const *key = drivers[i]->options; *key != NULL; key++) {
 			if (!vmq_conf_has(conf, *key) ||

@@ -1,5 +1,6 @@
 # tests/released: what worked with a release still works; see README.md there
 dist_check_SCRIPTS += tests/released/backups.py
+dist_check_SCRIPTS += tests/released/building.py
 dist_check_SCRIPTS += tests/released/configurations.py
 dist_check_SCRIPTS += tests/released/journals.py
 dist_check_SCRIPTS += tests/released/names.py

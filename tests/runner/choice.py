@@ -13,7 +13,7 @@ from runner.schedule import Rank
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (
     "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
-    "tests/contrib/examples.py", "tests/contrib/mosquitto*", "tests/plugins/console.py",
+    "tests/contrib/examples.py", "tests/contrib/mosquitto*", "tests/plugins/console.py", "tests/released/building.py",
 )
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of

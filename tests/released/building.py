@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""building.py - the libraries that were enough for 0.1.0 are still enough"""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+
+from lib.exports import Exporter, Hook
+from lib.tap import run, test, within
+from lib.wait import wait_until
+from released.releases import SOURCE
+
+OPTIONAL = {"postgresql": "libpq", "kafka": "librdkafka"}
+PKG_CONFIG = """#!/bin/sh
+for word; do
+    case ${word%% *} in
+    -* | [0-9]*) ;;
+    glib-2.0 | yaml-0.1 | libzstd | json-glib-1.0 | libcrypto | libssl | libcurl | libcrypt | libargon2) ;;
+    *) exit 1 ;;
+    esac
+done
+exec pkg-config "$@"
+"""
+
+
+def call(folder, *words, status=0):
+    done = subprocess.run(words, cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
+                          env=dict(os.environ, MAKEFLAGS="", CONFIG_SHELL="/bin/sh"))
+    assert done.returncode == status, done.stdout[-4000:]
+    return done.stdout
+
+
+def configure(folder, *words, status=0):
+    return call(folder, "/bin/sh", "source/configure", "-q", "-C", "--enable-werror", "--disable-dependency-tracking",
+                "CFLAGS=-O0", "PKG_CONFIG=%s/pkg-config" % folder, *words, status=status)
+
+
+@test
+@within(600)
+def drivers_without_their_library_are_left_out_unless_they_are_demanded(folder):
+    for driver, library in OPTIONAL.items():
+        said = configure(folder, "--with-" + driver, status=1)
+        assert "error: --with-%s needs %s" % (driver, library) in said, said
+    said = configure(folder)
+    call(folder, "make", "-s", "--assume-old=Makefile", "export.la")
+    plugin = os.path.join(folder, ".libs", "export.so")
+    for driver, library in OPTIONAL.items():
+        assert re.search("%s .* without the driver %s" % (library, driver), said), said
+        assert library not in call(folder, "readelf", "-d", plugin)
+        with contextlib.closing(Exporter(**{driver: "127.0.0.1:1"})) as broker:
+            broker.plugin_dir = os.path.dirname(plugin)
+            assert broker.spawn().wait_exit() == os.EX_CONFIG
+            assert broker.logged("%s.*--with-%s" % (library, driver)), broker.log()
+    with Hook() as hook:
+        broker = Exporter(webhook=hook.url)
+        broker.plugin_dir = os.path.dirname(plugin)
+        with broker:
+            wait_until(lambda: broker.logged("broker: ready"), 25, broker.log)
+            broker.send(b"text")
+            wait_until(lambda: hook.payloads() == ["text"], 25, broker.log)
+
+
+@contextlib.contextmanager
+def with_sources(_):
+    """They are copied, because configure refuses a source tree that is a build tree, too."""
+    with tempfile.TemporaryDirectory(prefix="vibemq-") as folder:
+        for name in "build-aux", "include", "plugins", "src":
+            shutil.copytree(os.path.join(SOURCE, name), os.path.join(folder, "source", name),
+                            ignore=shutil.ignore_patterns(".*", "*.o", "*.lo"))
+        for name in "configure", "Makefile.in", "vibemq.pc.in":
+            shutil.copy(os.path.join(SOURCE, name), os.path.join(folder, "source"))
+        pathlib.Path(folder, "pkg-config").write_text(PKG_CONFIG)
+        pathlib.Path(folder, "pkg-config").chmod(0o755)
+        yield folder
+
+
+run(given=with_sources)
