@@ -3,36 +3,60 @@
 """backups.py - the backup that a release has made is restored, with every message, user and ban"""
 import lzma
 import os
+import tempfile
 
 from lib import backups
 from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.exports import Hook
 from lib.tap import run
+from released import contents
 from released.releases import RECORD, for_releases, path
 
 
-def new_broker(_=None):
+def new_broker():
     return backups.with_users(with_control(Daemon({"limits": backups.LIMITS})))
 
 
-def record(release):
-    with new_broker() as broker:
-        backups.fill([broker])
-        backups.fill_users(broker)
-        vibemqctl(broker, "backup", os.path.join(broker.dir, "backup"))
-        with lzma.open(path(release, "backup.xz"), "wb") as file:
-            file.write(backups.read(os.path.join(broker.dir, "backup")))
+def record(broker, archive):
+    vibemqctl(broker, "backup", os.path.join(broker.dir, "backup"))
+    with lzma.open(archive, "wb") as file:
+        file.write(backups.read(os.path.join(broker.dir, "backup")))
+
+
+def restore(broker, archive):
+    with lzma.open(archive) as file:
+        return backups.summary(broker, "restore", backups.write(broker.dir, "backup", file.read()))
 
 
 @for_releases("backup.xz")
-def a_backup_is_restored(broker, release):
+def a_backup_is_restored(_, release):
     if RECORD:
-        record(release)
-    with lzma.open(path(release, "backup.xz")) as file:
-        line = backups.summary(broker, "restore", backups.write(broker.dir, "backup", file.read()))
-    assert line.items() >= (backups.COUNTS | backups.USER_COUNTS).items()
-    backups.check([broker])
-    backups.check_users([broker])
+        with new_broker() as broker:
+            backups.fill([broker])
+            backups.fill_users(broker)
+            record(broker, path(release, "backup.xz"))
+    with new_broker() as broker:
+        assert restore(broker, path(release, "backup.xz")).items() >= (backups.COUNTS | backups.USER_COUNTS).items()
+        backups.check([broker])
+        backups.check_users([broker])
 
 
-run(given=new_broker)
+@for_releases("queues-backup.xz")
+def long_queues_and_imported_users_are_restored(folder, release):
+    if RECORD:
+        with tempfile.TemporaryDirectory() as old, Hook() as hook, contents.queueing_broker(old, hook) as broker:
+            contents.import_users(broker)
+            contents.fill_queues(broker, hook)
+            record(broker, path(release, "queues-backup.xz"))
+    with Hook() as hook:
+        without_export = contents.queueing_broker(folder, hook)
+        del without_export.settings["plugins"][1]
+        with without_export:
+            restore(without_export, path(release, "queues-backup.xz"))
+        with contents.queueing_broker(folder, hook) as broker:
+            contents.check_queues(broker, hook)
+            contents.check_imported_users(broker)
+
+
+run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

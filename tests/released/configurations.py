@@ -11,7 +11,7 @@ import subprocess
 import yaml
 
 from lib import cluster
-from lib.daemon import Daemon
+from lib.daemon import Daemon, shadow
 from lib.secure import Authority
 from lib.tap import run
 from lib.wait import wait_until
@@ -43,6 +43,7 @@ def make_files(authority, release):
     write(authority.path("psk"), "device:000102030405060708090a0b0c0d0e0f\n")
     write(authority.path("token"), "0123456789abcdef0123456789abcdef\n")
     write(authority.path("cluster.secret"), "the only key of the test cluster: 1\n")
+    write(authority.path("device.token"), "00112233445566778899aabbccddeeff\n")
     for name in ("admin.token", "console.token"):
         write(authority.path(name), "fedcba9876543210fedcba9876543210\n")
     return source
@@ -74,6 +75,8 @@ def the_broker_runs_with_every_option(authority, release):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))       # it does not listen
         text = read(path(release, "options.yaml"))
+        if shadow() > 1:    # the thread sanitizer crashes in the C11 threads of librdkafka
+            text = re.sub(r".*- \{kafka: .*\n", "", text)
         for name, value in (("DIR", authority.dir), ("PLUGINS", Daemon.plugin_dir),
                             ("GOSSIP", cluster.gossip_address(1)), ("PEER", cluster.peer_address(1)),
                             ("CLOSED", "%s:%d" % closed.getsockname())):

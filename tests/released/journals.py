@@ -15,15 +15,22 @@ import tarfile
 import tempfile
 
 from lib import backups, cluster, packet as p
+from lib.backlogs import leave, pile_up
 from lib.cluster import Node
 from lib.daemon import Daemon
 from lib.dead_nodes import crash
+from lib.exports import Hook
 from lib.journal import run_program
+from lib.pools import finish
+from lib.shelves import dump as dumped
 from lib.tap import run
 from lib.wait import wait_until
+from released import contents
 from released.releases import RECORD, for_releases, path, unpack
 
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
+N_MOVED = 80    # messages: a segment and some more
+SEGMENT_PLACE = ("key", "offset", "id", "size")     # `load` writes new files, and counts bytes in memory anew
 FIRST_IDS = (1, 2, 3, 4)
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
@@ -76,13 +83,15 @@ def restore(release, name, folder, write):
         assert_has_all(run_program("dump", journal), text)
         with tempfile.TemporaryDirectory(prefix="vibemq-") as loaded:
             run_program("load", loaded, text)
-            assert_has_all(run_program("dump", loaded), text)
+            assert_has_all(run_program("dump", loaded), text, SEGMENT_PLACE)
 
 
-def assert_has_all(dump, expected):
+def assert_has_all(dump, expected, changed_in_segments=()):
     lines = [json.loads(line) for line in dump.splitlines()]
     for line in map(json.loads, expected.splitlines()):
-        assert any(line.items() <= other.items() for other in lines), (line, dump)
+        for member in changed_in_segments if line["type"] == "segment" else ():
+            line.pop(member, None)
+        assert any(line.items() <= other.items() for other in lines), (line, dump[:20000])
 
 
 # ---- a session with something in every state ----
@@ -166,6 +175,24 @@ def the_journal_of_a_node_opens_whole(folder, release):
         await_retained(broker, "a")
 
 
+def write_queues(folder):
+    with Hook() as hook, contents.queueing_broker(folder, hook) as broker:
+        contents.import_users(broker)
+        contents.fill_queues(broker, hook)
+        broker.kill()
+
+
+@for_releases("queues.tar.xz")
+def long_queues_and_imported_users_open_whole(folder, release):
+    restore(release, "queues.tar.xz", folder, write_queues)
+    lines = dumped(os.path.join(folder, "node"))
+    assert len({line["session"] for line in lines if line["type"] == "segment"}) == 4
+    assert sum("ahead" in line.get("flags", ()) for line in lines) >= 4
+    with Hook() as hook, contents.queueing_broker(folder, hook) as broker:
+        contents.check_queues(broker, hook)
+        contents.check_imported_users(broker)
+
+
 # ---- three nodes ----
 
 @contextlib.contextmanager
@@ -240,6 +267,40 @@ def a_cluster_keeps_its_users_roles_and_bans(folder, release):
     with three_nodes(folder, backups.with_users) as nodes:
         cluster.await_whole(nodes)
         backups.check_users(nodes)
+
+
+def with_all_copies(node):
+    """vibemq-journal reads only the segments in a node's own folder."""
+    node.options["replicas"] = 2
+
+
+def write_move(folder):
+    """A session with segments has come from node1 to node2. The move cannot end without the marks of node3."""
+    with three_nodes(folder, with_all_copies) as nodes:
+        cluster.await_whole(nodes)
+        leave(contents.backend(nodes[0]))
+        pile_up(nodes[0], range(N_MOVED), size=contents.SIZE)
+        wait_until(lambda: len(glob.glob(os.path.join(folder, "*", "segments", "*.seg"))) >= 3, 30, "the copies")
+        nodes[2].freeze()
+        leave(contents.backend(nodes[1], session_present=1))
+        for i in 0, 1:
+            pile_up(nodes[i], [N_MOVED + i], qos=2)
+        for node in nodes[:2]:
+            node.freeze()
+
+
+@for_releases("move.tar.xz")
+def a_session_that_was_arriving_has_each_message_once(folder, release):
+    restore(release, "move.tar.xz", folder, write_move)
+    assert any("decided" in line.get("flags", ()) for line in dumped(os.path.join(folder, "node2")))
+    with three_nodes(folder, with_all_copies) as nodes:
+        n = N_MOVED
+        pile_up(nodes[2], [n + 2], qos=2)
+        reader = contents.backend(nodes[1], session_present=1)
+        assert finish([reader], n + 3) == list(range(n + 3)), reader.jobs
+        assert [job for job in reader.jobs if job < n] == list(range(n)), reader.jobs
+        cluster.await_whole(nodes)
+        assert reader.work() == n + 3, reader.jobs
 
 
 def write_stand_in(folder):

@@ -14,3 +14,4 @@ EXTRA_DIST += tests/released/881887f/names.txt tests/released/881887f/options.ya
 	tests/released/881887f/node.tar.xz tests/released/881887f/stand-in.tar.xz
 EXTRA_DIST += tests/released/backup-1/backup.xz
 EXTRA_DIST += tests/released/19ab206 tests/released/upgrade.py
+EXTRA_DIST += tests/released/d3cf355 tests/released/contents.py

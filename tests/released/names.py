@@ -7,6 +7,9 @@ cluster of two nodes with all plugins.
 """
 import contextlib
 import http.client
+import json
+import lzma
+import operator
 import os
 import re
 import subprocess
@@ -14,6 +17,7 @@ import subprocess
 from lib import cluster
 from lib.control import ask, with_control
 from lib.daemon import BUILD, Daemon
+from lib.exports import Hook
 from lib.pair import Secured
 from lib.secure import Authority
 from lib.tap import PATIENCE, run
@@ -26,10 +30,16 @@ PROGRAMS = [os.path.join(BUILD, name) for name in
 PROGRAMS += [os.path.join(SOURCE, "contrib", "mosquitto2vibemq", name) for name in
              ("mosquitto2vibemq", "mosquittodb2vibemq")]
 ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metrics", "GET /api/status",
-          "POST /api/status", "GET /whoami", "GET /console/main.js")
+          "POST /api/status", "GET /whoami", "GET /console/main.js", "OPTIONS /health/ready",
+          "GET /api/v1/openapi.json")
 ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers": {}, "clients": {}, "retained": {},
          "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
-         "cluster": {}, "find": {}, "topics": {}}
+         "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {}}
+# The words with which a schema refuses values, and whether a change from one value to another refuses no more.
+LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
+            **dict.fromkeys(("maximum", "maxLength", "maxItems"), operator.le),
+            "pattern": operator.eq, "enum": lambda then, now: set(then) <= set(now),
+            "required": lambda then, now: not now or (now is not True and set(now) <= set(then))}
 
 
 def flags(broker):
@@ -88,13 +98,19 @@ def add_plugins(broker, other, authority):
 @contextlib.contextmanager
 def running(_):
     nodes = Secured(secured=True, n=2)
-    with Authority() as authority, Daemon() as other:
+    with Authority() as authority, Daemon() as other, Hook() as hook:
         add_plugins(nodes[1], "%s:%d" % other.addresses[0], authority)
         nodes[2].settings["plugins"].append(nodes[1].settings["plugins"][-2])     # either node may run the bridge
+        for node in nodes.nodes:
+            node.settings["plugins"].append({"name": "export", "to": [{"webhook": hook.url, "topics": ["kept"]}]})
         with nodes:
             client = nodes[1].client("anna", clean=False, properties={"session_expiry_interval": 1000})
             client.published("kept", b"x", 1, retain=True)
-            client.subscribed("a", qos=1)
+            client.subscribed("a", "$share/group/a", qos=1)
+            away = nodes[1].client("away", clean=False, properties={"session_expiry_interval": 1000})
+            away.subscribed("queued", qos=1)
+            away.disconnect()
+            client.published("queued", b"x", 1)
             yield nodes
 
 
@@ -113,6 +129,38 @@ def every_name_is_still_there(nodes, release):
         released = set(file.read().splitlines())
     assert len(released) > 100
     wait_until(lambda: found.update(present(nodes)) or released <= found, 10, lambda: str(sorted(released - found)))
+
+
+def breaks(then, now, where=""):
+    """The places where an OpenAPI document lacks something of an earlier one, or demands more."""
+    key = where.rpartition(" ")[2]
+    if key == "parameters" and now is not None:
+        then, now = ({one["name"]: one for one in both} for both in (then, now))
+        yield from (where + " " + name for name in now.keys() - then.keys() if now[name].get("required"))
+    if isinstance(then, dict) and isinstance(now, dict):
+        for name in then:
+            yield from breaks(then[name], now.get(name), where + " " + name)
+        if key not in ("properties", "parameters"):
+            yield from (where + " " + name for name in now.keys() - then.keys() if name in LIMITING)
+    elif isinstance(then, dict):
+        yield where
+    elif then != now and key not in ("description", "summary", "example"):
+        if key not in LIMITING or (now is not None and not LIMITING[key](then, now)):
+            yield where
+
+
+@for_releases("openapi.json.xz")
+def the_document_of_the_api_offers_all_that_it_did(nodes, release):
+    text = request(nodes[1], "GET /api/v1/openapi.json")[1]
+    if RECORD:
+        with lzma.open(path(release, "openapi.json.xz"), "wt", encoding="utf-8") as file:
+            file.write(text)
+    with lzma.open(path(release, "openapi.json.xz")) as file:
+        released = json.load(file)
+    found = list(breaks(released, json.loads(text)))
+    assert not found, found
+    for old, new in ('/ban"', '/bar"'), ('"minLength"', '"maxLength"'), ('"boolean"', '"string"'):
+        assert any(breaks(released, json.loads(text.replace(old, new)))), old
 
 
 run(given=running)
