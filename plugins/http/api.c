@@ -101,6 +101,8 @@ api_answer(VmqHost *host, Exchange *exchange, VmqBytes command, const char *name
 			"an argument comes twice, or is not UTF-8 with escapes such as %23");
 		return;
 	}
+	if (exchange_refuse_if_busy(exchange))
+		return;
 
 	Call *call = g_new0(Call, 1);
 

@@ -218,6 +218,11 @@ free_reply(void *data)
 void
 reply_begin(VmqHost *host, Exchange *exchange, const Order *order)
 {
+	if (exchange_refuse_if_busy(exchange)) {
+		merge_free(order->merge);
+		return;
+	}
+
 	g_autofree char *who =
 		g_strdup_printf("%s at %s", order->name, exchange_get_address(exchange));
 	Reply *reply = g_new(Reply, 1);

@@ -5,12 +5,30 @@
 #include "form.h"
 #include "strict.h"
 
+#include <internal/stream.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
-/* The most connections. Above that, the one that did nothing for the longest time is closed. */
+/* The most connections. Further ones wait in the kernel until one has ended or is idle. */
 #define MAX_CONNECTIONS 100
+
+/* A connection is idle after this time without a byte, unless it waits for an answer. */
+#define IDLE_MS 1000
+
+/* It also counts as idle if it has been sending a request, or not reading, for this time. */
+#define SLOW_MS 5000
+
+/*
+ * If no place has become free for STUCK_MS, so many spare connections are accepted. They run no
+ * commands, so health checks are answered even while all commands wait for a disk.
+ */
+#define STUCK_MS   2000
+#define MAX_SPARES 20
+
+#define BUSY_STATUS "503 Service Unavailable"
+#define BUSY_FIELDS "Retry-After: 1\r\n"
+#define BUSY_WHY    "there are too many connections, and nothing was done: try again"
 
 /* How long a client may take to send a request, and to read a part of an answer. */
 #define SILENCE_MS 30000
@@ -30,6 +48,10 @@ struct Server {
 	VmqCounter    requests, refused, closed_full, closed_silent;
 
 	ServerJsonLimit get_json_limit;
+
+	unsigned n_spares;         /* among `exchanges` */
+	int64_t  admitted_ms;      /* when the last connection came that is no spare */
+	int64_t  crowded_until_ms; /* so long, an answer ends its connection, as others may wait */
 };
 
 typedef enum {
@@ -46,6 +68,7 @@ struct Exchange {
 	int64_t       active_ms;
 	uint64_t      n_sent;     /* when `silence` was set */
 	bool          is_partial; /* a part of a request has come */
+	bool          is_spare;
 	VmqBytes      form;
 
 	/* The body of the request. */
@@ -79,6 +102,7 @@ free_exchange(void *data)
 {
 	Exchange *exchange = data;
 
+	exchange->server->n_spares -= exchange->is_spare;
 	free_work(exchange);
 	vmq_timer_free(exchange->silence);
 	vmq_stream_free(exchange->stream);
@@ -134,6 +158,9 @@ write_text(Exchange *exchange, const char *text)
 static void
 write_head(Exchange *exchange, const char *status, const char *fields, const char *length)
 {
+	if (exchange->is_spare || vmq_now_ms() < exchange->server->crowded_until_ms)
+		exchange->keeps_open = false;
+
 	g_autofree char *head = g_strdup_printf(
 		"HTTP/1.1 %s\r\n%s%s%s%sCache-Control: no-store\r\nX-Content-Type-Options: "
 		"nosniff\r\n\r\n",
@@ -380,6 +407,17 @@ begin_answer(Exchange *exchange, const VmqHttpRequest *request)
 	vmq_counter_add(exchange->server->requests, 1);
 }
 
+bool
+exchange_refuse_if_busy(Exchange *exchange)
+{
+	if (!exchange->is_spare)
+		return false;
+	vmq_warn_limited(10000, "http", "%s: refused with 503, because %d connections are busy",
+	                 vmq_stream_get_address(exchange->stream), MAX_CONNECTIONS);
+	exchange_refuse(exchange, BUSY_STATUS, BUSY_FIELDS, BUSY_WHY);
+	return true;
+}
+
 /* Some clients wait for this before they send a body. */
 static void
 invite_body(Exchange *exchange, const VmqHttpRequest *request)
@@ -495,22 +533,66 @@ on_closed(void *data, const char *why)
 
 /* ---- connections ---- */
 
-/* So that health checks are answered, however many connections somebody else opens. */
-static void
-make_room(Server *server)
+static int64_t
+get_idle_ms(const Exchange *exchange)
 {
-	Exchange *oldest = server->exchanges->pdata[0];
+	bool    has_unsent = vmq_stream_get_unsent(exchange->stream) > 0;
+	int64_t age_ms = vmq_now_ms() - exchange->active_ms;
 
-	for (unsigned i = 1; i < server->exchanges->len; i++) {
-		Exchange *exchange = server->exchanges->pdata[i];
+	if (age_ms >= SLOW_MS && (exchange->is_partial || exchange->is_unread || has_unsent))
+		return age_ms;
+	return exchange->state == EXCHANGE_ANSWERS ? 0 : vmq_stream_get_idle_ms(exchange->stream);
+}
 
-		if (exchange->active_ms < oldest->active_ms)
-			oldest = exchange;
+/* NULL: none is idle. */
+static Exchange *
+find_idlest(const Server *server)
+{
+	Exchange *found = NULL;
+	int64_t   longest_ms = IDLE_MS - 1;
+
+	for (unsigned i = 0; i < server->exchanges->len; i++) {
+		int64_t idle_ms = get_idle_ms(server->exchanges->pdata[i]);
+
+		if (idle_ms > longest_ms) {
+			longest_ms = idle_ms;
+			found = server->exchanges->pdata[i];
+		}
 	}
-	vmq_counter_add(server->closed_full, 1);
+	return found;
+}
+
+static void
+close_idle(Exchange *exchange)
+{
+	vmq_counter_add(exchange->server->closed_full, 1);
 	vmq_warn_limited(10000, "http", "%s: closed, because there are more than %d connections",
-	                 vmq_stream_get_address(oldest->stream), MAX_CONNECTIONS);
-	close_exchange(oldest);
+	                 vmq_stream_get_address(exchange->stream), MAX_CONNECTIONS);
+
+	/* Clients expect a connection to end between two requests, but not before the first one. */
+	if (exchange->state == EXCHANGE_WAITS && (exchange->is_partial || exchange->n_sent == 0)) {
+		begin_answer(exchange, &(VmqHttpRequest){.is_version_1_0 = true});
+		exchange_refuse(exchange, BUSY_STATUS, BUSY_FIELDS, BUSY_WHY);
+		vmq_stream_flush(exchange->stream);
+	}
+	close_exchange(exchange);
+}
+
+static bool
+is_full(const Server *server)
+{
+	return server->exchanges->len - server->n_spares == MAX_CONNECTIONS;
+}
+
+static bool
+has_room(void *data)
+{
+	Server *server = data;
+
+	if (!is_full(server) || find_idlest(server) != NULL)
+		return true;
+	server->crowded_until_ms = vmq_now_ms() + IDLE_MS;
+	return vmq_now_ms() - server->admitted_ms > STUCK_MS && server->n_spares < MAX_SPARES;
 }
 
 static void
@@ -521,9 +603,15 @@ on_stream(VmqStream *stream, void *data)
 
 	Server   *server = data;
 	Exchange *exchange = g_new0(Exchange, 1);
+	Exchange *idlest = is_full(server) ? find_idlest(server) : NULL;
 
-	if (server->exchanges->len == MAX_CONNECTIONS)
-		make_room(server);
+	if (idlest != NULL)
+		close_idle(idlest);
+	exchange->is_spare = is_full(server);
+	if (exchange->is_spare)
+		server->n_spares++;
+	else
+		server->admitted_ms = vmq_now_ms();
 	exchange->server = server;
 	exchange->stream = stream;
 	exchange->silence = vmq_timer_new(on_silence, exchange);
@@ -545,6 +633,7 @@ server_new(const char *address, ServerHandler handler, ServerJsonLimit get_json_
 		g_free(server);
 		return NULL;
 	}
+	vmq_acceptor_set_gate(acceptor, has_room);
 	server->acceptor = acceptor;
 	server->handler = handler;
 	server->get_json_limit = get_json_limit;

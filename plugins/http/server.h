@@ -54,6 +54,9 @@ void exchange_answer(Exchange *exchange, const char *status, const char *fields,
 /* The same, as a short text or as {"error":why}. */
 void exchange_refuse(Exchange *exchange, const char *status, const char *fields, const char *why);
 
+/* Before a command is run. True: the server has no room for one, and has answered with 503. */
+bool exchange_refuse_if_busy(Exchange *exchange);
+
 /* An answer of unknown length. exchange_write() returns whether there is room for more. */
 void exchange_begin(Exchange *exchange, const char *status, const char *fields);
 bool exchange_write(Exchange *exchange, VmqBytes part);

@@ -10,10 +10,13 @@
 #include <errno.h>
 #include <gio/gio.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <internal/stream.h>
 #include <vibemq/log.h>
 
 /* The most connections that wait in the kernel until they are accepted. */
@@ -28,6 +31,9 @@
 /* How long an acceptor waits when the system has no descriptors or memory. */
 #define PAUSE_MS 100
 
+/* The same when its owner has no room. */
+#define GATE_MS 10
+
 struct VmqAcceptor {
 	Watch         watch;
 	Timer         pause;
@@ -36,6 +42,7 @@ struct VmqAcceptor {
 	bool          owns_fd;
 	int           max_fd; /* the highest descriptor that a connection may have */
 	char          address[ADDRESS_TEXT_BYTES];
+	bool (*has_room)(void *data); /* NULL: always */
 };
 
 static void
@@ -51,10 +58,22 @@ on_pause_over(Timer *timer)
 	start_accepting(container_of(timer, VmqAcceptor, pause));
 }
 
+static void
+pause_for(VmqAcceptor *acceptor, int64_t time_ms)
+{
+	worker_unwatch(worker_here(), &acceptor->watch);
+	worker_set_timer(worker_here(), &acceptor->pause, vmq_now_ms() + time_ms);
+}
+
 /* Returns false if there is no other connection to accept now. */
 static bool
 accept_one(VmqAcceptor *acceptor)
 {
+	if (acceptor->has_room != NULL && !acceptor->has_room(acceptor->data)) {
+		pause_for(acceptor, GATE_MS);
+		return false;
+	}
+
 	Address peer = {.size = sizeof(peer.storage)};
 	int     fd = accept4(acceptor->watch.fd, (struct sockaddr *) &peer.storage, &peer.size,
 	                     SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -65,8 +84,7 @@ accept_one(VmqAcceptor *acceptor)
 			                  acceptor->address, g_strerror(errno),
 			                  errno == EMFILE ? "; raise LimitNOFILE or ulimit -n"
 			                                  : "");
-			worker_unwatch(worker_here(), &acceptor->watch);
-			worker_set_timer(worker_here(), &acceptor->pause, vmq_now_ms() + PAUSE_MS);
+			pause_for(acceptor, PAUSE_MS);
 			return false;
 		}
 		return errno == ECONNABORTED || errno == EINTR;
@@ -220,6 +238,25 @@ vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GErro
 	acceptor->owns_fd = true;
 	acceptor->max_fd = INT_MAX;
 	return acceptor;
+}
+
+void
+vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(void *data))
+{
+	acceptor->has_room = has_room;
+}
+
+int64_t
+vmq_stream_get_idle_ms(const VmqStream *stream)
+{
+	struct tcp_info info = {0};
+	socklen_t       size = sizeof(info);
+	int             fd = stream_get_fd(stream), n_unread = 0;
+
+	if (vmq_stream_get_unsent(stream) > 0 || ioctl(fd, FIONREAD, &n_unread) != 0 ||
+	    n_unread > 0 || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+		return 0;
+	return MIN(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }
 
 const char *

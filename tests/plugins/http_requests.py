@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import select
 import shutil
 import socket
 import subprocess
@@ -250,9 +251,39 @@ def many_connections_do_not_prevent_health_checks(broker):
     others = [socket.create_connection(broker.address()) for _ in range(300)]
     assert broker.ask("/health/live")[0] == 200
     assert broker.descriptors() - before <= 101 and broker.logged("closed, because there are more than 100 connections")
+    assert select.select(others, [], [])[0][0].recv(100).startswith(b"HTTP/1.1 503 ")
     for other in others:
         other.close()
     wait_until(lambda: broker.descriptors() <= before)
+
+
+@test
+@config(has_token=True)
+def each_request_of_a_burst_gets_a_status_that_tells_whether_it_was_run(broker):
+    reader = broker.client("reader")
+    reader.subscribed("a")
+    connections = [broker.connect() for _ in range(400)]
+    broker.freeze()
+    for connection in connections:
+        connection.request("POST", "/api/v1/publish", '{"topic": "a", "qos": 1}',
+                           {"Authorization": "Bearer " + TOKEN, "Content-Type": "application/json"})
+    broker.thaw()
+    statuses = [connection.getresponse().status for connection in connections]
+    assert set(statuses) <= {200, 503} and statuses.count(200) >= 100, statuses
+    for _ in range(statuses.count(200)):
+        reader.expect_publish("a")
+    reader.expect_quiet()
+
+
+@test
+def while_all_places_wait_for_answers_commands_are_refused_and_health_is_told(broker):
+    traces = [broker.connect() for _ in range(100)]
+    for trace in traces:
+        trace.request("GET", "/api/trace?topic=a")
+    assert [broker.ask(path)[0] for path in ("/health/live", "/api/status", "/api/v1/find")] == [200, 503, 503]
+    assert "\nvibemq_http_closed_full_total 0\n" in broker.ask("/metrics")[1]
+    traces[0].close()
+    wait_until(lambda: broker.ask("/api/status")[0] == 200)
 
 
 @test

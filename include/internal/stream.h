@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stream.h - additions to <vibemq/stream.h> for our own plugins; not installed, so they may change */
+#pragma once
+
+#include <vibemq/stream.h>
+
+/*
+ * The acceptor asks `has_room` before each connection, with the data of its VmqAcceptFunc. While the
+ * answer is false, connections wait in the kernel's backlog, and it asks again every few milliseconds.
+ */
+VMQ_EXPORT void vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(void *data));
+
+/*
+ * For how long a TCP connection has carried no data in either direction, which includes its time in
+ * the backlog. 0 while bytes wait to be read or sent.
+ */
+VMQ_EXPORT int64_t vmq_stream_get_idle_ms(const VmqStream *stream);
