@@ -6,15 +6,13 @@
 
 #include <vibemq/loop.h>
 
-#include <stdatomic.h>
-
 /* A new user hardly concerns sessions that exist, so many of them share one review. */
 #define NEW_USERS_MS 200
 
 static struct {
-	_Atomic(char *) decoy; /* also tells that there has ever been a user */
-	VmqTimer       *timer; /* NULL: it was never needed */
-	bool            is_timer_set, is_review_invoked;
+	Decoys    decoys;
+	VmqTimer *timer; /* NULL: it was never needed */
+	bool      is_timer_set, is_review_invoked;
 } accounts;
 
 /* ---- reading ---- */
@@ -22,7 +20,7 @@ static struct {
 const Account *
 accounts_find(const char *username)
 {
-	const VmqEntry *entry = username != NULL && accounts_get_decoy() != NULL
+	const VmqEntry *entry = username != NULL && accounts.decoys.n > 0
 	                                ? vmq_registry_find(ACCOUNTS_USER, username)
 	                                : NULL;
 
@@ -39,10 +37,10 @@ accounts_exist(void)
 	return entry != NULL;
 }
 
-const char *
-accounts_get_decoy(void)
+const Decoys *
+accounts_get_decoys(void)
 {
-	return atomic_load_explicit(&accounts.decoy, memory_order_acquire);
+	return &accounts.decoys;
 }
 
 bool
@@ -196,8 +194,8 @@ on_user_changed(void *unused, const VmqEntry *entry, bool is_first)
 {
 	const Account *account = entry->object;
 
-	if (account != NULL && accounts_get_decoy() == NULL)
-		atomic_store(&accounts.decoy, g_strdup(account->hash));
+	if (account != NULL)
+		decoys_add(&accounts.decoys, account->hash);
 	if (!is_first) {
 		on_role_changed(unused, entry, is_first);
 		return;
@@ -227,5 +225,5 @@ accounts_stop(void)
 	for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++)
 		vmq_registry_remove_kind(&kinds[i]);
 	g_clear_pointer(&accounts.timer, vmq_timer_free);
-	g_free(atomic_exchange(&accounts.decoy, NULL));
+	decoys_clear(&accounts.decoys);
 }

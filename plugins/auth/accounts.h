@@ -13,6 +13,7 @@
 #pragma once
 
 #include "acl.h"
+#include "decoys.h"
 
 #include <vibemq/registry.h>
 
@@ -37,8 +38,8 @@ const Account *accounts_find(const char *username);
 /* Whether there is a user now. Worker 0. */
 bool accounts_exist(void);
 
-/* The hash of some user, as passwd_decoy(); NULL: there has never been one. */
-const char *accounts_get_decoy(void);
+/* For all users since the start; so it is empty only if there has never been one. */
+const Decoys *accounts_get_decoys(void);
 
 /* The items of a list, without spaces around them and without empty ones. `list` may be NULL. */
 char **accounts_split(const char *list);

@@ -134,7 +134,7 @@ authorize(const Policy *policy, VmqAccess *access)
 	AccountRights  rights;
 
 	/* Its connection is about to be closed. Until then it must not be rid of its roles. */
-	if (account == NULL && accounts_get_decoy() != NULL &&
+	if (account == NULL && accounts_get_decoys()->n > 0 &&
 	    vmq_client_get_checked_by(access->client) == CHECKED_BY_ACCOUNT) {
 		access->why = "its user was removed";
 		return VMQ_DENY;

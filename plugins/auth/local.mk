@@ -12,6 +12,7 @@ libauth_la_SOURCES = \
 	plugins/auth/base64.c plugins/auth/base64.h \
 	plugins/auth/checks.c plugins/auth/checks.h \
 	plugins/auth/claims.c plugins/auth/claims.h \
+	plugins/auth/decoys.c plugins/auth/decoys.h \
 	plugins/auth/denials.c plugins/auth/denials.h \
 	plugins/auth/exchange.c plugins/auth/exchange.h \
 	plugins/auth/fair_queue.c plugins/auth/fair_queue.h \

@@ -217,14 +217,11 @@ passwd_find(const Passwd *passwd, const char *user)
 	return entry != NULL ? entry->hash : NULL;
 }
 
-const char *
-passwd_decoy(const Passwd *passwd, const char *user)
+void
+passwd_add_decoys(const Passwd *passwd, Decoys *decoys)
 {
-	const GPtrArray *entries = passwd->entries;
-
-	if (entries->len == 0)
-		return NULL;
-	return ((const Entry *) entries->pdata[g_str_hash(user) % entries->len])->hash;
+	for (guint i = 0; i < passwd->entries->len; i++)
+		decoys_add(decoys, ((const Entry *) passwd->entries->pdata[i])->hash);
 }
 
 bool

@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include "decoys.h"
 #include "scram.h"
 
 #include <vibemq/types.h>
@@ -44,12 +45,7 @@ const char *passwd_get_doubt(const Passwd *passwd);
 /* The user's hash; NULL: there is no such user. */
 const char *passwd_find(const Passwd *passwd, const char *user);
 
-/*
- * The hash of some existing user, always the same one for the same unknown name. The caller verifies it
- * and ignores the result, so that an unknown name takes as long as a known one. NULL if there are no
- * users.
- */
-const char *passwd_decoy(const Passwd *passwd, const char *user);
+void passwd_add_decoys(const Passwd *passwd, Decoys *decoys);
 
 /*
  * The user's SCRAM verifier. False: the user has none or does not exist, and `verifier` is a mock

@@ -47,7 +47,8 @@ add_users(Policy *policy, const VmqConf *conf, Checks *passwords, GError **error
 		policy->passwd_digest * 31 + file_digest(vmq_conf_get_string(conf, "users"));
 	policy->n_users += passwd_count(passwd);
 	policy->has_users |= passwd_count(passwd) > 0;
-	append(policy, users_new(passwd, passwords), CHECKED_BY_FILE);
+	passwd_add_decoys(passwd, &policy->decoys);
+	append(policy, users_new(passwd, &policy->decoys, passwords), CHECKED_BY_FILE);
 	return true;
 }
 
@@ -87,7 +88,7 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **erro
 static void
 add_accounts(Policy *policy, Checks *passwords)
 {
-	Source  *source = users_new(NULL, passwords);
+	Source  *source = users_new(NULL, &policy->decoys, passwords);
 	unsigned at = policy->sources->len;
 
 	while (at > 0 && ((const Source *) policy->sources->pdata[at - 1])->kind != CHECKED_BY_FILE)
@@ -166,6 +167,7 @@ policy_free(Policy *policy)
 		return;
 	g_ptr_array_unref(policy->sources);
 	acl_free(policy->acl);
+	decoys_clear(&policy->decoys);
 	g_free(policy);
 }
 

@@ -25,6 +25,8 @@ typedef struct {
 	bool          has_acl; /* false: a client may do everything, unless a token limits it */
 	bool          allow_anonymous;
 	uint32_t      passwd_digest, acl_digest; /* of its files; 0: there are none */
+
+	Decoys decoys; /* of its password files */
 } Policy;
 
 /* The options of a section from which a policy is read. */

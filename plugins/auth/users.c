@@ -13,12 +13,14 @@ typedef struct {
 	Source  source;
 	Passwd *passwd; /* NULL: the users are those of accounts.h */
 	Checks *checks;
+
+	const Decoys *of_files;
 } Users;
 
 typedef struct {
-	char *hash;
-	bool  is_user; /* false: there is no such user, and the hash is a decoy */
-	bool  is_right;
+	Decoys decoys;
+	bool   is_user; /* the user exists, and the first of the decoys is its hash */
+	bool   is_right;
 
 	LoginDigest login;
 } PasswordCheck;
@@ -30,7 +32,9 @@ on_work(void *data)
 	const Check   *check = data;
 	PasswordCheck *mine = check->data;
 
-	mine->is_right = hash_verify(mine->hash, check->password);
+	for (unsigned i = 0; i < mine->decoys.n && !mine->is_right; i++)
+		mine->is_right = hash_verify(mine->decoys.hashes[i], check->password) && i == 0 &&
+		                 mine->is_user;
 }
 
 static void
@@ -68,7 +72,7 @@ password_check_free(void *data)
 {
 	PasswordCheck *mine = data;
 
-	g_free(mine->hash);
+	decoys_clear(&mine->decoys);
 	g_free(mine);
 }
 
@@ -103,7 +107,10 @@ check_password(const Users *users, const char *hash, bool is_user, VmqConnect *c
 	PasswordCheck *mine = g_new0(PasswordCheck, 1);
 
 	mine->login = login;
-	mine->hash = g_strdup(hash);
+	if (is_user)
+		decoys_add(&mine->decoys, hash);
+	decoys_add_all(&mine->decoys, users->of_files);
+	decoys_add_all(&mine->decoys, accounts_get_decoys());
 	mine->is_user = is_user;
 	return checks_add(users->checks,
 	                  &(Check){.is_approved = is_approved,
@@ -139,13 +146,10 @@ static VmqVerdict
 on_refuse(Source *source, VmqConnect *connect, VmqTicket ticket)
 {
 	const Users *users = (const Users *) source;
-	const char  *username = vmq_client_get_username(connect->client);
-	const char  *hash = users->passwd != NULL ? passwd_decoy(users->passwd, username)
-	                                          : accounts_get_decoy();
 
-	if (hash == NULL)
+	if (users->of_files->n == 0 && accounts_get_decoys()->n == 0)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, "no such user");
-	return check_password(users, hash, false, connect, ticket);
+	return check_password(users, "", false, connect, ticket);
 }
 
 static bool
@@ -164,14 +168,13 @@ on_free(Source *source)
 }
 
 Source *
-users_new(Passwd *passwd, Checks *checks)
+users_new(Passwd *passwd, const Decoys *of_files, Checks *checks)
 {
 	Users *users = g_new0(Users, 1);
 
 	users->source = (Source){
 		.connect = on_connect, .refuse = on_refuse, .has_user = has_user, .free = on_free};
-	if (passwd != NULL && passwd_count(passwd) == 0) /* a later source may have a decoy */
-		users->source.refuse = NULL;
+	users->of_files = of_files;
 	users->passwd = passwd;
 	users->checks = checks;
 	return &users->source;

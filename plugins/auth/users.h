@@ -8,6 +8,6 @@
 
 /*
  * Takes over `passwd`; NULL stands for the accounts. Passwords are checked by `checks`, which must live
- * longer.
+ * longer. So must `of_files`, the decoys of all password files that are asked beside this source.
  */
-Source *users_new(Passwd *passwd, Checks *checks);
+Source *users_new(Passwd *passwd, const Decoys *of_files, Checks *checks);

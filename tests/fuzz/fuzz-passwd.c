@@ -11,7 +11,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	g_autoptr(Passwd) passwd = passwd_parse((VmqBytes){data, size}, "passwd", &error);
 
 	g_assert((passwd == NULL) == (error != NULL));
-	if (passwd != NULL && passwd_count(passwd) > 0)
-		g_assert(passwd_decoy(passwd, "stranger") != NULL);
+	if (passwd != NULL) {
+		Decoys decoys = {0};
+
+		passwd_add_decoys(passwd, &decoys);
+		g_assert((decoys.n > 0) == (passwd_count(passwd) > 0));
+		decoys_clear(&decoys);
+	}
 	return 0;
 }

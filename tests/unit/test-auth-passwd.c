@@ -166,22 +166,33 @@ START_TEST(a_line_with_a_nul_byte_is_invalid)
 }
 END_TEST
 
-START_TEST(an_unknown_user_always_gets_the_same_decoy)
+START_TEST(there_is_one_decoy_for_each_cost)
 {
-	g_autoptr(Passwd) passwd = parse("alice:" ALICE "\nbob:" BOB "\n", NULL);
-	g_autoptr(Passwd) empty = parse("# nobody yet\n", NULL);
-	bool has_alice = false, has_bob = false;
+	/* The first two of a row cost the same. */
+	static const char *const rows[][3] = {
+		{"$y$j9T$a$b", "$y$j9T$cc$d", "$y$jAT$a$b"},
+		{"$2b$10$ab", "$2b$10$cd", "$2b$12$ab"},
+		{"$6$a$b", "$6$c$d", "$6$rounds=9$a$b"},
+		{"$6$a$b==", "$6$c$d==", "$6$a$b"},
+		{"$7$101$a$b==", "$7$101$c$d==", "$7$1010$a$b=="},
+		{"$7$CU..../....a$b", "$7$CU..../....c$d", "$7$DU..../....a$b"},
+		{"$scram-sha-256$i=1$a$b$c", "$scram-sha-256$i=1$d$e$f",
+	         "$scram-sha-256$i=2$a$b$c"},
+		{"$emqx$sha$either$$00", "$emqx$sha$either$11$22", "$emqx$sha$4096$$00"},
+	};
+	Decoys all = {0}, decoys = {0};
 
-	for (unsigned i = 0; i < 100; i++) {
-		g_autofree char *name = g_strdup_printf("stranger%u", i);
-		const char      *decoy = passwd_decoy(passwd, name);
-
-		ck_assert_str_eq(decoy, passwd_decoy(passwd, name));
-		has_alice |= strcmp(decoy, ALICE) == 0;
-		has_bob |= strcmp(decoy, BOB) == 0;
+	for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+		for (size_t k = 0; k < 3; k++)
+			decoys_add(&decoys, rows[i][k]);
+		ck_assert_uint_eq(decoys.n, 2);
+		ck_assert_str_eq(decoys.hashes[0], rows[i][0]);
+		ck_assert_str_eq(decoys.hashes[1], rows[i][2]);
+		decoys_add_all(&all, &decoys);
+		decoys_clear(&decoys);
 	}
-	ck_assert(has_alice && has_bob); /* decoys come from all users */
-	ck_assert_ptr_null(passwd_decoy(empty, "stranger"));
+	ck_assert_uint_eq(all.n, DECOYS_MAX);
+	decoys_clear(&all);
 }
 END_TEST
 
@@ -226,5 +237,5 @@ UNIT_MAIN("auth-passwd", users_are_found_with_their_hashes,
           comments_and_empty_lines_are_ignored_and_crlf_is_accepted,
           marks_and_spaces_are_no_part_of_names_and_hashes, hashes_of_argon2_are_verified,
           one_invalid_line_makes_the_file_invalid_and_is_named, a_line_with_a_nul_byte_is_invalid,
-          an_unknown_user_always_gets_the_same_decoy, a_missing_file_is_named_in_the_error,
+          there_is_one_decoy_for_each_cost, a_missing_file_is_named_in_the_error,
           a_file_written_by_vibemq_passwd_is_accepted)

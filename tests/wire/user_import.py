@@ -126,4 +126,21 @@ def tens_of_thousands_of_users_are_imported(broker):
     assert try_login(broker, "u19999", PASSWORD) == LET_IN
 
 
+@test
+def each_refusal_computes_the_costliest_hash_and_no_other_password_counts(broker):
+    def cpu_ticks():
+        with open("/proc/%d/stat" % broker.process.pid) as file:
+            return sum(map(int, file.read().split()[13:15]))
+
+    def work(user):
+        before = cpu_ticks()
+        assert try_login(broker, user, "wrong") == BAD_PASSWORD
+        return cpu_ticks() - before
+    load(broker, HEADER + row("quick"))
+    load(broker, HEADER + row("slow"), *"--algorithm pbkdf2 --mac-fun sha256 --iterations 300000".split())
+    ticks = [work(user) for user in ("slow", "quick", "ann", "nobody")]
+    assert 10 * min(ticks) > ticks[0], ticks
+    assert {try_login(broker, user, PASSWORD) for user in ("slow", "ann", "nobody")} == {BAD_PASSWORD}
+
+
 run(given=for_test)
