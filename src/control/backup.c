@@ -3,6 +3,7 @@
 #include "control/backup.h"
 
 #include "control/answer.h"
+#include "core/client.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/retained.h"
@@ -57,6 +58,9 @@ typedef struct {
 	unsigned        n_keys;      /* that have been answered */
 	char          **keys;
 	Snapshot       *snapshot; /* of which parts are left */
+
+	/* Retained messages: all; those that plugins keep below $; those that bridges here have fetched. */
+	int64_t n_retained, n_internal, n_bridged;
 } Reading;
 
 /* Each of these adds a little to the answer or to `unsent`, and returns false if there is no more. */
@@ -90,12 +94,10 @@ is_worth_keeping(const VmqMsg *msg)
 #define TOPICS_AT_ONCE 50
 
 static bool
-read_retained(Reading *reading, VmqAnswer *answer)
+visit_retained(Reading *reading, void (*visit)(Reading *reading, VmqMsg *msg))
 {
 	g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
-	Buf unit = {0};
 
-	(void) answer;
 	if (vmq_worker_here() != 0)
 		return false;
 	if (reading->cursor == NULL)
@@ -104,18 +106,29 @@ read_retained(Reading *reading, VmqAnswer *answer)
 	unsigned n = retained_cursor_go_on(core.retained, reading->cursor, TOPICS_AT_ONCE, found);
 
 	reading->n_steps += n;
-	for (unsigned i = 0; i < found->len; i++) {
-		if (!is_worth_keeping(found->pdata[i]))
-			continue;
-		buf_clear(&unit);
-		journal_copy_to(&unit);
-		durable_write(found->pdata[i]);
-		journal_copy_to(NULL);
-		backup_put(&reading->unsent, BACKUP_RETAINED, buf_bytes(&unit));
-		reading->n_seen++;
-	}
-	buf_free(&unit);
+	for (unsigned i = 0; i < found->len; i++)
+		if (is_worth_keeping(found->pdata[i]))
+			visit(reading, found->pdata[i]);
 	return n > 0;
+}
+
+static void
+put_retained(Reading *reading, VmqMsg *msg)
+{
+	Buf unit = {0};
+
+	journal_copy_to(&unit);
+	durable_write(msg);
+	journal_copy_to(NULL);
+	backup_put(&reading->unsent, BACKUP_RETAINED, buf_bytes(&unit));
+	reading->n_seen++;
+	buf_free(&unit);
+}
+
+static bool
+read_retained(Reading *reading, G_GNUC_UNUSED VmqAnswer *answer)
+{
+	return visit_retained(reading, put_retained);
 }
 
 static void
@@ -173,6 +186,20 @@ read_mover(Reading *reading, VmqAnswer *answer)
 	return true;
 }
 
+static void
+count_retained(Reading *reading, VmqMsg *msg)
+{
+	VmqClient source;
+	bool      has_source = msg_source(msg, &source);
+	bool      is_inside = has_source && client_is_inside(&source);
+
+	reading->n_retained++;
+	if (msg_topic(msg).data[0] == '$' && (!has_source || is_inside))
+		reading->n_internal++;
+	else if (is_inside && msg_origin(msg) == NULL)
+		reading->n_bridged++;
+}
+
 static bool
 read_key(Reading *reading, VmqAnswer *answer)
 {
@@ -183,8 +210,17 @@ read_key(Reading *reading, VmqAnswer *answer)
 
 		vmq_answer_line(answer, "session");
 		vmq_answer_text(answer, "key", key.text);
+		vmq_answer_switch(answer, "own", snapshot_is_own(session));
+		vmq_answer_switch(answer, "connected", snapshot_is_connected(session));
 	}
-	return session != NULL;
+	if (session != NULL || visit_retained(reading, count_retained))
+		return true;
+	if (reading->n_retained > 0) {
+		vmq_answer_line(answer, "retained");
+		vmq_answer_number(answer, "messages", reading->n_retained - reading->n_internal);
+		vmq_answer_number(answer, "bridged", reading->n_bridged);
+	}
+	return false;
 }
 
 static const struct {

@@ -11,7 +11,8 @@
  *	retained	retained messages
  *	sessions	the sessions that have not moved, and a line "mover" for each other one
  *	movers		those of `keys`: each as a session if it is at rest here, else as a line
- *	keys		no data, but a line "session" with the key of each session
+ *	keys		no data, but a line "session" with the key of each session, and a line
+ *			"retained" with the counts that tell whether clients have retained anything
  *
  * Threads: each worker.
  */

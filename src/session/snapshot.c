@@ -6,6 +6,7 @@
 #include "session/sealing.h"
 #include "session/session_priv.h"
 
+#include "core/client.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "route/router.h"
@@ -55,6 +56,18 @@ BackupKey
 snapshot_get_key(const Session *session)
 {
 	return backup_key(vmq_bytes(session->owner.client_id), record_string(session->owner.mount));
+}
+
+bool
+snapshot_is_own(const Session *session)
+{
+	return g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+}
+
+bool
+snapshot_is_connected(const Session *session)
+{
+	return session->outlet != NULL;
 }
 
 /* ---- taking one ---- */
@@ -280,7 +293,7 @@ static void
 load_records(Session *session, const ImageSession *stored)
 {
 	bool           is_merged = session->merge != MERGE_NONE || session->outlet != NULL;
-	const GQueue  *queues[] = {&stored->in_flight, &stored->waiting};
+	bool           has_limits = is_merged && !snapshot_is_own(session);
 	GHashTableIter iter;
 	gpointer       key, value;
 
@@ -299,9 +312,12 @@ load_records(Session *session, const ImageSession *stored)
 			session_write_id(session, RECORD_INCOMING, packet_id);
 		}
 	}
-	for (unsigned i = 0; i < G_N_ELEMENTS(queues); i++)
-		for (const GList *link = queues[i]->head; link != NULL; link = link->next)
-			(is_merged ? merge_add_message : load_message)(session, link->data);
+	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next)
+		(is_merged ? merge_add_message : load_message)(session, link->data);
+	for (const GList *link = stored->waiting.head; link != NULL; link = link->next)
+		(has_limits ? merge_add_message : load_message)(session, link->data);
+	if (session->outlet != NULL)
+		session_pump(session);
 }
 
 static const char *

@@ -25,6 +25,10 @@ const Session *snapshot_next_session(uint64_t *position);
 bool      snapshot_is_needed(const Session *session);
 BackupKey snapshot_get_key(const Session *session);
 
+/* Whether it belongs to a bridge or an export, so that even a new broker has it. */
+bool snapshot_is_own(const Session *session);
+bool snapshot_is_connected(const Session *session);
+
 Snapshot *snapshot_new(const Session *session);
 void      snapshot_free(Snapshot *snapshot); /* accepts NULL */
 

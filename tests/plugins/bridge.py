@@ -13,6 +13,7 @@ import tempfile
 from lib import acl, cluster, packet as p
 from lib.cloud import Cloud
 from lib.cluster import ROUNDS, free_port
+from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.mosquitto import PROGRAM, Mosquitto
 from lib.pair import Secured
@@ -67,6 +68,32 @@ def messages_of_each_quality_go_both_ways():
                 there.taken("far/out/a", b"out %d" % qos, qos=qos)
                 there.published("far/in/a", b"in %d" % qos, qos)
                 here.taken("in/a", b"in %d" % qos, qos=qos)
+
+
+@test
+def a_restore_sends_the_backlog_and_keeps_what_the_new_bridge_has_fetched():
+    topics = {"out": "out/#"}, {"both": "state"}
+    with Mosquitto("allow_anonymous true") as far, socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        with with_control(bridged(far, *topics, address="mqtt://%s:%d" % deaf.getsockname())) as old:
+            here, there = old.client("c"), far.client("c", 5)
+            for i in range(200):
+                here.published("out/a", b"%d" % i, 1)
+            here.published("state", b"old", 0, retain=True)
+            old.await_idle()
+            vibemqctl(old, "backup", old.dir + "/backup")
+            there.published("state", b"new", 1, retain=True)
+            there.subscribed("out/#")
+            with with_control(bridged(far, *topics, settings={"limits": {"max_queued_messages": 10}})) as new:
+                wait_until(lambda: cluster.all_retained(new, "state"), 30)
+                vibemqctl(new, "restore", old.dir + "/backup")
+                for i in range(200):
+                    there.expect_publish("out/a", b"%d" % i)
+                new.client("c").published("out/a", b"last", 1)
+                there.expect_publish("out/a", b"last")
+                there.subscribed("state")
+                there.expect_publish("state", b"new")
+                assert cluster.all_retained(new, "state") == {"state": b"new"}
 
 
 @test

@@ -8,6 +8,7 @@ import os
 import time
 
 from lib import cluster
+from lib.control import vibemqctl
 from lib.exports import empty_postgres, flood
 from lib.packet import Will
 from lib.pair import Secured
@@ -134,6 +135,22 @@ def a_queue_that_the_chosen_node_does_not_fetch_is_reported(db):
         wait_until(has_warned, 30, keeper.log)
         wait_until(lambda: keeper.logged("out: the node %s lacks this export" % chosen.name), 90, keeper.log)
         assert not any(keeper.logged("the node %s lacks" % node.name) for node in others)
+
+
+@test
+@within(240)
+def the_backlog_in_a_backup_reaches_the_node_that_exports_in_a_new_cluster(db):
+    db.stop()
+    with Site(db) as old:
+        old.publish(old.nodes, 600)
+        old.await_exporter(old.nodes, backlog=600)
+        vibemqctl(old.nodes[0], "backup", db.dir + "/backup")
+    db.start()
+    with Site(db) as new:
+        _, others = new.await_exporter(new.nodes, state="running")
+        vibemqctl(others[0], "restore", db.dir + "/backup")
+        new.n_sent = old.n_sent
+        new.check(new.nodes)
 
 
 run(empty_postgres)

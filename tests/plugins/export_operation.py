@@ -194,4 +194,18 @@ def a_mistake_is_named_with_its_place_and_without_the_password(hook):
         assert words in done.stderr and "hunter2" not in done.stderr, done.stderr
 
 
+@test
+def a_new_broker_with_the_same_export_takes_a_backup_and_sends_its_backlog(hook):
+    hook.always(503)
+    with Exporter(webhook=hook.url) as old, Hook() as target, Exporter(persists=True, webhook=target.url) as new:
+        old.send(*(b"%d" % i for i in range(300)))
+        old.client("device").published("a", b"300", 1, retain=True)
+        old.await_line(backlog=301)
+        vibemqctl(old, "backup", old.dir + "/backup")
+        vibemqctl(new, "restore", old.dir + "/backup")
+        new.await_line(exported=301, backlog=0)
+        assert [int(payload) for payload in target.payloads()] == list(range(301))
+        assert "sessions: 0, retained messages: 1" in vibemqctl(new, "restore", old.dir + "/backup", status=1)
+
+
 run(lambda _: Hook())

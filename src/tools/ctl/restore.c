@@ -53,6 +53,13 @@ typedef struct {
 	BackupKind  kind;     /* of the entries there */
 	GHashTable *skipped;  /* a set of the clients whose sessions were left out */
 	bool        is_only_in_memory;
+
+	unsigned n_open_homes; /* the first ones, which accept clients */
+
+	/* What the broker has already, without the sessions and notes of bridges and exports. */
+	unsigned n_sessions;
+	int64_t  n_retained, n_bridged; /* the second are among the first */
+	bool     has_retained;          /* of any kind: they stay if they are newer */
 } Restore;
 
 /* ---- the nodes ---- */
@@ -98,14 +105,37 @@ on_target(JsonObject *line, void *data, GError **error)
 	return true;
 }
 
-static bool
-on_session(JsonObject *line, void *data, GError **error)
+static Batch *
+find_home(const Restore *restore, const char *node)
 {
-	const Restore *restore = data;
+	for (unsigned i = 0; i < restore->homes->len; i++)
+		if (g_array_index(restore->homes, Batch, i).node == node)
+			return &g_array_index(restore->homes, Batch, i);
+	return NULL;
+}
 
-	(void) error;
-	g_hash_table_insert(restore->existing, g_strdup(line_text(line, "key")),
-	                    (char *) g_intern_string(line_text(line, "node")));
+static bool
+on_existing(JsonObject *line, void *data, G_GNUC_UNUSED GError **error)
+{
+	Restore    *restore = data;
+	const char *key = line_text(line, "key"), *node = g_intern_string(line_text(line, "node"));
+
+	/* Every node has all retained messages, but only a bridge's node knows what it has fetched. */
+	if (line_is(line, "retained")) {
+		restore->has_retained = true;
+		restore->n_retained = MAX(restore->n_retained, line_number(line, "messages"));
+		restore->n_bridged += line_number(line, "bridged");
+		return true;
+	}
+
+	bool is_new = !g_hash_table_contains(restore->existing, key);
+	bool is_connected = line_switch(line, "connected");
+
+	restore->n_sessions += is_new && !line_switch(line, "own");
+	if (is_new || is_connected)
+		g_hash_table_insert(restore->existing, g_strdup(key), (char *) node);
+	if (is_connected && find_home(restore, node) == NULL) /* an export needs no listener */
+		g_array_append_val(restore->homes, ((Batch){.node = node}));
 	return true;
 }
 
@@ -121,20 +151,23 @@ check_nodes(Restore *restore, GError **error)
 		return false;
 	if (!(restore->parts & PART_SESSIONS))
 		return true;
-	if (restore->homes->len == 0)
+	restore->n_open_homes = restore->homes->len;
+	if (restore->n_open_homes == 0)
 		return nodes_fail(error, "no node accepts clients, so none can take sessions");
 	request = nodes_request("backup-read", NULL);
 	json_object_set_string_member(request, "what", "keys");
-	if (!nodes_ask(nodes, request, on_session, restore, error))
+	if (!nodes_ask(nodes, request, on_existing, restore, error))
 		return false;
 	for (unsigned i = 0; i < nodes->found->len; i++)
 		n_retained = MAX(n_retained, nodes_get(nodes, i)->n_retained);
-	if (restore->merges || (n_retained == 0 && g_hash_table_size(restore->existing) == 0))
+	if (restore->has_retained) /* before 0.3, nodes tell only the number of all */
+		n_retained = MAX(restore->n_retained - restore->n_bridged, 0);
+	if (restore->merges || (n_retained == 0 && restore->n_sessions == 0))
 		return true;
 	return nodes_fail(error,
 	                  "the broker is not empty (sessions: %u, retained messages: "
 	                  "%" G_GINT64_FORMAT "); use --only retained, --only users, or --merge",
-	                  g_hash_table_size(restore->existing), n_retained);
+	                  restore->n_sessions, n_retained);
 }
 
 /* ---- batches ---- */
@@ -168,7 +201,7 @@ new_write(const Restore *restore, const Batch *batch, VmqBytes piece)
 	json_object_set_string_member(request, "data", data);
 	if (restore->merges)
 		json_object_set_boolean_member(request, "merge", TRUE);
-	else
+	else if (!restore->has_retained)
 		json_object_set_string_member(request, "stamp", stamp);
 	if (restore->state == RESTORE_CHECKING)
 		json_object_set_boolean_member(request, "check", TRUE);
@@ -214,15 +247,14 @@ add_entry(Restore *restore, Batch *batch, const BackupEntry *entry, GError **err
 static Batch *
 choose_home(const Restore *restore, const BackupEntry *entry)
 {
-	Record      first = backup_first_record(entry);
-	BackupKey   key = backup_key(first.client_id, first.mount);
-	const char *node = g_hash_table_lookup(restore->existing, key.text);
+	Record    first = backup_first_record(entry);
+	BackupKey key = backup_key(first.client_id, first.mount);
+	Batch    *home = find_home(restore, g_hash_table_lookup(restore->existing, key.text));
 
-	g_assert(restore->homes->len > 0);
-	for (unsigned i = 0; node != NULL && i < restore->homes->len; i++)
-		if (g_array_index(restore->homes, Batch, i).node == node)
-			return &g_array_index(restore->homes, Batch, i);
-	return &g_array_index(restore->homes, Batch, g_str_hash(key.text) % restore->homes->len);
+	g_assert(restore->n_open_homes > 0);
+	if (home != NULL)
+		return home;
+	return &g_array_index(restore->homes, Batch, g_str_hash(key.text) % restore->n_open_homes);
 }
 
 static bool
