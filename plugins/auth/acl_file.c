@@ -4,8 +4,8 @@
 #include "mosquitto.h"
 #include "roles.h"
 
+#include <internal/text.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 #define MAX_WARNINGS 5u /* of each kind */
 
@@ -14,7 +14,6 @@ static const struct {
 	const char *pattern, *advice;
 } doubts[] = {
 	{"^user\\s.*\\s#", "# is a part of the user name here: a comment needs its own line"},
-	{"\\s([\"']).*\\1$", "the quotes are a part of the name: remove them"},
 	{"^[^=]*[,;]\\s|^(topic|pattern)\\s+deny\\s.*[,;]",
          "this counts as one name: write a line for each"},
 	{"^(topic|pattern)\\s+(read|write|readwrite|deny)$",
@@ -25,7 +24,6 @@ static const struct {
          "this line has no effect, as in mosquitto: leave out $share and the group"},
 	{"^topic\\s(.*[\\s/])?%[cu](/|$)", "%c and %u are replaced only in a pattern"},
 	{"^pattern\\s(.*[\\s/])?%[CU](/|$)", "%c and %u are replaced only in lower case"},
-	{"\\s(“|”|„|‘|’|«|»)", "the quotes are a part of the name: remove them"},
 	{"^(topic|pattern)\\s+deny\\s+((read|write|readwrite)\\s|\\S*/\\S*\\s+\\S*/|.*\\s//)",
          "all that follows \"deny\" is one topic, with its spaces"},
 };
@@ -47,6 +45,26 @@ warn_of_doubts(VmqBytes content, const char *path)
 	}
 }
 
+static void
+warn_of_artifacts(VmqBytes content, const char *path)
+{
+	g_autoptr(GRegex) keywords = g_regex_new("^\\w+[ \t]+((read|write|readwrite|deny)[ \t]+)?",
+	                                         G_REGEX_RAW, 0, NULL);
+	g_autoptr(VmqText) text = vmq_text_new(content, path, VMQ_TEXT_COMMENTS, NULL);
+	unsigned n = 0;
+
+	for (VmqTextLine line; n < MAX_WARNINGS && vmq_text_next(text, &line);) {
+		g_autofree char *name =
+			g_regex_replace_literal(keywords, line.text, -1, 0, "", 0, NULL);
+		const char *found = name != NULL ? vmq_text_find_artifact(name) : NULL;
+
+		if (found != NULL)
+			vmq_warn("auth", "%s:%u: " VMQ_TEXT_ARTIFACT, path, line.number,
+			         "this line", found);
+		n += found != NULL;
+	}
+}
+
 Acl *
 acl_load(const char *path, GError **error)
 {
@@ -59,7 +77,9 @@ acl_load(const char *path, GError **error)
 
 	Acl *acl = mosquitto_parse_acl(vmq_text_get(text), path, error);
 
-	if (acl != NULL)
+	if (acl != NULL) {
 		warn_of_doubts(vmq_text_get(text), path);
+		warn_of_artifacts(vmq_text_get(text), path);
+	}
 	return acl;
 }

@@ -6,6 +6,7 @@
 #include "roles.h"
 #include "wipe.h"
 
+#include <internal/control.h>
 #include <vibemq/plugin.h>
 
 #include <stdatomic.h>
@@ -608,7 +609,8 @@ static const VmqArgument of_role_set[] = {
 };
 
 static const VmqCommand commands[] = {
-	{"user-add", "makes a user for all nodes", of_user_add, CHANGES, run_user_add, end_change},
+	{"user-add", "makes a user for all nodes", of_user_add, CHANGES | VMQ_COMMAND_STORES_NAMES,
+	 run_user_add, end_change},
 	{"user-passwd", "gives such a user another password", of_user_passwd, CHANGES,
 	 run_user_passwd, end_change},
 	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES, run_user_roles,
@@ -620,7 +622,7 @@ static const VmqCommand commands[] = {
 	{"user-load", "makes many users", of_user_load, CHANGES | VMQ_COMMAND_INTERNAL,
 	 run_user_load, end_change},
 	{"role-set", "makes a role for all nodes, or replaces all of its filters", of_role_set,
-	 CHANGES, run_role_set, end_change},
+	 CHANGES | VMQ_COMMAND_STORES_NAMES, run_role_set, end_change},
 	{"role-remove", "removes such a role, if no user has it", of_role_remove, CHANGES,
 	 run_role_remove, end_change},
 	{"role-list", "lists these roles, but not those of files", of_role_list,

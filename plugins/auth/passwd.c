@@ -4,7 +4,7 @@
 #include "argon2_hash.h"
 #include "hash.h"
 
-#include <vibemq/text.h>
+#include <internal/text.h>
 
 #include <string.h>
 
@@ -106,7 +106,11 @@ add_line(Passwd *passwd, const VmqText *text, const VmqTextLine *line, GError **
 		return vmq_text_fail(text, line->number, error, "%s", fault);
 
 	const Entry *earlier = g_hash_table_lookup(passwd->by_name, entry->user);
+	const char  *artifact = vmq_text_find_artifact(entry->user);
 
+	if (artifact != NULL && passwd->doubt == NULL)
+		vmq_text_fail(text, line->number, &passwd->doubt, VMQ_TEXT_ARTIFACT,
+		              "the user name", artifact);
 	if (earlier != NULL && passwd->doubt == NULL)
 		vmq_text_fail(
 			text, line->number, &passwd->doubt,

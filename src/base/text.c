@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <internal/text.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -573,6 +574,71 @@ vmq_text_find_invisible(VmqBytes line)
 		i += is_valid ? (size_t) g_utf8_skip[line.data[i]] : 1;
 	}
 	return NULL;
+}
+
+/* ---- artifacts of documents and spreadsheets ---- */
+
+static const struct {
+	const char *anywhere, *first, *last; /* the characters, by where they count */
+	const char *name;
+} artifacts[] = {
+	{"\r\n\t", "", "", "a control character (a carriage return, a line feed or a tab)"},
+	{"", " ", " ", "a space at its beginning or end"},
+	{"“”„‟«»‹›″＂", "‘’‚′´「", "‘’′´」", "one of the typographic quotes"},
+	{"", "\"'`", "\"`", "one of the quotes around it"},
+	{"‐‑‒–—−", "", "", "a typographic dash, which is not -"},
+	{"＃＋／＄％＊，；∕⁄♯", "", "", "a character that only looks like one of # + / $ % * , ;"},
+	{"…ﬀﬁﬂﬃﬄ", "", "", "a ligature or an ellipsis"},
+	{"\xef\xbf\xbd", "", "", "the mark of a wrong encoding (U+FFFD)"},
+	{"", "•◦▪", ",;", "a bullet or a separator of a list"},
+};
+
+const char *
+vmq_text_find_artifact(const char *name)
+{
+	if (!g_utf8_validate(name, -1, NULL))
+		return "a byte that is not UTF-8";
+	for (const char *at = name; *at != '\0'; at = g_utf8_next_char(at)) {
+		gunichar c = g_utf8_get_char(at);
+		bool     is_last = *g_utf8_next_char(at) == '\0';
+
+		for (size_t i = 0; i < G_N_ELEMENTS(artifacts) && !g_ascii_isalnum(*at); i++)
+			if (g_utf8_strchr(artifacts[i].anywhere, -1, c) != NULL ||
+			    (at == name && g_utf8_strchr(artifacts[i].first, -1, c) != NULL) ||
+			    (is_last && g_utf8_strchr(artifacts[i].last, -1, c) != NULL))
+				return artifacts[i].name;
+	}
+	if (strstr(name, "E+") != NULL &&
+	    g_regex_match_simple("^[0-9]([.,][0-9]+)?E\\+[0-9]+$", name, 0, 0))
+		return "an exponent, as if a spreadsheet had rounded a number";
+	return vmq_text_find_invisible(vmq_bytes(name));
+}
+
+static const char *
+find_artifact_in_list(const char *list)
+{
+	g_auto(GStrv) items = g_strsplit(list, ",", -1);
+	const char *found = NULL;
+
+	if (*list == '[' || strchr(list, ';') != NULL)
+		return "a bracket or a semicolon, whereas a list is written a,b";
+	for (char **item = items; found == NULL && *item != NULL; item++)
+		found = vmq_text_find_artifact(g_strstrip(*item));
+	return found;
+}
+
+char *
+text_doubt_argument(const char *argument, const char *kind, const char *value)
+{
+	static const char *const names[] = {"ID",    "NAME",   "NODE",   "PATTERN",
+	                                    "TOPIC", "FILTER", "PREFIX", NULL};
+	const char              *found = NULL;
+
+	if (g_strv_contains(names, kind))
+		found = vmq_text_find_artifact(value);
+	else if (g_str_has_suffix(kind, ",...") && strchr(kind, '=') == NULL)
+		found = find_artifact_in_list(value);
+	return found != NULL ? g_strdup_printf(VMQ_TEXT_ARTIFACT, argument, found) : NULL;
 }
 
 /* ---- PEM ---- */

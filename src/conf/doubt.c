@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "conf/doubt.h"
 
+#include <internal/text.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 #include <string.h>
 
@@ -55,7 +55,8 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 		               odd);
 		return false;
 	}
-	if (odd != NULL)
+	odd = is_free_text ? vmq_text_find_artifact(text) : NULL;
+	if (odd != NULL && (option->type != VMQ_OPTION_LIST || strchr(text, '\n') == NULL))
 		warn(node, option, "a part of this value is ", odd);
 	if (option->type != VMQ_OPTION_LIST)
 		return true;
@@ -72,8 +73,9 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 		     "; for the wildcard, remove the space");
 	else if (strchr(text, '\n') != NULL || strstr(text, ", ") != NULL)
 		warn(node, option, "this counts as one value", "; write several as a list: [a, b]");
-	else if (*text != '\0' && (g_ascii_isspace(*text) || g_ascii_isspace(strchr(text, 0)[-1])))
-		warn(node, option, "a part of this value is ", "a space at its beginning or end");
+	else if (*text == '[' && g_str_has_suffix(text, "]"))
+		warn(node, option, "this counts as one value",
+		     "; a list, or a variable with one, stands after the colon without quotes");
 	else if (node->is_plain && (strpbrk(text, ",; \t") != NULL || *text == '-'))
 		warn(node, option, "this counts as one value",
 		     "; write several as a list: [a, b], or put it into quotes and brackets");

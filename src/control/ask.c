@@ -229,6 +229,8 @@ run_command(VmqAsk *ask)
 	g_string_truncate(ask->answer.text, 0);
 	ask->state =
 		command->command->run(command->state, &ask->request, &ask->answer, &ask->position);
+	if (ask->state == VMQ_ANSWER_DONE && !ask->answer.has_error && was_last_worker(ask))
+		request_warn_of_artifacts(&ask->request, &ask->answer);
 
 	/* An internal command is one of many steps, of which only the last one has to wait. */
 	if (journal_bytes() == n_written || !ask->request.changes || ask->answer.has_error ||

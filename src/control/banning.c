@@ -6,9 +6,9 @@
 #include "net/bans.h"
 #include "net/subnet.h"
 
+#include <internal/control.h>
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 /* The most entries that are looked at for one part. */
 #define LOOK_AT_ONCE 2000
@@ -173,26 +173,11 @@ run_change(const VmqRequest *request, VmqAnswer *answer, uint64_t *position,
 static void
 warn_if_odd(const char *name, VmqAnswer *answer)
 {
-	const char *odd = vmq_text_find_invisible(vmq_bytes(name));
-
-	if (strpbrk(name, "\r\n\t") != NULL)
-		odd = "a carriage return, a line feed or a tab";
-	else if (*name == ' ' || g_str_has_suffix(name, " "))
-		odd = "a space at its beginning or end";
-	else if (*name == '"' && g_str_has_suffix(name, "\""))
-		odd = "quotes around it";
-	else if (strchr(name, '*') != NULL)
-		odd = "a *, which is no wildcard here";
-	if (odd == NULL)
+	if (strchr(name, '*') == NULL)
 		return;
-
-	g_autofree char *text = g_strdup_printf(
-		"only exactly this name is banned, and it has %s; if that is not meant, "
-		"ban the name without it",
-		odd);
-
 	vmq_answer_line(answer, "warning");
-	vmq_answer_text(answer, "warning", text);
+	vmq_answer_text(answer, "warning",
+	                "only exactly this name is banned: * is no wildcard here");
 }
 
 static VmqAnswerState
@@ -320,7 +305,8 @@ static const VmqCommand commands[] = {
 	{.name = "ban",
          .help = "disconnects and refuses a client, a user or a network, on all nodes",
          .arguments = arguments_of_ban,
-         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE,
+         .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES | VMQ_COMMAND_DURABLE |
+                  VMQ_COMMAND_STORES_NAMES,
          .run = run_ban,
          .end = end_change},
 	{.name = "unban",

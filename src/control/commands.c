@@ -2,6 +2,8 @@
 /* commands.c - the table of all commands, and what they are asked */
 #include "control/commands.h"
 
+#include <internal/control.h>
+#include <internal/text.h>
 #include <json-glib/json-glib.h>
 
 /* Arguments of every command. */
@@ -298,6 +300,28 @@ request_is_durable(const VmqRequest *request)
 		has_argument |= at->changes && vmq_request_get(request, at->name) != NULL;
 	}
 	return command->flags & VMQ_COMMAND_DURABLE && needs_argument == has_argument;
+}
+
+void
+request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer)
+{
+	const VmqCommand *command = request->command->command;
+
+	if (!(command->flags & VMQ_COMMAND_STORES_NAMES))
+		return;
+	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
+		const char *value = vmq_request_get(request, at->name);
+
+		if (value == NULL || at->value == NULL)
+			continue;
+
+		g_autofree char *doubt = text_doubt_argument(at->name, at->value, value);
+
+		if (doubt != NULL) {
+			vmq_answer_line(answer, "warning");
+			vmq_answer_text(answer, "warning", doubt);
+		}
+	}
 }
 
 void

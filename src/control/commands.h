@@ -41,3 +41,6 @@ bool request_read_arguments(VmqRequest *request, const char *command, VmqBytes j
                             VmqAnswer *answer);
 
 bool request_is_durable(const VmqRequest *request); /* see VMQ_COMMAND_DURABLE */
+
+/* Ends a successful answer, if the command has VMQ_COMMAND_STORES_NAMES. */
+void request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer);

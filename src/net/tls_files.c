@@ -10,6 +10,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
+#include <internal/text.h>
 #include <vibemq/log.h>
 #include <vibemq/text.h>
 
@@ -252,6 +253,10 @@ add_key(GHashTable *keys, const char *path, const VmqTextLine *line)
 		doubt = "the identity is also in an earlier line, whose key is not accepted";
 	if (doubt != NULL)
 		vmq_warn("settings", "psk_file %s:%u: %s", path, line->number, doubt);
+	doubt = vmq_text_find_artifact(identity);
+	if (doubt != NULL)
+		vmq_warn("settings", "psk_file %s:%u: the identity has %s", path, line->number,
+		         doubt);
 	return NULL;
 }
 
@@ -266,9 +271,6 @@ tls_parse_shared_keys(GHashTable *keys, VmqText *text, const char *path, GError 
 			return vmq_text_fail(text, line.number, error, "%s%s%s", fault,
 			                     invisible != NULL ? ": it has " : "",
 			                     invisible != NULL ? invisible : "");
-		if (invisible != NULL)
-			vmq_warn("settings", "psk_file %s:%u: the identity has %s", path,
-			         line.number, invisible);
 	}
 	return true;
 }

@@ -196,4 +196,16 @@ def the_limit_refuses_new_entries_only(broker):
     assert ask(broker, "counters", counter="vibemq_registry_refused_total")[0]["value"] == 1
 
 
+@test
+def what_a_document_adds_to_an_argument_is_told_once(broker):
+    for deny in "a, “b”", "[a, b]", "a;b", "a\u00a0":
+        lines = ask(broker, "role-set", role="pasted", deny=deny)
+        assert lines[0]["type"] == "changed" and lines[-1]["warning"].startswith("in deny, "), lines
+    assert "rounded" in ask(broker, "user-add", user="8.6E+14", hash=HASH)[-1]["warning"]
+    assert "a part of" not in str(ask(broker, "user-add", user="plain", roles="pasted, pasted", password="“a”"))
+    for words in ("role", "set", "“r”"), ("kick", "“c”"), ("ban", "--user", "“u”"), ("user", "remove", "“u”"):
+        _, said = start_vibemqctl(broker, *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE).communicate()
+        assert said.count("typographic quotes") == 1, words
+
+
 run(for_test)

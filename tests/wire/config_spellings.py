@@ -9,6 +9,7 @@ import tempfile
 
 from lib.daemon import BUILD
 from lib.tap import run, test
+from lib.users import HASH
 
 EX_CONFIG = 78
 ROLE = "roles:\n  - name: r\n    publish: ['#', 厨房/灯/😀]\n    "
@@ -299,6 +300,20 @@ def a_mount_point_with_an_unknown_placeholder_is_refused(folder):
     for prefix in "%u/", "100%/", "caf%C3%A9/":
         check(folder, listener % prefix)
     check(folder, "listeners: [{address: 127.0.0.1:1, mount_point: '%c/', literal_mount_point: true}]")
+
+
+@test
+def what_a_document_adds_to_a_name_is_told_in_every_file(folder):
+    for name, why in (("“a”", "typographic quotes"), ("a’", "typographic quotes"), ("`a`", "quotes"), ("a–b", "dash"),
+                      ('="007"', "quotes"), ("a/＃", "looks like"), ("oﬃce", "ligature"), ("•a", "bullet"),
+                      ("Ann’s/küche-1", None)):
+        (folder / "acl").write_text("user %s\ntopic deny %s\n" % (name, name))
+        (folder / "passwd").write_text("%s:%s\n" % (name, HASH))
+        found = check(folder, AUTH + "acl: acl\n    users: passwd\nlimits:\n  clients:\n    - user: ${N}\n"
+                      "      max_queued_messages: 1\n", N=name) + check_role(folder, "deny: ['%s']" % name, 0)
+        for place in "acl:1:", "acl:2:", "acl:4:", "passwd:1:", "v.yaml:8:":
+            told = [line for line in found.splitlines() if place in line]
+            assert len(told) == 1 and why in told[0] if why else not told, (name, place, found)
 
 
 run(given=new_folder)

@@ -16,6 +16,7 @@
 #include "tools/ctl/top.h"
 #include "tools/ctl/warnings.h"
 
+#include <internal/text.h>
 #include <limits.h>
 #include <locale.h>
 #include <signal.h>
@@ -208,9 +209,26 @@ asks_for_client(const Command *command)
 	return false;
 }
 
+static void
+warn_of_artifacts(const Command *command, JsonObject *request, Warnings *warnings)
+{
+	for (unsigned i = 0; i < json_array_get_length(command->arguments); i++) {
+		JsonObject *argument = json_array_get_object_element(command->arguments, i);
+		const char *name = get_text(argument, "argument");
+		const char *kind = get_text(argument, "value");
+		const char *value = *kind != '\0' ? get_text(request, name) : NULL;
+
+		g_autofree char *doubt =
+			value != NULL ? text_doubt_argument(name, kind, value) : NULL;
+
+		if (doubt != NULL)
+			warnings_print_now(warnings, doubt);
+	}
+}
+
 /* Returns the exit status. */
 static int
-print_answer(Connection *connection, const Command *command, GError **error)
+print_answer(Connection *connection, const Command *command, JsonObject *request, GError **error)
 {
 	Table      *table = table_new(options.sort, UINT_MAX);
 	GError     *problem = NULL;
@@ -223,6 +241,7 @@ print_answer(Connection *connection, const Command *command, GError **error)
 		g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	JsonObject *line;
 
+	warn_of_artifacts(command, request, warnings);
 	while ((line = connection_read(connection, &text, &problem)) != NULL) {
 		const char *type = get_text(line, "type");
 
@@ -330,8 +349,9 @@ run(Connection *connection, Command *command, char **words, GError **error)
 			return EXIT_USAGE;
 	if (!password_add(command->arguments, request, error))
 		return EXIT_FAILURE;
-	return connection_ask(connection, request, error) ? print_answer(connection, command, error)
-	                                                  : EXIT_FAILURE;
+	return connection_ask(connection, request, error)
+	               ? print_answer(connection, command, request, error)
+	               : EXIT_FAILURE;
 }
 
 /* Takes the options of this program out of the words. What is left is the command and its arguments. */

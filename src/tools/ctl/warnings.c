@@ -10,6 +10,7 @@ static const struct {
 
 struct Warnings {
 	GString *texts;
+	size_t   n_printed; /* bytes of them */
 
 	/* For each digest: "node1 0a1b2c3d, node2 none", the first value, and whether another one came. */
 	struct {
@@ -77,6 +78,14 @@ append_line(GString *texts, const char *text)
 	g_string_append_c(texts, '\n');
 }
 
+void
+warnings_print_now(Warnings *warnings, const char *text)
+{
+	append_line(warnings->texts, text);
+	fputs(warnings->texts->str + warnings->n_printed, stderr);
+	warnings->n_printed = warnings->texts->len;
+}
+
 bool
 warnings_take(Warnings *warnings, JsonObject *line)
 {
@@ -84,14 +93,18 @@ warnings_take(Warnings *warnings, JsonObject *line)
 		take_digests(warnings, line);
 	if (!g_str_equal(get_text(line, "type"), "warning"))
 		return false;
-	append_line(warnings->texts, get_text(line, "warning"));
+
+	const char *text = get_text(line, "warning");
+
+	if (g_strstr_len(warnings->texts->str, (gssize) warnings->n_printed, text) == NULL)
+		append_line(warnings->texts, text);
 	return true;
 }
 
 void
 warnings_print(const Warnings *warnings)
 {
-	g_autoptr(GString) texts = g_string_new(warnings->texts->str);
+	g_autoptr(GString) texts = g_string_new(warnings->texts->str + warnings->n_printed);
 
 	for (size_t i = 0; i < G_N_ELEMENTS(digests); i++) {
 		g_autofree char *text = g_strdup_printf(

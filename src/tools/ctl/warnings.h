@@ -14,6 +14,9 @@ typedef struct Warnings Warnings;
 Warnings *warnings_new(void);
 void      warnings_free(Warnings *warnings);
 
+/* Prints one at once, as a trace may never end. The same text in the answer is then left out. */
+void warnings_print_now(Warnings *warnings, const char *text);
+
 /* Takes out of a line what is not for a table. Returns whether that is the whole line. */
 bool warnings_take(Warnings *warnings, JsonObject *line);
 

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* control.h - additions to <vibemq/control.h> for our own plugins; not installed, so they may change */
+#pragma once
+
+#include <vibemq/control.h>
+
+/*
+ * For VmqCommand.flags: it stores the names and filters of its arguments, so a mistake in one would go
+ * unnoticed. Its answer ends with a warning for each that has an artifact (text.h).
+ */
+#define VMQ_COMMAND_STORES_NAMES (1u << 30)

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * text.h - finds what documents and spreadsheets add to names and filters; not installed
+ *
+ * MQTT allows all of it, so callers warn and go on. The results quote nothing of the text.
+ *
+ * Threads: any.
+ */
+#pragma once
+
+#include <vibemq/text.h>
+
+/* Names the first such artifact, as "a typographic dash". NULL: there is none. The result is static. */
+VMQ_EXPORT const char *vmq_text_find_artifact(const char *name);
+
+/* The warning. Its arguments are the field, as "the user name", and the artifact. */
+#define VMQ_TEXT_ARTIFACT "in %s, a part of the value is %s: correct it unless it is meant"
+
+/*
+ * The warning for an argument of a command, to be freed; or NULL. `kind` is VmqArgument.value: only
+ * names, topics, filters and lists of them are looked at.
+ */
+char *text_doubt_argument(const char *argument, const char *kind, const char *value);
