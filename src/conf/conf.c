@@ -173,36 +173,24 @@ check_scalar(VmqConf *node, const VmqOption *option, GError **error)
 	return check_number(node, option, error);
 }
 
-/* Only a variable can give a value without quotes that begins with a bracket. "[::1]:7946" is no list. */
+/* Only a variable can give a value without quotes that begins with a bracket. */
 static bool
 expand_list(NodeEntry *entry, const VmqOption *option, GError **error)
 {
-	VmqConf    *node = entry->value;
-	const char *text = node->is_plain && node->text != NULL ? node->text : "";
-	bool        takes_list = option->type == VMQ_OPTION_LIST ||
-	                  (option->type == VMQ_OPTION_SECTIONS && option->section != NULL);
-
-	text += strspn(text, " \t\n");
-	if (!takes_list || *text != '[')
+	if (option->type != VMQ_OPTION_LIST && option->type != VMQ_OPTION_SECTIONS)
 		return true;
+	node_use_list(entry);
 
-	g_autofree char *host = g_strndup(text + 1, strcspn(text + 1, "%]"));
+	const VmqConf *node = entry->value;
 
-	if (strchr(host, ':') != NULL && g_hostname_is_ip_address(host))
+	if (!node->is_plain || node->text == NULL || *node->text == '-' ||
+	    !yaml_begins_list(node->text))
 		return true;
-
-	VmqConf *list = yaml_read_list(text, node->place);
-
-	if (list == NULL) {
-		node_set_error(node->place, error,
-		               "%s: this is not a list: write [a, b], with quotes around items "
-		               "such as \"#\" and \"[::1]:7946\"",
-		               option->key);
-		return false;
-	}
-	entry->value = list;
-	vmq_conf_free(node);
-	return true;
+	node_set_error(node->place, error,
+	               "%s: this is not a list: write [a, b], with quotes around items "
+	               "such as \"#\" and \"[::1]:7946\"",
+	               option->key);
+	return false;
 }
 
 /* Makes a list of a single scalar. "key:" without a value means the default. */
@@ -282,9 +270,8 @@ check_sections(VmqConf *node, const VmqOption *option, GError **error)
 		return true;
 	if (node->kind != NODE_SEQUENCE) {
 		node_set_error(node->place, error, "%s: takes a list, %s", option->key,
-		               node->place.line == 0 && option->section != NULL
-		                       ? "all in one variable: [{key: value}, ...]"
-		                       : "each item beginning with \"- \"");
+		               node->place.line == 0 ? "all in one variable: [{key: value}, ...]"
+		                                     : "each item beginning with \"- \"");
 		return false;
 	}
 	for (unsigned i = 0; i < node_length(node); i++) {

@@ -199,6 +199,7 @@ find_section(VmqConf *mapping, const char *key, NodePlace place)
 {
 	NodeEntry *entry = node_find(mapping, key);
 
+	node_use_list(entry);
 	if (entry != NULL && entry->value->kind != NODE_SCALAR)
 		return entry->value;
 
@@ -222,6 +223,7 @@ set_scalar(VmqConf *mapping, const char *key, const char *value, NodePlace place
 	VmqConf   *scalar = node_new_scalar(*value != '\0' ? value : NULL, place);
 
 	scalar->is_plain = true;
+	scalar->as_list = yaml_read_list(value, place);
 	if (entry != NULL) {
 		vmq_conf_free(entry->value);
 		entry->value = scalar;
@@ -264,8 +266,17 @@ override(VmqConf *root, const char *name, const char *value, GError **error)
 	return true;
 }
 
-bool
-conf_override(VmqConf *root, const char *const *environment, GError **error)
+static bool
+has_variable_below(const char *name, const char *const *environment)
+{
+	for (const char *const *at = environment; *at != NULL; at++)
+		if (g_str_has_prefix(*at, name) && g_str_has_prefix(*at + strlen(name), "__"))
+			return true;
+	return false;
+}
+
+static bool
+override_some(VmqConf *root, const char *const *environment, bool are_parents, GError **error)
 {
 	for (const char *const *at = environment; at != NULL && *at != NULL; at++) {
 		const char *equals = strchr(*at, '=');
@@ -275,10 +286,19 @@ conf_override(VmqConf *root, const char *const *environment, GError **error)
 
 		g_autofree char *name = g_strndup(*at, (gsize) (equals - *at));
 
-		if (!override(root, name, equals + 1, error))
+		if (has_variable_below(name, environment) == are_parents &&
+		    !override(root, name, equals + 1, error))
 			return false;
 	}
 	return true;
+}
+
+/* A whole list is set before the keys of its items, whatever the order of the environment is. */
+bool
+conf_override(VmqConf *root, const char *const *environment, GError **error)
+{
+	return override_some(root, environment, true, error) &&
+	       override_some(root, environment, false, error);
 }
 
 VmqConf *
@@ -293,6 +313,7 @@ conf_load_all(const char *path, GError **error)
 	if (root == NULL || (path != NULL && !merge_folder(root, path, strays, error)) ||
 	    !conf_override(root, (const char *const *) environment, error))
 		return NULL;
+	node_use_list(node_find(root, "plugins")); /* a stand-in filters them before the check */
 	for (guint i = 0; i < strays->len; i++)
 		vmq_warn("settings",
 		         "the variable %s has no effect: write two underscores after VIBEMQ and "

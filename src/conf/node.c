@@ -46,6 +46,7 @@ vmq_conf_free(VmqConf *conf)
 		return;
 	g_clear_pointer(&conf->index, g_hash_table_unref); /* the entries own its keys */
 	g_clear_pointer(&conf->entries, g_array_unref);
+	vmq_conf_free(conf->as_list);
 	g_free(conf->text);
 	g_free(conf);
 }
@@ -83,6 +84,18 @@ node_find(const VmqConf *mapping, const char *key)
 	    !g_hash_table_lookup_extended(mapping->index, key, NULL, &i))
 		return NULL;
 	return node_entry(mapping, GPOINTER_TO_UINT(i));
+}
+
+void
+node_use_list(NodeEntry *entry)
+{
+	if (entry == NULL || entry->value->as_list == NULL)
+		return;
+
+	VmqConf *scalar = entry->value;
+
+	entry->value = g_steal_pointer(&scalar->as_list);
+	vmq_conf_free(scalar);
 }
 
 VmqConf *
@@ -161,6 +174,12 @@ find_named(const VmqConf *sequence, const char *name)
 	return NULL;
 }
 
+static bool
+is_list(const VmqConf *node)
+{
+	return node->kind == NODE_SEQUENCE || node->as_list != NULL;
+}
+
 static void
 merge_mapping(VmqConf *base, VmqConf *over)
 {
@@ -168,6 +187,10 @@ merge_mapping(VmqConf *base, VmqConf *over)
 		NodeEntry *from = node_entry(over, i);
 		NodeEntry *to = node_find(base, from->key);
 
+		if (to != NULL && is_list(to->value) && is_list(from->value)) {
+			node_use_list(to);
+			node_use_list(from);
+		}
 		if (to == NULL) {
 			node_add(base, from->key, from->place, g_steal_pointer(&from->value));
 		} else if (!node_has_value(from->value)) {

@@ -34,6 +34,7 @@ struct VmqConf {
 	NodeKind         kind;
 	NodePlace        place;
 	char            *text;    /* of a scalar; NULL if it is empty or null */
+	VmqConf         *as_list; /* of a scalar from a variable: its text as a list, if it is one */
 	GArray          *entries; /* of a mapping or sequence: NodeEntry */
 	GHashTable      *index;   /* of a mapping: from the key to the number of the entry */
 	const VmqOption *options; /* of a mapping that was checked */
@@ -51,6 +52,9 @@ void       node_add(VmqConf *node, const char *key, NodePlace place, VmqConf *va
 unsigned   node_length(const VmqConf *node);
 NodeEntry *node_entry(const VmqConf *node, unsigned i);
 NodeEntry *node_find(const VmqConf *mapping, const char *key); /* or NULL */
+
+/* Where a list belongs: replaces the value by its `as_list`, if it has one. Accepts NULL. */
+void node_use_list(NodeEntry *entry);
 
 /* Removes a key, and returns its value, which the caller frees; or NULL. */
 VmqConf *node_take(VmqConf *mapping, const char *key);

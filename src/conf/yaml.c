@@ -395,6 +395,8 @@ read_scalar(Reader *reader, GError **error)
 	VmqConf *node = node_new_scalar(*text == '\0' && is_plain ? NULL : text, place);
 
 	node->is_plain = is_plain;
+	if (is_plain && g_str_has_prefix((const char *) event->data.scalar.value, "${"))
+		node->as_list = yaml_read_list(text, place);
 	node->has_bare_hash = is_plain && is_bare_hash(find_rest(reader));
 	return node;
 }
@@ -559,12 +561,28 @@ set_places(VmqConf *node, NodePlace place)
 	}
 }
 
+bool
+yaml_begins_list(const char *text)
+{
+	text += strspn(text, " \t\r\n");
+	if (*text != '[')
+		return g_str_has_prefix(text, "- ");
+
+	g_autofree char *host = g_strndup(text + 1, strcspn(text + 1, "%]"));
+
+	return strchr(host, ':') == NULL || !g_hostname_is_ip_address(host);
+}
+
 VmqConf *
 yaml_read_list(const char *text, NodePlace place)
 {
-	g_autoptr(GString) document = g_string_new("list: ");
+	if (!yaml_begins_list(text))
+		return NULL;
 
-	g_string_replace(g_string_append(document, text), "$", "$$", 0);
+	const char *start = text + strspn(text, " \t\r\n");
+	g_autoptr(GString) document = g_string_new(*start == '[' ? "list: " : "list:\n");
+
+	g_string_replace(g_string_append(document, *start == '[' ? start : text), "$", "$$", 0);
 
 	g_autoptr(VmqConf) root = yaml_read(document->str, document->len, place.file, NULL);
 

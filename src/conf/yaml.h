@@ -25,5 +25,8 @@
  */
 VmqConf *yaml_read(const char *text, size_t size, const char *file, GError **error);
 
-/* Reads "[a, b]" from a variable, and replaces nothing in it. All nodes get `place`. NULL: it is no list. */
+/* Whether a text begins with "[" or "- ". "[::1]:7946" does not count. */
+bool yaml_begins_list(const char *text);
+
+/* Reads a list from a variable, and replaces nothing in it. All nodes get `place`. NULL: it is no list. */
 VmqConf *yaml_read_list(const char *text, NodePlace place);

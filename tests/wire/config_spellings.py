@@ -273,6 +273,22 @@ def a_variable_may_hold_a_list(folder):
 
 
 @test
+def a_list_in_a_variable_is_merged_and_overridden_like_any_other(folder):
+    for plugins in "[{name: auth, acl: missing}]", "- name: auth\n  acl: missing\n":
+        override = {"VIBEMQ__PLUGINS__AUTH__ALLOW_ANONYMOUS": "true"}
+        assert '"missing"' in check(folder, "plugins: ${P}", EX_CONFIG, P=plugins)
+        assert '"missing"' in check(folder, "plugins: ${P}", EX_CONFIG, P=plugins, **override)
+        assert '"missing"' in check(folder, "", EX_CONFIG, VIBEMQ__PLUGINS=plugins, **override)
+        assert '"other"' in check(folder, "", EX_CONFIG, VIBEMQ__PLUGINS__AUTH__ACL="other", VIBEMQ__PLUGINS=plugins)
+    assert "without quotes" in check(folder, "watch_files: '${W}'", W="[v.yaml]")
+    (folder / "conf.d").mkdir()
+    bad, good = "[{address: x}]", "[{address: 127.0.0.1:1}]"
+    for first, second in (bad, "${GOOD}"), ("${BAD}", good), ("${BAD}", "${GOOD}"):
+        (folder / "conf.d" / "a.yaml").write_text("listeners: " + second)
+        assert 'address: "x"' in check(folder, "listeners: " + first, EX_CONFIG, BAD=bad, GOOD=good)
+
+
+@test
 def a_variable_that_only_looks_like_a_setting_is_named(folder):
     for name in "VIBEMQ_PLUGINS__AUTH__USERS", "VIBEMQ_PLUGINS_AUTH_USERS", "vibemq__workers", "VIBEMQ_WORKERS":
         assert name + " has no effect" in check(folder, "", **{name: "1"})
