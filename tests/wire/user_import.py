@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """user_import.py - vibemqctl makes users from the files of EMQX"""
+import base64
 import ctypes
+import gzip
 import hashlib
 import json
 import os
 import time
+from subprocess import PIPE
 
 from lib.accounts import BAD_PASSWORD, LET_IN, add, change, try_login, users
-from lib.control import ask, vibemqctl, with_control
+from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.tap import figure, run, test, within
 from lib.users import Guarded, roles
 
@@ -79,6 +82,51 @@ def json_and_what_spreadsheets_save_give_the_same_users(broker):
         assert "0 added, 0 changed, 2 unchanged" in load(broker, content, *options), content
     load(broker, 'user_id,password\neve," a,""b"\n')
     assert try_login(broker, "eve", ' a,"b') == LET_IN
+
+
+def packed(content, salt=b"\0\x82\xeb\n"):
+    return base64.b64encode(salt + content(salt + PASSWORD.encode()).encode()).decode()
+
+
+def sha256(data):
+    return hashlib.sha256(data).hexdigest()
+
+
+@test
+def a_hash_in_the_column_password_does_not_become_the_password(broker):
+    table = "id\tusername\tpassword\tsalt\tis_superuser\n1\teve\t%s\t%s\tf\n"
+    for hash, salt, name in ((digest(), SALT, "sha256"), (digest(PASSWORD, "md5"), "NULL", "md5"),
+                             (digest(PASSWORD), "\\N", "sha256"), (bcrypt(), "", "bcrypt"),
+                             (packed(sha256), "", "sha256")):
+        assert "looks like a hash" in load(broker, table % (hash, salt), status=1)
+        assert "--algorithm" in load(broker, table % (hash, salt), "--algorithm", "sha512", status=1)
+        load(broker, table % (hash, salt), "--algorithm", name, "--replace")
+        assert (try_login(broker, "eve", PASSWORD), try_login(broker, "eve", hash)) == (LET_IN, BAD_PASSWORD), hash
+    for hash in "{SSHA}" + "x" * 32, "pbkdf2_sha256$9$salt$" + "x" * 44, "x" * 43 + "=", "*" + digest()[:40]:
+        assert "looks like a hash" in load(broker, table % (hash, ""), status=1)
+    assert "either" in load(broker, table % ("NULL", "NULL"), status=1)
+    for password, name in (digest(), "plain"), ("short", "sha256"):
+        load(broker, "username,user_id,password\nEve E.,eve," + password, "--algorithm", name, "--replace")
+        assert try_login(broker, "eve", password) == LET_IN
+
+
+@test
+def the_export_of_emqx_4_is_read_and_that_of_5_is_explained(broker):
+    export = json.dumps({
+        "version": "4.4", "users": [{"username": "dashboard", "password": packed(sha256)}], "acl_mnesia": [{}],
+        "auth_mnesia": [{"login": "a", "type": "username", "password": packed(sha256), "created_at": 1},
+                        {"login": "device", "type": "clientid", "password": packed(sha256)},
+                        {"login": "b", "password": packed(sha256, b"")}, {"login": "c", "password": digest(PASSWORD)}],
+        "auth_username": [{"username": "d–1", "password": packed(sha256)}]})
+    assert load(broker, export, "--algorithm", "plain", status=1).count("no plain password") == 4
+    said = start_vibemqctl(broker, "user", "import", broker.dir + "/users", stdout=PIPE, stderr=PIPE).communicate()[1]
+    assert "client identifier" in said and "ACL rules" in said and "entry 5: in user_id" in said, said
+    load(broker, json.dumps({"auth_mnesia": [{"login": "e", "password": packed(lambda _: PASSWORD)}]}),
+         "--algorithm", "plain")
+    assert users(broker) == ["a", "b", "c", "d–1", "e"]
+    assert {try_login(broker, user, PASSWORD) for user in users(broker)} == {LET_IN}
+    for content in gzip.compress(b"tables", mtime=0), b"\1\2\3\4\0\0\0emqx_authn_mnesia":
+        assert "export of EMQX 5" in load(broker, content, status=1)
 
 
 @test

@@ -6,10 +6,11 @@
 #include "tools/ctl/arguments.h"
 #include "tools/ctl/user_rows.h"
 
+#include <internal/text.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
-#include <vibemq/text.h>
 
 #define COMMAND "user import"
 
@@ -144,8 +145,11 @@ send_all(Import *import, GError **error)
 static void
 warn_of_file(Import *import)
 {
-	bool has_superuser = false, has_guess = false;
+	bool has_superuser = false, has_guess = false, has_hash_as_password = false;
 
+	for (guint i = 0; i < import->table->omitted->len; i++)
+		add_warning(import, g_strdup_printf("the %s of this export are not imported",
+		                                    (char *) import->table->omitted->pdata[i]));
 	for (guint i = 0; i < import->table->ignored->len; i++) {
 		g_autofree char *name = g_strescape(import->table->ignored->pdata[i], NULL);
 
@@ -153,26 +157,61 @@ warn_of_file(Import *import)
 	}
 	for (guint i = 0; i < import->users->len; i++) {
 		const ImportedUser *user = &g_array_index(import->users, ImportedUser, i);
+		const char         *artifact = vmq_text_find_artifact(user->name);
 
+		if (artifact != NULL && import->warnings->len < FAULTS_SHOWN)
+			add_warning(import,
+			            g_strdup_printf("%s %u: " VMQ_TEXT_ARTIFACT,
+			                            import->table->is_json ? "entry" : "line",
+			                            user->place, "user_id", artifact));
+		has_hash_as_password |=
+			user->hash == NULL && user_rows_looks_hashed(user->password);
 		has_superuser |= user->is_superuser;
 		has_guess |= user->hash != NULL && g_str_has_prefix(user->hash, SALTED_PREFIX);
 	}
+	if (has_hash_as_password)
+		add_warning(import, g_strdup("some plain passwords look like hashes; if they are, "
+		                             "repeat this with their --algorithm and --replace"));
 	if (has_superuser && import->superuser_roles == NULL)
 		add_warning(import, g_strdup("superusers have no more rights than the others; "
 		                             "--superuser-roles gives them roles of their own"));
-	if (has_guess && import->hashing.algorithm == NULL)
+	if (has_guess && import->hashing.algorithm == NULL && !import->table->is_export)
 		add_warning(import, g_strdup("the length of each hash has chosen its algorithm; if "
 		                             "EMQX has pbkdf2, add --algorithm and --replace"));
+}
+
+static VmqText *
+load_text(const char *path, GError **error)
+{
+	g_autoptr(VmqText) file =
+		g_str_equal(path, "-")
+			? vmq_text_read(STDIN_FILENO, path, VMQ_TEXT_OR_BYTES, MAX_FILE_BYTES,
+	                                error)
+			: vmq_text_load(path, VMQ_TEXT_OR_BYTES, MAX_FILE_BYTES, error);
+
+	if (file == NULL)
+		return NULL;
+
+	VmqBytes raw = vmq_text_get_raw(file);
+
+	/* gzip, or the archive or a table that was in it */
+	if (g_str_has_prefix((const char *) raw.data, "\x1f\x8b") ||
+	    (memchr(raw.data, 0, raw.size) != NULL &&
+	     memmem(raw.data, raw.size, "emqx", 4) != NULL))
+		fail(error, "this is compressed or binary, like the export of EMQX 5, which only "
+		            "EMQX can read; " USER_TABLE_ADVICE);
+	else if (g_str_has_prefix((const char *) raw.data, "PK\3\4"))
+		fail(error, "this is a workbook or a ZIP archive: save the users as \"CSV UTF-8\"");
+	else
+		return vmq_text_new(raw, path, VMQ_TEXT_PLAIN, error);
+	return NULL;
 }
 
 /* False without an error: the table has faults. */
 static bool
 import_file(Import *import, const char *path, GError **error)
 {
-	g_autoptr(VmqText) text =
-		g_str_equal(path, "-")
-			? vmq_text_read(STDIN_FILENO, path, VMQ_TEXT_PLAIN, MAX_FILE_BYTES, error)
-			: vmq_text_load(path, VMQ_TEXT_PLAIN, MAX_FILE_BYTES, error);
+	g_autoptr(VmqText) text = load_text(path, error);
 
 	if (text == NULL)
 		return false;
@@ -180,6 +219,9 @@ import_file(Import *import, const char *path, GError **error)
 	import->users = user_rows_convert(import->table, &import->hashing);
 	if (import->table->faults->len > 0)
 		return false;
+	if (import->users->len == 0 && import->table->is_export)
+		return fail(error, "this export of EMQX 4 has no logins by user name, and those by "
+		                   "client identifier are not supported; " USER_TABLE_ADVICE);
 	if (import->users->len == 0)
 		return fail(error, "the file has no users");
 	warn_of_file(import);

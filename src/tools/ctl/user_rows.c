@@ -11,6 +11,13 @@
 #define MAX_NAME_BYTES 4096
 #define BCRYPT_LENGTH  60
 
+#define PACKED_SALT_BYTES 4
+
+/* A digest in hexadecimal digits or in Base64, or a hash that names its scheme, as $2b$ and {SSHA} do. */
+#define HASH_PATTERN                                                                  \
+	"[[:xdigit:]]{32}|^([\\w+/]{22}==|[\\w+/]{27}=|[\\w+/]{43}=|[\\w+/]{86}==)$|" \
+	"^([\\w:-]*\\$[\\w=,-]+\\$|\\{[\\w-]+\\}).{22}"
+
 static const char *const simple_digests[] = {"md5", "sha", "sha256", "sha512", NULL};
 
 static bool
@@ -67,6 +74,37 @@ guess_algorithm(const char *hash)
 	return g_str_has_prefix(hash, "$2") ? "bcrypt" : "";
 }
 
+/*
+ * EMQX 4 exports the Base64 of four bytes of salt and a hexadecimal digest; some users have no salt.
+ * Returns the hash for the broker; NULL if the text is something else.
+ */
+static char *
+unpack(const char *text, const char *algorithm)
+{
+	gsize              size;
+	g_autofree guchar *bytes = g_base64_decode(text, &size);
+
+	for (size_t n_salt = 0; n_salt <= PACKED_SALT_BYTES && n_salt < size;
+	     n_salt += PACKED_SALT_BYTES) {
+		g_autofree char *hex = g_strndup((const char *) bytes + n_salt, size - n_salt);
+		g_autofree char *hash =
+			salted_join(algorithm != NULL ? algorithm : guess_algorithm(hex), "prefix",
+		                    (VmqBytes){bytes, n_salt}, hex);
+
+		if (salted_is_valid(hash))
+			return g_steal_pointer(&hash);
+	}
+	return NULL;
+}
+
+bool
+user_rows_looks_hashed(const char *password)
+{
+	g_autofree char *packed = unpack(password, NULL);
+
+	return packed != NULL || g_regex_match_simple(HASH_PATTERN, password, G_REGEX_RAW, 0);
+}
+
 static const char *
 take_hash(ImportedUser *user, const char *hash, const char *salt, const Hashing *hashing)
 {
@@ -74,6 +112,9 @@ take_hash(ImportedUser *user, const char *hash, const char *salt, const Hashing 
 	const char *position = hashing->salt_position;
 	char        iterations[16];
 
+	user->hash = salt == NULL ? unpack(hash, hashing->algorithm) : NULL;
+	if (user->hash != NULL)
+		return NULL;
 	if (salt == NULL || (is(position, "disable") && !is(name, "pbkdf2")))
 		salt = "";
 	if (strlen(salt) > SALTED_MAX_BYTES)
@@ -97,18 +138,53 @@ take_hash(ImportedUser *user, const char *hash, const char *salt, const Hashing 
 	                     : salted_join(name, position, vmq_bytes(salt), hash);
 	return salted_is_valid(user->hash)
 	               ? NULL
-	               : "password_hash is not hexadecimal, or its length does not fit the "
+	               : "the hash is not hexadecimal, or its length does not fit the "
 	                 "algorithm: check the value, and --algorithm";
 }
 
-/* Spreadsheets translate true and false. */
+/* With password_hash = plain, an export has the password in place of the digest. */
+static const char *
+take_packed_plain(ImportedUser *user, const char *text)
+{
+	gsize              size;
+	g_autofree guchar *bytes = g_base64_decode(text, &size);
+	g_autofree char   *again = g_base64_encode(bytes, size);
+	g_autofree char   *copy = NULL;
+
+	if (size > PACKED_SALT_BYTES && g_str_equal(again, text) && !user_rows_looks_hashed(again))
+		copy = g_strndup((char *) bytes + PACKED_SALT_BYTES, size - PACKED_SALT_BYTES);
+	if (copy == NULL || !g_utf8_validate_len(copy, size - PACKED_SALT_BYTES, NULL))
+		return "this export of EMQX 4 seems to have no plain password here: check "
+		       "--algorithm";
+	return take_plain(user, copy, "", NULL);
+}
+
+/* The column has plain text in files for EMQX 5, and hashes in EMQX 4. Whoever knows a hash must not get in. */
+static const char *
+take_password(ImportedUser *user, char *const *cells, const Hashing *hashing, bool is_export)
+{
+	const char *text = cells[COLUMN_PASSWORD], *salt = cells[COLUMN_SALT];
+
+	if (is(hashing->algorithm, "plain"))
+		return is_export ? take_packed_plain(user, text) : take_plain(user, text, "", NULL);
+	if (is_export || (hashing->algorithm != NULL && salt != NULL))
+		return take_hash(user, text, salt, hashing);
+	if (!user_rows_looks_hashed(text))
+		return take_plain(user, text, "", NULL);
+	return hashing->algorithm != NULL
+	               ? take_hash(user, text, salt, hashing)
+	               : "password looks like a hash, as EMQX 4 stores it there: name its "
+	                 "--algorithm, or add --algorithm plain if it is the password itself";
+}
+
+/* Spreadsheets translate true and false, and PostgreSQL shortens them. */
 static const char *
 take_superuser(ImportedUser *user, const char *text)
 {
-	static const char *const yes[] = {"true", "1",    "yes",       "wahr",       "vrai",
-	                                  "vero", "waar", "verdadero", "verdadeiro", NULL};
-	static const char *const no[] = {"false", "0",     "no",     "falsch",
-	                                 "faux",  "falso", "onwaar", NULL};
+	static const char *const yes[] = {"true", "1",         "yes",        "wahr", "vrai", "vero",
+	                                  "waar", "verdadero", "verdadeiro", "t",    NULL};
+	static const char *const no[] = {"false", "0",      "no", "falsch", "faux",
+	                                 "falso", "onwaar", "f",  NULL};
 	g_autofree char         *word = g_ascii_strdown(text != NULL ? text : "false", -1);
 
 	user->is_superuser = g_strv_contains(yes, word);
@@ -118,7 +194,7 @@ take_superuser(ImportedUser *user, const char *text)
 }
 
 static const char *
-take_row(ImportedUser *user, char *const *cells, const Hashing *hashing)
+take_row(ImportedUser *user, char *const *cells, const Hashing *hashing, bool is_export)
 {
 	const char *fault = take_superuser(user, cells[COLUMN_SUPERUSER]);
 
@@ -134,7 +210,7 @@ take_row(ImportedUser *user, char *const *cells, const Hashing *hashing)
 		return fault;
 	return cells[COLUMN_HASH] != NULL
 	               ? take_hash(user, cells[COLUMN_HASH], cells[COLUMN_SALT], hashing)
-	               : take_plain(user, cells[COLUMN_PASSWORD], "", NULL);
+	               : take_password(user, cells, hashing, is_export);
 }
 
 /* ---- all rows ---- */
@@ -158,7 +234,7 @@ user_rows_convert(UserTable *table, const Hashing *hashing)
 	for (guint i = 0; i < table->rows->len; i++) {
 		UserRow       *row = &g_array_index(table->rows, UserRow, i);
 		ImportedUser   user = {.place = row->place, .name = row->cells[COLUMN_USER]};
-		const char    *fault = take_row(&user, row->cells, hashing);
+		const char    *fault = take_row(&user, row->cells, hashing, table->is_export);
 		const UserRow *twin = fault == NULL ? g_hash_table_lookup(rows, user.name) : NULL;
 
 		if (fault == NULL && twin == NULL) {

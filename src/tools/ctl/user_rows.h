@@ -24,3 +24,6 @@ const char *user_rows_check_hashing(const Hashing *hashing);
 
 /* Returns an ImportedUser for each good row, and adds the faults of the others to the table. */
 GArray *user_rows_convert(UserTable *table, const Hashing *hashing);
+
+/* Some random passwords look like a hash, too. */
+bool user_rows_looks_hashed(const char *password);

@@ -12,6 +12,9 @@
 static const char *const column_names[N_COLUMNS] = {"user_id",  "password_hash", "salt",
                                                     "password", "is_superuser",  "namespace"};
 
+/* The first of these that a file has is its user_id. SQL tables and EMQX 4 have the others. */
+static const char *const user_names[] = {"user_id", "username", "login"};
+
 bool
 user_table_fail(UserTable *table, unsigned place, const char *format, ...)
 {
@@ -46,13 +49,15 @@ end_row(UserTable *table, UserRow *row, bool is_good)
 		row_clear(row);
 }
 
-/* "User ID" is user_id. N_COLUMNS: the name is unknown. */
+/* "User ID" is user_id. N_COLUMNS: the name is unknown. `user` is what this file calls user_id. */
 static UserColumn
-find_column(const char *name)
+find_column(const char *name, const char *user)
 {
 	g_autofree char *plain = g_strdelimit(g_strstrip(g_ascii_strdown(name, -1)), " -", '_');
 	UserColumn       column = COLUMN_USER;
 
+	if (g_str_equal(plain, user))
+		return COLUMN_USER;
 	while (column < N_COLUMNS && !g_str_equal(plain, column_names[column]))
 		column++;
 	return column;
@@ -77,6 +82,7 @@ typedef struct {
 typedef struct {
 	char      *text;
 	bool       was_padded; /* with spaces, and without quotes */
+	bool       was_quoted;
 	UserColumn column;     /* in the header */
 } Cell;
 
@@ -116,6 +122,7 @@ read_cells(Csv *csv)
 		if (csv->at[n_spaces] == '"') {
 			csv->at += n_spaces;
 			cell.text = read_quoted(csv);
+			cell.was_quoted = true;
 			csv->at += strspn(csv->at, " ");
 		} else {
 			cell.text = g_strstrip(g_strndup(csv->at, size));
@@ -132,7 +139,7 @@ read_cells(Csv *csv)
 }
 
 static GArray *
-try_header(const char *line, char separator)
+try_header(const char *line, char separator, const char *user)
 {
 	g_autoptr(GArray) cells = read_cells(&(Csv){line, 0, separator});
 	bool has_user = false;
@@ -140,7 +147,7 @@ try_header(const char *line, char separator)
 	for (guint i = 0; cells != NULL && i < cells->len; i++) {
 		Cell *cell = &g_array_index(cells, Cell, i);
 
-		cell->column = find_column(cell->text);
+		cell->column = find_column(cell->text, user);
 		has_user |= cell->column == COLUMN_USER;
 	}
 	return has_user ? g_steal_pointer(&cells) : NULL;
@@ -148,7 +155,7 @@ try_header(const char *line, char separator)
 
 /* Reads up to the end of the header. NULL: there is none. */
 static GArray *
-find_header(Csv *csv)
+find_header(Csv *csv, const char *user)
 {
 	GArray *header = NULL;
 
@@ -157,7 +164,7 @@ find_header(Csv *csv)
 
 		for (const char *one = SEPARATORS; header == NULL && *one != '\0'; one++) {
 			csv->separator = *one;
-			header = try_header(line, *one);
+			header = try_header(line, *one, user);
 		}
 		csv->at += strlen(line);
 		csv->at += *csv->at == '\n';
@@ -206,6 +213,16 @@ find_cell_fault(const Cell *cell, UserColumn column)
 	return NULL;
 }
 
+/* How the clients of SQL databases write that there is no value. */
+static bool
+is_null(const Cell *cell, UserColumn column)
+{
+	if (column == COLUMN_USER || (column == COLUMN_PASSWORD && cell->was_quoted))
+		return false;
+	return g_str_equal(cell->text, "\\N") || g_ascii_strcasecmp(cell->text, "NULL") == 0 ||
+	       g_ascii_strcasecmp(cell->text, "(NULL)") == 0;
+}
+
 static bool
 fill_row(UserTable *table, UserRow *row, const GArray *header, const GArray *cells)
 {
@@ -227,7 +244,8 @@ fill_row(UserTable *table, UserRow *row, const GArray *header, const GArray *cel
 		if (fault != NULL)
 			return user_table_fail(table, row->place, "%s %s",
 			                       column_names[name->column], fault);
-		row->cells[name->column] = has_text ? g_strdup(cell->text) : NULL;
+		if (has_text && !is_null(cell, name->column))
+			row->cells[name->column] = g_strdup(cell->text);
 	}
 	return true;
 }
@@ -250,13 +268,18 @@ is_filler(const GArray *header, const GArray *cells)
 static bool
 read_csv(UserTable *table, const char *text)
 {
-	Csv csv = {.at = text, .line = 1};
-	g_autoptr(GArray) header = find_header(&csv);
+	Csv csv;
+	g_autoptr(GArray) header = NULL;
 
+	for (size_t i = 0; header == NULL && i < G_N_ELEMENTS(user_names); i++) {
+		csv = (Csv){.at = text, .line = 1};
+		header = find_header(&csv, user_names[i]);
+	}
 	if (header == NULL)
-		return user_table_fail(table, 1,
-		                       "the file needs a header such as "
-		                       "user_id,password_hash,salt,is_superuser");
+		return user_table_fail(
+			table, 1,
+			"the file needs a header such as "
+			"user_id,password_hash,salt,is_superuser; " USER_TABLE_ADVICE);
 	if (!check_header(table, header, csv.line - 1))
 		return false;
 	while (*csv.at != '\0') {
@@ -275,6 +298,27 @@ read_csv(UserTable *table, const char *text)
 
 /* ---- JSON ---- */
 
+static const char *
+find_user_name(JsonObject *entry)
+{
+	g_autoptr(GList) members = json_object_get_members(entry);
+
+	for (size_t i = 0; i < G_N_ELEMENTS(user_names); i++)
+		for (const GList *member = members; member != NULL; member = member->next)
+			if (find_column(member->data, user_names[i]) == COLUMN_USER)
+				return user_names[i];
+	return user_names[0];
+}
+
+static void
+note_omitted(UserTable *table, const char *what)
+{
+	if (!g_ptr_array_find_with_equal_func(table->omitted, what, g_str_equal, NULL))
+		g_ptr_array_add(table->omitted, (char *) what);
+}
+
+#define CLIENT_LOGINS "logins by client identifier"
+
 static bool
 fill_entry(UserTable *table, UserRow *row, JsonNode *entry)
 {
@@ -284,12 +328,20 @@ fill_entry(UserTable *table, UserRow *row, JsonNode *entry)
 
 	if (!JSON_NODE_HOLDS_OBJECT(entry))
 		return user_table_fail(table, row->place, "it is not an object");
+
+	const char *user = find_user_name(json_node_get_object(entry));
+
 	json_object_iter_init(&iter, json_node_get_object(entry));
 	while (json_object_iter_next(&iter, &name, &value)) {
-		UserColumn column = find_column(name);
+		UserColumn column = find_column(name, user);
 		bool       is_text = json_node_get_value_type(value) == G_TYPE_STRING;
 
-		if (column == N_COLUMNS)
+		if (is_text && g_str_equal(user, "login") && g_str_equal(name, "type") &&
+		    !g_str_equal(json_node_get_string(value), "username")) {
+			note_omitted(table, CLIENT_LOGINS);
+			return false;
+		}
+		if (column == N_COLUMNS && !table->is_export)
 			note_ignored(table, name);
 		if (column == N_COLUMNS || JSON_NODE_HOLDS_NULL(value))
 			continue;
@@ -304,6 +356,50 @@ fill_entry(UserTable *table, UserRow *row, JsonNode *entry)
 		else if (*json_node_get_string(value) != '\0')
 			row->cells[column] = json_node_dup_string(value);
 	}
+	return true;
+}
+
+static guint
+count_entries(JsonNode *list)
+{
+	return list != NULL && JSON_NODE_HOLDS_ARRAY(list)
+	               ? json_array_get_length(json_node_get_array(list))
+	               : 0;
+}
+
+static void
+read_entries(UserTable *table, JsonNode *list, unsigned n_before)
+{
+	table->is_json = true;
+	for (guint i = 0; i < count_entries(list); i++) {
+		UserRow   row = {.place = n_before + i + 1};
+		JsonNode *entry = json_array_get_element(json_node_get_array(list), i);
+
+		end_row(table, &row, fill_entry(table, &row, entry));
+	}
+}
+
+/* Its member "users" has the accounts of the dashboard, which must not become those of MQTT. */
+static bool
+read_export(UserTable *table, JsonObject *export)
+{
+	static const char *const others[][2] = {{"auth_clientid", CLIENT_LOGINS},
+	                                        {"acl_mnesia", "ACL rules"},
+	                                        {"blacklist", "bans"}};
+
+	JsonNode *users = json_object_get_member(export, "auth_mnesia");
+	JsonNode *older = json_object_get_member(export, "auth_username"); /* before 4.3 */
+
+	if (users == NULL && older == NULL)
+		return user_table_fail(table, 1,
+		                       "this is neither an array of users nor an export of EMQX 4, "
+		                       "and EMQX's REST API lists no hashes; " USER_TABLE_ADVICE);
+	table->is_export = true;
+	read_entries(table, users, 0);
+	read_entries(table, older, count_entries(users));
+	for (size_t i = 0; i < G_N_ELEMENTS(others); i++)
+		if (count_entries(json_object_get_member(export, others[i][0])) > 0)
+			note_omitted(table, others[i][1]);
 	return true;
 }
 
@@ -322,18 +418,13 @@ read_json(UserTable *table, const char *text)
 
 	JsonNode *users = json_object_get_member(object, "users");
 
-	if (json_object_get_size(object) != 1 || !JSON_NODE_HOLDS_ARRAY(users) ||
-	    json_repeats_a_name(wrapped))
+	if (json_object_get_size(object) != 1 || json_repeats_a_name(wrapped))
 		return user_table_fail(table, 1,
 		                       "the JSON must be an array of users, each of which has "
 		                       "user_id and its other members once");
-	table->is_json = true;
-	for (guint i = 0; i < json_array_get_length(json_node_get_array(users)); i++) {
-		UserRow   row = {.place = i + 1};
-		JsonNode *entry = json_array_get_element(json_node_get_array(users), i);
-
-		end_row(table, &row, fill_entry(table, &row, entry));
-	}
+	if (JSON_NODE_HOLDS_OBJECT(users))
+		return read_export(table, json_node_get_object(users));
+	read_entries(table, users, 0);
 	return true;
 }
 
@@ -348,6 +439,7 @@ user_table_read(const char *text)
 	table->rows = g_array_new(FALSE, FALSE, sizeof(UserRow));
 	table->faults = g_ptr_array_new_with_free_func(g_free);
 	table->ignored = g_ptr_array_new_with_free_func(g_free);
+	table->omitted = g_ptr_array_new();
 	g_array_set_clear_func(table->rows, row_clear);
 	if (first == '[' || first == '{')
 		read_json(table, text);
@@ -362,5 +454,6 @@ user_table_free(UserTable *table)
 	g_array_unref(table->rows);
 	g_ptr_array_unref(table->faults);
 	g_ptr_array_unref(table->ignored);
+	g_ptr_array_unref(table->omitted);
 	g_free(table);
 }

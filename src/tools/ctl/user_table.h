@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * user_table.h - reads the rows of a file of users for EMQX: CSV, or an array of JSON objects
+ * user_table.h - reads the rows of a file of users for EMQX: CSV, an array of JSON objects, or
+ * the JSON that "emqx ctl data export" writes in version 4
  *
  * CSV is read as spreadsheets save it. The first line with a column user_id is the header, and tells the
- * separator. Lines above it and empty rows are skipped.
+ * separator. Lines above it and empty rows are skipped. Without user_id, username or login is the name.
  *
  * Fails: with a text for each fault, which begins with its place and quotes no password or hash.
  */
@@ -31,7 +32,11 @@ typedef struct {
 	bool       is_json;
 	GArray    *rows;             /* of UserRow; without those that could not be read */
 	GPtrArray *faults, *ignored; /* texts; the names of some unknown columns */
+	bool       is_export;        /* of EMQX 4, whose passwords are all hashes */
+	GPtrArray *omitted;          /* static texts: the parts of an export that are not read */
 } UserTable;
+
+#define USER_TABLE_ADVICE "\"user import\" in vibemqctl(1) tells how to get a file with the users"
 
 /* `text` has LF at the ends of its lines. */
 UserTable *user_table_read(const char *text);
