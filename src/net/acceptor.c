@@ -3,7 +3,8 @@
 #include "net/acceptor.h"
 
 #include "base/container.h"
-#include "net/stream.h"
+#include "net/stream_priv.h"
+#include "net/tcp.h"
 #include "net/unix_socket.h"
 #include "run/worker.h"
 
@@ -12,7 +13,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
-#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -251,10 +251,10 @@ vmq_stream_get_idle_ms(const VmqStream *stream)
 {
 	struct tcp_info info = {0};
 	socklen_t       size = sizeof(info);
-	int             fd = stream_get_fd(stream), n_unread = 0;
+	int             fd = stream->watch.fd;
 
-	if (vmq_stream_get_unsent(stream) > 0 || ioctl(fd, FIONREAD, &n_unread) != 0 ||
-	    n_unread > 0 || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+	if (vmq_stream_get_unsent(stream) > 0 || tcp_get_unread(fd) > 0 ||
+	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
 		return 0;
 	return MIN(info.tcpi_last_data_recv, info.tcpi_last_data_sent);
 }

@@ -517,12 +517,6 @@ vmq_stream_set_reading(VmqStream *stream, bool reading)
 	look_at_transport(stream);
 }
 
-int
-stream_get_fd(const VmqStream *stream)
-{
-	return stream->watch.fd;
-}
-
 /* ---- creating, moving and closing ---- */
 
 static void

@@ -26,7 +26,6 @@
 
 /* Over a connected, non-blocking TCP socket, which it takes over. */
 VmqStream *stream_new(int fd, const Address *address);
-int        stream_get_fd(const VmqStream *stream);
 
 /*
  * Puts a transport above the present one. Bytes come and go when its handshake is over, and then
