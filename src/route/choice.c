@@ -5,50 +5,68 @@
 /* For keys, a node with more members counts as one with so many. */
 #define MOST_WEIGHT 256
 
-static Seat *
-find_seat(Choice *choice, const Match *member)
-{
-	choice->n_steps++;
-	return choice_find_seat(choice->seats, member->addr,
-	                        member->flags & VMQ_GRANT_RELAY ? choice->group : 0);
-}
+#define SCORES_PER_STEP 16
 
 static bool
-try_member(Choice *choice, const Match *member, SeatNeed need)
+try_member(Choice *choice, PoolMember *member, SeatNeed need)
 {
-	Seat *seat = find_seat(choice, member);
+	choice->n_steps++;
+	choice->chosen = member->grant;
+	if (member->seat == NULL)
+		return true;
+	while (pool_count_room(member, need) > 0)
+		if (!choice->takes_place ||
+		    seat_take(member->seat, pool_adapt_need(member, need), choice->job->bytes))
+			return true;
+	return false;
+}
 
-	if (member->qos == 0) /* it has no window */
-		need = MAX(need, NEED_BYTES);
-	choice->chosen = *member;
-	return seat == NULL || (choice->takes_place ? seat_take(seat, need, choice->job->bytes)
-	                                            : seat_left(seat, need) > 0);
+static Seat *
+find_seat(Choice *choice, const Match *node)
+{
+	choice->n_steps++;
+	return choice_find_seat(choice->seats, node->addr, choice->group);
 }
 
 static bool
 try_node(Choice *choice, const Match *node, SeatNeed need)
 {
-	if (members_count_on(node, true) == 0 || !try_member(choice, node, need))
+	if (members_count_on(node, true) == 0)
 		return false;
+
+	Seat *seat = find_seat(choice, node);
+
+	choice->chosen = *node;
 	choice->chosen.id = choice->chosen.n_ids = 0;
-	return true;
+	return seat == NULL || (choice->takes_place ? seat_take(seat, need, choice->job->bytes)
+	                                            : seat_left(seat, need) > 0);
 }
 
 /* ---- in turn ---- */
 
 static bool
-try_here(Choice *choice, SeatNeed need)
+try_range(Choice *choice, SeatNeed need, uint32_t first, uint32_t end)
 {
-	const GrantList *list = &choice->members->connected;
-	unsigned         turn = choice->members->next;
+	const Pool *pool = choice->pool;
 
-	for (uint32_t i = 0; choice->here && i < list->n; i++) {
-		if (try_member(choice, grants_at(list, (turn + i) % list->n), need)) {
-			choice->members->next += i + 1;
+	for (uint32_t i = first; i < end && (i = pool_next(pool, need, i)) < end; i++) {
+		if (try_member(choice, pool->members[i], need)) {
+			atomic_store_explicit(&choice->members->next, i + 1, memory_order_relaxed);
 			return true;
 		}
 	}
 	return false;
+}
+
+static bool
+try_here(Choice *choice, SeatNeed need)
+{
+	if (!choice->here)
+		return false;
+
+	uint32_t turn = choice->members->next % choice->pool->n;
+
+	return try_range(choice, need, turn, choice->pool->n) || try_range(choice, need, 0, turn);
 }
 
 /* Each node has as many turns as members. `n_here` are those of this node. */
@@ -119,20 +137,40 @@ score(uint32_t key, uint32_t name, uint32_t weight)
 
 /* NULL: none has a higher score than `best`. */
 static const Match *
-find_owner(Choice *choice, const GrantList *list, uint32_t key, uint64_t best)
+find_owning_node(Choice *choice, uint32_t key, uint64_t best)
 {
-	const Match *owner = NULL;
+	const GrantList *nodes = &choice->members->nodes;
+	const Match     *owner = NULL;
 
-	for (uint32_t i = 0; i < list->n; i++) {
-		const Match *member = grants_at(list, i);
-		const Seat  *seat = find_seat(choice, member);
-		uint32_t     weight =
-                        list == &choice->members->nodes ? members_count_on(member, true) : 1;
-		uint64_t own = score(key, seat != NULL ? seat->name : member->addr.slot, weight);
+	for (uint32_t i = 0; i < nodes->n; i++) {
+		const Match *node = grants_at(nodes, i);
+		const Seat  *seat = find_seat(choice, node);
+		uint64_t     own = score(key, seat != NULL ? seat->name : node->addr.slot,
+		                         members_count_on(node, true));
 
 		if (own > best) {
 			best = own;
-			owner = member;
+			owner = node;
+		}
+	}
+	return owner;
+}
+
+/* NULL: there is none. */
+static PoolMember *
+find_owner_here(Choice *choice, uint32_t key)
+{
+	const Pool *pool = choice->pool;
+	PoolMember *owner = NULL;
+	uint64_t    best = 0;
+
+	choice->n_steps += pool->n / SCORES_PER_STEP;
+	for (uint32_t i = 0; choice->here && i < pool->n; i++) {
+		uint64_t own = score(key, pool->members[i]->name, 1);
+
+		if (own > best) {
+			best = own;
+			owner = pool->members[i];
 		}
 	}
 	return owner;
@@ -145,21 +183,21 @@ find_owner(Choice *choice, const GrantList *list, uint32_t key, uint64_t best)
 static bool
 try_owner(Choice *choice, uint32_t key)
 {
-	const Members *members = choice->members;
-	Choice         any = *choice;
-	const Match   *node = NULL;
+	Choice       any = *choice;
+	const Match *node = NULL;
 
 	any.takes_place = false;
 	if (choice->takes_place && !try_here(&any, NEED_FREE) && !try_nodes(&any, NEED_FREE, 0))
 		return false;
-	if (choice->elsewhere)
-		node = find_owner(
-			choice, &members->nodes, key,
-			score(key, choice->own_name, choice->here * members->connected.n));
+
+	PoolMember *member = find_owner_here(choice, key);
+
+	if (choice->elsewhere && choice->members->nodes.n > 0)
+		node = find_owning_node(
+			choice, key, score(key, choice->own_name, member != NULL ? choice->pool->n : 0));
 	if (node != NULL)
 		return try_node(choice, node, choice->takes_place ? NEED_BYTES : NEED_NOTHING);
-	return choice->here &&
-	       try_member(choice, find_owner(choice, &members->connected, key, 0), NEED_NOTHING);
+	return member != NULL && try_member(choice, member, NEED_NOTHING);
 }
 
 bool

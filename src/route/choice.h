@@ -8,10 +8,11 @@
 
 #include "route/job.h"
 #include "route/members.h"
-#include "route/seat.h"
+#include "route/pool.h"
 
 typedef struct {
 	Members      *members;
+	Pool         *pool;
 	GHashTable   *seats; /* a set of Seat */
 	uint32_t      group, own_name;
 	GroupStrategy strategy;

@@ -2,6 +2,7 @@
 /* dispatch.c - a shared group is a work queue */
 #include "route/dispatch.h"
 
+#include "base/container.h"
 #include "route/choice.h"
 #include "route/router_priv.h"
 #include "run/worker.h"
@@ -23,39 +24,40 @@ unlock(Router *router)
 
 /* ---- waking those who wait for room ---- */
 
+/* A look at a seat on the worker of a group, after that group has had its turn. */
+typedef struct {
+	Router  *router;
+	SeatKey  seat;
+	unsigned worker;
+} Recheck;
+
 typedef struct {
 	void (*func)(const char *group);
-	char *group;
+	char   *group; /* NULL: this is a recheck */
+	Recheck recheck;
 } Call;
 
-/* Of the groups that wait for one member, the one that has waited longest is woken so much earlier. */
-#define HEAD_START_MS 1
+static void on_recheck(void *data);
 
 static _Thread_local struct {
 	TurnTask task;
-	Timer    timer;
-	GArray  *for_task, *for_timer; /* of Call; NULL: none */
+	GArray  *calls; /* NULL: none */
 } later;
-
-static void
-make_calls(GArray **calls)
-{
-	g_autoptr(GArray) all = g_steal_pointer(calls);
-
-	for (guint i = 0; i < all->len; i++)
-		g_array_index(all, Call, i).func(g_array_index(all, Call, i).group);
-}
 
 static void
 on_turn_end(G_GNUC_UNUSED TurnTask *task)
 {
-	make_calls(&later.for_task);
-}
+	g_autoptr(GArray) all = g_steal_pointer(&later.calls);
 
-static void
-on_timer(G_GNUC_UNUSED Timer *timer)
-{
-	make_calls(&later.for_timer);
+	for (guint i = 0; i < all->len; i++) {
+		const Call *call = &g_array_index(all, Call, i);
+
+		if (call->group != NULL)
+			call->func(call->group);
+		else
+			vmq_invoke(call->recheck.worker, on_recheck,
+			           g_memdup2(&call->recheck, sizeof(Recheck)), g_free);
+	}
 }
 
 static void
@@ -65,32 +67,29 @@ call_clear(void *call)
 }
 
 static void
-call_later(GArray **calls, void (*func)(const char *group), const Group *group)
+add_call(Call call)
 {
-	Call call = {func, g_strdup(group->text)};
-
-	if (*calls == NULL) {
-		*calls = g_array_new(FALSE, FALSE, sizeof(Call));
-		g_array_set_clear_func(*calls, call_clear);
+	if (later.calls == NULL) {
+		later.calls = g_array_new(FALSE, FALSE, sizeof(Call));
+		g_array_set_clear_func(later.calls, call_clear);
 		later.task.run = on_turn_end;
-		later.timer.func = on_timer;
-		if (calls == &later.for_task)
-			worker_at_turn_end(worker_here(), TURN_POST, &later.task);
-		else
-			worker_set_timer(worker_here(), &later.timer, vmq_now_ms() + HEAD_START_MS);
+		worker_at_turn_end(worker_here(), TURN_POST, &later.task);
 	}
-	g_array_append_val(*calls, call);
+	g_array_append_val(later.calls, call);
+}
+
+static void
+call_later(void (*func)(const char *group), const Group *group)
+{
+	add_call((Call){.func = func, .group = g_strdup(group->text)});
 }
 
 void
 dispatch_stop_worker(void)
 {
-	if (later.for_task != NULL)
+	if (later.calls != NULL)
 		worker_cancel(worker_here(), &later.task);
-	if (later.for_timer != NULL)
-		worker_stop_timer(worker_here(), &later.timer);
-	g_clear_pointer(&later.for_task, g_array_unref);
-	g_clear_pointer(&later.for_timer, g_array_unref);
+	g_clear_pointer(&later.calls, g_array_unref);
 }
 
 static bool
@@ -103,54 +102,59 @@ static void
 wake_keeper(const Router *router, Group *group)
 {
 	if (take_flag(&group->is_blocked))
-		call_later(&later.for_task, router->ops->wake_keeper, group);
+		call_later(router->ops->wake_keeper, group);
 }
 
 static void
 tell_room(const Router *router, Group *group)
 {
 	if (take_flag(&group->is_watched))
-		call_later(&later.for_task, router->ops->tell_room, group);
+		call_later(router->ops->tell_room, group);
 }
 
+static bool
+has_awaited_room(Seat *seat)
+{
+	return seat_has_awaited(seat, NEED_IDLE) || seat_has_awaited(seat, NEED_FREE) ||
+	       seat_has_awaited(seat, NEED_BYTES);
+}
+
+/*
+ * With a lock. Wakes the group that has waited longest for the member. The next one follows only if that
+ * leaves room.
+ */
 static void
 wake_groups(Router *router, Seat *seat)
 {
-	GHashTableIter iter;
-	gpointer       group;
-	bool           has_news = false;
-	Group         *first = NULL;
+	Group *woken = NULL;
 
-	for (SeatNeed need = NEED_IDLE; need < NEED_NOTHING; need++)
-		if (seat->is_awaited[need] && seat_left_after(seat, need, seat->n_coming) > 0)
-			has_news |= take_flag(&seat->is_awaited[need]);
-	if (!has_news)
+	if (seat->is_rechecked || !has_awaited_room(seat))
 		return;
-	if (seat->key.group != 0) { /* the caller has a lock */
+	for (Pool *pool; woken == NULL && (pool = pool_unpark(seat)) != NULL; router_n_steps++) {
+		Group *group = container_of(pool, Group, pool);
+
+		woken = group->is_blocked || group->is_watched ? group : NULL;
+		wake_keeper(router, group);
+		tell_room(router, group);
+	}
+	if (seat->key.group != 0) /* another node's, for which only that group can wait */
 		wake_keeper(router,
 		            g_hash_table_lookup(router->groups, GUINT_TO_POINTER(seat->key.group)));
-		return;
-	}
-	router_n_steps += g_hash_table_size(seat->groups);
-	g_hash_table_iter_init(&iter, seat->groups);
-	while (g_hash_table_iter_next(&iter, &group, NULL)) {
-		tell_room(router, group);
-		if (!take_flag(&((Group *) group)->is_blocked))
-			continue;
-		if (first == NULL) {
-			first = group;
-			continue;
-		}
+	if (woken != NULL && has_awaited_room(seat) && !atomic_exchange(&seat->is_rechecked, true))
+		add_call((Call){.recheck = {router, seat->key, router->ops->find_worker(woken->text)}});
+}
 
-		bool is_longer = ((Group *) group)->woken_at < first->woken_at;
+static void
+on_recheck(void *data)
+{
+	g_autofree Recheck *recheck = data;
 
-		call_later(&later.for_timer, router->ops->wake_keeper, is_longer ? first : group);
-		first = is_longer ? group : first;
-	}
-	if (first != NULL) {
-		first->woken_at = ++router->n_woken;
-		call_later(&later.for_task, router->ops->wake_keeper, first);
-	}
+	brlock_read(recheck->router->lock, vmq_worker_here());
+	Seat *seat = g_hash_table_lookup(recheck->router->seats, &recheck->seat);
+
+	if (seat != NULL && take_flag(&seat->is_rechecked))
+		wake_groups(recheck->router, seat);
+	unlock(recheck->router);
 }
 
 /* ---- seats ---- */
@@ -171,17 +175,10 @@ is_same_seat(gconstpointer a, gconstpointer b)
 	return one->sink == other->sink && one->group == other->group;
 }
 
-static void
-seat_free(void *seat)
-{
-	g_clear_pointer(&((Seat *) seat)->groups, g_hash_table_unref);
-	g_free(seat);
-}
-
 GHashTable *
-dispatch_new_seats(void)
+dispatch_new_set(void)
 {
-	return g_hash_table_new_full(hash_seat, is_same_seat, seat_free, NULL);
+	return g_hash_table_new_full(hash_seat, is_same_seat, g_free, NULL);
 }
 
 static Seat *
@@ -191,7 +188,7 @@ add_seat(Router *router, VmqAddr sink, uint32_t group, const char *name)
 
 	seat->key = (SeatKey){match_key(sink), group};
 	seat->name = choice_hash(vmq_bytes(name));
-	seat->groups = group == 0 ? g_hash_table_new(NULL, NULL) : NULL;
+	seat->lock = (Lock) LOCK_INIT;
 	g_hash_table_add(router->seats, seat);
 	return seat;
 }
@@ -209,26 +206,35 @@ dispatch_open_seat(Router *router, VmqAddr session, const char *name)
 void
 dispatch_close_seat(Router *router, Seat *seat)
 {
-	g_assert(g_hash_table_size(seat->groups) == 0);
 	brlock_write(router->lock);
 	g_hash_table_remove(router->seats, seat);
 	brlock_write_done(router->lock);
 }
 
-void
-dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room)
+/* Returns whether that is more than before. */
+static bool
+set_room(Seat *seat, VmqGroupRoom room)
 {
 	bool is_more = room.n_idle > seat->n_idle || room.n_free > seat->n_free ||
 	               room.bytes > seat->bytes;
 
 	atomic_store_explicit(&seat->n_idle, room.n_idle, memory_order_release);
 	atomic_store_explicit(&seat->n_free, room.n_free, memory_order_release);
-	if (!is_more) {
+	if (is_more) /* before `is_awaited` is read */
+		seat->bytes = room.bytes;
+	else
 		atomic_store_explicit(&seat->bytes, room.bytes, memory_order_release);
+	return is_more;
+}
+
+void
+dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room)
+{
+	if (!set_room(seat, room) || !has_awaited_room(seat))
 		return;
-	}
-	seat->bytes = room.bytes;
+	brlock_read(router->lock, vmq_worker_here());
 	wake_groups(router, seat);
+	unlock(router);
 }
 
 void
@@ -238,8 +244,8 @@ dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom 
 	                     ? choice_find_seat(router->seats, sink, number)
 	                     : NULL;
 
-	if (seat != NULL)
-		dispatch_offer(router, seat, room);
+	if (seat != NULL && set_room(seat, room))
+		wake_groups(router, seat);
 	unlock(router);
 }
 
@@ -250,18 +256,35 @@ count_members(const Members *members)
 	       members_count_elsewhere(members, true) + members_count_elsewhere(members, false);
 }
 
+static void
+update_pool(Router *router, Group *group, VmqAddr sink)
+{
+	SeatKey      key = {match_key(sink), group->number};
+	PoolMember  *member = g_hash_table_lookup(router->pool_members, &key);
+	const Match *grant = grants_find(&group->members.connected, sink);
+	Seat        *seat = choice_find_seat(router->seats, sink, 0);
+
+	if (member != NULL) {
+		pool_remove(member);
+		g_hash_table_remove(router->pool_members, member);
+	}
+	if (grant == NULL)
+		return;
+	member = g_new(PoolMember, 1);
+	*member = (PoolMember){key, .seat = seat, .grant = *grant,
+	                       .name = seat != NULL ? seat->name : sink.slot};
+	pool_add(&group->pool, member);
+	g_hash_table_add(router->pool_members, member);
+}
+
 void
 dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node)
 {
-	Seat    *seat = choice_find_seat(router->seats, sink, 0);
 	bool     is_member = grants_find(members_find(&group->members, sink), sink) != NULL;
 	uint64_t n = count_members(&group->members);
 
-	if (seat != NULL && is_member)
-		g_hash_table_add(seat->groups, group);
-	else if (seat != NULL)
-		g_hash_table_remove(seat->groups, group);
-	else if (!is_member)
+	update_pool(router, group, sink);
+	if (!is_member)
 		g_hash_table_remove(router->seats, &(SeatKey){match_key(sink), group->number});
 	else if (node != NULL && choice_find_seat(router->seats, sink, group->number) == NULL)
 		add_seat(router, sink, group->number, node);
@@ -276,10 +299,12 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 static bool
 has_member_that_queues(const Members *members)
 {
+	if (members->connected.n > 0 || members_find_lasting_keeper(members) != NULL)
+		return true;
 	for (uint32_t i = 0; i < members->disconnected.n; i++, router_n_steps++)
 		if (grants_at(&members->disconnected, i)->qos > 0)
 			return true;
-	return members->connected.n > 0 || members_find_lasting_keeper(members) != NULL;
+	return false;
 }
 
 /*
@@ -385,6 +410,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 			continue;
 
 		Choice choice = {.members = &group->members,
+		                 .pool = &group->pool,
 		                 .seats = router->seats,
 		                 .group = group->number,
 		                 .job = job,
@@ -424,7 +450,7 @@ dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way
 		tell_room(router, group);
 	if (group != NULL && members_are_none(&group->members) &&
 	    group->n_waiting + group->n_older == 0)
-		call_later(&later.for_task, router->ops->prune, group);
+		call_later(router->ops->prune, group);
 	unlock(router);
 }
 
@@ -475,13 +501,11 @@ dispatch_take_census(Router *router, uint32_t number)
 #define UNLIMITED 1024
 
 static uint32_t
-count_room(const Router *router, const Match *member, SeatNeed need)
+count_room(PoolMember *member, SeatNeed need)
 {
-	Seat *seat = choice_find_seat(router->seats, member->addr, 0);
-
-	if (seat == NULL)
+	if (member->seat == NULL)
 		return UNLIMITED;
-	return member->qos == 0 ? seat_left(seat, NEED_BYTES) * UNLIMITED : seat_left(seat, need);
+	return pool_count_room(member, need) * (member->grant.qos == 0 ? UNLIMITED : 1);
 }
 
 VmqGroupLoad
@@ -491,15 +515,16 @@ dispatch_get_load(Router *router, uint32_t number)
 	VmqGroupLoad load = {0};
 
 	if (group != NULL) {
-		const GrantList *list = &group->members.connected;
+		const Pool *pool = &group->pool;
 
 		group->is_watched = true;
 		load.n_waiting = group->n_waiting;
 		load.n_taken = group->n_taken;
-		for (uint32_t i = 0;
-		     !router->is_closing && i < list->n && load.n_idle < 4 * UNLIMITED; i++) {
-			load.n_idle += count_room(router, grants_at(list, i), NEED_IDLE);
-			load.n_free += count_room(router, grants_at(list, i), NEED_FREE);
+		for (uint32_t i = pool_next(pool, NEED_FREE, 0);
+		     !router->is_closing && i < pool->n && load.n_idle < 4 * UNLIMITED;
+		     i = pool_next(pool, NEED_FREE, i + 1)) {
+			load.n_idle += count_room(pool->members[i], NEED_IDLE);
+			load.n_free += count_room(pool->members[i], NEED_FREE);
 		}
 	}
 	unlock(router);

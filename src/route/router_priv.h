@@ -4,6 +4,7 @@
 
 #include "route/members.h"
 #include "route/pasts.h"
+#include "route/pool.h"
 #include "route/router.h"
 #include "route/tree.h"
 #include "run/brlock.h"
@@ -26,12 +27,12 @@ struct Group {
 	Members      members;
 
 	/* For dispatch.c. */
+	Pool             pool;
 	VmqAddr          keeper;
 	uint32_t         most_members;
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */
 	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
-	_Atomic uint64_t woken_at;  /* Router.n_woken when it last had a head start */
 	atomic_bool      is_blocked, is_watched; /* the keeper, or a plugin, waits for room */
 
 	char         text[]; /* "$share/<name>/<filter>" */
@@ -65,8 +66,8 @@ struct Router {
 	atomic_bool keeps_members;  /* see router_keep_members() */
 
 	GHashTable        *seats; /* a set of Seat */
+	GHashTable        *pool_members; /* a set of PoolMember */
 	const struct DispatchOps *ops;
-	_Atomic uint64_t   n_woken;
 
 	_Atomic uint32_t generation;
 	_Atomic uint32_t last_group; /* the number that was used last */
@@ -74,7 +75,7 @@ struct Router {
 
 extern _Thread_local uint64_t router_n_steps; /* see router_steps() */
 
-GHashTable *dispatch_new_seats(void);
+GHashTable *dispatch_new_set(void); /* it owns structs that begin with a SeatKey */
 
 /* With the write lock: the sink has joined, changed or left. `node` is that of router_set_node(). */
 void dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node);

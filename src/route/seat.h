@@ -11,6 +11,8 @@
  */
 #pragma once
 
+#include "run/lock.h"
+
 #include <vibemq/group.h>
 
 #include <stdatomic.h>
@@ -34,7 +36,9 @@ typedef struct {
 	_Atomic uint32_t n_idle, n_free, bytes;
 	_Atomic uint32_t n_coming, bytes_coming;
 	atomic_bool      is_awaited[NEED_NOTHING]; /* somebody has found no such room */
-	GHashTable      *groups; /* a set of the router's; only the member's worker changes it */
+	atomic_bool      is_rechecked;             /* see wake_groups() in dispatch.c */
+	Lock             lock;
+	GQueue           parked[NEED_NOTHING]; /* of a session: see pool.h */
 } Seat;
 
 static inline uint32_t
@@ -65,6 +69,13 @@ seat_left(Seat *seat, SeatNeed need)
 		return n;
 	seat->is_awaited[need] = true;
 	return seat_left_after(seat, need, seat->n_coming);
+}
+
+/* Whether it has room now for which somebody waits. */
+static inline bool
+seat_has_awaited(Seat *seat, SeatNeed need)
+{
+	return seat->is_awaited[need] && seat_left_after(seat, need, seat->n_coming) > 0;
 }
 
 static inline bool

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock.h - a lock for a static table that is seldom used
+ * lock.h - a lock for data that two threads seldom want at once
  *
  * Threads: any. Do not call a hook, a sink or a mailbox while holding the lock. It is not recursive.
  */

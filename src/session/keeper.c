@@ -471,6 +471,8 @@ on_news(void *data)
 	if (news->kind != NEWS_ROOM)
 		session->expiry_s = lasts ? LASTING_S : PASSING_S;
 	keeper_update(session);
+	if (news->kind == NEWS_ROOM && !are_restoring) /* before the next group is woken */
+		keeper_give(session);
 	if (news->kind == NEWS_LEFT &&
 	    !dispatch_take_census(core.router, session->rare->keeper->group).has_members)
 		bequeath(session->rare->keeper, &news->member);

@@ -6,6 +6,7 @@
 #include "core/retained.h"
 #include "core/sys.h"
 #include "mqtt/packet.h"
+#include "session/session.h"
 
 static const Login login = {.client_id = "client"}, other_login = {.client_id = "other"};
 
@@ -282,6 +283,58 @@ acknowledge_qos2(unsigned n)
 	client_close(&other);
 }
 
+/* Groups get queues, and each member takes one message at a time. */
+static void
+start_pools(void)
+{
+	Limits limits = *core_limits();
+
+	limits.max_inflight = 1;
+	core_set_limits(&limits);
+	sessions_start_groups();
+}
+
+static void
+work_off(Client *worker, unsigned n)
+{
+	cost_start();
+	for (unsigned i = 1; i <= n; i++) {
+		client_wait_for(worker, i);
+		acknowledge(worker, 1, MQTT_PUBACK);
+	}
+	cost_stop();
+	client_close(worker);
+}
+
+static void
+acknowledge_in_groups(unsigned n)
+{
+	Client worker;
+
+	start_pools();
+	client_login(&worker, &login);
+	subscribe(&worker, cost_names("$share/group/a", n, ""), 1, 0);
+	publish(&worker, cost_names("a", n, ""), 1);
+	work_off(&worker, n);
+}
+
+static void
+acknowledge_beside_busy(unsigned n)
+{
+	g_autoptr(GPtrArray) ids = cost_names("member", n, "");
+	g_autofree Client *members = g_new(Client, n);
+
+	start_pools();
+	for (unsigned i = 0; i < n; i++) {
+		client_login(&members[i], &(Login){.client_id = ids->pdata[i]});
+		subscribe(&members[i], same("$share/group/a", 1), 1, 0);
+	}
+	publish(&members[0], same("a", 2 * n), 1);
+	work_off(&members[0], n);
+	for (unsigned i = 1; i < n; i++)
+		client_close(&members[i]);
+}
+
 /* The first message is never acknowledged, and the n messages after it are already. */
 static void
 acknowledge_behind_gap(unsigned n)
@@ -438,6 +491,10 @@ const Cost cost_messages[] = {
 	{"publish-disconnected", 500, publish_disconnected,
          "n messages to a shared group with n disconnected members"},
 	{"puback", 1000, acknowledge_qos1, "PUBACK for n messages in flight, the last one first"},
+	{"puback-groups", 100, acknowledge_in_groups,
+         "a member of n shared groups takes one waiting message of each"},
+	{"puback-members", 100, acknowledge_beside_busy,
+         "a member takes n waiting messages, while the n others of its group are busy"},
 	{"puback-gap", 1000, acknowledge_behind_gap,
          "PUBACK for n messages, where n before them are acknowledged, but not the first"},
 	{"pubrec-pubcomp", 1000, acknowledge_qos2,

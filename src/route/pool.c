@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pool.c - the connected members of a shared group on this node, and which of them may have room */
+#include "route/pool.h"
+
+#define WORD_BITS 64
+
+/* A member without free room is not idle either. */
+static void
+mark(Pool *pool, uint32_t index, SeatNeed parked_for)
+{
+	uint64_t bit = UINT64_C(1) << index % WORD_BITS;
+
+	for (SeatNeed need = NEED_IDLE; need <= NEED_FREE; need++)
+		if (parked_for == NEED_NOTHING || parked_for < need)
+			pool->ready[index / WORD_BITS][need] |= bit;
+		else
+			pool->ready[index / WORD_BITS][need] &= ~bit;
+}
+
+static void
+set_parked(PoolMember *member, SeatNeed need)
+{
+	if (member->parked_for != NEED_NOTHING)
+		g_queue_unlink(&member->seat->parked[member->parked_for], &member->link);
+	if (need != NEED_NOTHING)
+		g_queue_push_tail_link(&member->seat->parked[need], &member->link);
+	member->parked_for = need;
+	mark(member->pool, member->index, need);
+}
+
+void
+pool_add(Pool *pool, PoolMember *member)
+{
+	if (pool->n == pool->n_allocated) {
+		pool->n_allocated = MAX(2 * pool->n, 1);
+		pool->members = g_renew(PoolMember *, pool->members, pool->n_allocated);
+		pool->ready = g_realloc_n((void *) pool->ready, pool->n_allocated / WORD_BITS + 1,
+		                          sizeof(*pool->ready));
+	}
+	if (pool->n % WORD_BITS == 0)
+		memset((void *) pool->ready[pool->n / WORD_BITS], 0, sizeof(*pool->ready));
+	member->pool = pool;
+	member->index = pool->n++;
+	member->link.data = member;
+	member->parked_for = NEED_NOTHING;
+	pool->members[member->index] = member;
+	mark(pool, member->index, NEED_NOTHING);
+}
+
+void
+pool_remove(PoolMember *member)
+{
+	Pool       *pool = member->pool;
+	PoolMember *last = pool->members[--pool->n];
+
+	set_parked(member, NEED_NOTHING);
+	last->index = member->index;
+	pool->members[last->index] = last;
+	mark(pool, last->index, last->parked_for);
+	if (pool->n == 0)
+		pool_clear(pool);
+}
+
+void
+pool_clear(Pool *pool)
+{
+	g_free(pool->members);
+	g_free((void *) pool->ready);
+	*pool = (Pool){0};
+}
+
+uint32_t
+pool_next(const Pool *pool, SeatNeed need, uint32_t from)
+{
+	while (need != NEED_NOTHING && from < pool->n) {
+		uint64_t bits = pool->ready[from / WORD_BITS][need] >> from % WORD_BITS;
+
+		if (bits != 0)
+			return MIN(from + (uint32_t) __builtin_ctzll(bits), pool->n);
+		from += WORD_BITS - from % WORD_BITS;
+	}
+	return MIN(from, pool->n);
+}
+
+uint32_t
+pool_count_room(PoolMember *member, SeatNeed need)
+{
+	Seat    *seat = member->seat;
+	uint32_t n;
+
+	need = pool_adapt_need(member, need);
+	n = seat_left_after(seat, need, seat->n_coming);
+	if (n > 0)
+		return n;
+	lock_take(&seat->lock);
+	n = seat_left(seat, need);
+	if (n == 0 && (member->parked_for == NEED_NOTHING || member->parked_for < need))
+		set_parked(member, need);
+	lock_release(&seat->lock);
+	return n;
+}
+
+/* Groups that have found no room at all come before those that have only found the member busy. */
+Pool *
+pool_unpark(Seat *seat)
+{
+	static const SeatNeed needs[] = {NEED_BYTES, NEED_FREE, NEED_IDLE};
+	PoolMember           *member = NULL;
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(needs) && member == NULL; i++) {
+		if (!seat_has_awaited(seat, needs[i]))
+			continue;
+		lock_take(&seat->lock);
+		member = g_queue_peek_head(&seat->parked[needs[i]]);
+		if (member != NULL)
+			set_parked(member, NEED_NOTHING);
+		seat->is_awaited[needs[i]] = seat->parked[needs[i]].length > 0;
+		lock_release(&seat->lock);
+	}
+	return member != NULL ? member->pool : NULL;
+}

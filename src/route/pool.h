@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pool.h - the connected members of a shared group on this node, and which of them may have room
+ *
+ * A member that is found without room is *parked*: its group skips it, and joins the line of groups that wait
+ * at the member's seat. When the member has room again, the groups leave that line one by one. So a job costs
+ * the same however many members are busy, and an acknowledgement however many groups wait.
+ *
+ * Owner:   the group. With all fields 0 it is empty.
+ * Threads: any worker with the router's read lock; pool_add() and pool_remove() need the write lock.
+ */
+#pragma once
+
+#include "route/matches.h"
+#include "route/seat.h"
+
+typedef struct Pool Pool;
+
+typedef struct {
+	SeatKey  key;
+	Pool    *pool;
+	Seat    *seat; /* NULL: it takes everything */
+	Match    grant;
+	uint32_t index; /* in the pool */
+	uint32_t name;  /* for the strategies with a key */
+
+	/* With the lock of the seat. */
+	SeatNeed parked_for; /* NEED_NOTHING: it is not parked */
+	GList    link;
+} PoolMember;
+
+struct Pool {
+	PoolMember **members;
+	uint32_t     n, n_allocated;
+
+	/* One bit for each member that may have such room: [index / 64][NEED_IDLE or NEED_FREE]. */
+	_Atomic uint64_t (*ready)[NEED_FREE + 1];
+};
+
+/* The caller owns the member. Removing one changes the index of the last one. */
+void pool_add(Pool *pool, PoolMember *member);
+void pool_remove(PoolMember *member);
+void pool_clear(Pool *pool);
+
+/* The first index from `from` on whose member may have such room; pool->n if there is none. */
+uint32_t pool_next(const Pool *pool, SeatNeed need, uint32_t from);
+
+/* A member with QoS 0 has no window. */
+static inline SeatNeed
+pool_adapt_need(const PoolMember *member, SeatNeed need)
+{
+	return member->grant.qos == 0 ? MAX(need, NEED_BYTES) : need;
+}
+
+/* As seat_left(), for a member that has a seat. It is parked if the result is 0. */
+uint32_t pool_count_room(PoolMember *member, SeatNeed need);
+
+/* The pool that has waited longest for room which the seat has now. It waits no more. NULL: none. */
+Pool *pool_unpark(Seat *seat);
