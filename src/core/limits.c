@@ -50,13 +50,26 @@ allows(const char *pattern, const char *name)
 	return pattern == NULL || (name != NULL && matches(pattern, vmq_bytes(name)));
 }
 
+/* A client can choose such an identifier, too, but must not get the limits of that queue. */
+static bool
+names_own_queue(const char *pattern)
+{
+	static const char *const beginnings[] = {"$share/", "$share*", "$export/", "$export*"};
+
+	for (unsigned i = 0; pattern != NULL && i < G_N_ELEMENTS(beginnings); i++)
+		if (g_str_has_prefix(pattern, beginnings[i]))
+			return true;
+	return false;
+}
+
 unsigned
-limits_find_rule(const Limits *limits, const char *client_id, const char *username)
+limits_find_rule(const Limits *limits, const char *client_id, const char *username, bool is_client)
 {
 	for (unsigned i = 0; i < limits->n_client_rules; i++) {
 		const ClientRule *rule = &limits->client_rules[i];
 
-		if (allows(rule->user, username) && allows(rule->client_id, client_id))
+		if (allows(rule->user, username) && allows(rule->client_id, client_id) &&
+		    !(is_client && names_own_queue(rule->client_id)))
 			return i + 1;
 	}
 	return 0;

@@ -160,8 +160,12 @@ typedef struct {
 	GroupRule  group_rules[LIMITS_MAX_RULES];
 } Limits;
 
-/* Returns 1 + the index of the first rule that matches, or 0. `username` is NULL if there is none. */
-unsigned limits_find_rule(const Limits *limits, const char *client_id, const char *username);
+/*
+ * Returns 1 + the index of the first rule that matches, or 0. `username` is NULL if there is none.
+ * `is_client` is false for the queue of a group or a plugin.
+ */
+unsigned limits_find_rule(const Limits *limits, const char *client_id, const char *username,
+                          bool is_client);
 
 /* `rule` is a result of limits_find_rule(). */
 static inline const ClientLimits *

@@ -233,6 +233,7 @@ apply(VmqConf *conf, Settings *settings)
 	Limits limits = auto_limits_resolve(settings);
 
 	core_set_limits(&limits);
+	sessions_renew_limits();
 	memory_watch();
 	retained_set_max(core.retained, settings->max_retained_messages);
 	log_set_level(settings->log_level);

@@ -8,10 +8,18 @@
 #define SCORES_PER_STEP 16
 
 static bool
+is_taker(const Choice *choice, const Match *member)
+{
+	return choice->job->n_takers == 0 || roster_admits(choice->roster, choice->job, member);
+}
+
+static bool
 try_member(Choice *choice, PoolMember *member, SeatNeed need)
 {
 	choice->n_steps++;
 	choice->chosen = member->grant;
+	if (!is_taker(choice, &member->grant))
+		return false;
 	if (member->seat == NULL)
 		return true;
 	while (pool_count_room(member, need) > 0)
@@ -31,7 +39,7 @@ find_seat(Choice *choice, const Match *node)
 static bool
 try_node(Choice *choice, const Match *node, SeatNeed need)
 {
-	if (members_count_on(node, true) == 0)
+	if (members_count_on(node, true) == 0 || !is_taker(choice, node))
 		return false;
 
 	Seat *seat = find_seat(choice, node);
@@ -148,7 +156,7 @@ find_owning_node(Choice *choice, uint32_t key, uint64_t best)
 		uint64_t     own = score(key, seat != NULL ? seat->name : node->addr.slot,
 		                         members_count_on(node, true));
 
-		if (own > best) {
+		if (own > best && is_taker(choice, node)) {
 			best = own;
 			owner = node;
 		}
@@ -168,7 +176,7 @@ find_owner_here(Choice *choice, uint32_t key)
 	for (uint32_t i = 0; choice->here && i < pool->n; i++) {
 		uint64_t own = score(key, pool->members[i]->name, 1);
 
-		if (own > best) {
+		if (own > best && is_taker(choice, &pool->members[i]->grant)) {
 			best = own;
 			owner = pool->members[i];
 		}

@@ -9,10 +9,12 @@
 #include "route/job.h"
 #include "route/members.h"
 #include "route/pool.h"
+#include "route/roster.h"
 
 typedef struct {
 	Members      *members;
 	Pool         *pool;
+	const Roster *roster;
 	GHashTable   *seats; /* a set of Seat */
 	uint32_t      group, own_name;
 	GroupStrategy strategy;

@@ -289,7 +289,8 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 	else if (node != NULL && choice_find_seat(router->seats, sink, group->number) == NULL)
 		add_seat(router, sink, group->number, node);
 	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
-	if (n == 0 && !vmq_addr_is_none(group->keeper))
+	roster_update(&group->roster, &group->members, sink);
+	if ((n == 0 || group->roster.version > 0) && !vmq_addr_is_none(group->keeper))
 		group->is_blocked = true;
 	wake_keeper(router, group);
 }
@@ -349,13 +350,14 @@ find_way(const Router *router, Group *group, Choice *choice)
 		group->is_blocked = true; /* first, so that no room goes unnoticed */
 		if (group->n_older > 0 || !choice_make(choice))
 			return WAY_NONE;
-		atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
+		if (job->n_takers == 0) /* else an earlier job may wait for another member */
+			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
 	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->keeper)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->takes_place = true;
-	if (group->n_waiting == 0 && choice_make(choice))
+	if (group->n_waiting == 0 && !group->roster.is_selective && choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))
 		return WAY_NONE;
@@ -411,6 +413,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 
 		Choice choice = {.members = &group->members,
 		                 .pool = &group->pool,
+		                 .roster = &group->roster,
 		                 .seats = router->seats,
 		                 .group = group->number,
 		                 .job = job,
@@ -465,14 +468,55 @@ dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper)
 }
 
 void
-dispatch_count_queued(Router *router, uint32_t number, int32_t n)
+dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped)
 {
 	Group *group = lock_group(router, number);
 
 	group->n_waiting += (uint32_t) n;
-	if (n < 0)
+	if (atomic_exchange(&group->n_skipped, n_skipped) < n_skipped || n < 0)
 		tell_room(router, group);
 	unlock(router);
+}
+
+/* ---- the roster ---- */
+
+static void
+change_roster(Router *router, uint32_t number, VmqAddr sink, const RosterEntry *entry, VmqBytes list)
+{
+	if (entry == NULL && list.size == 0 && dispatch_take_census(router, number).roster_version == 0)
+		return;
+	brlock_write(router->lock);
+	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
+
+	if (group != NULL) {
+		roster_set_session(&group->roster, sink, entry);
+		roster_set_list(&group->roster, sink, list);
+		dispatch_note_change(router, group, sink, NULL);
+	}
+	brlock_write_done(router->lock);
+}
+
+void
+dispatch_describe_member(Router *router, uint32_t number, VmqAddr session, const RosterEntry *entry)
+{
+	change_roster(router, number, session, entry, (VmqBytes){0});
+}
+
+void
+dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list)
+{
+	change_roster(router, number, sink, NULL, list);
+}
+
+GPtrArray *
+dispatch_list_members(Router *router, uint32_t number, bool elsewhere)
+{
+	const Group *group = lock_group(router, number);
+	GPtrArray   *list = group != NULL ? roster_list(&group->roster, &group->members, elsewhere)
+	                                  : g_ptr_array_new();
+
+	unlock(router);
+	return list;
 }
 
 /* ---- questions ---- */
@@ -492,6 +536,8 @@ dispatch_take_census(Router *router, uint32_t number)
 			members->connected.n + members_count_elsewhere(members, true) > 0;
 		census.n_suspended = members->suspended.n;
 		census.most_members = group->most_members;
+		census.has_jobs = group->n_waiting > 0;
+		census.roster_version = group->roster.version;
 	}
 	unlock(router);
 	return census;
@@ -518,7 +564,7 @@ dispatch_get_load(Router *router, uint32_t number)
 		const Pool *pool = &group->pool;
 
 		group->is_watched = true;
-		load.n_waiting = group->n_waiting;
+		load.n_waiting = seat_less(group->n_waiting, group->n_skipped);
 		load.n_taken = group->n_taken;
 		for (uint32_t i = pool_next(pool, NEED_FREE, 0);
 		     !router->is_closing && i < pool->n && load.n_idle < 4 * UNLIMITED;

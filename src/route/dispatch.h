@@ -10,6 +10,7 @@
  *
  * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
  * a job is in the queue or on its way from or to it. The keeper in turn waits for older jobs to arrive.
+ * It is also closed while a connected member may not read everything: only the keeper can ask about rights.
  *
  * A `number` is that of a group: see router_find_group().
  *
@@ -18,6 +19,7 @@
 #pragma once
 
 #include "route/job.h"
+#include "route/roster.h"
 #include "route/router.h"
 #include "route/seat.h"
 
@@ -62,8 +64,18 @@ void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroup
 /* VMQ_ADDR_NONE: it takes no more jobs. */
 void dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper);
 
-/* Its queue has got so much longer. */
-void dispatch_count_queued(Router *router, uint32_t number, int32_t n);
+/* Its queue has got so much longer. A member here may not read the first `n_skipped` jobs. */
+void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
+
+/* ---- the roster; see roster.h ---- */
+
+void dispatch_describe_member(Router *router, uint32_t number, VmqAddr session,
+                              const RosterEntry *entry);
+
+/* `sink` relays to another node, or is the keeper. */
+void dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list);
+
+GPtrArray *dispatch_list_members(Router *router, uint32_t number, bool elsewhere);
 
 /* ---- questions ---- */
 
@@ -71,6 +83,8 @@ typedef struct {
 	bool     has_members, has_connected; /* on any node */
 	uint32_t n_suspended;                /* see router_set_suspended() */
 	uint32_t most_members;               /* at one time, since the group began */
+	uint32_t roster_version;             /* 0: all members have always been ordinary */
+	bool     has_jobs;                   /* in its queue, or on their way to or from it */
 } GroupCensus;
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t number);

@@ -15,8 +15,10 @@ typedef enum {
 typedef enum {
 	JOB_NEW,
 	JOB_RETURNED, /* a member had it, so it is older than those in the group's queue */
-	JOB_QUEUED,   /* the first one of that queue */
+	JOB_QUEUED,   /* it is in that queue */
 } JobKind;
+
+typedef struct RosterEntry RosterEntry;
 
 typedef struct {
 	JobKind     kind;
@@ -28,6 +30,9 @@ typedef struct {
 	VmqBytes    topic;
 	const char *node; /* the name of this one; NULL: there is no cluster */
 	GroupStrategy (*get_strategy)(const char *group); /* NULL: GROUP_PREFER_LOCAL */
+
+	const RosterEntry **takers; /* the members that may read it */
+	unsigned            n_takers; /* 0: all */
 } Job;
 
 /* Where a job is going. The router counts it until dispatch_note_arrival(), except on WAY_UNCOUNTED. */

@@ -74,6 +74,7 @@ group_free(Group *group)
 {
 	members_free(&group->members);
 	pool_clear(&group->pool);
+	roster_clear(&group->roster);
 	g_free(group);
 }
 

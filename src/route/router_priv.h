@@ -5,6 +5,7 @@
 #include "route/members.h"
 #include "route/pasts.h"
 #include "route/pool.h"
+#include "route/roster.h"
 #include "route/router.h"
 #include "route/tree.h"
 #include "run/brlock.h"
@@ -28,9 +29,11 @@ struct Group {
 
 	/* For dispatch.c. */
 	Pool             pool;
+	Roster           roster;
 	VmqAddr          keeper;
 	uint32_t         most_members;
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */
+	_Atomic uint32_t n_skipped; /* of these, the ones that a member here may not read */
 	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
 	atomic_bool      is_blocked, is_watched; /* the keeper, or a plugin, waits for room */

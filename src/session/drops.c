@@ -86,6 +86,7 @@ drops_take_oldest(Session *session, QueueLimit limit)
 	Delivery delivery;
 
 	keeper_sort(session);
+	keeper_note_removal(session, 0, 1);
 	if (!queue->has_segments || (queue->n > 0 && queue_peek(queue, 0)->is_ahead))
 		return queue_pop(queue, &delivery) ? drop(session, &delivery, true, limit) : 0;
 	count(session, 1, true, limit);
@@ -98,6 +99,7 @@ drops_take_from_memory(Session *session, QueueLimit limit)
 	Delivery delivery;
 
 	keeper_sort(session);
+	keeper_note_removal(session, 0, 1);
 	return queue_pop_last(&session->queue, &delivery) ? drop(session, &delivery, false, limit) : 0;
 }
 
@@ -109,6 +111,7 @@ drops_take_newest(Session *session, QueueLimit limit)
 	keeper_sort(session);
 	if (!queue->has_segments || (queue->n > 0 && !queue_peek(queue, queue->n - 1)->is_ahead))
 		return drops_take_from_memory(session, limit);
+	keeper_note_removal(session, 0, 1);
 	count(session, 1, false, limit);
 	return sealed_drop_one(session, false);
 }

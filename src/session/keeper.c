@@ -23,6 +23,8 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "run/worker.h"
+#include "session/audience.h"
+#include "session/former.h"
 #include "session/inspect.h"
 
 #include <vibemq/log.h>
@@ -41,8 +43,15 @@
 
 #define STEPS_PER_MESSAGE 8
 
+/* Segments are read behind skipped jobs while the queue has less in memory, or less than this part of its limit. */
+#define SKIPPED_BYTES   (UINT64_C(16) << 20)
+#define SKIPPED_DIVISOR 16
+
+static const char unreadable[] = "no member may read it";
+
 struct Keeper {
 	Session *session;
+	Audience *audience;
 	uint32_t group;
 	uint32_t n_counted;  /* the length of the queue that the router knows */
 	uint32_t n_front;    /* returned messages at the front of the queue, */
@@ -63,9 +72,21 @@ session_is_keeper(const Session *session)
 }
 
 bool
+session_is_internal(const Session *session)
+{
+	return session_is_keeper(session) || g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+}
+
+bool
 keeper_is_lasting(const Session *session)
 {
 	return session->expiry_s == LASTING_S;
+}
+
+void
+keeper_set_lasting(Session *session, bool lasts)
+{
+	session->expiry_s = lasts ? LASTING_S : PASSING_S;
 }
 
 /* ---- the queue ---- */
@@ -82,9 +103,10 @@ get_length(const Session *session)
 static void
 count_queue(Keeper *keeper, uint32_t n)
 {
-	if (n != keeper->n_counted)
-		dispatch_count_queued(core.router, keeper->group,
-		                      (int32_t) (n - keeper->n_counted));
+	uint64_t n_skipped = audience_count_skipped(keeper->audience, false);
+
+	dispatch_count_queued(core.router, keeper->group, (int32_t) (n - keeper->n_counted),
+	                      (uint32_t) MIN(n_skipped, n));
 	keeper->n_counted = n;
 }
 
@@ -103,48 +125,114 @@ sort_returned(Keeper *keeper)
 	keeper->n_back = 0;
 }
 
+/* Where the ring has the job; UINT32_MAX: it is in a segment. */
+static uint32_t
+find_index(const Session *session, uint64_t place)
+{
+	uint32_t n_ahead = session->queue.has_segments ? queue_count_ahead(&session->queue) : 0;
+
+	if (place < n_ahead)
+		return (uint32_t) place;
+	return place < n_ahead + sealed_count(session) ? UINT32_MAX
+	                                               : (uint32_t) (place - sealed_count(session));
+}
+
 static void
-remove_first(Keeper *keeper)
+remove_job(Keeper *keeper, uint64_t place, uint32_t index)
 {
 	Delivery delivery;
 
-	queue_pop(&keeper->session->queue, &delivery);
+	queue_pop_at(&keeper->session->queue, index, &delivery);
 	session_write_drop(keeper->session, &delivery);
 	delivery_clear(&delivery);
-	keeper->n_front -= keeper->n_front > 0;
+	keeper->n_front -= keeper->n_front > index;
+	audience_note_removal(keeper->audience, place, 1);
 }
 
-/* False: no member has room. The router wakes the keeper then. */
-static bool
-give_first(Keeper *keeper, Matches *matches)
+typedef enum {
+	OFFER_TAKEN,
+	OFFER_NO_ROOM, /* the router wakes the keeper when there is some */
+	OFFER_SKIPPED,
+} OfferResult;
+
+static OfferResult
+offer(Keeper *keeper, uint64_t place, const VmqMsg *msg, Matches *matches)
 {
-	Delivery first = *queue_peek(&keeper->session->queue, 0);
-	g_autoptr(VmqMsg) msg = vmq_msg_ref(first.msg);
-	Job job = deliver_describe(msg, JOB_QUEUED);
+	Job  job = deliver_describe(msg, JOB_QUEUED);
+	bool is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
+
+	if (!audience_select(keeper->audience, place, msg, &job))
+		return OFFER_SKIPPED;
+	matches_clear(matches);
+	matches_add_group(matches, keeper->group);
+	dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
+	return matches->n > 0 ? OFFER_TAKEN : OFFER_NO_ROOM;
+}
+
+/* Nodes whose rules differ must not pass a job to and fro for ever, so it counts as refused if it was skipped here. */
+static void
+hand_over(Keeper *keeper, VmqMsg *msg, bool is_written, bool was_skipped, const Matches *matches)
+{
+	g_autoptr(VmqMsg) copy = NULL;
+
+	if (was_skipped && msg_origin(msg) != NULL && matches->items[0].flags & VMQ_GRANT_RELAY)
+		msg = copy = withhold_copy(msg, keeper->session->id);
+	else if (is_written) /* then its content is not written again */
+		durable_copy(msg);
+	deliver_send(msg, matches);
+}
+
+static void
+give(Keeper *keeper, uint64_t place, uint32_t index, Matches *matches)
+{
+	Session *session = keeper->session;
+	Delivery job = *queue_peek(&session->queue, index);
+	g_autoptr(VmqMsg) msg = vmq_msg_ref(job.msg);
 
 	if (msg_is_expired(msg, vmq_now_ms())) {
 		vmq_counter_add(core.counters.dropped_expired, 1);
-		session_note_drop(keeper->session, msg, "it had expired");
-		remove_first(keeper);
-		return true;
+		session_note_drop(session, msg, "it had expired");
+		remove_job(keeper, place, index);
+		return;
 	}
 	if (deliver_is_late_will(msg)) {
-		remove_first(keeper);
-		return true;
+		remove_job(keeper, place, index);
+		return;
 	}
-	matches_clear(matches);
-	matches_add_group(matches, keeper->group);
 
-	bool is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
+	OfferResult result = offer(keeper, place, msg, matches);
 
-	dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
-	if (matches->n == 0)
-		return false;
-	remove_first(keeper);
-	if (first.is_written) /* then its content is not written again */
-		durable_copy(msg);
-	deliver_send(msg, matches);
-	return true;
+	if (result == OFFER_TAKEN) {
+		bool was_skipped = audience_count_skipped(keeper->audience, false) > place;
+
+		remove_job(keeper, place, index);
+		hand_over(keeper, msg, job.is_written, was_skipped, matches);
+	} else if (result == OFFER_NO_ROOM) {
+		audience_set_busy(keeper->audience, place);
+	} else if (!audience_may_read(keeper->audience, msg)) {
+		vmq_counter_add(core.counters.dropped_with_member, 1);
+		vmq_warn_limited(10000, "session",
+		                 "messages that have waited for group=%s are dropped: no member may read them",
+		                 session->id);
+		session_note_drop(session, msg, unreadable);
+		remove_job(keeper, place, index);
+	}
+}
+
+/* Skipped jobs stay in memory, so members cannot skip any number of those in segments. */
+static void
+read_on(Session *session, uint64_t place)
+{
+	uint64_t share = core_limits()->memory_limit / SKIPPED_DIVISOR;
+
+	if (place == 0 || (session->queue.bytes < MIN(share - 1, SKIPPED_BYTES) && !memory_is_pressed()))
+		unsealing_ask(session);
+	else
+		vmq_warn_limited(60000, "session",
+		                 "members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
+		                 "may not read. Start a member that may, or give members with different "
+		                 "rights different groups",
+		                 session->id, place);
 }
 
 static void
@@ -153,8 +241,11 @@ give_some(Keeper *keeper)
 	Session *session = keeper->session;
 	Matches  matches = {0};
 	uint32_t n_before = session->queue.n;
+	uint64_t place;
 
-	while (!queue_is_empty(&session->queue)) {
+	audience_update(keeper->audience);
+	audience_begin_pass(keeper->audience);
+	while ((place = audience_next(keeper->audience)) < get_length(session)) {
 		uint64_t steps = router_steps();
 
 		if (worker_steps_left(worker_here()) == 0) {
@@ -162,8 +253,12 @@ give_some(Keeper *keeper)
 			break;
 		}
 		sort_returned(keeper);
-		if (!unsealing_has_next(session) || !give_first(keeper, &matches))
-			break;
+		if (find_index(session, place) != UINT32_MAX) {
+			give(keeper, place, find_index(session, place), &matches);
+		} else {
+			read_on(session, place);
+			audience_set_busy(keeper->audience, place);
+		}
 		worker_take_steps(worker_here(),
 		                  STEPS_PER_MESSAGE + (unsigned) (router_steps() - steps));
 	}
@@ -173,6 +268,21 @@ give_some(Keeper *keeper)
 		session_note_progress(session);
 	if (queue_is_empty(&session->queue))
 		sealing_stop(session);
+}
+
+void
+keeper_note_removal(Session *session, uint64_t place, uint64_t n)
+{
+	if (session->rare->keeper != NULL)
+		audience_note_removal(session->rare->keeper->audience, place, n);
+}
+
+const ClientLimits *
+keeper_get_limits(const Session *session, unsigned i)
+{
+	const Keeper *keeper = session->rare->keeper;
+
+	return keeper != NULL ? audience_get_limits(keeper->audience, i) : NULL;
 }
 
 uint32_t
@@ -191,7 +301,7 @@ keeper_sort(Session *session)
 void
 keeper_give(Session *session)
 {
-	if (session->rare->keeper != NULL)
+	if (session->rare->keeper != NULL && !are_restoring)
 		give_some(session->rare->keeper);
 }
 
@@ -210,7 +320,7 @@ keeper_drop_all(Session *session)
 		                 get_length(session), session->owner.client_id);
 	keeper->n_back = 0;
 	while (session->queue.n > 0)
-		remove_first(keeper);
+		remove_job(keeper, 0, 0);
 }
 
 /* ---- life ---- */
@@ -307,6 +417,23 @@ keeper_update(Session *session)
 }
 
 void
+keeper_describe_former(const Session *session)
+{
+	dispatch_describe_others(core.router, keeper_get_group(session), session->addr,
+	                         former_get_bytes(session->rare->former_members));
+	hooks_group_changed(session->id);
+}
+
+void
+keeper_load_former(Session *session, const Record *settings)
+{
+	if (settings->key.size == 0 || !session_is_keeper(session))
+		return;
+	former_merge(&session_change_rare(session)->former_members, settings->key);
+	keeper_describe_former(session);
+}
+
+void
 keeper_begin(Session *session)
 {
 	Keeper *keeper = session->rare->keeper;
@@ -314,9 +441,12 @@ keeper_begin(Session *session)
 	if (keeper == NULL) {
 		keeper = session_change_rare(session)->keeper = g_new(Keeper, 1);
 		*keeper =
-			(Keeper){session, router_find_group(core.router, session->owner.client_id),
+			(Keeper){session, .group = router_find_group(core.router, session->owner.client_id),
 		                 .is_needed = true, .linger.func = on_linger, .give.run = on_give};
+		keeper->audience = audience_new(keeper->group, session->id);
 		dispatch_set_keeper(core.router, keeper->group, session->addr);
+		if (session->rare->former_members != NULL)
+			keeper_describe_former(session);
 	}
 	keeper->is_lasting = keeper_is_lasting(session);
 	keeper_update(session);
@@ -334,6 +464,7 @@ keeper_stop(Session *session)
 	crowd_update(session->addr, false);
 	worker_stop_timer(worker_here(), &keeper->linger);
 	worker_cancel(worker_here(), &keeper->give);
+	audience_free(keeper->audience);
 	g_clear_pointer(&session_change_rare(session)->keeper, g_free);
 }
 
@@ -343,8 +474,8 @@ keepers_set_restoring(bool is_restoring)
 	are_restoring = is_restoring;
 }
 
-static Session *
-find_keeper(const char *filter, bool makes)
+Session *
+keeper_find(const char *filter, bool makes)
 {
 	SessionOwner owner = {.client_id = filter, .mount = g_intern_static_string(KEEPER_MOUNT)};
 	Session     *session = session_find(&owner);
@@ -360,6 +491,30 @@ find_keeper(const char *filter, bool makes)
 
 /* ---- messages that have to wait ---- */
 
+/* A queue that is full of jobs for others does not keep a new one from a member that has skipped them all. */
+static bool
+give_at_once(Keeper *keeper, Delivery *job)
+{
+	uint64_t place = get_length(keeper->session);
+	Matches  matches = {0};
+
+	if (place == 0 || audience_count_skipped(keeper->audience, true) < place)
+		return false;
+
+	bool is_taken = offer(keeper, place, job->msg, &matches) == OFFER_TAKEN;
+	bool was_skipped = audience_count_skipped(keeper->audience, false) > place;
+	bool was_written = job->is_written;
+
+	audience_note_removal(keeper->audience, place, 1);
+	if (is_taken) {
+		session_write_drop(keeper->session, job);
+		hand_over(keeper, job->msg, was_written, was_skipped, &matches);
+		delivery_clear(job);
+	}
+	matches_free(&matches);
+	return is_taken;
+}
+
 static void
 take(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
@@ -367,6 +522,7 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	Delivery delivery = delivery_new(msg, &(VmqGrant){.group = keeper->group}, msg->qos, false);
 
 	delivery.is_written = is_written;
+	audience_update(keeper->audience);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
 		bool is_in_place = keeper->n_front == session->queue.n && !session->queue.has_segments;
 
@@ -377,7 +533,10 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 		session_write_delivery(session, &delivery);
 		queue_push(&session->queue, delivery);
 		++*(is_in_place ? &keeper->n_front : &keeper->n_back);
-	} else {
+		audience_rewind(keeper->audience);
+	} else if (!audience_may_read(keeper->audience, msg)) {
+		withhold_new(session, delivery);
+	} else if (!give_at_once(keeper, &delivery)) {
 		sort_returned(keeper);
 		session_receive(session, delivery);
 	}
@@ -396,13 +555,14 @@ keeper_take_over(Session *session, const ImageDelivery *stored)
 	keeper_sort(session);
 	session_write_delivery(session, &delivery);
 	queue_push(&session->queue, delivery);
+	audience_rewind(session->rare->keeper->audience);
 	sealing_consider(session);
 	keeper_update(session);
 }
 
 /* The keeper that the router has named may not exist yet, or not any more. */
-static void
-on_message(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
+void
+keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 {
 	Session *session = session_find_at(addr);
 	bool     is_durable = grant->flags & MATCH_DURABLE && journal_is_open();
@@ -414,7 +574,7 @@ on_message(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 		if (is_durable)
 			durable_drop(addr, msg, grant->group);
 		session =
-			filter != NULL ? find_keeper(filter, dispatch_is_open(core.router)) : NULL;
+			filter != NULL ? keeper_find(filter, dispatch_is_open(core.router)) : NULL;
 	}
 	if (session == NULL) {
 		deliver_to_group(msg, grant->group);
@@ -425,101 +585,29 @@ on_message(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 	take(session, msg, is_durable && is_named, way);
 }
 
-/* ---- news from other workers ---- */
-
-typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
-
-typedef struct {
-	NewsKind kind;
-	Match    member; /* that has left */
-	char     filter[];
-} News;
-
-/* MQTT lets a client that unsubscribes get what was queued for it (3.10.4). */
-static void
-bequeath(Keeper *keeper, const Match *heir)
+/* MQTT lets a client that unsubscribes get what was queued for it (3.10.4). The rest lingers for the next member. */
+void
+keeper_bequeath(Session *session, Heir heir)
 {
-	Matches matches = {0};
+	Keeper      *keeper = session->rare->keeper;
+	const Queue *queue = &session->queue;
+	Matches      matches = {0};
 
-	if (keeper->session->queue.has_segments) { /* too much; it lingers for the next member */
-		keeper->has_heir = true;
-		return;
-	}
-	keeper->has_heir = keeper->session->queue.n > 0 && dispatch_awaits_members(core.router);
-	matches_add_member(&matches, heir, keeper->group, WAY_UNCOUNTED);
-	for (uint32_t n = keeper->session->queue.n; n > 0; n--) {
+	keeper->has_heir = queue->n > 0 && dispatch_awaits_members(core.router);
+	matches_add_member(&matches, &heir.grant, keeper->group, WAY_UNCOUNTED);
+	for (uint64_t n = queue->has_segments ? 0 : MIN(queue->n, heir.n); n > 0; n--) {
 		sort_returned(keeper);
 
-		g_autoptr(VmqMsg) msg = vmq_msg_ref(queue_peek(&keeper->session->queue, 0)->msg);
+		g_autoptr(VmqMsg) msg = vmq_msg_ref(queue_peek(queue, 0)->msg);
 
-		remove_first(keeper);
+		if (msg_bytes(msg) > heir.bytes)
+			break;
+		heir.bytes -= msg_bytes(msg);
+		remove_job(keeper, 0, 0);
 		deliver_send(msg, &matches);
 	}
+	keeper->has_heir |= !queue_is_empty(queue);
 	matches_free(&matches);
-}
-
-static void
-on_news(void *data)
-{
-	g_autofree News *news = data;
-	bool             lasts = news->kind != NEWS_ROOM && core_limits()->durable_groups &&
-	             (news->kind == NEWS_JOINED || router_has_members(core.router, news->filter));
-	Session *session = find_keeper(news->filter, lasts);
-
-	if (session == NULL)
-		return;
-	if (news->kind != NEWS_ROOM)
-		session->expiry_s = lasts ? LASTING_S : PASSING_S;
-	keeper_update(session);
-	if (news->kind == NEWS_ROOM && !are_restoring) /* before the next group is woken */
-		keeper_give(session);
-	if (news->kind == NEWS_LEFT &&
-	    !dispatch_take_census(core.router, session->rare->keeper->group).has_members)
-		bequeath(session->rare->keeper, &news->member);
-}
-
-static void
-tell_keeper(const char *filter, NewsKind kind, Match member)
-{
-	size_t size = strlen(filter) + 1;
-	News  *news = g_malloc(sizeof(News) + size);
-
-	*news = (News){kind, member};
-	memcpy(news->filter, filter, size);
-	vmq_invoke(session_worker_for(filter), on_news, news, g_free);
-}
-
-void
-group_joined(const char *filter)
-{
-	tell_keeper(filter, NEWS_JOINED, (Match){0});
-}
-
-void
-group_left(const char *filter, Match member)
-{
-	tell_keeper(filter, NEWS_LEFT, member);
-}
-
-static void
-wake(const char *filter)
-{
-	tell_keeper(filter, NEWS_ROOM, (Match){0});
-}
-
-static void
-prune(const char *filter)
-{
-	router_prune_group(core.router, filter);
-}
-
-void
-sessions_start_groups(void)
-{
-	static const DispatchOps ops = {session_worker_for, wake, hooks_group_changed, prune};
-
-	deliver_to_keeper = on_message;
-	dispatch_start(core.router, &ops);
 }
 
 /* ---- the node gives its sessions away ---- */

@@ -17,12 +17,14 @@ libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/
 libsession_la_SOURCES += src/session/events.c src/session/events.h
 libsession_la_SOURCES += src/session/sealed.c src/session/sealed.h src/session/sealing.c src/session/sealing.h \
 	src/session/unsealing.c src/session/unsealing.h
+libsession_la_SOURCES += src/session/access.c src/session/access.h src/session/audience.c \
+	src/session/audience.h src/session/former.c src/session/former.h src/session/group_news.c
 libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
-dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py
+dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py tests/cluster/pool_guards.py
 dist_check_SCRIPTS += tests/wire/backlogs.py
 dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py
 EXTRA_DIST += tests/lib/backlogs.py

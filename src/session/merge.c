@@ -69,6 +69,7 @@ merge_begin(Session *session, const ImageSession *stored)
 	/* A session that ends with its connection gets only what its client has asked for. */
 	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
 	forget_received(session);
+	keeper_load_former(session, &settings);
 	if (session->outlet == NULL) {
 		g_autofree char *listener = record_dup(settings.listener);
 
@@ -101,7 +102,7 @@ merge_takes_filter(Session *session, const char *filter, uint8_t qos)
 void
 session_leave_forbidden(Session *session, const VmqClient *client)
 {
-	if (session->listener != NULL || session->filters == NULL || rights_get_epoch() == 0)
+	if (session->listener != NULL || session->filters == NULL || access_get_epoch() == 0)
 		return;
 
 	g_autoptr(GPtrArray) forbidden = g_ptr_array_new_with_free_func(g_free);

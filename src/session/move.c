@@ -586,6 +586,7 @@ session_make(const SessionOwner *owner, const ImageSession *stored, const Record
 	session->expiry_s = (uint32_t) settings->interval_s;
 	session->used = settings->stamp;
 	session->cleaned = settings->message;
+	keeper_load_former(session, settings);
 	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) steady_now_ms();
 	session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 	session_write_state(session);

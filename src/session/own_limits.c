@@ -17,7 +17,8 @@ session_limits(const Session *session)
 		Session *cache = (Session *) session;
 
 		cache->rule = (uint8_t) limits_find_rule(limits, session->owner.client_id,
-		                                         session->owner.username);
+		                                         session->owner.username,
+		                                         !session_is_internal(session));
 		cache->rule_found_in = limits->n_reloads + 1;
 	}
 	return limits_of_rule(limits, session->rule);

@@ -136,6 +136,36 @@ queue_pop_last(Queue *queue, Delivery *delivery)
 	return queue_pop(queue, delivery);
 }
 
+void
+queue_pop_at(Queue *queue, uint32_t i, Delivery *delivery)
+{
+	Delivery wanted = *at(queue, i);
+	bool     is_late = i > queue->n / 2;
+
+	for (; is_late && i + 1 < queue->n; i++)
+		*at(queue, i) = *at(queue, i + 1);
+	for (; !is_late && i > 0; i--)
+		*at(queue, i) = *at(queue, i - 1);
+	*at(queue, i) = wanted;
+	(is_late ? queue_pop_last : queue_pop)(queue, delivery);
+}
+
+uint32_t
+queue_count_ahead(const Queue *queue)
+{
+	uint32_t low = 0, high = queue->n > 0 && at(queue, 0)->is_ahead ? queue->n : 0;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (at(queue, middle)->is_ahead)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
 const Delivery *
 queue_peek(const Queue *queue, uint32_t i)
 {

@@ -37,6 +37,8 @@ queue_has_qos0(const Queue *queue)
 void queue_clear(Queue *queue);
 void queue_push(Queue *queue, Delivery delivery);
 bool queue_pop(Queue *queue, Delivery *delivery); /* the oldest; false when empty */
+void queue_pop_at(Queue *queue, uint32_t i, Delivery *delivery);
+uint32_t queue_count_ahead(const Queue *queue);
 bool queue_pop_last(Queue *queue, Delivery *delivery);
 
 const Delivery *queue_peek(const Queue *queue, uint32_t i); /* counted from the oldest */

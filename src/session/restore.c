@@ -105,6 +105,7 @@ restore_session(const Image *image, const ImageSession *stored)
 	/* A client that was connected at a crash has left now. */
 	session->left_ms = settings.time_ms != 0 ? settings.time_ms : (uint64_t) steady_now_ms();
 	events_restore(session, &settings);
+	keeper_load_former(session, &settings);
 	session_write_state(session); /* with its new address */
 	if (stored->note != NULL) {
 		VmqBytes note = image_read(stored->note).payload;

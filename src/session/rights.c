@@ -13,13 +13,6 @@
 #include <vibemq/log.h>
 #include <vibemq/registry.h>
 
-/* A question to the plugins costs about as much as visiting so many objects. */
-#define STEPS_PER_QUESTION 4
-
-_Atomic uint16_t rights_epoch;
-
-static _Atomic(GArray *) listeners; /* of RightsListener; NULL before the start is complete */
-
 /* The reviews of a worker. */
 static _Thread_local struct {
 	TurnTask task;
@@ -33,30 +26,6 @@ static _Thread_local struct {
 
 static void on_review(TurnTask *task);
 
-/* ---- what the listeners say ---- */
-
-typedef struct {
-	unsigned              n, n_identifying, n_anonymous;
-	const RightsListener *own; /* NULL: it was removed, or is at another node */
-} Census;
-
-static Census
-count_listeners(const char *own)
-{
-	const GArray *all = atomic_load(&listeners);
-	Census        census = {.n = all != NULL ? all->len : 0};
-
-	for (unsigned i = 0; i < census.n; i++) {
-		const RightsListener *listener = &g_array_index(all, RightsListener, i);
-
-		census.n_identifying += listener->identifies;
-		census.n_anonymous += listener->allows_anonymous;
-		if (listener->address == own)
-			census.own = listener;
-	}
-	return census;
-}
-
 /* ---- questions to the plugins ---- */
 
 /* The client, or what is known of it while it is away. */
@@ -65,11 +34,7 @@ get_client(const Session *session, VmqClient *absent)
 {
 	if (session->client != NULL)
 		return session->client;
-	*absent = (VmqClient){.id = session->owner.client_id,
-	                      .username = session->owner.username,
-	                      .address = "-"};
-	if (count_listeners(session->listener).own != NULL)
-		absent->listener = session->listener;
+	*absent = access_describe_absent(session->id, session->owner.username, session->listener);
 	return absent;
 }
 
@@ -86,14 +51,7 @@ ask(const Session *session, VmqAccess *access)
 {
 	VmqClient absent;
 
-	access->client = get_client(session, &absent);
-	access->is_review = access->is_question = true;
-	access->is_absent = session->client == NULL;
-
-	bool is_allowed = hooks_authorize(access) != VMQ_DENY;
-
-	access->client = NULL;
-	return is_allowed;
+	return access_ask(get_client(session, &absent), session->client == NULL, access);
 }
 
 static VmqAccess
@@ -110,20 +68,15 @@ access_of(const SubscribeRequest *subscription)
 static bool
 has_no_user(const Session *session)
 {
-	return session->left != NULL || session_is_keeper(session) ||
-	       g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	return session->left != NULL || session_is_internal(session);
 }
 
-/* Not if TLS may have given the name to a client that is away. */
 static bool
 is_user_gone(const Session *session)
 {
-	const RightsListener *own = count_listeners(session->listener).own;
+	VmqClient absent;
 
-	if (session->client == NULL &&
-	    (own == NULL || (own->identifies && session->owner.username != NULL)))
-		return false;
-	return ask_about_user(session) == VMQ_DENY;
+	return access_is_user_gone(get_client(session, &absent), session->client == NULL);
 }
 
 /* ---- states ---- */
@@ -205,7 +158,7 @@ enter(Session *session, uint16_t epoch)
 RightsState
 rights_update(Session *session)
 {
-	uint16_t epoch = rights_get_epoch();
+	uint16_t epoch = access_get_epoch();
 
 	if (session->rights.epoch != epoch)
 		enter(session, epoch);
@@ -215,7 +168,7 @@ rights_update(Session *session)
 void
 rights_begin(Session *session)
 {
-	session->rights.epoch = rights_get_epoch();
+	session->rights.epoch = access_get_epoch();
 	set_state(session, RIGHTS_WHOLE);
 }
 
@@ -223,7 +176,7 @@ void
 rights_attach(Session *session, const char *was_at)
 {
 	Rights  *rights = &session->rights;
-	uint16_t epoch = rights_get_epoch();
+	uint16_t epoch = access_get_epoch();
 	bool     has_data = session->client->data != NULL; /* a token has rights of its own */
 	bool     is_empty = session_count_filters(session) == 0 && session->queue.n == 0;
 	bool     may_differ = rights->is_provisional || has_data || was_at != session->listener;
@@ -242,7 +195,7 @@ void
 rights_detach(Session *session)
 {
 	if (session->rights.state == RIGHTS_REVOKED)
-		enter(session, rights_get_epoch());
+		enter(session, access_get_epoch());
 }
 
 /* Messages that were routed for the filter may still come, from other workers and nodes. */
@@ -261,7 +214,7 @@ rights_leave(Session *session, const char *filter)
 void
 rights_doubt(Session *session)
 {
-	if (rights_get_epoch() == 0 || has_no_user(session))
+	if (access_get_epoch() == 0 || has_no_user(session))
 		return;
 	session->rights.is_provisional |= session->client == NULL;
 	await_review(session,
@@ -273,22 +226,15 @@ rights_doubt(Session *session)
 bool
 rights_may_read(Session *session, VmqBytes topic, bool is_question)
 {
-	if (rights_get_epoch() == 0 || has_no_user(session))
+	if (access_get_epoch() == 0 || has_no_user(session))
 		return true;
 	if (rights_update(session) == RIGHTS_REVOKED)
 		return false;
 	session->rights.is_provisional |= session->client == NULL;
 
-	/* Hooks need a string. Only a long topic needs an allocation for it. */
-	char             on_stack[256];
-	g_autofree char *on_heap = topic.size >= sizeof(on_stack) ? g_malloc(topic.size + 1) : NULL;
-	char            *name = on_heap != NULL ? on_heap : on_stack;
+	VmqClient absent;
 
-	memcpy(name, topic.data, topic.size);
-	name[topic.size] = '\0';
-	return ask(session, &(VmqAccess){.kind = VMQ_ACCESS_SUBSCRIBE,
-	                                 .topic = name,
-	                                 .is_delivery = !is_question});
+	return access_may_read(get_client(session, &absent), session->client == NULL, topic, !is_question);
 }
 
 uint16_t
@@ -300,7 +246,7 @@ rights_get_applied(const Session *session)
 bool
 rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new)
 {
-	if (applied == rights_get_epoch())
+	if (applied == access_get_epoch())
 		return true;
 
 	InFlight *flight = window_find(&session->window, packet_id);
@@ -317,8 +263,8 @@ rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool 
 	return false;
 }
 
-bool
-rights_may_join(Session *session, const char *filter)
+Reach
+rights_find_reach(Session *session, const char *filter)
 {
 	RightsState      state = rights_update(session);
 	SubscribeRequest subscription =
@@ -326,8 +272,10 @@ rights_may_join(Session *session, const char *filter)
 	VmqAccess access = access_of(&subscription);
 
 	if (state == RIGHTS_WHOLE || has_no_user(session))
-		return true;
-	return state != RIGHTS_REVOKED && (ask(session, &access) || access.is_partial);
+		return REACH_ALL;
+	if (state != RIGHTS_REVOKED && ask(session, &access))
+		return REACH_ALL;
+	return access.is_partial ? REACH_PART : REACH_NONE;
 }
 
 /* ---- reviews ---- */
@@ -355,7 +303,7 @@ end_review(Session *session, RightsState result)
 	reviews.current = VMQ_ADDR_NONE;
 	set_state(session, result);
 	review_will(session);
-	if (result != RIGHTS_WHOLE || session->rights.has_left_groups)
+	if (result != RIGHTS_WHOLE || session->rights.was_narrow)
 		session_update_groups(session);
 	if (result != RIGHTS_WHOLE)
 		withhold_shared(session);
@@ -444,7 +392,7 @@ on_review(G_GNUC_UNUSED TurnTask *task)
 			rights_stop_worker();
 			return;
 		}
-		worker_take_steps(worker_here(), STEPS_PER_QUESTION);
+		worker_take_steps(worker_here(), ACCESS_STEPS);
 	}
 	schedule();
 }
@@ -461,11 +409,8 @@ begin_walk(G_GNUC_UNUSED void *unused)
 void
 vmq_review_sessions(void)
 {
-	uint16_t epoch = rights_get_epoch();
-
-	if (atomic_load(&listeners) == NULL || !hooks_has_review())
+	if (!access_begin_epoch())
 		return;
-	atomic_store(&rights_epoch, epoch == UINT16_MAX ? 1 : epoch + 1);
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, begin_walk, NULL, NULL);
 }
@@ -473,7 +418,7 @@ vmq_review_sessions(void)
 void
 rights_renew(GArray *all)
 {
-	GArray *old = atomic_exchange(&listeners, all);
+	GArray *old = access_swap_listeners(all);
 
 	if (old != NULL)
 		vmq_retire(old, (GDestroyNotify) g_array_unref);
@@ -493,7 +438,7 @@ rights_stop_worker(void)
 void
 rights_stop(void)
 {
-	GArray *old = atomic_exchange(&listeners, NULL);
+	GArray *old = access_swap_listeners(NULL);
 
 	if (old != NULL)
 		g_array_unref(old);
@@ -503,17 +448,17 @@ rights_stop(void)
 
 /* Whether nothing speaks against it if no plugin checks the name. */
 static bool
-is_open_to_all(const Census *census, const char *username)
+is_open_to_all(const ListenerCounts *counts, const char *username)
 {
-	return username != NULL || census->n_anonymous == census->n;
+	return username != NULL || counts->n_anonymous == counts->n;
 }
 
 bool
 rights_is_unchecked(const VmqClient *client)
 {
-	Census census = count_listeners(client->listener);
+	ListenerCounts counts = access_count_listeners(client->listener);
 
-	return !client->is_certified && is_open_to_all(&census, client->username) &&
+	return !client->is_certified && is_open_to_all(&counts, client->username) &&
 	       hooks_review(client, false) == VMQ_NEXT;
 }
 
@@ -529,16 +474,16 @@ bool
 rights_may_replace(const Session *session, const char *successor)
 {
 	const char *username = session->owner.username;
-	Census      census = count_listeners(session->listener);
-	bool identifies = census.own != NULL ? census.own->identifies : census.n_identifying > 0;
+	ListenerCounts      counts = access_count_listeners(session->listener);
+	bool identifies = counts.own != NULL ? counts.own->identifies : counts.n_identifying > 0;
 
 	/* A process without listeners, such as a stand-in, has no plugin that knows users. */
-	if (census.n == 0 || (session->client != NULL ? session->client->is_certified
+	if (counts.n == 0 || (session->client != NULL ? session->client->is_certified
 	                                              : identifies && username != NULL))
 		return false;
 	if ((session->rights.state == RIGHTS_REVOKED &&
-	     session->rights.epoch == rights_get_epoch()) ||
-	    (username == NULL && census.n_anonymous == 0 && session->client == NULL))
+	     session->rights.epoch == access_get_epoch()) ||
+	    (username == NULL && counts.n_anonymous == 0 && session->client == NULL))
 		return true;
 
 	bool is_contested = successor != NULL && is_deserted(session);
@@ -550,5 +495,5 @@ rights_may_replace(const Session *session, const char *successor)
 	VmqVerdict verdict = is_contested ? hooks_review_contested(get_client(session, &absent))
 	                                  : ask_about_user(session);
 
-	return verdict == VMQ_DENY || (verdict == VMQ_NEXT && is_open_to_all(&census, username));
+	return verdict == VMQ_DENY || (verdict == VMQ_NEXT && is_open_to_all(&counts, username));
 }

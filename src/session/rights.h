@@ -22,14 +22,8 @@
  */
 #pragma once
 
+#include "session/access.h"
 #include "session/session.h"
-
-/* What a listener says about the names of its clients. */
-typedef struct {
-	const char *address;    /* as configured, interned */
-	bool        identifies; /* TLS can give the user name, which no plugin has to know */
-	bool        allows_anonymous;
-} RightsListener;
 
 /*
  * Begins an epoch: when the sessions are restored, and after each reload of the plugins. Takes the

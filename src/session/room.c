@@ -77,12 +77,13 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
 	const ClientLimits *usual = &core_limits()->of_others;
 	bool                is_keeper = session->rare->keeper != NULL;
+	bool                is_named = is_keeper && limits == session_limits_fast(session);
 	Capacity one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
 	                limits->max_queued_bytes};
 
-	if (!is_keeper || limits->max_queued_messages == usual->max_queued_messages)
+	if (!is_named || limits->max_queued_messages == usual->max_queued_messages)
 		one.n *= n_members;
-	if (!is_keeper || limits->max_queued_bytes == usual->max_queued_bytes)
+	if (!is_named || limits->max_queued_bytes == usual->max_queued_bytes)
 		one.bytes *= n_members;
 	if (is_keeper && census.has_connected && delivery->msg != NULL &&
 	    msg_origin(delivery->msg) != NULL)
@@ -91,7 +92,7 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 }
 
 static Capacity
-get_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
+get_capacity_by(const Session *session, const ClientLimits *limits, const Delivery *delivery)
 {
 	Capacity most = get_memory_capacity(session, limits, delivery);
 
@@ -114,12 +115,37 @@ get_capacity(const Session *session, const ClientLimits *limits, const Delivery 
 	return most;
 }
 
+/* The limits of a keeper are the highest ones of its members. */
+static const ClientLimits *
+get_limits(const Session *session)
+{
+	const ClientLimits *limits =
+		G_UNLIKELY(session->rare->keeper != NULL) ? keeper_get_limits(session, 0) : NULL;
+
+	return limits != NULL ? limits : session_limits_fast(session);
+}
+
+static Capacity
+get_capacity(const Session *session, const Delivery *delivery)
+{
+	const ClientLimits *limits = get_limits(session);
+	Capacity            most = get_capacity_by(session, limits, delivery);
+
+	for (unsigned i = 1; (limits = keeper_get_limits(session, i)) != NULL; i++) {
+		Capacity other = get_capacity_by(session, limits, delivery);
+
+		most.n = MAX(most.n - 1, other.n - 1) + 1; /* 0 is the highest */
+		most.bytes = MAX(most.bytes - 1, other.bytes - 1) + 1;
+	}
+	return most;
+}
+
 Capacity
 room_get_capacity(const Session *session)
 {
 	Delivery job = {.is_shared = session->rare->keeper != NULL, .group = keeper_get_group(session)};
 
-	return get_capacity(session, session_limits_fast(session), &job);
+	return get_capacity(session, &job);
 }
 
 uint32_t
@@ -142,6 +168,17 @@ measure(const Session *session)
 	return (Capacity){queue->n + sealed_count(session), queue->bytes + sealed_bytes(session)};
 }
 
+Capacity
+room_get_left_for_jobs(const Session *session)
+{
+	Capacity used = measure(session);
+	Capacity most = get_memory_capacity(session, session_limits_fast(session),
+	                                    &(Delivery){.is_shared = true});
+
+	return (Capacity){most.n != 0 ? most.n - MIN(most.n, used.n) : UINT64_MAX,
+	                  most.bytes != 0 ? most.bytes - MIN(most.bytes, used.bytes) : UINT64_MAX};
+}
+
 static bool
 is_above_half(Capacity used, Capacity most)
 {
@@ -152,7 +189,7 @@ is_above_half(Capacity used, Capacity most)
 static QueueLimit
 find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 {
-	const ClientLimits *limits = session_limits_fast(session);
+	const ClientLimits *limits = get_limits(session);
 	Capacity            used = measure(session);
 
 	/* No capacity is below the options. */
@@ -161,7 +198,7 @@ find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 		return (QueueLimit){0};
 
 	Capacity most =
-		delivery != NULL ? get_capacity(session, limits, delivery) : room_get_capacity(session);
+		delivery != NULL ? get_capacity(session, delivery) : room_get_capacity(session);
 
 	if (most.n != 0 && used.n >= most.n)
 		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
@@ -263,8 +300,7 @@ is_crowded(const Session *session)
 		       is_above_half(measure(session), room_get_capacity(session));
 	return session->queue.n > 0 &&
 	       dispatch_take_census(core.router, keeper_get_group(session)).has_connected &&
-	       is_above_half(measure(session), get_capacity(session, session_limits_fast(session),
-	                                                    queue_peek(&session->queue, 0)));
+	       is_above_half(measure(session), get_capacity(session, queue_peek(&session->queue, 0)));
 }
 
 /* ---- a new message ---- */

@@ -27,5 +27,8 @@ typedef struct {
 /* The limits that apply to the queue now. */
 Capacity room_get_capacity(const Session *session);
 
+/* What the queue of a client still takes of a group that has ended. Here 0 is nothing. */
+Capacity room_get_left_for_jobs(const Session *session);
+
 /* In between, no limit applies on this worker: what comes in a move was within the limits where it has been. */
 void room_set_unlimited(bool is_unlimited);

@@ -221,6 +221,7 @@ sealed_take_over(Session *session, const ImageSession *stored)
 
 		segment.is_merged |= session->merge == MERGE_SUBSCRIBED || session_is_keeper(session);
 		keeper_make_durable(session);
+		keeper_note_removal(session, 0, UINT64_MAX);
 		sealed_add(session, &segment);
 	}
 }
@@ -255,6 +256,7 @@ drop(Session *session, bool is_first)
 		is_first ? g_queue_pop_head(&sealed->segments) : g_queue_pop_tail(&sealed->segments);
 	uint64_t n = segment->n;
 
+	keeper_note_removal(session, 0, n);
 	g_hash_table_remove(sealed->names, &segment->name);
 	count(sealed, segment, -1);
 	segment->n = 0;

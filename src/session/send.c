@@ -292,7 +292,7 @@ session_receive(Session *session, Delivery delivery)
 		send_new(session, delivery);
 	} else {
 		enqueue(session, delivery);
-		if (session->outlet == NULL && rights_get_epoch() != 0)
+		if (session->outlet == NULL && access_get_epoch() != 0)
 			session->rights.n_unchecked = session->queue.n;
 	}
 }

@@ -196,6 +196,7 @@ session_free(Session *session)
 		events_free(session->rare->announcement);
 		g_free(session->rare->drops);
 		g_free(session->rare->meter);
+		g_bytes_unref(session->rare->former_members);
 		g_free(session_change_rare(session));
 	}
 	g_clear_pointer(&session->note, g_bytes_unref);
@@ -209,6 +210,7 @@ session_end(Session *session)
 
 	unlist(session);
 	keeper_drop_all(session);
+	session_abandon_groups(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	session_redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */

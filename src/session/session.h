@@ -133,6 +133,9 @@ void session_await_suback(Session *session, bool waits);
 /* Shared groups get queues. Once, when there is a router. */
 void sessions_start_groups(void);
 
+/* The limits have been replaced, so the groups learn those of their members again. Control. */
+void sessions_renew_limits(void);
+
 VmqAddr session_addr(const Session *session);
 
 /*

@@ -17,6 +17,7 @@
 #include "route/seat.h"
 #include "run/agenda.h"
 #include "run/timer.h"
+#include "session/access.h"
 #include "session/queue.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
@@ -67,6 +68,7 @@ typedef struct {
 	uint16_t epoch;               /* to which `state` belongs */
 	uint8_t  state;               /* RightsState */
 	bool     has_left_groups : 1; /* the router lacks some of its shared subscriptions */
+	bool     was_narrow      : 1; /* a group has been told that it may not read everything */
 	bool     is_provisional  : 1; /* the next connection may have other rights */
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
@@ -87,6 +89,7 @@ typedef struct {
 	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
 	TurnTask   give_back;        /* see member_give_back() */
 	Keeper    *keeper;           /* NULL: it is none, or has left */
+	GBytes    *former_members;   /* of a keeper: see former.h */
 	Sealed    *sealed;           /* these three are NULL unless the queue is long */
 	Sealing   *sealing;
 	Unsealing *unsealing;
@@ -323,6 +326,7 @@ SubscribeRequest session_read_filter(GTreeNode *entry);
 /* Retained messages that match the filter will be sent. */
 void session_add_scan(Session *session, const SubscribeRequest *request);
 
+void session_abandon_groups(Session *session); /* it is about to end */
 void session_unsubscribe_all(Session *session);
 
 /* As much of that as this turn has steps for. Returns true if no subscription is left. */
@@ -339,19 +343,11 @@ void session_update_group(Session *session, const char *filter);
 
 /* ---- rights.c ---- */
 
-extern _Atomic uint16_t rights_epoch; /* 0: no plugin reviews anything */
-
-static inline uint16_t
-rights_get_epoch(void)
-{
-	return atomic_load_explicit(&rights_epoch, memory_order_acquire);
-}
-
 /* False: rights_may_read() has to be asked about a message for the session. */
 static inline bool
 session_is_trusted(const Session *session)
 {
-	return G_LIKELY(session->trusted_in == rights_get_epoch());
+	return G_LIKELY(session->trusted_in == access_get_epoch());
 }
 
 /* Enters the present epoch, which may revoke the session. Returns its state. */
@@ -374,8 +370,8 @@ void rights_detach(Session *session); /* its connection has ended */
 /* The session is about to unsubscribe from this filter, which it has. */
 void rights_leave(Session *session, const char *filter);
 
-/* Whether the session belongs in the group of this shared subscription, which it has. */
-bool rights_may_join(Session *session, const char *filter);
+/* How much the client may read of this shared subscription, which it has. */
+Reach rights_find_reach(Session *session, const char *filter);
 
 /*
  * Whether a client with the other user name `successor`, or none, may end the session and have a new
@@ -392,6 +388,9 @@ void rights_stop_worker(void);
 /* These take the delivery: one that was routed to the session just now, and one that has waited. */
 void withhold_new(Session *session, Delivery delivery);
 void withhold_waiting(Session *session, Delivery delivery);
+
+/* A copy for the group, which counts one more refusal. */
+VmqMsg *withhold_copy(const VmqMsg *msg, const char *group);
 
 /* One from an earlier connection. True: it stays in flight, for a PUBREL. */
 bool withhold_sent(Session *session, InFlight *flight);
@@ -465,6 +464,7 @@ bool merge_fit_delivery(Session *session, Delivery *delivery);
 /* ---- keeper.c ---- */
 
 bool session_is_keeper(const Session *session);
+bool session_is_internal(const Session *session); /* a keeper, or that of a plugin */
 bool keeper_is_lasting(const Session *session);
 
 /* The router has got the session's subscription; it is about to lose it, or the session leaves. */
@@ -480,6 +480,13 @@ void     keeper_make_durable(Session *session);
 void     keeper_sort(Session *session); /* before somebody else relies on the order of the queue */
 void     keeper_give(Session *session); /* to the members that have room, now */
 
+/* See audience_note_removal() and audience_get_limits(). */
+void                keeper_note_removal(Session *session, uint64_t place, uint64_t n);
+const ClientLimits *keeper_get_limits(const Session *session, unsigned i);
+
+/* Adds the former members in a RECORD_SESSION. The caller writes the state. */
+void keeper_load_former(Session *session, const Record *settings);
+
 /* A message of the keeper on another node, whose segments this one takes over. */
 void keeper_take_over(Session *session, const ImageDelivery *stored);
 
@@ -489,9 +496,28 @@ void keeper_drop_all(Session *session);
 /* In between, keepers neither end nor give anything away: sessions and messages are still missing. */
 void keepers_set_restoring(bool is_restoring);
 
-/* A member is connected now, or has unsubscribed. The last one gets the backlog. Any worker. */
-void group_joined(const char *filter);
-void group_left(const char *filter, Match member);
+/* The last member that unsubscribes gets the backlog, as far as its own queue has room. */
+typedef struct {
+	Match    grant;
+	uint64_t n, bytes;
+} Heir;
+
+void keeper_bequeath(Session *session, Heir heir);
+
+Session *keeper_find(const char *filter, bool makes); /* NULL: there is none */
+void     keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way);
+void     keeper_set_lasting(Session *session, bool lasts); /* keeper_update() follows */
+void     keeper_describe_former(const Session *session);   /* they have changed */
+
+/* ---- group_news.c ---- */
+
+/* A member is connected now; its session is about to end. Its worker. */
+void group_joined(const char *filter, const RosterEntry *member);
+void group_abandoned(const char *filter, const RosterEntry *member);
+
+/* Before and after a member unsubscribes. In between, and until the keeper knows, the group cannot end. */
+VmqAddr group_hold(const char *filter);
+void    group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold);
 
 /* ---- member.c ---- */
 

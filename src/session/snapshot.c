@@ -283,7 +283,7 @@ load_message(Session *session, const ImageDelivery *stored)
 	} else if (delivery.msg != NULL) {
 		session_write_delivery(session, &delivery);
 		queue_push(&session->queue, delivery);
-		if (rights_get_epoch() != 0)
+		if (access_get_epoch() != 0)
 			session->rights.n_unchecked = session->queue.n;
 	}
 }
@@ -341,8 +341,11 @@ load_session(const ImageSession *stored, bool is_first)
 	else if (is_first && !session_is_keeper(session)) /* each node had a queue for the group */
 		merge_begin(session, stored);
 	load_records(session, stored);
-	if (session_is_keeper(session))
+	if (session_is_keeper(session)) {
 		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
+		keeper_load_former(session, &settings);
+		session_write_state(session);
+	}
 	keeper_update(session);
 	member_give_back(session);
 	sealing_consider(session);

@@ -9,8 +9,9 @@
 #include "core/memory.h"
 #include "journal/journal.h"
 #include "mqtt/topic.h"
-#include "route/router.h"
+#include "route/dispatch.h"
 #include "run/worker.h"
+#include "session/room.h"
 #include "session/shares.h"
 
 #include <string.h>
@@ -117,13 +118,42 @@ unroute(Session *session, const char *filter)
 /* A change of the router takes the locks of all workers, so it counts as several steps. */
 #define STEPS_PER_GROUP 10
 
+/* It borrows the names. */
+static RosterEntry
+describe_member(Session *session, Reach reach)
+{
+	session_limits(session); /* finds its rule */
+	return (RosterEntry){.client_id = session->id,
+	                     .username = (char *) session->owner.username,
+	                     .listener = (char *) session->listener,
+	                     .reach = reach,
+	                     .limits_key = session->rule_found_in << 8 | session->rule};
+}
+
+/* Tells the group the rights and limits of the session. */
+static void
+introduce(Session *session, const char *filter, Reach reach)
+{
+	RosterEntry entry = describe_member(session, reach);
+
+	session->rights.was_narrow |= reach != REACH_ALL;
+	if (!session_is_keeper(session))
+		dispatch_describe_member(core.router, router_find_group(core.router, filter), session->addr,
+		                         reach != REACH_ALL || session->rule != 0 ? &entry : NULL);
+	if (session->outlet != NULL && reach != REACH_NONE)
+		group_joined(filter, &entry);
+}
+
 /* A session that may not read the messages of a group must not take them from its other members. */
 static void
 update_group(Session *session, const char *filter)
 {
-	if (!rights_may_join(session, filter)) {
+	Reach reach = rights_find_reach(session, filter);
+
+	if (reach == REACH_NONE) {
 		session->rights.has_left_groups = true;
 		router_set_suspended(core.router, filter, session->addr, true);
+		introduce(session, filter, reach);
 		unroute(session, filter);
 		return;
 	}
@@ -133,10 +163,9 @@ update_group(Session *session, const char *filter)
 
 		route(session, &request);
 	}
+	introduce(session, filter, reach);
 	router_set_connected(core.router, filter, session->addr, session->outlet != NULL);
 	hooks_group_changed(filter);
-	if (session->outlet != NULL)
-		group_joined(filter);
 }
 
 static void
@@ -212,6 +241,42 @@ session_update_group(Session *session, const char *filter)
 	update_noted_groups(session);
 }
 
+static void
+update_if_member(Session *session)
+{
+	if (session->is_member)
+		session_update_groups(session);
+}
+
+static void
+update_members(G_GNUC_UNUSED void *unused)
+{
+	sessions_foreach(update_if_member);
+}
+
+/* Without rules, the entries of a roster give the general limits, too. */
+void
+sessions_renew_limits(void)
+{
+	for (unsigned i = 0; core_limits()->n_client_rules > 0 && i < vmq_workers(); i++)
+		vmq_invoke(i, update_members, NULL, NULL);
+}
+
+void
+session_abandon_groups(Session *session)
+{
+	if (!session->is_member || session->filters == NULL || !core_limits()->durable_groups)
+		return;
+	for (GTreeNode *node = g_tree_lower_bound(session->filters, "$share/");
+	     node != NULL && is_shared(g_tree_node_key(node)); node = g_tree_node_next(node)) {
+		RosterEntry entry =
+			describe_member(session, rights_find_reach(session, g_tree_node_key(node)));
+
+		if (entry.reach != REACH_NONE)
+			group_abandoned(g_tree_node_key(node), &entry);
+	}
+}
+
 /* ---- SUBSCRIBE ---- */
 
 /*
@@ -279,10 +344,9 @@ compare_filters(gconstpointer one, gconstpointer other, gpointer unused)
 	return strcmp(one, other);
 }
 
-void
-session_add_filter(Session *session, const SubscribeRequest *request)
+static void
+store_filter(Session *session, const SubscribeRequest *request)
 {
-	route(session, request);
 	if (!has(session, request->filter))
 		count_filter(session, request->filter, 1);
 	if (session->filters == NULL)
@@ -290,6 +354,13 @@ session_add_filter(Session *session, const SubscribeRequest *request)
 	session->n_no_local -= has_no_local(session, request->filter);
 	session->n_no_local += (request->flags & VMQ_GRANT_NO_LOCAL) != 0;
 	g_tree_replace(session->filters, g_strdup(request->filter), pack_options(request));
+}
+
+void
+session_add_filter(Session *session, const SubscribeRequest *request)
+{
+	route(session, request);
+	store_filter(session, request);
 }
 
 bool
@@ -371,11 +442,18 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 			journal_unit(); /* SUBACK comes before a backlog */
 		member_update(session);
 	}
-	session_add_filter(session, request);
+	if (is_denied && !access.is_partial && is_shared(request->filter))
+		session->rights.has_left_groups = true;
+	else
+		route(session, request);
+	store_filter(session, request);
 	if (is_denied)
 		rights_doubt(session);
+	if (is_shared(request->filter) &&
+	    (is_denied || session->rights.was_narrow || core_limits()->n_client_rules > 0))
+		update_group(session, request->filter);
 	else if (is_shared(request->filter))
-		group_joined(request->filter);
+		introduce(session, request->filter, REACH_ALL);
 	if (needs_scan)
 		session_add_scan(session, request);
 	/*
@@ -401,23 +479,35 @@ leave(Session *session, const char *filter)
 	count_filter(session, filter, -1);
 }
 
+/* A client that may read nothing of a group has no say in it. */
+static void
+leave_group(Session *session, const char *filter)
+{
+	SubscribeRequest had = session_read_filter(g_tree_lookup_node(session->filters, filter));
+	RosterEntry      entry = describe_member(session, rights_find_reach(session, filter));
+	Capacity         room = room_get_left_for_jobs(session);
+	Match            grant = {session->addr, had.id, had.id != 0, had.qos,
+	                          had.flags | (session->is_durable ? MATCH_DURABLE : 0)};
+	VmqAddr          hold = entry.reach != REACH_NONE ? group_hold(filter) : VMQ_ADDR_NONE;
+
+	leave(session, filter);
+	if (entry.reach != REACH_NONE)
+		group_left(filter, &entry, (Heir){grant, room.n, room.bytes}, hold);
+}
+
 static VmqReason
 unsubscribe(Session *session, const char *filter, bool tells_group)
 {
 	if (!has(session, filter))
 		return VMQ_REASON_NO_SUBSCRIPTION_EXISTED;
 	rights_leave(session, filter);
-	leave(session, filter);
+	if (tells_group)
+		leave_group(session, filter);
+	else
+		leave(session, filter);
 	session_write_unsubscribe(session, filter);
 	if (session->is_durable)
 		session->promised = session->unit;
-	if (tells_group) {
-		SubscribeRequest had =
-			session_read_filter(g_tree_lookup_node(session->filters, filter));
-
-		group_left(filter, (Match){session->addr, had.id, had.id != 0, had.qos,
-		                           had.flags | (session->is_durable ? MATCH_DURABLE : 0)});
-	}
 	if (session->scans != NULL)
 		retained_scans_remove(session->scans, filter); /* [MQTT-3.10.4-2] */
 	session_find_retained(session);

@@ -213,7 +213,7 @@ take_block(Unsealing *unsealing, Segment rest)
 {
 	Session *session = unsealing->session;
 	Queue   *queue = &session->queue;
-	uint32_t n_before = queue->n;
+	uint32_t n_before = queue->n, n_ahead = queue_count_ahead(queue);
 	uint64_t written = journal_bytes();
 	VmqBytes bytes;
 	Block    block;
@@ -224,8 +224,8 @@ take_block(Unsealing *unsealing, Segment rest)
 
 	if (is_open)
 		push_deliveries(session, &block, &rest);
-	queue_advance_last(queue, queue->n - n_before, 0);
-	if (rights_get_epoch() != 0)
+	queue_advance_last(queue, queue->n - n_before, n_ahead);
+	if (access_get_epoch() != 0)
 		session->rights.n_unchecked = queue->n;
 	skip_block(unsealing, block.size);
 	rest.offset = unsealing->place.offset;
@@ -257,7 +257,7 @@ take_step(Unsealing *unsealing)
 	const Segment *first = get_first(session);
 
 	keeper_sort(session);
-	unsealing->is_wanted &= session->queue.n == 0 || !queue_peek(&session->queue, 0)->is_ahead;
+	unsealing->is_wanted &= session->rare->keeper != NULL || queue_count_ahead(&session->queue) == 0;
 	if (first == NULL) {
 		unsealing_stop(session);
 	} else if (unsealing->read != NULL || unsealing->pause.place != 0) {

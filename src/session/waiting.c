@@ -146,6 +146,7 @@ waiting_purge(Session *session)
 	sealing_stop(session);
 	unsealing_stop(session);
 	sealed_drop_all(session);
+	keeper_note_removal(session, 0, UINT64_MAX);
 	while (queue_pop(&session->queue, &delivery)) {
 		session_write_drop(session, &delivery);
 		delivery_clear(&delivery);

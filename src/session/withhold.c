@@ -12,17 +12,10 @@
 
 static const char unreadable[] = "the client may not read it";
 
-/* A copy counts the refusals, also from node to node, because perhaps no member may read it. */
-static void
-pass_on(const Delivery *delivery)
+/* Refusals are counted, also from node to node, because perhaps no member may read it. */
+VmqMsg *
+withhold_copy(const VmqMsg *msg, const char *group)
 {
-	const VmqMsg    *msg = delivery->msg;
-	g_autofree char *group = router_name_group(core.router, delivery->group);
-
-	if (group == NULL || msg_is_expired(msg, vmq_now_ms()) ||
-	    vmq_msg_get_refusals(msg) >= VMQ_MAX_REFUSALS)
-		return;
-
 	VmqDraft draft = {.topic = msg_topic(msg),
 	                  .payload = msg_payload(msg),
 	                  .properties = msg_properties(msg),
@@ -30,11 +23,29 @@ pass_on(const Delivery *delivery)
 	                  .qos = msg->qos,
 	                  .retain = msg->retain,
 	                  .group = group,
-	                  .n_refusals = (uint8_t) (vmq_msg_get_refusals(msg) + 1),
+	                  .n_refusals = (uint8_t) MIN(vmq_msg_get_refusals(msg) + 1, VMQ_MAX_REFUSALS),
 	                  .publisher = msg->publisher};
-	g_autoptr(VmqMsg) copy = msg_freeze(&draft, vmq_now_ms());
+	VmqMsg *copy = msg_freeze(&draft, vmq_now_ms());
 
 	copy->expires_ms = msg->expires_ms;
+	copy->sender = msg->sender;
+	return copy;
+}
+
+static void
+pass_on(Session *session, const Delivery *delivery)
+{
+	const VmqMsg    *msg = delivery->msg;
+	g_autofree char *group = router_name_group(core.router, delivery->group);
+
+	if (group == NULL || msg_is_expired(msg, vmq_now_ms()) ||
+	    vmq_msg_get_refusals(msg) >= VMQ_MAX_REFUSALS)
+		return;
+	if (session->rights.state != RIGHTS_PARTIAL || session->rare->groups_to_update != NULL)
+		session_update_group(session, group); /* it does not know the new rights yet */
+
+	g_autoptr(VmqMsg) copy = withhold_copy(msg, group);
+
 	deliver_to_group(copy, delivery->group);
 }
 
@@ -55,8 +66,8 @@ static void
 discard(Session *session, Delivery delivery)
 {
 	session_write_drop(session, &delivery);
-	if (delivery.is_shared && has_other_member(session, &delivery))
-		pass_on(&delivery);
+	if (delivery.is_shared && !session_is_keeper(session) && has_other_member(session, &delivery))
+		pass_on(session, &delivery);
 	delivery_clear(&delivery);
 }
 
@@ -117,7 +128,7 @@ has_taker(Session *session, const Delivery *delivery)
 	VmqMembers members = router_count_members(core.router, group);
 	bool       is_member = session->filters != NULL &&
 	                 g_tree_lookup_node(session->filters, group) != NULL &&
-	                 rights_may_join(session, group);
+	                 rights_find_reach(session, group) != REACH_NONE;
 
 	return core_limits()->durable_groups || members.n_connected + members.n_away > is_member;
 }

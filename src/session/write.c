@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* write.c - writes the changes of a durable session into the journal */
+#include "session/former.h"
 #include "session/sealed.h"
 #include "session/session_priv.h"
 
@@ -35,6 +36,7 @@ write_state(Session *session, RecordFlags flags)
 	                      .username = record_string(session->owner.username),
 	                      .listener = record_string(session->left != NULL ? session->left
 	                                                                      : session->listener),
+	                      .key = former_get_bytes(session->rare->former_members),
 	                      .interval_s = session->expiry_s,
 	                      .stamp = session->used,
 	                      .message = session->cleaned,

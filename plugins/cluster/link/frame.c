@@ -387,6 +387,9 @@ take_record(Reader *in, Trailer *out)
 	case TRAILER_CONNECTION:
 		out->connection = bytes;
 		break;
+	case TRAILER_ROSTER:
+		out->roster = bytes;
+		break;
 	case TRAILER_SENDER:
 		out->sender = (uint16_t) take_number(&value, 2);
 		break;

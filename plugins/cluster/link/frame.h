@@ -222,6 +222,7 @@ typedef enum {
 	TRAILER_WORKER,
 	TRAILER_CONNECTION,
 	TRAILER_SENDER,
+	TRAILER_ROSTER,
 	TRAILER_N_TYPES,
 } TrailerType;
 
@@ -244,6 +245,7 @@ typedef struct {
 	uint8_t  worker;     /* of the node, which has published the message: see marks.h */
 	uint16_t sender;     /* with a group: vmq_msg_get_sender() */
 	VmqBytes connection; /* of a will: see <vibemq/presence.h> */
+	VmqBytes roster;     /* of the only group of a GROUPS frame */
 } Trailer;
 
 #define TRAILER_INIT { .expiry_s = VMQ_NO_EXPIRY }
@@ -276,6 +278,7 @@ void frame_put_claims(GByteArray *out, uint64_t series, const FrameClaim *claims
 void frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,
                              const FrameClaimAnswer *answers, unsigned n);
 void frame_put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n);
+void frame_put_group(GByteArray *out, const FrameGroup *group, const Trailer *trailer);
 void frame_put_copy(GByteArray *out, const FrameCopy *copy);
 void frame_put_copy_state(GByteArray *out, const FrameCopy *copy);
 void frame_put_command(GByteArray *out, const FrameCommand *command);

@@ -83,7 +83,8 @@ max_trailer_size(const Trailer *trailer)
 	return trailer == NULL ? 0
 	                       : TRAILER_TAG_BYTES + TRAILER_N_TYPES * (1 + 2 * NUMBER_BYTES) +
 	                                 trailer->caps.size + trailer->properties.size +
-	                                 trailer->group.size + trailer->connection.size;
+	                                 trailer->group.size + trailer->connection.size +
+	                                 trailer->roster.size;
 }
 
 static uint8_t *
@@ -126,6 +127,8 @@ put_trailer(uint8_t *at, const Trailer *trailer)
 		at = put_number_record(at, TRAILER_WORKER, trailer->worker);
 	if (trailer->connection.size > 0)
 		at = put_bytes(put_u8(at, TRAILER_CONNECTION), trailer->connection);
+	if (trailer->roster.size > 0)
+		at = put_bytes(put_u8(at, TRAILER_ROSTER), trailer->roster);
 	if (trailer->sender != 0)
 		at = put_number_record(at, TRAILER_SENDER, trailer->sender);
 	return at;
@@ -329,10 +332,10 @@ frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,
 	end(out, start, at);
 }
 
-void
-frame_put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n)
+static void
+put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n, const Trailer *trailer)
 {
-	size_t   max_size = 1 + NUMBER_BYTES;
+	size_t   max_size = 1 + NUMBER_BYTES + max_trailer_size(trailer);
 	guint    start;
 	uint8_t *at;
 
@@ -345,7 +348,19 @@ frame_put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_
 		at = put_number(at, groups[i].members.n_connected);
 		at = put_number(at, groups[i].members.n_away);
 	}
-	end(out, start, at);
+	end(out, start, put_trailer(at, trailer));
+}
+
+void
+frame_put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n)
+{
+	put_groups(out, is_first, groups, n, NULL);
+}
+
+void
+frame_put_group(GByteArray *out, const FrameGroup *group, const Trailer *trailer)
+{
+	put_groups(out, false, group, 1, trailer);
 }
 
 void

@@ -4,6 +4,7 @@
 
 #include "relay/spool.h"
 
+#include <internal/roster.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -26,13 +27,44 @@ struct Groups {
 	Cluster    *cluster;
 	GroupsTellFunc tell;
 	GroupsKnowFunc knows_all_members;
-	GHashTable *told;    /* name -> VmqMembers: what the peers know */
+	GHashTable *told;    /* name -> GroupState: what the peers know */
 	Spool      *waiting; /* messages without a member */
 	VmqAddr sink; /* gets no messages; the journal keeps those that are waiting as its own */
 	VmqTimer   *timer;   /* runs while there are any */
 };
 
 /* ---- the members on this node ---- */
+
+void
+group_state_free(void *state)
+{
+	g_bytes_unref(((GroupState *) state)->roster);
+	g_free(state);
+}
+
+static GByteArray *
+describe(const char *name, const GroupState *state)
+{
+	GByteArray *frame = g_byte_array_new();
+	Trailer     trailer = TRAILER_INIT;
+
+	if (state->roster != NULL)
+		trailer.roster.data = g_bytes_get_data(state->roster, &trailer.roster.size);
+	frame_put_group(frame, &(FrameGroup){vmq_bytes(name), state->members},
+	                state->roster != NULL ? &trailer : NULL);
+	return frame;
+}
+
+static void
+send_roster(void *name, void *state, void *link)
+{
+	if (((const GroupState *) state)->roster == NULL)
+		return;
+
+	g_autoptr(GByteArray) frame = describe(name, state);
+
+	link_send(link, frame);
+}
 
 static void
 send_part(Link *link, bool is_first, GArray *part)
@@ -57,7 +89,7 @@ groups_send_all(const Groups *groups, Link *link)
 		return;
 	g_hash_table_iter_init(&iter, groups->told);
 	while (g_hash_table_iter_next(&iter, &name, &members)) {
-		FrameGroup group = {vmq_bytes(name), *(const VmqMembers *) members};
+		FrameGroup group = {vmq_bytes(name), ((const GroupState *) members)->members};
 
 		g_array_append_val(part, group);
 		bytes += group.name.size;
@@ -69,25 +101,36 @@ groups_send_all(const Groups *groups, Link *link)
 	}
 	if (is_first || part->len > 0)
 		send_part(link, is_first, part);
+	g_hash_table_foreach(groups->told, send_roster, link);
 }
 
 void
 groups_update(Groups *groups, const char *name)
 {
-	VmqMembers        now = vmq_group_count(groups->cluster->host, name);
-	const VmqMembers *before = g_hash_table_lookup(groups->told, name);
-	FrameGroup        group = {vmq_bytes(name), now};
-	bool is_joined = now.n_connected > 0 && (before == NULL || before->n_connected == 0);
-	g_autoptr(GByteArray) frame = g_byte_array_new();
+	static const GroupState none;
+	g_autoptr(GBytes) roster = vmq_group_get_roster(name);
+	GroupState        now = {vmq_group_count(groups->cluster->host, name), roster};
+	const GroupState *before = g_hash_table_lookup(groups->told, name);
 
-	if (before != NULL ? before->n_connected == now.n_connected && before->n_away == now.n_away
-	                   : now.n_connected + now.n_away == 0)
+	if (before == NULL)
+		before = &none;
+
+	bool are_alike = roster != NULL && before->roster != NULL ? g_bytes_equal(roster, before->roster)
+	                                                          : roster == before->roster;
+	bool is_joined = now.members.n_connected > 0 && (before->members.n_connected == 0 || !are_alike);
+
+	if (are_alike && before->members.n_connected == now.members.n_connected &&
+	    before->members.n_away == now.members.n_away)
 		return;
-	if (now.n_connected + now.n_away > 0)
+
+	g_autoptr(GByteArray) frame = describe(name, &now);
+
+	if (now.members.n_connected + now.members.n_away > 0) {
+		now.roster = g_steal_pointer(&roster);
 		g_hash_table_insert(groups->told, g_strdup(name), g_memdup2(&now, sizeof(now)));
-	else
+	} else {
 		g_hash_table_remove(groups->told, name);
-	frame_put_groups(frame, false, &group, 1);
+	}
 	groups->tell(groups->cluster, frame, is_joined ? name : NULL);
 }
 
@@ -216,7 +259,7 @@ groups_new(Cluster *cluster, GroupsTellFunc tell, GroupsKnowFunc knows_all_membe
 	groups->cluster = cluster;
 	groups->tell = tell;
 	groups->knows_all_members = knows_all_members;
-	groups->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	groups->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, group_state_free);
 	groups->sink = VMQ_ADDR_NONE;
 	groups->waiting = new_spool(groups);
 	groups->timer = vmq_timer_new(on_timer, groups);

@@ -14,7 +14,15 @@
 
 #include "relay/shared.h"
 
-/* Sends a GROUPS frame with a change to the peers. `joined`: it has its first connected member; or NULL. */
+/* What a node says about one of its groups. */
+typedef struct {
+	VmqMembers members;
+	GBytes    *roster; /* NULL: they are all ordinary */
+} GroupState;
+
+void group_state_free(void *state);
+
+/* Sends a GROUPS frame with a change to the peers. `joined`: SUBACK has to wait for that; or NULL. */
 typedef void (*GroupsTellFunc)(const Cluster *cluster, const GByteArray *frame, const char *joined);
 
 /* False if a peer may have members of which it has not told. */

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include <internal/roster.h>
 #include <vibemq/hash.h>
 
 #define LOG_INTERVAL_MS 10000
@@ -18,7 +19,7 @@
 #define GROUP_OVERHEAD_BYTES 800
 
 struct PeerGroups {
-	GHashTable *members; /* name -> VmqMembers */
+	GHashTable *members; /* name -> GroupState */
 	bool        are_told;
 	uint64_t    first_unmoved; /* see peer_move_messages(); the number of a message */
 };
@@ -30,13 +31,16 @@ struct PeerGroups {
  * wait, so its members count as if they were away.
  */
 static void
-tell_broker(Peer *peer, const char *name, VmqMembers members)
+tell_broker(Peer *peer, const char *name, const GroupState *state)
 {
+	VmqMembers members = state->members;
+
 	if (!peer_has_sink(peer))
 		return;
 	if (peer_get_dialled(peer) == NULL)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
 	vmq_group_set_node(peer_get_sink(peer), name, members, peer->name);
+	vmq_group_set_roster(peer_get_sink(peer), name, state->roster);
 	credits_reset(peer->credits, name, members.n_connected);
 	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
@@ -49,15 +53,18 @@ peer_join_groups(Peer *peer)
 
 	g_hash_table_iter_init(&iter, peer->groups->members);
 	while (g_hash_table_iter_next(&iter, &name, &members))
-		tell_broker(peer, name, *(const VmqMembers *) members);
+		tell_broker(peer, name, members);
 	missed_give(peer->cluster->missed);
 }
 
 static void
 count_group(Peer *peer, const char *name, int step)
 {
-	size_t bytes = GROUP_OVERHEAD_BYTES + 4 * strlen(name);
+	const GroupState *state = g_hash_table_lookup(peer->groups->members, name);
+	size_t            bytes = GROUP_OVERHEAD_BYTES + 4 * strlen(name);
 
+	if (state->roster != NULL)
+		bytes += GROUP_OVERHEAD_BYTES + 4 * g_bytes_get_size(state->roster);
 	peer->cluster->group_bytes += step > 0 ? bytes : -bytes;
 }
 
@@ -66,14 +73,14 @@ remove_group(Peer *peer, const char *name)
 {
 	if (!g_hash_table_contains(peer->groups->members, name))
 		return;
-	tell_broker(peer, name, (VmqMembers){0});
+	tell_broker(peer, name, &(GroupState){0});
 	credits_reset(peer->credits, name, 0);
 	count_group(peer, name, -1);
 	g_hash_table_remove(peer->groups->members, name);
 }
 
 static void
-set_group(Peer *peer, const char *name, VmqMembers members)
+set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes roster)
 {
 	Cluster *cluster = peer->cluster;
 	size_t   group_size;
@@ -95,17 +102,23 @@ set_group(Peer *peer, const char *name, VmqMembers members)
 			                 peer->name, name);
 			return;
 		}
-		count_group(peer, name, 1);
+	} else {
+		count_group(peer, name, -1);
 	}
-	g_hash_table_insert(peer->groups->members, g_strdup(name),
-	                    g_memdup2(&members, sizeof(members)));
-	tell_broker(peer, name, members);
+
+	GroupState state = {.members = members};
+
+	if (roster.size > 0 && cluster->group_bytes <= cluster->max_filter_bytes)
+		state.roster = g_bytes_new(roster.data, roster.size);
+	g_hash_table_insert(peer->groups->members, g_strdup(name), g_memdup2(&state, sizeof(state)));
+	count_group(peer, name, 1);
+	tell_broker(peer, name, &state);
 }
 
 void
 peer_restore_group(Peer *peer, const char *name)
 {
-	set_group(peer, name, (VmqMembers){.n_away = 1});
+	set_group(peer, name, (VmqMembers){.n_away = 1}, (VmqBytes){0});
 }
 
 /* The first frame of a link replaces all groups. New ones come first, so that none is missing. */
@@ -116,11 +129,14 @@ peer_take_groups(Peer *peer, const Frame *frame)
 		g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	FrameStrings rest = frame->groups;
 	FrameGroup   group;
+	Trailer      trailer = TRAILER_INIT;
 
+	if (rest.n == 1)
+		trailer_decode(frame->trailer, &trailer);
 	while (frame_next_group(&rest, &group)) {
 		char *name = g_strndup((const char *) group.name.data, group.name.size);
 
-		set_group(peer, name, group.members);
+		set_group(peer, name, group.members, trailer.roster);
 		g_hash_table_add(named, name);
 	}
 	if (!frame->is_first) {
@@ -317,7 +333,8 @@ void
 peer_groups_init(Peer *peer)
 {
 	peer->groups = g_new0(struct PeerGroups, 1);
-	peer->groups->members = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, g_free);
+	peer->groups->members =
+		g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, group_state_free);
 }
 
 void

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * audience.h - applies the rights and limits of a group's members to its queue
+ *
+ * The queue takes a job only if some member may read it, connected or not. A job goes only to a member that may
+ * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
+ * member with the highest ones.
+ *
+ * The plugins are asked by a member's names (route/roster.h), so they do not know the rights of its token. The
+ * member's session has the last word, and returns a job that it may not read (withhold.c).
+ *
+ * Owner:   the group's queue.   Threads: its worker.
+ */
+#pragma once
+
+#include "core/limits.h"
+#include "core/message.h"
+#include "route/roster.h"
+
+typedef struct Audience Audience;
+
+/* `filter` is the name of the group, and has to outlast the result. */
+Audience *audience_new(uint32_t group, const char *filter);
+void      audience_free(Audience *audience);
+
+/* Precedes the functions below: the members or the rules may have changed. */
+void audience_update(Audience *audience);
+
+bool audience_may_read(const Audience *audience, const VmqMsg *msg); /* any member */
+
+/* The different limits of the members; NULL after the last. There are none if those of the group apply. */
+const ClientLimits *audience_get_limits(const Audience *audience, unsigned i);
+
+/* ---- a pass through the queue; a `place` counts from its front ---- */
+
+#define AUDIENCE_BUSY UINT64_MAX
+
+void audience_begin_pass(Audience *audience); /* nobody is known to be busy */
+
+/* The first job that a member which is not busy has not skipped; or AUDIENCE_BUSY. */
+uint64_t audience_next(const Audience *audience);
+
+/* Sets the takers of the job; other members skip it. False: no member may read it that has got so far. */
+bool audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job);
+
+void audience_set_busy(Audience *audience, uint64_t place); /* the members that wait there */
+
+/* `n` jobs from there on have left the queue. */
+void audience_note_removal(Audience *audience, uint64_t place, uint64_t n);
+void audience_rewind(Audience *audience); /* the order of the queue has changed */
+
+/* The most jobs that one member has skipped. `elsewhere`: also a member on another node. */
+uint64_t audience_count_skipped(const Audience *audience, bool elsewhere);

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* former.c - the members that a durable group remembers */
+#include "session/former.h"
+
+#include "core/core.h"
+#include "session/access.h"
+
+#define MOST_FORMER 32
+
+VmqBytes
+former_get_bytes(GBytes *list)
+{
+	VmqBytes bytes = {0};
+
+	if (list != NULL)
+		bytes.data = g_bytes_get_data(list, &bytes.size);
+	return bytes;
+}
+
+static void
+store(GBytes **list, const GPtrArray *entries)
+{
+	g_bytes_unref(*list);
+	*list = entries->len > 0 ? roster_pack(entries) : NULL;
+}
+
+static gboolean
+is_same_user(gconstpointer a, gconstpointer b)
+{
+	const RosterEntry *one = a, *other = b;
+
+	return (one->client_id == NULL) == (other->client_id == NULL) &&
+	       g_strcmp0(one->username, other->username) == 0;
+}
+
+static gboolean
+is_same_client(gconstpointer a, gconstpointer b)
+{
+	const RosterEntry *one = a, *other = b;
+
+	return is_same_user(a, b) && g_strcmp0(one->client_id, other->client_id) == 0 &&
+	       g_strcmp0(one->listener, other->listener) == 0;
+}
+
+static unsigned
+find_rule(const RosterEntry *entry)
+{
+	return entry->client_id != NULL
+	               ? limits_find_rule(core_limits(), entry->client_id, entry->username, true)
+	               : 0;
+}
+
+/* Workers may have a new identifier after each start. With too many users, the rest count as ordinary. */
+static void
+add(GPtrArray *entries, RosterEntry member)
+{
+	guint i;
+
+	if (g_ptr_array_find_with_equal_func(entries, &member, is_same_client, NULL))
+		return;
+	for (i = entries->len; member.reach == REACH_ALL && i-- > 0;)
+		if (is_same_user(entries->pdata[i], &member) &&
+		    find_rule(entries->pdata[i]) == find_rule(&member))
+			g_ptr_array_remove_index(entries, i);
+	if (entries->len >= MOST_FORMER) {
+		if (!g_ptr_array_find_with_equal_func(entries, &member, is_same_user, NULL))
+			member = (RosterEntry){0};
+		if (g_ptr_array_find_with_equal_func(entries, &member, is_same_user, &i))
+			g_ptr_array_remove_index(entries, i);
+	}
+	if (member.client_id != NULL && member.reach != REACH_UNKNOWN)
+		member.reach = REACH_FORMER;
+	g_ptr_array_add(entries, roster_entry_copy(&member));
+}
+
+void
+former_add(GBytes **list, const RosterEntry *member)
+{
+	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
+
+	add(entries, *member);
+	store(list, entries);
+}
+
+void
+former_merge(GBytes **list, VmqBytes other)
+{
+	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) others = roster_unpack(other);
+
+	for (guint i = 0; i < others->len; i++)
+		add(entries, *(const RosterEntry *) others->pdata[i]);
+	store(list, entries);
+}
+
+void
+former_remove(GBytes **list, const RosterEntry *member, const char *filter)
+{
+	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
+
+	for (guint i = entries->len; i-- > 0;) {
+		const RosterEntry *entry = entries->pdata[i];
+
+		if (is_same_client(entry, member) ||
+		    (is_same_user(entry, member) &&
+		     (member->reach == REACH_ALL ||
+		      (member->username != NULL && access_find_reach(entry, filter) != REACH_ALL))))
+			g_ptr_array_remove_index(entries, i);
+	}
+	store(list, entries);
+}

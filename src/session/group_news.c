@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* group_news.c - tells the queue of a shared group, on its own worker, what the members do */
+#include "session/session_priv.h"
+
+#include "core/deliver.h"
+#include "core/hooks.h"
+#include "run/worker.h"
+#include "session/former.h"
+
+typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_ABANDONED, NEWS_LEFT } NewsKind;
+
+typedef struct {
+	NewsKind     kind;
+	char        *filter;
+	RosterEntry *member; /* NULL with NEWS_ROOM */
+	Heir         heir;   /* these two with NEWS_LEFT */
+	VmqAddr      hold;
+} News;
+
+/* A durable group ends when its last member unsubscribes, unless a former one may read what that may not. */
+static void
+update_lasting(Session *session, const News *news)
+{
+	GBytes **former = &session_change_rare(session)->former_members;
+	g_autoptr(GBytes) before = *former != NULL ? g_bytes_ref(*former) : g_bytes_new(NULL, 0);
+	bool lasts = core_limits()->durable_groups;
+
+	if (lasts && news->kind == NEWS_LEFT) {
+		former_remove(former, news->member, news->filter);
+		lasts = router_has_members(core.router, news->filter) ||
+		        (*former != NULL && news->member->reach != REACH_ALL);
+	} else if (lasts) {
+		former_add(former, news->member);
+	}
+	if (!lasts)
+		g_clear_pointer(former, g_bytes_unref);
+	keeper_set_lasting(session, lasts);
+	if (*former != NULL ? !g_bytes_equal(*former, before) : g_bytes_get_size(before) > 0) {
+		keeper_describe_former(session);
+		session_write_state(session);
+	}
+}
+
+static void
+take_news(Session *session, const News *news)
+{
+	if (news->kind != NEWS_ROOM && (news->kind != NEWS_ABANDONED || keeper_is_lasting(session)))
+		update_lasting(session, news);
+	keeper_update(session);
+	if (news->kind == NEWS_ROOM) /* before the next group is woken */
+		keeper_give(session);
+	if (news->kind == NEWS_LEFT &&
+	    !dispatch_take_census(core.router, keeper_get_group(session)).has_members)
+		keeper_bequeath(session, news->heir);
+}
+
+static void
+news_free(void *news)
+{
+	g_free(((News *) news)->filter);
+	roster_entry_free(((News *) news)->member);
+	g_free(news);
+}
+
+static void
+on_news(void *data)
+{
+	News *news = data;
+	bool  makes = core_limits()->durable_groups &&
+	             (news->kind == NEWS_JOINED ||
+	              (news->kind == NEWS_LEFT && router_has_members(core.router, news->filter)));
+	Session *session = keeper_find(news->filter, makes);
+
+	if (session != NULL)
+		take_news(session, news);
+	if (!vmq_addr_is_none(news->hold)) {
+		router_set_suspended(core.router, news->filter, news->hold, false);
+		hooks_group_changed(news->filter);
+	}
+	news_free(news);
+}
+
+static void
+tell_keeper(const char *filter, const RosterEntry *member, News news)
+{
+	news.filter = g_strdup(filter);
+	news.member = member != NULL ? roster_entry_copy(member) : NULL;
+	vmq_invoke(session_worker_for(filter), on_news, g_memdup2(&news, sizeof(news)), news_free);
+}
+
+void
+group_joined(const char *filter, const RosterEntry *member)
+{
+	tell_keeper(filter, member, (News){.kind = NEWS_JOINED});
+}
+
+void
+group_abandoned(const char *filter, const RosterEntry *member)
+{
+	tell_keeper(filter, member, (News){.kind = NEWS_ABANDONED});
+}
+
+/* Each hold has an address of its own. No sink has a slot in the upper half. */
+VmqAddr
+group_hold(const char *filter)
+{
+	static _Thread_local uint32_t n_holds;
+	VmqAddr hold = {(uint8_t) vmq_worker_here(), 1, n_holds++ | UINT32_C(1) << 31};
+
+	if (!dispatch_take_census(core.router, router_find_group(core.router, filter)).has_jobs)
+		return VMQ_ADDR_NONE;
+	router_set_suspended(core.router, filter, hold, true);
+	return hold;
+}
+
+void
+group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold)
+{
+	tell_keeper(filter, member, (News){.kind = NEWS_LEFT, .heir = heir, .hold = hold});
+}
+
+static void
+wake(const char *filter)
+{
+	tell_keeper(filter, NULL, (News){.kind = NEWS_ROOM});
+}
+
+static void
+prune(const char *filter)
+{
+	router_prune_group(core.router, filter);
+}
+
+void
+sessions_start_groups(void)
+{
+	static const DispatchOps ops = {session_worker_for, wake, hooks_group_changed, prune};
+
+	deliver_to_keeper = keeper_receive;
+	dispatch_start(core.router, &ops);
+}
