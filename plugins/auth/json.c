@@ -1,43 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "json.h"
 
+#include "base/json.h"
+
 #include <vibemq/text.h>
 
-#include <string.h>
-
-/*
- * Finds a NUL in a string, nesting that is too deep, and what JSON does not know; or returns NULL.
- * json-glib accepts comments and other quotes, in which brackets could hide, and drops one of two objects.
- */
+/* The place of a fault, or NULL. json-glib decides how numbers and strings may be spelled. */
 static const char *
 find_harm(const char *text)
 {
-	unsigned depth = 0;
-	bool     in_string = false, has_ended = false;
+	JsonCursor in = json_cursor(vmq_bytes(text), JSON_OBJECT_DEPTH,
+	                            JSON_ALLOW_CONTROLS | JSON_ALLOW_ESCAPES | JSON_ALLOW_NUMBERS);
 
-	for (; *text != '\0'; text++) {
-		if (in_string) {
-			if (g_str_has_prefix(text, "\\u0000"))
-				return text;
-			if (*text == '\\' && text[1] != '\0')
-				text++;
-			else if (*text == '"')
-				in_string = false;
-		} else if (strchr(" \t\r\n", *text) != NULL) {
-			continue;
-		} else if (has_ended ||
-		           (!g_ascii_isalnum(*text) && strchr("\"{}[]:,.+-", *text) == NULL)) {
-			return text;
-		} else if (*text == '"') {
-			in_string = true;
-		} else if (*text == '{' || *text == '[') {
-			if (++depth > JSON_MAX_DEPTH)
-				return text;
-		} else if (*text == '}' || *text == ']') {
-			has_ended = --depth == 0;
-		}
-	}
-	return NULL;
+	return json_cursor_finish(&in) ? NULL : in.at;
 }
 
 static void
@@ -68,7 +43,7 @@ json_explain(const char *text, unsigned *line)
 		return g_strdup("this line is not UTF-8");
 
 	const char *name = vmq_text_find_invisible(
-		(VmqBytes){(const uint8_t *) bad, (size_t) (g_utf8_next_char(bad) - bad)});
+		(VmqBytes){(const uint8_t *) bad, *bad != '\0' ? (size_t) (g_utf8_next_char(bad) - bad) : 0});
 
 	return name != NULL ? g_strconcat("there is ", name, NULL)
 	                    : g_strdup("the JSON is not valid here, or goes on after its end");

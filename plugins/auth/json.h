@@ -10,9 +10,9 @@
 
 #include <json-glib/json-glib.h>
 
-#define JSON_MAX_DEPTH 16u
+#define JSON_OBJECT_DEPTH 16u
 
-/* NULL if the text is not an object, or is nested deeper than JSON_MAX_DEPTH. Free with json_object_unref(). */
+/* NULL if the text is not an object, or is nested deeper than JSON_OBJECT_DEPTH. Free with json_object_unref(). */
 JsonObject *json_read_object(VmqBytes text);
 
 /* Why json_read_object() refuses a text, to be freed, and in which line. It quotes nothing of it. */

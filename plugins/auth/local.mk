@@ -1,4 +1,4 @@
-# plugins/auth: where users come from, and their rights; includes <vibemq/*.h> only
+# plugins/auth: where users come from, and their rights; includes <vibemq/*.h> and base/json.h only
 AUTH_CFLAGS = $(AM_CFLAGS) -D_GNU_SOURCE $(ARGON2_CFLAGS) $(CRYPTO_CFLAGS) $(CURL_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS)
 AUTH_LIBS = $(GLIB_LIBS) $(ARGON2_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(CURL_LIBS) $(JSON_LIBS) $(XCRYPT_LIBS)
 
@@ -44,6 +44,7 @@ libauth_la_SOURCES = \
 	plugins/auth/verdict.c plugins/auth/verdict.h \
 	plugins/auth/verified.c plugins/auth/verified.h \
 	plugins/auth/source.h plugins/auth/wall_clock.h plugins/auth/wipe.h
+libauth_la_LIBADD = libjson.la
 libauth_la_CFLAGS = $(AUTH_CFLAGS)
 
 # Its calls to the broker's functions are resolved when the broker loads the plugin.

@@ -8,9 +8,7 @@
  */
 #pragma once
 
-#include <vibemq/types.h>
-
-#define JSON_MAX_DEPTH 64
+#include "base/json.h"
 
 /*
  * The value without spaces around it and a final NUL. Missing also if PostgreSQL could not store it: with

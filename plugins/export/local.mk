@@ -1,5 +1,6 @@
 # plugins/export: writes messages to databases, web services and Kafka
 noinst_LTLIBRARIES += libformats.la
+libformats_la_LIBADD = libjson.la
 libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
 	plugins/export/json.c plugins/export/json.h \
 	plugins/export/line.c plugins/export/line.h \

@@ -1,4 +1,4 @@
-# plugins/http: metrics, health checks, commands and the console; includes <vibemq/*.h> only
+# plugins/http: metrics, health checks, commands and the console; includes <vibemq/*.h> and base/json.h only
 plugin_LTLIBRARIES += http.la
 http_la_SOURCES = plugins/http/access.c plugins/http/access.h \
 	plugins/http/api.c plugins/http/api.h \
@@ -17,7 +17,7 @@ http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
 	plugins/http/v1.c plugins/http/v1.h
 http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-http_la_LIBADD = $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
+http_la_LIBADD = libjson.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/plugins/http_proxies.py tests/plugins/http_rights.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
@@ -32,7 +32,7 @@ tests_fuzz_fuzz_form_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugin
 check_PROGRAMS += tests/fuzz/fuzz-body
 tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz-body.c plugins/http/arguments.c plugins/http/schema.c \
 	plugins/http/strict.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_body_LDADD = $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_body_LDADD = libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 

@@ -12,6 +12,15 @@ noinst_LTLIBRARIES += libtext.la
 libtext_la_SOURCES = src/base/text.c
 libtext_la_LIBADD = $(GLIB_LIBS)
 
+noinst_LTLIBRARIES += libjson.la
+libjson_la_SOURCES = src/base/json.c src/base/json.h
+
+check_PROGRAMS += tests/fuzz/fuzz-json
+tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz-json.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
+tests_fuzz_fuzz_json_LDADD = libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINKING)
+
 check_PROGRAMS += tests/fuzz/fuzz-text
 tests_fuzz_fuzz_text_SOURCES = tests/fuzz/fuzz-text.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_text_LDADD = libtext.la $(GLIB_LIBS)

@@ -23,6 +23,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/frame.tar.xz \
 	tests/fuzz/corpus/gossip.tar.xz \
 	tests/fuzz/corpus/http.tar.xz \
+	tests/fuzz/corpus/json.tar.xz \
 	tests/fuzz/corpus/jwt.tar.xz \
 	tests/fuzz/corpus/line.tar.xz \
 	tests/fuzz/corpus/map.tar.xz \

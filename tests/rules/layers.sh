@@ -107,6 +107,7 @@ no_file_includes_a_higher_layer()
 			*) folder=. ;;
 			esac
 			case $folder:$file in
+			base:plugins/*) [ "$header" != base/json.h ] || continue ;; # they link a copy
 			.:plugins/cluster/*/*) [ ! -f "${file%/*}/$header" ] || continue ;;
 			esac
 			case " $(allowed_folders "$file") " in

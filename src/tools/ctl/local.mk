@@ -12,7 +12,7 @@ USER_FILE_READER = src/tools/ctl/user_rows.c src/tools/ctl/user_rows.h src/tools
 	src/tools/ctl/user_table.h plugins/auth/json.c plugins/auth/salted.c
 vibemqctl_SOURCES += src/tools/ctl/import.c src/tools/ctl/import.h $(USER_FILE_READER)
 vibemqctl_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) $(CRYPTO_CFLAGS) -I$(top_srcdir)/plugins/auth
-vibemqctl_LDADD = libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+vibemqctl_LDADD = libjson.la libjournal.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/backup.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
@@ -26,7 +26,7 @@ tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
 dist_check_SCRIPTS += tests/wire/user_import.py
 check_PROGRAMS += tests/fuzz/fuzz-users
 tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER) $(FUZZ_MAIN)
-tests_fuzz_fuzz_users_LDADD = libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+tests_fuzz_fuzz_users_LDADD = libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 tests_fuzz_fuzz_users_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_users_CFLAGS = $(vibemqctl_CFLAGS)
 EXTRA_DIST += tests/fuzz/corpus/users.tar.xz

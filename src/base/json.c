@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* json.c - checks JSON (RFC 8259) token by token, without allocating */
+#include "base/json.h"
+
+static bool
+fail(JsonCursor *in, JsonFault fault)
+{
+	in->fault = fault;
+	return false;
+}
+
+static uint8_t
+peek(const JsonCursor *in)
+{
+	return in->at < in->end ? (uint8_t) *in->at : 0;
+}
+
+static inline bool
+take(JsonCursor *in, const char *word)
+{
+	if ((size_t) (in->end - in->at) < strlen(word) || memcmp(in->at, word, strlen(word)) != 0)
+		return false;
+	in->at += strlen(word);
+	return true;
+}
+
+static void
+skip_spaces(JsonCursor *in)
+{
+	while (peek(in) == ' ' || peek(in) == '\n' || peek(in) == '\r' || peek(in) == '\t')
+		in->at++;
+}
+
+/* ---- numbers ---- */
+
+static bool
+take_digits(JsonCursor *in, JsonFault if_none)
+{
+	const char *first = in->at;
+
+	while (g_ascii_isdigit(peek(in)))
+		in->at++;
+	return in->at > first || fail(in, if_none);
+}
+
+static bool
+take_number(JsonCursor *in)
+{
+	take(in, "-");
+	if (!take(in, "0") && !take_digits(in, JSON_NO_VALUE))
+		return false;
+	if (g_ascii_isdigit(peek(in)))
+		return fail(in, JSON_LEADING_ZERO);
+	if (take(in, ".") && !take_digits(in, JSON_NO_DIGIT))
+		return false;
+	if (!take(in, "e") && !take(in, "E"))
+		return true;
+	in->at += peek(in) == '+' || peek(in) == '-';
+	return take_digits(in, JSON_NO_DIGIT);
+}
+
+static bool
+take_lenient_number(JsonCursor *in)
+{
+	const char *first = in->at;
+
+	if (take(in, "-"))
+		skip_spaces(in);
+	while (g_ascii_isalnum(peek(in)) || peek(in) == '.' || peek(in) == '+' || peek(in) == '-')
+		in->at++;
+	return in->at > first || fail(in, JSON_NO_VALUE);
+}
+
+/* ---- strings ---- */
+
+static bool
+take_code_unit(JsonCursor *in, gunichar *unit)
+{
+	if (!take(in, "\\u"))
+		return false;
+	for (unsigned i = 0; i < 4; i++) {
+		if (!g_ascii_isxdigit(peek(in)))
+			return false;
+		*unit = *unit << 4 | (gunichar) g_ascii_xdigit_value(*in->at++);
+	}
+	return true;
+}
+
+/* At a backslash that is not the last byte. Returns the character, or 0 for a fault. */
+static gunichar
+take_escape(JsonCursor *in)
+{
+	static const char written[] = "\"\\/bfnrt", meant[] = "\"\\/\b\f\n\r\t";
+
+	const char *found = memchr(written, in->at[1], sizeof(written) - 1);
+	gunichar    high = 0, low = 0;
+
+	if (take(in, "\\u0000"))
+		return fail(in, JSON_NUL);
+	if (found != NULL || in->leniency & JSON_ALLOW_ESCAPES) {
+		in->at += 2;
+		return found != NULL ? (uint8_t) meant[found - written] : '?';
+	}
+	if (!take_code_unit(in, &high))
+		return fail(in, JSON_BAD_ESCAPE);
+	if (high < 0xd800 || high > 0xdfff)
+		return high;
+	if (high > 0xdbff || !take_code_unit(in, &low) || low < 0xdc00 || low > 0xdfff)
+		return fail(in, JSON_HALF_PAIR);
+	return 0x10000 + ((high & 0x3ff) << 10 | (low & 0x3ff));
+}
+
+/* Behind the opening quote. */
+static bool
+take_string(JsonCursor *in)
+{
+	uint8_t least = in->leniency & JSON_ALLOW_CONTROLS ? 1 : ' ';
+
+	for (uint8_t byte; (byte = peek(in)) != '"';) {
+		if (byte < least)
+			return fail(in, JSON_OPEN_STRING);
+		if (byte != '\\')
+			in->at++;
+		else if (in->at + 1 == in->end)
+			return fail(in, JSON_BAD_ESCAPE);
+		else if (take_escape(in) == 0)
+			return false;
+	}
+	in->at++;
+	return true;
+}
+
+void
+json_unquote(GString *out, VmqBytes token)
+{
+	JsonCursor in = json_cursor((VmqBytes){token.data + 1, token.size - 2}, 0, 0);
+
+	while (in.at < in.end) {
+		if (*in.at == '\\')
+			g_string_append_unichar(out, take_escape(&in));
+		else
+			g_string_append_c(out, *in.at++);
+		g_assert(in.fault == JSON_VALID);
+	}
+}
+
+/* ---- tokens ---- */
+
+/* Of an object or array it reads only the bracket. */
+static bool
+take_value(JsonCursor *in)
+{
+	if (take(in, "\"")) {
+		in->kind = JSON_STRING;
+		return take_string(in);
+	}
+	if (take(in, "{") || take(in, "[")) {
+		in->kind = JSON_OPEN;
+		in->objects = in->objects << 1 | (in->at[-1] == '{');
+		return ++in->depth <= in->max_depth || fail(in, JSON_TOO_DEEP);
+	}
+	in->kind = JSON_LITERAL;
+	if (take(in, "true") || take(in, "false") || take(in, "null"))
+		return true;
+	in->kind = JSON_NUMBER;
+	return in->leniency & JSON_ALLOW_NUMBERS ? take_lenient_number(in) : take_number(in);
+}
+
+static bool
+take_name(JsonCursor *in)
+{
+	in->kind = JSON_NAME;
+	return take(in, "\"") ? take_string(in) : fail(in, JSON_NO_NAME);
+}
+
+JsonCursor
+json_cursor(VmqBytes text, unsigned max_depth, JsonLeniency leniency)
+{
+	const char *at = text.size > 0 ? (const char *) text.data : "";
+
+	g_assert(max_depth <= JSON_MAX_DEPTH);
+	return (JsonCursor){at, at + text.size, max_depth, leniency};
+}
+
+bool
+json_cursor_next(JsonCursor *in)
+{
+	bool is_in_object = in->objects & 1;
+
+	if (in->fault != JSON_VALID)
+		return false;
+	skip_spaces(in);
+	if (in->depth == 0) {
+		if (in->kind != JSON_START)
+			return false;
+	} else if (in->kind == JSON_NAME) {
+		if (!take(in, ":"))
+			return fail(in, JSON_NO_COLON);
+	} else if (peek(in) == (is_in_object ? '}' : ']')) {
+		in->kind = JSON_CLOSE;
+		in->token = (VmqBytes){(const uint8_t *) in->at++, 1};
+		in->objects >>= 1;
+		in->depth--;
+		return true;
+	} else if (in->kind != JSON_OPEN && !take(in, ",")) {
+		return fail(in, JSON_NO_COMMA);
+	}
+	skip_spaces(in);
+
+	const char *first = in->at;
+	bool is_read = is_in_object && in->kind != JSON_NAME ? take_name(in) : take_value(in);
+
+	in->token = (VmqBytes){(const uint8_t *) first, (size_t) (in->at - first)};
+	return is_read;
+}
+
+bool
+json_cursor_finish(JsonCursor *in)
+{
+	while (json_cursor_next(in))
+		continue;
+	return in->fault == JSON_VALID && (in->at == in->end || fail(in, JSON_TRAILING));
+}
+
+const char *
+json_fault_describe(JsonFault fault)
+{
+	static const char *const texts[] = {
+		[JSON_VALID] = "the JSON is valid",
+		[JSON_NO_VALUE] = "a value of JSON is expected",
+		[JSON_NO_NAME] = "a name in double quotes is expected",
+		[JSON_NO_COLON] = "a colon is expected",
+		[JSON_NO_COMMA] = "a comma or a closing bracket is expected",
+		[JSON_NO_DIGIT] = "a digit is expected",
+		[JSON_LEADING_ZERO] = "this number begins with 0",
+		[JSON_OPEN_STRING] = "end the string, or escape this control character",
+		[JSON_BAD_ESCAPE] = "JSON has no such escape; write a backslash as \\\\",
+		[JSON_NUL] = "a string may not have NUL; binary data needs base64",
+		[JSON_HALF_PAIR] = "this is half of a surrogate pair",
+		[JSON_TOO_DEEP] = "this is nested too deeply",
+		[JSON_TRAILING] = "the JSON goes on after its end",
+	};
+
+	return texts[fault];
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * json.h - checks JSON (RFC 8259) token by token, without allocating
+ *
+ * json-glib accepts comments and any depth, drops one of two objects, reads 010 as 8, and cuts a string
+ * at \u0000. So text from outside passes a JsonCursor, which also refuses \u0000 and half a surrogate
+ * pair. The caller checks that the text is UTF-8.
+ *
+ * Plugins and tools link their own copy (libjson.la). Threads: any.
+ */
+#pragma once
+
+#include <vibemq/types.h>
+
+#define JSON_MAX_DEPTH 64
+
+/* Spellings that JSON does not have, but json-glib reads. */
+typedef enum {
+	JSON_ALLOW_CONTROLS = 1 << 0, /* in strings, without an escape */
+	JSON_ALLOW_ESCAPES = 1 << 1,  /* all but \u0000 */
+	JSON_ALLOW_NUMBERS = 1 << 2,  /* any letters, digits, signs and dots */
+} JsonLeniency;
+
+typedef enum {
+	JSON_START, /* nothing has been read */
+	JSON_OPEN,  /* { or [ */
+	JSON_CLOSE,
+	JSON_NAME,
+	JSON_STRING,
+	JSON_NUMBER,
+	JSON_LITERAL, /* true, false or null */
+} JsonKind;
+
+typedef enum {
+	JSON_VALID,
+	JSON_NO_VALUE,
+	JSON_NO_NAME,
+	JSON_NO_COLON,
+	JSON_NO_COMMA,
+	JSON_NO_DIGIT,
+	JSON_LEADING_ZERO,
+	JSON_OPEN_STRING,
+	JSON_BAD_ESCAPE,
+	JSON_NUL,
+	JSON_HALF_PAIR,
+	JSON_TOO_DEEP,
+	JSON_TRAILING,
+} JsonFault;
+
+typedef struct {
+	const char  *at, *end; /* `at` is behind the token, or at the fault */
+	unsigned     max_depth;
+	JsonLeniency leniency;
+
+	JsonKind  kind;
+	VmqBytes  token; /* as written; a string has its quotes */
+	JsonFault fault;
+	unsigned  depth;   /* open brackets */
+	uint64_t  objects; /* a bit for each of them, the innermost lowest: whether it is { */
+} JsonCursor;
+
+JsonCursor json_cursor(VmqBytes text, unsigned max_depth, JsonLeniency leniency);
+
+/* Reads a token of the text's first value. False: a fault, or that value and the spaces behind it are read. */
+bool json_cursor_next(JsonCursor *in);
+
+/* Reads the rest. Returns whether the text is one valid value. */
+bool json_cursor_finish(JsonCursor *in);
+
+const char *json_fault_describe(JsonFault fault);
+
+/* Appends the content of a name or string that was read without JSON_ALLOW_ESCAPES. */
+void json_unquote(GString *out, VmqBytes token);
