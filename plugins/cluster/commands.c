@@ -304,16 +304,30 @@ on_timer(void *data)
 
 /* ---- the command "peers" ---- */
 
-static const char *
+typedef struct {
+	const char *code, *text;
+} StateName;
+
+static StateName
 describe(const Peer *peer)
 {
 	if (peer_has_links(peer))
-		return peer_is_stand_in(peer) ? "dead; another node stands in" : "connected";
+		return peer_is_stand_in(peer) ? (StateName){"stand_in", "dead; another node stands in"}
+		                              : (StateName){"connected", "connected"};
 	if (peer->entry.is_draining)
-		return "failing over";
+		return (StateName){"failing_over", "failing over"};
 	if (peer->life == PEER_ALIVE)
-		return "alive, but not connected";
-	return peer->said_goodbye ? "stopped" : "dead";
+		return (StateName){"not_connected", "alive, but not connected"};
+	return peer->said_goodbye ? (StateName){"stopped", "stopped"} : (StateName){"dead", "dead"};
+}
+
+static void
+begin_peer(VmqAnswer *answer, const char *name, StateName state)
+{
+	vmq_answer_line(answer, "peer");
+	vmq_answer_text(answer, "peer", name);
+	vmq_answer_text(answer, "state", state.text);
+	vmq_answer_text(answer, "code", state.code);
 }
 
 static void
@@ -321,9 +335,7 @@ put_peer(VmqAnswer *answer, const Peer *peer)
 {
 	const Cluster *cluster = peer->cluster;
 
-	vmq_answer_line(answer, "peer");
-	vmq_answer_text(answer, "peer", get_label(peer));
-	vmq_answer_text(answer, "state", describe(peer));
+	begin_peer(answer, get_label(peer), describe(peer));
 	vmq_answer_text(answer, "address", dialler_get_address(peer->dialler));
 	if (peer_get_dialled(peer) != NULL) {
 		vmq_answer_number(answer, "connected_for_s",
@@ -355,10 +367,9 @@ has_journal(const Cluster *cluster, const char *name)
 static void
 put_former_peer(VmqAnswer *answer, const Cluster *cluster, const char *name)
 {
-	vmq_answer_line(answer, "peer");
-	vmq_answer_text(answer, "peer", name);
-	vmq_answer_text(answer, "state",
-	                has_journal(cluster, name) ? "not reached" : "dead; failed over");
+	begin_peer(answer, name,
+	           has_journal(cluster, name) ? (StateName){"not_reached", "not reached"}
+	                                      : (StateName){"failed_over", "dead; failed over"});
 	vmq_answer_number(answer, "unacknowledged", 0);
 	vmq_answer_number(answer, "acknowledged", 0);
 	vmq_answer_number(answer, "filters", 0);

@@ -26,17 +26,25 @@ get_text(JsonObject *line, const char *key)
 	return text != NULL ? text : "";
 }
 
+/* Nodes up to 0.2.0 send no code, only a text at `key` that begins with `released`. */
+static bool
+has_code(JsonObject *line, const char *code, const char *key, const char *released)
+{
+	return json_object_has_member(line, "code") ? g_str_equal(get_text(line, "code"), code)
+	                                            : g_str_has_prefix(get_text(line, key), released);
+}
+
 static void
 read_line(Census *census, JsonObject *line)
 {
 	const char *node = get_text(line, "node"), *type = get_text(line, "type");
 	GHashTable *exports = g_hash_table_lookup(census->nodes, node);
 
-	if (g_str_equal(type, "status") && g_str_equal(get_text(line, "state"), "ready"))
+	if (g_str_equal(type, "status") && has_code(line, "ready", "state", "ready"))
 		g_hash_table_insert(census->nodes, g_strdup(node),
 		                    g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL));
 	else if (g_str_equal(type, "error") &&
-	         !g_str_has_prefix(get_text(line, "error"), "there is no command"))
+	         !has_code(line, "unknown_command", "error", "there is no command"))
 		g_hash_table_remove(census->nodes, node);
 	else if (exports != NULL && json_object_has_member(line, "kind"))
 		g_hash_table_add(exports, g_strdup(get_text(line, "export")));

@@ -272,10 +272,12 @@ request_read(VmqRequest *request, VmqBytes json, VmqAnswer *answer)
 		request->command != NULL && request->command->command->flags & VMQ_COMMAND_CHANGES;
 	if (request->command != NULL)
 		return read_limit(request, answer) && check_arguments(request, answer);
-	if (name == NULL)
+	if (name == NULL) {
 		vmq_answer_error(answer, "the request names no command");
-	else
-		vmq_answer_error(answer, "there is no command %s; \"commands\" lists them", name);
+		return false;
+	}
+	vmq_answer_error(answer, "there is no command %s; \"commands\" lists them", name);
+	vmq_answer_text(answer, VMQ_ERROR_CODE, "unknown_command");
 	return false;
 }
 

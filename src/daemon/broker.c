@@ -210,6 +210,20 @@ get_state(void)
 	return text;
 }
 
+static const char *
+get_state_code(void)
+{
+	if (broker.state >= BROKER_CLOSING_CLIENTS)
+		return "stopping";
+	if (drain_is_on())
+		return "draining";
+	if (broker.state == BROKER_READY && g_getenv(BROKER_STAND_IN) != NULL)
+		return "stand_in";
+	if (broker.state != BROKER_READY || broker.is_disk_hung)
+		return "waiting";
+	return broker.is_cut_off ? "cut_off" : "ready";
+}
+
 /* ---- reload ---- */
 
 /* If this fails, listeners_discard() undoes it. */
@@ -497,7 +511,8 @@ on_sweep(void *unused)
 	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
 }
 
-static const Operations operations = {.get_state = get_state, .reload = reload, .drain = drain};
+static const Operations operations = {
+	.get_state = get_state, .get_state_code = get_state_code, .reload = reload, .drain = drain};
 
 /* ---- start and end ---- */
 

@@ -57,6 +57,7 @@ run_status(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	(void) position;
 	vmq_answer_line(answer, "status");
 	vmq_answer_text(answer, "state", broker->get_state());
+	vmq_answer_text(answer, "code", broker->get_state_code());
 	put_hold(answer);
 	vmq_answer_health(answer);
 	vmq_answer_text(answer, "version", PACKAGE_VERSION);

@@ -138,8 +138,8 @@ def finish_draining(nodes, alive):
 @config(behind_proxy=(2, 3))
 def a_stand_in_that_is_killed_is_followed_by_another_one(nodes):
     successor = begin_to_drain(nodes)
-    states = [line["state"] for line in successor.answer("peers") if line["peer"].startswith("node1")]
-    assert states in (["dead; another node stands in"], ["failing over"]), states
+    states = [(line["state"], line["code"]) for line in successor.answer("peers") if line["peer"].startswith("node1")]
+    assert states in ([("dead; another node stands in", "stand_in")], [("failing over", "failing_over")]), states
     pid, = stand_ins(successor)
     with open("/proc/%d/oom_score_adj" % pid, encoding="ascii") as file:
         assert int(file.read()) == 1000, "if memory is short, the kernel has to end the stand-in and not its node"

@@ -122,7 +122,7 @@ def retained_messages_are_listed_and_cleared(broker):
 def the_status_names_state_and_version(broker):
     broker.client("a")
     line, = ask(broker, "status")
-    assert line["state"] == "ready" and line["clients"] == 1 and line["memory_bytes"] > 1 << 20, line
+    assert line["state"] == line["code"] == "ready" and line["clients"] == 1 and line["memory_bytes"] > 1 << 20, line
     counters = {line["counter"]: line["value"] for line in ask(broker, "counters")}
     assert counters["vibemq_connects_total"] == 1
     assert {line["counter"] for line in ask(broker, "counters", counter="*sessions")} == {"vibemq_sessions"}
@@ -345,7 +345,7 @@ def a_drained_broker_accepts_nobody_and_sends_all_clients_away(broker):
     assert ask(broker, "drain", rate=100)[0]["clients"] == 10
     for client in clients:
         assert client.expect(p.DISCONNECT).reason == 0x8B
-    assert ask(broker, "status")[0]["state"] == "draining"
+    assert [ask(broker, "status")[0][key] for key in ("state", "code")] == ["draining"] * 2
     try:
         broker.client("late")
         raise AssertionError("a client was accepted")
@@ -382,6 +382,7 @@ def mistakes_are_explained(broker):
         operator.socket.sendall(request + b"\n")
         line, = operator.rest()
         assert line["type"] == "error" and error in line["error"], (request, line)
+    assert operator.ask("x")[0]["code"] == "unknown_command"
     operator.socket.sendall(b"x" * 100000)
     assert operator.lines.read() == b""
     leave_session(broker, "c", "a")

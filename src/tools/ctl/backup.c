@@ -101,7 +101,7 @@ on_relay(JsonObject *line, void *data, GError **error)
 
 	(void) error;
 	if (!line_is(line, "peer") || !nodes_count(relays->nodes, peer) ||
-	    g_str_equal(line_text(line, "state"), "stopped"))
+	    line_has_code(line, "stopped"))
 		return true;
 
 	g_autofree char *name = g_strdup_printf("%s to %s", line_text(line, "node"), peer);

@@ -36,6 +36,24 @@ line_is(JsonObject *line, const char *type)
 }
 
 bool
+line_has_code(JsonObject *line, const char *code)
+{
+	/* Nodes up to 0.2.0 send only the state. One that is a single word equals its code. */
+	static const char *const released[][2] = {{"waiting for", "waiting"},
+	                                          {"cut off", "cut_off"},
+	                                          {"failing over", "failing_over"},
+	                                          {"dead; another node stands in", "stand_in"},
+	                                          {"dead; failed over", "failed_over"}};
+
+	if (json_object_has_member(line, "code"))
+		return g_str_equal(line_text(line, "code"), code);
+	for (size_t i = 0; i < G_N_ELEMENTS(released); i++)
+		if (g_str_has_prefix(line_text(line, "state"), released[i][0]))
+			return g_str_equal(released[i][1], code);
+	return g_str_equal(line_text(line, "state"), code);
+}
+
+bool
 nodes_fail(GError **error, const char *format, ...)
 {
 	va_list arguments;
@@ -132,15 +150,15 @@ on_status(JsonObject *line, void *data, GError **error)
 {
 	Nodes       *nodes = data;
 	const char  *node = line_text(line, "node"), *state = line_text(line, "state");
-	NodeStatus   status = {.is_ready = g_str_equal(state, "ready"),
+	NodeStatus   status = {.is_ready = line_has_code(line, "ready"),
 	                       .n_retained = line_number(line, "retained"),
 	                       .n_sessions = line_number(line, "sessions")};
 
 	(void) error;
 	if (!line_is(line, "status"))
 		return true;
-	if (g_str_has_prefix(state, "waiting") || g_str_has_prefix(state, "cut off") ||
-	    g_str_equal(state, "stopping"))
+	if (line_has_code(line, "waiting") || line_has_code(line, "cut_off") ||
+	    line_has_code(line, "stopping"))
 		note_unsettled(nodes, node, state);
 	status.name = g_strdup(node);
 	g_array_append_val(nodes->found, status);
@@ -153,13 +171,13 @@ on_peer(JsonObject *line, void *data, GError **error)
 	Nodes       *nodes = data;
 	const char  *peer = line_text(line, "peer"), *state = line_text(line, "state");
 
-	if (!line_is(line, "peer") || !nodes_count(nodes, peer) || g_str_equal(state, "stopped") ||
-	    g_str_has_suffix(state, "failed over"))
+	if (!line_is(line, "peer") || !nodes_count(nodes, peer) || line_has_code(line, "stopped") ||
+	    line_has_code(line, "failed_over"))
 		return true;
 	for (unsigned i = 0; i < nodes->found->len; i++)
 		if (g_str_equal(nodes_get(nodes, i)->name, peer))
 			return true;
-	if (g_str_equal(state, "failing over") || g_str_has_suffix(state, "stands in")) {
+	if (line_has_code(line, "failing_over") || line_has_code(line, "stand_in")) {
 		note_unsettled(nodes, peer, "failing over");
 		return true;
 	}

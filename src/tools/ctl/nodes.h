@@ -67,6 +67,7 @@ const char *line_text(JsonObject *line, const char *key);
 int64_t     line_number(JsonObject *line, const char *key);
 bool        line_switch(JsonObject *line, const char *key);
 bool        line_is(JsonObject *line, const char *type);
+bool        line_has_code(JsonObject *line, const char *code); /* of "status" or "peers" */
 
 /* Sets the error, and returns false. */
 bool nodes_fail(GError **error, const char *format, ...) G_GNUC_PRINTF(2, 3);

@@ -312,6 +312,8 @@ table_add(Table *table, JsonObject *line, bool is_record)
 {
 	const char *type = g_intern_string(json_object_get_string_member(line, "type"));
 
+	if (g_strcmp0(type, "status") == 0 || g_strcmp0(type, "peer") == 0)
+		json_object_remove_member(line, "code"); /* people read the state */
 	if (is_record) {
 		begin_table(table);
 		print_record(table, line);
