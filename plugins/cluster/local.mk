@@ -180,15 +180,10 @@ check_PROGRAMS += tests/unit/test-marks
 tests_unit_test_marks_SOURCES = tests/unit/test-marks.c
 tests_unit_test_marks_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_marks_CFLAGS = $(ENGINE_TEST_CFLAGS)
-check_PROGRAMS += tests/unit/test-moves
-MOVES_TEST_SOURCES = tests/unit/moving_log.c plugins/cluster/link/move_message.c plugins/cluster/relay/taking.c \
+MOVES_TEST_SOURCES = tests/unit/crashing_log.c plugins/cluster/link/move_message.c plugins/cluster/relay/taking.c \
 	plugins/cluster/migration/move.c plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/moves_ledger.c \
 	plugins/cluster/migration/moves.c plugins/cluster/migration/moves_marks.c plugins/cluster/migration/moves_restart.c \
 	plugins/cluster/migration/moves_clean.c plugins/cluster/migration/moves_late.c plugins/cluster/migration/moves_peers.c plugins/cluster/migration/passes.c
-tests_unit_test_moves_SOURCES = tests/unit/test-moves.c tests/unit/moving.c tests/unit/moving.h tests/unit/moving_host.c tests/unit/moving_journal.c \
-	$(MOVES_TEST_SOURCES) plugins/cluster/ownership/takeover.c
-tests_unit_test_moves_LDADD = $(ENGINE_TEST_LIBS)
-tests_unit_test_moves_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-moves_restart
 tests_unit_test_moves_restart_SOURCES = tests/unit/test-moves_restart.c tests/unit/crashing.c tests/unit/crashing.h tests/unit/crashing_host.c \
 	tests/unit/crashing_journal.c tests/unit/crashing_sessions.c $(MOVES_TEST_SOURCES)

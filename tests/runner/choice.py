@@ -18,7 +18,7 @@ ONCE = (
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of
 # tests/unit/unit.h if they have already run in the release build.
-ONE_THREAD = ("tests/offline/*", "tests/passwd/*", "tests/sim/deliveries.py")    # the last: one thread at a time
+ONE_THREAD = ("tests/offline/*", "tests/passwd/*", "tests/sim/*.py")    # the last: one thread at a time
 NO_THREAD_STARTED = "# no test has started a thread\n"
 
 # For ./dev test quick: one broker, the rules and the first scenarios of a cluster, without the programs that take long.

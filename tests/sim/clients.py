@@ -47,12 +47,13 @@ class Connection(End):
 class Client:
     """It publishes and subscribes with one QoS. A member of a group has only shared subscriptions."""
 
-    def __init__(self, world, ledger, name, qos, is_clean, group=None):
+    def __init__(self, world, ledger, name, qos, is_clean, group=None, home=None):
         self.world, self.ledger = world, ledger
         self.name, self.qos, self.is_clean = name, qos, is_clean
         self.share = group and "$share/" + group
         self.properties = {"session_expiry_interval": 0 if is_clean else 86400}
         self.connection, self.is_online = None, False
+        self.home = home            # the only node that it dials
         self.node = None            # that it has dialled last
         self.awaited = None         # a node that it dials until that lets it in
         self.ids, self.n_sessions = itertools.count(1), 0
@@ -74,7 +75,7 @@ class Client:
     def connect(self):
         nodes = [node for node in self.world.nodes if node.state != "down"]
         if nodes:
-            self.node = self.awaited or self.world.random.choice(nodes)
+            self.node = self.home or self.awaited or self.world.random.choice(nodes)
             self.connection = Connection(self, self.node.host)
             self.note("dials %s", self.node.name)
             self.world.after(CONNECT_TIMEOUT, self.give_up, self.connection)

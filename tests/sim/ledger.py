@@ -63,6 +63,7 @@ class Ledger:
         self.messages, self.subscriptions, self.outages = [], [], []
         self.received = collections.defaultdict(dict)   # the time, by reader and message
         self.latest = {}                                # by reader and way
+        self.checks_order = True
         self.faults = []
 
     def add_message(self, topic, qos, now, size=0):
@@ -76,7 +77,7 @@ class Ledger:
                 self.faults.append("twice: %s got %s" % (reader, message))
             return
         self.received[reader][message] = now
-        if len(message.ways) == 1 and not reader.startswith("$share/"):
+        if self.checks_order and len(message.ways) == 1 and not reader.startswith("$share/"):
             latest = self.latest.get((reader, message.ways[0]), message)
             if latest.number > message.number:
                 self.faults.append("out of order: %s got %s after %s" % (reader, message, latest))

@@ -1,5 +1,5 @@
 # tests/sim: whole brokers in lock step. The simulator of the failover agent is in plugins/cluster/store/local.mk.
-dist_check_SCRIPTS += tests/sim/deliveries.py
+dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
 	tests/sim/story.py tests/sim/world.py
 

@@ -11,9 +11,13 @@
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <unistd.h>
 
 #define MAX_THREADS 64
 #define MAX_SYNC_MS 4
+#define STALL_ODDS  8
+#define MAX_SPINS   1000
+#define HANG_MS     10
 
 typedef struct {
 	pthread_t id;
@@ -31,6 +35,8 @@ typedef struct {
 static Thread   threads[MAX_THREADS];
 static unsigned n_threads = 1;
 static Thread  *running = threads;
+static int      max_stall_ms;
+static unsigned n_spins; /* since a thread has waited */
 
 static Thread *
 choose_next(void)
@@ -74,10 +80,42 @@ await_event(const void *event, int64_t until_ms)
 {
 	Thread *self = running;
 
+	n_spins = 0;
 	self->event = event;
 	self->until_ms = until_ms;
 	pass_turn();
 	await_turn(self);
+}
+
+/* So one worker falls behind the others, and a crash finds work that is half done. */
+static void
+stall_sometimes(void)
+{
+	if (max_stall_ms > 0 && g_random_int() % STALL_ODDS == 0)
+		await_event(NULL, lockstep_now_ms() + g_random_int_range(1, max_stall_ms + 1));
+}
+
+/* While the file exists that this variable names. */
+static void
+hang(const char *variable)
+{
+	const char *path = g_getenv(variable);
+
+	while (path != NULL && access(path, F_OK) == 0)
+		await_event(NULL, lockstep_now_ms() + HANG_MS);
+}
+
+/* After some more turns. Never the main thread, so that the links go on. */
+static void
+hang_one_worker(void)
+{
+	static bool is_hanging;
+
+	if (running == threads || is_hanging || g_random_int() % STALL_ODDS != 0)
+		return;
+	is_hanging = true;
+	hang("LOCKSTEP_WORKER_HANGS");
+	is_hanging = false;
 }
 
 static int
@@ -107,6 +145,9 @@ run_thread(void *data)
 __attribute__((constructor)) static void
 add_main_thread(void)
 {
+	const char *stall = g_getenv("LOCKSTEP_STALL_MS");
+
+	max_stall_ms = stall != NULL ? (int) g_ascii_strtoll(stall, NULL, 10) : 0;
 	sem_init(&threads[0].turn, 0, 0);
 }
 
@@ -176,8 +217,18 @@ REPLACED(int, poll, struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 		running->fds = fds;
 		running->n_fds = n_fds;
 		await_event(NULL, timeout_ms < 0 ? NEVER : lockstep_now_ms() + timeout_ms);
+		stall_sometimes();
+		hang_one_worker();
 	}
 	return real_poll()(fds, n_fds, 0);
+}
+
+/* While many sockets stay ready, as those of refused dials do, a worker polls until the clock ticks. */
+REPLACED(int, epoll_wait, int fd, void *events, int n_events, int timeout_ms)
+{
+	if (++n_spins > MAX_SPINS)
+		await_event(NULL, lockstep_now_ms() + 1);
+	return real_epoll_wait()(fd, events, n_events, timeout_ms);
 }
 
 /* Later versions of GLib wait with this one. */
@@ -187,10 +238,23 @@ REPLACED(int, ppoll, struct pollfd *fds, nfds_t n_fds, const struct timespec *ti
 	return fake_poll(fds, n_fds, timeout != NULL ? (int) to_ms(timeout) : -1);
 }
 
+REPLACED(ssize_t, pwrite, int fd, const void *bytes, size_t size, long offset)
+{
+	hang("LOCKSTEP_DISK_HANGS");
+	return real_pwrite()(fd, bytes, size, offset);
+}
+
+REPLACED(ssize_t, pwrite64, int fd, const void *bytes, size_t size, int64_t offset)
+{
+	hang("LOCKSTEP_DISK_HANGS");
+	return real_pwrite64()(fd, bytes, size, offset);
+}
+
 /* The disk takes some time, and loses nothing that was written. */
 REPLACED(int, fdatasync, G_GNUC_UNUSED int fd)
 {
 	await_event(NULL, lockstep_now_ms() + g_random_int_range(0, MAX_SYNC_MS + 1));
+	stall_sometimes();
 	return 0;
 }
 

@@ -27,12 +27,12 @@ SEGMENT_BYTES = (4 << 20) + 2 * BULK_BYTES  # no segment has as many
 
 
 class Story:
-    def __init__(self, world, events):
+    def __init__(self, world, n_nodes, has_disks):
         self.world, self.random, self.network, self.ledger = world, world.random, world.network, Ledger()
-        self.has_disks = self.random.random() < 0.7 or "backlog" in events
-        self.clients, self.requests = [], itertools.count()
+        self.has_disks = has_disks
+        self.clients, self.publishers, self.requests = [], [], itertools.count()
         self.busy_until, self.is_over = 0, False
-        for _ in range(self.random.randint(3, len(HOSTS) - events.count("join"))):
+        for _ in range(n_nodes):
             self.add_node()
         self.expect(lambda: all("broker: ready" in node.log() for node in world.nodes), "the nodes are ready")
         world.run(RECOVERY)
@@ -47,8 +47,8 @@ class Story:
 
     # -- clients
 
-    def add_client(self, role, qos, is_clean, group=None, filter=None):
-        client = Client(self.world, self.ledger, "%s%d" % (role, len(self.clients)), qos, is_clean, group)
+    def add_client(self, role, qos, is_clean, group=None, filter=None, home=None):
+        client = Client(self.world, self.ledger, "%s%d" % (role, len(self.clients)), qos, is_clean, group, home)
         if filter:
             client.on_online = lambda: client.subscribe(filter)
         self.clients.append(client)
@@ -233,14 +233,22 @@ class Story:
     def play_chapter(self, event):
         self.network.delays = {pair: self.random.choice(DELAYS) for pair in itertools.permutations(HOSTS, 2)}
         self.stir()
+        self.strike(event)
+        self.world.run(RECOVERY)
+
+    def strike(self, event):
         node, other = self.random.sample(self.world.nodes, 2)
         self.world.note("chapter: %s, with %s and %s", event, node.name, other.name)
         getattr(self, event)(node, other)
-        self.world.run(RECOVERY)
 
     def waiting(self):
         return ["stuck: %s waits for an answer" % client.name for client in self.clients
                 if not client.is_online or client.in_flight or client.asked]
+
+    def play(self, events):
+        for event in self.random.sample(events, len(events)):
+            self.play_chapter(event)
+        self.finish()
 
     def finish(self):
         self.is_over = True
@@ -249,6 +257,9 @@ class Story:
             if not (faults := self.waiting() + self.ledger.missing()):
                 break
         self.ledger.faults += faults
+        self.stop_nodes()
+
+    def stop_nodes(self):
         for node in self.world.nodes:
             node.stop()
         self.expect(lambda: all(node.state == "down" for node in self.world.nodes), "the nodes end")
@@ -257,8 +268,7 @@ class Story:
 def play(seed, events, libraries=()):
     """Plays the events in a seeded order, and returns the story."""
     with World(seed, libraries) as world:
-        story = Story(world, events)
-        for event in world.random.sample(events, len(events)):
-            story.play_chapter(event)
-        story.finish()
+        has_disks = world.random.random() < 0.7 or "backlog" in events
+        story = Story(world, world.random.randint(3, len(HOSTS) - events.count("join")), has_disks)
+        story.play(events)
     return story

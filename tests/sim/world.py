@@ -95,21 +95,20 @@ class Process:
 class Node:
     """A machine with a broker and its stand-ins. Its host is its number."""
 
-    def __init__(self, world, host, workers, has_disk):
+    def __init__(self, world, host, workers, has_disk, **options):
         self.world, self.host, self.name = world, host, "node%d" % host
         self.path = os.path.join(world.folder, self.name)
         self.pid, self.processes, self.alarms = None, [], set()
         self.state = "down"     # or "up", "frozen", "stopping"
         cluster = {"name": "cluster", "node_id": self.name, "secret_file": world.secret,
                    "gossip_addr": address_of(host, GOSSIP_PORT), "peer_addr": address_of(host, PEER_PORT),
-                   "seeds": [address_of(seed, GOSSIP_PORT) for seed in (1, 2, 3)]}
+                   "seeds": [address_of(seed, GOSSIP_PORT) for seed in (1, 2, 3)], **options}
         disk = {"name": "persist", "path": self.path, "file_size": "256KiB"}
-        with open(self.path + ".yaml", "w", encoding="utf-8") as file:
-            file.write(yaml({"workers": workers, "listeners": [{"address": address_of(host, CLIENT_PORT)}],
-                             "control": {"path": self.path + ".sock"},
-                             "limits": {"max_queued_messages": 100000, "max_queued_bytes": "1GiB"},
-                             "log": {"level": os.environ.get("VMQ_LOG_LEVEL", "info")},
-                             "plugins": [cluster, disk] if has_disk else [cluster]}))
+        self.settings = {"workers": workers, "listeners": [{"address": address_of(host, CLIENT_PORT)}],
+                         "control": {"path": self.path + ".sock"},
+                         "limits": {"max_queued_messages": 100000, "max_queued_bytes": "1GiB"},
+                         "log": {"level": os.environ.get("VMQ_LOG_LEVEL", "info")},
+                         "plugins": [cluster, disk] if has_disk else [cluster]}
 
     def change(self, old, new):
         assert self.state == old, "%s is %s, not %s" % (self.name, self.state, old)
@@ -119,10 +118,14 @@ class Node:
 
     def start(self):
         self.change("down", "up")
+        with open(self.path + ".yaml", "w", encoding="utf-8") as file:
+            file.write(yaml(self.settings))
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        environment = dict(self.world.environment, LOCKSTEP_DISK_HANGS=self.path + ".disk",
+                           LOCKSTEP_WORKER_HANGS=self.path + ".worker")
         with theirs:
             self.pid = os.posix_spawn(
-                Daemon.binary, ["vibemqd", "-c", self.path + ".yaml"], self.world.environment, file_actions=[
+                Daemon.binary, ["vibemqd", "-c", self.path + ".yaml"], environment, file_actions=[
                     (os.POSIX_SPAWN_DUP2, theirs.fileno(), CHANNEL_FD),
                     (os.POSIX_SPAWN_OPEN, 2, self.path + ".log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600),
                     (os.POSIX_SPAWN_DUP2, 2, 1)])
@@ -139,6 +142,14 @@ class Node:
         if self.state != "down":
             os.waitpid(self.pid, 0)
             self.change(self.state, "down")
+
+    @contextlib.contextmanager
+    def hanging(self, part):
+        """The "disk" writes nothing meanwhile, or one "worker" does nothing."""
+        self.world.note("%s: a %s hangs", self.name, part)
+        os.mkdir(self.path + "." + part)
+        yield
+        os.rmdir(self.path + "." + part)
 
     def wake(self, time=0):
         time = max(time, self.world.now)
@@ -183,9 +194,9 @@ class Node:
 
 
 class World:
-    """A context. `libraries` are preloaded besides lockstep."""
+    """A context. `libraries` are preloaded besides lockstep. Threads and disks sometimes pause for up to `stall`."""
 
-    def __init__(self, seed, libraries=()):
+    def __init__(self, seed, libraries=(), stall=0):
         self.random, self.now = random.Random(seed), 60000
         self.events, self.order = [], itertools.count()
         self.nodes, self.notes = [], []
@@ -198,10 +209,12 @@ class World:
         assert all(map(os.path.exists, paths)), "make test-support builds %s" % paths
         self.environment = {
             "LD_PRELOAD": ":".join(paths), "VMQ_PLUGIN_DIR": Daemon.plugin_dir, "G_SLICE": "always-malloc",
+            "LOCKSTEP_STALL_MS": str(stall),
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ASAN_BOUNDS + ":verify_asan_link_order=0"}
 
-    def add_node(self, **how):
+    def add_node(self, prepare=lambda node: None, **how):
         self.nodes.append(Node(self, len(self.nodes) + 1, **how))
+        prepare(self.nodes[-1])
         self.nodes[-1].start()
         return self.nodes[-1]
 

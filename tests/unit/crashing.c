@@ -267,26 +267,6 @@ claims_looked_up(ClaimsPeer *peer, const ClaimsLookup *lookup, ClaimsResult resu
 		g_array_append_val(answers, result);
 }
 
-void
-claims_session_leaves(ClaimsPeer *peer, const char *client_id, const char *mount)
-{
-	(void) peer;
-	(void) client_id;
-	(void) mount;
-}
-
-void
-claims_session_has_left(ClaimsPeer *peer, const char *client_id, const char *mount)
-{
-	claims_session_leaves(peer, client_id, mount);
-}
-
-void
-claims_precede_marks(ClaimsPeer *peer)
-{
-	(void) peer;
-}
-
 /* ---- nodes ---- */
 
 /* The sink of a peer has the number of that node as its slot. */
@@ -562,11 +542,19 @@ static void
 move_session(Broker *node, unsigned to)
 {
 	here = node;
-	if (!node->knows[to] || sessions_find() == NULL ||
+	if (!node->knows[to] || !brokers[to].is_up || sessions_find() == NULL ||
 	    moves_count_leaving(node->cluster.moves) > 1)
 		return;
 	host_run_on(node, 0);
 	moves_hand_over(node->cluster.moves, &node->peers[to], CLIENT, NULL);
+}
+
+static void
+retire_absent(Broker *node)
+{
+	host_run_on(node, 0);
+	if (g_hash_table_remove(node->cluster.peers, keys[JOINER]))
+		moves_forget(node->cluster.moves, &node->peers[JOINER]);
 }
 
 static bool
@@ -604,6 +592,8 @@ act(const Chances *chances)
 		publish(node, roll(chances->n_sessions));
 	} else if (node->is_started && happens(chances->move)) {
 		move_session(node, roll(N_NODES));
+	} else if (node->is_started && chances->retire > 0 && happens(chances->retire)) {
+		retire_absent(node);
 	} else if (node->is_up && happens(chances->crash)) {
 		crash(node, roll(node->journal.unsafe.length + 1));
 		start(node, chances->changes_workers ? 1 + roll(MAX_WORKERS) : node->n_workers);
@@ -749,8 +739,12 @@ crashing_play(guint32 seed, const Chances *chances)
 	char *fault;
 
 	begin(seed, chances->n_sessions);
+	for (unsigned i = 0; i < JOINER && chances->retire > 0; i++)
+		handle(&(Event){LEARN, &brokers[i], JOINER});
 	for (unsigned n = 400u << roll(3); n > 0; n--)
 		act(chances);
+	for (unsigned i = 0; i < JOINER && chances->retire > 0; i++)
+		retire_absent(&brokers[i]);
 	settle();
 	for (unsigned n = 0; n < MAX_PAUSES && find_open_move() != NULL; n++) {
 		now_ms += PAUSE_MS;

@@ -2,7 +2,7 @@
 /*
  * crashing.h - nodes of a cluster map in one thread, which crash while sessions move
  *
- * Unlike in moving.h there are journals, and no clients or claims. A worker is interrupted between any two of
+ * There are journals, and no clients or claims. A worker is interrupted between any two of
  * its calls, and a crash loses any end of what is not safe. Every node wants every message.
  *
  * crashing.c has the nodes and their links, crashing_host.c workers and sinks, crashing_sessions.c sessions,
@@ -150,13 +150,14 @@ void  sessions_stop(void);
 /* With VMQ_TRACE in the environment, prints what the present worker does. */
 void host_trace(const char *what, const VmqMsg *msg);
 
-void on_warning(const char *text); /* for moving_log.c */
+void on_warning(const char *text); /* for crashing_log.c */
 
 /* ---- for the test ---- */
 
 /* How often something happens, of a thousand steps. */
 typedef struct {
 	unsigned publish, move, crash, join;
+	unsigned retire;          /* the last node is in the map, but absent until it retires */
 	bool     changes_workers; /* at a restart */
 	unsigned n_sessions;      /* at the first nodes, each with a topic of its own */
 } Chances;

@@ -4,7 +4,7 @@
  *
  * In each tick a node reads its links, runs its timers and sends. Links stall and break, nodes stand still, and
  * clocks differ. Whenever a client is let in without a claim, no other node may have a session or a connection of it.
- * A session moves at once; test-moves has the real moves.
+ * A session moves at once; tests/sim/moves.py has the real moves.
  */
 #include "ownership/claims.h"
 #include "unit.h"

@@ -4,6 +4,8 @@
  *
  * At the end all moves must be over, and the session must have each acknowledged message once, and those of
  * each worker in their order unless its own node has crashed. Sessions that were merged must have each at least once.
+ *
+ * tests/sim/moves.py checks that with whole brokers. tests/sim/README.md lists the races that need this test.
  */
 #include "crashing.h"
 #include "unit.h"
@@ -39,6 +41,12 @@ START_TEST(also_if_they_return_with_more_or_fewer_workers)
 }
 END_TEST
 
+START_TEST(moves_wait_for_an_absent_journal_and_end_when_it_has_retired)
+{
+	play((Chances){.retire = 5}, 100);
+}
+END_TEST
+
 START_TEST(sessions_that_are_merged_lose_nothing)
 {
 	play((Chances){.n_sessions = 3, .join = 3}, 200);
@@ -63,5 +71,6 @@ END_TEST
 
 UNIT_MAIN("moves_restart", messages_of_a_node_that_joins_come_once,
           so_do_messages_of_nodes_that_crash, also_if_they_return_with_more_or_fewer_workers,
+          moves_wait_for_an_absent_journal_and_end_when_it_has_retired,
           sessions_that_are_merged_lose_nothing, their_moves_end_although_nodes_crash,
           a_clean_start_is_answered_when_the_session_cannot_come_back_or_says_that_it_can)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* moving_log.c - what the nodes of moving.h and crashing.h share: mainly the counters and the log */
-#include "moving.h"
+/* crashing_log.c - mainly the counters and the log for the nodes of crashing.h */
+#include "crashing.h"
 
 #include <vibemq/log.h>
 
@@ -51,4 +51,24 @@ vmq_log_limited(VmqLogLimit *limit, unsigned interval_ms, VmqLogLevel level, con
 	(void) format;
 	if (level == VMQ_LOG_WARN)
 		on_warning(format);
+}
+
+void
+claims_session_leaves(ClaimsPeer *peer, const char *client_id, const char *mount)
+{
+	(void) peer;
+	(void) client_id;
+	(void) mount;
+}
+
+void
+claims_session_has_left(ClaimsPeer *peer, const char *client_id, const char *mount)
+{
+	claims_session_leaves(peer, client_id, mount);
+}
+
+void
+claims_precede_marks(ClaimsPeer *peer)
+{
+	(void) peer;
 }

@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""moves.py - sessions move under dense traffic, and faults strike in the middle of the moves; see README.md"""
+import itertools
+import json
+import os
+import subprocess
+
+from lib.daemon import BUILD
+from lib.tap import figure, run, test, within
+from sim.clients import Client
+from sim.story import HOSTS, RECOVERY, Story
+from sim.world import World
+
+SEED = int(os.environ.get("VMQ_SEED", "1"))
+MAX_WORKERS = 3
+N_MOVERS = 8
+TOPICS = ("a/1", "a/2", "a/3")
+RUSH = 200      # longer than a move
+
+
+class Moves(Story):
+    """Each chapter is one rush, in which all movers change their node. Nothing happens between the chapters."""
+
+    def __init__(self, world, **options):
+        self.options = options
+        super().__init__(world, n_nodes=3, has_disks=True)
+        self.settle()
+
+    def add_node(self):
+        node = self.world.add_node(workers=self.random.randint(2, MAX_WORKERS), has_disk=True, **self.options)
+        for _ in range(MAX_WORKERS):
+            self.publishers.append(self.add_client("publisher", 2, False, home=node))
+        return node
+
+    def add_clients(self):
+        self.movers = [self.add_client("mover", 2, False, filter="a/+") for _ in range(N_MOVERS)]
+
+    def act(self):
+        pass
+
+    def settle(self):
+        self.expect(lambda: not self.waiting(), "all clients are served")
+
+    def move(self, client):
+        if client.is_online:
+            client.on_online = lambda: self.move_on(client)
+            client.leave(0, closes=self.random.random() < 0.7)
+
+    def move_on(self, client):
+        """At CONNACK, its last move has not ended yet."""
+        if self.random.random() < 0.3:
+            self.move(client)
+
+    def publish_at(self, node):
+        for client in self.publishers:
+            if client.home is node:
+                client.publish(self.random.choice(TOPICS))
+
+    def rush(self):
+        for _ in range(40):
+            self.world.after(self.random.randrange(RUSH), self.random.choice(self.publishers).publish,
+                             self.random.choice(TOPICS))
+        for client in self.movers:
+            self.world.after(self.random.randrange(RUSH // 2), self.move, client)
+
+    def play_chapter(self, event):
+        self.network.delays = {pair: self.random.choice((1, 3, 10, 30)) for pair in itertools.permutations(HOSTS, 2)}
+        self.rush()
+        self.world.run(self.random.randrange(3 * RUSH // 4))
+        self.strike(event)
+        self.world.run(RUSH)
+        self.settle()
+
+    def greet(self, node):
+        self.rush()
+        for _ in range(10):
+            self.world.run(100)
+            self.publish_at(node)
+
+    def restart(self, node, _):
+        """Clients keep moving while it hands its sessions over, and it hears of that late."""
+        self.network.delays.update({(host, node.host): 300 for host in HOSTS})
+        node.stop()
+
+        def keep_moving():
+            for client in self.random.sample(self.movers, 3):
+                client.awaited = self.random.choice([other for other in self.world.nodes if other is not node])
+                self.move(client)
+        self.expect(lambda: keep_moving() or node.state == "down", node.name + " ends")
+        node.start()
+        self.greet(node)
+
+    def calm(self, *_):
+        pass
+
+    def flap(self, *_):
+        for _ in range(3):
+            self.reset(*self.random.sample(self.world.nodes, 2))
+
+    def crash(self, node, _):
+        """It is back at once, perhaps with another number of workers."""
+        with node.hanging(self.random.choice(("disk", "worker", "worker"))):
+            for _ in range(self.random.randrange(7)):
+                self.publish_at(node)
+                self.world.run(30)
+            node.kill()
+        self.world.run(self.random.randrange(RUSH))
+        node.settings["workers"] = self.random.randint(1, MAX_WORKERS)
+        node.start()
+
+    def fail_over(self, node, _):
+        """Moves wait until its stand-in sets the marks."""
+        node.kill()
+        self.world.run(3 * RECOVERY)
+        node.start()
+        self.greet(node)
+        self.world.run(RECOVERY)
+
+    def stop_nodes(self):
+        """Only a journal shows whether all moves have ended, and a stop would begin new ones."""
+        self.world.run(RECOVERY)
+        owners = []
+        for node in self.world.nodes:
+            node.kill()
+            dump = subprocess.run([os.path.join(BUILD, "vibemq-journal"), "dump", node.path], check=True,
+                                  capture_output=True).stdout
+            records = [json.loads(line) for line in dump.splitlines()]
+            names = {one["session"]: one["client_id"] for one in records if one["type"] == "session"}
+            for one in records:
+                name = names.get(one.get("session"), "")
+                if "left" in one.get("flags", ()) or one["type"] == "note" and name.startswith("mover") or \
+                        one["type"] == "receiver" and name == "cluster/moves":
+                    self.ledger.faults.append("open move: %s has %s" % (node.name, one))
+            owners += names.values()
+        self.ledger.faults += ["sessions: %s has %d" % (client.name, owners.count(client.name))
+                               for client in self.clients if owners.count(client.name) != 1]
+
+
+class Merges(Moves):
+    """Each node has run alone before, and has a session of each mover. Two of them return in each chapter."""
+
+    def __init__(self, world):
+        self.absent = []
+        super().__init__(world, prepare=self.run_alone)
+
+    def leave_session(self, name, node, topic):
+        client = Client(self.world, self.ledger, name, 1, False, home=node)
+        client.on_online = lambda: client.subscribe(topic, lambda: client.leave(None))
+        self.expect(lambda: client.subscriptions and not client.connection, name + " has a session")
+        return client
+
+    def run_alone(self, node):
+        cluster = node.settings["plugins"].pop(0)
+        node.start()
+        self.absent = [self.leave_session("mover%d" % i, node, TOPICS[node.host - 1]) for i in range(N_MOVERS)]
+        node.kill()
+        node.settings["plugins"].insert(0, cluster)
+
+    def add_clients(self):
+        self.ledger.checks_order = False
+
+    def rush(self):
+        self.movers = [self.absent.pop() for _ in range(2)]
+        self.clients += self.movers
+        for client in self.movers:
+            client.home, client.on_online = None, lambda: None
+            self.world.after(self.random.randrange(RUSH // 4), client.connect)
+        super().rush()
+
+    def crash(self, node, _):
+        super().crash(self.random.choice((node, *(client.node for client in self.movers))), None)
+
+    def finish(self):
+        """A session that a stand-in has handed out is merged only when its client connects again."""
+        self.world.run(RECOVERY)
+        for client in self.clients:
+            self.move(client)
+        super().finish()
+
+
+def check(events, kind=Moves, **options):
+    with World(SEED, stall=10) as world:
+        story = kind(world, **options)
+        story.play(events)
+    assert not story.ledger.faults, "\n".join(["with VMQ_SEED=%d:" % SEED, *story.ledger.faults[:20]])
+    n_owed = len(list(story.ledger.owed()))
+    assert n_owed > 100 * len(events), "the story has promised only %d deliveries" % n_owed
+    figure("%d promised deliveries" % n_owed)
+
+
+@test
+@within(600)
+def promises_hold_while_links_break_and_nodes_come_and_go():
+    check(["flap"] * 4 + ["join", "restart", "fail_over"])
+
+
+@test
+@within(600)
+def promises_hold_without_a_cluster_map():
+    check(["calm"] * 2 + ["flap"] * 4, copy=False)
+
+
+@test
+@within(600)
+def promises_hold_while_nodes_crash():
+    check(["crash"] * 8)
+
+
+@test
+@within(600)
+def promises_hold_while_sessions_merge():
+    check(["calm"] + ["crash"] * 3, Merges)
+
+
+run()
