@@ -144,8 +144,7 @@ put_mover(VmqAnswer *answer, const char *key, const Mover *mover)
 static bool
 read_session(Reading *reading, VmqAnswer *answer)
 {
-	const Session *session =
-		reading->has_visited ? NULL : snapshot_next_session(&reading->slot);
+	const Session *session = reading->has_visited ? NULL : sessions_next_any(&reading->slot);
 
 	if (session != NULL) {
 		reading->n_seen++;
@@ -203,7 +202,7 @@ count_retained(Reading *reading, VmqMsg *msg)
 static bool
 read_key(Reading *reading, VmqAnswer *answer)
 {
-	const Session *session = snapshot_next_session(&reading->slot);
+	const Session *session = sessions_next_any(&reading->slot);
 
 	if (session != NULL && snapshot_is_needed(session)) {
 		BackupKey key = snapshot_get_key(session);

@@ -165,7 +165,7 @@ put_page(Search *search, VmqAnswer *answer)
 			return VMQ_ANSWER_DONE;
 		}
 
-		const Session *session = session_at(*addr);
+		const Session *session = session_find_at(*addr);
 
 		if (session != NULL) {
 			SessionInfo info = session_inspect(session);

@@ -151,7 +151,6 @@ end_queue(const char *name, Session *queue, VmqAnswer *answer)
 
 	waiting_purge(queue);
 	session_kick(queue, true);
-	vmq_counter_add(core.counters.purged, (int64_t) n);
 	vmq_info("control",
 	         "group=%s: an operator has ended it, with %" G_GUINT64_FORMAT " messages", name,
 	         n);

@@ -9,7 +9,7 @@
 #include "core/memory.h"
 #include "journal/journal.h"
 #include "net/listener.h"
-#include "session/stuck.h"
+#include "queue/stuck.h"
 
 typedef struct {
 	VmqHealthLevel level;

@@ -7,7 +7,6 @@
 #include "core/core.h"
 #include "mqtt/property.h"
 #include "session/inspect.h"
-#include "session/peek.h"
 #include "session/waiting.h"
 
 #include <vibemq/log.h>
@@ -83,7 +82,7 @@ find_queue(const VmqRequest *request, VmqAnswer *answer)
 
 /* ---- queue show ---- */
 
-static Peek *
+static QueueReader *
 begin_show(const VmqRequest *request, VmqAnswer *answer)
 {
 	const char *count = vmq_request_get(request, "count");
@@ -97,21 +96,21 @@ begin_show(const VmqRequest *request, VmqAnswer *answer)
 
 	const Session *session = find_queue(request, answer);
 
-	return session != NULL ? peek_new(session, (unsigned) n) : NULL;
+	return session != NULL ? waiting_read(session, n) : NULL;
 }
 
 /* An export queues copies, whose first property has the original topic (<vibemq/tap.h>). */
 static VmqBytes
-get_topic(const VmqRequest *request, const Peeked *message)
+get_topic(const VmqRequest *request, const VmqMsg *msg)
 {
-	VmqBytes     properties = message->properties;
+	VmqBytes     properties = msg_properties(msg);
 	MqttProperty first;
 
 	if (vmq_request_get(request, "mount_point") == NULL &&
 	    g_str_has_prefix(vmq_request_get(request, "queue"), EXPORT_PREFIX) &&
 	    mqtt_property_next(&properties, &first) && first.id == MQTT_PROP_USER)
 		return first.value;
-	return message->topic;
+	return msg_topic(msg);
 }
 
 static VmqAnswerState
@@ -121,34 +120,37 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	if (*position == 0)
 		*position = (uintptr_t) begin_show(request, answer);
 
-	Peek      *peek = (Peek *) (uintptr_t) *position;
-	Peeked     message;
-	PeekResult result;
+	QueueReader *reader = (QueueReader *) (uintptr_t) *position;
+	Delivery     delivery;
+	ReadResult   result;
 
-	if (peek == NULL)
+	if (reader == NULL)
 		return VMQ_ANSWER_DONE;
-	while ((result = peek_next(peek, &message)) == PEEK_FOUND) {
+	while ((result = queue_reader_next(reader, &delivery)) < READ_WAITS) {
+		VmqBytes payload = msg_payload(delivery.msg);
+
 		vmq_answer_line(answer, "queued");
-		vmq_answer_bytes(answer, "topic", get_topic(request, &message));
-		vmq_answer_number(answer, "qos", message.qos);
-		vmq_answer_switch(answer, "in_segment", message.is_sealed);
-		vmq_answer_number(answer, "payload_bytes", (int64_t) message.payload.size);
-		value_put(request, answer, message.payload, message.payload.size, VALUE_MAX_BYTES);
+		vmq_answer_bytes(answer, "topic", get_topic(request, delivery.msg));
+		vmq_answer_number(answer, "qos", delivery.qos);
+		vmq_answer_switch(answer, "in_segment", result == READ_FROM_SEGMENT);
+		vmq_answer_number(answer, "payload_bytes", (int64_t) payload.size);
+		value_put(request, answer, payload, payload.size, VALUE_MAX_BYTES);
+		delivery_clear(&delivery);
 		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
 	}
-	if (result == PEEK_FAILED) {
-		vmq_answer_error(answer, "%s", peek_get_failure(peek));
+	if (result == READ_FAILED) {
+		vmq_answer_error(answer, "%s", queue_reader_get_failure(reader));
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 	}
-	return result == PEEK_WAITS ? VMQ_ANSWER_LATER : VMQ_ANSWER_DONE;
+	return result == READ_WAITS ? VMQ_ANSWER_LATER : VMQ_ANSWER_DONE;
 }
 
 static void
 end_show(G_GNUC_UNUSED void *unused, uint64_t position)
 {
 	if (position != 0)
-		peek_free((Peek *) (uintptr_t) position);
+		queue_reader_free((QueueReader *) (uintptr_t) position);
 }
 
 /* ---- queue purge ---- */
@@ -171,7 +173,6 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 		return VMQ_ANSWER_DONE;
 	}
-	vmq_counter_add(core.counters.purged, (int64_t) before.n);
 	vmq_info("control",
 	         "client=%s: an operator has purged %" G_GUINT64_FORMAT " messages from its queue",
 	         vmq_request_get(request, "queue"), before.n);

@@ -152,7 +152,7 @@ static VmqAnswerState
 put_page(Walk *walk, VmqAnswer *answer)
 {
 	for (const VmqAddr *addr; (addr = paging_next(walk->paging)) != NULL;) {
-		Session *session = session_at(*addr);
+		Session *session = session_find_at(*addr);
 
 		if (session != NULL && waiting_count(session) > 0)
 			put_queue(answer, session);

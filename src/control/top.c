@@ -72,7 +72,7 @@ static void
 put_ranks(VmqAnswer *answer, const char *type, const Rank *ranks)
 {
 	for (unsigned i = 0; i < N_RANKS && ranks[i].value > 0; i++) {
-		Session *session = session_at(ranks[i].session);
+		Session *session = session_find_at(ranks[i].session);
 
 		if (session == NULL)
 			continue;

@@ -3,10 +3,9 @@
 #include "session/budget.h"
 
 #include "core/reserve.h"
+#include "queue/totals.h"
 #include "run/worker.h"
 #include "segment/store.h"
-#include "session/sealed.h"
-#include "session/sealing.h"
 
 #define N_BUDGETS BUDGET_NONE
 
@@ -57,17 +56,17 @@ static struct {
 	uint64_t    reclaimed; /* see budget_reclaim() */
 } tours;
 
-QueueLimit
+DropReason
 budget_get_limit(Budget budget)
 {
 	if (budget == BUDGET_NONE)
-		return (QueueLimit){0};
+		return (DropReason){0};
 	if (budget == BUDGET_MEMORY)
-		return (QueueLimit){memory_is_pressed() || reserve_level != RESERVE_OVER
+		return (DropReason){memory_is_pressed() || reserve_level != RESERVE_OVER
 		                            ? "limits.memory_limit"
 		                            : RESERVE_NAME,
 		                    core.counters.dropped_memory};
-	return (QueueLimit){budget == BUDGET_DISK
+	return (DropReason){budget == BUDGET_DISK
 	                            ? "max_segment_bytes of the plugin persist"
 	                            : "limits.max_queued_messages_total or max_queued_bytes_total",
 	                    core.counters.dropped_all_queues_full};
@@ -79,12 +78,12 @@ static uint64_t
 weigh(const Session *session, Budget budget)
 {
 	if (budget == BUDGET_MEMORY)
-		return session->queue.bytes;
+		return queue_size_in_memory(&session->queue).bytes;
 	if (budget == BUDGET_MESSAGES)
-		return session->queue.n + sealed_count(session);
-	if (budget == BUDGET_DISK && !session->queue.has_segments)
+		return queue_size(&session->queue).n;
+	if (budget == BUDGET_DISK && !queue_has_segments(&session->queue))
 		return 0;
-	return session->queue.bytes + sealed_bytes(session);
+	return queue_size(&session->queue).bytes;
 }
 
 static bool
@@ -96,8 +95,9 @@ do_queues_use(unsigned divisor)
 static bool
 goes_to_disk(const Session *session)
 {
-	return (session->queue.has_segments || session->queue.bytes >= SEALING_LEAST_BYTES) &&
-	       sealing_is_possible(session) && !sealing_has_failed(session);
+	return (queue_has_segments(&session->queue) ||
+	        queue_size_in_memory(&session->queue).bytes >= QUEUE_SEAL_LEAST_BYTES) &&
+	       queue_can_seal(&session->queue) && !queue_seal_has_failed(&session->queue);
 }
 
 /* Whether the session does not pay, however large it is. */
@@ -111,7 +111,7 @@ is_spared(const Session *session, Budget budget)
 		return false;
 	if (!do_queues_use(MATTER_DIVISOR))
 		return session->outlet != NULL || session->rare->keeper != NULL ||
-		       sealing_is_possible(session);
+		       queue_can_seal(&session->queue);
 	return goes_to_disk(session) && !memory_is_overdrawn();
 }
 
@@ -130,7 +130,7 @@ is_used_up(const Session *session, Budget budget, size_t size)
 	if (budget == BUDGET_MEMORY)
 		return memory_is_exhausted();
 	if (budget == BUDGET_DISK)
-		return session->queue.has_segments && segments_are_tight();
+		return queue_has_segments(&session->queue) && segments_are_tight();
 
 	uint64_t most = get_total_limit(budget);
 
@@ -184,8 +184,8 @@ weigh_for(Tour *tour, Session *session)
 		if (tour->bills[budget].weights != NULL && weight > 0)
 			g_array_append_val(tour->bills[budget].weights, weight);
 	}
-	if (tour->bills[BUDGET_MEMORY].weights != NULL && sealing_hurry(session) > 0)
-		tour->n_steps += session->queue.n;
+	if (tour->bills[BUDGET_MEMORY].weights != NULL && queue_seal_now(&session->queue))
+		tour->n_steps += queue_size_in_memory(&session->queue).n;
 }
 
 /* The weight of what the session would lose next, roughly. Its own weight is not 0. */
@@ -193,9 +193,10 @@ static uint64_t
 weigh_piece(const Session *session, Budget budget)
 {
 	if (budget == BUDGET_DISK)
-		return ((const Segment *) sealed_list(session)->data)->bytes;
-	return weigh(session, budget) /
-	       (budget == BUDGET_MEMORY ? session->queue.n : weigh(session, BUDGET_MESSAGES));
+		return queue_inspect_segments(&session->queue).first_bytes;
+	return weigh(session, budget) / (budget == BUDGET_MEMORY
+	                                         ? queue_size_in_memory(&session->queue).n
+	                                         : weigh(session, BUDGET_MESSAGES));
 }
 
 static void
@@ -206,16 +207,13 @@ cut(Session *session, Budget budget, Bill *bill)
 
 	while ((weight = weigh(session, budget)) > bill->level && !is_spared(session, budget) &&
 	       bill->due >= weigh_piece(session, budget)) {
-		QueueLimit limit = budget_get_limit(budget);
+		QueueVictim victim = is_oldest ? QUEUE_OLDEST : QUEUE_NEWEST;
 
 		if (budget == BUDGET_DISK)
-			drops_take_segment(session, is_oldest, limit);
-		else if (budget == BUDGET_MEMORY && session->queue.has_segments)
-			drops_take_from_memory(session, limit);
-		else if (is_oldest)
-			drops_take_oldest(session, limit);
-		else
-			drops_take_newest(session, limit);
+			victim = is_oldest ? QUEUE_OLDEST_SEGMENT : QUEUE_NEWEST_SEGMENT;
+		else if (budget == BUDGET_MEMORY && queue_has_segments(&session->queue))
+			victim = QUEUE_NEWEST_IN_MEMORY;
+		drops_evict(session, victim, budget_get_limit(budget));
 		bill->due -= MIN(bill->due, weight - weigh(session, budget));
 	}
 }
@@ -228,10 +226,8 @@ cut_for(Tour *tour, Session *session)
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
 		if (tour->bills[budget].due > 0)
 			cut(session, budget, &tour->bills[budget]);
-	if (session->n_dropped == n_dropped)
-		return;
-	session_wake(session);
-	drops_disconnect(session);
+	if (session->n_dropped != n_dropped)
+		drops_disconnect(session);
 }
 
 static void on_visited(void *data);
@@ -240,15 +236,12 @@ static void
 visit(void *data)
 {
 	Tour        *tour = data;
-	const Slots *slots = worker_slots(worker_here());
+	Session     *session;
 	unsigned     next = vmq_worker_here() + 1;
 
-	tour->n_steps += slots->n_slots;
-	for (uint32_t i = 0; i < slots->n_slots; i++) {
-		Session *session = slots->slots[i].owner;
-
-		if (session == NULL || slots->slots[i].kind != &session_sink_ops ||
-		    queue_is_empty(&session->queue) || session->left != NULL)
+	tour->n_steps += worker_slots(worker_here())->n_slots;
+	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
+		if (queue_is_empty(&session->queue))
 			continue;
 		if (tour->is_cutting)
 			cut_for(tour, session);
@@ -406,7 +399,8 @@ is_burden(const Session *session)
 {
 	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
 	       session_limits_fast(session)->drop_policy != DROP_OLDEST && !goes_to_disk(session) &&
-	       (session->queue.bytes >= SEALING_LEAST_BYTES || reserve_level == RESERVE_OVER);
+	       (queue_size_in_memory(&session->queue).bytes >= QUEUE_SEAL_LEAST_BYTES ||
+	        reserve_level == RESERVE_OVER);
 }
 
 void

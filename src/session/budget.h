@@ -18,7 +18,7 @@ typedef enum { BUDGET_MEMORY, BUDGET_MESSAGES, BUDGET_BYTES, BUDGET_DISK, BUDGET
 /* The budget that the session would have to pay for if it queued `size` more bytes. */
 Budget budget_find_exceeded(const Session *session, size_t size);
 
-QueueLimit budget_get_limit(Budget budget);
+DropReason budget_get_limit(Budget budget);
 
 /* The session is about to queue `size` more bytes, and has not paid for them. */
 void budget_charge(const Session *session, size_t size);

@@ -1,12 +1,64 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* drops.c - drops messages of a queue because of a limit, and counts and logs them */
+/* drops.c - messages that a client does not get: their number, the last ones, and the log */
 #include "session/drops.h"
 
 #include "core/crowd.h"
+#include "core/trace.h"
 #include "session/inspect.h"
-#include "session/sealed.h"
 
 #include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+/* ---- the list for operators ---- */
+
+#define N_DROPS 8
+
+struct SessionDrops {
+	uint64_t    n;        /* ever */
+	uint64_t    n_listed; /* of these, the ones whose topic is known */
+	SessionDrop last[N_DROPS];
+};
+
+void
+drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why)
+{
+	if (session->rare->drops == NULL)
+		session_change_rare(session)->drops = g_new0(struct SessionDrops, 1);
+	session->rare->drops->n += n;
+	if (msg == NULL)
+		return;
+
+	VmqBytes     topic = msg_topic(msg);
+	SessionDrop *drop = &session->rare->drops->last[session->rare->drops->n_listed++ % N_DROPS];
+
+	*drop = (SessionDrop){.why = why, .at_ms = vmq_now_ms()};
+	memcpy(drop->topic, topic.data, MIN(topic.size, sizeof(drop->topic) - 1));
+	if (trace_is_on())
+		trace(&(TraceEvent){.client = session->owner.client_id,
+		                    .what = "dropped",
+		                    .topic = topic,
+		                    .qos = msg->qos,
+		                    .payload_size = msg->payload_size,
+		                    .detail = why});
+}
+
+uint64_t
+session_count_drops(const Session *session)
+{
+	return session->rare->drops != NULL ? session->rare->drops->n : 0;
+}
+
+const SessionDrop *
+session_get_drop(const Session *session, unsigned i)
+{
+	const struct SessionDrops *drops = session->rare->drops;
+
+	if (drops == NULL || i >= MIN(drops->n_listed, N_DROPS))
+		return NULL;
+	return &drops->last[(drops->n_listed - 1 - i) % N_DROPS];
+}
+
+/* ---- limits ---- */
 
 /* The shortest time between two log lines about full queues, unless a client reconnects. */
 #define DROPS_INTERVAL_MS 1000
@@ -34,12 +86,11 @@ drops_log_if_over(Session *session)
 }
 
 static void
-count(Session *session, uint32_t n, bool is_oldest, QueueLimit limit)
+log_full(Session *session, uint32_t n, bool is_oldest, DropReason limit)
 {
 	static VmqLogLimit log_limit;
 	unsigned           n_suppressed;
 
-	vmq_counter_add(limit.counter, n);
 	session->n_dropped += n;
 	crowd_update(session->addr, false);
 	/* If the line is suppressed now, one of the next drops of this client is logged. */
@@ -60,71 +111,22 @@ count(Session *session, uint32_t n, bool is_oldest, QueueLimit limit)
 	         is_oldest ? "oldest" : "newest", limit.name, cause);
 }
 
-static uint64_t
-drop(Session *session, Delivery *delivery, bool is_oldest, QueueLimit limit)
-{
-	uint64_t bytes = delivery_bytes(delivery);
-
-	session_note_drop(session, delivery->msg, limit.name);
-	count(session, 1, is_oldest, limit);
-	session_write_drop(session, delivery);
-	delivery_clear(delivery);
-	session->rights.n_unchecked = MIN(session->rights.n_unchecked, session->queue.n);
-	return bytes;
-}
-
 void
-drops_refuse(Session *session, Delivery *delivery, QueueLimit limit)
+drops_refuse(Session *session, Delivery delivery, DropReason limit)
 {
-	drop(session, delivery, false, limit);
+	queue_refuse(&session->queue, delivery, limit);
+	log_full(session, 1, false, limit);
 }
 
 uint64_t
-drops_take_oldest(Session *session, QueueLimit limit)
+drops_evict(Session *session, QueueVictim victim, DropReason limit)
 {
-	Queue   *queue = &session->queue;
-	Delivery delivery;
+	QueueSize lost = queue_drop(&session->queue, victim, limit);
 
-	keeper_sort(session);
-	keeper_note_removal(session, 0, 1);
-	if (!queue->has_segments || (queue->n > 0 && queue_peek(queue, 0)->is_ahead))
-		return queue_pop(queue, &delivery) ? drop(session, &delivery, true, limit) : 0;
-	count(session, 1, true, limit);
-	return sealed_drop_one(session, true);
-}
-
-uint64_t
-drops_take_from_memory(Session *session, QueueLimit limit)
-{
-	Delivery delivery;
-
-	keeper_sort(session);
-	keeper_note_removal(session, 0, 1);
-	return queue_pop_last(&session->queue, &delivery) ? drop(session, &delivery, false, limit) : 0;
-}
-
-uint64_t
-drops_take_newest(Session *session, QueueLimit limit)
-{
-	const Queue *queue = &session->queue;
-
-	keeper_sort(session);
-	if (!queue->has_segments || (queue->n > 0 && !queue_peek(queue, queue->n - 1)->is_ahead))
-		return drops_take_from_memory(session, limit);
-	keeper_note_removal(session, 0, 1);
-	count(session, 1, false, limit);
-	return sealed_drop_one(session, false);
-}
-
-uint64_t
-drops_take_segment(Session *session, bool is_oldest, QueueLimit limit)
-{
-	uint64_t before = sealed_bytes(session);
-	uint64_t n = is_oldest ? sealed_drop_oldest(session) : sealed_drop_newest(session);
-
-	if (n > 0)
-		count(session, (uint32_t) n, is_oldest, limit);
-	return before - sealed_bytes(session);
+	if (lost.n > 0)
+		log_full(session, (uint32_t) lost.n,
+		         victim == QUEUE_OLDEST || victim == QUEUE_OLDEST_SEGMENT, limit);
+	return MAX(lost.bytes, lost.n);
 }
 
 void

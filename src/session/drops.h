@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * drops.h - drops messages of a queue because of a limit, and counts and logs them
+ * drops.h - messages that a client does not get: their number, the last ones, and the log
  *
  * Threads: the worker of the session.
  */
@@ -8,21 +8,12 @@
 
 #include "session/session_priv.h"
 
-/* A limit, and the counter of the messages that are dropped because of it. `name` NULL: none. */
-typedef struct {
-	const char *name;
-	VmqCounter  counter;
-} QueueLimit;
+/* Every such message passes here. `msg` is NULL unless there is one, in memory. `why` is a static text. */
+void drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why);
 
-/* A delivery that is not in the queue. It is cleared. */
-void drops_refuse(Session *session, Delivery *delivery, QueueLimit limit);
-
-/* These drop one delivery, also from a segment, and return its bytes; 0: there was none. */
-uint64_t drops_take_oldest(Session *session, QueueLimit limit);
-uint64_t drops_take_newest(Session *session, QueueLimit limit);
-
-uint64_t drops_take_from_memory(Session *session, QueueLimit limit); /* the newest one there */
-uint64_t drops_take_segment(Session *session, bool is_oldest, QueueLimit limit); /* a whole one */
+/* queue_refuse() and queue_drop() because of a limit, with its log line. The result is bytes; 0: there was none. */
+void     drops_refuse(Session *session, Delivery delivery, DropReason limit);
+uint64_t drops_evict(Session *session, QueueVictim victim, DropReason limit);
 
 /* Closes the connection if limits.drop_policy says so. That may end the session. */
 void drops_disconnect(Session *session);

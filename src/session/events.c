@@ -16,16 +16,6 @@
 /* Text of one length: the number has more bits than many readers of JSON keep. */
 #define STAMP_MEMBER ",\"stamp\":\"%020" G_GUINT64_FORMAT "\""
 
-struct Announcement {
-	char       *topic;     /* without its last level */
-	char       *members;   /* of `disconnected` */
-	char       *connected; /* the payload that waits for `unit`; NULL: it was published */
-	uint64_t    unit;
-	JournalWait wait;
-	uint16_t    sender;       /* a group that is by_publisher gives a client to one member */
-	bool        is_discarded; /* by a connection with Clean Start */
-};
-
 static atomic_bool is_on;
 
 void
@@ -214,17 +204,6 @@ events_free(Announcement *announcement)
 }
 
 /* ---- the journal ---- */
-
-void
-events_write(const Session *session, Record *record)
-{
-	const Announcement *announcement = session->rare->announcement;
-
-	if (announcement == NULL || session->rare->late_will != NULL)
-		return;
-	record->topic = vmq_bytes(announcement->topic);
-	record->payload = vmq_bytes(announcement->members);
-}
 
 void
 events_restore(Session *session, const Record *record)

@@ -50,7 +50,7 @@ take_news(Session *session, const News *news)
 	if (news->kind == NEWS_ROOM) /* before the next group is woken */
 		keeper_give(session);
 	if (news->kind == NEWS_LEFT &&
-	    !dispatch_take_census(core.router, keeper_get_group(session)).has_members)
+	    !dispatch_take_census(core.router, session_get_group(session)).has_members)
 		keeper_bequeath(session, news->heir);
 }
 

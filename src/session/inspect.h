@@ -9,19 +9,6 @@
 
 #include "session/session.h"
 
-/*
- * Iterates over the sessions of this worker. *position is 0 at first; the function returns NULL at the
- * end. Between two calls, other sessions may come and go, also in later turns.
- */
-Session *sessions_next(uint64_t *position);
-Session *sessions_next_with_keepers(uint64_t *position); /* also the queues of shared groups */
-
-/* The session or keeper with this name and mount point, which may be NULL; NULL: there is none. */
-Session *session_named(const char *client_id, const char *mount);
-
-/* The session with this address; NULL: it has ended. */
-Session *session_at(VmqAddr addr);
-
 typedef struct {
 	SessionOwner     owner;
 	const VmqClient *client;  /* NULL: not connected */
@@ -71,6 +58,7 @@ typedef struct {
 
 /* The last ones, with the newest first. `i` counts from 0. NULL: there are no more. */
 const SessionDrop *session_get_drop(const Session *session, unsigned i);
+uint64_t           session_count_drops(const Session *session); /* all, also from segments */
 
 /* Closes the connection with Administrative action. `ends`: and ends the session, connected or not. */
 void session_kick(Session *session, bool ends);

@@ -12,10 +12,7 @@
  *
  * Threads: the worker that the group's name chooses, unless a function says otherwise.
  */
-#include "session/sealed.h"
-#include "session/sealing.h"
 #include "session/session_priv.h"
-#include "session/unsealing.h"
 
 #include "base/container.h"
 #include "core/crowd.h"
@@ -26,11 +23,9 @@
 #include "session/audience.h"
 #include "session/former.h"
 #include "session/inspect.h"
+#include "session/room.h"
 
 #include <vibemq/log.h>
-
-/* In place of a mount point. No listener can have this one, so no client can have such a session. */
-#define KEEPER_MOUNT "$share"
 
 #define LASTING_S UINT32_MAX
 #define PASSING_S (UINT32_MAX - 1)
@@ -47,35 +42,7 @@
 #define SKIPPED_BYTES   (UINT64_C(16) << 20)
 #define SKIPPED_DIVISOR 16
 
-static const char unreadable[] = "no member may read it";
-
-struct Keeper {
-	Session *session;
-	Audience *audience;
-	uint32_t group;
-	uint32_t n_counted;  /* the length of the queue that the router knows */
-	uint32_t n_front;    /* returned messages at the front of the queue, */
-	uint32_t n_back;     /* and at its back, from where they have to follow those */
-	bool     is_lasting; /* for the router */
-	bool     is_needed;  /* false: `linger` runs */
-	bool     has_heir;   /* who may return the backlog: see bequeath() */
-	Timer    linger;
-	TurnTask give;
-};
-
 static _Thread_local bool are_restoring;
-
-bool
-session_is_keeper(const Session *session)
-{
-	return g_strcmp0(session->owner.mount, KEEPER_MOUNT) == 0;
-}
-
-bool
-session_is_internal(const Session *session)
-{
-	return session_is_keeper(session) || g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
-}
 
 bool
 keeper_is_lasting(const Session *session)
@@ -95,7 +62,7 @@ keeper_set_lasting(Session *session, bool lasts)
 static uint32_t
 get_length(const Session *session)
 {
-	uint64_t n = session->queue.n + sealed_count(session);
+	uint64_t n = queue_size(&session->queue).n;
 
 	return (uint32_t) MIN(n, INT32_MAX / 2);
 }
@@ -110,42 +77,12 @@ count_queue(Keeper *keeper, uint32_t n)
 	keeper->n_counted = n;
 }
 
-/* All at once, because each time moves those that were returned before. */
 static void
-sort_returned(Keeper *keeper)
+remove_job(Keeper *keeper, uint64_t place)
 {
-	Queue *queue = &keeper->session->queue;
+	Delivery job = queue_remove(&keeper->session->queue, place);
 
-	keeper->n_front = MIN(keeper->n_front, queue->n - keeper->n_back);
-	if (queue->has_segments && keeper->n_front > 0 &&
-	    !queue_peek(queue, keeper->n_front - 1)->is_ahead)
-		keeper->n_front = 0; /* they have been sealed */
-	queue_advance_last(queue, keeper->n_back, keeper->n_front);
-	keeper->n_front += keeper->n_back;
-	keeper->n_back = 0;
-}
-
-/* Where the ring has the job; UINT32_MAX: it is in a segment. */
-static uint32_t
-find_index(const Session *session, uint64_t place)
-{
-	uint32_t n_ahead = session->queue.has_segments ? queue_count_ahead(&session->queue) : 0;
-
-	if (place < n_ahead)
-		return (uint32_t) place;
-	return place < n_ahead + sealed_count(session) ? UINT32_MAX
-	                                               : (uint32_t) (place - sealed_count(session));
-}
-
-static void
-remove_job(Keeper *keeper, uint64_t place, uint32_t index)
-{
-	Delivery delivery;
-
-	queue_pop_at(&keeper->session->queue, index, &delivery);
-	session_write_drop(keeper->session, &delivery);
-	delivery_clear(&delivery);
-	keeper->n_front -= keeper->n_front > index;
+	delivery_clear(&job);
 	audience_note_removal(keeper->audience, place, 1);
 }
 
@@ -183,20 +120,18 @@ hand_over(Keeper *keeper, VmqMsg *msg, bool is_written, bool was_skipped, const 
 }
 
 static void
-give(Keeper *keeper, uint64_t place, uint32_t index, Matches *matches)
+give(Keeper *keeper, uint64_t place, Matches *matches)
 {
 	Session *session = keeper->session;
-	Delivery job = *queue_peek(&session->queue, index);
+	Delivery job = *queue_peek(&session->queue, place);
 	g_autoptr(VmqMsg) msg = vmq_msg_ref(job.msg);
 
 	if (msg_is_expired(msg, vmq_now_ms())) {
-		vmq_counter_add(core.counters.dropped_expired, 1);
-		session_note_drop(session, msg, "it had expired");
-		remove_job(keeper, place, index);
+		queue_drop_at(&session->queue, place, DROP_EXPIRED);
 		return;
 	}
 	if (deliver_is_late_will(msg)) {
-		remove_job(keeper, place, index);
+		remove_job(keeper, place);
 		return;
 	}
 
@@ -205,17 +140,17 @@ give(Keeper *keeper, uint64_t place, uint32_t index, Matches *matches)
 	if (result == OFFER_TAKEN) {
 		bool was_skipped = audience_count_skipped(keeper->audience, false) > place;
 
-		remove_job(keeper, place, index);
+		remove_job(keeper, place);
 		hand_over(keeper, msg, job.is_written, was_skipped, matches);
 	} else if (result == OFFER_NO_ROOM) {
 		audience_set_busy(keeper->audience, place);
 	} else if (!audience_may_read(keeper->audience, msg)) {
-		vmq_counter_add(core.counters.dropped_with_member, 1);
 		vmq_warn_limited(10000, "session",
 		                 "messages that have waited for group=%s are dropped: no member may read them",
 		                 session->id);
-		session_note_drop(session, msg, unreadable);
-		remove_job(keeper, place, index);
+		queue_drop_at(
+			&session->queue, place,
+			(DropReason){"no member may read it", core.counters.dropped_with_member});
 	}
 }
 
@@ -225,8 +160,10 @@ read_on(Session *session, uint64_t place)
 {
 	uint64_t share = core_limits()->memory_limit / SKIPPED_DIVISOR;
 
-	if (place == 0 || (session->queue.bytes < MIN(share - 1, SKIPPED_BYTES) && !memory_is_pressed()))
-		unsealing_ask(session);
+	if (place == 0 ||
+	    (queue_size_in_memory(&session->queue).bytes < MIN(share - 1, SKIPPED_BYTES) &&
+	     !memory_is_pressed()))
+		queue_fetch(&session->queue);
 	else
 		vmq_warn_limited(60000, "session",
 		                 "members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
@@ -240,7 +177,7 @@ give_some(Keeper *keeper)
 {
 	Session *session = keeper->session;
 	Matches  matches = {0};
-	uint32_t n_before = session->queue.n;
+	uint32_t n_before = get_length(session);
 	uint64_t place;
 
 	audience_update(keeper->audience);
@@ -252,9 +189,8 @@ give_some(Keeper *keeper)
 			worker_at_turn_end(worker_here(), TURN_WORK, &keeper->give);
 			break;
 		}
-		sort_returned(keeper);
-		if (find_index(session, place) != UINT32_MAX) {
-			give(keeper, place, find_index(session, place), &matches);
+		if (queue_peek(&session->queue, place) != NULL) {
+			give(keeper, place, &matches);
 		} else {
 			read_on(session, place);
 			audience_set_busy(keeper->audience, place);
@@ -264,38 +200,8 @@ give_some(Keeper *keeper)
 	}
 	matches_free(&matches);
 	count_queue(keeper, get_length(session));
-	if (session->queue.n < n_before)
-		session_note_progress(session);
-	if (queue_is_empty(&session->queue))
-		sealing_stop(session);
-}
-
-void
-keeper_note_removal(Session *session, uint64_t place, uint64_t n)
-{
-	if (session->rare->keeper != NULL)
-		audience_note_removal(session->rare->keeper->audience, place, n);
-}
-
-const ClientLimits *
-keeper_get_limits(const Session *session, unsigned i)
-{
-	const Keeper *keeper = session->rare->keeper;
-
-	return keeper != NULL ? audience_get_limits(keeper->audience, i) : NULL;
-}
-
-uint32_t
-keeper_get_group(const Session *session)
-{
-	return session->rare->keeper != NULL ? session->rare->keeper->group : 0;
-}
-
-void
-keeper_sort(Session *session)
-{
-	if (session->rare->keeper != NULL)
-		sort_returned(session->rare->keeper);
+	if (get_length(session) < n_before)
+		room_note_progress(session);
 }
 
 void
@@ -312,15 +218,13 @@ keeper_drop_all(Session *session)
 
 	if (keeper == NULL || queue_is_empty(&session->queue) || !dispatch_is_open(core.router))
 		return;
-	vmq_counter_add(core.counters.dropped_with_member, get_length(session));
 	if (!dispatch_take_census(core.router, keeper->group).has_members)
 		vmq_warn_limited(10000, "session",
 		                 "%u messages for group=%s are lost, as its last member has gone; "
 		                 "limits.durable_groups would keep them",
 		                 get_length(session), session->owner.client_id);
-	keeper->n_back = 0;
-	while (session->queue.n > 0)
-		remove_job(keeper, 0, 0);
+	queue_drop(&session->queue, QUEUE_EVERYTHING,
+	           (DropReason){"its group has ended", core.counters.dropped_with_member});
 }
 
 /* ---- life ---- */
@@ -385,15 +289,15 @@ subscribe(Session *session)
 	session_write_state(session);
 	session_add_filter(session, &request);
 	session_write_subscribe(session, &request);
-	sealed_write_all(session);
+	queue_write_segments(&session->queue);
 	if (keeper_is_lasting(session))
 		vmq_debug("session",
 		          "group=%s keeps messages from now on while no member is connected",
 		          request.filter);
 }
 
-void
-keeper_make_durable(Session *session)
+static void
+make_durable(Session *session)
 {
 	if (session->rare->keeper == NULL || session->is_durable || !journal_is_open())
 		return;
@@ -419,7 +323,7 @@ keeper_update(Session *session)
 void
 keeper_describe_former(const Session *session)
 {
-	dispatch_describe_others(core.router, keeper_get_group(session), session->addr,
+	dispatch_describe_others(core.router, session_get_group(session), session->addr,
 	                         former_get_bytes(session->rare->former_members));
 	hooks_group_changed(session->id);
 }
@@ -507,7 +411,7 @@ give_at_once(Keeper *keeper, Delivery *job)
 
 	audience_note_removal(keeper->audience, place, 1);
 	if (is_taken) {
-		session_write_drop(keeper->session, job);
+		delivery_write_drop(&keeper->session->queue, job);
 		hand_over(keeper, job->msg, was_written, was_skipped, &matches);
 		delivery_clear(job);
 	}
@@ -524,23 +428,23 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	delivery.is_written = is_written;
 	audience_update(keeper->audience);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
-		bool is_in_place = keeper->n_front == session->queue.n && !session->queue.has_segments;
-
-		if (session->queue.has_segments) {
-			session_write_drop(session, &delivery);
-			delivery.is_ahead = true;
-		}
-		session_write_delivery(session, &delivery);
-		queue_push(&session->queue, delivery);
-		++*(is_in_place ? &keeper->n_front : &keeper->n_back);
+		queue_add(&session->queue, delivery, QUEUE_RETURNED);
 		audience_rewind(keeper->audience);
 	} else if (!audience_may_read(keeper->audience, msg)) {
 		withhold_new(session, delivery);
 	} else if (!give_at_once(keeper, &delivery)) {
-		sort_returned(keeper);
 		session_receive(session, delivery);
 	}
 	keeper_update(session);
+}
+
+void
+keeper_take_segments(Session *session, const ImageSession *stored)
+{
+	make_durable(session);
+	queue_add_segments(&session->queue, stored, SEGMENTS_MERGED);
+	if (session->rare->keeper != NULL)
+		audience_rewind(session->rare->keeper->audience);
 }
 
 void
@@ -548,15 +452,12 @@ keeper_take_over(Session *session, const ImageDelivery *stored)
 {
 	Record   receiver = image_read(stored->record);
 	Delivery delivery =
-		session_read_receiver(stored->message->object, &receiver, keeper_get_group(session));
+		delivery_read(stored->message->object, &receiver, session_get_group(session));
 
 	delivery.is_ahead = receiver.flags & RECORD_AHEAD;
-	keeper_make_durable(session);
-	keeper_sort(session);
-	session_write_delivery(session, &delivery);
-	queue_push(&session->queue, delivery);
+	make_durable(session);
+	queue_add(&session->queue, delivery, QUEUE_BACK);
 	audience_rewind(session->rare->keeper->audience);
-	sealing_consider(session);
 	keeper_update(session);
 }
 
@@ -581,7 +482,7 @@ keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 		return;
 	}
 	if (is_durable)
-		keeper_make_durable(session);
+		make_durable(session);
 	take(session, msg, is_durable && is_named, way);
 }
 
@@ -593,17 +494,16 @@ keeper_bequeath(Session *session, Heir heir)
 	const Queue *queue = &session->queue;
 	Matches      matches = {0};
 
-	keeper->has_heir = queue->n > 0 && dispatch_awaits_members(core.router);
+	keeper->has_heir = !queue_is_empty(queue) && dispatch_awaits_members(core.router);
 	matches_add_member(&matches, &heir.grant, keeper->group, WAY_UNCOUNTED);
-	for (uint64_t n = queue->has_segments ? 0 : MIN(queue->n, heir.n); n > 0; n--) {
-		sort_returned(keeper);
-
+	for (uint64_t n = queue_has_segments(queue) ? 0 : MIN(queue_size(queue).n, heir.n); n > 0;
+	     n--) {
 		g_autoptr(VmqMsg) msg = vmq_msg_ref(queue_peek(queue, 0)->msg);
 
 		if (msg_bytes(msg) > heir.bytes)
 			break;
 		heir.bytes -= msg_bytes(msg);
-		remove_job(keeper, 0, 0);
+		remove_job(keeper, 0);
 		deliver_send(msg, &matches);
 	}
 	keeper->has_heir |= !queue_is_empty(queue);
@@ -615,7 +515,8 @@ keeper_bequeath(Session *session, Heir heir)
 static void
 end_if_passing(Session *session)
 {
-	if (session->rare->keeper != NULL && may_end(session) && !session->queue.has_segments)
+	if (session->rare->keeper != NULL && may_end(session) &&
+	    !queue_has_segments(&session->queue))
 		session_end(session);
 }
 

@@ -5,6 +5,7 @@
 #include "core/durable.h"
 #include "run/lock.h"
 #include "run/worker.h"
+#include "session/stored.h"
 
 #include <vibemq/log.h>
 
@@ -47,8 +48,8 @@ vmq_session_lend(VmqAddr session, VmqLendFunc func, void *data)
 	lender.data = data;
 	for (const InFlight *flight; (flight = window_next(&self->window, &i)) != NULL;)
 		waits |= is_pending(&flight->delivery);
-	for (i = 0; i < self->queue.n; i++)
-		waits |= is_pending(queue_peek(&self->queue, i));
+	for (i = 0; i < queue_size_in_memory(&self->queue).n; i++)
+		waits |= is_pending(queue_peek_in_memory(&self->queue, i));
 	durable_find_loan = waits ? NULL : find_number;
 	return !waits;
 }
@@ -121,14 +122,14 @@ VmqMsg *
 vmq_loan_unpack(VmqBytes records)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
+	Image              *image = stored_read(records, FROM_MOVE, &stored);
 	VmqMsg             *msg = NULL;
 
 	if (image == NULL)
 		return NULL;
 	if (stored->waiting.length == 1)
 		msg = vmq_msg_ref(((ImageDelivery *) stored->waiting.head->data)->message->object);
-	session_free_records(image);
+	stored_free(image);
 	return msg;
 }
 

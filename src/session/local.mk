@@ -1,25 +1,22 @@
 # src/session: the state of each client; does no input or output
 noinst_LTLIBRARIES += libsession.la
-libsession_la_SOURCES = src/session/delivery.h src/session/keeper.c src/session/member.c \
-	src/session/inspect.c src/session/inspect.h src/session/queue.c src/session/queue.h \
-	src/session/receive.c src/session/received.c src/session/received.h \
-	src/session/retained_scan.c src/session/retained_scan.h src/session/send.c \
-	src/session/session.c src/session/session.h src/session/session_priv.h \
-	src/session/subscriptions.c src/session/late_will.c src/session/will.c src/session/will.h \
-	src/session/merge.c src/session/move.c src/session/move_note.c src/session/restore.c src/session/restore.h src/session/round.c src/session/round.h \
-	src/session/rights.c src/session/rights.h src/session/successors.c src/session/withhold.c \
-	src/session/room.c src/session/room.h src/session/budget.c src/session/budget.h \
-	src/session/drops.c src/session/drops.h src/session/loan.c src/session/loan.h \
-	src/session/movers.c src/session/movers.h src/session/snapshot.c src/session/snapshot.h \
-	src/session/sealed_copy.c src/session/sealed_copy.h \
-	src/session/shares.c src/session/shares.h src/session/own_limits.c src/session/window.c src/session/window.h \
-	src/session/write.c
-libsession_la_SOURCES += src/session/events.c src/session/events.h
-libsession_la_SOURCES += src/session/sealed.c src/session/sealed.h src/session/sealing.c src/session/sealing.h \
-	src/session/unsealing.c src/session/unsealing.h
-libsession_la_SOURCES += src/session/access.c src/session/access.h src/session/audience.c \
-	src/session/audience.h src/session/former.c src/session/former.h src/session/group_news.c
-libsession_la_LIBADD = libcore.la $(GLIB_LIBS)
+libsession_la_SOURCES = \
+	src/session/access.c src/session/access.h src/session/audience.c src/session/audience.h \
+	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
+	src/session/events.h src/session/filters.c src/session/former.c src/session/former.h \
+	src/session/group_news.c src/session/inspect.c src/session/inspect.h src/session/keeper.c \
+	src/session/late_will.c src/session/load.c src/session/load.h src/session/loan.c src/session/loan.h \
+	src/session/member.c src/session/merge.c src/session/move.c src/session/move_note.c src/session/movers.c \
+	src/session/movers.h src/session/own_limits.c src/session/queue_owner.c src/session/receive.c \
+	src/session/received.c src/session/received.h src/session/restore.c src/session/restore.h \
+	src/session/retained_scan.c src/session/retained_scan.h src/session/rights.c src/session/rights.h \
+	src/session/room.c src/session/room.h src/session/round.c src/session/round.h src/session/send.c \
+	src/session/session.c src/session/session.h src/session/session_priv.h src/session/shares.c \
+	src/session/shares.h src/session/snapshot.c src/session/snapshot.h src/session/stored.c \
+	src/session/stored.h src/session/subscriptions.c src/session/successors.c src/session/table.c \
+	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/window.c \
+	src/session/window.h src/session/withhold.c src/session/write.c
+libsession_la_LIBADD = libqueue.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
@@ -32,7 +29,7 @@ EXTRA_DIST += tests/lib/pools.py tests/lib/users.py
 
 if HAVE_CHECK
 SESSION_TEST_LIBS = libsession.la $(UNIT_LIBS)
-check_PROGRAMS += tests/unit/test-group tests/unit/test-queue tests/unit/test-received \
+check_PROGRAMS += tests/unit/test-group tests/unit/test-received \
 	tests/unit/test-redispatch tests/unit/test-retained_scan tests/unit/test-session \
 	tests/unit/test-session_table tests/unit/test-subscriptions tests/unit/test-will tests/unit/test-window
 tests_unit_test_session_table_SOURCES = tests/unit/test-session_table.c tests/fake/clock.c tests/fake/outlet.c
@@ -42,9 +39,6 @@ check_PROGRAMS += tests/unit/test-rights
 tests_unit_test_rights_SOURCES = tests/unit/test-rights.c tests/fake/clock.c tests/fake/outlet.c
 tests_unit_test_rights_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_rights_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_queue_SOURCES = tests/unit/test-queue.c
-tests_unit_test_queue_LDADD = $(SESSION_TEST_LIBS)
-tests_unit_test_queue_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_received_SOURCES = tests/unit/test-received.c
 tests_unit_test_received_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_received_CFLAGS = $(UNIT_CFLAGS)
@@ -70,7 +64,3 @@ tests_unit_test_window_SOURCES = tests/unit/test-window.c
 tests_unit_test_window_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_window_CFLAGS = $(UNIT_CFLAGS)
 endif
-
-# Queues as operators see them.
-libsession_la_SOURCES += src/session/peek.c src/session/peek.h src/session/stuck.c src/session/stuck.h \
-	src/session/waiting.c src/session/waiting.h

@@ -71,12 +71,25 @@ member_end(Session *session)
 	dispatch_close_seat(core.router, g_steal_pointer(&session_change_rare(session)->seat));
 }
 
+static bool
+is_returnable(G_GNUC_UNUSED void *unused, Delivery *delivery)
+{
+	return delivery->is_shared && delivery->qos > 0 &&
+	       dispatch_take_census(core.router, delivery->group).has_members;
+}
+
+static void
+give_back(G_GNUC_UNUSED void *unused, Delivery delivery)
+{
+	deliver_to_group(delivery.msg, delivery.group);
+	delivery_clear(&delivery);
+}
+
 static void
 on_give_back(TurnTask *task)
 {
 	SessionRare *rare = container_of(task, SessionRare, give_back);
 	Session     *session = rare->session;
-	Delivery     delivery;
 
 	/* A session that is arriving is about to get its client. */
 	if (session->outlet != NULL || session->move != NULL || session->note != NULL ||
@@ -86,30 +99,15 @@ on_give_back(TurnTask *task)
 		worker_at_turn_end(worker_here(), TURN_WORK, task);
 		return;
 	}
-	worker_take_steps(worker_here(), session->queue.n);
-
-	g_autoptr(GArray) returned = g_array_new(FALSE, FALSE, sizeof(Delivery));
-
-	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
-		if (delivery.is_shared && delivery.qos > 0 &&
-		    dispatch_take_census(core.router, delivery.group).has_members)
-			g_array_append_val(returned, delivery);
-		else
-			queue_push(&session->queue, delivery);
-	}
-	session->rights.n_unchecked = MIN(session->rights.n_unchecked, session->queue.n);
-	for (guint i = 0; i < returned->len; i++) {
-		delivery = g_array_index(returned, Delivery, i);
-		session_write_drop(session, &delivery);
-		deliver_to_group(delivery.msg, delivery.group);
-		delivery_clear(&delivery);
-	}
+	worker_take_steps(worker_here(), (unsigned) queue_size_in_memory(&session->queue).n);
+	queue_extract(&session->queue, is_returnable, give_back, NULL);
 }
 
 void
 member_give_back(Session *session)
 {
-	if (!session->is_member || session->outlet != NULL || session->queue.n == 0)
+	if (!session->is_member || session->outlet != NULL ||
+	    queue_size_in_memory(&session->queue).n == 0)
 		return;
 	session_change_rare(session)->give_back.run = on_give_back;
 	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->give_back);
@@ -117,19 +115,26 @@ member_give_back(Session *session)
 
 /* ---- a member ends ---- */
 
+static bool
+is_shared(G_GNUC_UNUSED void *unused, Delivery *delivery)
+{
+	return delivery->is_shared;
+}
+
+static void
+redispatch(void *n_lost, Delivery delivery)
+{
+	if (!msg_is_expired(delivery.msg, vmq_now_ms()))
+		*(unsigned *) n_lost += !deliver_to_group(delivery.msg, delivery.group);
+	delivery_clear(&delivery);
+}
+
 unsigned
 session_redispatch_queue(Session *session)
 {
 	unsigned n_lost = 0;
-	Delivery delivery;
 
-	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
-		if (delivery.is_shared)
-			session_write_drop(session, &delivery);
-		if (delivery.is_shared && !msg_is_expired(delivery.msg, vmq_now_ms()))
-			n_lost += !deliver_to_group(delivery.msg, delivery.group);
-		delivery_clear(&delivery);
-	}
+	queue_extract(&session->queue, is_shared, redispatch, &n_lost);
 	return n_lost;
 }
 
@@ -211,8 +216,8 @@ member_hold_groups(const Session *session)
 
 	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		hold_group_of(held, &flight->delivery);
-	for (i = 0; i < session->queue.n; i++)
-		hold_group_of(held, queue_peek(&session->queue, i));
+	for (i = 0; i < queue_size_in_memory(&session->queue).n; i++)
+		hold_group_of(held, queue_peek_in_memory(&session->queue, i));
 	return held;
 }
 

@@ -5,7 +5,7 @@
  * Nobody knows which of the two the client remembers. So the session here gets the subscriptions and the
  * messages of the other one: the client may get a message twice, which is better than losing one.
  */
-#include "session/session_priv.h"
+#include "session/stored.h"
 
 #include "core/core.h"
 #include "core/deliver.h"
@@ -33,7 +33,7 @@ take_terms(Session *session, const ImageSession *stored)
 
 	if (stored->will != NULL && session->will == NULL &&
 	    (int64_t) left_ms > (int64_t) session->left_ms)
-		session_take_will(session, stored->will, left_ms);
+		stored_resume_will(session, stored->will, left_ms);
 	if (end_ms(left_ms, settings.interval_s) <= end_ms(session->left_ms, session->expiry_s))
 		return;
 	session->expiry_s = (uint32_t) settings.interval_s;
@@ -124,25 +124,6 @@ session_leave_forbidden(Session *session, const VmqClient *client)
 	session->rights.has_left_denied = true; /* messages for them wait, or are on their way */
 }
 
-bool
-merge_fit_delivery(Session *session, Delivery *delivery)
-{
-	Delivery other = *delivery;
-	Matches  own = {0};
-
-	*delivery = (Delivery){0};
-	router_match_own(core.router, msg_topic(other.msg), session->addr, &own);
-	if (own.n > 0) {
-		VmqGrant grant = match_grant(&own.items[0], own.ids);
-
-		*delivery = delivery_new(other.msg, &grant, MIN(other.msg->qos, grant.qos), other.retain);
-		delivery->is_ahead = other.is_ahead;
-	}
-	matches_free(&own);
-	delivery_clear(&other);
-	return delivery->msg != NULL;
-}
-
 /*
  * The client may have accepted a message with QoS 2 and this identifier. It would discard the next one
  * with it as a repetition, so it gets a PUBREL. A message here that has the identifier gets another one.
@@ -170,7 +151,7 @@ release_id(Session *session, uint16_t packet_id)
 void
 merge_add_message(Session *session, const ImageDelivery *stored)
 {
-	Delivery delivery = session_restore_delivery(stored);
+	Delivery delivery = stored_make_delivery(stored);
 	bool is_bound = stored->is_sent && delivery.qos == 2; /* to this client [MQTT-4.8.2-5] */
 
 	if (is_bound && session != NULL)
@@ -178,7 +159,6 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 	if (delivery.msg == NULL)
 		return;
 	if (session != NULL && session->merge == MERGE_ALL) {
-		delivery.is_written = false;
 		session_receive(session, delivery);
 		return;
 	}
@@ -187,72 +167,6 @@ merge_add_message(Session *session, const ImageDelivery *stored)
 		member_return_stored(stored, &delivery);
 	if (delivery.is_shared || session == NULL)
 		delivery_clear(&delivery);
-	else if (merge_fit_delivery(session, &delivery))
+	else if (session_fit_delivery(session, &delivery))
 		session_receive(session, delivery);
-}
-
-/* ---- a session that has left comes back ---- */
-
-/* NULL: the client has begun anew since, or its identifier is that of another user now. */
-static Session *
-make_home(const Session *left)
-{
-	Session *session = session_find(&left->owner);
-
-	if (session != NULL)
-		return session_has_user(session, left->owner.username) &&
-		                       session->cleaned <= left->used
-		               ? session
-		               : NULL;
-	session = session_add(&left->owner);
-	session->is_durable = journal_is_open();
-	session->expiry_s = left->expiry_s;
-	session->used = left->used;
-	session->cleaned = left->cleaned;
-	session->left_ms = left->left_ms;
-	session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
-	session_write_state(session);
-	return session;
-}
-
-static void
-copy_filters(Session *session, const Session *left)
-{
-	for (GTreeNode *node = left->filters != NULL ? g_tree_node_first(left->filters) : NULL;
-	     node != NULL; node = g_tree_node_next(node)) {
-		SubscribeRequest request = session_read_filter(node);
-
-		if (!merge_takes_filter(session, request.filter, request.qos))
-			continue;
-		session_add_filter(session, &request);
-		session_write_subscribe(session, &request);
-		session_update_group(session, request.filter);
-	}
-	rights_doubt(session);
-}
-
-void
-vmq_session_return(const char *move, const VmqBytes *records, unsigned n)
-{
-	Session *left = session_find_left(move);
-	Delivery delivery;
-
-	if (left == NULL || left->move != NULL)
-		return;
-
-	Session *session = make_home(left);
-
-	if (session != NULL)
-		copy_filters(session, left);
-	for (unsigned i = 0; i < n; i++)
-		vmq_session_add(session != NULL ? session->addr : VMQ_ADDR_NONE, records[i]);
-	while (session != NULL && queue_pop(&left->queue, &delivery)) {
-		VmqGrant grant = delivery_grant(&delivery);
-
-		session_receive(session,
-		                delivery_new(delivery.msg, &grant, delivery.qos, delivery.retain));
-		session_write_drop(left, &delivery);
-		delivery_clear(&delivery);
-	}
-	session_forget(left);
 }

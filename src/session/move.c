@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* move.c - a session moves to another node: functions of <vibemq/move.h> */
-#include "session/sealed.h"
 #include "session/session_priv.h"
 
 #include "core/core.h"
@@ -9,48 +8,19 @@
 #include "journal/steady.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/load.h"
 #include "session/loan.h"
 #include "session/movers.h"
-#include "session/room.h"
 
 #include <vibemq/log.h>
 
 /* The records of a session are passed in parts of about this size, without the names of its client. */
 #define PART_BYTES (64 * 1024)
 
-/* ---- messages that are routed to the session ---- */
-
-bool
-session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
-{
-	VmqAddr        addr = session->addr;
-	VmqMoveVerdict verdict = session->move->ops->on_message(session->move->data, msg, grant);
-
-	/* Keep the message: the old node passes on only what matches its own session. */
-	if (verdict == VMQ_MOVE_DROP && session->merge != MERGE_NONE && session->left == NULL)
-		return true;
-	if (verdict == VMQ_MOVE_DROP && grant->flags & MATCH_DURABLE &&
-	    MIN(msg->qos, grant->qos) > 0 && journal_is_open())
-		durable_drop(addr, msg, grant->group);
-	return verdict == VMQ_MOVE_TAKE;
-}
-
 bool
 session_is_moving(const Session *session)
 {
 	return session->move != NULL;
-}
-
-void
-session_stop_moving(Session *session)
-{
-	SessionMove *move = g_steal_pointer(&session->move);
-
-	if (move == NULL)
-		return;
-	movers_note(session);
-	move->ops->on_end(move->data);
-	g_free(move);
 }
 
 static void
@@ -59,14 +29,6 @@ start_moving(Session *session, const VmqMoveOps *ops, void *data)
 	session->move = g_new(SessionMove, 1);
 	*session->move = (SessionMove){ops, data};
 	movers_note(session);
-}
-
-Session *
-session_find_at(VmqAddr addr)
-{
-	const Slot *slot = slots_find(worker_slots(worker_here()), addr);
-
-	return slot != NULL && slot->kind == &session_sink_ops ? slot->owner : NULL;
 }
 
 static SessionOwner
@@ -212,7 +174,7 @@ vmq_session_has_segments(const VmqSessionOwner *owner)
 	SessionOwner   own = to_owner(owner);
 	const Session *session = session_find(&own);
 
-	return session != NULL && sealed_list(session) != NULL;
+	return session != NULL && queue_has_segments(&session->queue);
 }
 
 VmqLeaveResult
@@ -229,8 +191,8 @@ vmq_session_leave(const VmqSessionOwner *given, const char *move, const VmqMoveO
 		return VMQ_LEAVE_ARRIVING;
 	/* What is sent of it would wait for the journal, and its client could connect nowhere. */
 	if (journal_is_stalled() ||
-	    !ops->has_room(data,
-	                   session->queue.bytes + session->window.bytes + session->filter_bytes))
+	    !ops->has_room(data, queue_size_in_memory(&session->queue).bytes +
+	                                 session->window.bytes + session->filter_bytes))
 		return VMQ_LEAVE_FULL;
 	if (!given->is_left_over) /* the client is back [MQTT-3.1.3-9] */
 		g_clear_pointer(&session->will, will_free);
@@ -341,25 +303,37 @@ vmq_session_pack(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant, VmqRecordsFun
 		     msg->retain && grant->flags & VMQ_GRANT_RETAIN_AS_PUBLISHED, each, data);
 }
 
+/* The terms on which it was routed to the session. */
+static VmqGrant
+get_grant(const Delivery *delivery)
+{
+	VmqGrant grant = delivery_grant(delivery);
+
+	grant.qos = delivery->qos;
+	grant.flags = delivery->retain ? VMQ_GRANT_RETAIN_AS_PUBLISHED : 0;
+	return grant;
+}
+
+typedef struct {
+	Session       *session;
+	SessionMove    move;
+	VmqRecordsFunc each;
+	void          *each_data;
+} Passing;
+
 /* Passes on what has come since the broker was started. */
 static void
-pass_queue(Session *session, VmqRecordsFunc each, void *each_data, const VmqMoveOps *ops, void *data)
+pass_on(void *data, Delivery delivery)
 {
-	Delivery delivery;
+	const Passing *to = data;
+	VmqGrant       grant = get_grant(&delivery);
 
-	while (queue_pop(&session->queue, &delivery)) {
-		VmqGrant grant = delivery_grant(&delivery);
-
-		grant.qos = delivery.qos;
-		grant.flags = delivery.retain ? VMQ_GRANT_RETAIN_AS_PUBLISHED : 0;
-		if (delivery.qos > 0 && each == NULL)
-			ops->on_message(data, delivery.msg, &grant);
-		else if (delivery.qos > 0)
-			pack(session, delivery.msg, &grant, delivery.qos, delivery.retain, each,
-			     each_data);
-		session_write_drop(session, &delivery);
-		delivery_clear(&delivery);
-	}
+	if (delivery.qos > 0 && to->each == NULL)
+		to->move.ops->on_message(to->move.data, delivery.msg, &grant);
+	else if (delivery.qos > 0)
+		pack(to->session, delivery.msg, &grant, delivery.qos, delivery.retain, to->each,
+		     to->each_data);
+	delivery_clear(&delivery);
 }
 
 bool
@@ -372,7 +346,8 @@ vmq_session_leave_again(const char *move, const VmqMoveOps *ops, void *data, Vmq
 		return false;
 	*addr = session->addr;
 	worker_stop_timer(worker_here(), &session->expiry);
-	pass_queue(session, each, each_data, ops, data);
+	queue_extract(&session->queue, NULL, pass_on,
+	              &(Passing){session, {ops, data}, each, each_data});
 	start_moving(session, ops, data);
 	return true;
 }
@@ -388,211 +363,13 @@ vmq_session_forget(const char *move)
 
 /* ---- the new node ---- */
 
-/* NULL if the image has anything else. */
-static const ImageSession *
-get_only_session(const Image *image)
-{
-	GHashTableIter iter;
-	gpointer       session = NULL;
-
-	g_hash_table_iter_init(&iter, image->sessions);
-	g_hash_table_iter_next(&iter, &session, NULL);
-	return g_hash_table_size(image->sessions) == 1 && g_hash_table_size(image->retained) == 0 &&
-	                       !((const ImageSession *) session)->is_sink
-	               ? session
-	               : NULL;
-}
-
-Image *
-session_read_records(VmqBytes records, RecordsOrigin origin, const ImageSession **stored)
-{
-	Image         *image = image_new();
-	GHashTableIter iter;
-	gpointer       key;
-
-	*stored = image_apply(image, records) ? get_only_session(image) : NULL;
-	if (*stored == NULL) {
-		vmq_warn_limited(10000, "session",
-		                 "another node has sent a part of a session that is malformed, and "
-		                 "is ignored: the client may miss messages or subscriptions");
-		image_free(image);
-		return NULL;
-	}
-
-	int64_t steady_ms = steady_now_ms(), skew_ms = steady_skew_ms();
-
-	if (origin == RECORDS_MOVED)
-		image_set_age(image, steady_ms + skew_ms, 0);
-	image_set_clock(image, steady_ms, skew_ms);
-	image_finish_copy(image);
-	durable_restore(image);
-	g_hash_table_iter_init(&iter, image->messages);
-	while (g_hash_table_iter_next(&iter, &key, NULL)) /* the name was given by another node */
-		((VmqMsg *) ((ImageMessage *) key)->object)->name = 0;
-	return image;
-}
-
-void
-session_free_records(Image *image)
-{
-	durable_release(image);
-	image_free(image);
-}
-
-/* Whether the session is still arriving, and has not been merged with another one. Accepts NULL. */
-static bool
-is_arriving(const Session *session)
-{
-	return session != NULL && session->move != NULL && session->merge == MERGE_NONE;
-}
-
-static bool
-is_ahead(const ImageDelivery *stored)
-{
-	return !stored->is_sent && image_read(stored->record).flags & RECORD_AHEAD;
-}
-
-static void
-add_message(Session *session, const ImageDelivery *stored)
-{
-	if (session != NULL && session->rare->keeper != NULL && !stored->is_sent &&
-	    (session->queue.has_segments || is_ahead(stored))) {
-		keeper_take_over(session, stored);
-		return;
-	}
-	if (session != NULL && session_is_keeper(session)) /* a member may be connected */
-		session = NULL;
-	if (!is_arriving(session)) {
-		merge_add_message(session, stored);
-		return;
-	}
-
-	/* A client that could not wait any longer may use the packet identifier for something else. */
-	bool is_sent = stored->is_sent && session->outlet == NULL;
-
-	if (is_sent ? window_find(&session->window, (uint16_t) stored->key) != NULL
-	            : stored->message == NULL)
-		return; /* it came before this node was started again, or the client has it */
-
-	Delivery delivery = session_restore_delivery(stored);
-
-	delivery.is_written = false;
-	delivery.is_placed = !is_sent && delivery.msg->name != 0;
-	if (!is_sent) {
-		g_autoptr(VmqMsg) msg = vmq_msg_ref(delivery.msg);
-
-		session_receive(session, delivery);
-		session->newest_moved = MAX(session->newest_moved, msg->name);
-		return;
-	}
-	window_restore(&session->window, delivery, (uint16_t) stored->key);
-	if (delivery.msg != NULL)
-		session_write_sent(session, window_find(&session->window, (uint16_t) stored->key));
-	else
-		session_write_id(session, RECORD_ACCEPTED, (uint16_t) stored->key);
-}
-
-void
-session_take_filter(Session *session, const char *filter, const ImageRecord *stored,
-                    const ImageRecord *progress)
-{
-	session_restore_filter(session, filter, stored, progress);
-
-	SubscribeRequest request =
-		session_read_filter(g_tree_lookup_node(session->filters, filter));
-
-	session_write_subscribe(session, &request);
-	rights_doubt(session);
-	session_update_group(session, filter);
-}
-
-/* A client that is connected already was not checked for this filter. */
-bool
-session_takes_filter(Session *session, const char *filter, const ImageRecord *stored)
-{
-	if (session->client != NULL && !session_may_subscribe(session->client, filter)) {
-		session->merge = MERGE_SUBSCRIBED;
-		session_write_state(session);
-		return false;
-	}
-	return is_arriving(session) ||
-	       merge_takes_filter(session, filter, (uint8_t) image_read(stored).qos);
-}
-
 /* `session` is NULL if it has gone. */
 static void
 add_records(Session *session, const ImageSession *stored)
 {
-	GHashTableIter iter;
-	gpointer       key, value;
-
-	if (session != NULL && stored->filters != NULL) {
-		g_hash_table_iter_init(&iter, stored->filters);
-		while (g_hash_table_iter_next(&iter, &key, &value))
-			if (session_takes_filter(session, key, value))
-				session_take_filter(session, key, value,
-				                    image_progress(stored, key));
-	}
-	if (is_arriving(session) && session->outlet == NULL && stored->incoming != NULL) {
-		g_hash_table_iter_init(&iter, stored->incoming);
-		while (g_hash_table_iter_next(&iter, &key, &value)) {
-			received_restore(&session->received, (uint16_t) GPOINTER_TO_UINT(key),
-			                 GPOINTER_TO_UINT(value));
-			session_write_id(session, RECORD_INCOMING,
-			                 (uint16_t) GPOINTER_TO_UINT(key));
-		}
-	}
-
-	bool shares_loans = is_arriving(session) && !session_is_keeper(session);
-
-	room_set_unlimited(true);
-	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next)
-		loan_resolve(session, link->data, shares_loans, add_message);
-
-	const GList *link = stored->waiting.head;
-
-	for (; link != NULL && is_ahead(link->data); link = link->next)
-		loan_resolve(session, link->data, shares_loans, add_message);
-	if (session != NULL && link != stored->waiting.head)
-		queue_put_ahead_first(&session->queue);
 	if (session != NULL)
-		sealed_take_over(session, stored);
-	for (; link != NULL; link = link->next)
-		loan_resolve(session, link->data, shares_loans, add_message);
-	room_set_unlimited(false);
-}
-
-void
-session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms)
-{
-	int64_t delay_ms;
-
-	session_restore_will(session, stored, steady_stamp_at((int64_t) left_ms));
-	session_write_will(session);
-	delay_ms = (int64_t) will_delay_s(session->will) * 1000;
-	worker_set_timer(
-		worker_here(), &session_change_rare(session)->will_delay,
-		vmq_now_ms() + CLAMP((int64_t) left_ms + delay_ms - steady_now_ms(), 0, delay_ms));
-}
-
-Session *
-session_make(const SessionOwner *owner, const ImageSession *stored, const Record *settings)
-{
-	Session         *session = session_add(owner);
-	g_autofree char *listener = record_dup(settings->listener);
-
-	session->listener = g_intern_string(listener);
-	session->is_durable = journal_is_open();
-	session->expiry_s = (uint32_t) settings->interval_s;
-	session->used = settings->stamp;
-	session->cleaned = settings->message;
-	keeper_load_former(session, settings);
-	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) steady_now_ms();
-	session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
-	session_write_state(session);
-	if (stored->will != NULL)
-		session_take_will(session, stored->will, settings->time_ms);
-	return session;
+		load_subscriptions(session, stored, FROM_MOVE);
+	load_messages(session, stored, FROM_MOVE);
 }
 
 /* Whether a session was last used before the Clean Start of another one. */
@@ -634,7 +411,7 @@ bool
 vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr *addr)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
+	Image              *image = stored_read(records, FROM_MOVE, &stored);
 
 	*addr = VMQ_ADDR_NONE;
 	if (image == NULL)
@@ -654,16 +431,16 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 		         "session of client=%s user=%s has come from another node and is dropped: "
 		         "the client identifier is in use here by another user name",
 		         owner.client_id, username != NULL ? username : "(none)");
-		session_free_records(image);
+		stored_free(image);
 		return false;
 	}
 	if (!is_new && is_outdated(settings.stamp, session->cleaned)) {
 		add_records(NULL, stored);
-		session_free_records(image);
+		stored_free(image);
 		return false;
 	}
 	if (is_new)
-		session = session_make(&owner, stored, &settings);
+		session = load_session(&settings, stored->will, FROM_MOVE);
 	else
 		merge_begin(session, stored);
 
@@ -673,7 +450,7 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 		start_moving(session, ops, data);
 	*addr = session->addr;
 	add_records(session, stored);
-	session_free_records(image);
+	stored_free(image);
 	return moves;
 }
 
@@ -691,25 +468,26 @@ vmq_session_find(const char *client_id, const char *mount, VmqAddr *addr)
  * The journal gets a message before the plugin decides about it, and does not say which ones the plugin
  * keeps. So the plugin is asked again.
  */
-static void
-decide_again(Session *session)
+static bool
+is_withdrawn(void *data, Delivery *delivery)
 {
-	Delivery delivery;
+	Session *session = data;
+	VmqGrant grant = get_grant(delivery);
 
-	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
-		VmqGrant grant = delivery_grant(&delivery);
-		bool     is_taken = !delivery.is_undecided;
-
-		grant.qos = delivery.qos;
-		grant.flags = MATCH_DURABLE | (delivery.retain ? VMQ_GRANT_RETAIN_AS_PUBLISHED : 0);
-		delivery.is_undecided = false;
-		if (is_taken || session_may_take(session, delivery.msg, &grant)) {
-			session->newest_moved = MAX(session->newest_moved, delivery.msg->name);
-			queue_push(&session->queue, delivery);
-		} else {
-			delivery_clear(&delivery);
-		}
+	grant.flags |= MATCH_DURABLE;
+	if (delivery->is_undecided && !session_may_take(session, delivery->msg, &grant)) {
+		delivery->is_written = false; /* its record was dropped, or is the plugin's now */
+		return true;
 	}
+	delivery->is_undecided = false;
+	session->newest_moved = MAX(session->newest_moved, delivery->msg->name);
+	return false;
+}
+
+static void
+forget(G_GNUC_UNUSED void *unused, Delivery delivery)
+{
+	delivery_clear(&delivery);
 }
 
 bool
@@ -723,7 +501,7 @@ vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMove
 		return false;
 	*addr = session->addr;
 	start_moving(session, ops, data);
-	decide_again(session);
+	queue_extract(&session->queue, is_withdrawn, forget, session);
 	return true;
 }
 
@@ -731,13 +509,13 @@ void
 vmq_session_add(VmqAddr addr, VmqBytes records)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(records, RECORDS_MOVED, &stored);
+	Image              *image = stored_read(records, FROM_MOVE, &stored);
 	Session            *session = session_find_at(addr);
 
 	if (image == NULL)
 		return;
 	add_records(session != NULL && session->left == NULL ? session : NULL, stored);
-	session_free_records(image);
+	stored_free(image);
 }
 
 void
@@ -749,18 +527,6 @@ vmq_session_pin(VmqAddr addr, bool is_pinned)
 		session->n_pins++;
 	else if (session != NULL && session->n_pins > 0)
 		session->n_pins--;
-}
-
-void
-session_give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant)
-{
-	g_autoptr(VmqMsg) later = loan_copy(msg);
-	VmqGrant again = *grant;
-
-	durable_drop(session->addr, (VmqMsg *) msg, grant->group);
-	again.flags &= ~(unsigned) MATCH_DURABLE;
-	session_give(session, later, &again);
-	session->newest_moved = MAX(session->newest_moved, later->name);
 }
 
 void
@@ -788,4 +554,66 @@ vmq_session_end_move(VmqAddr addr)
 		session_stop_moving(session);
 		member_give_back(session);
 	}
+}
+
+/* ---- a session that has left comes back ---- */
+
+/* NULL: the client has begun anew since, or its identifier is that of another user now. */
+static Session *
+make_home(const Session *left)
+{
+	Session *session = session_find(&left->owner);
+
+	if (session != NULL)
+		return session_has_user(session, left->owner.username) &&
+		                       session->cleaned <= left->used
+		               ? session
+		               : NULL;
+
+	Record settings = session_describe(left);
+
+	settings.listener = (VmqBytes){0};
+	return load_session(&settings, NULL, FROM_MOVE);
+}
+
+static void
+copy_filters(Session *session, const Session *left)
+{
+	for (GTreeNode *node = left->filters != NULL ? g_tree_node_first(left->filters) : NULL;
+	     node != NULL; node = g_tree_node_next(node)) {
+		SubscribeRequest request = session_read_filter(node);
+
+		if (!merge_takes_filter(session, request.filter, request.qos))
+			continue;
+		session_add_filter(session, &request);
+		session_write_subscribe(session, &request);
+		session_update_group(session, request.filter);
+	}
+	rights_doubt(session);
+}
+
+static void
+bring_home(void *session, Delivery delivery)
+{
+	session_receive(session, delivery_copy(&delivery));
+	delivery_clear(&delivery);
+}
+
+void
+vmq_session_return(const char *move, const VmqBytes *records, unsigned n)
+{
+	Session *left = session_find_left(move);
+
+	if (left == NULL || left->move != NULL)
+		return;
+
+	Session *session = make_home(left);
+
+	if (session != NULL)
+		copy_filters(session, left);
+	for (unsigned i = 0; i < n; i++)
+		vmq_session_add(session != NULL ? session->addr : VMQ_ADDR_NONE, records[i]);
+	if (session != NULL)
+		queue_extract(&left->queue, NULL, bring_home, session);
+	session_forget(left);
 }

@@ -3,7 +3,6 @@
 #include "session/movers.h"
 
 #include "core/core.h"
-#include "session/inspect.h"
 #include "session/session_priv.h"
 
 #include <vibemq/hash.h>
@@ -135,7 +134,7 @@ movers_note(const Session *session)
 	for (unsigned i = listed->addrs->len; i-- > 0;) {
 		VmqAddr addr = g_array_index(listed->addrs, VmqAddr, i);
 
-		if (session_at(addr) == NULL || vmq_addr_equal(addr, session->addr))
+		if (session_find_at(addr) == NULL || vmq_addr_equal(addr, session->addr))
 			g_array_remove_index_fast(listed->addrs, i);
 	}
 	g_array_append_val(listed->addrs, session->addr);
@@ -155,7 +154,7 @@ movers_find(const char *key)
 	Mover         mover = {.n_notes = listed != NULL ? listed->n_notes : 0};
 
 	for (unsigned i = 0; listed != NULL && i < listed->addrs->len; i++) {
-		const Session *session = session_at(g_array_index(listed->addrs, VmqAddr, i));
+		const Session *session = session_find_at(g_array_index(listed->addrs, VmqAddr, i));
 
 		if (session != NULL && is_moving(session))
 			mover.is_moving = true;
@@ -190,4 +189,16 @@ movers_get_key(unsigned i)
 	if (list.in_order == NULL || i >= list.in_order->len)
 		return NULL;
 	return ((const Listed *) list.in_order->pdata[i])->key.text;
+}
+
+void
+session_stop_moving(Session *session)
+{
+	SessionMove *move = g_steal_pointer(&session->move);
+
+	if (move == NULL)
+		return;
+	movers_note(session);
+	move->ops->on_end(move->data);
+	g_free(move);
 }

@@ -147,7 +147,7 @@ enter(Session *session, uint16_t epoch)
 		set_state(session, RIGHTS_WHOLE);
 		return;
 	}
-	session->rights.n_unchecked = session->queue.n;
+	queue_recheck_all(&session->queue);
 	session->rights.is_provisional |= session->client == NULL;
 	if (is_user_gone(session))
 		revoke_user(session);
@@ -178,7 +178,7 @@ rights_attach(Session *session, const char *was_at)
 	Rights  *rights = &session->rights;
 	uint16_t epoch = access_get_epoch();
 	bool     has_data = session->client->data != NULL; /* a token has rights of its own */
-	bool     is_empty = session_count_filters(session) == 0 && session->queue.n == 0;
+	bool     is_empty = session_count_filters(session) == 0 && queue_is_empty(&session->queue);
 	bool     may_differ = rights->is_provisional || has_data || was_at != session->listener;
 
 	if (epoch == 0)
@@ -372,12 +372,12 @@ review_a_little(void)
 		return true;
 	}
 	reviews.is_walking = false;
-	session = session_at(reviews.current);
+	session = session_find_at(reviews.current);
 	if (session != NULL && session->left == NULL &&
 	    rights_update(session) == RIGHTS_IN_REVIEW) {
 		review_next_filter(session);
 	} else if (reviews.waiting != NULL && reviews.n_taken < reviews.waiting->len) {
-		begin_review(session_at(take_waiting()));
+		begin_review(session_find_at(take_waiting()));
 	} else {
 		return false;
 	}

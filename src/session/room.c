@@ -13,8 +13,6 @@
 #include "segment/store.h"
 #include "session/budget.h"
 #include "session/inspect.h"
-#include "session/sealed.h"
-#include "session/sealing.h"
 
 #include <vibemq/log.h>
 
@@ -31,7 +29,7 @@
 static bool
 is_bounded_by_disk(const Session *session)
 {
-	return session->queue.has_segments || sealing_is_possible(session) ||
+	return queue_has_segments(&session->queue) || queue_can_seal(&session->queue) ||
 	       (session->is_durable && segments_get_mode() == VMQ_SEGMENTS_PASS);
 }
 
@@ -67,19 +65,19 @@ get_max_in_memory(const Session *session)
  * Messages of a shared group have as much room as those of all its members, wherever they wait. A rule
  * that names the group's queue says exactly how much.
  */
-static Capacity
+static QueueSize
 get_memory_capacity(const Session *session, const ClientLimits *limits, const Delivery *delivery)
 {
 	if (delivery == NULL || !delivery->is_shared)
-		return (Capacity){get_max_in_memory(session), limits->max_queued_bytes};
+		return (QueueSize){get_max_in_memory(session), limits->max_queued_bytes};
 
 	GroupCensus         census = dispatch_take_census(core.router, delivery->group);
 	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
 	const ClientLimits *usual = &core_limits()->of_others;
 	bool                is_keeper = session->rare->keeper != NULL;
 	bool                is_named = is_keeper && limits == session_limits_fast(session);
-	Capacity one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
-	                limits->max_queued_bytes};
+	QueueSize one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
+	                 limits->max_queued_bytes};
 
 	if (!is_named || limits->max_queued_messages == usual->max_queued_messages)
 		one.n *= n_members;
@@ -87,14 +85,14 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 		one.bytes *= n_members;
 	if (is_keeper && census.has_connected && delivery->msg != NULL &&
 	    msg_origin(delivery->msg) != NULL)
-		return (Capacity){one.n * FORWARDED_FACTOR, one.bytes * FORWARDED_FACTOR};
+		return (QueueSize){one.n * FORWARDED_FACTOR, one.bytes * FORWARDED_FACTOR};
 	return one;
 }
 
-static Capacity
+static QueueSize
 get_capacity_by(const Session *session, const ClientLimits *limits, const Delivery *delivery)
 {
-	Capacity most = get_memory_capacity(session, limits, delivery);
+	QueueSize most = get_memory_capacity(session, limits, delivery);
 
 	if (!is_bounded_by_disk(session))
 		return most;
@@ -106,33 +104,39 @@ get_capacity_by(const Session *session, const ClientLimits *limits, const Delive
 	if (limits->is_queue_bytes_default)
 		most.bytes = MAX(most.bytes, of_disk != 0 ? MIN(of_disk, DISK_BYTES) : DISK_BYTES);
 	if (session->rare->keeper != NULL) { /* what it has taken over had room on other nodes */
-		uint64_t n, bytes;
+		QueueSize merged = queue_inspect_segments(&session->queue).merged;
 
-		sealed_measure_merged(session, &n, &bytes);
-		most.n += MIN(n, most.n * FORWARDED_FACTOR);
-		most.bytes += MIN(bytes, most.bytes * FORWARDED_FACTOR);
+		most.n += MIN(merged.n, most.n * FORWARDED_FACTOR);
+		most.bytes += MIN(merged.bytes, most.bytes * FORWARDED_FACTOR);
 	}
 	return most;
+}
+
+static const ClientLimits *
+get_member_limits(const Session *session, unsigned i)
+{
+	const Keeper *keeper = session->rare->keeper;
+
+	return G_UNLIKELY(keeper != NULL) ? audience_get_limits(keeper->audience, i) : NULL;
 }
 
 /* The limits of a keeper are the highest ones of its members. */
 static const ClientLimits *
 get_limits(const Session *session)
 {
-	const ClientLimits *limits =
-		G_UNLIKELY(session->rare->keeper != NULL) ? keeper_get_limits(session, 0) : NULL;
+	const ClientLimits *limits = get_member_limits(session, 0);
 
 	return limits != NULL ? limits : session_limits_fast(session);
 }
 
-static Capacity
+static QueueSize
 get_capacity(const Session *session, const Delivery *delivery)
 {
 	const ClientLimits *limits = get_limits(session);
-	Capacity            most = get_capacity_by(session, limits, delivery);
+	QueueSize           most = get_capacity_by(session, limits, delivery);
 
-	for (unsigned i = 1; (limits = keeper_get_limits(session, i)) != NULL; i++) {
-		Capacity other = get_capacity_by(session, limits, delivery);
+	for (unsigned i = 1; (limits = get_member_limits(session, i)) != NULL; i++) {
+		QueueSize other = get_capacity_by(session, limits, delivery);
 
 		most.n = MAX(most.n - 1, other.n - 1) + 1; /* 0 is the highest */
 		most.bytes = MAX(most.bytes - 1, other.bytes - 1) + 1;
@@ -140,10 +144,11 @@ get_capacity(const Session *session, const Delivery *delivery)
 	return most;
 }
 
-Capacity
+QueueSize
 room_get_capacity(const Session *session)
 {
-	Delivery job = {.is_shared = session->rare->keeper != NULL, .group = keeper_get_group(session)};
+	Delivery job = {.is_shared = session->rare->keeper != NULL,
+	                .group = session_get_group(session)};
 
 	return get_capacity(session, &job);
 }
@@ -158,76 +163,67 @@ session_get_max_queued(const Session *session)
 
 /* ---- whether it is full ---- */
 
-static Capacity
-measure(const Session *session)
-{
-	const Queue *queue = &session->queue;
-
-	if (G_LIKELY(!queue->has_segments))
-		return (Capacity){queue->n, queue->bytes};
-	return (Capacity){queue->n + sealed_count(session), queue->bytes + sealed_bytes(session)};
-}
-
-Capacity
+QueueSize
 room_get_left_for_jobs(const Session *session)
 {
-	Capacity used = measure(session);
-	Capacity most = get_memory_capacity(session, session_limits_fast(session),
-	                                    &(Delivery){.is_shared = true});
+	QueueSize used = queue_size(&session->queue);
+	QueueSize most = get_memory_capacity(session, session_limits_fast(session),
+	                                     &(Delivery){.is_shared = true});
 
-	return (Capacity){most.n != 0 ? most.n - MIN(most.n, used.n) : UINT64_MAX,
-	                  most.bytes != 0 ? most.bytes - MIN(most.bytes, used.bytes) : UINT64_MAX};
+	return (QueueSize){most.n != 0 ? most.n - MIN(most.n, used.n) : UINT64_MAX,
+	                   most.bytes != 0 ? most.bytes - MIN(most.bytes, used.bytes) : UINT64_MAX};
 }
 
 static bool
-is_above_half(Capacity used, Capacity most)
+is_above_half(QueueSize used, QueueSize most)
 {
 	return (most.n != 0 && used.n > most.n / 2) || (most.bytes != 0 && used.bytes > most.bytes / 2);
 }
 
 /* Returns the limit of this queue alone that the delivery would exceed, or any for NULL. */
-static QueueLimit
+static DropReason
 find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 {
 	const ClientLimits *limits = get_limits(session);
-	Capacity            used = measure(session);
+	QueueSize           used = queue_size(&session->queue);
 
 	/* No capacity is below the options. */
 	if ((limits->max_queued_messages == 0 || used.n < limits->max_queued_messages) &&
 	    (limits->max_queued_bytes == 0 || used.bytes + size <= limits->max_queued_bytes))
-		return (QueueLimit){0};
+		return (DropReason){0};
 
-	Capacity most =
+	QueueSize most =
 		delivery != NULL ? get_capacity(session, delivery) : room_get_capacity(session);
 
 	if (most.n != 0 && used.n >= most.n)
-		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_messages),
+		return (DropReason){CLIENT_LIMIT_NAME(limits, max_queued_messages),
 		                    core.counters.dropped_queue_full};
 	if (most.bytes != 0 && used.bytes + size > most.bytes)
-		return (QueueLimit){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
+		return (DropReason){CLIENT_LIMIT_NAME(limits, max_queued_bytes),
 		                    core.counters.dropped_queue_full};
-	return (QueueLimit){0};
+	return (DropReason){0};
 }
 
-static QueueLimit
+static DropReason
 find_unsealed_limit(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
+	uint64_t            bytes = queue_size_in_memory(&session->queue).bytes;
 	uint64_t            half = core_limits()->memory_limit / 2;
 
-	if (G_LIKELY(session->queue.bytes < limits->max_queued_bytes) ||
-	    session->queue.bytes < (half != 0 ? MIN(half, UNSEALED_BYTES) : UNSEALED_BYTES) ||
+	if (G_LIKELY(bytes < limits->max_queued_bytes) ||
+	    bytes < (half != 0 ? MIN(half, UNSEALED_BYTES) : UNSEALED_BYTES) ||
 	    !limits->is_queue_bytes_default || !is_bounded_by_disk(session))
-		return (QueueLimit){0};
-	return (QueueLimit){"the part of limits.max_queued_bytes that may wait for the disk",
+		return (DropReason){0};
+	return (DropReason){"the part of limits.max_queued_bytes that may wait for the disk",
 	                    core.counters.dropped_queue_full};
 }
 
-static QueueLimit
-find_exceeded_limit(const Session *session, const Delivery *delivery)
+DropReason
+room_find_exceeded(const Session *session, const Delivery *delivery)
 {
 	size_t     size = delivery != NULL ? delivery_bytes(delivery) : 0;
-	QueueLimit limit = find_own_limit(session, delivery, size);
+	DropReason limit = find_own_limit(session, delivery, size);
 
 	if (limit.name == NULL)
 		limit = find_unsealed_limit(session);
@@ -237,25 +233,7 @@ find_exceeded_limit(const Session *session, const Delivery *delivery)
 const char *
 session_get_exceeded_limit(const Session *session)
 {
-	return find_exceeded_limit(session, NULL).name;
-}
-
-bool
-session_has_room_for(const Session *session, const Delivery *delivery)
-{
-	return find_exceeded_limit(session, delivery).name == NULL;
-}
-
-void
-session_offer(Session *session, Delivery delivery)
-{
-	QueueLimit limit = find_exceeded_limit(session, &delivery);
-
-	if (limit.name == NULL) {
-		session_receive(session, delivery);
-		return;
-	}
-	drops_refuse(session, &delivery, limit);
+	return room_find_exceeded(session, NULL).name;
 }
 
 /*
@@ -268,8 +246,8 @@ room_is_half_full(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
-	return is_above_half(measure(session),
-	                     (Capacity){limits->max_queued_messages, limits->max_queued_bytes});
+	return is_above_half(queue_size(&session->queue),
+	                     (QueueSize){limits->max_queued_messages, limits->max_queued_bytes});
 }
 
 /* More than other nodes keep for this one by default. */
@@ -280,10 +258,10 @@ room_is_half_full(const Session *session)
 static bool
 has_ample_room(const Session *session)
 {
-	if (!session->queue.has_segments)
+	if (!queue_has_segments(&session->queue))
 		return false;
 
-	Capacity used = measure(session), most = room_get_capacity(session);
+	QueueSize used = queue_size(&session->queue), most = room_get_capacity(session);
 
 	return (most.n == 0 || used.n + AMPLE_MESSAGES < most.n) &&
 	       (most.bytes == 0 || used.bytes + AMPLE_BYTES < most.bytes);
@@ -297,10 +275,13 @@ is_crowded(const Session *session)
 		return false;
 	if (session->rare->keeper == NULL)
 		return session->outlet != NULL &&
-		       is_above_half(measure(session), room_get_capacity(session));
-	return session->queue.n > 0 &&
-	       dispatch_take_census(core.router, keeper_get_group(session)).has_connected &&
-	       is_above_half(measure(session), get_capacity(session, queue_peek(&session->queue, 0)));
+		       is_above_half(queue_size(&session->queue), room_get_capacity(session));
+
+	const Delivery *job = queue_peek_in_memory(&session->queue, 0);
+
+	return job != NULL &&
+	       dispatch_take_census(core.router, session_get_group(session)).has_connected &&
+	       is_above_half(queue_size(&session->queue), get_capacity(session, job));
 }
 
 /* ---- a new message ---- */
@@ -314,17 +295,17 @@ room_set_unlimited(bool is_unlimited)
 }
 
 /* Drops older messages if the policy allows it. Returns the limit that the delivery still exceeds. */
-static QueueLimit
+static DropReason
 make_way(Session *session, const Delivery *delivery)
 {
 	bool       drops_oldest = session_limits_fast(session)->drop_policy == DROP_OLDEST;
 	size_t     size = delivery_bytes(delivery);
-	QueueLimit limit = find_unsealed_limit(session);
+	DropReason limit = find_unsealed_limit(session);
 
 	if (limit.name != NULL)
 		return limit;
 	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
-		if (!drops_oldest || drops_take_oldest(session, limit) == 0)
+		if (!drops_oldest || drops_evict(session, QUEUE_OLDEST, limit) == 0)
 			return limit;
 
 	Budget budget = budget_find_exceeded(session, size);
@@ -334,27 +315,27 @@ make_way(Session *session, const Delivery *delivery)
 		return limit;
 	}
 	limit = budget_get_limit(budget);
-	if (!drops_oldest ||
-	    (budget == BUDGET_MEMORY && (session->queue.has_segments || memory_is_exhausted())))
+	if (!drops_oldest || (budget == BUDGET_MEMORY &&
+	                      (queue_has_segments(&session->queue) || memory_is_exhausted())))
 		return limit;
 	for (uint64_t due = budget == BUDGET_MESSAGES ? 1 : size; due > 0;) {
-		uint64_t freed = drops_take_oldest(session, limit);
+		uint64_t freed = drops_evict(session, QUEUE_OLDEST, limit);
 
 		if (freed == 0)
 			return limit;
 		due -= MIN(due, freed);
 	}
-	return (QueueLimit){0};
+	return (DropReason){0};
 }
 
 bool
-room_make(Session *session, Delivery *delivery)
+room_make(Session *session, const Delivery *delivery)
 {
-	QueueLimit limit = are_limits_off ? (QueueLimit){0} : make_way(session, delivery);
+	DropReason limit = are_limits_off ? (DropReason){0} : make_way(session, delivery);
 
 	if (G_LIKELY(limit.name == NULL))
 		return true;
-	drops_refuse(session, delivery, limit);
+	drops_refuse(session, *delivery, limit);
 	drops_disconnect(session);
 	return false;
 }
@@ -364,15 +345,14 @@ static void
 warn_at_half(const Session *session, const Delivery *pushed)
 {
 	static _Thread_local VmqAddr last; /* a queue may hover there */
-	Capacity                     used = measure(session), most = room_get_capacity(session);
+	QueueSize used = queue_size(&session->queue), most = room_get_capacity(session);
 
 	if (!is_above_half(used, most) || vmq_addr_equal(last, session->addr) ||
-	    is_above_half((Capacity){used.n - 1, used.bytes - delivery_bytes(pushed)}, most))
+	    is_above_half((QueueSize){used.n - 1, used.bytes - delivery_bytes(pushed)}, most))
 		return;
 	last = session->addr;
 
-	const Segment *first = sealed_list(session)->data;
-	int64_t        age_s = (steady_now_ms() - first->oldest_ms - first->shift_ms) / 1000;
+	int64_t          age_s = queue_get_oldest_s(&session->queue);
 	bool           is_inside = g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
 	g_autofree char *command =
 		quote_command("kick --end-session", session->owner.client_id, session->owner.mount);
@@ -390,12 +370,12 @@ room_note_push(Session *session, const Delivery *delivery)
 {
 	if (msg_origin(delivery->msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
-	if (session->queue.has_segments)
+	if (queue_has_segments(&session->queue))
 		warn_at_half(session, delivery);
 }
 
 void
-session_note_progress(Session *session)
+room_note_progress(Session *session)
 {
 	crowd_update(session->addr, is_crowded(session));
 	drops_log_if_over(session);

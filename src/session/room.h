@@ -9,26 +9,33 @@
 #include "session/session_priv.h"
 
 /*
- * Precedes queue_push(). If a limit is exceeded, limits.drop_policy chooses what to drop. Returns false if
- * that was `delivery`, which is then counted and cleared.
+ * Precedes queue_add(). If a limit is exceeded, limits.drop_policy chooses what to drop. Returns false if
+ * that was `delivery`, which is then counted and freed.
  */
-bool room_make(Session *session, Delivery *delivery);
+bool room_make(Session *session, const Delivery *delivery);
 
-/* Follows queue_push(). */
+/* Follows queue_add(). */
 void room_note_push(Session *session, const Delivery *delivery);
+
+/* Messages have left the queue. */
+void room_note_progress(Session *session);
+
+/* The limit that the delivery would exceed, or that any would if it is NULL. Without a name there is none. */
+DropReason room_find_exceeded(const Session *session, const Delivery *delivery);
+
+static inline bool
+room_suffices(const Session *session, const Delivery *delivery)
+{
+	return room_find_exceeded(session, delivery).name == NULL;
+}
 
 bool room_is_half_full(const Session *session);
 
-/* 0: no limit. Messages in segments count, too. */
-typedef struct {
-	uint64_t n, bytes;
-} Capacity;
-
-/* The limits that apply to the queue now. */
-Capacity room_get_capacity(const Session *session);
+/* The limits that apply to the queue now; 0: none. Messages in segments count, too. */
+QueueSize room_get_capacity(const Session *session);
 
 /* What the queue of a client still takes of a group that has ended. Here 0 is nothing. */
-Capacity room_get_left_for_jobs(const Session *session);
+QueueSize room_get_left_for_jobs(const Session *session);
 
 /* In between, no limit applies on this worker: what comes in a move was within the limits where it has been. */
 void room_set_unlimited(bool is_unlimited);

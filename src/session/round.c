@@ -170,12 +170,11 @@ next_message(const Session *session, uint32_t *i)
 	const Window *window = &session->window;
 	const Queue  *queue = &session->queue;
 
-	for (; *i < window->n + queue->n; ++*i) {
-		uint32_t        in_queue = *i - window->n;
+	for (; *i < window->n + queue_size_in_memory(queue).n; ++*i) {
 		const Delivery *delivery =
 			*i < window->n
 				? &window->ring[(window->head + *i) & (window->room - 1)].delivery
-				: &queue->ring[(queue->head + in_queue) & (queue->room - 1)];
+				: queue_peek_in_memory(queue, *i - window->n);
 
 		if (delivery->is_written)
 			return delivery->msg;
@@ -191,7 +190,7 @@ next_message(const Session *session, uint32_t *i)
 static bool
 copy_bodies(const Slot *slot, uint64_t first)
 {
-	const Session *session = slot->kind == &session_sink_ops ? slot->owner : NULL;
+	const Session *session = session_in_slot(slot);
 
 	for (;; part.n_bodies++) {
 		VmqMsg *msg = session != NULL ? next_message(session, &part.n_bodies)

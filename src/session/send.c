@@ -4,11 +4,8 @@
 #include "session/inspect.h"
 #include "session/rights.h"
 #include "session/room.h"
-#include "session/sealed.h"
-#include "session/sealing.h"
 #include "session/session_priv.h"
 #include "session/shares.h"
-#include "session/unsealing.h"
 #include "session/waiting.h"
 
 #include "core/core.h"
@@ -18,6 +15,7 @@
 #include "core/trace.h"
 #include "route/dispatch.h"
 #include "run/worker.h"
+#include "session/loan.h"
 
 #include <vibemq/log.h>
 
@@ -79,9 +77,9 @@ send_qos0(Session *session, const Delivery *delivery)
 
 		vmq_counter_add(
 			is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
-		session_note_drop(session, delivery->msg,
-		                  is_short ? "limits.memory_limit was reached"
-		                           : "QoS 0, and the client did not read");
+		drops_note(session, 1, delivery->msg,
+		           is_short ? "limits.memory_limit was reached"
+		                    : "QoS 0, and the client did not read");
 		vmq_warn_limited(
 			10000, "session",
 			"QoS 0 messages dropped: client=%s at %s does not read (limits.%s)",
@@ -90,7 +88,7 @@ send_qos0(Session *session, const Delivery *delivery)
 		return;
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
-		session_note_drop(session, delivery->msg, too_large);
+		drops_note(session, 1, delivery->msg, too_large);
 	else if (delivery->is_shared) {
 		shares_count(session, delivery->group);
 		member_update(session);
@@ -109,7 +107,7 @@ session_complete(Session *session, InFlight *flight)
 static void
 drop_too_large(Session *session, InFlight *flight)
 {
-	session_note_drop(session, flight->delivery.msg, too_large);
+	drops_note(session, 1, flight->delivery.msg, too_large);
 	session_complete(session, flight);
 }
 
@@ -175,18 +173,17 @@ enqueue(Session *session, Delivery delivery)
 {
 	if (!room_make(session, &delivery))
 		return;
+	session->has_queued_retained &= !queue_is_empty(&session->queue);
 	if (trace_is_on())
 		trace(&(TraceEvent){.client = session->owner.client_id,
 		                    .what = "queued",
 		                    .topic = msg_topic(delivery.msg),
 		                    .qos = delivery.qos,
 		                    .payload_size = delivery.msg->payload_size});
-	session_write_delivery(session, &delivery);
-	queue_push(&session->queue, delivery);
+	queue_add(&session->queue, delivery, QUEUE_BACK);
 	if (G_UNLIKELY(session->rare->meter != NULL))
 		session->rare->meter->n_pushed++;
 	room_note_push(session, &delivery);
-	sealing_consider(session);
 	if (delivery.is_shared) {
 		keeper_update(session);
 		member_update(session);
@@ -224,7 +221,7 @@ static void
 limit_hold(Session *session, VmqMsg *msg)
 {
 	if (G_UNLIKELY(session->hold == HOLD_SUBACK) &&
-	    (room_is_half_full(session) || !session_has_room_for(session, &(Delivery){.msg = msg})))
+	    (room_is_half_full(session) || !room_suffices(session, &(Delivery){.msg = msg})))
 		session_await_suback(session, false);
 }
 
@@ -292,9 +289,20 @@ session_receive(Session *session, Delivery delivery)
 		send_new(session, delivery);
 	} else {
 		enqueue(session, delivery);
-		if (session->outlet == NULL && access_get_epoch() != 0)
-			session->rights.n_unchecked = session->queue.n;
+		if (session->outlet == NULL)
+			queue_recheck_all(&session->queue);
 	}
+}
+
+void
+session_offer(Session *session, Delivery delivery)
+{
+	DropReason limit = room_find_exceeded(session, &delivery);
+
+	if (limit.name == NULL)
+		session_receive(session, delivery);
+	else
+		drops_refuse(session, delivery, limit);
 }
 
 /*
@@ -320,18 +328,50 @@ deliver_own(Session *session, VmqMsg *msg, const VmqGrant *merged, bool is_writt
 	matches_free(&own);
 }
 
+/*
+ * After a restart, messages have the order of their names in the journal. Messages that come in a move are older than
+ * those that were published here meanwhile, but have got later names. So these get new ones. `newest_moved` is the last
+ * name of the others.
+ */
+static void
+give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant)
+{
+	g_autoptr(VmqMsg) later = loan_copy(msg);
+	VmqGrant again = *grant;
+
+	durable_drop(session->addr, (VmqMsg *) msg, grant->group);
+	again.flags &= ~(unsigned) MATCH_DURABLE;
+	session_give(session, later, &again);
+	session->newest_moved = MAX(session->newest_moved, later->name);
+}
+
 void
 session_give(Session *session, VmqMsg *msg, const VmqGrant *grant)
 {
 	bool is_written = grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0;
 
 	if (G_UNLIKELY(is_written && msg->name < session->newest_moved))
-		session_give_renamed(session, msg, grant);
+		give_renamed(session, msg, grant);
 	else if (session->n_no_local > 0 && grant->group == 0 &&
 	         vmq_addr_equal(msg->publisher, session->addr))
 		deliver_own(session, msg, grant, is_written);
 	else
 		deliver(session, msg, grant, is_written);
+}
+
+bool
+session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqAddr        addr = session->addr;
+	VmqMoveVerdict verdict = session->move->ops->on_message(session->move->data, msg, grant);
+
+	/* Keep the message: the old node passes on only what matches its own session. */
+	if (verdict == VMQ_MOVE_DROP && session->merge != MERGE_NONE && session->left == NULL)
+		return true;
+	if (verdict == VMQ_MOVE_DROP && grant->flags & MATCH_DURABLE &&
+	    MIN(msg->qos, grant->qos) > 0 && journal_is_open())
+		durable_drop(addr, msg, grant->group);
+	return verdict == VMQ_MOVE_TAKE;
 }
 
 static void
@@ -351,18 +391,14 @@ const VmqSinkOps session_sink_ops = {.deliver = on_deliver};
 static void
 send_waiting(Session *session, Delivery delivery)
 {
-	if (delivery.qos > 0 && !msg_is_expired(delivery.msg, vmq_now_ms())) {
-		send_new(session, delivery);
-		return;
-	}
 	if (msg_is_expired(delivery.msg, vmq_now_ms())) {
-		vmq_counter_add(core.counters.dropped_expired, 1);
-		session_note_drop(session, delivery.msg, "it had expired");
-		session_write_drop(session, &delivery);
+		queue_refuse(&session->queue, delivery, DROP_EXPIRED);
+	} else if (delivery.qos > 0) {
+		send_new(session, delivery);
 	} else {
 		send_qos0(session, &delivery);
+		delivery_clear(&delivery);
 	}
-	delivery_clear(&delivery);
 }
 
 bool
@@ -388,7 +424,10 @@ session_find_retained(Session *session)
 static bool
 is_queue_stuck(const Session *session)
 {
-	return session->queue.n > 0 && waits_for_disk(session, queue_peek(&session->queue, 0)->qos);
+	const Delivery *first =
+		journal_is_stalled() ? queue_peek_in_memory(&session->queue, 0) : NULL;
+
+	return first != NULL && waits_for_disk(session, first->qos);
 }
 
 /*
@@ -402,9 +441,8 @@ enqueue_retained(Session *session, Delivery delivery)
 		enqueue(session, delivery);
 		return;
 	}
-	session_write_delivery(session, &delivery);
-	queue_push(&session->queue, delivery);
-	session->queue.has_listed = true;
+	queue_add(&session->queue, delivery, QUEUE_BACK);
+	session->has_queued_retained = true;
 }
 
 static void
@@ -415,7 +453,7 @@ send_retained(Session *session)
 
 	while (has_room_for_new(session) &&
 	       (!room_is_half_full(session) ||
-	        (is_queue_stuck(session) && !session->queue.has_listed)) &&
+	        (is_queue_stuck(session) && !session->has_queued_retained)) &&
 	       session_find_retained(session)) {
 		VmqMsg *msg = retained_scans_next(session->scans, &filter, &grant);
 
@@ -444,8 +482,6 @@ static void
 let_pass(Session *session, uint8_t qos)
 {
 	queue_put_first(&session->queue, qos);
-	if (session->rights.n_unchecked > 0)
-		session->rights.n_unchecked = session->queue.n;
 	if (qos == 0) /* QoS 1 need not wait until the stall ends */
 		successors_repeat(session, 1);
 }
@@ -454,22 +490,27 @@ let_pass(Session *session, uint8_t qos)
 static bool
 find_sendable(Session *session)
 {
-	const Queue *queue = &session->queue;
+	Queue *queue = &session->queue;
 
-	if (!unsealing_has_next(session))
+	if (queue_is_empty(queue))
 		return false;
+	if (queue_has_segments(queue) && queue_peek(queue, 0) == NULL) {
+		queue_fetch(queue);
+		return false;
+	}
 	if ((session->scans == NULL || room_is_half_full(session)) &&
 	    window_is_all_sent(&session->window) && has_room_for_new(session)) {
-		if (is_queue_stuck(session) && queue->is_mixed && !queue->has_segments)
+		if (is_queue_stuck(session) && queue_count_qos(queue, 2) < queue_size(queue).n &&
+		    !queue_has_segments(queue))
 			let_pass(session, 1);
 		return !is_queue_stuck(session);
 	}
-	if (queue->n_qos0 == 0 || queue->has_segments || !is_jammed(session) ||
+	if (queue_count_qos(queue, 0) == 0 || queue_has_segments(queue) || !is_jammed(session) ||
 	    !session->outlet->has_room(session->conn))
 		return false;
 	if (queue_peek(queue, 0)->qos > 0)
 		let_pass(session, 0);
-	return queue->n_qos0 > 0;
+	return queue_count_qos(queue, 0) > 0;
 }
 
 /* ---- all that waits ---- */
@@ -478,18 +519,16 @@ find_sendable(Session *session)
 static bool
 send_queue(Session *session)
 {
-	Delivery           delivery;
-	bool               has_sent = false;
+	bool has_sent = false;
 
-	while (find_sendable(session) && queue_pop(&session->queue, &delivery)) {
-		bool is_checked = session->rights.n_unchecked == 0;
-		Delivery copy;
+	while (find_sendable(session)) {
+		bool     is_unchecked;
+		Delivery delivery = queue_take(&session->queue, &is_unchecked), copy;
 		bool     has_copy =
 			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);
 
-		delivery.is_passed = delivery.is_ahead = false;
-		session->rights.n_unchecked -= !is_checked;
-		if (is_checked || may_read(session, delivery.msg))
+		delivery.is_passed = false;
+		if (!is_unchecked || may_read(session, delivery.msg))
 			send_waiting(session, delivery);
 		else
 			withhold_waiting(session, delivery);
@@ -498,19 +537,8 @@ send_queue(Session *session)
 		has_sent = true;
 	}
 	if (has_sent || session->n_dropped > 0)
-		session_note_progress(session);
-	if (has_sent && queue_is_empty(&session->queue))
-		sealing_stop(session);
+		room_note_progress(session);
 	return has_sent;
-}
-
-void
-session_wake(Session *session)
-{
-	keeper_update(session);
-	if (session->outlet != NULL)
-		worker_at_turn_end(worker_here(), TURN_WORK,
-		                   &session_change_rare(session)->continue_scans);
 }
 
 static _Thread_local bool was_stalled;
@@ -595,27 +623,5 @@ session_pause(Session *session)
 {
 	if (session->scans != NULL)
 		retained_scans_pause(session->scans);
-	unsealing_stop(session);
-}
-
-void
-session_end_segments(Session *session)
-{
-	sealed_drop_all(session);
-}
-
-void
-session_leave_segments(Session *session)
-{
-	sealing_stop(session);
-	unsealing_stop(session);
-	sealed_leave(session);
-}
-
-void
-session_free_segments(Session *session)
-{
-	sealing_stop(session);
-	unsealing_stop(session);
-	sealed_free(session);
+	queue_stop_fetching(&session->queue);
 }

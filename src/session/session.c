@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session.c - the sessions of a worker: creating, attaching a connection, detaching it, ending */
+/* session.c - the life of a session: creating, attaching a connection, detaching it, ending */
 #include "session/session_priv.h"
 
 #include "base/container.h"
@@ -11,76 +11,10 @@
 #include "run/worker.h"
 
 #include <vibemq/broker.h>
-#include <vibemq/hash.h>
 #include <vibemq/log.h>
-
-/* A set of Session.owner, compared without the user name. */
-static _Thread_local GHashTable *sessions;
-
-/* Those of them that have a mount point, ordered by client identifier and mount point. */
-static _Thread_local GTree *mounted;
-
-/* Those that have moved to another node, and still have subscriptions here: name of the move -> Session.owner. */
-static _Thread_local GHashTable *hollow;
 
 /* After a restart, they end after this time if no plugin goes on with them. */
 #define LEFT_END_MS (5 * 60 * 1000)
-
-static const SessionRare no_rare;
-
-static guint
-hash_client(gconstpointer key)
-{
-	const SessionOwner *owner = key;
-
-	return vmq_str_hash(owner->client_id) ^ g_direct_hash(owner->mount);
-}
-
-static gboolean
-is_same_client(gconstpointer a, gconstpointer b)
-{
-	const SessionOwner *one = a, *other = b;
-
-	return one->mount == other->mount && g_str_equal(one->client_id, other->client_id);
-}
-
-static int
-compare_clients(gconstpointer a, gconstpointer b)
-{
-	const SessionOwner *one = a, *other = b;
-	int                 order = strcmp(one->client_id, other->client_id);
-
-	return order != 0 ? order : g_strcmp0(one->mount, other->mount);
-}
-
-static void
-unlist(Session *session)
-{
-	g_hash_table_remove(sessions, &session->owner);
-	g_tree_remove(mounted, &session->owner);
-}
-
-/* As g_hash_table_iter_next(), for `sessions`; NULL at the end. */
-static Session *
-next_session(GHashTableIter *iter)
-{
-	gpointer owner;
-
-	return g_hash_table_iter_next(iter, &owner, NULL) ? container_of(owner, Session, owner)
-	                                                  : NULL;
-}
-
-unsigned
-session_worker_for(const char *client_id)
-{
-	return g_str_hash(client_id) % vmq_workers();
-}
-
-unsigned
-sessions_count(void)
-{
-	return sessions != NULL ? g_hash_table_size(sessions) : 0;
-}
 
 VmqAddr
 session_addr(const Session *session)
@@ -117,7 +51,9 @@ session_in_flight_bytes(const Session *session)
 size_t
 session_transient_bytes(const Session *session)
 {
-	return session->expiry_s == 0 ? session->window.bytes + session->queue.bytes : 0;
+	return session->expiry_s == 0
+	               ? session->window.bytes + queue_size_in_memory(&session->queue).bytes
+	               : 0;
 }
 
 size_t
@@ -133,10 +69,12 @@ session_held_bytes(const Session *session)
 static size_t
 disconnected_bytes(const Session *session)
 {
-	if (session->outlet != NULL || session->queue.has_segments || session_is_keeper(session))
+	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
+	    session_is_keeper(session))
 		return 0;
-	return sizeof(Session) + session->window.bytes + session->queue.bytes +
-	       session_held_bytes(session) + (size_t) session->received.n * RECEIVED_BYTES;
+	return sizeof(Session) + session->window.bytes +
+	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
+	       (size_t) session->received.n * RECEIVED_BYTES;
 }
 
 /* ---- ending a session ---- */
@@ -160,14 +98,14 @@ static void
 stop_timers(Session *session)
 {
 	worker_stop_timer(worker_here(), &session->expiry);
-	if (session->rare != &no_rare)
+	if (session->rare->session != NULL)
 		worker_stop_timer(worker_here(), &session_change_rare(session)->will_delay);
 }
 
 static void
 stop_scans(Session *session)
 {
-	if (session->rare != &no_rare)
+	if (session->rare->session != NULL)
 		worker_cancel(worker_here(), &session_change_rare(session)->continue_scans);
 	g_clear_pointer(&session->scans, retained_scans_free);
 }
@@ -182,16 +120,15 @@ session_free(Session *session)
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
-	session_free_segments(session);
+	queue_free(&session->queue);
 	slots_remove(worker_slots(worker_here()), session->addr);
 	window_clear(&session->window);
-	queue_clear(&session->queue);
 	will_free(session->will);
 	received_clear(&session->received);
 	stop_scans(session);
 	g_free((char *) session->owner.username);
 	g_free(session->left);
-	if (session->rare != &no_rare) {
+	if (session->rare->session != NULL) {
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
 		events_free(session->rare->announcement);
 		g_free(session->rare->drops);
@@ -208,48 +145,31 @@ session_end(Session *session)
 {
 	G_GNUC_UNUSED g_autoptr(GHashTable) groups = member_hold_groups(session);
 
-	unlist(session);
+	table_unlist(session);
 	keeper_drop_all(session);
 	session_abandon_groups(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	session_redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */
-	session_end_segments(session);
+	queue_end(&session->queue);
 	session_write_end(session);
 	session_free(session);
-}
-
-static void
-set_left(Session *session, const char *move)
-{
-	session->left = g_strdup(move);
-	if (hollow == NULL)
-		hollow = g_hash_table_new(vmq_str_hash, g_str_equal);
-	g_hash_table_insert(hollow, session->left, &session->owner);
 }
 
 void
 session_hollow(Session *session, const char *move)
 {
-	unlist(session);
-	set_left(session, move);
+	table_unlist(session);
+	session->left = g_strdup(move);
+	table_list(session);
 	keeper_stop(session);
-	session_leave_segments(session);
 	session_write_left(session);
+	queue_leave(&session->queue);
 	stop_timers(session);
 	stop_scans(session);
 	g_clear_pointer(&session->will, will_free);
 	window_clear(&session->window);
-	queue_clear(&session->queue);
 	received_clear(&session->received);
-}
-
-Session *
-session_find_left(const char *move)
-{
-	SessionOwner *found = hollow != NULL ? g_hash_table_lookup(hollow, move) : NULL;
-
-	return found != NULL ? container_of(found, Session, owner) : NULL;
 }
 
 static void
@@ -261,9 +181,9 @@ on_forget(TurnTask *task)
 		worker_at_turn_end(worker_here(), TURN_WORK, task);
 		return;
 	}
-	g_hash_table_remove(hollow, session->left);
+	table_unlist(session);
 	session_redispatch_queue(session);
-	session_end_segments(session);
+	queue_end(&session->queue);
 	session_write_end(session);
 	session_free(session);
 }
@@ -281,23 +201,18 @@ void
 sessions_end_disconnected(size_t bytes)
 {
 	size_t         all = 0, largest = 0, found = 0;
-	GHashTableIter iter;
 	Session       *session;
 	g_autoptr(GPtrArray) large = g_ptr_array_new();
 
-	if (sessions == NULL)
-		return;
-	g_hash_table_iter_init(&iter, sessions);
-	while ((session = next_session(&iter)) != NULL) {
+	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
 		all += disconnected_bytes(session);
 		largest = MAX(largest, disconnected_bytes(session));
 	}
 	if (all < bytes || all == 0)
 		return;
 
-	g_hash_table_iter_init(&iter, sessions);
-	while (found < bytes && large->len < END_AT_ONCE &&
-	       (session = next_session(&iter)) != NULL) {
+	for (uint64_t i = 0;
+	     found < bytes && large->len < END_AT_ONCE && (session = sessions_next(&i)) != NULL;) {
 		if (disconnected_bytes(session) < largest / 2)
 			continue;
 		found += disconnected_bytes(session);
@@ -320,18 +235,13 @@ void
 sessions_end_all(void)
 {
 	g_autoptr(GPtrArray) ended = g_ptr_array_new();
-	GHashTableIter iter;
 	Session       *session;
 
 	dispatch_close(core.router);
-	if (sessions == NULL)
-		return;
-	g_hash_table_iter_init(&iter, sessions);
-	while ((session = next_session(&iter)) != NULL) {
+	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
 		if (session->is_durable && journal_outlives_broker())
 			continue;
-		g_hash_table_iter_steal(&iter);
-		g_tree_remove(mounted, &session->owner);
+		table_unlist(session);
 		g_ptr_array_add(ended, session);
 		/* First all of them, so that none gets the messages of another one. */
 		session_unsubscribe_all(session);
@@ -346,22 +256,12 @@ sessions_end_all(void)
 void
 sessions_free(void)
 {
-	GHashTable *both[] = {g_steal_pointer(&sessions), g_steal_pointer(&hollow)};
+	Session *session;
 
-	g_clear_pointer(&mounted, g_tree_unref);
+	table_clear();
 	rights_stop_worker();
-
-	for (unsigned i = 0; i < G_N_ELEMENTS(both); i++) {
-		GHashTableIter iter;
-		gpointer       owner;
-
-		if (both[i] == NULL)
-			continue;
-		g_hash_table_iter_init(&iter, both[i]);
-		while (g_hash_table_iter_next(&iter, NULL, &owner))
-			session_free(container_of(owner, Session, owner));
-		g_hash_table_unref(both[i]);
-	}
+	for (uint64_t i = 0; (session = sessions_next_any(&i)) != NULL;)
+		session_free(session);
 	movers_stop_worker();
 	dispatch_stop_worker();
 }
@@ -399,17 +299,9 @@ on_continue_scans(TurnTask *task)
 	session_pump(session);
 }
 
-SessionRare *
-session_change_rare(Session *session)
-{
-	if (session->rare == &no_rare)
-		session->rare = g_memdup2(&(SessionRare){.session = session,
-		                                         .continue_scans.run = on_continue_scans,
-		                                         .forget.run = on_forget,
-		                                         .will_delay.func = on_will_delay},
-		                          sizeof(SessionRare));
-	return (SessionRare *) session->rare;
-}
+static const SessionRare no_rare = {.continue_scans.run = on_continue_scans,
+                                    .forget.run = on_forget,
+                                    .will_delay.func = on_will_delay};
 
 /* Journals may have sessions with an empty user name. */
 static const char *
@@ -430,7 +322,8 @@ session_new(const SessionOwner *owner)
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, !session_is_keeper(session));
-	session->addr = slots_add(worker_slots(worker_here()), session, &session_sink_ops);
+	session->queue.ops = &session_queue_ops;
+	table_add(session, &session_sink_ops);
 	rights_begin(session);
 	return session;
 }
@@ -440,13 +333,7 @@ session_add(const SessionOwner *owner)
 {
 	Session *session = session_new(owner);
 
-	if (sessions == NULL)
-		sessions = g_hash_table_new(hash_client, is_same_client);
-	g_hash_table_add(sessions, &session->owner);
-	if (mounted == NULL)
-		mounted = g_tree_new(compare_clients);
-	if (owner->mount != NULL && !session_is_keeper(session))
-		g_tree_replace(mounted, &session->owner, session);
+	table_list(session);
 	return session;
 }
 
@@ -455,43 +342,10 @@ session_add_left(const SessionOwner *owner, const char *move)
 {
 	Session *session = session_new(owner);
 
-	set_left(session, move);
+	session->left = g_strdup(move);
+	table_list(session);
 	worker_set_timer(worker_here(), &session->expiry, vmq_now_ms() + LEFT_END_MS);
 	return session;
-}
-
-Session *
-session_find(const SessionOwner *owner)
-{
-	SessionOwner *found = sessions != NULL ? g_hash_table_lookup(sessions, owner) : NULL;
-
-	return found != NULL ? container_of(found, Session, owner) : NULL;
-}
-
-Session *
-sessions_next_of(const char *client_id, uint64_t *position)
-{
-	/* The position is the last mount point, or 1 after the session that has none. */
-	SessionOwner last = {client_id, *position > 1 ? (char *) (uintptr_t) *position : NULL,
-	                     NULL};
-	Session     *session = *position == 0 ? session_find(&last) : NULL;
-	GTreeNode   *next = mounted != NULL ? g_tree_upper_bound(mounted, &last) : NULL;
-
-	if (session == NULL && next != NULL)
-		session = g_tree_node_value(next);
-	if (session == NULL || !g_str_equal(session->owner.client_id, client_id))
-		return NULL;
-	*position = MAX((uintptr_t) session->owner.mount, 1);
-	return session;
-}
-
-void
-sessions_foreach(void (*func)(Session *session))
-{
-	g_autoptr(GList) all = sessions != NULL ? g_hash_table_get_keys(sessions) : NULL;
-
-	for (const GList *link = all; link != NULL; link = link->next)
-		func(container_of(link->data, Session, owner));
 }
 
 bool
@@ -503,13 +357,14 @@ session_has_user(const Session *session, const char *username)
 void
 session_replace(Session *session, const char *username)
 {
-	vmq_info_limited(
-		1000, "session",
-		"session of client=%s user=%s ends with %u messages that waited: the client "
-		"has user=%s now, and the old name is not known or not checked",
-		session->owner.client_id,
-		session->owner.username != NULL ? session->owner.username : "-",
-		session->queue.n + session->window.n_in_flight, username != NULL ? username : "-");
+	vmq_info_limited(1000, "session",
+	                 "session of client=%s user=%s ends with %" G_GUINT64_FORMAT
+	                 " messages that waited: the client "
+	                 "has user=%s now, and the old name is not known or not checked",
+	                 session->owner.client_id,
+	                 session->owner.username != NULL ? session->owner.username : "-",
+	                 queue_size(&session->queue).n + session->window.n_in_flight,
+	                 username != NULL ? username : "-");
 	session_end(session);
 }
 
@@ -726,12 +581,11 @@ session_prepare_takeover(Session *session, bool ends)
 void
 session_set_throttled(VmqAddr addr, bool is_throttled)
 {
-	const Slot *slot = slots_find(worker_slots(worker_here()), addr);
+	Session *session = session_find_at(addr);
 
-	if (slot == NULL || slot->kind != &session_sink_ops)
+	if (session == NULL)
 		return;
 
-	Session *session = slot->owner;
 	bool     was_throttled = session->n_throttles > 0;
 
 	g_assert(is_throttled || was_throttled);

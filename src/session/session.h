@@ -20,7 +20,7 @@
 
 #include "core/client.h"
 #include "core/limits.h"
-#include "session/delivery.h"
+#include "queue/delivery.h"
 #include "session/will.h"
 
 typedef struct Session Session;
@@ -96,6 +96,18 @@ void session_leave_forbidden(Session *session, const VmqClient *client);
 unsigned sessions_count(void);
 
 /*
+ * Iterates over the sessions of this worker. *position is 0 at first; the function returns NULL at the
+ * end. Between two calls, other sessions may come and go, also in later turns.
+ */
+Session *sessions_next(uint64_t *position);
+Session *sessions_next_with_keepers(uint64_t *position); /* also the queues of shared groups */
+Session *
+sessions_next_any(uint64_t *position); /* also what is left of those that have moved away */
+
+/* The session or keeper with this name and mount point, which may be NULL; NULL: there is none. */
+Session *session_named(const char *client_id, const char *mount);
+
+/*
  * Iterates over the sessions with this client identifier: there may be one at each mount point. *position is 0
  * at first; the function returns NULL at the end.
  */
@@ -136,7 +148,8 @@ void sessions_start_groups(void);
 /* The limits have been replaced, so the groups learn those of their members again. Control. */
 void sessions_renew_limits(void);
 
-VmqAddr session_addr(const Session *session);
+VmqAddr  session_addr(const Session *session);
+Session *session_find_at(VmqAddr addr); /* on this worker; NULL: it has ended */
 
 /*
  * The last unit of the journal that concerns the session, also with a message that its client has

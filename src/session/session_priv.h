@@ -2,23 +2,22 @@
 /*
  * session_priv.h - the data of a session, for the files that implement session.h
  *
- * session.c has the table of sessions and handles connections, subscriptions.c handles SUBSCRIBE
- * and UNSUBSCRIBE, receive.c other packets from the client, and send.c messages to the client.
- * successors.c repeats retained messages that have passed older ones while the journal was stalled.
- * keeper.c and member.c serve shared groups. write.c writes what changes into the journal, and
- * restore.c reads it after a restart. move.c moves sessions to other nodes and back, and
- * merge.c merges two sessions of a client. rights.c and withhold.c apply rights that have changed.
+ * ARCHITECTURE.md, "Inside a session", says which file has which job.
  */
 #pragma once
 
 #include "core/tap.h"
 #include "journal/image.h"
+#include "journal/waits.h"
+#include "queue/queue.h"
+#include "queue/records.h"
 #include "route/matches.h"
 #include "route/seat.h"
 #include "run/agenda.h"
+#include "run/slots.h"
 #include "run/timer.h"
 #include "session/access.h"
-#include "session/queue.h"
+#include "session/audience.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
 #include "session/session.h"
@@ -64,7 +63,6 @@ typedef enum {
 } RightsState;
 
 typedef struct {
-	uint32_t n_unchecked;         /* messages at the front of the queue, from before `epoch` */
 	uint16_t epoch;               /* to which `state` belongs */
 	uint8_t  state;               /* RightsState */
 	bool     has_left_groups : 1; /* the router lacks some of its shared subscriptions */
@@ -73,10 +71,18 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
-typedef struct Keeper    Keeper;
-typedef struct Sealed    Sealed;
-typedef struct Sealing   Sealing;
-typedef struct Unsealing Unsealing;
+/* What the queue of a shared group has besides its session. Only keeper.c changes it. */
+typedef struct {
+	Session  *session;
+	Audience *audience;
+	uint32_t  group;
+	uint32_t  n_counted;  /* the length of the queue that the router knows */
+	bool      is_lasting; /* for the router */
+	bool      is_needed;  /* false: `linger` runs */
+	bool      has_heir;   /* who may return the backlog: see keeper_bequeath() */
+	Timer     linger;
+	TurnTask  give;
+} Keeper;
 
 /* What most sessions never need. */
 typedef struct {
@@ -90,9 +96,6 @@ typedef struct {
 	TurnTask   give_back;        /* see member_give_back() */
 	Keeper    *keeper;           /* NULL: it is none, or has left */
 	GBytes    *former_members;   /* of a keeper: see former.h */
-	Sealed    *sealed;           /* these three are NULL unless the queue is long */
-	Sealing   *sealing;
-	Unsealing *unsealing;
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
@@ -122,7 +125,7 @@ struct Session {
 	GTree       *filters;  /* text -> options, see session_read_filter(); NULL: none */
 	size_t       filter_bytes; /* memory that the filters use, roughly */
 
-	const SessionRare *rare; /* all zero until session_change_rare() */
+	const SessionRare *rare; /* shared and empty until session_change_rare() */
 
 	/* In a cluster: the stamps of its last connection, and of its Clean Start; 0: not known. */
 	VmqStamp used, cleaned;
@@ -138,6 +141,7 @@ struct Session {
 	bool is_full_logged : 1; /* a log line about the full queue was written */
 	bool was_in_stall : 1; /* connected during the present stall, so messages may have passed */
 	bool has_receive_maximum : 1; /* of SessionTerms */
+	bool has_queued_retained : 1; /* beyond half of its limits: see enqueue_retained() */
 	bool is_member           : 1; /* it has had a shared subscription */
 
 	uint8_t  hold;         /* SessionHold */
@@ -171,13 +175,77 @@ session_name_connection(const Session *session)
 	return presence_name(owner->mount, owner->client_id, owner->username, session->unheard);
 }
 
-/* ---- session.c ---- */
+/* In place of a mount point. No listener can have this one, so no client can have such a session. */
+#define KEEPER_MOUNT "$share"
 
-SessionRare *session_change_rare(Session *session);
+static inline bool
+session_is_keeper(const Session *session)
+{
+	return session->owner.mount != NULL && strcmp(session->owner.mount, KEEPER_MOUNT) == 0;
+}
+
+/* Whether it is a keeper, or the session of a plugin. */
+static inline bool
+session_is_internal(const Session *session)
+{
+	return session_is_keeper(session) || g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+}
+
+/* The number of the group whose queue it is; 0: none. */
+static inline uint32_t
+session_get_group(const Session *session)
+{
+	return session->rare->keeper != NULL ? session->rare->keeper->group : 0;
+}
+
+static inline SessionRare *
+session_change_rare(Session *session)
+{
+	if (session->rare->session == NULL) {
+		SessionRare *own = g_memdup2(session->rare, sizeof(SessionRare));
+
+		own->session = session;
+		session->rare = own;
+	}
+	return (SessionRare *) session->rare;
+}
+
+/* ---- table.c ---- */
+
+void table_add(Session *session, const VmqSinkOps *ops); /* gives it its address */
+
+/* In between, it is found by its client, or by the name of its move if it has left. */
+void table_list(Session *session);
+void table_unlist(Session *session);
+void table_clear(void);
+
+/* NULL: there is none. */
+Session *session_find(const SessionOwner *owner);
+Session *session_find_left(const char *move);
+Session *session_in_slot(const Slot *slot);
+
+/* Calls `func` for every session of this worker. It may end that session, but no other. */
+void sessions_foreach(void (*func)(Session *session));
+
+/* ---- filters.c ---- */
+
+uint32_t session_count_filters(const Session *session);
+
+/* An entry of session->filters, and its value. The result has retain_handling 0. */
+SubscribeRequest session_read_filter(GTreeNode *entry);
+gpointer         session_pack_options(const SubscribeRequest *request);
+
+/* ---- queue_owner.c ---- */
+
+extern const QueueOps session_queue_ops;
+
+/* Gives it the terms of the session's own subscriptions. False: none matches, and it is cleared. */
+bool session_fit_delivery(Session *session, Delivery *delivery);
+
+/* ---- session.c ---- */
 
 /* A new session, in the table of this worker. */
 Session *session_add(const SessionOwner *owner);
-Session *session_find(const SessionOwner *owner); /* NULL: there is none */
 
 /* Whether the session belongs to this user name. NULL and "" are none. */
 bool session_has_user(const Session *session, const char *username);
@@ -194,7 +262,6 @@ void session_end(Session *session);
  */
 void     session_hollow(Session *session, const char *move);
 Session *session_add_left(const SessionOwner *owner, const char *move); /* after a restart */
-Session *session_find_left(const char *move);                           /* NULL: there is none */
 void     session_forget(Session *session);                              /* perhaps in later turns */
 
 /*
@@ -202,9 +269,6 @@ void     session_forget(Session *session);                              /* perha
  */
 void session_await_client(Session *session, int64_t away_ms);
 void session_set_expiry_timer(Session *session, int64_t away_ms); /* only that one */
-
-/* Calls `func` for every session of this worker. It may end that session, but no other. */
-void sessions_foreach(void (*func)(Session *session));
 
 /* ---- own_limits.c ---- */
 
@@ -245,13 +309,22 @@ session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 
 /* ---- events.c ---- */
 
+struct Announcement {
+	char       *topic;     /* without its last level */
+	char       *members;   /* of `disconnected` */
+	char       *connected; /* the payload that waits for `unit`; NULL: it was published */
+	uint64_t    unit;
+	JournalWait wait;
+	uint16_t    sender;       /* a group that is by_publisher gives a client to one member */
+	bool        is_discarded; /* by a connection with Clean Start */
+};
+
 /* A newer connection of the client is about to close this one. */
 void events_note_takeover(Session *session, bool is_clean_start);
 
 void events_free(struct Announcement *announcement); /* accepts NULL */
 
-/* Put the announcement, if there is one, into RECORD_SESSION, and take it from there. */
-void events_write(const Session *session, Record *record);
+/* Takes the announcement, if there is one, from RECORD_SESSION. */
 void events_restore(Session *session, const Record *record);
 
 /* Reports the end of a connection that a restored session had at the crash. */
@@ -271,6 +344,7 @@ void session_forget_late_will(Session *session);
  */
 
 void session_write_state(Session *session); /* its owner, its expiry, whether it is connected */
+Record session_describe(const Session *session); /* that record; it borrows the names */
 void session_write_will(Session *session);
 
 /* All retained messages were sent. */
@@ -287,8 +361,6 @@ void session_write_unsubscribe(Session *session, const char *filter);
 /* How far the retained messages for a subscription have been sent, if that is not over. */
 void session_write_progress(Session *session, const char *filter);
 
-/* The client will get the message, unless the journal knows it already. */
-void session_write_delivery(Session *session, Delivery *delivery);
 void session_write_sent(Session *session, InFlight *flight);
 void session_write_done(Session *session, InFlight *flight);
 
@@ -299,16 +371,10 @@ session_is_written(const Session *session, const InFlight *flight)
 	return session->is_durable || flight->delivery.is_written;
 }
 
-void session_write_drop(Session *session, Delivery *delivery); /* before it was sent */
 void session_write_note(Session *session);
 void session_write_end(Session *session);
 void session_write_left(Session *session); /* it leaves: all but the subscriptions is forgotten */
 void session_write_copy(Session *session); /* everything, for a round */
-
-/* ---- inspect.c ---- */
-
-/* The client will not get the message. `why` is a static string. */
-void session_note_drop(Session *session, const VmqMsg *msg, const char *why);
 
 /* ---- subscriptions.c ---- */
 
@@ -317,11 +383,6 @@ void session_add_filter(Session *session, const SubscribeRequest *request);
 
 /* Whether the plugins accept the filter from the client. */
 bool session_may_subscribe(const VmqClient *client, const char *filter);
-
-uint32_t session_count_filters(const Session *session);
-
-/* Returns an entry of session->filters; its retain_handling is 0. */
-SubscribeRequest session_read_filter(GTreeNode *entry);
 
 /* Retained messages that match the filter will be sent. */
 void session_add_scan(Session *session, const SubscribeRequest *request);
@@ -398,52 +459,14 @@ bool withhold_sent(Session *session, InFlight *flight);
 /* All of shared groups, which must not wait for a client that may never return. */
 void withhold_shared(Session *session);
 
-/* ---- restore.c ---- */
-
-/* `stamp` is that of the will if it is retained. */
-void session_restore_will(Session *session, const ImageRecord *stored, VmqStamp stamp);
-
-/* What a record says, which the caller then writes into the journal if that lacks it. */
-void     session_restore_filter(Session *session, const char *filter, const ImageRecord *stored,
-                                const ImageRecord *progress);
-Delivery session_restore_delivery(const ImageDelivery *stored);
-Delivery session_read_receiver(VmqMsg *msg, const Record *receiver, uint32_t group);
-
 /* ---- move_note.c ---- */
 
 void session_set_note(Session *session, GBytes *note); /* takes it; NULL: none */
 
-/* ---- move.c ---- */
-
-Session *session_find_at(VmqAddr addr); /* on this worker; NULL: it has gone */
-
-/* Whether the session gets the message now, according to the plugin that moves it. */
-bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);
+/* ---- movers.c ---- */
 
 /* The plugin is not asked any more. Does nothing if the session does not move. */
 void session_stop_moving(Session *session);
-
-/* The node of a client that has left was stopped during the delay of its will. */
-void session_take_will(Session *session, const ImageRecord *stored, uint64_t left_ms);
-
-typedef enum {
-	RECORDS_MOVED,  /* another node has just written them */
-	RECORDS_STORED, /* a backup has them, and only the clock tells their age */
-} RecordsOrigin;
-
-/*
- * The steps by which records from elsewhere become a session. session_read_records() returns NULL if
- * they are not those of one session; `stored` belongs to the image.
- */
-Image   *session_read_records(VmqBytes records, RecordsOrigin origin, const ImageSession **stored);
-void     session_free_records(Image *image);
-Session *session_make(const SessionOwner *owner, const ImageSession *stored,
-                      const Record *settings);
-bool     session_takes_filter(Session *session, const char *filter, const ImageRecord *stored);
-void     session_take_filter(Session *session, const char *filter, const ImageRecord *stored,
-                             const ImageRecord *progress);
-
-/* ---- movers.c ---- */
 
 void movers_stop_worker(void);
 
@@ -458,13 +481,8 @@ bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
 /* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
 void merge_add_message(Session *session, const ImageDelivery *stored);
 
-/* Gives it the terms of the session's own subscriptions. False: none matches, and it is cleared. */
-bool merge_fit_delivery(Session *session, Delivery *delivery);
-
 /* ---- keeper.c ---- */
 
-bool session_is_keeper(const Session *session);
-bool session_is_internal(const Session *session); /* a keeper, or that of a plugin */
 bool keeper_is_lasting(const Session *session);
 
 /* The router has got the session's subscription; it is about to lose it, or the session leaves. */
@@ -474,20 +492,14 @@ void keeper_stop(Session *session);
 /* Somebody else has changed the queue or the expiry. Does nothing for other sessions. */
 void keeper_update(Session *session);
 
-/* These do nothing for other sessions, either. */
-uint32_t keeper_get_group(const Session *session);
-void     keeper_make_durable(Session *session);
-void     keeper_sort(Session *session); /* before somebody else relies on the order of the queue */
+/* This does nothing for other sessions, either. */
 void     keeper_give(Session *session); /* to the members that have room, now */
-
-/* See audience_note_removal() and audience_get_limits(). */
-void                keeper_note_removal(Session *session, uint64_t place, uint64_t n);
-const ClientLimits *keeper_get_limits(const Session *session, unsigned i);
 
 /* Adds the former members in a RECORD_SESSION. The caller writes the state. */
 void keeper_load_former(Session *session, const Record *settings);
 
-/* A message of the keeper on another node, whose segments this one takes over. */
+/* The segments of the keeper on another node, and one of its other messages. */
+void keeper_take_segments(Session *session, const ImageSession *stored);
 void keeper_take_over(Session *session, const ImageDelivery *stored);
 
 /* The session ends. Its messages are lost, unless the broker stops: then members get them. */
@@ -537,7 +549,7 @@ member_update(Session *session)
 void member_give_back(Session *session);
 
 /*
- * Empties the queue: messages of shared groups go to other members, or come back if there is none.
+ * Queued messages of shared groups go to other members, or come back if there is none.
  * Returns the number of those that nobody gets.
  */
 unsigned session_redispatch_queue(Session *session);
@@ -564,32 +576,16 @@ extern const VmqSinkOps session_sink_ops;
 /* The session gets a message that was routed to it. */
 void session_give(Session *session, VmqMsg *msg, const VmqGrant *grant);
 
-/*
- * After a restart, messages have the order of their names in the journal. Messages that come in a move are older than
- * those that were published here meanwhile, but have got later names. So these get new ones. `newest_moved` is the last
- * name of the others.
- */
-void session_give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant);
-
 /* The same if its QoS and its identifiers are known already. Takes the delivery. */
 void session_receive(Session *session, Delivery delivery);
 
 /* The same, but no other message makes way for it, and the client stays connected. */
 void session_offer(Session *session, Delivery delivery);
-bool session_has_room_for(const Session *session, const Delivery *delivery); /* in its queue */
 
-/* Messages have left the queue. */
-void session_note_progress(Session *session);
-
-/* The session ends, and its segments with it. It leaves, and keeps their names. It is freed. */
-void session_end_segments(Session *session);
-void session_leave_segments(Session *session);
-void session_free_segments(Session *session);
+/* Whether the session gets the message now, according to the plugin that moves it. */
+bool session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant);
 
 void session_pause(Session *session); /* its client has gone */
-
-/* Its segments have changed: sends what can be sent, at the end of the turn. */
-void session_wake(Session *session);
 
 /* The message is not in flight any more. */
 void session_complete(Session *session, InFlight *flight);

@@ -4,7 +4,6 @@
 
 #include "route/router.h"
 #include "session/session_priv.h"
-#include "session/waiting.h"
 
 typedef struct {
 	uint64_t       key;
@@ -71,13 +70,13 @@ shares_next(GroupMember *member)
 
 		if (entry->session->left != NULL) /* its new node lists it */
 			continue;
-		*member =
-			(GroupMember){.key = entry->key,
-		                      .group = (uint32_t) (entry->key >> 32),
-		                      .session = entry->session,
-		                      .n_sent = entry->n_sent,
-		                      .is_keeper = session_is_keeper(entry->session),
-		                      .waited_s = (uint32_t) waiting_get_oldest_s(entry->session)};
+		*member = (GroupMember){
+			.key = entry->key,
+			.group = (uint32_t) (entry->key >> 32),
+			.session = entry->session,
+			.n_sent = entry->n_sent,
+			.is_keeper = session_is_keeper(entry->session),
+			.waited_s = (uint32_t) queue_get_oldest_s(&entry->session->queue)};
 		return true;
 	}
 	return false;

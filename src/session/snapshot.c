@@ -2,13 +2,12 @@
 /* snapshot.c - a session as it is at one moment, for a backup, and back */
 #include "session/snapshot.h"
 
-#include "session/sealed_copy.h"
-#include "session/sealing.h"
-#include "session/session_priv.h"
+#include "session/load.h"
 
 #include "core/client.h"
 #include "core/core.h"
 #include "core/durable.h"
+#include "queue/reader.h"
 #include "route/router.h"
 #include "run/worker.h"
 
@@ -24,27 +23,12 @@ struct Snapshot {
 	VmqAddr  addr;
 	Buf      start;    /* what each part begins with: the version and the SESSION record */
 	Buf      settings; /* the records that are not in a part yet, except those of messages */
-	GArray  *messages; /* of Held */
+	GArray  *messages; /* of Held: those in flight */
 	unsigned n_put;    /* messages */
 	bool     has_begun;
 
-	unsigned    n_ahead; /* messages that come before those of `sealed` */
-	SealedCopy *sealed;  /* NULL: none is left */
+	QueueReader *queue;
 };
-
-const Session *
-snapshot_next_session(uint64_t *position)
-{
-	const Slots *table = worker_slots(worker_here());
-
-	while (*position < table->n_slots) {
-		const Slot *slot = &table->slots[(*position)++];
-
-		if (slot->owner != NULL && slot->kind == &session_sink_ops)
-			return slot->owner;
-	}
-	return NULL;
-}
 
 bool
 snapshot_is_needed(const Session *session)
@@ -75,26 +59,9 @@ snapshot_is_connected(const Session *session)
 static void
 hold(Snapshot *snapshot, const Delivery *delivery, uint16_t packet_id)
 {
-	Held held = {.packet_id = packet_id};
+	Held held = {delivery->msg != NULL ? delivery_copy(delivery) : *delivery, packet_id};
 
-	if (delivery->msg != NULL) {
-		VmqGrant grant = delivery_grant(delivery);
-
-		held.delivery =
-			delivery_new(delivery->msg, &grant, delivery->qos, delivery->retain);
-	}
 	g_array_append_val(snapshot->messages, held);
-}
-
-static void
-hold_queue(Snapshot *snapshot, const Queue *queue, bool is_ahead)
-{
-	for (uint32_t i = 0; i < queue->n; i++) {
-		const Delivery *delivery = queue_peek(queue, i);
-
-		if (delivery->qos > 0 && delivery->is_ahead == is_ahead)
-			hold(snapshot, delivery, 0);
-	}
 }
 
 /* Writing marks what has been written, so it gets a copy of the session, without the messages. */
@@ -104,7 +71,7 @@ describe(Snapshot *snapshot, const Session *session)
 	Session bare = *session;
 	Record  first;
 
-	bare.queue = (Queue){0};
+	bare.queue = (Queue){.ops = session->queue.ops};
 	bare.window = (Window){0};
 	bare.will = NULL;
 	bare.is_durable = true;
@@ -126,20 +93,15 @@ Snapshot *
 snapshot_new(const Session *session)
 {
 	Snapshot    *snapshot = g_new0(Snapshot, 1);
-	const Queue *queue = &session->queue;
 	uint32_t     i = 0;
 
 	g_assert(session->move == NULL && session->left == NULL && session->note == NULL);
 	snapshot->addr = session->addr;
-	snapshot->messages =
-		g_array_sized_new(FALSE, FALSE, sizeof(Held), session->window.n + queue->n);
+	snapshot->messages = g_array_sized_new(FALSE, FALSE, sizeof(Held), session->window.n);
 	describe(snapshot, session);
 	for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		hold(snapshot, &flight->delivery, flight->packet_id);
-	hold_queue(snapshot, queue, true);
-	snapshot->n_ahead = snapshot->messages->len;
-	snapshot->sealed = sealed_copy_new(session);
-	hold_queue(snapshot, queue, false);
+	snapshot->queue = queue_reader_new(&session->queue, UINT64_MAX);
 	return snapshot;
 }
 
@@ -151,7 +113,7 @@ snapshot_free(Snapshot *snapshot)
 	for (unsigned i = snapshot->n_put; i < snapshot->messages->len; i++)
 		delivery_clear(&g_array_index(snapshot->messages, Held, i).delivery);
 	g_array_unref(snapshot->messages);
-	sealed_copy_free(snapshot->sealed);
+	queue_reader_free(snapshot->queue);
 	buf_free(&snapshot->start);
 	buf_free(&snapshot->settings);
 	g_free(snapshot);
@@ -192,29 +154,28 @@ write_message(const Snapshot *snapshot, const Held *held)
 		journal_write(&sent);
 }
 
-/* False: there is none now. */
-static bool
+static ReadResult
 take_message(Snapshot *snapshot, Held *held)
 {
-	if (snapshot->sealed != NULL && snapshot->n_put == snapshot->n_ahead) {
-		held->packet_id = 0;
-		return sealed_copy_next(snapshot->sealed, &held->delivery);
+	if (snapshot->n_put < snapshot->messages->len) {
+		*held = g_array_index(snapshot->messages, Held, snapshot->n_put++);
+		return READ_FROM_MEMORY;
 	}
-	if (snapshot->n_put == snapshot->messages->len)
-		return false;
-	*held = g_array_index(snapshot->messages, Held, snapshot->n_put++);
-	return true;
+	held->packet_id = 0;
+	return queue_reader_next(snapshot->queue, &held->delivery);
 }
 
 /* Without the version that journal_copy_to() puts in front. */
-static void
+static SnapshotStep
 move_messages(Snapshot *snapshot, Buf *part, size_t most)
 {
 	Buf  records = {0};
 	Held held;
+	ReadResult result = READ_FROM_MEMORY;
 
 	journal_copy_to(&records);
-	while (buf_size(part) + buf_size(&records) < most && take_message(snapshot, &held)) {
+	while (buf_size(part) + buf_size(&records) < most &&
+	       (result = take_message(snapshot, &held)) < READ_WAITS) {
 		if (held.packet_id != 0 || held.delivery.qos > 0)
 			write_message(snapshot, &held);
 		delivery_clear(&held.delivery);
@@ -224,26 +185,15 @@ move_messages(Snapshot *snapshot, Buf *part, size_t most)
 	buf_consume(&records, 1);
 	buf_append_bytes(part, buf_bytes(&records));
 	buf_free(&records);
+	if (result == READ_ENDED || result == READ_FAILED)
+		return result == READ_ENDED ? SNAPSHOT_DONE : SNAPSHOT_FAILED;
+	return result == READ_WAITS ? SNAPSHOT_WAITS : SNAPSHOT_MORE;
 }
 
 const char *
 snapshot_get_failure(const Snapshot *snapshot)
 {
-	return sealed_copy_get_failure(snapshot->sealed);
-}
-
-static SnapshotStep
-find_next_step(Snapshot *snapshot)
-{
-	if (snapshot->sealed != NULL && sealed_copy_has_ended(snapshot->sealed))
-		g_clear_pointer(&snapshot->sealed, sealed_copy_free);
-	if (snapshot->sealed == NULL)
-		return buf_size(&snapshot->settings) > 0 || snapshot->n_put < snapshot->messages->len
-		               ? SNAPSHOT_MORE
-		               : SNAPSHOT_DONE;
-	if (snapshot_get_failure(snapshot) != NULL)
-		return SNAPSHOT_FAILED;
-	return sealed_copy_is_waiting(snapshot->sealed) ? SNAPSHOT_WAITS : SNAPSHOT_MORE;
+	return queue_reader_get_failure(snapshot->queue);
 }
 
 SnapshotStep
@@ -256,72 +206,20 @@ snapshot_put_part(Snapshot *snapshot, Buf *out)
 	buf_append_bytes(&part, buf_bytes(&snapshot->start));
 	while (buf_size(&snapshot->settings) > 0 && buf_size(&part) < most)
 		move_setting(snapshot, &part);
-	move_messages(snapshot, &part, most);
+
+	SnapshotStep next = move_messages(snapshot, &part, most);
+
 	if (!snapshot->has_begun || buf_size(&part) > buf_size(&snapshot->start))
 		backup_put(out, snapshot->has_begun ? BACKUP_MORE : BACKUP_SESSION, buf_bytes(&part));
 	buf_free(&part);
 	snapshot->has_begun = true;
-	return find_next_step(snapshot);
+	return next;
 }
 
 /* ---- loading one ---- */
 
-/* As after a restart, the limits of queues do not apply: the message was accepted before. */
-static void
-load_message(Session *session, const ImageDelivery *stored)
-{
-	uint16_t packet_id = stored->is_sent ? (uint16_t) stored->key : 0;
-	Delivery delivery = session_restore_delivery(stored);
-
-	delivery.is_written = false;
-	if (packet_id != 0 && window_find(&session->window, packet_id) == NULL) {
-		window_restore(&session->window, delivery, packet_id);
-		if (delivery.msg != NULL)
-			session_write_sent(session, window_find(&session->window, packet_id));
-		else
-			session_write_id(session, RECORD_ACCEPTED, packet_id);
-	} else if (delivery.msg != NULL) {
-		session_write_delivery(session, &delivery);
-		queue_push(&session->queue, delivery);
-		if (access_get_epoch() != 0)
-			session->rights.n_unchecked = session->queue.n;
-	}
-}
-
-/* A retained scan begins again, as the retained messages of a restore have new stamps. */
-static void
-load_records(Session *session, const ImageSession *stored)
-{
-	bool           is_merged = session->merge != MERGE_NONE || session->outlet != NULL;
-	bool           has_limits = is_merged && !snapshot_is_own(session);
-	GHashTableIter iter;
-	gpointer       key, value;
-
-	if (stored->filters != NULL) {
-		g_hash_table_iter_init(&iter, stored->filters);
-		while (g_hash_table_iter_next(&iter, &key, &value))
-			if (!is_merged || session_takes_filter(session, key, value))
-				session_take_filter(session, key, value, NULL);
-	}
-	if (stored->incoming != NULL && !is_merged) {
-		g_hash_table_iter_init(&iter, stored->incoming);
-		while (g_hash_table_iter_next(&iter, &key, &value)) {
-			uint16_t packet_id = (uint16_t) GPOINTER_TO_UINT(key);
-
-			received_restore(&session->received, packet_id, GPOINTER_TO_UINT(value));
-			session_write_id(session, RECORD_INCOMING, packet_id);
-		}
-	}
-	for (const GList *link = stored->in_flight.head; link != NULL; link = link->next)
-		(is_merged ? merge_add_message : load_message)(session, link->data);
-	for (const GList *link = stored->waiting.head; link != NULL; link = link->next)
-		(has_limits ? merge_add_message : load_message)(session, link->data);
-	if (session->outlet != NULL)
-		session_pump(session);
-}
-
 static const char *
-load_session(const ImageSession *stored, bool is_first)
+load_part(const ImageSession *stored, bool is_first)
 {
 	Record           settings = image_read(stored->settings);
 	g_autofree char *username = record_dup(settings.username);
@@ -337,10 +235,11 @@ load_session(const ImageSession *stored, bool is_first)
 	if (session != NULL && session->expiry_s == 0)
 		return "its client is connected, and has asked for no session";
 	if (session == NULL)
-		session = session_make(&owner, stored, &settings);
+		session = load_session(&settings, stored->will, FROM_BACKUP);
 	else if (is_first && !session_is_keeper(session)) /* each node had a queue for the group */
 		merge_begin(session, stored);
-	load_records(session, stored);
+	load_subscriptions(session, stored, FROM_BACKUP);
+	load_messages(session, stored, FROM_BACKUP);
 	if (session_is_keeper(session)) {
 		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
 		keeper_load_former(session, &settings);
@@ -348,7 +247,7 @@ load_session(const ImageSession *stored, bool is_first)
 	}
 	keeper_update(session);
 	member_give_back(session);
-	sealing_consider(session);
+	session_pump(session);
 	return NULL;
 }
 
@@ -356,14 +255,14 @@ const char *
 snapshot_load(const BackupEntry *part)
 {
 	const ImageSession *stored;
-	Image              *image = session_read_records(part->content, RECORDS_STORED, &stored);
+	Image              *image = stored_read(part->content, FROM_BACKUP, &stored);
 
 	if (image == NULL)
 		return "its records are malformed";
 
-	const char *why = load_session(stored, part->kind == BACKUP_SESSION);
+	const char *why = load_part(stored, part->kind == BACKUP_SESSION);
 
-	session_free_records(image);
+	stored_free(image);
 	return why;
 }
 
@@ -376,5 +275,5 @@ snapshot_load_is_behind(const BackupEntry *part)
 	const Session   *session =
 		session_worker_for(client_id) == vmq_worker_here() ? session_find(&owner) : NULL;
 
-	return session != NULL && sealing_is_running(session);
+	return session != NULL && queue_is_sealing(&session->queue);
 }

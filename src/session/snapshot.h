@@ -15,12 +15,6 @@
 
 typedef struct Snapshot Snapshot;
 
-/*
- * As sessions_next(), but also with the queues of shared groups, and with what is left of sessions
- * that have moved away.
- */
-const Session *snapshot_next_session(uint64_t *position);
-
 /* Whether the session outlives its connection. A backup has only these. */
 bool      snapshot_is_needed(const Session *session);
 BackupKey snapshot_get_key(const Session *session);

@@ -279,41 +279,11 @@ session_abandon_groups(Session *session)
 
 /* ---- SUBSCRIBE ---- */
 
-/*
- * The options of a subscription in the 32 bits that a pointer has everywhere: two flags, the QoS,
- * and the Subscription Identifier with its 28 bits.
- */
-#define OPTION_FLAGS (VMQ_GRANT_NO_LOCAL | VMQ_GRANT_RETAIN_AS_PUBLISHED)
-
-static gpointer
-pack_options(const SubscribeRequest *request)
-{
-	return GUINT_TO_POINTER(request->id << 4 | (uint32_t) request->qos << 2 |
-	                        (request->flags & OPTION_FLAGS));
-}
-
-SubscribeRequest
-session_read_filter(GTreeNode *entry)
-{
-	uint32_t packed = GPOINTER_TO_UINT(g_tree_node_value(entry));
-
-	return (SubscribeRequest){.filter = g_tree_node_key(entry),
-	                          .flags = packed & OPTION_FLAGS,
-	                          .qos = packed >> 2 & 3,
-	                          .id = packed >> 4};
-}
-
 static bool
 has_no_local(const Session *session, const char *filter)
 {
 	return session->filters != NULL &&
 	       GPOINTER_TO_UINT(g_tree_lookup(session->filters, filter)) & VMQ_GRANT_NO_LOCAL;
-}
-
-uint32_t
-session_count_filters(const Session *session)
-{
-	return session->filters != NULL ? (uint32_t) g_tree_nnodes(session->filters) : 0;
 }
 
 /* Whether the client may have no further subscription. */
@@ -353,7 +323,7 @@ store_filter(Session *session, const SubscribeRequest *request)
 		session->filters = g_tree_new_full(compare_filters, NULL, g_free, NULL);
 	session->n_no_local -= has_no_local(session, request->filter);
 	session->n_no_local += (request->flags & VMQ_GRANT_NO_LOCAL) != 0;
-	g_tree_replace(session->filters, g_strdup(request->filter), pack_options(request));
+	g_tree_replace(session->filters, g_strdup(request->filter), session_pack_options(request));
 }
 
 void
@@ -390,7 +360,7 @@ static bool
 has_same(const Session *session, const SubscribeRequest *request)
 {
 	return has(session, request->filter) &&
-	       g_tree_lookup(session->filters, request->filter) == pack_options(request);
+	       g_tree_lookup(session->filters, request->filter) == session_pack_options(request);
 }
 
 bool
@@ -485,7 +455,7 @@ leave_group(Session *session, const char *filter)
 {
 	SubscribeRequest had = session_read_filter(g_tree_lookup_node(session->filters, filter));
 	RosterEntry      entry = describe_member(session, rights_find_reach(session, filter));
-	Capacity         room = room_get_left_for_jobs(session);
+	QueueSize        room = room_get_left_for_jobs(session);
 	Match            grant = {session->addr, had.id, had.id != 0, had.qos,
 	                          had.flags | (session->is_durable ? MATCH_DURABLE : 0)};
 	VmqAddr          hold = entry.reach != REACH_NONE ? group_hold(filter) : VMQ_ADDR_NONE;

@@ -12,6 +12,7 @@
 #include "core/retained.h"
 #include "mqtt/topic.h"
 #include "route/router.h"
+#include "session/room.h"
 
 #include <vibemq/hash.h>
 #include <vibemq/loop.h>
@@ -128,13 +129,24 @@ find_last(const Session *session)
 		    !g_hash_table_contains(last, topic))
 			g_hash_table_insert(last, g_steal_pointer(&topic), &flight->delivery);
 	}
-	for (i = 0; i < session->queue.n; i++) {
-		const Delivery *delivery = queue_peek(&session->queue, i);
+	for (i = 0; i < queue_size_in_memory(&session->queue).n; i++) {
+		const Delivery *delivery = queue_peek_in_memory(&session->queue, i);
 
 		if (is_retained(delivery))
 			g_hash_table_insert(last, dup_topic(delivery), (void *) delivery);
 	}
 	return last;
+}
+
+static bool
+needs_successor(GHashTable *last, const Delivery *delivery, uint8_t max_qos)
+{
+	if (!is_retained(delivery) || delivery->qos == 0 || delivery->qos > max_qos)
+		return false;
+
+	g_autofree char *topic = dup_topic(delivery);
+
+	return g_hash_table_lookup(last, topic) == delivery;
 }
 
 /*
@@ -145,46 +157,41 @@ static GArray *
 mark_last(Session *session, uint8_t max_qos)
 {
 	g_autoptr(GHashTable) last = find_last(session);
-	GArray        *copies = g_array_new(false, false, sizeof(Delivery));
-	GHashTableIter all;
-	void          *value;
-	Delivery       copy;
-	uint32_t       i = 0;
+	GArray  *copies = g_array_new(false, false, sizeof(Delivery));
+	Delivery copy;
+	uint32_t i = 0;
 
-	g_hash_table_iter_init(&all, last);
-	while (g_hash_table_iter_next(&all, NULL, &value)) {
-		Delivery *waiting = value;
-
-		if (waiting->qos > 0 && waiting->qos <= max_qos)
-			waiting->is_passed = true;
-	}
-	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;) {
-		if (flight->delivery.is_passed && successor_copy(session, &flight->delivery, &copy))
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		if (needs_successor(last, &flight->delivery, max_qos) &&
+		    successor_copy(session, &flight->delivery, &copy))
 			g_array_append_val(copies, copy);
-		flight->delivery.is_passed = false;
-	}
+	for (i = 0; i < queue_size_in_memory(&session->queue).n; i++)
+		if (needs_successor(last, queue_peek_in_memory(&session->queue, i), max_qos))
+			queue_set_passed(&session->queue, i, true);
 	return copies;
 }
 
 void
 successors_repeat(Session *session, uint8_t max_qos)
 {
-	if (session->move != NULL || session->queue.n + session->window.n_in_flight == 0)
+	if (session->move != NULL ||
+	    queue_size_in_memory(&session->queue).n + session->window.n_in_flight == 0)
 		return;
 
 	g_autoptr(GArray) copies = mark_last(session, max_qos);
 
 	for (guint i = 0; i < copies->len; i++)
 		session_offer(session, g_array_index(copies, Delivery, i));
-	for (uint32_t i = 0; i < session->queue.n; i++) {
-		Delivery *waiting = (Delivery *) queue_peek(&session->queue, i), copy;
+	for (uint32_t i = 0; i < queue_size_in_memory(&session->queue).n; i++) {
+		const Delivery *waiting = queue_peek_in_memory(&session->queue, i);
+		Delivery        copy;
 
 		if (!waiting->is_passed || waiting->qos > max_qos)
 			continue;
 		if (!successor_copy(session, waiting, &copy)) {
-			waiting->is_passed = false;
-		} else if (session_has_room_for(session, &copy)) {
-			waiting->is_passed = false;
+			queue_set_passed(&session->queue, i, false);
+		} else if (room_suffices(session, &copy)) {
+			queue_set_passed(&session->queue, i, false);
 			session_receive(session, copy);
 		} else {
 			delivery_clear(&copy);

@@ -2,13 +2,8 @@
 /* waiting.c - a whole queue, in memory and in segments, as operators see it */
 #include "session/waiting.h"
 
-#include "base/clock.h"
-#include "journal/steady.h"
 #include "route/dispatch.h"
 #include "session/room.h"
-#include "session/sealed.h"
-#include "session/sealing.h"
-#include "session/unsealing.h"
 
 #include <vibemq/loop.h>
 
@@ -18,37 +13,7 @@
 uint64_t
 waiting_count(const Session *session)
 {
-	return session->queue.n + sealed_count(session);
-}
-
-static uint64_t
-count_bytes(const Session *session)
-{
-	return session->queue.bytes + sealed_bytes(session);
-}
-
-/* The name of a message in the journal is a VmqStamp, and outlasts a restart. */
-static int64_t
-get_age_s(const Delivery *delivery)
-{
-	uint64_t name = delivery->msg->name;
-	int64_t  named_s = name != 0 ? (clock_wall_ms() - (int64_t) (name >> 16)) / 1000 : 0;
-	uint32_t queued_s =
-		delivery->n_ids <= 1 ? (uint32_t) (vmq_now_ms() / 1000) - delivery->queued_s : 0;
-
-	return MAX(named_s, (int64_t) queued_s);
-}
-
-int64_t
-waiting_get_oldest_s(const Session *session)
-{
-	const GList   *segments = sealed_list(session);
-	const Segment *first = segments != NULL ? segments->data : NULL;
-	int64_t        sealed_s =
-                first != NULL ? (steady_now_ms() - first->oldest_ms - first->shift_ms) / 1000 : 0;
-	int64_t other_s = session->queue.n > 0 ? get_age_s(queue_peek(&session->queue, 0)) : 0;
-
-	return MAX(sealed_s, other_s);
+	return queue_size(&session->queue).n;
 }
 
 static int64_t
@@ -62,22 +27,29 @@ is_served(const Session *session)
 {
 	if (session->rare->keeper == NULL)
 		return session->outlet != NULL;
-	return dispatch_take_census(core.router, keeper_get_group(session)).has_connected;
+	return dispatch_take_census(core.router, session_get_group(session)).has_connected;
 }
 
 Waiting
 waiting_inspect(const Session *session)
 {
-	Capacity most = room_get_capacity(session);
-	uint64_t n = waiting_count(session), bytes = count_bytes(session);
+	QueueSegments segments = queue_inspect_segments(&session->queue);
+	QueueSize     most = room_get_capacity(session);
+	uint64_t      n = waiting_count(session), bytes = queue_size(&session->queue).bytes;
 
 	return (Waiting){.n = n,
 	                 .bytes = bytes,
-	                 .sealed_bytes = sealed_bytes(session),
-	                 .oldest_s = waiting_get_oldest_s(session),
+	                 .sealed_bytes = segments.all.bytes,
+	                 .oldest_s = queue_get_oldest_s(&session->queue),
 	                 .percent = MAX(get_percent(n, most.n), get_percent(bytes, most.bytes)),
 	                 .is_served = is_served(session),
-	                 .obstacle = sealed_get_obstacle(session)};
+	                 .obstacle = segments.obstacle};
+}
+
+QueueReader *
+waiting_read(const Session *session, uint64_t most)
+{
+	return queue_reader_new(&session->queue, most);
 }
 
 /* ---- rates ---- */
@@ -99,7 +71,7 @@ get_full_in_s(uint64_t before, uint64_t now, uint64_t most, int64_t passed_ms)
 
 /* What a move or a member of a group brings is not counted when it is pushed, but shows as growth. */
 static QueueRates
-compare(const QueueMeter *before, const QueueMeter *now, Capacity most)
+compare(const QueueMeter *before, const QueueMeter *now, QueueSize most)
 {
 	int64_t passed_ms = now->since_ms - before->since_ms;
 	int64_t growth = (int64_t) now->n - (int64_t) before->n;
@@ -121,7 +93,7 @@ waiting_measure(Session *session)
 	QueueMeter *meter = session->rare->meter;
 	QueueMeter  now = {.since_ms = vmq_now_ms(),
 	                   .n = waiting_count(session),
-	                   .bytes = count_bytes(session)};
+	                   .bytes = queue_size(&session->queue).bytes};
 
 	if (meter == NULL)
 		meter = session_change_rare(session)->meter = g_memdup2(&now, sizeof(now));
@@ -138,23 +110,11 @@ waiting_measure(Session *session)
 bool
 waiting_purge(Session *session)
 {
-	Delivery delivery;
-
 	if (session->move != NULL || session->note != NULL)
 		return false;
-	keeper_sort(session);
-	sealing_stop(session);
-	unsealing_stop(session);
-	sealed_drop_all(session);
-	keeper_note_removal(session, 0, UINT64_MAX);
-	while (queue_pop(&session->queue, &delivery)) {
-		session_write_drop(session, &delivery);
-		delivery_clear(&delivery);
-	}
-	session->rights.n_unchecked = 0;
+	queue_drop(&session->queue, QUEUE_EVERYTHING,
+	           (DropReason){"it was purged", core.counters.purged});
 	g_clear_pointer(&session_change_rare(session)->meter, g_free);
-	keeper_sort(session); /* it forgets which ones were returned */
-	session_note_progress(session);
-	session_wake(session);
+	room_note_progress(session);
 	return true;
 }

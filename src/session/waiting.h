@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "queue/reader.h"
 #include "session/session.h"
 
 typedef struct {
@@ -16,12 +17,13 @@ typedef struct {
 	int64_t     oldest_s;
 	int64_t     percent;   /* of the nearest of its own limits; -1: it has none */
 	bool        is_served; /* its client, or a member of its group, is connected */
-	const char *obstacle;  /* sealed_get_obstacle() */
+	const char *obstacle;  /* as in QueueSegments */
 } Waiting;
 
 uint64_t waiting_count(const Session *session);
 Waiting  waiting_inspect(const Session *session);
-int64_t  waiting_get_oldest_s(const Session *session);
+
+QueueReader *waiting_read(const Session *session, uint64_t most);
 
 /* ---- rates: they are counted only for queues that somebody has looked at ---- */
 
@@ -43,5 +45,5 @@ typedef struct QueueMeter {
 /* The rates since a recent call. NULL: there was none; ask again after METER_LEAST_MS. */
 const QueueRates *waiting_measure(Session *session);
 
-/* Empties the queue. False: the session is moving, and nothing was done. */
+/* Empties the queue, and counts that. False: the session is moving, and nothing was done. */
 bool waiting_purge(Session *session);

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "session/delivery.h"
+#include "queue/delivery.h"
 
 typedef struct {
 	Delivery delivery; /* msg is NULL after PUBREC: then PUBREL is sent and PUBCOMP awaited */

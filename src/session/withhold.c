@@ -9,6 +9,7 @@
 #include "core/trace.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/drops.h"
 
 static const char unreadable[] = "the client may not read it";
 
@@ -65,7 +66,7 @@ has_other_member(const Session *session, const Delivery *delivery)
 static void
 discard(Session *session, Delivery delivery)
 {
-	session_write_drop(session, &delivery);
+	delivery_write_drop(&session->queue, &delivery);
 	if (delivery.is_shared && !session_is_keeper(session) && has_other_member(session, &delivery))
 		pass_on(session, &delivery);
 	delivery_clear(&delivery);
@@ -88,7 +89,7 @@ withhold_new(Session *session, Delivery delivery)
 void
 withhold_waiting(Session *session, Delivery delivery)
 {
-	session_note_drop(session, delivery.msg, unreadable);
+	drops_note(session, 1, delivery.msg, unreadable);
 	discard(session, delivery);
 }
 
@@ -102,14 +103,13 @@ withhold_sent(Session *session, InFlight *flight)
 	const Delivery *sent = &flight->delivery;
 
 	if (sent->qos == 2 && !flight->is_unsent) {
-		session_note_drop(session, sent->msg, unreadable);
+		drops_note(session, 1, sent->msg, unreadable);
 		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
 		window_release_msg(&session->window, flight);
 		return true;
 	}
 
-	VmqGrant grant = delivery_grant(sent);
-	Delivery again = delivery_new(sent->msg, &grant, sent->qos, sent->retain);
+	Delivery again = delivery_copy(sent);
 
 	session_complete(session, flight);
 	withhold_waiting(session, again);
@@ -134,10 +134,16 @@ has_taker(Session *session, const Delivery *delivery)
 }
 
 static bool
-is_for_others(Session *session, const Delivery *delivery)
+is_for_others(void *session, Delivery *delivery)
 {
 	return delivery->is_shared && !rights_may_read(session, msg_topic(delivery->msg), true) &&
 	       has_taker(session, delivery);
+}
+
+static void
+on_extracted(void *session, Delivery delivery)
+{
+	withhold_waiting(session, delivery);
 }
 
 void
@@ -146,19 +152,14 @@ withhold_shared(Session *session)
 	g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(uint16_t));
 	bool     is_leaving = session->outlet == NULL || session->rights.state == RIGHTS_REVOKED;
 	uint32_t i = 0;
-	Delivery delivery;
 
-	worker_take_steps(worker_here(), session->window.n + session->queue.n);
+	worker_take_steps(worker_here(),
+	                  session->window.n + (unsigned) queue_size_in_memory(&session->queue).n);
 	for (InFlight *flight; is_leaving && (flight = window_next(&session->window, &i)) != NULL;)
 		if (flight->delivery.qos == 1 && is_for_others(session, &flight->delivery))
 			g_array_append_val(ids, flight->packet_id);
 	for (i = 0; i < ids->len; i++)
 		withhold_sent(session,
 		              window_find(&session->window, g_array_index(ids, uint16_t, i)));
-	for (uint32_t n = session->queue.n; n > 0 && queue_pop(&session->queue, &delivery); n--) {
-		if (is_for_others(session, &delivery))
-			withhold_waiting(session, delivery);
-		else
-			queue_push(&session->queue, delivery);
-	}
+	queue_extract(&session->queue, is_for_others, on_extracted, session);
 }

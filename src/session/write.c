@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* write.c - writes the changes of a durable session into the journal */
 #include "session/former.h"
-#include "session/sealed.h"
 #include "session/session_priv.h"
 
 #include "base/clock.h"
@@ -12,8 +11,6 @@ static void
 put(Session *session, Record record)
 {
 	record.session = record_addr(session->addr);
-	if (record.type == RECORD_SESSION)
-		events_write(session, &record);
 	journal_write(&record);
 	if (session->is_durable) /* else its client does not wait for the journal */
 		session->unit = journal_unit();
@@ -25,22 +22,38 @@ is_kept(const Session *session)
 	return session->is_durable || session->has_kept_will;
 }
 
+Record
+session_describe(const Session *session)
+{
+	const struct Announcement *announcement = session->rare->announcement;
+	Record                     record = {.type = RECORD_SESSION,
+	                                     .flags = (session->left != NULL ? RECORD_LEFT : 0) |
+	                                              (session->merge != MERGE_NONE ? RECORD_MERGED : 0),
+	                                     .client_id = vmq_bytes(session->owner.client_id),
+	                                     .mount = record_string(session->owner.mount),
+	                                     .username = record_string(session->owner.username),
+	                                     .listener = record_string(session->left != NULL ? session->left
+	                                                                                     : session->listener),
+	                                     .key = former_get_bytes(session->rare->former_members),
+	                                     .interval_s = session->expiry_s,
+	                                     .stamp = session->used,
+	                                     .message = session->cleaned,
+	                                     .time_ms = session->outlet != NULL ? 0 : session->left_ms};
+
+	if (announcement != NULL && session->rare->late_will == NULL) {
+		record.topic = vmq_bytes(announcement->topic);
+		record.payload = vmq_bytes(announcement->members);
+	}
+	return record;
+}
+
 static void
 write_state(Session *session, RecordFlags flags)
 {
-	put(session, (Record){.type = RECORD_SESSION,
-	                      .flags = flags | (session->left != NULL ? RECORD_LEFT : 0) |
-	                               (session->merge != MERGE_NONE ? RECORD_MERGED : 0),
-	                      .client_id = vmq_bytes(session->owner.client_id),
-	                      .mount = record_string(session->owner.mount),
-	                      .username = record_string(session->owner.username),
-	                      .listener = record_string(session->left != NULL ? session->left
-	                                                                      : session->listener),
-	                      .key = former_get_bytes(session->rare->former_members),
-	                      .interval_s = session->expiry_s,
-	                      .stamp = session->used,
-	                      .message = session->cleaned,
-	                      .time_ms = session->outlet != NULL ? 0 : session->left_ms});
+	Record record = session_describe(session);
+
+	record.flags |= flags;
+	put(session, record);
 }
 
 void
@@ -166,12 +179,6 @@ session_write_unsubscribe(Session *session, const char *filter)
 
 /* ---- messages for the client ---- */
 
-static Delivery *
-in_queue(const Queue *queue, uint32_t i)
-{
-	return &queue->ring[(queue->head + i) & (queue->room - 1)];
-}
-
 /* 0: none. */
 static uint32_t
 group_of(const Delivery *delivery)
@@ -179,46 +186,10 @@ group_of(const Delivery *delivery)
 	return delivery->is_shared ? delivery->group : 0;
 }
 
-/* The latest name before the delivery, which is in the queue or about to be pushed. */
-static uint64_t
-find_place(const Session *session, const Delivery *delivery)
-{
-	uint64_t latest = 0;
-
-	for (uint32_t i = 0; i < session->queue.n && in_queue(&session->queue, i) != delivery; i++)
-		if (in_queue(&session->queue, i)->is_ahead == delivery->is_ahead)
-			latest = MAX(latest, in_queue(&session->queue, i)->msg->name);
-	return latest;
-}
-
-static void
-write_receiver(Session *session, Delivery *delivery)
-{
-	VmqGrant grant = delivery_grant(delivery);
-	bool     is_arriving = session->move != NULL || session->note != NULL;
-
-	if (is_arriving && !delivery->is_undecided)
-		grant.flags |= MATCH_DECIDED;
-	if (delivery->is_ahead)
-		grant.flags |= MATCH_AHEAD;
-	durable_receive_after(session->addr, delivery->msg, &grant, delivery->qos, delivery->retain,
-	                      delivery->is_placed && !journal_is_copying() ? find_place(session, delivery)
-	                                                                   : 0);
-	session->unit = journal_unit();
-	delivery->is_written = true;
-}
-
-void
-session_write_delivery(Session *session, Delivery *delivery)
-{
-	if (session->is_durable && !delivery->is_written && delivery->qos > 0)
-		write_receiver(session, delivery);
-}
-
 static void
 write_sent(Session *session, InFlight *flight)
 {
-	session_write_delivery(session, &flight->delivery);
+	delivery_write(&session->queue, &flight->delivery);
 
 	uint32_t         group = group_of(&flight->delivery);
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
@@ -241,7 +212,7 @@ session_write_sent(Session *session, InFlight *flight)
 	if (session->is_durable)
 		write_sent(session, flight);
 	else if (flight->delivery.qos == 2)
-		session_write_drop(session, &flight->delivery);
+		delivery_write_drop(&session->queue, &flight->delivery);
 }
 
 void
@@ -250,17 +221,7 @@ session_write_done(Session *session, InFlight *flight)
 	if (session->is_durable)
 		session_write_id(session, RECORD_DONE, flight->packet_id);
 	else
-		session_write_drop(session, &flight->delivery);
-}
-
-void
-session_write_drop(Session *session, Delivery *delivery)
-{
-	if (!delivery->is_written)
-		return;
-	durable_drop(session->addr, delivery->msg, group_of(delivery));
-	session->unit = journal_unit();
-	delivery->is_written = false;
+		delivery_write_drop(&session->queue, &flight->delivery);
 }
 
 void
@@ -288,8 +249,6 @@ session_write_left(Session *session)
 	session_write_state(session);
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		session_write_done(session, flight);
-	for (i = 0; i < session->queue.n; i++)
-		session_write_drop(session, in_queue(&session->queue, i));
 	session_write_received(session, RECORD_RELEASED);
 	session_write_will(session); /* none */
 	session_write_scanned(session);
@@ -308,16 +267,6 @@ copy_filters(Session *session)
 
 		session_write_subscribe(session, &request);
 	}
-}
-
-static void
-copy_delivery(Session *session, Delivery *delivery)
-{
-	if (delivery->qos == 0)
-		return;
-	durable_copy(delivery->msg);
-	delivery->is_written = false;
-	session_write_delivery(session, delivery);
 }
 
 /* A plugin has the message, until others that are older have come. */
@@ -351,42 +300,35 @@ copy_everything(Session *session)
 			session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
 			continue;
 		}
-		copy_delivery(session, &flight->delivery);
+		delivery_write_again(&session->queue, &flight->delivery);
+		flight->delivery.is_written = true;
 		session_write_sent(session, flight);
 	}
-	for (i = 0; i < session->queue.n && in_queue(&session->queue, i)->is_ahead; i++)
-		copy_delivery(session, in_queue(&session->queue, i));
-	sealed_write_all(session);
-	for (; i < session->queue.n; i++)
-		copy_delivery(session, in_queue(&session->queue, i));
+	queue_write_all(&session->queue);
 	if (session->move != NULL && session->move->ops->each_kept != NULL)
 		session->move->ops->each_kept(session->move->data, copy_kept, session);
 }
 
 static void
-each_written(Session *session, void (*func)(Session *session, Delivery *delivery))
+each_written(Session *session, void (*func)(const Queue *queue, const Delivery *delivery))
 {
-	uint32_t i = 0;
+	const Delivery *queued;
+	uint32_t        i = 0;
 
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
 		if (flight->delivery.is_written)
-			func(session, &flight->delivery);
-	for (i = 0; i < session->queue.n; i++)
-		if (in_queue(&session->queue, i)->is_written)
-			func(session, in_queue(&session->queue, i));
+			func(&session->queue, &flight->delivery);
+	for (i = 0; (queued = queue_peek_in_memory(&session->queue, i)) != NULL; i++)
+		if (queued->is_written)
+			func(&session->queue, queued);
 }
 
 static void
-forget_receiver(Session *session, Delivery *delivery)
+forget_receiver(const Queue *queue, const Delivery *delivery)
 {
-	durable_drop(session->addr, delivery->msg, group_of(delivery));
-}
+	Delivery borrowed = *delivery;
 
-static void
-copy_receiver(Session *session, Delivery *delivery)
-{
-	durable_copy(delivery->msg);
-	write_receiver(session, delivery);
+	delivery_write_drop(queue, &borrowed);
 }
 
 void
@@ -403,7 +345,7 @@ session_write_copy(Session *session)
 		}
 		/* A reader that knows these messages already must not count them twice. */
 		each_written(session, forget_receiver);
-		each_written(session, copy_receiver);
+		each_written(session, delivery_write_again);
 	}
 	session->unit = unit; /* nothing new: the client's answers need not wait for this */
 }

@@ -90,7 +90,7 @@ BY_FILE = (
     ("decode", "decode packet reader topic utf8 property"),
     ("route", "publish message cache grants match matches router tree walk retained hash"),
     ("deliver, session", "deliver delivery batch backlog session session_send session_priv window queue sink slots core"
-                         " hooks stock"),
+                         " hooks stock resident totals queue_owner"),
     ("encode", "encode writer"),
     ("conn", "conn conn_held conn_in conn_out conn_priv"),
     ("stream, loop", "stream buf worker mailbox timer loop tally"),

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# calls.sh - checks who calls whom in plugins/cluster, by the symbols of its object files.
+# calls.sh - checks who calls whom in plugins/cluster and src, by the symbols of their object files.
 #
 # layers.sh checks the includes, but a header may declare what a file of another folder defines. Each
 # rule reads the uses, and prints a line for each violation. It is also run on uses that violate it.
@@ -22,21 +22,24 @@ part()
 	esac
 }
 
-# object SOURCE: its object file in a library. Those that only a test links may be outdated.
+# object SOURCE: its object file in a library or a program. Those that only a test links may be outdated.
 object()
 {
-	for file in "$VMQ_TOP_BUILDDIR/plugins/cluster/$(dirname "$1")"/.libs/*"_la-$(basename "$1" .c).o"; do
+	at=$VMQ_TOP_BUILDDIR/${1%/*} name=$(basename "$1" .c)
+	for file in "$at/.libs/"*"_la-$name.o" "$at/.libs/$name.o" "$at/vibemq"*"-$name.o" "$at/$name.o"; do
+		case ${file##*/} in tests_*) continue ;; esac
 		[ ! -f "$file" ] || { echo "$file" && return 0; }
 	done
 	return 1
 }
 
-# Prints "PART SYMBOL TYPE", as nm has them.
+# symbols FOLDER: prints "PART SYMBOL TYPE", as nm has them. Each folder of src/tools is a program of its own.
 symbols()
 {
-	(cd "$VMQ_TOP_SRCDIR/plugins/cluster" && find . -name '*.c') | cut -c 3- | sort | while read -r source; do
-		if file=$(object "$source") && nm -gP "$file" >"$dir/one" && [ -s "$dir/one" ]; then
-			sed "s|^|$(part "$source") |" "$dir/one"
+	(cd "$VMQ_TOP_SRCDIR/$1" && find . -name '*.c') | cut -c 3- | sort | while read -r source; do
+		case $source in tools/*) program=${source%/*}: ;; *) program= ;; esac
+		if file=$(object "$1/$source") && nm -gP "$file" >"$dir/one" && [ -s "$dir/one" ]; then
+			sed "s|^|$(part "$source") $program|" "$dir/one"
 		else
 			echo "$source: has no object file with symbols; build it first" >>"$dir/missing"
 		fi
@@ -71,7 +74,48 @@ no_parts_call_each_other_in_a_circle()
 		sed -n 's/^tsort: \([^ :]*\)$/\1: is in a circle of parts that call each other/p'
 }
 
-# check RULE PART…: the plugin has no violation, and of the example on the standard input these parts have one.
+# Prints "PART FIRST" for each part in a circle, where FIRST is the first part of that circle in the alphabet.
+circles()
+{
+	LC_ALL=C awk '!(($1, $2) in edge) { edge[$1, $2]; calls[$1] = calls[$1] " " $2 }
+	END {
+		for (from in calls) {
+			stack[n = 1] = from
+			while (n > 0) {
+				at = stack[n--]
+				for (i = at in calls ? split(calls[at], called, " ") : 0; i > 0; i--)
+					if (!((from, called[i]) in reaches)) {
+						reaches[from, called[i]]
+						stack[++n] = called[i]
+					}
+			}
+		}
+		for (one in calls) {
+			first = one
+			for (other in calls)
+				if ((one, other) in reaches && (other, one) in reaches && other < first)
+					first = other
+			if ((one, one) in reaches)
+				print one, first
+		}
+	}'
+}
+
+# Each line of circles.txt is a circle.
+listed_circles()
+{
+	grep -v '^#' "$VMQ_TOP_SRCDIR/tests/rules/circles.txt"
+}
+
+the_circles_in_src_are_those_of_the_list()
+{
+	circles | sort >"$dir/circles"
+	listed_circles | awk '{ for (i = 1; i <= NF; i++) print $i, $1 }' | sort >"$dir/listed"
+	comm -23 "$dir/circles" "$dir/listed" | sed 's/ /: is in a new circle of calls, with /'
+	comm -13 "$dir/circles" "$dir/listed" | sed 's/ .*/: has left its circle; remove it from circles.txt/'
+}
+
+# check RULE PART…: the code has no violation, and of the example on the standard input these parts have one.
 check()
 {
 	rule=$1
@@ -89,9 +133,9 @@ check()
 	sed 's/^/# /' "$dir/errors"
 }
 
-echo 1..2
+echo 1..3
 : >"$dir/missing"
-symbols | uses >"$dir/uses"
+symbols plugins/cluster | uses >"$dir/uses"
 
 check no_folder_calls_a_later_one failover/top relay/up unknown/folder <<EXAMPLE
 cluster start T
@@ -110,4 +154,15 @@ relay/a b U
 relay/b b T
 relay/b a U
 relay/above a U
+EXAMPLE
+
+symbols src | uses >"$dir/uses"
+
+check the_circles_in_src_are_those_of_the_list queue/a queue/b <<EXAMPLE
+$(listed_circles | awk '{ for (i = 1; i <= NF; i++) print $i, $i, "T\n" $i, $(i % NF + 1), "U" }')
+queue/a a T
+queue/a b U
+queue/b b T
+queue/b a U
+queue/above a U
 EXAMPLE

@@ -78,15 +78,16 @@ allowed_folders()
 	src/journal/*) echo journal mqtt run base ;;
 	src/segment/*) echo segment journal mqtt run base ;;
 	src/core/*) echo core segment journal route mqtt run base ;;
-	src/session/*) echo session core segment journal route mqtt run base ;;
-	src/net/*) echo net session core segment journal route mqtt run base ;;
-	src/control/*) echo control net session core segment journal route mqtt run base ;;
+	src/queue/*) echo queue core segment journal route mqtt run base ;;
+	src/session/*) echo session queue core segment journal route mqtt run base ;;
+	src/net/*) echo net session queue core segment journal route mqtt run base ;;
+	src/control/*) echo control net session queue core segment journal route mqtt run base ;;
 	src/tools/ctl/*) echo tools/ctl tools/passwd journal . ;; # "." is plugins/auth, for imported users
 	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
 	src/tools/bench/*) echo tools/bench mqtt base ;;
 	src/tools/offline/*) echo tools/offline segment journal mqtt base . ;; # "." is plugins/persist, which has the log
-	src/plugin/*) echo plugin control net session core segment journal route mqtt run conf base ;;
-	src/daemon/*) echo daemon plugin control net session core segment journal route mqtt run conf base ;;
+	src/plugin/*) echo plugin control net session queue core segment journal route mqtt run conf base ;;
+	src/daemon/*) echo daemon plugin control net session queue core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
 	plugins/bridge/* | plugins/export/*) echo mqtt base . ;; # they have the codec and plugins/inside
@@ -145,6 +146,12 @@ angle_brackets_are_for_public_and_system_headers()
 			esac
 		done
 	done
+}
+
+# Without these headers, no file can name the inside of a queue.
+only_src_queue_sees_the_state_of_a_queue()
+{
+	sources src plugins | grep -v '^src/queue/' | xargs grep -HnE '"queue/(state|resident|sealed|sealing|unsealing)[.]h"'
 }
 
 the_codec_does_no_input_or_output_and_reads_no_clock()
@@ -254,7 +261,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..11
+echo 1..12
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -295,6 +302,11 @@ echo '#pragma once' | example include/internal/own.h
 echo '#include <internal/own.h>' | example plugins/x/own.c
 echo '#include <internal/own.h>' | example include/vibemq/leak.h
 check angle_brackets_are_for_public_and_system_headers plugins/x/ours.c plugins/x/none.c include/vibemq/leak.h
+
+echo '#include "queue/resident.h"' | example src/session/inside.c
+echo '#include "queue/queue.h"' | example src/session/right.c
+echo '#include "queue/state.h"' | example src/queue/right.c
+check only_src_queue_sees_the_state_of_a_queue src/session/inside.c
 
 echo '#include <sys/socket.h>' | example src/mqtt/socket.c
 echo 'int64_t now = g_get_monotonic_time();' | example src/mqtt/clock.c

@@ -188,8 +188,8 @@ view_session(GString *out, const char *client_id)
 
 	const Queue *queue = &session->queue;
 
-	for (i = 0; i < queue->n; i++)
-		view_delivery(out, &queue->ring[(queue->head + i) & (queue->room - 1)], 0);
+	for (i = 0; i < queue_size(queue).n; i++)
+		view_delivery(out, queue_peek(queue, i), 0);
 }
 
 static void

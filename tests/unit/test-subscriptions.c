@@ -242,7 +242,7 @@ START_TEST(subscription_identifiers_count_as_bytes_of_the_queue)
 	fake_outlet_detach(&outlet, WILL_DROPPED);
 	for (unsigned i = 0; i < 3; i++)
 		fixture_publish("a", "x", 1);
-	ck_assert_uint_eq(session->queue.n, 2);
+	ck_assert_uint_eq(queue_size(&session->queue).n, 2);
 	ck_assert_int_eq(vmq_counter_read(core.counters.dropped_queue_full), 1);
 	fake_outlet_attach(&outlet, session, NULL);
 	teardown();

@@ -4,7 +4,7 @@ import os
 
 from lib import daemon, packet as p
 from lib.backlogs import SIZE, await_no_segments, await_segments, backend, drain, leave, pile_up, pile_up_with, segments
-from lib.control import with_control
+from lib.control import ask, with_control
 from lib.pools import POOL, Worker, finish, hold, work_until
 from lib.tap import config, run, test, within
 
@@ -201,6 +201,30 @@ def large_messages_that_many_wait_for_stay_in_memory_once(broker):
     broker.start()
     client = broker.client("device0", clean=False, session_present=1)
     assert int(client.expect(p.PUBLISH, 60).payload) == 0
+
+
+@test
+@within(120)
+@config(limits={"max_queued_messages": 600, "drop_policy": "oldest"})
+def what_is_dropped_from_segments_counts_for_its_queue(broker):
+    leave(backend(broker))
+    pile_up(broker, range(600))
+    await_segments(broker, 2)
+    pile_up(broker, range(600, 900))
+    broker.await_idle()
+    queue = ask(broker, "queues")[0]
+    assert (queue["messages"], queue["dropped"]) == (600, 300), queue
+
+
+@test
+@within(120)
+def the_log_counts_the_segments_of_a_session_that_is_replaced(broker):
+    leave(backend(broker, username="old"))
+    pile_up(broker, range(600))
+    await_segments(broker, 2)
+    broker.await_idle()
+    backend(broker, username="new")
+    assert broker.logged("session of client=backend user=old ends with 600 messages"), broker.log()
 
 
 run(for_test)

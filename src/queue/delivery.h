@@ -16,16 +16,16 @@ typedef struct {
 	uint32_t id;    /* the Subscription Identifier if n_ids is 1 */
 	uint16_t n_ids; /* the number of Subscription Identifiers */
 	uint8_t  qos;
-	bool     retain : 1; /* the RETAIN flag of the PUBLISH */
-	bool     is_written : 1; /* the journal has it; see session/write.c */
-	bool     is_undecided : 1; /* restored during a move: see decide_again() in move.c */
-	bool     is_passed    : 1; /* a repetition gets its room in the queue: see successors.c */
-	bool     is_ahead     : 1; /* of the segments of its queue: see sealed.h */
-	bool     is_placed    : 1; /* its message is a loan, and may have an earlier name than those before */
-	bool is_shared  : 1; /* the client gets it as a member of a shared group; n_ids is 0 or 1 */
+	bool     retain     : 1; /* the RETAIN flag of the PUBLISH */
+	bool     is_written : 1; /* the journal has it; see records.h */
+	bool is_undecided   : 1; /* restored during a move: see is_withdrawn() in session/move.c */
+	bool is_passed      : 1; /* a repetition gets its room in the queue: see successors.c */
+	bool is_ahead       : 1; /* of the segments of its queue: see queue.h */
+	bool is_placed : 1; /* its message is a loan, and may have an earlier name than those before */
+	bool is_shared : 1; /* the client gets it as a member of a shared group; n_ids is 0 or 1 */
 	union {
-		uint32_t *ids;   /* if n_ids is above 1; the delivery owns them */
-		struct {         /* otherwise */
+		uint32_t *ids;          /* if n_ids is above 1; the delivery owns them */
+		struct {                /* otherwise */
 			uint32_t group; /* its number, if is_shared */
 			uint32_t
 				queued_s; /* when it was first queued, as vmq_now_ms(); 0: not yet */
@@ -65,6 +65,15 @@ delivery_grant(const Delivery *delivery)
 	return (VmqGrant){.n_ids = delivery->n_ids,
 	                  .ids = delivery_ids(delivery),
 	                  .group = delivery->is_shared ? delivery->group : 0};
+}
+
+/* For the same client, but without the marks of its queue and the journal. */
+static inline Delivery
+delivery_copy(const Delivery *delivery)
+{
+	VmqGrant grant = delivery_grant(delivery);
+
+	return delivery_new(delivery->msg, &grant, delivery->qos, delivery->retain);
 }
 
 /* For limits in bytes. Many identifiers may be larger than the message. */

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sealing.c - turns the deliveries behind the segments of a queue into one more segment */
-#include "session/sealing.h"
+#include "queue/sealing.h"
 
 #include "base/container.h"
 #include "core/durable.h"
 #include "journal/steady.h"
+#include "queue/records.h"
+#include "queue/sealed.h"
 #include "run/worker.h"
 #include "segment/block.h"
 #include "segment/store.h"
-#include "session/sealed.h"
 
 #include <vibemq/log.h>
 
@@ -46,27 +47,29 @@ typedef enum {
 	SEALING_WAITS, /* for other seals of this worker */
 	SEALING_WRITES,
 	SEALING_PAUSES, /* after a failure */
-} SealingState;
+} SealingPhase;
 
-/* Another thread reads it, and it may outlast its session. */
+/* Another thread reads it, and it may outlast its queue. */
 typedef struct {
-	VmqAddr addr;
-	Segment segment;
-	GArray *deliveries;
-	char   *group; /* of a keeper; else NULL */
-	GBytes *file;
+	const QueueOps *ops;
+	VmqAddr         addr;
+	Segment         segment;
+	GArray         *deliveries;
+	char           *group; /* NULL: the queue is a client's */
+	GBytes         *file;
 } Seal;
 
 /* It exists from the time when the queue is long until it is empty. */
-struct Sealing {
-	Session     *session;
-	SealingState state;
+typedef struct Sealing {
+	QueueState  *state;
+	bool         is_of_group, is_consumed; /* from QueueOwner */
+	SealingPhase phase;
 	GList        link;       /* SEALING_WAITS */
 	const Seal  *seal;       /* SEALING_WRITES */
-	uint64_t     weighed_at; /* Queue.bytes when the queue was found too light */
+	uint64_t     weighed_at; /* Resident.bytes when the queue was found too light */
 	int64_t      pause_ms;   /* 0: the last seal has not failed */
 	Timer        pause;
-};
+} Sealing;
 
 static _Atomic uint32_t n_long_queues;
 
@@ -77,50 +80,50 @@ static _Thread_local struct {
 } seals;
 
 static void
-set_state(Sealing *sealing, SealingState next)
+set_phase(Sealing *sealing, SealingPhase next)
 {
-	g_assert(next == SEALING_GROWS || next == sealing->state + 1);
-	sealing->state = next;
+	g_assert(next == SEALING_GROWS || next == sealing->phase + 1);
+	sealing->phase = next;
 }
 
 bool
-sealing_is_possible(const Session *session)
+sealing_is_possible(const QueueOwner *owner)
 {
-	return journal_is_open() && session->left == NULL &&
-	       ((session->is_durable && session->expiry_s > 0) || session->rare->keeper != NULL) &&
+	return journal_is_open() && owner->may_seal && !owner->has_left &&
 	       segments_get_mode() == VMQ_SEGMENTS_SEAL;
 }
 
 bool
-sealing_is_running(const Session *session)
+sealing_is_running(const QueueState *state)
 {
-	const Sealing *sealing = session->rare->sealing;
+	const Sealing *sealing = state->sealing;
 
-	return sealing != NULL && (sealing->state == SEALING_WAITS || sealing->state == SEALING_WRITES);
+	return sealing != NULL &&
+	       (sealing->phase == SEALING_WAITS || sealing->phase == SEALING_WRITES);
 }
 
 /* A member must be able to give the messages of its groups back at once. */
 static bool
-is_sealable(const Delivery *delivery, void *session)
+is_sealable(void *sealing, Delivery *delivery)
 {
 	return !delivery->is_ahead && !delivery->is_undecided &&
-	       (!delivery->is_shared || ((Session *) session)->rare->keeper != NULL);
+	       (!delivery->is_shared || ((const Sealing *) sealing)->is_of_group);
 }
 
 /* ---- when ---- */
 
 /* The memory that a seal would free, with this queue's share of what others wait for, too. */
 static uint64_t
-weigh(Session *session, uint64_t enough, bool counts_large)
+weigh(Sealing *sealing, uint64_t enough, bool counts_large)
 {
 	uint64_t weight = 0;
 
-	for (uint32_t i = 0; i < session->queue.n && weight < enough; i++) {
-		const Delivery *delivery = queue_peek(&session->queue, i);
-		size_t          bytes = delivery_bytes(delivery);
-		unsigned        refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
+	for (uint32_t i = 0; i < sealing->state->resident.n && weight < enough; i++) {
+		Delivery *delivery = resident_at(&sealing->state->resident, i);
+		size_t    bytes = delivery_bytes(delivery);
+		unsigned  refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
 
-		if (is_sealable(delivery, session) &&
+		if (is_sealable(sealing, delivery) &&
 		    (counts_large || refs == 1 || bytes < LARGE_BYTES))
 			weight += DELIVERY_BYTES + bytes / refs;
 	}
@@ -130,22 +133,21 @@ weigh(Session *session, uint64_t enough, bool counts_large)
 static bool
 is_due(Sealing *sealing)
 {
-	Session     *session = sealing->session;
-	const Queue *queue = &session->queue;
-	uint64_t     limit = core_limits()->memory_limit;
-	uint64_t     shared = limit != 0 ? MIN(SHARED_BYTES, limit / SHARED_DIVISOR) : SHARED_BYTES;
-	uint64_t     share = shared / atomic_load_explicit(&n_long_queues, memory_order_relaxed);
-	bool         is_sent = session->outlet != NULL || session->rare->keeper != NULL;
-	uint64_t     most = is_sent && !queue->has_segments ? BURST_BYTES : USUAL_BYTES;
-	uint64_t     enough = CLAMP(share, SEALING_LEAST_BYTES, most);
+	uint64_t bytes = sealing->state->resident.bytes;
+	uint64_t limit = core_limits()->memory_limit;
+	uint64_t shared = limit != 0 ? MIN(SHARED_BYTES, limit / SHARED_DIVISOR) : SHARED_BYTES;
+	uint64_t share = shared / atomic_load_explicit(&n_long_queues, memory_order_relaxed);
+	bool     is_burst = sealing->is_consumed && sealing->state->sealed == NULL;
+	uint64_t most = is_burst ? BURST_BYTES : USUAL_BYTES;
+	uint64_t enough = CLAMP(share, QUEUE_SEAL_LEAST_BYTES, most);
 
-	sealing->weighed_at = MIN(sealing->weighed_at, queue->bytes);
-	if (queue->bytes < enough || queue->bytes < sealing->weighed_at + sealing->weighed_at / 8)
+	sealing->weighed_at = MIN(sealing->weighed_at, bytes);
+	if (bytes < enough || bytes < sealing->weighed_at + sealing->weighed_at / 8)
 		return false;
-	sealing->weighed_at = queue->bytes;
-	if (queue->bytes >= 2 * shared && weigh(session, UINT64_MAX, true) >= queue->bytes / FEW_QUEUES)
+	sealing->weighed_at = bytes;
+	if (bytes >= 2 * shared && weigh(sealing, UINT64_MAX, true) >= bytes / FEW_QUEUES)
 		return true;
-	return weigh(session, enough, false) >= enough;
+	return weigh(sealing, enough, false) >= enough;
 }
 
 /* ---- the file ---- */
@@ -168,8 +170,7 @@ seal_add(Seal *seal, const Delivery *delivery)
 {
 	Segment *segment = &seal->segment;
 	VmqMsg  *msg = delivery->msg;
-	VmqGrant grant = delivery_grant(delivery);
-	Delivery copy = delivery_new(msg, &grant, delivery->qos, delivery->retain);
+	Delivery copy = delivery_copy(delivery);
 	int64_t  named_ms = (int64_t) (msg->name >> 16);
 
 	if (named_ms != 0)
@@ -188,22 +189,23 @@ seal_add(Seal *seal, const Delivery *delivery)
 }
 
 static Seal *
-seal_new(Session *session)
+seal_new(Sealing *sealing, const QueueOwner *owner)
 {
-	Seal   *seal = g_new(Seal, 1);
-	int64_t skew_ms = steady_skew_ms();
+	const Resident *resident = &sealing->state->resident;
+	Seal           *seal = g_new(Seal, 1);
+	int64_t         skew_ms = steady_skew_ms();
 
-	*seal = (Seal){.addr = session->addr,
+	*seal = (Seal){.ops = sealing->state->queue->ops,
+	               .addr = owner->addr,
 	               .segment = {.name = segment_name_new(),
 	                           .oldest_ms = steady_now_ms() + skew_ms,
 	                           .shift_ms = -skew_ms,
 	                           .is_private = true},
 	               .deliveries = g_array_new(FALSE, FALSE, sizeof(Delivery)),
-	               .group = session->rare->keeper != NULL ? g_strdup(session->id) : NULL};
-	keeper_sort(session);
-	for (uint32_t i = 0; i < session->queue.n && seal->segment.bytes < SEGMENT_BYTES; i++)
-		if (is_sealable(queue_peek(&session->queue, i), session))
-			seal_add(seal, queue_peek(&session->queue, i));
+	               .group = owner->group != 0 ? g_strdup(owner->name) : NULL};
+	for (uint32_t i = 0; i < resident->n && seal->segment.bytes < SEGMENT_BYTES; i++)
+		if (is_sealable(sealing, resident_at(resident, i)))
+			seal_add(seal, resident_at(resident, i));
 	return seal;
 }
 
@@ -219,7 +221,8 @@ pack(void *data)
 		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
 		VmqGrant        grant = delivery_grant(delivery);
 		Record          message = durable_describe(delivery->msg);
-		Record receiver = durable_describe_receiver(&grant, delivery->qos, delivery->retain, &ids);
+		Record          receiver =
+			durable_describe_receiver(&grant, delivery->qos, delivery->retain, &ids);
 
 		if (message.time_ms != 0)
 			message.time_ms -= (uint64_t) seal->segment.shift_ms;
@@ -240,16 +243,16 @@ is_same(const Delivery *a, const Delivery *b)
 
 /* The part of the segment with which the queue still begins. It has no delivery if the queue differs. */
 static Segment
-find_rest(Session *session, const Seal *seal)
+find_rest(Sealing *sealing, const Seal *seal)
 {
 	const Delivery *copies = (const void *) seal->deliveries->data;
 	Segment         rest = seal->segment;
 	uint32_t        n_found = 0;
 
-	for (uint32_t i = 0; i < session->queue.n && n_found < rest.n; i++) {
-		const Delivery *delivery = queue_peek(&session->queue, i);
+	for (uint32_t i = 0; i < sealing->state->resident.n && n_found < rest.n; i++) {
+		Delivery *delivery = resident_at(&sealing->state->resident, i);
 
-		if (!is_sealable(delivery, session))
+		if (!is_sealable(sealing, delivery))
 			continue;
 		while (n_found == 0 && rest.n > 0 && !is_same(delivery, &copies[rest.n_skipped])) {
 			rest.bytes -= delivery_bytes(&copies[rest.n_skipped++]);
@@ -264,39 +267,34 @@ find_rest(Session *session, const Seal *seal)
 	return rest;
 }
 
-static void
-replace(Session *session, const Seal *seal)
+/* Returns false if the queue has changed so that the file is of no use. */
+static bool
+replace(Sealing *sealing, const Seal *seal)
 {
-	keeper_sort(session);
-
-	Segment  rest = find_rest(session, seal);
-	uint32_t n_kept = 0;
-	Delivery delivery;
+	QueueState *state = sealing->state;
+	Segment     rest = find_rest(sealing, seal);
 
 	if (rest.n == 0)
-		return;
-	for (uint32_t n = rest.n; n > 0 && queue_pop(&session->queue, &delivery);) {
-		if (!is_sealable(&delivery, session)) {
-			queue_push(&session->queue, delivery);
-			n_kept++;
-			continue;
-		}
-		session_write_drop(session, &delivery);
-		delivery_clear(&delivery);
-		n--;
+		return false;
+
+	g_autoptr(GArray) sealed = resident_extract(&state->resident, is_sealable, sealing, rest.n);
+
+	for (guint i = 0; i < sealed->len; i++) {
+		delivery_write_drop(state->queue, &g_array_index(sealed, Delivery, i));
+		delivery_clear(&g_array_index(sealed, Delivery, i));
 	}
-	queue_advance_last(&session->queue, n_kept, 0);
-	session->rights.n_unchecked = MIN(session->rights.n_unchecked, session->queue.n);
-	sealed_add(session, &rest);
+	sealed_add(state, &rest, false);
+	return true;
 }
 
 static void
 pause_after_failure(Sealing *sealing, const char *why)
 {
-	vmq_warn_limited(10000, "session",
-	                 "the queue of client=%s cannot be written to disk now, and grows in memory: %s",
-	                 sealing->session->owner.client_id, why != NULL ? why : "the disk has failed");
-	set_state(sealing, SEALING_PAUSES);
+	vmq_warn_limited(
+		10000, "session",
+		"the queue of client=%s cannot be written to disk now, and grows in memory: %s",
+		state_get_owner(sealing->state).name, why != NULL ? why : "the disk has failed");
+	set_phase(sealing, SEALING_PAUSES);
 	sealing->pause_ms = CLAMP(2 * sealing->pause_ms, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
 	worker_set_timer(worker_here(), &sealing->pause, vmq_now_ms() + sealing->pause_ms);
 }
@@ -304,9 +302,9 @@ pause_after_failure(Sealing *sealing, const char *why)
 static void
 grow_again(Sealing *sealing)
 {
-	set_state(sealing, SEALING_GROWS);
+	set_phase(sealing, SEALING_GROWS);
 	sealing->weighed_at = 0;
-	sealing_consider(sealing->session);
+	sealing_begin_if_due(sealing->state);
 }
 
 static void start_waiting(void);
@@ -321,12 +319,13 @@ on_put(VmqSegmentResult result, G_GNUC_UNUSED GBytes *blocks, const char *why, v
 		return;
 	}
 
-	Session *session = session_find_at(seal->addr);
-	Sealing *sealing = session != NULL ? session->rare->sealing : NULL;
-	bool is_awaited = sealing != NULL && sealing->state == SEALING_WRITES && sealing->seal == seal;
+	QueueState *state = state_find(seal->ops, seal->addr);
+	Sealing    *sealing = state != NULL ? state->sealing : NULL;
+	bool        is_awaited =
+		sealing != NULL && sealing->phase == SEALING_WRITES && sealing->seal == seal;
 
-	if (is_awaited && result == VMQ_SEGMENT_OK)
-		replace(session, seal);
+	if (is_awaited && result == VMQ_SEGMENT_OK && replace(sealing, seal))
+		seal->ops->on_change(state->queue);
 	segment_release(&seal->segment.name, true);
 	seals.n--;
 	seals.bytes -= seal->segment.bytes;
@@ -362,15 +361,16 @@ static void
 start_waiting(void)
 {
 	while (seals.waiting.length > 0 && seals.n < MAX_SEALS && seals.bytes < MAX_SEALING_BYTES) {
-		Sealing *sealing = g_queue_pop_head_link(&seals.waiting)->data;
-		Seal    *seal = seal_new(sealing->session);
+		Sealing   *sealing = g_queue_pop_head_link(&seals.waiting)->data;
+		QueueOwner owner = state_get_owner(sealing->state);
+		Seal      *seal = seal_new(sealing, &owner);
 
-		if (seal->segment.n == 0 || !sealing_is_possible(sealing->session)) {
+		if (seal->segment.n == 0 || !sealing_is_possible(&owner)) {
 			seal_free(seal);
-			set_state(sealing, SEALING_GROWS);
+			set_phase(sealing, SEALING_GROWS);
 			continue;
 		}
-		set_state(sealing, SEALING_WRITES);
+		set_phase(sealing, SEALING_WRITES);
 		sealing->seal = seal;
 		seals.n++;
 		seals.bytes += seal->segment.bytes;
@@ -381,7 +381,7 @@ start_waiting(void)
 static void
 begin(Sealing *sealing)
 {
-	set_state(sealing, SEALING_WAITS);
+	set_phase(sealing, SEALING_WAITS);
 	g_queue_push_tail_link(&seals.waiting, &sealing->link);
 	start_waiting();
 }
@@ -392,63 +392,66 @@ on_pause(Timer *timer)
 	grow_again(container_of(timer, Sealing, pause));
 }
 
-/* NULL: the queue cannot be sealed now. After a restart, a move first has to decide about its messages. */
+/* NULL: the queue cannot be sealed now. */
 static Sealing *
-get_sealing(Session *session)
+get_sealing(QueueState *state)
 {
-	Sealing *sealing = session->rare->sealing;
-
-	if (!sealing_is_possible(session) || journal_is_stalled() ||
-	    (session->note != NULL && session->move == NULL))
+	if (G_LIKELY(state->resident.bytes < QUEUE_SEAL_LEAST_BYTES) || !journal_is_open())
 		return NULL;
-	if (sealing == NULL) {
-		sealing = session_change_rare(session)->sealing = g_new(Sealing, 1);
-		*sealing = (Sealing){session, .link.data = sealing, .pause.func = on_pause};
+
+	QueueOwner owner = state_get_owner(state);
+
+	if (!sealing_is_possible(&owner) || journal_is_stalled() || owner.is_undecided)
+		return NULL;
+	if (state->sealing == NULL) {
+		state->sealing = g_new(Sealing, 1);
+		*state->sealing =
+			(Sealing){state, .link.data = state->sealing, .pause.func = on_pause};
 		n_long_queues++;
 	}
-	return sealing;
+	state->sealing->is_of_group = owner.group != 0;
+	state->sealing->is_consumed = owner.is_consumed;
+	return state->sealing;
 }
 
 void
-sealing_look(Session *session)
+sealing_begin_if_due(QueueState *state)
 {
-	Sealing *sealing = get_sealing(session);
+	Sealing *sealing = get_sealing(state);
 
-	if (sealing != NULL && sealing->state == SEALING_GROWS && is_due(sealing))
+	if (sealing != NULL && sealing->phase == SEALING_GROWS && is_due(sealing))
 		begin(sealing);
-}
-
-uint64_t
-sealing_hurry(Session *session)
-{
-	Sealing *sealing = session->queue.bytes >= SEALING_LEAST_BYTES ? get_sealing(session) : NULL;
-
-	if (sealing == NULL || sealing->pause_ms != 0)
-		return 0;
-
-	uint64_t weight = weigh(session, UINT64_MAX, true);
-
-	if (sealing->state == SEALING_GROWS && weight >= SEALING_LEAST_BYTES / 2)
-		begin(sealing);
-	return sealing->state != SEALING_GROWS ? weight : 0;
 }
 
 bool
-sealing_has_failed(const Session *session)
+sealing_begin_now(QueueState *state)
 {
-	return session->rare->sealing != NULL && session->rare->sealing->pause_ms != 0;
+	Sealing *sealing = get_sealing(state);
+	uint64_t enough = QUEUE_SEAL_LEAST_BYTES / 2;
+
+	if (sealing == NULL || sealing->pause_ms != 0)
+		return false;
+	if (sealing->phase == SEALING_GROWS && weigh(sealing, enough, true) >= enough)
+		begin(sealing);
+	return sealing->phase != SEALING_GROWS;
+}
+
+bool
+sealing_has_failed(const QueueState *state)
+{
+	return state->sealing != NULL && state->sealing->pause_ms != 0;
 }
 
 void
-sealing_stop(Session *session)
+sealing_stop(QueueState *state)
 {
-	Sealing *sealing = session->rare->sealing;
+	Sealing *sealing = state->sealing;
 
 	if (sealing == NULL)
 		return;
-	if (sealing->state == SEALING_WAITS)
+	if (sealing->phase == SEALING_WAITS)
 		g_queue_unlink(&seals.waiting, &sealing->link);
 	worker_stop_timer(worker_here(), &sealing->pause);
-	g_clear_pointer(&session_change_rare(session)->sealing, g_free);
+	g_clear_pointer(&state->sealing, g_free);
 	n_long_queues--;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stuck.c - the queues of all workers whose next segment cannot be read */
-#include "session/stuck.h"
+#include "queue/stuck.h"
 
 #include <vibemq/loop.h>
 

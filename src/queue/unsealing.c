@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* unsealing.c - takes the first segment of a queue back into memory, block by block */
-#include "session/unsealing.h"
+#include "queue/unsealing.h"
 
 #include "base/container.h"
 #include "journal/journal.h"
+#include "queue/records.h"
+#include "queue/sealed.h"
 #include "run/worker.h"
 #include "segment/block.h"
 #include "segment/store.h"
-#include "session/sealed.h"
 
 #include <vibemq/log.h>
 
@@ -25,42 +26,34 @@
 typedef struct {
 	VmqSegmentName name;
 	uint32_t       offset;
-} Place;
+} Position;
 
 typedef struct {
-	VmqAddr addr;
-	Place   place;
+	const QueueOps *ops;
+	VmqAddr         addr;
+	Position        position;
 } Read;
 
-struct Unsealing {
-	Session    *session;
-	const Read *read;   /* that has not been answered; NULL: none */
-	GBytes     *blocks; /* that were read ahead; NULL: none */
-	Place       place;  /* of those */
+typedef struct Unsealing {
+	QueueState *state;
+	const Read *read;     /* that has not been answered; NULL: none */
+	GBytes     *blocks;   /* that were read ahead; NULL: none */
+	Position    position; /* of those */
 	uint64_t    portion_bytes;
 	uint64_t    portion_unit; /* with which the portion before has ended */
-	bool        is_wanted;    /* a block, as no delivery is ahead */
+	bool        is_wanted;    /* the next block */
 	TurnTask    task;
 	Timer       pause;
-};
-
-/* NULL: there is none. */
-static const Segment *
-get_first(const Session *session)
-{
-	const GList *list = sealed_list(session);
-
-	return list != NULL ? list->data : NULL;
-}
+} Unsealing;
 
 /* A limit or an operator may drop a segment while it is read. */
 static bool
-is_next(const Session *session, const Place *place)
+is_next(const QueueState *state, const Position *position)
 {
-	const Segment *first = get_first(session);
+	const Segment *first = sealed_get_first(state);
 
-	return first != NULL && first->offset == place->offset &&
-	       memcmp(&first->name, &place->name, sizeof(place->name)) == 0;
+	return first != NULL && first->offset == position->offset &&
+	       memcmp(&first->name, &position->name, sizeof(position->name)) == 0;
 }
 
 static void
@@ -85,29 +78,31 @@ on_pause(Timer *timer)
 /* ---- failures ---- */
 
 static void
-give_up(Session *session, const char *fault, const char *why)
+give_up(QueueState *state, const char *fault, const char *why)
 {
-	const Segment *first = get_first(session);
+	const Segment *first = sealed_get_first(state);
 
 	vmq_error("session",
 	          "%u messages for client=%s are lost, as segment %s is %s%s%s. The queue goes on "
 	          "behind them. Check the disk; a backup may have the messages",
-	          first->n, session->owner.client_id, segment_name_print(&first->name).text, fault,
-	          why != NULL ? ": " : "", why != NULL ? why : "");
-	vmq_counter_add(core.counters.dropped_with_segment, (int64_t) sealed_drop_oldest(session));
+	          first->n, state_get_owner(state).name, segment_name_print(&first->name).text,
+	          fault, why != NULL ? ": " : "", why != NULL ? why : "");
+	sealed_drop(
+		state, true, UINT32_MAX,
+		(DropReason){"its segment could not be read", core.counters.dropped_with_segment});
 }
 
 static void
 try_later(Unsealing *unsealing, const char *why)
 {
-	Session *session = unsealing->session;
+	QueueState *state = unsealing->state;
 
-	if (g_strcmp0(why, sealed_get_obstacle(session)) != 0)
+	if (sealed_set_obstacle(state, why))
 		vmq_warn_limited(1000, "session",
-		                 "%" G_GUINT64_FORMAT " messages for client=%s wait for segment %s: %s",
-		                 sealed_count(session) + session->queue.n, session->owner.client_id,
-		                 segment_name_print(&get_first(session)->name).text, why);
-	sealed_set_obstacle(session, why);
+		                 "%" G_GUINT64_FORMAT
+		                 " messages for client=%s wait for segment %s: %s",
+		                 state->sealed->n + state->resident.n, state_get_owner(state).name,
+		                 segment_name_print(&sealed_get_first(state)->name).text, why);
 	pause_for(unsealing, RETRY_MS);
 }
 
@@ -119,16 +114,17 @@ take_answer(Unsealing *unsealing, VmqSegmentResult result, GBytes *blocks, const
 	switch (result) {
 	case VMQ_SEGMENT_OK:
 		unsealing->blocks = g_bytes_ref(blocks);
-		sealed_set_obstacle(unsealing->session, NULL);
+		sealed_set_obstacle(unsealing->state, NULL);
 		break;
 	case VMQ_SEGMENT_MISSING:
-		give_up(unsealing->session, "missing", why);
+		give_up(unsealing->state, "missing", why);
 		break;
 	case VMQ_SEGMENT_DAMAGED:
-		give_up(unsealing->session, "damaged", why);
+		give_up(unsealing->state, "damaged", why);
 		break;
 	case VMQ_SEGMENT_LATER:
-		try_later(unsealing, "a later version of vibemqd has written it. Upgrade this node");
+		try_later(unsealing,
+		          "a later version of vibemqd has written it. Upgrade this node");
 		break;
 	case VMQ_SEGMENT_FULL:
 	case VMQ_SEGMENT_AWAY:
@@ -140,16 +136,18 @@ static void
 on_read(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 {
 	g_autofree Read *read = data;
-	Session         *session = journal_is_open() ? session_find_at(read->addr) : NULL;
-	Unsealing       *unsealing = session != NULL ? session->rare->unsealing : NULL;
+	QueueState      *state = journal_is_open() ? state_find(read->ops, read->addr) : NULL;
+	Unsealing       *unsealing = state != NULL ? state->unsealing : NULL;
 
 	if (unsealing == NULL || unsealing->read != read)
 		return;
 	unsealing->read = NULL;
-	unsealing->place = read->place;
-	if (is_next(session, &read->place))
+	unsealing->position = read->position;
+	if (is_next(state, &read->position))
 		take_answer(unsealing, result, blocks, why);
 	go_on(unsealing);
+	if (result != VMQ_SEGMENT_OK)
+		state->on_change(state->queue);
 }
 
 static void
@@ -163,7 +161,9 @@ read_next(Unsealing *unsealing, const Segment *first)
 
 	Read *read = g_new(Read, 1);
 
-	*read = (Read){unsealing->session->addr, {first->name, first->offset}};
+	*read = (Read){unsealing->state->queue->ops,
+	               state_get_owner(unsealing->state).addr,
+	               {first->name, first->offset}};
 	unsealing->read = read;
 	segment_read(&first->name, first->offset, on_read, read, g_free);
 }
@@ -172,9 +172,9 @@ read_next(Unsealing *unsealing, const Segment *first)
 
 /* Appends the deliveries to the queue, and takes them from `rest`. */
 static void
-push_deliveries(Session *session, Block *block, Segment *rest)
+push_deliveries(QueueState *state, Block *block, Segment *rest)
 {
-	uint32_t group = keeper_get_group(session);
+	uint32_t group = state_get_owner(state).group;
 	Record   message, receiver;
 
 	while (rest->n > 0 && block_next(block, &message, &receiver)) {
@@ -189,11 +189,12 @@ push_deliveries(Session *session, Block *block, Segment *rest)
 
 		rest->n--;
 		rest->bytes -= MIN(rest->bytes, bytes);
-		if (rest->is_merged && group == 0 && !merge_fit_delivery(session, &delivery))
+		if (rest->is_merged && group == 0 &&
+		    !state->queue->ops->fit(state->queue, &delivery))
 			continue;
 		delivery.is_ahead = true;
-		session_write_delivery(session, &delivery);
-		queue_push(&session->queue, delivery);
+		delivery_write(state->queue, &delivery);
+		resident_push(&state->resident, PART_AHEAD, delivery);
 	}
 }
 
@@ -202,7 +203,7 @@ skip_block(Unsealing *unsealing, size_t size)
 {
 	g_autoptr(GBytes) blocks = g_steal_pointer(&unsealing->blocks);
 
-	unsealing->place.offset += (uint32_t) size;
+	unsealing->position.offset += (uint32_t) size;
 	if (size < g_bytes_get_size(blocks))
 		unsealing->blocks =
 			g_bytes_new_from_bytes(blocks, size, g_bytes_get_size(blocks) - size);
@@ -211,27 +212,23 @@ skip_block(Unsealing *unsealing, size_t size)
 static void
 take_block(Unsealing *unsealing, Segment rest)
 {
-	Session *session = unsealing->session;
-	Queue   *queue = &session->queue;
-	uint32_t n_before = queue->n, n_ahead = queue_count_ahead(queue);
-	uint64_t written = journal_bytes();
-	VmqBytes bytes;
-	Block    block;
+	QueueState *state = unsealing->state;
+	uint64_t    written = journal_bytes();
+	VmqBytes    bytes;
+	Block       block;
 
 	bytes.data = g_bytes_get_data(unsealing->blocks, &bytes.size);
 
 	bool is_open = block_open(&block, &rest.name, rest.offset, bytes) == VMQ_SEGMENT_OK;
 
 	if (is_open)
-		push_deliveries(session, &block, &rest);
-	queue_advance_last(queue, queue->n - n_before, n_ahead);
-	if (access_get_epoch() != 0)
-		session->rights.n_unchecked = queue->n;
+		push_deliveries(state, &block, &rest);
+	state->resident.n_unchecked = state->resident.n;
 	skip_block(unsealing, block.size);
-	rest.offset = unsealing->place.offset;
-	sealed_advance(session, &rest);
+	rest.offset = unsealing->position.offset;
+	sealed_advance(state, &rest);
 	if (rest.n > 0 && (!is_open || block.is_last || block.rest.size > 0))
-		give_up(session, "malformed", NULL);
+		give_up(state, "malformed", NULL);
 	block_clear(&block);
 	unsealing->portion_bytes += journal_bytes() - written;
 }
@@ -245,76 +242,54 @@ has_room_in_journal(Unsealing *unsealing)
 	    commit_unsafe_bytes() > core_limits()->max_journal_bytes)
 		return false;
 	unsealing->portion_bytes = 0;
-	unsealing->portion_unit = unsealing->session->unit;
+	unsealing->portion_unit = *state_get_owner(unsealing->state).unit;
 	return true;
 }
 
-/* Returns whether a block was taken. */
-static bool
-take_step(Unsealing *unsealing)
+static void
+on_task(TurnTask *task)
 {
-	Session       *session = unsealing->session;
-	const Segment *first = get_first(session);
+	Unsealing     *unsealing = container_of(task, Unsealing, task);
+	QueueState    *state = unsealing->state;
+	const Segment *first = sealed_get_first(state);
 
-	keeper_sort(session);
-	unsealing->is_wanted &= session->rare->keeper != NULL || queue_count_ahead(&session->queue) == 0;
-	if (first == NULL) {
-		unsealing_stop(session);
-	} else if (unsealing->read != NULL || unsealing->pause.place != 0) {
-		return false;
-	} else if (unsealing->blocks == NULL || !is_next(session, &unsealing->place)) {
+	g_assert(first != NULL && unsealing->read == NULL);
+	if (unsealing->blocks == NULL || !is_next(state, &unsealing->position)) {
 		read_next(unsealing, first);
-	} else if (unsealing->is_wanted && worker_steps_left(worker_here()) == 0) {
-		go_on(unsealing);
 	} else if (unsealing->is_wanted && !has_room_in_journal(unsealing)) {
 		pause_for(unsealing, journal_is_stalled() ? RETRY_MS : JOURNAL_PAUSE_MS);
 	} else if (unsealing->is_wanted) {
 		unsealing->is_wanted = false;
 		take_block(unsealing, *first);
-		return true;
-	}
-	return false;
-}
-
-/* Sending may close the connection, and so end the session. */
-static void
-on_task(TurnTask *task)
-{
-	Session *session = container_of(task, Unsealing, task)->session;
-	VmqAddr  addr = session->addr;
-
-	while (session != NULL && session->rare->unsealing != NULL &&
-	       take_step(session->rare->unsealing)) {
-		keeper_give(session);
-		session_pump(session);
-		session = session_find_at(addr);
+		go_on(unsealing); /* to read ahead */
+		state->on_change(state->queue);
 	}
 }
 
 void
-unsealing_ask(Session *session)
+unsealing_ask(QueueState *state)
 {
-	Unsealing *unsealing = session->rare->unsealing;
+	Unsealing *unsealing = state->unsealing;
 
 	if (unsealing == NULL) {
-		unsealing = session_change_rare(session)->unsealing = g_new(Unsealing, 1);
-		*unsealing = (Unsealing){session, .task.run = on_task, .pause.func = on_pause};
+		unsealing = state->unsealing = g_new(Unsealing, 1);
+		*unsealing = (Unsealing){state, .task.run = on_task, .pause.func = on_pause};
 	}
 	unsealing->is_wanted = true;
 	go_on(unsealing);
 }
 
 void
-unsealing_stop(Session *session)
+unsealing_stop(QueueState *state)
 {
-	Unsealing *unsealing = session->rare->unsealing;
+	Unsealing *unsealing = state->unsealing;
 
 	if (unsealing == NULL)
 		return;
 	worker_cancel(worker_here(), &unsealing->task);
 	worker_stop_timer(worker_here(), &unsealing->pause);
 	g_clear_pointer(&unsealing->blocks, g_bytes_unref);
-	g_clear_pointer(&session_change_rare(session)->unsealing, g_free);
-	if (session->queue.has_segments)
-		sealed_set_obstacle(session, NULL);
+	g_clear_pointer(&state->unsealing, g_free);
+	if (state->sealed != NULL)
+		sealed_set_obstacle(state, NULL);
 }

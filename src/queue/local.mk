@@ -1,0 +1,23 @@
+# src/queue: deliveries that wait, in memory and in segments; does not know sessions
+noinst_LTLIBRARIES += libqueue.la
+libqueue_la_SOURCES = src/queue/delivery.h src/queue/owner.h src/queue/state.h \
+	src/queue/queue.c src/queue/queue.h \
+	src/queue/reader.c src/queue/reader.h \
+	src/queue/records.c src/queue/records.h \
+	src/queue/resident.c src/queue/resident.h \
+	src/queue/sealed.c src/queue/sealed.h \
+	src/queue/sealing.c src/queue/sealing.h \
+	src/queue/stuck.c src/queue/stuck.h \
+	src/queue/totals.c src/queue/totals.h \
+	src/queue/unsealing.c src/queue/unsealing.h
+libqueue_la_LIBADD = libcore.la $(GLIB_LIBS)
+
+if HAVE_CHECK
+check_PROGRAMS += tests/unit/test-queue tests/unit/test-queue_model
+tests_unit_test_queue_SOURCES = tests/unit/test-queue.c
+tests_unit_test_queue_LDADD = $(SESSION_TEST_LIBS)
+tests_unit_test_queue_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_queue_model_SOURCES = tests/unit/test-queue_model.c tests/fake/clock.c tests/fake/commits.c
+tests_unit_test_queue_model_LDADD = libqueue.la $(UNIT_LIBS)
+tests_unit_test_queue_model_CFLAGS = $(UNIT_CFLAGS)
+endif

@@ -1,0 +1,459 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queue.c - deliveries that wait for a client, or for a member of a shared group */
+#include "queue/queue.h"
+
+#include "base/clock.h"
+#include "journal/steady.h"
+#include "queue/records.h"
+#include "queue/sealed.h"
+#include "queue/sealing.h"
+#include "queue/unsealing.h"
+
+#include <vibemq/loop.h>
+
+/* ---- the state exists while there are deliveries ---- */
+
+/* Follows each removal. */
+static void
+free_unused(Queue *queue)
+{
+	QueueState *state = queue->state;
+
+	if (state->sealed != NULL)
+		return;
+	unsealing_stop(state);
+	if (state->resident.n > 0)
+		return;
+	sealing_stop(state);
+	g_clear_pointer(&queue->state, g_free);
+}
+
+static void
+on_change(Queue *queue)
+{
+	free_unused(queue);
+	queue->ops->on_change(queue);
+}
+
+static QueueState *
+make_state(Queue *queue)
+{
+	if (queue->state == NULL) {
+		queue->state = g_new(QueueState, 1);
+		*queue->state = (QueueState){queue, .on_change = on_change};
+	}
+	return queue->state;
+}
+
+static const QueueState *
+get_state(const Queue *queue)
+{
+	static const QueueState empty;
+
+	return queue->state != NULL ? queue->state : &empty;
+}
+
+static const Sealed *
+get_sealed(const Queue *queue)
+{
+	static const Sealed none;
+
+	return queue_has_segments(queue) ? queue->state->sealed : &none;
+}
+
+/* ---- questions ---- */
+
+QueueSize
+queue_size_in_memory(const Queue *queue)
+{
+	return (QueueSize){get_state(queue)->resident.n, get_state(queue)->resident.bytes};
+}
+
+QueueSize
+queue_size(const Queue *queue)
+{
+	QueueSize size = queue_size_in_memory(queue);
+
+	return (QueueSize){size.n + get_sealed(queue)->n, size.bytes + get_sealed(queue)->bytes};
+}
+
+uint32_t
+queue_count_qos(const Queue *queue, uint8_t qos)
+{
+	return get_state(queue)->resident.n_by_qos[qos];
+}
+
+bool
+queue_has_qos0(const Queue *queue)
+{
+	return !queue_is_empty(queue) &&
+	       (queue_count_qos(queue, 0) > 0 || get_sealed(queue)->n_with_qos0 > 0);
+}
+
+bool
+queue_has_segments(const Queue *queue)
+{
+	return !queue_is_empty(queue) && queue->state->sealed != NULL;
+}
+
+/* The name of a message in the journal is a VmqStamp, and outlasts a restart. */
+static int64_t
+get_age_s(const Delivery *delivery)
+{
+	uint64_t name = delivery->msg->name;
+	int64_t  named_s = name != 0 ? (clock_wall_ms() - (int64_t) (name >> 16)) / 1000 : 0;
+	uint32_t queued_s =
+		delivery->n_ids <= 1 ? (uint32_t) (vmq_now_ms() / 1000) - delivery->queued_s : 0;
+
+	return MAX(named_s, (int64_t) queued_s);
+}
+
+int64_t
+queue_get_oldest_s(const Queue *queue)
+{
+	const Segment  *segment = sealed_get_first(get_state(queue));
+	const Delivery *first = queue_peek_in_memory(queue, 0);
+	int64_t         sealed_ms =
+                segment != NULL ? steady_now_ms() - segment->oldest_ms - segment->shift_ms : 0;
+	int64_t other_s = first != NULL ? get_age_s(first) : 0;
+
+	return MAX(sealed_ms / 1000, other_s);
+}
+
+QueueSegments
+queue_inspect_segments(const Queue *queue)
+{
+	const Sealed  *sealed = get_sealed(queue);
+	const Segment *first = sealed_get_first(get_state(queue));
+
+	return (QueueSegments){.all = {sealed->n, sealed->bytes},
+	                       .merged = {sealed->n_merged, sealed->merged_bytes},
+	                       .first_bytes = first != NULL ? first->bytes : 0,
+	                       .obstacle = sealed->stuck != NULL ? sealed->stuck->why : NULL};
+}
+
+/* The index in memory; UINT32_MAX: the place is in a segment. */
+static uint32_t
+find_index(const Queue *queue, uint64_t place)
+{
+	uint32_t n_before = resident_count_before_tail(&get_state(queue)->resident);
+	uint64_t n_sealed = get_sealed(queue)->n;
+
+	if (place < n_before)
+		return (uint32_t) place;
+	return place < n_before + n_sealed ? UINT32_MAX
+	                                   : (uint32_t) MIN(place - n_sealed, UINT32_MAX);
+}
+
+const Delivery *
+queue_peek_in_memory(const Queue *queue, uint32_t i)
+{
+	const Resident *resident = &get_state(queue)->resident;
+
+	return i < resident->n ? resident_at(resident, i) : NULL;
+}
+
+const Delivery *
+queue_peek(const Queue *queue, uint64_t place)
+{
+	return queue_peek_in_memory(queue, find_index(queue, place));
+}
+
+/* ---- adding and taking ---- */
+
+/* Whether the journal would put a delivery behind others unless it has `is_ahead`. */
+static bool
+begins_ahead(const QueueState *state)
+{
+	return state->sealed != NULL || state->resident.parts[PART_AHEAD].n > 0 ||
+	       (state->resident.n > 0 && resident_at(&state->resident, 0)->is_ahead);
+}
+
+void
+queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
+{
+	QueueState *state = make_state(queue);
+	Part        part = delivery.is_ahead ? PART_AHEAD : PART_TAIL;
+
+	if (entrance == QUEUE_RETURNED) {
+		part = PART_FIRST;
+		delivery.is_ahead = begins_ahead(state);
+		if (delivery.is_ahead) /* its record lacks that */
+			delivery_write_drop(queue, &delivery);
+	}
+	delivery_write(queue, &delivery);
+	resident_push(&state->resident, part, delivery);
+	if (entrance == QUEUE_BACK)
+		sealing_begin_if_due(state);
+}
+
+void
+queue_fetch(Queue *queue)
+{
+	if (queue_has_segments(queue))
+		unsealing_ask(queue->state);
+}
+
+void
+queue_stop_fetching(Queue *queue)
+{
+	if (queue_has_segments(queue))
+		unsealing_stop(queue->state);
+}
+
+static Delivery
+take_at(Queue *queue, uint64_t place)
+{
+	Delivery delivery = resident_remove(&queue->state->resident, find_index(queue, place));
+
+	delivery.is_ahead = false;
+	free_unused(queue);
+	return delivery;
+}
+
+Delivery
+queue_take(Queue *queue, bool *is_unchecked)
+{
+	*is_unchecked = queue->state->resident.n_unchecked > 0;
+	return take_at(queue, 0);
+}
+
+void
+queue_recheck_all(Queue *queue)
+{
+	if (!queue_is_empty(queue))
+		queue->state->resident.n_unchecked = queue->state->resident.n;
+}
+
+Delivery
+queue_remove(Queue *queue, uint64_t place)
+{
+	Delivery delivery = take_at(queue, place);
+
+	delivery_write_drop(queue, &delivery);
+	return delivery;
+}
+
+void
+queue_extract(Queue *queue, bool (*test)(void *data, Delivery *delivery),
+              void (*take)(void *data, Delivery delivery), void *data)
+{
+	if (queue_is_empty(queue))
+		return;
+
+	g_autoptr(GArray) taken = resident_extract(&queue->state->resident, test, data, UINT32_MAX);
+
+	free_unused(queue);
+	for (guint i = 0; i < taken->len; i++) {
+		delivery_write_drop(queue, &g_array_index(taken, Delivery, i));
+		take(data, g_array_index(taken, Delivery, i));
+	}
+}
+
+void
+queue_put_first(Queue *queue, uint8_t qos)
+{
+	g_assert(!queue_is_empty(queue) && !queue_has_segments(queue));
+	resident_put_first(&queue->state->resident, qos);
+}
+
+void
+queue_set_passed(Queue *queue, uint32_t i, bool is_passed)
+{
+	resident_at(&queue->state->resident, i)->is_passed = is_passed;
+}
+
+/* ---- losses ---- */
+
+static void
+lose(Queue *queue, Delivery delivery, uint64_t place, DropReason reason)
+{
+	delivery_write_drop(queue, &delivery);
+	queue_report_loss(queue, (QueueLoss){reason, 1, place, delivery.msg});
+	delivery_clear(&delivery);
+}
+
+void
+queue_refuse(Queue *queue, Delivery delivery, DropReason reason)
+{
+	lose(queue, delivery, QUEUE_NOWHERE, reason);
+}
+
+void
+queue_drop_at(Queue *queue, uint64_t place, DropReason reason)
+{
+	lose(queue, take_at(queue, place), place, reason);
+}
+
+/* `writes`: the journal forgets each delivery. */
+static void
+clear_memory(QueueState *state, bool writes)
+{
+	while (state->resident.n > 0) {
+		Delivery delivery = resident_remove(&state->resident, 0);
+
+		if (writes)
+			delivery_write_drop(state->queue, &delivery);
+		delivery_clear(&delivery);
+	}
+}
+
+static void
+drop_one(Queue *queue, uint64_t place, bool is_oldest, DropReason reason)
+{
+	uint32_t i = find_index(queue, place);
+
+	if (i != UINT32_MAX)
+		lose(queue, resident_remove(&queue->state->resident, i), place, reason);
+	else
+		sealed_drop(queue->state, is_oldest, 1, reason);
+}
+
+QueueSize
+queue_drop(Queue *queue, QueueVictim victim, DropReason reason)
+{
+	QueueState *state = queue->state;
+	QueueSize   before = queue_size(queue);
+
+	if (state == NULL)
+		return before;
+	switch (victim) {
+	case QUEUE_OLDEST:
+		drop_one(queue, 0, true, reason);
+		break;
+	case QUEUE_NEWEST:
+		drop_one(queue, before.n - 1, false, reason);
+		break;
+	case QUEUE_NEWEST_IN_MEMORY:
+		if (state->resident.parts[PART_TAIL].n > 0)
+			drop_one(queue, before.n - 1, false, reason);
+		else if (state->resident.n > 0)
+			drop_one(queue, state->resident.n - 1, false, reason);
+		break;
+	case QUEUE_OLDEST_SEGMENT:
+	case QUEUE_NEWEST_SEGMENT:
+		if (state->sealed != NULL)
+			sealed_drop(state, victim == QUEUE_OLDEST_SEGMENT, UINT32_MAX, reason);
+		break;
+	case QUEUE_EVERYTHING:
+		sealed_end(state);
+		clear_memory(state, true);
+		queue_report_loss(queue, (QueueLoss){reason, before.n, 0, NULL});
+	}
+	on_change(queue);
+	return (QueueSize){before.n - queue_size(queue).n, before.bytes - queue_size(queue).bytes};
+}
+
+/* ---- segments ---- */
+
+bool
+queue_can_seal(const Queue *queue)
+{
+	QueueOwner owner = queue->ops->describe(queue);
+
+	return sealing_is_possible(&owner);
+}
+
+bool
+queue_is_sealing(const Queue *queue)
+{
+	return sealing_is_running(get_state(queue));
+}
+
+bool
+queue_seal_has_failed(const Queue *queue)
+{
+	return sealing_has_failed(get_state(queue));
+}
+
+void
+queue_seal_if_long(Queue *queue)
+{
+	if (!queue_is_empty(queue))
+		sealing_begin_if_due(queue->state);
+}
+
+bool
+queue_seal_now(Queue *queue)
+{
+	return !queue_is_empty(queue) && sealing_begin_now(queue->state);
+}
+
+void
+queue_add_segments(Queue *queue, const ImageSession *stored, SegmentsOrigin origin)
+{
+	for (const GList *link = stored->segments.head; link != NULL; link = link->next) {
+		Segment segment = sealed_read_record(link->data);
+
+		segment.is_merged |= origin == SEGMENTS_MERGED;
+		sealed_add(make_state(queue), &segment, origin == SEGMENTS_RESTORED);
+	}
+	if (stored->segments.length > 0)
+		queue->ops->on_change(queue);
+}
+
+/* ---- the owner's life ---- */
+
+void
+queue_write_segments(Queue *queue)
+{
+	if (queue_has_segments(queue))
+		sealed_write_all(queue->state);
+}
+
+static void
+write_range(Queue *queue, uint32_t first, uint32_t end)
+{
+	for (uint32_t i = first; i < end; i++) {
+		Delivery *delivery = resident_at(&queue->state->resident, i);
+
+		if (delivery->qos == 0)
+			continue;
+		delivery_write_again(queue, delivery);
+		delivery->is_written = true;
+	}
+}
+
+void
+queue_write_all(Queue *queue)
+{
+	const Resident *resident = &get_state(queue)->resident;
+
+	write_range(queue, 0, resident_count_before_tail(resident));
+	queue_write_segments(queue);
+	write_range(queue, resident_count_before_tail(resident), resident->n);
+}
+
+void
+queue_leave(Queue *queue)
+{
+	QueueState *state = queue->state;
+
+	if (state == NULL)
+		return;
+	sealing_stop(state);
+	unsealing_stop(state);
+	if (state->sealed != NULL)
+		sealed_leave(state);
+	clear_memory(state, state_get_owner(state).is_durable);
+	free_unused(queue);
+}
+
+void
+queue_end(Queue *queue)
+{
+	if (queue_has_segments(queue))
+		sealed_end(queue->state);
+	queue_free(queue);
+}
+
+void
+queue_free(Queue *queue)
+{
+	if (queue_is_empty(queue))
+		return;
+	if (queue_has_segments(queue))
+		sealed_free(queue->state);
+	clear_memory(queue->state, false);
+	free_unused(queue);
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* records.c - a delivery in the journal */
+#include "queue/records.h"
+
+#include "core/durable.h"
+#include "queue/state.h"
+
+/* The latest name before the delivery, which is in the queue or about to be added. */
+static uint64_t
+find_latest_name(const QueueState *state, const Delivery *delivery)
+{
+	uint64_t latest = 0;
+
+	for (uint32_t i = 0; state != NULL && i < state->resident.n; i++) {
+		const Delivery *other = resident_at(&state->resident, i);
+
+		if (other == delivery)
+			break;
+		if (other->is_ahead == delivery->is_ahead)
+			latest = MAX(latest, other->msg->name);
+	}
+	return latest;
+}
+
+static void
+write_receiver(const Queue *queue, const QueueOwner *owner, const Delivery *delivery)
+{
+	VmqGrant grant = delivery_grant(delivery);
+	uint64_t after = 0;
+
+	if (owner->is_arriving && !delivery->is_undecided)
+		grant.flags |= MATCH_DECIDED;
+	if (delivery->is_ahead)
+		grant.flags |= MATCH_AHEAD;
+	if (delivery->is_placed && !journal_is_copying())
+		after = find_latest_name(queue->state, delivery);
+	durable_receive_after(owner->addr, delivery->msg, &grant, delivery->qos, delivery->retain,
+	                      after);
+	*owner->unit = journal_unit();
+}
+
+void
+delivery_write(const Queue *queue, Delivery *delivery)
+{
+	if (delivery->is_written || delivery->qos == 0)
+		return;
+
+	QueueOwner owner = queue->ops->describe(queue);
+
+	if (owner.is_durable)
+		write_receiver(queue, &owner, delivery);
+	delivery->is_written = owner.is_durable;
+}
+
+void
+delivery_write_drop(const Queue *queue, Delivery *delivery)
+{
+	if (!delivery->is_written)
+		return;
+
+	QueueOwner owner = queue->ops->describe(queue);
+
+	durable_drop(owner.addr, delivery->msg, delivery_grant(delivery).group);
+	*owner.unit = journal_unit();
+	delivery->is_written = false;
+}
+
+void
+delivery_write_again(const Queue *queue, const Delivery *delivery)
+{
+	QueueOwner owner = queue->ops->describe(queue);
+
+	durable_copy(delivery->msg);
+	write_receiver(queue, &owner, delivery);
+}
+
+Delivery
+delivery_read(VmqMsg *msg, const Record *receiver, uint32_t group)
+{
+	g_autofree uint32_t *ids = g_malloc(receiver->ids.size);
+	size_t               n_ids = receiver->ids.size / sizeof(uint32_t);
+	VmqGrant             grant = {.n_ids = (uint16_t) (group != 0 ? MIN(n_ids, 1) : n_ids),
+	                              .ids = ids,
+	                              .group = group};
+
+	for (unsigned i = 0; i < grant.n_ids; i++) {
+		memcpy(&ids[i], receiver->ids.data + i * sizeof(uint32_t), sizeof(uint32_t));
+		ids[i] = GUINT32_FROM_LE(ids[i]);
+	}
+	return delivery_new(msg, &grant, (uint8_t) receiver->qos, receiver->flags & RECORD_RETAIN);
+}

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* resident.c - the deliveries of a queue that are in memory */
+#include "queue/resident.h"
+
+#include "queue/totals.h"
+
+#include <vibemq/loop.h>
+
+/* ---- one ring ---- */
+
+#define LEAST_ROOM 8
+
+static Delivery *
+ring_at(const Ring *ring, uint32_t i)
+{
+	return &ring->items[(ring->head + i) & (ring->room - 1)];
+}
+
+static void
+ring_make_room(Ring *ring)
+{
+	if (G_LIKELY(ring->n < ring->room))
+		return;
+
+	uint32_t  room = MAX(LEAST_ROOM, ring->room * 2);
+	Delivery *items = g_new(Delivery, room);
+
+	for (uint32_t i = 0; i < ring->n; i++)
+		items[i] = *ring_at(ring, i);
+	g_free(ring->items);
+	*ring = (Ring){items, 0, ring->n, room};
+}
+
+static void
+ring_append(Ring *ring, Delivery delivery)
+{
+	ring_make_room(ring);
+	*ring_at(ring, ring->n++) = delivery;
+}
+
+static void
+ring_prepend(Ring *ring, Delivery delivery)
+{
+	ring_make_room(ring);
+	ring->head--;
+	ring->n++;
+	*ring_at(ring, 0) = delivery;
+}
+
+/* Closes a gap of `n` from `at` on, by moving the shorter side. */
+static void
+ring_close(Ring *ring, uint32_t at, uint32_t n)
+{
+	if (n == 0)
+		return;
+	ring->n -= n;
+	if (ring->n == 0) {
+		g_free(ring->items);
+		*ring = (Ring){0};
+	} else if (at < ring->n - at) {
+		while (at-- > 0)
+			*ring_at(ring, at + n) = *ring_at(ring, at);
+		ring->head += n;
+	} else {
+		for (; at < ring->n; at++)
+			*ring_at(ring, at) = *ring_at(ring, at + n);
+	}
+}
+
+/* ---- all three ---- */
+
+/* Makes `i` an index into the result. */
+static Part
+find_part(const Resident *resident, uint32_t *i)
+{
+	Part part = PART_FIRST;
+
+	g_assert(*i < resident->n);
+	for (; part < PART_TAIL && *i >= resident->parts[part].n; part++)
+		*i -= resident->parts[part].n;
+	return part;
+}
+
+Delivery *
+resident_at(const Resident *resident, uint32_t i)
+{
+	Part part = find_part(resident, &i);
+
+	return ring_at(&resident->parts[part], i);
+}
+
+/* `sign` is 1 or -1. */
+static void
+count(Resident *resident, const Delivery *delivery, int64_t sign)
+{
+	int64_t bytes = sign * (int64_t) delivery_bytes(delivery);
+
+	resident->n += (uint32_t) sign;
+	resident->n_by_qos[delivery->qos] += (uint32_t) sign;
+	resident->bytes += (uint64_t) bytes;
+	totals_add(sign, bytes);
+}
+
+static void
+note_new_order(Resident *resident)
+{
+	if (resident->n_unchecked > 0)
+		resident->n_unchecked = resident->n;
+}
+
+void
+resident_push(Resident *resident, Part part, Delivery delivery)
+{
+	if (delivery.n_ids <= 1 && delivery.queued_s == 0)
+		delivery.queued_s = (uint32_t) (vmq_now_ms() / 1000);
+	if (G_UNLIKELY(delivery_bytes(&delivery) >= (size_t) MSG_LARGE_BYTES))
+		msg_list(delivery.msg);
+	ring_append(&resident->parts[part], delivery);
+	count(resident, &delivery, 1);
+	if (part != PART_TAIL)
+		note_new_order(resident);
+}
+
+Delivery
+resident_remove(Resident *resident, uint32_t i)
+{
+	resident->n_unchecked -= i < resident->n_unchecked;
+
+	Ring    *ring = &resident->parts[find_part(resident, &i)];
+	Delivery delivery = *ring_at(ring, i);
+
+	ring_close(ring, i, 1);
+	count(resident, &delivery, -1);
+	return delivery;
+}
+
+GArray *
+resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery), void *data,
+                 uint32_t most)
+{
+	GArray *taken = g_array_new(FALSE, FALSE, sizeof(Delivery));
+
+	for (Ring *ring = resident->parts; ring < resident->parts + N_PARTS; ring++) {
+		uint32_t i, n_kept = 0;
+
+		for (i = 0; i < ring->n && taken->len < most; i++)
+			if (test == NULL || test(data, ring_at(ring, i)))
+				g_array_append_vals(taken, ring_at(ring, i), 1);
+			else
+				*ring_at(ring, n_kept++) = *ring_at(ring, i);
+		ring_close(ring, n_kept, i - n_kept);
+	}
+	for (guint i = 0; i < taken->len; i++)
+		count(resident, &g_array_index(taken, Delivery, i), -1);
+	resident->n_unchecked = MIN(resident->n_unchecked, resident->n);
+	return taken;
+}
+
+void
+resident_dissolve_first(Resident *resident)
+{
+	Ring *first = &resident->parts[PART_FIRST];
+
+	for (uint32_t i = first->n; i-- > 0;) {
+		const Delivery *delivery = ring_at(first, i);
+
+		ring_prepend(&resident->parts[delivery->is_ahead ? PART_AHEAD : PART_TAIL],
+		             *delivery);
+		note_new_order(resident);
+	}
+	ring_close(first, 0, first->n);
+}
+
+static bool
+has_at_most(void *qos, Delivery *delivery)
+{
+	return delivery->qos <= *(const uint8_t *) qos;
+}
+
+void
+resident_put_first(Resident *resident, uint8_t qos)
+{
+	bool has_unchecked = resident->n_unchecked > 0;
+	g_autoptr(GArray) passing = resident_extract(resident, has_at_most, &qos, UINT32_MAX);
+
+	for (guint i = passing->len; i-- > 0;) {
+		ring_prepend(&resident->parts[PART_FIRST], g_array_index(passing, Delivery, i));
+		count(resident, &g_array_index(passing, Delivery, i), 1);
+	}
+	resident->n_unchecked = has_unchecked ? resident->n : 0;
+}

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sealed.c - the list of a queue's segments, and its records */
+#include "queue/sealed.h"
+
+#include "base/container.h"
+#include "core/durable.h"
+#include "journal/steady.h"
+#include "queue/records.h"
+#include "queue/totals.h"
+#include "run/worker.h"
+#include "segment/file.h"
+#include "segment/store.h"
+
+/* ---- records ---- */
+
+static void
+write_segment(const QueueState *state, const Segment *segment)
+{
+	QueueOwner owner = state_get_owner(state);
+	int64_t    steady_ms = segment->oldest_ms + segment->shift_ms;
+
+	if (!owner.is_durable)
+		return;
+	journal_write(&(Record){.type = RECORD_SEGMENT,
+	                        .session = record_addr(owner.addr),
+	                        .key = {segment->name.bytes, sizeof(segment->name)},
+	                        .offset = segment->offset,
+	                        .id = segment->n_skipped,
+	                        .count = segment->n,
+	                        .size = segment->bytes,
+	                        .stamp = (uint64_t) segment->oldest_ms,
+	                        .message = (uint64_t) segment->expires_ms,
+	                        .time_ms = steady_ms != 0 ? (uint64_t) steady_ms : 1,
+	                        .qos = !segment->has_qos0,
+	                        .flags = segment->is_merged ? RECORD_MERGED : 0});
+	*owner.unit = journal_unit();
+}
+
+Segment
+sealed_read_record(const ImageRecord *stored)
+{
+	Record  record = image_read(stored);
+	Segment segment = {.offset = (uint32_t) record.offset,
+	                   .n_skipped = (uint32_t) record.id,
+	                   .n = (uint32_t) record.count,
+	                   .bytes = record.size,
+	                   .oldest_ms = (int64_t) record.stamp,
+	                   .expires_ms = (int64_t) record.message,
+	                   .shift_ms = (int64_t) (record.time_ms - record.stamp),
+	                   .has_qos0 = record.qos == 0,
+	                   .is_merged = record.flags & RECORD_MERGED};
+
+	memcpy(&segment.name, record.key.data, sizeof(segment.name));
+	return segment;
+}
+
+void
+sealed_write_all(const QueueState *state)
+{
+	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next)
+		write_segment(state, link->data);
+}
+
+Delivery
+sealed_make_delivery(const Segment *segment, Record message, const Record *receiver, uint32_t group)
+{
+	if (message.time_ms != 0)
+		message.time_ms = (message.time_ms + (uint64_t) segment->shift_ms) | 1;
+
+	g_autoptr(VmqMsg) msg = durable_make(0, &message);
+	Delivery delivery = delivery_read(msg, receiver, group);
+	int64_t  queued_ms = segment->oldest_ms + segment->shift_ms - steady_ahead_ms();
+
+	msg->last_group = router_last_group(core.router); /* as in durable_release() */
+	if (delivery.n_ids <= 1)
+		delivery.queued_s = (uint32_t) MAX(queued_ms / 1000, 1);
+	return delivery;
+}
+
+/* ---- the list ---- */
+
+static void
+on_expiry(Timer *timer)
+{
+	QueueState *state = container_of(timer, Sealed, expiry)->state;
+
+	sealed_drop(state, true, UINT32_MAX, DROP_EXPIRED);
+	state->on_change(state->queue);
+}
+
+static void
+watch_first(Sealed *sealed)
+{
+	const Segment *first = sealed->segments.head->data;
+
+	g_clear_pointer(&sealed->stuck, stuck_remove);
+	if (first->expires_ms == 0 || state_get_owner(sealed->state).has_left)
+		worker_stop_timer(worker_here(), &sealed->expiry);
+	else
+		worker_set_timer(worker_here(), &sealed->expiry,
+		                 first->expires_ms + first->shift_ms - steady_ahead_ms());
+}
+
+/* `sign` is 1 or -1. */
+static void
+count(Sealed *sealed, const Segment *segment, int64_t sign)
+{
+	sealed->n += (uint64_t) sign * segment->n;
+	sealed->bytes += (uint64_t) sign * segment->bytes;
+	totals_add_sealed(sign * segment->n, sign * (int64_t) segment->bytes);
+	vmq_counter_add(core.counters.sealed, sign * segment->n);
+	vmq_counter_add(core.counters.sealed_bytes, sign * (int64_t) segment->bytes);
+	if (segment->is_merged) {
+		sealed->n_merged += (uint64_t) sign * segment->n;
+		sealed->merged_bytes += (uint64_t) sign * segment->bytes;
+	}
+	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
+}
+
+void
+sealed_add(QueueState *state, const Segment *segment, bool is_written)
+{
+	Sealed *sealed = state->sealed;
+
+	if (sealed == NULL) {
+		resident_dissolve_first(&state->resident);
+		sealed = state->sealed = g_new(Sealed, 1);
+		*sealed = (Sealed){state,
+		                   .names = g_hash_table_new(segment_name_hash, segment_name_equal),
+		                   .expiry.func = on_expiry};
+	}
+	if (g_hash_table_contains(sealed->names, &segment->name))
+		return;
+
+	Segment *own = g_memdup2(segment, sizeof(*segment));
+
+	g_hash_table_add(sealed->names, &own->name);
+	g_queue_push_tail(&sealed->segments, own);
+	count(sealed, own, 1);
+	segment_use(&own->name);
+	if (sealed->segments.length == 1)
+		watch_first(sealed);
+	if (!is_written)
+		write_segment(state, own);
+}
+
+void
+sealed_free(QueueState *state)
+{
+	Sealed *sealed = g_steal_pointer(&state->sealed);
+
+	for (const GList *link = sealed->segments.head; link != NULL; link = link->next)
+		count(sealed, link->data, -1);
+	worker_stop_timer(worker_here(), &sealed->expiry);
+	g_hash_table_unref(sealed->names);
+	g_queue_clear_full(&sealed->segments, g_free);
+	g_clear_pointer(&sealed->stuck, stuck_remove);
+	g_free(sealed);
+}
+
+/* Only `rest` is left of the segment. */
+static void
+shrink(QueueState *state, GList *link, const Segment *rest)
+{
+	Sealed  *sealed = state->sealed;
+	Segment *segment = link->data;
+	bool     is_first = link == sealed->segments.head;
+
+	g_assert(segment_name_equal(&segment->name, &rest->name));
+	count(sealed, segment, -1);
+	*segment = *rest;
+	write_segment(state, segment);
+	if (segment->n > 0) {
+		count(sealed, segment, 1);
+		return;
+	}
+	segment_release(&segment->name, segment->is_private);
+	g_hash_table_remove(sealed->names, &segment->name);
+	g_queue_delete_link(&sealed->segments, link);
+	g_free(segment);
+	if (sealed->segments.length == 0)
+		sealed_free(state);
+	else if (is_first)
+		watch_first(sealed);
+}
+
+void
+sealed_advance(QueueState *state, const Segment *rest)
+{
+	shrink(state, state->sealed->segments.head, rest);
+}
+
+void
+sealed_drop(QueueState *state, bool is_oldest, uint32_t most, DropReason reason)
+{
+	GList    *link = is_oldest ? state->sealed->segments.head : state->sealed->segments.tail;
+	Segment   rest = *(const Segment *) link->data;
+	uint32_t  n = MIN(most, rest.n);
+	QueueLoss loss = {reason, n, resident_count_before_tail(&state->resident), NULL};
+
+	if (is_oldest)
+		rest.n_skipped += n;
+	else
+		loss.place += state->sealed->n - n;
+	rest.bytes -= rest.bytes / rest.n * n;
+	rest.n -= n;
+	shrink(state, link, &rest);
+	queue_report_loss(state->queue, loss);
+}
+
+void
+sealed_end(QueueState *state)
+{
+	while (state->sealed != NULL) {
+		Segment rest = *sealed_get_first(state);
+
+		rest.n = 0;
+		sealed_advance(state, &rest);
+	}
+}
+
+void
+sealed_leave(QueueState *state)
+{
+	watch_first(state->sealed);
+	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next)
+		((Segment *) link->data)->is_private = false;
+}
+
+bool
+sealed_set_obstacle(QueueState *state, const char *why)
+{
+	Sealed *sealed = state->sealed;
+
+	if (g_strcmp0(why, sealed->stuck != NULL ? sealed->stuck->why : NULL) == 0)
+		return false;
+	g_clear_pointer(&sealed->stuck, stuck_remove);
+	if (why != NULL)
+		sealed->stuck = stuck_add(state_get_owner(state).name, why);
+	return true;
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* totals.c - the size of all queues of the node together */
+#include "queue/totals.h"
+
+#include "run/worker.h"
+
+#include <stdatomic.h>
+
+static _Atomic int64_t total_n, total_bytes, total_memory_bytes;
+
+/* The changes that this worker has not yet added to the totals. */
+static _Thread_local struct {
+	TurnTask add;
+	int64_t  n, bytes, sealed_bytes;
+} pending;
+
+static void
+on_add_to_totals(TurnTask *task)
+{
+	(void) task;
+	atomic_fetch_add_explicit(&total_n, pending.n, memory_order_relaxed);
+	atomic_fetch_add_explicit(&total_bytes, pending.bytes, memory_order_relaxed);
+	atomic_fetch_add_explicit(&total_memory_bytes, pending.bytes - pending.sealed_bytes,
+	                          memory_order_relaxed);
+	pending.n = pending.bytes = pending.sealed_bytes = 0;
+}
+
+void
+totals_add(int64_t n, int64_t bytes)
+{
+	pending.n += n;
+	pending.bytes += bytes;
+	pending.add.run = on_add_to_totals;
+	worker_at_turn_end(worker_here(), TURN_POST, &pending.add);
+}
+
+void
+totals_add_sealed(int64_t n, int64_t bytes)
+{
+	totals_add(n, bytes);
+	pending.sealed_bytes += bytes;
+}
+
+QueueTotals
+queue_get_totals(void)
+{
+	int64_t n = total_n + pending.n, bytes = total_bytes + pending.bytes;
+	int64_t in_memory = total_memory_bytes + pending.bytes - pending.sealed_bytes;
+
+	return (QueueTotals){(uint64_t) n, (uint64_t) bytes, (uint64_t) in_memory};
+}
+
+bool
+queue_is_total_exceeded(const Limits *limits, size_t bytes)
+{
+	uint32_t max_n = limits->max_queued_messages_total;
+	uint64_t max_bytes = limits->max_queued_bytes_total;
+
+	return (max_n != 0 && queue_get_totals().n >= max_n) ||
+	       (max_bytes != 0 && queue_get_totals().bytes + bytes > max_bytes);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * totals.h - the size of all queues of the node together
+ *
+ * Threads: any worker.
+ */
+#pragma once
+
+#include "core/limits.h"
+
+/*
+ * Whether one more delivery of `bytes` would exceed the limits for all queues of the broker
+ * together, max_queued_messages_total and max_queued_bytes_total. Each worker adds its changes to
+ * the totals at the end of its turns, so that pushing needs no atomic operation. The changes of
+ * other workers are therefore known one turn later.
+ */
+bool queue_is_total_exceeded(const Limits *limits, size_t bytes);
+
+/* The first two include what is in segments. */
+typedef struct {
+	uint64_t n, bytes, memory_bytes;
+} QueueTotals;
+
+QueueTotals queue_get_totals(void);
+
+/* For src/queue: a change in memory, and in segments. */
+void totals_add(int64_t n, int64_t bytes);
+void totals_add_sealed(int64_t n, int64_t bytes);

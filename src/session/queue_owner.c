@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queue_owner.c - a session as its queue sees it */
+#include "session/session_priv.h"
+
+#include "base/container.h"
+#include "route/router.h"
+#include "run/worker.h"
+#include "session/drops.h"
+
+static Session *
+get_session(const Queue *queue)
+{
+	return container_of(queue, Session, queue);
+}
+
+static QueueOwner
+describe(const Queue *queue)
+{
+	Session *session = get_session(queue);
+	uint32_t group = session_get_group(session);
+
+	return (QueueOwner){.addr = session->addr,
+	                    .name = session->owner.client_id,
+	                    .group = group,
+	                    .unit = &session->unit,
+	                    .is_durable = session->is_durable,
+	                    .may_seal =
+	                            (session->is_durable && session->expiry_s > 0) || group != 0,
+	                    .is_consumed = session->outlet != NULL || group != 0,
+	                    .is_arriving = session->move != NULL || session->note != NULL,
+	                    .is_undecided = session->move == NULL && session->note != NULL,
+	                    .has_left = session->left != NULL};
+}
+
+static Queue *
+find(VmqAddr addr)
+{
+	Session *session = session_find_at(addr);
+
+	return session != NULL ? &session->queue : NULL;
+}
+
+/* Sending can end the session, so it waits for the end of the turn. */
+static void
+on_change(Queue *queue)
+{
+	Session *session = get_session(queue);
+
+	keeper_update(session);
+	if (session->outlet != NULL)
+		worker_at_turn_end(worker_here(), TURN_WORK,
+		                   &session_change_rare(session)->continue_scans);
+}
+
+static void
+on_lost(Queue *queue, const QueueLoss *loss)
+{
+	Session *session = get_session(queue);
+
+	if (session->rare->keeper != NULL)
+		audience_note_removal(session->rare->keeper->audience, loss->place, loss->n);
+	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
+		drops_note(session, loss->n, loss->msg, loss->reason.name);
+}
+
+bool
+session_fit_delivery(Session *session, Delivery *delivery)
+{
+	Delivery other = *delivery;
+	Matches  own = {0};
+
+	*delivery = (Delivery){0};
+	router_match_own(core.router, msg_topic(other.msg), session->addr, &own);
+	if (own.n > 0) {
+		VmqGrant grant = match_grant(&own.items[0], own.ids);
+
+		*delivery = delivery_new(other.msg, &grant, MIN(other.msg->qos, grant.qos),
+		                         other.retain);
+		delivery->is_ahead = other.is_ahead;
+	}
+	matches_free(&own);
+	delivery_clear(&other);
+	return delivery->msg != NULL;
+}
+
+static bool
+fit(Queue *queue, Delivery *delivery)
+{
+	return session_fit_delivery(get_session(queue), delivery);
+}
+
+const QueueOps session_queue_ops = {describe, find, on_change, on_lost, fit};

@@ -1,0 +1,580 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test-queue_model.c - a queue and a plain list get the same random changes
+ *
+ * There are no sessions. The journal and the segments are in memory, and the dice decide when a
+ * write or a read of a segment ends, and how.
+ */
+#include "core/durable.h"
+#include "fake/clock.h"
+#include "fake/commits.h"
+#include "journal/steady.h"
+#include "messages.h"
+#include "queue/queue.h"
+#include "queue/reader.h"
+#include "queue/records.h"
+#include "queue/totals.h"
+#include "run/offload.h"
+#include "segment/file.h"
+#include "segment/store.h"
+#include "turn.h"
+#include "unit.h"
+
+#define N_SEEDS 30
+#define N_STEPS 400
+
+typedef struct {
+	unsigned number;
+	bool     needs_check;
+	bool     has_passed; /* others, which a restart may undo */
+} Item;
+
+static struct {
+	GRand   *dice;
+	unsigned seed, step, last_number;
+	Queue    queue;
+	VmqAddr  addr;
+	uint64_t unit;
+	GArray  *list;    /* of Item */
+	unsigned n_first; /* of these; the next one that is returned follows them */
+	bool     had_segments;
+	GArray  *taken; /* of Delivery; they may be returned */
+	uint64_t n_lost, last_lost_at;
+} run;
+
+static struct {
+	unsigned sealed, returned_ahead, restored_ahead, lost_sealed, failed, unchecked, checked;
+} seen;
+
+static void
+expect(bool holds, const char *condition)
+{
+	if (!holds)
+		ck_abort_msg("VMQ_SEED=%u, step %u: %s", run.seed, run.step, condition);
+}
+
+#define EXPECT(condition_) expect(condition_, #condition_)
+
+static unsigned
+roll(unsigned n)
+{
+	return (unsigned) g_rand_int_range(run.dice, 0, (gint32) n);
+}
+
+static Item *
+item(uint64_t place)
+{
+	return &g_array_index(run.list, Item, place);
+}
+
+static unsigned
+number_of(const VmqMsg *msg)
+{
+	return (unsigned) strtoul((const char *) msg_payload(msg).data, NULL, 10);
+}
+
+static void
+remove_items(uint64_t place, uint64_t n)
+{
+	EXPECT(place + n <= run.list->len);
+	if (place < run.n_first)
+		run.n_first -= (unsigned) MIN(n, run.n_first - place);
+	g_array_remove_range(run.list, (guint) place, (guint) n);
+}
+
+/* ---- the owner ---- */
+
+static QueueOwner
+describe(G_GNUC_UNUSED const Queue *queue)
+{
+	return (QueueOwner){run.addr, "client", .unit = &run.unit, .is_durable = true,
+	                    .may_seal = true};
+}
+
+static Queue *
+find(VmqAddr addr)
+{
+	return vmq_addr_equal(addr, run.addr) ? &run.queue : NULL;
+}
+
+static void
+on_change(Queue *queue)
+{
+	if (queue_has_segments(queue) && !run.had_segments)
+		run.n_first = 0;
+	run.had_segments = queue_has_segments(queue);
+	for (guint i = 0; i < run.list->len; i++)
+		item(i)->needs_check |= queue_peek(queue, i) == NULL;
+	seen.sealed += run.had_segments;
+}
+
+/* The list loses only what is reported, so a silent loss makes the two differ. */
+static void
+on_lost(G_GNUC_UNUSED Queue *queue, const QueueLoss *loss)
+{
+	EXPECT(loss->msg == NULL || number_of(loss->msg) == item(loss->place)->number);
+	remove_items(loss->place, loss->n);
+	run.n_lost += loss->n;
+	run.last_lost_at = loss->place;
+	seen.lost_sealed += loss->reason.counter == core.counters.dropped_with_segment;
+}
+
+static const QueueOps queue_ops = {describe, find, on_change, on_lost, NULL};
+
+/* ---- the disk ---- */
+
+typedef struct {
+	GBytes        *blocks; /* NULL: it is a write */
+	VmqSegmentDone done;
+	void          *data;
+} Request;
+
+static GPtrArray  *units; /* of GBytes */
+static GHashTable *files;
+static GQueue      requests;
+
+static bool
+on_commit(G_GNUC_UNUSED void *unused, const VmqBytes *new_units, size_t *n)
+{
+	for (size_t i = 0; i < *n; i++)
+		g_ptr_array_add(units, g_bytes_new(new_units[i].data, new_units[i].size));
+	return true;
+}
+
+static void
+on_put(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done,
+       void *data)
+{
+	g_hash_table_insert(files, g_memdup2(name, sizeof(*name)), g_bytes_ref(file));
+	g_queue_push_tail(&requests, g_memdup2(&(Request){NULL, done, data}, sizeof(Request)));
+}
+
+static void
+on_read(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, uint64_t offset,
+        VmqSegmentDone done, void *data)
+{
+	GBytes *file = g_hash_table_lookup(files, name);
+
+	EXPECT(file != NULL);
+
+	Request request = {g_bytes_new_from_bytes(file, offset, g_bytes_get_size(file) - offset),
+	                   done, data};
+
+	g_queue_push_tail(&requests, g_memdup2(&request, sizeof(request)));
+}
+
+static void
+on_used(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqSegmentName *name)
+{
+}
+
+static void
+on_unused(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, G_GNUC_UNUSED bool is_private)
+{
+	g_hash_table_remove(files, name);
+}
+
+static void
+let_time_pass(void)
+{
+	fake_clock_advance(300);
+	for (unsigned i = 0; i < 3; i++) {
+		offload_stop(); /* waits until a segment is packed */
+		turn_once();
+		if (fake_commits_pending()->len > 0)
+			fake_commits_sync(fake_commits_pending()->len);
+	}
+}
+
+static void
+answer(VmqSegmentResult result)
+{
+	for (Request *request; (request = g_queue_pop_head(&requests)) != NULL; g_free(request)) {
+		request->done(result, result == VMQ_SEGMENT_OK ? request->blocks : NULL, NULL,
+		              request->data);
+		g_bytes_unref(request->blocks);
+		seen.failed += result != VMQ_SEGMENT_OK;
+	}
+	let_time_pass();
+}
+
+/* ---- changes ---- */
+
+static uint8_t
+qos_of(unsigned number)
+{
+	return number % 3 == 0 ? 2 : 1;
+}
+
+/* About ten fill the smallest segment, and five a block. */
+static void
+add(void)
+{
+	for (unsigned n = 1 + roll(6); n > 0; n--) {
+		unsigned         number = ++run.last_number;
+		g_autofree char *payload =
+			g_strdup_printf("%-*u", (int) (20 + roll(26000)), number);
+		g_autoptr(VmqMsg) msg = message_of("a", payload, 2);
+
+		queue_add(&run.queue, delivery_new(msg, &(VmqGrant){0}, qos_of(number), false),
+		          QUEUE_BACK);
+		g_array_append_val(run.list, ((Item){.number = number}));
+	}
+}
+
+static void
+take(void)
+{
+	for (unsigned n = 1 + roll(5); n > 0 && queue_peek(&run.queue, 0) != NULL; n--) {
+		bool     is_unchecked;
+		Delivery delivery = queue_take(&run.queue, &is_unchecked);
+
+		EXPECT(number_of(delivery.msg) == item(0)->number);
+		EXPECT(is_unchecked || !item(0)->needs_check);
+		++*(is_unchecked ? &seen.unchecked : &seen.checked);
+		remove_items(0, 1);
+		delivery_write_drop(&run.queue, &delivery);
+		g_array_append_val(run.taken, delivery);
+	}
+	if (queue_peek(&run.queue, 0) == NULL || roll(4) == 0)
+		queue_fetch(&run.queue);
+}
+
+static void
+give_back(void)
+{
+	if (run.taken->len == 0)
+		return;
+
+	guint    i = roll(run.taken->len);
+	Delivery delivery = delivery_copy(&g_array_index(run.taken, Delivery, i));
+
+	g_array_remove_index(run.taken, i);
+	g_array_insert_val(run.list, run.n_first++,
+	                   ((Item){number_of(delivery.msg), .has_passed = true}));
+	if (roll(2) == 0) /* as the worker that returns it does */
+		delivery_write(&run.queue, &delivery);
+	queue_add(&run.queue, delivery, QUEUE_RETURNED);
+	seen.returned_ahead += run.had_segments;
+}
+
+static void
+remove_any(void)
+{
+	uint64_t place = roll(run.list->len + 1);
+
+	if (queue_peek(&run.queue, place) == NULL)
+		return;
+
+	Delivery delivery = queue_remove(&run.queue, place);
+
+	EXPECT(number_of(delivery.msg) == item(place)->number);
+	remove_items(place, 1);
+	delivery_clear(&delivery);
+}
+
+static bool
+is_seventh(G_GNUC_UNUSED void *unused, Delivery *delivery)
+{
+	return number_of(delivery->msg) % 7 == 0;
+}
+
+static void
+on_extracted(void *expected, Delivery delivery)
+{
+	EXPECT(number_of(delivery.msg) == GPOINTER_TO_UINT(g_queue_pop_head(expected)));
+	delivery_clear(&delivery);
+}
+
+static void
+extract(void)
+{
+	GQueue expected = G_QUEUE_INIT;
+
+	for (guint i = run.list->len; i-- > 0;) {
+		if (item(i)->number % 7 != 0 || queue_peek(&run.queue, i) == NULL)
+			continue;
+		g_queue_push_head(&expected, GUINT_TO_POINTER(item(i)->number));
+		remove_items(i, 1);
+	}
+	queue_extract(&run.queue, is_seventh, on_extracted, &expected);
+	EXPECT(expected.length == 0);
+}
+
+/* A delivery of the tail that has passed others would fall behind them again when it is sealed. */
+static void
+put_first(void)
+{
+	unsigned n_passed = 0;
+
+	for (guint i = 0; i < run.list->len; i++)
+		if (run.had_segments || queue_peek(&run.queue, i)->is_ahead)
+			return;
+	for (guint i = 0; i < run.list->len; i++) {
+		Item passing = {item(i)->number, item(i)->needs_check, true};
+
+		if (qos_of(passing.number) == 2)
+			continue;
+		remove_items(i, 1);
+		g_array_insert_val(run.list, n_passed++, passing);
+		run.n_first++;
+	}
+	if (run.list->len > 0)
+		queue_put_first(&run.queue, 1);
+}
+
+static void
+drop(void)
+{
+	QueueVictim victim = roll(25) == 0 ? QUEUE_EVERYTHING : roll(QUEUE_EVERYTHING);
+	guint       n_before = run.list->len;
+	QueueSize   lost = queue_drop(&run.queue, victim,
+	                              (DropReason){"a limit", core.counters.dropped_queue_full});
+
+	EXPECT(lost.n == n_before - run.list->len);
+	EXPECT(victim != QUEUE_EVERYTHING || lost.n == n_before);
+	if (n_before > 0 && victim <= QUEUE_NEWEST)
+		EXPECT(lost.n == 1 &&
+		       run.last_lost_at == (victim == QUEUE_OLDEST ? 0 : n_before - 1));
+}
+
+static void
+recheck(void)
+{
+	queue_recheck_all(&run.queue);
+	for (guint i = 0; i < run.list->len; i++)
+		item(i)->needs_check = true;
+}
+
+static void
+seal(void)
+{
+	queue_seal_now(&run.queue);
+}
+
+static void
+end_requests(void)
+{
+	answer(roll(6) > 0 ? VMQ_SEGMENT_OK : roll(2) > 0 ? VMQ_SEGMENT_AWAY : VMQ_SEGMENT_DAMAGED);
+}
+
+/* ---- reading and restarting ---- */
+
+static GArray *
+read_numbers(uint64_t most)
+{
+	GArray      *numbers = g_array_new(FALSE, FALSE, sizeof(unsigned));
+	QueueReader *reader = queue_reader_new(&run.queue, most);
+	Delivery     delivery;
+
+	for (ReadResult result; (result = queue_reader_next(reader, &delivery)) != READ_ENDED;) {
+		EXPECT(result != READ_FAILED);
+		if (result == READ_WAITS) {
+			answer(VMQ_SEGMENT_OK);
+			continue;
+		}
+		g_array_append_val(numbers, (unsigned){number_of(delivery.msg)});
+		EXPECT(delivery.qos == qos_of(number_of(delivery.msg)));
+		delivery_clear(&delivery);
+	}
+	queue_reader_free(reader);
+	return numbers;
+}
+
+static void
+read_some(void)
+{
+	unsigned most = roll(2 * run.list->len + 1);
+	g_autoptr(GArray) numbers = read_numbers(most);
+
+	EXPECT(numbers->len == MIN(most, run.list->len));
+	for (guint i = 0; i < numbers->len; i++)
+		EXPECT(g_array_index(numbers, unsigned, i) == item(i)->number);
+}
+
+/* The journal begins anew, as after a compaction. */
+static void
+compact(void)
+{
+	g_ptr_array_set_size(units, 0);
+	run.addr.slot++;
+	journal_write(&(Record){.type = RECORD_SESSION,
+	                        .session = record_addr(run.addr),
+	                        .client_id = vmq_bytes("client"),
+	                        .interval_s = UINT32_MAX});
+	for (uint32_t i = 0; queue_peek_in_memory(&run.queue, i) != NULL; i++)
+		durable_write(queue_peek_in_memory(&run.queue, i)->msg);
+	queue_write_all(&run.queue);
+}
+
+static void
+load(void)
+{
+	Image *image = image_new();
+
+	for (guint i = 0; i < units->len; i++)
+		EXPECT(image_apply(image, (VmqBytes){g_bytes_get_data(units->pdata[i], NULL),
+		                                     g_bytes_get_size(units->pdata[i])}));
+	image_finish(image);
+	image_set_clock(image, steady_now_ms(), steady_skew_ms());
+	durable_restore(image);
+
+	const ImageSession *stored = g_hash_table_lookup(
+		image->sessions, &(ImageSession){.client_id = (char *) "client"});
+
+	for (const GList *link = stored->waiting.head; link != NULL; link = link->next) {
+		const ImageDelivery *waiting = link->data;
+		Record               record = image_read(waiting->record);
+		Delivery             delivery = delivery_read(waiting->message->object, &record, 0);
+
+		delivery.is_written = true;
+		delivery.is_ahead = record.flags & RECORD_AHEAD;
+		queue_add(&run.queue, delivery, QUEUE_RESTORED);
+	}
+	queue_add_segments(&run.queue, stored, SEGMENTS_RESTORED);
+	durable_release(image);
+	image_free(image);
+}
+
+static unsigned
+count_before_segments(void)
+{
+	unsigned n = 0;
+
+	while (queue_peek(&run.queue, n) != NULL)
+		n++;
+	return n;
+}
+
+/* The journal orders each part by the age of the messages, so only those that have passed others may move. */
+static void
+restart(void)
+{
+	queue_stop_fetching(&run.queue);
+	let_time_pass();
+
+	unsigned n_ahead = count_before_segments();
+
+	queue_free(&run.queue);
+	load();
+	EXPECT(count_before_segments() == n_ahead);
+	seen.restored_ahead += run.had_segments && n_ahead > 0;
+
+	g_autoptr(GArray) numbers = read_numbers(UINT64_MAX);
+	unsigned last = 0;
+
+	EXPECT(numbers->len == run.list->len);
+	for (guint i = 0, k; i < numbers->len; i++) {
+		for (k = i; item(k)->number != g_array_index(numbers, unsigned, i); k++)
+			EXPECT(k + 1 < run.list->len);
+
+		Item found = *item(k);
+
+		EXPECT(found.has_passed || found.number > last);
+		last = found.has_passed ? last : found.number;
+		*item(k) = *item(i);
+		*item(i) = found;
+	}
+	run.n_first = 0;
+	recheck();
+	compact();
+}
+
+/* ---- a run ---- */
+
+static void
+compare(void)
+{
+	QueueSize size = queue_size(&run.queue), in_memory = {0};
+
+	EXPECT(size.n == run.list->len && queue_is_empty(&run.queue) == (size.n == 0));
+	for (guint i = 0; i < run.list->len; i++) {
+		const Delivery *delivery = queue_peek(&run.queue, i);
+
+		if (delivery == NULL)
+			continue;
+		EXPECT(number_of(delivery->msg) == item(i)->number);
+		in_memory.n++;
+		in_memory.bytes += delivery_bytes(delivery);
+	}
+	EXPECT(in_memory.n == queue_size_in_memory(&run.queue).n);
+	EXPECT(in_memory.bytes == queue_get_totals().memory_bytes);
+	EXPECT(size.n == queue_get_totals().n && size.bytes == queue_get_totals().bytes);
+	EXPECT((int64_t) run.n_lost ==
+	       vmq_counter_read(core.counters.dropped_queue_full) +
+	               vmq_counter_read(core.counters.dropped_with_segment));
+}
+
+static void
+clear_delivery(void *delivery)
+{
+	delivery_clear(delivery);
+}
+
+static void
+play(unsigned seed)
+{
+	static void (*const usual[])(void) = {add,  take,         give_back,
+	                                      seal, end_requests, end_requests};
+	static void (*const rare[])(void) = {remove_any, extract, put_first, drop,
+	                                     drop,       recheck, read_some, restart};
+
+	run.seed = seed;
+	run.dice = g_rand_new_with_seed(seed);
+	run.list = g_array_new(FALSE, FALSE, sizeof(Item));
+	run.taken = g_array_new(FALSE, FALSE, sizeof(Delivery));
+	g_array_set_clear_func(run.taken, clear_delivery);
+	run.n_first = run.last_number = 0;
+	run.had_segments = false;
+	compact();
+	for (run.step = 0; run.step < N_STEPS; run.step++) {
+		if (roll(4) == 0) /* it grows and shrinks by turns */
+			(run.step / 40 % 2 == 0 ? add : take)();
+		else
+			(roll(4) > 0 ? usual[roll(G_N_ELEMENTS(usual))]
+			             : rare[roll(G_N_ELEMENTS(rare))])();
+		let_time_pass();
+		compare();
+	}
+	queue_end(&run.queue);
+	let_time_pass();
+	answer(VMQ_SEGMENT_OK);
+	g_array_unref(run.taken);
+	g_array_unref(run.list);
+	g_rand_free(run.dice);
+}
+
+START_TEST(a_queue_behaves_like_a_list)
+{
+	static const VmqJournalOps journal_ops = {.commit = on_commit};
+	static const VmqSegmentOps segment_ops = {on_put, on_read, on_used, on_unused};
+
+	units = g_ptr_array_new_with_free_func((GDestroyNotify) g_bytes_unref);
+	files = g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free,
+	                              (GDestroyNotify) g_bytes_unref);
+	core_start(1, &(Limits){.max_journal_bytes = 1 << 30}, 0);
+	workers_start(1);
+	ck_assert(vmq_journal_open(NULL, &journal_ops, NULL, 0));
+	vmq_segments_take_over(NULL, &segment_ops, NULL);
+	vmq_segments_set_mode(NULL, VMQ_SEGMENTS_SEAL);
+	segments_start();
+	let_time_pass();
+	run.queue.ops = &queue_ops;
+	run.addr.generation = 1;
+	for (unsigned i = 0; i < N_SEEDS; i++)
+		play(unit_seed() + i);
+	ck_assert(seen.sealed > 0 && seen.returned_ahead > 0 && seen.restored_ahead > 0);
+	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
+	          seen.unchecked > 0);
+	segments_stop();
+	journal_stop();
+	let_time_pass();
+	journal_close();
+	workers_stop();
+	core_stop();
+	g_hash_table_unref(files);
+	g_ptr_array_unref(units);
+}
+END_TEST
+
+UNIT_MAIN("queue_model", a_queue_behaves_like_a_list)
