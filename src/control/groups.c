@@ -64,7 +64,7 @@ add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 	SessionInfo info = session_inspect(progress->member.session);
 	Sum        *sum = &progress->sum;
 
-	if (progress->member.is_keeper) {
+	if (progress->member.is_group_queue) {
 		sum->n_waiting = info.n_queued;
 		sum->waited_s = progress->member.waited_s;
 		sum->n_dropped = (int64_t) info.n_dropped;
@@ -185,7 +185,7 @@ groups_end(const char *name, VmqAnswer *answer, uint64_t *position)
 		return VMQ_ANSWER_DONE;
 	}
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
-		Session *session = sessions_next_with_keepers(position);
+		Session *session = sessions_next_with_groups(position);
 
 		if (session == NULL)
 			return VMQ_ANSWER_DONE;

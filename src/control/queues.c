@@ -182,7 +182,7 @@ run_here(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	if (walk->paging == NULL)
 		return VMQ_ANSWER_DONE;
 	for (size_t n = 0; n < LOOK_AT_ONCE && !walk->has_seen_all;) {
-		const Session *session = sessions_next_with_keepers(&walk->position);
+		const Session *session = sessions_next_with_groups(&walk->position);
 
 		walk->has_seen_all = session == NULL;
 		if (session != NULL)

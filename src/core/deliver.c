@@ -9,7 +9,7 @@
 #include "core/presence.h"
 #include "run/worker.h"
 
-void (*deliver_to_keeper)(VmqMsg *msg, VmqAddr keeper, const VmqGrant *grant, Way way);
+void (*deliver_to_group_queue)(VmqMsg *msg, VmqAddr group_queue, const VmqGrant *grant, Way way);
 
 /* The messages of one turn for one other worker. */
 typedef struct {
@@ -69,7 +69,7 @@ give_job(const Slots *slots, VmqMsg *msg, const Match *match, const uint32_t *id
 	VmqGrant grant = match_grant(match, ids);
 
 	if (way == WAY_TO_QUEUE || way == WAY_TO_FRONT)
-		deliver_to_keeper(msg, match->addr, &grant, way);
+		deliver_to_group_queue(msg, match->addr, &grant, way);
 	else
 		give(slots, msg, match, ids);
 	note_arrival(msg, match, ids);

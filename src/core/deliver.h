@@ -35,4 +35,5 @@ bool deliver_to_group(VmqMsg *msg, uint32_t group);
 void deliver_to_new_groups(VmqMsg *msg, VmqGroupFunc wants, void *data);
 
 /* Gets the messages on WAY_TO_QUEUE and WAY_TO_FRONT. src/session sets it. */
-extern void (*deliver_to_keeper)(VmqMsg *msg, VmqAddr keeper, const VmqGrant *grant, Way way);
+extern void (*deliver_to_group_queue)(VmqMsg *msg, VmqAddr group_queue, const VmqGrant *grant,
+                                      Way way);

@@ -14,46 +14,48 @@ is_taker(const Choice *choice, const Match *member)
 }
 
 static bool
-try_member(Choice *choice, PoolMember *member, SeatNeed need)
+try_member(Choice *choice, PoolMember *member, CapacityNeed need)
 {
 	choice->n_steps++;
 	choice->chosen = member->grant;
 	if (!is_taker(choice, &member->grant))
 		return false;
-	if (member->seat == NULL)
+	if (member->capacity == NULL)
 		return true;
 	while (pool_count_room(member, need) > 0)
 		if (!choice->takes_place ||
-		    seat_take(member->seat, pool_adapt_need(member, need), choice->job->bytes))
+		    capacity_take(member->capacity, pool_adapt_need(member, need),
+		                  choice->job->bytes))
 			return true;
 	return false;
 }
 
-static Seat *
-find_seat(Choice *choice, const Match *node)
+static MemberCapacity *
+find_capacity(Choice *choice, const Match *node)
 {
 	choice->n_steps++;
-	return choice_find_seat(choice->seats, node->addr, choice->group);
+	return choice_find_capacity(choice->capacities, node->addr, choice->group);
 }
 
 static bool
-try_node(Choice *choice, const Match *node, SeatNeed need)
+try_node(Choice *choice, const Match *node, CapacityNeed need)
 {
 	if (members_count_on(node, true) == 0 || !is_taker(choice, node))
 		return false;
 
-	Seat *seat = find_seat(choice, node);
+	MemberCapacity *capacity = find_capacity(choice, node);
 
 	choice->chosen = *node;
 	choice->chosen.id = choice->chosen.n_ids = 0;
-	return seat == NULL || (choice->takes_place ? seat_take(seat, need, choice->job->bytes)
-	                                            : seat_left(seat, need) > 0);
+	return capacity == NULL ||
+	       (choice->takes_place ? capacity_take(capacity, need, choice->job->bytes)
+	                            : capacity_left(capacity, need) > 0);
 }
 
 /* ---- in turn ---- */
 
 static bool
-try_range(Choice *choice, SeatNeed need, uint32_t first, uint32_t end)
+try_range(Choice *choice, CapacityNeed need, uint32_t first, uint32_t end)
 {
 	const Pool *pool = choice->pool;
 
@@ -67,7 +69,7 @@ try_range(Choice *choice, SeatNeed need, uint32_t first, uint32_t end)
 }
 
 static bool
-try_here(Choice *choice, SeatNeed need)
+try_here(Choice *choice, CapacityNeed need)
 {
 	if (!choice->here)
 		return false;
@@ -79,7 +81,7 @@ try_here(Choice *choice, SeatNeed need)
 
 /* Each node has as many turns as members. `n_here` are those of this node. */
 static bool
-try_nodes(Choice *choice, SeatNeed need, uint32_t n_here)
+try_nodes(Choice *choice, CapacityNeed need, uint32_t n_here)
 {
 	const GrantList *nodes = &choice->members->nodes;
 	uint64_t         n = choice->elsewhere ? members_count_elsewhere(choice->members, true) : 0;
@@ -105,7 +107,7 @@ try_nodes(Choice *choice, SeatNeed need, uint32_t n_here)
 }
 
 static bool
-try_all(Choice *choice, SeatNeed need)
+try_all(Choice *choice, CapacityNeed need)
 {
 	/* Such a job stays unless a member elsewhere is idle: busy nodes would pass it round. */
 	if (choice->job->is_forwarded && choice->here)
@@ -152,9 +154,9 @@ find_owning_node(Choice *choice, uint32_t key, uint64_t best)
 
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		const Match *node = grants_at(nodes, i);
-		const Seat  *seat = find_seat(choice, node);
-		uint64_t     own = score(key, seat != NULL ? seat->name : node->addr.slot,
-		                         members_count_on(node, true));
+		const MemberCapacity *capacity = find_capacity(choice, node);
+		uint64_t own = score(key, capacity != NULL ? capacity->name : node->addr.slot,
+		                     members_count_on(node, true));
 
 		if (own > best && is_taker(choice, node)) {
 			best = own;

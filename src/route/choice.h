@@ -15,12 +15,12 @@ typedef struct {
 	Members      *members;
 	Pool         *pool;
 	const Roster *roster;
-	GHashTable   *seats; /* a set of Seat */
+	GHashTable   *capacities; /* a set of MemberCapacity */
 	uint32_t      group, own_name;
 	GroupStrategy strategy;
 	const Job    *job;
 	bool          here, elsewhere; /* where members are looked for */
-	bool          takes_place;     /* in the member's seat */
+	bool          takes_place;     /* in the member's capacity */
 
 	Match    chosen;
 	unsigned n_steps;
@@ -31,8 +31,8 @@ bool choice_make(Choice *choice); /* false: the job has to wait */
 /* The same in all versions and on all nodes, which have to agree on the member for a key. */
 uint32_t choice_hash(VmqBytes name);
 
-static inline Seat *
-choice_find_seat(GHashTable *seats, VmqAddr sink, uint32_t group)
+static inline MemberCapacity *
+choice_find_capacity(GHashTable *capacities, VmqAddr sink, uint32_t group)
 {
-	return g_hash_table_lookup(seats, &(SeatKey){match_key(sink), group});
+	return g_hash_table_lookup(capacities, &(MemberKey){match_key(sink), group});
 }

@@ -24,10 +24,10 @@ unlock(Router *router)
 
 /* ---- waking those who wait for room ---- */
 
-/* A look at a seat on the worker of a group, after that group has had its turn. */
+/* A look at a capacity on the worker of a group, after that group has had its turn. */
 typedef struct {
 	Router  *router;
-	SeatKey  seat;
+	MemberKey capacity;
 	unsigned worker;
 } Recheck;
 
@@ -99,10 +99,10 @@ take_flag(atomic_bool *flag)
 }
 
 static void
-wake_keeper(const Router *router, Group *group)
+wake_queue(const Router *router, Group *group)
 {
 	if (take_flag(&group->is_blocked))
-		call_later(router->ops->wake_keeper, group);
+		call_later(router->ops->wake_queue, group);
 }
 
 static void
@@ -113,10 +113,11 @@ tell_room(const Router *router, Group *group)
 }
 
 static bool
-has_awaited_room(Seat *seat)
+has_awaited_room(MemberCapacity *capacity)
 {
-	return seat_has_awaited(seat, NEED_IDLE) || seat_has_awaited(seat, NEED_FREE) ||
-	       seat_has_awaited(seat, NEED_BYTES);
+	return capacity_has_awaited(capacity, NEED_IDLE) ||
+	       capacity_has_awaited(capacity, NEED_FREE) ||
+	       capacity_has_awaited(capacity, NEED_BYTES);
 }
 
 /*
@@ -124,24 +125,27 @@ has_awaited_room(Seat *seat)
  * leaves room.
  */
 static void
-wake_groups(Router *router, Seat *seat)
+wake_groups(Router *router, MemberCapacity *capacity)
 {
 	Group *woken = NULL;
 
-	if (seat->is_rechecked || !has_awaited_room(seat))
+	if (capacity->is_rechecked || !has_awaited_room(capacity))
 		return;
-	for (Pool *pool; woken == NULL && (pool = pool_unpark(seat)) != NULL; router_n_steps++) {
+	for (Pool *pool; woken == NULL && (pool = pool_unpark(capacity)) != NULL;
+	     router_n_steps++) {
 		Group *group = container_of(pool, Group, pool);
 
 		woken = group->is_blocked || group->is_watched ? group : NULL;
-		wake_keeper(router, group);
+		wake_queue(router, group);
 		tell_room(router, group);
 	}
-	if (seat->key.group != 0) /* another node's, for which only that group can wait */
-		wake_keeper(router,
-		            g_hash_table_lookup(router->groups, GUINT_TO_POINTER(seat->key.group)));
-	if (woken != NULL && has_awaited_room(seat) && !atomic_exchange(&seat->is_rechecked, true))
-		add_call((Call){.recheck = {router, seat->key, router->ops->find_worker(woken->text)}});
+	if (capacity->key.group != 0) /* another node's, for which only that group can wait */
+		wake_queue(router, g_hash_table_lookup(router->groups,
+		                                       GUINT_TO_POINTER(capacity->key.group)));
+	if (woken != NULL && has_awaited_room(capacity) &&
+	    !atomic_exchange(&capacity->is_rechecked, true))
+		add_call((Call){
+			.recheck = {router, capacity->key, router->ops->find_worker(woken->text)}});
 }
 
 static void
@@ -150,27 +154,28 @@ on_recheck(void *data)
 	g_autofree Recheck *recheck = data;
 
 	brlock_read(recheck->router->lock, vmq_worker_here());
-	Seat *seat = g_hash_table_lookup(recheck->router->seats, &recheck->seat);
+	MemberCapacity *capacity =
+		g_hash_table_lookup(recheck->router->capacities, &recheck->capacity);
 
-	if (seat != NULL && take_flag(&seat->is_rechecked))
-		wake_groups(recheck->router, seat);
+	if (capacity != NULL && take_flag(&capacity->is_rechecked))
+		wake_groups(recheck->router, capacity);
 	unlock(recheck->router);
 }
 
-/* ---- seats ---- */
+/* ---- capacities ---- */
 
 static guint
-hash_seat(gconstpointer data)
+hash_member(gconstpointer data)
 {
-	const SeatKey *key = data;
+	const MemberKey *key = data;
 
 	return (guint) ((key->sink + key->group) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
 }
 
 static gboolean
-is_same_seat(gconstpointer a, gconstpointer b)
+is_same_member(gconstpointer a, gconstpointer b)
 {
-	const SeatKey *one = a, *other = b;
+	const MemberKey *one = a, *other = b;
 
 	return one->sink == other->sink && one->group == other->group;
 }
@@ -178,74 +183,74 @@ is_same_seat(gconstpointer a, gconstpointer b)
 GHashTable *
 dispatch_new_set(void)
 {
-	return g_hash_table_new_full(hash_seat, is_same_seat, g_free, NULL);
+	return g_hash_table_new_full(hash_member, is_same_member, g_free, NULL);
 }
 
-static Seat *
-add_seat(Router *router, VmqAddr sink, uint32_t group, const char *name)
+static MemberCapacity *
+add_capacity(Router *router, VmqAddr sink, uint32_t group, const char *name)
 {
-	Seat *seat = g_new0(Seat, 1);
+	MemberCapacity *capacity = g_new0(MemberCapacity, 1);
 
-	seat->key = (SeatKey){match_key(sink), group};
-	seat->name = choice_hash(vmq_bytes(name));
-	seat->lock = (Lock) LOCK_INIT;
-	g_hash_table_add(router->seats, seat);
-	return seat;
+	capacity->key = (MemberKey){match_key(sink), group};
+	capacity->name = choice_hash(vmq_bytes(name));
+	capacity->lock = (Lock) LOCK_INIT;
+	g_hash_table_add(router->capacities, capacity);
+	return capacity;
 }
 
-Seat *
-dispatch_open_seat(Router *router, VmqAddr session, const char *name)
+MemberCapacity *
+dispatch_open_capacity(Router *router, VmqAddr session, const char *name)
 {
 	brlock_write(router->lock);
-	Seat *seat = add_seat(router, session, 0, name);
+	MemberCapacity *capacity = add_capacity(router, session, 0, name);
 
 	brlock_write_done(router->lock);
-	return seat;
+	return capacity;
 }
 
 void
-dispatch_close_seat(Router *router, Seat *seat)
+dispatch_close_capacity(Router *router, MemberCapacity *capacity)
 {
 	brlock_write(router->lock);
-	g_hash_table_remove(router->seats, seat);
+	g_hash_table_remove(router->capacities, capacity);
 	brlock_write_done(router->lock);
 }
 
 /* Returns whether that is more than before. */
 static bool
-set_room(Seat *seat, VmqGroupRoom room)
+set_room(MemberCapacity *capacity, VmqGroupRoom room)
 {
-	bool is_more = room.n_idle > seat->n_idle || room.n_free > seat->n_free ||
-	               room.bytes > seat->bytes;
+	bool is_more = room.n_idle > capacity->n_idle || room.n_free > capacity->n_free ||
+	               room.bytes > capacity->bytes;
 
-	atomic_store_explicit(&seat->n_idle, room.n_idle, memory_order_release);
-	atomic_store_explicit(&seat->n_free, room.n_free, memory_order_release);
+	atomic_store_explicit(&capacity->n_idle, room.n_idle, memory_order_release);
+	atomic_store_explicit(&capacity->n_free, room.n_free, memory_order_release);
 	if (is_more) /* before `is_awaited` is read */
-		seat->bytes = room.bytes;
+		capacity->bytes = room.bytes;
 	else
-		atomic_store_explicit(&seat->bytes, room.bytes, memory_order_release);
+		atomic_store_explicit(&capacity->bytes, room.bytes, memory_order_release);
 	return is_more;
 }
 
 void
-dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room)
+dispatch_offer(Router *router, MemberCapacity *capacity, VmqGroupRoom room)
 {
-	if (!set_room(seat, room) || !has_awaited_room(seat))
+	if (!set_room(capacity, room) || !has_awaited_room(capacity))
 		return;
 	brlock_read(router->lock, vmq_worker_here());
-	wake_groups(router, seat);
+	wake_groups(router, capacity);
 	unlock(router);
 }
 
 void
 dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room)
 {
-	Seat *seat = lock_group(router, number) != NULL
-	                     ? choice_find_seat(router->seats, sink, number)
-	                     : NULL;
+	MemberCapacity *capacity = lock_group(router, number) != NULL
+	                                   ? choice_find_capacity(router->capacities, sink, number)
+	                                   : NULL;
 
-	if (seat != NULL && set_room(seat, room))
-		wake_groups(router, seat);
+	if (capacity != NULL && set_room(capacity, room))
+		wake_groups(router, capacity);
 	unlock(router);
 }
 
@@ -259,10 +264,10 @@ count_members(const Members *members)
 static void
 update_pool(Router *router, Group *group, VmqAddr sink)
 {
-	SeatKey      key = {match_key(sink), group->number};
+	MemberKey       key = {match_key(sink), group->number};
 	PoolMember  *member = g_hash_table_lookup(router->pool_members, &key);
 	const Match *grant = grants_find(&group->members.connected, sink);
-	Seat        *seat = choice_find_seat(router->seats, sink, 0);
+	MemberCapacity *capacity = choice_find_capacity(router->capacities, sink, 0);
 
 	if (member != NULL) {
 		pool_remove(member);
@@ -271,8 +276,8 @@ update_pool(Router *router, Group *group, VmqAddr sink)
 	if (grant == NULL)
 		return;
 	member = g_new(PoolMember, 1);
-	*member = (PoolMember){key, .seat = seat, .grant = *grant,
-	                       .name = seat != NULL ? seat->name : sink.slot};
+	*member = (PoolMember){key, .capacity = capacity, .grant = *grant,
+	                       .name = capacity != NULL ? capacity->name : sink.slot};
 	pool_add(&group->pool, member);
 	g_hash_table_add(router->pool_members, member);
 }
@@ -285,14 +290,16 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 
 	update_pool(router, group, sink);
 	if (!is_member)
-		g_hash_table_remove(router->seats, &(SeatKey){match_key(sink), group->number});
-	else if (node != NULL && choice_find_seat(router->seats, sink, group->number) == NULL)
-		add_seat(router, sink, group->number, node);
+		g_hash_table_remove(router->capacities,
+		                    &(MemberKey){match_key(sink), group->number});
+	else if (node != NULL &&
+	         choice_find_capacity(router->capacities, sink, group->number) == NULL)
+		add_capacity(router, sink, group->number, node);
 	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
 	roster_update(&group->roster, &group->members, sink);
-	if ((n == 0 || group->roster.version > 0) && !vmq_addr_is_none(group->keeper))
+	if ((n == 0 || group->roster.version > 0) && !vmq_addr_is_none(group->queue))
 		group->is_blocked = true;
-	wake_keeper(router, group);
+	wake_queue(router, group);
 }
 
 /* ---- the way of a job ---- */
@@ -321,18 +328,18 @@ waits_here(const Router *router, const Group *group, const Choice *choice)
 		return true;
 	if (!choice->elsewhere)
 		return false;
-	if (members->nodes.n == 0) /* the keeper outlives the last member for a while */
+	if (members->nodes.n == 0) /* the group queue outlives the last member for a while */
 		return router->keeps_members &&
 		       (choice->job->kind == JOB_RETURNED || group->n_waiting > 0);
 	return router->keeps_members || choice->job->kind == JOB_RETURNED || group->n_waiting > 0 ||
 	       members_count_elsewhere(members, true) > 0;
 }
 
-/* No sink has the last slot. The worker makes a keeper when the job arrives. */
+/* No sink has the last slot. The worker makes a group queue when the job arrives. */
 static Match
-address_keeper(const Router *router, const Group *group)
+address_queue(const Router *router, const Group *group)
 {
-	Match match = {.addr = group->keeper, .qos = 2};
+	Match match = {.addr = group->queue, .qos = 2};
 
 	if (vmq_addr_is_none(match.addr))
 		match.addr =
@@ -354,14 +361,14 @@ find_way(const Router *router, Group *group, Choice *choice)
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
-	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->keeper)))
+	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->takes_place = true;
 	if (group->n_waiting == 0 && !group->roster.is_selective && choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))
 		return WAY_NONE;
-	choice->chosen = address_keeper(router, group);
+	choice->chosen = address_queue(router, group);
 	return job->kind == JOB_RETURNED ? WAY_TO_FRONT : WAY_TO_QUEUE;
 }
 
@@ -414,7 +421,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 		Choice choice = {.members = &group->members,
 		                 .pool = &group->pool,
 		                 .roster = &group->roster,
-		                 .seats = router->seats,
+		                 .capacities = router->capacities,
 		                 .group = group->number,
 		                 .job = job,
 		                 .here = !router->is_closing,
@@ -432,21 +439,21 @@ void
 dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way, uint32_t bytes)
 {
 	Group *group = lock_group(router, number);
-	Seat  *seat = NULL;
+	MemberCapacity *capacity = NULL;
 
 	if (way == WAY_DIRECT || way == WAY_FROM_QUEUE) {
-		seat = choice_find_seat(router->seats, receiver, 0);
-		if (seat == NULL)
-			seat = choice_find_seat(router->seats, receiver, number);
+		capacity = choice_find_capacity(router->capacities, receiver, 0);
+		if (capacity == NULL)
+			capacity = choice_find_capacity(router->capacities, receiver, number);
 		else if (group != NULL)
 			group->n_taken++;
 	}
-	if (seat != NULL) {
-		seat_give_back(seat, bytes);
-		wake_groups(router, seat);
+	if (capacity != NULL) {
+		capacity_give_back(capacity, bytes);
+		wake_groups(router, capacity);
 	}
 	if (group != NULL && is_older(way) && --group->n_older == 0)
-		wake_keeper(router, group);
+		wake_queue(router, group);
 	if (group != NULL && way > WAY_DIRECT)
 		group->n_waiting--;
 	if (group != NULL && way != WAY_TO_QUEUE)
@@ -457,13 +464,13 @@ dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way
 	unlock(router);
 }
 
-/* ---- the keeper ---- */
+/* ---- the group queue ---- */
 
 void
-dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper)
+dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue)
 {
 	brlock_write(router->lock);
-	((Group *) g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number)))->keeper = keeper;
+	((Group *) g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number)))->queue = queue;
 	brlock_write_done(router->lock);
 }
 
@@ -547,9 +554,9 @@ dispatch_take_census(Router *router, uint32_t number)
 #define UNLIMITED 1024
 
 static uint32_t
-count_room(PoolMember *member, SeatNeed need)
+count_room(PoolMember *member, CapacityNeed need)
 {
-	if (member->seat == NULL)
+	if (member->capacity == NULL)
 		return UNLIMITED;
 	return pool_count_room(member, need) * (member->grant.qos == 0 ? UNLIMITED : 1);
 }
@@ -564,7 +571,7 @@ dispatch_get_load(Router *router, uint32_t number)
 		const Pool *pool = &group->pool;
 
 		group->is_watched = true;
-		load.n_waiting = seat_less(group->n_waiting, group->n_skipped);
+		load.n_waiting = minus_or_zero(group->n_waiting, group->n_skipped);
 		load.n_taken = group->n_taken;
 		for (uint32_t i = pool_next(pool, NEED_FREE, 0);
 		     !router->is_closing && i < pool->n && load.n_idle < 4 * UNLIMITED;

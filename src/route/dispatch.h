@@ -2,15 +2,15 @@
 /*
  * dispatch.h - a shared group is a work queue
  *
- * A job with QoS 1 or 2 goes to a connected member that has room (seat.h, choice.h). If there is none, or
- * if other jobs wait, it goes to the group's queue on this node, the *keeper* (session/keeper.c):
+ * A job with QoS 1 or 2 goes to a connected member that has room (capacity.h, choice.h). If there is none, or
+ * if other jobs wait, it goes to the *group queue* on this node (session/group_queue.c):
  *
  *     publisher ──► member with room, here or on another node
- *         └──► keeper ──► the same, later
+ *         └──► group queue ──► the same, later
  *
  * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
- * a job is in the queue or on its way from or to it. The keeper in turn waits for older jobs to arrive.
- * It is also closed while a connected member may not read everything: only the keeper can ask about rights.
+ * a job is in the queue or on its way from or to it. The group queue in turn waits for older jobs to arrive.
+ * It is also closed while a connected member may not read everything: only the group queue can ask about rights.
  *
  * A `number` is that of a group: see router_find_group().
  *
@@ -18,16 +18,16 @@
  */
 #pragma once
 
+#include "route/capacity.h"
 #include "route/job.h"
 #include "route/roster.h"
 #include "route/router.h"
-#include "route/seat.h"
 
 typedef struct DispatchOps {
-	unsigned (*find_worker)(const char *group); /* of its keeper */
+	unsigned (*find_worker)(const char *group); /* of its group queue */
 
 	/* At the end of a turn, and without a lock. */
-	void (*wake_keeper)(const char *group); /* there may be room, or the members have changed */
+	void (*wake_queue)(const char *group);  /* there may be room, or the members have changed */
 	void (*tell_room)(const char *group);   /* see dispatch_get_load() */
 	void (*prune)(const char *group);       /* router_prune_group() */
 } DispatchOps;
@@ -51,18 +51,18 @@ void dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Wa
 
 /* ---- members; on their own worker ---- */
 
-/* A session has its seat from before its first shared subscription until after its last one. */
-Seat *dispatch_open_seat(Router *router, VmqAddr session, const char *name);
-void  dispatch_close_seat(Router *router, Seat *seat);
-void  dispatch_offer(Router *router, Seat *seat, VmqGroupRoom room);
+/* A session has its capacity from before its first shared subscription until after its last one. */
+MemberCapacity *dispatch_open_capacity(Router *router, VmqAddr session, const char *name);
+void            dispatch_close_capacity(Router *router, MemberCapacity *capacity);
+void            dispatch_offer(Router *router, MemberCapacity *capacity, VmqGroupRoom room);
 
 /* For the sink that relays to a node: see vmq_group_set_room(). */
 void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroupRoom room);
 
-/* ---- the keeper; on its own worker ---- */
+/* ---- the group queue; on its own worker ---- */
 
 /* VMQ_ADDR_NONE: it takes no more jobs. */
-void dispatch_set_keeper(Router *router, uint32_t number, VmqAddr keeper);
+void dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue);
 
 /* Its queue has got so much longer. A member here may not read the first `n_skipped` jobs. */
 void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
@@ -72,7 +72,7 @@ void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t 
 void dispatch_describe_member(Router *router, uint32_t number, VmqAddr session,
                               const RosterEntry *entry);
 
-/* `sink` relays to another node, or is the keeper. */
+/* `sink` relays to another node, or is the group queue. */
 void dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list);
 
 GPtrArray *dispatch_list_members(Router *router, uint32_t number, bool elsewhere);

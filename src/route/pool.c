@@ -6,11 +6,11 @@
 
 /* A member without free room is not idle either. */
 static void
-mark(Pool *pool, uint32_t index, SeatNeed parked_for)
+mark(Pool *pool, uint32_t index, CapacityNeed parked_for)
 {
 	uint64_t bit = UINT64_C(1) << index % WORD_BITS;
 
-	for (SeatNeed need = NEED_IDLE; need <= NEED_FREE; need++)
+	for (CapacityNeed need = NEED_IDLE; need <= NEED_FREE; need++)
 		if (parked_for == NEED_NOTHING || parked_for < need)
 			pool->ready[index / WORD_BITS][need] |= bit;
 		else
@@ -18,12 +18,12 @@ mark(Pool *pool, uint32_t index, SeatNeed parked_for)
 }
 
 static void
-set_parked(PoolMember *member, SeatNeed need)
+set_parked(PoolMember *member, CapacityNeed need)
 {
 	if (member->parked_for != NEED_NOTHING)
-		g_queue_unlink(&member->seat->parked[member->parked_for], &member->link);
+		g_queue_unlink(&member->capacity->parked[member->parked_for], &member->link);
 	if (need != NEED_NOTHING)
-		g_queue_push_tail_link(&member->seat->parked[need], &member->link);
+		g_queue_push_tail_link(&member->capacity->parked[need], &member->link);
 	member->parked_for = need;
 	mark(member->pool, member->index, need);
 }
@@ -70,7 +70,7 @@ pool_clear(Pool *pool)
 }
 
 uint32_t
-pool_next(const Pool *pool, SeatNeed need, uint32_t from)
+pool_next(const Pool *pool, CapacityNeed need, uint32_t from)
 {
 	while (need != NEED_NOTHING && from < pool->n) {
 		uint64_t bits = pool->ready[from / WORD_BITS][need] >> from % WORD_BITS;
@@ -83,39 +83,39 @@ pool_next(const Pool *pool, SeatNeed need, uint32_t from)
 }
 
 uint32_t
-pool_count_room(PoolMember *member, SeatNeed need)
+pool_count_room(PoolMember *member, CapacityNeed need)
 {
-	Seat    *seat = member->seat;
+	MemberCapacity *capacity = member->capacity;
 	uint32_t n;
 
 	need = pool_adapt_need(member, need);
-	n = seat_left_after(seat, need, seat->n_coming);
+	n = capacity_left_after(capacity, need, capacity->n_coming);
 	if (n > 0)
 		return n;
-	lock_take(&seat->lock);
-	n = seat_left(seat, need);
+	lock_take(&capacity->lock);
+	n = capacity_left(capacity, need);
 	if (n == 0 && (member->parked_for == NEED_NOTHING || member->parked_for < need))
 		set_parked(member, need);
-	lock_release(&seat->lock);
+	lock_release(&capacity->lock);
 	return n;
 }
 
 /* Groups that have found no room at all come before those that have only found the member busy. */
 Pool *
-pool_unpark(Seat *seat)
+pool_unpark(MemberCapacity *capacity)
 {
-	static const SeatNeed needs[] = {NEED_BYTES, NEED_FREE, NEED_IDLE};
+	static const CapacityNeed needs[] = {NEED_BYTES, NEED_FREE, NEED_IDLE};
 	PoolMember           *member = NULL;
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(needs) && member == NULL; i++) {
-		if (!seat_has_awaited(seat, needs[i]))
+		if (!capacity_has_awaited(capacity, needs[i]))
 			continue;
-		lock_take(&seat->lock);
-		member = g_queue_peek_head(&seat->parked[needs[i]]);
+		lock_take(&capacity->lock);
+		member = g_queue_peek_head(&capacity->parked[needs[i]]);
 		if (member != NULL)
 			set_parked(member, NEED_NOTHING);
-		seat->is_awaited[needs[i]] = seat->parked[needs[i]].length > 0;
-		lock_release(&seat->lock);
+		capacity->is_awaited[needs[i]] = capacity->parked[needs[i]].length > 0;
+		lock_release(&capacity->lock);
 	}
 	return member != NULL ? member->pool : NULL;
 }

@@ -3,7 +3,7 @@
  * pool.h - the connected members of a shared group on this node, and which of them may have room
  *
  * A member that is found without room is *parked*: its group skips it, and joins the line of groups that wait
- * at the member's seat. When the member has room again, the groups leave that line one by one. So a job costs
+ * at the member's capacity. When the member has room again, the groups leave that line one by one. So a job costs
  * the same however many members are busy, and an acknowledgement however many groups wait.
  *
  * Owner:   the group. With all fields 0 it is empty.
@@ -11,21 +11,21 @@
  */
 #pragma once
 
+#include "route/capacity.h"
 #include "route/matches.h"
-#include "route/seat.h"
 
 typedef struct Pool Pool;
 
 typedef struct {
-	SeatKey  key;
+	MemberKey       key;
 	Pool    *pool;
-	Seat    *seat; /* NULL: it takes everything */
+	MemberCapacity *capacity; /* NULL: it takes everything */
 	Match    grant;
 	uint32_t index; /* in the pool */
 	uint32_t name;  /* for the strategies with a key */
 
-	/* With the lock of the seat. */
-	SeatNeed parked_for; /* NEED_NOTHING: it is not parked */
+	/* With the lock of the capacity. */
+	CapacityNeed parked_for; /* NEED_NOTHING: it is not parked */
 	GList    link;
 } PoolMember;
 
@@ -43,17 +43,17 @@ void pool_remove(PoolMember *member);
 void pool_clear(Pool *pool);
 
 /* The first index from `from` on whose member may have such room; pool->n if there is none. */
-uint32_t pool_next(const Pool *pool, SeatNeed need, uint32_t from);
+uint32_t pool_next(const Pool *pool, CapacityNeed need, uint32_t from);
 
 /* A member with QoS 0 has no window. */
-static inline SeatNeed
-pool_adapt_need(const PoolMember *member, SeatNeed need)
+static inline CapacityNeed
+pool_adapt_need(const PoolMember *member, CapacityNeed need)
 {
 	return member->grant.qos == 0 ? MAX(need, NEED_BYTES) : need;
 }
 
-/* As seat_left(), for a member that has a seat. It is parked if the result is 0. */
-uint32_t pool_count_room(PoolMember *member, SeatNeed need);
+/* As capacity_left(), for a member that has a capacity. It is parked if the result is 0. */
+uint32_t pool_count_room(PoolMember *member, CapacityNeed need);
 
-/* The pool that has waited longest for room which the seat has now. It waits no more. NULL: none. */
-Pool *pool_unpark(Seat *seat);
+/* The pool that has waited longest for room which the capacity has now. It waits no more. NULL: none. */
+Pool *pool_unpark(MemberCapacity *capacity);

@@ -699,7 +699,7 @@ router_new(unsigned n_workers)
 	router->hashed = g_array_new(FALSE, FALSE, sizeof(HashedGrants));
 	router->groups = g_hash_table_new(NULL, NULL);
 	router->groups_by_name = g_hash_table_new(hash_group, is_same_group);
-	router->seats = dispatch_new_set();
+	router->capacities = dispatch_new_set();
 	router->pool_members = dispatch_new_set();
 	return router;
 }
@@ -725,7 +725,7 @@ router_free(Router *router)
 	tree_free(router->root, filter_free);
 	g_hash_table_unref(router->groups);
 	g_hash_table_unref(router->groups_by_name);
-	g_hash_table_unref(router->seats);
+	g_hash_table_unref(router->capacities);
 	g_hash_table_unref(router->pool_members);
 	g_array_unref(router->hashed);
 	grants_free(&router->retained);

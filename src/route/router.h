@@ -71,7 +71,7 @@ uint64_t   router_count_connected_elsewhere(Router *router, const char *filter);
 
 /*
  * `sink` relays to another node, on which the shared group has these members. If there are none,
- * the sink leaves the group. With the name of the `node` it gets a seat (seat.h), with NULL none.
+ * the sink leaves the group. With the name of the `node` it gets a capacity (capacity.h), with NULL none.
  */
 void router_set_node(Router *router, const char *filter, VmqAddr sink, VmqMembers members,
                      bool is_durable, const char *node);

@@ -30,13 +30,13 @@ struct Group {
 	/* For dispatch.c. */
 	Pool             pool;
 	Roster           roster;
-	VmqAddr          keeper;
+	VmqAddr          queue;
 	uint32_t         most_members;
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */
 	_Atomic uint32_t n_skipped; /* of these, the ones that a member here may not read */
 	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
-	atomic_bool      is_blocked, is_watched; /* the keeper, or a plugin, waits for room */
+	atomic_bool      is_blocked, is_watched; /* the group queue, or a plugin, waits for room */
 
 	char         text[]; /* "$share/<name>/<filter>" */
 };
@@ -68,7 +68,7 @@ struct Router {
 	atomic_bool is_closed;      /* see dispatch_close() */
 	atomic_bool keeps_members;  /* see router_keep_members() */
 
-	GHashTable        *seats; /* a set of Seat */
+	GHashTable               *capacities;   /* a set of MemberCapacity */
 	GHashTable        *pool_members; /* a set of PoolMember */
 	const struct DispatchOps *ops;
 
@@ -78,7 +78,7 @@ struct Router {
 
 extern _Thread_local uint64_t router_n_steps; /* see router_steps() */
 
-GHashTable *dispatch_new_set(void); /* it owns structs that begin with a SeatKey */
+GHashTable *dispatch_new_set(void); /* it owns structs that begin with a MemberKey */
 
 /* With the write lock: the sink has joined, changed or left. `node` is that of router_set_node(). */
 void dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node);

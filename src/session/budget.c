@@ -110,7 +110,7 @@ is_spared(const Session *session, Budget budget)
 	if (budget != BUDGET_MEMORY)
 		return false;
 	if (!do_queues_use(MATTER_DIVISOR))
-		return session->outlet != NULL || session->rare->keeper != NULL ||
+		return session->outlet != NULL || session->rare->group_queue != NULL ||
 		       queue_can_seal(&session->queue);
 	return goes_to_disk(session) && !memory_is_overdrawn();
 }
@@ -240,7 +240,7 @@ visit(void *data)
 	unsigned     next = vmq_worker_here() + 1;
 
 	tour->n_steps += worker_slots(worker_here())->n_slots;
-	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
+	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
 		if (queue_is_empty(&session->queue))
 			continue;
 		if (tour->is_cutting)

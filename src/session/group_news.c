@@ -34,9 +34,9 @@ update_lasting(Session *session, const News *news)
 	}
 	if (!lasts)
 		g_clear_pointer(former, g_bytes_unref);
-	keeper_set_lasting(session, lasts);
+	group_queue_set_lasting(session, lasts);
 	if (*former != NULL ? !g_bytes_equal(*former, before) : g_bytes_get_size(before) > 0) {
-		keeper_describe_former(session);
+		group_queue_describe_former(session);
 		session_write_state(session);
 	}
 }
@@ -44,14 +44,15 @@ update_lasting(Session *session, const News *news)
 static void
 take_news(Session *session, const News *news)
 {
-	if (news->kind != NEWS_ROOM && (news->kind != NEWS_ABANDONED || keeper_is_lasting(session)))
+	if (news->kind != NEWS_ROOM &&
+	    (news->kind != NEWS_ABANDONED || group_queue_is_lasting(session)))
 		update_lasting(session, news);
-	keeper_update(session);
+	group_queue_update(session);
 	if (news->kind == NEWS_ROOM) /* before the next group is woken */
-		keeper_give(session);
+		group_queue_give(session);
 	if (news->kind == NEWS_LEFT &&
 	    !dispatch_take_census(core.router, session_get_group(session)).has_members)
-		keeper_bequeath(session, news->heir);
+		group_queue_bequeath(session, news->heir);
 }
 
 static void
@@ -69,7 +70,7 @@ on_news(void *data)
 	bool  makes = core_limits()->durable_groups &&
 	             (news->kind == NEWS_JOINED ||
 	              (news->kind == NEWS_LEFT && router_has_members(core.router, news->filter)));
-	Session *session = keeper_find(news->filter, makes);
+	Session *session = group_queue_find(news->filter, makes);
 
 	if (session != NULL)
 		take_news(session, news);
@@ -81,7 +82,7 @@ on_news(void *data)
 }
 
 static void
-tell_keeper(const char *filter, const RosterEntry *member, News news)
+tell_queue(const char *filter, const RosterEntry *member, News news)
 {
 	news.filter = g_strdup(filter);
 	news.member = member != NULL ? roster_entry_copy(member) : NULL;
@@ -91,13 +92,13 @@ tell_keeper(const char *filter, const RosterEntry *member, News news)
 void
 group_joined(const char *filter, const RosterEntry *member)
 {
-	tell_keeper(filter, member, (News){.kind = NEWS_JOINED});
+	tell_queue(filter, member, (News){.kind = NEWS_JOINED});
 }
 
 void
 group_abandoned(const char *filter, const RosterEntry *member)
 {
-	tell_keeper(filter, member, (News){.kind = NEWS_ABANDONED});
+	tell_queue(filter, member, (News){.kind = NEWS_ABANDONED});
 }
 
 /* Each hold has an address of its own. No sink has a slot in the upper half. */
@@ -116,13 +117,13 @@ group_hold(const char *filter)
 void
 group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold)
 {
-	tell_keeper(filter, member, (News){.kind = NEWS_LEFT, .heir = heir, .hold = hold});
+	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .heir = heir, .hold = hold});
 }
 
 static void
 wake(const char *filter)
 {
-	tell_keeper(filter, NULL, (News){.kind = NEWS_ROOM});
+	tell_queue(filter, NULL, (News){.kind = NEWS_ROOM});
 }
 
 static void
@@ -136,6 +137,6 @@ sessions_start_groups(void)
 {
 	static const DispatchOps ops = {session_worker_for, wake, hooks_group_changed, prune};
 
-	deliver_to_keeper = keeper_receive;
+	deliver_to_group_queue = group_queue_receive;
 	dispatch_start(core.router, &ops);
 }

@@ -48,7 +48,7 @@ load_session(const Record *settings, const ImageRecord *will, Origin origin)
 	session->cleaned = settings->message;
 	/* A client that was connected at a crash has left now. */
 	session->left_ms = settings->time_ms != 0 ? settings->time_ms : (uint64_t) steady_now_ms();
-	keeper_load_former(session, settings);
+	group_queue_load_former(session, settings);
 	if (is_foreign) {
 		session_await_client(session, steady_now_ms() - (int64_t) session->left_ms);
 	} else {
@@ -200,11 +200,11 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 static void
 load_moved_message(Session *session, const ImageDelivery *stored)
 {
-	if (session != NULL && !session_is_keeper(session))
+	if (session != NULL && !session_is_group_queue(session))
 		load_message(session, stored, FROM_MOVE);
-	else if (session != NULL && session->rare->keeper != NULL && !stored->is_sent &&
+	else if (session != NULL && session->rare->group_queue != NULL && !stored->is_sent &&
 	         (queue_has_segments(&session->queue) || is_ahead(stored)))
-		keeper_take_over(session, stored);
+		group_queue_take_over(session, stored);
 	else
 		merge_add_message(NULL, stored);
 }
@@ -213,7 +213,7 @@ static void
 load_list(Session *session, const GList *first, const GList *end, Origin origin)
 {
 	bool shares_loans =
-		session != NULL && !is_merged(session, origin) && !session_is_keeper(session);
+		session != NULL && !is_merged(session, origin) && !session_is_group_queue(session);
 
 	for (const GList *link = first; link != NULL && link != end; link = link->next)
 		if (origin == FROM_MOVE)
@@ -227,8 +227,8 @@ load_segments(Session *session, const ImageSession *stored, Origin origin)
 {
 	if (origin == FROM_JOURNAL)
 		queue_add_segments(&session->queue, stored, SEGMENTS_RESTORED);
-	else if (origin == FROM_MOVE && session_is_keeper(session))
-		keeper_take_segments(session, stored);
+	else if (origin == FROM_MOVE && session_is_group_queue(session))
+		group_queue_take_segments(session, stored);
 	else if (origin == FROM_MOVE) /* a backup has the messages instead */
 		queue_add_segments(&session->queue, stored,
 		                   session->merge == MERGE_SUBSCRIBED ? SEGMENTS_MERGED
@@ -251,5 +251,5 @@ load_messages(Session *session, const ImageSession *stored, Origin origin)
 	load_list(session, tail, NULL, origin);
 	room_set_unlimited(false);
 	if (session != NULL)
-		keeper_update(session);
+		group_queue_update(session);
 }

@@ -30,8 +30,8 @@ find_room(const Session *session)
 	const ClientLimits *limits = session_limits_fast(session);
 	uint64_t            max_bytes = session_max_inflight_bytes(session, limits);
 	uint64_t            bytes = MIN(OFFER_BYTES, memory_bound(core_limits()->max_unsent_bytes));
-	uint32_t            n = MIN(seat_less(session->client_receive_maximum, window->n_quota),
-	                            seat_less(session_max_inflight(session, limits), window->n_in_flight));
+	uint32_t            n = MIN(minus_or_zero(session->client_receive_maximum, window->n_quota),
+	                            minus_or_zero(session_max_inflight(session, limits), window->n_in_flight));
 
 	if (max_bytes != 0)
 		bytes = MIN(bytes, max_bytes - MIN(max_bytes, window->bytes));
@@ -39,7 +39,8 @@ find_room(const Session *session)
 		n = 0;
 	if (queue_has_qos0(&session->queue) || session->scans != NULL || !window_is_all_sent(window))
 		bytes = 0; /* not even with QoS 0 */
-	return (VmqGroupRoom){.n_idle = MIN(n, seat_less(KEEPS_UP_MESSAGES, window->n_in_flight)),
+	return (VmqGroupRoom){.n_idle =
+	                              MIN(n, minus_or_zero(KEEPS_UP_MESSAGES, window->n_in_flight)),
 	                      .n_free = MIN(n, OFFER_MESSAGES),
 	                      .bytes = (uint32_t) bytes};
 }
@@ -47,7 +48,7 @@ find_room(const Session *session)
 void
 member_offer_room(Session *session)
 {
-	dispatch_offer(core.router, session->rare->seat, find_room(session));
+	dispatch_offer(core.router, session->rare->capacity, find_room(session));
 }
 
 void
@@ -55,8 +56,8 @@ member_begin(Session *session)
 {
 	if (session->is_member)
 		return;
-	session_change_rare(session)->seat =
-		dispatch_open_seat(core.router, session->addr, session->id);
+	session_change_rare(session)->capacity =
+		dispatch_open_capacity(core.router, session->addr, session->id);
 	session->is_member = true;
 	member_offer_room(session);
 }
@@ -68,7 +69,8 @@ member_end(Session *session)
 		return;
 	session->is_member = false;
 	worker_cancel(worker_here(), &session_change_rare(session)->give_back);
-	dispatch_close_seat(core.router, g_steal_pointer(&session_change_rare(session)->seat));
+	dispatch_close_capacity(core.router,
+	                        g_steal_pointer(&session_change_rare(session)->capacity));
 }
 
 static bool

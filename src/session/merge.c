@@ -59,7 +59,7 @@ merge_begin(Session *session, const ImageSession *stored)
 {
 	Record settings = image_read(stored->settings);
 
-	if (!session_is_keeper(session))
+	if (!session_is_group_queue(session))
 		vmq_info_limited(1000, "session",
 		                 "client=%s has a second session from another node: the two are "
 		                 "merged, and the client may get messages twice",
@@ -69,14 +69,14 @@ merge_begin(Session *session, const ImageSession *stored)
 	/* A session that ends with its connection gets only what its client has asked for. */
 	session->merge = MAX(session->merge, session->expiry_s > 0 ? MERGE_ALL : MERGE_SUBSCRIBED);
 	forget_received(session);
-	keeper_load_former(session, &settings);
+	group_queue_load_former(session, &settings);
 	if (session->outlet == NULL) {
 		g_autofree char *listener = record_dup(settings.listener);
 
 		if (g_strcmp0(listener, session->listener) != 0)
 			session->listener = NULL;
 		take_terms(session, stored);
-		keeper_update(session);
+		group_queue_update(session);
 	}
 	session_write_state(session);
 }

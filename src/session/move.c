@@ -48,14 +48,14 @@ vmq_client_worker(const char *client_id)
 static _Thread_local struct {
 	VmqSessionFunc func;
 	void          *data;
-	unsigned       n_keepers;
+	unsigned       n_group_queues;
 } each_session;
 
 static void
 name_session(Session *session)
 {
-	if (session_is_keeper(session))
-		each_session.n_keepers++;
+	if (session_is_group_queue(session))
+		each_session.n_group_queues++;
 	else
 		each_session.func(session->owner.client_id, session->owner.mount,
 		                  each_session.data);
@@ -66,15 +66,15 @@ vmq_sessions_foreach(VmqSessionFunc func, void *data)
 {
 	each_session.func = func;
 	each_session.data = data;
-	each_session.n_keepers = 0;
+	each_session.n_group_queues = 0;
 	sessions_foreach(name_session);
-	return each_session.n_keepers;
+	return each_session.n_group_queues;
 }
 
 static void
-name_keeper(Session *session)
+name_group_queue(Session *session)
 {
-	if (session_is_keeper(session))
+	if (session_is_group_queue(session))
 		each_session.func(session->owner.client_id, session->owner.mount,
 		                  each_session.data);
 }
@@ -84,7 +84,7 @@ vmq_keepers_foreach(VmqSessionFunc func, void *data)
 {
 	each_session.func = func;
 	each_session.data = data;
-	sessions_foreach(name_keeper);
+	sessions_foreach(name_group_queue);
 }
 
 /* ---- the old node ---- */

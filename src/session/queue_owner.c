@@ -46,7 +46,7 @@ on_change(Queue *queue)
 {
 	Session *session = get_session(queue);
 
-	keeper_update(session);
+	group_queue_update(session);
 	if (session->outlet != NULL)
 		worker_at_turn_end(worker_here(), TURN_WORK,
 		                   &session_change_rare(session)->continue_scans);
@@ -57,8 +57,8 @@ on_lost(Queue *queue, const QueueLoss *loss)
 {
 	Session *session = get_session(queue);
 
-	if (session->rare->keeper != NULL)
-		audience_note_removal(session->rare->keeper->audience, loss->place, loss->n);
+	if (session->rare->group_queue != NULL)
+		audience_note_removal(session->rare->group_queue->audience, loss->place, loss->n);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
 		drops_note(session, loss->n, loss->msg, loss->reason.name);
 }

@@ -103,7 +103,7 @@ restore_each(const Image *image, void (*restore)(const Image *image, const Image
 void
 sessions_restore(const Image *image)
 {
-	keepers_set_restoring(true);
+	group_queues_set_restoring(true);
 	restore_each(image, restore_session);
 }
 
@@ -118,6 +118,6 @@ sessions_restore_messages(const Image *image)
 void
 sessions_restore_timers(void)
 {
-	keepers_set_restoring(false);
+	group_queues_set_restoring(false);
 	sessions_foreach(restore_timers);
 }

@@ -64,7 +64,7 @@ access_of(const SubscribeRequest *subscription)
 	                   .qos = subscription->qos};
 }
 
-/* Keepers, plugins, and what is left of a session that has moved. */
+/* Group queues, plugins, and what is left of a session that has moved. */
 static bool
 has_no_user(const Session *session)
 {

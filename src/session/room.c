@@ -74,8 +74,8 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 	GroupCensus         census = dispatch_take_census(core.router, delivery->group);
 	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
 	const ClientLimits *usual = &core_limits()->of_others;
-	bool                is_keeper = session->rare->keeper != NULL;
-	bool                is_named = is_keeper && limits == session_limits_fast(session);
+	bool                is_group_queue = session->rare->group_queue != NULL;
+	bool                is_named = is_group_queue && limits == session_limits_fast(session);
 	QueueSize one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
 	                 limits->max_queued_bytes};
 
@@ -83,7 +83,7 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 		one.n *= n_members;
 	if (!is_named || limits->max_queued_bytes == usual->max_queued_bytes)
 		one.bytes *= n_members;
-	if (is_keeper && census.has_connected && delivery->msg != NULL &&
+	if (is_group_queue && census.has_connected && delivery->msg != NULL &&
 	    msg_origin(delivery->msg) != NULL)
 		return (QueueSize){one.n * FORWARDED_FACTOR, one.bytes * FORWARDED_FACTOR};
 	return one;
@@ -103,7 +103,8 @@ get_capacity_by(const Session *session, const ClientLimits *limits, const Delive
 		most.n = 0;
 	if (limits->is_queue_bytes_default)
 		most.bytes = MAX(most.bytes, of_disk != 0 ? MIN(of_disk, DISK_BYTES) : DISK_BYTES);
-	if (session->rare->keeper != NULL) { /* what it has taken over had room on other nodes */
+	if (session->rare->group_queue !=
+	    NULL) { /* what it has taken over had room on other nodes */
 		QueueSize merged = queue_inspect_segments(&session->queue).merged;
 
 		most.n += MIN(merged.n, most.n * FORWARDED_FACTOR);
@@ -115,12 +116,13 @@ get_capacity_by(const Session *session, const ClientLimits *limits, const Delive
 static const ClientLimits *
 get_member_limits(const Session *session, unsigned i)
 {
-	const Keeper *keeper = session->rare->keeper;
+	const GroupQueue *group_queue = session->rare->group_queue;
 
-	return G_UNLIKELY(keeper != NULL) ? audience_get_limits(keeper->audience, i) : NULL;
+	return G_UNLIKELY(group_queue != NULL) ? audience_get_limits(group_queue->audience, i)
+	                                       : NULL;
 }
 
-/* The limits of a keeper are the highest ones of its members. */
+/* The limits of a group queue are the highest ones of its members. */
 static const ClientLimits *
 get_limits(const Session *session)
 {
@@ -147,7 +149,7 @@ get_capacity(const Session *session, const Delivery *delivery)
 QueueSize
 room_get_capacity(const Session *session)
 {
-	Delivery job = {.is_shared = session->rare->keeper != NULL,
+	Delivery job = {.is_shared = session->rare->group_queue != NULL,
 	                .group = session_get_group(session)};
 
 	return get_capacity(session, &job);
@@ -273,7 +275,7 @@ is_crowded(const Session *session)
 {
 	if (session->n_dropped > 0 || !room_is_half_full(session) || has_ample_room(session))
 		return false;
-	if (session->rare->keeper == NULL)
+	if (session->rare->group_queue == NULL)
 		return session->outlet != NULL &&
 		       is_above_half(queue_size(&session->queue), room_get_capacity(session));
 

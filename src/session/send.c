@@ -185,7 +185,7 @@ enqueue(Session *session, Delivery delivery)
 		session->rare->meter->n_pushed++;
 	room_note_push(session, &delivery);
 	if (delivery.is_shared) {
-		keeper_update(session);
+		group_queue_update(session);
 		member_update(session);
 		member_give_back(session);
 	}

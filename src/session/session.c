@@ -70,7 +70,7 @@ static size_t
 disconnected_bytes(const Session *session)
 {
 	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
-	    session_is_keeper(session))
+	    session_is_group_queue(session))
 		return 0;
 	return sizeof(Session) + session->window.bytes +
 	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
@@ -116,7 +116,7 @@ session_free(Session *session)
 	g_assert(session->outlet == NULL);
 	session_stop_moving(session);
 	session_forget_late_will(session);
-	vmq_counter_add(core.counters.sessions, -!session_is_keeper(session));
+	vmq_counter_add(core.counters.sessions, -!session_is_group_queue(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
@@ -146,7 +146,7 @@ session_end(Session *session)
 	G_GNUC_UNUSED g_autoptr(GHashTable) groups = member_hold_groups(session);
 
 	table_unlist(session);
-	keeper_drop_all(session);
+	group_queue_drop_all(session);
 	session_abandon_groups(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	session_redispatch(session);
@@ -162,7 +162,7 @@ session_hollow(Session *session, const char *move)
 	table_unlist(session);
 	session->left = g_strdup(move);
 	table_list(session);
-	keeper_stop(session);
+	group_queue_stop(session);
 	session_write_left(session);
 	queue_leave(&session->queue);
 	stop_timers(session);
@@ -204,7 +204,7 @@ sessions_end_disconnected(size_t bytes)
 	Session       *session;
 	g_autoptr(GPtrArray) large = g_ptr_array_new();
 
-	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
+	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
 		all += disconnected_bytes(session);
 		largest = MAX(largest, disconnected_bytes(session));
 	}
@@ -238,7 +238,7 @@ sessions_end_all(void)
 	Session       *session;
 
 	dispatch_close(core.router);
-	for (uint64_t i = 0; (session = sessions_next_with_keepers(&i)) != NULL;) {
+	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
 		if (session->is_durable && journal_outlives_broker())
 			continue;
 		table_unlist(session);
@@ -321,7 +321,7 @@ session_new(const SessionOwner *owner)
 	                                .username = g_strdup(none_if_empty(owner->username))};
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
-	vmq_counter_add(core.counters.sessions, !session_is_keeper(session));
+	vmq_counter_add(core.counters.sessions, !session_is_group_queue(session));
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
 	rights_begin(session);
@@ -530,7 +530,7 @@ void
 session_await_client(Session *session, int64_t away_ms)
 {
 	session_set_expiry_timer(session, away_ms);
-	keeper_update(session);
+	group_queue_update(session);
 	member_give_back(session);
 	if (session->will != NULL && will_delay_s(session->will) == 0)
 		publish_will(session);

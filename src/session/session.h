@@ -100,11 +100,11 @@ unsigned sessions_count(void);
  * end. Between two calls, other sessions may come and go, also in later turns.
  */
 Session *sessions_next(uint64_t *position);
-Session *sessions_next_with_keepers(uint64_t *position); /* also the queues of shared groups */
+Session *sessions_next_with_groups(uint64_t *position); /* also the queues of shared groups */
 Session *
 sessions_next_any(uint64_t *position); /* also what is left of those that have moved away */
 
-/* The session or keeper with this name and mount point, which may be NULL; NULL: there is none. */
+/* The session or group queue with this name and mount point, which may be NULL; NULL: there is none. */
 Session *session_named(const char *client_id, const char *mount);
 
 /*

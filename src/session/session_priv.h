@@ -11,8 +11,8 @@
 #include "journal/waits.h"
 #include "queue/queue.h"
 #include "queue/records.h"
+#include "route/capacity.h"
 #include "route/matches.h"
-#include "route/seat.h"
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
@@ -71,7 +71,7 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
-/* What the queue of a shared group has besides its session. Only keeper.c changes it. */
+/* What the queue of a shared group has besides its session. Only group_queue.c changes it. */
 typedef struct {
 	Session  *session;
 	Audience *audience;
@@ -79,10 +79,10 @@ typedef struct {
 	uint32_t  n_counted;  /* the length of the queue that the router knows */
 	bool      is_lasting; /* for the router */
 	bool      is_needed;  /* false: `linger` runs */
-	bool      has_heir;   /* who may return the backlog: see keeper_bequeath() */
+	bool      has_heir;   /* who may return the backlog: see group_queue_bequeath() */
 	Timer     linger;
 	TurnTask  give;
-} Keeper;
+} GroupQueue;
 
 /* What most sessions never need. */
 typedef struct {
@@ -91,11 +91,11 @@ typedef struct {
 	TurnTask   forget; /* see session_forget() */
 	TurnTask   update_groups;
 	GPtrArray *groups_to_update; /* filters of shared groups; see session_update_groups() */
-	Seat      *seat;             /* if `is_member` */
+	MemberCapacity *capacity;         /* if `is_member` */
 	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
 	TurnTask   give_back;        /* see member_give_back() */
-	Keeper    *keeper;           /* NULL: it is none, or has left */
-	GBytes    *former_members;   /* of a keeper: see former.h */
+	GroupQueue     *group_queue;      /* NULL: it is none, or has left */
+	GBytes         *former_members;   /* of a group queue: see former.h */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
@@ -176,26 +176,27 @@ session_name_connection(const Session *session)
 }
 
 /* In place of a mount point. No listener can have this one, so no client can have such a session. */
-#define KEEPER_MOUNT "$share"
+#define GROUP_QUEUE_MOUNT "$share"
 
 static inline bool
-session_is_keeper(const Session *session)
+session_is_group_queue(const Session *session)
 {
-	return session->owner.mount != NULL && strcmp(session->owner.mount, KEEPER_MOUNT) == 0;
+	return session->owner.mount != NULL && strcmp(session->owner.mount, GROUP_QUEUE_MOUNT) == 0;
 }
 
-/* Whether it is a keeper, or the session of a plugin. */
+/* Whether it is a group queue, or the session of a plugin. */
 static inline bool
 session_is_internal(const Session *session)
 {
-	return session_is_keeper(session) || g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	return session_is_group_queue(session) ||
+	       g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
 }
 
 /* The number of the group whose queue it is; 0: none. */
 static inline uint32_t
 session_get_group(const Session *session)
 {
-	return session->rare->keeper != NULL ? session->rare->keeper->group : 0;
+	return session->rare->group_queue != NULL ? session->rare->group_queue->group : 0;
 }
 
 static inline SessionRare *
@@ -481,32 +482,32 @@ bool merge_takes_filter(Session *session, const char *filter, uint8_t qos);
 /* Also for a message that comes after the end of its move. `session` is NULL if it has gone. */
 void merge_add_message(Session *session, const ImageDelivery *stored);
 
-/* ---- keeper.c ---- */
+/* ---- group_queue.c ---- */
 
-bool keeper_is_lasting(const Session *session);
+bool group_queue_is_lasting(const Session *session);
 
 /* The router has got the session's subscription; it is about to lose it, or the session leaves. */
-void keeper_begin(Session *session);
-void keeper_stop(Session *session);
+void group_queue_begin(Session *session);
+void group_queue_stop(Session *session);
 
 /* Somebody else has changed the queue or the expiry. Does nothing for other sessions. */
-void keeper_update(Session *session);
+void group_queue_update(Session *session);
 
 /* This does nothing for other sessions, either. */
-void     keeper_give(Session *session); /* to the members that have room, now */
+void group_queue_give(Session *session); /* to the members that have room, now */
 
 /* Adds the former members in a RECORD_SESSION. The caller writes the state. */
-void keeper_load_former(Session *session, const Record *settings);
+void group_queue_load_former(Session *session, const Record *settings);
 
-/* The segments of the keeper on another node, and one of its other messages. */
-void keeper_take_segments(Session *session, const ImageSession *stored);
-void keeper_take_over(Session *session, const ImageDelivery *stored);
+/* The segments of the group queue on another node, and one of its other messages. */
+void group_queue_take_segments(Session *session, const ImageSession *stored);
+void group_queue_take_over(Session *session, const ImageDelivery *stored);
 
 /* The session ends. Its messages are lost, unless the broker stops: then members get them. */
-void keeper_drop_all(Session *session);
+void group_queue_drop_all(Session *session);
 
-/* In between, keepers neither end nor give anything away: sessions and messages are still missing. */
-void keepers_set_restoring(bool is_restoring);
+/* In between, group queues neither end nor give anything away: sessions and messages are still missing. */
+void group_queues_set_restoring(bool is_restoring);
 
 /* The last member that unsubscribes gets the backlog, as far as its own queue has room. */
 typedef struct {
@@ -514,12 +515,12 @@ typedef struct {
 	uint64_t n, bytes;
 } Heir;
 
-void keeper_bequeath(Session *session, Heir heir);
+void group_queue_bequeath(Session *session, Heir heir);
 
-Session *keeper_find(const char *filter, bool makes); /* NULL: there is none */
-void     keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way);
-void     keeper_set_lasting(Session *session, bool lasts); /* keeper_update() follows */
-void     keeper_describe_former(const Session *session);   /* they have changed */
+Session *group_queue_find(const char *filter, bool makes); /* NULL: there is none */
+void     group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way);
+void     group_queue_set_lasting(Session *session, bool lasts); /* group_queue_update() follows */
+void     group_queue_describe_former(const Session *session);   /* they have changed */
 
 /* ---- group_news.c ---- */
 
@@ -527,7 +528,7 @@ void     keeper_describe_former(const Session *session);   /* they have changed 
 void group_joined(const char *filter, const RosterEntry *member);
 void group_abandoned(const char *filter, const RosterEntry *member);
 
-/* Before and after a member unsubscribes. In between, and until the keeper knows, the group cannot end. */
+/* Before and after a member unsubscribes. In between, and until the group queue knows, the group cannot end. */
 VmqAddr group_hold(const char *filter);
 void    group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold);
 

@@ -75,7 +75,7 @@ shares_next(GroupMember *member)
 			.group = (uint32_t) (entry->key >> 32),
 			.session = entry->session,
 			.n_sent = entry->n_sent,
-			.is_keeper = session_is_keeper(entry->session),
+			.is_group_queue = session_is_group_queue(entry->session),
 			.waited_s = (uint32_t) queue_get_oldest_s(&entry->session->queue)};
 		return true;
 	}

@@ -23,8 +23,8 @@ typedef struct {
 	uint32_t       group; /* its number in the router */
 	const Session *session;
 	uint64_t       n_sent;
-	bool           is_keeper; /* the session is the group's queue, not a client's */
-	uint32_t       waited_s;  /* of a keeper: how long its first message has been queued */
+	bool           is_group_queue; /* the session is the group's queue, not a client's */
+	uint32_t       waited_s; /* of a group queue: how long its first message has been queued */
 } GroupMember;
 
 /*

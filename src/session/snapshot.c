@@ -236,16 +236,17 @@ load_part(const ImageSession *stored, bool is_first)
 		return "its client is connected, and has asked for no session";
 	if (session == NULL)
 		session = load_session(&settings, stored->will, FROM_BACKUP);
-	else if (is_first && !session_is_keeper(session)) /* each node had a queue for the group */
+	else if (is_first &&
+	         !session_is_group_queue(session)) /* each node had a queue for the group */
 		merge_begin(session, stored);
 	load_subscriptions(session, stored, FROM_BACKUP);
 	load_messages(session, stored, FROM_BACKUP);
-	if (session_is_keeper(session)) {
+	if (session_is_group_queue(session)) {
 		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
-		keeper_load_former(session, &settings);
+		group_queue_load_former(session, &settings);
 		session_write_state(session);
 	}
-	keeper_update(session);
+	group_queue_update(session);
 	member_give_back(session);
 	session_pump(session);
 	return NULL;

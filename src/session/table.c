@@ -66,7 +66,7 @@ table_list(Session *session)
 		return;
 	}
 	g_hash_table_add(sessions, &session->owner);
-	if (session->owner.mount != NULL && !session_is_keeper(session))
+	if (session->owner.mount != NULL && !session_is_group_queue(session))
 		g_tree_replace(mounted, &session->owner, session);
 }
 
@@ -156,7 +156,7 @@ sessions_next_any(uint64_t *position)
 }
 
 Session *
-sessions_next_with_keepers(uint64_t *position)
+sessions_next_with_groups(uint64_t *position)
 {
 	Session *session;
 
@@ -172,8 +172,8 @@ sessions_next(uint64_t *position)
 	Session *session;
 
 	do
-		session = sessions_next_with_keepers(position);
-	while (session != NULL && session_is_keeper(session));
+		session = sessions_next_with_groups(position);
+	while (session != NULL && session_is_group_queue(session));
 	return session;
 }
 

@@ -67,7 +67,8 @@ static void
 discard(Session *session, Delivery delivery)
 {
 	delivery_write_drop(&session->queue, &delivery);
-	if (delivery.is_shared && !session_is_keeper(session) && has_other_member(session, &delivery))
+	if (delivery.is_shared && !session_is_group_queue(session) &&
+	    has_other_member(session, &delivery))
 		pass_on(session, &delivery);
 	delivery_clear(&delivery);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * keeper.c - the queue of a shared group on this node
+ * group_queue.c - the queue of a shared group on this node
  *
- * A keeper is a session without a client, named like its group. So the limits of queues apply to it, the
+ * A group queue is a session without a client, named like its group. So the limits of queues apply to it, the
  * journal and backups have it, and it moves to another node as sessions do. It gives its messages to
  * members as they have room (route/dispatch.h).
  *
- * A keeper is made when a message has to wait, and ends when it is not needed any more. With
+ * A group queue is made when a message has to wait, and ends when it is not needed any more. With
  * limits.durable_groups it is *lasting* instead: it counts as a member that is away, until the last real
  * member unsubscribes. Only its expiry interval tells the two kinds apart.
  *
@@ -31,7 +31,7 @@
 #define PASSING_S (UINT32_MAX - 1)
 
 /*
- * A keeper ends when it has had no messages, or no members, for so long. Members may be on their way from
+ * A group queue ends when it has had no messages, or no members, for so long. Members may be on their way from
  * one node to another, or come later in a backup.
  */
 #define LINGER_MS 60000
@@ -45,13 +45,13 @@
 static _Thread_local bool are_restoring;
 
 bool
-keeper_is_lasting(const Session *session)
+group_queue_is_lasting(const Session *session)
 {
 	return session->expiry_s == LASTING_S;
 }
 
 void
-keeper_set_lasting(Session *session, bool lasts)
+group_queue_set_lasting(Session *session, bool lasts)
 {
 	session->expiry_s = lasts ? LASTING_S : PASSING_S;
 }
@@ -68,61 +68,61 @@ get_length(const Session *session)
 }
 
 static void
-count_queue(Keeper *keeper, uint32_t n)
+count_queue(GroupQueue *self, uint32_t n)
 {
-	uint64_t n_skipped = audience_count_skipped(keeper->audience, false);
+	uint64_t n_skipped = audience_count_skipped(self->audience, false);
 
-	dispatch_count_queued(core.router, keeper->group, (int32_t) (n - keeper->n_counted),
+	dispatch_count_queued(core.router, self->group, (int32_t) (n - self->n_counted),
 	                      (uint32_t) MIN(n_skipped, n));
-	keeper->n_counted = n;
+	self->n_counted = n;
 }
 
 static void
-remove_job(Keeper *keeper, uint64_t place)
+remove_job(GroupQueue *self, uint64_t place)
 {
-	Delivery job = queue_remove(&keeper->session->queue, place);
+	Delivery job = queue_remove(&self->session->queue, place);
 
 	delivery_clear(&job);
-	audience_note_removal(keeper->audience, place, 1);
+	audience_note_removal(self->audience, place, 1);
 }
 
 typedef enum {
 	OFFER_TAKEN,
-	OFFER_NO_ROOM, /* the router wakes the keeper when there is some */
+	OFFER_NO_ROOM, /* the router wakes the group queue when there is some */
 	OFFER_SKIPPED,
 } OfferResult;
 
 static OfferResult
-offer(Keeper *keeper, uint64_t place, const VmqMsg *msg, Matches *matches)
+offer(GroupQueue *self, uint64_t place, const VmqMsg *msg, Matches *matches)
 {
 	Job  job = deliver_describe(msg, JOB_QUEUED);
 	bool is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
 
-	if (!audience_select(keeper->audience, place, msg, &job))
+	if (!audience_select(self->audience, place, msg, &job))
 		return OFFER_SKIPPED;
 	matches_clear(matches);
-	matches_add_group(matches, keeper->group);
+	matches_add_group(matches, self->group);
 	dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
 	return matches->n > 0 ? OFFER_TAKEN : OFFER_NO_ROOM;
 }
 
 /* Nodes whose rules differ must not pass a job to and fro for ever, so it counts as refused if it was skipped here. */
 static void
-hand_over(Keeper *keeper, VmqMsg *msg, bool is_written, bool was_skipped, const Matches *matches)
+hand_over(GroupQueue *self, VmqMsg *msg, bool is_written, bool was_skipped, const Matches *matches)
 {
 	g_autoptr(VmqMsg) copy = NULL;
 
 	if (was_skipped && msg_origin(msg) != NULL && matches->items[0].flags & VMQ_GRANT_RELAY)
-		msg = copy = withhold_copy(msg, keeper->session->id);
+		msg = copy = withhold_copy(msg, self->session->id);
 	else if (is_written) /* then its content is not written again */
 		durable_copy(msg);
 	deliver_send(msg, matches);
 }
 
 static void
-give(Keeper *keeper, uint64_t place, Matches *matches)
+give(GroupQueue *self, uint64_t place, Matches *matches)
 {
-	Session *session = keeper->session;
+	Session *session = self->session;
 	Delivery job = *queue_peek(&session->queue, place);
 	g_autoptr(VmqMsg) msg = vmq_msg_ref(job.msg);
 
@@ -131,22 +131,23 @@ give(Keeper *keeper, uint64_t place, Matches *matches)
 		return;
 	}
 	if (deliver_is_late_will(msg)) {
-		remove_job(keeper, place);
+		remove_job(self, place);
 		return;
 	}
 
-	OfferResult result = offer(keeper, place, msg, matches);
+	OfferResult result = offer(self, place, msg, matches);
 
 	if (result == OFFER_TAKEN) {
-		bool was_skipped = audience_count_skipped(keeper->audience, false) > place;
+		bool was_skipped = audience_count_skipped(self->audience, false) > place;
 
-		remove_job(keeper, place);
-		hand_over(keeper, msg, job.is_written, was_skipped, matches);
+		remove_job(self, place);
+		hand_over(self, msg, job.is_written, was_skipped, matches);
 	} else if (result == OFFER_NO_ROOM) {
-		audience_set_busy(keeper->audience, place);
-	} else if (!audience_may_read(keeper->audience, msg)) {
+		audience_set_busy(self->audience, place);
+	} else if (!audience_may_read(self->audience, msg)) {
 		vmq_warn_limited(10000, "session",
-		                 "messages that have waited for group=%s are dropped: no member may read them",
+		                 "messages that have waited for group=%s are dropped: no member "
+		                 "may read them",
 		                 session->id);
 		queue_drop_at(
 			&session->queue, place,
@@ -165,60 +166,61 @@ read_on(Session *session, uint64_t place)
 	     !memory_is_pressed()))
 		queue_fetch(&session->queue);
 	else
-		vmq_warn_limited(60000, "session",
-		                 "members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
-		                 "may not read. Start a member that may, or give members with different "
-		                 "rights different groups",
-		                 session->id, place);
+		vmq_warn_limited(
+			60000, "session",
+			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
+			"may not read. Start a member that may, or give members with different "
+			"rights different groups",
+			session->id, place);
 }
 
 static void
-give_some(Keeper *keeper)
+give_some(GroupQueue *self)
 {
-	Session *session = keeper->session;
+	Session *session = self->session;
 	Matches  matches = {0};
 	uint32_t n_before = get_length(session);
 	uint64_t place;
 
-	audience_update(keeper->audience);
-	audience_begin_pass(keeper->audience);
-	while ((place = audience_next(keeper->audience)) < get_length(session)) {
+	audience_update(self->audience);
+	audience_begin_pass(self->audience);
+	while ((place = audience_next(self->audience)) < get_length(session)) {
 		uint64_t steps = router_steps();
 
 		if (worker_steps_left(worker_here()) == 0) {
-			worker_at_turn_end(worker_here(), TURN_WORK, &keeper->give);
+			worker_at_turn_end(worker_here(), TURN_WORK, &self->give);
 			break;
 		}
 		if (queue_peek(&session->queue, place) != NULL) {
-			give(keeper, place, &matches);
+			give(self, place, &matches);
 		} else {
 			read_on(session, place);
-			audience_set_busy(keeper->audience, place);
+			audience_set_busy(self->audience, place);
 		}
 		worker_take_steps(worker_here(),
 		                  STEPS_PER_MESSAGE + (unsigned) (router_steps() - steps));
 	}
 	matches_free(&matches);
-	count_queue(keeper, get_length(session));
+	count_queue(self, get_length(session));
 	if (get_length(session) < n_before)
 		room_note_progress(session);
 }
 
 void
-keeper_give(Session *session)
+group_queue_give(Session *session)
 {
-	if (session->rare->keeper != NULL && !are_restoring)
-		give_some(session->rare->keeper);
+	if (session->rare->group_queue != NULL && !are_restoring)
+		give_some(session->rare->group_queue);
 }
 
 void
-keeper_drop_all(Session *session)
+group_queue_drop_all(Session *session)
 {
-	Keeper *keeper = session->rare->keeper;
+	GroupQueue *self = session->rare->group_queue;
 
-	if (keeper == NULL || queue_is_empty(&session->queue) || !dispatch_is_open(core.router))
+	if (self == NULL || queue_is_empty(&session->queue) || !dispatch_is_open(core.router))
 		return;
-	if (!dispatch_take_census(core.router, keeper->group).has_members)
+	if (!dispatch_take_census(core.router, self->group).has_members)
 		vmq_warn_limited(10000, "session",
 		                 "%u messages for group=%s are lost, as its last member has gone; "
 		                 "limits.durable_groups would keep them",
@@ -232,13 +234,13 @@ keeper_drop_all(Session *session)
 static bool
 may_end(const Session *session)
 {
-	return !keeper_is_lasting(session) && session->move == NULL && session->n_pins == 0;
+	return !group_queue_is_lasting(session) && session->move == NULL && session->n_pins == 0;
 }
 
 static bool
-is_deserted(const Keeper *keeper)
+is_deserted(const GroupQueue *self)
 {
-	GroupCensus census = dispatch_take_census(core.router, keeper->group);
+	GroupCensus census = dispatch_take_census(core.router, self->group);
 
 	return !census.has_members && census.n_suspended == 0;
 }
@@ -246,10 +248,10 @@ is_deserted(const Keeper *keeper)
 static void
 on_linger(Timer *timer)
 {
-	Keeper  *keeper = container_of(timer, Keeper, linger);
-	Session *session = keeper->session;
+	GroupQueue *self = container_of(timer, GroupQueue, linger);
+	Session    *session = self->session;
 
-	if (may_end(session) && (queue_is_empty(&session->queue) || is_deserted(keeper)))
+	if (may_end(session) && (queue_is_empty(&session->queue) || is_deserted(self)))
 		session_end(session);
 	else
 		worker_set_timer(worker_here(), timer, vmq_now_ms() + LINGER_MS);
@@ -258,26 +260,26 @@ on_linger(Timer *timer)
 static void
 on_give(TurnTask *task)
 {
-	Keeper  *keeper = container_of(task, Keeper, give);
-	Session *session = keeper->session;
-	bool     is_wanted = !is_deserted(keeper);
+	GroupQueue *self = container_of(task, GroupQueue, give);
+	Session    *session = self->session;
+	bool        is_wanted = !is_deserted(self);
 
-	keeper->is_needed |= is_wanted && !queue_is_empty(&session->queue);
-	give_some(keeper);
+	self->is_needed |= is_wanted && !queue_is_empty(&session->queue);
+	give_some(self);
 
-	bool is_needed = keeper->is_lasting || (is_wanted && !queue_is_empty(&session->queue));
+	bool is_needed = self->is_lasting || (is_wanted && !queue_is_empty(&session->queue));
 
-	if (!is_wanted && may_end(session) && !keeper->has_heir &&
+	if (!is_wanted && may_end(session) && !self->has_heir &&
 	    (queue_is_empty(&session->queue) || core.node_id == NULL) &&
-	    dispatch_take_census(core.router, keeper->group).most_members > 0) {
+	    dispatch_take_census(core.router, self->group).most_members > 0) {
 		session_end(session);
 		return;
 	}
 	if (is_needed)
-		worker_stop_timer(worker_here(), &keeper->linger);
-	else if (keeper->is_needed)
-		worker_set_timer(worker_here(), &keeper->linger, vmq_now_ms() + LINGER_MS);
-	keeper->is_needed = is_needed;
+		worker_stop_timer(worker_here(), &self->linger);
+	else if (self->is_needed)
+		worker_set_timer(worker_here(), &self->linger, vmq_now_ms() + LINGER_MS);
+	self->is_needed = is_needed;
 }
 
 static void
@@ -285,12 +287,12 @@ subscribe(Session *session)
 {
 	SubscribeRequest request = {.filter = session->owner.client_id, .qos = 2};
 
-	session->is_durable |= keeper_is_lasting(session) && journal_is_open();
+	session->is_durable |= group_queue_is_lasting(session) && journal_is_open();
 	session_write_state(session);
 	session_add_filter(session, &request);
 	session_write_subscribe(session, &request);
 	queue_write_segments(&session->queue);
-	if (keeper_is_lasting(session))
+	if (group_queue_is_lasting(session))
 		vmq_debug("session",
 		          "group=%s keeps messages from now on while no member is connected",
 		          request.filter);
@@ -299,29 +301,29 @@ subscribe(Session *session)
 static void
 make_durable(Session *session)
 {
-	if (session->rare->keeper == NULL || session->is_durable || !journal_is_open())
+	if (session->rare->group_queue == NULL || session->is_durable || !journal_is_open())
 		return;
 	session->is_durable = true;
 	subscribe(session);
 }
 
 void
-keeper_update(Session *session)
+group_queue_update(Session *session)
 {
-	Keeper *keeper = session->rare->keeper;
+	GroupQueue *self = session->rare->group_queue;
 
-	if (keeper == NULL)
+	if (self == NULL)
 		return;
-	if (keeper->is_lasting != keeper_is_lasting(session))
+	if (self->is_lasting != group_queue_is_lasting(session))
 		subscribe(session);
-	if (get_length(session) > keeper->n_counted)
-		count_queue(keeper, get_length(session));
+	if (get_length(session) > self->n_counted)
+		count_queue(self, get_length(session));
 	if (!are_restoring)
-		worker_at_turn_end(worker_here(), TURN_WORK, &keeper->give);
+		worker_at_turn_end(worker_here(), TURN_WORK, &self->give);
 }
 
 void
-keeper_describe_former(const Session *session)
+group_queue_describe_former(const Session *session)
 {
 	dispatch_describe_others(core.router, session_get_group(session), session->addr,
 	                         former_get_bytes(session->rare->former_members));
@@ -329,66 +331,67 @@ keeper_describe_former(const Session *session)
 }
 
 void
-keeper_load_former(Session *session, const Record *settings)
+group_queue_load_former(Session *session, const Record *settings)
 {
-	if (settings->key.size == 0 || !session_is_keeper(session))
+	if (settings->key.size == 0 || !session_is_group_queue(session))
 		return;
 	former_merge(&session_change_rare(session)->former_members, settings->key);
-	keeper_describe_former(session);
+	group_queue_describe_former(session);
 }
 
 void
-keeper_begin(Session *session)
+group_queue_begin(Session *session)
 {
-	Keeper *keeper = session->rare->keeper;
+	GroupQueue *self = session->rare->group_queue;
 
-	if (keeper == NULL) {
-		keeper = session_change_rare(session)->keeper = g_new(Keeper, 1);
-		*keeper =
-			(Keeper){session, .group = router_find_group(core.router, session->owner.client_id),
-		                 .is_needed = true, .linger.func = on_linger, .give.run = on_give};
-		keeper->audience = audience_new(keeper->group, session->id);
-		dispatch_set_keeper(core.router, keeper->group, session->addr);
+	if (self == NULL) {
+		self = session_change_rare(session)->group_queue = g_new(GroupQueue, 1);
+		*self = (GroupQueue){
+			session, .group = router_find_group(core.router, session->owner.client_id),
+			.is_needed = true, .linger.func = on_linger, .give.run = on_give};
+		self->audience = audience_new(self->group, session->id);
+		dispatch_set_queue(core.router, self->group, session->addr);
 		if (session->rare->former_members != NULL)
-			keeper_describe_former(session);
+			group_queue_describe_former(session);
 	}
-	keeper->is_lasting = keeper_is_lasting(session);
-	keeper_update(session);
+	self->is_lasting = group_queue_is_lasting(session);
+	group_queue_update(session);
 }
 
 void
-keeper_stop(Session *session)
+group_queue_stop(Session *session)
 {
-	Keeper *keeper = session->rare->keeper;
+	GroupQueue *self = session->rare->group_queue;
 
-	if (keeper == NULL)
+	if (self == NULL)
 		return;
-	dispatch_set_keeper(core.router, keeper->group, VMQ_ADDR_NONE);
-	count_queue(keeper, 0);
+	dispatch_set_queue(core.router, self->group, VMQ_ADDR_NONE);
+	count_queue(self, 0);
 	crowd_update(session->addr, false);
-	worker_stop_timer(worker_here(), &keeper->linger);
-	worker_cancel(worker_here(), &keeper->give);
-	audience_free(keeper->audience);
-	g_clear_pointer(&session_change_rare(session)->keeper, g_free);
+	worker_stop_timer(worker_here(), &self->linger);
+	worker_cancel(worker_here(), &self->give);
+	audience_free(self->audience);
+	g_clear_pointer(&session_change_rare(session)->group_queue, g_free);
 }
 
 void
-keepers_set_restoring(bool is_restoring)
+group_queues_set_restoring(bool is_restoring)
 {
 	are_restoring = is_restoring;
 }
 
 Session *
-keeper_find(const char *filter, bool makes)
+group_queue_find(const char *filter, bool makes)
 {
-	SessionOwner owner = {.client_id = filter, .mount = g_intern_static_string(KEEPER_MOUNT)};
+	SessionOwner owner = {.client_id = filter,
+	                      .mount = g_intern_static_string(GROUP_QUEUE_MOUNT)};
 	Session     *session = session_find(&owner);
 
 	if (session == NULL && makes) {
 		session = session_add(&owner);
 		session->expiry_s = PASSING_S;
 	}
-	if (session != NULL && session->rare->keeper == NULL)
+	if (session != NULL && session->rare->group_queue == NULL)
 		subscribe(session);
 	return session;
 }
@@ -397,22 +400,22 @@ keeper_find(const char *filter, bool makes)
 
 /* A queue that is full of jobs for others does not keep a new one from a member that has skipped them all. */
 static bool
-give_at_once(Keeper *keeper, Delivery *job)
+give_at_once(GroupQueue *self, Delivery *job)
 {
-	uint64_t place = get_length(keeper->session);
+	uint64_t place = get_length(self->session);
 	Matches  matches = {0};
 
-	if (place == 0 || audience_count_skipped(keeper->audience, true) < place)
+	if (place == 0 || audience_count_skipped(self->audience, true) < place)
 		return false;
 
-	bool is_taken = offer(keeper, place, job->msg, &matches) == OFFER_TAKEN;
-	bool was_skipped = audience_count_skipped(keeper->audience, false) > place;
+	bool is_taken = offer(self, place, job->msg, &matches) == OFFER_TAKEN;
+	bool was_skipped = audience_count_skipped(self->audience, false) > place;
 	bool was_written = job->is_written;
 
-	audience_note_removal(keeper->audience, place, 1);
+	audience_note_removal(self->audience, place, 1);
 	if (is_taken) {
-		delivery_write_drop(&keeper->session->queue, job);
-		hand_over(keeper, job->msg, was_written, was_skipped, &matches);
+		delivery_write_drop(&self->session->queue, job);
+		hand_over(self, job->msg, was_written, was_skipped, &matches);
 		delivery_clear(job);
 	}
 	matches_free(&matches);
@@ -422,33 +425,33 @@ give_at_once(Keeper *keeper, Delivery *job)
 static void
 take(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
-	Keeper  *keeper = session->rare->keeper;
-	Delivery delivery = delivery_new(msg, &(VmqGrant){.group = keeper->group}, msg->qos, false);
+	GroupQueue *self = session->rare->group_queue;
+	Delivery delivery = delivery_new(msg, &(VmqGrant){.group = self->group}, msg->qos, false);
 
 	delivery.is_written = is_written;
-	audience_update(keeper->audience);
+	audience_update(self->audience);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
 		queue_add(&session->queue, delivery, QUEUE_RETURNED);
-		audience_rewind(keeper->audience);
-	} else if (!audience_may_read(keeper->audience, msg)) {
+		audience_rewind(self->audience);
+	} else if (!audience_may_read(self->audience, msg)) {
 		withhold_new(session, delivery);
-	} else if (!give_at_once(keeper, &delivery)) {
+	} else if (!give_at_once(self, &delivery)) {
 		session_receive(session, delivery);
 	}
-	keeper_update(session);
+	group_queue_update(session);
 }
 
 void
-keeper_take_segments(Session *session, const ImageSession *stored)
+group_queue_take_segments(Session *session, const ImageSession *stored)
 {
 	make_durable(session);
 	queue_add_segments(&session->queue, stored, SEGMENTS_MERGED);
-	if (session->rare->keeper != NULL)
-		audience_rewind(session->rare->keeper->audience);
+	if (session->rare->group_queue != NULL)
+		audience_rewind(session->rare->group_queue->audience);
 }
 
 void
-keeper_take_over(Session *session, const ImageDelivery *stored)
+group_queue_take_over(Session *session, const ImageDelivery *stored)
 {
 	Record   receiver = image_read(stored->record);
 	Delivery delivery =
@@ -457,25 +460,25 @@ keeper_take_over(Session *session, const ImageDelivery *stored)
 	delivery.is_ahead = receiver.flags & RECORD_AHEAD;
 	make_durable(session);
 	queue_add(&session->queue, delivery, QUEUE_BACK);
-	audience_rewind(session->rare->keeper->audience);
-	keeper_update(session);
+	audience_rewind(session->rare->group_queue->audience);
+	group_queue_update(session);
 }
 
-/* The keeper that the router has named may not exist yet, or not any more. */
+/* The group queue that the router has named may not exist yet, or not any more. */
 void
-keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
+group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 {
 	Session *session = session_find_at(addr);
 	bool     is_durable = grant->flags & MATCH_DURABLE && journal_is_open();
-	bool     is_named = session != NULL && session->rare->keeper != NULL;
+	bool     is_named = session != NULL && session->rare->group_queue != NULL;
 
 	if (!is_named) {
 		g_autofree char *filter = router_name_group(core.router, grant->group);
 
 		if (is_durable)
 			durable_drop(addr, msg, grant->group);
-		session =
-			filter != NULL ? keeper_find(filter, dispatch_is_open(core.router)) : NULL;
+		session = filter != NULL ? group_queue_find(filter, dispatch_is_open(core.router))
+		                         : NULL;
 	}
 	if (session == NULL) {
 		deliver_to_group(msg, grant->group);
@@ -488,14 +491,14 @@ keeper_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 
 /* MQTT lets a client that unsubscribes get what was queued for it (3.10.4). The rest lingers for the next member. */
 void
-keeper_bequeath(Session *session, Heir heir)
+group_queue_bequeath(Session *session, Heir heir)
 {
-	Keeper      *keeper = session->rare->keeper;
+	GroupQueue  *self = session->rare->group_queue;
 	const Queue *queue = &session->queue;
 	Matches      matches = {0};
 
-	keeper->has_heir = !queue_is_empty(queue) && dispatch_awaits_members(core.router);
-	matches_add_member(&matches, &heir.grant, keeper->group, WAY_UNCOUNTED);
+	self->has_heir = !queue_is_empty(queue) && dispatch_awaits_members(core.router);
+	matches_add_member(&matches, &heir.grant, self->group, WAY_UNCOUNTED);
 	for (uint64_t n = queue_has_segments(queue) ? 0 : MIN(queue_size(queue).n, heir.n); n > 0;
 	     n--) {
 		g_autoptr(VmqMsg) msg = vmq_msg_ref(queue_peek(queue, 0)->msg);
@@ -503,10 +506,10 @@ keeper_bequeath(Session *session, Heir heir)
 		if (msg_bytes(msg) > heir.bytes)
 			break;
 		heir.bytes -= msg_bytes(msg);
-		remove_job(keeper, 0);
+		remove_job(self, 0);
 		deliver_send(msg, &matches);
 	}
-	keeper->has_heir |= !queue_is_empty(queue);
+	self->has_heir |= !queue_is_empty(queue);
 	matches_free(&matches);
 }
 
@@ -515,7 +518,7 @@ keeper_bequeath(Session *session, Heir heir)
 static void
 end_if_passing(Session *session)
 {
-	if (session->rare->keeper != NULL && may_end(session) &&
+	if (session->rare->group_queue != NULL && may_end(session) &&
 	    !queue_has_segments(&session->queue))
 		session_end(session);
 }
