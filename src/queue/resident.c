@@ -13,22 +13,23 @@
 static Delivery *
 ring_at(const Ring *ring, uint32_t i)
 {
-	return &ring->items[(ring->head + i) & (ring->room - 1)];
+	return &ring->items[(ring->head + i + (i >= ring->gap_at ? ring->gap : 0)) &
+	                    (ring->room - 1)];
 }
 
 static void
 ring_make_room(Ring *ring)
 {
-	if (G_LIKELY(ring->n < ring->room))
+	if (G_LIKELY(ring->n + ring->gap < ring->room))
 		return;
 
-	uint32_t  room = MAX(LEAST_ROOM, ring->room * 2);
+	uint32_t  room = MAX(LEAST_ROOM, ring->gap > ring->n ? ring->room : ring->room * 2);
 	Delivery *items = g_new(Delivery, room);
 
 	for (uint32_t i = 0; i < ring->n; i++)
 		items[i] = *ring_at(ring, i);
 	g_free(ring->items);
-	*ring = (Ring){items, 0, ring->n, room};
+	*ring = (Ring){items, .n = ring->n, .room = room};
 }
 
 static void
@@ -44,27 +45,42 @@ ring_prepend(Ring *ring, Delivery delivery)
 	ring_make_room(ring);
 	ring->head--;
 	ring->n++;
+	ring->gap_at++;
 	*ring_at(ring, 0) = delivery;
 }
 
-/* Closes a gap of `n` from `at` on, by moving the shorter side. */
 static void
-ring_close(Ring *ring, uint32_t at, uint32_t n)
+ring_move_gap(Ring *ring, uint32_t to)
 {
-	if (n == 0)
-		return;
+	while (ring->gap > 0 && ring->gap_at != to) {
+		uint32_t i = ring->gap_at < to ? ring->gap_at : ring->gap_at - 1;
+		Delivery crossing = *ring_at(ring, i);
+
+		ring->gap_at = ring->gap_at < to ? i + 1 : i;
+		*ring_at(ring, i) = crossing;
+	}
+	ring->gap_at = to;
+}
+
+/* Removes `n` items from `at` on. */
+static void
+ring_remove(Ring *ring, uint32_t at, uint32_t n)
+{
 	ring->n -= n;
 	if (ring->n == 0) {
 		g_free(ring->items);
 		*ring = (Ring){0};
-	} else if (at < ring->n - at) {
-		while (at-- > 0)
-			*ring_at(ring, at + n) = *ring_at(ring, at);
+	} else if (at == 0) {
 		ring->head += n;
-	} else {
-		for (; at < ring->n; at++)
-			*ring_at(ring, at) = *ring_at(ring, at + n);
+		ring->gap_at -= MIN(ring->gap_at, n);
+	} else if (at < ring->n && n > 0) {
+		ring_move_gap(ring, at);
+		ring->gap += n;
 	}
+	if (ring->gap_at == 0)
+		ring->head += ring->gap;
+	if (ring->gap_at == 0 || ring->gap_at >= ring->n)
+		ring->gap = 0;
 }
 
 /* ---- all three ---- */
@@ -129,7 +145,7 @@ resident_remove(Resident *resident, uint32_t i)
 	Ring    *ring = &resident->parts[find_part(resident, &i)];
 	Delivery delivery = *ring_at(ring, i);
 
-	ring_close(ring, i, 1);
+	ring_remove(ring, i, 1);
 	count(resident, &delivery, -1);
 	return delivery;
 }
@@ -148,7 +164,7 @@ resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery
 				g_array_append_vals(taken, ring_at(ring, i), 1);
 			else
 				*ring_at(ring, n_kept++) = *ring_at(ring, i);
-		ring_close(ring, n_kept, i - n_kept);
+		ring_remove(ring, n_kept, i - n_kept);
 	}
 	for (guint i = 0; i < taken->len; i++)
 		count(resident, &g_array_index(taken, Delivery, i), -1);
@@ -168,7 +184,7 @@ resident_dissolve_first(Resident *resident)
 		             *delivery);
 		note_new_order(resident);
 	}
-	ring_close(first, 0, first->n);
+	ring_remove(first, 0, first->n);
 }
 
 static bool

@@ -13,9 +13,11 @@
 
 typedef enum { PART_FIRST, PART_AHEAD, PART_TAIL, N_PARTS } Part;
 
+/* Removals in the middle leave one gap, which follows them, so that a pass through the ring takes linear time. */
 typedef struct {
 	Delivery *items; /* `room` of them, a power of two */
 	uint32_t  head, n, room;
+	uint32_t  gap_at, gap; /* `gap` items before the index `gap_at` are unused */
 } Ring;
 
 typedef struct {
