@@ -57,6 +57,16 @@ roster_entry_free(void *entry)
 	g_free(self);
 }
 
+gboolean
+roster_is_same_client(gconstpointer a, gconstpointer b)
+{
+	const RosterEntry *one = a, *other = b;
+
+	return g_strcmp0(one->client_id, other->client_id) == 0 &&
+	       g_strcmp0(one->username, other->username) == 0 &&
+	       g_strcmp0(one->listener, other->listener) == 0;
+}
+
 static const char *
 or_empty(const char *name)
 {

@@ -37,8 +37,9 @@ struct RosterEntry {
 
 RosterEntry *roster_entry_copy(const RosterEntry *entry); /* cuts very long names */
 void         roster_entry_free(void *entry);              /* accepts NULL */
+gboolean     roster_is_same_client(gconstpointer a, gconstpointer b);
 
-/* Lists of entries, as links and journals have them: PROTOCOL.md, 7.8. No bytes are an empty list. */
+/* Lists of entries, as links and journals have them: PROTOCOL.md, 7.8. Zero bytes are an empty list. */
 GBytes    *roster_pack(const GPtrArray *entries);
 GPtrArray *roster_unpack(VmqBytes bytes);
 

@@ -28,6 +28,10 @@ struct Audience {
 	unsigned            n_cursors, n_rules;
 };
 
+#define FOR_EACH_CURSOR(audience_)                  \
+	for (Cursor *cursor = (audience_)->cursors; \
+	     cursor < (audience_)->cursors + (audience_)->n_cursors; cursor++)
+
 Audience *
 audience_new(uint32_t group, const char *filter)
 {
@@ -58,24 +62,44 @@ restricts_queue(const ClientLimits *own, const ClientLimits *usual)
 	       own->max_queued_bytes - 1 < usual->max_queued_bytes - 1;
 }
 
-/* The rule for the group applies, unless an earlier one restricts the member, who has chosen the group's name. */
+static bool
+has_same_size(const ClientLimits *own, const ClientLimits *usual)
+{
+	return own->max_queued_messages == usual->max_queued_messages &&
+	       own->max_queued_bytes == usual->max_queued_bytes &&
+	       own->is_queue_default == usual->is_queue_default &&
+	       own->is_queue_bytes_default == usual->is_queue_bytes_default;
+}
+
+/* A size for the group applies, unless an earlier rule restricts the member, who has chosen the group's name. */
+static unsigned
+choose_rule(const RosterEntry *member, unsigned of_group)
+{
+	const Limits       *limits = core_limits();
+	const ClientLimits *usual = &limits->of_others;
+	unsigned            own = 0;
+
+	if (member->client_id != NULL)
+		own = limits_find_rule(limits, member->client_id, member->username, true);
+	if (has_same_size(limits_of_rule(limits, own), usual))
+		return of_group;
+	if (has_same_size(limits_of_rule(limits, of_group), usual))
+		return own;
+	return own < of_group && restricts_queue(limits_of_rule(limits, own), usual) ? own
+	                                                                             : of_group;
+}
+
 static void
 find_rules(Audience *audience)
 {
-	const Limits *limits = core_limits();
-	unsigned      of_group = limits_find_rule(limits, audience->filter, NULL, false);
+	unsigned of_group = limits_find_rule(core_limits(), audience->filter, NULL, false);
 
 	audience->rules = g_realloc(audience->rules, audience->members->len);
 	audience->n_rules = 0;
 	for (guint i = 0; i < audience->members->len; i++) {
 		const RosterEntry *entry = audience->members->pdata[i];
-		unsigned           rule = 0;
+		unsigned           rule = choose_rule(entry, of_group);
 
-		if (entry->client_id != NULL)
-			rule = limits_find_rule(limits, entry->client_id, entry->username, true);
-		if (of_group != 0 && (rule > of_group ||
-		                      !restricts_queue(limits_of_rule(limits, rule), &limits->of_others)))
-			rule = of_group;
 		if (entry->reach != REACH_NONE &&
 		    memchr(audience->rules, (int) rule, audience->n_rules) == NULL)
 			audience->rules[audience->n_rules++] = (uint8_t) rule;
@@ -96,37 +120,69 @@ audience_get_limits(const Audience *audience, unsigned i)
 
 /* ---- rights ---- */
 
+/* If nobody may read anything, a durable group keeps all: its workers may come back as another user. */
 static void
-find_cursors(Audience *audience)
+find_reaches(Audience *audience)
 {
-	bool is_selective = false;
+	RosterEntry *former = NULL;
+	bool         reads_any = false;
 
-	audience->cursors = g_renew(Cursor, audience->cursors, audience->members->len);
-	audience->takers = g_renew(const RosterEntry *, audience->takers, audience->members->len);
-	audience->n_cursors = 0;
 	audience->reads_all = false;
 	for (guint i = 0; i < audience->members->len; i++) {
 		RosterEntry *entry = audience->members->pdata[i];
 
-		if (entry->reach == REACH_FORMER)
+		if (entry->reach == REACH_FORMER) {
+			former = entry;
 			entry->reach = access_find_reach(entry, audience->filter);
-		else if (entry->reach == REACH_PART && !vmq_addr_is_none(entry->source) &&
-		         access_find_reach(entry, audience->filter) != REACH_PART)
+		} else if (entry->reach == REACH_PART && !vmq_addr_is_none(entry->source) &&
+		           access_find_reach(entry, audience->filter) != REACH_PART) {
 			entry->reach = REACH_UNKNOWN; /* its node has other rules */
+		}
 		audience->reads_all |= entry->reach == REACH_ALL;
-		if (entry->n_connected == 0)
-			continue;
-		audience->cursors[audience->n_cursors++] = (Cursor){.entry = entry};
-		is_selective |= entry->reach != REACH_ALL;
+		reads_any |= entry->reach != REACH_NONE;
 	}
-	if (!is_selective) {
-		audience->cursors[0] = (Cursor){0};
-		audience->n_cursors = 1;
+	if (former != NULL && !reads_any) {
+		former->reach = REACH_ALL;
+		audience->reads_all = true;
 	}
 }
 
+/* How far the member had got, if that is at least `least`. */
+static uint64_t
+find_skipped(const Audience *audience, const RosterEntry *entry, uint64_t least)
+{
+	FOR_EACH_CURSOR(audience)
+	if (cursor->n_skipped >= least && cursor->entry->reach == entry->reach &&
+	    roster_is_same_client(cursor->entry, entry))
+		return cursor->n_skipped;
+	return 0;
+}
+
+static void
+find_cursors(Audience *audience, uint64_t least_kept)
+{
+	Cursor  *cursors = g_new0(Cursor, audience->members->len);
+	unsigned n = 0;
+	bool     is_selective = false;
+
+	for (guint i = 0; i < audience->members->len; i++) {
+		const RosterEntry *entry = audience->members->pdata[i];
+
+		if (entry->n_connected == 0)
+			continue;
+		cursors[n++] = (Cursor){entry, find_skipped(audience, entry, least_kept), false};
+		is_selective |= entry->reach != REACH_ALL;
+	}
+	if (!is_selective)
+		cursors[0] = (Cursor){0};
+	g_free(audience->cursors);
+	audience->cursors = cursors;
+	audience->n_cursors = is_selective ? n : 1;
+	audience->takers = g_renew(const RosterEntry *, audience->takers, n);
+}
+
 void
-audience_update(Audience *audience)
+audience_update(Audience *audience, uint64_t n_in_memory)
 {
 	uint32_t version = dispatch_take_census(core.router, audience->group).roster_version;
 
@@ -139,11 +195,15 @@ audience_update(Audience *audience)
 
 	if (is_deserted)
 		g_ptr_array_add(members, g_new0(RosterEntry, 1));
-	g_clear_pointer(&audience->members, g_ptr_array_unref);
+
+	G_GNUC_UNUSED g_autoptr(GPtrArray) of_old_cursors = audience->members;
+	uint16_t      epoch = access_get_epoch();
+
 	audience->members = members;
 	audience->roster_version = version;
-	audience->epoch = access_get_epoch();
-	find_cursors(audience);
+	find_reaches(audience);
+	find_cursors(audience, epoch == audience->epoch ? 1 : n_in_memory + 1);
+	audience->epoch = epoch;
 	if (is_deserted && audience->n_reloads == core_limits()->n_reloads)
 		return;
 	audience->n_reloads = core_limits()->n_reloads;
@@ -163,7 +223,7 @@ may_read(const RosterEntry *entry, const VmqMsg *msg)
 }
 
 bool
-audience_may_read(const Audience *audience, const VmqMsg *msg)
+audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
 {
 	const RosterEntry *asked = NULL;
 
@@ -174,16 +234,12 @@ audience_may_read(const Audience *audience, const VmqMsg *msg)
 			return true;
 		asked = entry->reach == REACH_PART ? entry : asked;
 	}
-	if (asked != NULL) /* so that the plugin counts one denial */
+	if (asked != NULL && is_new) /* so that the plugin counts one denial */
 		access_member_may_read(asked, msg_topic(msg), true);
 	return audience->reads_all;
 }
 
 /* ---- a pass through the queue ---- */
-
-#define FOR_EACH_CURSOR(audience_) \
-	for (Cursor *cursor = (audience_)->cursors; \
-	     cursor < (audience_)->cursors + (audience_)->n_cursors; cursor++)
 
 void
 audience_begin_pass(Audience *audience)
@@ -212,8 +268,8 @@ audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
 {
 	bool is_due = false;
 
-	if (audience->cursors[0].entry == NULL)
-		return place == 0;
+	if (!audience_is_selective(audience))
+		return true;
 	job->takers = audience->takers;
 	FOR_EACH_CURSOR (audience) {
 		if (cursor->n_skipped > place)
@@ -250,12 +306,27 @@ audience_rewind(Audience *audience)
 }
 
 uint64_t
-audience_count_skipped(const Audience *audience, bool elsewhere)
+audience_count_skipped(const Audience *audience)
 {
 	uint64_t n = 0;
 
 	FOR_EACH_CURSOR (audience)
-		if (cursor->n_skipped > n && (elsewhere || vmq_addr_is_none(cursor->entry->source)))
-			n = cursor->n_skipped;
+	if (cursor->n_skipped > n && vmq_addr_is_none(cursor->entry->source))
+		n = cursor->n_skipped;
 	return n;
+}
+
+bool
+audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg)
+{
+	FOR_EACH_CURSOR(audience)
+	if (cursor->n_skipped > place && may_read(cursor->entry, msg))
+		return true;
+	return false;
+}
+
+bool
+audience_is_selective(const Audience *audience)
+{
+	return audience->cursors[0].entry != NULL;
 }

@@ -23,10 +23,14 @@ typedef struct Audience Audience;
 Audience *audience_new(uint32_t group, const char *filter);
 void      audience_free(Audience *audience);
 
-/* Precedes the functions below: the members or the rules may have changed. */
-void audience_update(Audience *audience);
+/*
+ * Precedes the functions below: the members or the rules may have changed. After new rules, members look at their
+ * skipped jobs again, unless these are more than the queue has in memory.
+ */
+void audience_update(Audience *audience, uint64_t n_in_memory);
 
-bool audience_may_read(const Audience *audience, const VmqMsg *msg); /* any member */
+/* Whether any member may. `is_new`: the plugins count a denial. */
+bool audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new);
 
 /* The different limits of the members; NULL after the last. There are none if those of the group apply. */
 const ClientLimits *audience_get_limits(const Audience *audience, unsigned i);
@@ -40,7 +44,7 @@ void audience_begin_pass(Audience *audience); /* nobody is known to be busy */
 /* The first job that a member which is not busy has not skipped; or AUDIENCE_BUSY. */
 uint64_t audience_next(const Audience *audience);
 
-/* Sets the takers of the job; other members skip it. False: no member may read it that has got so far. */
+/* Sets the takers of the job; other members skip it. False: none of those that have reached it may read it. */
 bool audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job);
 
 void audience_set_busy(Audience *audience, uint64_t place); /* the members that wait there */
@@ -49,5 +53,8 @@ void audience_set_busy(Audience *audience, uint64_t place); /* the members that 
 void audience_note_removal(Audience *audience, uint64_t place, uint64_t n);
 void audience_rewind(Audience *audience); /* the order of the queue has changed */
 
-/* The most jobs that one member has skipped. `elsewhere`: also a member on another node. */
-uint64_t audience_count_skipped(const Audience *audience, bool elsewhere);
+uint64_t audience_count_skipped(const Audience *audience); /* the most, of a member on this node */
+bool     audience_is_selective(const Audience *audience);  /* a connected member may skip jobs */
+
+/* Whether a member that has skipped the job at `place` may read the message. */
+bool audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg);

@@ -202,7 +202,7 @@ weigh_piece(const Session *session, Budget budget)
 static void
 cut(Session *session, Budget budget, Bill *bill)
 {
-	bool     is_oldest = session_limits_fast(session)->drop_policy == DROP_OLDEST;
+	bool     is_oldest = session_drop_policy(session) == DROP_OLDEST;
 	uint64_t weight;
 
 	while ((weight = weigh(session, budget)) > bill->level && !is_spared(session, budget) &&
@@ -398,7 +398,7 @@ static bool
 is_burden(const Session *session)
 {
 	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
-	       session_limits_fast(session)->drop_policy != DROP_OLDEST && !goes_to_disk(session) &&
+	       session_drop_policy(session) != DROP_OLDEST && !goes_to_disk(session) &&
 	       (queue_size_in_memory(&session->queue).bytes >= QUEUE_SEAL_LEAST_BYTES ||
 	        reserve_level == RESERVE_OVER);
 }

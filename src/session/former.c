@@ -33,15 +33,6 @@ is_same_user(gconstpointer a, gconstpointer b)
 	       g_strcmp0(one->username, other->username) == 0;
 }
 
-static gboolean
-is_same_client(gconstpointer a, gconstpointer b)
-{
-	const RosterEntry *one = a, *other = b;
-
-	return is_same_user(a, b) && g_strcmp0(one->client_id, other->client_id) == 0 &&
-	       g_strcmp0(one->listener, other->listener) == 0;
-}
-
 static unsigned
 find_rule(const RosterEntry *entry)
 {
@@ -56,7 +47,7 @@ add(GPtrArray *entries, RosterEntry member)
 {
 	guint i;
 
-	if (g_ptr_array_find_with_equal_func(entries, &member, is_same_client, NULL))
+	if (g_ptr_array_find_with_equal_func(entries, &member, roster_is_same_client, NULL))
 		return;
 	for (i = entries->len; member.reach == REACH_ALL && i-- > 0;)
 		if (is_same_user(entries->pdata[i], &member) &&
@@ -100,11 +91,12 @@ former_remove(GBytes **list, const RosterEntry *member, const char *filter)
 
 	for (guint i = entries->len; i-- > 0;) {
 		const RosterEntry *entry = entries->pdata[i];
+		Reach reach = entry->reach == REACH_FORMER ? access_find_reach(entry, filter)
+		                                           : entry->reach;
 
-		if (is_same_client(entry, member) ||
+		if (roster_is_same_client(entry, member) || reach == REACH_NONE ||
 		    (is_same_user(entry, member) &&
-		     (member->reach == REACH_ALL ||
-		      (member->username != NULL && access_find_reach(entry, filter) != REACH_ALL))))
+		     (member->reach == REACH_ALL || reach != REACH_ALL)))
 			g_ptr_array_remove_index(entries, i);
 	}
 	store(list, entries);

@@ -14,7 +14,7 @@
 void former_add(GBytes **list, const RosterEntry *member);
 void former_merge(GBytes **list, VmqBytes other);
 
-/* The member has unsubscribed from `filter`. It speaks for those of its user that may read no more than it. */
+/* The member has unsubscribed. Removes those of its user that may read no more than it, and those without rights. */
 void former_remove(GBytes **list, const RosterEntry *member, const char *filter);
 
 VmqBytes former_get_bytes(GBytes *list);

@@ -7,7 +7,7 @@
 #include "run/worker.h"
 #include "session/former.h"
 
-typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_ABANDONED, NEWS_LEFT } NewsKind;
+typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
 
 typedef struct {
 	NewsKind     kind;
@@ -17,7 +17,24 @@ typedef struct {
 	VmqAddr      hold;
 } News;
 
-/* A durable group ends when its last member unsubscribes, unless a former one may read what that may not. */
+/* Whether a member here may have the same user. Only entries with REACH_PART stand for a single client. */
+static bool
+may_have_colleague(const Session *session, const RosterEntry *left)
+{
+	g_autoptr(GPtrArray) members =
+		dispatch_list_members(core.router, session_get_group(session), false);
+
+	for (guint i = 0; i < members->len; i++) {
+		const RosterEntry *entry = members->pdata[i];
+
+		if (vmq_addr_is_none(entry->source) && entry->reach == left->reach &&
+		    (entry->reach != REACH_PART || g_strcmp0(entry->username, left->username) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* A durable group ends when its last member unsubscribes, unless a former member may read more. */
 static void
 update_lasting(Session *session, const News *news)
 {
@@ -26,7 +43,8 @@ update_lasting(Session *session, const News *news)
 	bool lasts = core_limits()->durable_groups;
 
 	if (lasts && news->kind == NEWS_LEFT) {
-		former_remove(former, news->member, news->filter);
+		if (!may_have_colleague(session, news->member))
+			former_remove(former, news->member, news->filter);
 		lasts = router_has_members(core.router, news->filter) ||
 		        (*former != NULL && news->member->reach != REACH_ALL);
 	} else if (lasts) {
@@ -44,8 +62,7 @@ update_lasting(Session *session, const News *news)
 static void
 take_news(Session *session, const News *news)
 {
-	if (news->kind != NEWS_ROOM &&
-	    (news->kind != NEWS_ABANDONED || group_queue_is_lasting(session)))
+	if (news->kind != NEWS_ROOM)
 		update_lasting(session, news);
 	group_queue_update(session);
 	if (news->kind == NEWS_ROOM) /* before the next group is woken */
@@ -93,12 +110,6 @@ void
 group_joined(const char *filter, const RosterEntry *member)
 {
 	tell_queue(filter, member, (News){.kind = NEWS_JOINED});
-}
-
-void
-group_abandoned(const char *filter, const RosterEntry *member)
-{
-	tell_queue(filter, member, (News){.kind = NEWS_ABANDONED});
 }
 
 /* Each hold has an address of its own. No sink has a slot in the upper half. */

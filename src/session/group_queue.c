@@ -70,7 +70,7 @@ get_length(const Session *session)
 static void
 count_queue(GroupQueue *self, uint32_t n)
 {
-	uint64_t n_skipped = audience_count_skipped(self->audience, false);
+	uint64_t n_skipped = audience_count_skipped(self->audience);
 
 	dispatch_count_queued(core.router, self->group, (int32_t) (n - self->n_counted),
 	                      (uint32_t) MIN(n_skipped, n));
@@ -86,35 +86,19 @@ remove_job(GroupQueue *self, uint64_t place)
 	audience_note_removal(self->audience, place, 1);
 }
 
-typedef enum {
-	OFFER_TAKEN,
-	OFFER_NO_ROOM, /* the router wakes the group queue when there is some */
-	OFFER_SKIPPED,
-} OfferResult;
-
-static OfferResult
-offer(GroupQueue *self, uint64_t place, const VmqMsg *msg, Matches *matches)
-{
-	Job  job = deliver_describe(msg, JOB_QUEUED);
-	bool is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
-
-	if (!audience_select(self->audience, place, msg, &job))
-		return OFFER_SKIPPED;
-	matches_clear(matches);
-	matches_add_group(matches, self->group);
-	dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
-	return matches->n > 0 ? OFFER_TAKEN : OFFER_NO_ROOM;
-}
-
 /* Nodes whose rules differ must not pass a job to and fro for ever, so it counts as refused if it was skipped here. */
 static void
-hand_over(GroupQueue *self, VmqMsg *msg, bool is_written, bool was_skipped, const Matches *matches)
+hand_over(GroupQueue *self, uint64_t place, const Matches *matches)
 {
-	g_autoptr(VmqMsg) copy = NULL;
+	Delivery job = *queue_peek(&self->session->queue, place);
+	bool     is_refused = matches->items[0].flags & VMQ_GRANT_RELAY &&
+	                  msg_origin(job.msg) != NULL &&
+	                  audience_count_skipped(self->audience) > place;
+	g_autoptr(VmqMsg) msg =
+		is_refused ? withhold_copy(job.msg, self->session->id) : vmq_msg_ref(job.msg);
 
-	if (was_skipped && msg_origin(msg) != NULL && matches->items[0].flags & VMQ_GRANT_RELAY)
-		msg = copy = withhold_copy(msg, self->session->id);
-	else if (is_written) /* then its content is not written again */
+	remove_job(self, place);
+	if (job.is_written && !is_refused) /* then its content is not written again */
 		durable_copy(msg);
 	deliver_send(msg, matches);
 }
@@ -122,40 +106,69 @@ hand_over(GroupQueue *self, VmqMsg *msg, bool is_written, bool was_skipped, cons
 static void
 give(GroupQueue *self, uint64_t place, Matches *matches)
 {
-	Session *session = self->session;
-	Delivery job = *queue_peek(&session->queue, place);
-	g_autoptr(VmqMsg) msg = vmq_msg_ref(job.msg);
+	const VmqMsg *msg = queue_peek(&self->session->queue, place)->msg;
+	Job           job = deliver_describe(msg, JOB_QUEUED);
+	bool          is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
 
 	if (msg_is_expired(msg, vmq_now_ms())) {
-		queue_drop_at(&session->queue, place, DROP_EXPIRED);
-		return;
-	}
-	if (deliver_is_late_will(msg)) {
+		queue_drop_at(&self->session->queue, place, DROP_EXPIRED);
+	} else if (deliver_is_late_will(msg)) {
 		remove_job(self, place);
-		return;
-	}
-
-	OfferResult result = offer(self, place, msg, matches);
-
-	if (result == OFFER_TAKEN) {
-		bool was_skipped = audience_count_skipped(self->audience, false) > place;
-
-		remove_job(self, place);
-		hand_over(self, msg, job.is_written, was_skipped, matches);
-	} else if (result == OFFER_NO_ROOM) {
-		audience_set_busy(self->audience, place);
-	} else if (!audience_may_read(self->audience, msg)) {
-		vmq_warn_limited(10000, "session",
-		                 "messages that have waited for group=%s are dropped: no member "
-		                 "may read them",
-		                 session->id);
-		queue_drop_at(
-			&session->queue, place,
-			(DropReason){"no member may read it", core.counters.dropped_with_member});
+	} else if (audience_select(self->audience, place, msg, &job)) {
+		matches_clear(matches);
+		matches_add_group(matches, self->group);
+		dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
+		if (matches->n > 0)
+			hand_over(self, place, matches);
+		else /* the router wakes the queue when there is room */
+			audience_set_busy(self->audience, place);
 	}
 }
 
-/* Skipped jobs stay in memory, so members cannot skip any number of those in segments. */
+static void
+on_drop_due(Timer *timer)
+{
+	group_queue_update(container_of(timer, GroupQueue, drop)->session);
+}
+
+/*
+ * A job that has lost its readers would be in the way for ever. It is dropped when it is the first one, but only
+ * after LINGER_MS, as a member or a right may come back. Returns whether the queue or a member's place has changed.
+ */
+static bool
+review_first(GroupQueue *self)
+{
+	Queue          *queue = &self->session->queue;
+	const Delivery *first = queue_peek(queue, 0);
+
+	if (first == NULL && !queue_is_empty(queue)) {
+		queue_fetch(queue);
+	} else if (first != NULL && audience_has_taker_behind(self->audience, 0, first->msg)) {
+		audience_rewind(self->audience); /* it has got the right since */
+		return true;
+	} else if (first == NULL || !audience_is_selective(self->audience) ||
+	           audience_may_read(self->audience, first->msg, false)) {
+		self->drop_at_ms = 0;
+	} else if (self->drop_at_ms == 0) {
+		vmq_warn_limited(
+			10000, "session",
+			"no member of group=%s may read the messages at the front of its queue. "
+			"They are dropped in a minute, unless such a member comes",
+			self->session->id);
+		self->drop_at_ms = vmq_now_ms() + LINGER_MS;
+		self->drop.func = on_drop_due;
+		worker_set_timer(worker_here(), &self->drop, self->drop_at_ms);
+	} else if (vmq_now_ms() >= self->drop_at_ms) {
+		queue_drop_at(
+			queue, 0,
+			(DropReason){"no member may read it", core.counters.dropped_with_member});
+		group_queue_update(self->session); /* members may have waited for its memory */
+		return true;
+	}
+	return false;
+}
+
+/* Skipped jobs stay in memory, so reading further segments stops at SKIPPED_BYTES. */
 static void
 read_on(Session *session, uint64_t place)
 {
@@ -180,18 +193,19 @@ give_some(GroupQueue *self)
 	Session *session = self->session;
 	Matches  matches = {0};
 	uint32_t n_before = get_length(session);
-	uint64_t place;
 
-	audience_update(self->audience);
+	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
 	audience_begin_pass(self->audience);
-	while ((place = audience_next(self->audience)) < get_length(session)) {
-		uint64_t steps = router_steps();
+	for (bool goes_on = true; goes_on;) {
+		uint64_t steps = router_steps(), place = audience_next(self->audience);
 
 		if (worker_steps_left(worker_here()) == 0) {
 			worker_at_turn_end(worker_here(), TURN_WORK, &self->give);
 			break;
 		}
-		if (queue_peek(&session->queue, place) != NULL) {
+		if (place >= get_length(session)) {
+			goes_on = review_first(self);
+		} else if (queue_peek(&session->queue, place) != NULL) {
 			give(self, place, &matches);
 		} else {
 			read_on(session, place);
@@ -370,6 +384,7 @@ group_queue_stop(Session *session)
 	crowd_update(session->addr, false);
 	worker_stop_timer(worker_here(), &self->linger);
 	worker_cancel(worker_here(), &self->give);
+	worker_stop_timer(worker_here(), &self->drop);
 	audience_free(self->audience);
 	g_clear_pointer(&session_change_rare(session)->group_queue, g_free);
 }
@@ -398,30 +413,6 @@ group_queue_find(const char *filter, bool makes)
 
 /* ---- messages that have to wait ---- */
 
-/* A queue that is full of jobs for others does not keep a new one from a member that has skipped them all. */
-static bool
-give_at_once(GroupQueue *self, Delivery *job)
-{
-	uint64_t place = get_length(self->session);
-	Matches  matches = {0};
-
-	if (place == 0 || audience_count_skipped(self->audience, true) < place)
-		return false;
-
-	bool is_taken = offer(self, place, job->msg, &matches) == OFFER_TAKEN;
-	bool was_skipped = audience_count_skipped(self->audience, false) > place;
-	bool was_written = job->is_written;
-
-	audience_note_removal(self->audience, place, 1);
-	if (is_taken) {
-		delivery_write_drop(&self->session->queue, job);
-		hand_over(self, job->msg, was_written, was_skipped, &matches);
-		delivery_clear(job);
-	}
-	matches_free(&matches);
-	return is_taken;
-}
-
 static void
 take(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
@@ -429,13 +420,13 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	Delivery delivery = delivery_new(msg, &(VmqGrant){.group = self->group}, msg->qos, false);
 
 	delivery.is_written = is_written;
-	audience_update(self->audience);
+	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
 		queue_add(&session->queue, delivery, QUEUE_RETURNED);
 		audience_rewind(self->audience);
-	} else if (!audience_may_read(self->audience, msg)) {
+	} else if (!audience_may_read(self->audience, msg, true)) {
 		withhold_new(session, delivery);
-	} else if (!give_at_once(self, &delivery)) {
+	} else {
 		session_receive(session, delivery);
 	}
 	group_queue_update(session);

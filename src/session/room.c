@@ -143,6 +143,11 @@ get_capacity(const Session *session, const Delivery *delivery)
 		most.n = MAX(most.n - 1, other.n - 1) + 1; /* 0 is the highest */
 		most.bytes = MAX(most.bytes - 1, other.bytes - 1) + 1;
 	}
+	/* Jobs for an absent member must not take all room from a member that skips them. */
+	if (session->rare->group_queue != NULL && delivery->msg != NULL &&
+	    audience_has_taker_behind(session->rare->group_queue->audience,
+	                              queue_size(&session->queue).n / 2, delivery->msg))
+		return (QueueSize){2 * most.n, 2 * most.bytes};
 	return most;
 }
 
@@ -300,7 +305,7 @@ room_set_unlimited(bool is_unlimited)
 static DropReason
 make_way(Session *session, const Delivery *delivery)
 {
-	bool       drops_oldest = session_limits_fast(session)->drop_policy == DROP_OLDEST;
+	bool       drops_oldest = session_drop_policy(session) == DROP_OLDEST;
 	size_t     size = delivery_bytes(delivery);
 	DropReason limit = find_unsealed_limit(session);
 

@@ -147,7 +147,6 @@ session_end(Session *session)
 
 	table_unlist(session);
 	group_queue_drop_all(session);
-	session_abandon_groups(session);
 	session_unsubscribe_all(session); /* so that it gets none of its own messages again */
 	session_redispatch(session);
 	publish_will(session); /* also before its delay is over [MQTT-3.1.3-9] */

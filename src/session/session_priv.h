@@ -82,6 +82,10 @@ typedef struct {
 	bool      has_heir;   /* who may return the backlog: see group_queue_bequeath() */
 	Timer     linger;
 	TurnTask  give;
+
+	/* While no member may read the first job: when that is dropped; else 0. */
+	int64_t drop_at_ms;
+	Timer   drop;
 } GroupQueue;
 
 /* What most sessions never need. */
@@ -282,6 +286,22 @@ session_limits_fast(const Session *session)
 	return G_LIKELY(limits->n_client_rules == 0) ? &limits->of_others : session_limits(session);
 }
 
+/* A group's queue that has the size of one rule for its members has that rule's policy, unless it has its own. */
+static inline DropPolicy
+session_drop_policy(const Session *session)
+{
+	const GroupQueue *group = session->rare->group_queue;
+	DropPolicy        own = session_limits_fast(session)->drop_policy;
+
+	if (group == NULL || own != core_limits()->drop_policy ||
+	    audience_get_limits(group->audience, 1) != NULL)
+		return own;
+
+	const ClientLimits *of_members = audience_get_limits(group->audience, 0);
+
+	return of_members != NULL ? of_members->drop_policy : own;
+}
+
 static inline bool
 session_is_export(const Session *session)
 {
@@ -388,7 +408,6 @@ bool session_may_subscribe(const VmqClient *client, const char *filter);
 /* Retained messages that match the filter will be sent. */
 void session_add_scan(Session *session, const SubscribeRequest *request);
 
-void session_abandon_groups(Session *session); /* it is about to end */
 void session_unsubscribe_all(Session *session);
 
 /* As much of that as this turn has steps for. Returns true if no subscription is left. */
@@ -524,9 +543,8 @@ void     group_queue_describe_former(const Session *session);   /* they have cha
 
 /* ---- group_news.c ---- */
 
-/* A member is connected now; its session is about to end. Its worker. */
+/* A member is connected now. Its worker. */
 void group_joined(const char *filter, const RosterEntry *member);
-void group_abandoned(const char *filter, const RosterEntry *member);
 
 /* Before and after a member unsubscribes. In between, and until the group queue knows, the group cannot end. */
 VmqAddr group_hold(const char *filter);

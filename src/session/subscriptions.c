@@ -262,21 +262,6 @@ sessions_renew_limits(void)
 		vmq_invoke(i, update_members, NULL, NULL);
 }
 
-void
-session_abandon_groups(Session *session)
-{
-	if (!session->is_member || session->filters == NULL || !core_limits()->durable_groups)
-		return;
-	for (GTreeNode *node = g_tree_lower_bound(session->filters, "$share/");
-	     node != NULL && is_shared(g_tree_node_key(node)); node = g_tree_node_next(node)) {
-		RosterEntry entry =
-			describe_member(session, rights_find_reach(session, g_tree_node_key(node)));
-
-		if (entry.reach != REACH_NONE)
-			group_abandoned(g_tree_node_key(node), &entry);
-	}
-}
-
 /* ---- SUBSCRIBE ---- */
 
 static bool

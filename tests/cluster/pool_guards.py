@@ -7,7 +7,7 @@ from lib import backlogs, cluster, packet as p
 from lib.control import ask, with_control
 from lib.daemon import Daemon
 from lib.pair import Secured, await_filters
-from lib.pools import POOL, Worker, finish, hold, of_group, publish_jobs
+from lib.pools import POOL, Worker, finish, hold, publish_jobs
 from lib.tap import config, run, test, within
 from lib.users import PASSWORD, write, write_users
 from lib.wait import wait_until
@@ -159,20 +159,30 @@ def a_queue_that_is_full_of_jobs_for_others_does_not_stop_a_member(site):
     site.leave("south")
     north = site.hire("north")
     site.publish("south", range(30))
-    site.publish("north", [30])
-    expect_jobs(north, [30])
+    site.publish("north", range(30, 42))
+    expect_jobs(north, range(30, 42))
+
+
+@everywhere()
+def a_backlog_outlasts_a_moment_in_which_no_member_may_read_it(site):
+    clerk, north = site.hire("clerk"), site.hire("north")
+    site.publish("south", range(100))
+    unsubscribe(clerk)
+    wait_until(lambda: any(node.logged("no member of group=.* may read") for node in site.nodes), 20, "the warning")
+    clerk.client.subscribe(POOL, qos=1)
+    clerk.read_until(p.SUBACK)
+    assert finish([clerk], 100) == list(range(100)) and north.read() == 0
 
 
 @alone()
-def jobs_whose_only_reader_has_gone_are_counted_as_dropped(site):
+def a_member_that_has_skipped_a_long_backlog_is_not_set_back_by_others(site):
     site.leave("south")
     north = site.hire("north")
-    site.publish("south", range(30))
-    site.await_waiting(30)
-    ask(site.a, "kick", client="south", end_session=True)
-    site.await_waiting(0)
-    assert of_group(site.a, "dropped") == 30
-    assert site.a.logged("no member may read them") and north.read() == 0
+    site.publish("south", range(300), size=100000)
+    site.leave("guest")
+    site.a.reload()
+    site.publish("north", [1000])
+    expect_jobs(north, [1000])
 
 
 @alone()
@@ -219,7 +229,36 @@ def a_durable_group_of_one_narrow_user_keeps_only_its_jobs_and_is_ended_by_it(si
     wait_until(lambda: not any("backlog" in line for line in ask(site.a, "groups")), 20, "the end of the group")
 
 
+@alone(durable_groups=True)
+def a_durable_group_keeps_everything_while_its_workers_change_their_user(site):
+    site.leave("small", expiry=0)
+    write_users(site.a, "clerk")
+    site.a.reload()
+    site.publish("a", range(10))
+    expect_jobs(site.hire("clerk"), range(10))
+
+
+@alone(durable_groups=True)
+def a_durable_group_remembers_a_user_of_which_only_one_member_has_unsubscribed(site):
+    site.leave("north", expiry=0)
+    site.hire("clerk", name="stays")
+    unsubscribe(site.hire("clerk", name="goes"))
+    site.settle()
+    site.publish("north", [0])      # its acknowledgement waits for the journal
+    site.crash()
+    site.publish("south", [1])
+    expect_jobs(site.hire("clerk"), [0, 1])
+
+
 # ---- limits ----
+
+@alone(clients=[{"client_id": "$share/*", "max_inflight": 5}, {**SMALL, "drop_policy": "oldest"}])
+def a_group_whose_rule_has_no_size_has_the_size_and_policy_of_its_member(site):
+    site.leave("small")
+    site.publish("a", range(60))
+    site.await_waiting(10)
+    expect_jobs(site.hire("small", expiry=1000, session_present=1), range(50, 60))
+
 
 @everywhere(clients=[SMALL])
 def a_group_has_the_highest_limits_of_its_members(site):

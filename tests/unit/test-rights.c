@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "core_fixture.h"
+#include "fake/clock.h"
 #include "fake/outlet.h"
 #include "session/rights.h"
 #include "session/session_priv.h"
@@ -33,6 +34,9 @@ on_authorize(G_GNUC_UNUSED void *state, VmqAccess *access)
 	if (access->is_review && !access->is_delivery)
 		count_review();
 	plugin.n_deliveries += access->is_delivery;
+	access->is_partial = plugin.denied != NULL && g_str_equal(access->topic, "#");
+	if (access->is_partial)
+		return VMQ_DENY;
 	return plugin.denied != NULL && g_str_has_prefix(access->topic, plugin.denied) ? VMQ_DENY
 	                                                                               : VMQ_NEXT;
 }
@@ -154,6 +158,40 @@ START_TEST(a_plugin_without_on_review_is_not_asked_again)
 }
 END_TEST
 
-UNIT_MAIN("rights", only_a_session_that_may_not_read_everything_is_asked_about_messages,
+static void
+pass_time(int64_t ms)
+{
+	fake_clock_advance(ms);
+	for (unsigned i = 0; i < 3; i++)
+		fixture_process_mail();
+}
+
+START_TEST(jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute)
+{
+	FakeOutlet outlet = {0};
+
+	setup(true);
+	Session *session = connect_client(&outlet, "x");
+
+	outlet.room = 0;
+	session_subscribe(session, &(SubscribeRequest){.filter = "$share/g/#", .qos = 1});
+	fixture_publish("a", "1", 1);
+	fixture_publish("b", "2", 1);
+	fixture_publish("a", "3", 1);
+	renew("a");
+	pass_time(0);
+	outlet.room = 10;
+	session_pump(session);
+	pass_time(59000);
+	fake_outlet_expect(&outlet, "b=2@1#1");
+	ck_assert_int_eq(vmq_counter_read(core.counters.dropped_with_member), 0);
+	pass_time(2000);
+	ck_assert_int_eq(vmq_counter_read(core.counters.dropped_with_member), 2);
+	teardown(&outlet);
+}
+END_TEST
+
+UNIT_MAIN("rights", jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute,
+          only_a_session_that_may_not_read_everything_is_asked_about_messages,
           many_sessions_and_many_subscriptions_are_reviewed_in_steps,
           a_plugin_without_on_review_is_not_asked_again)
