@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* filters.c - reads the table of a session's subscriptions */
+#include "mqtt/topic.h"
 #include "session/inspect.h"
 #include "session/session_priv.h"
 
@@ -45,4 +46,20 @@ session_next_filter(const Session *session, const char *after, SubscribeRequest 
 	if (node != NULL)
 		*subscription = session_read_filter(node);
 	return node != NULL;
+}
+
+bool
+session_has_no_local_match(const Session *session, VmqBytes topic)
+{
+	if (session->n_no_local == 0)
+		return false;
+	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
+	     node = g_tree_node_next(node)) {
+		SubscribeRequest request = session_read_filter(node);
+
+		if (request.flags & VMQ_GRANT_NO_LOCAL &&
+		    mqtt_filter_matches(vmq_bytes(request.filter), topic))
+			return true;
+	}
+	return false;
 }

@@ -76,8 +76,10 @@ session_fit_delivery(Session *session, Delivery *delivery)
 
 		*delivery = delivery_new(other.msg, &grant, MIN(other.msg->qos, grant.qos),
 		                         other.retain);
-		delivery->is_ahead = other.is_ahead;
+	} else if (session_has_no_local_match(session, msg_topic(other.msg))) {
+		*delivery = delivery_copy(&other);
 	}
+	delivery->is_ahead = other.is_ahead;
 	matches_free(&own);
 	delivery_clear(&other);
 	return delivery->msg != NULL;

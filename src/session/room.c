@@ -301,7 +301,10 @@ room_set_unlimited(bool is_unlimited)
 	are_limits_off = is_unlimited;
 }
 
-/* Drops older messages if the policy allows it. Returns the limit that the delivery still exceeds. */
+/*
+ * Drops older messages if the policy allows it, unless the delivery would not even fit into an empty queue.
+ * Returns the limit that the delivery still exceeds.
+ */
 static DropReason
 make_way(Session *session, const Delivery *delivery)
 {
@@ -312,7 +315,8 @@ make_way(Session *session, const Delivery *delivery)
 	if (limit.name != NULL)
 		return limit;
 	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
-		if (!drops_oldest || drops_evict(session, QUEUE_OLDEST, limit) == 0)
+		if (!drops_oldest || size - 1 > get_capacity(session, delivery).bytes - 1 ||
+		    drops_evict(session, QUEUE_OLDEST, limit) == 0)
 			return limit;
 
 	Budget budget = budget_find_exceeded(session, size);

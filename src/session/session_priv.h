@@ -236,6 +236,9 @@ void sessions_foreach(void (*func)(Session *session));
 
 uint32_t session_count_filters(const Session *session);
 
+/* Whether a filter with No Local matches; router_match_own() leaves these out. */
+bool session_has_no_local_match(const Session *session, VmqBytes topic);
+
 /* An entry of session->filters, and its value. The result has retain_handling 0. */
 SubscribeRequest session_read_filter(GTreeNode *entry);
 gpointer         session_pack_options(const SubscribeRequest *request);

@@ -10,7 +10,6 @@
 
 #include "core/core.h"
 #include "core/retained.h"
-#include "mqtt/topic.h"
 #include "route/router.h"
 #include "session/room.h"
 
@@ -46,17 +45,8 @@ is_subscribed(const Session *session, const char *topic, const VmqMsg *stored)
 	if (is_found || session->n_no_local == 0 ||
 	    (stored != NULL && vmq_addr_equal(stored->publisher, session->addr)))
 		return is_found;
-	if (g_tree_lookup_node(session->filters, topic) != NULL)
-		return true;
-	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
-	     node = g_tree_node_next(node)) {
-		SubscribeRequest request = session_read_filter(node);
-
-		if (request.flags & VMQ_GRANT_NO_LOCAL &&
-		    mqtt_filter_matches(vmq_bytes(request.filter), vmq_bytes(topic)))
-			return true;
-	}
-	return false;
+	return g_tree_lookup_node(session->filters, topic) != NULL ||
+	       session_has_no_local_match(session, vmq_bytes(topic));
 }
 
 static char *

@@ -191,7 +191,25 @@ START_TEST(jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute)
 }
 END_TEST
 
-UNIT_MAIN("rights", jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute,
+START_TEST(a_merged_session_takes_messages_for_its_filters_with_no_local)
+{
+	FakeOutlet outlet = {0};
+
+	setup(false);
+	Session *session = connect_client(&outlet, "x");
+	g_autoptr(VmqMsg) msg = message_of("a/1", "x", 1);
+	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, 1, false);
+
+	session_subscribe(session, &(SubscribeRequest){"a/#", 1, VMQ_GRANT_NO_LOCAL});
+	ck_assert(session_fit_delivery(session, &delivery));
+	session_unsubscribe(session, "a/#");
+	ck_assert(!session_fit_delivery(session, &delivery));
+	teardown(&outlet);
+}
+END_TEST
+
+UNIT_MAIN("rights", a_merged_session_takes_messages_for_its_filters_with_no_local,
+          jobs_that_no_member_may_read_any_more_are_dropped_after_a_minute,
           only_a_session_that_may_not_read_everything_is_asked_about_messages,
           many_sessions_and_many_subscriptions_are_reviewed_in_steps,
           a_plugin_without_on_review_is_not_asked_again)

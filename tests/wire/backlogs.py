@@ -227,4 +227,15 @@ def the_log_counts_the_segments_of_a_session_that_is_replaced(broker):
     assert broker.logged("session of client=backend user=old ends with 600 messages"), broker.log()
 
 
+@test
+@config(limits={"max_queued_bytes": "256KiB", "drop_policy": "oldest"})
+def a_message_that_is_larger_than_the_queue_displaces_nothing(broker):
+    leave(backend(broker))
+    pile_up(broker, range(10))
+    pile_up(broker, [99], size=300000)
+    pile_up(broker, [10])
+    broker.await_idle()
+    assert drain(backend(broker, session_present=1), 10) == list(range(11))
+
+
 run(for_test)
