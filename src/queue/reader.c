@@ -12,6 +12,7 @@ struct QueueReader {
 	uint32_t      group;
 	GArray       *copies;                     /* of the deliveries in memory */
 	uint32_t      n_given, n_before_segments; /* of these */
+	uint64_t      n_left;
 	GQueue        segments;                   /* of Segment; `n` counts down */
 	SegmentCursor cursor;                     /* in the first one */
 	bool          is_waiting;
@@ -28,7 +29,7 @@ begin_segment(QueueReader *reader)
 		reader->cursor = (SegmentCursor){first->name, first->offset, first->n_skipped};
 }
 
-/* The release of the queue says whether the name is private. */
+/* `true` leaves it to the queue's own release to say whether the segment is private. */
 static void
 end_segment(QueueReader *reader)
 {
@@ -45,6 +46,7 @@ queue_reader_new(const Queue *queue, uint64_t most)
 	QueueReader      *reader = g_atomic_rc_box_new0(QueueReader);
 
 	reader->copies = g_array_new(FALSE, FALSE, sizeof(Delivery));
+	reader->n_left = most;
 	if (state == NULL)
 		return reader;
 	reader->name = g_strescape(state_get_owner(state).name, NULL);
@@ -54,8 +56,7 @@ queue_reader_new(const Queue *queue, uint64_t most)
 	     link != NULL && most > reader->n_before_segments; link = link->next) {
 		Segment *segment = g_memdup2(link->data, sizeof(Segment));
 
-		segment->n = (uint32_t) MIN(segment->n, most - reader->n_before_segments);
-		most -= segment->n;
+		most -= MIN(segment->n, most - reader->n_before_segments);
 		segment_use(&segment->name);
 		g_queue_push_tail(&reader->segments, segment);
 	}
@@ -130,6 +131,7 @@ next_sealed(QueueReader *reader, Segment *first, Delivery *delivery)
 	switch (segment_cursor_next(&reader->cursor, &message, &receiver)) {
 	case CURSOR_DELIVERY:
 		*delivery = sealed_make_delivery(first, message, &receiver, reader->group);
+		reader->n_left--;
 		if (--first->n == 0)
 			end_segment(reader);
 		return READ_FROM_SEGMENT;
@@ -147,6 +149,8 @@ next_sealed(QueueReader *reader, Segment *first, Delivery *delivery)
 ReadResult
 queue_reader_next(QueueReader *reader, Delivery *delivery)
 {
+	if (reader->n_left == 0)
+		return READ_ENDED;
 	if (reader->is_waiting)
 		return READ_WAITS;
 	if (reader->failure != NULL)
@@ -156,6 +160,7 @@ queue_reader_next(QueueReader *reader, Delivery *delivery)
 	if (reader->n_given == reader->copies->len)
 		return READ_ENDED;
 	*delivery = g_array_index(reader->copies, Delivery, reader->n_given++);
+	reader->n_left--;
 	return READ_FROM_MEMORY;
 }
 

@@ -147,10 +147,6 @@ load_in_flight(Session *session, const ImageDelivery *stored, Origin origin)
 {
 	uint16_t packet_id = (uint16_t) stored->key;
 	bool     is_foreign = rules[origin].is_foreign;
-
-	if (is_foreign && window_find(&session->window, packet_id) != NULL)
-		return; /* it came before this node was started again */
-
 	Delivery delivery = stored_make_delivery(stored);
 
 	delivery.is_written = !is_foreign && delivery.msg != NULL;
@@ -188,11 +184,16 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 	/* Even a new broker has the sessions of its bridges and exports. */
 	bool is_own = origin == FROM_BACKUP && session_is_internal(session) && !stored->is_sent;
 
+	/* A connected client may use the packet identifier. In a move, this node may have had it before a restart. */
+	bool is_sent = stored->is_sent && session->outlet == NULL;
+	bool is_known = is_sent && origin != FROM_JOURNAL &&
+	                window_find(&session->window, (uint16_t) stored->key) != NULL;
+
 	if (is_merged(session, origin) && !is_own)
 		merge_add_message(session, stored);
-	else if (stored->is_sent && session->outlet == NULL) /* else its identifier may be in use */
+	else if (is_sent && !is_known)
 		load_in_flight(session, stored, origin);
-	else if (stored->message != NULL)
+	else if (stored->message != NULL && !(is_known && origin == FROM_MOVE))
 		load_waiting(session, stored, origin);
 }
 

@@ -468,26 +468,30 @@ vmq_session_find(const char *client_id, const char *mount, VmqAddr *addr)
  * The journal gets a message before the plugin decides about it, and does not say which ones the plugin
  * keeps. So the plugin is asked again.
  */
-static bool
-is_withdrawn(void *data, Delivery *delivery)
+static void
+decide_again(void *data, Delivery delivery)
 {
 	Session *session = data;
-	VmqGrant grant = get_grant(delivery);
+	VmqGrant grant = get_grant(&delivery);
 
 	grant.flags |= MATCH_DURABLE;
-	if (delivery->is_undecided && !session_may_take(session, delivery->msg, &grant)) {
-		delivery->is_written = false; /* its record was dropped, or is the plugin's now */
-		return true;
+	if (delivery.is_undecided && !session_may_take(session, delivery.msg, &grant)) {
+		delivery_clear(&delivery);
+		return;
 	}
-	delivery->is_undecided = false;
-	session->newest_moved = MAX(session->newest_moved, delivery->msg->name);
-	return false;
+	delivery.is_undecided = false;
+	delivery.is_written = session->is_durable && delivery.qos > 0;
+	session->newest_moved = MAX(session->newest_moved, delivery.msg->name);
+	queue_add(&session->queue, delivery, QUEUE_RESTORED);
+	queue_recheck_all(&session->queue);
 }
 
-static void
-forget(G_GNUC_UNUSED void *unused, Delivery delivery)
+/* The records stay: session_may_take() drops those that neither the session nor the plugin keeps. */
+static bool
+keep_record(G_GNUC_UNUSED void *unused, Delivery *delivery)
 {
-	delivery_clear(&delivery);
+	delivery->is_written = false;
+	return true;
 }
 
 bool
@@ -501,7 +505,7 @@ vmq_session_arrive_again(const char *client_id, const char *mount, const VmqMove
 		return false;
 	*addr = session->addr;
 	start_moving(session, ops, data);
-	queue_extract(&session->queue, is_withdrawn, forget, session);
+	queue_extract(&session->queue, keep_record, decide_again, session);
 	return true;
 }
 
