@@ -46,7 +46,7 @@ typedef struct {
 typedef struct {
 	DropReason    reason;
 	uint64_t      n;
-	uint64_t      place; /* of the first one; QUEUE_NOWHERE: it was not in the queue */
+	uint64_t      place; /* of the first one; QUEUE_NOWHERE: see queue_refuse() */
 	const VmqMsg *msg;   /* NULL: there are several, or it was in a segment */
 } QueueLoss;
 
@@ -56,10 +56,10 @@ struct QueueOps {
 	QueueOwner (*describe)(const Queue *queue);
 	Queue *(*find)(VmqAddr addr); /* when a read or a write ends; NULL: the owner has gone */
 
-	/* Segments have changed, or deliveries were dropped. Another one may be the next now. */
+	/* After a change of the segments, and after queue_drop(). Another delivery may be the next now. */
 	void (*on_change)(Queue *queue);
 	void (*on_lost)(Queue *queue, const QueueLoss *loss); /* the counter has it already */
 
-	/* For a delivery of SEGMENTS_MERGED. False: the client does not want it, and it is cleared. */
+	/* Applies the owner's subscriptions to a delivery of SEGMENTS_MERGED. False: none matches, and it is freed. */
 	bool (*fit)(Queue *queue, Delivery *delivery);
 };

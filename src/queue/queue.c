@@ -29,7 +29,7 @@ free_unused(Queue *queue)
 }
 
 static void
-on_change(Queue *queue)
+finish_change(Queue *queue)
 {
 	free_unused(queue);
 	queue->ops->on_change(queue);
@@ -40,7 +40,7 @@ make_state(Queue *queue)
 {
 	if (queue->state == NULL) {
 		queue->state = g_new(QueueState, 1);
-		*queue->state = (QueueState){queue, .on_change = on_change};
+		*queue->state = (QueueState){queue, .finish_change = finish_change};
 	}
 	return queue->state;
 }
@@ -176,7 +176,7 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 	Part        part = delivery.is_ahead ? PART_AHEAD : PART_TAIL;
 
 	if (entrance == QUEUE_RETURNED) {
-		part = PART_FIRST;
+		part = PART_FRONT;
 		delivery.is_ahead = begins_ahead(state);
 		if (delivery.is_ahead) /* its record lacks that */
 			delivery_write_drop(queue, &delivery);
@@ -340,7 +340,7 @@ queue_drop(Queue *queue, QueueVictim victim, DropReason reason)
 		clear_memory(state, true);
 		queue_report_loss(queue, (QueueLoss){reason, before.n, 0, NULL});
 	}
-	on_change(queue);
+	finish_change(queue);
 	return (QueueSize){before.n - queue_size(queue).n, before.bytes - queue_size(queue).bytes};
 }
 

@@ -2,14 +2,16 @@
 /*
  * queue.h - deliveries that wait for a client, or for a member of a shared group
  *
- *	taken <- put first <- ahead <- segment, segment, ... <- tail <- added
+ *	taken <- front <- ahead <- segment, segment, ... <- tail <- added
  *
  * The segments are files, and the other three parts are in memory (resident.h). When the tail has grown to some
  * MiB, it is *sealed* as one more segment (sealing.h). When the first segment is needed, its next block is read,
  * and is then *ahead* of the segments (unsealing.h). A *place* counts deliveries from 0, through all parts.
+ * The *front* has jobs that members have returned, and deliveries that overtake while the journal is stalled.
  *
  * Each function here does all that has to follow its change: the journal's records, the totals, and sealing. Each
- * lost delivery is counted, and reported to the owner (owner.h). Limits are the owner's business.
+ * lost delivery is counted, and reported to the owner (owner.h), except those that the owner gives up: with
+ * fit(), queue_end() or queue_free(). Limits are the owner's business.
  *
  * Owner:   one session.        Threads: its worker.
  * Memory:  a Delivery that is passed by value changes its owner. A pointer to one is valid until the next change.
@@ -65,7 +67,7 @@ void queue_stop_fetching(Queue *queue); /* frees what was read ahead */
 
 /*
  * Takes the first delivery, which is in memory. The journal keeps it for the owner, who writes that it was sent,
- * or drops it. `is_unchecked` is set if it was in a segment, or was queued at a queue_recheck_all().
+ * or drops it. `is_unchecked` is set if the owner has to check its rights first: after a segment, or a recheck.
  */
 Delivery queue_take(Queue *queue, bool *is_unchecked);
 void     queue_recheck_all(Queue *queue); /* the owner's rights may have changed */
@@ -75,12 +77,12 @@ Delivery queue_remove(Queue *queue, uint64_t place);
 
 /*
  * The same for all in memory that pass `test`, or all if that is NULL. `test` may change the marks of a delivery,
- * but not the queue. Afterwards `take` gets them in their order, and may do anything.
+ * but not the queue. Afterwards `take` gets them in their order, and may change the queue but not end its owner.
  */
 void queue_extract(Queue *queue, bool (*test)(void *data, Delivery *delivery),
                    void (*take)(void *data, Delivery delivery), void *data);
 
-/* In a queue without segments, all deliveries with at most this QoS pass the others. */
+/* Moves the deliveries with at most this QoS to the front. The queue must have deliveries, and no segments. */
 void queue_put_first(Queue *queue, uint8_t qos);
 void queue_set_passed(Queue *queue, uint32_t i, bool is_passed); /* as queue_peek_in_memory() */
 
@@ -125,5 +127,6 @@ void queue_write_all(Queue *queue);      /* again, for a compaction or a move */
 /* Another node has the deliveries now. The names of the segments stay until queue_end(). */
 void queue_leave(Queue *queue);
 
-void queue_end(Queue *queue); /* empties it; the owner writes the record that ends the deliveries */
-void queue_free(Queue *queue); /* the same, but the journal and the segments stay as they are */
+/* Empties the queue, and releases its segments. The owner then writes the end of the session. */
+void queue_end(Queue *queue);
+void queue_free(Queue *queue); /* the journal and the segments stay as they are */

@@ -89,7 +89,7 @@ ring_remove(Ring *ring, uint32_t at, uint32_t n)
 static Part
 find_part(const Resident *resident, uint32_t *i)
 {
-	Part part = PART_FIRST;
+	Part part = PART_FRONT;
 
 	g_assert(*i < resident->n);
 	for (; part < PART_TAIL && *i >= resident->parts[part].n; part++)
@@ -173,9 +173,9 @@ resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery
 }
 
 void
-resident_dissolve_first(Resident *resident)
+resident_dissolve_front(Resident *resident)
 {
-	Ring *first = &resident->parts[PART_FIRST];
+	Ring *first = &resident->parts[PART_FRONT];
 
 	for (uint32_t i = first->n; i-- > 0;) {
 		const Delivery *delivery = ring_at(first, i);
@@ -200,7 +200,7 @@ resident_put_first(Resident *resident, uint8_t qos)
 	g_autoptr(GArray) passing = resident_extract(resident, has_at_most, &qos, UINT32_MAX);
 
 	for (guint i = passing->len; i-- > 0;) {
-		ring_prepend(&resident->parts[PART_FIRST], g_array_index(passing, Delivery, i));
+		ring_prepend(&resident->parts[PART_FRONT], g_array_index(passing, Delivery, i));
 		count(resident, &g_array_index(passing, Delivery, i), 1);
 	}
 	resident->n_unchecked = has_unchecked ? resident->n : 0;

@@ -11,7 +11,7 @@
 
 #include "queue/delivery.h"
 
-typedef enum { PART_FIRST, PART_AHEAD, PART_TAIL, N_PARTS } Part;
+typedef enum { PART_FRONT, PART_AHEAD, PART_TAIL, N_PARTS } Part;
 
 /* Removals in the middle leave one gap, which follows them, so that a pass through the ring takes linear time. */
 typedef struct {
@@ -36,11 +36,11 @@ Delivery *resident_at(const Resident *resident, uint32_t i);
 void      resident_push(Resident *resident, Part part, Delivery delivery);
 Delivery  resident_remove(Resident *resident, uint32_t i);
 
-/* Removes the first `most` that pass the test. Returns them as an array of Delivery. */
+/* Removes the first `most` that pass the test, which all do if it is NULL. Returns them as an array of Delivery. */
 GArray *resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery),
                          void *data, uint32_t most);
 
 void resident_put_first(Resident *resident, uint8_t qos);
 
-/* Empties PART_FIRST into the beginnings of the other two, by `is_ahead`: the journal has only these two. */
-void resident_dissolve_first(Resident *resident);
+/* Empties PART_FRONT into the beginnings of the other two, by `is_ahead`: the journal has only these two. */
+void resident_dissolve_front(Resident *resident);

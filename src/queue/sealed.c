@@ -85,7 +85,7 @@ on_expiry(Timer *timer)
 	QueueState *state = container_of(timer, Sealed, expiry)->state;
 
 	sealed_drop(state, true, UINT32_MAX, DROP_EXPIRED);
-	state->on_change(state->queue);
+	state->finish_change(state->queue);
 }
 
 static void
@@ -123,7 +123,7 @@ sealed_add(QueueState *state, const Segment *segment, bool is_written)
 	Sealed *sealed = state->sealed;
 
 	if (sealed == NULL) {
-		resident_dissolve_first(&state->resident);
+		resident_dissolve_front(&state->resident);
 		sealed = state->sealed = g_new(Sealed, 1);
 		*sealed = (Sealed){state,
 		                   .names = g_hash_table_new(segment_name_hash, segment_name_equal),

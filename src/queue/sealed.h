@@ -17,7 +17,7 @@
 typedef struct {
 	VmqSegmentName name;
 	uint32_t       offset;    /* of the next block */
-	uint32_t       n_skipped; /* deliveries from there on that left the queue during the seal */
+	uint32_t       n_skipped; /* deliveries from there on that were taken or dropped */
 	uint32_t       n;
 	uint64_t       bytes; /* as delivery_bytes() */
 
@@ -69,7 +69,7 @@ void sealed_drop(QueueState *state, bool is_oldest, uint32_t most, DropReason re
 /* Why the first segment cannot be read, or NULL. Returns whether that is news. */
 bool sealed_set_obstacle(QueueState *state, const char *why);
 
-/* As the functions of queue.h with these names. */
+/* For queue_write_segments(), queue_leave(), queue_end() and queue_free(). */
 void sealed_write_all(const QueueState *state);
 void sealed_leave(QueueState *state);
 void sealed_end(QueueState *state);

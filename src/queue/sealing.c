@@ -26,7 +26,7 @@
 #define SHARED_DIVISOR 16
 
 /*
- * A large message that others wait for, too, would be copied for each. A queue keeps twice the above of them.
+ * A large message that others wait for, too, would be copied for each. So they count only from twice that memory on.
  * If more than a few queues share them, they stay until memory is needed.
  */
 #define FEW_QUEUES  8

@@ -13,7 +13,7 @@ typedef struct QueueState {
 	struct Unsealing *unsealing; /* NULL: no segment is being read */
 
 	/* The last step of a change that a timer or a read has caused. It frees an empty state. */
-	void (*on_change)(Queue *queue);
+	void (*finish_change)(Queue *queue);
 } QueueState;
 
 static inline QueueOwner

@@ -147,7 +147,7 @@ on_read(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 		take_answer(unsealing, result, blocks, why);
 	go_on(unsealing);
 	if (result != VMQ_SEGMENT_OK)
-		state->on_change(state->queue);
+		state->finish_change(state->queue);
 }
 
 static void
@@ -262,7 +262,7 @@ on_task(TurnTask *task)
 		unsealing->is_wanted = false;
 		take_block(unsealing, *first);
 		go_on(unsealing); /* to read ahead */
-		state->on_change(state->queue);
+		state->finish_change(state->queue);
 	}
 }
 

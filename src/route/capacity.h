@@ -94,7 +94,7 @@ capacity_take(MemberCapacity *capacity, CapacityNeed need, uint32_t bytes)
 	return false;
 }
 
-/* The place may be one of an earlier capacity of the member, so nothing falls below 0. */
+/* The place may have been taken before the member rejoined, so nothing falls below 0. */
 static inline void
 capacity_lower(_Atomic uint32_t *coming, uint32_t by)
 {

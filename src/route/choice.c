@@ -23,7 +23,7 @@ try_member(Choice *choice, PoolMember *member, CapacityNeed need)
 	if (member->capacity == NULL)
 		return true;
 	while (pool_count_room(member, need) > 0)
-		if (!choice->takes_place ||
+		if (!choice->reserves ||
 		    capacity_take(member->capacity, pool_adapt_need(member, need),
 		                  choice->job->bytes))
 			return true;
@@ -48,8 +48,8 @@ try_node(Choice *choice, const Match *node, CapacityNeed need)
 	choice->chosen = *node;
 	choice->chosen.id = choice->chosen.n_ids = 0;
 	return capacity == NULL ||
-	       (choice->takes_place ? capacity_take(capacity, need, choice->job->bytes)
-	                            : capacity_left(capacity, need) > 0);
+	       (choice->reserves ? capacity_take(capacity, need, choice->job->bytes)
+	                         : capacity_left(capacity, need) > 0);
 }
 
 /* ---- in turn ---- */
@@ -196,8 +196,8 @@ try_owner(Choice *choice, uint32_t key)
 	Choice       any = *choice;
 	const Match *node = NULL;
 
-	any.takes_place = false;
-	if (choice->takes_place && !try_here(&any, NEED_FREE) && !try_nodes(&any, NEED_FREE, 0))
+	any.reserves = false;
+	if (choice->reserves && !try_here(&any, NEED_FREE) && !try_nodes(&any, NEED_FREE, 0))
 		return false;
 
 	PoolMember *member = find_owner_here(choice, key);
@@ -206,7 +206,7 @@ try_owner(Choice *choice, uint32_t key)
 		node = find_owning_node(
 			choice, key, score(key, choice->own_name, member != NULL ? choice->pool->n : 0));
 	if (node != NULL)
-		return try_node(choice, node, choice->takes_place ? NEED_BYTES : NEED_NOTHING);
+		return try_node(choice, node, choice->reserves ? NEED_BYTES : NEED_NOTHING);
 	return member != NULL && try_member(choice, member, NEED_NOTHING);
 }
 

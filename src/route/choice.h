@@ -20,7 +20,7 @@ typedef struct {
 	GroupStrategy strategy;
 	const Job    *job;
 	bool          here, elsewhere; /* where members are looked for */
-	bool          takes_place;     /* in the member's capacity */
+	bool          reserves;        /* in the member's capacity */
 
 	Match    chosen;
 	unsigned n_steps;

@@ -24,7 +24,7 @@ unlock(Router *router)
 
 /* ---- waking those who wait for room ---- */
 
-/* A look at a capacity on the worker of a group, after that group has had its turn. */
+/* Checks on the worker of a woken group whether the member still has room for the next one. */
 typedef struct {
 	Router  *router;
 	MemberKey capacity;
@@ -353,7 +353,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 	const Job *job = choice->job;
 
 	if (job->kind == JOB_QUEUED) {
-		choice->takes_place = true;
+		choice->reserves = true;
 		group->is_blocked = true; /* first, so that no room goes unnoticed */
 		if (group->n_older > 0 || !choice_make(choice))
 			return WAY_NONE;
@@ -363,7 +363,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 	}
 	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
-	choice->takes_place = true;
+	choice->reserves = true;
 	if (group->n_waiting == 0 && !group->roster.is_selective && choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))

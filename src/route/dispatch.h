@@ -10,7 +10,7 @@
  *
  * Jobs travel between workers in batches. So that none overtakes another, the direct way is closed while
  * a job is in the queue or on its way from or to it. The group queue in turn waits for older jobs to arrive.
- * It is also closed while a connected member may not read everything: only the group queue can ask about rights.
+ * The direct way is also closed while a connected member may not read everything: only the group queue can ask about rights.
  *
  * A `number` is that of a group: see router_find_group().
  *
@@ -64,7 +64,7 @@ void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroup
 /* VMQ_ADDR_NONE: it takes no more jobs. */
 void dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue);
 
-/* Its queue has got so much longer. A member here may not read the first `n_skipped` jobs. */
+/* It has grown by `n` jobs, or shrunk. A member here may not read the first `n_skipped` jobs. */
 void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
 
 /* ---- the roster; see roster.h ---- */

@@ -18,15 +18,15 @@ typedef struct Pool Pool;
 
 typedef struct {
 	MemberKey       key;
-	Pool    *pool;
+	Pool           *pool;
 	MemberCapacity *capacity; /* NULL: it takes everything */
-	Match    grant;
-	uint32_t index; /* in the pool */
-	uint32_t name;  /* for the strategies with a key */
+	Match           grant;
+	uint32_t        index; /* in the pool */
+	uint32_t        name;  /* for the strategies with a key */
 
 	/* With the lock of the capacity. */
 	CapacityNeed parked_for; /* NEED_NOTHING: it is not parked */
-	GList    link;
+	GList        link;
 } PoolMember;
 
 struct Pool {

@@ -24,7 +24,7 @@ typedef enum {
 
 /* One member, or several that are alike. */
 struct RosterEntry {
-	char *client_id; /* NULL: ordinary members */
+	char *client_id;           /* NULL: ordinary members */
 	char *username, *listener; /* NULL: none */
 	Reach reach;
 

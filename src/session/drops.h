@@ -8,14 +8,14 @@
 
 #include "session/session_priv.h"
 
-/* Every such message passes here. `msg` is NULL unless there is one, in memory. `why` is a static text. */
+/* Every such message passes here. `msg` is NULL for several, or for one in a segment. `why` is a static text. */
 void drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why);
 
 /* queue_refuse() and queue_drop() because of a limit, with its log line. The result is bytes; 0: there was none. */
 void     drops_refuse(Session *session, Delivery delivery, DropReason limit);
 uint64_t drops_evict(Session *session, QueueVictim victim, DropReason limit);
 
-/* Closes the connection if limits.drop_policy says so. That may end the session. */
+/* Closes the connection at the end of the turn, if limits.drop_policy is disconnect. */
 void drops_disconnect(Session *session);
 
 /* Log Session.n_dropped, and reset it: now, or if the queue has become empty. */

@@ -22,7 +22,6 @@
 #include "run/worker.h"
 #include "session/audience.h"
 #include "session/former.h"
-#include "session/inspect.h"
 #include "session/room.h"
 
 #include <vibemq/log.h>
@@ -452,7 +451,6 @@ group_queue_take_over(Session *session, const ImageDelivery *stored)
 	make_durable(session);
 	queue_add(&session->queue, delivery, QUEUE_BACK);
 	audience_rewind(session->rare->group_queue->audience);
-	group_queue_update(session);
 }
 
 /* The group queue that the router has named may not exist yet, or not any more. */

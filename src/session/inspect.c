@@ -19,7 +19,6 @@ session_inspect(const Session *session)
 		.n_filters = session_count_filters(session),
 		.n_in_flight = session->window.n_in_flight,
 		.n_queued = (uint32_t) MIN(queue_size(&session->queue).n, UINT32_MAX),
-		.n_qos0_queued = queue_count_qos(&session->queue, 0),
 		.queued_bytes = queue_size(&session->queue).bytes + session->window.bytes,
 		.n_dropped = session_count_drops(session),
 		.has_will = session->will != NULL,

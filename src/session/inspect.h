@@ -14,7 +14,7 @@ typedef struct {
 	const VmqClient *client;  /* NULL: not connected */
 	int64_t          away_ms; /* since then */
 	uint32_t         expiry_s;
-	uint32_t         n_filters, n_in_flight, n_queued, n_qos0_queued;
+	uint32_t         n_filters, n_in_flight, n_queued;
 	uint64_t         queued_bytes;
 	uint64_t         n_dropped; /* messages that the client did not get */
 	bool             has_will;

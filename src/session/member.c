@@ -7,7 +7,6 @@
 #include "core/hooks.h"
 #include "journal/journal.h"
 #include "run/worker.h"
-#include "session/inspect.h"
 
 #include <vibemq/log.h>
 

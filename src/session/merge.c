@@ -7,11 +7,7 @@
  */
 #include "session/stored.h"
 
-#include "core/core.h"
-#include "core/deliver.h"
-#include "journal/journal.h"
 #include "journal/steady.h"
-#include "route/router.h"
 #include "run/worker.h"
 
 #include <vibemq/log.h>

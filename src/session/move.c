@@ -2,11 +2,8 @@
 /* move.c - a session moves to another node: functions of <vibemq/move.h> */
 #include "session/session_priv.h"
 
-#include "core/core.h"
 #include "core/durable.h"
 #include "journal/journal.h"
-#include "journal/steady.h"
-#include "route/router.h"
 #include "run/worker.h"
 #include "session/load.h"
 #include "session/loan.h"

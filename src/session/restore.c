@@ -4,11 +4,8 @@
 
 #include "session/load.h"
 
-#include "core/core.h"
-#include "core/deliver.h"
 #include "core/durable.h"
 #include "journal/steady.h"
-#include "route/router.h"
 #include "run/worker.h"
 
 /* ---- sessions ---- */

@@ -194,7 +194,7 @@ find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 	const ClientLimits *limits = get_limits(session);
 	QueueSize           used = queue_size(&session->queue);
 
-	/* No capacity is below the options. */
+	/* The limits that apply are never below the configured ones. */
 	if ((limits->max_queued_messages == 0 || used.n < limits->max_queued_messages) &&
 	    (limits->max_queued_bytes == 0 || used.bytes + size <= limits->max_queued_bytes))
 		return (DropReason){0};

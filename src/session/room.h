@@ -20,7 +20,7 @@ void room_note_push(Session *session, const Delivery *delivery);
 /* Messages have left the queue. */
 void room_note_progress(Session *session);
 
-/* The limit that the delivery would exceed, or that any would if it is NULL. Without a name there is none. */
+/* The limit that the delivery would exceed; with NULL, one that is reached. `.name` is NULL if there is room. */
 DropReason room_find_exceeded(const Session *session, const Delivery *delivery);
 
 static inline bool
@@ -37,5 +37,5 @@ QueueSize room_get_capacity(const Session *session);
 /* What the queue of a client still takes of a group that has ended. Here 0 is nothing. */
 QueueSize room_get_left_for_jobs(const Session *session);
 
-/* In between, no limit applies on this worker: what comes in a move was within the limits where it has been. */
+/* While this is true, no limit applies on this worker: what comes in a move was within the limits where it has been. */
 void room_set_unlimited(bool is_unlimited);

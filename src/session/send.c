@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - sends messages to a client, queues them, or drops them */
 #include "session/drops.h"
-#include "session/inspect.h"
 #include "session/rights.h"
 #include "session/room.h"
 #include "session/session_priv.h"
@@ -10,10 +9,8 @@
 
 #include "core/core.h"
 #include "core/durable.h"
-#include "core/hooks.h"
 #include "core/memory.h"
 #include "core/trace.h"
-#include "route/dispatch.h"
 #include "run/worker.h"
 #include "session/loan.h"
 
@@ -494,7 +491,7 @@ find_sendable(Session *session)
 
 	if (queue_is_empty(queue))
 		return false;
-	if (queue_has_segments(queue) && queue_peek(queue, 0) == NULL) {
+	if (queue_peek(queue, 0) == NULL) {
 		queue_fetch(queue);
 		return false;
 	}

@@ -79,7 +79,7 @@ typedef struct {
 	uint32_t  n_counted;  /* the length of the queue that the router knows */
 	bool      is_lasting; /* for the router */
 	bool      is_needed;  /* false: `linger` runs */
-	bool      has_heir;   /* who may return the backlog: see group_queue_bequeath() */
+	bool      has_heir;   /* it lingers: see group_queue_bequeath() */
 	Timer     linger;
 	TurnTask  give;
 
@@ -124,7 +124,7 @@ struct Session {
 	SessionOwner owner;
 	const char  *listener; /* where the client was connected last, interned; NULL: not known */
 	GBytes      *note;     /* of the plugin that moves it here, for the journal; NULL: none */
-	uint64_t newest_moved; /* see session_give_renamed(); 0: no message has come in a move */
+	uint64_t newest_moved; /* see give_renamed() in send.c; 0: no message has come in a move */
 	char        *left;     /* the name of the move with which it has left; NULL: it is here */
 	GTree       *filters;  /* text -> options, see session_read_filter(); NULL: none */
 	size_t       filter_bytes; /* memory that the filters use, roughly */
@@ -219,7 +219,7 @@ session_change_rare(Session *session)
 
 void table_add(Session *session, const VmqSinkOps *ops); /* gives it its address */
 
-/* In between, it is found by its client, or by the name of its move if it has left. */
+/* A listed session is found by its client or, once it has left, by the name of its move. */
 void table_list(Session *session);
 void table_unlist(Session *session);
 void table_clear(void);
@@ -376,7 +376,6 @@ void session_write_scanned(Session *session);
 
 /* A record with a packet identifier: ACCEPTED, INCOMING, RELEASED. */
 void session_write_id(Session *session, RecordType type, uint16_t packet_id);
-void session_write_received(Session *session, RecordType type); /* one for each in `received` */
 
 /* Also whether retained messages are still to be sent for the subscription. */
 void session_write_subscribe(Session *session, const SubscribeRequest *request);
@@ -528,7 +527,7 @@ void group_queue_take_over(Session *session, const ImageDelivery *stored);
 /* The session ends. Its messages are lost, unless the broker stops: then members get them. */
 void group_queue_drop_all(Session *session);
 
-/* In between, group queues neither end nor give anything away: sessions and messages are still missing. */
+/* While this is true, group queues neither end nor give anything away: sessions and messages are still missing. */
 void group_queues_set_restoring(bool is_restoring);
 
 /* The last member that unsubscribes gets the backlog, as far as its own queue has room. */

@@ -32,9 +32,11 @@ stored_read(VmqBytes records, Origin origin, const ImageSession **stored)
 
 	*stored = image_apply(image, records) ? get_only_session(image) : NULL;
 	if (*stored == NULL) {
-		vmq_warn_limited(10000, "session",
-		                 "another node has sent a part of a session that is malformed, and "
-		                 "is ignored: the client may miss messages or subscriptions");
+		if (origin == FROM_MOVE) /* a restore tells its operator */
+			vmq_warn_limited(
+				10000, "session",
+				"another node has sent a part of a session that is malformed, and "
+				"is ignored: the client may miss messages or subscriptions");
 		image_free(image);
 		return NULL;
 	}

@@ -3,7 +3,6 @@
 #include "session/former.h"
 #include "session/session_priv.h"
 
-#include "base/clock.h"
 #include "core/core.h"
 #include "core/durable.h"
 
@@ -179,19 +178,12 @@ session_write_unsubscribe(Session *session, const char *filter)
 
 /* ---- messages for the client ---- */
 
-/* 0: none. */
-static uint32_t
-group_of(const Delivery *delivery)
-{
-	return delivery->is_shared ? delivery->group : 0;
-}
-
 static void
 write_sent(Session *session, InFlight *flight)
 {
 	delivery_write(&session->queue, &flight->delivery);
 
-	uint32_t         group = group_of(&flight->delivery);
+	uint32_t         group = delivery_grant(&flight->delivery).group;
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
 	put(session, (Record){.type = RECORD_SENT,
@@ -224,7 +216,7 @@ session_write_done(Session *session, InFlight *flight)
 		delivery_write_drop(&session->queue, &flight->delivery);
 }
 
-void
+static void
 session_write_received(Session *session, RecordType type)
 {
 	GHashTableIter iter;
