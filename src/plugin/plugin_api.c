@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plugin_api.c - functions of <vibemq/broker.h> and <vibemq/group.h> that call the core */
-#include <internal/roster.h>
+#include <internal/membership.h>
 #include <vibemq/broker.h>
 #include <vibemq/group.h>
 
@@ -77,24 +77,24 @@ vmq_group_count(VmqHost *host, const char *group)
 }
 
 GBytes *
-vmq_group_get_roster(const char *group)
+vmq_group_get_membership(const char *group)
 {
 	g_autoptr(GPtrArray) entries =
 		dispatch_list_members(core.router, router_find_group(core.router, group), false);
 
 	for (guint i = 0; i < entries->len; i++)
-		if (((const RosterEntry *) entries->pdata[i])->client_id != NULL)
-			return roster_pack(entries);
+		if (((const MembershipEntry *) entries->pdata[i])->client_id != NULL)
+			return membership_pack(entries);
 	return NULL;
 }
 
 void
-vmq_group_set_roster(VmqAddr sink, const char *group, GBytes *roster)
+vmq_group_set_membership(VmqAddr sink, const char *group, GBytes *membership)
 {
 	VmqBytes list = {0};
 
-	if (roster != NULL)
-		list.data = g_bytes_get_data(roster, &list.size);
+	if (membership != NULL)
+		list.data = g_bytes_get_data(membership, &list.size);
 	dispatch_describe_others(core.router, router_find_group(core.router, group), sink, list);
 }
 

@@ -10,7 +10,8 @@
 static bool
 is_taker(const Choice *choice, const Match *member)
 {
-	return choice->job->n_takers == 0 || roster_admits(choice->roster, choice->job, member);
+	return choice->job->n_takers == 0 ||
+	       membership_admits(choice->membership, choice->job, member);
 }
 
 static bool

@@ -8,13 +8,13 @@
 
 #include "route/job.h"
 #include "route/members.h"
+#include "route/membership.h"
 #include "route/pool.h"
-#include "route/roster.h"
 
 typedef struct {
 	Members      *members;
 	Pool         *pool;
-	const Roster *roster;
+	const Membership *membership;
 	GHashTable   *capacities; /* a set of MemberCapacity */
 	uint32_t      group, own_name;
 	GroupStrategy strategy;

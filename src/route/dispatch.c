@@ -296,8 +296,8 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 	         choice_find_capacity(router->capacities, sink, group->number) == NULL)
 		add_capacity(router, sink, group->number, node);
 	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
-	roster_update(&group->roster, &group->members, sink);
-	if ((n == 0 || group->roster.version > 0) && !vmq_addr_is_none(group->queue))
+	membership_update(&group->membership, &group->members, sink);
+	if ((n == 0 || group->membership.version > 0) && !vmq_addr_is_none(group->queue))
 		group->is_blocked = true;
 	wake_queue(router, group);
 }
@@ -364,7 +364,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->reserves = true;
-	if (group->n_waiting == 0 && !group->roster.is_selective && choice_make(choice))
+	if (group->n_waiting == 0 && !group->membership.is_selective && choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))
 		return WAY_NONE;
@@ -420,7 +420,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 
 		Choice choice = {.members = &group->members,
 		                 .pool = &group->pool,
-		                 .roster = &group->roster,
+		                 .membership = &group->membership,
 		                 .capacities = router->capacities,
 		                 .group = group->number,
 		                 .job = job,
@@ -485,42 +485,46 @@ dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_ski
 	unlock(router);
 }
 
-/* ---- the roster ---- */
+/* ---- the membership ---- */
 
 static void
-change_roster(Router *router, uint32_t number, VmqAddr sink, const RosterEntry *entry, VmqBytes list)
+change_membership(Router *router, uint32_t number, VmqAddr sink, const MembershipEntry *entry,
+                  VmqBytes list)
 {
-	if (entry == NULL && list.size == 0 && dispatch_take_census(router, number).roster_version == 0)
+	if (entry == NULL && list.size == 0 &&
+	    dispatch_take_census(router, number).membership_version == 0)
 		return;
 	brlock_write(router->lock);
 	Group *group = g_hash_table_lookup(router->groups, GUINT_TO_POINTER(number));
 
 	if (group != NULL) {
-		roster_set_session(&group->roster, sink, entry);
-		roster_set_list(&group->roster, sink, list);
+		membership_set_session(&group->membership, sink, entry);
+		membership_set_list(&group->membership, sink, list);
 		dispatch_note_change(router, group, sink, NULL);
 	}
 	brlock_write_done(router->lock);
 }
 
 void
-dispatch_describe_member(Router *router, uint32_t number, VmqAddr session, const RosterEntry *entry)
+dispatch_describe_member(Router *router, uint32_t number, VmqAddr session,
+                         const MembershipEntry *entry)
 {
-	change_roster(router, number, session, entry, (VmqBytes){0});
+	change_membership(router, number, session, entry, (VmqBytes){0});
 }
 
 void
 dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list)
 {
-	change_roster(router, number, sink, NULL, list);
+	change_membership(router, number, sink, NULL, list);
 }
 
 GPtrArray *
 dispatch_list_members(Router *router, uint32_t number, bool elsewhere)
 {
 	const Group *group = lock_group(router, number);
-	GPtrArray   *list = group != NULL ? roster_list(&group->roster, &group->members, elsewhere)
-	                                  : g_ptr_array_new();
+	GPtrArray   *list = group != NULL
+	                            ? membership_list(&group->membership, &group->members, elsewhere)
+	                            : g_ptr_array_new();
 
 	unlock(router);
 	return list;
@@ -544,7 +548,7 @@ dispatch_take_census(Router *router, uint32_t number)
 		census.n_suspended = members->suspended.n;
 		census.most_members = group->most_members;
 		census.has_jobs = group->n_waiting > 0;
-		census.roster_version = group->roster.version;
+		census.membership_version = group->membership.version;
 	}
 	unlock(router);
 	return census;

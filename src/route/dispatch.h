@@ -20,7 +20,7 @@
 
 #include "route/capacity.h"
 #include "route/job.h"
-#include "route/roster.h"
+#include "route/membership.h"
 #include "route/router.h"
 
 typedef struct DispatchOps {
@@ -67,10 +67,10 @@ void dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue);
 /* It has grown by `n` jobs, or shrunk. A member here may not read the first `n_skipped` jobs. */
 void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
 
-/* ---- the roster; see roster.h ---- */
+/* ---- the membership; see membership.h ---- */
 
 void dispatch_describe_member(Router *router, uint32_t number, VmqAddr session,
-                              const RosterEntry *entry);
+                              const MembershipEntry *entry);
 
 /* `sink` relays to another node, or is the group queue. */
 void dispatch_describe_others(Router *router, uint32_t number, VmqAddr sink, VmqBytes list);
@@ -83,7 +83,7 @@ typedef struct {
 	bool     has_members, has_connected; /* on any node */
 	uint32_t n_suspended;                /* see router_set_suspended() */
 	uint32_t most_members;               /* at one time, since the group began */
-	uint32_t roster_version;             /* 0: all members have always been ordinary */
+	uint32_t membership_version;         /* 0: all members have always been ordinary */
 	bool     has_jobs;                   /* in its queue, or on their way to or from it */
 } GroupCensus;
 

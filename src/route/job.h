@@ -18,7 +18,7 @@ typedef enum {
 	JOB_QUEUED,   /* it is in that queue */
 } JobKind;
 
-typedef struct RosterEntry RosterEntry;
+typedef struct MembershipEntry MembershipEntry;
 
 typedef struct {
 	JobKind     kind;
@@ -31,7 +31,7 @@ typedef struct {
 	const char *node; /* the name of this one; NULL: there is no cluster */
 	GroupStrategy (*get_strategy)(const char *group); /* NULL: GROUP_PREFER_LOCAL */
 
-	const RosterEntry **takers; /* the members that may read it */
+	const MembershipEntry **takers;   /* the members that may read it */
 	unsigned            n_takers; /* 0: all */
 } Job;
 

@@ -7,7 +7,7 @@ libroute_la_SOURCES = src/route/cache.c src/route/cache.h src/route/grants.c src
 libroute_la_SOURCES += src/route/hashed.c src/route/hashed.h src/route/outline.c src/route/outline.h
 libroute_la_SOURCES += src/route/router_interest.c src/route/router_priv.h
 libroute_la_SOURCES += src/route/choice.c src/route/choice.h src/route/dispatch.c src/route/dispatch.h \
-	src/route/job.h src/route/pool.c src/route/pool.h src/route/roster.c src/route/roster.h \
+	src/route/job.h src/route/pool.c src/route/pool.h src/route/membership.c src/route/membership.h \
 	src/route/capacity.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 

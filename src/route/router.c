@@ -74,7 +74,7 @@ group_free(Group *group)
 {
 	members_free(&group->members);
 	pool_clear(&group->pool);
-	roster_clear(&group->roster);
+	membership_clear(&group->membership);
 	g_free(group);
 }
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "route/members.h"
+#include "route/membership.h"
 #include "route/pasts.h"
 #include "route/pool.h"
-#include "route/roster.h"
 #include "route/router.h"
 #include "route/tree.h"
 #include "run/brlock.h"
@@ -29,7 +29,7 @@ struct Group {
 
 	/* For dispatch.c. */
 	Pool             pool;
-	Roster           roster;
+	Membership       membership;
 	VmqAddr          queue;
 	uint32_t         most_members;
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */

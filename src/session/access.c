@@ -94,7 +94,7 @@ access_may_read(const VmqClient *client, bool is_absent, VmqBytes topic, bool is
 }
 
 Reach
-access_find_reach(const RosterEntry *member, const char *filter)
+access_find_reach(const MembershipEntry *member, const char *filter)
 {
 	VmqClient client = access_describe_absent(member->client_id, member->username, member->listener);
 	size_t    group_size;
@@ -111,7 +111,7 @@ access_find_reach(const RosterEntry *member, const char *filter)
 }
 
 bool
-access_member_may_read(const RosterEntry *member, VmqBytes topic, bool is_delivery)
+access_member_may_read(const MembershipEntry *member, VmqBytes topic, bool is_delivery)
 {
 	VmqClient client = access_describe_absent(member->client_id, member->username, member->listener);
 

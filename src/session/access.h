@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/client.h"
-#include "route/roster.h"
+#include "route/membership.h"
 
 #include <stdatomic.h>
 #include <vibemq/hooks.h>
@@ -55,5 +55,5 @@ bool access_ask(const VmqClient *client, bool is_absent, VmqAccess *access);
 bool access_may_read(const VmqClient *client, bool is_absent, VmqBytes topic, bool is_delivery);
 
 /* About a member of a shared group. The result is REACH_ALL, REACH_PART or REACH_NONE. */
-Reach access_find_reach(const RosterEntry *member, const char *filter);
-bool  access_member_may_read(const RosterEntry *member, VmqBytes topic, bool is_delivery);
+Reach access_find_reach(const MembershipEntry *member, const char *filter);
+bool  access_member_may_read(const MembershipEntry *member, VmqBytes topic, bool is_delivery);

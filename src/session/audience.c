@@ -9,7 +9,7 @@
 
 /* Where connected members are in the queue. */
 typedef struct {
-	const RosterEntry *entry; /* NULL: all of them, as they may read everything */
+	const MembershipEntry *entry; /* NULL: all of them, as they may read everything */
 	uint64_t           n_skipped;
 	bool               is_busy;
 } Cursor;
@@ -17,13 +17,13 @@ typedef struct {
 struct Audience {
 	uint32_t    group;
 	const char *filter;
-	uint32_t    roster_version, n_reloads; /* these three say how old the rest is */
+	uint32_t    membership_version, n_reloads; /* these three say how old the rest is */
 	uint16_t    epoch;
 
-	GPtrArray          *members; /* of RosterEntry; NULL: they are ordinary */
+	GPtrArray              *members; /* of MembershipEntry; NULL: they are ordinary */
 	bool                reads_all;
 	Cursor             *cursors;
-	const RosterEntry **takers;
+	const MembershipEntry **takers;
 	uint8_t            *rules; /* of limits_find_rule() */
 	unsigned            n_cursors, n_rules;
 };
@@ -73,7 +73,7 @@ has_same_size(const ClientLimits *own, const ClientLimits *usual)
 
 /* A size for the group applies, unless an earlier rule restricts the member, who has chosen the group's name. */
 static unsigned
-choose_rule(const RosterEntry *member, unsigned of_group)
+choose_rule(const MembershipEntry *member, unsigned of_group)
 {
 	const Limits       *limits = core_limits();
 	const ClientLimits *usual = &limits->of_others;
@@ -97,7 +97,7 @@ find_rules(Audience *audience)
 	audience->rules = g_realloc(audience->rules, audience->members->len);
 	audience->n_rules = 0;
 	for (guint i = 0; i < audience->members->len; i++) {
-		const RosterEntry *entry = audience->members->pdata[i];
+		const MembershipEntry *entry = audience->members->pdata[i];
 		unsigned           rule = choose_rule(entry, of_group);
 
 		if (entry->reach != REACH_NONE &&
@@ -124,12 +124,12 @@ audience_get_limits(const Audience *audience, unsigned i)
 static void
 find_reaches(Audience *audience)
 {
-	RosterEntry *former = NULL;
+	MembershipEntry *former = NULL;
 	bool         reads_any = false;
 
 	audience->reads_all = false;
 	for (guint i = 0; i < audience->members->len; i++) {
-		RosterEntry *entry = audience->members->pdata[i];
+		MembershipEntry *entry = audience->members->pdata[i];
 
 		if (entry->reach == REACH_FORMER) {
 			former = entry;
@@ -149,11 +149,11 @@ find_reaches(Audience *audience)
 
 /* How far the member had got, if that is at least `least`. */
 static uint64_t
-find_skipped(const Audience *audience, const RosterEntry *entry, uint64_t least)
+find_skipped(const Audience *audience, const MembershipEntry *entry, uint64_t least)
 {
 	FOR_EACH_CURSOR(audience)
 	if (cursor->n_skipped >= least && cursor->entry->reach == entry->reach &&
-	    roster_is_same_client(cursor->entry, entry))
+	    membership_is_same_client(cursor->entry, entry))
 		return cursor->n_skipped;
 	return 0;
 }
@@ -166,7 +166,7 @@ find_cursors(Audience *audience, uint64_t least_kept)
 	bool     is_selective = false;
 
 	for (guint i = 0; i < audience->members->len; i++) {
-		const RosterEntry *entry = audience->members->pdata[i];
+		const MembershipEntry *entry = audience->members->pdata[i];
 
 		if (entry->n_connected == 0)
 			continue;
@@ -178,29 +178,30 @@ find_cursors(Audience *audience, uint64_t least_kept)
 	g_free(audience->cursors);
 	audience->cursors = cursors;
 	audience->n_cursors = is_selective ? n : 1;
-	audience->takers = g_renew(const RosterEntry *, audience->takers, n);
+	audience->takers = g_renew(const MembershipEntry *, audience->takers, n);
 }
 
 void
 audience_update(Audience *audience, uint64_t n_in_memory)
 {
-	uint32_t version = dispatch_take_census(core.router, audience->group).roster_version;
+	uint32_t version = dispatch_take_census(core.router, audience->group).membership_version;
 
-	if (version == 0 || (version == audience->roster_version && audience->epoch == access_get_epoch() &&
-	                     audience->n_reloads == core_limits()->n_reloads))
+	if (version == 0 ||
+	    (version == audience->membership_version && audience->epoch == access_get_epoch() &&
+	     audience->n_reloads == core_limits()->n_reloads))
 		return;
 
 	GPtrArray *members = dispatch_list_members(core.router, audience->group, true);
 	bool       is_deserted = members->len == 0; /* it keeps the limits of its last members */
 
 	if (is_deserted)
-		g_ptr_array_add(members, g_new0(RosterEntry, 1));
+		g_ptr_array_add(members, g_new0(MembershipEntry, 1));
 
 	G_GNUC_UNUSED g_autoptr(GPtrArray) of_old_cursors = audience->members;
 	uint16_t      epoch = access_get_epoch();
 
 	audience->members = members;
-	audience->roster_version = version;
+	audience->membership_version = version;
 	find_reaches(audience);
 	find_cursors(audience, epoch == audience->epoch ? 1 : n_in_memory + 1);
 	audience->epoch = epoch;
@@ -212,7 +213,7 @@ audience_update(Audience *audience, uint64_t n_in_memory)
 
 /* The last tries of a job that sessions have refused are left to the members whose rights are known best. */
 static bool
-may_read(const RosterEntry *entry, const VmqMsg *msg)
+may_read(const MembershipEntry *entry, const VmqMsg *msg)
 {
 	unsigned n_tries = VMQ_MAX_REFUSALS - vmq_msg_get_refusals(msg);
 
@@ -225,10 +226,10 @@ may_read(const RosterEntry *entry, const VmqMsg *msg)
 bool
 audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
 {
-	const RosterEntry *asked = NULL;
+	const MembershipEntry *asked = NULL;
 
 	for (guint i = 0; !audience->reads_all && i < audience->members->len; i++) {
-		const RosterEntry *entry = audience->members->pdata[i];
+		const MembershipEntry *entry = audience->members->pdata[i];
 
 		if (may_read(entry, msg))
 			return true;

@@ -6,7 +6,7 @@
  * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
  * member with the highest ones.
  *
- * The plugins are asked by a member's names (route/roster.h), so they do not know the rights of its token. The
+ * The plugins are asked by a member's names (route/membership.h), so they do not know the rights of its token. The
  * member's session has the last word, and returns a job that it may not read (withhold.c).
  *
  * Owner:   the group's queue.   Threads: its worker.
@@ -15,7 +15,7 @@
 
 #include "core/limits.h"
 #include "core/message.h"
-#include "route/roster.h"
+#include "route/membership.h"
 
 typedef struct Audience Audience;
 

@@ -21,20 +21,20 @@ static void
 store(GBytes **list, const GPtrArray *entries)
 {
 	g_bytes_unref(*list);
-	*list = entries->len > 0 ? roster_pack(entries) : NULL;
+	*list = entries->len > 0 ? membership_pack(entries) : NULL;
 }
 
 static gboolean
 is_same_user(gconstpointer a, gconstpointer b)
 {
-	const RosterEntry *one = a, *other = b;
+	const MembershipEntry *one = a, *other = b;
 
 	return (one->client_id == NULL) == (other->client_id == NULL) &&
 	       g_strcmp0(one->username, other->username) == 0;
 }
 
 static unsigned
-find_rule(const RosterEntry *entry)
+find_rule(const MembershipEntry *entry)
 {
 	return entry->client_id != NULL
 	               ? limits_find_rule(core_limits(), entry->client_id, entry->username, true)
@@ -43,11 +43,11 @@ find_rule(const RosterEntry *entry)
 
 /* Workers may have a new identifier after each start. With too many users, the rest count as ordinary. */
 static void
-add(GPtrArray *entries, RosterEntry member)
+add(GPtrArray *entries, MembershipEntry member)
 {
 	guint i;
 
-	if (g_ptr_array_find_with_equal_func(entries, &member, roster_is_same_client, NULL))
+	if (g_ptr_array_find_with_equal_func(entries, &member, membership_is_same_client, NULL))
 		return;
 	for (i = entries->len; member.reach == REACH_ALL && i-- > 0;)
 		if (is_same_user(entries->pdata[i], &member) &&
@@ -55,19 +55,19 @@ add(GPtrArray *entries, RosterEntry member)
 			g_ptr_array_remove_index(entries, i);
 	if (entries->len >= MOST_FORMER) {
 		if (!g_ptr_array_find_with_equal_func(entries, &member, is_same_user, NULL))
-			member = (RosterEntry){0};
+			member = (MembershipEntry){0};
 		if (g_ptr_array_find_with_equal_func(entries, &member, is_same_user, &i))
 			g_ptr_array_remove_index(entries, i);
 	}
 	if (member.client_id != NULL && member.reach != REACH_UNKNOWN)
 		member.reach = REACH_FORMER;
-	g_ptr_array_add(entries, roster_entry_copy(&member));
+	g_ptr_array_add(entries, membership_entry_copy(&member));
 }
 
 void
-former_add(GBytes **list, const RosterEntry *member)
+former_add(GBytes **list, const MembershipEntry *member)
 {
-	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
 
 	add(entries, *member);
 	store(list, entries);
@@ -76,25 +76,25 @@ former_add(GBytes **list, const RosterEntry *member)
 void
 former_merge(GBytes **list, VmqBytes other)
 {
-	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
-	g_autoptr(GPtrArray) others = roster_unpack(other);
+	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) others = membership_unpack(other);
 
 	for (guint i = 0; i < others->len; i++)
-		add(entries, *(const RosterEntry *) others->pdata[i]);
+		add(entries, *(const MembershipEntry *) others->pdata[i]);
 	store(list, entries);
 }
 
 void
-former_remove(GBytes **list, const RosterEntry *member, const char *filter)
+former_remove(GBytes **list, const MembershipEntry *member, const char *filter)
 {
-	g_autoptr(GPtrArray) entries = roster_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
 
 	for (guint i = entries->len; i-- > 0;) {
-		const RosterEntry *entry = entries->pdata[i];
+		const MembershipEntry *entry = entries->pdata[i];
 		Reach reach = entry->reach == REACH_FORMER ? access_find_reach(entry, filter)
 		                                           : entry->reach;
 
-		if (roster_is_same_client(entry, member) || reach == REACH_NONE ||
+		if (membership_is_same_client(entry, member) || reach == REACH_NONE ||
 		    (is_same_user(entry, member) &&
 		     (member->reach == REACH_ALL || reach != REACH_ALL)))
 			g_ptr_array_remove_index(entries, i);

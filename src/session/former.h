@@ -3,18 +3,18 @@
  * former.h - the members that a durable group remembers
  *
  * Such a group keeps jobs for members whose sessions have ended, so it needs their names to know their rights and
- * limits. The list is that of roster_pack(), or NULL while it is empty. The journal has it with the group's queue.
+ * limits. The list is that of membership_pack(), or NULL while it is empty. The journal has it with the group's queue.
  *
  * Threads: any worker.
  */
 #pragma once
 
-#include "route/roster.h"
+#include "route/membership.h"
 
-void former_add(GBytes **list, const RosterEntry *member);
+void former_add(GBytes **list, const MembershipEntry *member);
 void former_merge(GBytes **list, VmqBytes other);
 
 /* The member has unsubscribed. Removes those of its user that may read no more than it, and those without rights. */
-void former_remove(GBytes **list, const RosterEntry *member, const char *filter);
+void former_remove(GBytes **list, const MembershipEntry *member, const char *filter);
 
 VmqBytes former_get_bytes(GBytes *list);

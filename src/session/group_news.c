@@ -12,20 +12,20 @@ typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
 typedef struct {
 	NewsKind     kind;
 	char        *filter;
-	RosterEntry *member; /* NULL with NEWS_ROOM */
+	MembershipEntry *member; /* NULL with NEWS_ROOM */
 	Heir         heir;   /* these two with NEWS_LEFT */
 	VmqAddr      hold;
 } News;
 
 /* Whether a member here may have the same user. Only entries with REACH_PART stand for a single client. */
 static bool
-may_have_colleague(const Session *session, const RosterEntry *left)
+may_have_colleague(const Session *session, const MembershipEntry *left)
 {
 	g_autoptr(GPtrArray) members =
 		dispatch_list_members(core.router, session_get_group(session), false);
 
 	for (guint i = 0; i < members->len; i++) {
-		const RosterEntry *entry = members->pdata[i];
+		const MembershipEntry *entry = members->pdata[i];
 
 		if (vmq_addr_is_none(entry->source) && entry->reach == left->reach &&
 		    (entry->reach != REACH_PART || g_strcmp0(entry->username, left->username) == 0))
@@ -76,7 +76,7 @@ static void
 news_free(void *news)
 {
 	g_free(((News *) news)->filter);
-	roster_entry_free(((News *) news)->member);
+	membership_entry_free(((News *) news)->member);
 	g_free(news);
 }
 
@@ -99,15 +99,15 @@ on_news(void *data)
 }
 
 static void
-tell_queue(const char *filter, const RosterEntry *member, News news)
+tell_queue(const char *filter, const MembershipEntry *member, News news)
 {
 	news.filter = g_strdup(filter);
-	news.member = member != NULL ? roster_entry_copy(member) : NULL;
+	news.member = member != NULL ? membership_entry_copy(member) : NULL;
 	vmq_invoke(session_worker_for(filter), on_news, g_memdup2(&news, sizeof(news)), news_free);
 }
 
 void
-group_joined(const char *filter, const RosterEntry *member)
+group_joined(const char *filter, const MembershipEntry *member)
 {
 	tell_queue(filter, member, (News){.kind = NEWS_JOINED});
 }
@@ -126,7 +126,7 @@ group_hold(const char *filter)
 }
 
 void
-group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold)
+group_left(const char *filter, const MembershipEntry *member, Heir heir, VmqAddr hold)
 {
 	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .heir = heir, .hold = hold});
 }

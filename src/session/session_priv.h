@@ -546,11 +546,11 @@ void     group_queue_describe_former(const Session *session);   /* they have cha
 /* ---- group_news.c ---- */
 
 /* A member is connected now. Its worker. */
-void group_joined(const char *filter, const RosterEntry *member);
+void group_joined(const char *filter, const MembershipEntry *member);
 
 /* Before and after a member unsubscribes. In between, and until the group queue knows, the group cannot end. */
 VmqAddr group_hold(const char *filter);
-void    group_left(const char *filter, const RosterEntry *member, Heir heir, VmqAddr hold);
+void    group_left(const char *filter, const MembershipEntry *member, Heir heir, VmqAddr hold);
 
 /* ---- member.c ---- */
 

@@ -119,22 +119,22 @@ unroute(Session *session, const char *filter)
 #define STEPS_PER_GROUP 10
 
 /* It borrows the names. */
-static RosterEntry
+static MembershipEntry
 describe_member(Session *session, Reach reach)
 {
 	session_limits(session); /* finds its rule */
-	return (RosterEntry){.client_id = session->id,
-	                     .username = (char *) session->owner.username,
-	                     .listener = (char *) session->listener,
-	                     .reach = reach,
-	                     .limits_key = session->rule_found_in << 8 | session->rule};
+	return (MembershipEntry){.client_id = session->id,
+	                         .username = (char *) session->owner.username,
+	                         .listener = (char *) session->listener,
+	                         .reach = reach,
+	                         .limits_key = session->rule_found_in << 8 | session->rule};
 }
 
 /* Tells the group the rights and limits of the session. */
 static void
 introduce(Session *session, const char *filter, Reach reach)
 {
-	RosterEntry entry = describe_member(session, reach);
+	MembershipEntry entry = describe_member(session, reach);
 
 	session->rights.was_narrow |= reach != REACH_ALL;
 	if (!session_is_group_queue(session))
@@ -254,7 +254,7 @@ update_members(G_GNUC_UNUSED void *unused)
 	sessions_foreach(update_if_member);
 }
 
-/* Without rules, the entries of a roster give the general limits, too. */
+/* Without rules, the entries of a membership give the general limits, too. */
 void
 sessions_renew_limits(void)
 {
@@ -439,7 +439,7 @@ static void
 leave_group(Session *session, const char *filter)
 {
 	SubscribeRequest had = session_read_filter(g_tree_lookup_node(session->filters, filter));
-	RosterEntry      entry = describe_member(session, rights_find_reach(session, filter));
+	MembershipEntry  entry = describe_member(session, rights_find_reach(session, filter));
 	QueueSize        room = room_get_left_for_jobs(session);
 	Match            grant = {session->addr, had.id, had.id != 0, had.qos,
 	                          had.flags | (session->is_durable ? MATCH_DURABLE : 0)};

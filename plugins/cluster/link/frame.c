@@ -387,8 +387,8 @@ take_record(Reader *in, Trailer *out)
 	case TRAILER_CONNECTION:
 		out->connection = bytes;
 		break;
-	case TRAILER_ROSTER:
-		out->roster = bytes;
+	case TRAILER_MEMBERSHIP:
+		out->membership = bytes;
 		break;
 	case TRAILER_SENDER:
 		out->sender = (uint16_t) take_number(&value, 2);

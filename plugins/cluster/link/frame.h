@@ -222,7 +222,7 @@ typedef enum {
 	TRAILER_WORKER,
 	TRAILER_CONNECTION,
 	TRAILER_SENDER,
-	TRAILER_ROSTER,
+	TRAILER_MEMBERSHIP,
 	TRAILER_N_TYPES,
 } TrailerType;
 
@@ -245,7 +245,7 @@ typedef struct {
 	uint8_t  worker;     /* of the node, which has published the message: see marks.h */
 	uint16_t sender;     /* with a group: vmq_msg_get_sender() */
 	VmqBytes connection; /* of a will: see <vibemq/presence.h> */
-	VmqBytes roster;     /* of the only group of a GROUPS frame */
+	VmqBytes membership; /* of the only group of a GROUPS frame */
 } Trailer;
 
 #define TRAILER_INIT { .expiry_s = VMQ_NO_EXPIRY }

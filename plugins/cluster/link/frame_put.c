@@ -84,7 +84,7 @@ max_trailer_size(const Trailer *trailer)
 	                       : TRAILER_TAG_BYTES + TRAILER_N_TYPES * (1 + 2 * NUMBER_BYTES) +
 	                                 trailer->caps.size + trailer->properties.size +
 	                                 trailer->group.size + trailer->connection.size +
-	                                 trailer->roster.size;
+	                                 trailer->membership.size;
 }
 
 static uint8_t *
@@ -127,8 +127,8 @@ put_trailer(uint8_t *at, const Trailer *trailer)
 		at = put_number_record(at, TRAILER_WORKER, trailer->worker);
 	if (trailer->connection.size > 0)
 		at = put_bytes(put_u8(at, TRAILER_CONNECTION), trailer->connection);
-	if (trailer->roster.size > 0)
-		at = put_bytes(put_u8(at, TRAILER_ROSTER), trailer->roster);
+	if (trailer->membership.size > 0)
+		at = put_bytes(put_u8(at, TRAILER_MEMBERSHIP), trailer->membership);
 	if (trailer->sender != 0)
 		at = put_number_record(at, TRAILER_SENDER, trailer->sender);
 	return at;

@@ -4,7 +4,7 @@
 
 #include "relay/spool.h"
 
-#include <internal/roster.h>
+#include <internal/membership.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -38,7 +38,7 @@ struct Groups {
 void
 group_state_free(void *state)
 {
-	g_bytes_unref(((GroupState *) state)->roster);
+	g_bytes_unref(((GroupState *) state)->membership);
 	g_free(state);
 }
 
@@ -48,17 +48,18 @@ describe(const char *name, const GroupState *state)
 	GByteArray *frame = g_byte_array_new();
 	Trailer     trailer = TRAILER_INIT;
 
-	if (state->roster != NULL)
-		trailer.roster.data = g_bytes_get_data(state->roster, &trailer.roster.size);
+	if (state->membership != NULL)
+		trailer.membership.data =
+			g_bytes_get_data(state->membership, &trailer.membership.size);
 	frame_put_group(frame, &(FrameGroup){vmq_bytes(name), state->members},
-	                state->roster != NULL ? &trailer : NULL);
+	                state->membership != NULL ? &trailer : NULL);
 	return frame;
 }
 
 static void
-send_roster(void *name, void *state, void *link)
+send_membership(void *name, void *state, void *link)
 {
-	if (((const GroupState *) state)->roster == NULL)
+	if (((const GroupState *) state)->membership == NULL)
 		return;
 
 	g_autoptr(GByteArray) frame = describe(name, state);
@@ -101,22 +102,23 @@ groups_send_all(const Groups *groups, Link *link)
 	}
 	if (is_first || part->len > 0)
 		send_part(link, is_first, part);
-	g_hash_table_foreach(groups->told, send_roster, link);
+	g_hash_table_foreach(groups->told, send_membership, link);
 }
 
 void
 groups_update(Groups *groups, const char *name)
 {
 	static const GroupState none;
-	g_autoptr(GBytes) roster = vmq_group_get_roster(name);
-	GroupState        now = {vmq_group_count(groups->cluster->host, name), roster};
+	g_autoptr(GBytes) membership = vmq_group_get_membership(name);
+	GroupState        now = {vmq_group_count(groups->cluster->host, name), membership};
 	const GroupState *before = g_hash_table_lookup(groups->told, name);
 
 	if (before == NULL)
 		before = &none;
 
-	bool are_alike = roster != NULL && before->roster != NULL ? g_bytes_equal(roster, before->roster)
-	                                                          : roster == before->roster;
+	bool are_alike = membership != NULL && before->membership != NULL
+	                         ? g_bytes_equal(membership, before->membership)
+	                         : membership == before->membership;
 	bool is_joined = now.members.n_connected > 0 && (before->members.n_connected == 0 || !are_alike);
 
 	if (are_alike && before->members.n_connected == now.members.n_connected &&
@@ -126,7 +128,7 @@ groups_update(Groups *groups, const char *name)
 	g_autoptr(GByteArray) frame = describe(name, &now);
 
 	if (now.members.n_connected + now.members.n_away > 0) {
-		now.roster = g_steal_pointer(&roster);
+		now.membership = g_steal_pointer(&membership);
 		g_hash_table_insert(groups->told, g_strdup(name), g_memdup2(&now, sizeof(now)));
 	} else {
 		g_hash_table_remove(groups->told, name);

@@ -17,7 +17,7 @@
 /* What a node says about one of its groups. */
 typedef struct {
 	VmqMembers members;
-	GBytes    *roster; /* NULL: they are all ordinary */
+	GBytes    *membership; /* NULL: they are all ordinary */
 } GroupState;
 
 void group_state_free(void *state);

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include <internal/roster.h>
+#include <internal/membership.h>
 #include <vibemq/hash.h>
 
 #define LOG_INTERVAL_MS 10000
@@ -40,7 +40,7 @@ tell_broker(Peer *peer, const char *name, const GroupState *state)
 	if (peer_get_dialled(peer) == NULL)
 		members = (VmqMembers){.n_away = members.n_connected + members.n_away};
 	vmq_group_set_node(peer_get_sink(peer), name, members, peer->name);
-	vmq_group_set_roster(peer_get_sink(peer), name, state->roster);
+	vmq_group_set_membership(peer_get_sink(peer), name, state->membership);
 	credits_reset(peer->credits, name, members.n_connected);
 	missed_note_remote(peer->cluster->missed, name, members.n_connected + members.n_away > 0);
 }
@@ -63,8 +63,8 @@ count_group(Peer *peer, const char *name, int step)
 	const GroupState *state = g_hash_table_lookup(peer->groups->members, name);
 	size_t            bytes = GROUP_OVERHEAD_BYTES + 4 * strlen(name);
 
-	if (state->roster != NULL)
-		bytes += GROUP_OVERHEAD_BYTES + 4 * g_bytes_get_size(state->roster);
+	if (state->membership != NULL)
+		bytes += GROUP_OVERHEAD_BYTES + 4 * g_bytes_get_size(state->membership);
 	peer->cluster->group_bytes += step > 0 ? bytes : -bytes;
 }
 
@@ -80,7 +80,7 @@ remove_group(Peer *peer, const char *name)
 }
 
 static void
-set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes roster)
+set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes membership)
 {
 	Cluster *cluster = peer->cluster;
 	size_t   group_size;
@@ -108,8 +108,8 @@ set_group(Peer *peer, const char *name, VmqMembers members, VmqBytes roster)
 
 	GroupState state = {.members = members};
 
-	if (roster.size > 0 && cluster->group_bytes <= cluster->max_filter_bytes)
-		state.roster = g_bytes_new(roster.data, roster.size);
+	if (membership.size > 0 && cluster->group_bytes <= cluster->max_filter_bytes)
+		state.membership = g_bytes_new(membership.data, membership.size);
 	g_hash_table_insert(peer->groups->members, g_strdup(name), g_memdup2(&state, sizeof(state)));
 	count_group(peer, name, 1);
 	tell_broker(peer, name, &state);
@@ -136,7 +136,7 @@ peer_take_groups(Peer *peer, const Frame *frame)
 	while (frame_next_group(&rest, &group)) {
 		char *name = g_strndup((const char *) group.name.data, group.name.size);
 
-		set_group(peer, name, group.members, trailer.roster);
+		set_group(peer, name, group.members, trailer.membership);
 		g_hash_table_add(named, name);
 	}
 	if (!frame->is_first) {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * roster.h - who the members of a shared group are, as far as their rights and limits differ
+ * membership.h - who the members of a shared group are, as far as their rights and limits differ
  *
  * An *ordinary* member may read all that the group's filter matches, and has no entry of limits.clients. The
- * roster lists the others. It also has the lists that other nodes have sent, and the former members of a durable
+ * membership lists the others. It also has the lists that other nodes have sent, and the former members of a durable
  * group. The group's queue decides by it (session/audience.h).
  *
  * Owner:   the group. With all fields 0 it is empty.
@@ -23,7 +23,7 @@ typedef enum {
 } Reach;
 
 /* One member, or several that are alike. */
-struct RosterEntry {
+struct MembershipEntry {
 	char *client_id;           /* NULL: ordinary members */
 	char *username, *listener; /* NULL: none */
 	Reach reach;
@@ -35,13 +35,13 @@ struct RosterEntry {
 	uint32_t number; /* among these; 0: the ordinary ones */
 };
 
-RosterEntry *roster_entry_copy(const RosterEntry *entry); /* cuts very long names */
-void         roster_entry_free(void *entry);              /* accepts NULL */
-gboolean     roster_is_same_client(gconstpointer a, gconstpointer b);
+MembershipEntry *membership_entry_copy(const MembershipEntry *entry); /* cuts very long names */
+void             membership_entry_free(void *entry);                  /* accepts NULL */
+gboolean         membership_is_same_client(gconstpointer a, gconstpointer b);
 
 /* Lists of entries, as links and journals have them: PROTOCOL.md, 7.8. Zero bytes are an empty list. */
-GBytes    *roster_pack(const GPtrArray *entries);
-GPtrArray *roster_unpack(VmqBytes bytes);
+GBytes    *membership_pack(const GPtrArray *entries);
+GPtrArray *membership_unpack(VmqBytes bytes);
 
 typedef struct {
 	GPtrArray  *entries;  /* NULL: all members have always been ordinary */
@@ -49,19 +49,19 @@ typedef struct {
 	uint32_t    last_number;
 	uint32_t    version;
 	bool        is_selective; /* a connected member may not read everything */
-} Roster;
+} Membership;
 
-void roster_clear(Roster *roster);
+void membership_clear(Membership *membership);
 
-/* These two are followed by roster_update(). `entry` NULL: the session is ordinary. */
-void roster_set_session(Roster *roster, VmqAddr session, const RosterEntry *entry);
-void roster_set_list(Roster *roster, VmqAddr source, VmqBytes list);
+/* These two are followed by membership_update(). `entry` NULL: the session is ordinary. */
+void membership_set_session(Membership *membership, VmqAddr session, const MembershipEntry *entry);
+void membership_set_list(Membership *membership, VmqAddr source, VmqBytes list);
 
 /* The sink has joined, changed or left. */
-void roster_update(Roster *roster, Members *members, VmqAddr sink);
+void membership_update(Membership *membership, Members *members, VmqAddr sink);
 
 /* Copies of the entries, and entries for the ordinary members. `elsewhere`: with those of other nodes. */
-GPtrArray *roster_list(const Roster *roster, const Members *members, bool elsewhere);
+GPtrArray *membership_list(const Membership *membership, const Members *members, bool elsewhere);
 
 /* Whether a member here, or another node, is among Job.takers. */
-bool roster_admits(const Roster *roster, const Job *job, const Match *member);
+bool membership_admits(const Membership *membership, const Job *job, const Match *member);
