@@ -50,11 +50,8 @@ def long_queues_and_imported_users_are_restored(folder, release):
             contents.fill_queues(broker, hook)
             record(broker, path(release, "queues-backup.xz"))
     with Hook() as hook:
-        without_export = contents.queueing_broker(folder, hook)
-        del without_export.settings["plugins"][1]
-        with without_export:
-            restore(without_export, path(release, "queues-backup.xz"))
         with contents.queueing_broker(folder, hook) as broker:
+            restore(broker, path(release, "queues-backup.xz"))
             contents.check_queues(broker, hook)
             contents.check_imported_users(broker)
 
