@@ -426,6 +426,8 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	} else if (!audience_may_read(self->audience, msg, true)) {
 		withhold_new(session, delivery);
 	} else {
+		if (audience_is_selective(self->audience) && !room_suffices(session, &delivery))
+			group_queue_give(session); /* a whole burst comes here, also for idle members */
 		session_receive(session, delivery);
 	}
 	group_queue_update(session);
