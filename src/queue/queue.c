@@ -86,8 +86,7 @@ queue_count_qos(const Queue *queue, uint8_t qos)
 bool
 queue_has_qos0(const Queue *queue)
 {
-	return !queue_is_empty(queue) &&
-	       (queue_count_qos(queue, 0) > 0 || get_sealed(queue)->n_with_qos0 > 0);
+	return queue_count_qos(queue, 0) > 0 || get_sealed(queue)->n_with_qos0 > 0;
 }
 
 bool

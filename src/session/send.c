@@ -199,7 +199,7 @@ static bool
 has_to_wait(const Session *session, uint8_t qos)
 {
 	if (session->hold != HOLD_NONE || waits_for_disk(session, qos) ||
-	    (qos == 0 ? queue_has_qos0(&session->queue) : !queue_is_empty(&session->queue)))
+	    (!queue_is_empty(&session->queue) && (qos > 0 || queue_has_qos0(&session->queue))))
 		return true;
 	return (session->scans != NULL || !window_is_all_sent(&session->window)) &&
 	       !room_is_half_full(session) && !(qos == 0 && is_jammed(session));
