@@ -50,6 +50,7 @@ def a_group_ends_for_good_and_absent_members_keep_the_rest_of_their_sessions(bro
 @test
 def a_kick_tells_a_group_from_a_client_of_its_name(broker):
     leave(Worker(broker, "gone"))
+    broker.await_idle()     # another worker makes the durable queue
     pile_up(broker, range(3))
     broker.client(POOL)
     assert "a group and a client" in refusal(broker, "kick", client=POOL, end_session=True)
@@ -95,6 +96,7 @@ def the_advice_for_a_half_full_queue_ends_it_and_spares_namesakes(broker):
 @within(120)
 def the_advice_for_a_half_full_group_ends_it(broker):
     leave(Worker(broker, "gone"))
+    broker.await_idle()     # another worker makes the durable queue
     fill_half(broker, "jobs/a")
     follow_advice(broker, "half full")
     assert not ask(broker, "groups")
