@@ -3,6 +3,7 @@
 #include "queue/queue.h"
 
 #include "base/clock.h"
+#include "journal/journal.h"
 #include "journal/steady.h"
 #include "queue/records.h"
 #include "queue/sealed.h"
@@ -180,9 +181,10 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 		if (delivery.is_ahead) /* its record lacks that */
 			delivery_write_drop(queue, &delivery);
 	}
-	delivery_write(queue, &delivery);
-	resident_push(&state->resident, part, delivery);
-	if (entrance == QUEUE_BACK)
+	if (!delivery.is_written && journal_is_open())
+		delivery_write(queue, &delivery);
+	resident_push(&state->resident, part, &delivery);
+	if (entrance == QUEUE_BACK && state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES)
 		sealing_begin_if_due(state);
 }
 
@@ -200,21 +202,21 @@ queue_stop_fetching(Queue *queue)
 		unsealing_stop(queue->state);
 }
 
-static Delivery
-take_at(Queue *queue, uint64_t place)
+static inline void
+take_at(Queue *queue, uint64_t place, Delivery *delivery)
 {
-	Delivery delivery = resident_remove(&queue->state->resident, find_index(queue, place));
-
-	delivery.is_ahead = false;
-	free_unused(queue);
-	return delivery;
+	resident_remove(&queue->state->resident, find_index(queue, place), delivery);
+	if (G_UNLIKELY(delivery->is_ahead)) /* writing one byte would slow the next copy down */
+		delivery->is_ahead = false;
+	if (queue->state->resident.n == 0)
+		free_unused(queue);
 }
 
-Delivery
-queue_take(Queue *queue, bool *is_unchecked)
+void
+queue_take(Queue *queue, Delivery *delivery, bool *is_unchecked)
 {
 	*is_unchecked = queue->state->resident.n_unchecked > 0;
-	return take_at(queue, 0);
+	take_at(queue, 0, delivery);
 }
 
 void
@@ -227,8 +229,9 @@ queue_recheck_all(Queue *queue)
 Delivery
 queue_remove(Queue *queue, uint64_t place)
 {
-	Delivery delivery = take_at(queue, place);
+	Delivery delivery;
 
+	take_at(queue, place, &delivery);
 	delivery_write_drop(queue, &delivery);
 	return delivery;
 }
@@ -281,7 +284,7 @@ queue_refuse(Queue *queue, Delivery delivery, DropReason reason)
 void
 queue_drop_at(Queue *queue, uint64_t place, DropReason reason)
 {
-	lose(queue, take_at(queue, place), place, reason);
+	lose(queue, queue_remove(queue, place), place, reason);
 }
 
 /* `writes`: the journal forgets each delivery. */
@@ -289,8 +292,9 @@ static void
 clear_memory(QueueState *state, bool writes)
 {
 	while (state->resident.n > 0) {
-		Delivery delivery = resident_remove(&state->resident, 0);
+		Delivery delivery;
 
+		resident_remove(&state->resident, 0, &delivery);
 		if (writes)
 			delivery_write_drop(state->queue, &delivery);
 		delivery_clear(&delivery);
@@ -301,11 +305,14 @@ static void
 drop_one(Queue *queue, uint64_t place, bool is_oldest, DropReason reason)
 {
 	uint32_t i = find_index(queue, place);
+	Delivery delivery;
 
-	if (i != UINT32_MAX)
-		lose(queue, resident_remove(&queue->state->resident, i), place, reason);
-	else
+	if (i == UINT32_MAX) {
 		sealed_drop(queue->state, is_oldest, 1, reason);
+		return;
+	}
+	resident_remove(&queue->state->resident, i, &delivery);
+	lose(queue, delivery, place, reason);
 }
 
 QueueSize

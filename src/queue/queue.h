@@ -69,8 +69,8 @@ void queue_stop_fetching(Queue *queue); /* frees what was read ahead */
  * Takes the first delivery, which is in memory. The journal keeps it for the owner, who writes that it was sent,
  * or drops it. `is_unchecked` is set if the owner has to check its rights first: after a segment, or a recheck.
  */
-Delivery queue_take(Queue *queue, bool *is_unchecked);
-void     queue_recheck_all(Queue *queue); /* the owner's rights may have changed */
+void queue_take(Queue *queue, Delivery *delivery, bool *is_unchecked);
+void queue_recheck_all(Queue *queue); /* the owner's rights may have changed */
 
 /* Takes a delivery in memory that goes elsewhere. The journal forgets it. */
 Delivery queue_remove(Queue *queue, uint64_t place);

@@ -17,12 +17,9 @@ ring_at(const Ring *ring, uint32_t i)
 	                    (ring->room - 1)];
 }
 
-static void
-ring_make_room(Ring *ring)
+static G_GNUC_NO_INLINE void
+ring_grow(Ring *ring)
 {
-	if (G_LIKELY(ring->n + ring->gap < ring->room))
-		return;
-
 	uint32_t  room = MAX(LEAST_ROOM, ring->gap > ring->n ? ring->room : ring->room * 2);
 	Delivery *items = g_new(Delivery, room);
 
@@ -32,11 +29,11 @@ ring_make_room(Ring *ring)
 	*ring = (Ring){items, .n = ring->n, .room = room};
 }
 
-static void
-ring_append(Ring *ring, Delivery delivery)
+static inline void
+ring_make_room(Ring *ring)
 {
-	ring_make_room(ring);
-	*ring_at(ring, ring->n++) = delivery;
+	if (G_UNLIKELY(ring->n + ring->gap == ring->room))
+		ring_grow(ring);
 }
 
 static void
@@ -49,7 +46,7 @@ ring_prepend(Ring *ring, Delivery delivery)
 	*ring_at(ring, 0) = delivery;
 }
 
-static void
+static G_GNUC_NO_INLINE void
 ring_move_gap(Ring *ring, uint32_t to)
 {
 	while (ring->gap > 0 && ring->gap_at != to) {
@@ -63,7 +60,7 @@ ring_move_gap(Ring *ring, uint32_t to)
 }
 
 /* Removes `n` items from `at` on. */
-static void
+static inline void
 ring_remove(Ring *ring, uint32_t at, uint32_t n)
 {
 	ring->n -= n;
@@ -86,12 +83,14 @@ ring_remove(Ring *ring, uint32_t at, uint32_t n)
 /* ---- all three ---- */
 
 /* Makes `i` an index into the result. */
-static Part
+static inline Part
 find_part(const Resident *resident, uint32_t *i)
 {
 	Part part = PART_FRONT;
 
 	g_assert(*i < resident->n);
+	if (G_LIKELY(resident_count_before_tail(resident) == 0))
+		return PART_TAIL;
 	for (; part < PART_TAIL && *i >= resident->parts[part].n; part++)
 		*i -= resident->parts[part].n;
 	return part;
@@ -106,7 +105,7 @@ resident_at(const Resident *resident, uint32_t i)
 }
 
 /* `sign` is 1 or -1. */
-static void
+static inline void
 count(Resident *resident, const Delivery *delivery, int64_t sign)
 {
 	int64_t bytes = sign * (int64_t) delivery_bytes(delivery);
@@ -125,29 +124,35 @@ note_new_order(Resident *resident)
 }
 
 void
-resident_push(Resident *resident, Part part, Delivery delivery)
+resident_push(Resident *resident, Part part, const Delivery *delivery)
 {
-	if (delivery.n_ids <= 1 && delivery.queued_s == 0)
-		delivery.queued_s = (uint32_t) (vmq_now_ms() / 1000);
-	if (G_UNLIKELY(delivery_bytes(&delivery) >= (size_t) MSG_LARGE_BYTES))
-		msg_list(delivery.msg);
-	ring_append(&resident->parts[part], delivery);
-	count(resident, &delivery, 1);
+	Ring *ring = &resident->parts[part];
+
+	ring_make_room(ring);
+
+	Delivery *item = ring_at(ring, ring->n++);
+	bool      is_large = delivery_bytes(delivery) >= (size_t) MSG_LARGE_BYTES;
+
+	count(resident, delivery, 1);
+	*item = *delivery;
+	if (delivery->n_ids <= 1 && delivery->queued_s == 0)
+		item->queued_s = (uint32_t) (vmq_now_ms() / 1000);
+	if (G_UNLIKELY(is_large))
+		msg_list(delivery->msg);
 	if (part != PART_TAIL)
 		note_new_order(resident);
 }
 
-Delivery
-resident_remove(Resident *resident, uint32_t i)
+void
+resident_remove(Resident *resident, uint32_t i, Delivery *delivery)
 {
 	resident->n_unchecked -= i < resident->n_unchecked;
 
-	Ring    *ring = &resident->parts[find_part(resident, &i)];
-	Delivery delivery = *ring_at(ring, i);
+	Ring *ring = &resident->parts[find_part(resident, &i)];
 
+	*delivery = *ring_at(ring, i);
+	count(resident, delivery, -1);
 	ring_remove(ring, i, 1);
-	count(resident, &delivery, -1);
-	return delivery;
 }
 
 GArray *

@@ -33,8 +33,8 @@ resident_count_before_tail(const Resident *resident)
 }
 
 Delivery *resident_at(const Resident *resident, uint32_t i);
-void      resident_push(Resident *resident, Part part, Delivery delivery);
-Delivery  resident_remove(Resident *resident, uint32_t i);
+void      resident_push(Resident *resident, Part part, const Delivery *delivery); /* takes it */
+void      resident_remove(Resident *resident, uint32_t i, Delivery *delivery);
 
 /* Removes the first `most` that pass the test, which all do if it is NULL. Returns them as an array of Delivery. */
 GArray *resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery),

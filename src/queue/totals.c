@@ -30,6 +30,8 @@ totals_add(int64_t n, int64_t bytes)
 {
 	pending.n += n;
 	pending.bytes += bytes;
+	if (G_LIKELY(pending.add.phase_plus_1 != 0))
+		return;
 	pending.add.run = on_add_to_totals;
 	worker_at_turn_end(worker_here(), TURN_POST, &pending.add);
 }

@@ -194,7 +194,7 @@ push_deliveries(QueueState *state, Block *block, Segment *rest)
 			continue;
 		delivery.is_ahead = true;
 		delivery_write(state->queue, &delivery);
-		resident_push(&state->resident, PART_AHEAD, delivery);
+		resident_push(&state->resident, PART_AHEAD, &delivery);
 	}
 }
 

@@ -491,7 +491,7 @@ find_sendable(Session *session)
 
 	if (queue_is_empty(queue))
 		return false;
-	if (queue_peek(queue, 0) == NULL) {
+	if (G_UNLIKELY(queue_has_segments(queue)) && queue_peek(queue, 0) == NULL) {
 		queue_fetch(queue);
 		return false;
 	}
@@ -520,11 +520,15 @@ send_queue(Session *session)
 
 	while (find_sendable(session)) {
 		bool     is_unchecked;
-		Delivery delivery = queue_take(&session->queue, &is_unchecked), copy;
-		bool     has_copy =
+		Delivery delivery, copy;
+
+		queue_take(&session->queue, &delivery, &is_unchecked);
+
+		bool has_copy =
 			G_UNLIKELY(delivery.is_passed) && successor_copy(session, &delivery, &copy);
 
-		delivery.is_passed = false;
+		if (G_UNLIKELY(delivery.is_passed))
+			delivery.is_passed = false;
 		if (!is_unchecked || may_read(session, delivery.msg))
 			send_waiting(session, delivery);
 		else

@@ -227,8 +227,9 @@ take(void)
 {
 	for (unsigned n = 1 + roll(5); n > 0 && queue_peek(&run.queue, 0) != NULL; n--) {
 		bool     is_unchecked;
-		Delivery delivery = queue_take(&run.queue, &is_unchecked);
+		Delivery delivery;
 
+		queue_take(&run.queue, &delivery, &is_unchecked);
 		EXPECT(number_of(delivery.msg) == item(0)->number);
 		EXPECT(is_unchecked || !item(0)->needs_check);
 		++*(is_unchecked ? &seen.unchecked : &seen.checked);
