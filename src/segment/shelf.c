@@ -71,7 +71,7 @@ static struct {
 	uint64_t     coming_bytes; /* of puts that have not ended */
 
 	_Atomic bool     exists, is_tight;
-	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes;
+	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes, limit_bytes;
 } shelf;
 
 static struct {
@@ -142,6 +142,7 @@ review_budget(void)
 		                 shelf.folder, shelf.needed_bytes / 1024, limit / 1024);
 	shelf.is_tight = is_tight;
 	shelf.used_bytes = shelf.needed_bytes;
+	shelf.limit_bytes = limit;
 }
 
 static void
@@ -172,6 +173,12 @@ uint64_t
 shelf_get_used_bytes(void)
 {
 	return shelf.used_bytes;
+}
+
+uint64_t
+shelf_get_limit_bytes(void)
+{
+	return shelf.limit_bytes;
 }
 
 bool
