@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""backlog.py - what a long queue for one absent client costs
+"""backlog.py - what the queues of absent clients cost
 
 Every queue is drained in the end, and each message must come once, in order and unchanged.
 """
@@ -21,9 +21,10 @@ from lib.daemon import BUILD, Daemon, die_with_parent
 from lib.dead_nodes import SESSION, crash, find_session
 from lib.pair import Secured
 from machine import describe
+from pressure import MEASURES
 from rabbitmq import rabbitmq
 
-ROWS = ("memory", "cpu", "start", "acks", "connack", "failover", "short")
+ROWS = ("memory", "cpu", "start", "acks", "connack", "failover", "short", *MEASURES)
 SETTINGS = {"workers": 1, "limits": LIMITS, "log": {"connections": False}}
 PATIENCE_S = 300
 PROBE_PAUSE_S, USUAL_S = 0.005, 5
@@ -211,12 +212,16 @@ def main():
     parser.add_argument("--before", metavar="FOLDER", type=os.path.abspath,
                         help="the build of an earlier commit, to compare the rates of short queues with")
     parser.add_argument("--rounds", type=int, default=3, help="of short queues; the rates are their medians (3)")
+    parser.add_argument("--flood-mb", type=int, default=2000, help="of flood (2000)")
+    parser.add_argument("--devices", type=int, default=20000, help="of sleepers and broadcast (20000)")
+    parser.add_argument("--container-mib", type=int, default=256, help="the memory of a node in these three rows (256)")
     options = parser.parse_args()
     if options.peer_messages is None:
         options.peer_messages = options.messages // 50
     if not set(options.rows) <= set(ROWS):
         parser.error("the rows are " + ", ".join(ROWS))
-    if min(options.messages // 50, options.few, options.peer_messages, options.rounds) < 1:
+    if min(options.messages // 50, options.few, options.peer_messages, options.rounds, options.flood_mb, options.devices,
+           options.container_mib) < 1:
         parser.error("it needs at least 50 messages, and other numbers above 0")
     if options.before and not os.path.exists(os.path.join(options.before, "vibemqd")):
         parser.error("--before: there is no vibemqd in " + options.before)
@@ -225,6 +230,9 @@ def main():
                           ({"connack", "failover"}, measure_cluster), ({"short"}, measure_short_queues)):
         if rows & set(options.rows):
             measure(options)
+    for name in filter(MEASURES.get, options.rows):
+        for line in MEASURES[name](options):
+            row(*line)
 
 
 main()

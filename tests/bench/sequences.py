@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""sequences.py - the generator of ./dev bench --backlog notices what is wrong with a queue"""
+"""sequences.py - the generators of ./dev bench --backlog notice what is wrong with a queue"""
 import json
 import os
 import subprocess
+import zlib
 
 from lib.daemon import BUILD, for_test
 from lib.tap import run, test
+from noise import Client, payload
 
 
 def sequence(daemon, *words):
@@ -38,6 +40,27 @@ def payloads_are_json_of_200_bytes_with_varying_values(daemon):
     payloads = [client.receive().payload for _ in range(20)]
     assert {len(payload) for payload in payloads} == {200}, payloads
     assert len({json.loads(payload)["temperature"] for payload in payloads}) > 15
+
+
+def read_noise(daemon, numbers, size=100, quiet_s=60):
+    """How many of the numbers 0 to 2 are missing, or a complaint."""
+    with Client(daemon, "reader") as reader, Client(daemon, "source") as source:
+        reader.subscribe("noise")
+        source.send(numbers, size, lambda _: "noise")
+        daemon.await_idle()
+        try:
+            return reader.count_missing([range(3)], 100, quiet_s)
+        except AssertionError as error:
+            return str(error)
+
+
+@test
+def noise_does_not_compress_and_its_reader_notices_faults(daemon):
+    assert len(zlib.compress(b"".join(payload(number, 5000) for number in range(20)))) > 99000
+    assert read_noise(daemon, [0, 1, 2]) == 0
+    assert read_noise(daemon, [0, 2], quiet_s=0.1) == 1
+    assert read_noise(daemon, [0, 1, 1]) == "message 1 comes after 1"
+    assert read_noise(daemon, [0, 1, 2], size=99) == "message 0 is wrong"
 
 
 run(for_test)
