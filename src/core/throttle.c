@@ -126,16 +126,18 @@ release_all(VmqThrottle *throttle)
 
 /* ---- shares ---- */
 
+/* Above the threshold, all shares together must stay below what the sink sends. */
 static uint64_t
-share_at(const VmqBacklog *backlog)
+share_at(const VmqThrottle *throttle, const VmqBacklog *backlog)
 {
 	uint64_t threshold = backlog->threshold;
+	uint64_t most = threshold / (4 * (uint64_t) g_hash_table_size(throttle->accounts) + 1);
 
 	if (backlog->unsent <= threshold)
 		return SHARE(threshold);
-	return MAX((uint64_t) ((double) SHARE(threshold) * (double) threshold /
+	return MAX((uint64_t) ((double) MIN(SHARE(threshold), most) * (double) threshold /
 	                       (double) backlog->unsent),
-	           MIN_SHARE(threshold));
+	           MIN(MIN_SHARE(threshold), most));
 }
 
 /*
@@ -147,7 +149,8 @@ static void
 give_shares(VmqThrottle *throttle, const VmqBacklog *backlog)
 {
 	uint64_t       sent = MIN(backlog->sent - throttle->round_sent, backlog->threshold);
-	uint64_t       share = share_at(backlog), part = share * sent / backlog->threshold + 1;
+	uint64_t       share = share_at(throttle, backlog);
+	uint64_t       part = share * sent / backlog->threshold + 1;
 	GHashTableIter iter;
 	gpointer       data;
 
@@ -235,7 +238,7 @@ vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 		g_hash_table_add(throttle->accounts, account);
 	}
 	account->owed += size;
-	if (account->owed < share_at(&backlog) || account->link.data != NULL)
+	if (account->owed < share_at(throttle, &backlog) || account->link.data != NULL)
 		return false;
 	if (throttle->throttled.length == 0) {
 		worker_count_throttling(worker_here(), 1);
@@ -258,7 +261,7 @@ vmq_throttle_may_exceed(const VmqThrottle *throttle, VmqAddr publisher, uint64_t
 
 	if (vmq_addr_is_none(publisher) || throttle->is_stuck)
 		return false;
-	if (account == NULL || account->owed < share_at(&backlog))
+	if (account == NULL || account->owed < share_at(throttle, &backlog))
 		return backlog.unsent < most + ALREADY_READ_BYTES + most / 4;
 	return account->link.data != NULL && backlog.unsent < most + ALREADY_READ_BYTES;
 }

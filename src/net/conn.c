@@ -477,7 +477,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
-		worker_stop_timer(worker_here(), &conn_change_rare(conn)->gone_timer);
+		worker_stop_timer(worker_here(), &conn_change_rare(conn)->slow_timer);
 	}
 	journal_wait_stop(&conn->wait);
 	g_clear_pointer(&conn->subacks, subacks_free);

@@ -101,7 +101,9 @@ typedef struct {
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
 	Timer        rate_timer;  /* ends PAUSE_RATE */
-	Timer        gone_timer;  /* looks whether a slowed client has gone */
+	Timer        slow_timer;  /* runs while the client is slowed or throttled again and again */
+	int64_t      slowed_ms;   /* when it was so last */
+	int64_t      gone_check_ms, pingresp_ms; /* when that timer does these next */
 	bool         is_gone;     /* it has, so its rates do not apply any more */
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */

@@ -6,8 +6,8 @@
  * from the client, so TCP makes it wait, and the broker holds no more for it than for any other.
  *
  * A PINGREQ waits behind the messages, perhaps still in the client's own socket, and a client that
- * gets no answer gives the connection up with all that is in it. So a client that stays slowed is sent
- * PINGRESP before its PINGREQ has been read.
+ * gets no answer gives the connection up with all that is in it. So a client that stays slowed or
+ * throttled is sent PINGRESP before its PINGREQ has been read.
  *
  * A client that has gone sends nothing more, and slowing it would only delay its will and keep its place.
  * The rest of its bytes, which may end with DISCONNECT, is then read in spite of its rates.
@@ -22,6 +22,7 @@
 #include <vibemq/log.h>
 
 #define HOLD_CHECK_MS 20
+#define SLOW_CHECK_MS 250
 
 /* Most pauses are over by then. So a client that closes after each burst is still slowed. */
 #define GONE_CHECK_MS 2000
@@ -35,7 +36,7 @@
 /* A client that has been quiet may send the messages of this time at once. */
 #define BURST_MS 1000
 
-/* The shortest pause, so that messages are read in batches; the longest, so that PINGRESP is on time. */
+/* The shortest pause, so that messages are read in batches; the longest, so that a new rate applies soon. */
 #define PAUSE_LEAST_MS 10
 #define PAUSE_MOST_MS  250
 
@@ -50,7 +51,6 @@ typedef struct {
 struct ConnRate {
 	Budget  messages, bytes;
 	int64_t caught_up_ms; /* without another pause, the client counts as slowed until then */
-	int64_t pingresp_ms;  /* when the next one is due, while it is slowed */
 };
 
 static bool
@@ -60,32 +60,60 @@ is_exempt(const Conn *conn)
 }
 
 static void
-on_gone_timer(Timer *timer)
+check_gone(Conn *conn, ConnRare *rare)
 {
-	ConnRare *rare = container_of(timer, ConnRare, gone_timer);
-	Conn     *conn = rare->conn;
-
+	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
 	rare->is_gone = stream_ends_within(conn->stream, SIZE_MAX);
 	if (is_exempt(conn)) {
 		conn_resume(conn, PAUSE_RATE);
 		if (stream_ends_within(conn->stream, UNTHROTTLED_BYTES))
 			conn_resume(conn, PAUSE_THROTTLED);
 	}
+}
+
+static void
+send_pingresp(Conn *conn, ConnRare *rare)
+{
+	Buf packet = worker_take_buf(worker_here());
+
+	rare->pingresp_ms = vmq_now_ms() + MIN(conn->keep_alive_s * 500, PINGRESP_MOST_MS);
+	mqtt_encode_pingresp(&packet);
+	conn_send(conn, &packet);
+}
+
+static void
+on_slow_timer(Timer *timer)
+{
+	ConnRare *rare = container_of(timer, ConnRare, slow_timer);
+	Conn     *conn = rare->conn;
+
 	if (conn->paused & (PAUSE_RATE | PAUSE_THROTTLED))
-		worker_set_timer(worker_here(), timer, vmq_now_ms() + GONE_CHECK_MS);
+		rare->slowed_ms = vmq_now_ms();
+	if (vmq_now_ms() - rare->slowed_ms >= BURST_MS)
+		return;
+	worker_set_timer(worker_here(), timer, vmq_now_ms() + SLOW_CHECK_MS);
+	if (vmq_now_ms() >= rare->gone_check_ms)
+		check_gone(conn, rare);
+	else if (conn->state == CONN_ACTIVE && conn->keep_alive_s != 0 &&
+	         rare->slowed_ms >= rare->pingresp_ms)
+		send_pingresp(conn, rare);
 }
 
 void
 conn_slow(Conn *conn, PauseReason reason)
 {
-	Timer *timer = &conn_change_rare(conn)->gone_timer;
+	ConnRare *rare = conn_change_rare(conn);
 
 	if (conn->state == CONN_CLOSING)
 		return;
 	conn_pause(conn, reason);
-	timer->func = on_gone_timer;
-	if (timer->place == 0)
-		worker_set_timer(worker_here(), timer, vmq_now_ms() + GONE_CHECK_MS);
+	rare->slowed_ms = vmq_now_ms();
+	if (rare->slow_timer.place != 0)
+		return;
+	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
+	rare->pingresp_ms = vmq_now_ms() + conn->keep_alive_s * INT64_C(500);
+	rare->slow_timer.func = on_slow_timer;
+	worker_set_timer(worker_here(), &rare->slow_timer, vmq_now_ms() + SLOW_CHECK_MS);
 }
 
 /* How long the next message has to wait. A new rate, after a reload, begins with a whole budget. */
@@ -109,17 +137,9 @@ budget_take(Budget *budget, size_t amount)
 static void
 on_pause_over(Timer *timer)
 {
-	Conn     *conn = container_of(timer, ConnRare, rate_timer)->conn;
-	ConnRate *rate = conn->rare->rate;
+	Conn *conn = container_of(timer, ConnRare, rate_timer)->conn;
 
-	if (conn->keep_alive_s != 0 && vmq_now_ms() >= rate->pingresp_ms) {
-		Buf packet = worker_take_buf(worker_here());
-
-		mqtt_encode_pingresp(&packet);
-		conn_send(conn, &packet);
-		rate->pingresp_ms = vmq_now_ms() + MIN(conn->keep_alive_s * 500, PINGRESP_MOST_MS);
-	}
-	rate->caught_up_ms = vmq_now_ms() + BURST_MS;
+	conn->rare->rate->caught_up_ms = vmq_now_ms() + BURST_MS;
 	conn_resume(conn, PAUSE_RATE);
 }
 
@@ -130,7 +150,6 @@ slow_down(Conn *conn, int64_t wait_ms, const char *limit)
 	Timer    *timer = &conn_change_rare(conn)->rate_timer;
 
 	if (vmq_now_ms() >= rate->caught_up_ms) {
-		rate->pingresp_ms = vmq_now_ms() + conn->keep_alive_s * INT64_C(500);
 		vmq_counter_add(core.counters.publishers_slowed, 1);
 		vmq_warn_limited(10000, "conn",
 		                 "slowed down: client=%s at %s publishes faster than %s allows, so "
