@@ -167,6 +167,9 @@
   # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.
 #  groups:
     #- { name: billing, strategy: by_publisher }
+  # With the plugin persist: the memory for queues. The rest goes to disk, and publishers wait for that.
+  # 0: a quarter of memory_limit, or 256MiB if there is none.
+#  queue_memory: 0
   # The bytes of messages that one worker has sent to another and that are not processed yet. Above this
   # limit the broker throttles their publishers: 64KiB to 16GiB.
 #  max_handover_bytes: 8MiB

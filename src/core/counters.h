@@ -111,6 +111,9 @@
 	COUNTER(message_bytes, "vibemq_message_payload_bytes", "Bytes of payload in memory") \
 	COUNTER(sealed, "vibemq_sealed_messages", "Queued messages in segments") \
 	COUNTER(sealed_bytes, "vibemq_sealed_bytes", "Bytes of queues in segments, before compression") \
+	COUNTER(queue_memory, "vibemq_queue_memory_bytes", "Memory of queues that can go to disk") \
+	COUNTER(queue_memory_throttled, "vibemq_queue_memory_throttled_total", \
+	        "Times that a publisher was throttled until queues had gone to disk") \
 	COUNTER(in_flight, "vibemq_messages_in_flight", \
 	        "Messages that were sent to clients and not yet acknowledged") \
 	COUNTER(sessions, "vibemq_sessions", "Sessions, with and without a connection") \

@@ -89,6 +89,8 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "messages queued for all clients; 0: no limit") \
 	NUMBER(uint64_t, max_queued_bytes_total, SIZE, "0", 0, 1024 * GIB, \
 	       "bytes queued for all clients; 0: no limit") \
+	NUMBER(uint64_t, queue_memory, SIZE, "0", 0, 1024 * GIB, \
+	       "memory for queues that can go to disk; 0: a quarter of memory_limit, or 256MiB") \
 	SWITCH(queue_qos0, "false", \
 	       "whether QoS 0 messages are queued for clients that are not connected") \
 	SWITCH(durable_groups, "false", \

@@ -6,6 +6,7 @@
 #include "core/hooks.h"
 #include "core/retained.h"
 #include "net/conn.h"
+#include "queue/cache.h"
 #include "session/budget.h"
 #include "session/session.h"
 
@@ -47,7 +48,8 @@ on_connections_shed(void *bytes)
 {
 	if (hooks_has_claim() || vmq_counter_read(core.counters.connections_shed) != n_shed_before)
 		return;
-	if (do_queues_pay((uint64_t) GPOINTER_TO_SIZE(bytes) * vmq_workers()))
+	if (cache_has_backlog() ||
+	    do_queues_pay((uint64_t) GPOINTER_TO_SIZE(bytes) * vmq_workers()))
 		return;
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, end_sessions, bytes, NULL);

@@ -1,10 +1,12 @@
 # src/queue: deliveries that wait, in memory and in segments; does not know sessions
 noinst_LTLIBRARIES += libqueue.la
 libqueue_la_SOURCES = src/queue/delivery.h src/queue/owner.h src/queue/state.h \
+	src/queue/cache.c src/queue/cache.h \
 	src/queue/queue.c src/queue/queue.h \
 	src/queue/reader.c src/queue/reader.h \
 	src/queue/records.c src/queue/records.h \
 	src/queue/resident.c src/queue/resident.h \
+	src/queue/seal.c src/queue/seal.h \
 	src/queue/sealed.c src/queue/sealed.h \
 	src/queue/sealing.c src/queue/sealing.h \
 	src/queue/stuck.c src/queue/stuck.h \

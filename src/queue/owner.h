@@ -12,7 +12,7 @@
 #include <vibemq/metrics.h>
 
 /* A queue with less in memory is not sealed. */
-#define QUEUE_SEAL_LEAST_BYTES (UINT64_C(128) * 1024)
+#define QUEUE_SEAL_LEAST_BYTES UINT64_C(4096)
 
 typedef struct QueueOps QueueOps;
 

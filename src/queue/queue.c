@@ -184,8 +184,9 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 	if (!delivery.is_written && journal_is_open())
 		delivery_write(queue, &delivery);
 	resident_push(&state->resident, part, &delivery);
-	if (entrance == QUEUE_BACK && state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES)
-		sealing_begin_if_due(state);
+	if (entrance == QUEUE_BACK && state->resident.bytes >= QUEUE_SEAL_LEAST_BYTES &&
+	    journal_is_open())
+		sealing_note_added(state, &delivery);
 }
 
 void
@@ -366,23 +367,11 @@ queue_is_sealing(const Queue *queue)
 	return sealing_is_running(get_state(queue));
 }
 
-bool
-queue_seal_has_failed(const Queue *queue)
-{
-	return sealing_has_failed(get_state(queue));
-}
-
 void
-queue_seal_if_long(Queue *queue)
+queue_seal_if_due(Queue *queue)
 {
 	if (!queue_is_empty(queue))
-		sealing_begin_if_due(queue->state);
-}
-
-bool
-queue_seal_now(Queue *queue)
-{
-	return !queue_is_empty(queue) && sealing_begin_now(queue->state);
+		sealing_review(queue->state);
 }
 
 void
@@ -462,4 +451,10 @@ queue_free(Queue *queue)
 		sealed_free(queue->state);
 	clear_memory(queue->state, false);
 	free_unused(queue);
+}
+
+void
+queues_stop_worker(void)
+{
+	sealing_stop_worker();
 }

@@ -4,8 +4,8 @@
  *
  *	taken <- front <- ahead <- segment, segment, ... <- tail <- added
  *
- * The segments are files, and the other three parts are in memory (resident.h). When the tail has grown to some
- * MiB, it is *sealed* as one more segment (sealing.h). When the first segment is needed, its next block is read,
+ * The segments are files, and the other three parts are in memory (resident.h). When its memory is needed
+ * (cache.h), the tail is *sealed* as one more segment. When the first segment is needed, its next block is read,
  * and is then *ahead* of the segments (unsealing.h). A *place* counts deliveries from 0, through all parts.
  * The *front* has jobs that members have returned, and deliveries that overtake while the journal is stalled.
  *
@@ -105,10 +105,8 @@ void      queue_refuse(Queue *queue, Delivery delivery, DropReason reason); /* i
 /* ---- segments ---- */
 
 bool queue_can_seal(const Queue *queue);
-bool queue_is_sealing(const Queue *queue);      /* a segment is being written, or waits for that */
-bool queue_seal_has_failed(const Queue *queue); /* the last time that it was tried */
-void queue_seal_if_long(Queue *queue);          /* after the start */
-bool queue_seal_now(Queue *queue);              /* memory is needed; false: none will be freed */
+bool queue_is_sealing(const Queue *queue); /* a segment is being written, or waits for that */
+void queue_seal_if_due(Queue *queue);      /* after the start, and when memory is needed */
 
 typedef enum {
 	SEGMENTS_RESTORED, /* this journal has them */
@@ -130,3 +128,5 @@ void queue_leave(Queue *queue);
 /* Empties the queue, and releases its segments. The owner then writes the end of the session. */
 void queue_end(Queue *queue);
 void queue_free(Queue *queue); /* the journal and the segments stay as they are */
+
+void queues_stop_worker(void); /* all its queues have been freed */

@@ -1,89 +1,74 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sealing.c - turns the deliveries behind the segments of a queue into one more segment */
+/* sealing.c - weighs queues, seals those that cache.h chooses, and throttles publishers who are faster */
 #include "queue/sealing.h"
 
 #include "base/container.h"
-#include "core/durable.h"
-#include "journal/steady.h"
-#include "queue/records.h"
-#include "queue/sealed.h"
+#include "journal/journal.h"
+#include "queue/cache.h"
+#include "queue/seal.h"
 #include "run/worker.h"
-#include "segment/block.h"
 #include "segment/store.h"
 
+#include <internal/sealing.h>
 #include <vibemq/log.h>
 
 #define MEBIBYTE (UINT64_C(1) << 20)
 
-/* A queue is sealed at this size. One that is being sent may have a burst, which memory serves faster. */
-#define USUAL_BYTES (2 * MEBIBYTE)
+/* A queue is long from this weight on. One that is being sent may have a burst, which memory serves faster. */
+#define LONG_BYTES  (2 * MEBIBYTE)
 #define BURST_BYTES (8 * MEBIBYTE)
 
-#define SEGMENT_BYTES (4 * MEBIBYTE) /* the last delivery may exceed them */
+#define SEGMENT_BYTES (4 * MEBIBYTE)
 
-/* Long queues share so much memory, or this part of its limit. If there are many, each is sealed earlier. */
-#define SHARED_BYTES   (32 * MEBIBYTE)
-#define SHARED_DIVISOR 16
-
-/*
- * A large message that others wait for, too, would be copied for each. So they count only from twice that memory on.
- * If more than a few queues share them, they stay until memory is needed.
- */
-#define FEW_QUEUES  8
-#define LARGE_BYTES ((size_t) 64 * 1024)
+/* A queue is shared if sealing would write so many times its weight. */
+#define SHARED_FACTOR 8
 
 /* What a delivery takes in the queue and in the copies of the journal, without its message. */
 #define DELIVERY_BYTES 128
 
+#define DELIVERIES_PER_STEP 8
+
 /* The seals of one worker that are in progress. */
-#define MAX_SEALS         16
+#define MAX_SEALS         256
 #define MAX_SEALING_BYTES (8 * MEBIBYTE)
 
-#define FIRST_PAUSE_MS   250
-#define LONGEST_PAUSE_MS 16000
+/* Publishers wait so long for a disk or a node that fails. That outlasts a failover. */
+#define PATIENCE_MS 30000
+#define PAUSE_MS    500
 
-typedef enum {
-	SEALING_GROWS,
-	SEALING_WAITS, /* for other seals of this worker */
-	SEALING_WRITES,
-	SEALING_PAUSES, /* after a failure */
-} SealingPhase;
-
-/* Another thread reads it, and it may outlast its queue. */
-typedef struct {
-	const QueueOps *ops;
-	VmqAddr         addr;
-	Segment         segment;
-	GArray         *deliveries;
-	char           *group; /* NULL: the queue is a client's */
-	GBytes         *file;
-} Seal;
-
-/* It exists from the time when the queue is long until it is empty. */
+/* It exists while the queue has enough in memory for a segment. */
 typedef struct Sealing {
-	QueueState  *state;
-	bool         is_of_group, is_consumed; /* from QueueOwner */
-	SealingPhase phase;
-	GList        link;       /* SEALING_WAITS */
-	const Seal  *seal;       /* SEALING_WRITES */
-	uint64_t     weighed_at; /* Resident.bytes when the queue was found too light */
-	int64_t      pause_ms;   /* 0: the last seal has not failed */
-	Timer        pause;
+	QueueState *state;
+	CacheEntry  entry;
+	const Seal *seal;       /* CACHE_WRITING */
+	GList       link;       /* in `unweighed`; data NULL: it is not */
+	uint64_t    weighed_at; /* the lowest Resident.bytes since it was weighed */
 } Sealing;
 
-static _Atomic uint32_t n_long_queues;
+typedef enum {
+	SEALER_WORKS,
+	SEALER_RETRIES, /* with one seal after each pause; publishers wait */
+	SEALER_FAILED,  /* likewise, but they do not */
+} SealerState;
 
 static _Thread_local struct {
-	GQueue   waiting;
-	unsigned n;
-	uint64_t bytes;
-} seals;
+	SealerState  state;
+	int64_t      retries_until_ms;
+	GQueue       unweighed;
+	unsigned     n_seals;
+	uint64_t     seal_bytes;
+	TurnTask     task;
+	Timer        pause;
+	VmqThrottle *throttle; /* NULL: it was never needed */
+} sealer;
+
+static void on_task(TurnTask *task);
 
 static void
-set_phase(Sealing *sealing, SealingPhase next)
+wake(void)
 {
-	g_assert(next == SEALING_GROWS || next == sealing->phase + 1);
-	sealing->phase = next;
+	sealer.task.run = on_task;
+	worker_at_turn_end(worker_here(), TURN_WORK, &sealer.task);
 }
 
 bool
@@ -93,221 +78,194 @@ sealing_is_possible(const QueueOwner *owner)
 	       segments_get_mode() == VMQ_SEGMENTS_SEAL;
 }
 
+static CacheFlow
+get_flow(void)
+{
+	if (!journal_is_open() || journal_is_stalled() || segments_get_mode() != VMQ_SEGMENTS_SEAL)
+		return CACHE_SUSPENDED;
+	return sealer.state == SEALER_FAILED ? CACHE_FAILED : CACHE_DRAINS;
+}
+
 bool
 sealing_is_running(const QueueState *state)
 {
 	const Sealing *sealing = state->sealing;
 
-	return sealing != NULL &&
-	       (sealing->phase == SEALING_WAITS || sealing->phase == SEALING_WRITES);
+	return sealing != NULL && get_flow() == CACHE_DRAINS &&
+	       (sealing->entry.kind == CACHE_LONG || sealing->entry.kind == CACHE_WRITING);
 }
 
-/* A member must be able to give the messages of its groups back at once. */
-static bool
-is_sealable(void *sealing, Delivery *delivery)
-{
-	return !delivery->is_ahead && !delivery->is_undecided &&
-	       (!delivery->is_shared || ((const Sealing *) sealing)->is_of_group);
-}
-
-/* ---- when ---- */
-
-/* The memory that a seal would free, with this queue's share of what others wait for, too. */
-static uint64_t
-weigh(Sealing *sealing, uint64_t enough, bool counts_large)
-{
-	uint64_t weight = 0;
-
-	for (uint32_t i = 0; i < sealing->state->resident.n && weight < enough; i++) {
-		Delivery *delivery = resident_at(&sealing->state->resident, i);
-		size_t    bytes = delivery_bytes(delivery);
-		unsigned  refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
-
-		if (is_sealable(sealing, delivery) &&
-		    (counts_large || refs == 1 || bytes < LARGE_BYTES))
-			weight += DELIVERY_BYTES + bytes / refs;
-	}
-	return weight;
-}
-
-static bool
-is_due(Sealing *sealing)
-{
-	uint64_t bytes = sealing->state->resident.bytes;
-	uint64_t limit = core_limits()->memory_limit;
-	uint64_t shared = limit != 0 ? MIN(SHARED_BYTES, limit / SHARED_DIVISOR) : SHARED_BYTES;
-	uint64_t share = shared / atomic_load_explicit(&n_long_queues, memory_order_relaxed);
-	bool     is_burst = sealing->is_consumed && sealing->state->sealed == NULL;
-	uint64_t most = is_burst ? BURST_BYTES : USUAL_BYTES;
-	uint64_t enough = CLAMP(share, QUEUE_SEAL_LEAST_BYTES, most);
-
-	sealing->weighed_at = MIN(sealing->weighed_at, bytes);
-	if (bytes < enough || bytes < sealing->weighed_at + sealing->weighed_at / 8)
-		return false;
-	sealing->weighed_at = bytes;
-	if (bytes >= 2 * shared && weigh(sealing, UINT64_MAX, true) >= bytes / FEW_QUEUES)
-		return true;
-	return weigh(sealing, enough, false) >= enough;
-}
-
-/* ---- the file ---- */
+/* ---- weights ---- */
 
 static void
-seal_free(void *data)
+unlist(Sealing *sealing)
 {
-	Seal *seal = data;
-
-	for (guint i = 0; i < seal->deliveries->len; i++)
-		delivery_clear(&g_array_index(seal->deliveries, Delivery, i));
-	g_array_unref(seal->deliveries);
-	g_clear_pointer(&seal->file, g_bytes_unref);
-	g_free(seal->group);
-	g_free(seal);
+	if (sealing->link.data != NULL)
+		g_queue_unlink(&sealer.unweighed, &sealing->link);
+	sealing->link.data = NULL;
 }
 
+/* A large message that others wait for, too, makes no queue long: it would be copied for each. */
 static void
-seal_add(Seal *seal, const Delivery *delivery)
-{
-	Segment *segment = &seal->segment;
-	VmqMsg  *msg = delivery->msg;
-	Delivery copy = delivery_copy(delivery);
-	int64_t  named_ms = (int64_t) (msg->name >> 16);
-
-	if (named_ms != 0)
-		segment->oldest_ms = MIN(segment->oldest_ms, named_ms);
-	if (msg->expires_ms == 0) {
-		segment->expires_ms = 0;
-	} else if (segment->n == 0 || segment->expires_ms != 0) {
-		int64_t wall_ms = msg->expires_ms + steady_ahead_ms() - segment->shift_ms;
-
-		segment->expires_ms = MAX(segment->expires_ms, wall_ms);
-	}
-	segment->has_qos0 |= delivery->qos == 0;
-	segment->n++;
-	segment->bytes += delivery_bytes(delivery);
-	g_array_append_val(seal->deliveries, copy);
-}
-
-static Seal *
-seal_new(Sealing *sealing, const QueueOwner *owner)
+weigh(Sealing *sealing)
 {
 	const Resident *resident = &sealing->state->resident;
-	Seal           *seal = g_new(Seal, 1);
-	int64_t         skew_ms = steady_skew_ms();
+	QueueOwner      owner = state_get_owner(sealing->state);
+	bool            is_burst = owner.is_consumed && sealing->state->sealed == NULL;
+	uint32_t  n = owner.may_seal && !owner.has_left && !owner.is_undecided ? resident->n : 0;
+	uint64_t  all_bytes = 0, weight = 0, large_weight = 0;
+	CacheKind kind = CACHE_SHORT;
 
-	*seal = (Seal){.ops = sealing->state->queue->ops,
-	               .addr = owner->addr,
-	               .segment = {.name = segment_name_new(),
-	                           .oldest_ms = steady_now_ms() + skew_ms,
-	                           .shift_ms = -skew_ms,
-	                           .is_private = true},
-	               .deliveries = g_array_new(FALSE, FALSE, sizeof(Delivery)),
-	               .group = owner->group != 0 ? g_strdup(owner->name) : NULL};
-	for (uint32_t i = 0; i < resident->n && seal->segment.bytes < SEGMENT_BYTES; i++)
-		if (is_sealable(sealing, resident_at(resident, i)))
-			seal_add(seal, resident_at(resident, i));
-	return seal;
-}
+	g_assert(sealing->seal == NULL);
+	for (uint32_t i = 0; i < n; i++) {
+		const Delivery *delivery = resident_at(resident, i);
+		size_t          bytes = delivery_bytes(delivery);
+		unsigned        refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
 
-/* Not on a worker. */
-static void
-pack(void *data)
-{
-	Seal        *seal = data;
-	BlockWriter *writer = block_writer_new(&seal->segment.name);
-	Buf          ids = {0};
-
-	for (guint i = 0; i < seal->deliveries->len; i++) {
-		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
-		VmqGrant        grant = delivery_grant(delivery);
-		Record          message = durable_describe(delivery->msg);
-		Record          receiver =
-			durable_describe_receiver(&grant, delivery->qos, delivery->retain, &ids);
-
-		if (message.time_ms != 0)
-			message.time_ms -= (uint64_t) seal->segment.shift_ms;
-		receiver.filter = record_string(seal->group);
-		block_writer_add(writer, message, receiver);
-	}
-	buf_free(&ids);
-	seal->file = block_writer_finish(writer);
-}
-
-/* ---- the file replaces the deliveries ---- */
-
-static bool
-is_same(const Delivery *a, const Delivery *b)
-{
-	return a->msg == b->msg && a->qos == b->qos && a->retain == b->retain;
-}
-
-/* The part of the segment with which the queue still begins. It has no delivery if the queue differs. */
-static Segment
-find_rest(Sealing *sealing, const Seal *seal)
-{
-	const Delivery *copies = (const void *) seal->deliveries->data;
-	Segment         rest = seal->segment;
-	uint32_t        n_found = 0;
-
-	for (uint32_t i = 0; i < sealing->state->resident.n && n_found < rest.n; i++) {
-		Delivery *delivery = resident_at(&sealing->state->resident, i);
-
-		if (!is_sealable(sealing, delivery))
+		if (!seal_accepts(delivery, owner.group != 0))
 			continue;
-		while (n_found == 0 && rest.n > 0 && !is_same(delivery, &copies[rest.n_skipped])) {
-			rest.bytes -= delivery_bytes(&copies[rest.n_skipped++]);
-			rest.n--;
-		}
-		if (rest.n == 0 || !is_same(delivery, &copies[rest.n_skipped + n_found]))
-			break;
-		n_found++;
+		all_bytes += bytes;
+		weight += DELIVERY_BYTES + bytes / refs;
+		if (refs > 1 && bytes >= (size_t) MSG_LARGE_BYTES)
+			large_weight += bytes / refs;
 	}
-	if (n_found < rest.n)
-		rest.n = 0;
-	return rest;
+	if (all_bytes < QUEUE_SEAL_LEAST_BYTES)
+		kind = CACHE_NONE;
+	else if (weight - large_weight >= (is_burst ? BURST_BYTES : LONG_BYTES))
+		kind = CACHE_LONG;
+	else if (weight < QUEUE_SEAL_LEAST_BYTES / 2 || all_bytes > weight * SHARED_FACTOR)
+		kind = CACHE_SHARED;
+	cache_set(&sealing->entry, kind, weight);
+	sealing->weighed_at = resident->bytes;
+	unlist(sealing);
+	worker_take_steps(worker_here(), 1 + n / DELIVERIES_PER_STEP);
 }
 
-/* Returns false if the queue has changed so that the file is of no use. */
-static bool
-replace(Sealing *sealing, const Seal *seal)
+/* It is weighed at the end of the turn, when a new message has reached all its queues. */
+void
+sealing_review(QueueState *state)
 {
-	QueueState *state = sealing->state;
-	Segment     rest = find_rest(sealing, seal);
+	Sealing *sealing = state->sealing;
 
-	if (rest.n == 0)
-		return false;
-
-	g_autoptr(GArray) sealed = resident_extract(&state->resident, is_sealable, sealing, rest.n);
-
-	for (guint i = 0; i < sealed->len; i++) {
-		delivery_write_drop(state->queue, &g_array_index(sealed, Delivery, i));
-		delivery_clear(&g_array_index(sealed, Delivery, i));
+	if (sealing == NULL) {
+		if (state->resident.bytes < QUEUE_SEAL_LEAST_BYTES ||
+		    (!vmq_shelf_exists() && segments_get_mode() != VMQ_SEGMENTS_SEAL))
+			return;
+		sealing = state->sealing = g_new(Sealing, 1);
+		*sealing = (Sealing){.state = state};
 	}
-	sealed_add(state, &rest, false);
-	return true;
+	if (sealing->link.data != NULL || sealing->seal != NULL)
+		return;
+	sealing->link.data = sealing;
+	g_queue_push_tail_link(&sealer.unweighed, &sealing->link);
+	wake();
+}
+
+void
+sealing_stop(QueueState *state)
+{
+	Sealing *sealing = state->sealing;
+
+	if (sealing == NULL)
+		return;
+	if (sealing->entry.kind != CACHE_NONE)
+		wake();
+	unlist(sealing);
+	cache_set(&sealing->entry, CACHE_NONE, 0);
+	g_clear_pointer(&state->sealing, g_free);
+}
+
+/* ---- publishers ---- */
+
+static VmqBacklog
+get_backlog(G_GNUC_UNUSED void *data)
+{
+	return vmq_sealing_get_backlog();
 }
 
 static void
-pause_after_failure(Sealing *sealing, const char *why)
+throttle(const VmqMsg *msg, size_t bytes)
+{
+	if (sealer.throttle == NULL)
+		sealer.throttle = vmq_throttle_new(get_backlog, NULL, 0);
+	if (!vmq_throttle_added(sealer.throttle, vmq_msg_get_publisher(msg), bytes))
+		return;
+	vmq_counter_add(core.counters.queue_memory_throttled, 1);
+	vmq_info_limited(
+		10000, "session",
+		"publishers are throttled, because queues grow faster than they go to disk "
+		"(limits.queue_memory)");
+}
+
+void
+sealing_note_added(QueueState *state, const Delivery *delivery)
+{
+	Sealing *sealing = state->sealing;
+	size_t   bytes = DELIVERY_BYTES + delivery_bytes(delivery);
+
+	if (sealing != NULL && sealing->seal != NULL) { /* its references would falsify a weight */
+		cache_set(&sealing->entry, CACHE_WRITING, sealing->entry.weight + bytes);
+		wake();
+	} else if (sealing == NULL || state->resident.bytes > sealing->weighed_at / 8 * 9) {
+		sealing_review(state);
+	} else {
+		sealing->weighed_at = MIN(sealing->weighed_at, state->resident.bytes);
+	}
+	if (cache_has_backlog() && state_get_owner(state).may_seal)
+		throttle(delivery->msg, bytes);
+}
+
+/* ---- seals ---- */
+
+static void
+on_pause(G_GNUC_UNUSED Timer *timer)
+{
+	wake();
+}
+
+static void
+pause_seals(void)
+{
+	sealer.pause.func = on_pause;
+	worker_set_timer(worker_here(), &sealer.pause, vmq_now_ms() + PAUSE_MS);
+}
+
+static void
+note_failure(const QueueState *state, VmqSegmentResult result, const char *why)
 {
 	vmq_warn_limited(
 		10000, "session",
 		"the queue of client=%s cannot be written to disk now, and grows in memory: %s",
-		state_get_owner(sealing->state).name, why != NULL ? why : "the disk has failed");
-	set_phase(sealing, SEALING_PAUSES);
-	sealing->pause_ms = CLAMP(2 * sealing->pause_ms, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
-	worker_set_timer(worker_here(), &sealing->pause, vmq_now_ms() + sealing->pause_ms);
+		state_get_owner(state).name, why != NULL ? why : "the disk has failed");
+	if (sealer.state == SEALER_WORKS) {
+		sealer.state = SEALER_RETRIES;
+		sealer.retries_until_ms = vmq_now_ms() + PATIENCE_MS;
+	}
+	if (result == VMQ_SEGMENT_FULL || vmq_now_ms() >= sealer.retries_until_ms)
+		sealer.state = SEALER_FAILED;
+	pause_seals();
 }
 
+/* The queue still waits for this seal. */
 static void
-grow_again(Sealing *sealing)
+finish(QueueState *state, Seal *seal, VmqSegmentResult result, const char *why)
 {
-	set_phase(sealing, SEALING_GROWS);
-	sealing->weighed_at = 0;
-	sealing_begin_if_due(sealing->state);
-}
+	Sealing *sealing = state->sealing;
 
-static void start_waiting(void);
+	sealing->seal = NULL;
+	if (result != VMQ_SEGMENT_OK) {
+		note_failure(state, result, why);
+	} else if (seal_replace(seal, state)) {
+		cache_note_freed(
+			MIN(sealing->entry.weight,
+		            seal->segment.bytes + (uint64_t) seal->segment.n * DELIVERY_BYTES));
+		seal->ops->on_change(state->queue);
+	}
+	if (state->resident.bytes < QUEUE_SEAL_LEAST_BYTES)
+		sealing_stop(state);
+	else
+		sealing_review(state);
+}
 
 static void
 on_put(VmqSegmentResult result, G_GNUC_UNUSED GBytes *blocks, const char *why, void *data)
@@ -320,23 +278,16 @@ on_put(VmqSegmentResult result, G_GNUC_UNUSED GBytes *blocks, const char *why, v
 	}
 
 	QueueState *state = state_find(seal->ops, seal->addr);
-	Sealing    *sealing = state != NULL ? state->sealing : NULL;
-	bool        is_awaited =
-		sealing != NULL && sealing->phase == SEALING_WRITES && sealing->seal == seal;
 
-	if (is_awaited && result == VMQ_SEGMENT_OK && replace(sealing, seal))
-		seal->ops->on_change(state->queue);
+	if (result == VMQ_SEGMENT_OK)
+		sealer.state = SEALER_WORKS;
+	if (state != NULL && state->sealing != NULL && state->sealing->seal == seal)
+		finish(state, seal, result, why);
 	segment_release(&seal->segment.name, true);
-	seals.n--;
-	seals.bytes -= seal->segment.bytes;
+	sealer.n_seals--;
+	sealer.seal_bytes -= seal->segment.bytes;
 	seal_free(seal);
-	if (is_awaited && result == VMQ_SEGMENT_OK) {
-		sealing->pause_ms = 0;
-		grow_again(sealing);
-	} else if (is_awaited) {
-		pause_after_failure(sealing, why);
-	}
-	start_waiting();
+	wake();
 }
 
 static void
@@ -355,103 +306,76 @@ on_packed(void *data)
 	segment_put(&seal->segment.name, file, on_put, seal, seal_free);
 }
 
-/* ---- the seals of a worker ---- */
-
-static void
-start_waiting(void)
-{
-	while (seals.waiting.length > 0 && seals.n < MAX_SEALS && seals.bytes < MAX_SEALING_BYTES) {
-		Sealing   *sealing = g_queue_pop_head_link(&seals.waiting)->data;
-		QueueOwner owner = state_get_owner(sealing->state);
-		Seal      *seal = seal_new(sealing, &owner);
-
-		if (seal->segment.n == 0 || !sealing_is_possible(&owner)) {
-			seal_free(seal);
-			set_phase(sealing, SEALING_GROWS);
-			continue;
-		}
-		set_phase(sealing, SEALING_WRITES);
-		sealing->seal = seal;
-		seals.n++;
-		seals.bytes += seal->segment.bytes;
-		vmq_offload(pack, on_packed, seal);
-	}
-}
-
 static void
 begin(Sealing *sealing)
 {
-	set_phase(sealing, SEALING_WAITS);
-	g_queue_push_tail_link(&seals.waiting, &sealing->link);
-	start_waiting();
+	uint64_t threshold = cache_get_threshold();
+	Seal    *seal = seal_new(sealing->state, MIN(SEGMENT_BYTES, threshold));
+
+	g_assert(seal->segment.n > 0);
+	cache_set(&sealing->entry, CACHE_WRITING, sealing->entry.weight);
+	sealing->seal = seal;
+	sealer.n_seals++;
+	sealer.seal_bytes += seal->segment.bytes;
+	vmq_offload(seal_pack, on_packed, seal);
 }
 
-static void
-on_pause(Timer *timer)
+static bool
+has_room_for_seal(void)
 {
-	grow_again(container_of(timer, Sealing, pause));
+	return sealer.pause.place == 0 &&
+	       sealer.n_seals < (sealer.state == SEALER_WORKS ? MAX_SEALS : 1) &&
+	       sealer.seal_bytes < MAX_SEALING_BYTES &&
+	       sealer.seal_bytes < cache_get_threshold() / vmq_workers();
 }
 
-/* NULL: the queue cannot be sealed now. */
-static Sealing *
-get_sealing(QueueState *state)
+/* Returns false if there is nothing more to do now. */
+static bool
+seal_next(void)
 {
-	if (G_LIKELY(state->resident.bytes < QUEUE_SEAL_LEAST_BYTES) || !journal_is_open())
-		return NULL;
-
-	QueueOwner owner = state_get_owner(state);
-
-	if (!sealing_is_possible(&owner) || journal_is_stalled() || owner.is_undecided)
-		return NULL;
-	if (state->sealing == NULL) {
-		state->sealing = g_new(Sealing, 1);
-		*state->sealing =
-			(Sealing){state, .link.data = state->sealing, .pause.func = on_pause};
-		n_long_queues++;
-	}
-	state->sealing->is_of_group = owner.group != 0;
-	state->sealing->is_consumed = owner.is_consumed;
-	return state->sealing;
-}
-
-void
-sealing_begin_if_due(QueueState *state)
-{
-	Sealing *sealing = get_sealing(state);
-
-	if (sealing != NULL && sealing->phase == SEALING_GROWS && is_due(sealing))
-		begin(sealing);
-}
-
-bool
-sealing_begin_now(QueueState *state)
-{
-	Sealing *sealing = get_sealing(state);
-	uint64_t enough = QUEUE_SEAL_LEAST_BYTES / 2;
-
-	if (sealing == NULL || sealing->pause_ms != 0)
+	if (!has_room_for_seal())
 		return false;
-	if (sealing->phase == SEALING_GROWS && weigh(sealing, enough, true) >= enough)
+
+	CacheEntry *due = cache_find_due();
+
+	if (due == NULL) {
+		if (sealer.n_seals == 0)
+			sealer.state = SEALER_WORKS;
+		return false;
+	}
+	if (get_flow() == CACHE_SUSPENDED) {
+		pause_seals();
+		return false;
+	}
+
+	Sealing  *sealing = container_of(due, Sealing, entry);
+	uint64_t  weight = due->weight;
+	CacheKind kind = due->kind;
+
+	weigh(sealing); /* deliveries may have left */
+	if (due->kind == kind && due->weight >= weight - weight / 4)
 		begin(sealing);
-	return sealing->phase != SEALING_GROWS;
+	return true;
 }
 
-bool
-sealing_has_failed(const QueueState *state)
+/* Weighing does not wait for a quieter turn: the throttle depends on it, and the additions have paid for it. */
+static void
+on_task(G_GNUC_UNUSED TurnTask *task)
 {
-	return state->sealing != NULL && state->sealing->pause_ms != 0;
+	while (sealer.unweighed.length > 0)
+		weigh(sealer.unweighed.head->data);
+	for (unsigned n = 0; seal_next(); n++)
+		if (n >= MAX_SEALS && worker_steps_left(worker_here()) == 0) {
+			wake();
+			break;
+		}
+	cache_publish(get_flow());
 }
 
 void
-sealing_stop(QueueState *state)
+sealing_stop_worker(void)
 {
-	Sealing *sealing = state->sealing;
-
-	if (sealing == NULL)
-		return;
-	if (sealing->phase == SEALING_WAITS)
-		g_queue_unlink(&seals.waiting, &sealing->link);
-	worker_stop_timer(worker_here(), &sealing->pause);
-	g_clear_pointer(&state->sealing, g_free);
-	n_long_queues--;
+	worker_cancel(worker_here(), &sealer.task);
+	worker_stop_timer(worker_here(), &sealer.pause);
+	g_clear_pointer(&sealer.throttle, vmq_throttle_free);
 }

@@ -3,6 +3,7 @@
 #include "session/budget.h"
 
 #include "core/reserve.h"
+#include "queue/cache.h"
 #include "queue/totals.h"
 #include "run/worker.h"
 #include "segment/store.h"
@@ -20,9 +21,6 @@
 /* Queues matter for memory from this part of its limit on. From the second one on they are its main use. */
 #define MATTER_DIVISOR 16
 #define MAIN_DIVISOR   4
-
-/* A smaller queue does not pay for the disk: it can stay in memory. */
-#define LEAST_DISK_BYTES (UINT64_C(16) << 20)
 
 typedef struct {
 	atomic_bool      is_wanted; /* by the next tour */
@@ -66,6 +64,9 @@ budget_get_limit(Budget budget)
 		                            ? "limits.memory_limit"
 		                            : RESERVE_NAME,
 		                    core.counters.dropped_memory};
+	if (budget == BUDGET_DISK && !segments_are_tight())
+		return (DropReason){"limits.queue_memory, as no segment can be written",
+		                    core.counters.dropped_all_queues_full};
 	return (DropReason){budget == BUDGET_DISK
 	                            ? "max_segment_bytes of the plugin persist"
 	                            : "limits.max_queued_messages_total or max_queued_bytes_total",
@@ -74,6 +75,21 @@ budget_get_limit(Budget budget)
 
 /* ---- who pays ---- */
 
+static bool
+uses_disk(const Session *session)
+{
+	return queue_has_segments(&session->queue) || queue_can_seal(&session->queue);
+}
+
+/* Copies of other nodes may fill the shelf. Then this node's segments go to disks that have room. */
+static bool
+is_disk_used_up(void)
+{
+	return cache_overflows() ||
+	       (segments_are_tight() &&
+	        queue_get_totals().bytes >= segments_get_used_bytes() / MAIN_DIVISOR);
+}
+
 static uint64_t
 weigh(const Session *session, Budget budget)
 {
@@ -81,7 +97,7 @@ weigh(const Session *session, Budget budget)
 		return queue_size_in_memory(&session->queue).bytes;
 	if (budget == BUDGET_MESSAGES)
 		return queue_size(&session->queue).n;
-	if (budget == BUDGET_DISK && !queue_has_segments(&session->queue))
+	if (budget == BUDGET_DISK && !uses_disk(session))
 		return 0;
 	return queue_size(&session->queue).bytes;
 }
@@ -95,23 +111,21 @@ do_queues_use(unsigned divisor)
 static bool
 goes_to_disk(const Session *session)
 {
-	return (queue_has_segments(&session->queue) ||
-	        queue_size_in_memory(&session->queue).bytes >= QUEUE_SEAL_LEAST_BYTES) &&
-	       queue_can_seal(&session->queue) && !queue_seal_has_failed(&session->queue);
+	return queue_can_seal(&session->queue) && !cache_has_failed();
 }
 
 /* Whether the session does not pay, however large it is. */
 static bool
 is_spared(const Session *session, Budget budget)
 {
-	if (budget == BUDGET_DISK) /* copies of other nodes may fill it */
-		return weigh(session, budget) < LEAST_DISK_BYTES ||
-		       queue_get_totals().bytes < segments_get_used_bytes() / MAIN_DIVISOR;
 	if (budget != BUDGET_MEMORY)
 		return false;
 	if (!do_queues_use(MATTER_DIVISOR))
 		return session->outlet != NULL || session->rare->group_queue != NULL ||
 		       queue_can_seal(&session->queue);
+	if (queue_size(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES && memory_is_exhausted() &&
+	    !cache_has_backlog())
+		return false; /* the node is too small */
 	return goes_to_disk(session) && !memory_is_overdrawn();
 }
 
@@ -130,7 +144,7 @@ is_used_up(const Session *session, Budget budget, size_t size)
 	if (budget == BUDGET_MEMORY)
 		return memory_is_exhausted();
 	if (budget == BUDGET_DISK)
-		return queue_has_segments(&session->queue) && segments_are_tight();
+		return is_disk_used_up() && uses_disk(session);
 
 	uint64_t most = get_total_limit(budget);
 
@@ -157,8 +171,11 @@ static bool
 is_largest(const Session *session, Budget budget)
 {
 	uint64_t largest = accounts[budget].largest, weight = weigh(session, budget);
+	uint64_t all = budget == BUDGET_MESSAGES ? queue_get_totals().n : queue_get_totals().bytes;
+	bool     has_half = weight > 0 && 2 * weight >= all; /* that needs no tour */
 
-	return is_recent(&accounts[budget], VALID_MS) && weight >= largest - largest / 8 &&
+	return (has_half ||
+	        (is_recent(&accounts[budget], VALID_MS) && weight >= largest - largest / 8)) &&
 	       (session->outlet == NULL || session->n_dropped > 0 || budget == BUDGET_DISK ||
 	        (budget == BUDGET_MEMORY && weight > MEMORY_SHORT_BYTES));
 }
@@ -184,15 +201,17 @@ weigh_for(Tour *tour, Session *session)
 		if (tour->bills[budget].weights != NULL && weight > 0)
 			g_array_append_val(tour->bills[budget].weights, weight);
 	}
-	if (tour->bills[BUDGET_MEMORY].weights != NULL && queue_seal_now(&session->queue))
+	if (tour->bills[BUDGET_MEMORY].weights != NULL && queue_can_seal(&session->queue)) {
+		queue_seal_if_due(&session->queue);
 		tour->n_steps += queue_size_in_memory(&session->queue).n;
+	}
 }
 
 /* The weight of what the session would lose next, roughly. Its own weight is not 0. */
 static uint64_t
 weigh_piece(const Session *session, Budget budget)
 {
-	if (budget == BUDGET_DISK)
+	if (budget == BUDGET_DISK && queue_has_segments(&session->queue))
 		return queue_inspect_segments(&session->queue).first_bytes;
 	return weigh(session, budget) / (budget == BUDGET_MEMORY
 	                                         ? queue_size_in_memory(&session->queue).n
@@ -209,7 +228,7 @@ cut(Session *session, Budget budget, Bill *bill)
 	       bill->due >= weigh_piece(session, budget)) {
 		QueueVictim victim = is_oldest ? QUEUE_OLDEST : QUEUE_NEWEST;
 
-		if (budget == BUDGET_DISK)
+		if (budget == BUDGET_DISK && queue_has_segments(&session->queue))
 			victim = is_oldest ? QUEUE_OLDEST_SEGMENT : QUEUE_NEWEST_SEGMENT;
 		else if (budget == BUDGET_MEMORY && queue_has_segments(&session->queue))
 			victim = QUEUE_NEWEST_IN_MEMORY;
@@ -393,13 +412,16 @@ budget_find_exceeded(const Session *session, size_t size)
 	return BUDGET_NONE;
 }
 
-/* Whether its publishers had better be refused, because no other node could take more of it over. */
+/* A shorter queue is closed only from RESERVE_OVER on. */
+#define BURDEN_BYTES (UINT64_C(128) << 10)
+
+/* Without a disk: whether its publishers had better be refused, because no other node could take more of it over. */
 static bool
 is_burden(const Session *session)
 {
 	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
-	       session_drop_policy(session) != DROP_OLDEST && !goes_to_disk(session) &&
-	       (queue_size_in_memory(&session->queue).bytes >= QUEUE_SEAL_LEAST_BYTES ||
+	       session_drop_policy(session) != DROP_OLDEST && !queue_can_seal(&session->queue) &&
+	       (queue_size_in_memory(&session->queue).bytes >= BURDEN_BYTES ||
 	        reserve_level == RESERVE_OVER);
 }
 

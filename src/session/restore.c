@@ -73,7 +73,7 @@ static void
 restore_timers(Session *session)
 {
 	events_end_restored(session);
-	queue_seal_if_long(&session->queue);
+	queue_seal_if_due(&session->queue);
 	if (session->expiry_s == 0)
 		session_end(session);
 	else

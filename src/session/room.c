@@ -20,10 +20,7 @@
 
 /* The default for a queue that the disk bounds: so much, or this part of the disk if that is less. */
 #define DISK_BYTES   (UINT64_C(1) << 30)
-#define DISK_DIVISOR 50
-
-/* So much of it may wait for a disk that is slow or full, but at most half of limits.memory_limit. */
-#define UNSEALED_BYTES (UINT64_C(256) << 20)
+#define DISK_DIVISOR 3
 
 /* A stand-in makes no segments, but the node that gets the session from it will. */
 static bool
@@ -211,29 +208,12 @@ find_own_limit(const Session *session, const Delivery *delivery, size_t size)
 	return (DropReason){0};
 }
 
-static DropReason
-find_unsealed_limit(const Session *session)
-{
-	const ClientLimits *limits = session_limits_fast(session);
-	uint64_t            bytes = queue_size_in_memory(&session->queue).bytes;
-	uint64_t            half = core_limits()->memory_limit / 2;
-
-	if (G_LIKELY(bytes < limits->max_queued_bytes) ||
-	    bytes < (half != 0 ? MIN(half, UNSEALED_BYTES) : UNSEALED_BYTES) ||
-	    !limits->is_queue_bytes_default || !is_bounded_by_disk(session))
-		return (DropReason){0};
-	return (DropReason){"the part of limits.max_queued_bytes that may wait for the disk",
-	                    core.counters.dropped_queue_full};
-}
-
 DropReason
 room_find_exceeded(const Session *session, const Delivery *delivery)
 {
 	size_t     size = delivery != NULL ? delivery_bytes(delivery) : 0;
 	DropReason limit = find_own_limit(session, delivery, size);
 
-	if (limit.name == NULL)
-		limit = find_unsealed_limit(session);
 	return limit.name != NULL ? limit : budget_get_limit(budget_find_exceeded(session, size));
 }
 
@@ -310,10 +290,8 @@ make_way(Session *session, const Delivery *delivery)
 {
 	bool       drops_oldest = session_drop_policy(session) == DROP_OLDEST;
 	size_t     size = delivery_bytes(delivery);
-	DropReason limit = find_unsealed_limit(session);
+	DropReason limit;
 
-	if (limit.name != NULL)
-		return limit;
 	while ((limit = find_own_limit(session, delivery, size)).name != NULL)
 		if (!drops_oldest || size - 1 > get_capacity(session, delivery).bytes - 1 ||
 		    drops_evict(session, QUEUE_OLDEST, limit) == 0)

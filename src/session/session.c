@@ -261,6 +261,7 @@ sessions_free(void)
 	rights_stop_worker();
 	for (uint64_t i = 0; (session = sessions_next_any(&i)) != NULL;)
 		session_free(session);
+	queues_stop_worker();
 	movers_stop_worker();
 	dispatch_stop_worker();
 }

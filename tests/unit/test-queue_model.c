@@ -350,7 +350,7 @@ recheck(void)
 static void
 seal(void)
 {
-	queue_seal_now(&run.queue);
+	queue_seal_if_due(&run.queue);
 }
 
 static void
@@ -553,7 +553,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	units = g_ptr_array_new_with_free_func((GDestroyNotify) g_bytes_unref);
 	files = g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free,
 	                              (GDestroyNotify) g_bytes_unref);
-	core_start(1, &(Limits){.max_journal_bytes = 1 << 30}, 0);
+	core_start(1, &(Limits){.max_journal_bytes = 1 << 30, .queue_memory = 512 << 10}, 0);
 	workers_start(1);
 	ck_assert(vmq_journal_open(NULL, &journal_ops, NULL, 0));
 	vmq_segments_take_over(NULL, &segment_ops, NULL);
@@ -567,6 +567,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	ck_assert(seen.sealed > 0 && seen.returned_ahead > 0 && seen.restored_ahead > 0);
 	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
 	          seen.unchecked > 0);
+	queues_stop_worker();
 	segments_stop();
 	journal_stop();
 	let_time_pass();
