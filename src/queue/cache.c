@@ -156,6 +156,19 @@ cache_find_due(void)
 	return get_excess(CACHE_SHARED, budget) > 0 ? find_heaviest(CACHE_SHARED) : NULL;
 }
 
+bool
+cache_is_in_backlog(const CacheEntry *entry)
+{
+	if (here.now.backlog == 0)
+		return false;
+	if (entry->kind == CACHE_LONG || entry->kind == CACHE_WRITING)
+		return true;
+
+	uint64_t budget = get_budget();
+
+	return get_short_excess(budget) + get_excess(CACHE_SHARED, budget) > 0;
+}
+
 static void
 publish(_Atomic uint64_t *sum, uint64_t now, uint64_t published)
 {

@@ -30,6 +30,7 @@ typedef struct {
 
 void        cache_set(CacheEntry *entry, CacheKind kind, uint64_t weight);
 CacheEntry *cache_find_due(void); /* NULL: none of this worker */
+bool        cache_is_in_backlog(const CacheEntry *entry); /* its growth adds to that */
 
 typedef enum {
 	CACHE_DRAINS,

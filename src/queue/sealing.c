@@ -211,7 +211,8 @@ sealing_note_added(QueueState *state, const Delivery *delivery)
 	} else {
 		sealing->weighed_at = MIN(sealing->weighed_at, state->resident.bytes);
 	}
-	if (cache_has_backlog() && state_get_owner(state).may_seal)
+	if (state->sealing != NULL && cache_is_in_backlog(&state->sealing->entry) &&
+	    state_get_owner(state).may_seal)
 		throttle(delivery->msg, bytes);
 }
 

@@ -23,7 +23,7 @@ dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py tests/cluster/pool_guards.py
 dist_check_SCRIPTS += tests/wire/backlogs.py
-dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py
+dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py tests/wire/queue_memory.py
 EXTRA_DIST += tests/lib/backlogs.py
 EXTRA_DIST += tests/lib/pools.py tests/lib/users.py
 
