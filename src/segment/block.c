@@ -130,11 +130,14 @@ VmqSegmentResult
 block_measure(VmqBytes start, size_t *size)
 {
 	*size = 0;
-	if (start.size < BLOCK_HEADER_SIZE || memcmp(start.data, MAGIC, MAGIC_SIZE) != 0 ||
-	    start.data[MAGIC_SIZE] == 0)
+	if (start.size < BLOCK_HEADER_SIZE || memcmp(start.data, MAGIC, MAGIC_SIZE) != 0)
 		return VMQ_SEGMENT_DAMAGED;
-	if (start.data[MAGIC_SIZE] > BLOCK_VERSION)
-		return VMQ_SEGMENT_LATER;
+
+	unsigned version = start.data[MAGIC_SIZE];
+	bool     is_later = version > BLOCK_VERSION && version <= BLOCK_LAST_VERSION && version % 2 == 0;
+
+	if (version != BLOCK_VERSION)
+		return is_later ? VMQ_SEGMENT_LATER : VMQ_SEGMENT_DAMAGED;
 
 	size_t frame_size = read_be32(start.data + MAGIC_SIZE + 1);
 

@@ -22,7 +22,13 @@
 
 #include <vibemq/segment.h>
 
-#define BLOCK_VERSION     1
+/*
+ * No checksum covers the version. So all blocks of a file have the same one, and later versions must be small
+ * even numbers, which no flipped bit makes of a 1. Anything else is damage.
+ */
+#define BLOCK_VERSION      1
+#define BLOCK_LAST_VERSION 14
+
 #define BLOCK_HEADER_SIZE 9
 
 typedef struct {

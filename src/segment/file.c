@@ -146,53 +146,124 @@ sync_folder(const char *folder)
 	return fd >= 0 && close_after(fd, fsync(fd) == 0);
 }
 
-/* The parent is synced each time, as the process that made the folder may have ended before that. */
 static bool
 make_folder(const char *folder)
 {
+	return mkdir(folder, 0700) == 0 || errno == EEXIST;
+}
+
+/* The parent is synced each time, as the process that made the folder may have ended before that. */
+static bool
+sync_names(const char *folder)
+{
 	g_autofree char *parent = g_path_get_dirname(folder);
 
-	return (mkdir(folder, 0700) == 0 || errno == EEXIST) && sync_folder(parent);
+	return sync_folder(parent) && sync_folder(folder);
 }
 
 static bool
-write_synced(const char *path, VmqBytes bytes)
+write_all(int fd, VmqBytes bytes)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-
-	if (fd < 0)
-		return false;
 	for (size_t at = 0; at < bytes.size;) {
 		ssize_t n = write(fd, bytes.data + at, bytes.size - at);
 
 		if (n < 0 && errno != EINTR)
-			return close_after(fd, false);
+			return false;
 		at += (size_t) MAX(n, 0);
 	}
-	if (fsync(fd) != 0)
-		return close_after(fd, false);
-	/* The cache counts as memory of a container, and the file may not be read for hours. */
+	return true;
+}
+
+/* This only saves time, so it need not be supported. But fsync() would not repeat its errors. */
+static bool
+write_back(int fd, unsigned flags)
+{
+	return sync_file_range(fd, 0, 0, flags) == 0 || errno == ENOSYS || errno == EPERM ||
+	       errno == EINVAL || errno == EOPNOTSUPP;
+}
+
+/* The cache counts as memory of a container, and the file may not be read for hours. */
+static void
+drop_cache(int fd)
+{
 	posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-	return close_after(fd, true);
+}
+
+/* Keeps errno. */
+static void
+fail(const char *folder, NewSegmentFile *file)
+{
+	int              number = errno;
+	g_autofree char *path = segment_file_path(folder, &file->name);
+
+	errno = number;
+	file->result = explain_errno("write", path, &file->why);
+	errno = number;
+}
+
+void
+segment_file_begin(const char *folder, NewSegmentFile *file, GBytes *content)
+{
+	g_autofree char *path = make_path(folder, &file->name, UNFINISHED_SUFFIX);
+	VmqBytes         bytes = {g_bytes_get_data(content, NULL), g_bytes_get_size(content)};
+	size_t           n_good;
+
+	file->fd = -1;
+	file->result = check_to_end(&file->name, 0, bytes, &n_good);
+	if (file->result != VMQ_SEGMENT_OK) {
+		explain_check(file->result, path, n_good, &file->why);
+		return;
+	}
+	if (make_folder(folder))
+		file->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (file->fd < 0 || !write_all(file->fd, bytes) ||
+	    !write_back(file->fd, SYNC_FILE_RANGE_WRITE))
+		fail(folder, file);
+}
+
+static void
+close_and_rename(const char *folder, NewSegmentFile *file)
+{
+	g_autofree char *path = segment_file_path(folder, &file->name);
+	g_autofree char *unfinished = make_path(folder, &file->name, UNFINISHED_SUFFIX);
+
+	drop_cache(file->fd);
+	close(file->fd);
+	if (file->result == VMQ_SEGMENT_OK && rename(unfinished, path) != 0)
+		fail(folder, file);
+	if (file->result != VMQ_SEGMENT_OK)
+		unlink(unfinished);
+}
+
+/* The first fsync() leaves little to do for the others. syncfs() would wait for other programs' data. */
+void
+segment_files_finish(const char *folder, NewSegmentFile *files, unsigned n)
+{
+	for (NewSegmentFile *file = files; file < files + n; file++)
+		if (file->result == VMQ_SEGMENT_OK && !write_back(file->fd, SYNC_FILE_RANGE_WAIT_BEFORE))
+			fail(folder, file);
+	for (NewSegmentFile *file = files; file < files + n; file++)
+		if (file->result == VMQ_SEGMENT_OK && fsync(file->fd) != 0)
+			fail(folder, file);
+	for (NewSegmentFile *file = files; file < files + n; file++)
+		if (file->fd >= 0)
+			close_and_rename(folder, file);
+	if (sync_names(folder))
+		return;
+	for (NewSegmentFile *file = files; file < files + n; file++)
+		if (file->result == VMQ_SEGMENT_OK)
+			fail(folder, file);
 }
 
 VmqSegmentResult
 segment_file_write(const char *folder, const VmqSegmentName *name, GBytes *file, char **why)
 {
-	g_autofree char *path = segment_file_path(folder, name);
-	g_autofree char *unfinished = make_path(folder, name, UNFINISHED_SUFFIX);
-	VmqBytes         bytes = {g_bytes_get_data(file, NULL), g_bytes_get_size(file)};
-	size_t           n_good;
-	VmqSegmentResult result = check_to_end(name, 0, bytes, &n_good);
+	NewSegmentFile one = {.name = *name};
 
-	if (result != VMQ_SEGMENT_OK)
-		return explain_check(result, unfinished, n_good, why);
-	if (make_folder(folder) && write_synced(unfinished, bytes) &&
-	    rename(unfinished, path) == 0 && sync_folder(folder))
-		return VMQ_SEGMENT_OK;
-	result = explain_errno("write", path, why);
-	unlink(unfinished);
-	return result;
+	segment_file_begin(folder, &one, file);
+	segment_files_finish(folder, &one, 1);
+	*why = one.why;
+	return one.result;
 }
 
 VmqSegmentResult
@@ -200,7 +271,7 @@ segment_file_remove(const char *folder, const VmqSegmentName *name, const char *
 {
 	g_autofree char *path = segment_file_path(folder, name);
 	g_autofree char *to = aside != NULL ? segment_file_path(aside, name) : NULL;
-	bool is_gone = to != NULL ? make_folder(aside) && rename(path, to) == 0 && sync_folder(aside)
+	bool is_gone = to != NULL ? make_folder(aside) && rename(path, to) == 0 && sync_names(aside)
 	                          : unlink(path) == 0;
 
 	return is_gone || errno == ENOENT ? VMQ_SEGMENT_OK : explain_errno("remove", path, why);
@@ -231,6 +302,8 @@ read_part(const char *path, uint64_t offset, uint64_t most, Buf *buf)
 			return close_after(fd, false);
 		buf_added(buf, (size_t) MAX(n, 0));
 	}
+	if (size == all)
+		drop_cache(fd);
 	return close_after(fd, true);
 }
 
@@ -242,6 +315,18 @@ read_blocks(const char *path, uint64_t offset, Buf *buf)
 	return read_part(path, offset, VMQ_SEGMENT_READ_BYTES, buf) &&
 	       (block_measure(buf_bytes(buf), &size) != VMQ_SEGMENT_OK || size <= buf_size(buf) ||
 	        read_part(path, offset, size, buf));
+}
+
+static bool
+begins_with_our_version(const char *path)
+{
+	Buf    buf = {0};
+	size_t size;
+	bool   is_ours = read_part(path, 0, BLOCK_HEADER_SIZE, &buf) &&
+	               block_measure(buf_bytes(&buf), &size) == VMQ_SEGMENT_OK;
+
+	buf_free(&buf);
+	return is_ours;
 }
 
 static VmqSegmentResult
@@ -259,6 +344,8 @@ read_checked(const char *folder, const VmqSegmentName *name, uint64_t offset, bo
 			*blocks = g_bytes_new_take(g_realloc(buf.data, n_good), n_good);
 			return VMQ_SEGMENT_OK;
 		}
+		if (result == VMQ_SEGMENT_LATER && offset + n_good > 0 && begins_with_our_version(path))
+			result = VMQ_SEGMENT_DAMAGED;
 		explain_check(result, path, offset + n_good, why);
 	} else if (errno == ENOENT) {
 		*why = g_strdup_printf("%s is missing", path);

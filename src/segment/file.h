@@ -32,6 +32,21 @@ VmqSegmentResult segment_file_read(const char *folder, const VmqSegmentName *nam
 VmqSegmentResult segment_file_get(const char *folder, const VmqSegmentName *name, GBytes **file,
                                   char **why);
 
+/*
+ * segment_file_write() in two steps, so that many files reach the disk together: their data is written in
+ * parallel, and they share one commit of the file system and one sync of the folder. The caller sets `name`,
+ * and passes each file that it has begun to segment_files_finish(), also after a failure.
+ */
+typedef struct {
+	VmqSegmentName   name;
+	int              fd;
+	VmqSegmentResult result;
+	char            *why;
+} NewSegmentFile;
+
+void segment_file_begin(const char *folder, NewSegmentFile *file, GBytes *content);
+void segment_files_finish(const char *folder, NewSegmentFile *files, unsigned n);
+
 /* Moves the file to the folder `aside`, or removes it if that is NULL. It need not exist. */
 VmqSegmentResult segment_file_remove(const char *folder, const VmqSegmentName *name,
                                      const char *aside, char **why);

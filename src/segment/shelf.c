@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <sys/statvfs.h>
 
+#include <internal/segment.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -24,21 +25,31 @@
 
 #define BLAME_DIVISOR 4 /* of the disk */
 
+/* Puts that follow each other are synced together, up to these limits. Each file is open until then. */
+#define BATCH_FILES 32
+#define BATCH_BYTES (2 * MIB)
+
+/* The scrub reads one file after the other, to find damage while another copy may exist. */
+#define SCRUB_BYTES_PER_MS 1024
+#define SCRUB_FILE_MS      30 /* at least */
+#define SCRUB_FIRST_MS     5000
+#define SCRUB_PAUSE_MS     60000 /* between two passes */
+
 typedef struct {
 	VmqSegmentName name;
 	uint64_t       size;
 	uint64_t       n_puts; /* that of the shelf when it came */
-	bool           is_spent;
+	bool           is_spent, is_damaged;
 } Entry;
 
-typedef enum { JOB_PUT, JOB_REMOVE, JOB_SET_ASIDE, JOB_MEASURE, JOB_READ, JOB_GET } JobKind;
+typedef enum { JOB_PUT, JOB_REMOVE, JOB_SET_ASIDE, JOB_MEASURE, JOB_READ, JOB_GET, JOB_SCRUB } JobKind;
 
 typedef struct {
 	uint64_t all, free;
 } Space;
 
 typedef struct {
-	GList          link; /* in shelf.jobs; `data` is NULL when the job has been answered */
+	GList          link; /* in get_list(); `data` is NULL when the job has been answered */
 	JobKind        kind;
 	VmqSegmentName name;
 	uint64_t       offset;
@@ -61,7 +72,7 @@ static struct {
 	VmqShelfKind kind;
 	uint64_t     max_bytes;
 	GHashTable  *entries; /* NULL: there is no shelf, or it is closed */
-	GQueue       jobs;
+	GQueue       puts, other_jobs;
 	VmqSerial   *writer, *reader;
 	uint64_t     n_puts, last_read;
 	VmqTimer    *timer;
@@ -69,13 +80,30 @@ static struct {
 	uint64_t     file_bytes;   /* also of files whose removal has not ended */
 	uint64_t     needed_bytes; /* of entries that are not spent */
 	uint64_t     coming_bytes; /* of puts that have not ended */
+	uint64_t     going_bytes;  /* of removals, likewise */
 
 	_Atomic bool     exists, is_tight;
 	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes, limit_bytes;
+	_Atomic unsigned n_unbegun; /* jobs of the writer */
 } shelf;
 
+/* The puts that the writing thread has begun. Only that thread uses it. */
 static struct {
-	VmqCounter files, bytes, limit, written, full, errors;
+	Job           *jobs[BATCH_FILES];
+	NewSegmentFile files[BATCH_FILES];
+	unsigned       n;
+	uint64_t       bytes;
+} batch;
+
+static struct {
+	GArray           *names; /* that this pass has yet to read; NULL: none is under way */
+	VmqTimer         *timer;
+	VmqShelfScrubFunc func;
+	void             *data;
+} scrub;
+
+static struct {
+	VmqCounter files, bytes, limit, written, full, errors, damaged;
 } counters;
 
 /* ---- the budget ---- */
@@ -105,6 +133,12 @@ vmq_shelf_get_room(void)
 	uint64_t limit = get_limit();
 
 	return limit - MIN(limit, shelf.file_bytes + shelf.coming_bytes);
+}
+
+bool
+vmq_shelf_has_spare_room(uint64_t n_bytes)
+{
+	return vmq_shelf_get_room() >= n_bytes + get_limit() / 5;
 }
 
 static void
@@ -221,6 +255,8 @@ add_entry(const VmqSegmentName *name, uint64_t size, void *unused)
 	Entry entry = {.name = *name, .size = round_up(size), .n_puts = ++shelf.n_puts};
 
 	(void) unused;
+	if (g_hash_table_size(shelf.entries) == 0)
+		vmq_timer_set(scrub.timer, SCRUB_FIRST_MS);
 	shelf.file_bytes += entry.size - forget(find(name));
 	shelf.needed_bytes += entry.size;
 	g_hash_table_add(shelf.entries, g_memdup2(&entry, sizeof(entry)));
@@ -242,6 +278,14 @@ bool
 vmq_shelf_has(const VmqSegmentName *name)
 {
 	return find(name) != NULL;
+}
+
+uint64_t
+vmq_shelf_get_size(const VmqSegmentName *name)
+{
+	const Entry *entry = find(name);
+
+	return entry != NULL ? entry->size : 0;
 }
 
 static GArray *
@@ -270,56 +314,116 @@ vmq_shelf_foreach(VmqSegmentFunc func, void *data)
 
 /* ---- jobs ---- */
 
+static void on_done(void *data);
+
 static void
-write_file(Job *job)
+finish_batch(void)
 {
+	if (batch.n == 0)
+		return;
+	segment_files_finish(shelf.folder, batch.files, batch.n);
+
 	Space space = measure();
 
-	if (space.all != 0 && space.free < job->size + shelf.leave_bytes) {
-		job->result = VMQ_SEGMENT_FULL;
-		job->why = g_strdup_printf("%s: the journal needs the rest of the disk; free some space",
-		                           shelf.folder);
-	} else {
-		job->result = segment_file_write(shelf.folder, &job->name, job->bytes, &job->why);
+	for (unsigned i = 0; i < batch.n; i++) {
+		Job *job = batch.jobs[i];
+
+		job->result = batch.files[i].result;
+		job->why = batch.files[i].why;
+		job->space = space;
+		batch.bytes -= job->size;
+		job->space.free += batch.bytes; /* the later ones still count as coming */
+		vmq_invoke(0, on_done, job, on_done);
 	}
-	g_clear_pointer(&job->bytes, g_bytes_unref);
+	batch.n = 0;
 }
 
-/* On one of the two threads. */
 static void
-work(void *data)
+work_on_put(void *data)
+{
+	Job  *job = data;
+	Space space = measure();
+
+	for (unsigned i = 0; i < batch.n; i++)
+		if (segment_name_equal(&batch.files[i].name, &job->name))
+			finish_batch();
+
+	NewSegmentFile *file = &batch.files[batch.n];
+
+	*file = (NewSegmentFile){job->name, .fd = -1, .result = VMQ_SEGMENT_FULL};
+	if (space.all != 0 && space.free < job->size + shelf.leave_bytes)
+		file->why = g_strdup_printf("%s: the journal needs the rest of the disk; free some space",
+		                            shelf.folder);
+	else
+		segment_file_begin(shelf.folder, file, job->bytes);
+	g_clear_pointer(&job->bytes, g_bytes_unref);
+	batch.jobs[batch.n++] = job;
+	batch.bytes += job->size;
+	if (--shelf.n_unbegun == 0 || batch.n == BATCH_FILES || batch.bytes >= BATCH_BYTES ||
+	    file->result == VMQ_SEGMENT_AWAY) /* descriptors may be short */
+		finish_batch();
+}
+
+static void
+work_on_change(void *data)
 {
 	Job *job = data;
 
-	switch (job->kind) {
-	case JOB_READ:
-		job->result = segment_file_read(shelf.folder, &job->name, job->offset, &job->bytes,
-		                                &job->why);
-		return;
-	case JOB_GET:
-		job->result = segment_file_get(shelf.folder, &job->name, &job->bytes, &job->why);
-		return;
-	case JOB_PUT:
-		write_file(job);
-		break;
-	case JOB_REMOVE:
-	case JOB_SET_ASIDE:
+	shelf.n_unbegun--;
+	finish_batch();
+	if (job->kind != JOB_MEASURE) {
 		if (job->last_read != 0)
 			vmq_serial_wait(shelf.reader, job->last_read);
 		job->result = segment_file_remove(shelf.folder, &job->name,
 		                                  job->kind == JOB_REMOVE ? NULL : shelf.aside,
 		                                  &job->why);
-		break;
-	case JOB_MEASURE:
-		break;
 	}
 	job->space = measure();
+}
+
+static void
+work_on_read(void *data)
+{
+	Job *job = data;
+
+	if (job->kind == JOB_READ)
+		job->result = segment_file_read(shelf.folder, &job->name, job->offset, &job->bytes,
+		                                &job->why);
+	else
+		job->result = segment_file_get(shelf.folder, &job->name, &job->bytes, &job->why);
 }
 
 static bool
 is_read(const Job *job)
 {
-	return job->kind == JOB_READ || job->kind == JOB_GET;
+	return job->kind >= JOB_READ;
+}
+
+static GQueue *
+get_list(const Job *job)
+{
+	return job->kind == JOB_PUT ? &shelf.puts : &shelf.other_jobs;
+}
+
+static void
+account_scrub(const Job *job)
+{
+	Entry *entry = find(&job->name);
+	bool   is_damaged = job->result != VMQ_SEGMENT_OK && job->result != VMQ_SEGMENT_LATER;
+
+	vmq_timer_set(scrub.timer, (unsigned) MAX(job->size / SCRUB_BYTES_PER_MS, SCRUB_FILE_MS));
+	if (entry == NULL || entry->n_puts > job->n_puts)
+		return;
+	if (is_damaged && !entry->is_damaged) {
+		vmq_counter_add(counters.damaged, 1);
+		vmq_warn_limited(LOG_MS, "persist",
+		                 "a check in the background has found a bad segment: %s. Its messages "
+		                 "need a good copy, from another node or a backup; check the disk",
+		                 job->why);
+	}
+	entry->is_damaged = is_damaged;
+	if (scrub.func != NULL)
+		scrub.func(&job->name, job->result, job->why, scrub.data);
 }
 
 /* Whoever reads logs a failure, as it knows the queue. */
@@ -339,10 +443,12 @@ account_read(const Job *job)
 static void
 account_change(const Job *job)
 {
-	if (job->kind == JOB_PUT)
+	if (job->kind == JOB_PUT) {
 		shelf.coming_bytes -= job->size;
-	else
+	} else {
 		shelf.file_bytes -= job->size;
+		shelf.going_bytes -= job->size;
+	}
 
 	if (job->result == VMQ_SEGMENT_FULL) {
 		vmq_counter_add(counters.full, 1);
@@ -362,9 +468,11 @@ account_change(const Job *job)
 static void
 answer(Job *job)
 {
-	g_queue_unlink(&shelf.jobs, &job->link);
+	g_queue_unlink(get_list(job), &job->link);
 	job->link.data = NULL;
-	if (shelf.entries != NULL)
+	if (shelf.entries != NULL && job->kind == JOB_SCRUB)
+		account_scrub(job);
+	else if (shelf.entries != NULL)
 		(is_read(job) ? account_read : account_change)(job);
 	if (job->done != NULL)
 		job->done(job->result, job->bytes, job->why, job->data);
@@ -392,7 +500,7 @@ add_job(const Job *model)
 	job->link.data = job;
 	job->n_puts = shelf.n_puts;
 	job->last_read = shelf.last_read;
-	g_queue_push_tail_link(&shelf.jobs, &job->link);
+	g_queue_push_tail_link(get_list(job), &job->link);
 	if (shelf.entries == NULL) {
 		job->result = shelf.exists   ? VMQ_SEGMENT_AWAY
 		              : is_read(job) ? VMQ_SEGMENT_MISSING
@@ -405,21 +513,25 @@ add_job(const Job *model)
 	}
 	if (*thread == NULL)
 		*thread = vmq_serial_new();
-
-	uint64_t number = vmq_serial_add(*thread, work, on_done, job);
-
-	if (is_read(model))
-		shelf.last_read = number;
+	shelf.n_unbegun += !is_read(job);
+	if (is_read(job))
+		shelf.last_read = vmq_serial_add(*thread, work_on_read, on_done, job);
+	else if (job->kind == JOB_PUT)
+		vmq_serial_add(*thread, work_on_put, NULL, job);
+	else
+		vmq_serial_add(*thread, work_on_change, on_done, job);
 }
 
 void
 vmq_shelf_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
 {
-	Job          job = {.kind = JOB_PUT, .name = *name, .done = done, .data = data};
-	const Entry *old = find(name);
-	uint64_t     size = round_up(g_bytes_get_size(file));
+	Job      job = {.kind = JOB_PUT, .name = *name, .done = done, .data = data};
+	uint64_t size = round_up(g_bytes_get_size(file));
 
-	if (shelf.entries != NULL && size > vmq_shelf_get_room() + (old != NULL ? old->size : 0)) {
+	/* The removals that were asked for come first. */
+	uint64_t taken = shelf.file_bytes - shelf.going_bytes + shelf.coming_bytes;
+
+	if (shelf.entries != NULL && taken + size > MAX(get_limit(), taken) + vmq_shelf_get_size(name)) {
 		job.result = VMQ_SEGMENT_FULL;
 		job.why = g_strdup_printf("%s may take %" G_GUINT64_FORMAT
 		                          " KiB; free some space, or raise max_segment_bytes",
@@ -447,7 +559,8 @@ vmq_shelf_get(const VmqSegmentName *name, VmqSegmentDone done, void *data)
 static void
 take_off(const VmqSegmentName *name, JobKind kind)
 {
-	for (GList *link = shelf.jobs.head; shelf.coming_bytes > 0 && link != NULL; link = link->next) {
+	shelf.going_bytes += vmq_shelf_get_size(name);
+	for (GList *link = shelf.puts.head; link != NULL; link = link->next) {
 		Job *job = link->data;
 
 		job->is_removed |= segment_name_equal(&job->name, name);
@@ -468,6 +581,34 @@ on_timer(void *unused)
 {
 	(void) unused;
 	add_job(&(Job){.kind = JOB_MEASURE});
+}
+
+static void
+on_scrub_timer(G_GNUC_UNUSED void *unused)
+{
+	if (scrub.names == NULL)
+		scrub.names = list_names(NULL);
+	while (scrub.names->len > 0) {
+		/* At random, so that a node which is restarted often still comes to each file. */
+		guint        i = (guint) g_random_int_range(0, (gint32) scrub.names->len);
+		const Entry *entry = find(&g_array_index(scrub.names, VmqSegmentName, i));
+
+		g_array_remove_index_fast(scrub.names, i);
+		if (entry != NULL) {
+			add_job(&(Job){.kind = JOB_SCRUB, .name = entry->name, .size = entry->size});
+			return;
+		}
+	}
+	g_clear_pointer(&scrub.names, g_array_unref);
+	if (g_hash_table_size(shelf.entries) > 0)
+		vmq_timer_set(scrub.timer, SCRUB_PAUSE_MS);
+}
+
+void
+vmq_shelf_watch_scrub(VmqShelfScrubFunc func, void *data)
+{
+	scrub.func = func;
+	scrub.data = data;
 }
 
 /* ---- start and end ---- */
@@ -510,6 +651,9 @@ register_counters(void)
 	counters.errors = vmq_counter_register(
 		"vibemq_persist_segment_errors_total",
 		"Times that a segment on this disk could not be written, read or removed");
+	counters.damaged = vmq_counter_register(
+		"vibemq_persist_segments_damaged_total",
+		"Segments on this disk that the check in the background could not read");
 }
 
 bool
@@ -527,6 +671,7 @@ vmq_shelf_open(VmqHost *host, const char *path, VmqShelfKind kind, uint64_t max_
 	shelf.max_bytes = max_bytes;
 	shelf.entries = g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free, NULL);
 	shelf.timer = vmq_timer_new(on_timer, NULL);
+	scrub.timer = vmq_timer_new(on_scrub_timer, NULL);
 	if (!segment_file_list(shelf.folder, true, add_entry, NULL, error))
 		return false;
 	note_space(measure());
@@ -552,12 +697,14 @@ shelf_close(void)
 	g_clear_pointer(&shelf.writer, vmq_serial_free); /* first, as it waits for the reader */
 	g_clear_pointer(&shelf.reader, vmq_serial_free);
 	g_clear_pointer(&shelf.timer, vmq_timer_free);
+	g_clear_pointer(&scrub.timer, vmq_timer_free);
+	g_clear_pointer(&scrub.names, g_array_unref);
 	g_clear_pointer(&shelf.entries, g_hash_table_unref);
 	g_clear_pointer(&shelf.parent, g_free);
 	g_clear_pointer(&shelf.folder, g_free);
 	g_clear_pointer(&shelf.aside, g_free);
-	while (shelf.jobs.head != NULL) {
-		Job *job = shelf.jobs.head->data;
+	while (shelf.puts.length + shelf.other_jobs.length > 0) {
+		Job *job = g_queue_peek_head(shelf.puts.length > 0 ? &shelf.puts : &shelf.other_jobs);
 
 		/* A success would make the caller ask for more. */
 		if (job->result == VMQ_SEGMENT_OK)

@@ -120,7 +120,7 @@ START_TEST(every_cut_and_every_wrong_byte_is_noticed)
 		                 VMQ_SEGMENT_DAMAGED);
 		copy[at] ^= 0xff;
 		ck_assert_int_eq(vmq_segment_check(&name, 0, (VmqBytes){copy, bytes.size}, &has_end),
-		                 at == 4 ? VMQ_SEGMENT_LATER : VMQ_SEGMENT_DAMAGED);
+		                 VMQ_SEGMENT_DAMAGED);
 	}
 }
 END_TEST
@@ -162,6 +162,58 @@ START_TEST(a_file_that_is_cut_between_blocks_is_neither_written_nor_taken_for_wh
 }
 END_TEST
 
-UNIT_MAIN("block", deliveries_of_any_size_come_back_in_order_from_any_position,
+static void
+write_flipped(const char *path, GBytes *file, size_t at, unsigned bits)
+{
+	VmqBytes            bytes = bytes_of(file);
+	g_autofree uint8_t *copy = g_memdup2(bytes.data, bytes.size);
+
+	copy[at] ^= (uint8_t) bits;
+	ck_assert(g_file_set_contents_full(path, (const char *) copy, (gssize) bytes.size,
+	                                   G_FILE_SET_CONTENTS_NONE, 0600, NULL));
+}
+
+START_TEST(a_damaged_header_is_not_taken_for_a_later_version)
+{
+	g_autoptr(GBytes) file = make_file(10, 20000);
+	g_autofree char *folder = shelve(file), *path = segment_file_path(folder, &name);
+	size_t           second;
+
+	block_measure(bytes_of(file), &second);
+	for (unsigned bit = 0; bit < 8 * BLOCK_HEADER_SIZE; bit++) {
+		write_flipped(path, file, bit / 8, 1u << bit % 8);
+		ck_assert_uint_eq(read_from(folder, 0, 20000, VMQ_SEGMENT_DAMAGED), 0);
+		write_flipped(path, file, second + bit / 8, 1u << bit % 8);
+		ck_assert_uint_eq(read_from(folder, 0, 20000, VMQ_SEGMENT_DAMAGED), 4);
+	}
+	write_flipped(path, file, second + 4, BLOCK_VERSION ^ BLOCK_LAST_VERSION);
+	ck_assert_uint_eq(read_from(folder, 0, 20000, VMQ_SEGMENT_DAMAGED), 4);
+	write_flipped(path, file, 4, BLOCK_VERSION ^ BLOCK_LAST_VERSION);
+	ck_assert_uint_eq(read_from(folder, 0, 20000, VMQ_SEGMENT_LATER), 0);
+	remove_all(folder);
+}
+END_TEST
+
+START_TEST(a_bad_file_does_not_fail_the_others_of_its_batch)
+{
+	g_autoptr(GBytes) file = make_file(10, 1);
+	g_autofree char *folder = shelve(file), *path = segment_file_path(folder, &name);
+	NewSegmentFile   files[] = {{.name = other}, {.name = name}};
+
+	ck_assert_int_eq(unlink(path), 0);
+	segment_file_begin(folder, &files[0], file);
+	segment_file_begin(folder, &files[1], file);
+	ck_assert_uint_eq(read_from(folder, 0, 1, VMQ_SEGMENT_MISSING), 0);
+	segment_files_finish(folder, files, 2);
+	ck_assert(files[0].result == VMQ_SEGMENT_DAMAGED && files[1].result == VMQ_SEGMENT_OK);
+	ck_assert_uint_eq(read_from(folder, 0, 1, VMQ_SEGMENT_OK), 10);
+	g_free(files[0].why);
+	remove_all(folder);
+}
+END_TEST
+
+UNIT_MAIN("block", a_damaged_header_is_not_taken_for_a_later_version,
+          a_bad_file_does_not_fail_the_others_of_its_batch,
+          deliveries_of_any_size_come_back_in_order_from_any_position,
           every_cut_and_every_wrong_byte_is_noticed, a_block_is_valid_only_in_its_own_place,
           a_file_that_is_cut_between_blocks_is_neither_written_nor_taken_for_whole)

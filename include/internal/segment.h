@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* segment.h - additions to <vibemq/segment.h> for our own plugins; not installed, so they may change */
+#pragma once
+
+#include <vibemq/segment.h>
+
+/* In whole blocks of the disk; 0: the shelf does not have it. */
+VMQ_EXPORT uint64_t vmq_shelf_get_size(const VmqSegmentName *name);
+
+/* Whether so many more bytes leave the shelf well below the level at which queues lose messages. */
+VMQ_EXPORT bool vmq_shelf_has_spare_room(uint64_t n_bytes);
+
+/* The shelf reads its files slowly in the background, and tells `func` each result. NULL ends that. */
+typedef void (*VmqShelfScrubFunc)(const VmqSegmentName *name, VmqSegmentResult result,
+                                  const char *why, void *data);
+
+VMQ_EXPORT void vmq_shelf_watch_scrub(VmqShelfScrubFunc func, void *data);
