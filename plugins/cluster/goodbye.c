@@ -107,7 +107,6 @@ has_nothing_left(const Cluster *cluster)
 static void
 tell_that_nothing_is_left(Cluster *cluster)
 {
-	vmq_info("cluster", "nothing is left on this node, so nobody waits for it");
 	cluster_add_capability(cluster, CLUSTER_CAP_LEFT);
 	gossip_set(cluster->gossip, "x.caps", cluster->link.caps, vmq_now_ms());
 	gossip_leave(cluster->gossip, vmq_now_ms());
@@ -133,6 +132,17 @@ say_goodbye(Cluster *cluster)
 			is_done = false;
 	if (!is_done || (!is_safe && !is_held))
 		return false;
+
+	unsigned n_owed = cluster->member != NULL ? member_count_owed_segments(cluster->member) : 0;
+
+	if (n_owed > 0)
+		vmq_warn("cluster",
+		         "this node remains a member, as it could not hand over %u segments within "
+		         "drain_timeout: start it again, or keep its disk until `vibemqctl cluster` "
+		         "no longer lists it",
+		         n_owed);
+	else if (has_nothing_left(cluster))
+		vmq_info("cluster", "nothing is left on this node, so nobody waits for it");
 	if (has_nothing_left(cluster))
 		tell_that_nothing_is_left(cluster);
 	return true;

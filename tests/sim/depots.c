@@ -83,6 +83,7 @@ static void
 post(Event event)
 {
 	event.at_ms = world.now_ms + (world.is_rough && world_draw(3) == 0 ? world_draw(900) : 0);
+	event.at_ms += event.kind == EVENT_MESSAGE ? world.delay_ms : 0;
 	g_array_append_val(events, event);
 }
 
@@ -97,6 +98,16 @@ on_send(void *data, uint64_t process, VmqBytes message)
 	for (; n > 0 && reaches(node, find_process(process)); n--)
 		post((Event){EVENT_MESSAGE, process, node->process,
 		             .bytes = g_bytes_new(message.data, message.size)});
+
+	size_t on_link = 0;
+
+	for (guint i = 0; world.delay_ms > 0 && i < events->len; i++) {
+		const Event *event = &g_array_index(events, Event, i);
+
+		if (event->kind == EVENT_MESSAGE && event->process == process && event->number == node->process)
+			on_link += g_bytes_get_size(event->bytes);
+	}
+	world.most_on_link = MAX(world.most_on_link, on_link);
 }
 
 static uint64_t
@@ -157,8 +168,20 @@ on_repaired(G_GNUC_UNUSED void *data, VmqSegmentResult result, const char *why)
 	expect((result == VMQ_SEGMENT_OK) == (why == NULL), "a failed repair has no reason");
 }
 
+static uint64_t
+get_size(G_GNUC_UNUSED void *data, G_GNUC_UNUSED const VmqSegmentName *name)
+{
+	return world.file_bytes;
+}
+
+static bool
+has_spare_room(void *data, G_GNUC_UNUSED uint64_t n_bytes)
+{
+	return !((const Node *) data)->is_nearly_full;
+}
+
 static const DepotOps ops = {on_send, on_find, on_load,    on_store,   on_remove,
-                             on_sync, on_wake, on_damaged, on_repaired};
+                             on_sync, on_wake, on_damaged, on_repaired, get_size, has_spare_room};
 
 /* ---- journals ---- */
 
@@ -384,6 +407,7 @@ plan_journal(const Node *node, const MapJournal *entry)
 
 	MapJournal *next = map_find_journal(edit(), id);
 
+	map_find_disk(world.map, node->disk)->is_leaving = node->is_stopping;
 	next->state = MAP_DRAINING;
 	next->writer = node->process;
 	next->writer_disk = node->disk;
@@ -460,6 +484,17 @@ node_crash(Node *node)
 	node->journal = 0;
 }
 
+void
+node_scrub(const Node *node)
+{
+	for (unsigned i = 0; node->depot != NULL && i < world.n_segments; i++) {
+		VmqSegmentName name = name_of(i);
+
+		if (node->shelf[i] == COPY_DAMAGED)
+			depot_note_scrub(node->depot, &name, VMQ_SEGMENT_DAMAGED, "it is cut");
+	}
+}
+
 static void
 tick(Node *node)
 {
@@ -489,6 +524,8 @@ receive(Node *node, uint64_t process, GBytes *message)
 	Memo        memo;
 
 	expect(memo_unpack(wire_view(message), &memo), "a message is malformed");
+	if (world.is_old && memo.kind == MEMO_KEEP)
+		memo.size = memo.offset = 0;
 	if (world.broken == BREAK_VERSIONS)
 		memo.version = node->map->version;
 	if (world.broken == BREAK_SECOND_ROUND && memo.kind == MEMO_WATCH) {

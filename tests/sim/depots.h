@@ -32,7 +32,7 @@ typedef struct {
 	Map     *map;
 	Copy     shelf[N_SEGMENTS];
 	bool     uses[N_SEGMENTS]; /* as its depot was told */
-	bool     is_stopping, is_full, is_awake;
+	bool     is_stopping, is_full, is_nearly_full, is_awake;
 	unsigned cut;              /* a bit for each node that it does not reach */
 	int64_t  learns_ms;        /* no new map before */
 	GBytes  *watched[N_NODES]; /* see BREAK_SECOND_ROUND */
@@ -54,10 +54,12 @@ typedef struct {
 	int64_t  now_ms;
 	Break    broken;
 	bool     is_rough;   /* the network */
+	int64_t  delay_ms;   /* of each message */
+	bool     is_old;     /* messages lack the fields that version 0.2.0 does not know */
 	size_t   file_bytes; /* of each segment */
 	unsigned n_open;     /* puts and reads */
 	unsigned n_messages, n_stores, n_removals, n_reads, n_moves;
-	size_t   largest_message;
+	size_t   largest_message, most_on_link; /* bytes */
 
 	const char *fault; /* NULL: all promises were kept */
 } World;
@@ -75,6 +77,7 @@ void node_start(Node *node);
 void node_crash(Node *node);
 void node_remove(const Node *node); /* by force */
 void node_seal(Node *node);
+void node_scrub(const Node *node);
 void segment_move(unsigned segment, const Node *to);
 void segment_read(unsigned segment);
 void segment_drop(unsigned segment);

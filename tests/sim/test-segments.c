@@ -81,7 +81,8 @@ play(unsigned seed, Break broken)
 	world.broken = broken;
 	world.is_rough = true;
 	if (seed % 16 == 0 && broken == BREAK_NOTHING)
-		world.file_bytes = VMQ_SEGMENT_READ_BYTES + 5000;
+		world.file_bytes = 2 * VMQ_SEGMENT_READ_BYTES + 5000;
+	world.is_old = seed % 32 < 8;
 	for (unsigned i = 0; i < STEPS_IN_RUN && world.fault == NULL; i++)
 		step(seed % 2 ? 15 : 80);
 }
@@ -250,17 +251,19 @@ START_TEST(dead_nodes_with_all_copies_stay_members_until_they_are_removed)
 }
 END_TEST
 
-START_TEST(a_rolling_restart_copies_nothing)
+START_TEST(rolling_restarts_copy_each_segment_once)
 {
 	begin_with_backlog(20, 40);
-	for (Node *node = NODE(1); node <= NODE(3); node++) {
+	for (unsigned i = 0; i < 6; i++) {
+		Node *node = NODE(1 + i % 3);
+
 		node->is_stopping = true;
 		world_run(30 * SECONDS);
 		ck_assert_ptr_null(node->depot);
 		node_start(node);
 		world_run(5 * SECONDS);
 	}
-	ck_assert_uint_eq(world.n_stores, 40);
+	ck_assert_uint_eq(world.n_stores, 60);
 	end();
 }
 END_TEST
@@ -268,6 +271,7 @@ END_TEST
 START_TEST(the_last_node_gets_all_segments_of_two_that_stop_together)
 {
 	begin_with_backlog(20, 40);
+	NODE(1)->is_nearly_full = true;
 	NODE(2)->is_stopping = NODE(3)->is_stopping = true;
 	world_run(5 * SECONDS);
 	ck_assert_uint_eq(world.map->n_members, 1);
@@ -310,7 +314,111 @@ START_TEST(a_node_that_joins_learns_more_names_than_one_message_has)
 }
 END_TEST
 
-UNIT_MAIN("segments", a_node_that_joins_learns_more_names_than_one_message_has,
+START_TEST(copies_share_a_window_and_do_not_wait_for_each_piece)
+{
+	static const size_t sizes[] = {10000, 4 << 20};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(sizes); i++) {
+		world_begin(1, 2);
+		world.delay_ms = STEP_MS;
+		world.file_bytes = sizes[i];
+		while (world.n_segments < (i == 0 ? N_SEGMENTS : 2))
+			node_seal(NODE(2));
+		world_run(2 * world.delay_ms * (i == 0 ? 3 : 11));
+		ck_assert_uint_eq(world.n_open, 0);
+		ck_assert_uint_eq(world.n_stores, 2 * (uint64_t) world.n_segments);
+		ck_assert_uint_lt(world.most_on_link, 9 * MEMO_PIECE_BYTES);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(small_segments_are_repaired_many_at_a_time)
+{
+	begin_with_backlog(N_SEGMENTS, 10000);
+	world.delay_ms = STEP_MS;
+	node_crash(NODE(3));
+	while (world.n_stores == 2 * N_SEGMENTS && world.now_ms < 100 * SECONDS)
+		world_run(STEP_MS);
+	world_run(4 * world.delay_ms);
+	ck_assert_int_eq(world.n_stores - N_SEGMENTS - N_SEGMENTS, N_SEGMENTS);
+	end();
+}
+END_TEST
+
+START_TEST(a_put_is_not_refused_for_room_while_a_node_restarts)
+{
+	begin_with_backlog(20, 40);
+	NODE(2)->is_stopping = true;
+	world_run(5 * SECONDS);
+	NODE(1)->is_full = true;
+	node_seal(NODE(3));
+	world_run(100 * SECONDS);
+	ck_assert_int_eq(world.segments[20].result, VMQ_SEGMENT_AWAY);
+	node_seal(NODE(3));
+	world_run(SECONDS);
+	ck_assert_int_eq(world.segments[21].result, VMQ_SEGMENT_FULL);
+	end();
+}
+END_TEST
+
+START_TEST(a_node_leaves_two_good_copies_behind_whichever_one_was_damaged)
+{
+	for (unsigned damaged = 0; damaged <= 2; damaged++) {
+		begin_with_backlog(20, 40);
+		if (damaged > 0)
+			(damaged == 1 ? NODE(3) : find_other(COPY_GOOD))->shelf[0] = COPY_DAMAGED;
+		NODE(3)->is_stopping = true;
+		while (NODE(3)->depot != NULL && world.now_ms < 10 * SECONDS)
+			world_run(STEP_MS);
+		ck_assert_uint_eq(world.map->n_members, 2);
+		for (unsigned i = 0; i < 20; i++)
+			ck_assert_uint_eq(world_count_copies(i), 2);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_node_that_cannot_hand_over_remains_a_member_until_the_copies_are_made)
+{
+	begin_with_backlog(1, 40);
+
+	Node *heir = find_other(COPY_NONE);
+
+	heir->is_nearly_full = NODE(3)->is_stopping = true;
+	world_run(10 * SECONDS);
+	ck_assert_ptr_nonnull(NODE(3)->depot);
+	ck_assert_uint_eq(depot_get_status(NODE(3)->depot).n_owed, 1);
+	node_crash(NODE(3));
+	world_run(100 * SECONDS);
+	ck_assert_uint_eq(world.map->n_members, 3);
+	heir->is_nearly_full = false;
+	world_run(10 * SECONDS);
+	ck_assert_uint_eq(world.map->n_members, 2);
+	ck_assert_int_eq(heir->shelf[0], COPY_GOOD);
+	end();
+}
+END_TEST
+
+START_TEST(damage_that_the_scrub_finds_is_repaired_on_a_nearly_full_disk)
+{
+	begin_with_backlog(1, 40);
+	NODE(3)->shelf[0] = COPY_DAMAGED;
+	NODE(3)->is_nearly_full = true;
+	node_scrub(NODE(3));
+	world_run(3 * SECONDS);
+	ck_assert_int_eq(NODE(3)->shelf[0], COPY_GOOD);
+	end();
+}
+END_TEST
+
+UNIT_MAIN("segments", copies_share_a_window_and_do_not_wait_for_each_piece,
+          small_segments_are_repaired_many_at_a_time,
+          a_put_is_not_refused_for_room_while_a_node_restarts,
+          a_node_leaves_two_good_copies_behind_whichever_one_was_damaged,
+          a_node_that_cannot_hand_over_remains_a_member_until_the_copies_are_made,
+          damage_that_the_scrub_finds_is_repaired_on_a_nearly_full_disk,
+          a_node_that_joins_learns_more_names_than_one_message_has,
           random_faults_delete_no_named_segment_and_leave_none_over,
           the_simulator_notices_each_rule_that_is_broken,
           a_backlog_that_does_not_change_causes_no_messages,
@@ -318,6 +426,6 @@ UNIT_MAIN("segments", a_node_that_joins_learns_more_names_than_one_message_has,
           a_private_segment_is_deleted_at_once_while_a_node_is_down,
           a_damaged_copy_is_replaced_and_only_damage_to_all_is_final,
           dead_nodes_with_all_copies_stay_members_until_they_are_removed,
-          a_rolling_restart_copies_nothing,
+          rolling_restarts_copy_each_segment_once,
           the_last_node_gets_all_segments_of_two_that_stop_together,
           repair_sends_small_pieces_at_a_bounded_rate)

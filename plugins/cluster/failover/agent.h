@@ -242,7 +242,7 @@ bool agent_has_applied(const Agent *agent);
 /* Leads to AGENT_STOPPED, unless the store is away. The host means to end within `within_ms`. */
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
-/* Whether it hands over to nodes that stay, which would lack data or a majority if it ended now. */
+/* Whether it hands over to nodes that stay, which would lack a journal or a majority if it ended now. */
 bool agent_is_indispensable(const Agent *agent);
 
 /* Founds a cluster without waiting for the seeds. False: it, or a node that it hears, knows one. */

@@ -111,11 +111,6 @@ agent_is_indispensable(const Agent *agent)
 
 	if (agent->phase != AGENT_LEAVING)
 		return false;
-
-	const MapMember *own = map_find_disk(map, agent->self.disk);
-
-	if (own != NULL && agent->ops->needs_member != NULL && agent->ops->needs_member(agent->data, own))
-		return true;
 	for (unsigned i = 0; i < map->n_journals; i++) {
 		const MapCopies *copies = &map->journals[i].in_sync;
 		bool             is_needed = map_copies_has(copies, agent->self.disk);

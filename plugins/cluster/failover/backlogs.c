@@ -4,6 +4,8 @@
 
 #include "migration/peer_moves.h"
 
+#include <internal/segment.h>
+
 #define LOG_INTERVAL_MS 60000
 
 struct Backlogs {
@@ -124,8 +126,20 @@ on_repaired(void *data, VmqSegmentResult result, const char *why)
 		                 "a segment has too few copies, and cannot get another one yet: %s", why);
 }
 
+static uint64_t
+get_size(G_GNUC_UNUSED void *data, const VmqSegmentName *name)
+{
+	return vmq_shelf_get_size(name);
+}
+
+static bool
+has_spare_room(G_GNUC_UNUSED void *data, uint64_t n_bytes)
+{
+	return vmq_shelf_has_spare_room(n_bytes);
+}
+
 static const DepotOps depot_ops = {on_send, on_find, on_load,    on_store,   on_remove,
-                                   on_sync, on_wake, on_damaged, on_repaired};
+                                   on_sync, on_wake, on_damaged, on_repaired, get_size, has_spare_room};
 
 /* ---- what the queues ask for. Without a depot they have only the shelf. ---- */
 
@@ -205,9 +219,16 @@ on_shelved(const VmqSegmentName *name, void *depot)
 }
 
 static void
+on_scrubbed(const VmqSegmentName *name, VmqSegmentResult result, const char *why, void *depot)
+{
+	depot_note_scrub(depot, name, result, why);
+}
+
+static void
 on_restored(void *depot)
 {
 	vmq_shelf_foreach(on_shelved, depot);
+	vmq_shelf_watch_scrub(on_scrubbed, depot);
 	depot_start(depot);
 }
 
@@ -270,6 +291,7 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 void
 backlogs_free(Backlogs *backlogs)
 {
+	vmq_shelf_watch_scrub(NULL, NULL);
 	depot_free(backlogs->depot);
 	vmq_timer_free(backlogs->timer);
 	g_hash_table_unref(backlogs->calls);

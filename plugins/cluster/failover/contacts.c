@@ -6,7 +6,7 @@
 
 #include <vibemq/log.h>
 
-/* No more parts of journals are given to a link while so much waits there. */
+/* No more parts of journals are given to a link while so much of them waits there. */
 #define BULK_BYTES ((size_t) 256 * 1024)
 
 #define REDIAL_MS 300
@@ -34,6 +34,9 @@ typedef struct {
 	Link     *best;                          /* of these two, the newer one */
 	int64_t   heard_ms, dial_ms;
 	unsigned  n_failed;
+
+	/* The parts of journals since `best` had last sent them all, and where they end in its stream. */
+	uint64_t bulk_bytes, bulk_end;
 } Contact;
 
 struct Contacts {
@@ -118,6 +121,7 @@ close_link(Contact *contact, Link *link)
 		contact->accepted = NULL;
 	link_free(link);
 	contact->best = contact->dialled != NULL ? contact->dialled : contact->accepted;
+	contact->bulk_end = 0;
 	if (contact->best != NULL)
 		return;
 	contact->dial_ms = 0;
@@ -177,6 +181,7 @@ use_link(Contacts *all, Link *link, bool is_dialled)
 
 	link_free(*place);
 	*place = contact->best = link;
+	contact->bulk_end = 0;
 	g_free(contact->address);
 	contact->address = g_steal_pointer(&address);
 	contact->heard_ms = vmq_now_ms();
@@ -335,15 +340,26 @@ contacts_renew(Contacts *all)
 bool
 contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk)
 {
-	const Contact *contact = find(all, process);
+	Contact *contact = find(all, process);
 
-	if (contact == NULL || contact->best == NULL ||
-	    link_get_unsent(contact->best) >= (is_bulk ? BULK_BYTES : all->cluster->max_unsent_bytes +
-	                                                                      2 * BULK_BYTES))
+	if (contact == NULL || contact->best == NULL)
+		return false;
+	if (link_get_sent(contact->best) >= contact->bulk_end)
+		contact->bulk_bytes = 0;
+
+	/* Pieces of segments may keep a link busy for minutes, and must not shut replicas out. */
+	size_t unsent = link_get_unsent(contact->best);
+
+	if (unsent >= all->cluster->max_unsent_bytes + 2 * BULK_BYTES ||
+	    (is_bulk && MIN(unsent, contact->bulk_bytes) >= BULK_BYTES))
 		return false;
 	g_byte_array_set_size(all->frame, 0);
 	frame_put_agent(all->frame, message);
 	link_send(contact->best, all->frame);
+	if (is_bulk) {
+		contact->bulk_bytes += all->frame->len;
+		contact->bulk_end = link_get_sent(contact->best) + link_get_unsent(contact->best);
+	}
 	return true;
 }
 

@@ -140,12 +140,19 @@ may_lack_nodes(const Agent *agent)
 	        hold == HOLD_ISOLATED || hold == HOLD_NAME_IN_USE);
 }
 
+static bool
+is_leaving(const Member *member)
+{
+	return member->agent != NULL && agent_get_phase(member->agent) == AGENT_LEAVING;
+}
+
 /* A failover finishes a stop that is cut short, but only with a copy of each journal and a majority. */
 static void
 consider_overtime(Member *member)
 {
 	if (member->overtime_from_ms == 0 || vmq_now_ms() < member->overtime_from_ms ||
-	    member->cluster->stopping || !agent_is_indispensable(member->agent))
+	    member->cluster->stopping || !is_leaving(member) ||
+	    (!agent_is_indispensable(member->agent) && member_get_segments(member).n_last == 0))
 		return;
 	member->overtime_from_ms = 0;
 	vmq_warn("cluster", "the nodes that stay still need data or the vote of this one, so "
@@ -644,6 +651,12 @@ member_stop(Member *member, void (*on_stopped)(Cluster *cluster))
 		agent_stop(member->agent, vmq_stop_timeout_ms(), vmq_now_ms());
 	else if (!is_running(member))
 		tell_stopped(member);
+}
+
+unsigned
+member_count_owed_segments(const Member *member)
+{
+	return is_leaving(member) ? member_get_segments(member).n_owed : 0;
 }
 
 bool

@@ -56,3 +56,6 @@ bool member_has_left(const Member *member);
 
 /* Whether the replicas are going to get what is written now. */
 bool member_is_flowing(const Member *member);
+
+/* The segments that keep this node from leaving the cluster; 0 if it does not try to. */
+unsigned member_count_owed_segments(const Member *member);

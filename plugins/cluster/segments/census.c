@@ -5,39 +5,23 @@
 /* A node that has stopped is expected back for so long, unless another process joins before. */
 #define RESTART_MS 60000
 
+#define UNTOLD 1 /* keeps a name in Fellow.untold */
+
 /* ---- names ---- */
 
 /* They are random, and no client chooses them. */
-static guint
-hash_name(gconstpointer name)
+guint
+census_hash_name(gconstpointer name)
 {
 	Reader in = {.rest = {name, sizeof(VmqSegmentName)}};
 
 	return (guint) wire_take(&in);
 }
 
-static gboolean
-are_equal(gconstpointer a, gconstpointer b)
+gboolean
+census_are_names_equal(gconstpointer a, gconstpointer b)
 {
 	return memcmp(a, b, sizeof(VmqSegmentName)) == 0;
-}
-
-GHashTable *
-names_new(void)
-{
-	return g_hash_table_new_full(hash_name, are_equal, g_free, NULL);
-}
-
-void
-names_put(GHashTable *names, const void *name, unsigned bits)
-{
-	g_hash_table_insert(names, g_memdup2(name, sizeof(VmqSegmentName)), GUINT_TO_POINTER(bits));
-}
-
-unsigned
-names_get(GHashTable *names, const void *name)
-{
-	return GPOINTER_TO_UINT(g_hash_table_lookup(names, name));
 }
 
 /* ---- fellows ---- */
@@ -57,13 +41,13 @@ fellow_has_disk(const Fellow *fellow)
 bool
 fellow_has_copy(const Fellow *fellow, const VmqSegmentName *name)
 {
-	return (names_get(fellow->names, name) & (CENSUS_HAS | CENSUS_DAMAGED)) == CENSUS_HAS;
+	return (names_get(&fellow->names, name) & (CENSUS_HAS | CENSUS_DAMAGED)) == CENSUS_HAS;
 }
 
 uint32_t
 fellow_rank(const Fellow *fellow, const VmqSegmentName *name)
 {
-	return (uint32_t) ((fellow->disk ^ hash_name(name)) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
+	return (uint32_t) ((fellow->disk ^ census_hash_name(name)) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
 }
 
 static Fellow *
@@ -71,7 +55,7 @@ add_fellow(Census *census, uint64_t disk)
 {
 	Fellow *fellow = g_new(Fellow, 1);
 
-	*fellow = (Fellow){.disk = disk, .names = names_new(), .untold = names_new()};
+	*fellow = (Fellow){.disk = disk};
 	g_ptr_array_add(census->fellows, fellow);
 	if (disk != 0)
 		g_hash_table_insert(census->by_disk, &fellow->disk, fellow);
@@ -83,8 +67,8 @@ free_fellow(void *data)
 {
 	Fellow *fellow = data;
 
-	g_hash_table_unref(fellow->names);
-	g_hash_table_unref(fellow->untold);
+	names_clear(&fellow->names);
+	names_clear(&fellow->untold);
 	g_clear_pointer(&fellow->news, g_byte_array_unref);
 	g_free(fellow);
 }
@@ -93,17 +77,14 @@ free_fellow(void *data)
 static void
 begin_anew(Census *census, Fellow *fellow, uint64_t its_token)
 {
-	GHashTableIter iter;
-	gpointer       name;
-
+	census->has_all_changed |= fellow_is_up(fellow);
 	fellow->its_token = its_token;
 	fellow->taken_id = 0;
 	fellow->is_known = fellow->is_greeted = false;
 	g_clear_pointer(&fellow->news, g_byte_array_unref);
-	g_hash_table_remove_all(fellow->names);
-	g_hash_table_iter_init(&iter, census->self->names);
-	while (g_hash_table_iter_next(&iter, &name, NULL))
-		names_put(fellow->untold, name, 0);
+	names_clear(&fellow->names);
+	for (NameEntry own = {0}; names_next(&census->self->names, NAMES_ANY, &own);)
+		names_put(&fellow->untold, &own.name, UNTOLD);
 	census->n_upheavals++;
 }
 
@@ -119,11 +100,14 @@ follow_map(Census *census, const Map *map)
 	}
 	for (guint i = census->fellows->len; i-- > 0;) {
 		Fellow *fellow = census->fellows->pdata[i];
+		bool    had_disk = fellow_has_disk(fellow);
 
 		fellow->member = map_find_disk(map, fellow->disk);
+		census->has_all_changed |= fellow_is_up(fellow) && had_disk != fellow_has_disk(fellow);
 		if (fellow == census->self ||
 		    (fellow->member != NULL && map_knows_segments(fellow->member)))
 			continue;
+		census->has_all_changed |= fellow_is_up(fellow);
 		g_hash_table_remove(census->by_disk, &fellow->disk);
 		g_ptr_array_remove_index_fast(census->fellows, i);
 	}
@@ -143,11 +127,13 @@ look_at(Census *census, Fellow *fellow)
 		fellow->own_token = ++census->last_id;
 		begin_anew(census, fellow, 0);
 	}
-	census->n_upheavals +=
-		fellow->is_heard != (process != 0) || fellow->is_stopping != is_stopping;
+	if (fellow->is_heard != (process != 0) || fellow->is_stopping != is_stopping) {
+		census->n_upheavals++;
+		census->has_all_changed |= fellow->is_known;
+	}
 	fellow->is_heard = process != 0;
 	fellow->is_stopping = is_stopping;
-	if (is_stopping && fellow != census->self && g_hash_table_size(fellow->names) > 0) {
+	if (is_stopping && fellow != census->self && fellow->names.n > 0) {
 		g_free(census->awaited);
 		census->awaited = g_strdup(fellow->member->name);
 		census->awaited_until_ms = census->now_ms + RESTART_MS;
@@ -195,6 +181,18 @@ census_find_absent(const Census *census, const VmqSegmentName *name)
 	return absent;
 }
 
+bool
+census_has_newcomer(const Census *census)
+{
+	for (guint i = 0; i < census->fellows->len; i++) {
+		const Fellow *fellow = census->fellows->pdata[i];
+
+		if (fellow->is_heard && !fellow->is_known && !fellow->is_stopping && fellow_has_disk(fellow))
+			return true;
+	}
+	return false;
+}
+
 /* ---- news ---- */
 
 void
@@ -213,33 +211,30 @@ census_send(Census *census, uint64_t process, Memo memo)
 }
 
 static void
-set_bits(Census *census, const Fellow *fellow, const VmqSegmentName *name, unsigned bits)
+set_bits(Census *census, Fellow *fellow, const VmqSegmentName *name, unsigned bits)
 {
-	bits &= CENSUS_ENDED - 1;
-	if (bits != 0)
-		names_put(fellow->names, name, bits);
-	else
-		g_hash_table_remove(fellow->names, name);
-	census->n_changes++;
+	names_put(&fellow->names, name, bits & (CENSUS_ENDED - 1));
+	if (fellow_is_up(fellow))
+		names_put(&census->changed, name, NAMES_ANY);
 }
 
 void
 census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear)
 {
-	set_bits(census, census->self, name, (names_get(census->self->names, name) & ~clear) | set);
+	set_bits(census, census->self, name, (names_get(&census->self->names, name) & ~clear) | set);
 	for (guint i = 0; i < census->fellows->len; i++) {
 		Fellow *fellow = census->fellows->pdata[i];
 
 		if (fellow == census->self || fellow->process == 0)
 			continue;
-		names_put(fellow->untold, name,
-		          names_get(fellow->untold, name) | (set & CENSUS_ENDED));
+		names_put(&fellow->untold, name,
+		          names_get(&fellow->untold, name) | UNTOLD | (set & CENSUS_ENDED));
 
 		/* The changes for a node that stays away must not pile up. */
 		if (!fellow->is_heard &&
-		    g_hash_table_size(fellow->untold) >
-		            g_hash_table_size(census->self->names) + MEMO_MAX_NAMES) {
-			g_hash_table_remove_all(fellow->untold);
+		    fellow->untold.n >
+		            census->self->names.n + MEMO_MAX_NAMES) {
+			names_clear(&fellow->untold);
 			fellow->process = 0;
 		}
 	}
@@ -249,10 +244,30 @@ census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned
 void
 census_remove_copy(Census *census, const VmqSegmentName *name)
 {
-	if (!(names_get(census->self->names, name) & CENSUS_HAS))
+	if (!(names_get(&census->self->names, name) & CENSUS_HAS))
 		return;
 	census->ops->remove(census->data, name);
 	census_change(census, name, 0, CENSUS_HAS | CENSUS_DAMAGED);
+}
+
+void
+census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result, const char *why)
+{
+	bool is_bad = result == VMQ_SEGMENT_DAMAGED || result == VMQ_SEGMENT_MISSING;
+
+	/* Other failures may pass, so such a copy counts until a node that stays can replace it. */
+	for (guint i = 0; result != VMQ_SEGMENT_OK && i < census->fellows->len; i++) {
+		const Fellow *other = census->fellows->pdata[i];
+
+		is_bad |= other != census->self && !census->self->is_stopping && fellow_is_up(other) &&
+		          !other->is_stopping && fellow_has_copy(other, name);
+	}
+	if (is_bad && fellow_has_copy(census->self, name)) {
+		census_change(census, name, CENSUS_DAMAGED, 0);
+		census->ops->on_damaged(census->data, why);
+	} else if (result == VMQ_SEGMENT_OK && (names_get(&census->self->names, name) & CENSUS_DAMAGED)) {
+		census_change(census, name, 0, CENSUS_DAMAGED);
+	}
 }
 
 static void
@@ -269,7 +284,7 @@ take_news(Census *census, Fellow *from, const Memo *memo)
 	}
 	if (from->is_known || memo->bytes.size == MEMO_MAX_NAMES * MEMO_NEWS_SIZE)
 		return;
-	from->is_known = true;
+	from->is_known = census->has_all_changed = true;
 	census->awaited_until_ms = 0;
 	census->n_upheavals++;
 }
@@ -294,19 +309,16 @@ census_take(Census *census, Fellow *from, const Memo *memo)
 static void
 gather_news(Census *census, Fellow *fellow)
 {
-	GHashTableIter iter;
-	gpointer       name, ended;
-	unsigned       n = 0;
+	unsigned n = 0;
 
 	fellow->news = g_byte_array_new();
 	fellow->news_id = ++census->last_id;
 	fellow->repeat_ms = 0;
-	g_hash_table_iter_init(&iter, fellow->untold);
-	for (; n < MEMO_MAX_NAMES && g_hash_table_iter_next(&iter, &name, &ended); n++) {
-		g_byte_array_append(fellow->news, name, sizeof(VmqSegmentName));
+	for (NameEntry one = {0}; n < MEMO_MAX_NAMES && names_next(&fellow->untold, NAMES_ANY, &one); n++) {
+		g_byte_array_append(fellow->news, one.name.bytes, sizeof(one.name));
 		wire_put(fellow->news,
-		         names_get(census->self->names, name) | GPOINTER_TO_UINT(ended), 1);
-		g_hash_table_iter_remove(&iter);
+		         names_get(&census->self->names, &one.name) | (one.bits & CENSUS_ENDED), 1);
+		names_put(&fellow->untold, &one.name, 0);
 	}
 	fellow->is_greeted |= n < MEMO_MAX_NAMES;
 }
@@ -320,7 +332,7 @@ census_run(Census *census)
 		if (fellow == census->self || !fellow->is_heard)
 			continue;
 		if (fellow->news == NULL &&
-		    (!fellow->is_greeted || g_hash_table_size(fellow->untold) > 0))
+		    (!fellow->is_greeted || fellow->untold.n > 0))
 			gather_news(census, fellow);
 		if (fellow->news == NULL || census->now_ms < fellow->repeat_ms)
 			continue;
@@ -338,7 +350,8 @@ void
 census_init(Census *census, uint64_t process, const DepotOps *ops, void *data)
 {
 	*census = (Census){ops, data, .fellows = g_ptr_array_new_with_free_func(free_fellow),
-	                   .by_disk = g_hash_table_new(g_int64_hash, g_int64_equal)};
+	                   .by_disk = g_hash_table_new(g_int64_hash, g_int64_equal),
+	                   .requests = g_hash_table_new(g_int64_hash, g_int64_equal)};
 	census->self = add_fellow(census, 0);
 	census->self->process = process;
 	census->self->is_heard = true;
@@ -347,7 +360,7 @@ census_init(Census *census, uint64_t process, const DepotOps *ops, void *data)
 void
 census_start(Census *census)
 {
-	census->self->is_known = true;
+	census->self->is_known = census->has_all_changed = true;
 	census->n_upheavals++;
 	census->ops->wake(census->data);
 }
@@ -357,6 +370,8 @@ census_clear(Census *census)
 {
 	g_queue_clear_full(&census->loopback, (GDestroyNotify) g_bytes_unref);
 	g_hash_table_unref(census->by_disk);
+	g_hash_table_unref(census->requests);
+	names_clear(&census->changed);
 	g_ptr_array_unref(census->fellows);
 	map_unref(census->map);
 	g_free(census->awaited);

@@ -11,6 +11,7 @@
 
 #include "segments/host.h"
 #include "segments/memo.h"
+#include "segments/names.h"
 
 typedef enum {
 	CENSUS_HAS = 1,
@@ -20,18 +21,19 @@ typedef enum {
 	CENSUS_ENDED = 16, /* only in news: no journal can have the name, so delete the copy */
 } CensusBits;
 
-/* A member that knows segments. Only the census changes it. */
+/* A member that knows segments. Only the census changes it, but requests count `pulled_bytes`. */
 typedef struct {
 	uint64_t         disk, process;
 	const MapMember *member; /* NULL only for this node, while it is none */
 	bool             is_heard, is_stopping;
 	bool             is_known; /* this process has told all its names */
-	GHashTable      *names;    /* to CensusBits */
+	Names            names;    /* to CensusBits */
+	uint64_t         pulled_bytes[2]; /* on their way from it: of blocks, and of whole files */
 
 	/* A node draws a higher token whenever it has forgotten the names of the other one. */
 	uint64_t    own_token, its_token;
 	uint64_t    taken_id;
-	GHashTable *untold; /* names, to CENSUS_ENDED or 0 */
+	Names       untold; /* of their bits, only CENSUS_ENDED has a meaning */
 	GByteArray *news;   /* that it has not confirmed; NULL: none */
 	uint64_t    news_id;
 	int64_t     repeat_ms;
@@ -48,16 +50,17 @@ typedef struct {
 	GPtrArray      *fellows; /* with `self` */
 	GHashTable     *by_disk;
 	GQueue          loopback;    /* GBytes: what this node has sent to itself */
-	uint64_t        n_changes;   /* of names */
+	GHashTable     *requests;    /* id -> Request */
+	Names           changed;     /* since the repair has last looked */
+	bool            has_all_changed; /* likewise: a fellow has come, gone or begun to stop */
 	uint64_t        n_upheavals; /* changes of the map, or of the state of a fellow */
 	char           *awaited;     /* a node that has stopped and may soon be back; NULL: none */
 	int64_t         awaited_until_ms;
 } Census;
 
-/* Tables whose keys are names, which they copy. */
-GHashTable *names_new(void);
-void        names_put(GHashTable *names, const void *name, unsigned bits);
-unsigned    names_get(GHashTable *names, const void *name);
+/* For hash tables. */
+guint    census_hash_name(gconstpointer name);
+gboolean census_are_names_equal(gconstpointer a, gconstpointer b);
 
 void census_init(Census *census, uint64_t process, const DepotOps *ops, void *data);
 void census_clear(Census *census);
@@ -69,6 +72,13 @@ void census_run(Census *census);
 /* The bits of this node. */
 void census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear);
 void census_remove_copy(Census *census, const VmqSegmentName *name);
+
+/* The result of a read of this node's copy. Pass on a success only if the whole file was read. */
+void census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result,
+                      const char *why);
+
+/* Whether a member with a disk answers and stays, but has not told its names yet. */
+bool census_has_newcomer(const Census *census);
 
 Fellow *census_find(const Census *census, uint64_t process); /* NULL: none */
 void    census_send(Census *census, uint64_t process, Memo memo);

@@ -3,6 +3,7 @@
 #include "segments/depot.h"
 
 #include "segments/repair.h"
+#include "segments/request.h"
 #include "segments/sweep.h"
 
 /* A name that changes its journal may seem unused for so long. */
@@ -31,9 +32,21 @@ static bool
 knows_names(const Census *census)
 {
 	for (guint i = 0; i < census->fellows->len; i++)
-		if (g_hash_table_size(((const Fellow *) census->fellows->pdata[i])->names) > 0)
+		if (((const Fellow *) census->fellows->pdata[i])->names.n > 0)
 			return true;
 	return false;
+}
+
+static unsigned
+count(const Depot *depot, Finding finding)
+{
+	return names_count(&depot->repair.findings, finding);
+}
+
+static bool
+is_one_away(const Depot *depot)
+{
+	return count(depot, FOUND_NONE) > 0 && census_find_absent(&depot->census, NULL) != NULL;
 }
 
 void
@@ -46,7 +59,7 @@ depot_look(Depot *depot, const Map *map, uint64_t own_disk, int64_t now_ms)
 
 	bool is_blind = !sweep_hears_all_journals(census);
 
-	if (is_blind || depot->repair.tally.n_away > 0)
+	if (is_blind || is_one_away(depot))
 		depot->settled_ms = now_ms + SETTLE_MS;
 	if (knows_names(census) || (is_blind && map_has_segments(map)))
 		depot->empty_ms = now_ms + LINGER_MS;
@@ -61,10 +74,11 @@ depot_run(Depot *depot, int64_t now_ms)
 	if (!is_running(depot))
 		return;
 	do {
-		g_autoptr(GBytes) message = g_queue_pop_head(&census->loopback);
+		while (census->loopback.length > 0) {
+			g_autoptr(GBytes) message = g_queue_pop_head(&census->loopback);
 
-		if (message != NULL)
 			depot_receive(depot, census->self->process, wire_view(message));
+		}
 		transfers_run(&depot->transfers);
 		errands_run(&depot->errands);
 		repair_run(&depot->repair);
@@ -86,7 +100,7 @@ depot_receive(Depot *depot, uint64_t process, VmqBytes message)
 		return true;
 	census_take(census, from, &memo);
 	transfers_take(&depot->transfers, from, &memo);
-	errands_take(&depot->errands, from, &memo);
+	request_take(census, from, &memo);
 	sweep_take(&depot->sweep, from, &memo);
 	census->ops->wake(census->data);
 	return true;
@@ -98,6 +112,12 @@ depot_answer(Depot *depot, uint64_t ticket, VmqSegmentResult result, GBytes *byt
 	transfers_answer(&depot->transfers, ticket, result, bytes, why);
 	sweep_answer(&depot->sweep, ticket, result == VMQ_SEGMENT_OK);
 	depot->census.ops->wake(depot->census.data);
+}
+
+void
+depot_note_scrub(Depot *depot, const VmqSegmentName *name, VmqSegmentResult result, const char *why)
+{
+	census_note_read(&depot->census, name, result, why);
 }
 
 void
@@ -127,6 +147,18 @@ depot_unuse(Depot *depot, const VmqSegmentName *name, bool is_private)
 		census_remove_copy(&depot->census, name);
 }
 
+static bool
+has_handed_over(const Depot *depot)
+{
+	const Census *census = &depot->census;
+
+	if (depot->transfers.fetches.length > 0)
+		return false;
+	return names_count(&census->self->names, CENSUS_HAS) == 0 ||
+	       (census->self->is_stopping && !census->has_all_changed && census->changed.n == 0 &&
+	        count(depot, FOUND_OWED) == 0 && !census_has_newcomer(census));
+}
+
 bool
 depot_needs_member(const Depot *depot, const MapMember *member)
 {
@@ -138,27 +170,28 @@ depot_needs_member(const Depot *depot, const MapMember *member)
 	if (!is_running(depot))
 		return member->has_segments;
 	if (member->disk == census->self->disk)
-		return depot->transfers.fetches.length > 0 ||
-		       repair_has_last_copy(&depot->repair, census->self);
+		return !has_handed_over(depot);
 	if (!member->has_segments && census->now_ms >= depot->empty_ms)
 		return false;
 
 	/* It may have got copies of which it could not tell any more. */
 	return fellow == NULL || fellow->is_heard || census->now_ms < depot->settled_ms ||
-	       depot->repair.tally.n_away > 0;
+	       is_one_away(depot) || (member->is_leaving && count(depot, FOUND_SHORT) > 0);
 }
 
 DepotStatus
 depot_get_status(const Depot *depot)
 {
 	const Census *census = &depot->census;
-	const Tally  *tally = &depot->repair.tally;
-	DepotStatus   status = {census->now_ms < depot->empty_ms, tally->n_short, tally->n_single};
+	DepotStatus   status = {census->now_ms < depot->empty_ms, count(depot, FOUND_SHORT),
+	                        count(depot, FOUND_SINGLE), .n_last = count(depot, FOUND_LAST),
+	                        .n_owed = count(depot, FOUND_OWED)};
+	NameEntry     away = {0};
 
-	if (tally->n_away > 0)
-		status.absent = census_find_absent(census, &tally->away);
-	if (status.absent != NULL)
-		status.n_away = tally->n_away;
+	if (is_one_away(depot) && names_next(&depot->repair.findings, FOUND_NONE, &away)) {
+		status.absent = census_find_absent(census, &away.name);
+		status.n_away = count(depot, FOUND_NONE);
+	}
 	for (guint i = 0; status.has_segments && i < census->fellows->len; i++) {
 		const Fellow *fellow = census->fellows->pdata[i];
 
@@ -188,8 +221,8 @@ depot_new(uint64_t process, unsigned n_copies, const DepotOps *ops, void *data)
 	census_init(&depot->census, process, ops, data);
 	transfers_init(&depot->transfers, &depot->census);
 	depot->errands = (Errands){&depot->census, &depot->transfers, n_copies};
-	repair_init(&depot->repair, &depot->errands);
-	sweep_init(&depot->sweep, &depot->census);
+	depot->repair = (Repair){&depot->census, &depot->errands};
+	sweep_init(&depot->sweep, &depot->repair);
 	return depot;
 }
 

@@ -31,6 +31,10 @@ bool depot_receive(Depot *depot, uint64_t process, VmqBytes message); /* false: 
 void depot_answer(Depot *depot, uint64_t ticket, VmqSegmentResult result, GBytes *bytes,
                   const char *why);
 
+/* The shelf has read a whole file of its own accord. */
+void depot_note_scrub(Depot *depot, const VmqSegmentName *name, VmqSegmentResult result,
+                      const char *why);
+
 /* See VmqSegmentOps. The callbacks come from depot_run(). */
 void depot_put(Depot *depot, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done,
                void *data);
@@ -39,14 +43,15 @@ void depot_read(Depot *depot, const VmqSegmentName *name, uint64_t offset, VmqSe
 void depot_use(Depot *depot, const VmqSegmentName *name);
 void depot_unuse(Depot *depot, const VmqSegmentName *name, bool is_private);
 
-/* Whether a member that is dead, or this one when it leaves, may have the last copy of a segment. */
+/* Whether a dead member may have the last copy of a segment, or one that leaves has not handed over all. */
 bool depot_needs_member(const Depot *depot, const MapMember *member);
 
 typedef struct {
 	bool        has_segments; /* the cluster has, or may have: for MapMember.has_segments */
-	unsigned    n_short, n_single, n_away; /* see Tally in repair.h */
+	unsigned    n_short, n_single, n_away; /* see Finding in repair.h */
 	const char *absent;                    /* with n_away: the node to bring back */
 	const char *untold; /* with has_segments: a member whose names are not known; or NULL */
+	unsigned    n_last, n_owed; /* while this node stops: see Finding */
 } DepotStatus;
 
 DepotStatus depot_get_status(const Depot *depot); /* valid until the next call of the depot */

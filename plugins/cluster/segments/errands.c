@@ -4,8 +4,12 @@
 
 #include "segments/request.h"
 
-/* Of each kind. This bounds the memory, and what is on a link. */
-#define ACTIVE_ERRANDS 4
+/* Under way at a time. The receiver of a file bounds its memory, and what is on a link. */
+#define ACTIVE_READS  64
+#define ACTIVE_WRITES 256 /* of each other kind */
+
+/* News of the copies may come later than the end of a put. The segment must not seem to lack them. */
+#define SETTLE_MS 500
 
 #define MAX_REQUESTS 4 /* of one errand at a time */
 
@@ -16,11 +20,13 @@ typedef struct {
 	GBytes        *bytes; /* that are put, or were read */
 	VmqSegmentDone done;
 	void          *data;
+	uint64_t       size; /* of the file; 0 for a read */
 
-	GArray          *asked;       /* disks */
+	GArray          *asked;       /* disks; NULL until the errand is under way */
 	uint64_t         n_upheavals; /* of the census, when the first one was asked */
-	Request          requests[MAX_REQUESTS];
-	unsigned         n_done;
+	Request         *requests;
+	unsigned         n_requests, n_done;
+	int64_t          settled_ms;
 	VmqSegmentResult failure; /* the one that leaves most hope */
 	char            *why;
 } Errand;
@@ -63,13 +69,14 @@ get_score(const Census *census, const Errand *errand, const Fellow *fellow)
 	if (errand->kind == ERRAND_READ) {
 		score = score << 1 | has_copy;
 		score = score << 1 | is_self;
-	} else if ((fellow->is_stopping && !is_self) ||
-	           (errand->kind == ERRAND_COPY && (has_copy || is_self))) {
+	} else if ((is_self ? errand->kind != ERRAND_PUT : fellow->is_stopping) ||
+	           (errand->kind == ERRAND_COPY && has_copy)) {
 		return 0;
 	} else {
 		score = score << 1 | !fellow->is_stopping;
+		score = score << 1 | has_copy;
 		score = score << 1 | is_self;
-		score = score << 1 | ((names_get(fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
+		score = score << 1 | ((names_get(&fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
 		score = score << 1 | is_new_zone(census, errand, fellow->member->zone);
 	}
 	return score << 32 | fellow_rank(fellow, &errand->name);
@@ -94,9 +101,14 @@ ask_next(Census *census, Errand *errand, Request *request)
 	if (best == NULL)
 		return;
 	g_array_append_val(errand->asked, best->disk);
-	request_begin(request, census, best->process,
-	              (Memo){errand->kind == ERRAND_READ ? MEMO_PULL : MEMO_KEEP,
-	                     .offset = errand->offset, .name = errand->name});
+
+	Memo memo = {errand->kind == ERRAND_READ ? MEMO_PULL : MEMO_KEEP, .offset = errand->offset,
+	             .size = errand->size, .name = errand->name};
+
+	/* The first request of a node that stops may be for the only copy that stays. */
+	if (errand->kind >= ERRAND_COPY && (!census->self->is_stopping || request != errand->requests))
+		memo.offset = MEMO_IF_SPARE_ROOM;
+	request_begin(request, census, best, memo);
 }
 
 /* ---- the result ---- */
@@ -149,9 +161,16 @@ static VmqSegmentResult
 judge(const Errands *all, Errand *errand)
 {
 	const Census *census = all->census;
+	unsigned      n_required = errand->kind == ERRAND_PUT ? count_required(all)
+	                           : errand->failure != VMQ_SEGMENT_OK ? errand->n_requests : 1;
 
-	if (errand->n_done >= (errand->kind == ERRAND_PUT ? count_required(all) : 1))
+	if (errand->n_done >= n_required)
 		return VMQ_SEGMENT_OK;
+
+	/* Queues lose messages for VMQ_SEGMENT_FULL, and the node that comes may have room. */
+	if (errand->kind == ERRAND_PUT && errand->n_done + 1 == n_required &&
+	    (census->awaited != NULL || census_has_newcomer(census)))
+		note_failure(errand, VMQ_SEGMENT_AWAY, g_strdup("a node with a disk is restarting: wait"));
 	if (errand->kind != ERRAND_READ) {
 		if (errand->failure == VMQ_SEGMENT_OK)
 			note_failure(errand, VMQ_SEGMENT_AWAY,
@@ -176,38 +195,76 @@ judge(const Errands *all, Errand *errand)
 }
 
 static void
+finish_copy(Errands *all, const Errand *errand, VmqSegmentResult result, const char *why)
+{
+	Census *census = all->census;
+	bool    was_stored = false;
+
+	for (unsigned i = 0; i < errand->n_requests; i++)
+		was_stored |= errand->requests[i].size > 0;
+	if (was_stored || result != VMQ_SEGMENT_OK)
+		census->ops->on_repaired(census->data, result, why);
+	names_put(&all->copying, &errand->name, 0);
+	all->copying_bytes -= errand->size;
+	if (errand->kind == ERRAND_HAND_OVER && result == VMQ_SEGMENT_OK) {
+		names_put(&all->handed_over, &errand->name, NAMES_ANY);
+		names_put(&census->changed, &errand->name, NAMES_ANY);
+	}
+}
+
+static void
+forget(Errands *all, Errand *errand)
+{
+	if (errand->kind == ERRAND_PUT)
+		census_change(all->census, &errand->name, 0, CENSUS_PUTS);
+	g_free(errand);
+}
+
+static void
 finish(Errands *all, Errand *errand, VmqSegmentResult result)
 {
+	const char *why = result != VMQ_SEGMENT_OK ? errand->why : NULL;
+
 	g_queue_remove(&all->queues[errand->kind], errand);
-	if (errand->kind == ERRAND_PUT) {
+	if (errand->kind == ERRAND_PUT)
 		g_hash_table_remove(all->transfers->offers, &errand->name);
-		census_change(all->census, &errand->name, 0, CENSUS_PUTS);
-	}
-	errand->done(result, errand->kind == ERRAND_READ ? errand->bytes : NULL,
-	             result != VMQ_SEGMENT_OK ? errand->why : NULL, errand->data);
-	for (unsigned i = 0; i < MAX_REQUESTS; i++)
-		request_clear(&errand->requests[i]);
-	g_bytes_unref(errand->bytes);
-	g_array_unref(errand->asked);
-	g_free(errand->why);
-	g_free(errand);
+	else if (errand->kind != ERRAND_READ)
+		finish_copy(all, errand, result, why);
+	errand->done(result, errand->kind == ERRAND_READ ? errand->bytes : NULL, why, errand->data);
+	for (unsigned i = 0; i < errand->n_requests; i++)
+		request_clear(&errand->requests[i], all->census);
+	g_clear_pointer(&errand->requests, g_free);
+	g_clear_pointer(&errand->bytes, g_bytes_unref);
+	g_clear_pointer(&errand->asked, g_array_unref);
+	g_clear_pointer(&errand->why, g_free);
+	errand->settled_ms = all->census->now_ms + SETTLE_MS;
+	if (errand->kind == ERRAND_PUT && errand->n_done >= MAX(all->n_copies, 2))
+		g_queue_push_tail(&all->settling, errand);
+	else
+		forget(all, errand);
 }
 
 /* Returns whether it goes on. Each request is made again, to the next member, until it succeeds. */
 static bool
 run_errand(Errands *all, Errand *errand)
 {
-	unsigned n_wanted = errand->kind == ERRAND_PUT ? MIN(all->n_copies, MAX_REQUESTS) : 1;
-	bool     is_open = false;
+	bool is_open = false;
 
+	if (errand->asked == NULL) {
+		bool wants_all = errand->kind == ERRAND_PUT || errand->kind == ERRAND_HAND_OVER;
+
+		errand->asked = g_array_new(false, false, sizeof(uint64_t));
+		errand->n_requests = wants_all ? MIN(all->n_copies, MAX_REQUESTS) : 1;
+		errand->requests = g_new0(Request, errand->n_requests);
+	}
 	errand->n_done = 0;
-	for (unsigned i = 0; i < n_wanted; i++) {
+	for (unsigned i = 0; i < errand->n_requests; i++) {
 		Request *request = &errand->requests[i];
 
 		request_run(request, all->census);
 		if (request->state == REQUEST_ENDED && request->result != VMQ_SEGMENT_OK) {
 			note_failure(errand, request->result, g_steal_pointer(&request->why));
-			request_clear(request);
+			request_clear(request, all->census);
 		}
 		if (request->state == REQUEST_NONE)
 			ask_next(all->census, errand, request);
@@ -218,8 +275,6 @@ run_errand(Errands *all, Errand *errand)
 		return true;
 	if (errand->kind == ERRAND_READ && errand->n_done > 0)
 		errand->bytes = request_steal_bytes(&errand->requests[0]);
-	if (errand->kind == ERRAND_COPY)
-		all->copied_bytes += errand->requests[0].size;
 	finish(all, errand, judge(all, errand));
 	return false;
 }
@@ -229,32 +284,26 @@ run_errand(Errands *all, Errand *errand)
 void
 errands_run(Errands *all)
 {
-	for (GQueue *queue = all->queues; queue < all->queues + N_ERRAND_KINDS; queue++) {
-		guint n_active = 0;
+	for (ErrandKind kind = ERRAND_READ; kind < N_ERRAND_KINDS; kind++) {
+		const GList *link = all->queues[kind].head;
+		guint        n_free = kind == ERRAND_READ ? ACTIVE_READS : ACTIVE_WRITES;
 
 		/* Those that a callback adds wait for the next run. */
-		for (guint n = queue->length; n > 0 && n_active < ACTIVE_ERRANDS; n--)
-			n_active += run_errand(all, g_queue_peek_nth(queue, n_active));
-	}
-}
+		for (guint n = all->queues[kind].length; n > 0 && n_free > 0; n--) {
+			Errand *errand = link->data;
 
-void
-errands_take(Errands *all, const Fellow *from, const Memo *memo)
-{
-	for (GQueue *queue = all->queues; queue < all->queues + N_ERRAND_KINDS; queue++) {
-		for (guint i = 0; i < MIN(queue->length, ACTIVE_ERRANDS); i++) {
-			Errand *errand = g_queue_peek_nth(queue, i);
-
-			for (unsigned k = 0; k < MAX_REQUESTS; k++)
-				request_take(&errand->requests[k], all->census, from, memo);
+			link = link->next;
+			n_free -= run_errand(all, errand);
 		}
 	}
+	for (const Errand *put; (put = g_queue_peek_head(&all->settling)) != NULL &&
+	                        (all->census->now_ms >= put->settled_ms || all->census->has_all_changed);)
+		forget(all, g_queue_pop_head(&all->settling));
 }
 
 static void
 add(Errands *all, Errand *errand)
 {
-	errand->asked = g_array_new(false, false, sizeof(uint64_t));
 	g_queue_push_tail(&all->queues[errand->kind], g_memdup2(errand, sizeof(*errand)));
 	all->census->ops->wake(all->census->data);
 }
@@ -271,16 +320,19 @@ errands_put(Errands *all, const VmqSegmentName *name, GBytes *file, VmqSegmentDo
 {
 	g_hash_table_insert(all->transfers->offers, g_memdup2(name, sizeof(*name)), file);
 	census_change(all->census, name, CENSUS_PUTS, 0);
-	add(all, &(Errand){ERRAND_PUT, *name, 0, g_bytes_ref(file), done, data});
+	add(all, &(Errand){ERRAND_PUT, *name, 0, g_bytes_ref(file), done, data, g_bytes_get_size(file)});
 }
 
-void
-errands_copy(Errands *all, const VmqSegmentName *name, VmqSegmentDone done, void *data)
+uint64_t
+errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name, VmqSegmentDone done, void *data)
 {
-	for (const GList *link = all->queues[ERRAND_COPY].head; link != NULL; link = link->next)
-		if (memcmp(&((const Errand *) link->data)->name, name, sizeof(*name)) == 0)
-			return;
-	add(all, &(Errand){ERRAND_COPY, *name, 0, NULL, done, data});
+	uint64_t size = all->census->ops->get_size(all->census->data, name);
+
+	g_assert(kind >= ERRAND_COPY && names_get(&all->copying, name) == 0);
+	names_put(&all->copying, name, NAMES_ANY);
+	all->copying_bytes += size;
+	add(all, &(Errand){kind, *name, 0, NULL, done, data, size});
+	return size;
 }
 
 void
@@ -292,4 +344,6 @@ errands_clear(Errands *all)
 			finish(all, errand, VMQ_SEGMENT_AWAY);
 		}
 	}
+	g_queue_clear_full(&all->settling, g_free);
+	names_clear(&all->handed_over);
 }

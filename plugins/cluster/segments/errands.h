@@ -8,14 +8,22 @@
 
 #include "segments/transfers.h"
 
-typedef enum { ERRAND_READ, ERRAND_PUT, ERRAND_COPY, N_ERRAND_KINDS } ErrandKind;
+typedef enum {
+	ERRAND_READ,
+	ERRAND_PUT,
+	ERRAND_COPY,      /* one more member that stays gets this node's copy */
+	ERRAND_HAND_OVER, /* members that stay check their copies, and get all that are missing */
+	N_ERRAND_KINDS,
+} ErrandKind;
 
 typedef struct {
 	Census    *census;
 	Transfers *transfers;
 	unsigned   n_copies;               /* that a segment should have */
 	GQueue     queues[N_ERRAND_KINDS]; /* the first few of each are under way */
-	uint64_t   copied_bytes;           /* by ERRAND_COPY, ever */
+	GQueue     settling;               /* puts that have ended, and still have CENSUS_PUTS */
+	Names      copying, handed_over;   /* by errands_copy(): under way; with success */
+	uint64_t   copying_bytes;
 } Errands;
 
 void errands_clear(Errands *all); /* they fail */
@@ -26,8 +34,8 @@ void errands_read(Errands *all, const VmqSegmentName *name, uint64_t offset, Vmq
 void errands_put(Errands *all, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done,
                  void *data);
 
-/* Gives this node's copy to one more member that stays. Ignored, without a callback, if that is under way. */
-void errands_copy(Errands *all, const VmqSegmentName *name, VmqSegmentDone done, void *data);
+/* ERRAND_COPY or ERRAND_HAND_OVER, for a name that is not in `copying`. Returns the size of the file. */
+uint64_t errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name, VmqSegmentDone done,
+                      void *data);
 
-void errands_take(Errands *all, const Fellow *from, const Memo *memo);
 void errands_run(Errands *all);

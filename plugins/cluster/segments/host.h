@@ -35,4 +35,8 @@ typedef struct {
 	/* For the log and for counters. */
 	void (*on_damaged)(void *data, const char *why);
 	void (*on_repaired)(void *data, VmqSegmentResult result, const char *why);
+
+	/* See <internal/segment.h>. */
+	uint64_t (*get_size)(void *data, const VmqSegmentName *name);
+	bool (*has_spare_room)(void *data, uint64_t n_bytes);
 } DepotOps;

@@ -7,6 +7,7 @@ libdepot_la_SOURCES = \
 	plugins/cluster/segments/depot.c plugins/cluster/segments/depot.h \
 	plugins/cluster/segments/errands.c plugins/cluster/segments/errands.h \
 	plugins/cluster/segments/memo.c plugins/cluster/segments/memo.h \
+	plugins/cluster/segments/names.c plugins/cluster/segments/names.h \
 	plugins/cluster/segments/repair.c plugins/cluster/segments/repair.h \
 	plugins/cluster/segments/request.c plugins/cluster/segments/request.h \
 	plugins/cluster/segments/sweep.c plugins/cluster/segments/sweep.h \

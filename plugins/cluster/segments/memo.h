@@ -9,6 +9,11 @@
 #define MEMO_MAX_NAMES 4096
 #define MEMO_NEWS_SIZE (sizeof(VmqSegmentName) + 1) /* of one name with its CensusBits */
 
+#define MEMO_PIECE_BYTES VMQ_SEGMENT_READ_BYTES
+
+/* As the `offset` of a MEMO_KEEP: another copy stays, so no queue is to lose messages for this one. */
+#define MEMO_IF_SPARE_ROOM 1
+
 /* A request is repeated until it is answered, and given up when no answer has come for long. */
 #define MEMO_REPEAT_MS  500
 #define MEMO_TIMEOUT_MS 10000

@@ -7,17 +7,18 @@
 #define CALM_MS   2000 /* no repair for so long after members have come or gone */
 #define FAILED_MS 1000
 
-/* A count looks at all names, so the pause after it grows with their number. */
-#define COUNT_MS     100
-#define NAMES_PER_MS 20
+/* After a pass over all that is due, for the news of its copies. Also the most that the rate catches up. */
+#define PAUSE_MS 100
 
-#define COPIES_AT_STOP 4 /* at a time */
+/* At a time. */
+#define MAX_COPIES        128
+#define MAX_COPYING_BYTES (UINT64_C(8) << 20)
 
 typedef struct {
 	unsigned      n_up, n_staying; /* good copies */
 	unsigned      n_free;          /* members that could take one */
-	bool          is_new;
-	const Fellow *user, *source; /* the first one; the one with the highest rank */
+	unsigned      own_bits, all_bits, stopping_bits; /* CensusBits */
+	const Fellow *source;                            /* the holder with the highest rank */
 } Copies;
 
 static Copies
@@ -27,11 +28,11 @@ find_copies(const Census *census, const VmqSegmentName *name)
 
 	for (guint i = 0; i < census->fellows->len; i++) {
 		const Fellow *fellow = census->fellows->pdata[i];
-		unsigned      bits = fellow_is_up(fellow) ? names_get(fellow->names, name) : 0;
+		unsigned      bits = fellow_is_up(fellow) ? names_get(&fellow->names, name) : 0;
 
-		copies.is_new |= (bits & CENSUS_PUTS) != 0;
-		if (copies.user == NULL && (bits & CENSUS_USES))
-			copies.user = fellow;
+		copies.all_bits |= bits;
+		copies.own_bits |= fellow == census->self ? bits : 0;
+		copies.stopping_bits |= fellow->is_stopping ? bits : 0;
 		if ((bits & (CENSUS_HAS | CENSUS_DAMAGED)) != CENSUS_HAS) {
 			copies.n_free +=
 				fellow_is_up(fellow) && fellow_has_disk(fellow) && !fellow->is_stopping;
@@ -45,131 +46,130 @@ find_copies(const Census *census, const VmqSegmentName *name)
 	return copies;
 }
 
-static bool
-is_short(const Repair *repair, const Copies *copies)
+/* A damaged copy cannot be handed over, so this node waits until another one has repaired the segment. */
+static unsigned
+judge_at_stop(const Repair *repair, const VmqSegmentName *name, const Copies *copies, bool is_short)
 {
-	return copies->user != NULL && !copies->is_new && copies->n_up > 0 &&
-	       copies->n_up < repair->errands->n_copies && copies->n_free > 0;
+	if (copies->own_bits & CENSUS_DAMAGED)
+		return is_short ? FOUND_OWED : 0;
+	if (copies->n_staying == 0)
+		return FOUND_OWED | FOUND_LAST | (copies->n_free > 0 ? FOUND_DUE | FOUND_URGENT : 0);
+	if (names_get(&repair->errands->handed_over, name) == 0 ||
+	    (copies->n_staying < repair->errands->n_copies && copies->n_free > 0))
+		return FOUND_OWED | FOUND_DUE;
+	return 0;
 }
 
-static bool
-is_due(const Repair *repair, const VmqSegmentName *name)
+static void
+judge(Repair *repair, const VmqSegmentName *name)
 {
 	const Fellow *self = repair->census->self;
 	Copies        copies = find_copies(repair->census, name);
+	unsigned      found = 0;
 
-	if (self->is_stopping)
-		return copies.n_staying == 0 && copies.n_free > 0 && fellow_has_copy(self, name);
-	return copies.source == self && is_short(repair, &copies);
-}
-
-bool
-repair_has_last_copy(const Repair *repair, const Fellow *fellow)
-{
-	GHashTableIter iter;
-	gpointer       name;
-
-	g_hash_table_iter_init(&iter, fellow->names);
-	while (g_hash_table_iter_next(&iter, &name, NULL))
-		if (fellow_has_copy(fellow, name) &&
-		    find_copies(repair->census, name).n_staying ==
-		            (unsigned) (fellow_is_up(fellow) && !fellow->is_stopping))
-			return true;
-	return false;
-}
-
-static void
-count_names(Repair *repair, const Fellow *fellow, bool is_one_absent)
-{
-	GHashTableIter iter;
-	gpointer       name, bits;
-
-	g_hash_table_iter_init(&iter, fellow->names);
-	while (g_hash_table_iter_next(&iter, &name, &bits)) {
-		if (fellow == repair->census->self && is_due(repair, name))
-			g_array_append_vals(repair->due, name, 1);
-		if (!(GPOINTER_TO_UINT(bits) & CENSUS_USES))
-			continue;
-
-		Copies copies = find_copies(repair->census, name);
-
-		if (copies.user != fellow || copies.is_new)
-			continue;
-		repair->tally.n_short += is_short(repair, &copies);
-		repair->tally.n_single += copies.n_up == 1;
-		if (copies.n_up == 0 && is_one_absent) {
-			repair->tally.n_away++;
-			repair->tally.away = *(const VmqSegmentName *) name;
-		}
+	if ((copies.all_bits & (CENSUS_USES | CENSUS_PUTS)) == CENSUS_USES) {
+		found = copies.n_up == 0 ? FOUND_NONE : copies.n_up == 1 ? FOUND_SINGLE : 0;
+		if (copies.n_up > 0 && copies.n_up < repair->errands->n_copies && copies.n_free > 0)
+			found |= FOUND_SHORT;
 	}
-	repair->count_ms += g_hash_table_size(fellow->names) / NAMES_PER_MS;
+	if (self->is_stopping && (copies.own_bits & CENSUS_HAS))
+		found |= judge_at_stop(repair, name, &copies, found & FOUND_SHORT);
+	else if ((found & FOUND_SHORT) && copies.source == self)
+		found |= FOUND_DUE | (copies.all_bits & CENSUS_DAMAGED ? FOUND_URGENT : 0);
+
+	/* What a stopping node has, it would pass on again. */
+	if ((copies.own_bits & ~copies.stopping_bits & CENSUS_HAS) && !(copies.all_bits & CENSUS_USES))
+		found |= FOUND_UNUSED;
+	names_put(&repair->findings, name, found);
 }
 
 static void
-count(Repair *repair)
+judge_all(Repair *repair)
 {
 	const Census *census = repair->census;
-	bool          is_one_absent = census_find_absent(census, NULL) != NULL;
 
-	if (repair->n_upheavals != census->n_upheavals)
-		repair->copy_ms = census->now_ms + (census->self->is_stopping ? 0 : CALM_MS);
-	repair->n_changes = census->n_changes;
-	repair->n_upheavals = census->n_upheavals;
-	repair->count_ms = census->now_ms + COUNT_MS;
-	repair->tally = (Tally){0};
-	g_array_set_size(repair->due, 0);
-	for (guint i = 0; i < census->fellows->len; i++)
-		count_names(repair, census->fellows->pdata[i], is_one_absent);
+	names_clear(&repair->findings);
+	for (guint i = 0; i < census->fellows->len; i++) {
+		const Fellow *fellow = census->fellows->pdata[i];
+		unsigned      mask = fellow == census->self ? NAMES_ANY : CENSUS_USES;
+
+		for (NameEntry one = {0}; fellow_is_up(fellow) && names_next(&fellow->names, mask, &one);)
+			judge(repair, &one.name);
+	}
 }
 
 static void
-on_copied(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
+pause_for(Repair *repair, int64_t pause_ms)
 {
-	Repair       *repair = data;
-	const Census *census = repair->census;
-	uint64_t      bytes = repair->errands->copied_bytes - repair->paid_bytes;
+	repair->copy_us = MAX(repair->copy_us, (repair->census->now_ms + pause_ms) * 1000);
+}
 
-	(void) blocks;
-	repair->paid_bytes += bytes;
-	repair->n_changes = 0; /* it may still be due */
+static void
+on_copied(VmqSegmentResult result, G_GNUC_UNUSED GBytes *blocks, G_GNUC_UNUSED const char *why,
+          void *data)
+{
+	Repair *repair = data;
+
 	if (result != VMQ_SEGMENT_OK)
-		repair->copy_ms = census->now_ms + FAILED_MS;
-	else if (!census->self->is_stopping)
-		repair->copy_ms = MAX(repair->copy_ms, census->now_ms - COUNT_MS) +
-		                  (int64_t) (bytes / BYTES_PER_MS) + 1;
-	census->ops->on_repaired(census->data, result, why);
+		pause_for(repair, repair->census->self->is_stopping ? PAUSE_MS : FAILED_MS);
+}
+
+/* A stop has little time, and its sessions and last copies come first. */
+static Finding
+choose_work(const Repair *repair)
+{
+	const Census *census = repair->census;
+
+	if (!census->self->is_stopping)
+		return census->awaited != NULL ? FOUND_URGENT : FOUND_DUE;
+	for (unsigned i = 0; i < census->map->n_journals; i++)
+		if (census->map->journals[i].writer == census->self->process)
+			return FOUND_URGENT;
+	return names_count(&repair->findings, FOUND_URGENT) > 0 ? FOUND_URGENT : FOUND_DUE;
+}
+
+static void
+copy_next(Repair *repair, Finding work)
+{
+	const VmqSegmentName *name = &repair->cursor.name;
+	bool                  is_stopping = repair->census->self->is_stopping;
+	ErrandKind            kind = is_stopping && work == FOUND_DUE ? ERRAND_HAND_OVER : ERRAND_COPY;
+
+	if (!names_next(&repair->findings, work, &repair->cursor)) {
+		pause_for(repair, PAUSE_MS);
+	} else if (names_get(&repair->errands->copying, name) == 0) {
+		uint64_t size = errands_copy(repair->errands, kind, name, on_copied, repair);
+
+		pause_for(repair, -PAUSE_MS);
+		repair->copy_us += is_stopping ? 0 : (int64_t) (size * 1000 / BYTES_PER_MS);
+	}
 }
 
 void
 repair_run(Repair *repair)
 {
-	const Census *census = repair->census;
-	const GQueue *running = &repair->errands->queues[ERRAND_COPY];
-	unsigned      most = census->self->is_stopping ? COPIES_AT_STOP : census->awaited == NULL;
+	Census        *census = repair->census;
+	const Errands *errands = repair->errands;
 
-	if (repair->n_upheavals != census->n_upheavals ||
-	    (repair->n_changes != census->n_changes && census->now_ms >= repair->count_ms))
-		count(repair);
-	while (repair->due->len > 0 && running->length < most && census->now_ms >= repair->copy_ms) {
-		/* Not always the same one first, which may fail each time. */
-		guint          i = (guint) (census->last_id % repair->due->len);
-		VmqSegmentName name = g_array_index(repair->due, VmqSegmentName, i);
+	if (census->has_all_changed)
+		judge_all(repair);
+	for (NameEntry one = {0}; names_next(&census->changed, NAMES_ANY, &one);)
+		judge(repair, &one.name);
+	names_clear(&census->changed);
+	census->has_all_changed = false;
+	if (repair->n_upheavals != census->n_upheavals)
+		repair->copy_us = (census->now_ms + (census->self->is_stopping ? 0 : CALM_MS)) * 1000;
+	repair->n_upheavals = census->n_upheavals;
 
-		g_array_remove_index_fast(repair->due, i);
-		if (is_due(repair, &name))
-			errands_copy(repair->errands, &name, on_copied, repair);
-	}
-}
+	Finding work = choose_work(repair);
 
-void
-repair_init(Repair *repair, Errands *errands)
-{
-	*repair = (Repair){errands->census, errands,
-	                   .due = g_array_new(false, false, sizeof(VmqSegmentName))};
+	while (names_count(&repair->findings, work) > 0 && census->now_ms * 1000 >= repair->copy_us &&
+	       errands->copying.n < MAX_COPIES && errands->copying_bytes < MAX_COPYING_BYTES)
+		copy_next(repair, work);
 }
 
 void
 repair_clear(Repair *repair)
 {
-	g_array_unref(repair->due);
+	names_clear(&repair->findings);
 }

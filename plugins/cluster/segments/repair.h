@@ -2,34 +2,36 @@
 /*
  * repair.h - counts the copies of segments, and makes those that are missing
  *
- * Of the members that have a segment, the one with the highest rank copies it. A node that stops
- * passes on all that no staying member has, used or not: stand-ins do not tell their names. Pure.
+ * Of the members that have a segment, the one with the highest rank copies it. A node that stops first passes
+ * on what no staying member has. When its sessions have moved, it hands over each of its segments, used or not:
+ * stand-ins do not tell their names. Pure.
  */
 #pragma once
 
 #include "segments/errands.h"
 
-/* Segments that are used, by their good copies on members that answer. */
-typedef struct {
-	unsigned n_short;  /* fewer than the options ask for and the members could have, but some */
-	unsigned n_single; /* one */
-	unsigned n_away;   /* none, and a node that does not answer may have one */
-	VmqSegmentName away; /* one of these */
-} Tally;
+typedef enum {
+	/* A segment that is used, by its good copies on members that answer. */
+	FOUND_SHORT = 1,  /* fewer than the options ask for and the members could have, but some */
+	FOUND_SINGLE = 2, /* one */
+	FOUND_NONE = 4,
+
+	/* A copy on this node. */
+	FOUND_UNUSED = 8,  /* nobody seems to need it */
+	FOUND_DUE = 16,    /* this node should copy it, or hand it over */
+	FOUND_URGENT = 32, /* and at once: another copy is damaged, or no copy would stay */
+	FOUND_LAST = 64,   /* this node stops, and no member that stays has a good copy */
+	FOUND_OWED = 128,  /* this node stops, and must remain a member for it */
+} Finding;
 
 typedef struct {
-	Census  *census;
-	Errands *errands;
-	Tally    tally;
-	GArray  *due;                    /* names that this node should copy */
-	uint64_t n_changes, n_upheavals; /* of the census, at the last count */
-	uint64_t paid_bytes;
-	int64_t  count_ms, copy_ms; /* not before these times */
+	Census   *census;
+	Errands  *errands;
+	Names     findings;    /* as of the last run */
+	NameEntry cursor;      /* in these: the last one that was copied */
+	uint64_t  n_upheavals; /* of the census, at the last run */
+	int64_t   copy_us;     /* no copy begins before this time */
 } Repair;
 
-void repair_init(Repair *repair, Errands *errands);
 void repair_clear(Repair *repair); /* after errands_clear() */
 void repair_run(Repair *repair);
-
-/* Whether it is known to have a segment that no other member has which answers and stays. */
-bool repair_has_last_copy(const Repair *repair, const Fellow *fellow);

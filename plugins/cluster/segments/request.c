@@ -4,6 +4,31 @@
 
 #define MAX_WHY_BYTES 1024
 
+/* For each member. Reads and copies have a window each, so that neither holds up the other. */
+#define WINDOW_BYTES (8 * MEMO_PIECE_BYTES)
+
+/* Only so much is allocated on the word of another node. */
+#define MAX_RESERVED_BYTES (UINT64_C(16) << 20)
+
+/* NULL: the member is this node, or has gone. */
+static uint64_t *
+find_window(const Request *request, const Census *census)
+{
+	Fellow *fellow = g_hash_table_lookup(census->by_disk, &request->disk);
+
+	return fellow != NULL ? &fellow->pulled_bytes[request->memo.offset == DEPOT_WHOLE] : NULL;
+}
+
+static void
+set_window_bytes(Request *request, const Census *census, uint64_t n_bytes)
+{
+	uint64_t *all = find_window(request, census);
+
+	if (all != NULL)
+		*all = *all - MIN(*all, request->window_bytes) + n_bytes;
+	request->window_bytes = n_bytes;
+}
+
 static void
 end(Request *request, const Fellow *fellow, VmqSegmentResult result, VmqBytes why)
 {
@@ -21,21 +46,58 @@ end(Request *request, const Fellow *fellow, VmqSegmentResult result, VmqBytes wh
 }
 
 void
-request_begin(Request *request, Census *census, uint64_t process, Memo memo)
+request_begin(Request *request, Census *census, const Fellow *fellow, Memo memo)
 {
 	g_assert(request->state == REQUEST_NONE);
 	memo.id = ++census->last_id;
-	*request = (Request){REQUEST_OPEN, process, memo, .heard_ms = census->now_ms,
-	                     .bytes = g_byte_array_new()};
+	*request = (Request){REQUEST_OPEN, fellow->process, fellow->disk, memo,
+	                     .heard_ms = census->now_ms, .bytes = g_byte_array_new(), .size = memo.size};
+	g_hash_table_insert(census->requests, &request->memo.id, request);
 	request_run(request, census);
 }
 
 void
-request_clear(Request *request)
+request_clear(Request *request, const Census *census)
 {
+	set_window_bytes(request, census, 0);
+	g_hash_table_remove(census->requests, &request->memo.id);
 	g_clear_pointer(&request->bytes, g_byte_array_unref);
 	g_free(request->why);
 	*request = (Request){REQUEST_NONE};
+}
+
+static void
+ask_for_piece(Request *request, Census *census)
+{
+	uint64_t position = request->bytes->len + request->window_bytes;
+	uint64_t rest = request->size > position ? request->size - position : MEMO_PIECE_BYTES;
+
+	/* The pauses grow, as repetitions make a slow link slower. */
+	request->repeat_ms = census->now_ms + MAX(MEMO_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
+	request->memo.position = position;
+	set_window_bytes(request, census, request->window_bytes + MIN(rest, MEMO_PIECE_BYTES));
+	census_send(census, request->process, request->memo);
+}
+
+/* It asks ahead only while pieces come: a node that is still reading the file answers only one pull. */
+static void
+run_pull(Request *request, Census *census)
+{
+	const uint64_t *window = find_window(request, census);
+
+	if (request->window_bytes == 0) {
+		request->heard_ms = census->now_ms; /* no answer is due */
+	} else if (census->now_ms >= request->repeat_ms) {
+		set_window_bytes(request, census, 0);
+		ask_for_piece(request, census);
+	}
+
+	bool is_flowing = request->bytes->len > 0 && census->now_ms - request->heard_ms < MEMO_REPEAT_MS;
+
+	while ((window != NULL ? *window : request->window_bytes) < WINDOW_BYTES &&
+	       (request->window_bytes == 0 ||
+	        (is_flowing && request->bytes->len + request->window_bytes < request->size)))
+		ask_for_piece(request, census);
 }
 
 void
@@ -50,30 +112,49 @@ request_run(Request *request, Census *census)
 	    census->now_ms - request->heard_ms >= MEMO_TIMEOUT_MS) {
 		end(request, fellow, VMQ_SEGMENT_AWAY,
 		    vmq_bytes("it does not answer; start or reconnect it, or check its disk"));
+	} else if (request->memo.kind == MEMO_PULL) {
+		run_pull(request, census);
 	} else if (census->now_ms >= request->repeat_ms) {
 		request->repeat_ms = census->now_ms + MEMO_REPEAT_MS;
-		request->memo.position = request->bytes->len;
 		census_send(census, request->process, request->memo);
 	}
 }
 
-void
-request_take(Request *request, const Census *census, const Fellow *from, const Memo *memo)
+static void
+take_piece(Request *request, const Census *census, const Memo *piece)
 {
+	uint64_t ahead = request->window_bytes - MIN(request->window_bytes, MEMO_PIECE_BYTES);
+
+	if (piece->position == 0) {
+		g_byte_array_set_size(request->bytes, (guint) MIN(piece->size, MAX_RESERVED_BYTES));
+		g_byte_array_set_size(request->bytes, 0);
+	}
+	g_byte_array_append(request->bytes, piece->bytes.data, (guint) piece->bytes.size);
+	request->size = piece->size;
+	request->repeat_ms = census->now_ms + MEMO_REPEAT_MS;
+	set_window_bytes(request, census, ahead);
+}
+
+void
+request_take(const Census *census, const Fellow *from, const Memo *memo)
+{
+	Request *request = g_hash_table_lookup(census->requests, &memo->id);
+
+	if (request == NULL)
+		return;
+
 	bool fits = request->memo.kind == MEMO_PULL
 	                    ? memo->kind == MEMO_PIECE
 	                    : memo->kind == MEMO_KEEPING || memo->kind == MEMO_KEPT;
 
-	if (request->state != REQUEST_OPEN || !fits || from->process != request->process ||
-	    memo->id != request->memo.id)
+	if (request->state != REQUEST_OPEN || !fits || from->process != request->process)
 		return;
 	request->heard_ms = census->now_ms;
 	if (memo->result != VMQ_SEGMENT_OK || memo->kind == MEMO_KEPT) {
 		request->size = MIN(memo->size, INT32_MAX);
 		end(request, from, (VmqSegmentResult) memo->result, memo->bytes);
 	} else if (memo->kind == MEMO_PIECE && memo->position == request->bytes->len) {
-		g_byte_array_append(request->bytes, memo->bytes.data, (guint) memo->bytes.size);
-		request->repeat_ms = 0;
+		take_piece(request, census, memo);
 		if (request->bytes->len == memo->size)
 			end(request, from, VMQ_SEGMENT_OK, (VmqBytes){0});
 	}

@@ -2,8 +2,8 @@
 /*
  * request.h - a MEMO_PULL or MEMO_KEEP, from the side of the node that asks
  *
- * A pull asks for the next piece only when it has the last one. So little is ever on the link, and replicas
- * and hellos, which share it, hardly wait. Pure.
+ * A pull asks for several pieces ahead. All pulls from one member share a window, which bounds what replicas
+ * and hellos wait behind on the link. A request must not move in memory. Pure.
  */
 #pragma once
 
@@ -13,20 +13,22 @@ typedef enum { REQUEST_NONE, REQUEST_OPEN, REQUEST_ENDED } RequestState;
 
 typedef struct {
 	RequestState     state;
-	uint64_t         process;
+	uint64_t         process, disk;
 	Memo             memo;
 	int64_t          repeat_ms, heard_ms;
 	VmqSegmentResult result;
 	GByteArray      *bytes; /* that were pulled */
-	uint64_t         size;  /* that was kept */
+	uint64_t         size;  /* that was kept, or is pulled; 0: not known */
+	uint64_t         window_bytes; /* that were asked for, and have not come */
 	char            *why;   /* it has failed; with the name of the node */
 } Request;
 
-void request_begin(Request *request, Census *census, uint64_t process, Memo memo);
-void request_clear(Request *request);
+/* For a pull, `memo.size` is what the caller expects, or 0. */
+void request_begin(Request *request, Census *census, const Fellow *fellow, Memo memo);
+void request_clear(Request *request, const Census *census);
 void request_run(Request *request, Census *census);
 
-/* Ignores what is no answer to this request. */
-void request_take(Request *request, const Census *census, const Fellow *from, const Memo *memo);
+/* Ignores what is no answer to an open request. */
+void request_take(const Census *census, const Fellow *from, const Memo *memo);
 
 GBytes *request_steal_bytes(Request *request);

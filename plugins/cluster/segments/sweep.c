@@ -3,24 +3,22 @@
 #include "segments/sweep.h"
 
 #define PAUSE_MS 3000
+#define BUSY_PAUSE_MS 500 /* after a sweep that has deleted about as many as it can */
 
 typedef struct {
 	uint64_t    process, id;
-	GHashTable *unused;
+	Names unused;
 	uint64_t    asked_id, ticket; /* the request that waits for DepotOps.sync; ticket 0: none */
 	int64_t     until_ms;
 } Watch;
 
 static void
-send_names(Census *census, uint64_t process, Memo memo, GHashTable *names)
+send_names(Census *census, uint64_t process, Memo memo, const Names *names)
 {
 	g_autoptr(GByteArray) list = g_byte_array_new();
-	GHashTableIter iter;
-	gpointer       name;
 
-	g_hash_table_iter_init(&iter, names);
-	while (g_hash_table_iter_next(&iter, &name, NULL))
-		g_byte_array_append(list, name, sizeof(VmqSegmentName));
+	for (NameEntry one = {0}; names_next(names, NAMES_ANY, &one);)
+		g_byte_array_append(list, one.name.bytes, sizeof(one.name));
 	memo.bytes = wire_view_array(list);
 	census_send(census, process, memo);
 }
@@ -30,7 +28,7 @@ send_names(Census *census, uint64_t process, Memo memo, GHashTable *names)
 static void
 free_watch(void *watch)
 {
-	g_hash_table_unref(((Watch *) watch)->unused);
+	names_clear(&((Watch *) watch)->unused);
 	g_free(watch);
 }
 
@@ -53,11 +51,11 @@ add_watch(Sweep *sweep, uint64_t process, const Memo *memo)
 	const Census *census = sweep->census;
 	Watch        *watch = g_new(Watch, 1);
 
-	*watch = (Watch){process, memo->id, names_new(),
+	*watch = (Watch){process, memo->id,
 	                 .until_ms = census->now_ms + 3 * MEMO_TIMEOUT_MS};
 	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
-		if (!(names_get(census->self->names, memo->bytes.data + at) & CENSUS_USES))
-			names_put(watch->unused, memo->bytes.data + at, 0);
+		if (!(names_get(&census->self->names, memo->bytes.data + at) & CENSUS_USES))
+			names_put(&watch->unused, memo->bytes.data + at, NAMES_ANY);
 	g_ptr_array_add(sweep->watches, watch);
 	return watch;
 }
@@ -88,7 +86,7 @@ sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced)
 		watch->ticket = 0;
 		if (is_synced)
 			send_names(sweep->census, watch->process, (Memo){MEMO_UNUSED, watch->asked_id},
-			           watch->unused);
+			           &watch->unused);
 	}
 }
 
@@ -96,7 +94,7 @@ void
 sweep_note_use(Sweep *sweep, const VmqSegmentName *name)
 {
 	for (guint i = 0; i < sweep->watches->len; i++)
-		g_hash_table_remove(((Watch *) sweep->watches->pdata[i])->unused, name);
+		names_put(&((Watch *) sweep->watches->pdata[i])->unused, name, 0);
 }
 
 /* ---- the node with the copies ---- */
@@ -113,7 +111,7 @@ set_state(Sweep *sweep, SweepState next)
 	sweep->until_ms = census->now_ms + (next == SWEEP_IDLE ? PAUSE_MS : MEMO_TIMEOUT_MS);
 	g_array_set_size(sweep->awaited, 0);
 	if (next == SWEEP_IDLE)
-		g_hash_table_remove_all(sweep->names);
+		names_clear(&sweep->names);
 	for (unsigned i = 0; next != SWEEP_IDLE && i < census->map->n_journals; i++)
 		g_array_append_val(sweep->awaited, census->map->journals[i].writer);
 }
@@ -138,33 +136,15 @@ sweep_hears_all_journals(const Census *census)
 	return has_own;
 }
 
-/* What a stopping node has, it would pass on again. */
-static bool
-seems_needed(const Census *census, const VmqSegmentName *name)
-{
-	for (guint i = 0; i < census->fellows->len; i++) {
-		const Fellow *fellow = census->fellows->pdata[i];
-
-		if (fellow_is_up(fellow) && (names_get(fellow->names, name) &
-		                             (CENSUS_USES | (fellow->is_stopping ? CENSUS_HAS : 0))))
-			return true;
-	}
-	return false;
-}
-
 static void
 begin(Sweep *sweep)
 {
-	const Census  *census = sweep->census;
-	GHashTableIter iter;
-	gpointer       name, bits;
+	const Census *census = sweep->census;
+	unsigned      n = MIN(names_count(sweep->findings, FOUND_UNUSED), MEMO_MAX_NAMES);
 
-	g_hash_table_iter_init(&iter, census->self->names);
-	while (g_hash_table_size(sweep->names) < MEMO_MAX_NAMES &&
-	       g_hash_table_iter_next(&iter, &name, &bits))
-		if ((GPOINTER_TO_UINT(bits) & CENSUS_HAS) && !seems_needed(census, name))
-			names_put(sweep->names, name, 0);
-	set_state(sweep, g_hash_table_size(sweep->names) > 0 ? SWEEP_WATCHING : SWEEP_IDLE);
+	for (NameEntry one = {0}; n > 0 && names_next(sweep->findings, FOUND_UNUSED, &one); n--)
+		names_put(&sweep->names, &one.name, NAMES_ANY);
+	set_state(sweep, sweep->names.n > 0 ? SWEEP_WATCHING : SWEEP_IDLE);
 	sweep->watch_id = sweep->id;
 	sweep->version = census->map->version;
 }
@@ -172,12 +152,12 @@ begin(Sweep *sweep)
 static void
 take_unused(Sweep *sweep, uint64_t process, const Memo *memo)
 {
-	GHashTable *common = names_new();
+	Names common = {0};
 
 	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
-		if (g_hash_table_contains(sweep->names, memo->bytes.data + at))
-			names_put(common, memo->bytes.data + at, 0);
-	g_hash_table_unref(sweep->names);
+		if (names_get(&sweep->names, memo->bytes.data + at) != 0)
+			names_put(&common, memo->bytes.data + at, NAMES_ANY);
+	names_clear(&sweep->names);
 	sweep->names = common;
 	for (guint i = sweep->awaited->len; i-- > 0;)
 		if (g_array_index(sweep->awaited, uint64_t, i) == process)
@@ -196,13 +176,13 @@ sweep_take(Sweep *sweep, const Fellow *from, const Memo *memo)
 static void
 finish(Sweep *sweep)
 {
-	GHashTableIter iter;
-	gpointer       name;
+	bool is_busy = sweep->names.n > MEMO_MAX_NAMES / 2;
 
-	g_hash_table_iter_init(&iter, sweep->names);
-	while (g_hash_table_iter_next(&iter, &name, NULL))
-		census_remove_copy(sweep->census, name);
+	for (NameEntry one = {0}; names_next(&sweep->names, NAMES_ANY, &one);)
+		census_remove_copy(sweep->census, &one.name);
 	set_state(sweep, SWEEP_IDLE);
+	if (is_busy)
+		sweep->until_ms = sweep->census->now_ms + BUSY_PAUSE_MS;
 }
 
 static void
@@ -215,7 +195,7 @@ ask(Sweep *sweep)
 		                 .own_token = sweep->watch_id};
 
 		if (memo.kind == MEMO_WATCH)
-			send_names(sweep->census, process, memo, sweep->names);
+			send_names(sweep->census, process, memo, &sweep->names);
 		else
 			census_send(sweep->census, process, memo);
 	}
@@ -245,9 +225,9 @@ sweep_run(Sweep *sweep)
 }
 
 void
-sweep_init(Sweep *sweep, Census *census)
+sweep_init(Sweep *sweep, const Repair *repair)
 {
-	*sweep = (Sweep){census, .names = names_new(),
+	*sweep = (Sweep){repair->census, &repair->findings,
 	                 .awaited = g_array_new(false, false, sizeof(uint64_t)),
 	                 .watches = g_ptr_array_new_with_free_func(free_watch)};
 }
@@ -255,7 +235,7 @@ sweep_init(Sweep *sweep, Census *census)
 void
 sweep_clear(Sweep *sweep)
 {
-	g_hash_table_unref(sweep->names);
+	names_clear(&sweep->names);
 	g_array_unref(sweep->awaited);
 	g_ptr_array_unref(sweep->watches);
 }

@@ -7,23 +7,24 @@
  */
 #pragma once
 
-#include "segments/census.h"
+#include "segments/repair.h"
 
 typedef enum { SWEEP_IDLE, SWEEP_WATCHING, SWEEP_REPORTING } SweepState;
 
 typedef struct {
 	Census     *census;
+	const Names *findings; /* of the repair */
 	SweepState  state;
 	uint64_t    id, watch_id; /* of the present request, and of the first one */
 	uint64_t    version;      /* of the map */
-	GHashTable *names;        /* that nobody has used so far */
+	Names       names;        /* that nobody has used so far */
 	GArray     *awaited;      /* processes */
 	int64_t     repeat_ms;
 	int64_t     until_ms; /* the end of this state */
 	GPtrArray  *watches;  /* for the sweeps of all nodes */
 } Sweep;
 
-void sweep_init(Sweep *sweep, Census *census);
+void sweep_init(Sweep *sweep, const Repair *repair);
 void sweep_clear(Sweep *sweep);
 void sweep_note_use(Sweep *sweep, const VmqSegmentName *name);
 void sweep_take(Sweep *sweep, const Fellow *from, const Memo *memo);

@@ -3,7 +3,8 @@
  * transfers.h - this node's shelf serves the members, and this node like any other
  *
  * A *loan* is what was read for a MEMO_PULL, until its last piece is sent. A *fetch* follows a MEMO_KEEP: it
- * pulls the file from the node that has asked, and stores it. Pure.
+ * pulls the file from the node that has asked, and stores it. If this node has a copy already, the fetch reads
+ * that instead, and replaces it only if it is damaged. Pure.
  */
 #pragma once
 
