@@ -46,23 +46,22 @@ static _Thread_local struct {
 /* ---- the budget ---- */
 
 static uint64_t
-get_memory_budget(void)
+get_usual_budget(void)
 {
 	const Limits *limits = core_limits();
+	uint64_t      disk = segments_get_disk_bytes();
+	uint64_t      budget =
+		limits->memory_limit != 0 ? limits->memory_limit / MEMORY_DIVISOR : UNLIMITED_BYTES;
 
 	if (limits->queue_memory != 0)
 		return limits->queue_memory;
-	return limits->memory_limit != 0 ? limits->memory_limit / MEMORY_DIVISOR : UNLIMITED_BYTES;
+	return disk != 0 ? MIN(budget, MAX(disk / DISK_DIVISOR, LEAST_BYTES)) : budget;
 }
 
 static uint64_t
 get_budget(void)
 {
-	uint64_t budget = get_memory_budget(), disk = segments_get_disk_bytes();
-
-	if (core_limits()->queue_memory == 0 && disk != 0)
-		budget = MIN(budget, MAX(disk / DISK_DIVISOR, LEAST_BYTES));
-	return memory_is_pressed() ? budget / PRESSED_DIVISOR : budget;
+	return get_usual_budget() / (memory_is_pressed() ? PRESSED_DIVISOR : 1);
 }
 
 uint64_t
@@ -236,5 +235,5 @@ cache_has_failed(void)
 bool
 cache_overflows(void)
 {
-	return cache_has_failed() && cache_get_bytes() > get_memory_budget();
+	return cache_has_failed() && cache_get_bytes() > get_usual_budget();
 }

@@ -60,7 +60,7 @@ def await_payloads_below(broker, most):
 
 def publish_noise(source, topic, n, size):
     """Returns whether the message, which hardly compresses, was accepted."""
-    noise = base64.b85encode(os.urandom(size * 4 // 5)).decode()
+    noise = base64.b64encode(os.urandom(size * 3 // 4)).decode()
     id = source.publish(topic, b"%d" % n, 1, properties={"content_type": noise})
     return source.expect(p.PUBACK, 60, id=id).reason == 0
 
@@ -167,26 +167,37 @@ def without_room_for_a_segment_the_largest_queue_pays_and_nobody_waits(broker):
 
 
 @contextlib.contextmanager
-def small_disk(broker, size):
+def small_disk(broker, size, other_bytes=0):
     if os.geteuid() != 0:
         skip("needs root")
     broker.stop()
-    with mounted(broker, broker.folder, size):
+    with mounted(broker, broker.folder, size) as disk:
+        (disk / "other").write_bytes(bytes(other_bytes))
         broker.start()
         yield broker.client(timeout=60)
         broker.stop()
 
 
-@test
-@within(180)
-def abandoned_sessions_with_short_queues_do_not_fill_the_disk(broker):
-    with small_disk(broker, "64m") as source:
+def outlast_abandoned_sessions(broker, *disk):
+    with small_disk(broker, *disk) as source:
         names = put_to_sleep(broker, 50)
         live = backend(broker, "live", filters=("live",))
         for n in range(2000):
             wait_until(lambda: publish_noise(source, names[n % 50], n, 50000), 60, broker.log)
         wait_until(lambda: publish_noise(source, "live", 0, 50000), 60, broker.log)
-        assert drain(live, 0) == [0] and broker.logged("queue full: client=device.*max_segment_bytes")
+        assert drain(live, 0) == [0] and broker.logged("queue full: client=device.*segment")
+
+
+@test
+@within(180)
+def abandoned_sessions_with_short_queues_do_not_fill_the_disk(broker):
+    outlast_abandoned_sessions(broker, "64m")
+
+
+@test
+@within(180)
+def nor_one_that_has_other_files_too(broker):
+    outlast_abandoned_sessions(broker, "128m", 64 << 20)
 
 
 @test
