@@ -146,7 +146,7 @@
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
   # In a cluster the default is 100000 messages until a client has been away for two minutes.
   # With the plugin persist, a persistent session by default has any number of messages, and 1GiB or a
-  # fiftieth of the disk.
+  # third of the disk.
 #  max_queued_messages: 1000
 #  max_queued_bytes: 16MiB
   # The same for all clients together: the largest queue loses messages. 0: no limit.
