@@ -187,40 +187,64 @@ find_owner_here(Choice *choice, uint32_t key)
 	return owner;
 }
 
-/*
- * A job goes to its member, and may wait there, as soon as any member has room. So a backlog stays in
- * the group's queue while all are busy, and one that hangs holds up only its own keys.
- */
-static bool
-try_owner(Choice *choice, uint32_t key)
+/* Sets one of the two, or none. */
+static void
+find_owner(Choice *choice, PoolMember **member, const Match **node)
 {
-	Choice       any = *choice;
-	const Match *node = NULL;
+	const Job *job = choice->job;
+	uint32_t   key = choice->strategy == GROUP_BY_TOPIC ? choice_hash(job->topic) : job->sender;
 
-	any.reserves = false;
-	if (choice->reserves && !try_here(&any, NEED_FREE) && !try_nodes(&any, NEED_FREE, 0))
-		return false;
-
-	PoolMember *member = find_owner_here(choice, key);
-
+	*member = find_owner_here(choice, key);
+	*node = NULL;
 	if (choice->elsewhere && choice->members->nodes.n > 0)
-		node = find_owning_node(
-			choice, key, score(key, choice->own_name, member != NULL ? choice->pool->n : 0));
+		*node = find_owning_node(
+			choice, key, score(key, choice->own_name, *member != NULL ? choice->pool->n : 0));
+	if (*node != NULL)
+		*member = NULL;
+}
+
+static bool
+try_owner(Choice *choice)
+{
+	CapacityNeed need = choice->reserves ? NEED_FREE : NEED_NOTHING;
+	PoolMember  *member;
+	const Match *node;
+
+	find_owner(choice, &member, &node);
 	if (node != NULL)
-		return try_node(choice, node, choice->reserves ? NEED_BYTES : NEED_NOTHING);
-	return member != NULL && try_member(choice, member, NEED_NOTHING);
+		return try_node(choice, node, need);
+	return member != NULL && try_member(choice, member, need);
+}
+
+KeyOwner
+choice_find_owner(Choice *choice)
+{
+	PoolMember  *member;
+	const Match *node;
+
+	find_owner(choice, &member, &node);
+	if (node != NULL)
+		return (KeyOwner){KEY_OWNER_NODE, node->addr};
+	return member != NULL ? (KeyOwner){KEY_OWNER_MEMBER, member->grant.addr} : (KeyOwner){0};
+}
+
+bool
+choice_has_room(Choice *choice, PoolMember *member, const Match *node)
+{
+	if (member != NULL)
+		return try_member(choice, member, NEED_FREE);
+	if (node != NULL)
+		return try_node(choice, node, NEED_FREE);
+	return try_here(choice, NEED_FREE) || try_nodes(choice, NEED_FREE, 0);
 }
 
 bool
 choice_make(Choice *choice)
 {
-	choice->here &= choice->members->connected.n > 0;
 	/* The member that has refused it has room, and would get it again and again. */
 	if (choice->job->is_refused)
 		return try_nodes(choice, NEED_NOTHING, choice->members->connected.n);
-	if (choice->strategy == GROUP_BY_PUBLISHER)
-		return try_owner(choice, choice->job->sender);
-	if (choice->strategy == GROUP_BY_TOPIC)
-		return try_owner(choice, choice_hash(choice->job->topic));
+	if (group_strategy_is_keyed(choice->strategy))
+		return try_owner(choice);
 	return try_all(choice, NEED_IDLE) || try_all(choice, NEED_FREE);
 }

@@ -28,6 +28,11 @@ typedef struct {
 
 bool choice_make(Choice *choice); /* false: the job has to wait */
 
+KeyOwner choice_find_owner(Choice *choice);
+
+/* Whether this member or this node has room; if both are NULL, whether any has. */
+bool choice_has_room(Choice *choice, PoolMember *member, const Match *node);
+
 /* The same in all versions and on all nodes, which have to agree on the member for a key. */
 uint32_t choice_hash(VmqBytes name);
 

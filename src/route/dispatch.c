@@ -297,7 +297,9 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 		add_capacity(router, sink, group->number, node);
 	group->most_members = (uint32_t) CLAMP(n, group->most_members, UINT32_MAX);
 	membership_update(&group->membership, &group->members, sink);
-	if ((n == 0 || group->membership.version > 0) && !vmq_addr_is_none(group->queue))
+	group->n_changes++;
+	if ((n == 0 || group->membership.version > 0 || group->n_waiting > 0) &&
+	    !vmq_addr_is_none(group->queue))
 		group->is_blocked = true;
 	wake_queue(router, group);
 }
@@ -347,17 +349,27 @@ address_queue(const Router *router, const Group *group)
 	return match;
 }
 
+static uint32_t
+get_owners_version(const Router *router, const Group *group)
+{
+	return group->n_changes + router->is_closing;
+}
+
 static Way
 find_way(const Router *router, Group *group, Choice *choice)
 {
 	const Job *job = choice->job;
 
 	if (job->kind == JOB_QUEUED) {
+		bool is_keyed = group_strategy_is_keyed(choice->strategy);
+
 		choice->reserves = true;
 		group->is_blocked = true; /* first, so that no room goes unnoticed */
+		if (is_keyed && job->owners_version != get_owners_version(router, group))
+			return WAY_NONE; /* the new owner of its key may have older jobs to get */
 		if (group->n_older > 0 || !choice_make(choice))
 			return WAY_NONE;
-		if (job->n_takers == 0) /* else an earlier job may wait for another member */
+		if (job->n_takers == 0 && !is_keyed) /* else an earlier job may still wait */
 			atomic_store_explicit(&group->is_blocked, false, memory_order_relaxed);
 		return WAY_FROM_QUEUE;
 	}
@@ -378,16 +390,31 @@ is_older(Way way)
 	return way == WAY_DIRECT || way == WAY_TO_FRONT;
 }
 
+static inline Choice
+prepare_choice(const Router *router, Group *group, RouteFlags flags, const Job *job)
+{
+	Choice choice = {.members = &group->members,
+	                 .pool = &group->pool,
+	                 .membership = &group->membership,
+	                 .capacities = router->capacities,
+	                 .group = group->number,
+	                 .job = job,
+	                 .here = !router->is_closing && group->members.connected.n > 0,
+	                 .elsewhere = !(flags & ROUTE_LOCAL_ONLY)};
+
+	if (job != NULL && job->get_strategy != NULL)
+		choice.strategy = job->get_strategy(group->text);
+	if (group_strategy_is_keyed(choice.strategy) && job->node != NULL)
+		choice.own_name = choice_hash(vmq_bytes(job->node));
+	return choice;
+}
+
 static void
 assign(Router *router, Group *group, Choice *choice, Matches *matches)
 {
 	const Job *job = choice->job;
 	Way        way = WAY_NONE;
 
-	if (job != NULL && job->get_strategy != NULL)
-		choice->strategy = job->get_strategy(group->text);
-	if (choice->strategy >= GROUP_BY_PUBLISHER && job->node != NULL)
-		choice->own_name = choice_hash(vmq_bytes(job->node));
 	if (job != NULL)
 		way = find_way(router, group, choice);
 	if (way == WAY_NONE && (job == NULL || job->kind != JOB_QUEUED) &&
@@ -418,14 +445,7 @@ dispatch_assign(Router *router, RouteFlags flags, const Job *job, Matches *match
 		if (group == NULL)
 			continue;
 
-		Choice choice = {.members = &group->members,
-		                 .pool = &group->pool,
-		                 .membership = &group->membership,
-		                 .capacities = router->capacities,
-		                 .group = group->number,
-		                 .job = job,
-		                 .here = !router->is_closing,
-		                 .elsewhere = !(flags & ROUTE_LOCAL_ONLY)};
+		Choice choice = prepare_choice(router, group, flags, job);
 
 		assign(router, group, &choice, matches);
 		router_n_steps += MAX(choice.n_steps, 1);
@@ -483,6 +503,40 @@ dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_ski
 	if (atomic_exchange(&group->n_skipped, n_skipped) < n_skipped || n < 0)
 		tell_room(router, group);
 	unlock(router);
+}
+
+KeyOwner
+dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, const Job *job)
+{
+	Choice   choice = prepare_choice(router, lock_group(router, number), flags, job);
+	KeyOwner owner = choice_find_owner(&choice);
+
+	router_n_steps += choice.n_steps;
+	unlock(router);
+	return owner;
+}
+
+bool
+dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner)
+{
+	Group       *group = lock_group(router, number);
+	Choice       choice = prepare_choice(router, group, 0, &(Job){.kind = JOB_QUEUED});
+	PoolMember  *member = NULL;
+	const Match *node = NULL;
+
+	if (owner != NULL && owner->kind == KEY_OWNER_MEMBER)
+		member = g_hash_table_lookup(router->pool_members,
+		                             &(MemberKey){match_key(owner->addr), number});
+	else if (owner != NULL && owner->kind == KEY_OWNER_NODE)
+		node = grants_find(&group->members.nodes, owner->addr);
+	group->is_blocked = true;
+
+	bool has_room = group->n_older == 0 && (owner == NULL || member != NULL || node != NULL) &&
+	                choice_has_room(&choice, member, node);
+
+	router_n_steps += choice.n_steps;
+	unlock(router);
+	return has_room;
 }
 
 /* ---- the membership ---- */
@@ -545,6 +599,8 @@ dispatch_take_census(Router *router, uint32_t number)
 			count_members(members) > 0 || members_find_lasting_keeper(members) != NULL;
 		census.has_connected =
 			members->connected.n + members_count_elsewhere(members, true) > 0;
+		census.n_connected_here = members->connected.n;
+		census.owners_version = get_owners_version(router, group);
 		census.n_suspended = members->suspended.n;
 		census.most_members = group->most_members;
 		census.has_jobs = group->n_waiting > 0;

@@ -64,8 +64,14 @@ void dispatch_offer_node(Router *router, uint32_t number, VmqAddr sink, VmqGroup
 /* VMQ_ADDR_NONE: it takes no more jobs. */
 void dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue);
 
-/* It has grown by `n` jobs, or shrunk. A member here may not read the first `n_skipped` jobs. */
+/* It has grown by `n` jobs, or shrunk. `n_skipped` of its jobs do not count as VmqGroupLoad.n_waiting. */
 void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
+
+/* In a keyed group. */
+KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, const Job *job);
+
+/* Whether the owner, or with NULL anybody, could get a job now. If not, the queue is woken when that changes. */
+bool dispatch_has_room(Router *router, uint32_t number, const KeyOwner *owner);
 
 /* ---- the membership; see membership.h ---- */
 
@@ -85,6 +91,8 @@ typedef struct {
 	uint32_t most_members;               /* at one time, since the group began */
 	uint32_t membership_version;         /* 0: all members have always been ordinary */
 	bool     has_jobs;                   /* in its queue, or on their way to or from it */
+	uint32_t owners_version;             /* changes whenever a key may get another owner */
+	uint32_t n_connected_here;
 } GroupCensus;
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t number);

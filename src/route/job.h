@@ -12,6 +12,20 @@ typedef enum {
 	GROUP_BY_TOPIC,
 } GroupStrategy;
 
+static inline bool
+group_strategy_is_keyed(GroupStrategy strategy)
+{
+	return strategy >= GROUP_BY_PUBLISHER;
+}
+
+typedef enum { KEY_OWNER_NONE, KEY_OWNER_MEMBER, KEY_OWNER_NODE, N_KEY_OWNER_KINDS } KeyOwnerKind;
+
+/* Who gets the jobs of a publisher or topic in a keyed group: a member here, or another node. */
+typedef struct {
+	KeyOwnerKind kind;
+	VmqAddr      addr;
+} KeyOwner;
+
 typedef enum {
 	JOB_NEW,
 	JOB_RETURNED, /* a member had it, so it is older than those in the group's queue */
@@ -33,6 +47,8 @@ typedef struct {
 
 	const MembershipEntry **takers;   /* the members that may read it */
 	unsigned            n_takers; /* 0: all */
+
+	uint32_t owners_version; /* with JOB_QUEUED in a keyed group: see GroupCensus */
 } Job;
 
 /* Where a job is going. The router counts it until dispatch_note_arrival(), except on WAY_UNCOUNTED. */

@@ -32,8 +32,9 @@ struct Group {
 	Membership       membership;
 	VmqAddr          queue;
 	uint32_t         most_members;
+	uint32_t         n_changes; /* of the members */
 	_Atomic uint32_t n_waiting; /* jobs in the queue, or on their way to or from it */
-	_Atomic uint32_t n_skipped; /* of these, the ones that a member here may not read */
+	_Atomic uint32_t n_skipped; /* of these, the ones that hold up no member here */
 	_Atomic uint32_t n_older;   /* jobs on their way that those in the queue must not pass */
 	_Atomic uint32_t n_taken;   /* see VmqGroupLoad */
 	atomic_bool      is_blocked, is_watched; /* the group queue, or a plugin, waits for room */

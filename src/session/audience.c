@@ -3,11 +3,20 @@
 #include "session/audience.h"
 
 #include "core/core.h"
-#include "route/dispatch.h"
+#include "core/deliver.h"
 #include "run/worker.h"
 #include "session/access.h"
+#include "session/skipped.h"
 
-/* Where connected members are in the queue. */
+#include <vibemq/log.h>
+#include <vibemq/presence.h>
+
+/* Of a keyed group. To take a job from among them costs time in proportion. */
+#define MOST_SKIPPED 16000
+
+#define LOG_INTERVAL_MS 60000
+
+/* Where connected members are in the queue. In a keyed group all stay at 0, and are busy together. */
 typedef struct {
 	const MembershipEntry *entry; /* NULL: all of them, as they may read everything */
 	uint64_t           n_skipped;
@@ -26,6 +35,9 @@ struct Audience {
 	const MembershipEntry **takers;
 	uint8_t            *rules; /* of limits_find_rule() */
 	unsigned            n_cursors, n_rules;
+
+	Skipped *skipped;                       /* NULL: the group is not keyed */
+	uint32_t owners_version, rules_version; /* by which `skipped` was made */
 };
 
 #define FOR_EACH_CURSOR(audience_)                  \
@@ -49,6 +61,7 @@ audience_free(Audience *audience)
 	g_free(audience->cursors);
 	g_free(audience->takers);
 	g_free(audience->rules);
+	g_clear_pointer(&audience->skipped, skipped_free);
 	g_free(audience);
 }
 
@@ -181,11 +194,32 @@ find_cursors(Audience *audience, uint64_t least_kept)
 	audience->takers = g_renew(const MembershipEntry *, audience->takers, n);
 }
 
+static void
+update_keys(Audience *audience, uint32_t owners_version)
+{
+	const Limits *limits = core_limits();
+	uint32_t      rules_version = limits->n_reloads + access_get_epoch();
+
+	if (!group_strategy_is_keyed(limits_get_group_strategy(limits, audience->filter))) {
+		g_clear_pointer(&audience->skipped, skipped_free);
+		return;
+	}
+	if (audience->skipped == NULL)
+		audience->skipped = skipped_new();
+	else if (owners_version == audience->owners_version && rules_version == audience->rules_version)
+		return;
+	audience->owners_version = owners_version;
+	audience->rules_version = rules_version;
+	audience_rewind(audience);
+}
+
 void
 audience_update(Audience *audience, uint64_t n_in_memory)
 {
-	uint32_t version = dispatch_take_census(core.router, audience->group).membership_version;
+	GroupCensus census = dispatch_take_census(core.router, audience->group);
+	uint32_t    version = census.membership_version;
 
+	update_keys(audience, census.owners_version);
 	if (version == 0 ||
 	    (version == audience->membership_version && audience->epoch == access_get_epoch() &&
 	     audience->n_reloads == core_limits()->n_reloads))
@@ -240,6 +274,89 @@ audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
 	return audience->reads_all;
 }
 
+/* ---- keys ---- */
+
+static RouteFlags
+get_route(const Job *job)
+{
+	return topic_is_sys(job->topic) && !vmq_topic_is_client_event(job->topic) ? ROUTE_LOCAL_ONLY : 0;
+}
+
+/* Among the connected members that may read the job, which become its takers. */
+static KeyOwner
+find_owner(const Audience *audience, const VmqMsg *msg, Job *job)
+{
+	job->owners_version = audience->owners_version;
+	job->takers = audience->takers;
+	FOR_EACH_CURSOR (audience)
+		if (cursor->entry != NULL && may_read(cursor->entry, msg))
+			job->takers[job->n_takers++] = cursor->entry;
+	if (audience_is_selective(audience) && job->n_takers == 0)
+		return (KeyOwner){0};
+	return dispatch_find_owner(core.router, audience->group, get_route(job), job);
+}
+
+/* Skipped jobs come before further ones. The first job is always looked at, as it may have expired. */
+static uint64_t
+find_next_by_key(Audience *audience)
+{
+	Skipped *skipped = audience->skipped;
+
+	for (const KeyOwner *owner; (owner = skipped_get_visited(skipped)) != NULL;
+	     skipped_visit_next(skipped)) {
+		uint64_t place = skipped_find(skipped, *owner);
+
+		if (place == 0 || dispatch_has_room(core.router, audience->group, owner))
+			return place;
+	}
+	return audience->cursors[0].is_busy ? AUDIENCE_BUSY : skipped_count(skipped);
+}
+
+static bool
+assign(const Audience *audience, const Job *job, Matches *matches)
+{
+	matches_clear(matches);
+	matches_add_group(matches, audience->group);
+	dispatch_assign(core.router, get_route(job), job, matches);
+	return matches->n > 0;
+}
+
+static bool
+assign_by_key(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches)
+{
+	Job      job = deliver_describe(msg, JOB_QUEUED);
+	KeyOwner owner = find_owner(audience, msg, &job);
+
+	if (owner.kind != KEY_OWNER_NONE && skipped_find(audience->skipped, owner) >= place &&
+	    assign(audience, &job, matches))
+		return true;
+	if (place < skipped_count(audience->skipped) ||
+	    !dispatch_has_room(core.router, audience->group, NULL)) {
+		audience_set_busy(audience, place);
+	} else if (place < MOST_SKIPPED) {
+		skipped_append(audience->skipped, owner);
+	} else {
+		audience_log_wait(audience, place);
+		audience_set_busy(audience, place);
+	}
+	return false;
+}
+
+/*
+ * Nothing is skipped if jobs wait for each member here. A queue that waits for another node takes all that is
+ * offered for an idle member: that node may be waiting for this one, too.
+ */
+static uint64_t
+count_skipped_by_key(const Audience *audience)
+{
+	const Skipped *skipped = audience->skipped;
+
+	if (skipped_count_owners(skipped, KEY_OWNER_MEMBER) >=
+	    dispatch_take_census(core.router, audience->group).n_connected_here)
+		return 0;
+	return skipped_count_owners(skipped, KEY_OWNER_NODE) > 0 ? UINT64_MAX : skipped_count(skipped);
+}
+
 /* ---- a pass through the queue ---- */
 
 void
@@ -247,13 +364,17 @@ audience_begin_pass(Audience *audience)
 {
 	FOR_EACH_CURSOR (audience)
 		cursor->is_busy = false;
+	if (audience_is_keyed(audience))
+		skipped_begin_pass(audience->skipped);
 }
 
 uint64_t
-audience_next(const Audience *audience)
+audience_next(Audience *audience)
 {
 	uint64_t place = AUDIENCE_BUSY;
 
+	if (audience_is_keyed(audience))
+		return find_next_by_key(audience);
 	FOR_EACH_CURSOR (audience)
 		if (!cursor->is_busy)
 			place = MIN(place, cursor->n_skipped);
@@ -261,11 +382,11 @@ audience_next(const Audience *audience)
 }
 
 /*
- * Members that are further behind are takers, too, so that a key always has the same owner. They cannot get the
- * job before an older one of its topic, because whoever may read it has not skipped that.
+ * Members that are further behind are takers, too. They cannot get the job before an older one of its topic, because
+ * whoever may read it has not skipped that. False: none of those that have reached the job may read it.
  */
-bool
-audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
+static bool
+select_takers(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
 {
 	bool is_due = false;
 
@@ -285,11 +406,31 @@ audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
 	return is_due;
 }
 
+bool
+audience_assign(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches)
+{
+	if (audience_is_keyed(audience))
+		return assign_by_key(audience, place, msg, matches);
+
+	Job job = deliver_describe(msg, JOB_QUEUED);
+
+	if (!select_takers(audience, place, msg, &job))
+		return false;
+	if (assign(audience, &job, matches))
+		return true;
+	audience_set_busy(audience, place); /* the router wakes the queue when there is room */
+	return false;
+}
+
 void
 audience_set_busy(Audience *audience, uint64_t place)
 {
+	if (audience_is_keyed(audience) && place < skipped_count(audience->skipped)) {
+		skipped_visit_next(audience->skipped);
+		return;
+	}
 	FOR_EACH_CURSOR (audience)
-		cursor->is_busy |= cursor->n_skipped == place;
+		cursor->is_busy |= cursor->n_skipped == place || audience_is_keyed(audience);
 }
 
 void
@@ -298,12 +439,15 @@ audience_note_removal(Audience *audience, uint64_t place, uint64_t n)
 	FOR_EACH_CURSOR (audience)
 		if (cursor->n_skipped > place)
 			cursor->n_skipped -= MIN(n, cursor->n_skipped - place);
+	if (audience_is_keyed(audience))
+		skipped_remove(audience->skipped, place, n);
 }
 
 void
 audience_rewind(Audience *audience)
 {
 	audience_note_removal(audience, 0, UINT64_MAX);
+	audience_begin_pass(audience);
 }
 
 uint64_t
@@ -311,6 +455,8 @@ audience_count_skipped(const Audience *audience)
 {
 	uint64_t n = 0;
 
+	if (audience_is_keyed(audience))
+		return count_skipped_by_key(audience);
 	FOR_EACH_CURSOR (audience)
 	if (cursor->n_skipped > n && vmq_addr_is_none(cursor->entry->source))
 		n = cursor->n_skipped;
@@ -318,8 +464,24 @@ audience_count_skipped(const Audience *audience)
 }
 
 bool
+audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *msg)
+{
+	FOR_EACH_CURSOR (audience)
+		if (cursor->entry != NULL && vmq_addr_is_none(cursor->entry->source) &&
+		    (audience_is_keyed(audience) ? !may_read(cursor->entry, msg) : cursor->n_skipped > place))
+			return true;
+	return false;
+}
+
+bool
 audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg)
 {
+	if (audience_is_keyed(audience) && skipped_count(audience->skipped) > place) {
+		Job      job = deliver_describe(msg, JOB_QUEUED);
+		KeyOwner owner = find_owner(audience, msg, &job);
+
+		return owner.kind != KEY_OWNER_NONE && skipped_find(audience->skipped, owner) > place;
+	}
 	FOR_EACH_CURSOR(audience)
 	if (cursor->n_skipped > place && may_read(cursor->entry, msg))
 		return true;
@@ -330,4 +492,28 @@ bool
 audience_is_selective(const Audience *audience)
 {
 	return audience->cursors[0].entry != NULL;
+}
+
+bool
+audience_is_keyed(const Audience *audience)
+{
+	return audience->skipped != NULL;
+}
+
+void
+audience_log_wait(const Audience *audience, uint64_t n_skipped)
+{
+	if (audience_is_keyed(audience) && skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
+		vmq_info_limited(
+			LOG_INTERVAL_MS, "session",
+			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages whose "
+			"publishers or topics belong to busy members. Disconnect a member that hangs",
+			audience->filter, n_skipped);
+	else
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "session",
+			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
+			"may not read. Start a member that may, or give members with different "
+			"rights different groups",
+			audience->filter, n_skipped);
 }

@@ -6,6 +6,9 @@
  * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
  * member with the highest ones.
  *
+ * In a *keyed* group (by_publisher, by_topic) a job goes only to the owner of its key. While that has no room, the others
+ * skip the job, too (skipped.h).
+ *
  * The plugins are asked by a member's names (route/membership.h), so they do not know the rights of its token. The
  * member's session has the last word, and returns a job that it may not read (withhold.c).
  *
@@ -15,7 +18,7 @@
 
 #include "core/limits.h"
 #include "core/message.h"
-#include "route/membership.h"
+#include "route/dispatch.h"
 
 typedef struct Audience Audience;
 
@@ -42,10 +45,10 @@ const ClientLimits *audience_get_limits(const Audience *audience, unsigned i);
 void audience_begin_pass(Audience *audience); /* nobody is known to be busy */
 
 /* The first job that a member which is not busy has not skipped; or AUDIENCE_BUSY. */
-uint64_t audience_next(const Audience *audience);
+uint64_t audience_next(Audience *audience);
 
-/* Sets the takers of the job; other members skip it. False: none of those that have reached it may read it. */
-bool audience_select(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job);
+/* Finds the member that gets the job at audience_next(). False: there is none, and members skip it or wait there. */
+bool audience_assign(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches);
 
 void audience_set_busy(Audience *audience, uint64_t place); /* the members that wait there */
 
@@ -53,8 +56,17 @@ void audience_set_busy(Audience *audience, uint64_t place); /* the members that 
 void audience_note_removal(Audience *audience, uint64_t place, uint64_t n);
 void audience_rewind(Audience *audience); /* the order of the queue has changed */
 
-uint64_t audience_count_skipped(const Audience *audience); /* the most, of a member on this node */
-bool     audience_is_selective(const Audience *audience);  /* a connected member may skip jobs */
+/* The jobs that are no reason to refuse more from other nodes. */
+uint64_t audience_count_skipped(const Audience *audience);
 
-/* Whether a member that has skipped the job at `place` may read the message. */
+bool audience_is_selective(const Audience *audience); /* a connected member may not read all */
+bool audience_is_keyed(const Audience *audience);
+
+/* Whether a member on this node has skipped this job because it may not read it. */
+bool audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *msg);
+
+/* Whether a member that has skipped the jobs up to `place` could get the message. */
 bool audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg);
+
+/* Logs that members with room cannot skip more jobs than these. */
+void audience_log_wait(const Audience *audience, uint64_t n_skipped);

@@ -19,6 +19,7 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "queue/cache.h"
 #include "run/worker.h"
 #include "session/audience.h"
 #include "session/former.h"
@@ -37,10 +38,10 @@
 
 #define STEPS_PER_MESSAGE 8
 
-/* Segments are read behind skipped jobs while the queue has less in memory, or less than this part of its limit. */
-#define SKIPPED_BYTES   (UINT64_C(16) << 20)
-#define SKIPPED_DIVISOR 16
+/* Segments are read behind skipped jobs while the queue has less in memory: see read_on(). */
+#define SKIPPED_BYTES (UINT64_C(16) << 20)
 
+static _Atomic unsigned   n_reading_on; /* queues */
 static _Thread_local bool are_restoring;
 
 bool
@@ -92,7 +93,7 @@ hand_over(GroupQueue *self, uint64_t place, const Matches *matches)
 	Delivery job = *queue_peek(&self->session->queue, place);
 	bool     is_refused = matches->items[0].flags & VMQ_GRANT_RELAY &&
 	                  msg_origin(job.msg) != NULL &&
-	                  audience_count_skipped(self->audience) > place;
+	                  audience_is_denied_here(self->audience, place, job.msg);
 	g_autoptr(VmqMsg) msg =
 		is_refused ? withhold_copy(job.msg, self->session->id) : vmq_msg_ref(job.msg);
 
@@ -106,22 +107,13 @@ static void
 give(GroupQueue *self, uint64_t place, Matches *matches)
 {
 	const VmqMsg *msg = queue_peek(&self->session->queue, place)->msg;
-	Job           job = deliver_describe(msg, JOB_QUEUED);
-	bool          is_local = topic_is_sys(job.topic) && !vmq_topic_is_client_event(job.topic);
 
-	if (msg_is_expired(msg, vmq_now_ms())) {
+	if (msg_is_expired(msg, vmq_now_ms()))
 		queue_drop_at(&self->session->queue, place, DROP_EXPIRED);
-	} else if (deliver_is_late_will(msg)) {
+	else if (deliver_is_late_will(msg))
 		remove_job(self, place);
-	} else if (audience_select(self->audience, place, msg, &job)) {
-		matches_clear(matches);
-		matches_add_group(matches, self->group);
-		dispatch_assign(core.router, is_local ? ROUTE_LOCAL_ONLY : 0, &job, matches);
-		if (matches->n > 0)
-			hand_over(self, place, matches);
-		else /* the router wakes the queue when there is room */
-			audience_set_busy(self->audience, place);
-	}
+	else if (audience_assign(self->audience, place, msg, matches))
+		hand_over(self, place, matches);
 }
 
 static void
@@ -167,23 +159,28 @@ review_first(GroupQueue *self)
 	return false;
 }
 
-/* Skipped jobs stay in memory, so reading further segments stops at SKIPPED_BYTES. */
 static void
-read_on(Session *session, uint64_t place)
+set_reading_on(GroupQueue *self, bool is_reading_on)
 {
-	uint64_t share = core_limits()->memory_limit / SKIPPED_DIVISOR;
+	if (is_reading_on != self->is_reading_on)
+		n_reading_on += is_reading_on ? 1 : -1u;
+	self->is_reading_on = is_reading_on;
+}
 
-	if (place == 0 ||
-	    (queue_size_in_memory(&session->queue).bytes < MIN(share - 1, SKIPPED_BYTES) &&
-	     !memory_is_pressed()))
-		queue_fetch(&session->queue);
+/* Jobs that were read and skipped cannot be sealed again, so all groups share a part of limits.queue_memory for them. */
+static void
+read_on(GroupQueue *self, uint64_t place)
+{
+	Queue   *queue = &self->session->queue;
+	uint64_t bytes = queue_size_in_memory(queue).bytes;
+
+	if (place > 0)
+		set_reading_on(self, true);
+	if (place == 0 || (bytes < SKIPPED_BYTES && bytes * n_reading_on < cache_get_threshold() &&
+	                   !memory_is_pressed()))
+		queue_fetch(queue);
 	else
-		vmq_warn_limited(
-			60000, "session",
-			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
-			"may not read. Start a member that may, or give members with different "
-			"rights different groups",
-			session->id, place);
+		audience_log_wait(self->audience, place);
 }
 
 static void
@@ -207,13 +204,15 @@ give_some(GroupQueue *self)
 		} else if (queue_peek(&session->queue, place) != NULL) {
 			give(self, place, &matches);
 		} else {
-			read_on(session, place);
+			read_on(self, place);
 			audience_set_busy(self->audience, place);
 		}
 		worker_take_steps(worker_here(),
 		                  STEPS_PER_MESSAGE + (unsigned) (router_steps() - steps));
 	}
 	matches_free(&matches);
+	if (!queue_has_segments(&session->queue))
+		set_reading_on(self, false);
 	count_queue(self, get_length(session));
 	if (get_length(session) < n_before)
 		room_note_progress(session);
@@ -380,6 +379,7 @@ group_queue_stop(Session *session)
 		return;
 	dispatch_set_queue(core.router, self->group, VMQ_ADDR_NONE);
 	count_queue(self, 0);
+	set_reading_on(self, false);
 	crowd_update(session->addr, false);
 	worker_stop_timer(worker_here(), &self->linger);
 	worker_cancel(worker_here(), &self->give);
@@ -426,7 +426,8 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	} else if (!audience_may_read(self->audience, msg, true)) {
 		withhold_new(session, delivery);
 	} else {
-		if (audience_is_selective(self->audience) && !room_suffices(session, &delivery))
+		if ((audience_is_selective(self->audience) || audience_is_keyed(self->audience)) &&
+		    !room_suffices(session, &delivery))
 			group_queue_give(session); /* a whole burst comes here, also for idle members */
 		session_receive(session, delivery);
 	}

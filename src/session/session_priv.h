@@ -80,6 +80,7 @@ typedef struct {
 	bool      is_lasting; /* for the router */
 	bool      is_needed;  /* false: `linger` runs */
 	bool      has_heir;   /* it lingers: see group_queue_bequeath() */
+	bool      is_reading_on; /* from segments, behind jobs that members have skipped */
 	Timer     linger;
 	TurnTask  give;
 
