@@ -83,7 +83,7 @@ static struct {
 	uint64_t     going_bytes;  /* of removals, likewise */
 
 	_Atomic bool     exists, is_tight;
-	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes, limit_bytes;
+	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes;
 	_Atomic unsigned n_unbegun; /* jobs of the writer */
 } shelf;
 
@@ -176,7 +176,6 @@ review_budget(void)
 		                 shelf.folder, shelf.needed_bytes / 1024, limit / 1024);
 	shelf.is_tight = is_tight;
 	shelf.used_bytes = shelf.needed_bytes;
-	shelf.limit_bytes = limit;
 }
 
 static void
@@ -207,12 +206,6 @@ uint64_t
 shelf_get_used_bytes(void)
 {
 	return shelf.used_bytes;
-}
-
-uint64_t
-shelf_get_limit_bytes(void)
-{
-	return shelf.limit_bytes;
 }
 
 bool

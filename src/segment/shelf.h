@@ -16,7 +16,6 @@ VmqShelfKind shelf_get_kind(void);
 uint64_t shelf_get_disk_bytes(void);
 bool     shelf_is_tight(void);
 uint64_t shelf_get_used_bytes(void);
-uint64_t shelf_get_limit_bytes(void);
 
 /* Whether a segment awaits its removal. Does nothing if the shelf does not have it. */
 void shelf_set_spent(const VmqSegmentName *name, bool is_spent);

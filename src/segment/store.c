@@ -82,12 +82,6 @@ segments_get_used_bytes(void)
 	return shelf_get_used_bytes();
 }
 
-uint64_t
-segments_get_limit_bytes(void)
-{
-	return shelf_get_limit_bytes();
-}
-
 bool
 segments_are_tight(void)
 {

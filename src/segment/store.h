@@ -21,9 +21,6 @@ bool segments_are_tight(void);
 
 uint64_t segments_get_used_bytes(void); /* of the shelf, likewise */
 
-/* The room that segments may take on the shelf in all; 0 without a shelf. Any thread. */
-uint64_t segments_get_limit_bytes(void);
-
 /*
  * Uses are counted. One begins before segment_put(), or in the turn in which a session gets the name.
  * segment_release() takes effect when all that this worker has written until the end of this turn is safe
