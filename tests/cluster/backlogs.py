@@ -226,4 +226,40 @@ def a_backup_reads_segments_from_other_nodes(nodes):
     take_backlog(connect(nodes[2], "backend"))
 
 
+@test
+@within(240)
+def a_damaged_copy_that_nobody_reads_is_replaced(nodes):
+    leave_backlog(nodes)
+    path = oldest_file(nodes[1])
+    content = path.read_bytes()
+    path.write_bytes(content[:4] + b"\x81" + content[5:])
+    wait_until(lambda: path.read_bytes() == content, 180, nodes[1].brief_log)
+
+
+@test
+@within(240)
+def a_node_that_leaves_completes_the_copies_and_has_damaged_ones_replaced(nodes):
+    leave_backlog(nodes)
+    name, others = oldest_file(nodes[1]).name, nodes.without(nodes[1])
+    content = damage(next(files(node)[name] for node in others if name in files(node)))
+    nodes[1].stop()
+    assert nodes[1].logged("has left the cluster"), nodes[1].brief_log()
+    assert all(files(node)[name].read_bytes() == content for node in others)
+
+
+@test
+@within(240)
+def a_node_that_cannot_complete_the_copies_remains_a_member(nodes):
+    obstacle = pathlib.Path(nodes[3].folder, "segments")
+    obstacle.touch()
+    leave_backlog(nodes)
+    nodes[1].reload(drain_timeout="5s")
+    nodes[1].stop()
+    assert nodes[1].logged("remains a member") and not nodes[1].logged("has left the cluster"), nodes[1].brief_log()
+    obstacle.unlink()
+    nodes[1].start()
+    cluster.await_whole(nodes.nodes)
+    take_backlog(find_session(nodes[1], "backend"))
+
+
 run(given=for_test)

@@ -135,6 +135,18 @@ def a_queue_waits_for_a_segment_of_a_later_version_or_on_a_failing_disk(broker):
     await_empty_shelf(broker)
 
 
+@test
+@within(120)
+def damage_is_reported_before_the_consumer_comes_back(broker):
+    make_backlog(broker, 2)
+    broker.stop()
+    path = list_segments(broker)[0][0]
+    path.write_bytes(path.read_bytes()[:-1])
+    broker.start()
+    wait_until(lambda: broker.logged("in the background .*%s is cut or damaged" % path.name), 60, broker.log)
+    assert counter(broker, "persist_segments_damaged_total") == 1
+
+
 # ---- segments that nothing names
 
 @test
