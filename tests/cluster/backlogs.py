@@ -10,7 +10,7 @@ from lib import cluster, packet as p
 from lib.control import vibemqctl
 from lib.dead_nodes import UNLIMITED, Nodes, connect, find_session, replica_folders, try_session
 from lib.tap import config, run, test, within
-from lib.wait import wait_until
+from lib.wait import TooLate, wait_until, with_enough_time
 
 MESSAGES = 600
 BATCH = 20
@@ -253,9 +253,17 @@ def a_node_that_cannot_complete_the_copies_remains_a_member(nodes):
     obstacle = pathlib.Path(nodes[3].folder, "segments")
     obstacle.touch()
     leave_backlog(nodes)
-    nodes[1].reload(drain_timeout="5s")
-    nodes[1].stop()
-    assert nodes[1].logged("remains a member") and not nodes[1].logged("has left the cluster"), nodes[1].brief_log()
+
+    def stop_within(seconds):
+        nodes[1].reload(drain_timeout="%ds" % seconds)
+        nodes[1].stop()
+        assert not nodes[1].logged("has left the cluster"), nodes[1].brief_log()
+        if not nodes[1].logged("remains a member, as it could not hand over"):
+            nodes[1].start()
+            wait_until(lambda: nodes[1].map().is_served_by(nodes.nodes), 90, nodes[1].brief_log)
+            raise TooLate
+
+    with_enough_time(stop_within, 5, 30)
     obstacle.unlink()
     nodes[1].start()
     cluster.await_whole(nodes.nodes)

@@ -271,12 +271,18 @@ END_TEST
 START_TEST(the_last_node_gets_all_segments_of_two_that_stop_together)
 {
 	begin_with_backlog(20, 40);
+
+	unsigned n_lacking = 0;
+
+	for (unsigned i = 0; i < 20; i++)
+		n_lacking += NODE(1)->shelf[i] == COPY_NONE;
 	NODE(1)->is_nearly_full = true;
 	NODE(2)->is_stopping = NODE(3)->is_stopping = true;
 	world_run(5 * SECONDS);
 	ck_assert_uint_eq(world.map->n_members, 1);
 	for (unsigned i = 0; i < 20; i++)
 		ck_assert_int_eq(NODE(1)->shelf[i], COPY_GOOD);
+	ck_assert_uint_eq(world.n_stores, 40 + n_lacking);
 	end();
 }
 END_TEST

@@ -135,6 +135,8 @@ set_state(Fetch *fetch, FetchState next)
 static void
 free_fetch(Transfers *all, Fetch *fetch)
 {
+	if (fetch->state != FETCH_WAITS)
+		names_put(&all->fetching, &fetch->keep.name, 0);
 	g_queue_remove(&all->fetches, fetch);
 	request_clear(&fetch->pull, all->census);
 	g_free(fetch);
@@ -225,6 +227,9 @@ begin_fetch(Transfers *all, Fetch *fetch)
 	Census *census = all->census;
 	GBytes *offer = g_hash_table_lookup(all->offers, &fetch->keep.name);
 
+	if (names_get(&all->fetching, &fetch->keep.name) != 0)
+		return;
+	names_put(&all->fetching, &fetch->keep.name, NAMES_ANY);
 	if (fellow_has_copy(census->self, &fetch->keep.name) && !census->self->is_stopping) {
 		set_state(fetch, FETCH_CHECKS);
 		fetch->ticket = ++census->last_id;

@@ -13,6 +13,7 @@
 typedef struct {
 	Census     *census;
 	GQueue      loans, fetches;
+	Names       fetching; /* under way. Nodes that stop together offer the same files. */
 	GHashTable *offers; /* name -> borrowed GBytes: new files, which are lent from memory */
 } Transfers;
 
