@@ -180,9 +180,9 @@ VMQ_EXPORT void vmq_session_give(VmqAddr session, VmqMsg *msg, const VmqGrant *g
 /*
  * ---- loans ----
  *
- * A message of 64 KiB or more that several sessions wait for can go ahead of them as a *loan*. The plugin gives
- * it a number that no other loan in the cluster has. The records of the sessions then have only that number,
- * and the sessions share the message on the new node, too.
+ * A message of 64 KiB or more that several sessions wait for, or a smaller one that many do, can go ahead of them
+ * as a *loan*. The plugin gives it a number that no other loan in the cluster has. The records of the sessions
+ * then have only that number. This saves traffic; the new node shares equal messages in any case.
  */
 
 #define VMQ_LOAN_PENDING UINT64_MAX
@@ -192,7 +192,7 @@ typedef uint64_t (*VmqLendFunc)(VmqMsg *msg, void *data);
 
 /*
  * Only as the last step of has_room(), which returns its result: false if a loan is pending. `func` is asked
- * about each large message of the session, and again while vmq_session_leave() describes it.
+ * about each message that is worth a loan, and again while vmq_session_leave() describes it.
  */
 VMQ_EXPORT bool vmq_session_lend(VmqAddr session, VmqLendFunc func, void *data);
 
@@ -200,8 +200,8 @@ VMQ_EXPORT bool vmq_session_lend(VmqAddr session, VmqLendFunc func, void *data);
 VMQ_EXPORT bool vmq_msg_is_shared(const VmqMsg *msg);
 
 /*
- * The large messages with a payload of this size that have been in a queue or a loan here, and still exist. One of
- * them may spare the transfer of a loan. The array holds references. Any thread.
+ * Large messages with a payload of this size that have been queued for absent clients or lent here, and still exist.
+ * One of them may spare the transfer of a loan. The array holds references. Any thread.
  */
 VMQ_EXPORT GPtrArray *vmq_loan_find_by_size(size_t size);
 

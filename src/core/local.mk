@@ -13,6 +13,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
+libcore_la_SOURCES += src/core/intern.c src/core/intern.h
 libcore_la_SOURCES += src/core/limits.c
 libcore_la_SOURCES += src/core/tap.c src/core/tap.h
 libcore_la_LIBADD = libroute.la libsegment.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
@@ -67,3 +68,4 @@ tests_unit_test_throttle_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_throttle_CFLAGS = $(UNIT_CFLAGS)
 endif
 dist_check_SCRIPTS += tests/cluster/presence.py
+dist_check_SCRIPTS += tests/cluster/broadcasts.py

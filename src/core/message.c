@@ -5,9 +5,9 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "core/core.h"
+#include "core/intern.h"
 #include "core/memory.h"
 #include "core/presence.h"
-#include "run/lock.h"
 #include "mqtt/writer.h"
 
 #include <vibemq/group.h>
@@ -139,9 +139,9 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 
 	*msg = (VmqMsg){
 		.refs = 1,
-		.qos = draft->qos,
+		.qos = draft->qos & 3,
 		.retain = draft->retain,
-		.length_size = (uint8_t) length_size,
+		.length_size = length_size & 7,
 		.repeat = draft->repeat,
 		.has_group = draft->group != NULL,
 		.is_will = draft->is_will,
@@ -231,67 +231,17 @@ vmq_msg_ref(VmqMsg *msg)
 	return msg;
 }
 
-static struct {
-	Lock        lock;
-	GHashTable *set; /* NULL: it is empty */
-} listed = {.lock = LOCK_INIT};
-
-void
-msg_list(VmqMsg *msg)
-{
-	if (msg->payload_size < MSG_LARGE_BYTES || msg->is_will ||
-	    (msg->has_group && *msg_group(msg) != '\0'))
-		return;
-	lock_take(&listed.lock);
-	if (listed.set == NULL)
-		listed.set = g_hash_table_new(NULL, NULL);
-	g_hash_table_add(listed.set, msg);
-	lock_release(&listed.lock);
-}
-
-GPtrArray *
-msg_find_listed(size_t payload_size)
-{
-	GPtrArray     *found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
-	GHashTableIter iter;
-	gpointer       msg;
-
-	lock_take(&listed.lock);
-	if (listed.set != NULL) {
-		g_hash_table_iter_init(&iter, listed.set);
-		while (g_hash_table_iter_next(&iter, &msg, NULL))
-			if (((const VmqMsg *) msg)->payload_size == payload_size)
-				g_ptr_array_add(found, vmq_msg_ref(msg));
-	}
-	lock_release(&listed.lock);
-	return found;
-}
-
-/* Returns whether it was the last reference. */
-static bool
-unref_large(VmqMsg *msg)
-{
-	bool is_last;
-
-	lock_take(&listed.lock);
-	is_last = g_atomic_int_dec_and_test(&msg->refs);
-	if (is_last && listed.set != NULL && g_hash_table_remove(listed.set, msg) &&
-	    g_hash_table_size(listed.set) == 0)
-		g_clear_pointer(&listed.set, g_hash_table_unref);
-	lock_release(&listed.lock);
-	return is_last;
-}
-
 void
 vmq_msg_unref(VmqMsg *msg)
 {
 	if (msg == NULL)
 		return;
-	/* The last reference of a small one needs no atomic decrement: no other thread can take a new one. */
-	if (G_UNLIKELY(msg->payload_size >= MSG_LARGE_BYTES)
-	            ? !unref_large(msg)
-	            : g_atomic_int_get(&msg->refs) != 1 && !g_atomic_int_dec_and_test(&msg->refs))
+	/* The last reference needs no atomic decrement, unless another thread can find the message. */
+	if ((g_atomic_int_get(&msg->refs) != 1 || msg->is_interned) &&
+	    !g_atomic_int_dec_and_test(&msg->refs))
 		return;
+	if (G_UNLIKELY(msg->is_interned))
+		intern_forget(msg);
 	count(-1, -(int64_t) msg->payload_size);
 	g_free(msg);
 }

@@ -6,7 +6,7 @@
  * lengths, encoded as in a PUBLISH packet of MQTT 5. So a packet is made by copying the topic, then
  * the packet identifier if there is one, then the rest.
  *
- * Threads: after publishing nothing but `retained_as`, `name` and `round` changes, so any thread
+ * Threads: after publishing nothing but the atomic fields changes, so any thread
  *          with a reference may read the message.
  */
 #pragma once
@@ -19,8 +19,9 @@
 
 struct VmqMsg {
 	gint     refs;
-	uint8_t  qos;
-	uint8_t  length_size; /* of the varint before the properties */
+	uint8_t  qos         : 2;
+	uint8_t  length_size : 3; /* of the varint before the properties */
+	_Atomic bool is_interned; /* it may be in the table of intern.h */
 	bool     retain      : 1;
 	bool     is_change   : 1; /* it has replaced a retained message */
 	bool     has_connection : 1; /* see vmq_msg_get_connection() */
@@ -181,8 +182,5 @@ draft_has_longest_expiry(const VmqDraft *draft)
 /* Makes a message from a draft, and copies everything that the draft points to. */
 VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);
 
-/* A message with such a payload can be listed. The list has no reference, and loses it when it is freed. */
+/* From this payload on, it pays to share a message among as few as two queues. */
 #define MSG_LARGE_BYTES (64 * 1024)
-
-void       msg_list(VmqMsg *msg);
-GPtrArray *msg_find_listed(size_t payload_size); /* with references */

@@ -50,6 +50,7 @@ on_receiver(Image *image, ImageSession *session, const Record *record, VmqBytes 
 		delivery = image_add_delivery(
 			image, session, image_get_message(image, record->message), record->message);
 	image_set_receiver(image, delivery, encoded);
+	image->newest = MAX(image->newest, record->stamp);
 	delivery->is_placed = record->stamp != 0;
 	delivery->is_repeated = true;
 }

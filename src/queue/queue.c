@@ -397,14 +397,15 @@ queue_write_segments(Queue *queue)
 }
 
 static void
-write_range(Queue *queue, uint32_t first, uint32_t end)
+write_range(Queue *queue, uint32_t first, uint32_t end, uint64_t latest[2])
 {
 	for (uint32_t i = first; i < end; i++) {
 		Delivery *delivery = resident_at(&queue->state->resident, i);
 
 		if (delivery->qos == 0)
 			continue;
-		delivery_write_again(queue, delivery);
+		delivery_write_again_after(queue, delivery, latest[delivery->is_ahead]);
+		latest[delivery->is_ahead] = MAX(latest[delivery->is_ahead], delivery->msg->name);
 		delivery->is_written = true;
 	}
 }
@@ -413,10 +414,11 @@ void
 queue_write_all(Queue *queue)
 {
 	const Resident *resident = &get_state(queue)->resident;
+	uint64_t        latest[2] = {0}; /* the highest names so far, without and with `is_ahead` */
 
-	write_range(queue, 0, resident_count_before_tail(resident));
+	write_range(queue, 0, resident_count_before_tail(resident), latest);
 	queue_write_segments(queue);
-	write_range(queue, resident_count_before_tail(resident), resident->n);
+	write_range(queue, resident_count_before_tail(resident), resident->n, latest);
 }
 
 void

@@ -2,38 +2,19 @@
 /* records.c - a delivery in the journal */
 #include "queue/records.h"
 
+#include "base/clock.h"
 #include "core/durable.h"
 #include "queue/state.h"
 
-/* The latest name before the delivery, which is in the queue or about to be added. */
-static uint64_t
-find_latest_name(const QueueState *state, const Delivery *delivery)
-{
-	uint64_t latest = 0;
-
-	for (uint32_t i = 0; state != NULL && i < state->resident.n; i++) {
-		const Delivery *other = resident_at(&state->resident, i);
-
-		if (other == delivery)
-			break;
-		if (other->is_ahead == delivery->is_ahead)
-			latest = MAX(latest, other->msg->name);
-	}
-	return latest;
-}
-
 static void
-write_receiver(const Queue *queue, const QueueOwner *owner, const Delivery *delivery)
+write_receiver(const QueueOwner *owner, const Delivery *delivery, uint64_t after)
 {
 	VmqGrant grant = delivery_grant(delivery);
-	uint64_t after = 0;
 
 	if (owner->is_arriving && !delivery->is_undecided)
 		grant.flags |= MATCH_DECIDED;
 	if (delivery->is_ahead)
 		grant.flags |= MATCH_AHEAD;
-	if (delivery->is_placed && !journal_is_copying())
-		after = find_latest_name(queue->state, delivery);
 	durable_receive_after(owner->addr, delivery->msg, &grant, delivery->qos, delivery->retain,
 	                      after);
 	*owner->unit = journal_unit();
@@ -48,7 +29,7 @@ delivery_write(const Queue *queue, Delivery *delivery)
 	QueueOwner owner = queue->ops->describe(queue);
 
 	if (owner.is_durable)
-		write_receiver(queue, &owner, delivery);
+		write_receiver(&owner, delivery, delivery->is_placed ? clock_stamp_new() : 0);
 	delivery->is_written = owner.is_durable;
 }
 
@@ -68,10 +49,16 @@ delivery_write_drop(const Queue *queue, Delivery *delivery)
 void
 delivery_write_again(const Queue *queue, const Delivery *delivery)
 {
+	delivery_write_again_after(queue, delivery, 0);
+}
+
+void
+delivery_write_again_after(const Queue *queue, const Delivery *delivery, uint64_t latest)
+{
 	QueueOwner owner = queue->ops->describe(queue);
 
 	durable_copy(delivery->msg);
-	write_receiver(queue, &owner, delivery);
+	write_receiver(&owner, delivery, delivery->is_placed && !journal_is_copying() ? latest : 0);
 }
 
 Delivery

@@ -21,5 +21,8 @@ void delivery_write_drop(const Queue *queue, Delivery *delivery);
 /* With its message, for a compaction or a move, whether the journal has it or not. */
 void delivery_write_again(const Queue *queue, const Delivery *delivery);
 
+/* The same for one that is queued. `latest` is the highest name of the messages before it. */
+void delivery_write_again_after(const Queue *queue, const Delivery *delivery, uint64_t latest);
+
 /* `group` is the number of its shared group, or 0. */
 Delivery delivery_read(VmqMsg *msg, const Record *receiver, uint32_t group);

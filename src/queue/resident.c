@@ -131,14 +131,11 @@ resident_push(Resident *resident, Part part, const Delivery *delivery)
 	ring_make_room(ring);
 
 	Delivery *item = ring_at(ring, ring->n++);
-	bool      is_large = delivery_bytes(delivery) >= (size_t) MSG_LARGE_BYTES;
 
 	count(resident, delivery, 1);
 	*item = *delivery;
 	if (delivery->n_ids <= 1 && delivery->queued_s == 0)
 		item->queued_s = (uint32_t) (vmq_now_ms() / 1000);
-	if (G_UNLIKELY(is_large))
-		msg_list(delivery->msg);
 	if (part != PART_TAIL)
 		note_new_order(resident);
 }

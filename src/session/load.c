@@ -2,9 +2,10 @@
 /* load.c - makes a session from its records: after a restart, in a move, and from a backup */
 #include "session/load.h"
 
+#include "base/clock.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
-#include "session/loan.h"
+#include "session/dedup.h"
 #include "session/room.h"
 
 static const struct {
@@ -161,15 +162,15 @@ load_in_flight(Session *session, const ImageDelivery *stored, Origin origin)
 static void
 load_waiting(Session *session, const ImageDelivery *stored, Origin origin)
 {
-	Delivery      delivery = stored_make_delivery(stored);
-	const VmqMsg *msg = delivery.msg; /* the image has a reference, too */
+	Delivery delivery = stored_make_delivery(stored);
 
 	if (rules[origin].sends_at_once) {
-		delivery.is_placed = msg->name != 0;
 		session_receive(session, delivery);
-		session->newest_moved = MAX(session->newest_moved, msg->name);
+		session->newest_moved = clock_stamp_new();
 		return;
 	}
+	if (origin == FROM_JOURNAL)
+		dedup_offer(delivery.msg, stored->message->refs);
 	delivery.is_written = !rules[origin].is_foreign;
 	delivery.is_undecided = delivery.is_written && session->note != NULL &&
 	                        !delivery.is_ahead &&
@@ -211,14 +212,33 @@ load_moved_message(Session *session, const ImageDelivery *stored)
 }
 
 static void
-load_list(Session *session, const GList *first, const GList *end, Origin origin)
+load_foreign(Session *session, ImageDelivery stored, Origin origin, Dedup *dedup)
 {
-	bool shares_loans =
-		session != NULL && !is_merged(session, origin) && !session_is_group_queue(session);
+	ImageMessage resolved = {0};
 
+	if (stored.message != NULL) {
+		VmqMsg *msg = dedup_resolve(dedup, &stored);
+
+		if (msg == NULL)
+			return;
+		resolved = *stored.message;
+		resolved.object = msg;
+		stored.message = &resolved;
+		stored.is_placed = msg->is_interned || msg->name != 0;
+	}
+	if (origin == FROM_MOVE)
+		load_moved_message(session, &stored);
+	else
+		load_message(session, &stored, origin);
+	vmq_msg_unref(resolved.object);
+}
+
+static void
+load_list(Session *session, const GList *first, const GList *end, Origin origin, Dedup *dedup)
+{
 	for (const GList *link = first; link != NULL && link != end; link = link->next)
-		if (origin == FROM_MOVE)
-			loan_resolve(session, link->data, shares_loans, load_moved_message);
+		if (rules[origin].is_foreign)
+			load_foreign(session, *(const ImageDelivery *) link->data, origin, dedup);
 		else
 			load_message(session, link->data, origin);
 }
@@ -240,16 +260,20 @@ void
 load_messages(Session *session, const ImageSession *stored, Origin origin)
 {
 	const GList *tail = stored->waiting.head;
+	bool shares = rules[origin].is_foreign && session != NULL && !is_merged(session, origin) &&
+	              !session_is_group_queue(session);
+	Dedup dedup = dedup_begin(shares ? session : NULL, stored);
 
 	g_assert(session != NULL || origin == FROM_MOVE);
 	while (tail != NULL && is_ahead(tail->data))
 		tail = tail->next;
 	room_set_unlimited(origin == FROM_MOVE);
-	load_list(session, stored->in_flight.head, NULL, origin);
-	load_list(session, stored->waiting.head, tail, origin);
+	load_list(session, stored->in_flight.head, NULL, origin, &dedup);
+	load_list(session, stored->waiting.head, tail, origin, &dedup);
 	if (session != NULL && stored->segments.length > 0)
 		load_segments(session, stored, origin);
-	load_list(session, tail, NULL, origin);
+	load_list(session, tail, NULL, origin, &dedup);
+	dedup_end(&dedup);
 	room_set_unlimited(false);
 	if (session != NULL)
 		group_queue_update(session);

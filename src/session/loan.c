@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* loan.c - large messages that moving sessions share */
+/* loan.c - messages that travel once for many sessions */
 #include "session/loan.h"
 
 #include "core/durable.h"
+#include "core/intern.h"
 #include "run/lock.h"
 #include "run/worker.h"
 #include "session/stored.h"
@@ -16,10 +17,18 @@ static _Thread_local struct {
 	void       *data;
 } lender;
 
+/* A smaller message is lent only if its copies would amount to a large one, and many sessions have it. */
+#define LEAST_BYTES 256
+#define LEAST_REFS  16
+
 static uint64_t
 ask_lender(VmqMsg *msg)
 {
-	return msg->payload_size >= MSG_LARGE_BYTES ? lender.func(msg, lender.data) : 0;
+	uint32_t size = msg->payload_size, refs = (uint32_t) g_atomic_int_get(&msg->refs);
+	bool     pays = size >= MSG_LARGE_BYTES ||
+	            (size >= LEAST_BYTES && refs >= MAX(LEAST_REFS, MSG_LARGE_BYTES / size));
+
+	return pays ? lender.func(msg, lender.data) : 0;
 }
 
 static bool
@@ -115,7 +124,28 @@ vmq_msg_is_shared(const VmqMsg *msg)
 GPtrArray *
 vmq_loan_find_by_size(size_t size)
 {
-	return msg_find_listed(size);
+	GPtrArray *found = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref);
+
+	if (size >= (size_t) MSG_LARGE_BYTES)
+		intern_find_by_size(size, found);
+	return found;
+}
+
+/* A new reference to the message that sessions with this content will get. */
+static VmqMsg *
+find_first_equal(VmqMsg *msg)
+{
+	if (!intern_accepts(msg))
+		return vmq_msg_ref(msg);
+
+	InternKey    key = intern_get_key(msg);
+	InternSource source;
+
+	intern_add(key, msg, INTERN_ARRIVED);
+
+	g_autoptr(VmqMsg) first = intern_find(key, &source);
+
+	return vmq_msg_ref(first != NULL && intern_is_equal(first, msg) ? first : msg);
 }
 
 VmqMsg *
@@ -128,7 +158,7 @@ vmq_loan_unpack(VmqBytes records)
 	if (image == NULL)
 		return NULL;
 	if (stored->waiting.length == 1)
-		msg = vmq_msg_ref(((ImageDelivery *) stored->waiting.head->data)->message->object);
+		msg = find_first_equal(((ImageDelivery *) stored->waiting.head->data)->message->object);
 	stored_free(image);
 	return msg;
 }
@@ -143,7 +173,7 @@ on_written(TurnTask *task)
 void
 vmq_loan_hold(uint64_t loan, VmqMsg *msg)
 {
-	msg_list(msg);
+	intern_offer(msg);
 	held.are_written = false;
 	held.note_written.run = on_written;
 	worker_at_turn_end(worker_here(), TURN_POST, &held.note_written);
@@ -173,16 +203,6 @@ vmq_loan_release(uint64_t loan)
 	lock_release(&held.lock);
 }
 
-static uint64_t
-get_number(const ImageDelivery *stored)
-{
-	const ImageMessage *message = stored->message;
-
-	if (message == NULL || ((const VmqMsg *) message->object)->payload_size > 0)
-		return 0;
-	return image_read(message->record).packet_id;
-}
-
 static VmqMsg *
 find_held(uint64_t loan)
 {
@@ -195,51 +215,22 @@ find_held(uint64_t loan)
 	lock_release(&held.lock);
 	if (msg == NULL)
 		vmq_warn_limited(10000, "session",
-		                 "a large message of a session from another node is lost: it was sent "
+		                 "a message of a session from another node is lost: it was sent "
 		                 "ahead, but the journal here does not have it any more");
 	return msg;
 }
 
 VmqMsg *
-loan_copy(const VmqMsg *msg)
+loan_resolve(const ImageMessage *stored)
 {
-	VmqDraft draft = {.topic = msg_topic(msg),
-	                  .payload = msg_payload(msg),
-	                  .properties = msg_properties(msg),
-	                  .expiry_s = VMQ_NO_EXPIRY,
-	                  .qos = msg->qos,
-	                  .retain = msg->retain,
-	                  .origin = msg_origin(msg),
-	                  .stamp = msg->stamp,
-	                  .publisher = msg->publisher};
-	VmqMsg  *copy = msg_freeze(&draft, 0);
+	VmqMsg  *own = stored->object;
+	uint64_t loan = own->payload_size == 0 ? image_read(stored->record).packet_id : 0;
 
-	copy->expires_ms = msg->expires_ms;
-	copy->sender = msg->sender;
-	return copy;
+	return loan != 0 ? find_held(loan) : vmq_msg_ref(own);
 }
 
-void
-loan_resolve(Session *session, const ImageDelivery *stored, bool is_shared, LoanAdd add)
+bool
+loans_are_written(void)
 {
-	uint64_t loan = get_number(stored);
-
-	if (loan == 0) {
-		add(session, stored);
-		return;
-	}
-
-	g_autoptr(VmqMsg) lent = find_held(loan);
-
-	if (lent == NULL)
-		return;
-
-	g_autoptr(VmqMsg) msg = is_shared ? vmq_msg_ref(lent) : loan_copy(lent);
-	void *without_payload = stored->message->object;
-
-	if (is_shared && journal_is_open() && held.are_written)
-		durable_copy(msg); /* then its content is not written again */
-	stored->message->object = msg;
-	add(session, stored);
-	stored->message->object = without_payload;
+	return held.are_written;
 }

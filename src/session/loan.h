@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * loan.h - large messages that moving sessions share: see "loans" in <vibemq/move.h>
+ * loan.h - messages that travel once for many sessions: see "loans" in <vibemq/move.h>
  *
  * Threads: the worker of the session.
  */
@@ -11,13 +11,11 @@
 /* The session has been described: ends what vmq_session_lend() has begun. */
 void loan_end_lending(void);
 
-typedef void (*LoanAdd)(Session *session, const ImageDelivery *stored);
-
 /*
- * Calls `add` for a delivery from another node. If that names a loan, it has the lent message meanwhile, or
- * without `is_shared` a copy. A loan that this node does not hold is logged and skipped.
+ * A new reference to the loan that a stored message names, or else to its own object. NULL: this node does not
+ * hold that loan, which is logged.
  */
-void loan_resolve(Session *session, const ImageDelivery *stored, bool is_shared, LoanAdd add);
+VmqMsg *loan_resolve(const ImageMessage *stored);
 
-/* A copy that has no name in the journal yet. */
-VmqMsg *loan_copy(const VmqMsg *msg);
+/* Whether the journal has the content of all loans that are held. */
+bool loans_are_written(void);

@@ -2,6 +2,7 @@
 /* move.c - a session moves to another node: functions of <vibemq/move.h> */
 #include "session/session_priv.h"
 
+#include "base/clock.h"
 #include "core/durable.h"
 #include "journal/journal.h"
 #include "run/worker.h"
@@ -24,7 +25,7 @@ static void
 start_moving(Session *session, const VmqMoveOps *ops, void *data)
 {
 	session->move = g_new(SessionMove, 1);
-	*session->move = (SessionMove){ops, data};
+	*session->move = (SessionMove){.ops = ops, .data = data};
 	movers_note(session);
 }
 
@@ -344,7 +345,7 @@ vmq_session_leave_again(const char *move, const VmqMoveOps *ops, void *data, Vmq
 	*addr = session->addr;
 	worker_stop_timer(worker_here(), &session->expiry);
 	queue_extract(&session->queue, NULL, pass_on,
-	              &(Passing){session, {ops, data}, each, each_data});
+	              &(Passing){session, {.ops = ops, .data = data}, each, each_data});
 	start_moving(session, ops, data);
 	return true;
 }
@@ -445,6 +446,8 @@ vmq_session_arrive(VmqBytes records, const VmqMoveOps *ops, void *data, VmqAddr 
 
 	if (moves)
 		start_moving(session, ops, data);
+	if (is_new)
+		session->move->arrived = clock_stamp_new();
 	*addr = session->addr;
 	add_records(session, stored);
 	stored_free(image);
@@ -478,7 +481,7 @@ decide_again(void *data, Delivery delivery)
 	}
 	delivery.is_undecided = false;
 	delivery.is_written = session->is_durable && delivery.qos > 0;
-	session->newest_moved = MAX(session->newest_moved, delivery.msg->name);
+	session->newest_moved = delivery.is_placed ? clock_stamp_new() : MAX(session->newest_moved, delivery.msg->name);
 	queue_add(&session->queue, delivery, QUEUE_RESTORED);
 	queue_recheck_all(&session->queue);
 }

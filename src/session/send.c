@@ -7,12 +7,13 @@
 #include "session/shares.h"
 #include "session/waiting.h"
 
+#include "base/clock.h"
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/memory.h"
 #include "core/trace.h"
 #include "run/worker.h"
-#include "session/loan.h"
+#include "session/dedup.h"
 
 #include <vibemq/log.h>
 
@@ -224,6 +225,33 @@ limit_hold(Session *session, VmqMsg *msg)
 
 /* ---- the sink: messages from the router ---- */
 
+/*
+ * After a restart, messages have the order of their names in the journal. Messages that come in a move are older than
+ * those that were published here meanwhile, but have got later names. So these are written again, with a place behind
+ * `newest_moved`.
+ */
+static bool
+is_out_of_order(const Session *session, const VmqMsg *msg)
+{
+	return msg->name < session->newest_moved && msg->name != 0;
+}
+
+static void
+enqueue_routed(Session *session, Delivery delivery)
+{
+	if (session->outlet == NULL)
+		dedup_offer(delivery.msg, (unsigned) g_atomic_int_get(&delivery.msg->refs));
+	if (G_LIKELY(!is_out_of_order(session, delivery.msg))) {
+		enqueue(session, delivery);
+		return;
+	}
+	if (session->is_durable)
+		delivery_write_drop(&session->queue, &delivery);
+	delivery.is_placed = true;
+	enqueue(session, delivery);
+	session->newest_moved = clock_stamp_new();
+}
+
 /* `is_written`: the publisher's worker has written the delivery into the journal. */
 static void
 deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
@@ -265,7 +293,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	if (session->outlet != NULL && !has_to_wait(session, qos) && has_room_for_new(session))
 		send_new(session, delivery);
 	else
-		enqueue(session, delivery);
+		enqueue_routed(session, delivery);
 }
 
 void
@@ -325,31 +353,12 @@ deliver_own(Session *session, VmqMsg *msg, const VmqGrant *merged, bool is_writt
 	matches_free(&own);
 }
 
-/*
- * After a restart, messages have the order of their names in the journal. Messages that come in a move are older than
- * those that were published here meanwhile, but have got later names. So these get new ones. `newest_moved` is the last
- * name of the others.
- */
-static void
-give_renamed(Session *session, const VmqMsg *msg, const VmqGrant *grant)
-{
-	g_autoptr(VmqMsg) later = loan_copy(msg);
-	VmqGrant again = *grant;
-
-	durable_drop(session->addr, (VmqMsg *) msg, grant->group);
-	again.flags &= ~(unsigned) MATCH_DURABLE;
-	session_give(session, later, &again);
-	session->newest_moved = MAX(session->newest_moved, later->name);
-}
-
 void
 session_give(Session *session, VmqMsg *msg, const VmqGrant *grant)
 {
 	bool is_written = grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0;
 
-	if (G_UNLIKELY(is_written && msg->name < session->newest_moved))
-		give_renamed(session, msg, grant);
-	else if (session->n_no_local > 0 && grant->group == 0 &&
+	if (session->n_no_local > 0 && grant->group == 0 &&
 	         vmq_addr_equal(msg->publisher, session->addr))
 		deliver_own(session, msg, grant, is_written);
 	else

@@ -72,7 +72,6 @@ borrower_take(Borrower *borrower, uint64_t number, VmqBytes records)
 		add(borrower, number, msg);
 }
 
-/* Two loans never get one message: a session may wait for both, and the journal tells them apart by it. */
 OfferResult
 borrower_consider(Borrower *borrower, const MoveMessage *offer)
 {
@@ -85,7 +84,7 @@ borrower_consider(Borrower *borrower, const MoveMessage *offer)
 			return OFFER_PENDING;
 
 		g_autoptr(VmqMsg) msg =
-			likeness_find(offer->records, (uint32_t) offer->claim, borrower->messages);
+			likeness_find(offer->records, (uint32_t) offer->claim);
 
 		if (msg == NULL || offer->number == 0)
 			return OFFER_UNKNOWN;

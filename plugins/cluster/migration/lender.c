@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lender.c - sends a large message that several sessions wait for to a peer only once */
+/* lender.c - sends a message that several sessions wait for to a peer only once */
 #include "migration/lender.h"
 
 #include "migration/likeness.h"
@@ -94,6 +94,8 @@ use_loan(VmqMsg *msg, const char *peer)
 		return;
 	loan = g_new(Loan, 1);
 	*loan = (Loan){((uint64_t) g_random_int() << 31 ^ g_random_int()) + 1, peer, LOAN_OFFERED, 0};
+	if (vmq_msg_get_payload(msg).size < LIKENESS_LEAST_BYTES)
+		loan->state = LOAN_WANTED;
 	g_ptr_array_add(lent->loans, loan);
 	g_hash_table_add(lender.loans, loan);
 }
@@ -346,7 +348,7 @@ lender_start(Cluster *cluster, LenderTell tell)
 	lender.timer = vmq_timer_new(on_timer, NULL);
 	lender.n_sent = vmq_counter_register(
 		"vibemq_cluster_messages_lent_total",
-		"Large messages that were sent to a node once for all sessions that move there");
+		"Messages that were sent to a node once for all sessions that move there");
 	lender.requests = g_ptr_array_new_with_free_func(request_unref);
 	lender.messages = g_hash_table_new_full(NULL, NULL, NULL, lent_free);
 	lender.loans = g_hash_table_new(g_int64_hash, g_int64_equal);

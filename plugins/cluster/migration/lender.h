@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lender.h - sends a large message that several sessions wait for to a peer only once
+ * lender.h - sends a message that several sessions wait for to a peer only once
  *
  * The message goes ahead of the first session as a *loan* (MOVE_LOAN), and sessions then name only its
  * number. Both take the peer's spool, so they keep their order through crashes. The peer holds a loan until
  * this node says that no session needs it (borrower.h). Numbers are random, so this node may forget its
  * loans at any time: it then sends the message again.
  *
- * A loan is offered first (MOVE_OFFER), as the peer may have the same message for sessions of its own.
+ * A large loan is offered first (MOVE_OFFER), as the peer may have the same message for sessions of its own.
  *
  * Threads: control, unless a function says otherwise. There is one lender in a process.
  * Memory:  it keeps no message that nothing else here needs.

@@ -52,7 +52,7 @@ likeness_of(const VmqMsg *msg)
 }
 
 VmqMsg *
-likeness_find(VmqBytes likeness, uint32_t expiry_s, GPtrArray *taken)
+likeness_find(VmqBytes likeness, uint32_t expiry_s)
 {
 	Likeness wanted, found;
 
@@ -68,7 +68,7 @@ likeness_find(VmqBytes likeness, uint32_t expiry_s, GPtrArray *taken)
 
 		digest(msg, false, found.ends);
 		if (memcmp(found.ends, wanted.ends, sizeof(found.ends)) != 0 ||
-		    ABS(later_s) > EXPIRY_SLACK_S || g_ptr_array_find(taken, msg, NULL))
+		    ABS(later_s) > EXPIRY_SLACK_S)
 			continue;
 		n_read++;
 		digest(msg, true, found.whole);

@@ -8,6 +8,9 @@
 
 #include <vibemq/message.h>
 
+/* No node looks for a smaller payload. */
+#define LIKENESS_LEAST_BYTES ((size_t) 64 * 1024)
+
 /* As it travels. The digests are SHA-256 of QoS, RETAIN, topic, properties and payload. */
 typedef struct {
 	uint32_t size_le;   /* of the payload */
@@ -18,7 +21,7 @@ typedef struct {
 Likeness likeness_of(const VmqMsg *msg);
 
 /*
- * A new reference to such a message in a queue here, which expires at the same time and is not among `taken`.
+ * A new reference to such a message in a queue here, which expires at the same time.
  * NULL: none was found.
  */
-VmqMsg *likeness_find(VmqBytes likeness, uint32_t expiry_s, GPtrArray *taken);
+VmqMsg *likeness_find(VmqBytes likeness, uint32_t expiry_s);
