@@ -7,6 +7,7 @@
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/memory.h"
+#include "core/reserve.h"
 #include "journal/journal.h"
 #include "net/listener.h"
 #include "queue/stuck.h"
@@ -96,6 +97,45 @@ check_service(VmqHealth *health)
 			"this node is %s", name_state());
 }
 
+/* NULL: the node is large enough. The texts have no figures, so that those of several nodes are merged. */
+static const char *
+explain_small_node(void)
+{
+	if (memory_is_tight())
+		return "90 % of limits.memory_limit are in use, so new sessions are refused";
+	if (reserve_level == RESERVE_OVER)
+		return "sessions and messages use " RESERVE_NAME ", so new persistent sessions and "
+		       "new retained topics are refused";
+	if (reserve_level == RESERVE_FULL && reserve_closes_queues())
+		return "queues cannot go to disk and a failover needs the rest of "
+		       "limits.memory_limit, so messages for long queues of absent clients are "
+		       "refused";
+	if (reserve_level == RESERVE_FULL)
+		return "the node is too small: sessions and retained messages nearly "
+		       "use " RESERVE_NAME ", so new ones will soon be refused";
+	if (memory_is_pressed())
+		return "the node is too small: 85 % of limits.memory_limit are in use, and at the "
+		       "limit clients are refused and messages dropped";
+	return NULL;
+}
+
+static void
+check_memory(VmqHealth *health)
+{
+	const char *reason = explain_small_node();
+
+	if (memory_is_short())
+		vmq_health_report(health, VMQ_DEGRADED, "memory",
+		                  "raise it, or find long queues with `vibemqctl top`",
+		                  "limits.memory_limit is reached, so clients are refused and "
+		                  "messages dropped");
+	else if (reason != NULL)
+		vmq_health_report(health, VMQ_DEGRADED, "memory",
+		                  "raise the limit, spread the sessions over more nodes, or remove "
+		                  "sessions and retained messages that nobody needs",
+		                  "%s", reason);
+}
+
 static void
 check_resources(VmqHealth *health)
 {
@@ -105,11 +145,7 @@ check_resources(VmqHealth *health)
 		vmq_health_report(health, VMQ_DEGRADED, "disk_full", "free some space",
 		                  "the disk of the journal is full, so messages and sessions that "
 		                  "need it are refused");
-	if (memory_is_short())
-		vmq_health_report(health, VMQ_DEGRADED, "memory",
-		                  "raise it, or find long queues with `vibemqctl top`",
-		                  "limits.memory_limit is reached, so clients are refused and "
-		                  "messages dropped");
+	check_memory(health);
 	for (unsigned i = 0; listeners_get(i, &listener); i++)
 		if (listener.expires_s < 0)
 			vmq_health_report(health, VMQ_DEGRADED, "certificate",

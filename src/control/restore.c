@@ -6,6 +6,7 @@
 #include "control/commands.h"
 #include "control/confirm.h"
 #include "core/core.h"
+#include "core/durable.h"
 #include "core/memory.h"
 #include "core/publish.h"
 #include "core/retained.h"
@@ -14,6 +15,7 @@
 #include "run/commit.h"
 #include "session/snapshot.h"
 
+#include <internal/sealing.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/registry.h>
@@ -279,14 +281,17 @@ awaits_segment(GBytes *batch)
 	while (backup_cut(&rest, &entry))
 		if (entry.kind == BACKUP_MORE && snapshot_load_is_behind(&entry))
 			return true;
-	return false;
+
+	VmqBacklog backlog = vmq_sealing_get_backlog();
+
+	return backlog.unsent >= backlog.threshold;
 }
 
 /* The next batch waits while the disk is behind, as publishers do. */
 static VmqAnswerState
 run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	uint64_t most = core_limits()->max_journal_bytes;
+	uint64_t most = durable_get_max_unsafe_bytes();
 
 	(void) unused;
 	if (*position == 0 && vmq_worker_here() == 0) {

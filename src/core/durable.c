@@ -145,8 +145,8 @@ durable_copy(VmqMsg *msg)
 /* A retained message for which the journal had no room. Rounds have none for it either. */
 #define ROUND_UNWRITTEN (UINT32_MAX - 1)
 
-static bool
-is_unwritten(VmqMsg *msg)
+bool
+durable_is_deferred(VmqMsg *msg)
 {
 	return atomic_load_explicit(&msg->round, memory_order_relaxed) == ROUND_UNWRITTEN;
 }
@@ -154,7 +154,7 @@ is_unwritten(VmqMsg *msg)
 void
 durable_copy_retained(VmqMsg *msg)
 {
-	if (is_unwritten(msg))
+	if (durable_is_deferred(msg))
 		return;
 
 	/* Another worker may have written the content, but not have handed it over yet. */
@@ -209,7 +209,7 @@ write_some_late(void)
 		while (found->len > 0) {
 			g_autoptr(VmqMsg) msg = g_ptr_array_steal_index(found, 0);
 
-			if (is_unwritten(msg))
+			if (durable_is_deferred(msg))
 				write_late(msg);
 		}
 	}
@@ -265,7 +265,17 @@ write_later(VmqMsg *msg)
 
 /* ---- back-pressure ---- */
 
+#define UNSAFE_MEMORY_DIVISOR 16
+
 static VmqThrottle *throttles[WORKER_MAX]; /* of each worker; NULL: it was never needed */
+
+uint64_t
+durable_get_max_unsafe_bytes(void)
+{
+	uint64_t most = core_limits()->max_journal_bytes, memory = core_limits()->memory_limit;
+
+	return memory != 0 ? MIN(most, memory / UNSAFE_MEMORY_DIVISOR + 1) : most;
+}
 
 /* Nobody is throttled for a journal that is stalled: see durable_is_overrun(). */
 static VmqBacklog
@@ -274,7 +284,7 @@ measure(void *unused)
 	(void) unused;
 	return (VmqBacklog){.sent = commit_safe_bytes(),
 	                    .unsent = journal_is_stalled() ? 0 : commit_unsafe_bytes(),
-	                    .threshold = core_limits()->max_journal_bytes};
+	                    .threshold = durable_get_max_unsafe_bytes()};
 }
 
 /* A client has published a message that is written into the journal. */

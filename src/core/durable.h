@@ -41,6 +41,7 @@ extern _Thread_local uint64_t (*durable_find_loan)(VmqMsg *msg);
  * `is_kept`: it is a will that the journal has.
  */
 void durable_retain(VmqMsg *msg, bool is_kept);
+bool durable_is_deferred(VmqMsg *msg); /* it still waits for that room. Any thread. */
 
 /*
  * The durable sessions among the sinks get the message. Their workers then write what becomes of
@@ -85,6 +86,9 @@ void durable_copy_retained(VmqMsg *msg);
  */
 void durable_restore(Image *image);
 void durable_release(Image *image);
+
+/* What may wait in memory for the disk: limits.max_journal_bytes, or a part of the memory limit. */
+uint64_t durable_get_max_unsafe_bytes(void);
 
 /* Frees what this file uses, when no worker runs any more. */
 void durable_reset(void);

@@ -19,9 +19,9 @@
 
 struct VmqMsg {
 	gint     refs;
-	uint8_t  qos         : 2;
-	uint8_t  length_size : 3; /* of the varint before the properties */
-	_Atomic bool is_interned; /* it may be in the table of intern.h */
+	uint8_t      qos         : 2;
+	uint8_t      length_size : 3; /* of the varint before the properties */
+	_Atomic bool is_interned;     /* it may be in the table of intern.h */
 	bool     retain      : 1;
 	bool     is_change   : 1; /* it has replaced a retained message */
 	bool     has_connection : 1; /* see vmq_msg_get_connection() */

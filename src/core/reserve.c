@@ -13,9 +13,11 @@
 
 #include <vibemq/log.h>
 
-/* The share, as a part of the limit. Without a disk, replicas are in memory, too. */
-#define DISK_DIVISOR   5
-#define MEMORY_DIVISOR 10
+/* Parts of the limit, in percent. Without a disk, replicas are in memory, too, and all counts twice. */
+#define SHARE_PERCENT    35
+#define WARNING_PERCENT  30 /* RESERVE_FULL, if queues can be sealed */
+#define CLOSING_PERCENT  20 /* RESERVE_FULL otherwise: a failover may then add three quarters */
+#define RETAINED_PERCENT 65 /* retained messages alone use up the share here */
 
 /* What a stand-in needs for these while it restores them, beside payloads. */
 #define MESSAGE_BYTES      300
@@ -24,22 +26,53 @@
 
 _Atomic ReserveLevel reserve_level;
 
+static _Atomic int64_t retained_bytes;
+
 static struct {
 	Lock        lock;
 	GHashTable *queues; /* a set of record_addr(); NULL: none */
 } closed = {.lock = LOCK_INIT};
 
-static ReserveLevel
-find_level(int64_t share)
+void
+reserve_count_retained(int sign, uint32_t payload_size)
 {
-	int64_t bytes = vmq_counter_read(core.counters.message_bytes) +
-	                vmq_counter_read(core.counters.messages) * MESSAGE_BYTES +
-	                vmq_counter_read(core.counters.sessions) * SESSION_BYTES +
-	                vmq_counter_read(core.counters.subscriptions) * SUBSCRIPTION_BYTES;
+	atomic_fetch_add_explicit(&retained_bytes, sign * ((int64_t) payload_size + MESSAGE_BYTES),
+	                          memory_order_relaxed);
+}
 
-	if (bytes >= share * 7 / 4)
+bool
+reserve_closes_queues(void)
+{
+	return segments_get_mode() != VMQ_SEGMENTS_SEAL;
+}
+
+/* The bytes that count towards the share. Queues that can be sealed have a budget of their own. */
+static int64_t
+weigh(void)
+{
+	int64_t messages = vmq_counter_read(core.counters.message_bytes) +
+	                   vmq_counter_read(core.counters.messages) * MESSAGE_BYTES;
+	int64_t sessions = vmq_counter_read(core.counters.sessions) * SESSION_BYTES +
+	                   vmq_counter_read(core.counters.subscriptions) * SUBSCRIPTION_BYTES;
+	int64_t retained = retained_bytes;
+
+	if (segments_get_disk_bytes() == 0)
+		return 2 * (sessions + messages);
+	messages -= retained +
+	            (reserve_closes_queues() ? 0 : vmq_counter_read(core.counters.queue_memory));
+	return sessions + MAX(messages, 0) + retained * SHARE_PERCENT / RETAINED_PERCENT;
+}
+
+static ReserveLevel
+find_level(int64_t limit)
+{
+	int64_t percent = weigh() * 100 / limit;
+
+	if (percent >= SHARE_PERCENT)
 		return RESERVE_OVER;
-	return bytes >= share ? RESERVE_FULL : RESERVE_FREE;
+	return percent >= (reserve_closes_queues() ? CLOSING_PERCENT : WARNING_PERCENT)
+	               ? RESERVE_FULL
+	               : RESERVE_FREE;
 }
 
 void
@@ -48,8 +81,7 @@ reserve_measure(uint64_t memory_limit)
 	ReserveLevel level = RESERVE_FREE;
 
 	if (memory_limit != 0 && follow_is_safe())
-		level = find_level((int64_t) memory_limit /
-		                   (segments_get_disk_bytes() != 0 ? DISK_DIVISOR : MEMORY_DIVISOR));
+		level = find_level((int64_t) memory_limit);
 	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)
 		return;
 	lock_take(&closed.lock);
@@ -111,7 +143,7 @@ reserve_refuses(const VmqDraft *draft, RouteFlags flags)
 	bool    is_refused;
 
 	if (draft->qos == 0 || draft->retain || draft->is_will || draft->origin != NULL ||
-	    draft->client == NULL)
+	    draft->client == NULL || !reserve_closes_queues())
 		return false;
 	router_match(core.router, draft->topic, flags, &matches);
 	is_refused = matches.n > 0 && matches.n_groups == 0 && are_closed(&matches);

@@ -2,9 +2,10 @@
 /*
  * reserve.h - keeps memory free for a failover
  *
- * The node that takes over has its own data, the replica, and a stand-in with the dead node's data at the
- * same time. Nodes are assumed to have equal limits. So a node whose journal has a replica keeps its own
- * messages and sessions to a *share* of limits.memory_limit.
+ * The node that takes over has its own data and a stand-in with the dead node's sessions at the same time.
+ * Nodes are assumed to have equal limits. So a node whose journal has a replica keeps its sessions, and the
+ * messages that it cannot seal, to a *share* of limits.memory_limit. Retained messages only make that share
+ * smaller, because a stand-in does not load them again (replica_filter.c).
  *
  * Threads: any worker.
  */
@@ -16,8 +17,8 @@
 
 typedef enum {
 	RESERVE_FREE,
-	RESERVE_FULL, /* the share is used: long queues of absent clients that stay in memory are closed */
-	RESERVE_OVER, /* more than a failover has added: no new sessions or retained messages */
+	RESERVE_FULL, /* the share is nearly used: the verdict warns, and see reserve_closes_queues() */
+	RESERVE_OVER, /* it is used up: no new persistent sessions or retained topics */
 } ReserveLevel;
 
 #define RESERVE_NAME "the part of limits.memory_limit that leaves room for a failover"
@@ -25,6 +26,12 @@ typedef enum {
 extern _Atomic ReserveLevel reserve_level;
 
 void reserve_measure(uint64_t memory_limit); /* 0: there is none */
+
+/* The store of retained messages has got one (1), or lost one (-1). */
+void reserve_count_retained(int sign, uint32_t payload_size);
+
+/* A node that cannot seal closes the long queues of absent clients from RESERVE_FULL on. */
+bool reserve_closes_queues(void);
 
 /* A queue is closed until it is opened, or until the level is below RESERVE_FULL. */
 void reserve_close_queue(VmqAddr session);

@@ -126,7 +126,9 @@ check_room(const Retained *store, const VmqMsg *msg, const VmqMsg *old)
 		return RETAINED_CHANGED;
 	if (is_additional && store->max_messages != 0 && store->n >= store->max_messages)
 		return RETAINED_FULL;
-	if (memory_is_short() && (is_additional || msg_bytes(msg) > msg_bytes(old)))
+	/* A stand-in may bring the last copy, so its own memory must not be the reason to refuse that. */
+	if ((msg_origin(msg) != NULL ? memory_is_exhausted() : memory_is_short()) &&
+	    (is_additional || msg_bytes(msg) > msg_bytes(old)))
 		return RETAINED_NO_MEMORY;
 	if (reserve_level == RESERVE_OVER && is_additional && msg_origin(msg) == NULL && !msg->is_will)
 		return RETAINED_NO_MEMORY;
@@ -232,6 +234,7 @@ store_msg(Retained *store, TreeNode *node, VmqMsg *msg)
 {
 	node->value = vmq_msg_ref(msg);
 	set_number(msg, ++store->newest);
+	reserve_count_retained(1, msg->payload_size);
 	if (!topic_is_sys(msg_topic(msg)))
 		count_in_sums(store, msg, 1);
 	if (is_tombstone(msg)) {
@@ -250,6 +253,7 @@ remove_msg(Retained *store, TreeNode *node)
 	if (msg == NULL)
 		return NULL;
 	set_number(msg, 0);
+	reserve_count_retained(-1, msg->payload_size);
 	if (!topic_is_sys(msg_topic(msg)))
 		count_in_sums(store, msg, -1);
 	if (is_tombstone(msg)) {
@@ -417,6 +421,19 @@ retained_is_current(const VmqMsg *msg)
 }
 
 /* ---- finding ---- */
+
+/* The lock of any one worker keeps writers out. */
+VmqMsg *
+retained_find(Retained *store, VmqBytes topic)
+{
+	TREE_PATH(path, topic);
+	brlock_read(store->lock, 0);
+	const TreeNode *node = tree_find(store->root, path);
+	VmqMsg         *msg = node != NULL && node->value != NULL ? vmq_msg_ref(node->value) : NULL;
+
+	brlock_read_done(store->lock, 0);
+	return msg;
+}
 
 struct RetainedCursor {
 	TreePath *filter;

@@ -68,6 +68,9 @@ bool retained_is_later(const VmqMsg *msg, uint64_t number);
 /* Whether `msg` is still the retained message of its topic. */
 bool retained_is_current(const VmqMsg *msg);
 
+/* A new reference to the message or tombstone of the topic; NULL: there is none. Any thread. */
+VmqMsg *retained_find(Retained *store, VmqBytes topic);
+
 #define RETAINED_ALL UINT64_MAX
 
 /*

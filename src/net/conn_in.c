@@ -122,9 +122,11 @@ answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is
 
 	if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
 		/* To a client of MQTT 3 an acknowledgement would mean success. */
-		if (journal_is_full() && conn->client.protocol != MQTT_V5)
+		if (conn->client.protocol != MQTT_V5)
 			return reason;
-		why = journal_is_full() ? "the disk is full" : "no more messages can be retained";
+		why = journal_is_full() ? "the disk is full"
+		      : publish->retain ? "no more messages can be retained"
+		                        : "memory for the queues of absent clients is used up";
 	} else if (publish->qos == 2) { /* it may be a repetition */
 		promise.unit = session_promised(conn->session);
 	} else if (is_written) {

@@ -89,10 +89,12 @@ find_equal(Dedup *dedup, const VmqMsg *content, InternKey *key)
 static bool
 follows_written_use(const Session *session, const VmqMsg *msg)
 {
-	InternUse       use = {session->addr, (uint32_t) queue_size_in_memory(&session->queue).n};
-	InternUse       before = intern_swap_use(msg, use);
-	const Session  *other = vmq_addr_is_none(before.session) ? NULL : session_find_at(before.session);
-	const Delivery *delivery = other != NULL ? queue_peek_in_memory(&other->queue, before.index) : NULL;
+	InternUse      use = {session->addr, (uint32_t) queue_size_in_memory(&session->queue).n};
+	InternUse      before = intern_swap_use(msg, use);
+	const Session *other =
+		vmq_addr_is_none(before.session) ? NULL : session_find_at(before.session);
+	const Delivery *delivery =
+		other != NULL ? queue_peek_in_memory(&other->queue, before.index) : NULL;
 
 	return delivery != NULL && delivery->msg == msg && delivery->is_written;
 }
@@ -126,7 +128,8 @@ dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 	VmqMsg   *msg = find_equal(dedup, content, &key);
 
 	if (msg == NULL) {
-		msg = is_lent || stored->message->refs > 1 ? make_copy(content) : vmq_msg_ref(content);
+		msg = is_lent || stored->message->refs > 1 ? make_copy(content)
+		                                           : vmq_msg_ref(content);
 		intern_add(key, msg, INTERN_ARRIVED);
 	} else if (journal_is_open() && (follows_written_use(dedup->session, msg) ||
 	                                 (is_lent && msg == content && loans_are_written()))) {

@@ -11,8 +11,8 @@
 #include "session/session_priv.h"
 
 typedef struct {
-	const Session *session;     /* NULL: nothing is shared */
-	GHashTable    *own;         /* the set of messages that it had before; NULL: not needed yet */
+	const Session *session; /* NULL: nothing is shared */
+	GHashTable    *own;     /* the set of messages that it had before; NULL: not needed yet */
 	GHashTable    *occurrences; /* InternKey.hash -> the next one to try */
 } Dedup;
 

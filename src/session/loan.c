@@ -158,7 +158,8 @@ vmq_loan_unpack(VmqBytes records)
 	if (image == NULL)
 		return NULL;
 	if (stored->waiting.length == 1)
-		msg = find_first_equal(((ImageDelivery *) stored->waiting.head->data)->message->object);
+		msg = find_first_equal(
+			((ImageDelivery *) stored->waiting.head->data)->message->object);
 	stored_free(image);
 	return msg;
 }

@@ -481,7 +481,8 @@ decide_again(void *data, Delivery delivery)
 	}
 	delivery.is_undecided = false;
 	delivery.is_written = session->is_durable && delivery.qos > 0;
-	session->newest_moved = delivery.is_placed ? clock_stamp_new() : MAX(session->newest_moved, delivery.msg->name);
+	session->newest_moved = delivery.is_placed ? clock_stamp_new()
+	                                           : MAX(session->newest_moved, delivery.msg->name);
 	queue_add(&session->queue, delivery, QUEUE_RESTORED);
 	queue_recheck_all(&session->queue);
 }

@@ -20,9 +20,6 @@
 /* While the disk or the follower is slow, it is looked at so often whether the round can go on. */
 #define PAUSE_MS 5
 
-/* What a round has written is in memory until the disk has it: at most this part of the limit. */
-#define MEMORY_DIVISOR 16
-
 /* The most steps of a search for retained messages at a time. */
 #define STEPS_AT_ONCE 500
 
@@ -61,11 +58,7 @@ has_written_enough(uint64_t first)
 static bool
 has_used_its_share(const Pace *pace)
 {
-	uint64_t all = core_limits()->max_journal_bytes, memory = core_limits()->memory_limit;
-
-	if (memory != 0)
-		all = MIN(all, memory / MEMORY_DIVISOR);
-	return pace->n_bytes > all / (vmq_workers() + 1);
+	return pace->n_bytes > durable_get_max_unsafe_bytes() / (vmq_workers() + 1);
 }
 
 static void

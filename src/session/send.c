@@ -359,7 +359,7 @@ session_give(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	bool is_written = grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0;
 
 	if (session->n_no_local > 0 && grant->group == 0 &&
-	         vmq_addr_equal(msg->publisher, session->addr))
+	    vmq_addr_equal(msg->publisher, session->addr))
 		deliver_own(session, msg, grant, is_written);
 	else
 		deliver(session, msg, grant, is_written);

@@ -126,7 +126,8 @@ struct Session {
 	SessionOwner owner;
 	const char  *listener; /* where the client was connected last, interned; NULL: not known */
 	GBytes      *note;     /* of the plugin that moves it here, for the journal; NULL: none */
-	uint64_t newest_moved; /* see is_out_of_order() in send.c; 0: no message has come in a move */
+	uint64_t
+		newest_moved; /* see is_out_of_order() in send.c; 0: no message has come in a move */
 	char        *left;     /* the name of the move with which it has left; NULL: it is here */
 	GTree       *filters;  /* text -> options, see session_read_filter(); NULL: none */
 	size_t       filter_bytes; /* memory that the filters use, roughly */

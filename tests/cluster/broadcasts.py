@@ -29,7 +29,8 @@ def queue_for_devices(nodes, homes):
         for _ in range(20):
             names.append("d%d" % len(names))
             leave(backend(home, names[-1], filters=("all", names[-1])))
-    cluster.await_filters(nodes.nodes)
+    for home in homes[1:]:
+        dead_nodes.await_known(home, homes[0])
     source = homes[0].client(timeout=60)
     for i, payload in enumerate(BROADCASTS):
         source.published("all", payload, 1)
@@ -72,16 +73,19 @@ def they_stay_shared_in_a_failover(nodes):
 
 @test
 @within(180)
-@config(on_disk=True, n=2)
+@config(on_disk=True, n=2, settings={"drain_timeout": "50s"})
 def they_stay_shared_and_in_order_through_a_drain_between_restarts(nodes):
     names = queue_for_devices(nodes, nodes.nodes)
     crash_and_start(nodes, *nodes.nodes)
-    nodes[1].stop()
+    cluster.stop_together(nodes[1])
     await_one_copy(nodes[2])
-    for _ in range(2):      # the second start reads what the first has compacted
-        crash_and_start(nodes, nodes[2])
-        await_one_copy(nodes[2])
-    expect_all(nodes[2], names)
+    crash_and_start(nodes, nodes[2])
+    await_one_copy(nodes[2])
+    expect_all(nodes[2], names[::2])
+    nodes[1].start()        # its new replica makes node2 compact the journal
+    cluster.await_whole(nodes.nodes)
+    crash_and_start(nodes, *nodes.nodes)
+    expect_all(nodes[2], names[1::2])
 
 
 @test

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <internal/replicas.h>
 #include <vibemq/log.h>
 
 /* The pause before another process is started; it is doubled so many times. */
@@ -525,6 +526,7 @@ stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, int64_t ack_timeou
 	*all = (StandIns){cluster, keeper, agent, g_ptr_array_new_with_free_func(free_process),
 	                  STILL_FOR * ack_timeout_ms, .n_running = cluster->counters.stand_ins};
 	all->arrivals = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+	keeper_set_filter(keeper, vmq_replica_read_needed);
 	return all;
 }
 

@@ -83,8 +83,7 @@ borrower_consider(Borrower *borrower, const MoveMessage *offer)
 		if (borrower->unsafe_bytes >= MAX_UNSAFE_BYTES)
 			return OFFER_PENDING;
 
-		g_autoptr(VmqMsg) msg =
-			likeness_find(offer->records, (uint32_t) offer->claim);
+		g_autoptr(VmqMsg) msg = likeness_find(offer->records, (uint32_t) offer->claim);
 
 		if (msg == NULL || offer->number == 0)
 			return OFFER_UNKNOWN;

@@ -179,7 +179,8 @@ accepted_send_sums_over(Accepted *accepted, Link *link)
 	g_autoptr(GByteArray) frame = g_byte_array_new();
 	uint64_t sums[VMQ_RETAINED_PARTS];
 
-	if (!link_can(link, "sums"))
+	/* A stand-in has left out the retained messages that its node has, and wants none back. */
+	if (!link_can(link, "sums") || accepted->cluster->stand_in != NULL)
 		return;
 	vmq_retained_sums(accepted->cluster->host, sums);
 	frame_put_retained_sums(frame, sums);

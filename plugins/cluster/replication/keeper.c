@@ -68,6 +68,7 @@ typedef struct {
 struct Keeper {
 	const VmqReplicasOps *ops;
 	void                 *store; /* NULL: there is no disk */
+	KeeperFilter          filter;
 	VmqReplicasFound      found;
 	GHashTable           *held; /* by journal */
 	Lane                  lanes[N_LANES];
@@ -241,7 +242,8 @@ read_replica(Job *job)
 {
 	g_autoptr(GError) error = NULL;
 
-	if (keeper_write_file(job->keeper->ops, job->held->handle, job->fd, &error))
+	if (keeper_write_file(job->keeper->ops, job->held->handle, job->keeper->filter, job->fd,
+	                      &error))
 		return;
 	vmq_error("cluster",
 	          "cannot read the replica of journal " JOURNAL_FORMAT
@@ -558,6 +560,12 @@ keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *data)
 	end_stream(held);
 }
 
+void
+keeper_set_filter(Keeper *keeper, KeeperFilter filter)
+{
+	keeper->filter = filter;
+}
+
 /* ---- execve() ---- */
 
 static void
@@ -597,7 +605,7 @@ bequeath_replicas(Keeper *keeper, GError **error)
 
 		int fd = keeper_create_bequest(KEEPER_REPLICA, held->journal);
 
-		if (!keeper_write_file(keeper->ops, held->handle, fd, error)) {
+		if (!keeper_write_file(keeper->ops, held->handle, NULL, fd, error)) {
 			if (fd >= 0)
 				close(fd);
 			return false;

@@ -14,7 +14,7 @@
 
 #include "replication/replica.h"
 
-#include <vibemq/journal.h>
+#include <vibemq/replicas.h>
 
 typedef struct Keeper Keeper;
 
@@ -75,6 +75,12 @@ void keeper_discard(Keeper *keeper, uint64_t journal, bool sets_aside);
 typedef void (*KeeperReadFunc)(void *data, uint64_t journal, int fd);
 
 void keeper_read(Keeper *keeper, uint64_t journal, KeeperReadFunc func, void *data);
+
+/* Before any keeper_read(): that calls `filter` in the place of ops->read(). NULL: it reads all. */
+typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func, void *data,
+                             GError **error);
+
+void keeper_set_filter(Keeper *keeper, KeeperFilter filter);
 
 /*
  * The program is about to replace itself (execve()). Without a disk this passes the state and the

@@ -207,7 +207,8 @@ write_unit(VmqBytes unit, void *file)
 }
 
 bool
-keeper_write_file(const VmqReplicasOps *ops, void *handle, int to, GError **error)
+keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter filter, int to,
+                  GError **error)
 {
 	g_autofree char *buffer = g_malloc(CHUNK_BYTES);
 	int              fd = to >= 0 ? fcntl(to, F_DUPFD_CLOEXEC, 0) : -1;
@@ -222,7 +223,8 @@ keeper_write_file(const VmqReplicasOps *ops, void *handle, int to, GError **erro
 	}
 	setvbuf(file, buffer, _IOFBF, CHUNK_BYTES);
 
-	bool is_written = ops->read(handle, write_unit, file, error) &&
+	bool is_written = (filter != NULL ? filter(ops, handle, write_unit, file, error)
+	                                  : ops->read(handle, write_unit, file, error)) &&
 	                  ((fflush(file) == 0 && !ferror(file)) || set_errno(error));
 
 	fclose(file);

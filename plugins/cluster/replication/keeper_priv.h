@@ -2,7 +2,7 @@
 /* keeper_priv.h - what keeper.c and keeper_memory.c share */
 #pragma once
 
-#include <vibemq/replicas.h>
+#include "replication/keeper.h"
 
 /* A packed unit has its size in front, little-endian. */
 #define KEEPER_HEAD_BYTES sizeof(uint32_t)
@@ -14,7 +14,8 @@ extern const VmqReplicasOps keeper_memory_ops;
 bool keeper_take_unit(VmqBytes *packed, VmqBytes *unit);
 
 /* Packs the replica into a file, which is at its beginning afterwards. `to` may be -1, which fails. */
-bool keeper_write_file(const VmqReplicasOps *ops, void *handle, int to, GError **error);
+bool keeper_write_file(const VmqReplicasOps *ops, void *handle, KeeperFilter filter, int to,
+                       GError **error);
 
 /*
  * What a process leaves to the program that replaces it: files in memory that stay open, and whose

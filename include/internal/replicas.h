@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* replicas.h - additions to <vibemq/replicas.h> for our own plugins; not installed, so they may change */
+#pragma once
+
+#include <vibemq/replicas.h>
+
+/*
+ * As ops->read(), but without the messages that a failover to this node does not need: those that nobody waits
+ * for any more, and retained ones that this node has, too. It reads the replica twice.
+ *
+ * Threads: that of `handle`.
+ */
+VMQ_EXPORT bool vmq_replica_read_needed(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func,
+                                        void *data, GError **error);
