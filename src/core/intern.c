@@ -5,8 +5,6 @@
 #include "base/hash.h"
 #include "run/lock.h"
 
-#include <stdatomic.h>
-
 #include <vibemq/loop.h>
 
 /* They take about 4 MiB. Beyond that, the one that was found least recently goes. */
@@ -105,11 +103,21 @@ remove_message(const VmqMsg *msg)
 	}
 }
 
+/* Without the lock. */
 static void
+on_last_unref(const VmqMsg *msg)
+{
+	lock_take(&table.lock);
+	remove_message(msg);
+	lock_release(&table.lock);
+}
+
+static bool
 add_message(InternKey key, VmqMsg *msg, InternSource source)
 {
-	if (atomic_exchange(&msg->is_interned, true) || look_up(table.by_key, &key) != NULL)
-		return;
+	if (msg->is_interned || look_up(table.by_key, &key) != NULL)
+		return false;
+	msg_set_interned(msg, on_last_unref);
 	if (table.by_age.length == 0) {
 		table.by_key = g_hash_table_new(hash_key_of_entry, is_same_key);
 		table.by_msg = g_hash_table_new(NULL, NULL);
@@ -123,6 +131,7 @@ add_message(InternKey key, VmqMsg *msg, InternSource source)
 	g_queue_push_tail_link(&table.by_age, &entry->link);
 	if (table.by_age.length > MAX_ENTRIES)
 		remove_message(g_queue_peek_head(&table.by_age));
+	return true;
 }
 
 /* False: another thread has dropped the last reference, and waits for the lock. */
@@ -169,18 +178,22 @@ intern_find(InternKey key, InternSource *source)
 		*source = entry->source;
 		g_queue_unlink(&table.by_age, &entry->link);
 		g_queue_push_tail_link(&table.by_age, &entry->link);
+	} else if (entry != NULL) {
+		remove_message(entry->link.data);
 	}
 	lock_release(&table.lock);
 	return msg;
 }
 
-void
-intern_add(InternKey key, VmqMsg *msg, InternSource source)
+bool
+intern_add(InternKey key, VmqMsg *msg)
 {
-	g_assert(intern_accepts(msg));
+	g_assert(intern_accepts(msg) && !msg->is_interned);
 	lock_take(&table.lock);
-	add_message(key, msg, source);
+	bool is_added = add_message(key, msg, INTERN_ARRIVED);
+
 	lock_release(&table.lock);
+	return is_added;
 }
 
 void
@@ -194,7 +207,8 @@ intern_offer(VmqMsg *msg)
 	lock_take(&table.lock);
 	while (key.occurrence < MAX_OFFERED_OCCURRENCES && look_up(table.by_key, &key) != NULL)
 		key.occurrence++;
-	add_message(key, msg, INTERN_ROUTED);
+	if (!add_message(key, msg, INTERN_ROUTED))
+		msg_set_interned(msg, on_last_unref); /* or each further queue would try again */
 	lock_release(&table.lock);
 }
 
@@ -223,13 +237,5 @@ intern_find_by_size(size_t payload_size, GPtrArray *found)
 	for (const GList *link = table.by_age.head; link != NULL; link = link->next)
 		if (((VmqMsg *) link->data)->payload_size == payload_size && try_to_ref(link->data))
 			g_ptr_array_add(found, link->data);
-	lock_release(&table.lock);
-}
-
-void
-intern_forget(const VmqMsg *msg)
-{
-	lock_take(&table.lock);
-	remove_message(msg);
 	lock_release(&table.lock);
 }

@@ -7,7 +7,7 @@
  *
  * The table is a cache of limited size. It holds no reference, and a message enters it at most once.
  *
- * Threads: any worker; intern_forget() and intern_find_by_size() on any thread.
+ * Threads: any worker; intern_find_by_size() on any thread.
  */
 #pragma once
 
@@ -40,8 +40,8 @@ bool intern_is_equal(const VmqMsg *a, const VmqMsg *b);
 /* A new reference; NULL: the key is free. Hashes can collide, so ask intern_is_equal(). */
 VmqMsg *intern_find(InternKey key, InternSource *source);
 
-/* Does nothing if the key is taken, or the message has been added before. */
-void intern_add(InternKey key, VmqMsg *msg, InternSource source);
+/* Adds a new message as INTERN_ARRIVED. False: the key is taken. */
+bool intern_add(InternKey key, VmqMsg *msg);
 
 /* Adds a message that is queued here already, as INTERN_ROUTED. */
 void intern_offer(VmqMsg *msg);
@@ -50,6 +50,3 @@ void intern_offer(VmqMsg *msg);
 InternUse intern_swap_use(const VmqMsg *msg, InternUse use);
 
 void intern_find_by_size(size_t payload_size, GPtrArray *found); /* appends references */
-
-/* For vmq_msg_unref(): a message with `is_interned` has lost its last reference. */
-void intern_forget(const VmqMsg *msg);

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "core/core.h"
-#include "core/intern.h"
 #include "core/memory.h"
 #include "core/presence.h"
 #include "mqtt/writer.h"
@@ -231,6 +230,15 @@ vmq_msg_ref(VmqMsg *msg)
 	return msg;
 }
 
+static _Atomic MsgForget forget_interned;
+
+void
+msg_set_interned(VmqMsg *msg, MsgForget forget)
+{
+	forget_interned = forget;
+	msg->is_interned = true;
+}
+
 void
 vmq_msg_unref(VmqMsg *msg)
 {
@@ -241,7 +249,7 @@ vmq_msg_unref(VmqMsg *msg)
 	    !g_atomic_int_dec_and_test(&msg->refs))
 		return;
 	if (G_UNLIKELY(msg->is_interned))
-		intern_forget(msg);
+		forget_interned(msg);
 	count(-1, -(int64_t) msg->payload_size);
 	g_free(msg);
 }

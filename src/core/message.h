@@ -182,5 +182,10 @@ draft_has_longest_expiry(const VmqDraft *draft)
 /* Makes a message from a draft, and copies everything that the draft points to. */
 VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);
 
+/* For intern.c: `forget`, which is the same for all, is called when the last reference has gone. */
+typedef void (*MsgForget)(const VmqMsg *msg);
+
+void msg_set_interned(VmqMsg *msg, MsgForget forget);
+
 /* From this payload on, it pays to share a message among as few as two queues. */
 #define MSG_LARGE_BYTES (64 * 1024)

@@ -67,18 +67,15 @@ may_come_from_router(const Session *session, const VmqMsg *msg, InternSource sou
 static VmqMsg *
 find_equal(Dedup *dedup, const VmqMsg *content, InternKey *key)
 {
-	gpointer     hash = GUINT_TO_POINTER(key->hash);
 	InternSource source;
 	VmqMsg      *msg;
 
-	key->occurrence = GPOINTER_TO_UINT(g_hash_table_lookup(dedup->occurrences, hash));
 	while ((msg = intern_find(*key, &source)) != NULL &&
 	       (may_come_from_router(dedup->session, msg, source) || is_own(dedup, msg) ||
 	        !intern_is_equal(msg, content))) {
 		vmq_msg_unref(msg);
 		key->occurrence++;
 	}
-	g_hash_table_insert(dedup->occurrences, hash, GUINT_TO_POINTER(key->occurrence + 1));
 	return msg;
 }
 
@@ -109,6 +106,25 @@ make_copy(const VmqMsg *msg)
 	return copy;
 }
 
+/* A new reference. `is_spare`: nothing else uses `content`, so it can enter the table itself. */
+static VmqMsg *
+find_or_add(Dedup *dedup, VmqMsg *content, bool is_spare)
+{
+	InternKey key = intern_get_key(content);
+	gpointer  hash = GUINT_TO_POINTER(key.hash);
+	VmqMsg   *msg;
+
+	key.occurrence = GPOINTER_TO_UINT(g_hash_table_lookup(dedup->occurrences, hash));
+	while ((msg = find_equal(dedup, content, &key)) == NULL) {
+		msg = is_spare ? vmq_msg_ref(content) : make_copy(content);
+		if (intern_add(key, msg))
+			break;
+		vmq_msg_unref(msg); /* another worker was faster */
+	}
+	g_hash_table_insert(dedup->occurrences, hash, GUINT_TO_POINTER(key.occurrence + 1));
+	return msg;
+}
+
 VmqMsg *
 dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 {
@@ -124,17 +140,12 @@ dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 	    image_read(stored->record).flags & RECORD_SHARED)
 		return is_lent ? make_copy(content) : vmq_msg_ref(content);
 
-	InternKey key = intern_get_key(content);
-	VmqMsg   *msg = find_equal(dedup, content, &key);
+	VmqMsg *msg = find_or_add(dedup, content, !is_lent && stored->message->refs == 1);
 
-	if (msg == NULL) {
-		msg = is_lent || stored->message->refs > 1 ? make_copy(content)
-		                                           : vmq_msg_ref(content);
-		intern_add(key, msg, INTERN_ARRIVED);
-	} else if (journal_is_open() && (follows_written_use(dedup->session, msg) ||
-	                                 (is_lent && msg == content && loans_are_written()))) {
+	if (journal_is_open() && msg->name != 0 &&
+	    (follows_written_use(dedup->session, msg) ||
+	     (is_lent && msg == content && loans_are_written())))
 		durable_copy(msg); /* then its content is not written again */
-	}
 	return msg;
 }
 

@@ -141,7 +141,7 @@ find_first_equal(VmqMsg *msg)
 	InternKey    key = intern_get_key(msg);
 	InternSource source;
 
-	intern_add(key, msg, INTERN_ARRIVED);
+	intern_add(key, msg);
 
 	g_autoptr(VmqMsg) first = intern_find(key, &source);
 

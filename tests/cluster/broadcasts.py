@@ -33,9 +33,9 @@ def queue_for_devices(nodes, homes):
         dead_nodes.await_known(home, homes[0])
     source = homes[0].client(timeout=60)
     for i, payload in enumerate(BROADCASTS):
-        source.published("all", payload, 1)
+        source.published("all", payload, 2)     # with QoS 1 a crash may repeat it
         for name in names if i == 1 else ():
-            source.published(name, name.encode(), 1)
+            source.published(name, name.encode(), 2)
     for home, name in zip(homes, names[::20]):
         wait_until(lambda: ask(home, "client", client=name, node=home.name)[0]["queued"] == 6, 60, "the messages")
     return names

@@ -144,7 +144,7 @@ def a_node_refuses_messages_that_no_other_could_take_over(nodes):
     source.published("live", b"7", 1)
     assert drain(healthy, 7) == [7]
     node.reload(limits={"max_queued_messages": 0, "max_queued_bytes": 0, "memory_limit": limit * 9 // 10})
-    wait_until(lambda: node.status()["cause"] == "memory", 30, node.status)
+    wait_until(lambda: node.status().get("cause") == "memory", 30, node.status)
     node.reload(limits={"max_queued_messages": 0, "max_queued_bytes": 0})
     source.published("jobs/a", b"%d" % n, 1)
     assert drain(backend(node, session_present=1), n) == list(range(n + 1))

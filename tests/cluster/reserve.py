@@ -38,12 +38,12 @@ def retained_messages_leave_room_for_sessions_and_queues(nodes):
 def without_a_disk_they_count_in_full_and_the_verdict_tells_of_refusals(nodes):
     source = retain_megabytes(nodes, 20)
     nodes[1].reload(limits={"memory_limit": "108MiB"})
-    wait_until(lambda: nodes[1].status()["cause"] == "memory", 60, nodes[1].status)
+    wait_until(lambda: nodes[1].status().get("cause") == "memory", 60, nodes[1].status)
     assert "refused" in nodes[1].status()["reason"]
     source.expect(p.PUBACK, 60, id=source.publish("new", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
     source.expect(p.PUBACK, 60, id=source.publish("state/0", b"x", 1, retain=True), reason=0)
     nodes[1].reload(limits={"memory_limit": 0})
-    wait_until(lambda: nodes[1].status()["cause"] != "memory", 60, nodes[1].status)
+    wait_until(lambda: nodes[1].status().get("cause") != "memory", 60, nodes[1].status)
 
 
 @test

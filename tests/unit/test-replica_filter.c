@@ -49,9 +49,7 @@ retain_here(VmqStamp stamp, const char *topic, const char *payload)
 static void
 setup(void)
 {
-	Limits limits = fixture_limits();
-
-	fixture_start(1, &limits, 0);
+	fixture_start(1);
 	image = image_new();
 	buf_append_u8(&replica, RECORD_VERSION);
 	add((Record){.type = RECORD_SESSION, .session = 7, .client_id = vmq_bytes("c")});
