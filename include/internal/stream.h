@@ -15,3 +15,9 @@ VMQ_EXPORT void vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(vo
  * the backlog. 0 while bytes wait to be read or sent.
  */
 VMQ_EXPORT int64_t vmq_stream_get_idle_ms(const VmqStream *stream);
+
+/*
+ * For a stream that carries the traffic of many clients. A stream is read once in a turn, and only 16 KiB
+ * if it ends within a packet or publishers are throttled. This one is always read in large pieces.
+ */
+VMQ_EXPORT void vmq_stream_set_bulk(VmqStream *stream);

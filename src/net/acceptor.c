@@ -246,6 +246,12 @@ vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(void *data))
 	acceptor->has_room = has_room;
 }
 
+void
+vmq_stream_set_bulk(VmqStream *stream)
+{
+	stream->is_bulk = true;
+}
+
 int64_t
 vmq_stream_get_idle_ms(const VmqStream *stream)
 {

@@ -338,6 +338,8 @@ receive(VmqStream *stream)
 	size_t   room = is_empty ? worker_read_bytes(worker_here())
 	                         : MAX(READ_LEAST, buf_size(&stream->in));
 
+	if (stream->is_bulk)
+		room = MAX(room, (size_t) WORKER_SCRATCH_BYTES);
 	/* While memory is short, reads are small: each stream reads once before it can be paused. */
 	room = MIN(room, memory_bound(stream->max_read));
 	if (!is_empty)

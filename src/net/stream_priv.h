@@ -39,6 +39,7 @@ struct VmqStream {
 	bool     closed_waits      : 1; /* on_closed() comes when the owner reads again */
 	bool     reads_after_reset : 1;
 	bool     is_rationed       : 1;
+	bool     is_bulk           : 1;
 
 	const VmqCounter      *sent_counter; /* of bytes; NULL: none */
 	const VmqStreamEvents *events;

@@ -4,6 +4,7 @@
 
 #include "relay/directory.h"
 
+#include <internal/stream.h>
 #include <vibemq/stream.h>
 
 #define ENTRY_TYPE "(ttssssbbbb)"
@@ -57,6 +58,7 @@ channel_new(int fd, const ChannelEvents *events, void *data)
 	Channel *channel = g_rc_box_new(Channel);
 
 	*channel = (Channel){vmq_stream_adopt(fd, &stream_events, channel), events, data};
+	vmq_stream_set_bulk(channel->stream);
 	return channel;
 }
 

@@ -2,6 +2,7 @@
 /* link.c - one TCP connection to another node */
 #include "link/link.h"
 
+#include <internal/stream.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -148,6 +149,7 @@ static void
 come_up(Link *link)
 {
 	link->state = LINK_UP;
+	vmq_stream_set_bulk(link->stream);
 	link->is_authentic = link_get_key_name(link) != NULL;
 	vmq_timer_set(link->timer, LINK_PING_MS);
 	if (link->events->on_up != NULL)

@@ -2,6 +2,8 @@
 /* tunnel.c - passes a link on to another process of this machine */
 #include "link/tunnel.h"
 
+#include <internal/stream.h>
+
 /* One end is not read while so much waits for the other. */
 #define UNSENT_BYTES ((size_t) 256 * 1024)
 
@@ -80,6 +82,7 @@ tunnel_open(GPtrArray *tunnels, VmqStream *outer, VmqBytes hello, const char *ad
 		tunnel_free(tunnel);
 		return;
 	}
+	vmq_stream_set_bulk(outer);
 	vmq_stream_set_events(outer, &events, &tunnel->outer);
 	vmq_stream_start_tls(tunnel->inner.stream, tls, VMQ_TLS_CONNECT);
 	vmq_stream_write(tunnel->inner.stream, hello);
