@@ -26,6 +26,12 @@ int64_t  now_ms;
 
 /* ---- workers ---- */
 
+uint64_t
+vmq_memory_get_limit(void)
+{
+	return 0;
+}
+
 unsigned
 vmq_workers(void)
 {

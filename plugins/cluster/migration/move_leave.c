@@ -3,15 +3,18 @@
 #include "migration/move_priv.h"
 #include "relay/entry.h"
 
+#include <vibemq/broker.h>
+
 /* A session cannot leave yet: how often that is looked at. */
 #define RETRY_MS 10
 
 /*
  * While so many KiB of sessions wait for the new node, no other one leaves. A small one only does so if very
- * many do: it must not wait until all large ones have left.
+ * many do: it must not wait until all large ones have left. That is a part of limits.memory_limit at most.
  */
 #define MAX_WAITING_KIB       (4 * 1024)
 #define MAX_SMALL_WAITING_KIB (64 * 1024)
+#define SMALL_MEMORY_DIVISOR  16
 #define SMALL_BYTES           (64 * 1024)
 
 #define OLD_END_MS (5 * MOVE_END_MS)
@@ -143,6 +146,18 @@ on_old_end(void *data)
 	move_end(data);
 }
 
+static gint
+get_max_waiting_kib(size_t bytes)
+{
+	uint64_t kib = vmq_memory_get_limit() / SMALL_MEMORY_DIVISOR / 1024;
+
+	if (bytes > SMALL_BYTES)
+		return MAX_WAITING_KIB;
+	if (kib == 0 || kib > (uint64_t) MAX_SMALL_WAITING_KIB)
+		return MAX_SMALL_WAITING_KIB;
+	return MAX((gint) kib, 2 * MAX_WAITING_KIB);
+}
+
 static bool
 has_room(void *data, size_t bytes)
 {
@@ -152,7 +167,7 @@ has_room(void *data, size_t bytes)
 	if (move->must_stay || move->is_cancelled)
 		return false;
 	return g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) <
-	               (bytes > SMALL_BYTES ? MAX_WAITING_KIB : MAX_SMALL_WAITING_KIB) &&
+	               get_max_waiting_kib(bytes) &&
 	       (move->lend == NULL || move->lend(move));
 }
 
