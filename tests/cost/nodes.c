@@ -44,6 +44,13 @@ send_frames(void *other, const GByteArray *frames)
 }
 
 static bool
+has_messages(G_GNUC_UNUSED void *peer, uint64_t *end)
+{
+	*end = 1;
+	return true;
+}
+
+static bool
 always(G_GNUC_UNUSED void *other)
 {
 	return true;
@@ -69,7 +76,7 @@ static void
 fail_over(unsigned n)
 {
 	static const ClaimsEvents  events = {.on_granted = on_granted, .on_look_up = on_look_up};
-	static const ClaimsPeerOps ops = {send_frames, always, always};
+	static const ClaimsPeerOps ops = {send_frames, always, has_messages};
 	g_autoptr(GPtrArray) ids = cost_equal_hashes("device", n);
 	g_autoptr(GPtrArray) claims = g_ptr_array_new_with_free_func((GDestroyNotify) claim_end);
 	Node        nodes[2] = {0};

@@ -207,6 +207,13 @@ has_room(void *peer)
 	return !is_full;
 }
 
+static bool
+has_messages(G_GNUC_UNUSED void *peer, uint64_t *end)
+{
+	*end = 1;
+	return !is_full;
+}
+
 static const ClaimsEvents claims_events = {
 	.on_granted = on_granted,
 	.on_refused = on_refused,
@@ -217,7 +224,7 @@ static const ClaimsEvents claims_events = {
 static const ClaimsPeerOps peer_ops = {
 	.send = send_frames,
 	.has_room = has_room,
-	.has_messages = has_room,
+	.has_messages = has_messages,
 };
 
 /* ---- clients ---- */

@@ -200,9 +200,9 @@ send_frames(void *link, const GByteArray *frames)
 }
 
 static bool
-always(void *link)
+has_messages(G_GNUC_UNUSED void *peer, uint64_t *end)
 {
-	(void) link;
+	*end = 1;
 	return true;
 }
 
@@ -319,7 +319,7 @@ setup(unsigned n_listed)
 	                                     .on_unanswered = on_unanswered,
 	                                     .on_outdated = on_outdated,
 	                                     .on_look_up = on_look_up};
-	static const ClaimsPeerOps ops = {send_frames, has_room, always};
+	static const ClaimsPeerOps ops = {send_frames, has_room, has_messages};
 
 	memset(nodes, 0, sizeof(nodes));
 	dice = g_rand_new_with_seed(seed);

@@ -109,6 +109,13 @@ take_frames(void *data, const GByteArray *frames)
 }
 
 static bool
+has_messages(G_GNUC_UNUSED void *peer, uint64_t *end)
+{
+	*end = 1;
+	return true;
+}
+
+static bool
 always(void *data)
 {
 	(void) data;
@@ -186,7 +193,7 @@ setup(void)
 	                                     .on_unanswered = on_unanswered,
 	                                     .on_outdated = on_outdated,
 	                                     .on_look_up = on_look_up};
-	static const ClaimsPeerOps ops = {take_frames, always, always};
+	static const ClaimsPeerOps ops = {take_frames, always, has_messages};
 	ClaimsConfig               config = {"here", 0, TIMEOUT_MS, PATIENCE_MS, true};
 
 	n_visits = n_look_ups = 0;

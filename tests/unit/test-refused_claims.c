@@ -70,6 +70,13 @@ take_frames(void *data, const GByteArray *frames)
 }
 
 static bool
+has_messages(G_GNUC_UNUSED void *peer, uint64_t *end)
+{
+	*end = 1;
+	return true;
+}
+
+static bool
 always(void *data)
 {
 	(void) data;
@@ -123,7 +130,7 @@ refuse_eve_and_park_alice(void)
 {
 	static const ClaimsEvents events = {
 		.on_granted = on_granted, .on_refused = on_refused, .on_late = on_late};
-	static const ClaimsPeerOps ops = {take_frames, always, always};
+	static const ClaimsPeerOps ops = {take_frames, always, has_messages};
 	ClaimsConfig config = {.node_id = "here", .timeout_ms = TIMEOUT_MS, .patience_ms = TIMEOUT_MS};
 	Claim       *alice;
 

@@ -239,6 +239,22 @@ START_TEST(a_message_that_is_not_sent_needs_no_acknowledgement)
 }
 END_TEST
 
+START_TEST(what_follows_the_present_messages_does_not_wait_for_later_ones)
+{
+	Spool   *spool = spool_new(100, 100000);
+	uint64_t end = 0;
+
+	add(spool, "earlier");
+	ck_assert(!spool_has_sent(spool, &end));
+	add(spool, "later");
+	expect_sent(spool, "earlier", 1);
+	ck_assert(spool_has_sent(spool, &end));
+	spool_resume(spool, 0);
+	ck_assert(!spool_has_sent(spool, &end));
+	spool_free(spool);
+}
+END_TEST
+
 START_TEST(after_a_restart_the_peer_may_know_later_numbers_than_the_journal)
 {
 	Spool *spool = spool_new(100, 100000);
@@ -288,6 +304,7 @@ END_TEST
 
 UNIT_MAIN("spool", messages_can_be_listed_before_they_are_dropped,
           after_a_restart_the_peer_may_know_later_numbers_than_the_journal,
+          what_follows_the_present_messages_does_not_wait_for_later_ones,
           a_message_that_is_not_sent_needs_no_acknowledgement,
           messages_are_sent_in_order_and_again_until_they_are_acknowledged,
           a_message_that_was_sent_at_once_is_sent_again_when_the_link_breaks,

@@ -103,8 +103,8 @@ typedef struct {
 	void (*send)(void *peer, const GByteArray *frames);
 	bool (*has_room)(void *peer); /* for more claims, although some are not answered yet */
 
-	/* Whether all messages that were published for the peer are on their way to it. */
-	bool (*has_messages)(void *peer);
+	/* Whether the messages for the peer are on their way to it, as spool_has_sent() says. */
+	bool (*has_messages)(void *peer, uint64_t *end);
 } ClaimsPeerOps;
 
 typedef struct {

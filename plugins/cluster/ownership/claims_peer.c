@@ -218,6 +218,7 @@ receive_claims(ClaimsPeer *peer, uint64_t series, FrameClaims list)
 		lookups_drop(&peer->lookups);
 		g_ptr_array_set_size(peer->answers, 0);
 		g_ptr_array_set_size(peer->closed, 0);
+		peer->n_due = 0;
 		peer->needs_answer = false;
 		peer->received = 0; /* it may not have got the answers up to that number */
 	}
@@ -413,14 +414,14 @@ send_claims(ClaimsPeer *peer)
 
 /* Only the last frame says up to which number the claims are answered. */
 static void
-send_answers(ClaimsPeer *peer, GPtrArray *answers, int64_t now_ms)
+send_answers(ClaimsPeer *peer, GPtrArray *answers, guint n_answers, int64_t now_ms)
 {
 	g_autoptr(GByteArray) frames = g_byte_array_new();
-	g_autofree FrameClaimAnswer *list = g_new(FrameClaimAnswer, answers->len + 1);
+	g_autofree FrameClaimAnswer *list = g_new(FrameClaimAnswer, n_answers + 1);
 	size_t                       bytes = 0;
 	unsigned                     n = 0;
 
-	for (guint i = 0; i < answers->len; i++) {
+	for (guint i = 0; i < n_answers; i++) {
 		if (bytes >= BATCH_BYTES) {
 			frame_put_claim_answers(frames, peer->their_series, 0, list, n);
 			n = bytes = 0;
@@ -432,7 +433,24 @@ send_answers(ClaimsPeer *peer, GPtrArray *answers, int64_t now_ms)
 	n += claims_make_promise(peer, now_ms, &list[n]);
 	frame_put_claim_answers(frames, peer->their_series, peer->received, list, n);
 	peer->ops->send(peer->data, frames);
-	g_ptr_array_set_size(answers, 0);
+	if (n_answers > 0)
+		g_ptr_array_remove_range(answers, 0, n_answers);
+}
+
+/* They wait only for earlier messages: under steady traffic, there are always some that are not sent yet. */
+static void
+send_closed(ClaimsPeer *peer, int64_t now_ms)
+{
+	while (peer->closed->len > 0) {
+		if (peer->n_due == 0) {
+			peer->n_due = peer->closed->len;
+			peer->due_after = 0;
+		}
+		if (!peer->ops->has_messages(peer->data, &peer->due_after))
+			return;
+		send_answers(peer, peer->closed, peer->n_due, now_ms);
+		peer->n_due = 0;
+	}
 }
 
 /* Messages may fill the link all the time, and must not keep out all clients. */
@@ -473,12 +491,11 @@ claims_send(Claims *claims, int64_t now_ms)
 		if (may_send_claims(peer))
 			send_claims(peer);
 		if (peer->needs_answer)
-			send_answers(peer, peer->answers, now_ms);
+			send_answers(peer, peer->answers, peer->answers->len, now_ms);
 		peer->needs_answer = false;
 		/* CLOSED must not overtake CLOSING, which may wait for other claims. */
-		if (peer->closed->len > 0 && peer->answers->len == 0 &&
-		    peer->ops->has_messages(peer->data))
-			send_answers(peer, peer->closed, now_ms);
+		if (peer->answers->len == 0)
+			send_closed(peer, now_ms);
 		is_rest |= peer->next != NULL || peer->closed->len > 0;
 	}
 	return is_rest;

@@ -139,6 +139,8 @@ struct ClaimsPeer {
 	bool       needs_answer;
 	GPtrArray *answers; /* of Answer, besides that number */
 	GPtrArray *closed;  /* of Answer; they follow the wills of these connections */
+	guint      n_due;   /* so many of them follow the messages before `due_after` */
+	uint64_t   due_after;
 };
 
 struct Claims {

@@ -160,9 +160,9 @@ has_room(void *peer)
 }
 
 static bool
-has_messages(void *peer)
+has_messages(void *peer, uint64_t *end)
 {
-	return spool_get_unsent(peer_get_spool(peer)) == 0;
+	return spool_has_sent(peer_get_spool(peer), end);
 }
 
 static const ClaimsPeerOps ops = {

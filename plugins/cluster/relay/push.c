@@ -18,6 +18,7 @@ struct Push {
 	VmqRetainedScan *scan;                        /* NULL: all messages have been looked at */
 	GPtrArray       *found; /* messages to send, from the last step of the scan */
 	guint            next;  /* index into `found` */
+	uint64_t         after; /* these must not overtake their originals: see spool_has_sent() */
 	unsigned         n_sent;
 	VmqTimer        *timer;
 };
@@ -28,6 +29,7 @@ set_state(Push *push, PushState next)
 	g_assert(push->state == PUSH_IDLE || next == PUSH_IDLE);
 	push->state = next;
 	push->next = push->n_sent = 0;
+	push->after = 0;
 	g_ptr_array_set_size(push->found, 0);
 	g_clear_pointer(&push->scan, vmq_retained_scan_free);
 	vmq_timer_stop(push->timer);
@@ -79,7 +81,7 @@ push_continue(Push *push)
 	Link *link = peer_get_dialled(push->peer);
 
 	if (push->state == PUSH_IDLE || !outbox_can_send(push->peer->outbox) ||
-	    spool_get_unsent(peer_get_spool(push->peer)) > 0)
+	    !spool_has_sent(peer_get_spool(push->peer), &push->after))
 		return;
 	for (; push->next < push->found->len; push->next++) {
 		const VmqMsg *msg = push->found->pdata[push->next];
@@ -94,6 +96,8 @@ push_continue(Push *push)
 		push->next = 0;
 		if (!vmq_retained_scan_part(push->scan, on_retained, push))
 			g_clear_pointer(&push->scan, vmq_retained_scan_free);
+		if (push->found->len > 0)
+			push->after = 0;
 		vmq_timer_set(push->timer, 1);
 		return;
 	}

@@ -6,9 +6,6 @@
 
 #include <vibemq/journal.h>
 
-/* The memory that a message takes besides its topic, properties and payload. */
-#define OVERHEAD_BYTES 128
-
 #define FIRST_ROOM 16
 
 typedef struct {
@@ -44,8 +41,8 @@ struct Spool {
 static size_t
 size_of(const VmqMsg *msg)
 {
-	return OVERHEAD_BYTES + vmq_msg_get_topic(msg).size + vmq_msg_get_properties(msg).size +
-	       vmq_msg_get_payload(msg).size;
+	return SPOOL_OVERHEAD_BYTES + vmq_msg_get_topic(msg).size +
+	       vmq_msg_get_properties(msg).size + vmq_msg_get_payload(msg).size;
 }
 
 static Entry *
@@ -276,6 +273,14 @@ spool_send(Spool *spool, uint64_t *number)
 	return entry->msg;
 }
 
+bool
+spool_has_sent(const Spool *spool, uint64_t *end)
+{
+	if (*end == 0)
+		*end = spool->next_number;
+	return spool->n_sent == spool->n || entry_at(spool, spool->n_sent)->number >= *end;
+}
+
 static void
 drop_skipped(Spool *spool)
 {
@@ -434,6 +439,18 @@ SpoolLoad *
 spool_get_load(const Spool *spool)
 {
 	return g_atomic_rc_box_acquire(spool->load);
+}
+
+SpoolSize
+spool_get_size(const Spool *spool)
+{
+	return (SpoolSize){spool->n - spool->n_moves, spool->bytes - spool->move_bytes};
+}
+
+size_t
+spool_get_in_flight(const Spool *spool)
+{
+	return spool->bytes - spool->unsent_bytes;
 }
 
 unsigned

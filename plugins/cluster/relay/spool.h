@@ -18,6 +18,9 @@
 
 #include <vibemq/sink.h>
 
+/* The memory that a message takes besides its topic, properties and payload. */
+#define SPOOL_OVERHEAD_BYTES 128
+
 typedef struct Spool Spool;
 
 Spool *spool_new(unsigned max_messages, size_t max_bytes);
@@ -63,6 +66,12 @@ uint64_t spool_next_number(const Spool *spool); /* numbers begin with 1 */
  * to wait for the journal.
  */
 VmqMsg *spool_send(Spool *spool, uint64_t *number);
+
+/*
+ * For what must follow the messages that are here now, but need not wait for later ones. Returns whether
+ * all before the number `*end` are sent. If that is 0, it becomes the next number.
+ */
+bool spool_has_sent(const Spool *spool, uint64_t *end);
 
 /*
  * The message that spool_send() returned last is not sent after all: it has expired, or the peer
@@ -112,6 +121,14 @@ typedef struct {
 
 SpoolLoad *spool_get_load(const Spool *spool); /* a new reference */
 
+/* What counts towards the limits. */
+typedef struct {
+	uint64_t n, bytes;
+} SpoolSize;
+
+SpoolSize spool_get_size(const Spool *spool);
+
+size_t   spool_get_in_flight(const Spool *spool);    /* bytes that were sent */
 unsigned spool_get_length(const Spool *spool);       /* messages */
 size_t   spool_get_unsent(const Spool *spool);       /* bytes that must be sent; 0: no message */
 uint64_t spool_get_acknowledged(const Spool *spool); /* messages, ever */
