@@ -56,7 +56,7 @@ cluster_la_SOURCES = \
 	plugins/cluster/relay/fate.c plugins/cluster/relay/fate.h \
 	plugins/cluster/relay/filters.c plugins/cluster/relay/filters.h \
 	plugins/cluster/relay/inbox.c plugins/cluster/relay/inbox.h \
-	plugins/cluster/relay/brake.c plugins/cluster/relay/brake.h \
+	plugins/cluster/relay/flow.c plugins/cluster/relay/flow.h \
 	plugins/cluster/relay/outbox.c plugins/cluster/relay/outbox.h \
 	plugins/cluster/relay/peer_groups.c plugins/cluster/relay/peer_groups.h \
 	plugins/cluster/relay/peer_names.c plugins/cluster/relay/peer_names.h \

@@ -77,7 +77,11 @@ tests_fuzz_fuzz_catalog_LDADD = libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/fitness.py
+dist_check_SCRIPTS += tests/cluster/fitness.py tests/cluster/floods.py
+check_LTLIBRARIES += tests/fake/slow_segments.la
+tests_fake_slow_segments_la_SOURCES = tests/fake/slow_segments.c
+tests_fake_slow_segments_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
+
 check_LTLIBRARIES += tests/fake/hanging_disk.la
 tests_fake_hanging_disk_la_SOURCES = tests/fake/hanging_disk.c
 tests_fake_hanging_disk_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)

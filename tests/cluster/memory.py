@@ -5,7 +5,7 @@ from lib.cluster import await_whole
 from lib.daemon import is_sanitized
 from lib.mqtt import Closed
 from lib.pair import Secured
-from lib.tap import run, skip, test, within
+from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
 KEPT = {"version": 4, "clean": False}
@@ -34,8 +34,19 @@ def a_full_node_refuses_only_new_sessions(nodes):
 def a_flood_for_a_node_that_is_down_is_throttled_and_others_are_not(nodes):
     if is_sanitized():
         skip("sanitizers, which use much of the resident memory")
+    flood_node_that_is_down(nodes, "128MiB")
+
+
+@test
+@within(120)
+@config(max_spool_bytes="16MiB")
+def it_is_throttled_without_a_memory_limit_too(nodes):
+    flood_node_that_is_down(nodes, 0)
+
+
+def flood_node_that_is_down(nodes, memory_limit):
     await_whole(nodes.nodes)
-    nodes[1].reload(limits={"memory_limit": "128MiB"})
+    nodes[1].reload(limits={"memory_limit": memory_limit})
     nodes[2].client("there", **KEPT).subscribed("t", qos=1)
     flood, modest = nodes[1].client("flood"), nodes[1].client("modest")
     nodes[2].kill()
@@ -60,4 +71,4 @@ def answer(node, name, version=5, **how):
     return (connack.reason, connack.session_present) if connack.type == p.CONNACK else None
 
 
-run(given=lambda one: Secured(secured=True, n=2))
+run(given=lambda one: Secured(secured=True, n=2, **one.config))

@@ -269,7 +269,7 @@ void frame_put_update(GByteArray *out, const GPtrArray *added, const GPtrArray *
 void frame_put_paused(GByteArray *out, bool is_first);
 void frame_put_portion(GByteArray *out, FramePortion portion);
 void frame_put_room(GByteArray *out, const FrameRoom *room);
-void frame_put_ack(GByteArray *out, uint64_t number);
+void frame_put_ack(GByteArray *out, uint64_t number, uint64_t backlog);
 void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);
 void frame_put_presence(GByteArray *out, VmqBytes connections);

@@ -210,12 +210,13 @@ frame_put_update(GByteArray *out, const GPtrArray *added, const GPtrArray *remov
 }
 
 void
-frame_put_ack(GByteArray *out, uint64_t number)
+frame_put_ack(GByteArray *out, uint64_t number, uint64_t backlog)
 {
+	Trailer  trailer = {.expiry_s = VMQ_NO_EXPIRY, .number = backlog};
 	guint    start;
-	uint8_t *at = begin(out, FRAME_ACK, NUMBER_BYTES, &start);
+	uint8_t *at = begin(out, FRAME_ACK, NUMBER_BYTES + max_trailer_size(&trailer), &start);
 
-	end(out, start, put_number(at, number));
+	end(out, start, put_trailer(put_number(at, number), backlog != 0 ? &trailer : NULL));
 }
 
 void

@@ -8,14 +8,21 @@
 #include "relay/peer_names.h"
 #include "relay/taking.h"
 
+#include <internal/sealing.h>
 #include <vibemq/presence.h>
 
-/* Messages are acknowledged after this many, or after this time. */
+/* Messages are acknowledged after this many, this size, or this time. */
 #define ACK_MESSAGES 256
+#define ACK_BYTES    ((size_t) 256 << 10)
 #define ACK_DELAY_MS 50
 
-/* While sessions take so much of a peer, it waits: others must be served in between (moves.h). */
-#define MAX_TAKING_BYTES ((size_t) 64 << 10)
+/*
+ * While sessions take so much of a peer, it waits: others must be served in between (moves.h). That
+ * costs five turns, which are slow on a busy machine, so it must be rare. A message is as much work
+ * as so many more bytes.
+ */
+#define MAX_TAKING_BYTES   ((size_t) 2 << 20)
+#define TAKING_EXTRA_BYTES 1024
 
 /* The interval between checks for room in a journal that is full. */
 #define ROOM_CHECK_MS 500
@@ -51,6 +58,12 @@ struct Inbox {
 	unsigned  n_unacknowledged; /* that came after `ack_number` was chosen */
 	uint64_t  owed_number;      /* see inbox_is_settled(); 0: it is acknowledged */
 	VmqTimer *ack_timer;
+	int64_t   ack_timer_ms; /* when it runs; 0: it is not set */
+
+	/* Flow control (flow.h), in bytes of published messages. */
+	uint64_t chosen_bytes, later_bytes; /* not acknowledged: up to `ack_number`, and after it */
+	uint64_t backlog;
+	uint64_t sealed; /* VmqBacklog.sent when that was updated */
 
 	uint64_t  taken_number; /* of the last message that sessions take; 0: of another process, */
 	uint64_t  taking_number; /* and of the last one that they will have written next */
@@ -91,6 +104,29 @@ choose_ack(Inbox *inbox)
 	if (inbox->ack == ACK_NONE)
 		inbox->ack = ACK_CHOSEN;
 	inbox->n_unacknowledged = 0;
+	inbox->chosen_bytes += inbox->later_bytes;
+	inbox->later_bytes = 0;
+}
+
+static bool
+is_ack_due(const Inbox *inbox)
+{
+	return inbox->n_unacknowledged >= ACK_MESSAGES || inbox->later_bytes >= ACK_BYTES;
+}
+
+/* While memory is short, the peers together may replace half of what sealing frees. So the shortage ends. */
+static void
+update_backlog(Inbox *inbox, uint64_t added)
+{
+	VmqBacklog sealing = vmq_sealing_get_backlog();
+	unsigned   n_peers = g_hash_table_size(inbox->cluster->peers);
+	uint64_t   share = (sealing.sent - inbox->sealed) / 2 / MAX(n_peers, 1);
+
+	inbox->sealed = sealing.sent;
+	if (sealing.unsent < sealing.threshold)
+		inbox->backlog = 0;
+	else
+		inbox->backlog = inbox->backlog - MIN(inbox->backlog, share) + added;
 }
 
 static void
@@ -101,8 +137,39 @@ send_ack(Inbox *inbox, Link *link)
 	inbox->ack = ACK_NONE;
 	if (inbox->ack_number >= inbox->owed_number || inbox->n_unacknowledged == 0)
 		inbox->owed_number = 0;
-	frame_put_ack(frame, inbox->ack_number);
+	update_backlog(inbox, inbox->chosen_bytes);
+	inbox->chosen_bytes = 0;
+	frame_put_ack(frame, inbox->ack_number, inbox->backlog);
 	link_send(link, frame);
+}
+
+/* The peer's publishers wait for a node that is slow, but not for one that lacks disk space or its cluster. */
+static void
+send_busy(Inbox *inbox)
+{
+	Link *link = choose_ack_link(inbox);
+	bool  is_slow = inbox->ack == ACK_CHOSEN && inbox->cluster->awaited == NULL &&
+	               !vmq_journal_is_full();
+
+	if (link == NULL || inbox->ack == ACK_FIRST || inbox->peer->farewell != FAREWELL_NONE ||
+	    (!is_slow && inbox->backlog == 0))
+		return;
+
+	g_autoptr(GByteArray) frame = g_byte_array_new();
+
+	update_backlog(inbox, 0);
+	frame_put_ack(frame, 0, inbox->backlog);
+	link_send(link, frame);
+}
+
+/* Further messages must not put it off. */
+static void
+set_ack_timer(Inbox *inbox, unsigned within_ms)
+{
+	if (inbox->ack_timer_ms != 0 && inbox->ack_timer_ms <= vmq_now_ms() + within_ms)
+		return;
+	inbox->ack_timer_ms = vmq_now_ms() + within_ms;
+	vmq_timer_set(inbox->ack_timer, within_ms);
 }
 
 /*
@@ -122,8 +189,10 @@ inbox_send_ack(Inbox *inbox)
 		choose_ack(inbox);
 	if (inbox->ack != ACK_NONE && vmq_journal_is_safe(inbox->ack_mark))
 		send_ack(inbox, link);
-	if (inbox->ack != ACK_NONE || inbox->n_unacknowledged > 0)
-		vmq_timer_set(inbox->ack_timer, ACK_DELAY_MS);
+	if (inbox->ack == ACK_NONE && is_ack_due(inbox))
+		set_ack_timer(inbox, 0);
+	else if (inbox->ack != ACK_NONE || inbox->n_unacknowledged > 0 || inbox->backlog > 0)
+		set_ack_timer(inbox, ACK_DELAY_MS);
 }
 
 void
@@ -137,7 +206,11 @@ inbox_repeat_ack(Inbox *inbox)
 static void
 on_ack_timer(void *data)
 {
-	inbox_send_ack(data);
+	Inbox *inbox = data;
+
+	inbox->ack_timer_ms = 0;
+	send_busy(inbox);
+	inbox_send_ack(inbox);
 }
 
 void
@@ -203,9 +276,18 @@ note_received(Inbox *inbox, uint64_t number, unsigned qos, bool is_optional, boo
 	tell_received(inbox, number);
 	inbox->n_unacknowledged++;
 	if (inbox->n_unacknowledged == 1)
-		vmq_timer_set(inbox->ack_timer, ACK_DELAY_MS);
-	else if (inbox->n_unacknowledged % ACK_MESSAGES == 0)
+		set_ack_timer(inbox, ACK_DELAY_MS);
+	if (inbox->ack == ACK_NONE && is_ack_due(inbox))
 		inbox_send_ack(inbox);
+}
+
+static void
+note_published(Inbox *inbox, const Frame *frame, const Trailer *trailer)
+{
+	if (trailer->number != 0)
+		inbox->later_bytes += SPOOL_OVERHEAD_BYTES + frame->topic.size +
+		                      trailer->properties.size + frame->payload.size;
+	note_received(inbox, trailer->number, frame->qos, true, trailer->group.size > 0);
 }
 
 static void on_taken(void *peer);
@@ -258,7 +340,7 @@ receive_move(Inbox *inbox, const Link *link, const Frame *frame, uint64_t number
 		return;
 	}
 	inbox->taken_number = number;
-	inbox->taking_bytes += frame->payload.size;
+	inbox->taking_bytes += frame->payload.size + TAKING_EXTRA_BYTES;
 	if (inbox->state != INBOX_TAKING)
 		begin_taking(inbox);
 }
@@ -408,7 +490,7 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 		                 inbox->peer->name);
 	}
 	if (link != peer_get_dialled(inbox->peer))
-		note_received(inbox, trailer.number, frame->qos, true, trailer.group.size > 0);
+		note_published(inbox, frame, &trailer);
 }
 
 /* Over its next link the peer sends all that was skipped, and retained messages are compared. */

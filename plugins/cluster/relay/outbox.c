@@ -3,16 +3,13 @@
 #include "relay/outbox.h"
 
 #include "link/move_message.h"
-#include "relay/brake.h"
+#include "relay/flow.h"
 #include "relay/peer_names.h"
 
 #include <vibemq/presence.h>
 
-/* When this much waits for a peer, the clients that publish most to it are throttled. */
+/* When this much waits for the link, the clients that publish most to it are throttled. */
 #define THROTTLE_BYTES (UINT64_C(1) << 20)
-
-/* The weight of a message in spool_throttle: large, as shares are as small as a thousandth. */
-#define MESSAGE_WEIGHT 1024
 
 /* So much is written to a link that stands still: it arrives even if this node ends meanwhile. */
 #define SMALL_MESSAGES 256
@@ -55,8 +52,7 @@ struct Outbox {
 	FramePortion portion;        /* what is left of it */
 	int64_t      progress_ms;    /* when the peer was last known to keep up with the spool */
 	VmqThrottle *throttle;       /* by the bytes that the link has not sent */
-	VmqThrottle *spool_throttle; /* by the messages in the spool */
-	Brake       *brake;
+	Flow        *flow;
 	GByteArray  *frame;          /* the last one that was made */
 };
 
@@ -80,7 +76,7 @@ void
 outbox_set_link(Outbox *outbox, Link *link)
 {
 	outbox->link = link;
-	brake_set_linked(outbox->brake, link != NULL);
+	flow_set_linked(outbox->flow, link != NULL);
 	set_state(outbox, link != NULL ? OUTBOX_LINKED : OUTBOX_UNLINKED);
 	if (link == NULL)
 		vmq_throttle_release(outbox->throttle);
@@ -201,6 +197,21 @@ acknowledges(const Outbox *outbox)
 	return outbox->process != 0;
 }
 
+/* A peer with a full disk acknowledges nothing, and answers to its claims must not wait for that. */
+static bool
+is_window_full(const Outbox *outbox)
+{
+	return !flow_has_room(outbox->flow) && !outbox->is_full;
+}
+
+/* Whether messages wait for the peer's permission. */
+static bool
+is_held(const Outbox *outbox)
+{
+	return (outbox->state == OUTBOX_PAUSED || is_window_full(outbox)) &&
+	       !vmq_stop_is_requested();
+}
+
 static void
 count_drops(Outbox *outbox, uint64_t n, const char *why)
 {
@@ -314,7 +325,7 @@ send_now(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 		return;
 	if (needs_ack) {
 		spool_add_sent(outbox->spool, msg, grant);
-		vmq_throttle_added(outbox->spool_throttle, publisher, MESSAGE_WEIGHT);
+		flow_count(outbox->flow, msg);
 	}
 	vmq_throttle_added(outbox->throttle, publisher, outbox->frame->len);
 }
@@ -344,7 +355,8 @@ send_next(Outbox *outbox)
 static void
 make_room(Outbox *outbox, const VmqMsg *msg)
 {
-	while (outbox->state > OUTBOX_FREE && !spool_has_room(outbox->spool, msg) &&
+	while ((outbox->state > OUTBOX_FREE || (outbox_can_send(outbox) && is_held(outbox))) &&
+	       !spool_has_room(outbox->spool, msg) &&
 	       link_get_unsent(outbox->link) < outbox->cluster->max_unsent_bytes)
 		if (!send_next(outbox))
 			return;
@@ -360,7 +372,7 @@ send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 	count_drops(outbox, spool_add(outbox->spool, msg, grant),
 	            "too many wait for its link (max_spool_messages, max_spool_bytes)");
 	limit_guess(outbox);
-	vmq_throttle_added(outbox->spool_throttle, publisher, MESSAGE_WEIGHT);
+	flow_count(outbox->flow, msg);
 	if (outbox->link != NULL)
 		vmq_throttle_added(outbox->throttle, publisher,
 		                   vmq_msg_get_topic(msg).size + vmq_msg_get_payload(msg).size);
@@ -369,8 +381,7 @@ send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 void
 outbox_send_spool(Outbox *outbox)
 {
-	while (outbox_can_send(outbox) &&
-	       (outbox->state != OUTBOX_PAUSED || vmq_stop_is_requested()) &&
+	while (outbox_can_send(outbox) && !is_held(outbox) &&
 	       (!outbox->cluster->is_delivering || spool_sends_restored(outbox->spool)) &&
 	       link_get_unsent(outbox->link) < OUTBOX_BATCH_BYTES)
 		if (!send_next(outbox))
@@ -395,13 +406,17 @@ outbox_resume(Outbox *outbox, uint64_t number)
 }
 
 void
-outbox_take_ack(Outbox *outbox, const Link *accepted, uint64_t number)
+outbox_take_ack(Outbox *outbox, const Link *accepted, const Frame *ack)
 {
+	Trailer trailer;
+
 	if (link_get_process(accepted) != outbox->process)
 		return;
+	trailer_decode(ack->trailer, &trailer);
 	outbox->progress_ms = vmq_now_ms();
-	spool_acknowledge(outbox->spool, number);
-	vmq_throttle_update(outbox->spool_throttle);
+	spool_acknowledge(outbox->spool, ack->number);
+	flow_take_ack(outbox->flow, trailer.number);
+	outbox_send_spool(outbox);
 }
 
 void
@@ -413,10 +428,11 @@ outbox_set_full(Outbox *outbox, bool is_full)
 		         "max_spool_messages and max_spool_bytes. Free some space there",
 		         outbox->peer->name);
 	outbox->is_full = is_full;
-	if (outbox->is_full)
-		count_drops(outbox, spool_take_dropped(outbox->spool),
-		            "its disk is full, and too many wait (max_spool_messages, "
-		            "max_spool_bytes)");
+	if (!is_full)
+		return;
+	count_drops(outbox, spool_take_dropped(outbox->spool),
+	            "its disk is full, and too many wait (max_spool_messages, max_spool_bytes)");
+	outbox_send_spool(outbox);
 }
 
 bool
@@ -463,15 +479,25 @@ outbox_end_early(Outbox *outbox)
 
 /* ---- the sink ---- */
 
+/* A message that the peer will acknowledge waits in the spool while the window or the link is full. */
+static bool
+should_wait(const Outbox *outbox, const VmqMsg *msg)
+{
+	if (outbox->state != OUTBOX_FREE)
+		return true;
+	return vmq_msg_get_qos(msg) > 0 && acknowledges(outbox) &&
+	       (is_held(outbox) ||
+	        link_get_unsent(outbox->link) >= outbox->cluster->max_unsent_bytes);
+}
+
 /* `grant` is that of spool_add(). */
 static void
 send_now_or_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
-	brake_count(outbox->brake, msg);
 	if (outbox_can_send(outbox))
 		pause_if_stuck(outbox);
 	if (outbox_can_send(outbox) && spool_can_pass(outbox->spool, msg) &&
-	    (outbox->state == OUTBOX_FREE || !spool_has_room(outbox->spool, msg))) {
+	    (!should_wait(outbox, msg) || !spool_has_room(outbox->spool, msg))) {
 		send_now(outbox, msg, grant);
 		return;
 	}
@@ -627,25 +653,10 @@ get_unsent_bytes(void *data)
 
 	if (outbox->link != NULL) {
 		backlog.sent = link_get_sent(outbox->link);
-		backlog.unsent = link_get_unsent(outbox->link) + spool_get_unsent(outbox->spool);
+		backlog.unsent = link_get_unsent(outbox->link) +
+		                 (is_window_full(outbox) ? 0 : spool_get_unsent(outbox->spool));
 	}
 	return backlog;
-}
-
-/*
- * By the messages in the spool; publishers are throttled from half of max_spool_messages on. The
- * network takes many small messages before bytes wait for the link, and if the link breaks, all
- * messages that the peer has not acknowledged must still be in the spool.
- */
-static VmqBacklog
-get_spooled_messages(void *data)
-{
-	const Outbox *outbox = data;
-	uint64_t      max_messages = MAX(outbox->cluster->max_spool_messages, 1);
-
-	return (VmqBacklog){.threshold = max_messages * MESSAGE_WEIGHT / 2,
-	                    .sent = spool_get_acknowledged(outbox->spool) * MESSAGE_WEIGHT,
-	                    .unsent = (uint64_t) spool_get_length(outbox->spool) * MESSAGE_WEIGHT};
 }
 
 Outbox *
@@ -661,9 +672,7 @@ outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
 	outbox->spool = spool_new(cluster->max_spool_messages, cluster->max_spool_bytes);
 	spool_number_from(outbox->spool, cluster->next_number);
 	outbox->throttle = vmq_throttle_new(get_unsent_bytes, outbox, cluster->stuck_timeout_ms);
-	outbox->spool_throttle =
-		vmq_throttle_new(get_spooled_messages, outbox, cluster->stuck_timeout_ms);
-	outbox->brake = brake_new(peer);
+	outbox->flow = flow_new(peer, outbox->spool);
 	return outbox;
 }
 
@@ -672,8 +681,7 @@ outbox_free(Outbox *outbox)
 {
 	outbox_set_keeping(outbox, KEEPING_NOTHING);
 	vmq_throttle_free(outbox->throttle);
-	vmq_throttle_free(outbox->spool_throttle);
-	brake_free(outbox->brake);
+	flow_free(outbox->flow);
 	outbox->cluster->next_number =
 		MAX(outbox->cluster->next_number, spool_next_number(outbox->spool));
 	spool_free(outbox->spool);

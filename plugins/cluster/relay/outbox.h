@@ -3,7 +3,8 @@
  * outbox.h - the messages for a peer: its sink, its spool, and what the journal notes of it
  *
  * To the router a peer is a sink like any other: each message is sent to it once, however many of
- * its clients have subscribed to it. A backlog leaves in portions (portions.h).
+ * its clients have subscribed to it. A backlog leaves in portions (portions.h), and all
+ * acknowledged messages within a window (flow.h).
  */
 #pragma once
 
@@ -77,7 +78,7 @@ void outbox_send_spool(Outbox *outbox);        /* until the link has enough */
 void outbox_on_drained(Outbox *outbox);
 bool outbox_repeat(Outbox *outbox, const VmqMsg *retained); /* now; false: it is too large */
 
-void outbox_take_ack(Outbox *outbox, const Link *accepted, uint64_t number);
+void outbox_take_ack(Outbox *outbox, const Link *accepted, const Frame *ack);
 bool outbox_take_portion(Outbox *outbox, FramePortion portion); /* false: none was asked for */
 
 /* The Publish for a message, without a number. Both point into it. */

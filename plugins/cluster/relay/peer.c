@@ -224,7 +224,7 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 	if (frame->type == FRAME_PUBLISH) {
 		inbox_receive(peer->inbox, link, frame);
 	} else if (frame->type == FRAME_ACK) {
-		outbox_take_ack(peer->outbox, link, frame->number);
+		outbox_take_ack(peer->outbox, link, frame);
 		credits_settle(peer->credits);
 	} else if (frame->type == FRAME_ROOM) {
 		credits_take_room(peer->credits, &frame->room);

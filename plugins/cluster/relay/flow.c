@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* flow.c - flow control towards one peer */
+#include "relay/flow.h"
+
+#include "link/move_message.h"
+
+/* The thresholds of all peers together are a part of limits.memory_limit; each is a part of its spool at most. */
+#define MEMORY_DIVISOR 16
+#define SPOOL_DIVISOR  4
+#define LEAST_BYTES    (UINT64_C(2) << 20)  /* whatever the memory limit is */
+#define TINY_BYTES     (UINT64_C(64) << 10) /* whatever the spool is */
+
+/* The fixed rate is a threshold in the first time, but no more than a spool in the second. */
+#define THRESHOLD_MS 4000
+#define SPOOL_MS     32000
+
+#define MESSAGE_BYTES 300 /* in memory, beside topic and payload */
+
+/* Above any real backlog; sums with it do not overflow. */
+#define MAX_BACKLOG (UINT64_C(1) << 40)
+
+#define LOG_INTERVAL_MS 10000
+
+struct Flow {
+	const Peer    *peer;
+	const Cluster *cluster;
+	const Spool   *spool;
+	VmqThrottle   *throttle;
+	VmqBacklog     measured; /* what the throttle was told last */
+	uint64_t       weight;   /* the least bytes that a message counts as */
+	uint64_t       backlog;
+	bool           is_linked;
+	int64_t  heard_ms;  /* when the peer last acknowledged, or had nothing to acknowledge */
+	uint64_t excess;    /* bytes beyond the fixed rate, */
+	int64_t  excess_ms; /* at this time */
+};
+
+/* Half of max_spool_messages weigh a threshold. */
+static void
+choose_threshold(Flow *flow)
+{
+	const Cluster *cluster = flow->cluster;
+	uint64_t       threshold = MAX(cluster->max_spool_bytes / SPOOL_DIVISOR, TINY_BYTES);
+	uint64_t       memory = vmq_memory_get_limit() / MEMORY_DIVISOR;
+	unsigned       n_peers = g_hash_table_size(cluster->peers);
+
+	if (memory != 0)
+		threshold = MIN(threshold, MAX(memory / MAX(n_peers, 1), LEAST_BYTES));
+	flow->measured.threshold = threshold;
+	flow->weight = threshold / MAX(cluster->max_spool_messages / 2, 1) + 1;
+}
+
+static bool
+is_silent(const Flow *flow)
+{
+	return vmq_now_ms() - flow->heard_ms >= flow->cluster->stuck_timeout_ms;
+}
+
+static bool
+has_fixed_rate(const Flow *flow)
+{
+	return (!flow->is_linked || flow->peer->entry.is_draining || is_silent(flow)) &&
+	       peer_is_listed(flow->peer);
+}
+
+static uint64_t
+update_excess(Flow *flow)
+{
+	uint64_t per_ms = MIN(flow->measured.threshold / THRESHOLD_MS,
+	                      flow->cluster->max_spool_bytes / SPOOL_MS);
+	uint64_t allowed = MAX(per_ms, LEAST_BYTES / THRESHOLD_MS) *
+	                   (uint64_t) (vmq_now_ms() - flow->excess_ms);
+
+	flow->excess -= MIN(flow->excess, allowed);
+	flow->excess_ms = vmq_now_ms();
+	return flow->excess;
+}
+
+static uint64_t
+get_load(const Flow *flow)
+{
+	SpoolSize size = spool_get_size(flow->spool);
+
+	return MAX(size.bytes + flow->backlog, size.n * flow->weight);
+}
+
+static VmqBacklog
+measure(void *data)
+{
+	Flow       *flow = data;
+	VmqBacklog *last = &flow->measured;
+	uint64_t    load = is_silent(flow) ? 0 : get_load(flow);
+	uint64_t    excess = has_fixed_rate(flow) ? update_excess(flow) : 0;
+	uint64_t    unsent = MAX(load, excess);
+
+	/* If nothing counts, all get their shares at once: else they would go on a few at a time. */
+	last->sent += unsent == 0 ? last->threshold : last->unsent - MIN(last->unsent, unsent);
+	last->unsent = unsent;
+	return *last;
+}
+
+static void
+log_throttling(const Flow *flow)
+{
+	if (has_fixed_rate(flow))
+		vmq_info_limited(LOG_INTERVAL_MS, "cluster",
+		                 "publishers are throttled until the sessions of %s are reachable "
+		                 "again: their messages wait in memory (limits.memory_limit, "
+		                 "max_spool_bytes)",
+		                 flow->peer->name);
+	else if (flow->backlog > 0)
+		vmq_info_limited(
+			LOG_INTERVAL_MS, "cluster",
+			"publishers are throttled, because peer %s cannot write its queues "
+			"to disk as fast as they grow",
+			flow->peer->name);
+}
+
+void
+flow_count(Flow *flow, const VmqMsg *msg)
+{
+	size_t size = vmq_msg_get_topic(msg).size + vmq_msg_get_properties(msg).size +
+	              vmq_msg_get_payload(msg).size + MESSAGE_BYTES;
+
+	if (spool_get_length(flow->spool) == 1 && flow->backlog == 0)
+		flow->heard_ms = vmq_now_ms();
+	if (move_message_is(vmq_msg_get_topic(msg)))
+		return;
+	if (has_fixed_rate(flow) && vmq_msg_get_qos(msg) > 0) {
+		choose_threshold(flow);
+		measure(flow);
+		flow->excess += size;
+	} else if (is_silent(flow)) {
+		return;
+	}
+	if (vmq_throttle_added(flow->throttle, vmq_msg_get_publisher(msg), MAX(size, flow->weight)))
+		log_throttling(flow);
+}
+
+void
+flow_take_ack(Flow *flow, uint64_t backlog)
+{
+	flow->backlog = MIN(backlog, MAX_BACKLOG);
+	flow->heard_ms = vmq_now_ms();
+	choose_threshold(flow);
+	vmq_throttle_update(flow->throttle);
+}
+
+bool
+flow_has_room(const Flow *flow)
+{
+	return spool_get_in_flight(flow->spool) + flow->backlog <
+	       2 * MAX(flow->measured.threshold, LEAST_BYTES);
+}
+
+void
+flow_set_linked(Flow *flow, bool is_linked)
+{
+	flow->is_linked = is_linked;
+	if (is_linked) /* it may be another process; the same one soon repeats its backlog */
+		flow_take_ack(flow, 0);
+}
+
+Flow *
+flow_new(const Peer *peer, const Spool *spool)
+{
+	Flow *flow = g_new(Flow, 1);
+
+	*flow = (Flow){peer, peer->cluster, spool, .excess_ms = vmq_now_ms()};
+	flow->throttle = vmq_throttle_new(measure, flow, 0);
+	choose_threshold(flow);
+	return flow;
+}
+
+void
+flow_free(Flow *flow)
+{
+	vmq_throttle_free(flow->throttle);
+	g_free(flow);
+}
