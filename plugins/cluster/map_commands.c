@@ -138,6 +138,8 @@ find_weak_segments(const Cluster *cluster)
 		return g_strdup_printf("%u segments of long queues have only one copy: if that lasts, "
 		                       "check that a second node has a disk with room",
 		                       status.n_single);
+	if (status.has_segments && status.is_counting)
+		return g_strdup("the copies of segments are being counted");
 	return NULL;
 }
 

@@ -34,10 +34,10 @@ segment_name_new(void)
 SegmentText
 segment_name_print(const VmqSegmentName *name)
 {
-	SegmentText printed;
+	SegmentText printed = {0};
 
-	for (size_t i = 0; i < sizeof(name->bytes); i++)
-		g_snprintf(printed.text + 2 * i, 3, "%02x", name->bytes[i]);
+	for (size_t i = 0; i < 2 * sizeof(name->bytes); i++)
+		printed.text[i] = "0123456789abcdef"[name->bytes[i / 2] >> (i % 2 ? 0 : 4) & 15];
 	return printed;
 }
 

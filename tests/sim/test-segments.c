@@ -314,6 +314,8 @@ START_TEST(a_node_that_joins_learns_more_names_than_one_message_has)
 	world_run(20 * SECONDS);
 	ck_assert_ptr_null(depot_get_status(NODE(3)->depot).untold);
 	node_crash(NODE(2));
+	world_run(STEP_MS);
+	ck_assert(depot_get_status(NODE(3)->depot).is_counting);
 	world_run(SECONDS);
 	ck_assert_uint_eq(depot_get_status(NODE(3)->depot).n_away, 2 * MEMO_MAX_NAMES);
 	end();

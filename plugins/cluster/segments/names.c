@@ -10,8 +10,10 @@ search(const GArray *bucket, const void *name, guint *at)
 	for (guint end = bucket != NULL ? bucket->len : 0; *at < end;) {
 		guint            middle = (*at + end) / 2;
 		const NameEntry *entry = &g_array_index(bucket, NameEntry, middle);
-		int              order = memcmp(&entry->name, name, sizeof(entry->name));
+		int              order = entry->name.bytes[1] - ((const uint8_t *) name)[1];
 
+		if (order == 0)
+			order = memcmp(&entry->name, name, sizeof(entry->name));
 		if (order == 0) {
 			*at = middle;
 			return entry->bits;
@@ -78,6 +80,16 @@ names_next(const Names *names, unsigned mask, NameEntry *cursor)
 	}
 	cursor->bits = 0;
 	return false;
+}
+
+void
+names_add_bucket(Names *set, const Names *from, unsigned bucket, unsigned mask)
+{
+	const GArray *entries = from->buckets[bucket];
+
+	for (guint i = 0; entries != NULL && i < entries->len; i++)
+		if (g_array_index(entries, NameEntry, i).bits & mask)
+			names_put(set, &g_array_index(entries, NameEntry, i).name, NAMES_ANY);
 }
 
 void

@@ -9,6 +9,8 @@
 
 #include <vibemq/segment.h>
 
+#define NAMES_BUCKETS 256
+
 #define NAMES_ANY 0xff /* as a mask; also the bits in a table that is only a set */
 
 typedef struct {
@@ -17,7 +19,7 @@ typedef struct {
 } NameEntry;
 
 typedef struct {
-	GArray  *buckets[256]; /* of NameEntry, by the first byte; NULL: empty */
+	GArray  *buckets[NAMES_BUCKETS]; /* of NameEntry, by the first byte; NULL: empty */
 	unsigned n, n_with_bit[8];
 } Names;
 
@@ -31,3 +33,6 @@ unsigned names_count(const Names *names, unsigned bit);
  * bits is before the first entry, and so it is again when this returns false.
  */
 bool names_next(const Names *names, unsigned mask, NameEntry *cursor);
+
+/* Adds to a set those names of one bucket of `from` that have a bit of `mask`. */
+void names_add_bucket(Names *set, const Names *from, unsigned bucket, unsigned mask);

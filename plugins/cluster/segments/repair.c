@@ -10,6 +10,9 @@
 /* After a pass over all that is due, for the news of its copies. Also the most that the rate catches up. */
 #define PAUSE_MS 100
 
+/* A recount of all names at once would delay hellos, so that members seem to go and come again. */
+#define NAMES_PER_RUN 1024
+
 /* At a time. */
 #define MAX_COPIES        128
 #define MAX_COPYING_BYTES (UINT64_C(8) << 20)
@@ -84,18 +87,35 @@ judge(Repair *repair, const VmqSegmentName *name)
 }
 
 static void
-judge_all(Repair *repair)
+count(Repair *repair)
 {
-	const Census *census = repair->census;
+	Census *census = repair->census;
 
-	names_clear(&repair->findings);
-	for (guint i = 0; i < census->fellows->len; i++) {
-		const Fellow *fellow = census->fellows->pdata[i];
-		unsigned      mask = fellow == census->self ? NAMES_ANY : CENSUS_USES;
+	if (census->has_all_changed)
+		repair->n_stale = NAMES_BUCKETS;
+	census->has_all_changed = false;
+	for (unsigned most = census->changed.n + NAMES_PER_RUN;
+	     repair->n_stale > 0 && census->changed.n < most; repair->n_stale--) {
+		names_add_bucket(&census->changed, &repair->findings, repair->bucket, NAMES_ANY);
+		for (guint i = 0; i < census->fellows->len; i++) {
+			const Fellow *fellow = census->fellows->pdata[i];
 
-		for (NameEntry one = {0}; fellow_is_up(fellow) && names_next(&fellow->names, mask, &one);)
-			judge(repair, &one.name);
+			names_add_bucket(&census->changed, &fellow->names, repair->bucket,
+			                 fellow == census->self ? NAMES_ANY : CENSUS_USES);
+		}
+		repair->bucket = (repair->bucket + 1) % NAMES_BUCKETS;
 	}
+	for (NameEntry one = {0}; names_next(&census->changed, NAMES_ANY, &one);)
+		judge(repair, &one.name);
+	names_clear(&census->changed);
+	if (repair->n_stale > 0)
+		census->ops->wake(census->data);
+}
+
+bool
+repair_is_counting(const Repair *repair)
+{
+	return repair->census->has_all_changed || repair->n_stale > 0;
 }
 
 static void
@@ -148,15 +168,12 @@ copy_next(Repair *repair, Finding work)
 void
 repair_run(Repair *repair)
 {
-	Census        *census = repair->census;
+	const Census  *census = repair->census;
 	const Errands *errands = repair->errands;
 
-	if (census->has_all_changed)
-		judge_all(repair);
-	for (NameEntry one = {0}; names_next(&census->changed, NAMES_ANY, &one);)
-		judge(repair, &one.name);
-	names_clear(&census->changed);
-	census->has_all_changed = false;
+	count(repair);
+	if (repair_is_counting(repair))
+		return;
 	if (repair->n_upheavals != census->n_upheavals)
 		repair->copy_us = (census->now_ms + (census->self->is_stopping ? 0 : CALM_MS)) * 1000;
 	repair->n_upheavals = census->n_upheavals;

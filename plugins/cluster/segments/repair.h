@@ -27,7 +27,8 @@ typedef enum {
 typedef struct {
 	Census   *census;
 	Errands  *errands;
-	Names     findings;    /* as of the last run */
+	Names     findings;    
+	unsigned  bucket, n_stale; /* so many buckets of these, from this one on, await a recount */
 	NameEntry cursor;      /* in these: the last one that was copied */
 	uint64_t  n_upheavals; /* of the census, at the last run */
 	int64_t   copy_us;     /* no copy begins before this time */
@@ -35,3 +36,6 @@ typedef struct {
 
 void repair_clear(Repair *repair); /* after errands_clear() */
 void repair_run(Repair *repair);
+
+/* Whether the findings still lack a change of the members. */
+bool repair_is_counting(const Repair *repair);
