@@ -136,11 +136,12 @@ say_goodbye(Cluster *cluster)
 	unsigned n_owed = cluster->member != NULL ? member_count_owed_segments(cluster->member) : 0;
 
 	if (n_owed > 0)
-		vmq_warn("cluster",
-		         "this node remains a member, as it could not hand over %u segments within "
-		         "drain_timeout: start it again, or keep its disk until `vibemqctl cluster` "
-		         "no longer lists it",
-		         n_owed);
+		vmq_warn(
+			"cluster",
+			"this node remains a member, as it could not hand over %u segments within "
+			"drain_timeout: start it again, or keep its disk until `vibemqctl cluster` "
+			"no longer lists it",
+			n_owed);
 	else if (has_nothing_left(cluster))
 		vmq_info("cluster", "nothing is left on this node, so nobody waits for it");
 	if (has_nothing_left(cluster))

@@ -134,7 +134,8 @@ block_measure(VmqBytes start, size_t *size)
 		return VMQ_SEGMENT_DAMAGED;
 
 	unsigned version = start.data[MAGIC_SIZE];
-	bool     is_later = version > BLOCK_VERSION && version <= BLOCK_LAST_VERSION && version % 2 == 0;
+	bool     is_later =
+		version > BLOCK_VERSION && version <= BLOCK_LAST_VERSION && version % 2 == 0;
 
 	if (version != BLOCK_VERSION)
 		return is_later ? VMQ_SEGMENT_LATER : VMQ_SEGMENT_DAMAGED;

@@ -240,7 +240,8 @@ void
 segment_files_finish(const char *folder, NewSegmentFile *files, unsigned n)
 {
 	for (NewSegmentFile *file = files; file < files + n; file++)
-		if (file->result == VMQ_SEGMENT_OK && !write_back(file->fd, SYNC_FILE_RANGE_WAIT_BEFORE))
+		if (file->result == VMQ_SEGMENT_OK &&
+		    !write_back(file->fd, SYNC_FILE_RANGE_WAIT_BEFORE))
 			fail(folder, file);
 	for (NewSegmentFile *file = files; file < files + n; file++)
 		if (file->result == VMQ_SEGMENT_OK && fsync(file->fd) != 0)
@@ -344,7 +345,8 @@ read_checked(const char *folder, const VmqSegmentName *name, uint64_t offset, bo
 			*blocks = g_bytes_new_take(g_realloc(buf.data, n_good), n_good);
 			return VMQ_SEGMENT_OK;
 		}
-		if (result == VMQ_SEGMENT_LATER && offset + n_good > 0 && begins_with_our_version(path))
+		if (result == VMQ_SEGMENT_LATER && offset + n_good > 0 &&
+		    begins_with_our_version(path))
 			result = VMQ_SEGMENT_DAMAGED;
 		explain_check(result, path, offset + n_good, why);
 	} else if (errno == ENOENT) {

@@ -42,7 +42,15 @@ typedef struct {
 	bool           is_spent, is_damaged;
 } Entry;
 
-typedef enum { JOB_PUT, JOB_REMOVE, JOB_SET_ASIDE, JOB_MEASURE, JOB_READ, JOB_GET, JOB_SCRUB } JobKind;
+typedef enum {
+	JOB_PUT,
+	JOB_REMOVE,
+	JOB_SET_ASIDE,
+	JOB_MEASURE,
+	JOB_READ,
+	JOB_GET,
+	JOB_SCRUB
+} JobKind;
 
 typedef struct {
 	uint64_t all, free;
@@ -345,8 +353,9 @@ work_on_put(void *data)
 
 	*file = (NewSegmentFile){job->name, .fd = -1, .result = VMQ_SEGMENT_FULL};
 	if (space.all != 0 && space.free < job->size + shelf.leave_bytes)
-		file->why = g_strdup_printf("%s: the journal needs the rest of the disk; free some space",
-		                            shelf.folder);
+		file->why = g_strdup_printf(
+			"%s: the journal needs the rest of the disk; free some space",
+			shelf.folder);
 	else
 		segment_file_begin(shelf.folder, file, job->bytes);
 	g_clear_pointer(&job->bytes, g_bytes_unref);
@@ -409,10 +418,11 @@ account_scrub(const Job *job)
 		return;
 	if (is_damaged && !entry->is_damaged) {
 		vmq_counter_add(counters.damaged, 1);
-		vmq_warn_limited(LOG_MS, "persist",
-		                 "a check in the background has found a bad segment: %s. Its messages "
-		                 "need a good copy, from another node or a backup; check the disk",
-		                 job->why);
+		vmq_warn_limited(
+			LOG_MS, "persist",
+			"a check in the background has found a bad segment: %s. Its messages "
+			"need a good copy, from another node or a backup; check the disk",
+			job->why);
 	}
 	entry->is_damaged = is_damaged;
 	if (scrub.func != NULL)
@@ -524,7 +534,8 @@ vmq_shelf_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, voi
 	/* The removals that were asked for come first. */
 	uint64_t taken = shelf.file_bytes - shelf.going_bytes + shelf.coming_bytes;
 
-	if (shelf.entries != NULL && taken + size > MAX(get_limit(), taken) + vmq_shelf_get_size(name)) {
+	if (shelf.entries != NULL &&
+	    taken + size > MAX(get_limit(), taken) + vmq_shelf_get_size(name)) {
 		job.result = VMQ_SEGMENT_FULL;
 		job.why = g_strdup_printf("%s may take %" G_GUINT64_FORMAT
 		                          " KiB; free some space, or raise max_segment_bytes",
@@ -588,7 +599,8 @@ on_scrub_timer(G_GNUC_UNUSED void *unused)
 
 		g_array_remove_index_fast(scrub.names, i);
 		if (entry != NULL) {
-			add_job(&(Job){.kind = JOB_SCRUB, .name = entry->name, .size = entry->size});
+			add_job(&(Job){
+				.kind = JOB_SCRUB, .name = entry->name, .size = entry->size});
 			return;
 		}
 	}
@@ -697,7 +709,8 @@ shelf_close(void)
 	g_clear_pointer(&shelf.folder, g_free);
 	g_clear_pointer(&shelf.aside, g_free);
 	while (shelf.puts.length + shelf.other_jobs.length > 0) {
-		Job *job = g_queue_peek_head(shelf.puts.length > 0 ? &shelf.puts : &shelf.other_jobs);
+		Job *job =
+			g_queue_peek_head(shelf.puts.length > 0 ? &shelf.puts : &shelf.other_jobs);
 
 		/* A success would make the caller ask for more. */
 		if (job->result == VMQ_SEGMENT_OK)

@@ -104,7 +104,8 @@ on_send(void *data, uint64_t process, VmqBytes message)
 	for (guint i = 0; world.delay_ms > 0 && i < events->len; i++) {
 		const Event *event = &g_array_index(events, Event, i);
 
-		if (event->kind == EVENT_MESSAGE && event->process == process && event->number == node->process)
+		if (event->kind == EVENT_MESSAGE && event->process == process &&
+		    event->number == node->process)
 			on_link += g_bytes_get_size(event->bytes);
 	}
 	world.most_on_link = MAX(world.most_on_link, on_link);
@@ -180,8 +181,8 @@ has_spare_room(void *data, G_GNUC_UNUSED uint64_t n_bytes)
 	return !((const Node *) data)->is_nearly_full;
 }
 
-static const DepotOps ops = {on_send, on_find, on_load,    on_store,   on_remove,
-                             on_sync, on_wake, on_damaged, on_repaired, get_size, has_spare_room};
+static const DepotOps ops = {on_send, on_find,    on_load,     on_store, on_remove,     on_sync,
+                             on_wake, on_damaged, on_repaired, get_size, has_spare_room};
 
 /* ---- journals ---- */
 

@@ -119,8 +119,9 @@ START_TEST(every_cut_and_every_wrong_byte_is_noticed)
 		ck_assert_int_eq(vmq_segment_check(&name, 0, (VmqBytes){copy, at}, &has_end),
 		                 VMQ_SEGMENT_DAMAGED);
 		copy[at] ^= 0xff;
-		ck_assert_int_eq(vmq_segment_check(&name, 0, (VmqBytes){copy, bytes.size}, &has_end),
-		                 VMQ_SEGMENT_DAMAGED);
+		ck_assert_int_eq(
+			vmq_segment_check(&name, 0, (VmqBytes){copy, bytes.size}, &has_end),
+			VMQ_SEGMENT_DAMAGED);
 	}
 }
 END_TEST

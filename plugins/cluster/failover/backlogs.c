@@ -138,8 +138,9 @@ has_spare_room(G_GNUC_UNUSED void *data, uint64_t n_bytes)
 	return vmq_shelf_has_spare_room(n_bytes);
 }
 
-static const DepotOps depot_ops = {on_send, on_find, on_load,    on_store,   on_remove,
-                                   on_sync, on_wake, on_damaged, on_repaired, get_size, has_spare_room};
+static const DepotOps depot_ops = {on_send,     on_find,  on_load,       on_store,
+                                   on_remove,   on_sync,  on_wake,       on_damaged,
+                                   on_repaired, get_size, has_spare_room};
 
 /* ---- what the queues ask for. Without a depot they have only the shelf. ---- */
 

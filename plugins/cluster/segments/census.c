@@ -47,7 +47,8 @@ fellow_has_copy(const Fellow *fellow, const VmqSegmentName *name)
 uint32_t
 fellow_rank(const Fellow *fellow, const VmqSegmentName *name)
 {
-	return (uint32_t) ((fellow->disk ^ census_hash_name(name)) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
+	return (uint32_t) ((fellow->disk ^ census_hash_name(name)) * UINT64_C(0x9e3779b97f4a7c15) >>
+	                   32);
 }
 
 static Fellow *
@@ -103,7 +104,8 @@ follow_map(Census *census, const Map *map)
 		bool    had_disk = fellow_has_disk(fellow);
 
 		fellow->member = map_find_disk(map, fellow->disk);
-		census->has_all_changed |= fellow_is_up(fellow) && had_disk != fellow_has_disk(fellow);
+		census->has_all_changed |=
+			fellow_is_up(fellow) && had_disk != fellow_has_disk(fellow);
 		if (fellow == census->self ||
 		    (fellow->member != NULL && map_knows_segments(fellow->member)))
 			continue;
@@ -187,7 +189,8 @@ census_has_newcomer(const Census *census)
 	for (guint i = 0; i < census->fellows->len; i++) {
 		const Fellow *fellow = census->fellows->pdata[i];
 
-		if (fellow->is_heard && !fellow->is_known && !fellow->is_stopping && fellow_has_disk(fellow))
+		if (fellow->is_heard && !fellow->is_known && !fellow->is_stopping &&
+		    fellow_has_disk(fellow))
 			return true;
 	}
 	return false;
@@ -221,7 +224,8 @@ set_bits(Census *census, Fellow *fellow, const VmqSegmentName *name, unsigned bi
 void
 census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear)
 {
-	set_bits(census, census->self, name, (names_get(&census->self->names, name) & ~clear) | set);
+	set_bits(census, census->self, name,
+	         (names_get(&census->self->names, name) & ~clear) | set);
 	for (guint i = 0; i < census->fellows->len; i++) {
 		Fellow *fellow = census->fellows->pdata[i];
 
@@ -232,8 +236,7 @@ census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned
 
 		/* The changes for a node that stays away must not pile up. */
 		if (!fellow->is_heard &&
-		    fellow->untold.n >
-		            census->self->names.n + MEMO_MAX_NAMES) {
+		    fellow->untold.n > census->self->names.n + MEMO_MAX_NAMES) {
 			names_clear(&fellow->untold);
 			fellow->process = 0;
 		}
@@ -251,7 +254,8 @@ census_remove_copy(Census *census, const VmqSegmentName *name)
 }
 
 void
-census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result, const char *why)
+census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result,
+                 const char *why)
 {
 	bool is_bad = result == VMQ_SEGMENT_DAMAGED || result == VMQ_SEGMENT_MISSING;
 
@@ -259,13 +263,15 @@ census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult re
 	for (guint i = 0; result != VMQ_SEGMENT_OK && i < census->fellows->len; i++) {
 		const Fellow *other = census->fellows->pdata[i];
 
-		is_bad |= other != census->self && !census->self->is_stopping && fellow_is_up(other) &&
-		          !other->is_stopping && fellow_has_copy(other, name);
+		is_bad |= other != census->self && !census->self->is_stopping &&
+		          fellow_is_up(other) && !other->is_stopping &&
+		          fellow_has_copy(other, name);
 	}
 	if (is_bad && fellow_has_copy(census->self, name)) {
 		census_change(census, name, CENSUS_DAMAGED, 0);
 		census->ops->on_damaged(census->data, why);
-	} else if (result == VMQ_SEGMENT_OK && (names_get(&census->self->names, name) & CENSUS_DAMAGED)) {
+	} else if (result == VMQ_SEGMENT_OK &&
+	           (names_get(&census->self->names, name) & CENSUS_DAMAGED)) {
 		census_change(census, name, 0, CENSUS_DAMAGED);
 	}
 }
@@ -314,7 +320,8 @@ gather_news(Census *census, Fellow *fellow)
 	fellow->news = g_byte_array_new();
 	fellow->news_id = ++census->last_id;
 	fellow->repeat_ms = 0;
-	for (NameEntry one = {0}; n < MEMO_MAX_NAMES && names_next(&fellow->untold, NAMES_ANY, &one); n++) {
+	for (NameEntry one = {0};
+	     n < MEMO_MAX_NAMES && names_next(&fellow->untold, NAMES_ANY, &one); n++) {
 		g_byte_array_append(fellow->news, one.name.bytes, sizeof(one.name));
 		wire_put(fellow->news,
 		         names_get(&census->self->names, &one.name) | (one.bits & CENSUS_ENDED), 1);
@@ -331,8 +338,7 @@ census_run(Census *census)
 
 		if (fellow == census->self || !fellow->is_heard)
 			continue;
-		if (fellow->news == NULL &&
-		    (!fellow->is_greeted || fellow->untold.n > 0))
+		if (fellow->news == NULL && (!fellow->is_greeted || fellow->untold.n > 0))
 			gather_news(census, fellow);
 		if (fellow->news == NULL || census->now_ms < fellow->repeat_ms)
 			continue;

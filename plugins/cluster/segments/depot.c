@@ -155,8 +155,9 @@ has_handed_over(const Depot *depot)
 	if (depot->transfers.fetches.length > 0)
 		return false;
 	return names_count(&census->self->names, CENSUS_HAS) == 0 ||
-	       (census->self->is_stopping && !repair_is_counting(&depot->repair) && census->changed.n == 0 &&
-	        count(depot, FOUND_OWED) == 0 && !census_has_newcomer(census));
+	       (census->self->is_stopping && !repair_is_counting(&depot->repair) &&
+	        census->changed.n == 0 && count(depot, FOUND_OWED) == 0 &&
+	        !census_has_newcomer(census));
 }
 
 bool
@@ -176,16 +177,20 @@ depot_needs_member(const Depot *depot, const MapMember *member)
 
 	/* It may have got copies of which it could not tell any more. */
 	return fellow == NULL || fellow->is_heard || census->now_ms < depot->settled_ms ||
-	       repair_is_counting(&depot->repair) || is_one_away(depot) || (member->is_leaving && count(depot, FOUND_SHORT) > 0);
+	       repair_is_counting(&depot->repair) || is_one_away(depot) ||
+	       (member->is_leaving && count(depot, FOUND_SHORT) > 0);
 }
 
 DepotStatus
 depot_get_status(const Depot *depot)
 {
 	const Census *census = &depot->census;
-	DepotStatus   status = {census->now_ms < depot->empty_ms, count(depot, FOUND_SHORT),
-	                        count(depot, FOUND_SINGLE), .n_last = count(depot, FOUND_LAST),
-	                        .n_owed = count(depot, FOUND_OWED), .is_counting = repair_is_counting(&depot->repair)};
+	DepotStatus   status = {census->now_ms < depot->empty_ms,
+	                        count(depot, FOUND_SHORT),
+	                        count(depot, FOUND_SINGLE),
+	                        .n_last = count(depot, FOUND_LAST),
+	                        .n_owed = count(depot, FOUND_OWED),
+	                        .is_counting = repair_is_counting(&depot->repair)};
 	NameEntry     away = {0};
 
 	if (is_one_away(depot) && names_next(&depot->repair.findings, FOUND_NONE, &away)) {

@@ -52,7 +52,7 @@ typedef struct {
 	const char *absent;                    /* with n_away: the node to bring back */
 	const char *untold; /* with has_segments: a member whose names are not known; or NULL */
 	unsigned    n_last, n_owed; /* while this node stops: see Finding */
-	bool        is_counting; /* the numbers still lack a change of the members */
+	bool        is_counting;    /* the numbers still lack a change of the members */
 } DepotStatus;
 
 DepotStatus depot_get_status(const Depot *depot); /* valid until the next call of the depot */

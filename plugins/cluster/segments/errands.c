@@ -76,7 +76,8 @@ get_score(const Census *census, const Errand *errand, const Fellow *fellow)
 		score = score << 1 | !fellow->is_stopping;
 		score = score << 1 | has_copy;
 		score = score << 1 | is_self;
-		score = score << 1 | ((names_get(&fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
+		score = score << 1 |
+		        ((names_get(&fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
 		score = score << 1 | is_new_zone(census, errand, fellow->member->zone);
 	}
 	return score << 32 | fellow_rank(fellow, &errand->name);
@@ -106,7 +107,8 @@ ask_next(Census *census, Errand *errand, Request *request)
 	             .size = errand->size, .name = errand->name};
 
 	/* The first request of a node that stops may be for the only copy that stays. */
-	if (errand->kind >= ERRAND_COPY && (!census->self->is_stopping || request != errand->requests))
+	if (errand->kind >= ERRAND_COPY &&
+	    (!census->self->is_stopping || request != errand->requests))
 		memo.offset = MEMO_IF_SPARE_ROOM;
 	request_begin(request, census, best, memo);
 }
@@ -161,8 +163,9 @@ static VmqSegmentResult
 judge(const Errands *all, Errand *errand)
 {
 	const Census *census = all->census;
-	unsigned      n_required = errand->kind == ERRAND_PUT ? count_required(all)
-	                           : errand->failure != VMQ_SEGMENT_OK ? errand->n_requests : 1;
+	unsigned      n_required = errand->kind == ERRAND_PUT          ? count_required(all)
+	                           : errand->failure != VMQ_SEGMENT_OK ? errand->n_requests
+	                                                               : 1;
 
 	if (errand->n_done >= n_required)
 		return VMQ_SEGMENT_OK;
@@ -170,7 +173,8 @@ judge(const Errands *all, Errand *errand)
 	/* Queues lose messages for VMQ_SEGMENT_FULL, and the node that comes may have room. */
 	if (errand->kind == ERRAND_PUT && errand->n_done + 1 == n_required &&
 	    (census->awaited != NULL || census_has_newcomer(census)))
-		note_failure(errand, VMQ_SEGMENT_AWAY, g_strdup("a node with a disk is restarting: wait"));
+		note_failure(errand, VMQ_SEGMENT_AWAY,
+		             g_strdup("a node with a disk is restarting: wait"));
 	if (errand->kind != ERRAND_READ) {
 		if (errand->failure == VMQ_SEGMENT_OK)
 			note_failure(errand, VMQ_SEGMENT_AWAY,
@@ -296,8 +300,9 @@ errands_run(Errands *all)
 			n_free -= run_errand(all, errand);
 		}
 	}
-	for (const Errand *put; (put = g_queue_peek_head(&all->settling)) != NULL &&
-	                        (all->census->now_ms >= put->settled_ms || all->census->has_all_changed);)
+	for (const Errand *put;
+	     (put = g_queue_peek_head(&all->settling)) != NULL &&
+	     (all->census->now_ms >= put->settled_ms || all->census->has_all_changed);)
 		forget(all, g_queue_pop_head(&all->settling));
 }
 
@@ -320,11 +325,13 @@ errands_put(Errands *all, const VmqSegmentName *name, GBytes *file, VmqSegmentDo
 {
 	g_hash_table_insert(all->transfers->offers, g_memdup2(name, sizeof(*name)), file);
 	census_change(all->census, name, CENSUS_PUTS, 0);
-	add(all, &(Errand){ERRAND_PUT, *name, 0, g_bytes_ref(file), done, data, g_bytes_get_size(file)});
+	add(all,
+	    &(Errand){ERRAND_PUT, *name, 0, g_bytes_ref(file), done, data, g_bytes_get_size(file)});
 }
 
 uint64_t
-errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name, VmqSegmentDone done, void *data)
+errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name, VmqSegmentDone done,
+             void *data)
 {
 	uint64_t size = all->census->ops->get_size(all->census->data, name);
 

@@ -35,7 +35,7 @@ void errands_put(Errands *all, const VmqSegmentName *name, GBytes *file, VmqSegm
                  void *data);
 
 /* ERRAND_COPY or ERRAND_HAND_OVER, for a name that is not in `copying`. Returns the size of the file. */
-uint64_t errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name, VmqSegmentDone done,
-                      void *data);
+uint64_t errands_copy(Errands *all, ErrandKind kind, const VmqSegmentName *name,
+                      VmqSegmentDone done, void *data);
 
 void errands_run(Errands *all);

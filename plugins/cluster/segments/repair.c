@@ -56,7 +56,8 @@ judge_at_stop(const Repair *repair, const VmqSegmentName *name, const Copies *co
 	if (copies->own_bits & CENSUS_DAMAGED)
 		return is_short ? FOUND_OWED : 0;
 	if (copies->n_staying == 0)
-		return FOUND_OWED | FOUND_LAST | (copies->n_free > 0 ? FOUND_DUE | FOUND_URGENT : 0);
+		return FOUND_OWED | FOUND_LAST |
+		       (copies->n_free > 0 ? FOUND_DUE | FOUND_URGENT : 0);
 	if (names_get(&repair->errands->handed_over, name) == 0 ||
 	    (copies->n_staying < repair->errands->n_copies && copies->n_free > 0))
 		return FOUND_OWED | FOUND_DUE;
@@ -81,7 +82,8 @@ judge(Repair *repair, const VmqSegmentName *name)
 		found |= FOUND_DUE | (copies.all_bits & CENSUS_DAMAGED ? FOUND_URGENT : 0);
 
 	/* What a stopping node has, it would pass on again. */
-	if ((copies.own_bits & ~copies.stopping_bits & CENSUS_HAS) && !(copies.all_bits & CENSUS_USES))
+	if ((copies.own_bits & ~copies.stopping_bits & CENSUS_HAS) &&
+	    !(copies.all_bits & CENSUS_USES))
 		found |= FOUND_UNUSED;
 	names_put(&repair->findings, name, found);
 }
@@ -153,7 +155,7 @@ copy_next(Repair *repair, Finding work)
 {
 	const VmqSegmentName *name = &repair->cursor.name;
 	bool                  is_stopping = repair->census->self->is_stopping;
-	ErrandKind            kind = is_stopping && work == FOUND_DUE ? ERRAND_HAND_OVER : ERRAND_COPY;
+	ErrandKind kind = is_stopping && work == FOUND_DUE ? ERRAND_HAND_OVER : ERRAND_COPY;
 
 	if (!names_next(&repair->findings, work, &repair->cursor)) {
 		pause_for(repair, PAUSE_MS);
@@ -175,13 +177,15 @@ repair_run(Repair *repair)
 	if (repair_is_counting(repair))
 		return;
 	if (repair->n_upheavals != census->n_upheavals)
-		repair->copy_us = (census->now_ms + (census->self->is_stopping ? 0 : CALM_MS)) * 1000;
+		repair->copy_us =
+			(census->now_ms + (census->self->is_stopping ? 0 : CALM_MS)) * 1000;
 	repair->n_upheavals = census->n_upheavals;
 
 	Finding work = choose_work(repair);
 
-	while (names_count(&repair->findings, work) > 0 && census->now_ms * 1000 >= repair->copy_us &&
-	       errands->copying.n < MAX_COPIES && errands->copying_bytes < MAX_COPYING_BYTES)
+	while (names_count(&repair->findings, work) > 0 &&
+	       census->now_ms * 1000 >= repair->copy_us && errands->copying.n < MAX_COPIES &&
+	       errands->copying_bytes < MAX_COPYING_BYTES)
 		copy_next(repair, work);
 }
 

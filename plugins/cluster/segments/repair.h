@@ -27,11 +27,11 @@ typedef enum {
 typedef struct {
 	Census   *census;
 	Errands  *errands;
-	Names     findings;    
+	Names     findings;
 	unsigned  bucket, n_stale; /* so many buckets of these, from this one on, await a recount */
-	NameEntry cursor;      /* in these: the last one that was copied */
-	uint64_t  n_upheavals; /* of the census, at the last run */
-	int64_t   copy_us;     /* no copy begins before this time */
+	NameEntry cursor;          /* in these: the last one that was copied */
+	uint64_t  n_upheavals;     /* of the census, at the last run */
+	int64_t   copy_us;         /* no copy begins before this time */
 } Repair;
 
 void repair_clear(Repair *repair); /* after errands_clear() */

@@ -50,8 +50,13 @@ request_begin(Request *request, Census *census, const Fellow *fellow, Memo memo)
 {
 	g_assert(request->state == REQUEST_NONE);
 	memo.id = ++census->last_id;
-	*request = (Request){REQUEST_OPEN, fellow->process, fellow->disk, memo,
-	                     .heard_ms = census->now_ms, .bytes = g_byte_array_new(), .size = memo.size};
+	*request = (Request){REQUEST_OPEN,
+	                     fellow->process,
+	                     fellow->disk,
+	                     memo,
+	                     .heard_ms = census->now_ms,
+	                     .bytes = g_byte_array_new(),
+	                     .size = memo.size};
 	g_hash_table_insert(census->requests, &request->memo.id, request);
 	request_run(request, census);
 }
@@ -73,7 +78,8 @@ ask_for_piece(Request *request, Census *census)
 	uint64_t rest = request->size > position ? request->size - position : MEMO_PIECE_BYTES;
 
 	/* The pauses grow, as repetitions make a slow link slower. */
-	request->repeat_ms = census->now_ms + MAX(MEMO_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
+	request->repeat_ms =
+		census->now_ms + MAX(MEMO_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
 	request->memo.position = position;
 	set_window_bytes(request, census, request->window_bytes + MIN(rest, MEMO_PIECE_BYTES));
 	census_send(census, request->process, request->memo);
@@ -92,7 +98,8 @@ run_pull(Request *request, Census *census)
 		ask_for_piece(request, census);
 	}
 
-	bool is_flowing = request->bytes->len > 0 && census->now_ms - request->heard_ms < MEMO_REPEAT_MS;
+	bool is_flowing =
+		request->bytes->len > 0 && census->now_ms - request->heard_ms < MEMO_REPEAT_MS;
 
 	while ((window != NULL ? *window : request->window_bytes) < WINDOW_BYTES &&
 	       (request->window_bytes == 0 ||

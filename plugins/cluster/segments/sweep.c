@@ -7,7 +7,7 @@
 
 typedef struct {
 	uint64_t    process, id;
-	Names unused;
+	Names       unused;
 	uint64_t    asked_id, ticket; /* the request that waits for DepotOps.sync; ticket 0: none */
 	int64_t     until_ms;
 } Watch;
@@ -51,8 +51,7 @@ add_watch(Sweep *sweep, uint64_t process, const Memo *memo)
 	const Census *census = sweep->census;
 	Watch        *watch = g_new(Watch, 1);
 
-	*watch = (Watch){process, memo->id,
-	                 .until_ms = census->now_ms + 3 * MEMO_TIMEOUT_MS};
+	*watch = (Watch){process, memo->id, .until_ms = census->now_ms + 3 * MEMO_TIMEOUT_MS};
 	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
 		if (!(names_get(&census->self->names, memo->bytes.data + at) & CENSUS_USES))
 			names_put(&watch->unused, memo->bytes.data + at, NAMES_ANY);
@@ -85,8 +84,8 @@ sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced)
 			continue;
 		watch->ticket = 0;
 		if (is_synced)
-			send_names(sweep->census, watch->process, (Memo){MEMO_UNUSED, watch->asked_id},
-			           &watch->unused);
+			send_names(sweep->census, watch->process,
+			           (Memo){MEMO_UNUSED, watch->asked_id}, &watch->unused);
 	}
 }
 

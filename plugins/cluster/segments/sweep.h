@@ -17,7 +17,7 @@ typedef struct {
 	SweepState  state;
 	uint64_t    id, watch_id; /* of the present request, and of the first one */
 	uint64_t    version;      /* of the map */
-	Names       names;        /* that nobody has used so far */
+	Names        names;        /* that nobody has used so far */
 	GArray     *awaited;      /* processes */
 	int64_t     repeat_ms;
 	int64_t     until_ms; /* the end of this state */

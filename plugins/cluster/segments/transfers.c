@@ -154,7 +154,11 @@ end_fetch(Transfers *all, Fetch *fetch, VmqSegmentResult result, const char *why
 static void
 take_keep(Transfers *all, uint64_t process, const Memo *keep)
 {
-	Fetch fetch = {process, {.id = keep->id, .offset = keep->offset, .size = MIN(keep->size, INT32_MAX), .name = keep->name}};
+	Fetch fetch = {process,
+	               {.id = keep->id,
+	                .offset = keep->offset,
+	                .size = MIN(keep->size, INT32_MAX),
+	                .name = keep->name}};
 
 	/* A sweep with the older map might not ask the journal that has the name. */
 	if (keep->version > all->census->map->version)
@@ -285,7 +289,8 @@ transfers_answer(Transfers *all, uint64_t ticket, VmqSegmentResult result, GByte
 		Fetch *fetch = link->data;
 
 		if (fetch->ticket == ticket) {
-			(fetch->state == FETCH_CHECKS ? on_checked : on_stored)(all, fetch, result, why);
+			(fetch->state == FETCH_CHECKS ? on_checked : on_stored)(all, fetch, result,
+			                                                        why);
 			return;
 		}
 	}
@@ -320,7 +325,8 @@ transfers_run(Transfers *all)
 void
 transfers_init(Transfers *all, Census *census)
 {
-	*all = (Transfers){census, .offers = g_hash_table_new_full(census_hash_name, census_are_names_equal, g_free, NULL)};
+	*all = (Transfers){census, .offers = g_hash_table_new_full(
+					   census_hash_name, census_are_names_equal, g_free, NULL)};
 }
 
 void
