@@ -55,6 +55,11 @@ check_PROGRAMS += tests/unit/test-growth
 tests_unit_test_growth_SOURCES = tests/unit/test-growth.c tests/fake/memory-disk.c tests/fake/memory-disk.h
 tests_unit_test_growth_LDADD = $(WAL_TEST_LIBS)
 tests_unit_test_growth_CFLAGS = $(WAL_TEST_CFLAGS)
+check_PROGRAMS += tests/unit/test-feeds
+tests_unit_test_feeds_SOURCES = tests/unit/test-feeds.c plugins/cluster/replication/writer.c \
+	plugins/cluster/store/map.c plugins/cluster/store/wire.c plugins/cluster/gossip/reader.c
+tests_unit_test_feeds_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_feeds_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
 check_PROGRAMS += tests/unit/test-keeper tests/unit/test-vault
 tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/vault.c \
 	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper_memory.c

@@ -5,6 +5,9 @@
 /* A replica that lacks no more than this has caught up: that is a few milliseconds. */
 #define CAUGHT_UP_BYTES (256 * 1024)
 
+/* A replica that does not answer is given up when the snapshot for another one is so far ahead of it. */
+#define OVERTAKEN_BYTES (UINT64_C(4) * 1024 * 1024)
+
 /*
  * How often in ack_timeout a feed asks for a receipt: if it gets no further, as parts may be lost; and
  * if it is idle, so that the replica keeps its copy.
@@ -244,6 +247,20 @@ writer_set_feeds(Writer *writer, const MapCopies *wanted, int64_t now_ms)
 	add_feeds(writer, wanted, now_ms);
 }
 
+/* The whole snapshot would stay in memory for it. */
+static bool
+is_overtaken(const Writer *writer, const Feed *feed)
+{
+	for (unsigned i = 0; i < writer->feeds->len; i++) {
+		const Feed *other = get_feed(writer, i);
+
+		if (other->state == FEED_COPYING &&
+		    other->confirmed > MAX(feed->confirmed, other->start) + OVERTAKEN_BYTES)
+			return true;
+	}
+	return false;
+}
+
 void
 writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 {
@@ -253,6 +270,8 @@ writer_tick(Writer *writer, WriterFindFunc find, void *data, int64_t now_ms)
 		Feed    *feed = get_feed(writer, i);
 		uint64_t process = find(data, feed->disk);
 
+		if (process == 0 && is_overtaken(writer, feed))
+			set_state(feed, FEED_DETACHED);
 		if (process != 0 && (feed->state == FEED_DETACHED || process != feed->process)) {
 			/* A feed that overflows again and again is as good as silent. */
 			if (process != feed->process)

@@ -20,7 +20,7 @@
  *
  * Pure.        Owner: the agent, which decides which feeds there are.        Threads: one.
  * Memory: the units that a feed has not confirmed, up to max_backlog. A link that breaks thus costs
- *         no new snapshot.
+ *         no new snapshot, unless another replica gets a large one meanwhile.
  */
 #pragma once
 
