@@ -12,3 +12,6 @@
  */
 VMQ_EXPORT bool vmq_replica_read_needed(const VmqReplicasOps *ops, void *handle, VmqUnitFunc func,
                                         void *data, GError **error);
+
+/* Calls func() with each part of what vmq_journal_copy_pack() would return, so that it is never in memory at once. */
+VMQ_EXPORT void vmq_journal_copy_pack_parts(VmqJournalCopy *copy, VmqUnitFunc func, void *data);

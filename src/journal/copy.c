@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "journal/records.h"
 
+#include <internal/replicas.h>
+
 /* The size in front of each unit, little endian. */
 #define HEAD_BYTES sizeof(uint32_t)
 
@@ -263,7 +265,8 @@ vmq_journal_copy_free(VmqJournalCopy *copy)
 /* ---- packing ---- */
 
 typedef struct {
-	GByteArray *out;
+	VmqUnitFunc func;
+	void       *data;
 	Buf         unit;
 	uint8_t     version;
 } Packer;
@@ -271,7 +274,10 @@ typedef struct {
 static void
 end_unit(Packer *packer)
 {
-	copy_pack_unit(packer->out, buf_bytes(&packer->unit));
+	uint32_t size = GUINT32_TO_LE((uint32_t) buf_size(&packer->unit));
+
+	packer->func((VmqBytes){(const uint8_t *) &size, sizeof(size)}, packer->data);
+	packer->func(buf_bytes(&packer->unit), packer->data);
 	buf_clear(&packer->unit);
 }
 
@@ -300,10 +306,10 @@ pack_empty_round(Packer *packer, uint64_t name)
  * lies inside the unit which ends the first one, so that nobody drops the first one for it.
  * Two more before it are named by the numbers of the extent, so that every version can read them.
  */
-GBytes *
-vmq_journal_copy_pack(VmqJournalCopy *copy)
+void
+vmq_journal_copy_pack_parts(VmqJournalCopy *copy, VmqUnitFunc func, void *data)
 {
-	Packer packer = {.out = g_byte_array_new(), .version = copy->image->version};
+	Packer packer = {.func = func, .data = data, .version = copy->image->version};
 
 	if (!copy->is_finished)
 		image_finish(copy->image);
@@ -323,5 +329,19 @@ vmq_journal_copy_pack(VmqJournalCopy *copy)
 	pack_empty_round(&packer, copy->image->newest);
 	end_unit(&packer);
 	buf_free(&packer.unit);
-	return g_byte_array_free_to_bytes(packer.out);
+}
+
+static void
+append_part(VmqBytes part, void *out)
+{
+	g_byte_array_append(out, part.data, (guint) part.size);
+}
+
+GBytes *
+vmq_journal_copy_pack(VmqJournalCopy *copy)
+{
+	GByteArray *out = g_byte_array_new();
+
+	vmq_journal_copy_pack_parts(copy, append_part, out);
+	return g_byte_array_free_to_bytes(out);
 }

@@ -11,9 +11,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <internal/replicas.h>
+#include <vibemq/broker.h>
 #include <vibemq/log.h>
 
 #define VACATE_AGAIN_MS 2000
+
+/* While the journal that was found becomes a replica, this part of the memory limit may wait for the disk. */
+#define UNWRITTEN_DIVISOR 16
 
 #define BIT(n) (1u << (n))
 
@@ -28,7 +33,7 @@ struct OwnJournal {
 
 	uint64_t found;     /* 0: the broker's disk has nothing that is needed */
 	bool     is_marked; /* it says itself which journal it is */
-	GBytes  *packed;    /* of `found`, while that becomes a replica (cluster->vacating) */
+	VmqJournalCopy *copy; /* of `found`, while that becomes a replica (cluster->vacating) */
 	int64_t  again_ms;  /* when that is tried again; 0: the keeper is at work */
 	bool     has_stream; /* its present writer sends it, too */
 };
@@ -68,7 +73,7 @@ forget_found(OwnJournal *own)
 {
 	own->found = own->cluster->vacating = 0;
 	own->again_ms = 0;
-	g_clear_pointer(&own->packed, g_bytes_unref);
+	g_clear_pointer(&own->copy, vmq_journal_copy_free);
 	keeper_set_own(own->keeper, 0);
 }
 
@@ -89,21 +94,32 @@ on_vacated(void *data, uint64_t journal, bool has_failed)
 	                 "replica: free some space on its disk");
 }
 
+typedef struct {
+	const OwnJournal *own;
+	uint64_t          n_unwritten;
+} Writing;
+
+/* The node has no clients yet, so it can wait for its disk rather than have the journal in memory twice. */
+static void
+write_part(VmqBytes part, void *data)
+{
+	Writing *writing = data;
+	uint64_t limit = vmq_memory_get_limit();
+
+	keeper_add(writing->own->keeper, writing->own->found, part);
+	writing->n_unwritten += part.size;
+	if (limit != 0 && writing->n_unwritten > limit / UNWRITTEN_DIVISOR) {
+		keeper_wait(writing->own->keeper);
+		writing->n_unwritten = 0;
+	}
+}
+
 static void
 write_replica(OwnJournal *own)
 {
 	keeper_begin(own->keeper, own->found);
-	keeper_add(own->keeper, own->found, wire_view(own->packed));
+	vmq_journal_copy_pack_parts(own->copy, write_part, &(Writing){.own = own});
 	keeper_replace(own->keeper, own->found);
-}
-
-static void
-pack_found(OwnJournal *own)
-{
-	VmqJournalCopy *copy = vmq_journal_take_copy(own->cluster->host);
-
-	own->packed = vmq_journal_copy_pack(copy);
-	vmq_journal_copy_free(copy);
 }
 
 void
@@ -112,9 +128,9 @@ own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream)
 	if (journal == 0 || journal != own->found)
 		return;
 	own->has_stream = is_for_stream;
-	if (own->packed != NULL)
+	if (own->copy != NULL)
 		return;
-	pack_found(own);
+	own->copy = vmq_journal_take_copy(own->cluster->host);
 	own->cluster->vacating = journal;
 	write_replica(own);
 	keeper_sync(own->keeper, journal, on_vacated, own);
@@ -151,8 +167,8 @@ own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside)
 
 	/* It may have been written without a map, which then knows nothing of its content. */
 	sets_aside |= is_found && !own->is_marked;
-	if (is_found && sets_aside && own->packed == NULL) {
-		pack_found(own);
+	if (is_found && sets_aside && own->copy == NULL) {
+		own->copy = vmq_journal_take_copy(own->cluster->host);
 		write_replica(own);
 	}
 	keeper_discard(own->keeper, journal, sets_aside);
@@ -226,7 +242,7 @@ restore(OwnJournal *own, const MapJournal *entry, VmqJournalCopy *later)
 	VmqHost *host = own->cluster->host;
 	bool     is_found = own->found == entry->id;
 
-	g_assert(own->packed == NULL && (is_found || !keeper_has_replica(own->keeper, entry->id)));
+	g_assert(own->copy == NULL && (is_found || !keeper_has_replica(own->keeper, entry->id)));
 	set_state(own, OWN_RUNNING);
 	own->found = 0;
 	own->cluster->was_restored = is_found;
@@ -250,7 +266,7 @@ try_to_start(OwnJournal *own)
 	/* A new journal overwrites the former one, which the next start must not miss by then. */
 	if (own->found == entry->id || (own->found == 0 && keeper_is_own_saved(own->keeper)))
 		restore(own, entry, NULL);
-	else if (own->packed == NULL)
+	else if (own->copy == NULL)
 		own_journal_vacate(own, own->found, false);
 }
 
@@ -359,6 +375,6 @@ own_journal_free(OwnJournal *own)
 	if (own == NULL)
 		return;
 	tap_clear(&own->tap);
-	g_clear_pointer(&own->packed, g_bytes_unref);
+	g_clear_pointer(&own->copy, vmq_journal_copy_free);
 	g_free(own);
 }

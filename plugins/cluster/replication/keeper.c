@@ -205,6 +205,7 @@ typedef struct {
 	Held          *held;
 	uint64_t       own_save;
 	GByteArray    *units; /* are added first, whatever the kind; NULL: none */
+	size_t         n_bytes; /* of those */
 	KeeperSyncFunc on_synced;
 	KeeperReadFunc on_read;
 	void          *data;
@@ -309,6 +310,7 @@ run_job(void *data)
 		held->handle = keeper->ops->hold(keeper->store, held->journal);
 	if (job->units != NULL && !held->has_failed && !add_units(job, &error))
 		fail(job, &error);
+	g_clear_pointer(&job->units, g_byte_array_unref);
 	vmq_serial_wait(keeper->saves, job->own_save);
 	if (!change_replica(job, &error))
 		fail(job, &error);
@@ -334,7 +336,7 @@ note_end(Keeper *keeper, const Job *job)
 {
 	Held *held = job->held;
 
-	held->n_queued -= job->units != NULL ? job->units->len : 0;
+	held->n_queued -= job->n_bytes;
 	if (--held->n_jobs > 0)
 		return;
 	held->has_replica = job->has_replica;
@@ -361,7 +363,6 @@ on_job_done(void *data)
 	} else if (job->on_read != NULL && job->fd >= 0) {
 		close(job->fd);
 	}
-	g_clear_pointer(&job->units, g_byte_array_unref);
 	g_rc_box_release(keeper);
 }
 
@@ -409,6 +410,7 @@ start_job(Keeper *keeper, Held *held, Job wanted)
 	job->keeper = g_rc_box_acquire(keeper);
 	job->held = held;
 	job->own_save = keeper->own_save;
+	job->n_bytes = held->n_whole;
 	job->units = take_whole_units(held);
 	held->n_jobs++;
 	held->lane->last_job = vmq_serial_add(held->lane->serial, run_job, on_job_done, job);
@@ -568,8 +570,8 @@ keeper_set_filter(Keeper *keeper, KeeperFilter filter)
 
 /* ---- execve() ---- */
 
-static void
-wait_for_all(const Keeper *keeper)
+void
+keeper_wait(const Keeper *keeper)
 {
 	for (unsigned i = 0; i < N_LANES; i++)
 		if (keeper->lanes[i].serial != NULL)
@@ -586,7 +588,7 @@ write_pending(Keeper *keeper)
 	g_hash_table_iter_init(&iter, keeper->held);
 	while (g_hash_table_iter_next(&iter, NULL, &held))
 		start_job(keeper, held, (Job){.kind = JOB_ADD});
-	wait_for_all(keeper);
+	keeper_wait(keeper);
 }
 
 /* The lanes are idle. Returns false if something is missing. */

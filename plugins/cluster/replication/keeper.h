@@ -82,6 +82,9 @@ typedef bool (*KeeperFilter)(const VmqReplicasOps *ops, void *handle, VmqUnitFun
 
 void keeper_set_filter(Keeper *keeper, KeeperFilter filter);
 
+/* Blocks until the disk has the units that were passed to it, and their memory is free. */
+void keeper_wait(const Keeper *keeper);
+
 /*
  * The program is about to replace itself (execve()). Without a disk this passes the state and the
  * replicas on to its keeper_new(). Blocks until all requests have taken effect.
