@@ -198,7 +198,8 @@ find_owner(Choice *choice, PoolMember **member, const Match **node)
 	*node = NULL;
 	if (choice->elsewhere && choice->members->nodes.n > 0)
 		*node = find_owning_node(
-			choice, key, score(key, choice->own_name, *member != NULL ? choice->pool->n : 0));
+			choice, key,
+			score(key, choice->own_name, *member != NULL ? choice->pool->n : 0));
 	if (*node != NULL)
 		*member = NULL;
 }

@@ -19,8 +19,8 @@
 /* Where connected members are in the queue. In a keyed group all stay at 0, and are busy together. */
 typedef struct {
 	const MembershipEntry *entry; /* NULL: all of them, as they may read everything */
-	uint64_t           n_skipped;
-	bool               is_busy;
+	uint64_t               n_skipped;
+	bool                   is_busy;
 } Cursor;
 
 struct Audience {
@@ -30,11 +30,11 @@ struct Audience {
 	uint16_t    epoch;
 
 	GPtrArray              *members; /* of MembershipEntry; NULL: they are ordinary */
-	bool                reads_all;
-	Cursor             *cursors;
+	bool                    reads_all;
+	Cursor                 *cursors;
 	const MembershipEntry **takers;
-	uint8_t            *rules; /* of limits_find_rule() */
-	unsigned            n_cursors, n_rules;
+	uint8_t                *rules; /* of limits_find_rule() */
+	unsigned                n_cursors, n_rules;
 
 	Skipped *skipped;                       /* NULL: the group is not keyed */
 	uint32_t owners_version, rules_version; /* by which `skipped` was made */
@@ -111,7 +111,7 @@ find_rules(Audience *audience)
 	audience->n_rules = 0;
 	for (guint i = 0; i < audience->members->len; i++) {
 		const MembershipEntry *entry = audience->members->pdata[i];
-		unsigned           rule = choose_rule(entry, of_group);
+		unsigned               rule = choose_rule(entry, of_group);
 
 		if (entry->reach != REACH_NONE &&
 		    memchr(audience->rules, (int) rule, audience->n_rules) == NULL)
@@ -138,7 +138,7 @@ static void
 find_reaches(Audience *audience)
 {
 	MembershipEntry *former = NULL;
-	bool         reads_any = false;
+	bool             reads_any = false;
 
 	audience->reads_all = false;
 	for (guint i = 0; i < audience->members->len; i++) {
@@ -164,10 +164,10 @@ find_reaches(Audience *audience)
 static uint64_t
 find_skipped(const Audience *audience, const MembershipEntry *entry, uint64_t least)
 {
-	FOR_EACH_CURSOR(audience)
-	if (cursor->n_skipped >= least && cursor->entry->reach == entry->reach &&
-	    membership_is_same_client(cursor->entry, entry))
-		return cursor->n_skipped;
+	FOR_EACH_CURSOR (audience)
+		if (cursor->n_skipped >= least && cursor->entry->reach == entry->reach &&
+		    membership_is_same_client(cursor->entry, entry))
+			return cursor->n_skipped;
 	return 0;
 }
 
@@ -206,7 +206,8 @@ update_keys(Audience *audience, uint32_t owners_version)
 	}
 	if (audience->skipped == NULL)
 		audience->skipped = skipped_new();
-	else if (owners_version == audience->owners_version && rules_version == audience->rules_version)
+	else if (owners_version == audience->owners_version &&
+	         rules_version == audience->rules_version)
 		return;
 	audience->owners_version = owners_version;
 	audience->rules_version = rules_version;
@@ -279,7 +280,8 @@ audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
 static RouteFlags
 get_route(const Job *job)
 {
-	return topic_is_sys(job->topic) && !vmq_topic_is_client_event(job->topic) ? ROUTE_LOCAL_ONLY : 0;
+	return topic_is_sys(job->topic) && !vmq_topic_is_client_event(job->topic) ? ROUTE_LOCAL_ONLY
+	                                                                          : 0;
 }
 
 /* Among the connected members that may read the job, which become its takers. */
@@ -354,7 +356,8 @@ count_skipped_by_key(const Audience *audience)
 	if (skipped_count_owners(skipped, KEY_OWNER_MEMBER) >=
 	    dispatch_take_census(core.router, audience->group).n_connected_here)
 		return 0;
-	return skipped_count_owners(skipped, KEY_OWNER_NODE) > 0 ? UINT64_MAX : skipped_count(skipped);
+	return skipped_count_owners(skipped, KEY_OWNER_NODE) > 0 ? UINT64_MAX
+	                                                         : skipped_count(skipped);
 }
 
 /* ---- a pass through the queue ---- */
@@ -458,8 +461,8 @@ audience_count_skipped(const Audience *audience)
 	if (audience_is_keyed(audience))
 		return count_skipped_by_key(audience);
 	FOR_EACH_CURSOR (audience)
-	if (cursor->n_skipped > n && vmq_addr_is_none(cursor->entry->source))
-		n = cursor->n_skipped;
+		if (cursor->n_skipped > n && vmq_addr_is_none(cursor->entry->source))
+			n = cursor->n_skipped;
 	return n;
 }
 
@@ -468,7 +471,8 @@ audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *
 {
 	FOR_EACH_CURSOR (audience)
 		if (cursor->entry != NULL && vmq_addr_is_none(cursor->entry->source) &&
-		    (audience_is_keyed(audience) ? !may_read(cursor->entry, msg) : cursor->n_skipped > place))
+		    (audience_is_keyed(audience) ? !may_read(cursor->entry, msg)
+		                                 : cursor->n_skipped > place))
 			return true;
 	return false;
 }
@@ -480,11 +484,12 @@ audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg
 		Job      job = deliver_describe(msg, JOB_QUEUED);
 		KeyOwner owner = find_owner(audience, msg, &job);
 
-		return owner.kind != KEY_OWNER_NONE && skipped_find(audience->skipped, owner) > place;
+		return owner.kind != KEY_OWNER_NONE &&
+		       skipped_find(audience->skipped, owner) > place;
 	}
-	FOR_EACH_CURSOR(audience)
-	if (cursor->n_skipped > place && may_read(cursor->entry, msg))
-		return true;
+	FOR_EACH_CURSOR (audience)
+		if (cursor->n_skipped > place && may_read(cursor->entry, msg))
+			return true;
 	return false;
 }
 
@@ -503,12 +508,14 @@ audience_is_keyed(const Audience *audience)
 void
 audience_log_wait(const Audience *audience, uint64_t n_skipped)
 {
-	if (audience_is_keyed(audience) && skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
-		vmq_info_limited(
-			LOG_INTERVAL_MS, "session",
-			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages whose "
-			"publishers or topics belong to busy members. Disconnect a member that hangs",
-			audience->filter, n_skipped);
+	if (audience_is_keyed(audience) &&
+	    skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
+		vmq_info_limited(LOG_INTERVAL_MS, "session",
+		                 "members of group=%s wait behind %" G_GUINT64_FORMAT
+		                 " messages whose "
+		                 "publishers or topics belong to busy members. Disconnect a member "
+		                 "that hangs",
+		                 audience->filter, n_skipped);
 	else
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "session",

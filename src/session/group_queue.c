@@ -36,6 +36,12 @@
  */
 #define LINGER_MS 60000
 
+/*
+ * Members of a keyed group often return to a backlog together. It waits so long after the first, which would otherwise
+ * work on old jobs of all keys while their owners get newer ones.
+ */
+#define ARRIVAL_MS 500
+
 #define STEPS_PER_MESSAGE 8
 
 /* Segments are read behind skipped jobs while the queue has less in memory: see read_on(). */
@@ -184,6 +190,32 @@ read_on(GroupQueue *self, uint64_t place)
 }
 
 static void
+on_arrived(Timer *timer)
+{
+	GroupQueue *self = container_of(timer, GroupQueue, arrival);
+
+	g_assert(self->attendance == MEMBERS_ARRIVING);
+	self->attendance = MEMBERS_PRESENT;
+	group_queue_update(self->session);
+}
+
+static void
+update_attendance(GroupQueue *self)
+{
+	if (self->attendance == MEMBERS_ARRIVING)
+		return;
+	if (!audience_is_keyed(self->audience) || queue_is_empty(&self->session->queue)) {
+		self->attendance = MEMBERS_PRESENT;
+	} else if (!dispatch_take_census(core.router, self->group).has_connected) {
+		self->attendance = MEMBERS_AWAY;
+	} else if (self->attendance == MEMBERS_AWAY) {
+		self->attendance = MEMBERS_ARRIVING;
+		self->arrival.func = on_arrived;
+		worker_set_timer(worker_here(), &self->arrival, vmq_now_ms() + ARRIVAL_MS);
+	}
+}
+
+static void
 give_some(GroupQueue *self)
 {
 	Session *session = self->session;
@@ -192,7 +224,8 @@ give_some(GroupQueue *self)
 
 	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
 	audience_begin_pass(self->audience);
-	for (bool goes_on = true; goes_on;) {
+	update_attendance(self);
+	for (bool goes_on = self->attendance != MEMBERS_ARRIVING; goes_on;) {
 		uint64_t steps = router_steps(), place = audience_next(self->audience);
 
 		if (worker_steps_left(worker_here()) == 0) {
@@ -384,6 +417,7 @@ group_queue_stop(Session *session)
 	worker_stop_timer(worker_here(), &self->linger);
 	worker_cancel(worker_here(), &self->give);
 	worker_stop_timer(worker_here(), &self->drop);
+	worker_stop_timer(worker_here(), &self->arrival);
 	audience_free(self->audience);
 	g_clear_pointer(&session_change_rare(session)->group_queue, g_free);
 }

@@ -88,6 +88,9 @@ typedef struct {
 	/* While no member may read the first job: when that is dropped; else 0. */
 	int64_t drop_at_ms;
 	Timer   drop;
+
+	enum { MEMBERS_PRESENT, MEMBERS_AWAY, MEMBERS_ARRIVING } attendance; /* of a keyed group */
+	Timer arrival;
 } GroupQueue;
 
 /* What most sessions never need. */
