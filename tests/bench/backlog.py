@@ -214,7 +214,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=3, help="of short queues; the rates are their medians (3)")
     parser.add_argument("--flood-mb", type=int, default=2000, help="of flood (2000)")
     parser.add_argument("--devices", type=int, default=20000, help="of sleepers and broadcast (20000)")
-    parser.add_argument("--container-mib", type=int, default=256, help="the memory of a node in these three rows (256)")
+    parser.add_argument("--container-mib", type=int, default=256, help="the memory of a node in these rows (256)")
     options = parser.parse_args()
     if options.peer_messages is None:
         options.peer_messages = options.messages // 50

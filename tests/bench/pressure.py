@@ -175,7 +175,7 @@ def flood(options, is_connected):
 def measure_flood(options):
     absent = yield from flood(options, False)
     connected = yield from flood(options, True)
-    yield "the rate for the absent client", "%.1f MB/s" % absent, "half of %.1f MB/s" % connected, 2 * absent >= connected
+    yield "the absent client's rate", "%.1f MB/s" % absent, "half of %.1f MB/s" % connected, 2 * absent >= connected
 
 
 # ---- sleeping devices

@@ -119,10 +119,10 @@ class Client:
 
     # -- what the story makes it do; nothing while it is offline
 
-    def publish(self, topic, size=0):
+    def publish(self, topic, size=0, expiry=None):
         if self.is_online and len(self.in_flight) < WINDOW:
             id = next(self.ids)
-            self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now, size)
+            self.in_flight[id] = self.ledger.add_message(topic, self.qos, self.world.now, size, expiry)
             self.transmit(id)
 
     def transmit(self, id):
@@ -131,7 +131,9 @@ class Client:
             self.connection.write(p.ack(p.PUBREL, 5, id))
             return
         self.note("sends message %d to %s, id %d", message.number, message.topic, id)
-        self.connection.write(p.publish(5, message.topic, message.payload(), self.qos, id, dup=bool(message.ways)))
+        properties = message.expiry and {"message_expiry_interval": message.expiry // 1000}
+        self.connection.write(p.publish(5, message.topic, message.payload(), self.qos, id, dup=bool(message.ways),
+                                        properties=properties))
         message.ways.append((self.connection.far_host, self.connection))
 
     def spell(self, filter):

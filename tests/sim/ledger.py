@@ -20,6 +20,7 @@ class Message:
     qos: int
     sent: int                                       # for the first time
     size: int
+    expiry: int | None
     ways: list = field(default_factory=list)        # (host, connection) of each PUBLISH
     acknowledged: float = math.inf
 
@@ -66,8 +67,8 @@ class Ledger:
         self.checks_order = True
         self.faults = []
 
-    def add_message(self, topic, qos, now, size=0):
-        self.messages.append(Message(len(self.messages), topic, qos, now, size))
+    def add_message(self, topic, qos, now, size=0, expiry=None):
+        self.messages.append(Message(len(self.messages), topic, qos, now, size, expiry))
         return self.messages[-1]
 
     def receive(self, reader, message, qos, now):
@@ -123,7 +124,10 @@ class Ledger:
                     if self.received[one.reader].get(message, math.inf) < one.ended and len(message.ways) == 1:
                         overtaken.update(message.ways)
 
-    def missing(self):
+    def outstanding(self):
+        return [(one, message) for one, message in self.owed() if message not in self.received[one.reader]]
+
+    def missing(self, is_excused=lambda subscription, message: False):
         return ["missed: %s did not get %s; SUBACK for %s came from node%d at %s" % (
             one.reader, message, one.filter, one.host, clock(one.granted))
-            for one, message in self.owed() if message not in self.received[one.reader]]
+            for one, message in self.outstanding() if not is_excused(one, message)]

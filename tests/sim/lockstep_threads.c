@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <string.h>
 #include <unistd.h>
 
 #define MAX_THREADS 64
@@ -258,7 +259,23 @@ REPLACED(int, fdatasync, G_GNUC_UNUSED int fd)
 	return 0;
 }
 
+static bool
+is_of_segments(int fd)
+{
+	g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", fd);
+	g_autofree char *path = g_file_read_link(link, NULL);
+
+	return path != NULL && strstr(path, "/segments") != NULL;
+}
+
+/* Only segments are slow, since a slow journal would hold publishers back by itself. */
 REPLACED(int, fsync, int fd)
 {
+	const char *most = g_getenv("LOCKSTEP_SEGMENT_SYNC_MS");
+
+	if (most != NULL && is_of_segments(fd))
+		await_event(NULL, lockstep_now_ms() +
+		                          g_random_int_range(
+						  0, (int) g_ascii_strtoll(most, NULL, 10) + 1));
 	return fake_fdatasync(fd);
 }

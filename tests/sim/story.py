@@ -245,6 +245,9 @@ class Story:
         return ["stuck: %s waits for an answer" % client.name for client in self.clients
                 if not client.is_online or client.in_flight or client.asked]
 
+    def missing(self):
+        return self.ledger.missing()
+
     def play(self, events):
         for event in self.random.sample(events, len(events)):
             self.play_chapter(event)
@@ -254,7 +257,7 @@ class Story:
         self.is_over = True
         for _ in range(PATIENCE // RECOVERY):
             self.world.run(RECOVERY)
-            if not (faults := self.waiting() + self.ledger.missing()):
+            if not (faults := self.waiting() + self.missing()):
                 break
         self.ledger.faults += faults
         self.stop_nodes()
