@@ -101,6 +101,7 @@ def nodes_whose_backlogs_are_for_each_other_do_not_wait_for_each_other(nodes):
 def a_queue_that_is_full_of_jobs_for_a_busy_member_takes_those_of_others(nodes):
     busy, other = hire(nodes, 1, 1)
     send(nodes[1], busy.key, range(50))
+    nodes[1].await_idle()
     send(nodes[1], other.key, range(10))
     assert finish([other], 10) == list(range(10))
     wait_until(lambda: of_queues(nodes[1], "messages") == 20, 60, "a full queue")
