@@ -220,8 +220,8 @@ def main():
         options.peer_messages = options.messages // 50
     if not set(options.rows) <= set(ROWS):
         parser.error("the rows are " + ", ".join(ROWS))
-    if min(options.messages // 50, options.few, options.peer_messages, options.rounds, options.flood_mb, options.devices,
-           options.container_mib) < 1:
+    if min(options.messages // 50, options.few, options.peer_messages, options.rounds, options.flood_mb,
+           options.devices, options.container_mib) < 1:
         parser.error("it needs at least 50 messages, and other numbers above 0")
     if options.before and not os.path.exists(os.path.join(options.before, "vibemqd")):
         parser.error("--before: there is no vibemqd in " + options.before)
