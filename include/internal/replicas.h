@@ -15,3 +15,12 @@ VMQ_EXPORT bool vmq_replica_read_needed(const VmqReplicasOps *ops, void *handle,
 
 /* Calls func() with each part of what vmq_journal_copy_pack() would return, so that it is never in memory at once. */
 VMQ_EXPORT void vmq_journal_copy_pack_parts(VmqJournalCopy *copy, VmqUnitFunc func, void *data);
+
+/*
+ * As vmq_journal_follow_pace(), but a round also pauses if what is safe is further on. That is so while a copy
+ * is made that acknowledgements do not wait for. Control.
+ */
+VMQ_EXPORT void vmq_journal_follow_slowest(uint64_t position);
+
+/* Whether so much waits in memory for the disk or a replica that what can wait should do so. Any worker. */
+VMQ_EXPORT bool vmq_journal_is_behind(void);

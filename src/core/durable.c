@@ -7,6 +7,7 @@
 #include "core/core.h"
 #include "core/registry.h"
 #include "core/retained.h"
+#include "journal/follow.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
 #include "run/commit.h"
@@ -14,6 +15,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/replicas.h>
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -285,6 +287,14 @@ measure(void *unused)
 	return (VmqBacklog){.sent = commit_safe_bytes(),
 	                    .unsent = journal_is_stalled() ? 0 : commit_unsafe_bytes(),
 	                    .threshold = durable_get_max_unsafe_bytes()};
+}
+
+bool
+vmq_journal_is_behind(void)
+{
+	VmqBacklog backlog = measure(NULL);
+
+	return backlog.unsent >= backlog.threshold || follow_is_slow();
 }
 
 /* A client has published a message that is written into the journal. */

@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include <vibemq/replicas.h>
+#include <internal/replicas.h>
 
 /* A round waits while the follower lacks so much. */
 #define SLOW_BYTES (8 * 1024 * 1024)
@@ -30,6 +30,7 @@ static struct {
 	_Atomic uint64_t      end;  /* of what the plugin was given, or soon will be */
 	_Atomic uint64_t      safe; /* of that, what the follower has */
 	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
+	_Atomic uint64_t      slowest; /* vmq_journal_follow_slowest(); 0: `pace` counts */
 	uint64_t              since_round, in_round; /* bytes; on the thread of the commits */
 	VmqJournalExtent      found;
 	bool                  disk_lags;
@@ -122,7 +123,8 @@ follow_takes_round(bool has_own_rounds)
 bool
 follow_is_slow(void)
 {
-	uint64_t end = follow.end, reached = MAX(follow.safe, follow.pace);
+	uint64_t end = follow.end, slowest = follow.slowest;
+	uint64_t reached = slowest != 0 ? slowest : MAX(follow.safe, follow.pace);
 
 	return follow.reader != 0 && end > reached && end - reached > SLOW_BYTES;
 }
@@ -158,7 +160,7 @@ follow_stop(void)
 	follow.ops = NULL;
 	follow.reader = 0;
 	follow.needs_round = follow.is_waited_for = false;
-	follow.end = follow.safe = follow.pace = 0;
+	follow.end = follow.safe = follow.pace = follow.slowest = 0;
 	follow.since_round = follow.in_round = 0;
 	follow.found = (VmqJournalExtent){0};
 	follow.disk_lags = false;
@@ -226,6 +228,13 @@ vmq_journal_follow_pace(VmqHost *host, uint64_t position)
 {
 	(void) host;
 	follow.pace = position;
+	follow.slowest = 0;
+}
+
+void
+vmq_journal_follow_slowest(uint64_t position)
+{
+	follow.slowest = MAX(position, 1);
 }
 
 void

@@ -7,6 +7,7 @@
 #include "session/round.h"
 #include "unit.h"
 
+#include <internal/replicas.h>
 #include <stdatomic.h>
 
 static GPtrArray      *disk;     /* of GBytes; the test reads it while the journal is closed */
@@ -323,6 +324,12 @@ START_TEST(a_follower_gets_rounds_although_the_journal_has_none_of_its_own)
 	for (unsigned i = 0; i < 9; i++)
 		publish_submit(&draft);
 	TURN_UNTIL(n_rounds == 2);
+
+	/* A copy that nobody waits for slows the next round down, although all is safe. */
+	vmq_journal_follow_safe(NULL, UINT64_MAX, VMQ_FOLLOW_SAFE);
+	ck_assert(!vmq_journal_is_behind());
+	vmq_journal_follow_slowest(0);
+	ck_assert(vmq_journal_is_behind());
 	stop();
 }
 END_TEST

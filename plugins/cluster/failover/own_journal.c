@@ -305,7 +305,7 @@ own_journal_tend(OwnJournal *own)
 		try_to_start(own);
 	if (own->state != OWN_RUNNING)
 		return;
-	vmq_journal_follow_pace(own->cluster->host, tap_get_pace(&own->tap));
+	vmq_journal_follow_slowest(tap_get_pace(&own->tap));
 	if (own->tap.released > 0)
 		cluster_note_release(own->cluster);
 	if (!own->is_noted)

@@ -13,6 +13,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <internal/replicas.h>
 #include <vibemq/log.h>
 
 #define READ_BYTES ((size_t) 256 * 1024)
@@ -100,7 +101,7 @@ on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 		vmq_journal_follow_safe(cluster->host, number, VMQ_FOLLOW_SAFE);
 		cluster_note_release(cluster);
 	} else if (type == CHANNEL_PACE) {
-		vmq_journal_follow_pace(cluster->host, number);
+		vmq_journal_follow_slowest(number);
 	} else if (type == CHANNEL_SNAPSHOT) {
 		vmq_journal_follow_round(cluster->host);
 	}

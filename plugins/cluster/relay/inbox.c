@@ -8,6 +8,7 @@
 #include "relay/peer_names.h"
 #include "relay/taking.h"
 
+#include <internal/replicas.h>
 #include <internal/sealing.h>
 #include <vibemq/presence.h>
 
@@ -23,6 +24,9 @@
  */
 #define MAX_TAKING_BYTES   ((size_t) 2 << 20)
 #define TAKING_EXTRA_BYTES 1024
+
+/* While the journal is behind, the link pauses after so much of repeated retained messages. */
+#define REPEATED_BYTES ((size_t) 512 << 10)
 
 /* The interval between checks for room in a journal that is full. */
 #define ROOM_CHECK_MS 500
@@ -52,6 +56,7 @@ struct Inbox {
 	PeerPosition received;
 	GQueue       awaited;
 	bool         was_pushed;
+	size_t       repeated_bytes; /* since the last pause */
 
 	AckState  ack;
 	uint64_t  ack_number, ack_mark;
@@ -427,6 +432,20 @@ inbox_read_draft(const Frame *frame, const Trailer *trailer, VmqDraft *draft)
 	draft->n_refusals = (uint8_t) MIN(trailer->refusals, VMQ_MAX_REFUSALS);
 }
 
+/* No window limits repeated messages. The link only slows down, as claims may wait behind them. */
+static bool
+pauses_for_journal(Inbox *inbox, const Frame *frame, const Trailer *trailer)
+{
+	if (!(trailer->flags & TRAILER_REPEATED))
+		return false;
+	if (inbox->repeated_bytes >= REPEATED_BYTES && vmq_journal_is_behind()) {
+		inbox->repeated_bytes = 0;
+		return true;
+	}
+	inbox->repeated_bytes += frame->topic.size + frame->payload.size + frame->trailer.size;
+	return false;
+}
+
 void
 inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 {
@@ -456,7 +475,7 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 		receive_move(inbox, link, frame, trailer.number);
 		return;
 	}
-	if (inbox->state == INBOX_TAKING) {
+	if (inbox->state == INBOX_TAKING || pauses_for_journal(inbox, frame, &trailer)) {
 		link_hold(link);
 		return;
 	}
