@@ -4,6 +4,7 @@
 #include "core/sink.h"
 #include "core_fixture.h"
 #include "journal/copy.h"
+#include "journal/follow.h"
 #include "session/round.h"
 #include "unit.h"
 
@@ -327,9 +328,9 @@ START_TEST(a_follower_gets_rounds_although_the_journal_has_none_of_its_own)
 
 	/* A copy that nobody waits for slows the next round down, although all is safe. */
 	vmq_journal_follow_safe(NULL, UINT64_MAX, VMQ_FOLLOW_SAFE);
-	ck_assert(!vmq_journal_is_behind());
+	ck_assert(!follow_is_slow());
 	vmq_journal_follow_slowest(0);
-	ck_assert(vmq_journal_is_behind());
+	ck_assert(follow_is_slow());
 	stop();
 }
 END_TEST
