@@ -160,28 +160,22 @@ on_granted(const Claim *claim, bool had_older, void *data)
 }
 
 static void
-on_refused(const Claim *claim, const char *node, ClaimsRefusal why, void *data)
+on_refused(const Claim *claim, G_GNUC_UNUSED const char *node, G_GNUC_UNUSED ClaimsRefusal why,
+           G_GNUC_UNUSED void *data)
 {
-	(void) node;
-	(void) why;
-	(void) data;
 	tell_worker(claim, ON_REFUSE);
 }
 
 static void
-on_taken_over(Claim *claim, const char *node, unsigned flags, void *data)
+on_taken_over(Claim *claim, G_GNUC_UNUSED const char *node, G_GNUC_UNUSED unsigned flags,
+              G_GNUC_UNUSED void *data)
 {
-	(void) node;
-	(void) flags;
-	(void) data;
 	tell_worker(claim, ON_EVICT);
 }
 
 static void
-on_late(const char *node, bool all, void *data)
+on_late(G_GNUC_UNUSED const char *node, G_GNUC_UNUSED bool all, void *data)
 {
-	(void) node;
-	(void) all;
 	((Node *) data)->n_late++;
 }
 
@@ -201,9 +195,8 @@ send_frames(void *peer, const GByteArray *frames)
 }
 
 static bool
-has_room(void *peer)
+has_room(G_GNUC_UNUSED void *peer)
 {
-	(void) peer;
 	return !is_full;
 }
 
