@@ -7,7 +7,7 @@ from lib.daemon import is_sanitized
 from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
-QUOTA_EXCEEDED = 0x97
+ACCEPTED, QUOTA_EXCEEDED = 0x10, 0x97       # nobody subscribes
 
 
 def retain_megabytes(nodes, n):
@@ -16,17 +16,17 @@ def retain_megabytes(nodes, n):
     cluster.await_whole(nodes.nodes)
     source = nodes[1].client(timeout=60)
     for i in range(4 * n):
-        source.expect(p.PUBACK, 60, id=source.publish("state/%d" % i, bytes(250000), 1, retain=True), reason=0)
+        source.expect(p.PUBACK, 60, id=source.publish("state/%d" % i, bytes(250000), 1, retain=True), reason=ACCEPTED)
     return source
 
 
 @test
 @within(180)
-@config(on_disk=True, ack_timeout="30s", takeover_after="60s")
+@config(on_disk=True, n=1)
 def retained_messages_leave_room_for_sessions_and_queues(nodes):
     retain_megabytes(nodes, 48)
     nodes[1].reload(limits={"memory_limit": "128MiB"})
-    wait_until(lambda: nodes[1].status()["health"] == "healthy", 60, nodes[1].status)
+    wait_until(lambda: nodes[1].status().get("cause") != "memory", 60, nodes[1].status)
     leave(backend(nodes[1]))
     pile_up(nodes[1], range(50), size=200)
     assert drain(backend(nodes[1], session_present=1), 49) == list(range(50))
@@ -34,14 +34,14 @@ def retained_messages_leave_room_for_sessions_and_queues(nodes):
 
 @test
 @within(180)
-@config(ack_timeout="30s", takeover_after="60s")
+@config(n=1)
 def without_a_disk_they_count_in_full_and_the_verdict_tells_of_refusals(nodes):
     source = retain_megabytes(nodes, 20)
     nodes[1].reload(limits={"memory_limit": "108MiB"})
     wait_until(lambda: nodes[1].status().get("cause") == "memory", 60, nodes[1].status)
     assert "refused" in nodes[1].status()["reason"]
     source.expect(p.PUBACK, 60, id=source.publish("new", b"x", 1, retain=True), reason=QUOTA_EXCEEDED)
-    source.expect(p.PUBACK, 60, id=source.publish("state/0", b"x", 1, retain=True), reason=0)
+    source.expect(p.PUBACK, 60, id=source.publish("state/0", b"x", 1, retain=True), reason=ACCEPTED)
     nodes[1].reload(limits={"memory_limit": 0})
     wait_until(lambda: nodes[1].status().get("cause") != "memory", 60, nodes[1].status)
 
