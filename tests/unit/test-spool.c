@@ -302,7 +302,33 @@ START_TEST(messages_can_be_listed_before_they_are_dropped)
 }
 END_TEST
 
-UNIT_MAIN("spool", messages_can_be_listed_before_they_are_dropped,
+START_TEST(qos_0_pushes_no_acknowledged_message_out)
+{
+	g_autoptr(VmqMsg) cheap = message_of("a", "cheap", 0);
+	Spool *spool = spool_new(4, 100000);
+
+	add(spool, "one");
+	spool_add(spool, cheap, NULL);
+	add(spool, "two");
+	spool_add(spool, cheap, NULL);
+	expect_sent(spool, "one", 1);
+	expect_sent(spool, "cheap", 2);
+	ck_assert_uint_eq(add(spool, "three"), 1);
+	add(spool, "four");
+	ck_assert_uint_eq(spool_add(spool, cheap, NULL), 1);
+	expect_sent(spool, "two", 3);
+	ck_assert_uint_eq(spool_resume(spool, 0), 0);
+	expect_sent(spool, "one", 1);
+	expect_sent(spool, "two", 3);
+	expect_sent(spool, "three", 5);
+	expect_sent(spool, "four", 6);
+	expect_nothing(spool);
+	spool_free(spool);
+}
+END_TEST
+
+UNIT_MAIN("spool", qos_0_pushes_no_acknowledged_message_out,
+          messages_can_be_listed_before_they_are_dropped,
           after_a_restart_the_peer_may_know_later_numbers_than_the_journal,
           what_follows_the_present_messages_does_not_wait_for_later_ones,
           a_message_that_is_not_sent_needs_no_acknowledgement,

@@ -22,6 +22,7 @@ struct Spool {
 	unsigned room; /* a power of 2 */
 	unsigned head, n;
 	unsigned n_sent, n_restored; /* the first ones */
+	unsigned n_expendable;
 	size_t   bytes, unsent_bytes;
 	uint64_t next_number;
 	uint64_t first_number;      /* since this process was started */
@@ -81,18 +82,22 @@ count_move(Spool *spool, const Entry *entry, int step)
 	g_atomic_int_set(&spool->load->n_here, (gint) (spool->move_bytes / 1024));
 }
 
-/* Returns whether the message had still to be sent. */
+/* Nobody was promised that it arrives. */
 static bool
-drop(Spool *spool, unsigned i)
+is_expendable(const Entry *entry)
+{
+	return vmq_msg_get_qos(entry->msg) == 0 && !entry->is_move;
+}
+
+/* The caller closes the gap in the ring. Returns whether the message had still to be sent. */
+static bool
+release(Spool *spool, unsigned i)
 {
 	Entry entry = *entry_at(spool, i);
 	bool  is_unsent = spool->n_sent <= i;
 
 	spool->n_restored -= i < spool->n_restored;
-	for (; i > 0; i--)
-		*entry_at(spool, i) = *entry_at(spool, i - 1);
-	spool->head = (spool->head + 1) & (spool->room - 1);
-	spool->n--;
+	spool->n_expendable -= is_expendable(&entry);
 	spool->bytes -= size_of(entry.msg);
 	count_move(spool, &entry, -1);
 	if (is_unsent)
@@ -103,6 +108,35 @@ drop(Spool *spool, unsigned i)
 		vmq_sink_done(spool->sink, entry.msg, entry.is_recorded ? entry.number : 0);
 	vmq_msg_unref(entry.msg);
 	return is_unsent;
+}
+
+static bool
+drop(Spool *spool, unsigned i)
+{
+	bool is_unsent = release(spool, i);
+
+	for (; i > 0; i--)
+		*entry_at(spool, i) = *entry_at(spool, i - 1);
+	spool->head = (spool->head + 1) & (spool->room - 1);
+	spool->n--;
+	return is_unsent;
+}
+
+/* Drops all at once, so that no entry is passed twice. Returns how many had still to be sent. */
+static unsigned
+drop_expendable(Spool *spool)
+{
+	unsigned n_unsent = 0, end = spool->n, i = end;
+
+	while (spool->n_expendable > 0)
+		if (is_expendable(entry_at(spool, --i))) {
+			n_unsent += release(spool, i);
+			entry_at(spool, i)->msg = NULL;
+		}
+	for (spool->n = i; i < end; i++)
+		if (entry_at(spool, i)->msg != NULL)
+			*entry_at(spool, spool->n++) = *entry_at(spool, i);
+	return n_unsent;
 }
 
 static void
@@ -126,7 +160,9 @@ limit(Spool *spool)
 
 		uint64_t number = entry_at(spool, oldest)->number;
 
-		if (drop(spool, oldest)) {
+		if (spool->n_expendable > 0 && !is_expendable(entry_at(spool, oldest))) {
+			n_dropped += drop_expendable(spool);
+		} else if (drop(spool, oldest)) {
 			n_dropped++;
 		} else {
 			spool->last_dropped_sent = number;
@@ -149,6 +185,7 @@ append(Spool *spool, VmqMsg *msg, uint64_t number)
 	                 .number = number,
 	                 .is_move = move_message_must_arrive(msg)};
 	count_move(spool, entry, 1);
+	spool->n_expendable += is_expendable(entry);
 	spool->bytes += size_of(msg);
 	spool->unsent_bytes += size_of(msg);
 	spool->next_number = number + 1;
