@@ -13,4 +13,4 @@ dist_pluginheader_DATA += include/vibemq/tap.h
 EXTRA_DIST += include/internal/segment.h
 EXTRA_DIST += include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
-EXTRA_DIST += include/internal/control.h include/internal/sealing.h
+EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h

@@ -7,8 +7,8 @@
 
 #include <stdatomic.h>
 
+#include <internal/sink.h>
 #include <vibemq/log.h>
-#include <vibemq/sink.h>
 
 /* The backlog from one worker to another. */
 typedef struct {
@@ -76,6 +76,7 @@ backlog_added(unsigned to, VmqAddr publisher, size_t size, uint64_t batch_bytes)
 		return;
 	if (backlog->throttle == NULL)
 		backlog->throttle = vmq_throttle_new(measure, backlog, 0);
+	vmq_throttle_set_ceiling(backlog->throttle, 2 * core_limits()->max_handover_bytes);
 	backlog->batch_bytes = batch_bytes;
 	if (!vmq_throttle_added(backlog->throttle, publisher, size))
 		return;

@@ -7,8 +7,10 @@
 #include "core/core.h"
 #include "run/worker.h"
 
+#include <stdatomic.h>
+
+#include <internal/sink.h>
 #include <vibemq/loop.h>
-#include <vibemq/sink.h>
 
 /* The interval in which the backlog is checked while a publisher is throttled. */
 #define CHECK_MS 10
@@ -28,6 +30,8 @@
 /* The most bytes that may already have been read from publishers when they are throttled. */
 #define ALREADY_READ_BYTES (64 * 1024 * 1024)
 
+#define LEAST_CEILING (UINT64_C(8) << 20)
+
 /* A publisher that has added messages to a backlog above the threshold. */
 typedef struct {
 	VmqAddr  publisher;
@@ -46,6 +50,8 @@ struct VmqThrottle {
 	int64_t        progress_ms; /* when last_sent changed last */
 	unsigned       stuck_timeout_ms;
 	bool           is_stuck;
+	uint64_t       ceiling;    /* 0: none */
+	bool           is_overrun; /* only while a publisher is throttled, so that the timer runs */
 };
 
 void (*throttle_client)(VmqAddr publisher, bool is_throttled);
@@ -56,6 +62,31 @@ bool
 throttle_holds_commands(void)
 {
 	return n_holding_commands > 0;
+}
+
+static atomic_int n_overrun; /* throttles */
+
+bool
+throttle_is_any_overrun(void)
+{
+	return atomic_load_explicit(&n_overrun, memory_order_relaxed) > 0;
+}
+
+static void
+check_ceiling(VmqThrottle *throttle, uint64_t unsent)
+{
+	bool is_overrun = throttle->ceiling != 0 && unsent >= throttle->ceiling &&
+	                  throttle->throttled.length > 0;
+
+	if (is_overrun != throttle->is_overrun)
+		n_overrun += is_overrun ? 1 : -1;
+	throttle->is_overrun = is_overrun;
+}
+
+void
+vmq_throttle_set_ceiling(VmqThrottle *throttle, uint64_t n_bytes)
+{
+	throttle->ceiling = MAX(n_bytes, LEAST_CEILING);
 }
 
 static void
@@ -174,6 +205,7 @@ on_progress(VmqThrottle *throttle, const VmqBacklog *backlog)
 		give_shares(throttle, backlog);
 	if (backlog->unsent <= LOW_MARK(backlog->threshold))
 		release_longest(throttle, RELEASES);
+	check_ceiling(throttle, backlog->unsent);
 }
 
 static void
@@ -249,6 +281,7 @@ vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 	account->link.data = account;
 	vmq_counter_add(core.counters.publishers_throttled, 1);
 	g_queue_push_tail_link(&throttle->throttled, &account->link);
+	check_ceiling(throttle, backlog.unsent);
 	set_throttled(publisher, true);
 	return true;
 }
@@ -288,6 +321,7 @@ vmq_throttle_release(VmqThrottle *throttle)
 	throttle->is_stuck = false;
 	throttle->round_sent = 0;
 	release_all(throttle);
+	check_ceiling(throttle, 0);
 }
 
 VmqThrottle *

@@ -14,3 +14,5 @@ extern void (*throttle_client)(VmqAddr publisher, bool is_throttled);
 #define THROTTLE_COMMANDS ((VmqAddr){.generation = 1, .slot = UINT32_MAX})
 
 bool throttle_holds_commands(void); /* control */
+
+bool throttle_is_any_overrun(void); /* see vmq_throttle_set_ceiling(); any worker */

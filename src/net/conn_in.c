@@ -498,11 +498,15 @@ process_packets(Conn *conn, VmqBytes bytes)
 		switch (mqtt_decode(bytes, conn->client.protocol, max_size, &packet, &used,
 		                    &reason)) {
 		case MQTT_NEED_MORE:
+			if (bytes.size >= CONN_LARGE_BYTES)
+				conn_admit_large(conn, bytes.data[0]);
 			return all - bytes.size;
 		case MQTT_BAD:
 			reject_packet(conn, bytes, &packet, reason);
 			return all;
 		case MQTT_DECODED:
+			if (used >= CONN_LARGE_BYTES && !conn_admit_large(conn, bytes.data[0]))
+				return all - bytes.size;
 			if (G_UNLIKELY(limits->has_publish_rate) && is_active &&
 			    packet.type == MQTT_PUBLISH && !conn_rate_admit(conn, used))
 				return all - bytes.size;

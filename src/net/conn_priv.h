@@ -334,6 +334,10 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
 bool conn_rate_admit(Conn *conn, size_t size);
 
+/* For a packet of which so much has come. False: it has to wait; see vmq_throttle_set_ceiling(). */
+#define CONN_LARGE_BYTES 4096
+bool conn_admit_large(Conn *conn, uint8_t first_byte);
+
 /* As conn_pause() for PAUSE_RATE or PAUSE_THROTTLED, but the pause ends if the client has gone. */
 void conn_slow(Conn *conn, PauseReason reason);
 

@@ -10,6 +10,7 @@
 #include "segment/store.h"
 
 #include <internal/sealing.h>
+#include <internal/sink.h>
 #include <vibemq/log.h>
 
 #define MEBIBYTE (UINT64_C(1) << 20)
@@ -188,6 +189,7 @@ throttle(const VmqMsg *msg, size_t bytes)
 {
 	if (sealer.throttle == NULL)
 		sealer.throttle = vmq_throttle_new(get_backlog, NULL, 0);
+	vmq_throttle_set_ceiling(sealer.throttle, 2 * cache_get_threshold());
 	if (!vmq_throttle_added(sealer.throttle, vmq_msg_get_publisher(msg), bytes))
 		return;
 	vmq_counter_add(core.counters.queue_memory_throttled, 1);

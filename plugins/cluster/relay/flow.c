@@ -4,6 +4,8 @@
 
 #include "link/move_message.h"
 
+#include <internal/sink.h>
+
 /* The thresholds of all peers together are a part of limits.memory_limit; each is a part of its spool at most. */
 #define MEMORY_DIVISOR 16
 #define SPOOL_DIVISOR  4
@@ -13,6 +15,7 @@
 /* The fixed rate is a threshold in the first time, but no more than a spool in the second. */
 #define THRESHOLD_MS 4000
 #define SPOOL_MS     32000
+#define LEAST_MESSAGES 50000 /* in the second time, whatever the spool is */
 
 #define MESSAGE_BYTES 300 /* in memory, beside topic and payload */
 
@@ -46,6 +49,7 @@ choose_threshold(Flow *flow)
 
 	if (memory != 0)
 		threshold = MIN(threshold, MAX(memory / MAX(n_peers, 1), LEAST_BYTES));
+	vmq_throttle_set_ceiling(flow->throttle, 2 * threshold);
 	flow->measured.threshold = threshold;
 	flow->weight = threshold / MAX(cluster->max_spool_messages / 2, 1) + 1;
 }
@@ -64,16 +68,20 @@ has_fixed_rate(const Flow *flow)
 }
 
 static uint64_t
-update_excess(Flow *flow)
+get_fixed_bytes_per_ms(const Flow *flow)
 {
 	uint64_t per_ms = MIN(flow->measured.threshold / THRESHOLD_MS,
 	                      flow->cluster->max_spool_bytes / SPOOL_MS);
-	uint64_t allowed = MAX(per_ms, LEAST_BYTES / THRESHOLD_MS) *
-	                   (uint64_t) (vmq_now_ms() - flow->excess_ms);
 
-	flow->excess -= MIN(flow->excess, allowed);
-	flow->excess_ms = vmq_now_ms();
-	return flow->excess;
+	return MAX(per_ms, LEAST_BYTES / THRESHOLD_MS);
+}
+
+/* The least bytes that a message counts as at that rate, so that max_spool_messages last as long. */
+static uint64_t
+get_fixed_weight(const Flow *flow)
+{
+	return get_fixed_bytes_per_ms(flow) * SPOOL_MS /
+	       MAX(flow->cluster->max_spool_messages, LEAST_MESSAGES);
 }
 
 static uint64_t
@@ -90,8 +98,15 @@ measure(void *data)
 	Flow       *flow = data;
 	VmqBacklog *last = &flow->measured;
 	uint64_t    load = is_silent(flow) ? 0 : get_load(flow);
-	uint64_t    excess = has_fixed_rate(flow) ? update_excess(flow) : 0;
-	uint64_t    unsent = MAX(load, excess);
+	uint64_t    allowed =
+		get_fixed_bytes_per_ms(flow) * (uint64_t) (vmq_now_ms() - flow->excess_ms);
+	bool is_fixed = has_fixed_rate(flow);
+
+	/* The load with which the peer falls silent is a part of the first burst. */
+	flow->excess = MAX(flow->excess - MIN(flow->excess, allowed), is_fixed ? 0 : load);
+	flow->excess_ms = vmq_now_ms();
+
+	uint64_t unsent = MAX(load, is_fixed ? flow->excess : 0);
 
 	/* If nothing counts, all get their shares at once: else they would go on a few at a time. */
 	last->sent += unsent == 0 ? last->threshold : last->unsent - MIN(last->unsent, unsent);
@@ -129,6 +144,7 @@ flow_count(Flow *flow, const VmqMsg *msg)
 	if (has_fixed_rate(flow) && vmq_msg_get_qos(msg) > 0) {
 		choose_threshold(flow);
 		measure(flow);
+		size = MAX(size, get_fixed_weight(flow));
 		flow->excess += size;
 	} else if (is_silent(flow)) {
 		return;
