@@ -17,6 +17,7 @@
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
+#include <vibemq/segment.h>
 
 #define LOOK_MS 100
 
@@ -70,6 +71,12 @@ bool
 memory_is_overdrawn(void)
 {
 	return atomic_load_explicit(&is_overdrawn, memory_order_relaxed);
+}
+
+bool
+memory_admits_sessions(void)
+{
+	return hooks_has_claim() || vmq_shelf_exists();
 }
 
 bool
@@ -267,7 +274,7 @@ set_short(bool now, uint64_t bytes, uint64_t limit)
 	         "%" G_GUINT64_FORMAT " KiB in use: limits.memory_limit of %" G_GUINT64_FORMAT
 	         " KiB is reached; no new %s, subscriptions or retained messages, and the "
 	         "largest queues drop messages",
-	         bytes / 1024, limit / 1024, hooks_has_claim() ? "sessions" : "connections");
+	         bytes / 1024, limit / 1024, memory_admits_sessions() ? "sessions" : "connections");
 }
 
 static void

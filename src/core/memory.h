@@ -44,8 +44,11 @@ bool memory_is_short(void);
 /* Short even without the child processes, which soon end. Only that justifies dropping messages. */
 bool memory_is_exhausted(void);
 
+/* A node of a cluster, or with a disk, has sessions that only their clients can make smaller. */
+bool memory_admits_sessions(void);
+
 /*
- * Whether a node of a cluster accepts one more connection while memory is short. Only CONNECT tells
+ * Whether such a node accepts one more connection while memory is short. Only CONNECT tells
  * whether its client has a session, so a few hundred are accepted in each second.
  */
 bool memory_admit(void);

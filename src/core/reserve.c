@@ -19,12 +19,15 @@
 #define CLOSING_PERCENT  20 /* RESERVE_FULL otherwise: a failover may then add three quarters */
 #define RETAINED_PERCENT 65 /* retained messages alone use up the share here */
 
+#define SLOW_START_DIVISOR 8 /* of the limit */
+
 /* What a stand-in needs for these while it restores them, beside payloads. */
 #define MESSAGE_BYTES      300
 #define SESSION_BYTES      400
 #define SUBSCRIPTION_BYTES 200
 
 _Atomic ReserveLevel reserve_level;
+_Atomic bool         reserve_slows_start;
 
 static _Atomic int64_t retained_bytes;
 
@@ -46,21 +49,33 @@ reserve_closes_queues(void)
 	return segments_get_mode() != VMQ_SEGMENTS_SEAL;
 }
 
+static int64_t
+weigh_messages(void)
+{
+	return vmq_counter_read(core.counters.message_bytes) +
+	       vmq_counter_read(core.counters.messages) * MESSAGE_BYTES;
+}
+
+static int64_t
+weigh_unsealable(void)
+{
+	int64_t bytes =
+		weigh_messages() - retained_bytes -
+		(reserve_closes_queues() ? 0 : vmq_counter_read(core.counters.queue_memory));
+
+	return MAX(bytes, 0);
+}
+
 /* The bytes that count towards the share. Queues that can be sealed have a budget of their own. */
 static int64_t
 weigh(void)
 {
-	int64_t messages = vmq_counter_read(core.counters.message_bytes) +
-	                   vmq_counter_read(core.counters.messages) * MESSAGE_BYTES;
 	int64_t sessions = vmq_counter_read(core.counters.sessions) * SESSION_BYTES +
 	                   vmq_counter_read(core.counters.subscriptions) * SUBSCRIPTION_BYTES;
-	int64_t retained = retained_bytes;
 
 	if (segments_get_disk_bytes() == 0)
-		return 2 * (sessions + messages);
-	messages -= retained +
-	            (reserve_closes_queues() ? 0 : vmq_counter_read(core.counters.queue_memory));
-	return sessions + MAX(messages, 0) + retained * SHARE_PERCENT / RETAINED_PERCENT;
+		return 2 * (sessions + weigh_messages());
+	return sessions + weigh_unsealable() + retained_bytes * SHARE_PERCENT / RETAINED_PERCENT;
 }
 
 static ReserveLevel
@@ -80,6 +95,8 @@ reserve_measure(uint64_t memory_limit)
 {
 	ReserveLevel level = RESERVE_FREE;
 
+	reserve_slows_start = memory_limit != 0 && !reserve_closes_queues() &&
+	                      weigh_unsealable() > (int64_t) (memory_limit / SLOW_START_DIVISOR);
 	if (memory_limit != 0 && follow_is_safe())
 		level = find_level((int64_t) memory_limit);
 	if (atomic_exchange(&reserve_level, level) < RESERVE_FULL || level >= RESERVE_FULL)

@@ -25,6 +25,15 @@ typedef enum {
 
 extern _Atomic ReserveLevel reserve_level;
 
+/*
+ * What is in flight, or has been read from a segment, cannot go to disk again, not even when its client leaves. While
+ * such messages take much memory, a client gets a *slow start*: a few bytes of them, and a part of what it has taken.
+ */
+extern _Atomic bool reserve_slows_start;
+
+#define SLOW_START_BYTES 4096
+#define SLOW_START_PART  16
+
 void reserve_measure(uint64_t memory_limit); /* 0: there is none */
 
 /* The store of retained messages has got one (1), or lost one (-1). */

@@ -268,15 +268,16 @@ check_session(Conn *conn, const SessionOwner *owner)
 	return true;
 }
 
-/* A node of a cluster that is nearly full serves only the sessions that there are. */
+/* A node that is nearly full serves only the sessions that there are. */
 static bool
 deny_if_full(Conn *conn, const SessionOwner *owner)
 {
 	bool has_session, is_tight = memory_is_tight();
 	bool is_burden = reserve_level == RESERVE_OVER && conn->request->expiry_s > 0;
 
-	if (!(is_tight || is_burden) || !hooks_has_claim() || client_is_inside(&conn->client) ||
-	    !session_is_claimable(owner, &has_session) || has_session)
+	if (!(is_tight || is_burden) || !memory_admits_sessions() ||
+	    client_is_inside(&conn->client) || !session_is_claimable(owner, &has_session) ||
+	    has_session)
 		return false;
 	vmq_counter_add(core.counters.refused_memory, 1);
 	conn_deny(conn, VMQ_REASON_QUOTA_EXCEEDED,

@@ -140,6 +140,13 @@ get_short_excess(uint64_t budget)
 	return get_excess(CACHE_SHORT, budget / 2 - MIN(shared, budget * 3 / 8));
 }
 
+/* A passing shortage is not worth a copy for each queue. */
+static uint64_t
+get_shared_excess(void)
+{
+	return get_excess(CACHE_SHARED, get_usual_budget());
+}
+
 CacheEntry *
 cache_find_due(void)
 {
@@ -152,7 +159,7 @@ cache_find_due(void)
 	if (get_excess(CACHE_SHORT, AMPLE_BYTES) > 0 &&
 	    find_heaviest(CACHE_SHORT)->weight >= WORTHWHILE_BYTES)
 		return find_heaviest(CACHE_SHORT);
-	return get_excess(CACHE_SHARED, budget) > 0 ? find_heaviest(CACHE_SHARED) : NULL;
+	return get_shared_excess() > 0 ? find_heaviest(CACHE_SHARED) : NULL;
 }
 
 bool
@@ -162,10 +169,8 @@ cache_is_in_backlog(const CacheEntry *entry)
 		return false;
 	if (entry->kind == CACHE_LONG || entry->kind == CACHE_WRITING)
 		return true;
-
-	uint64_t budget = get_budget();
-
-	return get_short_excess(budget) + get_excess(CACHE_SHARED, budget) > 0;
+	return get_short_excess(get_budget()) > 0 ||
+	       (entry->kind != CACHE_SHORT && get_shared_excess() > 0);
 }
 
 static void
@@ -184,7 +189,7 @@ cache_publish(CacheFlow flow)
 	here.now.backlog = 0;
 	if (flow == CACHE_DRAINS)
 		here.now.backlog = here.now.bytes[CACHE_LONG] + here.now.bytes[CACHE_WRITING] +
-		                   get_short_excess(budget) + get_excess(CACHE_SHARED, budget);
+		                   get_short_excess(budget) + get_shared_excess();
 	for (CacheKind kind = CACHE_LONG; kind < N_CACHE_KINDS; kind++) {
 		publish(&node.bytes[kind], here.now.bytes[kind], here.published.bytes[kind]);
 		vmq_counter_add(core.counters.queue_memory,
@@ -235,5 +240,5 @@ cache_has_failed(void)
 bool
 cache_overflows(void)
 {
-	return cache_has_failed() && cache_get_bytes() > get_usual_budget();
+	return cache_get_bytes() > get_usual_budget();
 }

@@ -47,4 +47,4 @@ uint64_t cache_get_bytes(void);     /* the sum of the weights */
 uint64_t cache_get_threshold(void); /* of the backlog */
 bool     cache_has_backlog(void);
 bool     cache_has_failed(void);
-bool     cache_overflows(void); /* it has failed, and is full */
+bool     cache_overflows(void); /* its budget */

@@ -3,7 +3,9 @@
 #include "queue/unsealing.h"
 
 #include "base/container.h"
+#include "core/reserve.h"
 #include "journal/journal.h"
+#include "queue/cache.h"
 #include "queue/records.h"
 #include "queue/sealed.h"
 #include "run/worker.h"
@@ -19,6 +21,7 @@
 #define PORTION_BYTES (UINT64_C(256) * 1024)
 
 #define JOURNAL_PAUSE_MS 1
+#define MEMORY_PAUSE_MS  100
 #define RETRY_MS         500
 
 #define STEPS_PER_DELIVERY 8
@@ -39,9 +42,11 @@ typedef struct Unsealing {
 	const Read *read;     /* that has not been answered; NULL: none */
 	GBytes     *blocks;   /* that were read ahead; NULL: none */
 	Position    position; /* of those */
+	uint64_t    taken_bytes; /* since its client has connected */
 	uint64_t    portion_bytes;
 	uint64_t    portion_unit; /* with which the portion before has ended */
 	bool        is_wanted;    /* the next block */
+	bool        has_buffer;   /* it counts in `n_buffers` */
 	TurnTask    task;
 	Timer       pause;
 } Unsealing;
@@ -73,6 +78,35 @@ static void
 on_pause(Timer *timer)
 {
 	go_on(container_of(timer, Unsealing, pause));
+}
+
+/* ---- memory ---- */
+
+/* Reads that are under way, and their blocks, on all workers. */
+static _Atomic unsigned n_buffers;
+
+static void
+count_buffer(Unsealing *unsealing, bool has_buffer)
+{
+	if (has_buffer != unsealing->has_buffer)
+		n_buffers += has_buffer ? 1 : -1u;
+	unsealing->has_buffer = has_buffer;
+}
+
+static void
+drop_buffer(Unsealing *unsealing)
+{
+	g_clear_pointer(&unsealing->blocks, g_bytes_unref);
+	count_buffer(unsealing, false);
+}
+
+/* Reading ahead gets only half of the buffers, as a client that hangs keeps its own. */
+static bool
+may_have_buffer(const Unsealing *unsealing)
+{
+	uint64_t half = cache_get_threshold() / 2 / VMQ_SEGMENT_READ_BYTES + 1;
+
+	return n_buffers - unsealing->has_buffer < (unsealing->is_wanted ? 2 * half : half);
 }
 
 /* ---- failures ---- */
@@ -145,6 +179,7 @@ on_read(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 	unsealing->position = read->position;
 	if (is_next(state, &read->position))
 		take_answer(unsealing, result, blocks, why);
+	count_buffer(unsealing, unsealing->blocks != NULL);
 	go_on(unsealing);
 	if (result != VMQ_SEGMENT_OK)
 		state->finish_change(state->queue);
@@ -153,7 +188,7 @@ on_read(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 static void
 read_next(Unsealing *unsealing, const Segment *first)
 {
-	g_clear_pointer(&unsealing->blocks, g_bytes_unref);
+	drop_buffer(unsealing);
 	if (segments_get_mode() == VMQ_SEGMENTS_PASS || !journal_is_open()) {
 		pause_for(unsealing, RETRY_MS);
 		return;
@@ -165,28 +200,37 @@ read_next(Unsealing *unsealing, const Segment *first)
 	               state_get_owner(unsealing->state).addr,
 	               {first->name, first->offset}};
 	unsealing->read = read;
+	count_buffer(unsealing, true);
 	segment_read(&first->name, first->offset, on_read, read, g_free);
 }
 
 /* ---- one block ---- */
 
-/* Appends the deliveries to the queue, and takes them from `rest`. */
-static void
-push_deliveries(QueueState *state, Block *block, Segment *rest)
+/* Appends deliveries to the queue, and takes them from `rest`. Returns false if the block has more for later. */
+static bool
+push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 {
+	QueueState *state = unsealing->state;
+	uint64_t    enough = unsealing->taken_bytes + unsealing->taken_bytes / SLOW_START_PART +
+	                  SLOW_START_BYTES;
 	uint32_t group = state_get_owner(state).group;
 	Record   message, receiver;
 
-	while (rest->n > 0 && block_next(block, &message, &receiver)) {
+	for (uint32_t i = 0; rest->n > 0 && block_next(block, &message, &receiver); i++) {
 		worker_take_steps(worker_here(), STEPS_PER_DELIVERY);
 		if (rest->n_skipped > 0) {
 			rest->n_skipped--;
 			continue;
 		}
+		if (reserve_slows_start && unsealing->taken_bytes >= enough) {
+			rest->n_skipped = i;
+			return false;
+		}
 
 		Delivery delivery = sealed_make_delivery(rest, message, &receiver, group);
 		size_t   bytes = delivery_bytes(&delivery);
 
+		unsealing->taken_bytes += bytes;
 		rest->n--;
 		rest->bytes -= MIN(rest->bytes, bytes);
 		if (rest->is_merged && group == 0 &&
@@ -196,6 +240,7 @@ push_deliveries(QueueState *state, Block *block, Segment *rest)
 		delivery_write(state->queue, &delivery);
 		resident_push(&state->resident, PART_AHEAD, &delivery);
 	}
+	return true;
 }
 
 static void
@@ -220,14 +265,14 @@ take_block(Unsealing *unsealing, Segment rest)
 	bytes.data = g_bytes_get_data(unsealing->blocks, &bytes.size);
 
 	bool is_open = block_open(&block, &rest.name, rest.offset, bytes) == VMQ_SEGMENT_OK;
+	bool is_done = !is_open || push_deliveries(unsealing, &block, &rest);
 
-	if (is_open)
-		push_deliveries(state, &block, &rest);
 	state->resident.n_unchecked = state->resident.n;
-	skip_block(unsealing, block.size);
+	if (is_done)
+		skip_block(unsealing, block.size);
 	rest.offset = unsealing->position.offset;
 	sealed_advance(state, &rest);
-	if (rest.n > 0 && (!is_open || block.is_last || block.rest.size > 0))
+	if (is_done && rest.n > 0 && (!is_open || block.is_last || block.rest.size > 0))
 		give_up(state, "malformed", NULL);
 	block_clear(&block);
 	unsealing->portion_bytes += journal_bytes() - written;
@@ -254,7 +299,11 @@ on_task(TurnTask *task)
 	const Segment *first = sealed_get_first(state);
 
 	g_assert(first != NULL && unsealing->read == NULL);
-	if (unsealing->blocks == NULL || !is_next(state, &unsealing->position)) {
+	if (!(unsealing->is_wanted && unsealing->has_buffer) && !may_have_buffer(unsealing)) {
+		drop_buffer(unsealing);
+		if (unsealing->is_wanted)
+			pause_for(unsealing, g_random_int_range(1, MEMORY_PAUSE_MS));
+	} else if (unsealing->blocks == NULL || !is_next(state, &unsealing->position)) {
 		read_next(unsealing, first);
 	} else if (unsealing->is_wanted && !has_room_in_journal(unsealing)) {
 		pause_for(unsealing, journal_is_stalled() ? RETRY_MS : JOURNAL_PAUSE_MS);
@@ -288,7 +337,7 @@ unsealing_stop(QueueState *state)
 		return;
 	worker_cancel(worker_here(), &unsealing->task);
 	worker_stop_timer(worker_here(), &unsealing->pause);
-	g_clear_pointer(&unsealing->blocks, g_bytes_unref);
+	drop_buffer(unsealing);
 	g_clear_pointer(&state->unsealing, g_free);
 	if (state->sealed != NULL)
 		sealed_set_obstacle(state, NULL);

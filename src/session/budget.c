@@ -85,7 +85,7 @@ uses_disk(const Session *session)
 static bool
 is_disk_used_up(void)
 {
-	return cache_overflows() ||
+	return (cache_has_failed() && cache_overflows()) ||
 	       (segments_are_tight() &&
 	        queue_get_totals().bytes >= segments_get_used_bytes() / MAIN_DIVISOR);
 }
@@ -126,7 +126,8 @@ is_spared(const Session *session, Budget budget)
 	if (queue_size(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES && memory_is_exhausted() &&
 	    !cache_has_backlog())
 		return false; /* the node is too small */
-	return goes_to_disk(session) && !memory_is_overdrawn();
+	/* Plugins and nodes of earlier versions cannot be throttled. */
+	return goes_to_disk(session) && !(memory_is_overdrawn() && cache_overflows());
 }
 
 /* 0: it has no limit of this kind. */

@@ -50,3 +50,13 @@ session_get_window_limit(const Session *session)
 	               ? CLIENT_LIMIT_NAME(limits, max_inflight_bytes)
 	               : "limits.memory_limit";
 }
+
+/* It is meant for a fleet. Backends are few, and may acknowledge only whole batches. */
+bool
+session_is_at_slow_start(const Session *session)
+{
+	return session->client != NULL && !client_is_inside(session->client) &&
+	       session->window.n_in_flight > session->client->n_sent / SLOW_START_PART &&
+	       !session->is_member && session_limits(session) == &core_limits()->of_others &&
+	       queue_can_seal(&session->queue);
+}

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "core/reserve.h"
 #include "core/tap.h"
 #include "journal/image.h"
 #include "journal/waits.h"
@@ -327,14 +328,19 @@ session_max_inflight(const Session *session, const ClientLimits *limits)
 	return is_lifted ? UINT16_MAX : limits->max_inflight;
 }
 
+bool session_is_at_slow_start(const Session *session); /* see reserve.h */
+
 /* The default bounds only what a Receive Maximum adds to max_inflight. 0: no limit. */
 static inline uint64_t
 session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 {
 	bool is_exempt = limits->is_inflight_bytes_default &&
 	                 session->window.n_in_flight < limits->max_inflight;
+	uint64_t most = is_exempt ? 0 : limits->max_inflight_bytes;
 
-	return memory_bound(is_exempt ? 0 : limits->max_inflight_bytes);
+	if (G_UNLIKELY(reserve_slows_start) && session_is_at_slow_start(session))
+		return most != 0 ? MIN(most, SLOW_START_BYTES) : SLOW_START_BYTES;
+	return memory_bound(most);
 }
 
 /* ---- events.c ---- */

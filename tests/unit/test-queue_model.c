@@ -6,6 +6,7 @@
  * write or a read of a segment ends, and how.
  */
 #include "core/durable.h"
+#include "core/reserve.h"
 #include "fake/clock.h"
 #include "fake/commits.h"
 #include "journal/steady.h"
@@ -351,6 +352,7 @@ static void
 seal(void)
 {
 	queue_seal_if_due(&run.queue);
+	reserve_slows_start = roll(2); /* then blocks come back in parts */
 }
 
 static void

@@ -12,7 +12,7 @@ from lib import daemon, packet as p
 from lib.backlogs import backend, drain, leave, pile_up
 from lib.control import ask
 from lib.disks import mounted
-from lib.pools import publish_jobs
+from lib.pools import finish, publish_jobs
 from lib.shelves import counter, take_all, with_shelf
 from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
@@ -99,6 +99,43 @@ def a_throttled_client_gets_pingresp_although_nothing_is_read(broker):
         source.expect(p.CONNACK, 60)
         assert sorted(source.receive(60).type for _ in range(3)) == [p.PUBACK, p.PINGRESP, p.PINGRESP]
     assert take_all(broker, 2) == [0, 1]
+
+
+@test
+@within(120)
+@config(limits=SMALL)
+def a_crowd_of_publishers_waits_before_its_first_messages(broker):
+    leave(backend(broker))
+    crowd = [broker.client(timeout=60) for _ in range(150)]
+    with ThreadPoolExecutor(len(crowd)) as threads:
+        with hanging(broker):
+            sent = []
+            for n, client in enumerate(crowd):
+                sent.append(threads.submit(publish_jobs, client, [n], size=200000))
+                wait_until(lambda: sent[-1].done() or broker.logged("large messages of all clients"), 60)
+            broker.client().published("small", b"", 1)
+            assert sum(one.done() for one in sent) < 100
+        for one in sent:
+            one.result()
+    assert finish([backend(broker, session_present=1)], 150) == list(range(150))
+
+
+@test
+@within(120)
+def clients_that_leave_without_acknowledging_do_not_take_their_queues_into_memory(broker):
+    if daemon.is_sanitized():
+        skip("built with sanitizers, which use much of the resident memory themselves")
+    broker.reload(limits={**SMALL, "memory_limit": "80MiB"})
+    names = put_to_sleep(broker, 60)
+    for name in names:
+        pile_up(broker, range(20), topic=name, size=40000)
+    for name in names:
+        device = backend(broker, name, session_present=1)
+        wait_until(device.read, 60)
+        broker.await_idle()
+        leave(device)
+    assert counter(broker, "message_payload_bytes") < 24e6
+    assert take_all(broker, 20, names[-1]) == list(range(20))
 
 
 # ---- what goes to disk
