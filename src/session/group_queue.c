@@ -446,6 +446,13 @@ group_queue_find(const char *filter, bool makes)
 
 /* ---- messages that have to wait ---- */
 
+/* Another node has sent it for a member here. If that has left since, the job waits like those that came earlier. */
+static bool
+has_had_reader(const VmqMsg *msg)
+{
+	return msg_origin(msg) != NULL && vmq_msg_get_refusals(msg) == 0;
+}
+
 static void
 take(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
@@ -457,7 +464,7 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
 		queue_add(&session->queue, delivery, QUEUE_RETURNED);
 		audience_rewind(self->audience);
-	} else if (!audience_may_read(self->audience, msg, true)) {
+	} else if (!has_had_reader(msg) && !audience_may_read(self->audience, msg, true)) {
 		withhold_new(session, delivery);
 	} else {
 		if ((audience_is_selective(self->audience) || audience_is_keyed(self->audience)) &&

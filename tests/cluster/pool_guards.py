@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """pool_guards.py - the queue of a shared group obeys the rights and limits of its members, on any node"""
 import functools
+import contextlib
 import os
 
 from lib import backlogs, cluster, packet as p
@@ -166,8 +167,14 @@ def a_queue_that_is_full_of_jobs_for_others_does_not_stop_a_member(site):
 @everywhere()
 def a_backlog_outlasts_a_moment_in_which_no_member_may_read_it(site):
     clerk, north = site.hire("clerk"), site.hire("north")
-    site.publish("south", range(100))
-    unsubscribe(clerk)
+    with contextlib.ExitStack() as stack:
+        if site.b is not site.a:    # so the first jobs are still under way when their member leaves
+            site.b.freeze()
+            stack.callback(site.b.thaw)
+        site.publish("south", range(100))
+        site.a.await_deliveries()
+        clerk.client.unsubscribe(POOL)
+    clerk.read_until(p.UNSUBACK)
     wait_until(lambda: any(node.logged("no member of group=.* may read") for node in site.nodes), 20, "the warning")
     clerk.client.subscribe(POOL, qos=1)
     clerk.read_until(p.SUBACK)
