@@ -388,24 +388,23 @@ durable_retain(VmqMsg *msg, bool is_kept)
 Record
 durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids)
 {
-	Record record = {.type = RECORD_RECEIVER, .qos = qos};
+	uint64_t flags = 0;
 
 	if (retain)
-		record.flags |= RECORD_RETAIN;
+		flags |= RECORD_RETAIN;
 	if (grant->group != 0)
-		record.flags |= RECORD_SHARED;
+		flags |= RECORD_SHARED;
 	if (grant->flags & MATCH_DECIDED)
-		record.flags |= RECORD_DECIDED;
+		flags |= RECORD_DECIDED;
 	if (grant->flags & MATCH_AHEAD)
-		record.flags |= RECORD_AHEAD;
+		flags |= RECORD_AHEAD;
 	buf_clear(ids);
 	for (unsigned i = 0; i < grant->n_ids; i++) {
 		uint32_t id = GUINT32_TO_LE(grant->ids[i]);
 
 		buf_append(ids, &id, sizeof(id));
 	}
-	record.ids = buf_bytes(ids);
-	return record;
+	return (Record){.type = RECORD_RECEIVER, .qos = qos, .flags = flags, .ids = buf_bytes(ids)};
 }
 
 void

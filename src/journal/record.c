@@ -32,24 +32,28 @@ typedef struct {
 #define ADDED_ROW(tag_, type_, name_) {tag_, RECORD_##type_, FIELD_##name_},
 static const AddedField added_fields[] = {RECORD_ADDED_FIELDS(ADDED_ROW)};
 
-#define ADDED_BIT(tag_, type_, name_) | UINT64_C(1) << RECORD_##type_
-#define TYPES_WITH_ADDED_FIELDS       (0 RECORD_ADDED_FIELDS(ADDED_BIT))
-
 /* An addition begins like a NOTE for session 0. Its payload begins with this, or with a type. */
 static const uint8_t addition_head[] = {RECORD_NOTE, 0};
 #define ADDITION_OF_FIELDS 0
 
 #define NUMBER_MAX_BYTES 10
 
-static void
-append_number(Buf *out, uint64_t value)
+/* Returns the end. */
+static inline uint8_t *
+put_number(uint8_t *at, uint64_t value)
 {
-	uint8_t *first = buf_reserve(out, NUMBER_MAX_BYTES), *at = first;
-
 	for (; value >= 0x80; value >>= 7)
 		*at++ = (uint8_t) (value | 0x80);
 	*at++ = (uint8_t) value;
-	buf_added(out, (size_t) (at - first));
+	return at;
+}
+
+static inline void
+append_number(Buf *out, uint64_t value)
+{
+	uint8_t *first = buf_reserve(out, NUMBER_MAX_BYTES);
+
+	buf_added(out, (size_t) (put_number(first, value) - first));
 }
 
 static bool
@@ -91,20 +95,42 @@ read_string(VmqBytes *rest, VmqBytes *string)
 
 /* ---- writing ---- */
 
+static inline const void *
+get_field(const Record *record, unsigned i)
+{
+	return (const uint8_t *) record + offset_of[i];
+}
+
+/* The numbers come first. */
 static inline void
 append_fields(Buf *out, const Record *record)
 {
-	const uint8_t *base = (const uint8_t *) record;
+	uint32_t left = fields_of[record->type];
+	uint8_t *first = buf_reserve(out, (size_t) N_NUMBERS * NUMBER_MAX_BYTES), *at = first;
 
-	for (uint32_t left = fields_of[record->type]; left != 0; left &= left - 1) {
-		unsigned    i = (unsigned) __builtin_ctz(left);
-		const void *field = base + offset_of[i];
+	for (; left % (UINT32_C(1) << N_NUMBERS) != 0; left &= left - 1)
+		at = put_number(
+			at, *(const uint64_t *) get_field(record, (unsigned) __builtin_ctz(left)));
+	buf_added(out, (size_t) (at - first));
+	for (; left != 0; left &= left - 1)
+		append_string(
+			out, *(const VmqBytes *) get_field(record, (unsigned) __builtin_ctz(left)));
+}
 
-		if (i < N_NUMBERS)
-			append_number(out, *(const uint64_t *) field);
-		else
-			append_string(out, *(const VmqBytes *) field);
-	}
+static inline bool
+is_set(const Record *record, unsigned i)
+{
+	return i < N_NUMBERS ? *(const uint64_t *) get_field(record, i) != 0
+	                     : ((const VmqBytes *) get_field(record, i))->data != NULL;
+}
+
+#define OR_IS_SET(tag_, type_, name_) \
+	|| (record->type == RECORD_##type_ && is_set(record, FIELD_##name_))
+
+static inline bool
+has_added_fields(const Record *record)
+{
+	return record->added.size > 0 RECORD_ADDED_FIELDS(OR_IS_SET);
 }
 
 /* Frees the payload. */
@@ -188,7 +214,7 @@ record_encode(Buf *out, const Record *record)
 		append_fields(&payload, record);
 		append_addition(out, &payload);
 	}
-	if (TYPES_WITH_ADDED_FIELDS >> record->type & 1 || record->added.size > 0)
+	if (has_added_fields(record))
 		append_added_fields(out, record);
 }
 

@@ -390,17 +390,18 @@ on_pause(Timer *timer)
 
 /* ---- new messages ---- */
 
-static bool
-is_all_free(const Session *session, size_t size)
+static inline bool
+is_all_free(size_t size)
 {
 	return reserve_level == RESERVE_FREE && !memory_is_pressed() &&
-	       !queue_is_total_exceeded(core_limits(), size) && !is_used_up(session, BUDGET_DISK, size);
+	       !queue_is_total_exceeded(core_limits(), size) && !segments_are_tight() &&
+	       !cache_has_failed();
 }
 
 Budget
 budget_find_exceeded(const Session *session, size_t size)
 {
-	if (G_LIKELY(is_all_free(session, size)))
+	if (G_LIKELY(is_all_free(size)))
 		return BUDGET_NONE;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		if (!is_used_up(session, budget, size) &&
@@ -429,7 +430,7 @@ is_burden(const Session *session)
 void
 budget_charge(const Session *session, size_t size)
 {
-	if (G_LIKELY(is_all_free(session, size)))
+	if (G_LIKELY(is_all_free(size)))
 		return;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		if (!is_used_up(session, budget, size) ||
