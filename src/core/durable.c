@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 
 #include <internal/replicas.h>
+#include <vibemq/broker.h>
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -274,7 +275,7 @@ static VmqThrottle *throttles[WORKER_MAX]; /* of each worker; NULL: it was never
 uint64_t
 durable_get_max_unsafe_bytes(void)
 {
-	uint64_t most = core_limits()->max_journal_bytes, memory = core_limits()->memory_limit;
+	uint64_t most = core_limits()->max_journal_bytes, memory = vmq_memory_get_limit();
 
 	return memory != 0 ? MIN(most, memory / UNSAFE_MEMORY_DIVISOR + 1) : most;
 }

@@ -353,5 +353,5 @@ memory_unwatch(void)
 uint64_t
 vmq_memory_get_limit(void)
 {
-	return core_limits()->memory_limit;
+	return MAX(core_limits()->memory_limit, core_limits()->node_memory_limit);
 }

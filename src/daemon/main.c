@@ -43,6 +43,7 @@ load(Settings *settings, GError **error)
 		settings->has_default_listener = false;
 	}
 	if (stand_in != NULL) {
+		settings->limits.node_memory_limit = settings->limits.memory_limit;
 		settings->limits.memory_limit = 0; /* its node counts its memory */
 		memory_return_large_blocks();
 		settings->sys_interval_ms = 0;

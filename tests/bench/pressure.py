@@ -65,7 +65,8 @@ class Site(Secured):
     def note_memory(self):
         for node in self.nodes:
             pid = node.process.pid
-            together = sum(map(resident_mib, [pid, *stand_ins(node)]))
+            # A stand-in shares the pages of the program and its libraries with its node.
+            together = resident_mib(pid) + sum(resident_mib(child, "RssAnon:") for child in stand_ins(node))
             self.peak_mib = max(self.peak_mib, resident_mib(pid, "VmHWM:"), together)
 
     def note_segments(self):

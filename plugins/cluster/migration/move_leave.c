@@ -14,7 +14,7 @@
  */
 #define MAX_WAITING_KIB       (4 * 1024)
 #define MAX_SMALL_WAITING_KIB (64 * 1024)
-#define SMALL_MEMORY_DIVISOR  16
+#define SMALL_MEMORY_DIVISOR  64
 #define SMALL_BYTES           (64 * 1024)
 
 #define OLD_END_MS (5 * MOVE_END_MS)
@@ -155,7 +155,7 @@ get_max_waiting_kib(size_t bytes)
 		return MAX_WAITING_KIB;
 	if (kib == 0 || kib > (uint64_t) MAX_SMALL_WAITING_KIB)
 		return MAX_SMALL_WAITING_KIB;
-	return MAX((gint) kib, 2 * MAX_WAITING_KIB);
+	return MAX((gint) kib, MAX_WAITING_KIB * 5 / 4);
 }
 
 static bool
