@@ -120,7 +120,7 @@ weigh(Sealing *sealing)
 	g_assert(sealing->seal == NULL);
 	for (uint32_t i = 0; i < n; i++) {
 		const Delivery *delivery = resident_at(resident, i);
-		size_t          bytes = delivery_bytes(delivery);
+		uint32_t        bytes = (uint32_t) delivery_bytes(delivery);
 		unsigned        refs = (unsigned) g_atomic_int_get(&delivery->msg->refs);
 
 		if (!seal_accepts(delivery, owner.group != 0))
@@ -199,6 +199,16 @@ throttle(const VmqMsg *msg, size_t bytes)
 		"(limits.queue_memory)");
 }
 
+/* By an eighth, or so that it may have become long. */
+static bool
+has_grown(const Sealing *sealing)
+{
+	uint64_t bytes = sealing->state->resident.bytes, before = sealing->weighed_at;
+
+	return bytes > before / 8 * 9 ||
+	       (before < BURST_BYTES && bytes / LONG_BYTES > before / LONG_BYTES);
+}
+
 void
 sealing_note_added(QueueState *state, const Delivery *delivery)
 {
@@ -208,7 +218,7 @@ sealing_note_added(QueueState *state, const Delivery *delivery)
 	if (sealing != NULL && sealing->seal != NULL) { /* its references would falsify a weight */
 		cache_set(&sealing->entry, CACHE_WRITING, sealing->entry.weight + bytes);
 		wake();
-	} else if (sealing == NULL || state->resident.bytes > sealing->weighed_at / 8 * 9) {
+	} else if (sealing == NULL || has_grown(sealing)) {
 		sealing_review(state);
 	} else {
 		sealing->weighed_at = MIN(sealing->weighed_at, state->resident.bytes);
