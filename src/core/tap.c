@@ -6,13 +6,14 @@
 #include "mqtt/property.h"
 #include "run/worker.h"
 
+#include <internal/tap.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
 
 typedef struct {
 	char  *topic;
-	char **filters;
+	char **filters, **excluded;
 } Tap;
 
 GPtrArray *_Atomic taps_in_use;
@@ -27,11 +28,18 @@ tap_free(void *data)
 
 	g_free(tap->topic);
 	g_strfreev(tap->filters);
+	g_strfreev(tap->excluded);
 	g_free(tap);
 }
 
 void
 vmq_taps_set(const VmqTap *taps, unsigned n)
+{
+	vmq_taps_set_excluding(taps, NULL, n);
+}
+
+void
+vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n)
 {
 	GPtrArray *list = g_ptr_array_new_with_free_func(tap_free);
 
@@ -41,7 +49,8 @@ vmq_taps_set(const VmqTap *taps, unsigned n)
 		                             "Messages that could not be queued for an export");
 	for (unsigned i = 0; i < n; i++) {
 		Tap tap = {g_strconcat(VMQ_TAP_PREFIX, taps[i].name, NULL),
-		           g_strdupv(taps[i].filters)};
+		           g_strdupv(taps[i].filters),
+		           excluded != NULL ? g_strdupv(excluded[i]) : NULL};
 
 		g_ptr_array_add(list, g_memdup2(&tap, sizeof(tap)));
 	}
@@ -77,16 +86,22 @@ tap_owns_filter(const char *filter)
 	return tap_owns(vmq_bytes(vmq_filter_strip_share(filter, &unused)));
 }
 
+static bool
+matches_any(char **filters, const VmqMsg *msg)
+{
+	for (; filters != NULL && *filters != NULL; filters++)
+		if (vmq_filter_matches(*filters, msg_topic(msg)))
+			return true;
+	return false;
+}
+
 /* A message for a group is one that another node has returned. */
 static bool
 wants(const Tap *tap, const VmqMsg *msg)
 {
 	if (msg_origin(msg) != NULL || msg->has_group || msg->repeat != VMQ_REPEAT_NO)
 		return false;
-	for (char **filter = tap->filters; *filter != NULL; filter++)
-		if (vmq_filter_matches(*filter, msg_topic(msg)))
-			return true;
-	return false;
+	return matches_any(tap->filters, msg) && !matches_any(tap->excluded, msg);
 }
 
 bool

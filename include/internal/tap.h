@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tap.h - additions to <vibemq/tap.h> for our own plugins; not installed, so they may change */
+#pragma once
+
+#include <vibemq/tap.h>
+
+/*
+ * As vmq_taps_set(), but taps[i] gets no message that matches one of the filters in excluded[i].
+ * NULL follows the last filter. `excluded` and each of its lists may be NULL.
+ */
+VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n);
