@@ -15,19 +15,20 @@
 typedef struct Driver Driver;
 
 /* An entry of `to`. It never changes after check(). Texts are NULL if they are not set. */
-typedef struct {
+struct Settings {
 	const Driver *driver;
 	char         *name, *target, *dead_letter_topic;
 	char         *destination; /* the table, the measurement or Kafka's topic */
 	char        **topics;
 	char        **extras; /* `headers` or `properties` */
 	GArray       *picks;  /* of Pick */
+	Pick          time;   /* `time_member`; without it, the name is NULL */
 	char         *username, *password, *token, *secret;
 	char         *ca_file, *cert, *key;
 	GPtrArray    *hidden; /* secrets, which no message may show */
 	unsigned      batch_size, timeout_ms, n_connections;
 	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
-} Settings;
+};
 
 typedef struct {
 	const Settings    *settings;

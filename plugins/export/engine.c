@@ -6,6 +6,7 @@
 #include "feed.h"
 #include "sender.h"
 #include "settings.h"
+#include "unfit.h"
 
 #include <vibemq/plugin.h>
 
@@ -87,7 +88,7 @@ is_dead_letter(const Item *item)
 }
 
 static VmqReason
-publish_dead_letter(const Engine *engine, const Item *item)
+publish_dead_letter(const Engine *engine, Item *item)
 {
 	g_autoptr(GString) event = g_string_new("{\"export\":");
 	VmqDraft draft = {.topic = vmq_bytes(engine->settings->dead_letter_topic),
@@ -99,7 +100,7 @@ publish_dead_letter(const Engine *engine, const Item *item)
 	g_string_append(event, ",\"reason\":");
 	text_append_quoted(event, vmq_bytes(item->refusal));
 	g_string_append(event, ",\"message\":");
-	item_append_event(item, event);
+	item_append_event(item, engine->settings, event);
 	g_string_append_c(event, '}');
 	mqtt_property_append_user(&properties, vmq_bytes("export"),
 	                          vmq_bytes(engine->settings->name));
@@ -119,7 +120,7 @@ publish_dead_letter(const Engine *engine, const Item *item)
  * get none.
  */
 static bool
-give_up(Engine *engine, const Item *item)
+give_up(Engine *engine, Item *item)
 {
 	VmqReason reason = is_dead_letter(item) ? VMQ_REASON_NO_MATCHING_SUBSCRIBERS
 	                                        : publish_dead_letter(engine, item);
@@ -158,6 +159,8 @@ settle(Engine *engine, GPtrArray *batch)
 			continue;
 		}
 		count(engine, item->fate == FATE_TAKEN ? COUNT_EXPORTED : COUNT_DEAD_LETTERS);
+		if (item->fate == FATE_TAKEN)
+			unfit_report(item, engine->settings->name);
 		feed_acknowledge(engine->feed, item);
 		item_free(item);
 	}

@@ -4,6 +4,7 @@
 #include "sender.h"
 #include "settings.h"
 #include "status.h"
+#include "unfit.h"
 
 #include <curl/curl.h>
 #include <vibemq/plugin.h>
@@ -208,6 +209,7 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 	plugin->hold = vmq_timer_new(on_hold_timer, NULL);
 	plugin->shared.host = host;
 	plugin->shared.ending = g_ptr_array_new();
+	unfit_register_counters();
 	counters[COUNT_EXPORTED] = vmq_counter_register(
 		"vibemq_export_messages_total", "Messages that the targets of exports have taken");
 	counters[COUNT_DEAD_LETTERS] = vmq_counter_register(

@@ -2,6 +2,8 @@
 /* item.c - a message on its way from the queue to the target */
 #include "item.h"
 
+#include "driver.h"
+
 static bool
 take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 {
@@ -109,12 +111,44 @@ find_level(VmqBytes topic, unsigned level)
 	return (VmqBytes){0};
 }
 
+Payload
+item_read_payload(Item *item)
+{
+	Payload payload = payload_read(item->payload);
+
+	item->unfit = (Unfit){payload.n_unfit, "NaN, infinity or invalid JSON"};
+	return payload;
+}
+
+void
+item_note_unfit(Item *item, const char *what)
+{
+	item->unfit = (Unfit){item->unfit.n + 1, what};
+}
+
 VmqBytes
-item_pick(const Item *item, VmqBytes json, const Pick *pick, GString *scratch)
+item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch)
 {
 	if (pick->level != 0)
 		return find_level(item->topic, pick->level);
-	return value_get_text(value_find(json, pick->path, scratch), scratch);
+	if (pick->path == NULL && payload->kind == PAYLOAD_TEXT)
+		return payload->text;
+	return value_get_text(value_find(payload->json, pick->path, scratch), scratch);
+}
+
+uint64_t
+item_get_time_ns(Item *item, const Settings *settings)
+{
+	if (settings->time.name == NULL)
+		return item->time_ns;
+
+	g_auto(Payload) payload = payload_read(item->payload);
+	g_autoptr(GString) scratch = g_string_new(NULL);
+	VmqBytes text = item_pick(item, &payload, &settings->time, scratch);
+	uint64_t time_ns = text_to_time_ns(text, item->time_ns);
+
+	item->lacks_time = time_ns == 0;
+	return item->lacks_time ? item->time_ns : time_ns;
 }
 
 /* ---- the event, with the members that programs for EMQX expect ---- */
@@ -185,7 +219,7 @@ find_host(VmqBytes address)
 }
 
 void
-item_append_event(const Item *item, GString *out)
+item_append_event(Item *item, const Settings *settings, GString *out)
 {
 	g_string_append(out, "{\"event\":\"message.publish\"");
 	append_member(out, "id", vmq_bytes(item->id));
@@ -202,5 +236,5 @@ item_append_event(const Item *item, GString *out)
 	                       ",\"publish_received_at\":%" G_GUINT64_FORMAT
 	                       ",\"timestamp\":%" G_GUINT64_FORMAT "}",
 	                       item->qos, item->retain ? "true" : "false", item->time_ns / 1000000,
-	                       item->time_ns / 1000000);
+	                       item_get_time_ns(item, settings) / 1000000);
 }

@@ -6,10 +6,18 @@
  */
 #pragma once
 
-#include "json.h"
 #include "mqtt/packet.h"
+#include "payload.h"
 
 #include <vibemq/tap.h>
+
+typedef struct Settings Settings;
+
+/* The values that an item's row or line lacks. */
+typedef struct {
+	unsigned    n;
+	const char *what; /* the column or the reason of one of them; static or interned */
+} Unfit;
 
 /* A driver changes FATE_OPEN into one of the others, and then the message leaves the queue. */
 typedef enum { FATE_OPEN, FATE_TAKEN, FATE_REFUSED } Fate;
@@ -30,7 +38,9 @@ typedef struct {
 	uint8_t   qos;
 	bool      retain;
 	char      id[VMQ_TAP_ID_SIZE + 1];
-	uint64_t  time_ns;
+	uint64_t  time_ns;    /* of its arrival */
+	bool      lacks_time; /* at `time_member` */
+	Unfit     unfit;
 	VmqBytes  topic, payload, properties, client_id, username, address, node;
 	uint8_t   bytes[]; /* of all those */
 } Item;
@@ -40,7 +50,7 @@ typedef struct {
 	char       *name;
 	const char *type;  /* in SQL; interned */
 	unsigned    level; /* of the topic, from 1 on; 0: `path` leads to a value of the payload */
-	char      **path;
+	char       *path;  /* NULL: the whole payload */
 } Pick;
 
 /* Reads a copy of <vibemq/tap.h>. Anything else gives an item that is refused already. */
@@ -53,8 +63,15 @@ void item_refuse(Item *item, const char *why);
 VmqBytes item_get_key(const Item *item, bool by_topic);
 unsigned item_hash_key(const Item *item, bool by_topic);
 
-/* The text that `pick` names; data NULL: there is none. `json` is payload_as_json(). */
-VmqBytes item_pick(const Item *item, VmqBytes json, const Pick *pick, GString *scratch);
+/* Reads the payload for a row or a line, whose unfit values are then counted anew. */
+Payload item_read_payload(Item *item);
+void    item_note_unfit(Item *item, const char *what);
+
+/* The text that `pick` names; data NULL: there is none. */
+VmqBytes item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch);
+
+/* The time for the target: that at `time_member`, or else that of the arrival. Sets `lacks_time`. */
+uint64_t item_get_time_ns(Item *item, const Settings *settings);
 
 /* Appends the object that webhooks and Kafka get. */
-void item_append_event(const Item *item, GString *out);
+void item_append_event(Item *item, const Settings *settings, GString *out);

@@ -47,7 +47,8 @@ payload_as_json(VmqBytes payload)
 	return payload.size == 0 && text_is_valid(value) ? value : (VmqBytes){0};
 }
 
-bool
+/* Reads the next child of an object or array; at first, `rest` is that. In an array, `key` is missing. */
+static bool
 value_next(VmqBytes *rest, VmqBytes *key, VmqBytes *value)
 {
 	*key = (VmqBytes){0};
@@ -75,11 +76,29 @@ find_child(VmqBytes rest, const char *name, GString *scratch)
 	return found;
 }
 
-VmqBytes
-value_find(VmqBytes value, char *const *path, GString *scratch)
+/* The configured path bounds the recursion, and no child is entered twice. */
+static VmqBytes
+follow(VmqBytes value, char *path, GString *scratch) /* NOLINT(misc-no-recursion) */
 {
-	for (; *path != NULL; path++)
-		value = find_child(value, *path, scratch);
+	for (char *dot = path; value.size > 0 && (dot = strchr(dot, '.')) != NULL; dot++) {
+		*dot = '\0';
+
+		VmqBytes found = follow(find_child(value, path, scratch), dot + 1, scratch);
+
+		*dot = '.';
+		if (found.size > 0)
+			return found;
+	}
+	return find_child(value, path, scratch);
+}
+
+VmqBytes
+value_find(VmqBytes value, const char *path, GString *scratch)
+{
+	g_autofree char *copy = g_strdup(path);
+
+	if (copy != NULL)
+		value = follow(value, copy, scratch);
 	return value.size == 0 || text_equals(value, "null") ? (VmqBytes){0} : value;
 }
 

@@ -16,11 +16,11 @@
  */
 VmqBytes payload_as_json(VmqBytes payload);
 
-/* Reads the next child of an object or array; at first, `rest` is that. In an array, `key` is missing. */
-bool value_next(VmqBytes *rest, VmqBytes *key, VmqBytes *value);
-
-/* Follows names of members, and indexes of arrays. Of equal names the last counts; null is missing. */
-VmqBytes value_find(VmqBytes value, char *const *path, GString *scratch);
+/*
+ * Follows names of members and indexes of arrays, with dots between them; NULL is the value itself. Where
+ * that leads nowhere, a dot is part of a name. Of equal names the last counts; null is missing.
+ */
+VmqBytes value_find(VmqBytes value, const char *path, GString *scratch);
 
 /* The content of a string, perhaps in `scratch`; any other value as it is. */
 VmqBytes value_get_text(VmqBytes value, GString *scratch);

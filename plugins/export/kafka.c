@@ -120,7 +120,7 @@ kafka_close(void *state)
 }
 
 static void
-produce(Kafka *kafka, const Settings *settings, const Item *item, rd_kafka_resp_err_t *report)
+produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t *report)
 {
 	g_autoptr(GString) value = g_string_new(NULL);
 	VmqBytes key = item_get_key(item, settings->is_keyed_by_topic);
@@ -128,12 +128,12 @@ produce(Kafka *kafka, const Settings *settings, const Item *item, rd_kafka_resp_
 	if (settings->sends_bare_payload)
 		text_append(value, item->payload);
 	else
-		item_append_event(item, value);
+		item_append_event(item, settings, value);
 	*report = rd_kafka_producev(
 		kafka->producer, RD_KAFKA_V_TOPIC(settings->destination),
 		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
 		RD_KAFKA_V_VALUE(value->str, value->len),
-		RD_KAFKA_V_TIMESTAMP((int64_t) (item->time_ns / 1000000)),
+		RD_KAFKA_V_TIMESTAMP((int64_t) (item_get_time_ns(item, settings) / 1000000)),
 		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
 		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
 		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);

@@ -5,4 +5,4 @@
 #include "driver.h"
 
 /* Appends one line and returns NULL; or appends nothing, and returns why. */
-const char *line_append(GString *out, const Settings *settings, const Item *item);
+const char *line_append(GString *out, const Settings *settings, Item *item);

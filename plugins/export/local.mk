@@ -4,6 +4,7 @@ libformats_la_LIBADD = libjson.la
 libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
 	plugins/export/json.c plugins/export/json.h \
 	plugins/export/line.c plugins/export/line.h \
+	plugins/export/payload.c plugins/export/payload.h \
 	plugins/export/rows.c plugins/export/rows.h
 
 plugin_LTLIBRARIES += export.la
@@ -16,6 +17,7 @@ export_la_SOURCES = plugins/export/export.c \
 	plugins/export/sender.c plugins/export/sender.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/status.c plugins/export/status.h \
+	plugins/export/unfit.c plugins/export/unfit.h \
 	plugins/export/web.c plugins/export/web.h \
 	plugins/export/influx.c plugins/export/webhook.c
 export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \

@@ -2,7 +2,6 @@
 /* rows.c - messages in the text format of PostgreSQL's COPY */
 #include "rows.h"
 
-#define NS_PER_S   1000000000
 #define MAX_UNIX_S 1e10 /* a larger time has a smaller unit */
 #define MAX_EXACT  9e15 /* of integers in a double */
 
@@ -105,7 +104,7 @@ get_text(Writer *writer, const Column *column, const Item *item)
 	default:
 		if (column->form == FORM_JSON && column->pick->level == 0)
 			return value_find(writer->json, column->pick->path, writer->scratch);
-		return item_pick(item, writer->json, column->pick, writer->scratch);
+		return item_pick(item, &(Payload){PAYLOAD_JSON, .json = writer->json}, column->pick, writer->scratch);
 	}
 }
 

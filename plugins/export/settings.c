@@ -50,6 +50,7 @@ const VmqOption export_options[] = {
 	OPTION("batch_size", INT, "the most messages of one attempt", .min = 1, .max = 20000),
 	OPTION("timeout", DURATION, "the longest wait for an answer", .fallback = "30s",
 	       .min = 100, .max = 3600000),
+	OPTION("time_member", STRING, "the member of the payload that has the time"),
 	OPTION("username", STRING, "the user at the target"),
 	OPTION("password_file", STRING, "a file with that user's password"),
 	OPTION("ca_file", STRING, "the authorities that are trusted"),
@@ -176,7 +177,14 @@ pick_clear(void *data)
 	Pick *pick = data;
 
 	g_free(pick->name);
-	g_strfreev(pick->path);
+	g_free(pick->path);
+}
+
+static char *
+read_path(const char *member)
+{
+	return member == NULL || *member == '\0' || g_str_equal(member, ".") ? NULL
+	                                                                     : g_strdup(member);
 }
 
 static bool
@@ -198,15 +206,16 @@ read_picks(Settings *settings, const VmqConf *conf, GError **error)
 		for (unsigned k = 0; k < i; k++)
 			if (g_str_equal(g_array_index(settings->picks, Pick, k).name, name))
 				return fail(one, error, "name", "an earlier one has this name");
-		if (member == NULL)
-			member = name;
 		pick.name = g_strdup(name);
-		pick.path = g_strsplit(g_str_equal(member, ".") ? "" : member, ".", -1);
+		pick.path = read_path(member != NULL ? member : name);
 		if (has_types)
 			pick.type = g_intern_string(vmq_conf_get_string(one, "type"));
 		g_array_append_val(settings->picks, pick);
 	}
-	return true;
+	settings->time.name = read_text(conf, "time_member", NULL);
+	settings->time.path = read_path(settings->time.name);
+	return g_strcmp0(settings->time.name, "") != 0 ||
+	       fail(conf, error, "time_member", "it is empty; name a member, or remove it");
 }
 
 static bool
@@ -314,6 +323,7 @@ settings_clear(void *data)
 	g_strfreev(self->topics);
 	g_strfreev(self->extras);
 	g_array_unref(self->picks);
+	pick_clear(&self->time);
 	g_ptr_array_unref(self->hidden);
 }
 

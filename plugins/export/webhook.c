@@ -41,11 +41,11 @@ sign(const char *secret, const char *id, gint64 now_s, const GString *body)
 static void
 post_next(Web *web, Lane *lane, const Settings *settings, GQueue *queue)
 {
-	const Item *item = g_queue_peek_head(queue);
+	Item *item = g_queue_peek_head(queue);
 
 	if (item == NULL)
 		return;
-	item_append_event(item, g_string_truncate(lane->body, 0));
+	item_append_event(item, settings, g_string_truncate(lane->body, 0));
 
 	gint64           now_s = g_get_real_time() / G_USEC_PER_SEC;
 	g_autofree char *id = g_strconcat("webhook-id: ", item->id, NULL);

@@ -23,15 +23,15 @@ static void
 check(Item *item)
 {
 	char  name[] = "a", index[] = "1";
-	char *path[] = {name, index, NULL};
+	char  path[] = "a.1";
 	Pick  picks[] = {{.name = name, .path = path}, {.name = index, .level = 2}};
-	Pick  whole = {.name = name, .path = path + 2};
+	Pick  whole = {.name = name};
 	g_autoptr(GArray) tags = g_array_new(false, false, sizeof(Pick));
 	g_autoptr(GArray) columns = g_array_new(false, false, sizeof(Column));
 	g_autoptr(GString) out = g_string_new(NULL);
 	Settings settings = {.destination = name, .picks = tags, .has_strings = true};
 
-	item_append_event(item, out);
+	item_append_event(item, &settings, out);
 	g_assert(payload_as_json(text_of(out)).size == out->len);
 	if (item->fate != FATE_OPEN)
 		return;

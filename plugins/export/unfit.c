@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unfit.c - counts and logs the values and times that a target has not got as they were sent */
+#include "unfit.h"
+
+#include <vibemq/log.h>
+#include <vibemq/metrics.h>
+
+#define LOG_INTERVAL_MS 600000 /* a broken sensor stays so for weeks */
+
+static VmqCounter values, times;
+
+void
+unfit_register_counters(void)
+{
+	values = vmq_counter_register("vibemq_export_unfit_values_total",
+	                              "Values that did not fit their column, tag or field.");
+	times = vmq_counter_register("vibemq_export_unfit_times_total",
+	                             "Messages without a usable time in their time_member.");
+}
+
+void
+unfit_report(const Item *item, const char *export_name)
+{
+	if (item->unfit.n == 0 && !item->lacks_time)
+		return;
+
+	g_autofree char *topic = g_strndup((const char *) item->topic.data, item->topic.size);
+
+	vmq_counter_add(values, item->unfit.n);
+	vmq_counter_add(times, item->lacks_time);
+	if (item->unfit.n > 0)
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "export",
+			"%s: a value does not fit the target (%s), which has the rest of the "
+			"message; check what the device sends: id=%s topic=%s",
+			export_name, item->unfit.what, item->id, topic);
+	if (item->lacks_time)
+		vmq_warn_limited(
+			LOG_INTERVAL_MS, "export",
+			"%s: a payload has no usable time, so the time of arrival is used; "
+			"check time_member and the clock of the device: id=%s topic=%s",
+			export_name, item->id, topic);
+}
