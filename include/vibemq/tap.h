@@ -7,6 +7,9 @@
  * whatever the original's QoS is, and the publisher's acknowledgement waits for that. Only a client of
  * vmq_stream_connect_inside() can subscribe to the topic; it should be that client's identifier, too.
  *
+ * The copy of a QoS 2 message has QoS 2 until it is delivered with QoS 1. It reaches that client only when
+ * the journal has it, so a publisher that repeats the message after a crash causes no second identifier.
+ *
  * The copy has the original's payload. Three User Properties come before the original's properties:
  *
  *	name			value

@@ -200,7 +200,7 @@ taps_copy(const VmqMsg *msg, const VmqClient *client, VmqReason (*route)(VmqMsg 
 		                  .payload = msg_payload(msg),
 		                  .properties = buf_bytes(&properties),
 		                  .expiry_s = VMQ_NO_EXPIRY,
-		                  .qos = 1,
+		                  .qos = MAX(msg->qos, 1),
 		                  .publisher = msg->publisher};
 		g_autoptr(VmqMsg) copy = vmq_msg_new_copy(&draft, msg);
 		VmqReason reason = route(copy);

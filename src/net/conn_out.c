@@ -12,6 +12,7 @@
 #include "base/metrics.h"
 #include "core/core.h"
 #include "core/memory.h"
+#include "core/tap.h"
 #include "mqtt/encode.h"
 #include "net/mount.h"
 
@@ -335,12 +336,24 @@ warn_of_control(const Conn *conn, VmqBytes topic)
 		conn->client.id, (int) topic.size, (const char *) topic.data);
 }
 
+/*
+ * After a crash, a QoS 2 message must not be sent with another identifier: its receiver would take it
+ * for a new one. So the journal has to know the identifier first. An export reads with QoS 1, because
+ * its identifier is in the message, and it keeps the order among all QoS.
+ */
+static bool
+needs_journal(const Conn *conn, const Delivery *delivery)
+{
+	return delivery->qos == 2 || ((delivery->msg->qos == 2 || buf_size(&conn->held) > 0) &&
+	                              tap_owns(msg_topic(delivery->msg)));
+}
+
 OutletResult
 conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool dup)
 {
 	Conn        *conn = data;
 	OutletResult result = OUTLET_SENT;
-	bool         waits = delivery->qos == 2 && conn->session != NULL;
+	bool         waits = needs_journal(conn, delivery) && conn->session != NULL;
 	Promise      promise = {.packet_id = packet_id, .is_new = !dup};
 	Buf          held = {0};
 
@@ -349,10 +362,6 @@ conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool
 		waits = conn_has_to_wait(conn, promise);
 	}
 
-	/*
-	 * After a crash, a QoS 2 message must not be sent with another packet identifier: the client
-	 * would take it for a new one. So the journal has to know the identifier first.
-	 */
 	if (is_common(conn, delivery))
 		send_common(conn, delivery, packet_id, dup,
 		            waits ? &held : stream_out(conn->stream));

@@ -103,3 +103,4 @@ tests_plugins_too_small_la_SOURCES = tests/plugins/too_small.c
 tests_plugins_too_small_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 tests_plugins_unresolved_la_SOURCES = tests/plugins/unresolved.c
 tests_plugins_unresolved_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
+dist_check_SCRIPTS += tests/plugins/export_journal.py

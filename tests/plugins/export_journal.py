@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""export_journal.py - when an export waits for the journal, and when the journal waits for more"""
+import os
+import pathlib
+import time
+
+from lib import cluster, packet as p, tiny
+from lib.exports import Exporter, Hook
+from lib.pair import Secured, await_filters
+from lib.tap import figure, run, test, within
+from lib.wait import wait_until
+
+LASTING = {"clean": False, "properties": {"session_expiry_interval": 600}}
+
+
+def add_test_journal(node):
+    node.settings["plugins"].append(tiny.section("journal", "journal", word=os.path.join(node.dir, "journal")))
+    return node
+
+
+def make_site(hook, **how):
+    site = Secured(secured=True, **how)
+    for node in site.nodes:
+        node.settings["plugins"].append({"name": "export", "to": [{"name": "out", "topics": ["a"], "webhook": hook.url}]})
+        add_test_journal(node)
+    return site
+
+
+def find_node(site, exports):
+    cluster.await_whole(site.nodes)
+    found, _ = wait_until(lambda: [one for one in site.nodes if one.answer("exports")[0].get("state") == "running"], 60)
+    await_filters(found[0], *site.nodes)
+    return next(node for node in site.nodes if (node is found[0]) == exports)
+
+
+def publish_and_crash(node, stop_journal):
+    """The node dies with a message that it has routed, but that its journal will not have."""
+    device, witness = node.client("device", **LASTING), node.client("")
+    witness.subscribed("a")
+    stop_journal()
+    device.publish("a", b"once", 2, id=7)
+    witness.expect_publish("a", b"once")
+    time.sleep(0.5)     # for an export that does not wait
+    node.kill()
+
+
+def repeat_and_check(node, hook):
+    device = node.client("device", session_present=1, timeout=60, **LASTING)
+    device.published("a", b"once", 2, id=7, dup=True)
+    device.published("a", b"last", 1)
+    wait_until(lambda: {"once", "last"} <= set(hook.payloads()), 60, hook.payloads)
+    assert len({event["id"] for event in hook.events() if event["payload"] == "once"}) == 1, hook.events()
+
+
+@test
+def a_qos_2_message_has_one_identifier_although_the_broker_loses_power(hook):
+    with add_test_journal(Exporter(webhook=hook.url)) as broker:
+        slow = pathlib.Path(broker.dir, "journal.slow")
+        publish_and_crash(broker, slow.touch)
+        slow.unlink()
+        repeat_and_check(broker.start(), hook)
+
+
+def lose_node(hook, exports):
+    with make_site(hook) as site:
+        victim = find_node(site, exports)
+
+        def stop_journal():
+            """A replica gets a unit before the disk does, so another one has to block the way."""
+            pathlib.Path(victim.dir, "journal.slow").touch()
+            client = victim.client("")
+            client.subscribed("block")
+            client.publish("block", b"x", 1, retain=True)
+            client.expect(p.PUBLISH)
+            time.sleep(0.2)
+        publish_and_crash(victim, stop_journal)
+        others = [node for node in site.nodes if node is not victim]
+        cluster.await_map(others[0], lambda now: now.is_served_by(others))
+        repeat_and_check(others[0], hook)
+
+
+@test
+@within(240)
+def a_qos_2_message_has_one_identifier_although_the_exporting_node_dies_with_it(hook):
+    lose_node(hook, exports=True)
+
+
+@test
+@within(240)
+def a_qos_2_message_has_one_identifier_although_another_node_dies_with_it(hook):
+    lose_node(hook, exports=False)
+
+
+@test
+def no_message_overtakes_one_that_waits_for_the_journal(hook):
+    with add_test_journal(Exporter(webhook=hook.url)) as broker:
+        device = broker.client("device", **LASTING)
+        device.send(b"".join(p.publish(5, "a", b"%d" % i, i % 3, i if i % 3 else None) for i in range(12)))
+        wait_until(lambda: len(hook.payloads()) == 12, 30, hook.payloads)
+        assert hook.payloads() == [str(i) for i in range(12)]
+
+
+run(lambda _: Hook())
