@@ -9,3 +9,6 @@
  * NULL follows the last filter. `excluded` and each of its lists may be NULL.
  */
 VMQ_EXPORT void vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n);
+
+/* Whether a message is the copy of one with QoS 0, for which no publisher waits. Any worker. */
+VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);

@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 
 #include <internal/replicas.h>
+#include <internal/tap.h>
 #include <vibemq/broker.h>
 #include <vibemq/journal.h>
 #include <vibemq/log.h>
@@ -371,6 +372,14 @@ get_haste(const VmqMsg *msg)
 	               : HASTE_SOON;
 }
 
+Haste
+durable_get_delivery_haste(const VmqMsg *msg)
+{
+	bool is_lazy = msg != NULL && vmq_tap_is_of_qos0(msg_topic(msg), msg_properties(msg));
+
+	return is_lazy && may_spare_disk(msg) ? HASTE_SOON : HASTE_NOW;
+}
+
 void
 durable_retain(VmqMsg *msg, bool is_kept)
 {
@@ -423,11 +432,13 @@ durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8
 	Buf    ids = {0};
 	Record record = durable_describe_receiver(grant, qos, retain, &ids);
 
+	journal_set_haste(durable_get_delivery_haste(msg));
 	record.session = record_addr(session);
 	record.message = durable_write(msg);
 	record.stamp = after > record.message ? after : 0;
 	record.filter = record_string(filter);
 	journal_write(&record);
+	journal_set_haste(HASTE_NOW);
 	buf_free(&ids);
 }
 
@@ -495,11 +506,13 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 {
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
+	journal_set_haste(durable_get_delivery_haste(msg));
 	journal_write(&(Record){.type = RECORD_DROPPED,
 	                        .session = record_addr(session),
 	                        .message = msg->name,
 	                        .flags = group != 0 ? RECORD_SHARED : 0,
 	                        .filter = record_string(filter)});
+	journal_set_haste(HASTE_NOW);
 }
 
 /* ---- restoring ---- */

@@ -72,6 +72,12 @@ bool durable_spare_publisher(const VmqMsg *msg, const Matches *matches, Matches 
 void durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group);
 
 /*
+ * For the records that say who gets a message and what has become of it. Nobody waits for those of the
+ * copy that an export gets of a QoS 0 message.
+ */
+Haste durable_get_delivery_haste(const VmqMsg *msg); /* `msg` may be NULL */
+
+/*
  * For a round: writes the content of a message unless it has been written since the round began,
  * and that it is retained.
  */

@@ -421,8 +421,10 @@ put_for(const PluginSink *self, RecordType type, VmqMsg *msg, uint64_t number)
 static void
 write_accepted(const PluginSink *self, VmqMsg *msg)
 {
+	journal_set_haste(durable_get_delivery_haste(msg));
 	durable_write(msg);
 	put_for(self, RECORD_RECEIVER, msg, 0);
+	journal_set_haste(HASTE_NOW);
 }
 
 /* NULL: the journal does not keep the message. */
@@ -463,7 +465,9 @@ vmq_sink_done(VmqAddr addr, VmqMsg *msg, uint64_t number)
 
 	if (self == NULL)
 		return;
+	journal_set_haste(durable_get_delivery_haste(msg));
 	put_for(self, number != 0 ? RECORD_DONE : RECORD_DROPPED, msg, number);
+	journal_set_haste(HASTE_NOW);
 }
 
 void

@@ -169,6 +169,16 @@ make_properties(const VmqMsg *msg, const VmqClient *client)
 	return out;
 }
 
+bool
+vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties)
+{
+	MqttProperty first;
+
+	return tap_owns(topic) && mqtt_property_next(&properties, &first) &&
+	       first.id == MQTT_PROP_USER && first.name.size >= VMQ_TAP_LABEL_SIZE &&
+	       first.name.data[VMQ_TAP_ID_SIZE] == '0';
+}
+
 static void
 note_loss(const Tap *tap, VmqReason reason)
 {

@@ -35,7 +35,7 @@ journal_is_open(void)
 void journal_write(const Record *record);
 
 /*
- * For the records that this worker writes from now on. Only retained messages may have less than
+ * For the records that this worker writes from now on. Only those of QoS 0 messages have less than
  * HASTE_NOW. A unit has the most haste of its records, and all once journal_is_safe() is asked about it.
  */
 void journal_set_haste(Haste haste);

@@ -26,6 +26,13 @@ take_record(VmqBytes *rest, Record *record)
 	return true;
 }
 
+/* Lazy units also have the messages of exports. */
+static bool
+is_retained(const Record *record)
+{
+	return record->type == RECORD_MESSAGE && record->flags & RECORD_RETAIN;
+}
+
 /* Workers append their units in another order than they changed the store, so the stamps decide. */
 static void
 note_stamps(GHashTable *latest, const Buf *unit)
@@ -33,7 +40,7 @@ note_stamps(GHashTable *latest, const Buf *unit)
 	Record record;
 
 	for (VmqBytes rest = get_records(unit); take_record(&rest, &record);) {
-		if (record.type != RECORD_MESSAGE)
+		if (!is_retained(&record))
 			continue;
 
 		g_autofree char *topic = record_dup(record.topic);
@@ -67,9 +74,9 @@ thin_out_unit(GHashTable *latest, Buf *unit)
 	buf_append_u8(&kept, RECORD_VERSION);
 	for (VmqBytes rest = get_records(unit), before = rest; take_record(&rest, &record);
 	     before = rest) {
-		if (record.type == RECORD_MESSAGE && is_replaced(latest, &record))
+		if (is_retained(&record) && is_replaced(latest, &record))
 			replaced = record.message;
-		if (record.type != RECORD_CLOCK && record.message == replaced)
+		if (replaced != 0 && record.message == replaced)
 			continue;
 		has_message |= record.type != RECORD_CLOCK;
 		buf_append(&kept, before.data, before.size - rest.size);

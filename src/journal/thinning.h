@@ -9,7 +9,7 @@
 #include "base/buf.h"
 
 /*
- * CommitOps.thin_out. The units have only retained messages, and the CLOCK for their times. Of each topic
- * the message stays that a reader would keep. A unit that has no message left is empty afterwards.
+ * CommitOps.thin_out. No delivery in the units refers to a retained message. Of each topic the retained
+ * message stays that a reader would keep. A unit that has only its CLOCK left is empty afterwards.
  */
 void thin_out_units(Buf *units, size_t n);

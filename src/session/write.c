@@ -186,11 +186,13 @@ write_sent(Session *session, InFlight *flight)
 	uint32_t         group = delivery_grant(&flight->delivery).group;
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
+	journal_set_haste(durable_get_delivery_haste(flight->delivery.msg));
 	put(session, (Record){.type = RECORD_SENT,
 	                      .message = flight->delivery.msg->name,
 	                      .flags = group != 0 ? RECORD_SHARED : 0,
 	                      .filter = record_string(filter),
 	                      .packet_id = flight->packet_id});
+	journal_set_haste(HASTE_NOW);
 }
 
 /*
@@ -210,10 +212,12 @@ session_write_sent(Session *session, InFlight *flight)
 void
 session_write_done(Session *session, InFlight *flight)
 {
+	journal_set_haste(durable_get_delivery_haste(flight->delivery.msg));
 	if (session->is_durable)
 		session_write_id(session, RECORD_DONE, flight->packet_id);
 	else
 		delivery_write_drop(&session->queue, &flight->delivery);
+	journal_set_haste(HASTE_NOW);
 }
 
 static void

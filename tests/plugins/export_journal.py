@@ -100,4 +100,52 @@ def no_message_overtakes_one_that_waits_for_the_journal(hook):
         assert hook.payloads() == [str(i) for i in range(12)]
 
 
+def check_commits(nodes, device, **how):
+    """A slow machine takes longer, and so may commit more often."""
+    began, sizes = time.monotonic(), [set() for _ in nodes]
+    for i in range(30):
+        device.publish("a", b"%d" % i, **how)
+        time.sleep(0.07)
+        for node, seen in zip(nodes, sizes):
+            seen.add(os.path.getsize(os.path.join(node.dir, "journal")))
+    most = max(map(len, sizes))
+    figure("a journal had %d sizes" % most)
+    assert most <= 5 + 2 * (time.monotonic() - began), sizes
+
+
+@test
+def qos_0_messages_share_commits_whether_the_target_is_up_or_down(hook):
+    with add_test_journal(Exporter(webhook=hook.url)) as broker:
+        device = broker.client("device", **LASTING)
+        device.subscribed("a", qos=1)
+        check_commits([broker], device)
+        hook.always(503)
+        check_commits([broker], device, retain=True)
+
+
+@test
+@within(240)
+def qos_0_messages_share_commits_at_all_nodes(hook):
+    with make_site(hook) as site:
+        node = find_node(site, exports=False)
+        check_commits(site.nodes, node.client("device"))
+        wait_until(lambda: len(hook.payloads()) == 30, 30, hook.payloads)
+        wait_until(lambda: not any(line.get("unacknowledged") for line in node.answer("peers")), 30)
+
+
+@test
+def the_journal_gets_what_nobody_waits_for_also_among_retained_messages_that_replace_each_other(hook):
+    with add_test_journal(Exporter(webhook=hook.url)) as broker:
+        device = broker.client("device")
+        for i in range(10):
+            if i == 5:
+                broker.await_line(exported=5, backlog=0)
+                hook.always(503)
+            device.publish("a", b"value %d" % i, retain=True)
+        wait_until(lambda: b"value 9" in pathlib.Path(broker.dir, "journal").read_bytes(), 30)
+        broker.await_idle()
+        broker.kill()
+        broker.start().await_line(backlog=5)
+
+
 run(lambda _: Hook())

@@ -18,6 +18,7 @@ make_unit(const char *text)
 			continue;
 
 		Record message = {.type = RECORD_MESSAGE,
+		                  .flags = RECORD_RETAIN,
 		                  .message = (uint64_t) (at[0] << 8 | at[1]),
 		                  .stamp = (uint64_t) g_ascii_digit_value(at[1]),
 		                  .skew_ms = 5, /* an added field */

@@ -10,12 +10,21 @@
 
 #include <internal/replicas.h>
 #include <internal/sealing.h>
+#include <internal/tap.h>
 #include <vibemq/presence.h>
 
 /* Messages are acknowledged after this many, this size, or this time. */
 #define ACK_MESSAGES 256
 #define ACK_BYTES    ((size_t) 256 << 10)
 #define ACK_DELAY_MS 50
+
+/*
+ * An acknowledgement costs a commit, so QoS 0 messages for exports wait longer for it. They are too few
+ * to make the peer throttle its publishers (flow.c).
+ */
+#define LAZY_ACK_MS        1000
+#define LAZY_ACK_BYTES     ((size_t) 32 << 10)
+#define LAZY_SPOOL_DIVISOR 4
 
 /*
  * While sessions take so much of a peer, it waits: others must be served in between (moves.h). That
@@ -61,6 +70,7 @@ struct Inbox {
 	AckState  ack;
 	uint64_t  ack_number, ack_mark;
 	unsigned  n_unacknowledged; /* that came after `ack_number` was chosen */
+	int64_t   lazy_until_ms;    /* these need no acknowledgement before then */
 	uint64_t  owed_number;      /* see inbox_is_settled(); 0: it is acknowledged */
 	VmqTimer *ack_timer;
 	int64_t   ack_timer_ms; /* when it runs; 0: it is not set */
@@ -119,6 +129,14 @@ is_ack_due(const Inbox *inbox)
 	return inbox->n_unacknowledged >= ACK_MESSAGES || inbox->later_bytes >= ACK_BYTES;
 }
 
+static bool
+can_ack_wait(const Inbox *inbox)
+{
+	return inbox->ack == ACK_NONE && inbox->n_unacknowledged > 0 &&
+	       vmq_now_ms() < inbox->lazy_until_ms && inbox->later_bytes < LAZY_ACK_BYTES &&
+	       inbox->n_unacknowledged < inbox->cluster->max_spool_messages / LAZY_SPOOL_DIVISOR;
+}
+
 /* While memory is short, the peers together may replace half of what sealing frees. So the shortage ends. */
 static void
 update_backlog(Inbox *inbox, uint64_t added)
@@ -153,8 +171,8 @@ static void
 send_busy(Inbox *inbox)
 {
 	Link *link = choose_ack_link(inbox);
-	bool  is_slow = inbox->ack == ACK_CHOSEN && inbox->cluster->awaited == NULL &&
-	               !vmq_journal_is_full();
+	bool  is_slow = (inbox->ack == ACK_CHOSEN || can_ack_wait(inbox)) &&
+	               inbox->cluster->awaited == NULL && !vmq_journal_is_full();
 
 	if (link == NULL || inbox->ack == ACK_FIRST || inbox->peer->farewell != FAREWELL_NONE ||
 	    (!is_slow && inbox->backlog == 0))
@@ -215,7 +233,10 @@ on_ack_timer(void *data)
 
 	inbox->ack_timer_ms = 0;
 	send_busy(inbox);
-	inbox_send_ack(inbox);
+	if (can_ack_wait(inbox))
+		set_ack_timer(inbox, ACK_DELAY_MS);
+	else
+		inbox_send_ack(inbox);
 }
 
 void
@@ -280,6 +301,7 @@ note_received(Inbox *inbox, uint64_t number, unsigned qos, bool is_optional, boo
 		outbox_write_note(inbox->peer->outbox, is_optional);
 	tell_received(inbox, number);
 	inbox->n_unacknowledged++;
+	inbox->lazy_until_ms = 0;
 	if (inbox->n_unacknowledged == 1)
 		set_ack_timer(inbox, ACK_DELAY_MS);
 	if (inbox->ack == ACK_NONE && is_ack_due(inbox))
@@ -289,10 +311,17 @@ note_received(Inbox *inbox, uint64_t number, unsigned qos, bool is_optional, boo
 static void
 note_published(Inbox *inbox, const Frame *frame, const Trailer *trailer)
 {
-	if (trailer->number != 0)
-		inbox->later_bytes += SPOOL_OVERHEAD_BYTES + frame->topic.size +
-		                      trailer->properties.size + frame->payload.size;
+	if (trailer->number == 0)
+		return;
+
+	int64_t lazy_until_ms =
+		inbox->n_unacknowledged == 0 ? vmq_now_ms() + LAZY_ACK_MS : inbox->lazy_until_ms;
+
+	inbox->later_bytes += SPOOL_OVERHEAD_BYTES + frame->topic.size + trailer->properties.size +
+	                      frame->payload.size;
 	note_received(inbox, trailer->number, frame->qos, true, trailer->group.size > 0);
+	if (vmq_tap_is_of_qos0(frame->topic, trailer->properties))
+		inbox->lazy_until_ms = lazy_until_ms;
 }
 
 static void on_taken(void *peer);
