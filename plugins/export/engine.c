@@ -8,6 +8,7 @@
 #include "settings.h"
 #include "unfit.h"
 
+#include <internal/dead_letters.h>
 #include <vibemq/plugin.h>
 
 #define GATHER_MS        20
@@ -122,20 +123,28 @@ publish_dead_letter(const Engine *engine, Item *item)
 static bool
 give_up(Engine *engine, Item *item)
 {
-	VmqReason reason = is_dead_letter(item) ? VMQ_REASON_NO_MATCHING_SUBSCRIBERS
-	                                        : publish_dead_letter(engine, item);
+	g_autofree char *owner = g_strconcat(VMQ_TAP_PREFIX, engine->settings->name, NULL);
+	VmqDeadLetter    letter = {
+		   .owner = owner,
+		   .topic = vmq_bytes(owner),
+		   .properties = {item->bytes, (size_t) (item->payload.data - item->bytes)},
+		   .payload = item->payload,
+		   .qos = 1,
+		   .reason = item->refusal,
+		   .censored = item->censored,
+		   .expiry_s = VMQ_DEAD_LETTER_EXPIRY_S};
 
-	if (vmq_reason_is_failure(reason))
+	if (!vmq_dead_letters_keep(&letter))
 		return false;
+	if (!is_dead_letter(item))
+		publish_dead_letter(engine, item);
 	g_free(engine->last_dead_letter);
 	engine->last_dead_letter = name_message(
 		item->censored != NULL ? item->censored : item->refusal, "message", item);
 	engine->dead_letter_ms = vmq_now_ms();
 	vmq_log_limited(&engine->refusal_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
-	                "%s: the target cannot take a message, which is lost unless %s has a "
-	                "subscriber with QoS 1: %s",
-	                engine->settings->name, engine->settings->dead_letter_topic,
-	                engine->last_dead_letter);
+	                "%s: the target cannot take a message, which is kept as a dead letter: %s",
+	                engine->settings->name, engine->last_dead_letter);
 	return true;
 }
 

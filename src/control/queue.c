@@ -6,6 +6,7 @@
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
+#include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
@@ -27,6 +28,7 @@ static const Kind kinds[] = {
 	{"group", "$share/", GROUP_MOUNT},
 	{"bridge", "bridge.", INSIDE_MOUNT},
 	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
+	{"dead letters", DEAD_LETTERS_PREFIX, INSIDE_MOUNT},
 	{"session", "", NULL},
 };
 

@@ -14,6 +14,7 @@
 #include "control/queue.h"
 #include "control/survey.h"
 #include "core/client.h"
+#include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
@@ -116,11 +117,11 @@ put_size(VmqAnswer *answer, const Waiting *queue)
 
 /* A bridge or an export is connected to its session even while its target is away. */
 static const char *
-name_state(const Waiting *queue, const SessionInfo *info)
+name_state(const Session *session, const Waiting *queue, const SessionInfo *info)
 {
 	if (queue->obstacle != NULL)
 		return "stuck";
-	if (!queue->is_served)
+	if (!queue->is_served && dead_letters_get_owner(session) == NULL)
 		return "away";
 	return g_strcmp0(info->owner.mount, INSIDE_MOUNT) == 0 ? NULL : "connected";
 }
@@ -133,7 +134,7 @@ put_queue(VmqAnswer *answer, Session *session)
 	const QueueRates *rates = waiting_measure(session);
 
 	queue_put_name(answer, "queue", session);
-	vmq_answer_text(answer, "state", name_state(&queue, &info));
+	vmq_answer_text(answer, "state", name_state(session, &queue, &info));
 	vmq_answer_number(answer, "in_flight", info.n_in_flight);
 	put_size(answer, &queue);
 	put_unless_negative(answer, "percent_full", queue.percent);

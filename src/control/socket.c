@@ -8,6 +8,7 @@
 #include "control/find.h"
 #include "control/groups.h"
 #include "control/history.h"
+#include "control/letters.h"
 #include "control/live.h"
 #include "control/messages.h"
 #include "control/publisher.h"
@@ -15,6 +16,7 @@
 #include "control/queue.h"
 #include "control/queues.h"
 #include "control/rebalance.h"
+#include "control/resend.h"
 #include "control/restore.h"
 #include "control/top.h"
 #include "control/topics.h"
@@ -164,6 +166,9 @@ control_start(void)
 	vmq_commands_add(NULL, groups_commands, NULL);
 	vmq_commands_add(NULL, queues_commands, NULL);
 	vmq_commands_add(NULL, queue_commands, NULL);
+	dead_letters_start(session_add, session_end);
+	vmq_commands_add(NULL, letters_commands, NULL);
+	resend_start();
 	vmq_commands_add(NULL, rebalance_commands, NULL);
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
@@ -189,6 +194,7 @@ control_stop(void)
 {
 	history_stop();
 	restore_stop();
+	resend_stop();
 	live_stop();
 	if (control.acceptor == NULL)
 		return;

@@ -222,7 +222,7 @@ weigh_piece(const Session *session, Budget budget)
 static void
 cut(Session *session, Budget budget, Bill *bill)
 {
-	bool     is_oldest = session_drop_policy(session) == DROP_OLDEST;
+	bool     is_oldest = drops_take_oldest(session);
 	uint64_t weight;
 
 	while ((weight = weigh(session, budget)) > bill->level && !is_spared(session, budget) &&
@@ -422,7 +422,7 @@ static bool
 is_burden(const Session *session)
 {
 	return reserve_level >= RESERVE_FULL && session->outlet == NULL && session->move == NULL &&
-	       session_drop_policy(session) != DROP_OLDEST && !queue_can_seal(&session->queue) &&
+	       !drops_take_oldest(session) && !queue_can_seal(&session->queue) &&
 	       (queue_size_in_memory(&session->queue).bytes >= BURDEN_BYTES ||
 	        reserve_level == RESERVE_OVER);
 }

@@ -6,7 +6,14 @@
  */
 #pragma once
 
-#include "session/session_priv.h"
+#include "session/dead_letters.h"
+
+static inline bool
+drops_take_oldest(const Session *session)
+{
+	return session_drop_policy(session) == DROP_OLDEST ||
+	       dead_letters_get_owner(session) != NULL;
+}
 
 /* Every such message passes here. `msg` is NULL for several, or for one in a segment. `why` is a static text. */
 void drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why);

@@ -5,6 +5,7 @@
  * They follow from the client identifier and the user name, which a session never changes. So nothing
  * is stored for them, and a session that is restored or moved has the limits that its node gives it.
  */
+#include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/session_priv.h"
 
@@ -14,9 +15,10 @@ session_limits(const Session *session)
 	const Limits *limits = core_limits();
 
 	if (session->rule_found_in != limits->n_reloads + 1) {
-		Session *cache = (Session *) session;
+		Session    *cache = (Session *) session;
+		const char *owner = dead_letters_get_owner(session);
 
-		cache->rule = (uint8_t) limits_find_rule(limits, session->owner.client_id,
+		cache->rule = (uint8_t) limits_find_rule(limits, owner != NULL ? owner : session->id,
 		                                         session->owner.username,
 		                                         !session_is_internal(session));
 		cache->rule_found_in = limits->n_reloads + 1;

@@ -5,6 +5,7 @@
 #include "base/container.h"
 #include "route/router.h"
 #include "run/worker.h"
+#include "session/dead_letters.h"
 #include "session/drops.h"
 
 static Session *
@@ -59,6 +60,7 @@ on_lost(Queue *queue, const QueueLoss *loss)
 
 	if (session->rare->group_queue != NULL)
 		audience_note_removal(session->rare->group_queue->audience, loss->place, loss->n);
+	dead_letters_note_loss(session, loss);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
 		drops_note(session, loss->n, loss->msg, loss->reason.name);
 }

@@ -43,7 +43,8 @@ get_max_in_memory(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
-	if (limits->is_queue_default && session_is_export(session))
+	if (limits->is_queue_default &&
+	    (session_is_export(session) || dead_letters_get_owner(session) != NULL))
 		return BACKLOG_MESSAGES;
 	if (limits->is_queue_default && hooks_has_claim() &&
 	    (session->outlet != NULL || session->move != NULL ||
@@ -288,7 +289,7 @@ room_set_unlimited(bool is_unlimited)
 static DropReason
 make_way(Session *session, const Delivery *delivery)
 {
-	bool       drops_oldest = session_drop_policy(session) == DROP_OLDEST;
+	bool       drops_oldest = drops_take_oldest(session);
 	size_t     size = delivery_bytes(delivery);
 	DropReason limit;
 
@@ -359,7 +360,7 @@ room_note_push(Session *session, const Delivery *delivery)
 {
 	if (msg_origin(delivery->msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
-	if (queue_has_segments(&session->queue))
+	if (queue_has_segments(&session->queue) && dead_letters_get_owner(session) == NULL)
 		warn_at_half(session, delivery);
 }
 

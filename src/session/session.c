@@ -9,6 +9,7 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/dead_letters.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -70,7 +71,7 @@ static size_t
 disconnected_bytes(const Session *session)
 {
 	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
-	    session_is_group_queue(session))
+	    session_is_group_queue(session) || dead_letters_get_owner(session) != NULL)
 		return 0;
 	return sizeof(Session) + session->window.bytes +
 	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
@@ -116,6 +117,7 @@ session_free(Session *session)
 	g_assert(session->outlet == NULL);
 	session_stop_moving(session);
 	session_forget_late_will(session);
+	dead_letters_forget(session);
 	vmq_counter_add(core.counters.sessions, -!session_is_group_queue(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
@@ -158,6 +160,7 @@ session_end(Session *session)
 void
 session_hollow(Session *session, const char *move)
 {
+	dead_letters_forget(session);
 	table_unlist(session);
 	session->left = g_strdup(move);
 	table_list(session);
@@ -530,6 +533,7 @@ void
 session_await_client(Session *session, int64_t away_ms)
 {
 	session_set_expiry_timer(session, away_ms);
+	dead_letters_adopt(session);
 	group_queue_update(session);
 	member_give_back(session);
 	if (session->will != NULL && will_delay_s(session->will) == 0)

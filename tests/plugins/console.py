@@ -530,4 +530,26 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         broker.stop()
 
 
+@test
+@within(240)
+def dead_letters_are_shown_sent_again_and_discarded(broker):
+    with Hook() as hook:
+        hook.always(422, HTML.encode())
+        restart_with(broker, {"name": "export", "to": [
+            {"name": name, "topics": ["#"], "webhook": hook.url} for name in ("billing", "history")]})
+        for topic in (HTML, "plant/7/meter"):
+            broker.client().published(topic, HTML.encode(), 1)
+        wait_until(lambda: [line["letters"] for line in ask(broker, "dead-letters")] == [2, 2], 60)
+        browser = open_page(broker, "Dead letters")
+        assert "422" in browser.sees(".messages tr", HTML)
+        look(browser, "dead-letters")
+        hook.always(200)
+        for action, left in (("Send again", ["$export/history"]), ("Discard", [])):
+            browser.click("article:has(.messages) button", action)
+            browser.click("dialog button", action)
+            browser.lists("article h2", left)
+        wait_until(lambda: len(hook.events()) == 2, 60)
+        broker.stop()
+
+
 run(given)

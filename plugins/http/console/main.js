@@ -12,6 +12,7 @@ import {by, sentence} from './format.js';
 import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
 import {icon, sign} from './icons.js';
+import * as letters from './letters.js';
 import * as overview from './overview.js';
 import {button, field, form} from './parts.js';
 import {poll} from './poll.js';
@@ -26,12 +27,12 @@ import * as why from './why.js';
 
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
 const PAGES = new Map(Object.entries(
-	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports}));
+	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports, letters}));
 const MENU = [['overview', 'cluster'], ['clients', 'groups', 'queues', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'],
-	['bridges', 'exports']];
+	['bridges', 'exports', 'letters']];
 
 const $ = (selector) => document.querySelector(selector);
-const title_of = (name) => name[0].toUpperCase() + name.slice(1);
+const title_of = (name) => name === 'letters' ? 'Dead letters' : name[0].toUpperCase() + name.slice(1);
 
 const signed_in = new AbortController();
 let page = new AbortController();

@@ -20,11 +20,11 @@ function ask_to_purge({queue, mount_point}, n, then) {
 }
 
 const shorten = (text) => text.length > PREVIEW_CHARACTERS ? text.slice(0, PREVIEW_CHARACTERS) + ' …' : text;
+export const PAYLOAD = {title: 'Payload', kind: 'text.code.soft.bare', get: (line) => has_value(line) && shorten(preview(line))};
 
 const messages = (answer) => section('First messages', null, errors(answer), h('div.card.list.messages', table([
 	{title: 'Topic', kind: 'main.code', get: (line) => line.topic},
-	{title: 'Payload', kind: 'text.code.soft.bare', get: (line) => has_value(line) && shorten(preview(line))},
-	NODE,
+	PAYLOAD, NODE,
 	{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.payload_bytes)},
 ], answer.of('queued'), answer.errors.length ? 'They cannot be shown.' : 'No messages wait. Those in flight are not shown.')));

@@ -69,11 +69,13 @@ get_switch(JsonObject *line, const char *key)
 static void
 note_command(Command *command, const char *name, const char *help)
 {
-	g_autofree char *words = g_strdelimit(g_strdup(name), "-", ' ');
+	g_autofree char *words = g_strdup(name);
 	g_autofree char *group = g_strconcat(command->name != NULL ? command->name : "", " ", NULL);
 
+	/* This hyphen is part of a word; the others stand before verbs. */
+	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
 	if (command->name == NULL)
-		printf("  %-14s %s\n", words, help);
+		printf("  %-20s %s\n", words, help);
 	else if (g_str_has_prefix(words, group))
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
@@ -109,7 +111,7 @@ learn_command(Connection *connection, Command *command, GError **error)
 	if (problem != NULL)
 		g_propagate_error(error, problem);
 	else if (command->name == NULL)
-		printf("  %-14s %s\n  %-14s %s\n", "backup", BACKUP_HELP, "restore", RESTORE_HELP);
+		printf("  %-20s %s\n  %-20s %s\n", "backup", BACKUP_HELP, "restore", RESTORE_HELP);
 	return problem == NULL;
 }
 

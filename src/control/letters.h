@@ -1,0 +1,7 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* letters.h - the commands about dead letters */
+#pragma once
+
+#include <vibemq/control.h>
+
+extern const VmqCommand letters_commands[];

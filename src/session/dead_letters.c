@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* dead_letters.c - keeps messages that an export or a shared group has given up */
+#include "session/dead_letters.h"
+
+#include "base/clock.h"
+#include "base/container.h"
+#include "journal/journal.h"
+#include "journal/steady.h"
+#include "mqtt/property.h"
+#include "route/dispatch.h"
+#include "run/brlock.h"
+#include "run/worker.h"
+#include "session/room.h"
+
+#include <internal/dead_letters.h>
+#include <vibemq/log.h>
+
+#define TIME_DIGITS  12
+#define ID_DIGITS    20
+#define LABEL_DIGITS 24
+#define REASON_BYTES 2000
+
+#define REVIEW_MS      1000
+#define EXPIRE_AT_ONCE 1000
+#define LINGER_MS      60000 /* an empty queue stays so long, as a restore may bring more */
+#define LOG_MS         60000
+
+/* Other workers read the names and the two numbers, with the lock. */
+typedef struct {
+	const char      *owner, *name;
+	_Atomic uint64_t n, n_due;
+	Session         *session;
+	Timer            review;
+	int64_t          used_ms;
+} Entry;
+
+static struct {
+	Brlock    *lock;
+	GTree     *entries; /* a set, ordered by owner and name */
+	VmqCounter waiting, expired, dropped;
+	Session *(*add)(const SessionOwner *owner);
+	void (*end)(Session *session);
+} all;
+
+/* ---- the queues of this node ---- */
+
+static int
+compare(gconstpointer a, gconstpointer b)
+{
+	const Entry *one = a, *other = b;
+	int          order = strcmp(one->owner, other->owner);
+
+	return order != 0 ? order : strcmp(one->name, other->name);
+}
+
+void
+dead_letters_start(Session *(*add)(const SessionOwner *owner), void (*end)(Session *session))
+{
+	all.lock = brlock_new(vmq_workers());
+	all.entries = g_tree_new(compare);
+	all.add = add;
+	all.end = end;
+	all.waiting = vmq_counter_register("vibemq_dead_letters", "Dead letters that wait");
+	all.expired = vmq_counter_register("vibemq_dead_letters_expired_total",
+	                                   "Dead letters that were deleted after their time");
+	all.dropped = vmq_counter_register("vibemq_dead_letters_dropped_total",
+	                                   "Dead letters that were lost before their time");
+}
+
+/* NULL: it is another kind of session, or has not been adopted. */
+static Entry *
+find(const Session *session)
+{
+	const char *owner = dead_letters_get_owner(session);
+
+	if (owner == NULL || session->left != NULL)
+		return NULL;
+	brlock_read(all.lock, vmq_worker_here());
+
+	Entry *entry = g_tree_lookup(all.entries, &(Entry){.owner = owner, .name = session->id});
+
+	brlock_read_done(all.lock, vmq_worker_here());
+	return entry;
+}
+
+/* These two need the lock. */
+static const Entry *
+find_next(const char *owner, const char *after)
+{
+	GTreeNode *node = g_tree_upper_bound(all.entries, &(Entry){.owner = owner, .name = after});
+	const Entry *entry = node != NULL ? g_tree_node_key(node) : NULL;
+
+	return entry != NULL && g_str_equal(entry->owner, owner) ? entry : NULL;
+}
+
+static void
+add_up(const char *owner, DeadLetterSum *sum)
+{
+	for (const Entry *at = find_next(owner, ""); at != NULL; at = find_next(owner, at->name)) {
+		sum->n += at->n;
+		sum->n_due += at->n_due;
+	}
+}
+
+Session *
+dead_letters_next(const char *owner, const char *after)
+{
+	const Entry *entry;
+
+	brlock_read(all.lock, vmq_worker_here());
+	while ((entry = find_next(owner, after)) != NULL &&
+	       session_worker_for(entry->name) != vmq_worker_here())
+		after = entry->name;
+	brlock_read_done(all.lock, vmq_worker_here());
+	return entry != NULL ? entry->session : NULL;
+}
+
+DeadLetterSum
+dead_letters_sum_next(const char *after)
+{
+	DeadLetterSum sum = {0};
+
+	brlock_read(all.lock, vmq_worker_here());
+
+	GTreeNode *node = g_tree_upper_bound(all.entries, &(Entry){.owner = after, .name = "\xff"});
+
+	if (node != NULL) {
+		sum.owner = g_strdup(((const Entry *) g_tree_node_key(node))->owner);
+		add_up(sum.owner, &sum);
+	}
+	brlock_read_done(all.lock, vmq_worker_here());
+	return sum;
+}
+
+uint64_t
+vmq_dead_letters_count(const char *owner)
+{
+	DeadLetterSum sum = {0};
+
+	brlock_read(all.lock, vmq_worker_here());
+	add_up(owner, &sum);
+	brlock_read_done(all.lock, vmq_worker_here());
+	return sum.n;
+}
+
+/* ---- one queue ---- */
+
+static void
+recount(Entry *entry)
+{
+	uint64_t n = queue_size(&entry->session->queue).n;
+
+	vmq_counter_add(all.waiting, (int64_t) (n - atomic_exchange(&entry->n, n)));
+}
+
+/* Segments expire by themselves. */
+static void
+on_review(Timer *timer)
+{
+	Entry          *entry = container_of(timer, Entry, review);
+	Session        *session = entry->session;
+	int64_t         now_ms = vmq_now_ms();
+	unsigned        n = 0;
+	const Delivery *first;
+
+	if (!queue_is_empty(&session->queue) || session->move != NULL || session->note != NULL ||
+	    session->n_pins > 0)
+		entry->used_ms = now_ms;
+	while ((first = queue_peek(&session->queue, 0)) != NULL &&
+	       msg_is_expired(first->msg, now_ms) && n++ < EXPIRE_AT_ONCE)
+		queue_drop_at(&session->queue, 0, DROP_EXPIRED);
+	recount(entry);
+	if (now_ms - entry->used_ms >= LINGER_MS)
+		all.end(session);
+	else
+		worker_set_timer(worker_here(), timer,
+		                 now_ms + (n > EXPIRE_AT_ONCE ? 1 : REVIEW_MS));
+}
+
+void
+dead_letters_adopt(Session *session)
+{
+	if (dead_letters_get_owner(session) == NULL || find(session) != NULL)
+		return;
+
+	Entry *entry = g_new(Entry, 1);
+
+	*entry = (Entry){dead_letters_get_owner(session), session->id, .session = session,
+	                 .review.func = on_review, .used_ms = vmq_now_ms()};
+	brlock_write(all.lock);
+	g_tree_insert(all.entries, entry, entry);
+	brlock_write_done(all.lock);
+	recount(entry);
+	worker_set_timer(worker_here(), &entry->review, vmq_now_ms() + 1);
+}
+
+void
+dead_letters_forget(const Session *session)
+{
+	g_autofree Entry *entry = find(session);
+
+	if (entry == NULL)
+		return;
+	brlock_write(all.lock);
+	g_tree_remove(all.entries, entry);
+	brlock_write_done(all.lock);
+	vmq_counter_add(all.waiting, -(int64_t) entry->n);
+	worker_stop_timer(worker_here(), &entry->review);
+}
+
+void
+dead_letters_note_loss(const Session *session, const QueueLoss *loss)
+{
+	const char *owner = dead_letters_get_owner(session);
+	Entry      *entry = find(session);
+
+	if (entry != NULL && loss->place < entry->n_due)
+		entry->n_due -= MIN(loss->n, entry->n_due - loss->place);
+	if (owner == NULL || loss->reason.counter == core.counters.purged)
+		return;
+	if (loss->reason.counter == core.counters.dropped_expired) {
+		vmq_counter_add(all.expired, (int64_t) loss->n);
+		vmq_warn_limited(LOG_MS, "session",
+		                 "dead letters of client=%s have expired, and are deleted", owner);
+	} else {
+		vmq_counter_add(all.dropped, (int64_t) loss->n);
+		vmq_warn_limited(
+			LOG_MS, "session",
+			"dead letters of client=%s are dropped (%s); resend or discard the "
+			"others with \"vibemqctl dead-letters\"",
+			owner, loss->reason.name);
+	}
+}
+
+void
+dead_letters_set_due(Session *session, uint64_t n)
+{
+	Entry *entry = find(session);
+
+	g_assert(entry != NULL && n <= queue_size(&session->queue).n);
+	recount(entry);
+	entry->n_due = n;
+	if (n == 0)
+		queue_stop_fetching(&session->queue);
+}
+
+uint64_t
+dead_letters_get_due(const Session *session)
+{
+	const Entry *entry = find(session);
+
+	return entry != NULL ? entry->n_due : 0;
+}
+
+static Session *
+make_queue(const char *owner)
+{
+	g_autoptr(GString) name = g_string_new(NULL);
+
+	do
+		g_string_printf(name, DEAD_LETTERS_PREFIX "%08x%08x/%s", g_random_int(),
+		                g_random_int(), owner);
+	while (session_worker_for(name->str) != vmq_worker_here());
+
+	Session *session =
+		all.add(&(SessionOwner){name->str, g_intern_static_string(INSIDE_MOUNT), NULL});
+
+	session->expiry_s = UINT32_MAX;
+	session->left_ms = (uint64_t) steady_now_ms();
+	session->is_durable = journal_is_open();
+	session_write_state(session);
+	dead_letters_adopt(session);
+	return session;
+}
+
+/* ---- one letter ---- */
+
+/* A reason may quote any bytes, but the journal takes only valid properties. */
+static void
+append_reason(Buf *properties, const char *name, const char *reason)
+{
+	g_autofree char *text = g_utf8_make_valid(reason, (gssize) strnlen(reason, REASON_BYTES));
+
+	mqtt_property_append_user(properties, vmq_bytes(name), vmq_bytes(text));
+}
+
+static VmqMsg *
+make_message(const VmqDeadLetter *letter)
+{
+	char     label[LABEL_DIGITS + 1];
+	Buf      properties = {0}, scratch = {0};
+	VmqDraft draft = {letter->topic, letter->payload, .qos = MAX(letter->qos, 1),
+	                  .expiry_s = letter->expiry_s != 0 ? letter->expiry_s : VMQ_NO_EXPIRY};
+
+	g_snprintf(label, sizeof(label), "%012" G_GINT64_MODIFIER "x%08x%04x",
+	           (guint64) clock_wall_ms(), g_random_int(), letter->sender);
+	append_reason(&properties, label,
+	              letter->censored != NULL ? letter->censored : letter->reason);
+	append_reason(&properties, "", letter->censored != NULL ? letter->reason : "");
+	buf_append_bytes(&properties, mqtt_properties_forwardable(letter->properties, &scratch));
+	draft.properties = buf_bytes(&properties);
+
+	VmqMsg *msg = vmq_msg_new(&draft);
+
+	buf_free(&properties);
+	buf_free(&scratch);
+	return msg;
+}
+
+bool
+vmq_dead_letters_keep(const VmqDeadLetter *letter)
+{
+	g_autoptr(VmqMsg) msg = make_message(letter);
+	Session *session = dead_letters_next(letter->owner, "");
+
+	if (!dispatch_is_open(core.router) || msg_bytes(msg) > MQTT_MAX_REMAINING ||
+	    DEAD_LETTERS_OWNER_AT + strlen(letter->owner) >= MQTT_MAX_STRING ||
+	    (journal_is_open() && !journal_has_room(msg_bytes(msg), false)))
+		return false;
+	while (session != NULL && (session->move != NULL || session->note != NULL))
+		session = dead_letters_next(letter->owner, session->id);
+	if (session == NULL)
+		session = make_queue(letter->owner);
+
+	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
+
+	if (room_make(session, &delivery))
+		queue_add(&session->queue, delivery, QUEUE_BACK);
+	recount(find(session));
+	return true;
+}
+
+static int64_t
+read_hex(VmqBytes label, size_t first, size_t end)
+{
+	int64_t number = 0;
+
+	for (size_t i = first; i < end; i++)
+		number = number << 4 | (g_ascii_xdigit_value((char) label.data[i]) & 15);
+	return number;
+}
+
+/* Only a backup that somebody has altered can bring a message without a label. */
+DeadLetter
+dead_letter_read(const VmqMsg *msg)
+{
+	VmqBytes     rest = msg_properties(msg), none = vmq_bytes("");
+	DeadLetter   letter = {none, msg_topic(msg), none, none, .properties = rest};
+	MqttProperty first, second;
+
+	if (!mqtt_property_next(&rest, &first) || first.name.size < LABEL_DIGITS ||
+	    !mqtt_property_next(&rest, &second))
+		return letter;
+	letter.id = (VmqBytes){first.name.data, ID_DIGITS};
+	letter.time_ms = read_hex(first.name, 0, TIME_DIGITS);
+	letter.sender = (uint16_t) read_hex(first.name, ID_DIGITS, LABEL_DIGITS);
+	letter.censored = first.value;
+	letter.reason = second.value.size > 0 ? second.value : first.value;
+	letter.properties = rest;
+	if (tap_owns(letter.topic) && mqtt_property_next(&rest, &first) &&
+	    first.name.size >= VMQ_TAP_ID_SIZE) {
+		letter.id = (VmqBytes){first.name.data, VMQ_TAP_ID_SIZE};
+		letter.topic = first.value;
+	}
+	return letter;
+}

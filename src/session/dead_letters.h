@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * dead_letters.h - the queues behind <internal/dead_letters.h>
+ *
+ * Each is a session at INSIDE_MOUNT without a client or a subscription, so no client reaches it, and it is
+ * stored and moved like any other. Its name is "$dead-letters/RANDOM/OWNER". RANDOM puts it on the worker
+ * that has made it, and keeps it from being merged. So an owner can have several queues, on any nodes.
+ *
+ * A letter is the message with two User Properties in front. Journals keep them, so only the label can grow:
+ *
+ *	the label	the censored reason
+ *	empty		the whole reason; empty: the same
+ *
+ * The label has hexadecimal digits: 12 for the time in milliseconds since 1970, 8 random ones, and 4 for the sender.
+ *
+ * Threads: the worker of the session, unless a function says otherwise.
+ */
+#pragma once
+
+#include "session/session_priv.h"
+
+#define DEAD_LETTERS_PREFIX   "$dead-letters/"
+#define DEAD_LETTERS_OWNER_AT (sizeof(DEAD_LETTERS_PREFIX) + 16)
+
+/* The export or group whose letters the session has; NULL: it is another kind of session. */
+static inline const char *
+dead_letters_get_owner(const Session *session)
+{
+	bool is_one = session->owner.mount != NULL &&
+	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
+	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
+	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
+
+	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
+}
+
+/* On control, before there are sessions. It gets session_add() and session_end(), whose file calls this one. */
+void dead_letters_start(Session *(*add)(const SessionOwner *owner), void (*end)(Session *session));
+
+/* These three do nothing for other sessions. */
+void dead_letters_adopt(Session *session);        /* it was restored, or is arriving */
+void dead_letters_forget(const Session *session); /* it ends or leaves */
+void dead_letters_note_loss(const Session *session, const QueueLoss *loss);
+
+/* The owner's queue on this worker whose name follows `after`, which is "" at first; NULL: there is none. */
+Session *dead_letters_next(const char *owner, const char *after);
+
+typedef struct {
+	char    *owner; /* the caller frees it; NULL: there are no more */
+	uint64_t n, n_due;
+} DeadLetterSum;
+
+/* What this node has of the owner that follows `after`. Any worker. */
+DeadLetterSum dead_letters_sum_next(const char *after);
+
+/* It points into its message. */
+typedef struct {
+	VmqBytes id, topic; /* for an export those of the original */
+	VmqBytes reason, censored, properties;
+	int64_t  time_ms;
+	uint16_t sender;
+} DeadLetter;
+
+DeadLetter dead_letter_read(const VmqMsg *msg);
+
+/* The first `n` letters are *due*: they are to be sent again. That is not stored, and does not move. */
+void     dead_letters_set_due(Session *session, uint64_t n);
+uint64_t dead_letters_get_due(const Session *session);

@@ -1,0 +1,241 @@
+# SPDX-License-Identifier: Apache-2.0
+"""dead_letters.py - what an export has given up is kept, shown, sent again and discarded
+
+VMQ_DEAD_LETTERS sets the size of the test with a crash, such as 1000000.
+"""
+import contextlib
+import json
+import os
+import time
+
+from lib import cluster
+from lib.control import ask, vibemqctl
+from lib.exports import Exporter, Hook, empty_postgres, flood
+from lib.pair import Secured
+from lib.tap import figure, run, test, within
+from lib.wait import wait_until
+from lib.web import Broker
+
+OUT = "$export/out"
+MANY = int(os.environ.get("VMQ_DEAD_LETTERS", 3000))
+
+
+def total(node, key="letters"):
+    return sum(line.get(key, 0) for line in ask(node, "dead-letters"))
+
+
+def await_letters(node, n):
+    wait_until(lambda: total(node) == n, 90 + MANY // 500, lambda: ask(node, "dead-letters"))
+
+
+def shown(node, of=OUT, **arguments):
+    return ask(node, "dead-letters-show", of=of, **arguments)
+
+
+def resend(node, of=OUT):
+    wait_until(lambda: all("error" not in line for line in ask(node, "dead-letters-resend", of=of)), 60,
+               lambda: ask(node, "dead-letters-resend", of=of))
+
+
+def counter(node, name):
+    return next(line["value"] for line in ask(node, "counters") if line["counter"] == "vibemq_" + name)
+
+
+def numbers(first, end, padding=0):
+    return [b"%d" % i + b" " * padding for i in range(first, end)]
+
+
+def forbid_most(db):
+    """Every eleventh row passes, because an export stops after many refusals in a row."""
+    wait_until(lambda: db.sql("SELECT to_regclass('out')")[0][0], 60)
+    db.sql("ALTER TABLE out ADD CONSTRAINT few CHECK (payload::int % 11 = 0)")
+
+
+def await_rows(db, n):
+    def count():
+        return db.sql("SELECT count(*), count(DISTINCT payload) FROM out")[0]
+    wait_until(lambda: count() == (n, n), 90, count)
+
+
+@contextlib.contextmanager
+def refused(n, limits=None, **options):
+    with Hook() as hook:
+        hook.always(422)
+        broker = Exporter(persists=True, webhook=hook.url, topics=["a"], **options)
+        if limits:
+            broker.settings["limits"] = limits
+        with broker:
+            for i, payload in enumerate(numbers(0, n)):
+                broker.send(payload)
+                broker.await_line(dead_letters=i + 1, backlog=0)
+            yield broker, hook
+
+
+@test
+@within(300)
+def rows_that_a_constraint_has_refused_outlast_a_restart_and_a_failover_and_are_written_once():
+    with empty_postgres(None) as db:
+        site = Secured(secured=True)
+        for node in site.nodes:
+            node.settings["plugins"] += [
+                {"name": "persist", "path": os.path.join(node.dir, "journal")},
+                {"name": "export", "to": [{"name": "out", "topics": ["a"], "postgresql": db.url}]}]
+
+        def find_holder():
+            cluster.await_whole(site.nodes)
+            await_letters(site.nodes[0], 1000)
+            return next(node for node in site.nodes if node.answer("dead-letters"))
+
+        with site:
+            cluster.await_whole(site.nodes)
+            forbid_most(db)
+            flood(site.nodes[0].client(""), "a", numbers(0, 1100, 5000))
+            holder = find_holder()
+            wait_until(lambda: not any(line.get("backlog") for line in ask(holder, "exports")), 60)
+            ids = [line["id"] for line in shown(holder, count=1000)]
+            holder.stop()
+            holder.start()
+            holder = find_holder()
+            holder.kill()
+            others = [node for node in site.nodes if node is not holder]
+            for node in others:
+                wait_until(lambda: [line.get("id") for line in shown(node, count=1000)] == ids, 90)
+            db.sql("ALTER TABLE out DROP CONSTRAINT few")
+            resend(others[0])
+            await_letters(others[1], 0)
+            await_rows(db, 1100)
+            assert set(ids) < {str(one).replace("-", "") for one in db.column("id")}
+
+
+@test
+@within(240 + MANY // 200)
+def resending_keeps_to_the_quota_and_loses_nothing_in_a_crash():
+    with empty_postgres(None) as db, Exporter(persists=True, postgresql=db.url, topics=["a"], batch_size=200) as broker:
+        forbid_most(db)
+        broker.send(*numbers(0, MANY * 11 // 10, 6000000 // MANY))
+        await_letters(broker, MANY)
+        broker.await_line(backlog=0)
+        wait_until(lambda: counter(broker, "sealed_messages") > 0, 60)
+        db.sql("ALTER TABLE out DROP CONSTRAINT few")
+        broker.settings["limits"] = {"clients": [{"client_id": OUT, "max_queued_messages": MANY // 10}]}
+        broker.reload()
+        with contextlib.closing(db.driver.connect(db.url)) as holder:
+            holder.cursor().execute("LOCK out")
+            resend(broker)
+            wait_until(lambda: ask(broker, "client", client=OUT)[0]["queued"] >= MANY // 20, 60)
+            assert total(broker, "resending") > MANY // 2 and broker.line()["dropped"] == 0
+            broker.kill()
+        broker.start()
+        began = time.monotonic()
+        resend(broker)
+        await_letters(broker, 0)
+        await_rows(db, MANY * 11 // 10)
+        figure("%d letters in %.1f s and %d MiB" % (MANY, time.monotonic() - began, broker.peak_kib() >> 10))
+
+
+@test
+@within(120)
+def letters_that_fail_again_come_back_once_and_can_be_discarded():
+    with refused(5) as (broker, hook):
+        ids = [line["id"] for line in shown(broker)]
+        assert ids == [json.loads(one.body)["id"] for one in hook.requests]
+        assert sum(line.get("queued", 0) for line in ask(broker, "find")) == counter(broker, "dead_letters") == 5
+        resend(broker)
+        broker.await_line(dead_letters=10, backlog=0)
+        assert total(broker, "resending") == 0 and [line["id"] for line in shown(broker)] == ids
+        assert "single quotes" in shown(broker, "/out")[0]["error"] and "count" in shown(broker, count=0)[0]["error"]
+        assert ids[4] in vibemqctl(broker, "dead-letters", "show", OUT)
+        vibemqctl(broker, "dead-letters", "discard", OUT)
+        assert counter(broker, "dead_letters") == counter(broker, "dead_letters_dropped_total") == 0
+        broker.kill()
+        assert not shown(broker.start())
+
+
+@test
+@within(120)
+def at_the_quota_of_the_export_the_oldest_go():
+    with refused(7, {"clients": [{"client_id": OUT, "max_queued_messages": 4}]}) as (broker, _):
+        assert [line["value"] for line in shown(broker, values=True)] == list("3456")
+        assert counter(broker, "dead_letters_dropped_total") == 3 and broker.logged("dead letters of .* are dropped")
+
+
+@test
+@within(120)
+def those_of_a_removed_export_stay_and_change_no_verdict():
+    with refused(3) as (broker, hook):
+        broker.change(name="other")
+        wait_until(lambda: not ask(broker, "client", client=OUT)[0]["connected"], 60)
+        assert "no node runs this export" in ask(broker, "dead-letters-resend", of=OUT)[0]["error"]
+        assert total(broker) == 3 and not broker.line() and ask(broker, "health")[0]["health"] == "healthy"
+        hook.always(200)
+        broker.exports.append(dict(broker.export, name="out"))
+        broker.reload()
+        resend(broker)
+        broker.await_line(exported=3, backlog=0)
+        assert hook.payloads() == list("012") and broker.line("other")["exported"] == 0
+
+
+@test
+@within(120)
+def a_backup_has_them():
+    with refused(3) as (broker, hook), Exporter(persists=True, webhook=hook.url, topics=["a"]) as new:
+        path = os.path.join(broker.dir, "backup")
+        vibemqctl(broker, "backup", path)
+        vibemqctl(new, "restore", path)
+        hook.always(200)
+        resend(new)
+        wait_until(lambda: hook.payloads() == list("012"), 60, hook.payloads)
+
+
+@test
+@within(120)
+def clients_can_neither_forge_nor_take_them():
+    with refused(2) as (broker, _):
+        name, = (line["queue"] for line in ask(broker, "queues") if line.get("kind") == "dead letters")
+        for is_clean in (False, True):
+            client = broker.client(name, clean=is_clean, properties={"session_expiry_interval": 600})
+            client.subscribed("$dead-letters/#", qos=1)
+            client.expect_quiet()
+            client.disconnect()
+        for topic in (name, "$dead-letters/out"):
+            broker.client("").published(topic, b"forged", 1)
+        broker.stop()
+        assert [line["value"] for line in shown(broker.start(), values=True)] == ["0", "1"]
+
+
+@test
+@within(120)
+def a_reason_that_quotes_a_payload_is_shown_only_with_payloads():
+    with refused(0) as (broker, hook):
+        hook.answer = lambda request: (422, b'\xff\x01 "top-secret" is wrong')
+        broker.send(b'"top-secret"')
+        broker.await_line(dead_letters=1, backlog=0)
+        broker.stop()
+        line, = shown(broker.start(), values=True)
+        assert "top-secret" in line["reason"] and line["topic"] == "a" and 600000 < line["expires_after_s"] <= 604801
+        name = ask(broker, "queues")[0]["queue"]
+        for lines in (shown(broker), ask(broker, "queue-show", queue=name), ask(broker, "client", client=name)):
+            assert lines and "top-secret" not in str(lines), lines
+
+
+@test
+@within(120)
+def the_api_needs_the_rights_to_payloads_and_to_changes():
+    with Hook() as hook:
+        hook.always(422)
+        broker = Broker()
+        reader, admin = broker.add_token("reader", "read"), broker.add_token("admin", "read", "change", "payloads")
+        broker.settings["plugins"].append({"name": "export", "to": [{"name": "out", "webhook": hook.url}]})
+        with broker:
+            broker.client().published("a", b"top-secret", 1)
+            wait_until(lambda: "\nvibemq_dead_letters 1\n" in broker.ask("/metrics", token=reader)[1], 60)
+            path = "/api/v1/dead-letters-show?of=" + OUT
+            assert [item.get("value") for item in json.loads(broker.ask(path, token=reader)[1])["items"]] == [None]
+            assert broker.ask(path + "&values=true", token=reader)[0] == 403
+            assert "top-secret" in broker.ask(path + "&values=true", token=admin)[1]
+            for verb in ("resend", "discard"):
+                assert broker.ask("/api/dead-letters-%s?of=%s" % (verb, OUT), "POST", reader)[0] >= 400
+            assert broker.lines("dead-letters-discard", "POST", admin, of=OUT)[0]["discarded"] == 1
+
+
+run()
