@@ -22,6 +22,7 @@ struct Settings {
 	char        **topics;
 	char        **extras; /* `headers` or `properties` */
 	GArray       *picks;  /* of Pick */
+	bool          has_time_in_key;
 	Pick          time;   /* `time_member`; without it, the name is NULL */
 	char         *username, *password, *token, *secret;
 	char         *ca_file, *cert, *key;
@@ -65,7 +66,7 @@ struct Driver {
 extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
 
 /* Other targets refuse these options also in a build without the two drivers. */
-#define POSTGRESQL_OPTIONS ((const char *const[]){"table", "columns", NULL})
+#define POSTGRESQL_OPTIONS ((const char *const[]){"table", "columns", "time_in_key", NULL})
 #define KAFKA_OPTIONS \
 	((const char *const[]){"kafka_topic", "partition_by", "format", "tls", "properties", NULL})
 

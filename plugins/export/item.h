@@ -33,7 +33,6 @@ typedef struct {
 	char     *refusal;  /* with FATE_REFUSED: why the target will never take it */
 	char     *censored; /* the same for the log; NULL: `refusal` quotes nothing */
 	Suspicion suspicion;
-	bool      omits_typed; /* PostgreSQL has refused a value of `columns` */
 	uint16_t  packet_id;
 	uint8_t   qos;
 	bool      retain;

@@ -23,7 +23,8 @@ export_la_SOURCES = plugins/export/export.c \
 export_la_CFLAGS = $(AM_CFLAGS) $(CURL_CFLAGS) $(PQ_CFLAGS) $(KAFKA_CFLAGS) $(JSON_CFLAGS) \
 	-I$(top_srcdir)/plugins/inside
 if HAVE_PQ
-export_la_SOURCES += plugins/export/postgresql.c plugins/export/pq.c plugins/export/pq.h
+export_la_SOURCES += plugins/export/postgresql.c plugins/export/pq.c plugins/export/pq.h \
+	plugins/export/lookup.c plugins/export/lookup.h
 else
 export_la_CFLAGS += -DWITHOUT_PQ
 endif
@@ -50,3 +51,4 @@ dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py
 dist_check_SCRIPTS += tests/plugins/export_targets.py
+dist_check_SCRIPTS += tests/plugins/export_values.py

@@ -62,12 +62,14 @@ measure_token(const char *text)
 static void
 repair(Payload *payload, VmqBytes text)
 {
+	unsigned n_invalid = !text_is_valid(text);
+
 	text.size = strnlen((const char *) text.data, text.size); /* the rest of a buffer follows */
 	text = trim(text, true);
 
 	g_autofree char *valid = g_utf8_make_valid((const char *) text.data, (gssize) text.size);
 	GString         *out = g_string_new(NULL);
-	unsigned         n_valid = 0, n_nan = 0, n_quoted = 0, n_invalid = !text_is_valid(text);
+	unsigned         n_valid = 0, n_nan = 0, n_quoted = 0;
 
 	for (const char *at = valid; *at != '\0';) {
 		VmqBytes token = {(const uint8_t *) at, measure_token(at)};

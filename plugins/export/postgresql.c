@@ -5,35 +5,58 @@
  * A unique index on the identifier is what makes it exactly once. A stored position would not do: after
  * a failover, messages come again in another order, and a frozen node may still finish its COPY. When the
  * index refuses a batch, the driver asks which rows are there, and copies the others.
+ *
+ * Nothing outlasts a transaction in the server, so a pooler may stand in between.
  */
-#include "pq.h"
-#include "rows.h"
+#include "lookup.h"
 
-/* A frozen exporter keeps its rows locked. The next one gives up, and ends it when it connects again. */
-#define LOCK_TIMEOUT "SET LOCAL lock_timeout = '3s'; "
-#define END_FROZEN                                                                             \
-	"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = session_user " \
-	"AND datname = current_database() AND wait_event = 'ClientRead' "                      \
-	"AND application_name = current_setting('application_name') "                          \
-	"AND xact_start < now() - interval '3s'"
+/* A frozen exporter keeps its rows locked. The next one gives up, and ends it. */
+#define LOCK_TIMEOUT_MS 3000u
+#define PREAMBLE                                                                               \
+	"SET LOCAL lock_timeout = %u; SELECT set_config('synchronous_commit', 'local', true) " \
+	"WHERE current_setting('synchronous_commit') = 'off'; "
 
-/* Name and type of each column, and whether it begins a unique index that has at most `time` besides. */
-#define DESCRIBE                                                                                \
-	"SELECT attname, atttypid::regtype, EXISTS (SELECT FROM pg_index "                      \
-	"WHERE indrelid = a.attrelid AND indisunique AND indisvalid AND indpred IS NULL "       \
-	"AND indkey[0] = a.attnum AND (indnkeyatts = 1 OR indnkeyatts = 2 AND indkey[1] = "     \
-	"(SELECT attnum FROM pg_attribute WHERE attrelid = a.attrelid AND attname = 'time'))) " \
-	"FROM pg_attribute a WHERE attnum > 0 AND NOT attisdropped AND attrelid = to_regclass("
+#define MAX_SKEW_NS (60 * NS_PER_S) /* between the clocks of nodes */
+
+/* These three are about the table t. Its version changes with its columns and unique indexes. */
+#define ATTRIBUTES "pg_attribute WHERE attrelid = t AND attnum > 0 AND NOT attisdropped"
+#define KEYS       "pg_index i WHERE indrelid = t AND indisunique AND indisvalid AND indpred IS NULL"
+#define TABLE_VERSION                                                                     \
+	"concat((SELECT sum(hashtext((attname, atttypid, atttypmod, attnotnull)::text)) " \
+	"FROM " ATTRIBUTES "), "                                                          \
+	"'/', (SELECT sum(indexrelid::bigint) FROM " KEYS "))"
+
+enum { ABOUT_NAME, ABOUT_TYPE, ABOUT_FULL_TYPE, ABOUT_READABLE, ABOUT_VERSION };
+#define DESCRIBE                                                                \
+	"SELECT attname, atttypid::regtype, format_type(atttypid, atttypmod), " \
+	"has_column_privilege(t, attnum, 'SELECT'), " TABLE_VERSION " FROM %s, " ATTRIBUTES
+
+/*
+ * A key recognises a repetition if it has `id`, and only columns that the export fills and in which NULL
+ * hides no duplicate. The result is whether all such keys have `time`, or NULL if there is none.
+ */
+#define FIND_KEY                                                                                 \
+	"SELECT bool_and('time' = ANY (names)) FROM %s, LATERAL (SELECT indnkeyatts, ARRAY("     \
+	"SELECT attname::text FROM " ATTRIBUTES " AND attnum = ANY (indkey[0:indnkeyatts - 1]) " \
+	"AND (attnotnull OR attname IN ('id', 'time', 'topic', 'qos', 'retain') "                \
+	"OR to_jsonb(i)->>'indnullsnotdistinct' = 'true')) AS names FROM " KEYS ") k "           \
+	"WHERE cardinality(names) = indnkeyatts AND 'id' = ANY (names) AND names <@ ARRAY["
+
+/* It follows the COPY, which holds the table's lock, and undoes rows that were made for other columns. */
+#define GUARD                                                                         \
+	"SELECT ('vibemq repeats a batch for the altered table ' || t)::int FROM %s " \
+	"WHERE " TABLE_VERSION " <> '%s'"
 
 /* The classes of SQLSTATE that blame the server or the table, unless is_fault_of_row(). */
 #define OF_THE_SERVER "^(08|2[2358]|4[02]|5|XX)"
+#define OF_A_VALUE    "^(22|0A)"
 
 static const struct {
 	const char *name, *type;
 	const char *usable; /* the types that an existing column may have, each between "|" */
 } usual[SOURCE_PICK] = {
 #define TEXTS "|text|character varying|"
-	[SOURCE_ID] = {"id", "uuid PRIMARY KEY", "|uuid" TEXTS},
+	[SOURCE_ID] = {"id", "uuid", "|uuid" TEXTS},
 	[SOURCE_TIME] = {"time", "timestamptz NOT NULL",
                          "|timestamp with time zone|timestamp without time zone" TEXTS},
 	[SOURCE_TOPIC] = {"topic", "text NOT NULL", TEXTS},
@@ -47,8 +70,12 @@ static const struct {
 
 typedef struct {
 	PGconn  *conn;
-	GString *table, *copy; /* SQL */
-	GArray  *columns;      /* of Column */
+	GString *table, *as_t, *copy; /* SQL */
+	char    *version;             /* of the table, as `columns` have it */
+	bool     is_keyed_by_time;    /* and the user may read that column */
+	bool     expects_rejects;     /* the last batch had values that the server cannot read */
+	uint64_t opened_ns;
+	GArray  *columns; /* of Column */
 } Database;
 
 /* ---- the table ---- */
@@ -57,7 +84,7 @@ static int
 find_row(const PGresult *description, const char *column)
 {
 	for (int i = 0; i < PQntuples(description); i++)
-		if (g_str_equal(PQgetvalue(description, i, 0), column))
+		if (g_str_equal(PQgetvalue(description, i, ABOUT_NAME), column))
 			return i;
 	return -1;
 }
@@ -65,11 +92,30 @@ find_row(const PGresult *description, const char *column)
 static PGresult *
 describe(Database *db, Attempt *attempt)
 {
-	g_autoptr(GString) sql = g_string_new(DESCRIBE);
+	g_autofree char *sql = g_strdup_printf(DESCRIBE, db->as_t->str);
 
-	pq_append_literal(sql, db->table->str);
-	g_string_append_c(sql, ')');
-	return pq_run(db->conn, attempt, sql->str, NULL);
+	return pq_run(db->conn, attempt, sql, NULL);
+}
+
+static GString *
+begin_sql(const Settings *settings)
+{
+	GString *sql = g_string_new(NULL);
+
+	g_string_printf(sql, PREAMBLE, MIN(LOCK_TIMEOUT_MS, settings->timeout_ms / 2));
+	return sql;
+}
+
+/* If so, it also ends the frozen exporters that may be the cause. */
+static bool
+has_waited_in_vain(Database *db, const Attempt *attempt, const PGresult *result)
+{
+	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	if (code == NULL || (!g_str_equal(code, "55P03") && !attempt->has_timed_out))
+		return false;
+	pq_end_frozen(db->conn, attempt);
+	return true;
 }
 
 /* It looks first, because even IF NOT EXISTS needs the right to create. */
@@ -78,15 +124,17 @@ make_missing(Database *db, Attempt *attempt)
 {
 	const GArray *picks = attempt->settings->picks;
 	g_autoptr(PGresult) description = describe(db, attempt);
-	g_autoptr(GString) sql = g_string_new(LOCK_TIMEOUT);
+	g_autoptr(GString) sql = begin_sql(attempt->settings);
+	size_t empty_size = sql->len;
 
 	if (!pq_is_ok(description))
 		return false;
 	if (PQntuples(description) == 0) {
 		g_string_append_printf(sql, "CREATE TABLE IF NOT EXISTS %s (", db->table->str);
 		for (Source i = 0; i < SOURCE_PICK; i++)
-			g_string_append_printf(sql, "\"%s\" %s%s", usual[i].name, usual[i].type,
-			                       i + 1 < SOURCE_PICK ? ", " : ");");
+			g_string_append_printf(sql, "\"%s\" %s, ", usual[i].name, usual[i].type);
+		g_string_append_printf(sql, "PRIMARY KEY (id%s));",
+		                       attempt->settings->has_time_in_key ? ", time" : "");
 		g_string_append_printf(sql, "CREATE INDEX ON %s USING brin (time);",
 		                       db->table->str);
 	}
@@ -99,7 +147,12 @@ make_missing(Database *db, Attempt *attempt)
 		pq_append_name(sql, pick->name);
 		g_string_append_printf(sql, " %s;", pick->type);
 	}
-	return sql->len == strlen(LOCK_TIMEOUT) || pq_do(db->conn, attempt, sql->str);
+	if (sql->len == empty_size)
+		return true;
+
+	g_autoptr(PGresult) result = pq_run(db->conn, attempt, sql->str, NULL);
+
+	return !has_waited_in_vain(db, attempt, result) && pq_is_ok(result);
 }
 
 static Form
@@ -130,7 +183,7 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 	if (row < 0)
 		return true;
 
-	const char      *type = PQgetvalue(description, row, 1);
+	const char      *type = PQgetvalue(description, row, ABOUT_TYPE);
 	const char      *usable = column.source < SOURCE_PICK ? usual[column.source].usable : NULL;
 	g_autofree char *marked = g_strconcat("|", type, "|", NULL);
 
@@ -139,6 +192,8 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 		             column.name, db->table->str, type, usual[column.source].type);
 		return false;
 	}
+	column.name = g_intern_string(column.name);
+	column.type = g_intern_string(PQgetvalue(description, row, ABOUT_FULL_TYPE));
 	column.form = find_form(marked);
 	g_string_append(db->copy, db->columns->len > 0 ? ", " : " (");
 	pq_append_name(db->copy, column.name);
@@ -147,22 +202,43 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 }
 
 static bool
+check_key(Database *db, Attempt *attempt, const PGresult *description)
+{
+	g_autoptr(GString) sql = g_string_new(NULL);
+	int time = find_row(description, "time");
+
+	g_string_printf(sql, FIND_KEY "'id'", db->as_t->str);
+	for (guint i = 0; i < db->columns->len; i++)
+		pq_append_literal(g_string_append_c(sql, ','),
+		                  g_array_index(db->columns, Column, i).name);
+
+	g_autoptr(PGresult) key = pq_run(db->conn, attempt, g_string_append(sql, "]")->str, NULL);
+
+	if (!pq_is_ok(key))
+		return false;
+	if (PQgetisnull(key, 0, 0)) {
+		attempt_fail(
+			attempt,
+			"the table %s could get a message twice; give it a column \"id uuid\", "
+			"and a unique index with id and otherwise only columns that the export "
+			"fills and that are NOT NULL",
+			db->table->str);
+		return false;
+	}
+	db->is_keyed_by_time = *PQgetvalue(key, 0, 0) == 't' &&
+	                       *PQgetvalue(description, time, ABOUT_READABLE) == 't';
+	return true;
+}
+
+static bool
 choose_columns(Database *db, Attempt *attempt)
 {
 	const GArray *picks = attempt->settings->picks;
 	g_autoptr(PGresult) description = describe(db, attempt);
-	int id = find_row(description, "id");
 
 	if (!pq_is_ok(description))
 		return false;
-	if (id < 0 || *PQgetvalue(description, id, 2) != 't') {
-		attempt_fail(attempt,
-		             "the table %s could get a message twice; give it a column \"id uuid\" "
-		             "with a unique index on (id) or (id, time)",
-		             db->table->str);
-		return false;
-	}
-	g_string_printf(db->copy, LOCK_TIMEOUT "COPY %s", db->table->str);
+	g_string_append_printf(db->copy, "COPY %s", db->table->str);
 	for (Source i = 0; i < SOURCE_PICK; i++)
 		if (!use_column(db, attempt, description, (Column){usual[i].name, i}))
 			return false;
@@ -172,14 +248,18 @@ choose_columns(Database *db, Attempt *attempt)
 		use_column(db, attempt, description,
 		           (Column){pick->name, SOURCE_PICK, .pick = pick});
 	}
-	if (g_array_index(db->columns, Column, db->columns->len - 1).source < SOURCE_PAYLOAD) {
+	if (!check_key(db, attempt, description))
+		return false;
+	if (db->columns->len == 0 ||
+	    g_array_index(db->columns, Column, db->columns->len - 1).source < SOURCE_PAYLOAD) {
 		attempt_fail(attempt,
 		             "the table %s would keep nothing of the payloads; give it a column "
 		             "\"payload\", or set columns",
 		             db->table->str);
 		return false;
 	}
-	g_string_append(db->copy, ") FROM STDIN");
+	db->version = g_strdup(PQgetvalue(description, 0, ABOUT_VERSION));
+	g_string_append_printf(db->copy, ") FROM STDIN; " GUARD, db->as_t->str, db->version);
 	return true;
 }
 
@@ -189,19 +269,17 @@ open_database(Database *db, Attempt *attempt)
 	g_auto(GStrv) parts = g_strsplit(attempt->settings->destination, ".", 2);
 
 	db->table = g_string_new(NULL);
-	db->copy = g_string_new(NULL);
+	db->as_t = g_string_new("to_regclass(");
+	db->copy = begin_sql(attempt->settings);
+	db->opened_ns = (uint64_t) g_get_real_time() * 1000;
 	db->columns = g_array_new(false, false, sizeof(Column));
 	pq_append_name(db->table, parts[0]);
 	if (parts[1] != NULL)
 		pq_append_name(g_string_append_c(db->table, '.'), parts[1]);
+	pq_append_literal(db->as_t, db->table->str);
+	g_string_append(db->as_t, ") t");
 	db->conn = pq_connect(attempt);
-	if (db->conn == NULL)
-		return false;
-
-	g_autoptr(PGresult) ended =
-		pq_run(db->conn, attempt, END_FROZEN, NULL); /* may be forbidden */
-
-	return ended != NULL && make_missing(db, attempt) && choose_columns(db, attempt);
+	return db->conn != NULL && make_missing(db, attempt) && choose_columns(db, attempt);
 }
 
 static void
@@ -213,38 +291,12 @@ postgresql_close(void *state)
 	g_string_free(db->table, true);
 	g_string_free(db->copy, true);
 	g_array_unref(db->columns);
+	g_string_free(db->as_t, true);
+	g_free(db->version);
 	g_free(db);
 }
 
 /* ---- batches ---- */
-
-/* If none is there, the batch has a message twice, or another unique index refuses one. */
-static SendResult
-skip_stored(Database *db, Attempt *attempt, Item **items, unsigned n)
-{
-	g_autoptr(GString) sql = g_string_new(NULL);
-	g_autoptr(GHashTable) stored = g_hash_table_new(g_str_hash, g_str_equal);
-	SendResult verdict = SEND_REFUSED;
-
-	g_string_printf(sql, "SELECT replace(id::text, '-', '') FROM %s WHERE id = ANY ('{",
-	                db->table->str);
-	for (unsigned i = 0; i < n; i++)
-		g_string_append_printf(sql, "%s%s", items[i]->id, i + 1 < n ? "," : "}')");
-
-	g_autoptr(PGresult) result = pq_run(db->conn, attempt, sql->str, NULL);
-
-	if (!pq_is_ok(result))
-		return SEND_FAILED;
-	for (int i = 0; i < PQntuples(result); i++)
-		g_hash_table_add(stored, PQgetvalue(result, i, 0));
-	for (unsigned i = 0; i < n; i++) {
-		if (items[i]->fate == FATE_OPEN && g_hash_table_contains(stored, items[i]->id)) {
-			items[i]->fate = FATE_TAKEN;
-			verdict = SEND_AGAIN;
-		}
-	}
-	return verdict;
-}
 
 static bool
 fills(const Database *db, const char *name)
@@ -270,6 +322,90 @@ is_fault_of_row(const Database *db, const PGresult *result, const char *code)
 	       g_str_has_prefix(code, "54");
 }
 
+/* If none is there, the batch has a message twice, or another unique index refuses one. */
+static SendResult
+skip_stored(Database *db, Attempt *attempt, const Rows *rows)
+{
+	int n = lookup_stored(db->conn, attempt, db->table->str, rows,
+	                      db->is_keyed_by_time ? LOOKUP_AT_THEIR_TIMES : LOOKUP_ANYWHERE);
+
+	if (n == 0 && rows->n == 1 && db->is_keyed_by_time) /* a trigger may set the time */
+		n = lookup_stored(db->conn, attempt, db->table->str, rows, LOOKUP_ANYWHERE);
+	return n < 0 ? SEND_FAILED : n > 0 ? SEND_AGAIN : SEND_REFUSED;
+}
+
+static SendResult
+blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
+{
+	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	if (g_str_equal(code, "23505"))
+		return skip_stored(db, attempt, rows);
+	/* A database that has run out of transaction numbers answers with class 54, too. */
+	if (g_str_has_prefix(code, "54") && !pq_do(db->conn, attempt, "SELECT txid_current()"))
+		return SEND_FAILED;
+	if (is_fault_of_row(db, result, code))
+		return SEND_REFUSED;
+	/* A device with a wrong clock must not stop the others for want of a partition. */
+	if (g_str_equal(code, "23514") && attempt->settings->time.name != NULL)
+		return SEND_DOUBTED;
+	/* A trigger can raise any code. */
+	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
+}
+
+static SendResult
+refuse_losses(const Rows *rows)
+{
+	for (unsigned i = 0; i < rows->n; i++) {
+		const Column *column = rows->losses[i];
+
+		if (column == NULL)
+			continue;
+
+		g_autofree char *why = g_strdup_printf("the payload does not fit the column %s "
+		                                       "(%s) or the database's encoding, and the "
+		                                       "table has no column \"raw\" of type bytea",
+		                                       column->name, column->type);
+
+		item_refuse(rows->items[i], why);
+	}
+	return SEND_TAKEN;
+}
+
+/* Each further round has more rejected values. */
+static SendResult
+copy_rows(void **state, Attempt *attempt, const Rows *rows)
+{
+	Database *db = *state;
+	int       n_rejected = db->expects_rejects ? lookup_rejected(db->conn, attempt, rows) : 0;
+
+	while (n_rejected >= 0) {
+		g_autoptr(PGresult) result = pq_run(db->conn, attempt, db->copy->str, rows);
+		const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+		db->expects_rejects = n_rejected > 0;
+		if (pq_is_ok(result))
+			return refuse_losses(rows);
+		if (code == NULL || has_waited_in_vain(db, attempt, result))
+			break;
+
+		g_autoptr(PGresult) now = describe(db, attempt);
+
+		if (!pq_is_ok(now) || rows->n == 0)
+			break;
+		if (g_strcmp0(PQgetvalue(now, 0, ABOUT_VERSION), db->version) != 0) {
+			g_clear_pointer(state, postgresql_close);
+			return SEND_AGAIN;
+		}
+		n_rejected = g_regex_match_simple(OF_A_VALUE, code, 0, 0)
+		                     ? lookup_rejected(db->conn, attempt, rows)
+		                     : 0;
+		if (n_rejected == 0)
+			return blame(db, attempt, rows, result);
+	}
+	return SEND_FAILED;
+}
+
 static SendResult
 postgresql_send(void **state, Attempt *attempt, Item **items, unsigned n)
 {
@@ -281,25 +417,21 @@ postgresql_send(void **state, Attempt *attempt, Item **items, unsigned n)
 			return SEND_FAILED;
 	}
 
-	Rows rows = {db->columns, items, n};
-	g_autoptr(PGresult) result = pq_run(db->conn, attempt, db->copy->str, &rows);
-	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	g_autofree bool          *rejected = g_new0(bool, (size_t) n * db->columns->len);
+	g_autofree const Column **losses = g_new0(const Column *, n);
+	Rows     rows = {attempt->settings, db->columns, items, n, rejected, losses};
+	uint64_t oldest_ns = UINT64_MAX;
+	int      n_stored = 0;
 
-	if (pq_is_ok(result))
-		return SEND_TAKEN;
-	if (code == NULL || n == 0 || (n == 1 && items[0]->fate != FATE_OPEN))
-		return SEND_FAILED;
-	if (g_str_equal(code, "23505"))
-		return skip_stored(db, attempt, items, n);
-	/* A database that has run out of transaction numbers answers with class 54, too. */
-	if (g_str_has_prefix(code, "54") && !pq_do(db->conn, attempt, "SELECT txid_current()"))
-		return SEND_FAILED;
-	if (!is_fault_of_row(db, result, code)) /* a trigger can raise any code */
-		return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
-	if (n > 1 || !g_str_has_prefix(code, "22") || items[0]->omits_typed)
-		return SEND_REFUSED;
-	items[0]->omits_typed = true;
-	return SEND_AGAIN;
+	/* An earlier connection may have had another time_member, and then the key refuses nothing. */
+	for (unsigned i = 0; i < n; i++)
+		oldest_ns = MIN(oldest_ns, items[i]->time_ns);
+	if (db->is_keyed_by_time && oldest_ns < db->opened_ns + MAX_SKEW_NS)
+		n_stored = lookup_stored(db->conn, attempt, db->table->str, &rows,
+		                         LOOKUP_AT_OTHER_TIMES);
+	return n_stored < 0   ? SEND_FAILED
+	       : n_stored > 0 ? SEND_AGAIN
+	                      : copy_rows(state, attempt, &rows);
 }
 
 /* ---- settings ---- */

@@ -2,11 +2,20 @@
 /* pq.c - calls of libpq that block, but no longer than their attempt may take */
 #include "pq.h"
 
-#include "rows.h"
-
 #include <poll.h>
 
-#define PART_ROWS 256u
+/* Rows are written in parts, so that the server works meanwhile. It shows its progress by the message. */
+#define PART_ROWS     256u
+#define MESSAGE_BYTES ((size_t) 4096)
+#define FROZEN_MS     3000
+
+/* The `mark` of a connection changes when it receives something. */
+#define WAITING                                                                                \
+	"FROM pg_stat_activity a, concat_ws(' ', pid, query_start, %s) mark "                  \
+	"WHERE usename = session_user AND datname = current_database() AND xact_start IS NOT " \
+	"NULL "                                                                                \
+	"AND wait_event = 'ClientRead' AND application_name = current_setting('application_name')"
+#define PROGRESS "(SELECT bytes_processed FROM pg_stat_progress_copy WHERE pid = a.pid)"
 
 static bool
 await(PGconn *conn, Attempt *attempt, short events)
@@ -155,10 +164,11 @@ put_rows(PGconn *conn, Attempt *attempt, const Rows *rows)
 	g_autoptr(GString) part = g_string_new(NULL);
 
 	for (unsigned at = 0; rows != NULL && at < rows->n; at += PART_ROWS) {
-		rows_append(g_string_truncate(part, 0), rows->columns, rows->items + at,
-		            MIN(PART_ROWS, rows->n - at));
-		if (PQputCopyData(conn, part->str, (int) part->len) != 1)
-			return fail(conn, attempt);
+		rows_append(g_string_truncate(part, 0), rows, at, MIN(PART_ROWS, rows->n - at));
+		for (size_t i = 0; i < part->len; i += MESSAGE_BYTES)
+			if (PQputCopyData(conn, part->str + i,
+			                  (int) MIN(MESSAGE_BYTES, part->len - i)) != 1)
+				return fail(conn, attempt);
 		if (!exchange(conn, attempt))
 			return false;
 		attempt_extend(attempt);
@@ -177,8 +187,11 @@ pq_is_ok(const PGresult *result)
 PGresult *
 pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows)
 {
+	/* statement_timeout and transaction_timeout */
+	static const char *const time_limits[] = {"57014", "25P04", NULL};
 	g_autoptr(PGresult) last = NULL;
 
+	attempt_extend(attempt);
 	if (!PQsendQuery(conn, sql)) {
 		fail(conn, attempt);
 		return NULL;
@@ -191,6 +204,9 @@ pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows)
 
 		if (next == NULL)
 			break;
+		if (PQresultErrorField(next, PG_DIAG_SQLSTATE) != NULL)
+			attempt->has_timed_out = g_strv_contains(
+				time_limits, PQresultErrorField(next, PG_DIAG_SQLSTATE));
 		PQclear(last);
 		last = next;
 		if (PQresultStatus(last) == PGRES_COPY_IN && !put_rows(conn, attempt, rows))
@@ -215,6 +231,31 @@ pq_do(PGconn *conn, Attempt *attempt, const char *sql)
 	g_autoptr(PGresult) result = pq_run(conn, attempt, sql, NULL);
 
 	return pq_is_ok(result);
+}
+
+/* This may be forbidden, so its errors do not replace that of the attempt. */
+void
+pq_end_frozen(PGconn *conn, const Attempt *failed)
+{
+	Attempt     own = {.settings = failed->settings, .is_cancelled = failed->is_cancelled};
+	const char *progress = PQserverVersion(conn) >= 140000 ? PROGRESS : "0";
+	g_autoptr(GString) sql = g_string_new(NULL);
+
+	g_string_printf(sql, "SELECT array_agg(mark) " WAITING, progress);
+
+	g_autoptr(PGresult) before = pq_run(conn, &own, sql->str, NULL);
+
+	if (pq_is_ok(before) && !PQgetisnull(before, 0, 0)) {
+		for (int ms = 0; ms < FROZEN_MS && !*own.is_cancelled; ms += ATTEMPT_POLL_MS)
+			poll(NULL, 0, ATTEMPT_POLL_MS);
+		g_string_printf(sql,
+		                "SELECT pg_terminate_backend(pid) " WAITING " AND mark = ANY (",
+		                progress);
+		pq_append_literal(sql, PQgetvalue(before, 0, 0));
+		if (!*own.is_cancelled)
+			pq_do(conn, &own, g_string_append_c(sql, ')')->str);
+	}
+	g_free(own.error);
 }
 
 /* The first of `doubled` is the quotation mark. */

@@ -3,17 +3,11 @@
 #pragma once
 
 #include "driver.h"
+#include "rows.h"
 
 #include <libpq-fe.h>
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PGresult, PQclear)
-
-/* The items of a COPY. They are written in parts, so that the server works meanwhile. */
-typedef struct {
-	const GArray *columns;
-	Item        **items;
-	unsigned      n;
-} Rows;
 
 /* NULL: the attempt has an error. */
 PGconn *pq_connect(Attempt *attempt);
@@ -27,6 +21,9 @@ bool      pq_is_ok(const PGresult *result);
 
 /* The same, for statements whose rows are not needed. */
 bool pq_do(PGconn *conn, Attempt *attempt, const char *sql);
+
+/* Watches the other connections of this export, and ends those that stay silent within a transaction. */
+void pq_end_frozen(PGconn *conn, const Attempt *failed);
 
 void pq_append_name(GString *sql, const char *name);
 void pq_append_literal(GString *sql, const char *text);

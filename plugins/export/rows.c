@@ -5,14 +5,15 @@
 #define MAX_UNIX_S 1e10 /* a larger time has a smaller unit */
 #define MAX_EXACT  9e15 /* of integers in a double */
 
-typedef enum { PAYLOAD_UNASKED, PAYLOAD_STORED, PAYLOAD_UNFIT } PayloadState;
+/* What a row has of its payload so far. */
+typedef enum { KEPT_NOTHING, KEPT_VALUES, KEPT_ALL } Kept;
 
 typedef struct {
-	GString     *out, *scratch;
-	uint64_t     second; /* of `date` */
-	char        *date;
-	VmqBytes     json; /* this and the next one are about the present item */
-	PayloadState payload;
+	GString *out, *scratch;
+	uint64_t second; /* of `date` */
+	char    *date;
+	Payload  payload; /* this and the next one are about the present item */
+	Kept     kept;
 } Writer;
 
 static const VmqBytes null;
@@ -38,10 +39,9 @@ append_text(GString *out, VmqBytes text)
 	text_append(out, (VmqBytes){text.data + first, text.size - first});
 }
 
-static void
-append_bytes(GString *out, VmqBytes bytes)
+void
+rows_append_hex(GString *out, VmqBytes bytes)
 {
-	g_string_append(out, "\\\\x");
 	for (size_t i = 0; i < bytes.size; i++) {
 		g_string_append_c(out, "0123456789abcdef"[bytes.data[i] >> 4]);
 		g_string_append_c(out, "0123456789abcdef"[bytes.data[i] & 15]);
@@ -67,26 +67,29 @@ append_time(Writer *writer, uint64_t time_ns)
 		*--digit = (char) ('0' + us % 10);
 }
 
-static void
-append_payload(Writer *writer, Form form, VmqBytes payload)
+static bool
+append_payload(Writer *writer, Form form, VmqBytes bytes)
 {
-	if (writer->payload == PAYLOAD_STORED) {
-		append_text(writer->out, null);
-	} else if (form == FORM_BYTES) {
-		append_bytes(writer->out, payload);
-		writer->payload = PAYLOAD_STORED;
-	} else {
-		bool fits = form == FORM_JSON ? writer->json.size > 0 : text_is_valid(payload);
+	PayloadKind kind = writer->payload.kind;
 
-		if (fits && form == FORM_JSON && payload.data[payload.size - 1] == '\0')
-			payload.size--;
-		append_text(writer->out, fits ? payload : null);
-		writer->payload = fits ? PAYLOAD_STORED : PAYLOAD_UNFIT;
-	}
+	if (writer->kept == KEPT_ALL ||
+	    (form == FORM_JSON ? kind < PAYLOAD_CLEANED
+	                       : form != FORM_BYTES && !text_is_valid(bytes)))
+		return false;
+	if (form == FORM_JSON && (kind != PAYLOAD_JSON || bytes.data[0] == 0xef))
+		bytes = writer->payload.json;
+	else if (form == FORM_JSON) /* the type json keeps spaces */
+		bytes.size -= bytes.data[bytes.size - 1] == '\0';
+	if (form == FORM_BYTES)
+		rows_append_hex(g_string_append(writer->out, "\\\\x"), bytes);
+	else
+		append_text(writer->out, bytes);
+	writer->kept = form == FORM_JSON && kind != PAYLOAD_JSON ? KEPT_VALUES : KEPT_ALL;
+	return true;
 }
 
 static VmqBytes
-get_text(Writer *writer, const Column *column, const Item *item)
+get_text(const Column *column, const Item *item)
 {
 	switch (column->source) {
 	case SOURCE_ID:
@@ -99,13 +102,21 @@ get_text(Writer *writer, const Column *column, const Item *item)
 		return item->username.size > 0 ? item->username : null;
 	case SOURCE_QOS:
 		return (VmqBytes){(const uint8_t *) &"0123"[item->qos], 1};
-	case SOURCE_RETAIN:
-		return vmq_bytes(item->retain ? "1" : "0");
 	default:
-		if (column->form == FORM_JSON && column->pick->level == 0)
-			return value_find(writer->json, column->pick->path, writer->scratch);
-		return item_pick(item, &(Payload){PAYLOAD_JSON, .json = writer->json}, column->pick, writer->scratch);
+		g_assert(column->source == SOURCE_RETAIN);
+		return vmq_bytes(item->retain ? "1" : "0");
 	}
+}
+
+/* For a database whose encoding lacks one of the characters. */
+static void
+append_as_ascii(GString *out, VmqBytes text)
+{
+	for (size_t i = 0; i < text.size; i++)
+		if (text.data[i] >= 0x80 || text.data[i] == '%')
+			g_string_append_printf(out, "%%%02X", text.data[i]);
+		else
+			append_text(out, (VmqBytes){text.data + i, 1});
 }
 
 static bool
@@ -158,53 +169,103 @@ append_converted(Writer *writer, Form form, VmqBytes value)
 	return true;
 }
 
-/* An unfit value is NULL if the row has the payload. Otherwise the server refuses it. */
-static void
-append_typed(Writer *writer, const Column *column, const Item *item)
+/* False: the value does not fit, and nothing is appended. */
+static bool
+append_pick(Writer *writer, const Column *column, const Item *item)
 {
-	VmqBytes value = get_text(writer, column, item);
-	bool     is_spare = writer->payload == PAYLOAD_STORED;
+	const Payload *payload = &writer->payload;
+	const Pick    *pick = column->pick;
+	bool           is_plain = pick->level == 0 && pick->path == NULL && payload->json.size == 0;
+	VmqBytes       value = column->form == FORM_JSON && pick->level == 0 && !is_plain
+	                               ? value_find(payload->json, pick->path, writer->scratch)
+	                               : item_pick(item, payload, pick, writer->scratch);
 
-	if (value.data == NULL || (is_spare && item->omits_typed) ||
-	    !append_converted(writer, column->form, value))
-		append_text(writer->out, is_spare ? null : value);
+	if (is_plain && column->form == FORM_BYTES) {
+		rows_append_hex(g_string_append(writer->out, "\\\\x"), item->payload);
+		return true;
+	}
+	if (is_plain && (payload->kind == PAYLOAD_BINARY ||
+	                 (column->form == FORM_NUMBER && text_is_nan(value))))
+		return false;
+	if (value.data != NULL && column->form > FORM_JSON)
+		return append_converted(writer, column->form, value);
+	if (value.data != NULL && column->form == FORM_JSON && payload_as_json(value).size == 0) {
+		text_append_quoted(g_string_truncate(writer->scratch, 0), value);
+		value = text_of(writer->scratch);
+	}
+	append_text(writer->out, value);
+	return true;
 }
 
-static void
-append_row(Writer *writer, const GArray *columns, Item *item)
+/* A payload without members needs a column that takes it whole. Returns one that looks for a member. */
+static const Column *
+find_unserved(const Payload *payload, const GArray *columns)
 {
-	size_t start = writer->out->len;
+	const Column *found = NULL;
 
-	writer->json = payload_as_json(item->payload);
-	writer->payload = PAYLOAD_UNASKED;
-	for (guint i = 0; i < columns->len; i++) {
+	for (guint i = 0; i < columns->len && !value_has_children(payload->json); i++) {
 		const Column *column = &g_array_index(columns, Column, i);
 
+		if (column->source != SOURCE_PICK || column->pick->level != 0)
+			continue;
+		if (column->pick->path == NULL)
+			return NULL;
+		found = column;
+	}
+	return found;
+}
+
+/* Returns its loss, or NULL. */
+static const Column *
+append_row(Writer *writer, const Rows *rows, Item *item, const bool *rejected)
+{
+	const Column *loss = NULL;
+
+	for (guint i = 0; i < rows->columns->len; i++) {
+		const Column *column = &g_array_index(rows->columns, Column, i);
+		bool          fits = true;
+
 		if (column->source == SOURCE_TIME)
-			append_time(writer, item->time_ns);
-		else if (column->source == SOURCE_PAYLOAD || column->source == SOURCE_RAW)
-			append_payload(writer, column->form, item->payload);
-		else if (column->source == SOURCE_PICK && column->form > FORM_JSON)
-			append_typed(writer, column, item);
+			append_time(writer, item_get_time_ns(item, rows->settings));
+		else if (column->source == SOURCE_PICK)
+			fits = !rejected[i] && append_pick(writer, column, item);
+		else if (column->source >= SOURCE_PAYLOAD)
+			fits = !rejected[i] && append_payload(writer, column->form, item->payload);
+		else if (rejected[i])
+			append_as_ascii(writer->out, get_text(column, item));
 		else
-			append_text(writer->out, get_text(writer, column, item));
-		g_string_append_c(writer->out, i + 1 < columns->len ? '\t' : '\n');
+			append_text(writer->out, get_text(column, item));
+		if (rejected[i] || (!fits && column->source == SOURCE_PICK))
+			item_note_unfit(item, column->name);
+		if (!fits) {
+			append_text(writer->out, null);
+			loss = loss != NULL ? loss : column;
+		}
+		g_string_append_c(writer->out, i + 1 < rows->columns->len ? '\t' : '\n');
 	}
-	if (writer->payload == PAYLOAD_UNFIT) {
-		g_string_truncate(writer->out, start);
-		item_refuse(item,
-		            "the payload does not fit the type of its column, and the table has "
-		            "no column \"raw\" of type bytea");
-	}
+	if (writer->kept != KEPT_NOTHING)
+		return NULL;
+	return loss != NULL || item->payload.size == 0
+	               ? loss
+	               : find_unserved(&writer->payload, rows->columns);
 }
 
 void
-rows_append(GString *out, const GArray *columns, Item **items, unsigned n)
+rows_append(GString *out, const Rows *rows, unsigned first, unsigned n)
 {
 	g_autoptr(GString) scratch = g_string_new(NULL);
 	Writer writer = {.out = out, .scratch = scratch};
 
-	for (unsigned i = 0; i < n; i++)
-		append_row(&writer, columns, items[i]);
+	for (size_t i = first; i < first + n; i++) {
+		size_t start = out->len;
+
+		writer.payload = item_read_payload(rows->items[i]);
+		writer.kept = KEPT_NOTHING;
+		rows->losses[i] = append_row(&writer, rows, rows->items[i],
+		                             rows->rejected + i * rows->columns->len);
+		if (rows->losses[i] != NULL)
+			g_string_truncate(out, start);
+		payload_clear(&writer.payload);
+	}
 	g_free(writer.date);
 }

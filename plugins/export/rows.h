@@ -33,7 +33,19 @@ typedef struct {
 	Source      source;
 	Form        form; /* of its type in the table */
 	const Pick *pick;
+	const char *type; /* in SQL; it and the name are interned */
 } Column;
 
-/* `columns` are in the order of their sources. An item is refused if its payload would be lost. */
-void rows_append(GString *out, const GArray *columns, Item **items, unsigned n);
+typedef struct {
+	const Settings *settings;
+	const GArray   *columns; /* in the order of their sources */
+	Item          **items;
+	unsigned        n;
+	bool           *rejected; /* for each item and column: the server cannot read that value */
+	const Column  **losses;   /* set for each item: the column in which it would lose a value */
+} Rows;
+
+/* Appends some of the rows, except those with a loss: an unfit value that no other column keeps. */
+void rows_append(GString *out, const Rows *rows, unsigned first, unsigned n);
+
+void rows_append_hex(GString *out, VmqBytes bytes);

@@ -58,6 +58,7 @@ const VmqOption export_options[] = {
 	OPTION("key", STRING, "its private key"),
 	OPTION("table", STRING, "TABLE or SCHEMA.TABLE"),
 	OPTION("columns", SECTIONS, "further columns", .section = column_options),
+	OPTION("time_in_key", BOOL, "whether a new table has the key (id, time)", .fallback = "false"),
 	OPTION("measurement", STRING, "the measurement of the points"),
 	OPTION("tags", SECTIONS, "further tags", .section = tag_options),
 	OPTION("strings", BOOL, "whether texts become fields", .fallback = "true"),
@@ -284,6 +285,7 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	settings->n_connections = (unsigned) vmq_conf_get_int(conf, "connections");
 	settings->has_tls = vmq_conf_get_bool(conf, "tls") || settings->ca_file != NULL ||
 	                    settings->cert != NULL;
+	settings->has_time_in_key = vmq_conf_get_bool(conf, "time_in_key");
 	settings->has_strings = vmq_conf_get_bool(conf, "strings");
 	settings->is_keyed_by_topic =
 		g_str_equal(vmq_conf_get_string(conf, "partition_by"), "topic");

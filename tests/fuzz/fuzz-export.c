@@ -22,14 +22,17 @@ count(const GString *text, char wanted)
 static void
 check(Item *item)
 {
-	char  name[] = "a", index[] = "1";
-	char  path[] = "a.1";
-	Pick  picks[] = {{.name = name, .path = path}, {.name = index, .level = 2}};
-	Pick  whole = {.name = name};
+	char name[] = "a", index[] = "1";
+	char path[] = "a.1";
+	Pick picks[] = {{.name = name, .path = path}, {.name = index, .level = 2}};
+	Pick whole = {.name = name};
 	g_autoptr(GArray) tags = g_array_new(false, false, sizeof(Pick));
 	g_autoptr(GArray) columns = g_array_new(false, false, sizeof(Column));
 	g_autoptr(GString) out = g_string_new(NULL);
-	Settings settings = {.destination = name, .picks = tags, .has_strings = true};
+	Settings settings = {.destination = name,
+	                     .picks = tags,
+	                     .has_strings = item->payload.size % 2 == 0,
+	                     .time = whole};
 
 	item_append_event(item, &settings, out);
 	g_assert(payload_as_json(text_of(out)).size == out->len);
@@ -50,8 +53,13 @@ check(Item *item)
 
 		g_array_append_val(columns, column);
 	}
-	rows_append(g_string_truncate(out, 0), columns, &item, 1);
-	g_assert(count(out, '\n') == 1 && count(out, '\t') == columns->len - 1);
+
+	bool rejected[SOURCE_PICK + FORM_OTHER + 2] = {[SOURCE_TOPIC] = item->topic.size % 2 == 0};
+	const Column *loss;
+
+	rows_append(g_string_truncate(out, 0),
+	            &(Rows){&settings, columns, &item, 1, rejected, &loss}, 0, 1);
+	g_assert(loss == NULL && count(out, '\n') == 1 && count(out, '\t') == columns->len - 1);
 	g_assert(count(out, '\r') == 0 && text_is_valid(text_of(out)));
 }
 

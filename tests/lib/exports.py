@@ -2,6 +2,7 @@
 """exports.py - a broker with an export, and the servers that it writes to"""
 import atexit
 import contextlib
+import copy
 import ctypes
 import functools
 import glob
@@ -78,6 +79,10 @@ class Exporter(Daemon):
 
     def await_line(self, name="out", **members):
         wait_until(lambda: members.items() <= self.line(name).items(), 25, lambda: self.line(name))
+
+    def n_unfit(self, what):
+        return next(line["value"] for line in ask(self, "counters")
+                    if line["counter"] == "vibemq_export_unfit_%s_total" % what)
 
     def await_error(self, pattern):
         wait_until(lambda: re.search(pattern, self.line().get("last_error", "")), 25, self.line)
@@ -179,6 +184,15 @@ class Postgres(Server):
         with contextlib.closing(self.driver.connect(self.url)) as connection, connection, connection.cursor() as cursor:
             cursor.execute(text)
             return cursor.fetchall() if cursor.description else None
+
+    def make_database(self, encoding):
+        """Returns a view of this server whose `url` leads there."""
+        with contextlib.closing(self.driver.connect(self.url)) as connection:
+            connection.autocommit = True
+            connection.cursor().execute('CREATE DATABASE "{0}" ENCODING {0} TEMPLATE template0'.format(encoding))
+        other = copy.copy(self)
+        other.url = "%s/%s?client_encoding=UTF8" % (self.url.rpartition("/")[0], encoding)
+        return other
 
     def column(self, expression, table="out"):
         return [row[0] for row in self.sql("SELECT %s FROM %s ORDER BY id" % (expression, table))]

@@ -116,6 +116,8 @@ def a_silent_host_is_left_for_the_next(db):
 @within(120)
 def a_table_that_fits_no_message_keeps_them_all(db):
     tables = (("(id uuid, payload text)", "unique index"), ("(id serial PRIMARY KEY, payload text)", "has the type"),
+              ("(id uuid, username text, payload text, UNIQUE (id, username))", '"t2" could get a message twice'),
+              ("(id uuid, n serial, payload text, PRIMARY KEY (id, n))", '"t3" could get a message twice'),
               ("(id uuid PRIMARY KEY, data text)", "nothing of the payloads"),
               ("(id uuid PRIMARY KEY, payload text, other int NOT NULL)", "23502"),
               ("(id uuid, time timestamptz, payload text, UNIQUE (id, time)) PARTITION BY RANGE (time)",
@@ -127,9 +129,9 @@ def a_table_that_fits_no_message_keeps_them_all(db):
         for i, (_, error) in enumerate(tables):
             broker.change(table="t%d" % i)
             broker.await_error(error)
-        db.sql("CREATE TABLE part PARTITION OF t4 DEFAULT")
+        db.sql("CREATE TABLE part PARTITION OF t6 DEFAULT")
         broker.await_line(exported=2, dead_letters=0)
-        assert db.column("payload", "t4") == ["ON", "OFF"]
+        assert db.column("payload", "t6") == ["ON", "OFF"]
 
 
 @test
@@ -148,26 +150,131 @@ def an_outage_and_a_crash_change_neither_messages_nor_their_time(db):
         assert db.column("payload") == list(range(50)) and max(db.column("time")).timestamp() < killed
 
 
-@test
-@within(120)
-def a_commit_without_an_answer_is_not_repeated(db):
+def lose_an_answer(db, payloads, changes=None, **options):
+    """The first rows are committed, but the export hears nothing of it. It then goes on with the `changes`."""
     with Proxy(("127.0.0.1", 0), ("127.0.0.1", db.port)) as proxy, \
-            Exporter(postgresql=db.url.replace(str(db.port), str(proxy.listener.getsockname()[1]))) as broker:
+            Exporter(postgresql=db.url.replace(str(db.port), str(proxy.listener.getsockname()[1])),
+                     **options) as broker:
         broker.await_line(state="running")
-        db.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS "
+        db.sql("CREATE OR REPLACE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS "
                "'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';"
                "CREATE TRIGGER hold AFTER INSERT ON out EXECUTE FUNCTION hold()")
         with contextlib.closing(db.driver.connect(db.url)) as holder:
             holder.cursor().execute("SELECT pg_advisory_lock(1)")
-            broker.send(*NUMBERS[:25])
+            broker.send(*payloads[:25])
             wait_until(lambda: db.sql("SELECT 1 FROM pg_locks WHERE NOT granted"), 30)
             connection = proxy.connections[-1]
             connection.stop()
         wait_until(lambda: db.column("payload"), 30)
-        broker.send(*NUMBERS[25:])
-        connection.cut()
-        broker.await_line(exported=50, dead_letters=0, backlog=0)
-        assert db.column("payload") == list(range(50)) and broker.line()["failures"] > 0
+        broker.send(*payloads[25:])
+        with contextlib.closing(db.driver.connect(db.url)) as holder:
+            if db.sql("SELECT to_regclass('old')") != [(None,)]:
+                holder.cursor().execute("LOCK old")
+            if changes is not None:
+                broker.export.pop("time_member", None)
+                broker.change(**changes)
+            connection.cut()
+            broker.await_line(exported=len(payloads), dead_letters=0, backlog=0)
+        assert db.column("payload") == [json.loads(one) for one in payloads]
+        assert changes is not None or broker.line()["failures"] > 0
+
+
+@test
+@within(120)
+def a_commit_without_an_answer_is_not_repeated(db):
+    lose_an_answer(db, NUMBERS)
+
+
+@test
+@within(120)
+def a_repetition_reads_only_the_partitions_of_its_times(db):
+    db.sql("CREATE TABLE out (id uuid, time timestamptz(0), topic text, payload jsonb, UNIQUE (time, topic, id)) "
+           "PARTITION BY RANGE (time); CREATE TABLE rest PARTITION OF out DEFAULT;"
+           "CREATE TABLE old PARTITION OF out FOR VALUES FROM ('2019-01-01') TO ('2020-01-01')")
+    lose_an_answer(db, [b"1500000000.7", *NUMBERS], time_member=".")
+
+
+@test
+@within(120)
+def a_repetition_needs_no_right_to_read_the_time(db):
+    db.sql("CREATE ROLE writer LOGIN PASSWORD 'secret'; GRANT USAGE ON SCHEMA public TO writer;"
+           "CREATE TABLE out (id uuid, time timestamptz, payload jsonb, UNIQUE (id, time));"
+           "GRANT INSERT, SELECT (id) ON out TO writer")
+    lose_an_answer(db, NUMBERS, username="writer", password_file="secret")
+
+
+@test
+@within(180)
+def another_time_member_doubles_no_row(db):
+    payloads = [b'{"a":%d,"b":"2024-01-01T00:00:%02d"}' % (1700000000 + i, i) for i in range(50)]
+    a, b = {"time_member": "a"}, {"time_member": "b"}
+    for before, after in (({}, a), (a, b), (b, {})):
+        lose_an_answer(db, payloads, after, time_in_key=True, **before)
+        assert db.sql("SELECT pg_get_indexdef('out_pkey'::regclass)")[0][0].endswith('(id, "time")')
+        db.sql("DROP TABLE out")
+
+
+@test
+@within(90)
+def a_time_without_a_partition_does_not_stop_the_others(db):
+    db.sql("CREATE TABLE out (id uuid, time timestamptz, payload jsonb, UNIQUE (id, time)) PARTITION BY RANGE (time);"
+           "CREATE TABLE new PARTITION OF out FOR VALUES FROM ('2020-01-01') TO (MAXVALUE)")
+    with Exporter(postgresql=db.url, time_member=".") as broker:
+        broker.send(b"1500000000", *NUMBERS)
+        broker.await_line(exported=50)
+
+
+@test
+@within(90)
+def the_next_row_follows_an_altered_table(db):
+    steps = (("ALTER t TYPE real", b"21.5", "t", 21.5), ("ALTER t TYPE text", b"7.50", "t", "7.50"),
+             ("ALTER t TYPE real USING t::real", b'"warm"', "t", None), ("DROP qos, DROP t", b"3", "t", 3),
+             ("ADD qos int", b"4", "qos", 1))
+    with Exporter(postgresql=db.url, columns=[{"name": "t", "member": ".", "type": "bigint"}]) as broker:
+        broker.await_line(state="running")
+        for i, (change, payload, column, value) in enumerate(steps):
+            db.sql("ALTER TABLE out " + change)
+            broker.send(payload)
+            broker.await_line(exported=i + 1, dead_letters=0)
+            assert db.column(column)[-1] == value, change
+        db.sql("ALTER TABLE out DROP CONSTRAINT out_pkey")
+        broker.send(b"5")
+        broker.await_error("unique index")
+
+
+@test
+@within(90)
+def a_commit_is_synchronous_and_never_less_than_the_server_asks(db):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, raw bytea, mode text DEFAULT current_setting('synchronous_commit'))")
+    for mode in ("off", "remote_apply"):
+        with Exporter(postgresql=db.url + "?options=-csynchronous_commit%3D" + mode) as broker:
+            broker.send(b"1")
+            broker.await_line(exported=1)
+    assert db.column("mode") == ["local", "remote_apply"]
+
+
+@test
+@within(120)
+def a_batch_that_exceeds_the_statement_timeout_is_made_smaller(db):
+    db.sql("CREATE TABLE out (id uuid PRIMARY KEY, raw bytea); CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql "
+           "AS 'BEGIN PERFORM pg_sleep(60) FROM added HAVING count(*) > 30; RETURN NULL; END';"
+           "CREATE TRIGGER slow AFTER INSERT ON out REFERENCING NEW TABLE added EXECUTE FUNCTION slow()")
+    with Exporter(postgresql=db.url + "-missing") as broker:
+        broker.send(*[b"x" * 1000] * 50)
+        broker.await_line(backlog=50)
+        broker.change(postgresql=db.url + "?options=-cstatement_timeout%3D1s")
+        broker.await_line(exported=50, dead_letters=0)
+
+
+@test
+@within(90)
+def another_site_with_the_same_settings_keeps_its_transaction(db):
+    with contextlib.closing(db.driver.connect(db.url, application_name="vibemq export out")) as site:
+        site.cursor().execute("SELECT pg_sleep(3.1)")
+        with Exporter(postgresql=db.url) as broker:
+            broker.send(b"1")
+            broker.await_line(exported=1)
+        site.commit()
 
 
 @test

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lookup.c - asks PostgreSQL about a whole batch, in one round trip */
+#include "lookup.h"
+
+/* Each period of 13 days has one range, so a stray time does not bring in the partitions in between. */
+#define PERIOD_BITS 50
+#define N_PERIODS   (1u << (64 - PERIOD_BITS))
+
+/* A cell is its index and its bytes. The assignment reads a value as COPY does. */
+#define TRY_CELLS                                                                   \
+	"FOREACH cell SLICE 1 IN ARRAY '{%s}'::text[] LOOP BEGIN "                  \
+	"DECLARE v %s := convert_from(decode(cell[2], 'hex'), 'UTF8'); BEGIN END; " \
+	"EXCEPTION WHEN data_exception OR feature_not_supported "                   \
+	"THEN bad := array_append(bad, cell[1]); WHEN OTHERS THEN END; END LOOP; "
+
+typedef struct {
+	uint64_t first_ns, last_ns; /* 0: it is empty */
+} TimeRange;
+
+static void
+add_time(TimeRange *ranges, uint64_t ns, uint64_t excepted_ns)
+{
+	TimeRange *range = &ranges[ns >> PERIOD_BITS];
+
+	if (ns != 0 && ns != excepted_ns)
+		*range = (TimeRange){range->last_ns != 0 ? MIN(range->first_ns, ns) : ns,
+		                     MAX(range->last_ns, ns)};
+}
+
+static void
+add_other_times(TimeRange *ranges, const Item *item, uint64_t own_ns)
+{
+	g_auto(Payload) payload = payload_read(item->payload);
+	g_autoptr(GString) scratch = g_string_new(NULL);
+
+	add_time(ranges, item->time_ns, own_ns);
+	add_time(ranges, text_to_time_ns(payload.text, item->time_ns), own_ns);
+	for (JsonCursor in = json_cursor(payload.json, JSON_MAX_DEPTH, 0); json_cursor_next(&in);)
+		if (in.kind == JSON_NUMBER || in.kind == JSON_STRING)
+			add_time(ranges,
+			         text_to_time_ns(value_get_text(in.token, scratch), item->time_ns),
+			         own_ns);
+}
+
+static void
+append_second(GString *sql, uint64_t ns)
+{
+	g_autoptr(GDateTime) date = g_date_time_new_from_unix_utc((gint64) (ns / NS_PER_S));
+	g_autofree char *text = g_date_time_format(date, "'%F %T.000000+00'");
+
+	g_string_append(sql, text);
+}
+
+/* Constants let the planner prune, and whole seconds suit a column that rounds. False: there are none. */
+static bool
+append_ranges(GString *sql, const Rows *rows, LookupScope scope)
+{
+	g_autofree TimeRange *ranges = g_new0(TimeRange, N_PERIODS);
+	unsigned              n = 0;
+
+	for (unsigned i = 0; i < rows->n; i++) {
+		uint64_t own_ns = item_get_time_ns(rows->items[i], rows->settings);
+
+		if (scope == LOOKUP_AT_OTHER_TIMES)
+			add_other_times(ranges, rows->items[i], own_ns);
+		else
+			add_time(ranges, own_ns, 0);
+	}
+	for (unsigned i = 0; i < N_PERIODS; i++) {
+		if (ranges[i].last_ns == 0)
+			continue;
+		g_string_append(sql, n++ == 0 ? " AND (" : " OR ");
+		append_second(g_string_append(sql, "time BETWEEN "), ranges[i].first_ns);
+		append_second(g_string_append(sql, " AND "), ranges[i].last_ns + NS_PER_S);
+	}
+	g_string_append_c(sql, ')');
+	return n > 0;
+}
+
+int
+lookup_stored(PGconn *conn, Attempt *attempt, const char *table, const Rows *rows,
+              LookupScope scope)
+{
+	g_autoptr(GString) sql = g_string_new(NULL);
+	g_autoptr(GHashTable) stored = g_hash_table_new(g_str_hash, g_str_equal);
+	int n = 0;
+
+	g_string_printf(sql, "SELECT replace(id::text, '-', '') FROM %s WHERE id = ANY ('{", table);
+	for (unsigned i = 0; i < rows->n; i++)
+		g_string_append_printf(sql, "%s%s", rows->items[i]->id,
+		                       i + 1 < rows->n ? "," : "}')");
+	if (scope != LOOKUP_ANYWHERE && !append_ranges(sql, rows, scope))
+		return 0;
+
+	g_autoptr(PGresult) result = pq_run(conn, attempt, sql->str, NULL);
+
+	for (int i = 0; i < PQntuples(result); i++)
+		g_hash_table_add(stored, PQgetvalue(result, i, 0));
+	for (unsigned i = 0; i < rows->n; i++) {
+		if (g_hash_table_contains(stored, rows->items[i]->id)) {
+			rows->items[i]->fate = FATE_TAKEN;
+			n++;
+		}
+	}
+	return pq_is_ok(result) ? n : -1;
+}
+
+static bool
+is_sure(const Column *column, const char *cell)
+{
+	return g_str_equal(cell, "\\N") ||
+	       (column->source == SOURCE_RAW && column->form == FORM_BYTES) ||
+	       ((column->source < SOURCE_PAYLOAD || column->form == FORM_JSON) &&
+	        g_str_is_ascii(cell) && strstr(cell, "\\u") == NULL);
+}
+
+/* It takes the cells from the text of the COPY, so that the server judges just what it would get. */
+static void
+append_trials(GString *program, const Rows *rows)
+{
+	g_autoptr(GString) text = g_string_new(NULL);
+	g_autoptr(GString) cells = g_string_new(NULL);
+	g_autofree char **rests = g_new0(char *, rows->n);
+
+	rows_append(text, rows, 0, rows->n);
+
+	char *rest = text->str;
+
+	for (unsigned i = 0; i < rows->n; i++)
+		rests[i] = rows->losses[i] == NULL ? strsep(&rest, "\n") : NULL;
+	for (guint k = 0; k < rows->columns->len; k++) {
+		const Column *column = &g_array_index(rows->columns, Column, k);
+
+		g_string_truncate(cells, 0);
+		for (unsigned i = 0; i < rows->n; i++) {
+			const char *cell = strsep(&rests[i], "\t");
+
+			if (cell == NULL || is_sure(column, cell))
+				continue;
+
+			g_autofree char *value = g_strcompress(cell);
+
+			g_string_append_printf(cells, ",{%u,\"", i * rows->columns->len + k);
+			rows_append_hex(cells, vmq_bytes(value));
+			g_string_append(cells, "\"}");
+		}
+		if (cells->len > 0)
+			g_string_append_printf(program, TRY_CELLS, cells->str + 1, column->type);
+	}
+}
+
+int
+lookup_rejected(PGconn *conn, Attempt *attempt, const Rows *rows)
+{
+	g_autoptr(GString) program =
+		g_string_new("DECLARE cell text[]; bad text[] := '{}'; BEGIN ");
+	g_autoptr(GString) sql = g_string_new("DO ");
+	int n = 0;
+
+	append_trials(program, rows);
+	g_string_append(program, "PERFORM set_config('vibemq.bad', bad::text, true); END");
+	pq_append_literal(sql, program->str);
+	g_string_append(sql, "; SELECT unnest(current_setting('vibemq.bad')::int[])");
+
+	g_autoptr(PGresult) result = pq_run(conn, attempt, sql->str, NULL);
+	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	for (int i = 0; i < PQntuples(result); i++) {
+		guint64 at = g_ascii_strtoull(PQgetvalue(result, i, 0), NULL, 10);
+
+		if (at < (guint64) rows->n * rows->columns->len && !rows->rejected[at]) {
+			rows->rejected[at] = true;
+			n++;
+		}
+	}
+	/* Without the right to PL/pgSQL none is found, and the row becomes a dead letter. */
+	return pq_is_ok(result) || (code != NULL && g_str_has_prefix(code, "42")) ? n : -1;
+}
