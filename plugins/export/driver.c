@@ -2,8 +2,11 @@
 /* driver.c - the time and the error of one attempt to give a batch to a target */
 #include "driver.h"
 
-#define MAX_ERROR_SIZE 500
-#define SHORT_WORD     3
+#include "base/quote.h"
+#include "censor.h"
+
+#define MAX_ERROR_SIZE  500
+#define MIN_SECRET_WORD 4
 
 void
 attempt_hide(Settings *settings, const char *secret)
@@ -24,7 +27,13 @@ attempt_fail(Attempt *attempt, const char *format, ...)
 	va_end(arguments);
 	for (guint i = 0; i < hidden->len; i++)
 		g_string_replace(text, hidden->pdata[i], "***", 0);
-	g_string_truncate(text, MAX_ERROR_SIZE);
+
+	size_t size = MIN(text->len, MAX_ERROR_SIZE);
+
+	/* What is left of a word or an escape would not be recognised as a part of the payload. */
+	while (size > 0 && strchr(" ,:\"", text->str[size]) == NULL)
+		size--;
+	g_string_truncate(text, size);
 
 	g_autofree char *valid = g_utf8_make_valid(text->str, -1);
 
@@ -68,64 +77,62 @@ attempt_quote(Attempt *attempt, const char *answer)
 	attempt->own_size = MIN(own_size, attempt->own_size);
 }
 
-static bool
-is_of_word(char byte)
+static void
+collect_item(GString *sent, const Item *item)
 {
-	return g_ascii_isalnum(byte) || (byte & 0x80) != 0;
-}
+	MqttProperty one;
 
-/* A long word also counts as a part of another, because answers are cut. `text` begins with a space. */
-static bool
-has_word(const GString *text, const char *word, size_t size)
-{
-	const char *end = text->str + text->len;
+	censor_collect(sent, item->payload, 1);
+	for (VmqBytes rest = item->properties; mqtt_property_next(&rest, &one);) {
+		censor_collect(sent, one.name, 1);
+		censor_collect(sent, one.value, 1);
+	}
+	if (!text_is_valid(item->payload)) {
+		g_autofree char *encoded = g_base64_encode(item->payload.data, item->payload.size);
 
-	for (const char *at = text->str; (at = memmem(at, (size_t) (end - at), word, size)) != NULL;
-	     at++)
-		if (size > SHORT_WORD || (!is_of_word(at[-1]) && !is_of_word(at[size])))
-			return true;
-	return false;
+		censor_collect(sent, vmq_bytes(encoded), 1);
+	}
 }
 
 void
 attempt_censor(Attempt *attempt, Item **items, unsigned n)
 {
-	const char *at = attempt->error + attempt->own_size;
-	GString    *out = g_string_new_len(attempt->error, (gssize) attempt->own_size);
+	const Settings *settings = attempt->settings;
+	size_t          own_size = attempt->own_size;
 	g_autoptr(GString) sent = g_string_new(" ");
 
-	g_string_append(sent, attempt->settings->target);
-	for (unsigned i = 0; i < n && *at != '\0'; i++) {
-		VmqBytes         payload = items[i]->payload;
-		g_autofree char *encoded =
-			text_is_valid(payload) ? NULL : g_base64_encode(payload.data, payload.size);
+	if (attempt->error[own_size] == '\0')
+		return;
+	censor_collect(sent, vmq_bytes(settings->target), MIN_SECRET_WORD);
+	for (guint i = 0; i < settings->hidden->len; i++)
+		censor_collect(sent, vmq_bytes(settings->hidden->pdata[i]), MIN_SECRET_WORD);
+	for (unsigned i = 0; i < n; i++)
+		collect_item(sent, items[i]);
 
-		text_append(g_string_append_c(sent, ' '), payload);
-		text_append(g_string_append_c(sent, ' '), items[i]->properties);
-		if (encoded != NULL)
-			g_string_append_printf(sent, " %s", encoded);
-	}
-	while (*at != '\0') {
-		size_t size = 0;
+	g_autofree char *quoted = censor_apply(sent, attempt->error + own_size);
 
-		while (is_of_word(at[size]))
-			size++;
-		if (size == 0)
-			g_string_append_c(out, *at++);
-		else if (at[-1] == '\\' || has_word(sent, at, size)) /* an escape disguises it */
-			g_string_append_c(out, '*');
-		else
-			g_string_append_len(out, at, (gssize) size);
-		at += size;
-	}
-	g_free(attempt->error);
-	attempt->error = g_string_free(out, false);
+	attempt_fail(attempt, "%.*s%s", (int) own_size, attempt->error, quoted);
+	attempt->own_size = MIN(own_size, attempt->own_size);
 }
 
 void
 attempt_refuse(Attempt *attempt, Item *item)
 {
-	item_refuse(item, attempt->error);
+	Attempt full = *attempt;
+
+	full.error = g_strdup(attempt->error);
+	attempt_censor(&full, NULL, 0);
+	item_refuse(item, full.error);
+	g_free(full.error);
 	attempt_censor(attempt, &item, 1);
 	item->censored = g_strdup(attempt->error);
+}
+
+char *
+item_name(const Item *item, const char *why)
+{
+	g_autoptr(GString) topic = g_string_new(NULL);
+
+	quote_value(topic, (const char *) item->topic.data, item->topic.size);
+	return g_strdup_printf("%s (message: id=%s topic=%s)", why, item->id, topic->str);
 }

@@ -2,7 +2,7 @@
 /*
  * driver.h - what the engine knows of a kind of target
  *
- * Threads: check() runs on control. send() and close() run on a thread of the export, and may block.
+ * Threads: check() runs on control. The others, but for wake(), run on a thread of the export, and may block.
  */
 #pragma once
 
@@ -19,13 +19,15 @@ struct Settings {
 	const Driver *driver;
 	char         *name, *target, *dead_letter_topic;
 	char         *destination; /* the table, the measurement or Kafka's topic */
-	char        **topics;
+	char        **topics, **excluded;
 	char        **extras; /* `headers` or `properties` */
 	GArray       *picks;  /* of Pick */
 	bool          has_time_in_key;
 	Pick          time;   /* `time_member`; without it, the name is NULL */
 	char         *username, *password, *token, *secret;
 	char         *ca_file, *cert, *key;
+	unsigned      max_refusals, retry_for_ms, dead_letter_expiry_s;
+	bool          sends_arrays;
 	GPtrArray    *hidden; /* secrets, which no message may show */
 	unsigned      batch_size, timeout_ms, n_connections;
 	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
@@ -50,6 +52,20 @@ typedef enum {
 	SEND_FAILED,  /* they are not to blame: try later */
 } SendResult;
 
+typedef struct {
+	Attempt    attempt;
+	Item     **items;
+	unsigned   n;
+	SendResult result;
+} Batch;
+
+typedef enum {
+	TARGET_UNTRIED,
+	TARGET_WORKS,
+	TARGET_FAILS,
+	TARGET_REFUSES, /* so much that it is no longer believed */
+} TargetState;
+
 struct Driver {
 	const char        *name;    /* the option with the address */
 	const char *const *options; /* those that not all drivers have */
@@ -61,6 +77,17 @@ struct Driver {
 	/* *state is NULL at first. All items are open. With none, it tests the target if it can. */
 	SendResult (*send)(void **state, Attempt *attempt, Item **items, unsigned n);
 	void (*close)(void *state);
+
+	/*
+	 * A driver that has these runs several batches at a time, and send() only gets the tests. start()
+	 * is false if the batch has its result already. await() returns one that has got it, or NULL after
+	 * at most `most_ms`, or after a wake() from control.
+	 */
+	bool (*start)(void **state, Batch *batch);
+	Batch *(*await)(void *state, int most_ms);
+	void (*wake)(void *state);
+
+	unsigned retry_for_ms; /* the default */
 };
 
 extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
@@ -83,10 +110,13 @@ SendResult attempt_fail(Attempt *attempt, const char *format, ...) G_GNUC_PRINTF
 /* Appends the target's answer to the error. It may repeat the request. */
 void attempt_quote(Attempt *attempt, const char *answer);
 
-/* Removes the words from that answer which the items or the URL have. */
+/* Removes the words from that answer which the items, the URL or a secret have. */
 void attempt_censor(Attempt *attempt, Item **items, unsigned n);
 
 /* Makes the error the reason of a dead letter. */
 void attempt_refuse(Attempt *attempt, Item *item);
+
+/* Returns `why` with the identifier and the topic, for the log. */
+char *item_name(const Item *item, const char *why);
 
 void attempt_hide(Settings *settings, const char *secret); /* accepts NULL */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * engine.h - one export: makes batches of its messages, retries them, and acknowledges them
+ * engine.h - one export: takes its messages from the feed to the sender, and acknowledges them
  *
  * It has only the messages that its session has in flight. One is acknowledged when the target has it,
- * or when it has been published as a dead letter.
+ * or when it is kept as a dead letter.
  *
  * Threads: control.
  */
@@ -12,12 +12,13 @@
 #include "driver.h"
 #include "startup.h"
 
-typedef enum { COUNT_EXPORTED, COUNT_DEAD_LETTERS, COUNT_FAILURES, N_COUNTS } Count;
+typedef enum { COUNT_EXPORTED, COUNT_DEAD_LETTERS, COUNT_FAILURES, COUNT_HALTS, N_COUNTS } Count;
 
 /* What all exports have in common. */
 typedef struct {
 	VmqHost   *host;
 	VmqCounter counters[N_COUNTS];
+	GPtrArray *engines;
 	GPtrArray *ending; /* see sender_end() */
 } Shared;
 
@@ -34,8 +35,7 @@ void engine_choose_again(Engine *engine);
 const char *engine_get_name(const void *engine);
 Queueing    engine_get_queueing(const void *engine);
 
-/* Why it is retrying; NULL: it is not. */
-const char *engine_get_trouble(const Engine *engine);
+void engine_check_health(const Engine *engine, VmqHealth *health);
 
 /* The members of its line before the size of the queue, and those behind it. */
 void engine_describe(const Engine *engine, VmqAnswer *answer);

@@ -7,6 +7,7 @@
 #include "unfit.h"
 
 #include <curl/curl.h>
+#include <internal/tap.h>
 #include <vibemq/plugin.h>
 
 /* A node that cannot join its cluster still has to answer clients. */
@@ -60,13 +61,15 @@ static void
 set_taps(const GPtrArray *all)
 {
 	g_autofree VmqTap *taps = g_new(VmqTap, all->len);
+	g_autofree char ***excluded = g_new(char **, all->len);
 
 	for (guint i = 0; i < all->len; i++) {
 		const Settings *settings = all->pdata[i];
 
 		taps[i] = (VmqTap){settings->name, settings->topics};
+		excluded[i] = settings->excluded;
 	}
-	vmq_taps_set(taps, all->len);
+	vmq_taps_set_excluding(taps, excluded, all->len);
 }
 
 static gboolean
@@ -208,14 +211,17 @@ export_init(VmqHost *host, const VmqConf *conf, GError **error)
 	plugin->engines = g_ptr_array_new_with_free_func(engine_free);
 	plugin->hold = vmq_timer_new(on_hold_timer, NULL);
 	plugin->shared.host = host;
+	plugin->shared.engines = plugin->engines;
 	plugin->shared.ending = g_ptr_array_new();
 	unfit_register_counters();
 	counters[COUNT_EXPORTED] = vmq_counter_register(
 		"vibemq_export_messages_total", "Messages that the targets of exports have taken");
-	counters[COUNT_DEAD_LETTERS] = vmq_counter_register(
-		"vibemq_export_dead_letters_total", "Messages that a target will never take");
+	counters[COUNT_DEAD_LETTERS] = vmq_counter_register("vibemq_export_dead_letters_total",
+	                                                    "Messages that exports have set aside");
 	counters[COUNT_FAILURES] = vmq_counter_register(
 		"vibemq_export_failures_total", "Attempts of exports that have to be repeated");
+	counters[COUNT_HALTS] = vmq_counter_register(
+		"vibemq_export_halts_total", "Times that an export has reached max_refusals");
 	plugin->start_timeouts =
 		vmq_counter_register("vibemq_export_start_timeouts_total",
 	                             "Starts that no longer waited for the queue of an export");

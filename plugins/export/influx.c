@@ -3,58 +3,96 @@
  * influx.c - the driver for line protocol
  *
  * A server may store a part of a batch that it refuses. Sending that part again does no harm, because
- * its points have the same series and time.
+ * its points have the same series and time. InfluxDB 3 takes a second for each write that stores something,
+ * so halving would be slow there: its answer tells which lines are bad.
  */
+#include "complaint.h"
 #include "line.h"
 #include "web.h"
 
-#define MAX_BODY_BYTES ((size_t) 8 * 1024 * 1024)
+#define MAX_BODY_BYTES   ((size_t) 8 * 1024 * 1024)
+#define MAX_ANSWER_BYTES ((size_t) 1024 * 1024)
+#define MAX_LISTED       100 /* a list of so many bad lines may have been cut */
 
 static bool
-complains_of(const Lane *lane, const char *words)
+complains_of(const Request *request, const char *words)
 {
-	return lane->status == 400 && strstr(lane->answer->str, words) != NULL;
+	return request->status == 400 && strstr(request->answer->str, words) != NULL;
+}
+
+static void
+refuse_line(Attempt *attempt, Item *item, const char *why)
+{
+	attempt_fail(attempt, "HTTP status 400");
+	attempt_quote(attempt, why);
+	attempt_refuse(attempt, item);
+}
+
+/* If all lines are bad, the target may be to blame, which is for the plan to decide. */
+static SendResult
+refuse_bad_lines(const Request *request, const GPtrArray *sent)
+{
+	g_autoptr(GPtrArray) faults = g_ptr_array_new_with_free_func(g_free);
+	bool has_stored = complains_of(request, "partial write of line protocol");
+
+	g_ptr_array_set_size(faults, (int) sent->len);
+
+	unsigned n = has_stored ? complaint_read_list(request->answer, faults)
+	                        : complaint_find_field(request->answer, request->body->str, faults);
+
+	if (n == 0 || n >= sent->len)
+		return SEND_REFUSED;
+	for (guint i = 0; i < sent->len; i++)
+		if (faults->pdata[i] != NULL)
+			refuse_line(request->attempt, sent->pdata[i], faults->pdata[i]);
+	return has_stored && n < MAX_LISTED ? SEND_TAKEN : SEND_AGAIN;
 }
 
 /* At a wrong path, InfluxDB 2 answers 200 with a page. Some versions refuse a write without points. */
 static SendResult
-read_answer(const Lane *lane, Attempt *attempt, unsigned n)
+read_answer(const Request *request, const GPtrArray *sent)
 {
-	if ((lane->status / 100 == 2 && lane->answer->len == 0) ||
-	    (n == 0 && (complains_of(lane, " points") || complains_of(lane, " empty"))))
+	static const char *const of_lines[] = {"partial write", "unable to parse '",
+	                                       "line protocol pars", "parsing failed"};
+
+	if ((request->status / 100 == 2 && request->answer->len == 0) ||
+	    (sent->len == 0 &&
+	     (complains_of(request, " points") || complains_of(request, " empty"))))
 		return SEND_TAKEN;
 
-	SendResult result = lane_fail(lane, attempt);
+	SendResult result = request_fail(request);
 
-	return complains_of(lane, "partial write") || complains_of(lane, "unable to parse '")
-	               ? SEND_REFUSED
-	               : result;
+	for (unsigned i = 0; i < G_N_ELEMENTS(of_lines); i++)
+		if (complains_of(request, of_lines[i]))
+			return sent->len > 1 ? refuse_bad_lines(request, sent) : SEND_REFUSED;
+	return result;
 }
 
 static SendResult
 influx_send(void **state, Attempt *attempt, Item **items, unsigned n)
 {
-	if (*state == NULL)
-		*state = web_new(attempt->settings, 1);
+	g_autoptr(Request) request = request_new(attempt);
+	g_autoptr(GPtrArray) sent = g_ptr_array_sized_new(n);
 
-	Web  *web = *state;
-	Lane *lane = web->lanes;
-
-	g_string_truncate(lane->body, 0);
 	for (unsigned i = 0; i < n; i++) {
-		if (lane->body->len > MAX_BODY_BYTES)
+		if (request->body->len > MAX_BODY_BYTES)
 			return SEND_REFUSED;
 
-		const char *fault = line_append(lane->body, attempt->settings, items[i]);
+		const char *fault = line_append(request->body, attempt->settings, items[i]);
 
 		if (fault != NULL)
 			item_refuse(items[i], fault);
+		else
+			g_ptr_array_add(sent, items[i]);
 	}
-	if (n > 0 && lane->body->len == 0)
+	if (n > 0 && sent->len == 0)
 		return SEND_TAKEN;
-	web_post(web, lane, attempt->settings, "Token ",
-	         (const char *[]){"Content-Type: text/plain; charset=utf-8", NULL});
-	return web_await(web, attempt) != NULL ? read_answer(lane, attempt, n) : SEND_FAILED;
+	if (*state == NULL)
+		*state = web_new();
+	request->max_answer = MAX_ANSWER_BYTES;
+	request_add_header(request, "Content-Type", "text/plain; charset=utf-8");
+	web_run(*state, request, "Token ");
+	return read_answer(request, sent);
 }
 
 static bool

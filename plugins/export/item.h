@@ -22,26 +22,19 @@ typedef struct {
 /* A driver changes FATE_OPEN into one of the others, and then the message leaves the queue. */
 typedef enum { FATE_OPEN, FATE_TAKEN, FATE_REFUSED } Fate;
 
-/* See batch.c. */
 typedef struct {
-	unsigned n_failures, n_strikes;
-	bool     was_repeated, is_overtaken;
-} Suspicion;
-
-typedef struct {
-	Fate      fate;
-	char     *refusal;  /* with FATE_REFUSED: why the target will never take it */
-	char     *censored; /* the same for the log; NULL: `refusal` quotes nothing */
-	Suspicion suspicion;
-	uint16_t  packet_id;
-	uint8_t   qos;
-	bool      retain;
-	char      id[VMQ_TAP_ID_SIZE + 1];
-	uint64_t  time_ns;    /* of its arrival */
-	bool      lacks_time; /* at `time_member` */
-	Unfit     unfit;
-	VmqBytes  topic, payload, properties, client_id, username, address, node;
-	uint8_t   bytes[]; /* of all those */
+	Fate     fate;
+	char    *refusal;  /* with FATE_REFUSED: why the target will never take it */
+	char    *censored; /* the same for the log; NULL: `refusal` quotes nothing */
+	uint16_t packet_id;
+	uint8_t  qos;
+	bool     retain;
+	char     id[VMQ_TAP_ID_SIZE + 1];
+	uint64_t time_ns;    /* of its arrival */
+	bool     lacks_time; /* at `time_member` */
+	Unfit    unfit;
+	VmqBytes topic, payload, properties, client_id, username, address, node;
+	uint8_t  bytes[]; /* of all those */
 } Item;
 
 /* A column or a tag. */

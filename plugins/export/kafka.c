@@ -3,6 +3,9 @@
  * kafka.c - the driver that makes one record of each message
  *
  * librdkafka has only the present batch, and repeats it in order. A failure ends the producer.
+ *
+ * When the server refuses a set of records, librdkafka goes on with the next set of that partition. So it
+ * is given no more than fits into one set, and sends nothing until it has all of that.
  */
 #include "driver.h"
 
@@ -11,8 +14,12 @@
 #define ERROR_SIZE  512
 #define METADATA_MS 1000
 
+#define SET_BYTES    990000 /* below the defaults of batch.size and of the server's limit */
+#define RECORD_BYTES 90     /* besides its key, its value and the topic in its header */
+
 typedef struct {
 	rd_kafka_t          *producer;
+	rd_kafka_topic_t    *topic;
 	rd_kafka_resp_err_t *reports; /* one for each item of the batch */
 	unsigned             n_awaited;
 	char                 trouble[ERROR_SIZE]; /* the last one of a connection */
@@ -48,6 +55,15 @@ set(rd_kafka_conf_t *conf, const char *name, const char *value, char *error)
 	       rd_kafka_conf_set(conf, name, value, error, ERROR_SIZE) == RD_KAFKA_CONF_OK;
 }
 
+static bool
+keeps_idempotence(const Settings *settings)
+{
+	for (char **extra = settings->extras; *extra != NULL; extra++)
+		if (g_regex_match_simple("^enable.idempotence=[f0]", *extra, G_REGEX_CASELESS, 0))
+			return false;
+	return true;
+}
+
 /* NULL with a text in `error`. */
 static rd_kafka_conf_t *
 configure(const Settings *settings, char *error)
@@ -61,7 +77,9 @@ configure(const Settings *settings, char *error)
 		{"bootstrap.servers", settings->target},
 		{"client.id", "vibemq"},
 		{"enable.idempotence", "true"},
-		{"max.in.flight", "1"},            /* the order holds also without idempotence */
+		{"max.in.flight", keeps_idempotence(settings) ? "5" : "1"},
+		{"linger.ms", "900"},
+		{"batch.num.messages", "1000000"},
 		{"partitioner", "murmur2_random"}, /* as in Java */
 		{"message.timeout.ms", "0"},
 		{"message.max.bytes", "67108864"}, /* the server decides */
@@ -100,9 +118,14 @@ open_producer(Kafka *kafka, const Settings *settings)
 	rd_kafka_conf_set_error_cb(conf, on_error);
 	rd_kafka_conf_set_log_cb(conf, NULL);
 	kafka->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, kafka->trouble, ERROR_SIZE);
-	if (kafka->producer == NULL)
+	if (kafka->producer == NULL) {
 		rd_kafka_conf_destroy(conf);
-	return kafka->producer != NULL;
+		return false;
+	}
+	kafka->topic = rd_kafka_topic_new(kafka->producer, settings->destination, NULL);
+	if (kafka->topic == NULL)
+		g_strlcpy(kafka->trouble, rd_kafka_err2str(rd_kafka_last_error()), ERROR_SIZE);
+	return kafka->topic != NULL;
 }
 
 static void
@@ -113,14 +136,17 @@ kafka_close(void *state)
 	if (kafka->producer != NULL) {
 		rd_kafka_purge(kafka->producer, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
 		rd_kafka_poll(kafka->producer, 0);
+		g_clear_pointer(&kafka->topic, rd_kafka_topic_destroy);
 		rd_kafka_destroy(kafka->producer);
 	}
 	g_free(kafka->reports);
 	g_free(kafka);
 }
 
-static void
-produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t *report)
+/* False: it has to wait for the next batch, or `report` says why librdkafka does not take it. */
+static bool
+produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t *report,
+        size_t *bytes)
 {
 	g_autoptr(GString) value = g_string_new(NULL);
 	VmqBytes key = item_get_key(item, settings->is_keyed_by_topic);
@@ -129,26 +155,35 @@ produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t 
 		text_append(value, item->payload);
 	else
 		item_append_event(item, settings, value);
+	*bytes += RECORD_BYTES + key.size + value->len + item->topic.size;
+	if (*bytes > SET_BYTES && kafka->n_awaited > 0)
+		return false;
 	*report = rd_kafka_producev(
-		kafka->producer, RD_KAFKA_V_TOPIC(settings->destination),
+		kafka->producer, RD_KAFKA_V_RKT(kafka->topic),
 		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
 		RD_KAFKA_V_VALUE(value->str, value->len),
 		RD_KAFKA_V_TIMESTAMP((int64_t) (item_get_time_ns(item, settings) / 1000000)),
 		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
 		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
 		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);
-	if (*report == RD_KAFKA_RESP_ERR_NO_ERROR) {
-		*report = RD_KAFKA_RESP_ERR__IN_PROGRESS;
-		kafka->n_awaited++;
-	}
+	if (*report != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return false;
+	*report = RD_KAFKA_RESP_ERR__IN_PROGRESS;
+	kafka->n_awaited++;
+	return true;
+}
+
+static bool
+is_too_large(rd_kafka_resp_err_t code)
+{
+	return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
+	       code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
 }
 
 static bool
 blames_record(rd_kafka_resp_err_t code)
 {
-	return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ||
-	       code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE ||
-	       code == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
+	return is_too_large(code) || code == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
 	       code == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP;
 }
 
@@ -172,7 +207,7 @@ mark_taken(const Kafka *kafka, const Settings *settings, Item **items, unsigned 
 static SendResult
 read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 {
-	unsigned first = 0, n_failed = 0;
+	unsigned first = 0;
 
 	mark_taken(kafka, attempt->settings, items, n);
 	while (first < n && items[first]->fate == FATE_TAKEN)
@@ -185,14 +220,8 @@ read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 	if (first == n)
 		return SEND_TAKEN;
 	attempt_fail(attempt, "%s", rd_kafka_err2str(kafka->reports[first]));
-	if (!blames_record(kafka->reports[first]))
-		return SEND_FAILED;
-	for (unsigned i = first; i < n; i++)
-		n_failed += kafka->reports[i] != RD_KAFKA_RESP_ERR_NO_ERROR;
-	if (n_failed > 1)
-		return SEND_REFUSED;
-	item_refuse(items[first], attempt->error);
-	return SEND_TAKEN;
+	attempt->has_timed_out = n > 1 && is_too_large(kafka->reports[first]);
+	return blames_record(kafka->reports[first]) ? SEND_REFUSED : SEND_FAILED;
 }
 
 /* This wait cannot be interrupted, so it is short, and a late answer counts as a good one. */
@@ -200,20 +229,16 @@ static SendResult
 probe_topic(Kafka *kafka, Attempt *attempt)
 {
 	const char                *name = attempt->settings->destination;
-	rd_kafka_topic_t          *topic = rd_kafka_topic_new(kafka->producer, name, NULL);
 	const rd_kafka_metadata_t *found;
 	SendResult                 result = SEND_TAKEN;
 
-	if (topic == NULL)
-		return attempt_fail(attempt, "%s", rd_kafka_err2str(rd_kafka_last_error()));
-	if (rd_kafka_metadata(kafka->producer, false, topic, &found, METADATA_MS) ==
+	if (rd_kafka_metadata(kafka->producer, false, kafka->topic, &found, METADATA_MS) ==
 	    RD_KAFKA_RESP_ERR_NO_ERROR) {
 		if (found->topic_cnt > 0 && found->topics->err != RD_KAFKA_RESP_ERR_NO_ERROR)
 			result = attempt_fail(attempt, "the topic %s: %s", name,
 			                      rd_kafka_err2str(found->topics->err));
 		rd_kafka_metadata_destroy(found);
 	}
-	rd_kafka_topic_destroy(topic);
 	return result;
 }
 
@@ -235,6 +260,29 @@ probe(Kafka *kafka, Attempt *attempt)
 }
 
 static SendResult
+send_records(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
+{
+	unsigned n_given = 0;
+	size_t   bytes = 0;
+
+	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
+	while (n_given < n &&
+	       produce(kafka, attempt->settings, items[n_given], &kafka->reports[n_given], &bytes))
+		n_given++;
+	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt)) {
+		unsigned n_awaited = kafka->n_awaited;
+
+		rd_kafka_flush(kafka->producer, ATTEMPT_POLL_MS);
+		if (kafka->n_awaited < n_awaited)
+			attempt_extend(attempt);
+	}
+
+	SendResult result = read_reports(kafka, attempt, items, MAX(n_given, 1));
+
+	return result == SEND_TAKEN && n_given < n ? SEND_AGAIN : result;
+}
+
+static SendResult
 kafka_send(void **state, Attempt *attempt, Item **items, unsigned n)
 {
 	Kafka *kafka = *state;
@@ -243,24 +291,15 @@ kafka_send(void **state, Attempt *attempt, Item **items, unsigned n)
 		*state = kafka = g_new0(Kafka, 1);
 		if (!open_producer(kafka, attempt->settings))
 			return attempt_fail(attempt, "%s", kafka->trouble);
+		/* Records that come before the partitions are known could be split into several sets. */
+		if (n > 0 && probe(kafka, attempt) != SEND_TAKEN)
+			return SEND_FAILED;
 	} else { /* what has happened between two batches may be long over */
 		rd_kafka_poll(kafka->producer, 0);
 		kafka->is_hopeless = false;
 	}
 	*kafka->trouble = '\0';
-	if (n == 0)
-		return probe(kafka, attempt);
-	kafka->reports = g_renew(rd_kafka_resp_err_t, kafka->reports, n);
-	for (unsigned i = 0; i < n; i++)
-		produce(kafka, attempt->settings, items[i], &kafka->reports[i]);
-	while (kafka->n_awaited > 0 && !kafka->is_hopeless && !attempt_is_over(attempt)) {
-		unsigned n_awaited = kafka->n_awaited;
-
-		rd_kafka_poll(kafka->producer, ATTEMPT_POLL_MS);
-		if (kafka->n_awaited < n_awaited)
-			attempt_extend(attempt);
-	}
-	return read_reports(kafka, attempt, items, n);
+	return n > 0 ? send_records(kafka, attempt, items, n) : probe(kafka, attempt);
 }
 
 static const char *

@@ -7,13 +7,17 @@ libformats_la_SOURCES = plugins/export/item.c plugins/export/item.h \
 	plugins/export/payload.c plugins/export/payload.h \
 	plugins/export/rows.c plugins/export/rows.h
 
+libformats_la_SOURCES += plugins/export/censor.c plugins/export/censor.h \
+	plugins/export/complaint.c plugins/export/complaint.h \
+	plugins/export/plan.c plugins/export/plan.h
+
 plugin_LTLIBRARIES += export.la
 export_la_SOURCES = plugins/export/export.c \
-	plugins/export/batch.c plugins/export/batch.h \
 	plugins/export/census.c plugins/export/census.h \
 	plugins/export/driver.c plugins/export/driver.h \
 	plugins/export/engine.c plugins/export/engine.h \
 	plugins/export/feed.c plugins/export/feed.h \
+	plugins/export/letter.c plugins/export/letter.h \
 	plugins/export/sender.c plugins/export/sender.h \
 	plugins/export/settings.c plugins/export/settings.h \
 	plugins/export/status.c plugins/export/status.h \
@@ -37,6 +41,13 @@ endif
 export_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
 export_la_LIBADD = libformats.la libinside.la $(CURL_LIBS) $(PQ_LIBS) $(KAFKA_LIBS)
 
+if HAVE_CHECK
+check_PROGRAMS += tests/unit/test-export-plan
+tests_unit_test_export_plan_SOURCES = tests/unit/test-export-plan.c
+tests_unit_test_export_plan_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_unit_test_export_plan_LDADD = libformats.la libmqtt.la libbase.la $(UNIT_LIBS)
+endif
+
 check_PROGRAMS += tests/fuzz/fuzz-export
 tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_export_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
@@ -44,6 +55,14 @@ tests_fuzz_fuzz_export_LDADD = libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_export_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
 corpus/unpacked: tests/fuzz/corpus/export.tar.xz
+
+check_PROGRAMS += tests/fuzz/fuzz-answers
+tests_fuzz_fuzz_answers_SOURCES = tests/fuzz/fuzz-answers.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_answers_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
+tests_fuzz_fuzz_answers_LDADD = libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_answers_LDFLAGS = $(FUZZ_LINKING)
+EXTRA_DIST += tests/fuzz/corpus/answers.tar.xz
+corpus/unpacked: tests/fuzz/corpus/answers.tar.xz
 
 EXTRA_DIST += tests/lib/exports.py tests/bench/export.py
 dist_check_SCRIPTS += tests/plugins/export_blame.py

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sender.h - the thread on which the driver of an export runs, one batch at a time
+ * sender.h - the thread of an export, which gives the batches of its plan to its driver
  *
  * Threads: control.
  */
@@ -10,19 +10,27 @@
 
 typedef struct Sender Sender;
 
-/* Takes the items back, and may empty the array. `failure` is NULL if none of them is open. */
-typedef void (*SenderDone)(void *data, GPtrArray *items, const Attempt *failure);
+/* What has happened since the last report. */
+typedef struct {
+	GPtrArray  *settled; /* items that are no longer open; the receiver may take them out */
+	unsigned    n_failures;
+	char       *error;     /* of the last of these */
+	TargetState target;    /* TARGET_UNTRIED: as before */
+	uint64_t    oldest_ns; /* the arrival of its first open item; 0: there is none */
+} Report;
 
-Sender *sender_new(SenderDone done, void *data);
+typedef void (*SenderReport)(void *data, const Report *report);
 
-/* Takes the items. With other settings than the last time, the driver connects again. */
-void sender_send(Sender *sender, Settings *settings, GPtrArray *items);
+Sender *sender_new(Settings *settings, SenderReport on_report, void *data);
 
-/* Makes the present attempt fail soon. */
-void sender_interrupt(Sender *sender);
+/* Takes the items out of the array. */
+void sender_add(Sender *sender, GPtrArray *items);
+
+/* When its batches have ended, it connects again and begins anew. `interrupts`: they fail soon. */
+void sender_reload(Sender *sender, Settings *settings, bool interrupts);
 
 /*
- * Drops the batch without a call of `done`, and closes the driver. That takes a while, so the sender
+ * Drops the items without a report, and closes the driver. That takes a while, so the sender
  * stays in `ending` until then. The owner of that array calls senders_await() before it exits.
  */
 void sender_end(Sender *sender, GPtrArray *ending);

@@ -7,6 +7,7 @@
 #include <vibemq/text.h>
 
 #define MAX_SECRET_BYTES 65536
+#define DAY_MS           86400000
 
 #ifdef WITHOUT_PQ
 const Driver postgresql_driver = {"postgresql", POSTGRESQL_OPTIONS, .missing = "libpq"};
@@ -42,11 +43,18 @@ static const VmqOption column_options[] = {
 const VmqOption export_options[] = {
 	OPTION("name", STRING, "names the export and its queue", .max = 48),
 	OPTION("topics", LIST, "the topic filters of the messages"),
+	OPTION("exclude", LIST, "the topic filters of messages that are left out"),
 	OPTION("postgresql", STRING, "the URL of a database"),
 	OPTION("influx", STRING, "the URL to which line protocol is written"),
 	OPTION("webhook", STRING, "the URL to which each message is posted"),
 	OPTION("kafka", STRING, "the addresses of brokers, with commas"),
 	OPTION("dead_letter_topic", STRING, "gets the messages that the target refuses"),
+	OPTION("dead_letter_expiry", DURATION, "how long dead letters are kept", .fallback = "7d",
+	       .max = (int64_t) 3650 * DAY_MS),
+	OPTION("max_refusals", INT, "dead letters in a row, after which messages stay",
+	       .fallback = "100", .max = 1000000000),
+	OPTION("retry_for", DURATION, "how long a message in doubt keeps its place",
+	       .max = (int64_t) 7 * DAY_MS),
 	OPTION("batch_size", INT, "the most messages of one attempt", .min = 1, .max = 20000),
 	OPTION("timeout", DURATION, "the longest wait for an answer", .fallback = "30s",
 	       .min = 100, .max = 3600000),
@@ -66,9 +74,10 @@ const VmqOption export_options[] = {
 	OPTION("headers", LIST, "further headers, as \"Name: value\""),
 	OPTION("secret_file", STRING, "a file with the secret that signs requests"),
 	OPTION("connections", INT, "requests at a time", .fallback = "8", .min = 1, .max = 256),
+	OPTION("batch", BOOL, "whether a request has an array of messages", .fallback = "false"),
 	OPTION("kafka_topic", STRING, "the topic of the records", .max = 249),
-	OPTION("partition_by", ENUM, "the key of a record", .choices = keys, .fallback = "clientid"),
-	OPTION("format", ENUM, "the value of a record", .choices = formats, .fallback = "event"),
+	OPTION("partition_by", ENUM, "what keeps its order", .choices = keys, .fallback = "clientid"),
+	OPTION("format", ENUM, "what is sent of a message", .choices = formats, .fallback = "event"),
 	OPTION("tls", BOOL, "whether connections to Kafka are encrypted", .fallback = "false"),
 	OPTION("properties", LIST, "settings of librdkafka, as name=value"),
 	VMQ_OPTIONS_END,
@@ -136,6 +145,29 @@ read_list(const VmqConf *conf, const char *key)
 	return texts;
 }
 
+/* None may match `dead`, unless that is NULL. */
+static bool
+check_filters(const VmqConf *conf, const char *key, char **filters, const char *dead,
+              GError **error)
+{
+	for (char **filter = filters; *filter != NULL; filter++) {
+		const char *why = NULL;
+
+		if (!vmq_filter_is_valid(*filter))
+			why = "is no topic filter: + and # are whole levels, and # is the last";
+		else if (g_str_has_prefix(*filter, "$share/"))
+			why = "needs no $share: a cluster exports each message once";
+		else if (dead != NULL && vmq_filter_matches(*filter, vmq_bytes(dead)))
+			why = "matches the export's own dead_letter_topic; change one of them";
+		if (why != NULL) {
+			vmq_conf_set_error(conf, error, vmq_conf_has(conf, key) ? key : NULL,
+			                   "\"%s\" %s", *filter, why);
+			return false;
+		}
+	}
+	return true;
+}
+
 static bool
 read_names(Settings *settings, const VmqConf *conf, GError **error)
 {
@@ -153,23 +185,13 @@ read_names(Settings *settings, const VmqConf *conf, GError **error)
 		            "write a topic without wildcards, outside of $SYS and $export");
 	settings->topics =
 		vmq_conf_has(conf, "topics") ? read_list(conf, "topics") : g_strsplit("#", " ", 1);
-	for (char **filter = settings->topics; *filter != NULL; filter++) {
-		const char *why = NULL;
-
-		if (!vmq_filter_is_valid(*filter))
-			why = "is no topic filter: + and # are whole levels, and # is the last";
-		else if (g_str_has_prefix(*filter, "$share/"))
-			why = "needs no $share: a cluster exports each message once";
-		else if (vmq_filter_matches(*filter, vmq_bytes(dead)))
-			why = "matches the export's own dead_letter_topic; change one of them";
-		if (why != NULL) {
-			vmq_conf_set_error(conf, error,
-			                   vmq_conf_has(conf, "topics") ? "topics" : NULL,
-			                   "\"%s\" %s", *filter, why);
-			return false;
-		}
-	}
-	return true;
+	settings->excluded = read_list(conf, "exclude");
+	if (!check_filters(conf, "exclude", settings->excluded, NULL, error))
+		return false;
+	for (char **filter = settings->excluded; *filter != NULL && dead != NULL; filter++)
+		if (vmq_filter_matches(*filter, vmq_bytes(dead)))
+			dead = NULL;
+	return check_filters(conf, "topics", settings->topics, dead, error);
 }
 
 static void
@@ -281,6 +303,13 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	settings->batch_size = vmq_conf_has(conf, "batch_size")
 	                               ? (unsigned) vmq_conf_get_int(conf, "batch_size")
 	                               : driver->batch_size;
+	settings->retry_for_ms = vmq_conf_has(conf, "retry_for")
+	                                 ? (unsigned) vmq_conf_get_int(conf, "retry_for")
+	                                 : driver->retry_for_ms;
+	settings->max_refusals = (unsigned) vmq_conf_get_int(conf, "max_refusals");
+	settings->dead_letter_expiry_s =
+		(unsigned) ((vmq_conf_get_int(conf, "dead_letter_expiry") + 999) / 1000);
+	settings->sends_arrays = vmq_conf_get_bool(conf, "batch");
 	settings->timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
 	settings->n_connections = (unsigned) vmq_conf_get_int(conf, "connections");
 	settings->has_tls = vmq_conf_get_bool(conf, "tls") || settings->ca_file != NULL ||
@@ -323,6 +352,7 @@ settings_clear(void *data)
 	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
 		g_free(texts[i]);
 	g_strfreev(self->topics);
+	g_strfreev(self->excluded);
 	g_strfreev(self->extras);
 	g_array_unref(self->picks);
 	pick_clear(&self->time);

@@ -142,18 +142,13 @@ end_exports(void *state, uint64_t position)
 	inquiry_free((Inquiry *) (uintptr_t) position);
 }
 
-/* The verdict may be shown without a login, so it does not quote the target. */
 static void
 check_health(void *state, VmqHealth *health)
 {
 	const Status *status = state;
 
 	for (guint i = 0; i < status->engines->len; i++)
-		if (engine_get_trouble(status->engines->pdata[i]) != NULL)
-			vmq_health_report(health, VMQ_DEGRADED, "export",
-			                  "\"vibemqctl exports\" shows the error",
-			                  "the export %s fails, so its messages wait",
-			                  engine_get_name(status->engines->pdata[i]));
+		engine_check_health(status->engines->pdata[i], health);
 	if (status->orphan != NULL)
 		vmq_health_report(health, VMQ_DEGRADED, "export", ORPHAN_REMEDY,
 		                  "the export %s was removed, but messages wait for it",

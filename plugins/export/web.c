@@ -6,6 +6,11 @@
 #define MAX_RETRY_AFTER_S 300
 #define MIN_SECRET_SIZE   6
 
+struct Web {
+	CURLM     *multi; /* it has the connections */
+	GPtrArray *running;
+};
+
 /* A server may repeat the header Authorization in its answer. */
 static void
 hide_login(Settings *settings, const char *user, const char *password)
@@ -74,19 +79,25 @@ web_check(Settings *settings, const VmqConf *conf, GError **error)
 static size_t
 on_answer(char *bytes, size_t size, size_t n, void *data)
 {
-	GString *answer = data;
+	Request *request = data;
+	size_t   room = request->max_answer - request->answer->len;
 
-	g_string_append_len(answer, bytes, (gssize) MIN(size * n, MAX_ANSWER_BYTES - answer->len));
+	g_string_append_len(request->answer, bytes, (gssize) MIN(size * n, room));
 	return size * n;
 }
 
-static void
-open_lane(Lane *lane, const Settings *settings)
+Request *
+request_new(Attempt *attempt)
 {
-	CURL *easy = lane->easy = curl_easy_init();
+	const Settings *settings = attempt->settings;
+	Request        *request = g_new0(Request, 1);
+	CURL           *easy = request->easy = curl_easy_init();
 
-	lane->body = g_string_new(NULL);
-	lane->answer = g_string_new(NULL);
+	request->attempt = attempt;
+	request->body = g_string_new(NULL);
+	request->answer = g_string_new(NULL);
+	request->max_answer = MAX_ANSWER_BYTES;
+	request->headers = curl_slist_append(NULL, "Expect:");
 	curl_easy_setopt(easy, CURLOPT_URL, settings->target);
 	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not one of the environment */
@@ -94,7 +105,7 @@ open_lane(Lane *lane, const Settings *settings)
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "vibemq");
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_answer);
-	curl_easy_setopt(easy, CURLOPT_WRITEDATA, lane->answer);
+	curl_easy_setopt(easy, CURLOPT_WRITEDATA, request);
 	curl_easy_setopt(easy, CURLOPT_USERNAME, settings->username);
 	curl_easy_setopt(easy, CURLOPT_PASSWORD, settings->password);
 	curl_easy_setopt(easy, CURLOPT_SSLCERT, settings->cert);
@@ -103,18 +114,36 @@ open_lane(Lane *lane, const Settings *settings)
 		curl_easy_setopt(easy, CURLOPT_CAINFO, settings->ca_file);
 		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
 	}
+	return request;
+}
+
+void
+request_free(Request *request)
+{
+	curl_easy_cleanup(request->easy);
+	curl_slist_free_all(request->headers);
+	g_string_free(request->body, true);
+	g_string_free(request->answer, true);
+	g_free(request);
+}
+
+void
+request_add_header(Request *request, const char *name, const char *value)
+{
+	g_autofree char *header = g_strconcat(name, ": ", value, NULL);
+
+	for (char **extra = request->attempt->settings->extras; *extra != NULL; extra++)
+		if (g_ascii_strncasecmp(*extra, header, strlen(name) + 1) == 0)
+			return;
+	request->headers = curl_slist_append(request->headers, header);
 }
 
 Web *
-web_new(const Settings *settings, unsigned n_lanes)
+web_new(void)
 {
-	Web *web = g_malloc0(sizeof(Web) + n_lanes * sizeof(Lane));
+	Web *web = g_new(Web, 1);
 
-	web->multi = curl_multi_init();
-	web->n_lanes = n_lanes;
-	curl_multi_setopt(web->multi, CURLMOPT_MAXCONNECTS, (long) n_lanes);
-	for (unsigned i = 0; i < n_lanes; i++)
-		open_lane(&web->lanes[i], settings);
+	*web = (Web){curl_multi_init(), g_ptr_array_new()};
 	return web;
 }
 
@@ -123,100 +152,104 @@ web_free(void *state)
 {
 	Web *web = state;
 
-	for (Lane *lane = web->lanes; lane < web->lanes + web->n_lanes; lane++) {
-		curl_multi_remove_handle(web->multi, lane->easy);
-		curl_easy_cleanup(lane->easy);
-		curl_slist_free_all(lane->headers);
-		g_string_free(lane->body, true);
-		g_string_free(lane->answer, true);
-	}
+	g_assert(web->running->len == 0);
+	g_ptr_array_unref(web->running);
 	curl_multi_cleanup(web->multi);
 	g_free(web);
 }
 
-static bool
-is_replaced(const Settings *settings, const char *header)
-{
-	for (char **extra = settings->extras; *extra != NULL; extra++)
-		if (g_ascii_strncasecmp(*extra, header, strcspn(header, ":") + 1) == 0)
-			return true;
-	return false;
-}
-
 void
-web_post(Web *web, Lane *lane, const Settings *settings, const char *scheme,
-         const char *const *headers)
+web_post(Web *web, Request *request, const char *scheme)
 {
-	curl_slist_free_all(lane->headers);
-	lane->headers = curl_slist_append(NULL, "Expect:");
-	for (; *headers != NULL; headers++)
-		if (!is_replaced(settings, *headers))
-			lane->headers = curl_slist_append(lane->headers, *headers);
+	const Settings *settings = request->attempt->settings;
+	CURL           *easy = request->easy;
+
 	for (char **extra = settings->extras; *extra != NULL; extra++)
-		lane->headers = curl_slist_append(lane->headers, *extra);
+		request->headers = curl_slist_append(request->headers, *extra);
 	if (settings->token != NULL) {
 		g_autofree char *header =
 			g_strconcat("Authorization: ", strchr(settings->token, ' ') ? "" : scheme,
 		                    settings->token, NULL);
 
-		lane->headers = curl_slist_append(lane->headers, header);
+		request->headers = curl_slist_append(request->headers, header);
 	}
-	g_string_truncate(lane->answer, 0);
-	curl_easy_setopt(lane->easy, CURLOPT_HTTPHEADER, lane->headers);
-	curl_easy_setopt(lane->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t) lane->body->len);
-	curl_easy_setopt(lane->easy, CURLOPT_POSTFIELDS, lane->body->str);
-	curl_multi_add_handle(web->multi, lane->easy);
-	web->n_busy++;
+	curl_easy_setopt(easy, CURLOPT_HTTPHEADER, request->headers);
+	curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t) request->body->len);
+	curl_easy_setopt(easy, CURLOPT_POSTFIELDS, request->body->str);
+	curl_multi_setopt(web->multi, CURLMOPT_MAXCONNECTS, (long) settings->n_connections);
+	curl_multi_add_handle(web->multi, easy);
+	g_ptr_array_add(web->running, request);
+	attempt_extend(request->attempt);
 }
 
 /* A server may close the connection behind an early 413, so a status counts even then. */
-static Lane *
-end_request(Web *web, const CURLMsg *message)
+static Request *
+end_request(Web *web, guint index, CURLcode code)
 {
-	Lane *lane = web->lanes;
+	Request *request = g_ptr_array_steal_index_fast(web->running, index);
 
-	while (lane->easy != message->easy_handle)
-		lane++;
-	lane->code = message->data.result;
-	curl_easy_getinfo(lane->easy, CURLINFO_RESPONSE_CODE, &lane->status);
-	curl_multi_remove_handle(web->multi, lane->easy);
-	web->n_busy--;
-	return lane;
+	request->code = code;
+	if (code != CURLE_ABORTED_BY_CALLBACK)
+		curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &request->status);
+	curl_multi_remove_handle(web->multi, request->easy);
+	return request;
 }
 
-static curl_off_t
-count_uploaded(const Web *web)
+static Request *
+take_ended(Web *web)
 {
-	curl_off_t sum = 0;
+	int            unused;
+	const CURLMsg *message = curl_multi_info_read(web->multi, &unused);
 
-	for (unsigned i = 0; i < web->n_lanes; i++) {
-		curl_off_t size = 0;
-
-		curl_easy_getinfo(web->lanes[i].easy, CURLINFO_SIZE_UPLOAD_T, &size);
-		sum += size;
-	}
-	return sum;
+	for (guint i = 0; message != NULL && i < web->running->len; i++)
+		if (((Request *) web->running->pdata[i])->easy == message->easy_handle)
+			return end_request(web, i, message->data.result);
+	return NULL;
 }
 
-Lane *
-web_await(Web *web, Attempt *attempt)
+static Request *
+take_silent(Web *web)
 {
-	attempt_extend(attempt);
-	while (!attempt_is_over(attempt)) {
-		int        unused;
-		curl_off_t uploaded = count_uploaded(web);
+	for (guint i = 0; i < web->running->len; i++) {
+		Request   *request = web->running->pdata[i];
+		curl_off_t before = request->uploaded;
 
-		curl_multi_perform(web->multi, &unused);
-
-		const CURLMsg *message = curl_multi_info_read(web->multi, &unused);
-
-		if (message != NULL)
-			return end_request(web, message);
-		if (count_uploaded(web) != uploaded)
-			attempt_extend(attempt);
-		curl_multi_poll(web->multi, NULL, 0, ATTEMPT_POLL_MS, NULL);
+		curl_easy_getinfo(request->easy, CURLINFO_SIZE_UPLOAD_T, &request->uploaded);
+		if (request->uploaded != before)
+			attempt_extend(request->attempt);
+		if (attempt_is_over(request->attempt))
+			return end_request(web, i, CURLE_ABORTED_BY_CALLBACK);
 	}
 	return NULL;
+}
+
+Request *
+web_await(Web *web, int most_ms)
+{
+	Request *request = take_ended(web);
+	int      unused;
+
+	if (request == NULL)
+		request = take_silent(web);
+	if (request != NULL)
+		return request;
+	curl_multi_poll(web->multi, NULL, 0, MIN(most_ms, ATTEMPT_POLL_MS), NULL);
+	curl_multi_perform(web->multi, &unused);
+	return take_ended(web);
+}
+
+void
+web_wake(void *state)
+{
+	curl_multi_wakeup(((Web *) state)->multi);
+}
+
+void
+web_run(Web *web, Request *request, const char *scheme)
+{
+	web_post(web, request, scheme);
+	while (web->running->len > 0)
+		web_await(web, ATTEMPT_POLL_MS);
 }
 
 static const char *
@@ -239,31 +272,29 @@ blame(long status)
 	return SEND_DOUBTED;
 }
 
-SendResult
-lane_fail(const Lane *lane, Attempt *attempt)
+/* A proxy may also just cut a request that is too large or too slow for it. */
+static bool
+may_be_too_much(const Request *request)
 {
-	curl_off_t after_s = 0;
-
-	if (lane->status == 0)
-		return attempt_fail(attempt, "%s", curl_easy_strerror(lane->code));
-	curl_easy_getinfo(lane->easy, CURLINFO_RETRY_AFTER, &after_s);
-	after_s = CLAMP(after_s, 0, MAX_RETRY_AFTER_S);
-	attempt->retry_after_ms = MAX(attempt->retry_after_ms, (unsigned) after_s * 1000);
-	attempt_fail(attempt, "HTTP status %ld%s", lane->status, advise(lane->status));
-	attempt_quote(attempt, lane->answer->str);
-	return after_s > 0 ? SEND_FAILED : blame(lane->status);
+	return request->status == 408 || request->status == 413 || request->status == 504 ||
+	       request->code == CURLE_SEND_ERROR || request->code == CURLE_RECV_ERROR ||
+	       request->code == CURLE_GOT_NOTHING;
 }
 
 SendResult
-web_probe(Attempt *attempt)
+request_fail(const Request *request)
 {
-	Web       *web = web_new(attempt->settings, 1);
-	SendResult result = SEND_FAILED;
+	Attempt   *attempt = request->attempt;
+	curl_off_t after_s = 0;
 
-	curl_easy_setopt(web->lanes->easy, CURLOPT_CONNECT_ONLY, 1L);
-	web_post(web, web->lanes, attempt->settings, "", (const char *[]){NULL});
-	if (web_await(web, attempt) != NULL)
-		result = web->lanes->code == CURLE_OK ? SEND_TAKEN : lane_fail(web->lanes, attempt);
-	web_free(web);
-	return result;
+	if (request->code == CURLE_ABORTED_BY_CALLBACK) /* by attempt_is_over() */
+		return SEND_FAILED;
+	attempt->has_timed_out = may_be_too_much(request);
+	if (request->status == 0)
+		return attempt_fail(attempt, "%s", curl_easy_strerror(request->code));
+	curl_easy_getinfo(request->easy, CURLINFO_RETRY_AFTER, &after_s);
+	attempt->retry_after_ms = (unsigned) CLAMP(after_s, 0, MAX_RETRY_AFTER_S) * 1000;
+	attempt_fail(attempt, "HTTP status %ld%s", request->status, advise(request->status));
+	attempt_quote(attempt, request->answer->str);
+	return after_s > 0 ? SEND_FAILED : blame(request->status);
 }

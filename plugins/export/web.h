@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* web.h - POST requests to the target of an export, each on a lane with a connection of its own */
+/* web.h - POST requests to the target of an export, of which several can run at a time */
 #pragma once
 
 #include "driver.h"
@@ -7,33 +7,39 @@
 #include <curl/curl.h>
 
 typedef struct {
+	Attempt           *attempt;
+	Batch             *batch;         /* for the driver */
 	GString           *body, *answer; /* of the answer, only the beginning is kept */
-	long               status;        /* 0: there is no answer */
+	size_t             max_answer;
+	long               status; /* 0: there is no answer */
 	CURLcode           code;
 	CURL              *easy;
 	struct curl_slist *headers;
-} Lane;
+	curl_off_t         uploaded;
+} Request;
 
-typedef struct {
-	CURLM   *multi;
-	unsigned n_lanes, n_busy;
-	Lane     lanes[];
-} Web;
+typedef struct Web Web;
 
 bool web_check(Settings *settings, const VmqConf *conf, GError **error);
 
-Web *web_new(const Settings *settings, unsigned n_lanes);
-void web_free(void *state);
+Web *web_new(void);
+void web_free(void *state); /* no request may be running */
 
-/* Sends the lane's body. `scheme` comes before the token, and NULL after the headers. */
-void web_post(Web *web, Lane *lane, const Settings *settings, const char *scheme,
-              const char *const *headers);
+/* A request with an empty body, which the caller fills. */
+Request *request_new(Attempt *attempt);
+void     request_free(Request *request);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Request, request_free)
 
-/* Returns a lane whose request has ended; NULL: the attempt is over. */
-Lane *web_await(Web *web, Attempt *attempt);
+/* Adds "name: value", unless the option `headers` has that name. */
+void request_add_header(Request *request, const char *name, const char *value);
+
+/* `scheme` comes before the token. web_run() also waits for the end, and is for the only request. */
+void web_post(Web *web, Request *request, const char *scheme);
+void web_run(Web *web, Request *request, const char *scheme);
+
+/* Returns a request that has ended, or NULL after at most `most_ms` or a web_wake() from any thread. */
+Request *web_await(Web *web, int most_ms);
+void     web_wake(void *state);
 
 /* Makes the answer the attempt's error, and says whom its status blames. */
-SendResult lane_fail(const Lane *lane, Attempt *attempt);
-
-/* Connects, and sends no request. */
-SendResult web_probe(Attempt *attempt);
+SendResult request_fail(const Request *request);

@@ -1,32 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * webhook.c - the driver that posts each message, with the headers of Standard Webhooks
- *
- * The messages of one publisher share a lane, so they keep their order.
- */
+/* webhook.c - the driver that posts messages, with the headers of Standard Webhooks */
 #include "web.h"
 
 #define SECRET_PREFIX "whsec_"
 
-static GHmac *
-begin_hmac(const char *secret)
+/* ---- signatures ---- */
+
+static void
+append_signature(GString *out, VmqBytes key, const char *head, const GString *body)
 {
-	if (!g_str_has_prefix(secret, SECRET_PREFIX))
-		return g_hmac_new(G_CHECKSUM_SHA256, (const guchar *) secret, strlen(secret));
-
-	gsize              size;
-	g_autofree guchar *key = g_base64_decode(secret + strlen(SECRET_PREFIX), &size);
-
-	return g_hmac_new(G_CHECKSUM_SHA256, key, size);
-}
-
-static char *
-sign(const char *secret, const char *id, gint64 now_s, const GString *body)
-{
-	g_autoptr(GHmac) hmac = begin_hmac(secret);
-	g_autofree char *head = g_strdup_printf("%s.%" G_GINT64_FORMAT ".", id, now_s);
-	guint8           digest[32];
-	gsize            size = sizeof(digest);
+	g_autoptr(GHmac) hmac = g_hmac_new(G_CHECKSUM_SHA256, key.data, key.size);
+	guint8 digest[32];
+	gsize  size = sizeof(digest);
 
 	g_hmac_update(hmac, (const guchar *) head, -1);
 	g_hmac_update(hmac, (const guchar *) body->str, (gssize) body->len);
@@ -34,79 +19,179 @@ sign(const char *secret, const char *id, gint64 now_s, const GString *body)
 
 	g_autofree char *encoded = g_base64_encode(digest, size);
 
-	return g_strconcat("webhook-signature: v1,", encoded, NULL);
+	g_string_append_printf(out, "%sv1,%s", out->len > 0 ? " " : "", encoded);
 }
 
-/* Posts the first item of `queue`, if there is one. */
+/* As a lenient verifier does it: other characters are skipped, and the padding may be missing. */
+static guchar *
+decode_secret(const char *secret, gsize *size)
+{
+	g_autoptr(GString) digits = g_string_new(NULL);
+
+	for (; *secret != '\0'; secret++)
+		if (g_ascii_isalnum(*secret) || *secret == '+' || *secret == '/')
+			g_string_append_c(digits, *secret);
+	while (digits->len % 4 > 1)
+		g_string_append_c(digits, '=');
+	return g_base64_decode(digits->str, size);
+}
+
+/* Without the prefix, one verifier takes the secret as it is and another as base64. Each gets its own. */
 static void
-post_next(Web *web, Lane *lane, const Settings *settings, GQueue *queue)
+sign(Request *request, const char *id, const char *stamp)
 {
-	Item *item = g_queue_peek_head(queue);
+	const char *secret = request->attempt->settings->secret;
+	size_t      skip = g_str_has_prefix(secret, SECRET_PREFIX) ? strlen(SECRET_PREFIX) : 0;
+	gsize       size;
+	g_autofree guchar *key = decode_secret(secret + skip, &size);
+	g_autofree char   *head = g_strconcat(id, ".", stamp, ".", NULL);
+	g_autoptr(GString) signatures = g_string_new(NULL);
 
-	if (item == NULL)
-		return;
-	item_append_event(item, settings, g_string_truncate(lane->body, 0));
-
-	gint64           now_s = g_get_real_time() / G_USEC_PER_SEC;
-	g_autofree char *id = g_strconcat("webhook-id: ", item->id, NULL);
-	g_autofree char *stamp = g_strdup_printf("webhook-timestamp: %" G_GINT64_FORMAT, now_s);
-	g_autofree char *signature = settings->secret != NULL
-	                                     ? sign(settings->secret, item->id, now_s, lane->body)
-	                                     : NULL;
-
-	web_post(web, lane, settings, "Bearer ",
-	         (const char *[]){"Content-Type: application/json", id, stamp, signature, NULL});
+	if (skip == 0)
+		append_signature(signatures, vmq_bytes(secret), head, request->body);
+	if (size > 0)
+		append_signature(signatures, (VmqBytes){key, size}, head, request->body);
+	request_add_header(request, "webhook-signature", signatures->str);
 }
 
-/* After a failure nothing more is posted, but the answers that are due still count. */
-static SendResult
-run_lanes(Web *web, Attempt *attempt, GQueue *queues)
+/* A service skips a known identifier, so an array with other messages must have another. */
+static void
+identify(Request *request, const Batch *batch)
 {
-	const Lane *failed = NULL;
+	g_autofree char *stamp =
+		g_strdup_printf("%" G_GINT64_FORMAT, g_get_real_time() / G_USEC_PER_SEC);
+	char id[VMQ_TAP_ID_SIZE + 1];
 
-	for (unsigned i = 0; i < web->n_lanes; i++)
-		post_next(web, &web->lanes[i], attempt->settings, &queues[i]);
-	while (web->n_busy > 0) {
-		Lane *lane = web_await(web, attempt);
+	g_strlcpy(id, batch->items[0]->id, sizeof(id));
+	if (batch->n > 1) {
+		g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
 
-		if (lane == NULL)
-			return SEND_FAILED;
-
-		GQueue *queue = &queues[lane - web->lanes];
-		Item   *item = g_queue_pop_head(queue);
-
-		if (lane->status / 100 == 2) {
-			item->fate = FATE_TAKEN;
-		} else if (lane_fail(lane, attempt) == SEND_REFUSED) {
-			attempt_refuse(attempt, item);
-		} else if (failed == NULL || lane_fail(lane, attempt) == SEND_FAILED) {
-			failed = lane;
-		}
-		if (failed == NULL)
-			post_next(web, lane, attempt->settings, queue);
+		for (unsigned i = 0; i < batch->n; i++)
+			if (batch->items[i]->fate == FATE_OPEN)
+				g_checksum_update(sum, (const guchar *) batch->items[i]->id, -1);
+		g_strlcpy(id, g_checksum_get_string(sum), sizeof(id));
 	}
-	return failed != NULL ? lane_fail(failed, attempt) : SEND_TAKEN;
+	request_add_header(request, "webhook-id", id);
+	request_add_header(request, "webhook-timestamp", stamp);
+	if (batch->attempt.settings->secret != NULL)
+		sign(request, id, stamp);
 }
 
-static SendResult
-webhook_send(void **state, Attempt *attempt, Item **items, unsigned n)
+/* ---- bodies ---- */
+
+static bool
+is_json(VmqBytes text)
 {
-	if (n == 0)
-		return web_probe(attempt);
+	JsonCursor cursor = json_cursor(text, JSON_MAX_DEPTH, 0);
+
+	return json_cursor_finish(&cursor);
+}
+
+static void
+add_escaped(Request *request, const char *name, VmqBytes value, const char *allowed)
+{
+	g_autofree char *escaped = g_uri_escape_bytes(value.data, value.size, allowed);
+
+	request_add_header(request, name, escaped);
+}
+
+static VmqBytes
+find_content_type(const Item *item)
+{
+	MqttProperty one;
+
+	for (VmqBytes rest = item->properties; mqtt_property_next(&rest, &one);)
+		if (one.id == MQTT_PROP_CONTENT_TYPE && one.value.size > 0 &&
+		    memchr(one.value.data, '/', one.value.size) != NULL)
+			return one.value;
+	if (!text_is_valid(item->payload))
+		return vmq_bytes("application/octet-stream");
+	return vmq_bytes(is_json(item->payload) ? "application/json" : "text/plain; charset=utf-8");
+}
+
+static void
+fill_bare(Request *request, const Item *item)
+{
+	text_append(request->body, item->payload);
+	add_escaped(request, "Content-Type", find_content_type(item), "/+;= \"");
+	add_escaped(request, "mqtt-topic", item->topic, "/$:");
+	add_escaped(request, "mqtt-client-id", item->client_id, "/$:");
+}
+
+/* False: it has refused all items. */
+static bool
+fill_array(GString *body, const Batch *batch)
+{
+	const Settings *settings = batch->attempt.settings;
+
+	for (unsigned i = 0; i < batch->n; i++) {
+		Item *item = batch->items[i];
+
+		if (settings->sends_bare_payload && !text_is_valid(item->payload)) {
+			item_refuse(item,
+			            "an array cannot hold a binary payload; use format: event");
+			continue;
+		}
+		g_string_append_c(body, body->len == 0 ? '[' : ',');
+		if (!settings->sends_bare_payload)
+			item_append_event(item, settings, body);
+		else if (is_json(item->payload))
+			text_append(body, item->payload);
+		else
+			text_append_quoted(body, item->payload);
+	}
+	return g_string_append_c(body, ']')->len > 1;
+}
+
+/* ---- the driver ---- */
+
+static bool
+webhook_start(void **state, Batch *batch)
+{
+	const Settings *settings = batch->attempt.settings;
+	g_autoptr(Request) request = request_new(&batch->attempt);
+
+	batch->result = SEND_TAKEN;
+	if (settings->sends_bare_payload && !settings->sends_arrays) {
+		fill_bare(request, batch->items[0]);
+	} else {
+		request_add_header(request, "Content-Type", "application/json");
+		if (!settings->sends_arrays)
+			item_append_event(batch->items[0], settings, request->body);
+		else if (!fill_array(request->body, batch))
+			return false;
+	}
 	if (*state == NULL)
-		*state = web_new(attempt->settings, attempt->settings->n_connections);
+		*state = web_new();
+	request->batch = batch;
+	identify(request, batch);
+	web_post(*state, g_steal_pointer(&request), "Bearer ");
+	return true;
+}
 
-	Web               *web = *state;
-	g_autofree GQueue *queues = g_new0(GQueue, web->n_lanes);
+static Batch *
+webhook_await(void *state, int most_ms)
+{
+	g_autoptr(Request) request = web_await(state, most_ms);
 
-	for (unsigned i = 0; i < n; i++)
-		g_queue_push_tail(&queues[item_hash_key(items[i], false) % web->n_lanes], items[i]);
+	if (request == NULL)
+		return NULL;
+	request->batch->result = request->status / 100 == 2 ? SEND_TAKEN : request_fail(request);
+	return request->batch;
+}
 
-	SendResult result = run_lanes(web, attempt, queues);
+/* Connects, and sends no request. */
+static SendResult
+webhook_test(G_GNUC_UNUSED void **state, Attempt *attempt, G_GNUC_UNUSED Item **items, unsigned n)
+{
+	Web *web = web_new();
+	g_autoptr(Request) request = request_new(attempt);
 
-	for (unsigned i = 0; i < web->n_lanes; i++)
-		g_queue_clear(&queues[i]);
-	return result;
+	g_assert(n == 0);
+	curl_easy_setopt(request->easy, CURLOPT_CONNECT_ONLY, 1L);
+	web_run(web, request, "");
+	web_free(web);
+	return request->code == CURLE_OK ? SEND_TAKEN : request_fail(request);
 }
 
 static bool
@@ -116,10 +201,9 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 
 	if (secret != NULL && g_str_has_prefix(secret, SECRET_PREFIX) &&
 	    (!g_regex_match_simple("^" SECRET_PREFIX "[A-Za-z0-9+/]{2,}={0,2}$", secret, 0, 0) ||
-	     strlen(secret + strlen(SECRET_PREFIX)) % 4 != 0)) {
+	     strcspn(secret + strlen(SECRET_PREFIX), "=") % 4 == 1)) {
 		vmq_conf_set_error(conf, error, "secret_file",
-		                   "after " SECRET_PREFIX
-		                   " the secret must be base64, with its padding");
+		                   "after " SECRET_PREFIX " the secret must be base64");
 		return false;
 	}
 	return web_check(settings, conf, error);
@@ -127,10 +211,14 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 
 const Driver webhook_driver = {
 	.name = "webhook",
-	.options =
-		(const char *const[]){"token_file", "headers", "secret_file", "connections", NULL},
+	.options = (const char *const[]){"token_file", "headers", "secret_file", "connections",
+                                         "partition_by", "format", "batch", NULL},
 	.batch_size = 200,
+	.retry_for_ms = 30000,
 	.check = webhook_check,
-	.send = webhook_send,
+	.send = webhook_test,
 	.close = web_free,
+	.start = webhook_start,
+	.await = webhook_await,
+	.wake = web_wake,
 };

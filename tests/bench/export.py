@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""export.py - ./dev bench --export: an export into PostgreSQL, beside a bare COPY and a script with Paho
+"""export.py - ./dev bench --export: exports into PostgreSQL, and to targets that answer after 50 ms
 
+PostgreSQL is compared with a bare COPY and with a script that uses Paho.
 The rate is that of a backlog which the export works off, so that no publisher takes a core from the database.
 """
 import argparse
@@ -14,10 +15,12 @@ import uuid
 
 import paho.mqtt.client as paho
 
+from lib import packet
 from lib.daemon import Daemon
-from lib.exports import Exporter, Postgres, flood
+from lib.exports import Exporter, Hook, Postgres, SteeredKafka, flood
 
 BATCH = 2000
+ANSWER_S = 0.05
 
 
 def publish(broker, first, end):
@@ -98,10 +101,46 @@ def measure_script(db, n):
         return (results.get(timeout=600) - began) / n
 
 
+def measure_distant(n, mend, **options):
+    """One gateway has published to 500 topics in turn while the target was away."""
+    with Exporter(persists=True, partition_by="topic", **options) as broker:
+        gateway = broker.client("gateway")
+        for turn in range(n // 500):
+            gateway.send(b"".join(packet.publish(5, "devices/%d/up" % i, b"%d" % turn, 1, i + 1) for i in range(500)))
+            for _ in range(500):
+                gateway.expect(packet.PUBACK)
+        mend()
+        await_rows(broker, n // 10)
+        first, began = broker.line()["exported"], time.monotonic()
+        await_rows(broker, n)
+        return (n - first) / (time.monotonic() - began)
+
+
+def measure_webhook(n=10000, connections=64):
+    with Hook() as hook:
+        hook.always(503)
+        rate = measure_distant(n, lambda: setattr(hook, "answer", lambda _: time.sleep(ANSWER_S) or (200, b"")),
+                               webhook=hook.url, connections=connections)
+        events = sorted(hook.events(), key=lambda event: event["topic"])
+        assert [int(event["payload"]) for event in events] == list(range(n // 500)) * 500
+        print("webhook, %d connections: %.0f/s, %.2f of the limit" % (connections, rate, rate * ANSWER_S / connections))
+
+
+def measure_kafka(n=50000):
+    with SteeredKafka() as kafka:
+        kafka.steer("topic_create", b"out", 24, 1)
+        kafka.steer("broker_set_rtt", 1, round(ANSWER_S * 1000))
+        kafka.steer("broker_set_down", 1)
+        print("Kafka's mock, 24 partitions: %.0f/s" %
+              measure_distant(n, lambda: kafka.steer("broker_set_up", 1), kafka=kafka.brokers))
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench --export", description=__doc__)
     parser.add_argument("messages", nargs="?", type=int, default=1000000)
     n = parser.parse_args().messages
+    measure_webhook()
+    measure_kafka()
     with Postgres(settings=()) as db:
         rate, in_s, out_s, memory = measure_export(db, n)
         print("export: %.0f rows/s; CPU time of the broker for a row: %.1f µs in, %.1f µs out" % (

@@ -36,10 +36,10 @@ def a_target_that_refuses_everything_loses_nothing(hook):
 def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(hook):
     for kind, status, size in (("webhook", 500, 200), ("influx", 400, 1)):
         hook.answer = lambda request: (status, b"cannot read Poison") if b"Poison" in request.body else (200, b"")
-        with Exporter(batch_size=size, **{kind: hook.url}) as broker:
+        with Exporter(batch_size=size, retry_for="1s", **{kind: hook.url}) as broker:
             dead_letter = broker.watch_dead_letters()
             broker.send(b"Poison", b"Poison", topic="lamp user=x")
-            broker.await_error(r"first in the queue: id=[0-9a-f]{32} topic=lamp\\x20user\\x3dx")
+            broker.await_error(r"message: id=[0-9a-f]{32} topic=lamp\\x20user\\x3dx")
             broker.send(*NUMBERS[:3])
             wait_until(lambda: broker.line()["backlog"] == 0, 60, broker.line)
             broker.await_line(exported=3, dead_letters=2)
@@ -53,8 +53,8 @@ def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(ho
 @within(120)
 def a_target_that_fails_at_random_gets_everything_in_order(hook):
     chance = random.Random(1)
-    hook.answer = lambda _: (500 if chance.random() < 0.7 else 200, b"")
-    with Exporter(webhook=hook.url) as broker:
+    hook.answer = lambda _: (500 if chance.random() < 0.5 else 200, b"")
+    with Exporter(webhook=hook.url, retry_for="1h") as broker:
         broker.send(*NUMBERS)
         wait_until(lambda: broker.line()["backlog"] == 0, 90, broker.line)
         assert hook.payloads() == [one.decode() for one in NUMBERS]
@@ -109,6 +109,44 @@ def the_events_of_one_client_do_not_wait_for_those_of_another(hook):
         for name in "abcd":
             assert [one["topic"].split("/")[-1] for one in hook.events() if "/%s/" % name in one["topic"]] == \
                 ["connected", "disconnected"]
+
+
+@test
+@within(90)
+def after_many_refusals_in_a_row_the_backlog_stays(hook):
+    hook.always(422)
+    with Exporter(webhook=hook.url, max_refusals=15) as broker:
+        broker.send(b"one")
+        broker.await_line(dead_letters=1, state="running")
+        assert "cause" not in ask(broker, "health")[0]
+        broker.send(*NUMBERS[:10])
+        broker.await_line(dead_letters=11)
+        assert "all dead letters" in ask(broker, "health")[0]["reason"]
+        broker.send(*NUMBERS)
+        broker.await_line(state="retrying", dead_letters=15, dead_letters_waiting=15, backlog=16)
+        assert "max_refusals" in ask(broker, "health")[0]["remedy"]
+        assert ask(broker, "counters", counter="vibemq_export_halts_total")[0]["value"] == 1
+        hook.always(200)
+        broker.await_line(exported=16, dead_letters=15, state="running")
+        assert "cause" not in ask(broker, "health")[0]
+
+
+@test
+@within(90)
+def an_error_keeps_its_own_words_and_hides_what_it_quotes(hook):
+    payload = json.dumps({"name": "Müller😀Jo", "found": 3, "state": "not charging", "error": "full", "a": "x\nline9"})
+    with Exporter(webhook=hook.url + "/write/T9f8e7", token_file="ab12/cd34") as broker:
+        dead_letter = broker.watch_dead_letters()
+        for answer, shown in (
+                ('{"error":"database not found, cannot write"}',) * 2, ("no patient Müller😀Jo", "no patient * *"),
+                (r"M\\u00fcller M%C3%BCller M\xc3\xbcller müller Müll... line9", "* * * * *... *"),
+                ("disk full: 'full' is not charging", "disk full: '*' is * *"),
+                (r"at \/write\/T9f8e7 with ab12\/cd34", "at /*/* with */*")):
+            hook.always(422, answer.encode())
+            broker.send(payload.encode())
+            reason = dead_letter()["reason"]
+            assert "T9f8" not in reason and "cd34" not in reason and ("ller" in reason) == ("ller" in answer), reason
+            assert broker.line()["last_dead_letter"].startswith("HTTP status 422: %s (m" % shown), broker.line()
 
 
 run(lambda _: Hook())

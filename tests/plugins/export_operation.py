@@ -32,6 +32,18 @@ def limits_for_clients_do_not_end_the_queue(hook):
 
 
 @test
+def excluded_topics_are_left_out(hook):
+    with Exporter(webhook=hook.url, exclude=["z/bridge/#", "dead"], dead_letter_topic="dead") as broker:
+        for topic in ("z/bridge", "z/bridge/devices", "z/lamp"):
+            broker.send(b"1", topic=topic, qos=0)
+        broker.change(exclude=["+/lamp", "dead"])
+        for topic in ("z/lamp", "z/bridge"):
+            broker.send(b"1", topic=topic, qos=0)
+        broker.await_line(exported=2, backlog=0)
+        assert list({event["id"]: event["topic"] for event in hook.events()}.values()) == ["z/lamp", "z/bridge"]
+
+
+@test
 def a_full_node_still_begins_an_export(hook):
     broker = Exporter(webhook=hook.url)
     broker.settings["limits"] = {"max_connections": 2}
@@ -179,7 +191,7 @@ def a_mistake_is_named_with_its_place_and_without_the_password(hook):
             ({"postgresql": "postgresql://u:a@hunter2@127.0.0.1/db"}, "password_file"),
             ({"webhook": "ftp://u:hunter2@127.0.0.1"}, "https://"),
             ({"influx": hook.url + "?precision=s"}, "nanoseconds"),
-            ({**web, "topics": ["a/#/b"]}, "no topic filter"),
+            ({**web, "topics": ["a/#/b"]}, "no topic filter"), ({**web, "exclude": ["a#"]}, "no topic filter"),
             ({**web, "dead_letter_topic": "dead"}, "own dead_letter_topic"),
             ({**web, "headers": ["A: b\\r\\nC: d"]}, "one line"), ({**web, "secret_file": ""}, "empty"),
             ({**db, "columns": [{"name": "time"}]}, "another name"), ({**web, "name": "a/b"}, "only letters"),

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """export_targets.py - webhooks, line protocol and Kafka"""
 import base64
+import ctypes
 import hmac
 import json
 import signal
+import threading
 import time
 
 from lib.exports import Exporter, Hook, Influx, Kafka, SteeredKafka, Victoria, flood
@@ -49,6 +51,97 @@ def only_an_answer_about_the_message_makes_a_dead_letter():
         assert dead_letter()["reason"].startswith("HTTP status 422: *** ")
         broker.await_line(exported=2, dead_letters=1, backlog=0)
         assert hook.payloads() == ["1", "2"] and not broker.logged("hunter")
+
+
+@test
+@within(60)
+def each_reading_of_a_secret_has_its_signature():
+    key = bytes(range(32))
+    text = base64.b64encode(key).decode()
+    for secret, keys in (("whsec_" + text.rstrip("="), [key]), (text, [text.encode(), key]), ("?!", [b"?!"]),
+                         ("my-own secret", [b"my-own secret", base64.b64decode("myownsecret=")])):
+        with Hook() as hook, Exporter(webhook=hook.url, secret_file=secret) as broker:
+            broker.send(b"1")
+            broker.await_line(exported=1)
+            (one,) = hook.requests
+            signed = ("%(webhook-id)s.%(webhook-timestamp)s." % one.headers).encode() + one.body
+            assert one.headers["webhook-signature"].split() == \
+                ["v1," + base64.b64encode(hmac.digest(each, signed, "sha256")).decode() for each in keys]
+
+
+@test
+def a_webhook_gets_the_bare_payload():
+    with Hook() as hook, Exporter(webhook=hook.url, format="payload") as broker:
+        broker.send(b'{"t": 1}', b"ON", b"\0\xff", b"", topic="a/ü b")
+        broker.client("device").published("a", b"x", 1, properties={"content_type": "a/ü"})
+        broker.await_line(exported=5)
+        assert [(one.body, one.headers["Content-Type"].split(";")[0]) for one in hook.requests] == [
+            (b'{"t": 1}', "application/json"), (b"ON", "text/plain"), (b"\0\xff", "application/octet-stream"),
+            (b"", "text/plain"), (b"x", "a/%C3%BC")]
+        assert "%(mqtt-topic)s %(mqtt-client-id)s" % hook.requests[0].headers == "a/%C3%BC%20b device"
+
+
+@test
+@within(60)
+def a_webhook_gets_arrays_without_their_bad_messages():
+    with Hook() as hook, Exporter(webhook=hook.url, batch=True, format="payload", batch_size=20) as broker:
+        hook.always(503)
+        broker.send(b"\xff", b"ON", b"bad", *(b"%d" % i for i in range(50)))
+        wait_until(lambda: any(len(json.loads(one.body)) == 20 for one in hook.requests), 25)
+        hook.answer = lambda request: (422 if b"bad" in request.body else 200, b"")
+        broker.await_line(exported=51, dead_letters=2)
+        assert sum(hook.events(), []) == ["ON", *range(50)]
+        bodies = {}
+        assert all(bodies.setdefault(one.headers["webhook-id"], one.body) == one.body for one in hook.requests)
+        broker.change(format="event")
+        broker.send(b"last")
+        broker.await_line(exported=52)
+        assert [event["payload"] for event in hook.events()[-1]] == ["last"]
+
+
+@test
+@within(60)
+def a_slow_answer_holds_up_only_its_topic():
+    over = threading.Event()
+    with Hook() as hook, Exporter(webhook=hook.url, partition_by="topic", connections=2, timeout="1h") as broker:
+        hook.answer = lambda request: (200 if b'"first"' not in request.body or over.wait(60) else 503, b"")
+        broker.send(b"first", b"second", topic="slow")
+        for i in range(7):
+            broker.send(*[b"1"] * 100, topic="t%d" % i)
+        broker.await_line(exported=700, backlog=2)
+        over.set()
+        broker.await_line(exported=702, failures=0)
+        assert hook.payloads()[-2:] == ["first", "second"]
+
+
+@test
+@within(90)
+def the_bad_lines_that_influxdb_3_names_need_no_halving():
+    why = ("invalid column type for column 'count', expected iox::column_type::field::integer, "
+           "got iox::column_type::field::float")
+
+    def listed(bad):
+        return {"error": "partial write of line protocol occurred",
+                "data": [{"line_number": number, "error_message": why} for number in bad]}
+
+    def named(_):
+        return {"message": "line protocol parse failed: " + why}
+
+    for complain, statuses in ((listed, [400]), (named, [400, 204])):
+        def answer(request):
+            bad = [i + 1 for i, line in enumerate(request.body.splitlines()) if b"count=7" in line]
+            return (400, json.dumps(complain(bad)).encode()) if bad else (204, b"")
+
+        with Hook() as hook, Exporter(influx=hook.url) as broker:
+            hook.always(503)
+            dead_letter = broker.watch_dead_letters()
+            broker.send(b"1", b'{"count":7}', b'{"s":"a,count=1","account":2}', b'{"a":1,"count":7}', b"2")
+            wait_until(lambda: any(one.body.count(b"\n") == 5 for one in hook.requests), 25)
+            hook.answer = answer
+            broker.await_line(exported=3, dead_letters=2)
+            assert [one.status for one in hook.requests if one.body and one.status != 503] == statuses
+            for letter in dead_letter(), dead_letter():
+                assert letter["reason"].endswith(why) and '"count":7' in letter["message"]["payload"]
 
 
 @test
@@ -102,8 +195,9 @@ def influxdb_gets_members_as_fields_and_each_point_once():
         db.get("/write", b"out old=1i", db="iot")
         broker.send(b'{"old":1}', b"", b'{"a\\nb":1}', b"1e999")
         broker.send(b"1", topic="a\\")
-        for words in ("conflict", "no value", "control character", "too large", "backslash"):
-            assert words in dead_letter()["reason"], words
+        letters = sorted((dead_letter() for _ in range(5)), key=lambda letter: letter["message"]["id"])
+        for words, letter in zip(("conflict", "no value", "control character", "too large", "backslash"), letters):
+            assert words in letter["reason"], words
         broker.await_line(exported=7, backlog=0)
         assert db.points() == [
             {"topic": topic, "site": 'x ,="y', "unit": "C", "t": 21, "g_a b_0_flag": True, "g_a b_2": -100,
@@ -190,6 +284,21 @@ def kafka_names_an_unknown_topic_and_repeats_only_the_keys_that_failed():
             broker.await_error("has not confirmed")
             kafka.steer("partition_set_leader", b"out", 0, 1)
             broker.await_line(exported=30, dead_letters=0)
+
+
+@test
+@within(120)
+def no_record_overtakes_a_set_that_is_too_large():
+    with SteeredKafka() as kafka:
+        kafka.steer("topic_create", b"out", 1, 1)
+        kafka.steer("broker_set_down", 1)
+        with Exporter(kafka=kafka.brokers, format="payload") as broker:
+            broker.send(*((b"%d" % i).ljust(10000) for i in range(200)))
+            produce, too_large = 0, 10
+            kafka.steer("push_request_errors_array", produce, ctypes.c_size_t(1), (ctypes.c_int * 1)(too_large))
+            kafka.steer("broker_set_up", 1)
+            broker.await_line(exported=200, dead_letters=0)
+            assert [int(one["payload"]) for one in Kafka.records(kafka, "out")] == list(range(200))
 
 
 @test

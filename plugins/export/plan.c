@@ -1,0 +1,481 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * plan.c - decides which messages of an export are sent next, and which are given up
+ *
+ * Messages that keep their order share a lane, which has one batch running at a time, and pauses on its
+ * own. A lane's portion halves with each refusal until the bad message is alone, and doubles with each
+ * success. All lanes pause when the target is away, and after each hundred failures without a success.
+ */
+#include "plan.h"
+
+#define GATHER_MS        20
+#define MAX_BATCH_BYTES  ((size_t) 4 * 1024 * 1024)
+#define ITEM_BYTES       64 /* what a message weighs besides its topic and payload */
+#define FIRST_PAUSE_MS   100u
+#define LONGEST_PAUSE_MS 10000u
+#define LEAST_FAILURES   5
+#define FAILURES_AT_ONCE 100
+
+/* If a webhook recovers while messages pass, one comes early. So they pass only briefly after a pause. */
+#define PASSING_MS 100
+
+typedef struct {
+	GList    in_plan, in_lane;
+	Item    *item;
+	int64_t  added_ms, old_ms; /* at `old_ms`, its `retry_for` is over */
+	uint64_t failed_at;        /* `n_begun` when it first failed alone; 0: it has not */
+	bool     is_aside; /* later ones may pass it; such entries are the first of a lane */
+} Entry;
+
+typedef enum { LANE_NEW, LANE_GATHERING, LANE_READY, LANE_RUNNING, LANE_PAUSING } LaneState;
+
+typedef struct {
+	GList     link; /* in `ready`, or in `waiting` while it gathers or pauses */
+	LaneState state;
+	GQueue    entries;
+	unsigned  key, portion, pause_ms;
+	unsigned  n_failures; /* since its last success */
+	int64_t   due_ms;
+	int64_t   passing_ms; /* when its first entry has failed, so that another is next; else 0 */
+} Lane;
+
+typedef struct {
+	Batch    batch;
+	Lane    *lane; /* NULL: it has no items */
+	GList   *first;
+	uint64_t number;
+	size_t   bytes;
+	int64_t  begun_ms;
+	bool     is_to_blame; /* if its first item fails alone */
+	Item    *items[];
+} Running;
+
+struct Plan {
+	const Settings *settings;
+	unsigned        max_running, max_portion;
+	GQueue          entries, ready, waiting;
+	GHashTable     *lanes;
+	unsigned        n_running, n_stuck;           /* stuck lanes have LEAST_FAILURES */
+	unsigned        n_refusals, n_failures;       /* since the last success */
+	uint64_t        n_begun, taken_at, paused_at; /* numbers of batches */
+	TargetState     target;
+	unsigned        pause_ms;
+	int64_t         resume_ms;
+	size_t          max_bytes;
+	int64_t         too_long_ms; /* how long the last batch took that was too much */
+};
+
+static bool
+keeps_keys_apart(const Settings *settings)
+{
+	return settings->driver->start != NULL;
+}
+
+Plan *
+plan_new(const Settings *settings)
+{
+	Plan *plan = g_new0(Plan, 1);
+	bool  has_lanes = keeps_keys_apart(settings);
+
+	plan->settings = settings;
+	plan->max_running = has_lanes ? settings->n_connections : 1;
+	plan->max_portion = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
+	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+	plan->max_bytes = MAX_BATCH_BYTES;
+	return plan;
+}
+
+void
+plan_free(Plan *plan, GPtrArray *rest)
+{
+	g_assert(plan->n_running == 0);
+	for (GList *link; (link = g_queue_pop_head_link(&plan->entries)) != NULL;) {
+		g_ptr_array_add(rest, ((Entry *) link->data)->item);
+		g_free(link->data);
+	}
+	g_hash_table_unref(plan->lanes);
+	g_free(plan);
+}
+
+/* ---- lanes ---- */
+
+static void
+make_ready(Plan *plan, Lane *lane)
+{
+	g_assert(lane->state != LANE_READY);
+	if (lane->state == LANE_GATHERING || lane->state == LANE_PAUSING)
+		g_queue_unlink(&plan->waiting, &lane->link);
+	lane->state = LANE_READY;
+	if (lane->passing_ms != 0)
+		g_queue_push_head_link(&plan->ready, &lane->link);
+	else
+		g_queue_push_tail_link(&plan->ready, &lane->link);
+}
+
+static void
+make_wait(Plan *plan, Lane *lane, LaneState state, int64_t due_ms)
+{
+	GList *before = plan->waiting.tail;
+
+	g_assert(lane->state == LANE_NEW || lane->state == LANE_RUNNING);
+	while (before != NULL && ((Lane *) before->data)->due_ms > due_ms)
+		before = before->prev;
+	lane->state = state;
+	lane->due_ms = due_ms;
+	g_queue_insert_after_link(&plan->waiting, before, &lane->link);
+}
+
+static void
+set_failures(Plan *plan, Lane *lane, unsigned n)
+{
+	plan->n_stuck -= lane->n_failures >= LEAST_FAILURES;
+	lane->n_failures = n;
+	plan->n_stuck += lane->n_failures >= LEAST_FAILURES;
+}
+
+/* An empty lane ends. */
+static void
+go_on(Plan *plan, Lane *lane)
+{
+	const Entry *first = g_queue_peek_head(&lane->entries);
+
+	if (first == NULL) {
+		set_failures(plan, lane, 0);
+		g_hash_table_remove(plan->lanes, GUINT_TO_POINTER(lane->key));
+	} else if (lane->entries.length < lane->portion) {
+		make_wait(plan, lane, LANE_GATHERING, first->added_ms + GATHER_MS);
+	} else {
+		make_ready(plan, lane);
+	}
+}
+
+/* Arrays only fill up if keys share a lane. */
+static Lane *
+need_lane(Plan *plan, const Item *item)
+{
+	unsigned key = 0;
+
+	if (plan->max_running > 1)
+		key = item_hash_key(item, plan->settings->is_keyed_by_topic);
+	if (plan->max_portion > 1)
+		key %= plan->max_running;
+
+	Lane *lane = g_hash_table_lookup(plan->lanes, GUINT_TO_POINTER(key));
+
+	if (lane == NULL) {
+		lane = g_new(Lane, 1);
+		*lane = (Lane){.link.data = lane, .key = key, .portion = plan->max_portion};
+		g_hash_table_insert(plan->lanes, GUINT_TO_POINTER(key), lane);
+	}
+	return lane;
+}
+
+void
+plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
+{
+	Lane  *lane = need_lane(plan, item);
+	Entry *entry = g_new(Entry, 1);
+
+	g_assert(item->fate == FATE_OPEN);
+	*entry = (Entry){.in_plan.data = entry,
+	                 .in_lane.data = entry,
+	                 .item = item,
+	                 .added_ms = now_ms,
+	                 .old_ms = now_ms - MAX(age_ms, 0) + plan->settings->retry_for_ms};
+	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
+	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
+	if (lane->state == LANE_NEW)
+		go_on(plan, lane);
+	else if (lane->state == LANE_GATHERING && lane->entries.length >= lane->portion)
+		make_ready(plan, lane);
+}
+
+static void
+remove_entry(Plan *plan, Lane *lane, Entry *entry)
+{
+	g_queue_unlink(&plan->entries, &entry->in_plan);
+	g_queue_unlink(&lane->entries, &entry->in_lane);
+	g_free(entry);
+	lane->pause_ms = 0;
+}
+
+/* ---- making batches ---- */
+
+static GList *
+skip_aside(const Lane *lane)
+{
+	GList *link = lane->entries.head;
+
+	while (link != NULL && ((Entry *) link->data)->is_aside)
+		link = link->next;
+	return link;
+}
+
+/* If all are aside, some may only have met an outage. */
+static GList *
+choose_first(const Plan *plan, Lane *lane, int64_t now_ms)
+{
+	if (lane->passing_ms < plan->resume_ms || now_ms > lane->due_ms)
+		lane->passing_ms = 0;
+	if (lane->passing_ms == 0)
+		return lane->entries.head;
+
+	GList *link = skip_aside(lane);
+
+	return link != NULL
+	               ? link
+	               : g_queue_peek_nth_link(&lane->entries,
+	                                       1 + g_random_int() % (lane->entries.length - 1));
+}
+
+static Running *
+fill(Plan *plan, Lane *lane, int64_t now_ms)
+{
+	GList       *link = choose_first(plan, lane, now_ms);
+	const Entry *first = link->data;
+	unsigned     most = first->failed_at != 0 ? 1 : MIN(lane->portion, lane->entries.length);
+	Running     *running = g_malloc(sizeof(Running) + most * sizeof(Item *));
+
+	g_assert(lane->state == LANE_READY);
+	lane->state = LANE_RUNNING;
+	*running = (Running){
+		.lane = lane,
+		.first = link,
+		.is_to_blame = first->failed_at != 0 && first->failed_at < plan->taken_at,
+	};
+	for (; link != NULL && running->batch.n < most; link = link->next) {
+		Item  *item = ((Entry *) link->data)->item;
+		size_t bytes = ITEM_BYTES + item->topic.size + item->payload.size;
+
+		if (running->batch.n > 0 && running->bytes + bytes > plan->max_bytes)
+			break;
+		running->items[running->batch.n++] = item;
+		running->bytes += bytes;
+	}
+	return running;
+}
+
+int64_t
+plan_get_due_ms(const Plan *plan)
+{
+	bool tests = plan->target != TARGET_WORKS && plan->entries.length + plan->n_running == 0;
+
+	if (plan->n_running == plan->max_running)
+		return INT64_MAX;
+	if (tests || plan->ready.length > 0)
+		return plan->resume_ms;
+	return plan->waiting.head != NULL
+	               ? MAX(((Lane *) plan->waiting.head->data)->due_ms, plan->resume_ms)
+	               : INT64_MAX;
+}
+
+Batch *
+plan_begin(Plan *plan, int64_t now_ms)
+{
+	if (now_ms < plan_get_due_ms(plan))
+		return NULL;
+	for (Lane *lane;
+	     (lane = g_queue_peek_head(&plan->waiting)) != NULL && lane->due_ms <= now_ms;)
+		make_ready(plan, lane);
+
+	GList   *link = g_queue_pop_head_link(&plan->ready);
+	Running *running = link != NULL ? fill(plan, link->data, now_ms) : g_new0(Running, 1);
+
+	running->batch.attempt.settings = plan->settings;
+	running->batch.items = running->items;
+	running->number = ++plan->n_begun;
+	running->begun_ms = now_ms;
+	plan->n_running++;
+	return &running->batch;
+}
+
+void
+batch_free(Batch *batch)
+{
+	g_free(batch->attempt.error);
+	g_free(batch);
+}
+
+/* ---- results ---- */
+
+static unsigned
+lengthen(unsigned *pause_ms)
+{
+	*pause_ms = CLAMP(2 * *pause_ms, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
+	return *pause_ms - g_random_int() % (*pause_ms / 2);
+}
+
+/* Batches that ran together cause one pause. */
+static void
+pause_all(Plan *plan, const Running *running, int64_t now_ms)
+{
+	unsigned pause_ms = 0;
+
+	if (running->number > plan->paused_at) {
+		plan->paused_at = plan->n_begun;
+		pause_ms = lengthen(&plan->pause_ms);
+	}
+	pause_ms = MAX(pause_ms, running->batch.attempt.retry_after_ms);
+	plan->resume_ms = MAX(plan->resume_ms, now_ms + pause_ms);
+}
+
+/* If a single message is too much, size was not the cause. */
+static void
+adapt_size(Plan *plan, const Running *running, int64_t now_ms)
+{
+	int64_t took_ms = now_ms - running->begun_ms;
+
+	if (running->batch.attempt.has_timed_out) {
+		plan->too_long_ms = running->batch.n > 1 ? took_ms : INT64_MAX;
+		if (running->batch.n > 1)
+			plan->max_bytes = MIN(plan->max_bytes, running->bytes / 2);
+	} else if (running->batch.result == SEND_TAKEN && 2 * running->bytes >= plan->max_bytes) {
+		plan->max_bytes += plan->max_bytes / (3 * took_ms < plan->too_long_ms ? 1 : 8);
+		plan->max_bytes = MIN(plan->max_bytes, MAX_BATCH_BYTES);
+	}
+}
+
+/* The target has taken the first after all, so the others have also failed by its fault. */
+static void
+acquit(const Lane *lane)
+{
+	for (GList *link = lane->entries.head; link != NULL; link = link->next) {
+		Entry *entry = link->data;
+
+		if (entry->failed_at == 0)
+			break;
+		entry->failed_at = 0;
+		entry->is_aside = false;
+	}
+}
+
+/* Returns how many of the batch are still open. */
+static unsigned
+remove_settled(Plan *plan, const Running *running)
+{
+	Lane    *lane = running->lane;
+	GList   *link = running->first;
+	unsigned n_open = 0;
+
+	if (link == lane->entries.head && running->items[0]->fate == FATE_TAKEN)
+		acquit(lane);
+	for (unsigned i = 0; i < running->batch.n; i++) {
+		Entry *entry = link->data;
+
+		link = link->next;
+		if (entry->item->fate == FATE_TAKEN) {
+			plan->taken_at = MAX(plan->taken_at, running->number);
+			plan->n_refusals = plan->n_failures = plan->pause_ms = 0;
+			plan->target = TARGET_WORKS;
+			set_failures(plan, lane, 0);
+		}
+		if (entry->item->fate == FATE_OPEN)
+			n_open++;
+		else
+			remove_entry(plan, lane, entry);
+	}
+	return n_open;
+}
+
+/* Whether another message of the lane is tried at once, now that `entry` is aside. */
+static bool
+lets_next_pass(const Plan *plan, Lane *lane, const Entry *entry, bool is_definite, int64_t now_ms)
+{
+	if (&entry->in_lane != lane->entries.head)
+		return now_ms < lane->due_ms && skip_aside(lane) != NULL;
+	lane->passing_ms = now_ms;
+	lane->due_ms =
+		keeps_keys_apart(plan->settings) && !is_definite ? now_ms + PASSING_MS : INT64_MAX;
+	return lane->entries.length > 1;
+}
+
+/* A message has failed alone. */
+static Outcome
+judge(Plan *plan, const Running *running, int64_t now_ms)
+{
+	Lane    *lane = running->lane;
+	Entry   *entry = running->first->data;
+	bool     is_definite = running->batch.result == SEND_REFUSED;
+	unsigned most = plan->settings->max_refusals;
+	bool     is_believed = is_definite && (most == 0 || plan->n_refusals < most);
+
+	if (!is_believed)
+		set_failures(plan, lane, lane->n_failures + 1);
+	entry->is_aside |=
+		is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms);
+	if (is_believed || (entry->is_aside && running->is_to_blame)) {
+		plan->n_refusals += !running->is_to_blame;
+		if (plan->target != TARGET_REFUSES)
+			plan->target = TARGET_WORKS;
+		remove_entry(plan, lane, entry);
+		lane->passing_ms = 0;
+		return OUTCOME_GIVES_UP;
+	}
+	if (entry->failed_at == 0)
+		entry->failed_at = plan->n_begun;
+	plan->target = is_definite ? TARGET_REFUSES : TARGET_FAILS;
+	if (++plan->n_failures % FAILURES_AT_ONCE == 0)
+		pause_all(plan, running, now_ms);
+	else if (entry->is_aside && lets_next_pass(plan, lane, entry, is_definite, now_ms))
+		return OUTCOME_GOES_ON;
+	return OUTCOME_PAUSES;
+}
+
+Outcome
+plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
+{
+	const Running *running = (const Running *) batch;
+	Lane          *lane = running->lane;
+	unsigned       n_open = lane != NULL ? remove_settled(plan, running) : 0;
+	bool           is_bad = batch->result == SEND_REFUSED || batch->result == SEND_DOUBTED;
+	Outcome        outcome = OUTCOME_GOES_ON;
+
+	plan->n_running--;
+	adapt_size(plan, running, now_ms);
+	if (batch->result == SEND_FAILED || (lane == NULL && is_bad)) {
+		plan->target = TARGET_FAILS;
+		pause_all(plan, running, now_ms);
+		outcome = OUTCOME_PAUSES;
+	} else if (lane == NULL && batch->result == SEND_TAKEN && plan->entries.length == 0) {
+		plan->target = TARGET_WORKS;
+		plan->pause_ms = 0;
+	}
+	if (lane == NULL)
+		return outcome;
+	g_assert(lane->state == LANE_RUNNING);
+	if (n_open < batch->n)
+		lane->passing_ms = 0;
+	if (is_bad)
+		lane->portion = MAX(batch->n / 2, 1);
+	else if (batch->result == SEND_TAKEN)
+		lane->portion = CLAMP(2 * batch->n, lane->portion, plan->max_portion);
+	if (is_bad && batch->n == 1 && n_open == 1)
+		outcome = judge(plan, running, now_ms);
+	if (outcome == OUTCOME_PAUSES && lane->entries.length > 0) {
+		lane->passing_ms = 0;
+		make_wait(plan, lane, LANE_PAUSING, now_ms + lengthen(&lane->pause_ms));
+	} else {
+		go_on(plan, lane);
+	}
+	return outcome;
+}
+
+/* ---- for operators ---- */
+
+unsigned
+plan_count_running(const Plan *plan)
+{
+	return plan->n_running;
+}
+
+TargetState
+plan_get_target(const Plan *plan)
+{
+	return plan->target == TARGET_WORKS && plan->n_stuck > 0 ? TARGET_FAILS : plan->target;
+}
+
+const Item *
+plan_get_oldest(const Plan *plan)
+{
+	return plan->entries.head != NULL ? ((Entry *) plan->entries.head->data)->item : NULL;
+}
