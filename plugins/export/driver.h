@@ -15,7 +15,7 @@
 typedef struct Driver Driver;
 
 /* An entry of `to`. It never changes after check(). Texts are NULL if they are not set. */
-struct Settings {
+typedef struct {
 	const Driver *driver;
 	char         *name, *target, *dead_letter_topic;
 	char         *destination; /* the table, the measurement or Kafka's topic */
@@ -31,7 +31,7 @@ struct Settings {
 	GPtrArray    *hidden; /* secrets, which no message may show */
 	unsigned      batch_size, timeout_ms, n_connections;
 	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
-};
+} Settings;
 
 typedef struct {
 	const Settings    *settings;

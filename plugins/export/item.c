@@ -2,8 +2,6 @@
 /* item.c - a message on its way from the queue to the target */
 #include "item.h"
 
-#include "driver.h"
-
 static bool
 take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 {
@@ -137,14 +135,14 @@ item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *s
 }
 
 uint64_t
-item_get_time_ns(Item *item, const Settings *settings)
+item_get_time_ns(Item *item, const Pick *time)
 {
-	if (settings->time.name == NULL)
+	if (time->name == NULL)
 		return item->time_ns;
 
 	g_auto(Payload) payload = payload_read(item->payload);
 	g_autoptr(GString) scratch = g_string_new(NULL);
-	VmqBytes text = item_pick(item, &payload, &settings->time, scratch);
+	VmqBytes text = item_pick(item, &payload, time, scratch);
 	uint64_t time_ns = text_to_time_ns(text, item->time_ns);
 
 	item->lacks_time = time_ns == 0;
@@ -219,7 +217,7 @@ find_host(VmqBytes address)
 }
 
 void
-item_append_event(Item *item, const Settings *settings, GString *out)
+item_append_event(Item *item, const Pick *time, GString *out)
 {
 	g_string_append(out, "{\"event\":\"message.publish\"");
 	append_member(out, "id", vmq_bytes(item->id));
@@ -236,5 +234,5 @@ item_append_event(Item *item, const Settings *settings, GString *out)
 	                       ",\"publish_received_at\":%" G_GUINT64_FORMAT
 	                       ",\"timestamp\":%" G_GUINT64_FORMAT "}",
 	                       item->qos, item->retain ? "true" : "false", item->time_ns / 1000000,
-	                       item_get_time_ns(item, settings) / 1000000);
+	                       item_get_time_ns(item, time) / 1000000);
 }

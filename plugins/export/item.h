@@ -11,8 +11,6 @@
 
 #include <vibemq/tap.h>
 
-typedef struct Settings Settings;
-
 /* The values that an item's row or line lacks. */
 typedef struct {
 	unsigned    n;
@@ -37,7 +35,7 @@ typedef struct {
 	uint8_t  bytes[]; /* of all those */
 } Item;
 
-/* A column or a tag. */
+/* A column, a tag, or `time_member`. */
 typedef struct {
 	char       *name;
 	const char *type;  /* in SQL; interned */
@@ -62,8 +60,8 @@ void    item_note_unfit(Item *item, const char *what);
 /* The text that `pick` names; data NULL: there is none. */
 VmqBytes item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch);
 
-/* The time for the target: that at `time_member`, or else that of the arrival. Sets `lacks_time`. */
-uint64_t item_get_time_ns(Item *item, const Settings *settings);
+/* The time for the target: that which `time` names, or else that of the arrival. Sets `lacks_time`. */
+uint64_t item_get_time_ns(Item *item, const Pick *time);
 
 /* Appends the object that webhooks and Kafka get. */
-void item_append_event(Item *item, const Settings *settings, GString *out);
+void item_append_event(Item *item, const Pick *time, GString *out);

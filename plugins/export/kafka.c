@@ -154,7 +154,7 @@ produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t 
 	if (settings->sends_bare_payload)
 		text_append(value, item->payload);
 	else
-		item_append_event(item, settings, value);
+		item_append_event(item, &settings->time, value);
 	*bytes += RECORD_BYTES + key.size + value->len + item->topic.size;
 	if (*bytes > SET_BYTES && kafka->n_awaited > 0)
 		return false;
@@ -162,7 +162,7 @@ produce(Kafka *kafka, const Settings *settings, Item *item, rd_kafka_resp_err_t 
 		kafka->producer, RD_KAFKA_V_RKT(kafka->topic),
 		RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key.data, key.size),
 		RD_KAFKA_V_VALUE(value->str, value->len),
-		RD_KAFKA_V_TIMESTAMP((int64_t) (item_get_time_ns(item, settings) / 1000000)),
+		RD_KAFKA_V_TIMESTAMP((int64_t) (item_get_time_ns(item, &settings->time) / 1000000)),
 		RD_KAFKA_V_HEADER("id", item->id, VMQ_TAP_ID_SIZE),
 		RD_KAFKA_V_HEADER("topic", item->topic.data, (ssize_t) item->topic.size),
 		RD_KAFKA_V_OPAQUE(report), RD_KAFKA_V_END);

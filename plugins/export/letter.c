@@ -42,7 +42,7 @@ letter_publish(VmqHost *host, const Settings *settings, Item *item)
 	g_string_append(event, ",\"reason\":");
 	text_append_quoted(event, vmq_bytes(item->refusal));
 	g_string_append(event, ",\"message\":");
-	item_append_event(item, settings, event);
+	item_append_event(item, &settings->time, event);
 	g_string_append_c(event, '}');
 	mqtt_property_append_user(&properties, vmq_bytes("export"), vmq_bytes(settings->name));
 	draft.payload = text_of(event);

@@ -243,7 +243,7 @@ append_line(Line *line)
 		append_field(line, line->fields->pdata[i]);
 	}
 	g_string_append_printf(line->out, " %" G_GUINT64_FORMAT "\n",
-	                       item_get_time_ns(line->item, line->settings));
+	                       item_get_time_ns(line->item, &line->settings->time));
 	return NULL;
 }
 

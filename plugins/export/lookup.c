@@ -59,7 +59,7 @@ append_ranges(GString *sql, const Rows *rows, LookupScope scope)
 	unsigned              n = 0;
 
 	for (unsigned i = 0; i < rows->n; i++) {
-		uint64_t own_ns = item_get_time_ns(rows->items[i], rows->settings);
+		uint64_t own_ns = item_get_time_ns(rows->items[i], &rows->settings->time);
 
 		if (scope == LOOKUP_AT_OTHER_TIMES)
 			add_other_times(ranges, rows->items[i], own_ns);

@@ -226,7 +226,7 @@ append_row(Writer *writer, const Rows *rows, Item *item, const bool *rejected)
 		bool          fits = true;
 
 		if (column->source == SOURCE_TIME)
-			append_time(writer, item_get_time_ns(item, rows->settings));
+			append_time(writer, item_get_time_ns(item, &rows->settings->time));
 		else if (column->source == SOURCE_PICK)
 			fits = !rejected[i] && append_pick(writer, column, item);
 		else if (column->source >= SOURCE_PAYLOAD)

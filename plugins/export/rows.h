@@ -2,7 +2,7 @@
 /* rows.h - messages in the text format of PostgreSQL's COPY */
 #pragma once
 
-#include "item.h"
+#include "driver.h"
 
 typedef enum {
 	SOURCE_ID,

@@ -134,7 +134,7 @@ fill_array(GString *body, const Batch *batch)
 		}
 		g_string_append_c(body, body->len == 0 ? '[' : ',');
 		if (!settings->sends_bare_payload)
-			item_append_event(item, settings, body);
+			item_append_event(item, &settings->time, body);
 		else if (is_json(item->payload))
 			text_append(body, item->payload);
 		else
@@ -157,7 +157,7 @@ webhook_start(void **state, Batch *batch)
 	} else {
 		request_add_header(request, "Content-Type", "application/json");
 		if (!settings->sends_arrays)
-			item_append_event(batch->items[0], settings, request->body);
+			item_append_event(batch->items[0], &settings->time, request->body);
 		else if (!fill_array(request->body, batch))
 			return false;
 	}

@@ -34,7 +34,7 @@ check(Item *item)
 	                     .has_strings = item->payload.size % 2 == 0,
 	                     .time = whole};
 
-	item_append_event(item, &settings, out);
+	item_append_event(item, &settings.time, out);
 	g_assert(payload_as_json(text_of(out)).size == out->len);
 	if (item->fate != FATE_OPEN)
 		return;
