@@ -259,7 +259,8 @@ choose_columns(Database *db, Attempt *attempt)
 		return false;
 	}
 	db->version = g_strdup(PQgetvalue(description, 0, ABOUT_VERSION));
-	g_string_append_printf(db->copy, ") FROM STDIN; " GUARD, db->as_t->str, db->version);
+	g_string_append_printf(db->copy, ") FROM STDIN; " GUARD "; COMMIT", db->as_t->str,
+	                       db->version);
 	return true;
 }
 
@@ -270,7 +271,8 @@ open_database(Database *db, Attempt *attempt)
 
 	db->table = g_string_new(NULL);
 	db->as_t = g_string_new("to_regclass(");
-	db->copy = begin_sql(attempt->settings);
+	/* Without BEGIN, PgBouncer takes the server away at an error, while rows are on their way. */
+	db->copy = g_string_prepend(begin_sql(attempt->settings), "BEGIN; ");
 	db->opened_ns = (uint64_t) g_get_real_time() * 1000;
 	db->columns = g_array_new(false, false, sizeof(Column));
 	pq_append_name(db->table, parts[0]);
@@ -386,7 +388,9 @@ copy_rows(void **state, Attempt *attempt, const Rows *rows)
 		db->expects_rejects = n_rejected > 0;
 		if (pq_is_ok(result))
 			return refuse_losses(rows);
-		if (code == NULL || has_waited_in_vain(db, attempt, result))
+		if (code == NULL || PQstatus(db->conn) != CONNECTION_OK ||
+		    !pq_do(db->conn, attempt, "ROLLBACK") ||
+		    has_waited_in_vain(db, attempt, result))
 			break;
 
 		g_autoptr(PGresult) now = describe(db, attempt);
