@@ -355,21 +355,24 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
 }
 
+/* If no row fits, the table may be at fault, so max_refusals has to see them. */
 static SendResult
-refuse_losses(const Rows *rows)
+refuse_losses(Attempt *attempt, const Rows *rows)
 {
+	bool has_taken = false;
+
+	for (unsigned i = 0; i < rows->n; i++)
+		has_taken |= rows->losses[i] == NULL;
 	for (unsigned i = 0; i < rows->n; i++) {
-		const Column *column = rows->losses[i];
-
-		if (column == NULL)
+		if (rows->losses[i] == NULL)
 			continue;
-
-		g_autofree char *why = g_strdup_printf("the payload does not fit the column %s "
-		                                       "(%s) or the database's encoding, and the "
-		                                       "table has no column \"raw\" of type bytea",
-		                                       column->name, column->type);
-
-		item_refuse(rows->items[i], why);
+		attempt_fail(attempt,
+		             "the payload does not fit the column %s (%s) or the database's "
+		             "encoding, and the table has no column \"raw\" of type bytea",
+		             rows->losses[i]->name, rows->losses[i]->type);
+		if (!has_taken)
+			return SEND_REFUSED;
+		item_refuse(rows->items[i], attempt->error);
 	}
 	return SEND_TAKEN;
 }
@@ -387,7 +390,7 @@ copy_rows(void **state, Attempt *attempt, const Rows *rows)
 
 		db->expects_rejects = n_rejected > 0;
 		if (pq_is_ok(result))
-			return refuse_losses(rows);
+			return refuse_losses(attempt, rows);
 		if (code == NULL || PQstatus(db->conn) != CONNECTION_OK ||
 		    !pq_do(db->conn, attempt, "ROLLBACK") ||
 		    has_waited_in_vain(db, attempt, result))

@@ -69,6 +69,19 @@ def a_plain_payload_is_a_value_or_a_dead_letter():
 
 
 @test
+@within(90)
+def a_column_that_fits_no_value_leaves_the_backlog_in_place():
+    with empty_postgres(None) as db:
+        db.sql("CREATE TABLE out (id uuid PRIMARY KEY, t smallint)")
+        with Exporter(postgresql=db.url, columns=[T], max_refusals=5) as broker:
+            broker.send(*[PLAIN] * 100)
+            broker.await_error("does not fit the column t")
+            broker.await_line(dead_letters=5)
+            db.sql("ALTER TABLE out ALTER t TYPE real")
+            broker.await_line(exported=95, backlog=0)
+
+
+@test
 @within(120)
 def values_that_only_the_server_can_judge_cost_no_transaction_each():
     bad = {"at": "2023-02-30 10:00", "n": 40000, "s": "long", "d": 1000, "ip": "x", "e": "ajar"}
