@@ -23,6 +23,8 @@ libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
+check_LTLIBRARIES += tests/plugins/gives_up.la
+tests_plugins_gives_up_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-answers

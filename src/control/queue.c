@@ -6,7 +6,7 @@
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 

@@ -14,7 +14,7 @@
 #include "control/queue.h"
 #include "control/survey.h"
 #include "core/client.h"
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 

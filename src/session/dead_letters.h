@@ -17,30 +17,11 @@
  */
 #pragma once
 
+#include "session/dead_queue.h"
 #include "session/session_priv.h"
-
-#define DEAD_LETTERS_PREFIX   "$dead-letters/"
-#define DEAD_LETTERS_OWNER_AT (sizeof(DEAD_LETTERS_PREFIX) + 16)
-
-/* The export or group whose letters the session has; NULL: it is another kind of session. */
-static inline const char *
-dead_letters_get_owner(const Session *session)
-{
-	bool is_one = session->owner.mount != NULL &&
-	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
-	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
-	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
-
-	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
-}
 
 /* On control, before there are sessions. It gets session_add() and session_end(), whose file calls this one. */
 void dead_letters_start(Session *(*add)(const SessionOwner *owner), void (*end)(Session *session));
-
-/* These three do nothing for other sessions. */
-void dead_letters_adopt(Session *session);        /* it was restored, or is arriving */
-void dead_letters_forget(const Session *session); /* it ends or leaves */
-void dead_letters_note_loss(const Session *session, const QueueLoss *loss);
 
 /* The owner's queue on this worker whose name follows `after`, which is "" at first; NULL: there is none. */
 Session *dead_letters_next(const char *owner, const char *after);

@@ -6,7 +6,8 @@
  */
 #pragma once
 
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
+#include "session/session_priv.h"
 
 static inline bool
 drops_take_oldest(const Session *session)

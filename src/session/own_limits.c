@@ -5,9 +5,20 @@
  * They follow from the client identifier and the user name, which a session never changes. So nothing
  * is stored for them, and a session that is restored or moved has the limits that its node gives it.
  */
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/session_priv.h"
+
+const char *
+dead_letters_get_owner(const Session *session)
+{
+	bool is_one = session->owner.mount != NULL &&
+	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
+	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
+	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
+
+	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
+}
 
 const ClientLimits *
 session_limits(const Session *session)
@@ -17,8 +28,9 @@ session_limits(const Session *session)
 	if (session->rule_found_in != limits->n_reloads + 1) {
 		Session    *cache = (Session *) session;
 		const char *owner = dead_letters_get_owner(session);
+		const char *name = owner != NULL ? owner : session->owner.client_id;
 
-		cache->rule = (uint8_t) limits_find_rule(limits, owner != NULL ? owner : session->id,
+		cache->rule = (uint8_t) limits_find_rule(limits, name,
 		                                         session->owner.username,
 		                                         !session_is_internal(session));
 		cache->rule_found_in = limits->n_reloads + 1;

@@ -5,7 +5,7 @@
 #include "base/container.h"
 #include "route/router.h"
 #include "run/worker.h"
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
 #include "session/drops.h"
 
 static Session *

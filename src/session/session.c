@@ -9,7 +9,7 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "run/worker.h"
-#include "session/dead_letters.h"
+#include "session/dead_queue.h"
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>

@@ -8,7 +8,8 @@ import json
 import os
 import time
 
-from lib import cluster
+from lib import cluster, tiny
+from lib import packet as p
 from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook, empty_postgres, flood
 from lib.pair import Secured
@@ -43,6 +44,21 @@ def counter(node, name):
 
 def numbers(first, end, padding=0):
     return [b"%d" % i + b" " * padding for i in range(first, end)]
+
+
+def with_source(node):
+    node.settings["plugins"].append({"name": "gives_up", "file": tiny.path("gives_up")})
+    return node
+
+
+def give_up(node, count, of=OUT, size=0, expiry=0):
+    for first in range(0, count, 50000):
+        assert not ask(node, "give-up", of=of, count=min(count - first, 50000), size=size, expiry=expiry)
+
+
+def limit_queue(node, n, of=OUT):
+    node.settings.setdefault("limits", {})["clients"] = [{"client_id": of, "max_queued_messages": n}]
+    node.reload()
 
 
 def forbid_most(db):
@@ -110,15 +126,11 @@ def rows_that_a_constraint_has_refused_outlast_a_restart_and_a_failover_and_are_
 @test
 @within(240 + MANY // 200)
 def resending_keeps_to_the_quota_and_loses_nothing_in_a_crash():
-    with empty_postgres(None) as db, Exporter(persists=True, postgresql=db.url, topics=["a"], batch_size=200) as broker:
-        forbid_most(db)
-        broker.send(*numbers(0, MANY * 11 // 10, 6000000 // MANY))
-        await_letters(broker, MANY)
-        broker.await_line(backlog=0)
+    with empty_postgres(None) as db, with_source(Exporter(persists=True, postgresql=db.url, batch_size=200)) as broker:
+        broker.await_line(state="running")
+        give_up(broker, MANY, size=6000000 // MANY)
         wait_until(lambda: counter(broker, "sealed_messages") > 0, 60)
-        db.sql("ALTER TABLE out DROP CONSTRAINT few")
-        broker.settings["limits"] = {"clients": [{"client_id": OUT, "max_queued_messages": MANY // 10}]}
-        broker.reload()
+        limit_queue(broker, MANY // 10)
         with contextlib.closing(db.driver.connect(db.url)) as holder:
             holder.cursor().execute("LOCK out")
             resend(broker)
@@ -129,7 +141,7 @@ def resending_keeps_to_the_quota_and_loses_nothing_in_a_crash():
         began = time.monotonic()
         resend(broker)
         await_letters(broker, 0)
-        await_rows(db, MANY * 11 // 10)
+        await_rows(db, MANY)
         figure("%d letters in %.1f s and %d MiB" % (MANY, time.monotonic() - began, broker.peak_kib() >> 10))
 
 
@@ -236,6 +248,61 @@ def the_api_needs_the_rights_to_payloads_and_to_changes():
             for verb in ("resend", "discard"):
                 assert broker.ask("/api/dead-letters-%s?of=%s" % (verb, OUT), "POST", reader)[0] >= 400
             assert broker.lines("dead-letters-discard", "POST", admin, of=OUT)[0]["discarded"] == 1
+
+
+@test
+@within(120)
+def they_expire_in_memory_and_on_disk():
+    with Hook() as hook, with_source(Exporter(persists=True, webhook=hook.url, dead_letter_expiry="1s")) as broker:
+        hook.always(422)
+        broker.send(b"1")
+        broker.await_line(dead_letters=1, backlog=0)
+        give_up(broker, 3, "$export/few", expiry=1)
+        give_up(broker, 3000, size=3000, expiry=2)
+        give_up(broker, 1, "$export/few", expiry=3600)
+        await_letters(broker, 1)
+        assert counter(broker, "dead_letters_expired_total") == 3004 and broker.logged("dead letters of .* expired")
+        give_up(broker, 3, expiry=2)
+        broker.kill()
+        await_letters(broker.start(), 1)
+
+
+@test
+@within(240)
+def they_leave_with_their_node_and_reach_an_export_or_a_group_on_another_one():
+    group, site = "$share/pool/a", Secured(secured=True)
+    with empty_postgres(None) as db:
+        for node in map(with_source, site.nodes):
+            node.settings["plugins"].append(
+                {"name": "export", "to": [{"name": "out", "topics": ["a"], "postgresql": db.url, "batch_size": 5}]})
+        with site:
+            cluster.await_whole(site.nodes)
+            leaver, *rest = site.nodes
+            for node in site.nodes:
+                give_up(node, 100, group)
+            for node, n in zip(site.nodes, (0, 200, 400)):      # each node numbers its own letters
+                give_up(node, n, "$export/unused")
+                give_up(node, 200)
+            leaver.stop()
+            await_letters(rest[0], 1500)
+            assert all("no member" in line["error"] for line in ask(rest[0], "dead-letters-resend", of=group))
+            for node in rest:
+                limit_queue(node, 40)
+            resend(rest[0])
+            await_rows(db, 600)
+            member, other = rest[0].client("member"), rest[0].client("other")
+            member.subscribed(group, qos=1)
+            for name in ("a", "$share/other/a"):
+                other.subscribed(name, qos=1)
+            resend(rest[1], group)
+            jobs = []
+            while len(jobs) < 300:
+                jobs.append(member.receive(60))
+                member.send(p.ack(p.PUBACK, 5, jobs[-1].id))
+            assert sorted(job.payload for job in jobs) == sorted(3 * numbers(0, 100))
+            await_letters(rest[0], 600)
+            await_rows(db, 600)
+            other.expect_quiet()
 
 
 run()

@@ -27,7 +27,7 @@ const oldest = (answer) => [errors(answer), h('div.messages', table([
 const card = (of, lines, shown, update) => h('article.card.stack',
 	h('header.spread', h('h2.name', of), pill('warn', number(sum(lines, 'letters')) + ' waiting')),
 	sum(lines, 'resending') > 0 && note('idle', `Sending again: ${number(sum(lines, 'resending'))} to go.`),
-	h('p', !shown && [h('a.button', {href: link('letters', {of})}, 'Show the oldest'), ' '],
+	h('p', !shown && [button('Show the oldest', () => location.assign(link('letters', {of}))), ' '],
 		may('change') && [button('Send again', () => ask_to_resend(of, update)), ' ', button('Discard', () => ask_to_discard(of, update))]),
 	shown && oldest(shown));
 
