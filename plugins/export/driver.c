@@ -61,7 +61,7 @@ attempt_is_over(Attempt *attempt)
 {
 	if (!*attempt->is_cancelled && g_get_monotonic_time() < attempt->due_us)
 		return false;
-	attempt->has_timed_out = !*attempt->is_cancelled;
+	attempt->was_too_much = !*attempt->is_cancelled;
 	attempt_fail(attempt, "the target has not answered for %u ms (timeout)",
 	             attempt->settings->timeout_ms);
 	return true;

@@ -2,7 +2,7 @@
 /*
  * driver.h - what the engine knows of a kind of target
  *
- * Threads: check() runs on control. The others, but for wake(), run on a thread of the export, and may block.
+ * Threads: check() runs on control. The others run on a thread of the export, and may block.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ typedef struct {
 	char        **extras; /* `headers` or `properties` */
 	GArray       *picks;  /* of Pick */
 	bool          has_time_in_key;
-	Pick          time;   /* `time_member`; without it, the name is NULL */
+	Pick          time; /* `time_member`; without it, the name is NULL */
 	char         *username, *password, *token, *secret;
 	char         *ca_file, *cert, *key;
 	unsigned      max_refusals, retry_for_ms, dead_letter_expiry_s;
@@ -40,7 +40,7 @@ typedef struct {
 	char              *error;          /* one line of UTF-8 without secrets */
 	unsigned           retry_after_ms; /* what the target has asked for */
 	size_t             own_size;       /* the rest of `error` quotes the target */
-	bool               has_timed_out;
+	bool               was_too_much;   /* too slow or too large: the next batch is smaller */
 } Attempt;
 
 /* What is to be done with the items that are still open. */
@@ -81,11 +81,10 @@ struct Driver {
 	/*
 	 * A driver that has these runs several batches at a time, and send() only gets the tests. start()
 	 * is false if the batch has its result already. await() returns one that has got it, or NULL after
-	 * at most `most_ms`, or after a wake() from control.
+	 * at most `most_ms`, or when the descriptor `bell` can be read.
 	 */
 	bool (*start)(void **state, Batch *batch);
-	Batch *(*await)(void *state, int most_ms);
-	void (*wake)(void *state);
+	Batch *(*await)(void *state, int bell, int most_ms);
 
 	unsigned retry_for_ms; /* the default */
 };

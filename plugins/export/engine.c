@@ -36,16 +36,16 @@ struct Engine {
 };
 
 static void
-count(Engine *engine, Count what, unsigned n)
+count(Engine *engine, Count what)
 {
-	engine->counts[what] += n;
-	vmq_counter_add(engine->shared->counters[what], n);
+	engine->counts[what]++;
+	vmq_counter_add(engine->shared->counters[what], 1);
 }
 
 static void
-note_failures(Engine *engine, unsigned n, const char *why)
+note_failure(Engine *engine, const char *why)
 {
-	count(engine, COUNT_FAILURES, n);
+	count(engine, COUNT_FAILURES);
 	g_free(engine->last_error);
 	engine->last_error = g_strdup(why);
 	engine->error_ms = vmq_now_ms();
@@ -58,7 +58,7 @@ note_failures(Engine *engine, unsigned n, const char *why)
 static void
 acknowledge(Engine *engine, Item *item, Count as)
 {
-	count(engine, as, 1);
+	count(engine, as);
 	feed_acknowledge(engine->feed, item);
 	item_free(item);
 }
@@ -94,7 +94,7 @@ keep_refused(void *data)
 
 	for (Item *item; (item = g_queue_peek_head(&engine->refused)) != NULL;) {
 		if (!letter_keep(engine->settings, item)) {
-			note_failures(engine, 1, "this broker has no room for a dead letter");
+			note_failure(engine, "this broker has no room for a dead letter");
 			vmq_timer_set(engine->timer, NO_ROOM_MS);
 			return;
 		}
@@ -127,7 +127,7 @@ set_target(Engine *engine, TargetState target)
 		engine->has_warned = false;
 		vmq_info_limited(1000, "export", "%s: it works again", engine->settings->name);
 	} else if (target == TARGET_REFUSES && engine->target != TARGET_REFUSES) {
-		count(engine, COUNT_HALTS, 1);
+		count(engine, COUNT_HALTS);
 		vmq_warn_limited(
 			1000, "export",
 			"%s: the target has refused %u messages in a row (max_refusals), so "
@@ -147,8 +147,10 @@ on_report(void *data, const Report *report)
 	for (gsize i = 0; i < n; i++)
 		settle(engine, items[i]);
 	engine->oldest_ns = report->oldest_ns;
-	if (report->n_failures > 0)
-		note_failures(engine, report->n_failures, report->error);
+	if (report->settings != engine->settings) /* a reload may have mended it */
+		return;
+	if (report->error != NULL)
+		note_failure(engine, report->error);
 	if (report->target != TARGET_UNTRIED)
 		set_target(engine, report->target);
 }
@@ -160,13 +162,10 @@ on_item(void *data, Item *item)
 {
 	Engine *engine = data;
 
-	if (item->fate != FATE_OPEN) {
+	if (item->fate == FATE_OPEN)
+		g_ptr_array_add(engine->read, item);
+	else
 		settle(engine, item);
-		return;
-	}
-	if (engine->oldest_ns == 0)
-		engine->oldest_ns = item->time_ns;
-	g_ptr_array_add(engine->read, item);
 }
 
 static void
@@ -196,7 +195,7 @@ on_lost(void *data, const char *why)
 		g_autofree char *text =
 			g_strconcat("this broker cannot serve the queue: ", why, NULL);
 
-		note_failures(engine, 1, text);
+		note_failure(engine, text);
 	}
 }
 

@@ -220,7 +220,7 @@ read_reports(Kafka *kafka, Attempt *attempt, Item **items, unsigned n)
 	if (first == n)
 		return SEND_TAKEN;
 	attempt_fail(attempt, "%s", rd_kafka_err2str(kafka->reports[first]));
-	attempt->has_timed_out = n > 1 && is_too_large(kafka->reports[first]);
+	attempt->was_too_much = n > 1 && is_too_large(kafka->reports[first]);
 	return blames_record(kafka->reports[first]) ? SEND_REFUSED : SEND_FAILED;
 }
 

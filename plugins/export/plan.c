@@ -325,7 +325,7 @@ adapt_size(Plan *plan, const Running *running, int64_t now_ms)
 {
 	int64_t took_ms = now_ms - running->begun_ms;
 
-	if (running->batch.attempt.has_timed_out) {
+	if (running->batch.attempt.was_too_much) {
 		plan->too_long_ms = running->batch.n > 1 ? took_ms : INT64_MAX;
 		if (running->batch.n > 1)
 			plan->max_bytes = MIN(plan->max_bytes, running->bytes / 2);

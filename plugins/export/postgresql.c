@@ -112,7 +112,7 @@ has_waited_in_vain(Database *db, const Attempt *attempt, const PGresult *result)
 {
 	const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
-	if (code == NULL || (!g_str_equal(code, "55P03") && !attempt->has_timed_out))
+	if (code == NULL || (!g_str_equal(code, "55P03") && !attempt->was_too_much))
 		return false;
 	pq_end_frozen(db->conn, attempt);
 	return true;

@@ -128,15 +128,15 @@ pq_connect(Attempt *attempt)
 	PGconn           *conn;
 
 	for (unsigned i = 0; (conn = begin_connecting(attempt->settings, url, i)) != NULL; i++) {
-		attempt->has_timed_out = false;
+		attempt->was_too_much = false;
 		attempt_extend(attempt);
 		if (limit_s > 0 && limit_s < attempt->settings->timeout_ms / 1000)
 			attempt->due_us = g_get_monotonic_time() + limit_s * G_USEC_PER_SEC;
 		conn = finish_connecting(conn, attempt);
-		if (!attempt->has_timed_out)
+		if (!attempt->was_too_much)
 			break;
 	}
-	if (conn == NULL && (attempt->has_timed_out || attempt->error == NULL))
+	if (conn == NULL && (attempt->was_too_much || attempt->error == NULL))
 		attempt_fail(attempt, "no server has accepted the connection (timeout)");
 	attempt_extend(attempt);
 	PQconninfoFree(url);
@@ -205,7 +205,7 @@ pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows)
 		if (next == NULL)
 			break;
 		if (PQresultErrorField(next, PG_DIAG_SQLSTATE) != NULL)
-			attempt->has_timed_out = g_strv_contains(
+			attempt->was_too_much = g_strv_contains(
 				time_limits, PQresultErrorField(next, PG_DIAG_SQLSTATE));
 		PQclear(last);
 		last = next;

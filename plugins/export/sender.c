@@ -1,34 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sender.c - the thread of an export, which gives the batches of its plan to its driver */
+/*
+ * sender.c - the thread of an export, which gives the batches of its plan to its driver
+ *
+ * Control sends orders to the thread, and gets reports. The job of an order goes on sending until the
+ * next order comes.
+ */
 #include "sender.h"
 
 #include "plan.h"
 #include "settings.h"
 
-#include <pthread.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include <vibemq/loop.h>
+
+#define LONGEST_SLEEP_MS 60000
 
 struct Sender {
 	VmqSerial   *serial;
 	SenderReport on_report; /* NULL: it is ending */
 	void        *data;
 	GPtrArray   *ending;
+	atomic_uint  n_orders; /* that have not been carried out */
 	atomic_bool  is_cancelled;
+	int bell; /* rings for each order; -1: no descriptor was left, so the thread polls */
 
-	pthread_mutex_t lock; /* for the following */
-	pthread_cond_t  has_changed;
-	Settings       *wanted; /* NULL: the thread is to end */
-	GPtrArray      *added;
-	Report          report; /* if it has `settled`, it is on its way to control */
-	bool            has_news;
-	bool            is_in_driver; /* the thread waits there, and does not change what follows */
-
-	/* These belong to the thread. */
+	/* Only the thread uses these. */
 	Settings *settings;
 	void     *state;
-	Plan     *plan;
+	Plan     *plan; /* NULL: it has no settings */
 };
+
+/* It brings either items or settings. */
+typedef struct {
+	Sender   *sender;
+	Item    **items;
+	gsize     n;
+	Settings *settings;
+} Order;
+
+typedef struct {
+	Sender *sender; /* a reference */
+	Report  report;
+} Mail;
 
 static int64_t
 now_ms(void)
@@ -37,76 +53,46 @@ now_ms(void)
 }
 
 static void
-report_clear(Report *report)
+mail_free(void *data)
 {
-	g_clear_pointer(&report->settled, g_ptr_array_unref);
-	g_free(report->error);
+	Mail *mail = data;
+
+	g_ptr_array_unref(mail->report.settled);
+	g_free(mail->report.error);
+	settings_unref(mail->report.settings);
+	g_atomic_rc_box_release(mail->sender);
+	g_free(mail);
 }
 
 static void
-sender_clear(void *data)
+mail_open(void *data)
 {
-	Sender *sender = data;
+	Mail *mail = data;
 
-	report_clear(&sender->report);
-	g_ptr_array_unref(sender->added);
-	pthread_cond_destroy(&sender->has_changed);
-	pthread_mutex_destroy(&sender->lock);
-}
-
-static void
-sender_unref(void *sender)
-{
-	g_atomic_rc_box_release_full(sender, sender_clear);
-}
-
-static void
-deliver_report(void *data)
-{
-	Sender *sender = data;
-
-	pthread_mutex_lock(&sender->lock);
-
-	Report report = sender->report;
-
-	sender->report = (Report){0};
-	pthread_mutex_unlock(&sender->lock);
-	if (sender->on_report != NULL)
-		sender->on_report(sender->data, &report);
-	report_clear(&report);
-	sender_unref(sender);
+	if (mail->sender->on_report != NULL)
+		mail->sender->on_report(mail->sender->data, &mail->report);
+	mail_free(mail);
 }
 
 /* ---- the thread ---- */
 
-/* Takes `error`, which may be NULL. A reload may have mended it, so it then does not count. */
+/* Takes `error`, and those of the items that are no longer open. */
 static void
-report_batch(Sender *sender, const Batch *batch, char *error)
+report(Sender *sender, Item **items, unsigned n, char *error)
 {
-	Report     *report = &sender->report;
 	const Item *oldest = plan_get_oldest(sender->plan);
+	Mail       *mail = g_new(Mail, 1);
 
-	pthread_mutex_lock(&sender->lock);
-	if (report->settled == NULL) {
-		report->settled = g_ptr_array_new_with_free_func(item_free);
-		vmq_invoke(0, deliver_report, g_atomic_rc_box_acquire(sender), sender_unref);
-	}
-	for (unsigned i = 0; i < batch->n; i++)
-		if (batch->items[i]->fate != FATE_OPEN)
-			g_ptr_array_add(report->settled, batch->items[i]);
-	if (sender->wanted == sender->settings) {
-		report->target = plan_get_target(sender->plan);
-		if (error != NULL) {
-			g_free(report->error);
-			report->error = g_steal_pointer(&error);
-			report->n_failures++;
-		}
-	}
-	if (oldest == NULL && sender->added->len > 0)
-		oldest = sender->added->pdata[0];
-	report->oldest_ns = oldest != NULL ? oldest->time_ns : 0;
-	pthread_mutex_unlock(&sender->lock);
-	g_free(error);
+	mail->sender = g_atomic_rc_box_acquire(sender);
+	mail->report = (Report){.settled = g_ptr_array_new_full(n, item_free),
+	                        .settings = g_atomic_rc_box_acquire(sender->settings),
+	                        .error = error,
+	                        .target = plan_get_target(sender->plan),
+	                        .oldest_ns = oldest != NULL ? oldest->time_ns : 0};
+	for (unsigned i = 0; i < n; i++)
+		if (items[i]->fate != FATE_OPEN)
+			g_ptr_array_add(mail->report.settled, items[i]);
+	vmq_invoke(0, mail_open, mail, mail_free);
 }
 
 static void
@@ -134,7 +120,7 @@ end_batch(Sender *sender, Batch *batch)
 		error = batch->n > 0 ? item_name(batch->items[0], batch->attempt.error)
 		                     : g_strdup(batch->attempt.error);
 	}
-	report_batch(sender, batch, error);
+	report(sender, batch->items, batch->n, error);
 	batch_free(batch);
 	if (outcome == OUTCOME_PAUSES && plan_count_running(sender->plan) == 0)
 		close_driver(sender);
@@ -161,160 +147,147 @@ begin_batch(Sender *sender)
 	return true;
 }
 
-/* Returns when a batch has ended, when there are news, or at `due_ms`. */
+/* Returns when a batch has ended, when an order comes, or at `due_ms`. */
 static void
 await(Sender *sender, int64_t due_ms)
 {
-	int64_t         begin_ms = now_ms(), end_ms = CLAMP(due_ms, begin_ms, begin_ms + 60000);
-	struct timespec end = {(time_t) (end_ms / 1000), (long) (end_ms % 1000 * 1000000)};
+	int64_t   left_ms = due_ms - now_ms();
+	int       most_ms = sender->bell >= 0 ? LONGEST_SLEEP_MS : ATTEMPT_POLL_MS;
+	Batch    *batch = NULL;
+	eventfd_t unused;
 
-	pthread_mutex_lock(&sender->lock);
-	sender->is_in_driver = plan_count_running(sender->plan) > 0;
-	if (sender->has_news)
-		end_ms = begin_ms;
-	else if (!sender->is_in_driver)
-		pthread_cond_timedwait(&sender->has_changed, &sender->lock, &end);
-	pthread_mutex_unlock(&sender->lock);
-	if (!sender->is_in_driver)
-		return;
-
-	Batch *batch = sender->settings->driver->await(sender->state, (int) (end_ms - begin_ms));
-
-	pthread_mutex_lock(&sender->lock);
-	sender->is_in_driver = false;
-	pthread_mutex_unlock(&sender->lock);
+	most_ms = (int) CLAMP(left_ms, 0, most_ms);
+	if (plan_count_running(sender->plan) > 0)
+		batch = sender->settings->driver->await(sender->state, sender->bell, most_ms);
+	else
+		poll(&(struct pollfd){sender->bell, POLLIN}, 1, most_ms);
 	if (batch != NULL)
 		end_batch(sender, batch);
+	else
+		eventfd_read(sender->bell, &unused);
 }
 
 static void
-move_items(GPtrArray *to, GPtrArray *from)
+add_items(Sender *sender, Item **items, gsize n)
 {
-	g_ptr_array_extend(to, from, NULL, NULL);
-	g_free(g_ptr_array_steal(from, NULL));
-}
-
-/* Plans `items` and those that were added. Returns whether its settings are still wanted. */
-static bool
-take_news(Sender *sender, GPtrArray *items)
-{
-	pthread_mutex_lock(&sender->lock);
-
-	bool is_current = sender->wanted == sender->settings;
-
-	move_items(items, sender->added);
-	sender->has_news = false;
-	pthread_mutex_unlock(&sender->lock);
-
-	gsize             n;
-	g_autofree Item **taken = (Item **) g_ptr_array_steal(items, &n);
-	int64_t           wall_ms = g_get_real_time() / 1000, steady_ms = now_ms();
+	int64_t wall_ms = g_get_real_time() / 1000, steady_ms = now_ms();
+	bool    was_empty = plan_get_oldest(sender->plan) == NULL;
 
 	for (gsize i = 0; i < n; i++)
-		plan_add(sender->plan, taken[i], wall_ms - (int64_t) (taken[i]->time_ns / 1000000),
+		plan_add(sender->plan, items[i], wall_ms - (int64_t) (items[i]->time_ns / 1000000),
 		         steady_ms);
-	return is_current;
-}
-
-static bool
-take_settings(Sender *sender)
-{
-	pthread_mutex_lock(&sender->lock);
-	sender->settings = sender->wanted != NULL ? g_atomic_rc_box_acquire(sender->wanted) : NULL;
-	sender->is_cancelled = false;
-	pthread_mutex_unlock(&sender->lock);
-	return sender->settings != NULL;
+	if (was_empty)
+		report(sender, NULL, 0, NULL);
 }
 
 static void
-run(void *data)
+change_settings(Sender *sender, Settings *settings)
 {
-	Sender *sender = data;
-	g_autoptr(GPtrArray) items = g_ptr_array_new_with_free_func(item_free);
+	g_autoptr(GPtrArray) rest =
+		g_ptr_array_new_with_free_func(settings == NULL ? item_free : NULL);
 
-	while (take_settings(sender)) {
-		sender->plan = plan_new(sender->settings);
-		while (take_news(sender, items))
-			if (!begin_batch(sender))
-				await(sender, plan_get_due_ms(sender->plan));
-		for (; plan_count_running(sender->plan) > 0; take_news(sender, items))
+	if (sender->plan != NULL) {
+		while (plan_count_running(sender->plan) > 0)
 			await(sender, INT64_MAX);
 		close_driver(sender);
-		plan_free(sender->plan, items);
+		plan_free(g_steal_pointer(&sender->plan), rest);
 		settings_unref(sender->settings);
 	}
+	sender->is_cancelled = false;
+	sender->settings = settings;
+	if (settings == NULL)
+		return;
+	sender->plan = plan_new(settings);
+	add_items(sender, (Item **) rest->pdata, rest->len);
+}
+
+static void
+carry_out(void *data)
+{
+	Order  *order = data;
+	Sender *sender = order->sender;
+
+	if (order->n > 0)
+		add_items(sender, order->items, order->n);
+	else
+		change_settings(sender, order->settings);
+	g_free(order->items);
+	g_free(order);
+	sender->n_orders--;
+	while (sender->n_orders == 0)
+		if (!begin_batch(sender))
+			await(sender, plan_get_due_ms(sender->plan));
+}
+
+static void
+finish(void *sender)
+{
+	change_settings(sender, NULL);
 }
 
 /* ---- control ---- */
+
+/* It is counted first, so that no batch begins between an interruption and its order. */
+static void
+announce_order(Sender *sender, bool interrupts)
+{
+	sender->n_orders++;
+	if (interrupts)
+		sender->is_cancelled = true;
+	eventfd_write(sender->bell, 1);
+}
+
+void
+sender_add(Sender *sender, GPtrArray *items)
+{
+	Order order = {sender};
+
+	if (items->len == 0)
+		return;
+	order.items = (Item **) g_ptr_array_steal(items, &order.n);
+	announce_order(sender, false);
+	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));
+}
+
+void
+sender_reload(Sender *sender, Settings *settings, bool interrupts)
+{
+	Order order = {sender, .settings = g_atomic_rc_box_acquire(settings)};
+
+	announce_order(sender, interrupts);
+	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));
+}
+
+Sender *
+sender_new(Settings *settings, SenderReport on_report, void *data)
+{
+	Sender *sender = g_atomic_rc_box_new0(Sender);
+
+	sender->on_report = on_report;
+	sender->data = data;
+	sender->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	sender->serial = vmq_serial_new();
+	sender_reload(sender, settings, false);
+	return sender;
+}
 
 static void
 join(Sender *sender)
 {
 	g_ptr_array_remove(g_steal_pointer(&sender->ending), sender);
 	vmq_serial_free(sender->serial);
+	if (sender->bell >= 0)
+		close(sender->bell);
 }
 
 static void
-on_ended(void *data)
+on_finished(void *data)
 {
 	Sender *sender = data;
 
 	if (sender->ending != NULL)
 		join(sender);
-	sender_unref(sender);
-}
-
-Sender *
-sender_new(Settings *settings, SenderReport on_report, void *data)
-{
-	Sender            *sender = g_atomic_rc_box_new0(Sender);
-	pthread_condattr_t steady;
-
-	pthread_condattr_init(&steady);
-	pthread_condattr_setclock(&steady, CLOCK_MONOTONIC);
-	pthread_cond_init(&sender->has_changed, &steady);
-	pthread_condattr_destroy(&steady);
-	pthread_mutex_init(&sender->lock, NULL);
-	sender->on_report = on_report;
-	sender->data = data;
-	sender->wanted = g_atomic_rc_box_acquire(settings);
-	sender->added = g_ptr_array_new_with_free_func(item_free);
-	sender->serial = vmq_serial_new();
-	vmq_serial_add(sender->serial, run, on_ended, sender);
-	return sender;
-}
-
-static void
-wake_and_unlock(Sender *sender)
-{
-	if (sender->is_in_driver && !sender->has_news)
-		sender->settings->driver->wake(sender->state);
-	sender->has_news = true;
-	pthread_mutex_unlock(&sender->lock);
-	pthread_cond_signal(&sender->has_changed);
-}
-
-void
-sender_add(Sender *sender, GPtrArray *items)
-{
-	if (items->len == 0)
-		return;
-	pthread_mutex_lock(&sender->lock);
-	if (sender->report.oldest_ns == 0)
-		sender->report.oldest_ns = ((const Item *) items->pdata[0])->time_ns;
-	move_items(sender->added, items);
-	wake_and_unlock(sender);
-}
-
-void
-sender_reload(Sender *sender, Settings *settings, bool interrupts)
-{
-	pthread_mutex_lock(&sender->lock);
-	settings_unref(sender->wanted);
-	sender->wanted = settings != NULL ? g_atomic_rc_box_acquire(settings) : NULL;
-	if (interrupts)
-		sender->is_cancelled = true;
-	wake_and_unlock(sender);
+	g_atomic_rc_box_release(sender);
 }
 
 void
@@ -323,7 +296,8 @@ sender_end(Sender *sender, GPtrArray *ending)
 	sender->on_report = NULL;
 	sender->ending = ending;
 	g_ptr_array_add(ending, sender);
-	sender_reload(sender, NULL, true);
+	announce_order(sender, true);
+	vmq_serial_add(sender->serial, finish, on_finished, sender);
 }
 
 void

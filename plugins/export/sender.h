@@ -12,9 +12,9 @@ typedef struct Sender Sender;
 
 /* What has happened since the last report. */
 typedef struct {
-	GPtrArray  *settled; /* items that are no longer open; the receiver may take them out */
-	unsigned    n_failures;
-	char       *error;     /* of the last of these */
+	GPtrArray  *settled;   /* items that are no longer open; the receiver may take them out */
+	Settings   *settings;  /* to which the next two apply */
+	char       *error;     /* NULL: no attempt has failed */
 	TargetState target;    /* TARGET_UNTRIED: as before */
 	uint64_t    oldest_ns; /* the arrival of its first open item; 0: there is none */
 } Report;

@@ -224,7 +224,7 @@ take_silent(Web *web)
 }
 
 Request *
-web_await(Web *web, int most_ms)
+web_await(Web *web, int bell, int most_ms)
 {
 	Request *request = take_ended(web);
 	int      unused;
@@ -233,15 +233,10 @@ web_await(Web *web, int most_ms)
 		request = take_silent(web);
 	if (request != NULL)
 		return request;
-	curl_multi_poll(web->multi, NULL, 0, MIN(most_ms, ATTEMPT_POLL_MS), NULL);
+	curl_multi_poll(web->multi, &(struct curl_waitfd){bell, CURL_WAIT_POLLIN}, bell >= 0,
+	                MIN(most_ms, ATTEMPT_POLL_MS), NULL);
 	curl_multi_perform(web->multi, &unused);
 	return take_ended(web);
-}
-
-void
-web_wake(void *state)
-{
-	curl_multi_wakeup(((Web *) state)->multi);
 }
 
 void
@@ -249,7 +244,7 @@ web_run(Web *web, Request *request, const char *scheme)
 {
 	web_post(web, request, scheme);
 	while (web->running->len > 0)
-		web_await(web, ATTEMPT_POLL_MS);
+		web_await(web, -1, ATTEMPT_POLL_MS);
 }
 
 static const char *
@@ -289,7 +284,7 @@ request_fail(const Request *request)
 
 	if (request->code == CURLE_ABORTED_BY_CALLBACK) /* by attempt_is_over() */
 		return SEND_FAILED;
-	attempt->has_timed_out = may_be_too_much(request);
+	attempt->was_too_much = may_be_too_much(request);
 	if (request->status == 0)
 		return attempt_fail(attempt, "%s", curl_easy_strerror(request->code));
 	curl_easy_getinfo(request->easy, CURLINFO_RETRY_AFTER, &after_s);

@@ -37,9 +37,8 @@ void request_add_header(Request *request, const char *name, const char *value);
 void web_post(Web *web, Request *request, const char *scheme);
 void web_run(Web *web, Request *request, const char *scheme);
 
-/* Returns a request that has ended, or NULL after at most `most_ms` or a web_wake() from any thread. */
-Request *web_await(Web *web, int most_ms);
-void     web_wake(void *state);
+/* Returns a request that has ended, or NULL after at most `most_ms` or when `bell` can be read. */
+Request *web_await(Web *web, int bell, int most_ms);
 
 /* Makes the answer the attempt's error, and says whom its status blames. */
 SendResult request_fail(const Request *request);

@@ -170,9 +170,9 @@ webhook_start(void **state, Batch *batch)
 }
 
 static Batch *
-webhook_await(void *state, int most_ms)
+webhook_await(void *state, int bell, int most_ms)
 {
-	g_autoptr(Request) request = web_await(state, most_ms);
+	g_autoptr(Request) request = web_await(state, bell, most_ms);
 
 	if (request == NULL)
 		return NULL;
@@ -220,5 +220,4 @@ const Driver webhook_driver = {
 	.close = web_free,
 	.start = webhook_start,
 	.await = webhook_await,
-	.wake = web_wake,
 };

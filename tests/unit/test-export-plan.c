@@ -66,7 +66,7 @@ answer(Batch *batch)
 		batch->result = MAX(batch->result, sim.answers[batch->items[i]->packet_id]);
 	if (batch->n > sim.most_at_once) {
 		batch->result = SEND_FAILED;
-		batch->attempt.has_timed_out = true;
+		batch->attempt.was_too_much = true;
 	}
 	for (unsigned i = 0; i < batch->n && batch->result == SEND_TAKEN; i++) {
 		unsigned number = batch->items[i]->packet_id;
