@@ -26,6 +26,7 @@ read_label(Item *item, VmqBytes label)
 	for (unsigned i = 0; i < 16; i++)
 		item->time_ns = item->time_ns << 4 | (unsigned) g_ascii_xdigit_value(item->id[i]);
 	item->qos = label.data[VMQ_TAP_ID_SIZE] & 3;
+	item->is_resent = label.data[VMQ_TAP_ID_SIZE] & VMQ_TAP_RESENT;
 	item->retain = label.data[VMQ_TAP_ID_SIZE + 1] == '1';
 	return true;
 }

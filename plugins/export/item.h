@@ -9,7 +9,7 @@
 #include "mqtt/packet.h"
 #include "payload.h"
 
-#include <vibemq/tap.h>
+#include <internal/tap.h>
 
 /* The values that an item's row or line lacks. */
 typedef struct {
@@ -27,6 +27,7 @@ typedef struct {
 	uint16_t packet_id;
 	uint8_t  qos;
 	bool     retain;
+	bool     is_resent; /* it has been a dead letter */
 	char     id[VMQ_TAP_ID_SIZE + 1];
 	uint64_t time_ns;    /* of its arrival */
 	bool     lacks_time; /* at `time_member` */

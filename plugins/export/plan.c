@@ -13,6 +13,7 @@
 #define ITEM_BYTES       64 /* what a message weighs besides its topic and payload */
 #define FIRST_PAUSE_MS   100u
 #define LONGEST_PAUSE_MS 10000u
+#define DOUBT_PAUSE_MS   1000u /* the longest while a message in doubt holds up its lane */
 #define LEAST_FAILURES   5
 #define FAILURES_AT_ONCE 100
 
@@ -389,7 +390,7 @@ lets_next_pass(const Plan *plan, Lane *lane, const Entry *entry, bool is_definit
 	return lane->entries.length > 1;
 }
 
-/* A message has failed alone. */
+/* A message has failed alone. Dead letters that are sent again come in a row, and say nothing of the target. */
 static Outcome
 judge(Plan *plan, const Running *running, int64_t now_ms)
 {
@@ -397,20 +398,23 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	Entry   *entry = running->first->data;
 	bool     is_definite = running->batch.result == SEND_REFUSED;
 	unsigned most = plan->settings->max_refusals;
-	bool     is_believed = is_definite && (most == 0 || plan->n_refusals < most);
+	bool     is_believed =
+		entry->item->is_resent || (is_definite && (most == 0 || plan->n_refusals < most));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);
 	entry->is_aside |=
 		is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms);
 	if (is_believed || (entry->is_aside && running->is_to_blame)) {
-		plan->n_refusals += !running->is_to_blame;
+		plan->n_refusals += !running->is_to_blame && !entry->item->is_resent;
 		if (plan->target != TARGET_REFUSES)
 			plan->target = TARGET_WORKS;
 		remove_entry(plan, lane, entry);
 		lane->passing_ms = 0;
 		return OUTCOME_GIVES_UP;
 	}
+	if (!entry->is_aside)
+		lane->pause_ms = MIN(lane->pause_ms, DOUBT_PAUSE_MS / 2);
 	if (entry->failed_at == 0)
 		entry->failed_at = plan->n_begun;
 	plan->target = is_definite ? TARGET_REFUSES : TARGET_FAILS;

@@ -5,9 +5,11 @@
 #include "control/groups.h"
 #include "core/deliver.h"
 #include "journal/journal.h"
+#include "mqtt/property.h"
 #include "queue/cache.h"
 #include "session/room.h"
 
+#include <internal/tap.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -105,19 +107,37 @@ resend_find_room(const Survey *answered)
 
 /* ---- the worker of the letters ---- */
 
+static uint8_t *
+dup_as_resent(VmqBytes properties)
+{
+	uint8_t     *copy = g_memdup2(properties.data, properties.size);
+	VmqBytes     rest = properties;
+	MqttProperty first;
+
+	if (mqtt_property_next(&rest, &first) && first.name.size >= VMQ_TAP_LABEL_SIZE &&
+	    g_ascii_isdigit(first.name.data[VMQ_TAP_ID_SIZE]))
+		copy[first.name.data - properties.data + VMQ_TAP_ID_SIZE] |= VMQ_TAP_RESENT;
+	return copy;
+}
+
 /* Returns whether the message has a receiver. */
 static bool
 send_letter(const char *owner, const VmqMsg *kept)
 {
-	DeadLetter letter = dead_letter_read(kept);
-	bool       is_job = !tap_owns(vmq_bytes(owner));
-	VmqDraft   draft = {.topic = is_job ? msg_topic(kept) : vmq_bytes(owner),
-	                    .payload = msg_payload(kept),
-	                    .properties = letter.properties,
-	                    .expiry_s = VMQ_NO_EXPIRY,
-	                    .qos = kept->qos,
-	                    .group = is_job ? owner : NULL,
-	                    .publisher.worker = vmq_worker_here()};
+	DeadLetter          letter = dead_letter_read(kept);
+	bool                is_job = !tap_owns(vmq_bytes(owner));
+	g_autofree uint8_t *marked = is_job ? NULL : dup_as_resent(letter.properties);
+
+	if (marked != NULL)
+		letter.properties.data = marked;
+
+	VmqDraft draft = {.topic = is_job ? msg_topic(kept) : vmq_bytes(owner),
+	                  .payload = msg_payload(kept),
+	                  .properties = letter.properties,
+	                  .expiry_s = VMQ_NO_EXPIRY,
+	                  .qos = kept->qos,
+	                  .group = is_job ? owner : NULL,
+	                  .publisher.worker = vmq_worker_here()};
 	g_autoptr(VmqMsg) msg = vmq_msg_new(&draft);
 	Matches matches = {0};
 

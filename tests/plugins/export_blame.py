@@ -6,7 +6,7 @@ import socket
 import threading
 
 from lib.cluster import free_port
-from lib.control import ask
+from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook
 from lib.tap import run, test, within
 from lib.wait import wait_until
@@ -53,7 +53,7 @@ def a_message_that_fails_while_others_succeed_is_named_and_then_a_dead_letter(ho
 @within(120)
 def a_target_that_fails_at_random_gets_everything_in_order(hook):
     chance = random.Random(1)
-    hook.answer = lambda _: (500 if chance.random() < 0.5 else 200, b"")
+    hook.answer = lambda _: (500 if chance.random() < 0.7 else 200, b"")
     with Exporter(webhook=hook.url, retry_for="1h") as broker:
         broker.send(*NUMBERS)
         wait_until(lambda: broker.line()["backlog"] == 0, 90, broker.line)
@@ -129,6 +129,20 @@ def after_many_refusals_in_a_row_the_backlog_stays(hook):
         hook.always(200)
         broker.await_line(exported=16, dead_letters=15, state="running")
         assert "cause" not in ask(broker, "health")[0]
+
+
+@test
+@within(90)
+def dead_letters_that_are_sent_again_too_early_stop_nothing(hook):
+    hook.answer = lambda request: (200 if b"good" in request.body else status, b"")
+    status = 422
+    with Exporter(webhook=hook.url, max_refusals=2, batch_size=2) as broker:
+        broker.send(*[b"wrong", b"good"] * 20)
+        broker.await_line(exported=20, dead_letters=20)
+        for status, n in ((422, 40), (500, 60)):
+            vibemqctl(broker, "dead-letters", "resend", "$export/out")
+            broker.await_line(dead_letters=n, dead_letters_waiting=20, backlog=0, state="running")
+        assert len({one.body for one in hook.requests}) == 40
 
 
 @test
