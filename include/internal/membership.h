@@ -1,15 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * membership.h - tells other nodes which members of a shared group have rights or limits of their own
+ * membership.h - tells other nodes which members of a shared group have rights or limits of their own,
+ * and which jobs have come back from members
  *
  * Threads: any worker.
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include <vibemq/message.h>
 
 /* Of the members on this node. NULL: they are all ordinary. */
 VMQ_EXPORT GBytes *vmq_group_get_membership(const char *group);
 
 /* Follows vmq_group_set_node(). `membership` may be NULL. */
 VMQ_EXPORT void vmq_group_set_membership(VmqAddr sink, const char *group, GBytes *membership);
+
+/* How often a job has come back from members, and how long it waits, as one number; 0: never. `group` is its name. */
+VMQ_EXPORT uint64_t vmq_group_get_returns(const char *group, const VmqMsg *msg);
+VMQ_EXPORT void     vmq_group_set_returns(const char *group, VmqMsg *msg, uint64_t packed);
+
+/* The same for the next draft with a group that this worker publishes. Call it with 0 afterwards. */
+VMQ_EXPORT void vmq_group_set_draft_returns(uint64_t packed);

@@ -21,7 +21,7 @@
 typedef struct {
 	uint32_t number;
 	char    *filter; /* NULL: the group is not shown */
-	int64_t  n_members, n_connected, n_sent, n_waiting, waited_s, n_dropped;
+	int64_t  n_members, n_connected, n_sent, n_waiting, waited_s, n_dropped, n_postponed;
 } Sum;
 
 typedef struct {
@@ -47,6 +47,7 @@ put_sum(VmqAnswer *answer, const Sum *sum)
 	vmq_answer_number(answer, "backlog", sum->n_waiting);
 	vmq_answer_number(answer, "oldest_s", sum->waited_s);
 	vmq_answer_number(answer, "dropped", sum->n_dropped);
+	vmq_answer_number(answer, "postponed", sum->n_postponed);
 }
 
 static bool
@@ -66,6 +67,7 @@ add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 
 	if (progress->member.is_group_queue) {
 		sum->n_waiting = info.n_queued;
+		sum->n_postponed = MIN(progress->member.n_postponed, info.n_queued);
 		sum->waited_s = progress->member.waited_s;
 		sum->n_dropped = (int64_t) info.n_dropped;
 		return;

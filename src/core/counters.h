@@ -97,6 +97,12 @@
 	        "Messages larger than the Maximum Packet Size of their client") \
 	COUNTER(dropped_with_member, "vibemq_dropped_with_member_total", \
 	        "Messages for a shared group that were lost with the session of a member") \
+	COUNTER(jobs_postponed, "vibemq_group_jobs_postponed_total", \
+	        "Times that a job of a shared group had to wait, because it had come back several times") \
+	COUNTER(jobs_given_up, "vibemq_group_dead_letters_total", \
+	        "Jobs that became dead letters after the max_deliveries of their shared group") \
+	COUNTER(ack_timeouts, "vibemq_group_ack_timeouts_total", \
+	        "Members that were disconnected after the ack_timeout of their shared group") \
 	COUNTER(dropped_with_segment, "vibemq_dropped_with_segment_total", \
 	        "Queued messages that were lost because their segment was missing or damaged") \
 	COUNTER(purged, "vibemq_purged_total", "Messages that operators have purged from queues") \

@@ -7,7 +7,10 @@
 #include "core/core.h"
 #include "core/durable.h"
 #include "core/presence.h"
+#include "core/returns.h"
 #include "run/worker.h"
+
+#include <internal/membership.h>
 
 void (*deliver_to_group_queue)(VmqMsg *msg, VmqAddr group_queue, const VmqGrant *grant, Way way);
 
@@ -244,6 +247,44 @@ deliver_describe(const VmqMsg *msg, JobKind kind)
 	             .get_strategy = core_limits()->n_group_rules > 0 ? get_strategy : NULL};
 }
 
+/* The bits are those of the cluster's PROTOCOL.md, 7.8. */
+uint64_t
+vmq_group_get_returns(const char *group, const VmqMsg *msg)
+{
+	if (!msg->has_returned)
+		return 0;
+
+	Returns  returns = returns_get(msg, router_find_group(core.router, group));
+	uint64_t left_ms =
+		returns.due_ms != 0 ? (uint64_t) MAX(returns.due_ms - vmq_now_ms(), 1) : 0;
+
+	return returns.n | (uint64_t) returns.trial_size << 16 | left_ms << 32;
+}
+
+static Returns
+unpack_returns(uint64_t packed)
+{
+	int64_t left_ms = (int64_t) (packed >> 32 & 0xffffff);
+
+	return (Returns){(uint16_t) packed, (uint16_t) (packed >> 16),
+	                 .due_ms = left_ms != 0 ? vmq_now_ms() + left_ms : 0};
+}
+
+void
+vmq_group_set_returns(const char *group, VmqMsg *msg, uint64_t packed)
+{
+	if (packed != 0)
+		returns_set(msg, router_find_group(core.router, group), unpack_returns(packed));
+}
+
+static _Thread_local uint64_t draft_returns;
+
+void
+vmq_group_set_draft_returns(uint64_t packed)
+{
+	draft_returns = packed;
+}
+
 bool
 deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 {
@@ -252,6 +293,12 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 
 	if (kind == JOB_RETURNED && deliver_is_late_will(msg))
 		return true;
+	if (draft_returns != 0) {
+		returns_set(msg, group, unpack_returns(draft_returns));
+		draft_returns = 0;
+		job.kind = JOB_RETURNED;
+	}
+	job.is_suspect = returns_is_suspect(msg, group);
 	matches_add_group(&matches, group);
 	dispatch_assign(core.router, flags, &job, &matches);
 

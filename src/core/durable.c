@@ -7,6 +7,7 @@
 #include "core/core.h"
 #include "core/registry.h"
 #include "core/retained.h"
+#include "core/returns.h"
 #include "journal/follow.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
@@ -436,6 +437,8 @@ durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8
 	record.session = record_addr(session);
 	record.message = durable_write(msg);
 	record.stamp = after > record.message ? after : 0;
+	if (filter != NULL && journal_is_copying())
+		record.id = returns_get(msg, grant->group).n;
 	record.filter = record_string(filter);
 	journal_write(&record);
 	journal_set_haste(HASTE_NOW);

@@ -75,17 +75,25 @@ limits_find_rule(const Limits *limits, const char *client_id, const char *userna
 	return 0;
 }
 
-GroupStrategy
-limits_get_group_strategy(const Limits *limits, const char *filter)
+const GroupRule *
+limits_find_group_rule(const Limits *limits, const char *filter)
 {
+	static const GroupRule defaults = {.strategy = GROUP_PREFER_LOCAL};
+
 	if (limits->n_group_rules == 0)
-		return GROUP_PREFER_LOCAL;
+		return &defaults;
 
 	VmqBytes rest = vmq_bytes(filter);
 	VmqBytes name = mqtt_filter_strip_share(&rest);
 
 	for (unsigned i = 0; i < limits->n_group_rules; i++)
 		if (matches(limits->group_rules[i].name, name))
-			return limits->group_rules[i].strategy;
-	return GROUP_PREFER_LOCAL;
+			return &limits->group_rules[i];
+	return &defaults;
+}
+
+GroupStrategy
+limits_get_group_strategy(const Limits *limits, const char *filter)
+{
+	return limits_find_group_rule(limits, filter)->strategy;
 }

@@ -135,6 +135,7 @@ typedef struct {
 typedef struct {
 	const char   *name; /* a pattern */
 	GroupStrategy strategy;
+	uint32_t      max_deliveries, ack_timeout_ms; /* 0: none */
 } GroupRule;
 
 typedef struct {
@@ -147,6 +148,7 @@ typedef struct {
 	};
 	uint8_t  n_client_rules, n_group_rules;
 	bool     needs_senders;    /* a group has GROUP_BY_PUBLISHER */
+	bool     has_ack_timeout;  /* for any group */
 	bool     has_publish_rate; /* for any client */
 	uint32_t n_reloads;        /* before these limits; core_set_limits() counts them */
 
@@ -179,6 +181,8 @@ limits_of_rule(const Limits *limits, unsigned rule)
 
 /* `filter` is "$share/GROUP/FILTER". Allocates nothing, so it may be asked for each message. */
 GroupStrategy limits_get_group_strategy(const Limits *limits, const char *filter);
+const GroupRule *limits_find_group_rule(const Limits *limits,
+                                        const char   *filter); /* or the defaults */
 
 /* As the configuration writes them, in the order of the enums. */
 extern const char *const drop_policy_names[];

@@ -6,7 +6,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
 	src/core/hold.c src/core/hold.h src/core/presence.c src/core/presence.h \
 	src/core/hooks.c src/core/hooks.h src/core/limits.h \
-	src/core/reserve.c src/core/reserve.h \
+	src/core/reserve.c src/core/reserve.h src/core/returns.c src/core/returns.h \
 	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \
 	src/core/publish.h src/core/registry.c src/core/registry.h \
 	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \

@@ -150,7 +150,7 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.origin_size = (uint16_t) origin_size,
 		.properties_size = (uint32_t) draft->properties.size,
 		.payload_size = (uint32_t) draft->payload.size,
-		.source_size = (uint32_t) source_size & INT32_MAX >> 3,
+		.source_size = (uint32_t) source_size & INT32_MAX >> 11,
 		.source_had_data = source_size > 0 &&
 	                           (draft->client->data != NULL || draft->client->has_lost_data),
 		.stamp = draft->stamp,
@@ -230,7 +230,14 @@ vmq_msg_ref(VmqMsg *msg)
 	return msg;
 }
 
-static _Atomic MsgForget forget_interned;
+static _Atomic MsgForget forget_interned, forget_returned;
+
+void
+msg_set_returned(VmqMsg *msg, MsgForget forget)
+{
+	forget_returned = forget;
+	msg->has_returned = true;
+}
 
 void
 msg_set_interned(VmqMsg *msg, MsgForget forget)
@@ -250,6 +257,8 @@ vmq_msg_unref(VmqMsg *msg)
 		return;
 	if (G_UNLIKELY(msg->is_interned))
 		forget_interned(msg);
+	if (G_UNLIKELY(msg->has_returned))
+		forget_returned(msg);
 	count(-1, -(int64_t) msg->payload_size);
 	g_free(msg);
 }

@@ -30,11 +30,12 @@ struct VmqMsg {
 	uint16_t topic_size;
 	uint16_t origin_size; /* with its NUL; 0: this node */
 	uint32_t properties_size, payload_size;
-	uint32_t source_size : 28;    /* of what is known of the publisher, with NULs; 0: nothing */
+	uint32_t source_size : 20;    /* of what is known of the publisher, with NULs; 0: nothing */
 	uint32_t source_had_data : 1; /* VmqClient.data */
 	uint32_t has_group       : 1; /* see msg_group() */
 	uint32_t is_will         : 1;
 	uint32_t is_timed        : 1; /* see msg_made_ns() */
+	_Atomic bool has_returned;    /* returns.h may know it */
 	int64_t  expires_ms;  /* monotonic; 0: never */
 	VmqStamp stamp;
 
@@ -186,6 +187,7 @@ VmqMsg *msg_freeze(const VmqDraft *draft, int64_t now_ms);
 typedef void (*MsgForget)(const VmqMsg *msg);
 
 void msg_set_interned(VmqMsg *msg, MsgForget forget);
+void msg_set_returned(VmqMsg *msg, MsgForget forget); /* the same for returns.c */
 
 /* From this payload on, it pays to share a message among as few as two queues. */
 #define MSG_LARGE_BYTES (64 * 1024)

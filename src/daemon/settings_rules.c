@@ -31,7 +31,11 @@ const VmqOption settings_rules_group_options[] = {
 	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .reload = true,
 	 .help = "the GROUP of $share/GROUP/FILTER, or a pattern with * and ?"},
 	{.key = "strategy", .type = VMQ_OPTION_ENUM, .choices = group_strategy_names,
-	 .required = true, .reload = true, .help = "which member gets a message"},
+	 .fallback = "prefer_local", .reload = true, .help = "which member gets a message"},
+	{.key = "max_deliveries", .type = VMQ_OPTION_INT, .fallback = "0", .max = 10000, .reload = true,
+	 .help = "a job that is not acknowledged in so many deliveries becomes a dead letter; 0: never"},
+	{.key = "ack_timeout", .type = VMQ_OPTION_DURATION, .fallback = "0s", .max = INT64_C(7) * 24 * 3600 * 1000,
+	 .reload = true, .help = "a member that does not acknowledge a job for so long is disconnected; 0: never"},
 	VMQ_OPTIONS_END,
 };
 /* clang-format on */
@@ -135,6 +139,9 @@ add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
 		return false;
 	}
 	rule->strategy = (GroupStrategy) read_choice(entry, "strategy", group_strategy_names);
+	rule->max_deliveries = (uint32_t) vmq_conf_get_int(entry, "max_deliveries");
+	rule->ack_timeout_ms = (uint32_t) vmq_conf_get_int(entry, "ack_timeout");
+	limits->has_ack_timeout |= rule->ack_timeout_ms > 0;
 	limits->needs_senders |= rule->strategy == GROUP_BY_PUBLISHER;
 	for (const GroupRule *earlier = limits->group_rules; earlier < rule; earlier++) {
 		if (covers(earlier->name, rule->name)) {

@@ -153,6 +153,14 @@ on_safe(JournalWait *wait)
 	}
 }
 
+static bool
+is_held_up(void *data)
+{
+	const Conn *conn = data;
+
+	return (conn->paused & ~PAUSE_UNREAD) != 0 || buf_bytes(&conn->held).size > 0;
+}
+
 static void
 on_set_throttled(void *conn, bool is_throttled)
 {
@@ -215,6 +223,7 @@ static const SessionOutlet outlet = {
 	.pubrel = conn_send_pubrel,
 	.has_room = conn_has_room,
 	.set_throttled = on_set_throttled,
+	.is_held_up = is_held_up,
 	.close = on_close,
 	.evict = on_evict,
 };

@@ -190,6 +190,13 @@ queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance)
 }
 
 void
+queue_close_front(Queue *queue)
+{
+	if (!queue_is_empty(queue))
+		resident_dissolve_front(&queue->state->resident);
+}
+
+void
 queue_fetch(Queue *queue)
 {
 	if (queue_has_segments(queue))

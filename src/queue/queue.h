@@ -60,6 +60,8 @@ typedef enum {
 } QueueEntrance;
 
 void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
+void
+queue_close_front(Queue *queue); /* what is returned from now on comes before all that it has */
 
 /* Begins to read the next block, if there are segments; on_change() follows. */
 void queue_fetch(Queue *queue);

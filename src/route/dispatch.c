@@ -376,7 +376,8 @@ find_way(const Router *router, Group *group, Choice *choice)
 	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->reserves = true;
-	if (group->n_waiting == 0 && !group->membership.is_selective && choice_make(choice))
+	if (group->n_waiting == 0 && !group->membership.is_selective && !job->is_suspect &&
+	    choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))
 		return WAY_NONE;
@@ -502,6 +503,16 @@ dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_ski
 	group->n_waiting += (uint32_t) n;
 	if (atomic_exchange(&group->n_skipped, n_skipped) < n_skipped || n < 0)
 		tell_room(router, group);
+	unlock(router);
+}
+
+void
+dispatch_wake_queue(Router *router, uint32_t number)
+{
+	const Group *group = lock_group(router, number);
+
+	if (group != NULL && !vmq_addr_is_none(group->queue))
+		call_later(router->ops->wake_queue, group);
 	unlock(router);
 }
 

@@ -67,6 +67,8 @@ void dispatch_set_queue(Router *router, uint32_t number, VmqAddr queue);
 /* It has grown by `n` jobs, or shrunk. `n_skipped` of its jobs do not count as VmqGroupLoad.n_waiting. */
 void dispatch_count_queued(Router *router, uint32_t number, int32_t n, uint32_t n_skipped);
 
+void dispatch_wake_queue(Router *router, uint32_t number); /* from any worker */
+
 /* In a keyed group. */
 KeyOwner dispatch_find_owner(Router *router, uint32_t number, RouteFlags flags, const Job *job);
 

@@ -6,6 +6,7 @@
 #include "core/deliver.h"
 #include "run/worker.h"
 #include "session/access.h"
+#include "session/retry.h"
 #include "session/skipped.h"
 
 #include <vibemq/log.h>
@@ -38,6 +39,7 @@ struct Audience {
 
 	Skipped *skipped;                       /* NULL: the group is not keyed */
 	uint32_t owners_version, rules_version; /* by which `skipped` was made */
+	Retries *retries;                       /* NULL: the queue has had no suspect */
 };
 
 #define FOR_EACH_CURSOR(audience_)                  \
@@ -62,6 +64,7 @@ audience_free(Audience *audience)
 	g_free(audience->takers);
 	g_free(audience->rules);
 	g_clear_pointer(&audience->skipped, skipped_free);
+	g_clear_pointer(&audience->retries, retries_free);
 	g_free(audience);
 }
 
@@ -165,7 +168,8 @@ static uint64_t
 find_skipped(const Audience *audience, const MembershipEntry *entry, uint64_t least)
 {
 	FOR_EACH_CURSOR (audience)
-		if (cursor->n_skipped >= least && cursor->entry->reach == entry->reach &&
+		if (cursor->n_skipped >= least && cursor->entry != NULL &&
+		    cursor->entry->reach == entry->reach &&
 		    membership_is_same_client(cursor->entry, entry))
 			return cursor->n_skipped;
 	return 0;
@@ -221,6 +225,8 @@ audience_update(Audience *audience, uint64_t n_in_memory)
 	uint32_t    version = census.membership_version;
 
 	update_keys(audience, census.owners_version);
+	if (audience->retries != NULL && retries_update(audience->retries))
+		audience_rewind(audience);
 	if (version == 0 ||
 	    (version == audience->membership_version && audience->epoch == access_get_epoch() &&
 	     audience->n_reloads == core_limits()->n_reloads))
@@ -314,23 +320,48 @@ find_next_by_key(Audience *audience)
 	return audience->cursors[0].is_busy ? AUDIENCE_BUSY : skipped_count(skipped);
 }
 
+/* A job that was skipped for a busy owner is older than any postponed one of its key. */
 static bool
-assign(const Audience *audience, const Job *job, Matches *matches)
+postpone(Audience *audience, uint64_t place, VmqMsg *msg)
+{
+	if (audience->retries == NULL && returns_is_suspect(msg, audience->group))
+		audience->retries = retries_new(audience->group, audience->filter);
+	return audience->retries != NULL &&
+	       retries_postpone(audience->retries, msg,
+	                        audience_is_keyed(audience) &&
+	                                place >= skipped_count(audience->skipped));
+}
+
+static bool
+assign(const Audience *audience, VmqMsg *msg, const Job *job, Matches *matches)
 {
 	matches_clear(matches);
 	matches_add_group(matches, audience->group);
 	dispatch_assign(core.router, get_route(job), job, matches);
+	if (audience->retries != NULL && matches->n > 0 &&
+	    !(matches->items[0].flags & VMQ_GRANT_RELAY))
+		retries_note_given(audience->retries, msg);
 	return matches->n > 0;
 }
 
 static bool
-assign_by_key(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches)
+assign_by_key(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches)
 {
 	Job      job = deliver_describe(msg, JOB_QUEUED);
 	KeyOwner owner = find_owner(audience, msg, &job);
 
+	/* A job is postponed at the node of its owner, where the later ones of its key arrive. */
+	if (owner.kind != KEY_OWNER_NODE && postpone(audience, place, msg)) {
+		owner = (KeyOwner){0};
+		if (place < skipped_count(audience->skipped) &&
+		    skipped_find(audience->skipped, owner) != place) {
+			audience_rewind(
+				audience); /* it has waited for its owner, and a trial has begun */
+			return false;
+		}
+	}
 	if (owner.kind != KEY_OWNER_NONE && skipped_find(audience->skipped, owner) >= place &&
-	    assign(audience, &job, matches))
+	    assign(audience, msg, &job, matches))
 		return true;
 	if (place < skipped_count(audience->skipped) ||
 	    !dispatch_has_room(core.router, audience->group, NULL)) {
@@ -410,16 +441,21 @@ select_takers(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
 }
 
 bool
-audience_assign(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches)
+audience_assign(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches)
 {
 	if (audience_is_keyed(audience))
 		return assign_by_key(audience, place, msg, matches);
 
 	Job job = deliver_describe(msg, JOB_QUEUED);
 
+	if (postpone(audience, place, msg)) {
+		FOR_EACH_CURSOR (audience)
+			cursor->n_skipped += cursor->n_skipped == place;
+		return false;
+	}
 	if (!select_takers(audience, place, msg, &job))
 		return false;
-	if (assign(audience, &job, matches))
+	if (assign(audience, msg, &job, matches))
 		return true;
 	audience_set_busy(audience, place); /* the router wakes the queue when there is room */
 	return false;
@@ -450,6 +486,8 @@ void
 audience_rewind(Audience *audience)
 {
 	audience_note_removal(audience, 0, UINT64_MAX);
+	if (audience->retries != NULL)
+		retries_rewind(audience->retries);
 	audience_begin_pass(audience);
 }
 
@@ -461,9 +499,16 @@ audience_count_skipped(const Audience *audience)
 	if (audience_is_keyed(audience))
 		return count_skipped_by_key(audience);
 	FOR_EACH_CURSOR (audience)
-		if (cursor->n_skipped > n && vmq_addr_is_none(cursor->entry->source))
+		if (cursor->n_skipped > n &&
+		    (cursor->entry == NULL || vmq_addr_is_none(cursor->entry->source)))
 			n = cursor->n_skipped;
 	return n;
+}
+
+QueueSize
+audience_count_postponed(const Audience *audience)
+{
+	return retries_count(audience->retries);
 }
 
 bool
@@ -480,6 +525,8 @@ audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *
 bool
 audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg)
 {
+	if (audience->retries != NULL && retries_hold_key(audience->retries, msg))
+		return false;
 	if (audience_is_keyed(audience) && skipped_count(audience->skipped) > place) {
 		Job      job = deliver_describe(msg, JOB_QUEUED);
 		KeyOwner owner = find_owner(audience, msg, &job);
@@ -488,7 +535,8 @@ audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg
 		       skipped_find(audience->skipped, owner) > place;
 	}
 	FOR_EACH_CURSOR (audience)
-		if (cursor->n_skipped > place && may_read(cursor->entry, msg))
+		if (cursor->n_skipped > place &&
+		    (cursor->entry == NULL || may_read(cursor->entry, msg)))
 			return true;
 	return false;
 }
@@ -508,8 +556,14 @@ audience_is_keyed(const Audience *audience)
 void
 audience_log_wait(const Audience *audience, uint64_t n_skipped)
 {
-	if (audience_is_keyed(audience) &&
-	    skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
+	if (audience_count_postponed(audience).n > n_skipped / 2)
+		vmq_warn_limited(LOG_INTERVAL_MS, "session",
+		                 "members of group=%s wait behind %u postponed jobs. Mend the "
+		                 "workers, or set "
+		                 "max_deliveries in limits.groups",
+		                 audience->filter, (unsigned) audience_count_postponed(audience).n);
+	else if (audience_is_keyed(audience) &&
+	         skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
 		vmq_info_limited(LOG_INTERVAL_MS, "session",
 		                 "members of group=%s wait behind %" G_GUINT64_FORMAT
 		                 " messages whose "

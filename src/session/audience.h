@@ -18,6 +18,7 @@
 
 #include "core/limits.h"
 #include "core/message.h"
+#include "queue/queue.h"
 #include "route/dispatch.h"
 
 typedef struct Audience Audience;
@@ -48,7 +49,7 @@ void audience_begin_pass(Audience *audience); /* nobody is known to be busy */
 uint64_t audience_next(Audience *audience);
 
 /* Finds the member that gets the job at audience_next(). False: there is none, and members skip it or wait there. */
-bool audience_assign(Audience *audience, uint64_t place, const VmqMsg *msg, Matches *matches);
+bool audience_assign(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches);
 
 void audience_set_busy(Audience *audience, uint64_t place); /* the members that wait there */
 
@@ -58,6 +59,8 @@ void audience_rewind(Audience *audience); /* the order of the queue has changed 
 
 /* The jobs that are no reason to refuse more from other nodes. */
 uint64_t audience_count_skipped(const Audience *audience);
+
+QueueSize audience_count_postponed(const Audience *audience); /* see retry.h */
 
 bool audience_is_selective(const Audience *audience); /* a connected member may not read all */
 bool audience_is_keyed(const Audience *audience);

@@ -19,6 +19,7 @@
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "core/returns.h"
 #include "queue/cache.h"
 #include "run/worker.h"
 #include "session/audience.h"
@@ -46,6 +47,7 @@
 
 /* Segments are read behind skipped jobs while the queue has less in memory: see read_on(). */
 #define SKIPPED_BYTES (UINT64_C(16) << 20)
+#define FEW_POSTPONED 8 /* these never stop the reading, however large they are */
 
 static _Atomic unsigned   n_reading_on; /* queues */
 static _Thread_local bool are_restoring;
@@ -112,7 +114,7 @@ hand_over(GroupQueue *self, uint64_t place, const Matches *matches)
 static void
 give(GroupQueue *self, uint64_t place, Matches *matches)
 {
-	const VmqMsg *msg = queue_peek(&self->session->queue, place)->msg;
+	VmqMsg *msg = queue_peek(&self->session->queue, place)->msg;
 
 	if (msg_is_expired(msg, vmq_now_ms()))
 		queue_drop_at(&self->session->queue, place, DROP_EXPIRED);
@@ -140,7 +142,8 @@ review_first(GroupQueue *self)
 
 	if (first == NULL && !queue_is_empty(queue)) {
 		queue_fetch(queue);
-	} else if (first != NULL && audience_has_taker_behind(self->audience, 0, first->msg)) {
+	} else if (first != NULL && audience_count_postponed(self->audience).n == 0 &&
+	           audience_has_taker_behind(self->audience, 0, first->msg)) {
 		audience_rewind(self->audience); /* it has got the right since */
 		return true;
 	} else if (first == NULL || !audience_is_selective(self->audience) ||
@@ -178,12 +181,14 @@ static void
 read_on(GroupQueue *self, uint64_t place)
 {
 	Queue   *queue = &self->session->queue;
-	uint64_t bytes = queue_size_in_memory(queue).bytes;
+	QueueSize postponed = audience_count_postponed(self->audience);
+	uint64_t bytes = place <= postponed.n ? postponed.bytes : queue_size_in_memory(queue).bytes;
 
 	if (place > 0)
 		set_reading_on(self, true);
-	if (place == 0 || (bytes < SKIPPED_BYTES && bytes * n_reading_on < cache_get_threshold() &&
-	                   !memory_is_pressed()))
+	if (place <= MIN(postponed.n, FEW_POSTPONED) ||
+	    (bytes < SKIPPED_BYTES && bytes * n_reading_on < cache_get_threshold() &&
+	     !memory_is_pressed()))
 		queue_fetch(queue);
 	else
 		audience_log_wait(self->audience, place);
@@ -453,6 +458,20 @@ has_had_reader(const VmqMsg *msg)
 	return msg_origin(msg) != NULL && vmq_msg_get_refusals(msg) == 0;
 }
 
+/* In a keyed group, the jobs that a member leaves are older than all of their keys that have come back before. */
+static void
+note_return(GroupQueue *self, VmqMsg *msg)
+{
+	Returns returns = returns_get(msg, self->group);
+
+	if (returns.state == RETURN_QUEUED)
+		return;
+	if (returns.state == RETURN_LEADING && audience_is_keyed(self->audience))
+		queue_close_front(&self->session->queue);
+	returns.state = RETURN_QUEUED;
+	returns_set(msg, self->group, returns);
+}
+
 static void
 take(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
@@ -462,6 +481,7 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	delivery.is_written = is_written;
 	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
+		note_return(self, msg);
 		queue_add(&session->queue, delivery, QUEUE_RETURNED);
 		audience_rewind(self->audience);
 	} else if (!has_had_reader(msg) && !audience_may_read(self->audience, msg, true)) {

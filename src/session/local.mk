@@ -3,6 +3,7 @@ noinst_LTLIBRARIES += libsession.la
 libsession_la_SOURCES = \
 	src/session/access.c src/session/access.h src/session/audience.c src/session/audience.h \
 	src/session/skipped.c src/session/skipped.h \
+	src/session/failure.c src/session/retry.c src/session/retry.h \
 	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
 	src/session/events.h src/session/filters.c src/session/former.c src/session/former.h \
 	src/session/group_news.c src/session/inspect.c src/session/inspect.h src/session/group_queue.c \
@@ -24,7 +25,7 @@ dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py
 dist_check_SCRIPTS += tests/cluster/backends.py tests/wire/backends.py tests/wire/prefixes.py
 dist_check_SCRIPTS += tests/cluster/pools.py tests/wire/pools.py tests/cluster/pool_guards.py
-dist_check_SCRIPTS += tests/cluster/keyed_pools.py
+dist_check_SCRIPTS += tests/cluster/keyed_pools.py tests/cluster/fatal_jobs.py tests/wire/fatal_jobs.py
 dist_check_SCRIPTS += tests/wire/backlogs.py
 dist_check_SCRIPTS += tests/cluster/fair_moves.py tests/wire/fair_limits.py tests/wire/queue_memory.py
 EXTRA_DIST += tests/lib/backlogs.py

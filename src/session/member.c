@@ -48,6 +48,8 @@ void
 member_offer_room(Session *session)
 {
 	dispatch_offer(core.router, session->rare->capacity, find_room(session));
+	if (session->rare->watch.tick.place == 0)
+		failure_watch(session);
 }
 
 void
@@ -112,6 +114,28 @@ member_give_back(Session *session)
 		return;
 	session_change_rare(session)->give_back.run = on_give_back;
 	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->give_back);
+}
+
+/* MQTT 5.0, 4.8.2 allows this with QoS 1 as soon as the connection is lost. */
+void
+member_give_back_all(Session *session)
+{
+	g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(uint16_t));
+	uint32_t i = 0;
+
+	member_update(session); /* the router may still take it for connected */
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		if (flight->delivery.qos == 1 && is_returnable(NULL, &flight->delivery))
+			g_array_append_val(ids, flight->packet_id);
+	for (i = 0; i < ids->len; i++) {
+		InFlight *flight = window_find(&session->window, g_array_index(ids, uint16_t, i));
+		Delivery  job = delivery_copy(&flight->delivery);
+
+		session_write_done(session, flight);
+		window_complete(&session->window, flight);
+		give_back(NULL, job);
+	}
+	queue_extract(&session->queue, is_returnable, give_back, NULL);
 }
 
 /* ---- a member ends ---- */

@@ -98,6 +98,8 @@ session_complete(Session *session, InFlight *flight)
 {
 	if (session_is_written(session, flight))
 		session_write_done(session, flight);
+	if (G_UNLIKELY(session->is_member))
+		failure_note_done(session, &flight->delivery);
 	window_complete(&session->window, flight);
 }
 
@@ -290,6 +292,8 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	delivery.is_written = is_written;
 	if (is_written)
 		session->is_known = true;
+	if (G_UNLIKELY(delivery.is_shared) && msg->has_returned)
+		failure_prepare(session, &delivery);
 	if (session->outlet != NULL && !has_to_wait(session, qos) && has_room_for_new(session))
 		send_new(session, delivery);
 	else

@@ -494,6 +494,7 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 	session->hold = journal_is_safe(session->unit) ? HOLD_NONE : HOLD_CONNACK;
 	window_rewind(&session->window);
 	received_rewind(&session->received);
+	failure_attach(session);
 	session_update_groups(session);
 	if (session->scans != NULL && !core_limits()->queue_qos0)
 		retained_scans_resume(session->scans);
@@ -546,6 +547,8 @@ session_await_client(Session *session, int64_t away_ms)
 bool
 session_detach(Session *session, WillFate fate, uint64_t newest)
 {
+	bool loses_jobs = failure_detach(session);
+
 	session->outlet = NULL;
 	session->conn = NULL;
 	session->client = NULL;
@@ -566,6 +569,8 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 	rights_detach(session);
 	session_pause(session);
 	session_update_groups(session);
+	if (loses_jobs && dispatch_is_open(core.router))
+		member_give_back_all(session);
 	session_await_client(session, 0);
 	return false;
 }

@@ -42,6 +42,9 @@ typedef struct {
 	/* Stops or resumes reading from the client. */
 	void (*set_throttled)(void *conn, bool is_throttled);
 
+	/* Whether the broker does not read from the client now, or keeps packets back from it. */
+	bool (*is_held_up)(void *conn);
+
 	/*
 	 * Disconnects with this reason and detaches, at the end of the turn. `why` is a static string for
 	 * the log and the client.

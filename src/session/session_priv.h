@@ -94,6 +94,16 @@ typedef struct {
 	Timer arrival;
 } GroupQueue;
 
+/* Of the present connection of a member. Only failure.c changes it. */
+typedef struct {
+	Timer    tick;
+	uint64_t n_narrowed; /* messages that are still to be sent one at a time */
+	uint32_t waited_ms;  /* for the job with `oldest_id` */
+	uint16_t oldest_id;
+	uint16_t receive_maximum; /* of the client, while `n_narrowed` is not 0 */
+	bool     has_timed_out;
+} MemberWatch;
+
 /* What most sessions never need. */
 typedef struct {
 	Session   *session;
@@ -104,6 +114,7 @@ typedef struct {
 	MemberCapacity *capacity;         /* if `is_member` */
 	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
 	TurnTask   give_back;        /* see member_give_back() */
+	MemberWatch     watch;
 	GroupQueue     *group_queue;      /* NULL: it is none, or has left */
 	GBytes         *former_members;   /* of a group queue: see former.h */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
@@ -564,6 +575,16 @@ void group_joined(const char *filter, const MembershipEntry *member);
 VmqAddr group_hold(const char *filter);
 void    group_left(const char *filter, const MembershipEntry *member, Heir heir, VmqAddr hold);
 
+/* ---- failure.c ---- */
+
+void failure_attach(Session *session);
+void failure_watch(Session *session);                           /* starts `watch.tick` */
+void failure_prepare(Session *session, const Delivery *job);    /* before it is sent or queued */
+void failure_note_done(Session *session, const Delivery *done); /* any message of a member */
+
+/* Counts the jobs that the client leaves. True: they must not wait for it, even if its session stays. */
+bool failure_detach(Session *session);
+
 /* ---- member.c ---- */
 
 void member_begin(Session *session); /* before each shared subscription */
@@ -580,6 +601,7 @@ member_update(Session *session)
 
 /* If the client is away, its groups get the messages back that it was never sent. */
 void member_give_back(Session *session);
+void member_give_back_all(Session *session); /* at once, and also those in flight with QoS 1 */
 
 /*
  * Queued messages of shared groups go to other members, or come back if there is none.

@@ -77,6 +77,10 @@ shares_next(GroupMember *member)
 			.n_sent = entry->n_sent,
 			.is_group_queue = session_is_group_queue(entry->session),
 			.waited_s = (uint32_t) queue_get_oldest_s(&entry->session->queue)};
+		if (entry->session->rare->group_queue != NULL)
+			member->n_postponed = (uint32_t) audience_count_postponed(
+						      entry->session->rare->group_queue->audience)
+			                              .n;
 		return true;
 	}
 	return false;

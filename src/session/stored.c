@@ -3,6 +3,7 @@
 #include "session/stored.h"
 
 #include "core/durable.h"
+#include "core/returns.h"
 #include "journal/steady.h"
 #include "run/worker.h"
 
@@ -84,6 +85,8 @@ stored_make_delivery(const ImageDelivery *stored)
 
 	delivery.is_placed = stored->is_placed;
 	delivery.is_ahead = !stored->is_sent && record.flags & RECORD_AHEAD;
+	if (delivery.is_shared && record.id > 0)
+		returns_set(delivery.msg, delivery.group, (Returns){.n = (uint16_t) record.id});
 	return delivery;
 }
 

@@ -83,5 +83,61 @@ def hold(workers, n):
     wait_until(lambda: all([worker.read() == n for worker in workers]), 30, lambda: str([w.jobs for w in workers]))
 
 
-def of_group(node, what):
-    return sum(line[what] for line in ask(node, "groups") if "backlog" in line)
+class Mortal:
+    """A worker that dies of the `fatal` jobs, and returns at the next of `nodes`. A `hasty` one dies on sight."""
+
+    def __init__(self, nodes, fatal, name="w", persistent=False, hasty=False, qos=1, version=5):
+        self.nodes, self.fatal, self.name, self.persistent, self.hasty = nodes, set(fatal), name, persistent, hasty
+        self.qos, self.version, self.done, self.deaths = qos, version, [], []
+        self.start()
+
+    def start(self):
+        n = len(self.deaths)
+        how = {"properties": {"session_expiry_interval": 1000}} if self.persistent and self.version == 5 else {}
+        self.client = self.nodes[n % len(self.nodes)].client(
+            self.name if self.persistent else "%s-%d" % (self.name, n), version=self.version, clean=not self.persistent,
+            session_present=self.persistent and n > 0, timeout=60, **how)
+        self.client.subscribe(POOL, qos=self.qos)
+        self.unfinished = []
+        self.read_until(p.SUBACK)
+
+    def read_until(self, kind):
+        while (packet := self.client.receive(60)).type != kind:
+            if packet.type == p.PUBREL:
+                self.client.ack(p.PUBCOMP, packet.id)
+            else:
+                self.unfinished.append(packet)
+
+    def read(self):
+        self.client.send(p.PINGREQ_BYTES)
+        self.read_until(p.PINGRESP)
+
+    def work(self):
+        self.read()
+        while self.unfinished:
+            seen = [int(packet.payload) for packet in self.unfinished[:None if self.hasty else 1]]
+            if causes := [job for job in seen if job in self.fatal]:
+                self.read()
+                self.deaths.append(causes[0])
+                self.client.drop()
+                return self.start()
+            self.done.append(seen[0])
+            self.client.ack(p.PUBACK if self.qos == 1 else p.PUBREC, self.unfinished.pop(0).id)
+
+    def work_until(self, condition):
+        wait_until(lambda: self.work() or condition(), 90,
+                   lambda: "more than %d jobs; deaths: %s" % (len(self.done), self.deaths))
+
+    def finish(self, jobs):
+        """Works until it has done exactly these, each once."""
+        self.work_until(lambda: len(self.done) >= len(jobs))
+        self.read()
+        assert sorted(self.done) == sorted(jobs), self.done
+
+
+def of_group(node, what, /, **how):
+    return sum(line[what] for line in ask(node, "groups", **how) if "backlog" in line)
+
+
+def count(node, what):
+    return next(line["value"] for line in ask(node, "counters") if line["counter"] == "vibemq_group_%s_total" % what)

@@ -69,6 +69,7 @@ class Delivery:
         self.is_ordered = filter is None and message.payload != b""
         self.absent = {session: session.left for session in terms if group and not session.connection}
         self.possible_group = None      # when it came, it looked like one of this group
+        self.n_returns = 0              # connections that have ended, and may have had it as a job
         self.later_terms = {}           # of sessions that have subscribed anew and then may get it from others
 
     def is_like(self, session, packet, are_ids_known=True):
@@ -247,6 +248,11 @@ class Session:
         """Nothing keeps the broker from sending all that waits."""
         return self.connection and len(self.flights) < self.least
 
+    def jobs(self):
+        """Those of shared groups that the client has, or has room for."""
+        sent = [flight.delivery for flight in self.flights.values() if flight.qos == 1]
+        return [d for d in [*sent, *(self.waiting if self.is_ready() else ())] if d.group or d.possible_group]
+
     def missing(self):
         if not self.connection:
             return []
@@ -384,6 +390,8 @@ class Broker:
         self.go_on_without(session)
 
     def leave(self, session):
+        for job in session.jobs():
+            job.n_returns += 1
         session.connection, session.left = 0, self.count()
         for delivery in session.waiting:
             if delivery.filter is not None or delivery.terms[session][0] == 0:

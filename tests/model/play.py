@@ -244,6 +244,14 @@ class Play:
         if step.verb in ("connect", "subscribe"):
             self.witnesses.scouts.sync()
         self.settle()
+        self.finish_returned_jobs()
+
+    def finish_returned_jobs(self):
+        """A third return would postpone a job. The model cannot count returns exactly, so fatal_jobs.py tests that."""
+        while clients := [client for client in self.clients.values()
+                          if any(job.n_returns >= 2 for job in client.session.jobs()) and self.answerable(client)]:
+            self.answer(clients[0], self.answerable(clients[0]), False)
+            self.settle()
 
     # -- time
 

@@ -251,6 +251,10 @@ give_back(void)
 	guint    i = roll(run.taken->len);
 	Delivery delivery = delivery_copy(&g_array_index(run.taken, Delivery, i));
 
+	if (roll(4) == 0) {
+		queue_close_front(&run.queue);
+		run.n_first = 0;
+	}
 	g_array_remove_index(run.taken, i);
 	g_array_insert_val(run.list, run.n_first++,
 	                   ((Item){number_of(delivery.msg), .has_passed = true}));

@@ -384,6 +384,9 @@ take_record(Reader *in, Trailer *out)
 	case TRAILER_REFUSALS:
 		out->refusals = take_number(&value, 8);
 		break;
+	case TRAILER_RETURNS:
+		out->returns = take_number(&value, 8);
+		break;
 	case TRAILER_CONNECTION:
 		out->connection = bytes;
 		break;

@@ -223,6 +223,7 @@ typedef enum {
 	TRAILER_CONNECTION,
 	TRAILER_SENDER,
 	TRAILER_MEMBERSHIP,
+	TRAILER_RETURNS,
 	TRAILER_N_TYPES,
 } TrailerType;
 
@@ -246,6 +247,7 @@ typedef struct {
 	uint16_t sender;     /* with a group: vmq_msg_get_sender() */
 	VmqBytes connection; /* of a will: see <vibemq/presence.h> */
 	VmqBytes membership; /* of the only group of a GROUPS frame */
+	uint64_t returns;    /* with a group: vmq_group_get_returns() */
 } Trailer;
 
 #define TRAILER_INIT { .expiry_s = VMQ_NO_EXPIRY }

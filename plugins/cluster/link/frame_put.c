@@ -131,6 +131,8 @@ put_trailer(uint8_t *at, const Trailer *trailer)
 		at = put_bytes(put_u8(at, TRAILER_MEMBERSHIP), trailer->membership);
 	if (trailer->sender != 0)
 		at = put_number_record(at, TRAILER_SENDER, trailer->sender);
+	if (trailer->returns != 0)
+		at = put_number_record(at, TRAILER_RETURNS, trailer->returns);
 	return at;
 }
 

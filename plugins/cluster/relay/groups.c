@@ -157,7 +157,10 @@ groups_copy(const VmqMsg *msg, const char *group, unsigned n_refusals)
 	                  .n_refusals = (uint8_t) MIN(n_refusals, VMQ_MAX_REFUSALS),
 	                  .publisher = vmq_msg_get_publisher(msg)};
 
-	return vmq_msg_new_copy(&draft, msg);
+	VmqMsg *copy = vmq_msg_new_copy(&draft, msg);
+
+	vmq_group_set_returns(group, copy, vmq_group_get_returns(group, msg));
+	return copy;
 }
 
 static void

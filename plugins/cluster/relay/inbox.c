@@ -518,8 +518,9 @@ inbox_receive(Inbox *inbox, Link *link, const Frame *frame)
 	if (draft.is_will)
 		vmq_presence_set_connection(trailer.connection);
 	if (!is_local(frame->topic, link) && frame->origin.size <= LINK_MAX_NAME)
-		reason = trailer.group.size > 0 ? peer_publish_to_group(inbox->peer, &draft)
-		                                : vmq_publish(inbox->cluster->host, &draft);
+		reason = trailer.group.size > 0
+		                 ? peer_publish_to_group(inbox->peer, &draft, trailer.returns)
+		                 : vmq_publish(inbox->cluster->host, &draft);
 	if (draft.is_will)
 		vmq_presence_set_connection((VmqBytes){0});
 	if (reason == VMQ_REASON_SERVER_BUSY) {

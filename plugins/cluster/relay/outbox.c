@@ -6,6 +6,7 @@
 #include "relay/flow.h"
 #include "relay/peer_names.h"
 
+#include <internal/membership.h>
 #include <vibemq/presence.h>
 
 /* When this much waits for the link, the clients that publish most to it are throttled. */
@@ -253,8 +254,10 @@ outbox_describe(const Cluster *cluster, const VmqMsg *msg, FramePublish *publish
 	                     .refusals = vmq_msg_get_refusals(msg)};
 	if (trailer->flags & TRAILER_WILL)
 		trailer->connection = vmq_msg_get_connection(msg);
-	if (group != NULL)
+	if (group != NULL) {
 		trailer->sender = vmq_msg_get_sender(msg);
+		trailer->returns = vmq_group_get_returns(group, msg);
+	}
 	if (origin == NULL)
 		trailer->worker = vmq_msg_get_publisher(msg).worker;
 }

@@ -239,18 +239,19 @@ peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number)
 
 /* The new number of members goes first. So the peer does not choose this node again. */
 static void
-refuse(Peer *peer, VmqDraft *draft)
+refuse(Peer *peer, VmqDraft *draft, uint64_t returns)
 {
 	groups_update(peer->cluster->groups, draft->group);
 	draft->n_refusals = (uint8_t) MIN(draft->n_refusals + 1, VMQ_MAX_REFUSALS);
 
 	g_autoptr(VmqMsg) msg = vmq_msg_new(draft);
 
+	vmq_group_set_returns(draft->group, msg, returns);
 	outbox_send(peer->outbox, msg);
 }
 
 VmqReason
-peer_publish_to_group(Peer *peer, VmqDraft *draft)
+peer_publish_to_group(Peer *peer, VmqDraft *draft, uint64_t returns)
 {
 	Cluster  *cluster = peer->cluster;
 	bool      is_returned = g_str_equal(draft->origin, cluster->key);
@@ -258,20 +259,23 @@ peer_publish_to_group(Peer *peer, VmqDraft *draft)
 
 	if (is_returned)
 		draft->origin = NULL;
+	vmq_group_set_draft_returns(returns);
 	reason = is_returned && draft->n_refusals == VMQ_MAX_REFUSALS
 	                 ? VMQ_REASON_NO_MATCHING_SUBSCRIBERS
 	                 : vmq_publish(cluster->host, draft);
+	vmq_group_set_draft_returns(0);
 	if (reason == VMQ_REASON_SUCCESS && !is_returned)
 		credits_note_received(peer->credits, draft);
 	if (reason != VMQ_REASON_NO_MATCHING_SUBSCRIBERS)
 		return reason;
 	if (!is_returned) {
-		refuse(peer, draft);
+		refuse(peer, draft, returns);
 		return reason;
 	}
 
 	g_autoptr(VmqMsg) msg = vmq_msg_new(draft);
 
+	vmq_group_set_returns(draft->group, msg, returns);
 	groups_choose_again(cluster->groups, msg);
 	return reason;
 }

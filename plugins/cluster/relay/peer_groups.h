@@ -34,7 +34,7 @@ void peer_send_groups(Peer *peer);
 void peer_send_to_group(Peer *peer, const VmqMsg *msg, uint32_t number);
 
 /* Publishes a message that the peer has sent for one member of a group, or returns it. */
-VmqReason peer_publish_to_group(Peer *peer, VmqDraft *draft);
+VmqReason peer_publish_to_group(Peer *peer, VmqDraft *draft, uint64_t returns);
 
 /*
  * The peer has probably ended. Messages with QoS 1 for shared groups go to other members, but stay

@@ -22,7 +22,8 @@ function card(parts, members, update) {
 		h('header.spread', h('h2.name', parts[0].group),
 			pill(connected ? 'good' : 'warn', `${number(connected)} of ${number(sum(parts, 'members'))} connected`)),
 		facts({Strategy: distinct(parts, 'strategy').join(', '), Sent: number(sent), Backlog: number(backlog),
-			Oldest: backlog > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped'))}),
+			Oldest: backlog > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped')),
+			Postponed: number(sum(parts, 'postponed'))}),
 		members.length > 0 && table([
 			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},
 			NODE,

@@ -24,12 +24,12 @@ compare_lines(gconstpointer a, gconstpointer b)
 static void
 add_part(JsonObject *sum, JsonObject *part)
 {
-	static const char *const keys[] = {"members", "connected", "sent",
-	                                   "backlog", "dropped",   "oldest_s"};
+	static const char *const keys[] = {"members", "connected", "sent",     "backlog",
+	                                   "dropped", "oldest_s",  "postponed"};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(keys); i++) {
-		gint64 one = json_object_get_int_member(sum, keys[i]);
-		gint64 other = json_object_get_int_member(part, keys[i]);
+		gint64 one = json_object_get_int_member_with_default(sum, keys[i], 0);
+		gint64 other = json_object_get_int_member_with_default(part, keys[i], 0);
 
 		json_object_set_int_member(sum, keys[i],
 		                           g_str_equal(keys[i], "oldest_s") ? MAX(one, other)

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * returns.h - how often a job of a shared group has come back from members without an acknowledgement
+ *
+ * This is kept beside the message: several groups share one, and a copy would lose its place in the journal's order.
+ * It lasts as long as the message is in memory. session/failure.c counts, and session/retry.h lets jobs wait.
+ *
+ * Threads: any. Only the worker that has the job sets its entry.
+ */
+#pragma once
+
+#include "core/message.h"
+
+/* A job that has come back so often is a *suspect*: it may be what its workers die of. */
+#define RETURNS_SUSPECT 3
+
+typedef enum {
+	RETURN_QUEUED,
+	RETURN_LEADING, /* on its way to the queue, as the oldest of those that a member has left */
+	RETURN_ON_TRIAL, /* a suspect that the queue has given to a member */
+} ReturnState;
+
+typedef struct {
+	uint16_t    n;
+	uint16_t    trial_size; /* of a suspect: how many may be tried together, itself included */
+	ReturnState state;
+	int64_t     due_ms; /* of a suspect: the end of its wait; 0: that has not begun */
+} Returns;
+
+/* `group` is its number in the router. All is zero for a job that has not come back. */
+Returns returns_get(const VmqMsg *msg, uint32_t group);
+void    returns_set(VmqMsg *msg, uint32_t group, Returns returns);
+
+static inline bool
+returns_is_suspect(const VmqMsg *msg, uint32_t group)
+{
+	return G_UNLIKELY(msg->has_returned) && returns_get(msg, group).n >= RETURNS_SUSPECT;
+}

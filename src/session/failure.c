@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * failure.c - a member of shared groups does not acknowledge its jobs: it hangs, or its connection ends
+ *
+ * Nobody knows which job of a window a worker has died of, so the return counts for all of them. But only a job that
+ * was alone becomes a dead letter. For a job's last delivery, the member's window is *narrowed* to one message.
+ */
+#include "session/session_priv.h"
+
+#include "base/container.h"
+#include "core/deliver.h"
+#include "core/returns.h"
+#include "run/worker.h"
+
+#include <internal/dead_letters.h>
+#include <vibemq/log.h>
+
+/* Suspects that have failed together are tried again in so many parts. */
+#define TRIAL_PARTS 8
+
+#define TICK_MS 250
+
+/* Valid until the next call. The jobs of a window are mostly of one group, so the last result is kept. */
+static const GroupRule *
+find_rule(uint32_t group)
+{
+	static _Thread_local uint32_t  last_group, n_reloads;
+	static _Thread_local GroupRule rule;
+
+	if (group != last_group || n_reloads != core_limits()->n_reloads) {
+		g_autofree char *filter = router_name_group(core.router, group);
+
+		rule = filter != NULL ? *limits_find_group_rule(core_limits(), filter)
+		                      : (GroupRule){0};
+		last_group = group;
+		n_reloads = core_limits()->n_reloads;
+	}
+	return &rule;
+}
+
+static bool
+is_sent_job(const InFlight *flight)
+{
+	return flight->delivery.is_shared && flight->is_sent && !flight->is_unsent;
+}
+
+/* ---- max_deliveries ---- */
+
+void
+failure_prepare(Session *session, const Delivery *job)
+{
+	unsigned n = job->is_shared ? returns_get(job->msg, job->group).n : 0;
+	unsigned most = n > 0 ? find_rule(job->group)->max_deliveries : 0;
+
+	if (most == 0 || n + 1 < most || !session->is_member || session->outlet == NULL)
+		return;
+
+	MemberWatch *watch = &session_change_rare(session)->watch;
+
+	if (watch->n_narrowed == 0)
+		watch->receive_maximum = session->client_receive_maximum;
+	watch->n_narrowed = session->window.n_in_flight + queue_size(&session->queue).n + 1;
+	session->client_receive_maximum = 1;
+}
+
+void
+failure_attach(Session *session)
+{
+	uint32_t i = 0;
+
+	for (InFlight *flight;
+	     session->is_member && (flight = window_next(&session->window, &i)) != NULL;)
+		failure_prepare(session, &flight->delivery);
+}
+
+/* Its group's queue may be waiting for the end of its trial. */
+static void
+forget(const Delivery *job)
+{
+	if (returns_is_suspect(job->msg, job->group))
+		dispatch_wake_queue(core.router, job->group);
+	returns_set(job->msg, job->group, (Returns){0});
+}
+
+void
+failure_note_done(Session *session, const Delivery *done)
+{
+	MemberWatch *watch = &session_change_rare(session)->watch;
+
+	if (watch->n_narrowed > 0 && --watch->n_narrowed == 0)
+		session->client_receive_maximum = watch->receive_maximum;
+	if (done->is_shared && done->msg->has_returned)
+		forget(done);
+}
+
+/* Returns whether the job has become a dead letter. */
+static bool
+give_up(Session *session, InFlight *flight)
+{
+	const Delivery  *job = &flight->delivery;
+	unsigned         n = returns_get(job->msg, job->group).n + 1u;
+	unsigned         most = find_rule(job->group)->max_deliveries;
+	g_autofree char *filter = router_name_group(core.router, job->group);
+	g_autofree char *reason = g_strdup_printf("not acknowledged in %u deliveries", n);
+	VmqDeadLetter    letter = {filter,
+	                           msg_topic(job->msg),
+	                           msg_properties(job->msg),
+	                           msg_payload(job->msg),
+	                           job->msg->qos,
+	                           job->msg->sender,
+	                           reason,
+	                           NULL,
+	                           VMQ_DEAD_LETTER_EXPIRY_S};
+
+	if (most == 0 || n < most || filter == NULL || msg_is_expired(job->msg, vmq_now_ms()) ||
+	    !vmq_dead_letters_keep(&letter))
+		return false;
+	vmq_counter_add(core.counters.jobs_given_up, 1);
+	vmq_warn_limited(
+		1000, "session",
+		"a job of group=%s has become a dead letter: it was %s (max_deliveries), the last "
+		"to client=%s. See vibemqctl dead-letters",
+		filter, reason, session->id);
+	forget(job);
+	if (job->qos == 1) {
+		session_write_done(session, flight);
+		window_complete(&session->window, flight);
+	} else { /* the client may know the identifier, and gets PUBREL */
+		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
+		window_release_msg(&session->window, flight);
+	}
+	return true;
+}
+
+/* ---- the connection has ended ---- */
+
+/* Returns whether it is a suspect that its group can postpone. The oldest job is the likeliest cause. */
+static bool
+count_return(const Delivery *job, unsigned n_jobs, bool is_oldest)
+{
+	Returns before = returns_get(job->msg, job->group);
+	Returns after = {(uint16_t) MIN(before.n + 1, UINT16_MAX),
+	                 .state = is_oldest ? RETURN_LEADING : RETURN_QUEUED};
+
+	if (before.n >= RETURNS_SUSPECT)
+		n_jobs = MIN(n_jobs, before.trial_size);
+	after.trial_size = (uint16_t) (is_oldest ? 1 : MAX(n_jobs / TRIAL_PARTS, 1));
+	returns_set(job->msg, job->group, after);
+	return after.n >= RETURNS_SUSPECT && job->qos == 1;
+}
+
+bool
+failure_detach(Session *session)
+{
+	if (!session->is_member)
+		return false;
+
+	MemberWatch *watch = &session_change_rare(session)->watch;
+	bool         has_hung = watch->has_timed_out;
+	uint32_t     i = 0, n_suspects = 0, group = 0;
+	g_autoptr(GPtrArray) jobs = g_ptr_array_new();
+	g_autoptr(GHashTable) groups = g_hash_table_new(NULL, NULL);
+
+	worker_stop_timer(worker_here(), &watch->tick);
+	*watch = (MemberWatch){0};
+	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+		if (is_sent_job(flight))
+			g_ptr_array_add(jobs, flight);
+	if (jobs->len == 1 && give_up(session, jobs->pdata[0]))
+		return has_hung;
+	for (i = 0; i < jobs->len; i++) {
+		const Delivery *job = &((const InFlight *) jobs->pdata[i])->delivery;
+
+		if (count_return(job, jobs->len,
+		                 g_hash_table_add(groups, GUINT_TO_POINTER(job->group))) &&
+		    n_suspects++ == 0)
+			group = job->group;
+	}
+
+	g_autofree char *filter = n_suspects > 0 ? router_name_group(core.router, group) : NULL;
+
+	vmq_counter_add(core.counters.jobs_postponed, n_suspects);
+	if (filter != NULL)
+		vmq_warn_limited(10000, "session",
+		                 "%u jobs of group=%s have come back again and again, now from "
+		                 "client=%s. They "
+		                 "wait while the others go on; max_deliveries in limits.groups "
+		                 "sets such jobs aside",
+		                 n_suspects, filter, session->id);
+	return has_hung || n_suspects > 0;
+}
+
+/* ---- ack_timeout ---- */
+
+/* The oldest job whose group has one; NULL: there is none. */
+static const InFlight *
+find_timed(const Session *session)
+{
+	uint32_t i = 0;
+
+	for (const InFlight *flight; core_limits()->has_ack_timeout &&
+	                             (flight = window_next(&session->window, &i)) != NULL;)
+		if (is_sent_job(flight) && find_rule(flight->delivery.group)->ack_timeout_ms > 0)
+			return flight;
+	return NULL;
+}
+
+/* Ticks are counted instead of time. So an acknowledgement costs nothing, and a broker that stands still blames nobody. */
+static void
+on_tick(Timer *timer)
+{
+	Session        *session = container_of(timer, SessionRare, watch.tick)->session;
+	MemberWatch    *watch = container_of(timer, MemberWatch, tick);
+	const InFlight *oldest = find_timed(session);
+
+	if (oldest == NULL || oldest->packet_id != watch->oldest_id) {
+		watch->oldest_id = oldest != NULL ? oldest->packet_id : 0;
+		watch->waited_ms = 0;
+	} else if (!session->outlet->is_held_up(session->conn)) {
+		watch->waited_ms += TICK_MS;
+		watch->has_timed_out =
+			watch->waited_ms >= find_rule(oldest->delivery.group)->ack_timeout_ms;
+	}
+	if (!watch->has_timed_out) {
+		failure_watch(session);
+		return;
+	}
+	vmq_counter_add(core.counters.ack_timeouts, 1);
+	vmq_warn_limited(1000, "session",
+	                 "client=%s has not acknowledged a job for %u ms (ack_timeout in "
+	                 "limits.groups): it is "
+	                 "disconnected, and its jobs return to their group",
+	                 session->id, watch->waited_ms);
+	session->outlet->close(session->conn, VMQ_REASON_QUOTA_EXCEEDED,
+	                       "a job was not acknowledged within the ack_timeout of its group");
+}
+
+/* Also without an ack_timeout, as a reload may bring one. */
+void
+failure_watch(Session *session)
+{
+	Timer *tick = &session_change_rare(session)->watch.tick;
+
+	tick->func = on_tick;
+	if (session->outlet != NULL && session->window.n_in_flight > 0)
+		worker_set_timer(worker_here(), tick, vmq_now_ms() + TICK_MS);
+}

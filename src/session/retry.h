@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * retry.h - which jobs in a group's queue are *postponed*, because workers may have died of them
+ *
+ * A suspect (core/returns.h) waits, longer after each return. Then it goes *on trial* with only a few other
+ * suspects, so that the innocent jobs of a window get away from the fatal one. The next trial follows when this one is over.
+ * In a keyed group the later jobs of a postponed job's key are postponed, too.
+ *
+ * The jobs stay in the queue, where members skip them. So they are as safe as any other.
+ *
+ * Owner:   an Audience, from its first suspect on.   Threads: its worker.
+ */
+#pragma once
+
+#include "core/returns.h"
+#include "queue/queue.h"
+
+typedef struct Retries Retries;
+
+Retries *retries_new(uint32_t group, const char *filter); /* `filter` has to outlast it */
+void     retries_free(Retries *self);
+
+/* Whether members are to skip the job. `is_newest`: it is behind all that were asked about. */
+bool retries_postpone(Retries *self, VmqMsg *msg, bool is_newest);
+bool retries_hold_key(const Retries *self,
+                      const VmqMsg  *msg);               /* a job of its key is postponed */
+void retries_note_given(Retries *self, VmqMsg *msg); /* to a member on this node */
+
+/* True: a postponed job may be able to go. retries_rewind() follows, and all jobs are asked about again. */
+bool retries_update(Retries *self);
+void retries_rewind(Retries *self);
+
+QueueSize retries_count(const Retries *self); /* the postponed jobs; accepts NULL */
