@@ -30,6 +30,12 @@
 /* The same while a stand-in runs: sessions pass through many buffers then. */
 #define FAILOVER_TRIM_MS 300
 
+/*
+ * From this part of the limit on, a node of a cluster keeps no large free blocks. A stand-in may need
+ * that memory at any moment, and a trim does not reach the ends of the threads' heaps.
+ */
+#define RETURN_DIVISOR 4
+
 /* Connections in each LOOK_MS while memory is short. A handshake of TLS takes 40 KiB. */
 #define SHORT_ADMISSIONS 50
 
@@ -302,7 +308,7 @@ on_look(void *unused)
 		return;
 	}
 	set_short(bytes >= (memory_is_short() ? low_mark(limit) : limit), bytes, limit);
-	if (children_bytes > 0)
+	if (children_bytes > 0 || (hooks_has_claim() && bytes >= limit / RETURN_DIVISOR))
 		memory_return_large_blocks();
 	if (memory_is_tight() || memory_is_pressed() || children_bytes > 0)
 		trim();

@@ -25,7 +25,7 @@ typedef enum {
 
 	/* From it. */
 	CHANNEL_ADDRESS,  /* where it accepts links */
-	CHANNEL_UNITS,    /* the position behind them, and whole units */
+	CHANNEL_UNITS,    /* a position up to which all has come, and the next bytes of units */
 	CHANNEL_EMPTY,    /* see drain.h */
 	CHANNEL_SESSIONS, /* how many it has restored */
 } ChannelType;

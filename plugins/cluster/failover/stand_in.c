@@ -16,7 +16,8 @@
 #include <internal/replicas.h>
 #include <vibemq/log.h>
 
-#define READ_BYTES ((size_t) 256 * 1024)
+#define READ_BYTES  ((size_t) 256 * 1024)
+#define PIECE_BYTES ((size_t) 1024 * 1024)
 
 #define TRIM_MS 250
 
@@ -27,6 +28,7 @@ struct StandIn {
 	Channel *channel;
 	bool     has_copy;
 	int64_t  fed_ms;
+	uint64_t end; /* of the units that the node was sent */
 
 	VmqTimer *trim_timer;
 };
@@ -78,10 +80,17 @@ on_fetch(void *data, uint64_t version)
 	vmq_journal_restore(host, stand_in->has_copy ? read_copy(stand_in->fed_ms) : NULL);
 }
 
+/* In pieces, so that the node needs no buffer for a whole commit. */
 static void
 on_take(void *data, VmqBytes units, uint64_t end)
 {
-	channel_send(((const StandIn *) data)->channel, CHANNEL_UNITS, end, units);
+	StandIn *stand_in = data;
+
+	for (; units.size > PIECE_BYTES; units.data += PIECE_BYTES, units.size -= PIECE_BYTES)
+		channel_send(stand_in->channel, CHANNEL_UNITS, stand_in->end,
+		             (VmqBytes){units.data, PIECE_BYTES});
+	channel_send(stand_in->channel, CHANNEL_UNITS, end, units);
+	stand_in->end = end;
 }
 
 static const VmqFollowerOps follower_ops = {.take = on_take, .fetch = on_fetch};
