@@ -9,6 +9,8 @@
 
 #define ENTRY_TYPE "(ttssssbbbb)"
 
+#define BUFFER_BYTES ((size_t) 512 * 1024)
+
 /* Both ends are on one machine. */
 typedef struct {
 	uint64_t type, number, size;
@@ -19,6 +21,7 @@ struct Channel {
 	VmqStream           *stream; /* NULL: it is freed */
 	const ChannelEvents *events;
 	void                *data;
+	GQueue               unsent; /* of GBytes; the stream's buffer would not shrink */
 };
 
 static size_t
@@ -50,14 +53,29 @@ on_closed(void *data, const char *why)
 	channel->events->on_closed(channel->data);
 }
 
-static const VmqStreamEvents stream_events = {.on_bytes = on_bytes, .on_closed = on_closed};
+static void
+send_more(void *data)
+{
+	Channel *channel = data;
+
+	while (channel->unsent.length > 0 && vmq_stream_get_unsent(channel->stream) < BUFFER_BYTES) {
+		g_autoptr(GBytes) next = g_queue_pop_head(&channel->unsent);
+
+		vmq_stream_write(channel->stream,
+		                 (VmqBytes){g_bytes_get_data(next, NULL), g_bytes_get_size(next)});
+	}
+}
+
+static const VmqStreamEvents stream_events = {
+	.on_bytes = on_bytes, .on_drained = send_more, .on_closed = on_closed};
 
 Channel *
 channel_new(int fd, const ChannelEvents *events, void *data)
 {
 	Channel *channel = g_rc_box_new(Channel);
 
-	*channel = (Channel){vmq_stream_adopt(fd, &stream_events, channel), events, data};
+	*channel = (Channel){vmq_stream_adopt(fd, &stream_events, channel), events, data,
+	                     G_QUEUE_INIT};
 	vmq_stream_set_bulk(channel->stream);
 	return channel;
 }
@@ -68,6 +86,7 @@ channel_free(Channel *channel)
 	if (channel == NULL)
 		return;
 	g_clear_pointer(&channel->stream, vmq_stream_free);
+	g_queue_clear_full(&channel->unsent, (GDestroyNotify) g_bytes_unref);
 	g_rc_box_release(channel);
 }
 
@@ -76,9 +95,10 @@ channel_send(Channel *channel, ChannelType type, uint64_t number, VmqBytes bytes
 {
 	Head head = {type, number, bytes.size};
 
-	vmq_stream_write(channel->stream, (VmqBytes){(const uint8_t *) &head, sizeof(head)});
+	g_queue_push_tail(&channel->unsent, g_bytes_new(&head, sizeof(head)));
 	if (bytes.size > 0)
-		vmq_stream_write(channel->stream, bytes);
+		g_queue_push_tail(&channel->unsent, g_bytes_new(bytes.data, bytes.size));
+	send_more(channel);
 }
 
 GBytes *
