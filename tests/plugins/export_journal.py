@@ -5,6 +5,7 @@ import pathlib
 import time
 
 from lib import cluster, packet as p, tiny
+from lib.control import ask
 from lib.exports import Exporter, Hook
 from lib.pair import Secured, await_filters
 from lib.tap import figure, run, test, within
@@ -21,7 +22,8 @@ def add_test_journal(node):
 def make_site(hook, **how):
     site = Secured(secured=True, **how)
     for node in site.nodes:
-        node.settings["plugins"].append({"name": "export", "to": [{"name": "out", "topics": ["a"], "webhook": hook.url}]})
+        export = {"name": "out", "topics": ["a"], "webhook": hook.url}
+        node.settings["plugins"].append({"name": "export", "to": [export]})
         add_test_journal(node)
     return site
 
@@ -146,6 +148,20 @@ def the_journal_gets_what_nobody_waits_for_also_among_retained_messages_that_rep
         broker.await_idle()
         broker.kill()
         broker.start().await_line(backlog=5)
+
+
+@test
+def what_an_export_keeps_from_the_disk_is_a_small_part_of_the_memory_limit(hook):
+    broker = Exporter(persists=True, webhook=hook.url)
+    broker.settings["limits"] = {"memory_limit": "384MiB"}
+    hook.always(503)
+    with broker:
+        broker.send(*[b"x" * 500000] * 30)
+        broker.await_line(backlog=30, state="retrying")
+        broker.await_idle()
+        assert ask(broker, "client", client="$export/out")[0]["in_flight"] <= 26
+        hook.always(200)
+        broker.await_line(exported=30, backlog=0)
 
 
 run(lambda _: Hook())

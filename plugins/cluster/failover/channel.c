@@ -58,7 +58,8 @@ send_more(void *data)
 {
 	Channel *channel = data;
 
-	while (channel->unsent.length > 0 && vmq_stream_get_unsent(channel->stream) < BUFFER_BYTES) {
+	while (channel->unsent.length > 0 &&
+	       vmq_stream_get_unsent(channel->stream) < BUFFER_BYTES) {
 		g_autoptr(GBytes) next = g_queue_pop_head(&channel->unsent);
 
 		vmq_stream_write(channel->stream,
