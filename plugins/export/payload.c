@@ -9,6 +9,7 @@
 #define MAX_TIME_S    9000000000
 #define MAX_AHEAD_S   86400
 #define MAX_TIME_SIZE 64
+#define HOUR_END      13 /* in 2026-03-01T12:00 */
 
 static bool
 skip_prefix(VmqBytes *text, const char *prefix)
@@ -45,20 +46,40 @@ trim(VmqBytes text, bool trims_controls)
 	return text;
 }
 
+static bool
+is_quote(char byte)
+{
+	return byte == '"' || byte == '\'';
+}
+
 /* Of the string or the bare word at `text`. */
 static size_t
 measure_token(const char *text)
 {
 	size_t size = 1;
 
-	if (*text != '"')
+	if (!is_quote(*text))
 		return strcspn(text, SEPARATORS);
-	while (text[size] != '"' && text[size] != '\0')
+	while (text[size] != *text && text[size] != '\0')
 		size += text[size] == '\\' && text[size + 1] != '\0' ? 2 : 1;
-	return size + (text[size] == '"');
+	return size + (text[size] == *text);
 }
 
-/* It mends tokens, and never the structure. Without any valid token, as in [ERROR], it is text. */
+/* Drops a comma before a closing bracket, and returns whether it has put null for a missing value. */
+static bool
+append_separator(GString *out, const char *at)
+{
+	const char *next = at + 1 + (g_ascii_isspace(*at) ? 0 : strspn(at + 1, " \t\r\n"));
+	bool        is_missing = *at == ':' && (*next == ',' || *next == '}');
+
+	if (*at != ',' || (*next != '}' && *next != ']'))
+		g_string_append_c(out, *at);
+	if (is_missing)
+		g_string_append(out, "null");
+	return is_missing;
+}
+
+/* It never adds a bracket or a comma. Without any valid token, as in [ERROR], it is text. */
 static void
 repair(Payload *payload, VmqBytes text)
 {
@@ -73,10 +94,10 @@ repair(Payload *payload, VmqBytes text)
 
 	for (const char *at = valid; *at != '\0';) {
 		VmqBytes token = {(const uint8_t *) at, measure_token(at)};
-		size_t   quote = *at == '"' && token.size > 1;
+		size_t   quote = is_quote(*at) && token.size > 1;
 
 		if (token.size == 0) {
-			g_string_append_c(out, *at++);
+			n_nan += append_separator(out, at++);
 		} else if (payload_as_json(token).size > 0) {
 			text_append(out, token);
 			n_valid++;
@@ -87,6 +108,7 @@ repair(Payload *payload, VmqBytes text)
 			text_append_quoted(out,
 			                   (VmqBytes){token.data + quote, token.size - 2 * quote});
 			n_quoted++;
+			n_valid += quote > 0;
 		}
 		at += token.size;
 	}
@@ -161,8 +183,14 @@ read_date(char *text)
 
 	memmove(fraction, zone, strlen(zone) + 1);
 
+	/* It also needs the seconds, and takes no space before the zone. */
+	const char *colon = text + strcspn(text, ":"), *end = colon + strspn(colon, ":0123456789");
+	g_autofree char *whole = g_strdup_printf(
+		"%.*s%s%s", (int) (end - text), text,
+		end - colon == 3 && colon - text == HOUR_END ? ":00" : "", end + (*end == ' '));
+
 	g_autoptr(GTimeZone) utc = g_time_zone_new_utc();
-	g_autoptr(GDateTime) date = g_date_time_new_from_iso8601(text, utc);
+	g_autoptr(GDateTime) date = g_date_time_new_from_iso8601(whole, utc);
 	gint64 s = date != NULL ? g_date_time_to_unix(date) : 0;
 
 	return s > 0 && s < MAX_TIME_S ? (uint64_t) s * NS_PER_S + ns : 0;

@@ -35,12 +35,13 @@ def a_line_has_each_field_once_and_lacks_only_what_is_unfit():
         (b'{"a":{"b":1},"t":2,"a_b":3}', "", "a_b=3,t=2"), (b'{"a\\nb":1,"big":1e999,"t":2}', "", "t=2"),
         (b'{"PM2.5":7,"t":2}', ",PM2.5=7", "t=2"), (b'{"PM2.5":"a\\\\"}', "", 'PM2.5_text="a\\\\"'),
         (b"\xef\xbb\xbfON\r\n\0", "", 'text="ON"'), (b"[ERROR]", "", 'text="[ERROR]"'),
+        (b'{"t":2, }', "", "t=2"), (b'{"h":,"t":2}', "", "t=2"), (b"{'t': 'a,b'}", "", 't_text="a,b"'),
         (b'{"h":nan}', "", 'text="{\\"h\\":nan}"')]
     with Hook() as hook, Exporter(influx=hook.url, tags=[{"name": "PM2.5"}]) as broker:
         broker.send(*(payload for payload, _, _ in cases))
         broker.await_line(exported=len(cases))
         assert [line[:2] for line in lines_of(hook)] == [["out,topic=a" + tags, fields] for _, tags, fields in cases]
-        assert broker.n_unfit("values") == 10
+        assert broker.n_unfit("values") == 11
 
 
 @test
@@ -120,7 +121,7 @@ def a_time_is_read_exactly_or_falls_back_to_the_arrival():
     good = {"1700000000": 0, "1.7e9": 0, "1700000000.123456789": 123456789, '"1700000000123"': 123000000,
             "1700000000123456.5": 123456500, "1700000000000000001": 1, '"2023-11-14T22:13:20"': 0,
             '"2023-11-14 22:13:20.5Z"': 500000000, '"2023-11-14T23:13:20.000000007+01:00"': 7,
-            '"2023-11-14T16:43:20-0530"': 0}
+            '"2023-11-14T16:43:20-0530"': 0, '"2023-11-14 23:13:20 +0100"': 0, '"2023-11-14T22:14Z"': 40 * 10 ** 9}
     bad = ["0", "-1700000000", "86400", "4294967295", "1e30", "null", "{}", '""', '"now"', "20231114221320",
            '"1970-01-01T00:00:07"', '"2000-01-01T00:00:00Z"', '"2023-02-30T00:00:00"', '"9999-01-01T00:00:00"']
     with Hook() as hook, Exporter(influx=hook.url, time_member="a.ts") as broker:
