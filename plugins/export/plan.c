@@ -24,8 +24,9 @@ typedef struct {
 	GList    in_plan, in_lane;
 	Item    *item;
 	int64_t  added_ms, old_ms; /* at `old_ms`, its `retry_for` is over */
-	uint64_t failed_at;        /* `n_begun` when it first failed alone; 0: it has not */
-	bool     is_aside; /* later ones may pass it; such entries are the first of a lane */
+	uint64_t added_at;         /* `n_begun` at that time */
+	uint64_t failed_at; /* get_suspected_at() when it first failed alone; 0: it has not */
+	bool     is_aside;  /* later ones may pass it; such entries are the first of a lane */
 } Entry;
 
 typedef enum { LANE_NEW, LANE_GATHERING, LANE_READY, LANE_RUNNING, LANE_PAUSING } LaneState;
@@ -36,6 +37,7 @@ typedef struct {
 	GQueue    entries;
 	unsigned  key, portion, pause_ms;
 	unsigned  n_failures; /* since its last success */
+	uint64_t  failed_at;  /* `n_begun` at the first of these */
 	int64_t   due_ms;
 	int64_t   passing_ms; /* when its first entry has failed, so that another is next; else 0 */
 } Lane;
@@ -62,8 +64,9 @@ struct Plan {
 	TargetState     target;
 	unsigned        pause_ms;
 	int64_t         resume_ms;
-	size_t          max_bytes;
-	int64_t         too_long_ms; /* how long the last batch took that was too much */
+	int64_t hurry_ms; /* a doubt has lately proved right: until then, repetitions do not pause */
+	size_t  max_bytes;
+	int64_t too_long_ms; /* how long the last batch took that was too much */
 };
 
 static bool
@@ -131,6 +134,8 @@ set_failures(Plan *plan, Lane *lane, unsigned n)
 {
 	plan->n_stuck -= lane->n_failures >= LEAST_FAILURES;
 	lane->n_failures = n;
+	if (n == 1)
+		lane->failed_at = plan->n_begun;
 	plan->n_stuck += lane->n_failures >= LEAST_FAILURES;
 }
 
@@ -182,6 +187,7 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	                 .in_lane.data = entry,
 	                 .item = item,
 	                 .added_ms = now_ms,
+	                 .added_at = plan->n_begun,
 	                 .old_ms = now_ms - MAX(age_ms, 0) + plan->settings->retry_for_ms};
 	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
 	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
@@ -229,6 +235,18 @@ choose_first(const Plan *plan, Lane *lane, int64_t now_ms)
 	                                       1 + g_random_int() % (lane->entries.length - 1));
 }
 
+/*
+ * A success of a later batch speaks against the entry. That includes one while it has only waited in a
+ * failing lane: such entries can fill the window, and then nothing else could succeed.
+ */
+static uint64_t
+get_suspected_at(const Lane *lane, const Entry *entry)
+{
+	if (entry->failed_at != 0)
+		return entry->failed_at;
+	return lane->n_failures > 0 ? MAX(lane->failed_at, entry->added_at) : UINT64_MAX;
+}
+
 static Running *
 fill(Plan *plan, Lane *lane, int64_t now_ms)
 {
@@ -242,7 +260,7 @@ fill(Plan *plan, Lane *lane, int64_t now_ms)
 	*running = (Running){
 		.lane = lane,
 		.first = link,
-		.is_to_blame = first->failed_at != 0 && first->failed_at < plan->taken_at,
+		.is_to_blame = get_suspected_at(lane, first) < plan->taken_at,
 	};
 	for (; link != NULL && running->batch.n < most; link = link->next) {
 		Item  *item = ((Entry *) link->data)->item;
@@ -407,6 +425,8 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 		is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms);
 	if (is_believed || (entry->is_aside && running->is_to_blame)) {
 		plan->n_refusals += !running->is_to_blame && !entry->item->is_resent;
+		if (!is_believed)
+			plan->hurry_ms = now_ms + LONGEST_PAUSE_MS;
 		if (plan->target != TARGET_REFUSES)
 			plan->target = TARGET_WORKS;
 		remove_entry(plan, lane, entry);
@@ -415,12 +435,12 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	}
 	if (!entry->is_aside)
 		lane->pause_ms = MIN(lane->pause_ms, DOUBT_PAUSE_MS / 2);
-	if (entry->failed_at == 0)
-		entry->failed_at = plan->n_begun;
+	entry->failed_at = get_suspected_at(lane, entry);
 	plan->target = is_definite ? TARGET_REFUSES : TARGET_FAILS;
 	if (++plan->n_failures % FAILURES_AT_ONCE == 0)
 		pause_all(plan, running, now_ms);
-	else if (entry->is_aside && lets_next_pass(plan, lane, entry, is_definite, now_ms))
+	else if (entry->is_aside ? lets_next_pass(plan, lane, entry, is_definite, now_ms)
+	                         : entry->old_ms <= now_ms && now_ms < plan->hurry_ms)
 		return OUTCOME_GOES_ON;
 	return OUTCOME_PAUSES;
 }

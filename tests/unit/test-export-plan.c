@@ -181,6 +181,31 @@ START_TEST(a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other)
 }
 END_TEST
 
+START_TEST(keys_that_always_fail_do_not_fill_the_window_for_good)
+{
+	for (unsigned i = 0; i < 4 * N_KINDS; i++) {
+		unsigned n_keys = i < 2 * N_KINDS ? 2 : 10, n_bad = 0;
+
+		setup(i % N_KINDS, MOST, n_keys, i);
+		for (unsigned k = 0; k < MOST - 100; k++) {
+			if (k % n_keys != 0)
+				sim.answers[k] = i % 2 ? SEND_DOUBTED : SEND_REFUSED;
+			n_bad += k % n_keys != 0;
+		}
+		finish(2 * MINUTE_MS, n_bad);
+	}
+}
+END_TEST
+
+START_TEST(scattered_doubts_do_not_each_cost_pauses)
+{
+	setup(KIND_DATABASE, MOST, 1, 1);
+	for (unsigned i = 0; i < MOST; i += 20)
+		sim.answers[i] = SEND_DOUBTED;
+	finish(20000, MOST / 20);
+}
+END_TEST
+
 START_TEST(a_slow_answer_stops_only_its_key)
 {
 	setup(KIND_WEBHOOK, MOST, 100, 1);
@@ -226,7 +251,9 @@ START_TEST(exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order
 END_TEST
 
 UNIT_MAIN("export-plan", a_target_that_refuses_all_costs_max_refusals_and_few_requests,
-          a_long_outage_makes_no_dead_letter, a_run_of_bad_messages_within_the_window_is_passed,
+          keys_that_always_fail_do_not_fill_the_window_for_good,
+          scattered_doubts_do_not_each_cost_pauses, a_long_outage_makes_no_dead_letter,
+          a_run_of_bad_messages_within_the_window_is_passed,
           a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other,
           a_slow_answer_stops_only_its_key, batches_shrink_until_they_fit_and_grow_again,
           exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order)
