@@ -9,6 +9,7 @@
 #include "plan.h"
 
 #define GATHER_MS        20
+#define GATHER_BYTES     ((size_t) 1024 * 1024)
 #define MAX_BATCH_BYTES  ((size_t) 4 * 1024 * 1024)
 #define ITEM_BYTES       64 /* what a message weighs besides its topic and payload */
 #define FIRST_PAUSE_MS   100u
@@ -35,6 +36,7 @@ typedef struct {
 	GList     link; /* in `ready`, or in `waiting` while it gathers or pauses */
 	LaneState state;
 	GQueue    entries;
+	size_t    bytes;
 	unsigned  key, portion, pause_ms;
 	unsigned  n_failures; /* since its last success */
 	uint64_t  failed_at;  /* `n_begun` at the first of these */
@@ -53,13 +55,20 @@ typedef struct {
 	Item    *items[];
 } Running;
 
+/* The definite refusals since the last success. Clients are hashes. */
+typedef struct {
+	unsigned n, taken_client, first_client;
+	bool     are_of_one; /* all are of one client, and that success was another's */
+} Refusals;
+
 struct Plan {
 	const Settings *settings;
 	unsigned        max_running, max_portion;
 	GQueue          entries, ready, waiting;
 	GHashTable     *lanes;
-	unsigned        n_running, n_stuck;           /* stuck lanes have LEAST_FAILURES */
-	unsigned        n_refusals, n_failures;       /* since the last success */
+	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
+	Refusals        refusals;
+	unsigned        n_failures;                   /* since the last success */
 	uint64_t        n_begun, taken_at, paused_at; /* numbers of batches */
 	TargetState     target;
 	unsigned        pause_ms;
@@ -139,6 +148,18 @@ set_failures(Plan *plan, Lane *lane, unsigned n)
 	plan->n_stuck += lane->n_failures >= LEAST_FAILURES;
 }
 
+static size_t
+weigh(const Item *item)
+{
+	return ITEM_BYTES + item->topic.size + item->payload.size;
+}
+
+static bool
+has_gathered(const Lane *lane)
+{
+	return lane->entries.length >= lane->portion || lane->bytes >= GATHER_BYTES;
+}
+
 /* An empty lane ends. */
 static void
 go_on(Plan *plan, Lane *lane)
@@ -148,7 +169,7 @@ go_on(Plan *plan, Lane *lane)
 	if (first == NULL) {
 		set_failures(plan, lane, 0);
 		g_hash_table_remove(plan->lanes, GUINT_TO_POINTER(lane->key));
-	} else if (lane->entries.length < lane->portion) {
+	} else if (!has_gathered(lane)) {
 		make_wait(plan, lane, LANE_GATHERING, first->added_ms + GATHER_MS);
 	} else {
 		make_ready(plan, lane);
@@ -191,9 +212,10 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	                 .old_ms = now_ms - MAX(age_ms, 0) + plan->settings->retry_for_ms};
 	g_queue_push_tail_link(&plan->entries, &entry->in_plan);
 	g_queue_push_tail_link(&lane->entries, &entry->in_lane);
+	lane->bytes += weigh(item);
 	if (lane->state == LANE_NEW)
 		go_on(plan, lane);
-	else if (lane->state == LANE_GATHERING && lane->entries.length >= lane->portion)
+	else if (lane->state == LANE_GATHERING && has_gathered(lane))
 		make_ready(plan, lane);
 }
 
@@ -202,6 +224,7 @@ remove_entry(Plan *plan, Lane *lane, Entry *entry)
 {
 	g_queue_unlink(&plan->entries, &entry->in_plan);
 	g_queue_unlink(&lane->entries, &entry->in_lane);
+	lane->bytes -= weigh(entry->item);
 	g_free(entry);
 	lane->pause_ms = 0;
 }
@@ -264,7 +287,7 @@ fill(Plan *plan, Lane *lane, int64_t now_ms)
 	};
 	for (; link != NULL && running->batch.n < most; link = link->next) {
 		Item  *item = ((Entry *) link->data)->item;
-		size_t bytes = ITEM_BYTES + item->topic.size + item->payload.size;
+		size_t bytes = weigh(item);
 
 		if (running->batch.n > 0 && running->bytes + bytes > plan->max_bytes)
 			break;
@@ -372,9 +395,10 @@ acquit(const Lane *lane)
 static unsigned
 remove_settled(Plan *plan, const Running *running)
 {
-	Lane    *lane = running->lane;
-	GList   *link = running->first;
-	unsigned n_open = 0;
+	Lane       *lane = running->lane;
+	GList      *link = running->first;
+	unsigned    n_open = 0;
+	const Item *taken = NULL;
 
 	if (link == lane->entries.head && running->items[0]->fate == FATE_TAKEN)
 		acquit(lane);
@@ -382,16 +406,20 @@ remove_settled(Plan *plan, const Running *running)
 		Entry *entry = link->data;
 
 		link = link->next;
-		if (entry->item->fate == FATE_TAKEN) {
-			plan->taken_at = MAX(plan->taken_at, running->number);
-			plan->n_refusals = plan->n_failures = plan->pause_ms = 0;
-			plan->target = TARGET_WORKS;
-			set_failures(plan, lane, 0);
-		}
+		if (entry->item->fate == FATE_TAKEN)
+			taken = entry->item;
 		if (entry->item->fate == FATE_OPEN)
 			n_open++;
 		else
 			remove_entry(plan, lane, entry);
+	}
+	if (taken != NULL) {
+		plan->taken_at = MAX(plan->taken_at, running->number);
+		plan->refusals =
+			(Refusals){.taken_client = item_hash_key(taken, false), .are_of_one = true};
+		plan->n_failures = plan->pause_ms = 0;
+		plan->target = TARGET_WORKS;
+		set_failures(plan, lane, 0);
 	}
 	return n_open;
 }
@@ -408,23 +436,36 @@ lets_next_pass(const Plan *plan, Lane *lane, const Entry *entry, bool is_definit
 	return lane->entries.length > 1;
 }
 
+/* Returns whether it is believed. One device that sends a long run of bad messages stops no other. */
+static bool
+count_refusal(Plan *plan, const Item *item)
+{
+	Refusals *refusals = &plan->refusals;
+	unsigned  client = item_hash_key(item, false), most = plan->settings->max_refusals;
+
+	if (refusals->n++ == 0)
+		refusals->first_client = client;
+	refusals->are_of_one &=
+		client == refusals->first_client && client != refusals->taken_client;
+	return most == 0 || refusals->n <= most || refusals->are_of_one;
+}
+
 /* A message has failed alone. Dead letters that are sent again come in a row, and say nothing of the target. */
 static Outcome
 judge(Plan *plan, const Running *running, int64_t now_ms)
 {
-	Lane    *lane = running->lane;
-	Entry   *entry = running->first->data;
-	bool     is_definite = running->batch.result == SEND_REFUSED;
-	unsigned most = plan->settings->max_refusals;
-	bool     is_believed =
-		entry->item->is_resent || (is_definite && (most == 0 || plan->n_refusals < most));
+	Lane  *lane = running->lane;
+	Entry *entry = running->first->data;
+	bool   is_definite = running->batch.result == SEND_REFUSED;
+	bool   is_believed =
+		entry->item->is_resent ||
+		(is_definite && (running->is_to_blame || count_refusal(plan, entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);
 	entry->is_aside |=
 		is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms);
 	if (is_believed || (entry->is_aside && running->is_to_blame)) {
-		plan->n_refusals += !running->is_to_blame && !entry->item->is_resent;
 		if (!is_believed)
 			plan->hurry_ms = now_ms + LONGEST_PAUSE_MS;
 		if (plan->target != TARGET_REFUSES)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* webhook.c - the driver that posts messages, with the headers of Standard Webhooks */
+#include "payload.h"
 #include "web.h"
 
 #define SECRET_PREFIX "whsec_"
@@ -118,6 +119,23 @@ fill_bare(Request *request, const Item *item)
 	add_escaped(request, "mqtt-client-id", item->client_id, "/$:");
 }
 
+/* False: it is binary. JSON is only mended where no value changes. */
+static bool
+append_payload(GString *out, VmqBytes bytes)
+{
+	g_auto(Payload) payload = payload_read(bytes);
+
+	if (payload.json.size > 0 && payload.kind != PAYLOAD_GUESSED && payload.n_unfit == 0)
+		text_append(out, payload.json);
+	else if (text_is_valid(bytes))
+		text_append_quoted(out, bytes);
+	else if (payload.kind == PAYLOAD_TEXT)
+		text_append_quoted(out, payload.text);
+	else
+		return false;
+	return true;
+}
+
 /* False: it has refused all items. */
 static bool
 fill_array(GString *body, const Batch *batch)
@@ -127,18 +145,14 @@ fill_array(GString *body, const Batch *batch)
 	for (unsigned i = 0; i < batch->n; i++) {
 		Item *item = batch->items[i];
 
-		if (settings->sends_bare_payload && !text_is_valid(item->payload)) {
+		g_string_append_c(body, body->len == 0 ? '[' : ',');
+		if (!settings->sends_bare_payload) {
+			item_append_event(item, &settings->time, body);
+		} else if (!append_payload(body, item->payload)) {
+			g_string_truncate(body, body->len - 1);
 			item_refuse(item,
 			            "an array cannot hold a binary payload; use format: event");
-			continue;
 		}
-		g_string_append_c(body, body->len == 0 ? '[' : ',');
-		if (!settings->sends_bare_payload)
-			item_append_event(item, &settings->time, body);
-		else if (is_json(item->payload))
-			text_append(body, item->payload);
-		else
-			text_append_quoted(body, item->payload);
 	}
 	return g_string_append_c(body, ']')->len > 1;
 }

@@ -86,7 +86,7 @@ def a_webhook_gets_the_bare_payload():
 def a_webhook_gets_arrays_without_their_bad_messages():
     with Hook() as hook, Exporter(webhook=hook.url, batch=True, format="payload", batch_size=20) as broker:
         hook.always(503)
-        broker.send(b"\xff", b"ON", b"bad", *(b"%d" % i for i in range(50)))
+        broker.send(b"\xff", b"ON\0", b"bad", *(b"\xef\xbb\xbf%d" % i for i in range(50)))
         wait_until(lambda: any(len(json.loads(one.body)) == 20 for one in hook.requests), 25)
         hook.answer = lambda request: (422 if b"bad" in request.body else 200, b"")
         broker.await_line(exported=51, dead_letters=2)

@@ -206,6 +206,19 @@ START_TEST(scattered_doubts_do_not_each_cost_pauses)
 }
 END_TEST
 
+START_TEST(a_long_run_of_refusals_of_one_client_stops_no_other)
+{
+	for (Kind kind = 0; kind < N_KINDS; kind++) {
+		setup(kind, MOST, 1, 1);
+		for (unsigned i = 1; i < MOST - 1; i++) {
+			sim.keys[i] = 1;
+			sim.answers[i] = SEND_REFUSED;
+		}
+		finish(MINUTE_MS, MOST - 2);
+	}
+}
+END_TEST
+
 START_TEST(a_slow_answer_stops_only_its_key)
 {
 	setup(KIND_WEBHOOK, MOST, 100, 1);
@@ -255,5 +268,6 @@ UNIT_MAIN("export-plan", a_target_that_refuses_all_costs_max_refusals_and_few_re
           scattered_doubts_do_not_each_cost_pauses, a_long_outage_makes_no_dead_letter,
           a_run_of_bad_messages_within_the_window_is_passed,
           a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other,
-          a_slow_answer_stops_only_its_key, batches_shrink_until_they_fit_and_grow_again,
+          a_long_run_of_refusals_of_one_client_stops_no_other, a_slow_answer_stops_only_its_key,
+          batches_shrink_until_they_fit_and_grow_again,
           exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order)
