@@ -30,21 +30,6 @@ has_room(const Session *session)
 }
 
 /*
- * What is in flight cannot go to disk, and a move or a failover has about eight copies of it at once. An
- * export fills its window whenever its target is down, so by default that is a part of the memory limit.
- */
-#define EXPORT_MEMORY_DIVISOR 32
-#define EXPORT_LEAST_BYTES    (1024 * 1024)
-
-static bool
-is_export_window_full(const Session *session, const ClientLimits *limits)
-{
-	return session->window.bytes >= EXPORT_LEAST_BYTES && limits->is_inflight_bytes_default &&
-	       session_is_export(session) && core_limits()->memory_limit != 0 &&
-	       session->window.bytes >= core_limits()->memory_limit / EXPORT_MEMORY_DIVISOR;
-}
-
-/*
  * Whether one more message can be in flight. A message whose PUBREL was sent on an earlier
  * connection does not count against the client's Receive Maximum, but it still uses a packet
  * identifier.
@@ -59,7 +44,7 @@ has_room_for_new(const Session *session)
 	       (session->window.n_in_flight < limits->max_inflight ||
 	        session->window.n_in_flight < session_max_inflight(session, limits)) &&
 	       (max_bytes == 0 || session->window.bytes < max_bytes) &&
-	       !is_export_window_full(session, limits) && session->outlet->has_room(session->conn);
+	       session->outlet->has_room(session->conn);
 }
 
 /*

@@ -102,6 +102,7 @@ typedef struct {
 	uint16_t oldest_id;
 	uint16_t receive_maximum; /* of the client, while `n_narrowed` is not 0 */
 	bool     has_timed_out;
+	bool     has_finished; /* a job */
 } MemberWatch;
 
 /* What most sessions never need. */
@@ -341,6 +342,13 @@ session_max_inflight(const Session *session, const ClientLimits *limits)
 
 bool session_is_at_slow_start(const Session *session); /* see reserve.h */
 
+/*
+ * What is in flight cannot go to disk, and a move or a failover has about eight copies of it at once. An
+ * export fills its window whenever its target is down, so by default that is a part of the memory limit.
+ */
+#define EXPORT_MEMORY_DIVISOR 32
+#define EXPORT_LEAST_BYTES    (1024 * 1024)
+
 /* The default bounds only what a Receive Maximum adds to max_inflight. 0: no limit. */
 static inline uint64_t
 session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
@@ -351,6 +359,11 @@ session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 
 	if (G_UNLIKELY(reserve_slows_start) && session_is_at_slow_start(session))
 		return most != 0 ? MIN(most, SLOW_START_BYTES) : SLOW_START_BYTES;
+	if (G_UNLIKELY(session->window.bytes >= EXPORT_LEAST_BYTES) &&
+	    limits->is_inflight_bytes_default && core_limits()->memory_limit != 0 &&
+	    session_is_export(session))
+		most = MIN(limits->max_inflight_bytes,
+		           core_limits()->memory_limit / EXPORT_MEMORY_DIVISOR);
 	return memory_bound(most);
 }
 
