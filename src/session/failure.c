@@ -2,7 +2,8 @@
 /*
  * failure.c - a member of shared groups does not acknowledge its jobs: it hangs, or its connection ends
  *
- * Nobody knows which job of a window a worker has died of, so the return counts for all of them. But only a job that
+ * Nobody knows which job of a window a worker has died of, so the return counts for all of them. A worker that has
+ * finished jobs may only have had enough, so then it counts for the oldest one and for suspects. Only a job that
  * was alone becomes a dead letter. For a job's last delivery, the member's window is *narrowed* to one message.
  */
 #include "session/session_priv.h"
@@ -87,6 +88,7 @@ failure_note_done(Session *session, const Delivery *done)
 {
 	MemberWatch *watch = &session_change_rare(session)->watch;
 
+	watch->has_finished |= done->is_shared || done->msg == NULL; /* PUBREC has released it */
 	if (watch->n_narrowed > 0 && --watch->n_narrowed == 0)
 		session->client_receive_maximum = watch->receive_maximum;
 	if (done->is_shared && done->msg->has_returned)
@@ -95,13 +97,10 @@ failure_note_done(Session *session, const Delivery *done)
 
 /* Returns whether the job has become a dead letter. */
 static bool
-give_up(Session *session, InFlight *flight)
+give_up(Session *session, InFlight *flight, const char *reason)
 {
 	const Delivery  *job = &flight->delivery;
-	unsigned         n = returns_get(job->msg, job->group).n + 1u;
-	unsigned         most = find_rule(job->group)->max_deliveries;
 	g_autofree char *filter = router_name_group(core.router, job->group);
-	g_autofree char *reason = g_strdup_printf("not acknowledged in %u deliveries", n);
 	VmqDeadLetter    letter = {filter,
 	                           msg_topic(job->msg),
 	                           msg_properties(job->msg),
@@ -112,14 +111,14 @@ give_up(Session *session, InFlight *flight)
 	                           NULL,
 	                           VMQ_DEAD_LETTER_EXPIRY_S};
 
-	if (most == 0 || n < most || filter == NULL || msg_is_expired(job->msg, vmq_now_ms()) ||
+	if (filter == NULL || msg_is_expired(job->msg, vmq_now_ms()) ||
 	    !vmq_dead_letters_keep(&letter))
 		return false;
 	vmq_counter_add(core.counters.jobs_given_up, 1);
 	vmq_warn_limited(
 		1000, "session",
-		"a job of group=%s has become a dead letter: it was %s (max_deliveries), the last "
-		"to client=%s. See vibemqctl dead-letters",
+		"a job of group=%s has become a dead letter: it was %s. Its last member was "
+		"client=%s; see vibemqctl dead-letters",
 		filter, reason, session->id);
 	forget(job);
 	if (job->qos == 1) {
@@ -133,6 +132,28 @@ give_up(Session *session, InFlight *flight)
 }
 
 /* ---- the connection has ended ---- */
+
+static bool
+give_up_if_last(Session *session, InFlight *flight)
+{
+	unsigned         n = returns_get(flight->delivery.msg, flight->delivery.group).n + 1u;
+	unsigned         most = find_rule(flight->delivery.group)->max_deliveries;
+	g_autofree char *reason =
+		g_strdup_printf("not acknowledged in %u deliveries (max_deliveries)", n);
+
+	return most != 0 && n >= most && give_up(session, flight, reason);
+}
+
+/* A job with QoS 2 cannot go to another member. With either option it is kept instead of lost. */
+static bool
+give_up_if_lost(Session *session, InFlight *flight)
+{
+	const GroupRule *rule = find_rule(flight->delivery.group);
+
+	return session->expiry_s == 0 && flight->delivery.qos == 2 &&
+	       (rule->max_deliveries != 0 || rule->ack_timeout_ms != 0) &&
+	       give_up(session, flight, "sent with QoS 2 to a session that has ended");
+}
 
 /* Returns whether it is a suspect that its group can postpone. The oldest job is the likeliest cause. */
 static bool
@@ -156,7 +177,7 @@ failure_detach(Session *session)
 		return false;
 
 	MemberWatch *watch = &session_change_rare(session)->watch;
-	bool         has_hung = watch->has_timed_out;
+	bool         has_hung = watch->has_timed_out, has_finished = watch->has_finished;
 	uint32_t     i = 0, n_suspects = 0, group = 0;
 	g_autoptr(GPtrArray) jobs = g_ptr_array_new();
 	g_autoptr(GHashTable) groups = g_hash_table_new(NULL, NULL);
@@ -164,16 +185,19 @@ failure_detach(Session *session)
 	worker_stop_timer(worker_here(), &watch->tick);
 	*watch = (MemberWatch){0};
 	for (InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
-		if (is_sent_job(flight))
+		if (is_sent_job(flight) && !give_up_if_lost(session, flight))
 			g_ptr_array_add(jobs, flight);
-	if (jobs->len == 1 && give_up(session, jobs->pdata[0]))
+	if (core.is_stopping) /* no job is to blame for that */
+		return false;
+	if (jobs->len == 1 && give_up_if_last(session, jobs->pdata[0]))
 		return has_hung;
 	for (i = 0; i < jobs->len; i++) {
 		const Delivery *job = &((const InFlight *) jobs->pdata[i])->delivery;
+		bool            is_oldest = g_hash_table_add(groups, GUINT_TO_POINTER(job->group));
 
-		if (count_return(job, jobs->len,
-		                 g_hash_table_add(groups, GUINT_TO_POINTER(job->group))) &&
-		    n_suspects++ == 0)
+		if (has_finished && !is_oldest && !returns_is_suspect(job->msg, job->group))
+			continue;
+		if (count_return(job, jobs->len, is_oldest) && n_suspects++ == 0)
 			group = job->group;
 	}
 
@@ -229,7 +253,7 @@ on_tick(Timer *timer)
 	vmq_warn_limited(1000, "session",
 	                 "client=%s has not acknowledged a job for %u ms (ack_timeout in "
 	                 "limits.groups): it is "
-	                 "disconnected, and its jobs return to their group",
+	                 "disconnected, and its jobs with QoS 1 return to their group",
 	                 session->id, watch->waited_ms);
 	session->outlet->close(session->conn, VMQ_REASON_QUOTA_EXCEEDED,
 	                       "a job was not acknowledged within the ack_timeout of its group");

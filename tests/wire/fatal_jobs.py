@@ -184,4 +184,45 @@ def a_member_from_which_the_broker_does_not_read_is_not_blamed(broker):
     assert count(broker, "ack_timeouts") == 2
 
 
+@test
+@within(120)
+@group(max_deliveries=3)
+def a_worker_may_leave_after_each_job(broker):
+    for job in range(12):
+        worker = Worker(broker, "once", 8)
+        publish_jobs(broker.client("p"), range(0 if job else 30))
+        wait_until(worker.read, 30)
+        assert worker.jobs[0] == job
+        worker.client.ack(p.PUBACK, worker.unfinished[0].id)
+        hold([worker], 9)
+        worker.client.disconnect()
+        wait_until(lambda: of_group(broker, "backlog") == 29 - job, 30)
+    assert count(broker, "dead_letters") == count(broker, "jobs_postponed") == 0
+
+
+@test
+@within(120)
+@group(ack_timeout="500ms")
+def jobs_with_qos_2_of_a_session_that_ends_are_dead_letters(broker):
+    hung = Worker(broker, "hung", qos=2)
+    publish_jobs(broker.client("p"), range(4), 2)
+    hung.read_until(p.DISCONNECT)
+    wait_until(lambda: count(broker, "dead_letters") == len(hung.jobs), 30)
+    broker.reload(limits={"durable_groups": True})
+    vibemqctl(broker, "dead-letters", "resend", POOL)
+    assert finish([Worker(broker, "healthy", qos=2)], 4) == list(range(4))
+
+
+@test
+@within(120)
+@group(max_deliveries=1)
+def a_stop_of_the_broker_counts_against_no_job(broker):
+    worker = Worker(broker, "busy", 1)
+    publish_jobs(broker.client("p"), [0])
+    hold([worker], 1)
+    broker.stop()
+    broker.start()
+    assert finish([Worker(broker, "next")], 1) == [0]
+
+
 run(given=for_test)
