@@ -90,14 +90,17 @@ repair(Payload *payload, VmqBytes text)
 
 	g_autofree char *valid = g_utf8_make_valid((const char *) text.data, (gssize) text.size);
 	GString         *out = g_string_new(NULL);
-	unsigned         n_valid = 0, n_nan = 0, n_quoted = 0;
+	unsigned         n_valid = 0, n_nan = 0, n_guessed = 0;
 
 	for (const char *at = valid; *at != '\0';) {
 		VmqBytes token = {(const uint8_t *) at, measure_token(at)};
 		size_t   quote = is_quote(*at) && token.size > 1;
 
 		if (token.size == 0) {
+			size_t unchanged = out->len + 1;
+
 			n_nan += append_separator(out, at++);
+			n_guessed += out->len != unchanged;
 		} else if (payload_as_json(token).size > 0) {
 			text_append(out, token);
 			n_valid++;
@@ -107,14 +110,14 @@ repair(Payload *payload, VmqBytes text)
 		} else {
 			text_append_quoted(out,
 			                   (VmqBytes){token.data + quote, token.size - 2 * quote});
-			n_quoted++;
+			n_guessed++;
 			n_valid += quote > 0;
 		}
 		at += token.size;
 	}
 	if (n_valid > 0)
 		payload->json = payload_as_json(text_of(out));
-	payload->kind = n_quoted + n_invalid > 0 ? PAYLOAD_GUESSED : PAYLOAD_CLEANED;
+	payload->kind = n_guessed + n_invalid > 0 ? PAYLOAD_GUESSED : PAYLOAD_CLEANED;
 	payload->n_unfit = payload->json.size > 0 ? n_nan + n_invalid : *valid == '{';
 	payload->repaired = g_string_free(out, false);
 }

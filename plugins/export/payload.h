@@ -9,7 +9,7 @@
 typedef enum {
 	PAYLOAD_BINARY,
 	PAYLOAD_TEXT,
-	PAYLOAD_GUESSED, /* in `json`, what JSON does not allow has become strings */
+	PAYLOAD_GUESSED, /* in `json`, what JSON does not allow was quoted or left out */
 	PAYLOAD_CLEANED, /* `json` lacks padding, or has null for NaN */
 	PAYLOAD_JSON,    /* `json` lacks at most spaces, a byte order mark and a final NUL */
 } PayloadKind;

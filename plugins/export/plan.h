@@ -5,6 +5,7 @@
  * A definite refusal makes a dead letter at once, but after `max_refusals` in a row it only counts as a
  * doubt. In doubt a message is repeated; once it has failed five times and is older than `retry_for`,
  * later messages may pass it, and it is given up if the target takes another and then fails on it again.
+ * "Dead letters" in docs/exports.md has the exceptions.
  *
  * It has neither a clock nor a connection. Threads: one at a time.
  */
