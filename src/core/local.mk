@@ -17,6 +17,7 @@ libcore_la_SOURCES += src/core/intern.c src/core/intern.h
 libcore_la_SOURCES += src/core/replica_filter.c
 libcore_la_SOURCES += src/core/limits.c
 libcore_la_SOURCES += src/core/tap.c src/core/tap.h
+libcore_la_SOURCES += src/core/timeline.c src/core/timeline.h
 libcore_la_LIBADD = libroute.la libsegment.la libjournal.la libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

@@ -8,6 +8,7 @@
 #include "core/registry.h"
 #include "core/retained.h"
 #include "core/tap.h"
+#include "core/timeline.h"
 #include "core/traffic.h"
 #include "route/router.h"
 
@@ -37,6 +38,7 @@ core_stop(void)
 	backlog_reset();
 	durable_reset();
 	taps_reset();
+	timeline_clear();
 	core.node_id = NULL;
 	core.copy_prefix = NULL;
 }

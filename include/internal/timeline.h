@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* timeline.h - records what an operator would ask about the next morning; not installed */
+#pragma once
+
+#include <vibemq/log.h>
+
+/* Each kind has its own room, so a flood of one kind pushes out no other. */
+typedef enum {
+	VMQ_EVENT_RUN,      /* this process started or stopped, or its clock jumped */
+	VMQ_EVENT_NODE,     /* another node came or went; the subject is its name */
+	VMQ_EVENT_FAILOVER, /* the subject is the dead node */
+	VMQ_EVENT_HEALTH,   /* the verdict changed; the subject is the cause */
+	VMQ_EVENT_LOSS,     /* the subject is the queue, and the count its lost messages */
+	VMQ_EVENT_RELOAD,
+	VMQ_EVENT_CHANGE, /* the subject is the command and who gave it */
+	VMQ_N_EVENT_KINDS,
+} VmqEventKind;
+
+/*
+ * `level` is VMQ_LOG_INFO, VMQ_LOG_WARN or VMQ_LOG_ERROR. `subject` may be NULL, and `count` 0.
+ * People see only the text, so it repeats both. It is cut at 400 bytes, and never has passwords or
+ * payloads. If several nodes record the same text at about the same time, it is shown once.
+ *
+ * Threads: any. It takes a lock and searches a list, so do not call it for each message.
+ */
+VMQ_EXPORT void vmq_timeline_add(VmqEventKind kind, VmqLogLevel level, const char *subject,
+                                 uint64_t count, const char *format, ...) G_GNUC_PRINTF(5, 6);

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * timeline.h - the events that this node remembers, in the order in which it recorded them
+ *
+ * Owner:   itself, until core_stop().        Threads: any.
+ */
+#pragma once
+
+#include <internal/timeline.h>
+
+#define TIMELINE_PER_KIND      500
+#define TIMELINE_TEXT_BYTES    400
+#define TIMELINE_SUBJECT_BYTES 120
+
+/* Immutable once it is in the timeline, and counted with g_atomic_rc_box_acquire(). */
+typedef struct {
+	int64_t      at_ms; /* of the wall clock, as in the log */
+	VmqEventKind kind;
+	VmqLogLevel  level;
+	uint64_t     count; /* lost messages, or the commands that the event stands for */
+	char         subject[TIMELINE_SUBJECT_BYTES + 1];
+	char         text[];
+} TimelineEvent;
+
+/* Cuts both texts, and makes them UTF-8. The caller sets the other members. */
+TimelineEvent *timeline_event_new(const char *subject, const char *text);
+
+/* Takes an event of an earlier run, and puts it before all others if its kind has room. */
+void timeline_prepend(TimelineEvent *event);
+
+/* References to all events, the oldest first. */
+GPtrArray *timeline_copy(void);
+
+/* A bit for each kind that has got an event since the last call. */
+unsigned timeline_take_news(void);
+
+void timeline_clear(void);
