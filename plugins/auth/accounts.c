@@ -27,14 +27,15 @@ accounts_find(const char *username)
 	return entry != NULL ? entry->object : NULL;
 }
 
-bool
-accounts_exist(void)
+unsigned
+accounts_count(unsigned at_most)
 {
-	const VmqEntry *entry = vmq_registry_next(ACCOUNTS_USER, NULL);
+	unsigned n = 0;
 
-	while (entry != NULL && entry->object == NULL)
-		entry = vmq_registry_next(ACCOUNTS_USER, entry->key);
-	return entry != NULL;
+	for (const VmqEntry *entry = vmq_registry_next(ACCOUNTS_USER, NULL);
+	     entry != NULL && n < at_most; entry = vmq_registry_next(ACCOUNTS_USER, entry->key))
+		n += entry->object != NULL;
+	return n;
 }
 
 const Decoys *

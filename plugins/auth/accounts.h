@@ -35,8 +35,8 @@ void accounts_stop(void);
 /* NULL: there is no such user. */
 const Account *accounts_find(const char *username);
 
-/* Whether there is a user now. Worker 0. */
-bool accounts_exist(void);
+/* Counts the users one by one, and stops at `at_most`. Worker 0. */
+unsigned accounts_count(unsigned at_most);
 
 /* For all users since the start; so it is empty only if there has never been one. */
 const Decoys *accounts_get_decoys(void);

@@ -270,7 +270,7 @@ warn_if_no_accounts(const Settings *settings)
 
 		n += policy->accounts_at != 0 && !policy->allow_anonymous && !policy->has_users;
 	}
-	if (n > 0 && !accounts_exist())
+	if (n > 0 && accounts_count(1) == 0)
 		vmq_warn("auth",
 		         "only clients that TLS identifies can connect%s until there is a user: "
 		         "\"vibemqctl user add NAME\" makes one",
@@ -295,7 +295,8 @@ auth_on_reload(void *state, const VmqConf *conf)
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
 	tell_digests(settings);
 	warn_if_no_accounts(settings);
-	vmq_info("auth", "reloaded: users=%u", settings->n_users);
+	vmq_info("auth", "reloaded: users=%u, of which %u are in password files",
+	         settings->n_users + accounts_count(UINT_MAX), settings->n_users);
 }
 
 static void

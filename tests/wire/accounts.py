@@ -125,7 +125,10 @@ def the_log_warns_of_missing_users_only_while_there_are_none(broker):
     broker.restart()
     broker.reload()
     assert not broker.logged(warning)
+    assert broker.logged("reloaded: users=1, of which 0 are in password files"), broker.log()
     change(broker, "user-remove", user="eve")
+    broker.reload()
+    assert broker.logged("reloaded: users=0,"), broker.log()
     broker.restart()
     assert broker.logged(warning + ".*vibemqctl user add")
 
