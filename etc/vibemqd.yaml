@@ -286,7 +286,7 @@
 
   # A dashboard, metrics for Prometheus, health checks and commands: vibemq-http(7).
 #  - name: http
-    # Where HTTP requests are accepted. Other addresses than loopback need a token_file.
+    # Where HTTP requests are accepted. Other addresses than loopback need a token_file or require_login.
 #    address: 127.0.0.1:9883
     # A file with a token in each line. Who has one may read and change everything. Without this file, every user
     # of this machine may read everything.
@@ -294,6 +294,10 @@
     # Tokens with a name for the log, and with rights: read, change, payloads.
 #    tokens:
       #- { name: anna, file: /etc/vibemq/anna.token, rights: [read, change, payloads] }
+    # Without tokens: answer only users who have logged in. "vibemqctl user console" gives them the rights.
+#    require_login: false
+    # After this time a user has to log in again.
+#    login_lifetime: 12h
     # Without tokens: whether every user of this machine may see payloads, too.
 #    show_payloads: false
     # With this, only HTTPS is answered.

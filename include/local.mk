@@ -14,4 +14,5 @@ EXTRA_DIST += include/internal/dead_letters.h include/internal/segment.h include
 EXTRA_DIST += include/internal/timeline.h
 EXTRA_DIST += include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
+EXTRA_DIST += include/internal/operators.h
 EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h

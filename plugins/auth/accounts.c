@@ -82,6 +82,26 @@ accounts_split(const char *list)
 	return items;
 }
 
+bool
+accounts_read_console(const char *list, unsigned *rights)
+{
+	g_auto(GStrv) words = accounts_split(list);
+	bool are_known = true;
+
+	*rights = 0;
+	for (char **word = words; *word != NULL; word++) {
+		if (g_str_equal(*word, "read"))
+			*rights |= VMQ_CONSOLE_READ;
+		else if (g_str_equal(*word, "change"))
+			*rights |= VMQ_CONSOLE_READ | VMQ_CONSOLE_CHANGE;
+		else if (g_str_equal(*word, "payloads"))
+			*rights |= VMQ_CONSOLE_READ | VMQ_CONSOLE_PAYLOADS;
+		else
+			are_known = false;
+	}
+	return are_known;
+}
+
 static char **
 split_field(const char *value, const char *field)
 {
@@ -125,8 +145,11 @@ parse_user(const char *name, const char *value, GError **error)
 
 	g_autofree char *limited = vmq_registry_get_field(value, "limited");
 	bool             is_limited = limited != NULL || roles[0] != NULL;
-	Account          account = {g_steal_pointer(&hash), g_steal_pointer(&roles), is_limited};
+	Account          account = {g_steal_pointer(&hash), g_steal_pointer(&roles), is_limited, 0};
+	g_autofree char *console = vmq_registry_get_field(value, "console");
 
+	/* A right of a later version grants nothing here, and must not lock the user's clients out. */
+	accounts_read_console(console, &account.console);
 	return g_memdup2(&account, sizeof(account));
 }
 

@@ -4,7 +4,8 @@
  *
  * They are entries of the registry (<vibemq/registry.h>), with lists that are separated by commas:
  *
- *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles
+ *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles;
+ *			console=LIST, which 0.2.0 ignores, and drops when it changes the user
  *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST
  *
  * Threads: any worker reads them; accounts_start() and accounts_stop() are for worker 0.
@@ -15,6 +16,7 @@
 #include "acl.h"
 #include "decoys.h"
 
+#include <internal/operators.h>
 #include <vibemq/registry.h>
 
 #define ACCOUNTS_USER "user/"
@@ -27,6 +29,8 @@ typedef struct {
 	char  *hash;
 	char **roles;      /* NULL at the end */
 	bool   is_limited; /* it may do only what is granted, also with no role and no acl */
+
+	unsigned console; /* VmqConsoleRights */
 } Account;
 
 void accounts_start(void);
@@ -43,6 +47,9 @@ const Decoys *accounts_get_decoys(void);
 
 /* The items of a list, without spaces around them and without empty ones. `list` may be NULL. */
 char **accounts_split(const char *list);
+
+/* The VmqConsoleRights in a list, which may be NULL. False: it also has other words. */
+bool accounts_read_console(const char *list, unsigned *rights);
 
 /* The rights of a user's roles. A name may be that of a role here, and of one in the file. */
 typedef struct {

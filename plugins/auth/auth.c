@@ -11,6 +11,7 @@
 #include "http.h"
 #include "key_url.h"
 #include "manage.h"
+#include "operators.h"
 #include "settings.h"
 #include "tokens.h"
 #include "verified.h"
@@ -319,6 +320,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	tell_digests(settings);
 	accounts_start();
 	manage_start(host, &auth->settings);
+	operators_start(&auth->settings);
 	denials_start();
 	checks_start();
 	verified_start();
@@ -335,6 +337,7 @@ auth_exit(void *state)
 {
 	Auth *auth = state;
 
+	operators_stop();
 	accounts_stop();
 	settings_free(atomic_load(&auth->settings));
 	g_free(auth);

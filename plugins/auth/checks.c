@@ -15,6 +15,9 @@
 
 #define TOO_MANY "too many passwords wait for their check (max_pending)"
 
+/* A login at the console is refused as busy if its check would end later. */
+#define LOGIN_LIMIT_MS 20000
+
 /* Reference-counted: its creator holds one reference, and every check holds one. */
 struct Checks {
 	CheckLimits limits;
@@ -40,6 +43,10 @@ typedef struct {
 	int64_t   limit_ms; /* from added_ms until the broker closes the connection */
 	bool      is_done;
 	bool      is_forgotten; /* no client waits for the answer */
+
+	/* In place of the ticket, for a login at the console. */
+	void (*on_verdict)(void *data, VmqReason reason);
+	void *verdict_data; /* NULL: nobody waits any more */
 } Pending;
 
 static struct {
@@ -123,7 +130,11 @@ answer(const Pending *pending, VmqReason reason, const char *why)
 
 	if (why != NULL)
 		denials_log_connection(check->client_id, check->username, check->address, why);
-	vmq_ticket_answer(pending->ticket, why != NULL ? VMQ_DENY : VMQ_ALLOW, reason, why, NULL);
+	if (pending->on_verdict == NULL)
+		vmq_ticket_answer(pending->ticket, why != NULL ? VMQ_DENY : VMQ_ALLOW, reason, why,
+		                  NULL);
+	else if (pending->verdict_data != NULL)
+		pending->on_verdict(pending->verdict_data, reason);
 }
 
 /* Lets a client in that needs no check. */
@@ -352,4 +363,32 @@ checks_add(Checks *checks, const Check *check, VmqConnect *connect, VmqTicket ti
 	connect->free_plugin_data = forget;
 	vmq_invoke(0, on_new, pending, NULL);
 	return VMQ_PENDING;
+}
+
+void *
+checks_add_login(Checks *checks, const Check *check, const VmqLoginAttempt *attempt)
+{
+	Pending *pending = g_new(Pending, 1);
+
+	g_assert(attempt->on_verdict != NULL && attempt->data != NULL);
+	*pending = (Pending){.check = *check,
+	                     .checks = g_atomic_rc_box_acquire(checks),
+	                     .added_ms = vmq_now_ms(),
+	                     .limit_ms = LOGIN_LIMIT_MS,
+	                     .on_verdict = attempt->on_verdict,
+	                     .verdict_data = attempt->data};
+	pending->check.client_id = g_strdup("(console)");
+	pending->check.username = g_strdup(attempt->user);
+	pending->check.address = g_strdup(attempt->address);
+	pending->check.password = g_strdup(attempt->password);
+	atomic_fetch_add(&checks->n_added, 1);
+	vmq_invoke(0, on_new, pending, NULL);
+	return pending;
+}
+
+void
+checks_forget_login(void *added)
+{
+	((Pending *) added)->verdict_data = NULL;
+	vmq_invoke(0, on_forgotten, added, on_forgotten); /* also while the broker stops */
 }

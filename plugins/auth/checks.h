@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include <internal/operators.h>
 #include <vibemq/hooks.h>
 
 typedef struct Checks Checks;
@@ -53,6 +54,10 @@ struct Check {
  * `check` are not read.
  */
 VmqVerdict checks_add(Checks *checks, const Check *check, VmqConnect *connect, VmqTicket ticket);
+
+/* The same queue and limits for a login at the console; see VmqOperators. */
+void *checks_add_login(Checks *checks, const Check *check, const VmqLoginAttempt *attempt);
+void  checks_forget_login(void *added);
 
 /* Lets the client in if `why` is NULL. Otherwise `why` is a static string for the log. */
 void check_finish(Check *check, VmqReason reason, const char *why);

@@ -27,6 +27,7 @@ libauth_la_SOURCES = \
 	plugins/auth/keys.c plugins/auth/keys.h \
 	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
+	plugins/auth/operators.c plugins/auth/operators.h \
 	plugins/auth/pace.c plugins/auth/pace.h \
 	plugins/auth/passwd.c plugins/auth/passwd.h \
 	plugins/auth/policy.c plugins/auth/policy.h \

@@ -50,6 +50,7 @@ typedef struct {
 	char           *password, *hash;
 	char           *after;  /* the last user that role-remove has looked at */
 	const char     *result; /* "added", "changed" or "removed" */
+	const char     *console; /* the user's new console rights; NULL: they stay */
 	VmqSaving       saving;
 } Change;
 
@@ -184,6 +185,7 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 
 	change->settings = atomic_load((_Atomic(Settings *) *) state);
 	change->name = vmq_request_get(request, action->what);
+	change->console = vmq_request_get(request, "rights");
 	if ((change->step == STEP_CHECK || change->step == STEP_APPLY) &&
 	    !go_on(change, action, request, &error)) {
 		vmq_answer_error(answer, "%s", error->message);
@@ -284,6 +286,39 @@ check_old_user(const Change *change, const VmqRequest *request, GError **error)
 	                         : "there is no such user; \"user list\" lists them");
 }
 
+/* Whoever sets the rights or the password of a user can log in with these rights. */
+static bool
+check_payloads(unsigned rights, const VmqRequest *request, GError **error)
+{
+	if (!(rights & VMQ_CONSOLE_PAYLOADS) || vmq_request_may_see_payloads(request))
+		return true;
+	return refuse(error, "this needs the right \"payloads\", because the user would have it; "
+	                     "it cannot be passed on to another node");
+}
+
+static bool
+check_passwd(const Change *change, const VmqRequest *request, GError **error)
+{
+	const Account *account = accounts_find(change->name);
+
+	return check_old_user(change, request, error) &&
+	       check_payloads(account != NULL ? account->console : 0, request, error);
+}
+
+static bool
+check_console(const Change *change, const VmqRequest *request, GError **error)
+{
+	unsigned rights;
+
+	if (!accounts_read_console(change->console, &rights))
+		return refuse(error, "rights: there are only read, change and payloads");
+	if (rights != 0 && is_in_a_file(change->settings, change->name))
+		return refuse(error,
+		              "users of password files cannot log in at the console: remove it "
+		              "there, reload, and make it with \"user add --hash\"");
+	return check_old_user(change, request, error) && check_payloads(rights, request, error);
+}
+
 /* Adds a user, or changes what the request has. */
 static bool
 put_user(Change *change, const VmqRequest *request, GError **error)
@@ -295,6 +330,9 @@ put_user(Change *change, const VmqRequest *request, GError **error)
 	g_autofree char *old_hash = old != NULL ? vmq_registry_get_field(old->value, "hash") : NULL;
 	g_autofree char *old_roles =
 		old != NULL ? vmq_registry_get_field(old->value, "roles") : NULL;
+	g_autofree char *old_console =
+		account != NULL ? vmq_registry_get_field(old->value, "console") : NULL;
+	const char *console = change->console != NULL ? change->console : old_console;
 	const char *hash = change->hash != NULL ? change->hash : old_hash;
 	g_autoptr(GString) value = g_string_new(NULL);
 
@@ -302,6 +340,8 @@ put_user(Change *change, const VmqRequest *request, GError **error)
 	/* Whoever takes the last role away does not mean to allow everything. */
 	if (roles != NULL || (old != NULL && (account == NULL || account->is_limited)))
 		g_string_append(value, "limited=true\n");
+	if (console != NULL && *console != '\0' && !append_list(value, "console", console, error))
+		return false;
 	change->result = old != NULL ? "changed" : "added";
 	return append_list(value, "roles", roles != NULL ? roles : old_roles, error) &&
 	       (old != NULL ? vmq_registry_change(old, value->str, error)
@@ -347,6 +387,9 @@ load_user(Change *user, const VmqRequest *request, GError **error)
 	}
 	if (old == NULL && !check_new_user(user, request, error))
 		return LOAD_REFUSED;
+	/* The file may mean another person with the same name. */
+	if (old != NULL && !is_same_user(old->object, user->hash, NULL))
+		user->console = "";
 	if (vmq_request_get(request, "check") != NULL ? !vmq_registry_check(key, value, error)
 	                                              : !put_user(user, request, error))
 		return LOAD_REFUSED;
@@ -487,7 +530,8 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 	}
 
 DEFINE_RUN(run_user_add, "user", true, check_new_user, put_user)
-DEFINE_RUN(run_user_passwd, "user", true, check_old_user, put_user)
+DEFINE_RUN(run_user_passwd, "user", true, check_passwd, put_user)
+DEFINE_RUN(run_user_console, "user", false, check_console, put_user)
 DEFINE_RUN(run_user_roles, "user", false, check_old_user, put_user)
 DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
 DEFINE_RUN(run_role_set, "role", false, check_filters, put_role)
@@ -511,6 +555,9 @@ put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const c
 	vmq_answer_text(answer, what, name);
 	if (g_str_equal(what, "user"))
 		put_field(answer, entry, "roles");
+	if (g_str_equal(what, "user") && entry->object != NULL &&
+	    ((const Account *) entry->object)->console != 0)
+		put_field(answer, entry, "console");
 	if (g_str_equal(what, "user") && may_use_every_topic(settings, entry->object))
 		vmq_answer_switch(answer, "every_topic", true);
 	for (size_t i = 0; g_str_equal(what, "role") && i < G_N_ELEMENTS(lists_of_roles); i++)
@@ -588,6 +635,12 @@ end_list(G_GNUC_UNUSED void *state, uint64_t position)
 static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};
 static const VmqArgument of_user_roles[] = {NAME_OF("user"), ROLES(true), {.name = NULL}};
+static const VmqArgument of_user_console[] = {
+	NAME_OF("user"),
+	{.name = "rights", .value = "RIGHT,...", .is_required = true,
+	 .help = "all that it may do there: read, change, payloads; none: it cannot log in"},
+	{.name = NULL},
+};
 static const VmqArgument of_user_remove[] = {NAME_OF("user"), {.name = NULL}};
 static const VmqArgument of_user_list[] = {LIKE("user"), {.name = NULL}};
 static const VmqArgument of_user_load[] = {
@@ -615,6 +668,8 @@ static const VmqCommand commands[] = {
 	 run_user_passwd, end_change},
 	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES, run_user_roles,
 	 end_change},
+	{"user-console", "lets such a user log in at the console", of_user_console, CHANGES,
+	 run_user_console, end_change},
 	{"user-remove", "removes such a user, and disconnects its clients", of_user_remove, CHANGES,
 	 run_user_remove, end_change},
 	{"user-list", "lists these users, but not those of password files", of_user_list,

@@ -22,6 +22,7 @@ typedef struct {
 	bool   is_user; /* the user exists, and the first of the decoys is its hash */
 	bool   is_right;
 
+	const char *why_not; /* for the log, unless it is right */
 	LoginDigest login;
 } PasswordCheck;
 
@@ -42,9 +43,7 @@ on_done(void *data)
 {
 	Check               *check = data;
 	const PasswordCheck *mine = check->data;
-	const char          *why = !mine->is_user    ? "no such user"
-	                           : !mine->is_right ? "wrong password"
-	                                             : NULL;
+	const char          *why = mine->is_right ? NULL : mine->why_not;
 
 	if (why == NULL) /* also if the client has left: it will be back */
 		verified_add(mine->login);
@@ -89,6 +88,26 @@ find_password_fault(const VmqBytes *password)
 	return NULL;
 }
 
+/* `hash` NULL: it is refused for the reason `why_not`, after the time that a wrong password takes. */
+static Check
+make_check(const char *hash, const char *why_not, LoginDigest login, const Decoys *of_files)
+{
+	PasswordCheck *mine = g_new0(PasswordCheck, 1);
+
+	mine->login = login;
+	mine->is_user = hash != NULL;
+	mine->why_not = mine->is_user ? "wrong password" : why_not;
+	if (mine->is_user)
+		decoys_add(&mine->decoys, hash);
+	decoys_add_all(&mine->decoys, of_files);
+	decoys_add_all(&mine->decoys, accounts_get_decoys());
+	return (Check){.is_approved = is_approved,
+	               .is_known_unapproved = true,
+	               .start = start,
+	               .data = mine,
+	               .free_data = password_check_free};
+}
+
 static VmqVerdict
 check_password(const Users *users, const char *hash, bool is_user, VmqConnect *connect,
                VmqTicket ticket)
@@ -104,21 +123,29 @@ check_password(const Users *users, const char *hash, bool is_user, VmqConnect *c
 	if (is_user && verified_try(login))
 		return VMQ_ALLOW;
 
-	PasswordCheck *mine = g_new0(PasswordCheck, 1);
+	Check check = make_check(is_user ? hash : NULL, "no such user", login, users->of_files);
 
-	mine->login = login;
-	if (is_user)
-		decoys_add(&mine->decoys, hash);
-	decoys_add_all(&mine->decoys, users->of_files);
-	decoys_add_all(&mine->decoys, accounts_get_decoys());
-	mine->is_user = is_user;
-	return checks_add(users->checks,
-	                  &(Check){.is_approved = is_approved,
-	                           .is_known_unapproved = true,
-	                           .start = start,
-	                           .data = mine,
-	                           .free_data = password_check_free},
-	                  connect, ticket);
+	return checks_add(users->checks, &check, connect, ticket);
+}
+
+void *
+users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *why_not)
+{
+	static const Decoys of_no_files;
+
+	VmqLoginAttempt checked = *attempt;
+	VmqBytes        password = vmq_bytes(attempt->password);
+
+	if (find_password_fault(&password) != NULL) {
+		why_not = find_password_fault(&password);
+		checked.password = "";
+	}
+
+	const char *hash = why_not == NULL ? accounts_find(attempt->user)->hash : NULL;
+	LoginDigest login = verified_digest(attempt->user, hash != NULL ? hash : "", password);
+	Check       check = make_check(hash, why_not, login, &of_no_files);
+
+	return checks_add_login(checks, &check, &checked);
 }
 
 static const char *

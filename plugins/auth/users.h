@@ -11,3 +11,9 @@
  * longer. So must `of_files`, the decoys of all password files that are asked beside this source.
  */
 Source *users_new(Passwd *passwd, const Decoys *of_files, Checks *checks);
+
+/*
+ * VmqOperators.check() for a user of accounts.h. With `why_not`, a static string for the log, the user need
+ * not exist, and is refused as if the password were wrong.
+ */
+void *users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *why_not);

@@ -38,13 +38,14 @@ const VmqOption access_options[] = {
 	VMQ_OPTIONS_END,
 };
 
-static void
-clear_holder(void *data)
+void
+access_clear_holder(void *data)
 {
 	Holder *holder = data;
 
 	g_free(holder->name);
 	g_free(holder->token);
+	g_free(holder->user);
 	g_strfreev(holder->topics);
 }
 
@@ -96,7 +97,7 @@ read_file(GArray *holders, const char *path, const Holder *like, GError **error)
 
 		Holder holder = {name != NULL ? g_strdup(name)
 		                              : g_strdup_printf("token_file:%u", line.number),
-		                 like->rights, g_strdup(line.text), g_strdupv(like->topics)};
+		                 like->rights, g_strdup(line.text), g_strdupv(like->topics), NULL};
 
 		g_array_append_val(holders, holder);
 	}
@@ -200,8 +201,8 @@ read_item(const Reader *reader, const VmqConf *item, GError **error)
 	if (rights != ACCESS_PUBLISH)
 		rights |= ACCESS_READ;
 	return read_topics(item, rights, &topics, error) &&
-	       read_option(reader, item, "file", &(Holder){(char *) name, rights, NULL, topics},
-	                   error);
+	       read_option(reader, item, "file",
+	                   &(Holder){(char *) name, rights, NULL, topics, NULL}, error);
 }
 
 Access *
@@ -212,7 +213,7 @@ access_read(const VmqConf *conf, const Access *old, GError **error)
 	const Reader   reader = {access, old};
 
 	access->holders = g_array_new(FALSE, FALSE, sizeof(Holder));
-	g_array_set_clear_func(access->holders, clear_holder);
+	g_array_set_clear_func(access->holders, access_clear_holder);
 	access->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 	if (vmq_conf_get_string(conf, "token_file") != NULL &&
 	    !read_option(&reader, conf, "token_file",
@@ -221,7 +222,9 @@ access_read(const VmqConf *conf, const Access *old, GError **error)
 	for (unsigned i = 0; i < count_items(items); i++)
 		if (!read_item(&reader, vmq_conf_at(items, i), error))
 			return NULL;
-	access->needs_token = access->holders->len > 0 || (old != NULL && old->needs_token);
+	access->requires_login = vmq_conf_get_bool(conf, "require_login");
+	access->needs_token = access->requires_login || access->holders->len > 0 ||
+	                      (old != NULL && old->needs_token);
 	return g_steal_pointer(&access);
 }
 
@@ -254,27 +257,35 @@ void
 access_warn(const Access *access)
 {
 	g_hash_table_foreach(access->files, warn_about_file, NULL);
-	if (access->needs_token && access->holders->len == 0)
+	if (access->needs_token && !access->requires_login && access->holders->len == 0)
 		vmq_warn("http", "no token is left, so metrics and commands are refused: add one "
 		                 "and reload; only a restart lets this machine read without one");
+}
+
+VmqBytes
+access_get_token(const VmqHttpRequest *request)
+{
+	static const char scheme[] = "Bearer ";
+
+	VmqBytes value = {0};
+
+	if (!vmq_http_next_field(request, "Authorization", &value) || value.size < strlen(scheme) ||
+	    g_ascii_strncasecmp((const char *) value.data, scheme, strlen(scheme)) != 0)
+		return vmq_bytes("");
+	value.data += strlen(scheme);
+	value.size -= strlen(scheme);
+	for (; value.size > 0 && value.data[0] == ' '; value.size--)
+		value.data++;
+	return value;
 }
 
 /* The time that it takes must not tell how much of a token is right. */
 const Holder *
 access_find(const Access *access, const VmqHttpRequest *request)
 {
-	static const char scheme[] = "Bearer ";
-
-	VmqBytes      value = {0};
+	VmqBytes      value = access_get_token(request);
 	const Holder *found = NULL;
 
-	if (!vmq_http_next_field(request, "Authorization", &value) || value.size < strlen(scheme) ||
-	    g_ascii_strncasecmp((const char *) value.data, scheme, strlen(scheme)) != 0)
-		return NULL;
-	value.data += strlen(scheme);
-	value.size -= strlen(scheme);
-	for (; value.size > 0 && value.data[0] == ' '; value.size--)
-		value.data++;
 	for (unsigned i = 0; i < access->holders->len; i++) {
 		const Holder *holder = &g_array_index(access->holders, Holder, i);
 
@@ -300,6 +311,8 @@ access_explain(const Holder *holder)
 {
 	if (holder->token == NULL)
 		return "without the option token_file, nothing can be changed";
+	if (holder->user != NULL)
+		return "this user does not have the right \"change\"";
 	if (holder->rights == ACCESS_PUBLISH)
 		return "this token may only publish to its topics, with POST /api/v1/publish";
 	return "this token does not have the right \"change\"";

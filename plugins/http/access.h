@@ -2,6 +2,7 @@
 /* access.h - who may ask, and for what: people with a token, or everybody on this machine */
 #pragma once
 
+#include <internal/operators.h>
 #include <vibemq/conf.h>
 #include <vibemq/http.h>
 
@@ -9,9 +10,9 @@
 #define ACCESS_TOKEN_MIN 32
 
 typedef enum {
-	ACCESS_CHANGE = 1,
-	ACCESS_PAYLOADS = 2,
-	ACCESS_READ = 4,
+	ACCESS_CHANGE = VMQ_CONSOLE_CHANGE,
+	ACCESS_PAYLOADS = VMQ_CONSOLE_PAYLOADS,
+	ACCESS_READ = VMQ_CONSOLE_READ,
 	ACCESS_PUBLISH = 8, /* to Holder.topics; never together with ACCESS_CHANGE */
 } AccessRights;
 
@@ -20,7 +21,12 @@ typedef struct {
 	unsigned rights; /* AccessRights */
 	char    *token;  /* NULL: everybody on this machine */
 	GStrv    topics; /* filters; NULL without ACCESS_PUBLISH */
+	char    *user;   /* who has logged in; NULL: the token is of a file */
 } Holder;
+
+void access_clear_holder(void *data);
+
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Holder, access_clear_holder)
 
 #define ACCESS_WRONG_TOPIC "topic: this token may not publish there"
 
@@ -36,7 +42,9 @@ typedef struct {
 	GArray     *holders; /* of Holder */
 	GHashTable *files;   /* path -> how many tokens it has */
 
-	/* These options are set, or were since the start. False: everybody on this machine may read. */
+	bool requires_login;
+
+	/* That or tokens are set, or were since the start. False: everybody on this machine may read. */
 	bool needs_token;
 } Access;
 
@@ -52,6 +60,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Access, access_free)
 
 /* Warns about files that all users can read or that have no token, and if nobody can ask. */
 void access_warn(const Access *access);
+
+/* What follows "Authorization: Bearer"; empty if there is no such field. */
+VmqBytes access_get_token(const VmqHttpRequest *request);
 
 /* The holder of the token of the request; NULL: it has none of theirs. */
 const Holder *access_find(const Access *access, const VmqHttpRequest *request);

@@ -3,9 +3,11 @@
 #include "access.h"
 #include "api.h"
 #include "collect.h"
+#include "login.h"
 #include "metrics.h"
 #include "page.h"
 #include "server.h"
+#include "strict.h"
 #include "v1.h"
 
 #include <vibemq/plugin.h>
@@ -28,6 +30,7 @@ typedef struct {
 	bool     trusts_proxies; /* without tokens: they decide themselves who may read */
 	bool     has_tls;
 	size_t   max_body_size;
+	int64_t  login_lifetime_ms;
 } Http;
 
 /* For on_check(), which gets no state. NULL: the plugin has not started. */
@@ -178,20 +181,48 @@ answer_v1(const Asked *asked)
 	v1_answer(asked->http->host, asked->exchange, asked->request, asked->rest, asked->holder);
 }
 
-/* Names need no escapes. */
+/* Holder.name needs no escapes. */
 static void
 answer_whoami(const Asked *asked)
 {
-	const Holder    *holder = asked->holder;
-	g_autofree char *text =
-		g_strdup_printf("{\"name\":\"%s\",\"has_token\":%s,\"rights\":[\"read\"%s%s%s]}\n",
-	                        holder->name, has_tokens(asked->http) ? "true" : "false",
-	                        holder->rights & ACCESS_CHANGE ? ",\"change\"" : "",
-	                        holder->rights & ACCESS_PAYLOADS ? ",\"payloads\"" : "",
-	                        holder->rights & ACCESS_PUBLISH ? ",\"publish\"" : "");
+	const Holder *holder = asked->holder;
+	g_autoptr(GString) text = g_string_new(NULL);
 
-	exchange_answer(asked->exchange, "200 OK", "Content-Type: application/json\r\n",
-	                vmq_bytes(text));
+	g_string_printf(text, "{\"name\":\"%s\",\"has_token\":%s,\"rights\":[\"read\"%s%s%s]",
+	                holder->name, holder->token != NULL ? "true" : "false",
+	                holder->rights & ACCESS_CHANGE ? ",\"change\"" : "",
+	                holder->rights & ACCESS_PAYLOADS ? ",\"payloads\"" : "",
+	                holder->rights & ACCESS_PUBLISH ? ",\"publish\"" : "");
+	if (holder->user != NULL) {
+		strict_put_name(text, "user");
+		strict_quote(text, holder->user);
+	}
+	g_string_append(text, "}\n");
+	exchange_answer(asked->exchange, "200 OK", SERVER_JSON, vmq_bytes(text->str));
+}
+
+static bool
+check_post(const Asked *asked)
+{
+	if (vmq_http_equals(asked->request->method, "POST"))
+		return true;
+	exchange_refuse(asked->exchange, "405 Method Not Allowed", "Allow: POST\r\n",
+	                "this route takes only POST");
+	return false;
+}
+
+static void
+answer_login(const Asked *asked)
+{
+	if (check_post(asked))
+		login_begin(asked->exchange, asked->request, asked->http->login_lifetime_ms);
+}
+
+static void
+answer_logout(const Asked *asked)
+{
+	if (check_post(asked))
+		login_end(asked->exchange, asked->holder);
 }
 
 /* "OPTIONS /" is haproxy's default health check. The page would call every node healthy. */
@@ -221,8 +252,18 @@ static const Route routes[] = {
 	{.path = "/health/ready", .is_public = true, .method = "OPTIONS", .answer = answer_ready},
 	{.path = "/metrics", .answer = answer_metrics},
 	{.path = "/whoami", .answer = answer_whoami},
-	{.path = "/api/v1/", .is_folder = true, .is_api = true, .is_json = true, .answer = answer_v1},
-	{.path = "/api/", .is_folder = true, .is_api = true, .method = "POST", .answer = answer_api},
+	{.path = "/login", .is_public = true, .is_json = true, .answer = answer_login},
+	{.path = "/logout", .is_json = true, .answer = answer_logout},
+	{.path = "/api/v1/",
+         .is_folder = true,
+         .is_api = true,
+         .is_json = true,
+         .answer = answer_v1},
+	{.path = "/api/",
+         .is_folder = true,
+         .is_api = true,
+         .method = "POST",
+         .answer = answer_api},
 };
 
 /* Sets the rest of `asked`. */
@@ -292,36 +333,55 @@ answer_locally(const Asked *asked, const Route *route)
 		"a request through a proxy was refused, because everybody could read what "
 		"clients do: set token_file, or trust_proxies if the proxy asks who it is");
 	exchange_refuse(asked->exchange, "403 Forbidden", "",
-	                "without the option token_file, requests through a proxy are not answered");
+	                "without the option token_file or require_login, requests through a proxy "
+	                "are not answered");
+}
+
+/* NULL: the request has no valid token. The holder of a login is put into `login`. */
+static const Holder *
+find_holder(const Http *http, const VmqHttpRequest *request, Holder *login)
+{
+	const Holder *holder = access_find(http->access, request);
+
+	if (holder != NULL)
+		return holder;
+
+	LoginState state = login_find(request, login);
+
+	if (state == LOGIN_VALID)
+		return login;
+	return state == LOGIN_NONE && !has_tokens(http) ? &http->everybody : NULL;
 }
 
 static void
 on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 {
+	g_auto(Holder) login = {0};
 	Http        *http = data;
-	Asked        asked = {http, exchange, request, {0}, &http->everybody};
+	Asked        asked = {http, exchange, request, {0}, find_holder(http, request, &login)};
 	const Route *route = find_route(&asked);
 
-	if (has_tokens(http))
-		asked.holder = access_find(http->access, request);
+	if (asked.holder == &login)
+		exchange_set_guard(exchange, login_is_valid, login.token);
 	if (!has_tokens(http) && !is_for_this_machine(request))
-		exchange_refuse(
-			exchange, "403 Forbidden", "",
-			"without the option token_file, only localhost and loopback addresses "
-			"are answered");
+		exchange_refuse(exchange, "403 Forbidden", "",
+		                "without the option token_file or require_login, only localhost "
+		                "and loopback addresses "
+		                "are answered");
 	else if (route == NULL)
 		exchange_refuse(exchange, "404 Not Found", "",
 		                "there are /, /metrics, /health/live, /health/ready, /whoami, "
-		                "/api/v1/openapi.json and /api/COMMAND");
+		                "/login, /logout, /api/v1/openapi.json and /api/COMMAND");
 	else if (!route->is_json && !is_method(route, request->method))
 		refuse_method(exchange, route);
 	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
-		                "option token_file or tokens");
+		                "option token_file or tokens, or of a login that has not ended");
 	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
 		exchange_refuse(exchange, "403 Forbidden", "", access_explain(asked.holder));
-	else if (!has_tokens(http) && !route->is_public && !http->trusts_proxies)
+	else if (!has_tokens(http) && (!route->is_public || route->answer == answer_login) &&
+	         !http->trusts_proxies)
 		answer_locally(&asked, route);
 	else
 		route->answer(&asked);
@@ -333,10 +393,13 @@ get_json_limit(void *data, const VmqHttpRequest *request)
 {
 	const Http  *http = data;
 	const Route *route = find_route(&(Asked){.request = request});
+	g_auto(Holder) login = {0};
 
 	if (route == NULL || !route->is_json)
 		return 0;
-	if (has_tokens(http) && access_find(http->access, request) == NULL)
+	if (route->answer == answer_login)
+		return LOGIN_BODY_BYTES;
+	if (find_holder(http, request, &login) == NULL)
 		return 1;
 	return http->max_body_size;
 }
@@ -370,6 +433,18 @@ static const VmqOption options[] = {
          .type = VMQ_OPTION_SECTIONS,
          .section = access_options,
          .help = "tokens with names and rights",
+         .reload = true},
+	{.key = "require_login",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "without tokens: only users who have logged in are answered, also from elsewhere",
+         .reload = true},
+	{.key = "login_lifetime",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "12h",
+         .min = 1000,
+         .max = INT64_C(2592000000),
+         .help = "after this time a user has to log in again",
          .reload = true},
 	{.key = "tls",
          .type = VMQ_OPTION_SECTION,
@@ -423,19 +498,21 @@ on_check(const VmqConf *conf, GError **error)
 	if (access == NULL || !read_tls(conf, &tls, error))
 		return false;
 	vmq_tls_free(tls);
-	if (access->holders->len > 0 && vmq_conf_get_bool(conf, "show_payloads")) {
+	if ((access->holders->len > 0 || access->requires_login) &&
+	    vmq_conf_get_bool(conf, "show_payloads")) {
 		vmq_conf_set_error(
 			conf, error, "show_payloads",
 			"this is for a broker without tokens; give the right payloads to "
-			"an item of tokens instead");
+			"an item of tokens, or to a user, instead");
 		return false;
 	}
 	if (access->needs_token || access_is_loopback(vmq_bytes(address)))
 		return true;
-	vmq_conf_set_error(conf, error, "address",
-	                   "%s is not only for this machine, so token_file is needed, too: "
-	                   "everybody could read what clients do",
-	                   address);
+	vmq_conf_set_error(
+		conf, error, "address",
+		"%s is not only for this machine, so token_file is needed, too, or require_login: "
+		"everybody could read what clients do",
+		address);
 	return false;
 }
 
@@ -446,6 +523,7 @@ read_switches(Http *http, const VmqConf *conf)
 	http->everybody.rights =
 		ACCESS_READ | (vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0);
 	http->max_body_size = (size_t) vmq_conf_get_int(conf, "max_body_size");
+	http->login_lifetime_ms = vmq_conf_get_int(conf, "login_lifetime");
 }
 
 static void

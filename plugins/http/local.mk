@@ -9,6 +9,8 @@ http_la_SOURCES = plugins/http/access.c plugins/http/access.h \
 	plugins/http/page.h \
 	plugins/http/server.c plugins/http/server.h
 http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
+	plugins/http/login.c plugins/http/login.h \
+	plugins/http/login_token.c plugins/http/login_token.h \
 	plugins/http/merge.c plugins/http/merge.h \
 	plugins/http/openapi.c plugins/http/openapi.h \
 	plugins/http/reply.c plugins/http/reply.h \
@@ -21,6 +23,7 @@ http_la_LIBADD = libjson.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/plugins/http_proxies.py tests/plugins/http_rights.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
+dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/lib/browser.py tests/lib/web.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
@@ -36,6 +39,12 @@ tests_fuzz_fuzz_body_LDADD = libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 
+check_PROGRAMS += tests/fuzz/fuzz-login
+tests_fuzz_fuzz_login_SOURCES = tests/fuzz/fuzz-login.c plugins/http/login_token.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_login_LDADD = $(GLIB_LIBS)
+tests_fuzz_fuzz_login_LDFLAGS = $(FUZZ_LINKING)
+tests_fuzz_fuzz_login_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/http
+
 # The files of the console, as lists of numbers.
 console_files = plugins/http/console/index.html plugins/http/console/api.js plugins/http/console/bans.js \
 	plugins/http/console/base.css plugins/http/console/branch.js plugins/http/console/bridges.js \
@@ -48,7 +57,7 @@ console_files = plugins/http/console/index.html plugins/http/console/api.js plug
 	plugins/http/console/paging.js plugins/http/console/parts.js plugins/http/console/payload.js \
 	plugins/http/console/poll.js plugins/http/console/publish.js plugins/http/console/roles.js \
 	plugins/http/console/topic.js plugins/http/console/topics.js plugins/http/console/trace.js \
-	plugins/http/console/users.js plugins/http/console/why.js
+	plugins/http/console/login.js plugins/http/console/users.js plugins/http/console/why.js
 EXTRA_DIST += $(console_files) plugins/http/embed.sh
 nodist_http_la_SOURCES = plugins/http/page.c
 CLEANFILES += plugins/http/page.c

@@ -36,6 +36,9 @@
 /* There is room for another part of an answer when no more than this is unsent. */
 #define UNSENT_BYTES (256 * 1024)
 
+/* See exchange_set_guard(). */
+#define GUARD_MS 1000
+
 /* The longest form. */
 #define FORM_BYTES (64 * 1024)
 
@@ -87,6 +90,10 @@ struct Exchange {
 	void *work;
 	void (*go_on)(void *work);
 	GDestroyNotify free_work;
+
+	VmqTimer *guard; /* NULL: this answer has none */
+	char     *token;
+	bool (*is_valid)(const char *token);
 };
 
 static void
@@ -95,6 +102,8 @@ free_work(Exchange *exchange)
 	if (exchange->free_work != NULL)
 		exchange->free_work(exchange->work);
 	exchange_set_work(exchange, NULL, NULL, NULL);
+	g_clear_pointer(&exchange->guard, vmq_timer_free);
+	g_clear_pointer(&exchange->token, g_free);
 }
 
 static void
@@ -145,6 +154,27 @@ on_silence(void *data)
 		                 SILENCE_MS / 1000);
 	}
 	close_exchange(exchange);
+}
+
+static void
+on_guard(void *data)
+{
+	Exchange *exchange = data;
+
+	if (exchange->is_valid(exchange->token))
+		vmq_timer_set(exchange->guard, GUARD_MS);
+	else
+		close_exchange(exchange);
+}
+
+void
+exchange_set_guard(Exchange *exchange, bool (*is_valid)(const char *token), const char *token)
+{
+	g_assert(exchange->state == EXCHANGE_ANSWERS && exchange->guard == NULL);
+	exchange->is_valid = is_valid;
+	exchange->token = g_strdup(token);
+	exchange->guard = vmq_timer_new(on_guard, exchange);
+	vmq_timer_set(exchange->guard, GUARD_MS);
 }
 
 /* ---- answers ---- */

@@ -68,3 +68,6 @@ void exchange_end(Exchange *exchange);
  */
 void exchange_set_work(Exchange *exchange, void *work, void (*go_on)(void *work),
                        GDestroyNotify free);
+
+/* Until the answer ends, is_valid() is asked each second. If it says no, the connection is closed. */
+void exchange_set_guard(Exchange *exchange, bool (*is_valid)(const char *token), const char *token);

@@ -12,6 +12,7 @@
 #include "core/core.h"
 #include "journal/journal.h"
 
+#include <internal/operators.h>
 #include <vibemq/loop.h>
 
 /* How long a command that has nothing new waits until it is called again. */
@@ -71,6 +72,26 @@ vmq_set_other_nodes(VmqHost *host, const VmqOtherNodes *nodes, void *state)
 	(void) host;
 	others.ops = nodes;
 	others.state = state;
+}
+
+static const VmqOperators *known_operators;
+
+void
+vmq_operators_set(const VmqOperators *operators)
+{
+	known_operators = operators;
+}
+
+const VmqOperators *
+vmq_operators_get(void)
+{
+	return known_operators;
+}
+
+bool
+vmq_request_may_see_payloads(const VmqRequest *request)
+{
+	return request->may_see_payloads;
 }
 
 /* Cuts off the lines that are not wanted any more. */
@@ -388,6 +409,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 	bool is_valid =
 		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
 
+	ask->request.may_see_payloads = flags & VMQ_ASK_PAYLOADS;
 	if (who != NULL && ask->request.changes &&
 	    !(ask->request.command->command->flags & VMQ_COMMAND_INTERNAL))
 		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);

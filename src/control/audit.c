@@ -17,8 +17,8 @@ struct Audit {
 
 /* The kinds of values (VmqArgument.value) that are known not to be secret. */
 static const char *const public_kinds[] = {
-	"AREAS",   "DURATION", "FILTER",  "FILTER,...", "ID",   "N",     "NAME",
-	"NETWORK", "NODE",     "PATTERN", "ROLE,...",   "TEXT", "TOPIC", "PREFIX", NULL};
+	"AREAS", "DURATION", "FILTER",   "FILTER,...", "ID",    "N",      "NAME",      "NETWORK",
+	"NODE",  "PATTERN",  "ROLE,...", "TEXT",       "TOPIC", "PREFIX", "RIGHT,...", NULL};
 
 /* In quotes and in ASCII, so that no value can imitate other arguments, fields or lines. */
 static void

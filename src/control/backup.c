@@ -10,6 +10,7 @@
 #include "session/movers.h"
 #include "session/snapshot.h"
 
+#include <internal/operators.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/registry.h>
@@ -77,7 +78,7 @@ read_setting(Reading *reading, VmqAnswer *answer)
 		return false;
 	g_free(reading->after);
 	reading->after = g_strdup(entry->key);
-	if (entry->value != NULL)
+	if (entry->value != NULL && !g_str_has_prefix(entry->key, VMQ_LOGIN_KEYS))
 		backup_put_setting(&reading->unsent,
 		                   &(BackupSetting){entry->key, entry->value, entry->forget_ms});
 	return true;

@@ -27,6 +27,7 @@ struct VmqRequest {
 	const char    *node;    /* which shall answer; NULL: the command decides */
 	uint64_t       n_lines; /* the most that are wanted */
 	GBytes        *carried; /* what the command leaves for its calls on later workers */
+	bool           may_see_payloads;
 };
 
 /*

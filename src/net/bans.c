@@ -8,6 +8,8 @@
 #include "run/worker.h"
 #include "session/inspect.h"
 
+#include <internal/operators.h>
+
 /* The most sessions that a worker looks at in one turn. */
 #define LOOK_AT_ONCE 500
 
@@ -62,8 +64,14 @@ is_client_banned(const char *client_id, const char *mount)
 	       bans_get(bans_find(BAN_CLIENT, client_id, mount)) != NULL;
 }
 
-static bool
-is_address_banned(const char *address)
+bool
+vmq_user_is_banned(const char *user)
+{
+	return bans_get(bans_find(BAN_USER, user, NULL)) != NULL;
+}
+
+bool
+vmq_address_is_banned(const char *address)
 {
 	Subnet host;
 
@@ -90,10 +98,9 @@ bans_check(const VmqClient *client, const char *mount)
 
 	if (is_client_banned(client->id, mount))
 		why = "its client identifier is banned";
-	else if (client->username != NULL &&
-	         bans_get(bans_find(BAN_USER, client->username, NULL)) != NULL)
+	else if (client->username != NULL && vmq_user_is_banned(client->username))
 		why = "its user is banned";
-	else if (is_address_banned(client->address))
+	else if (vmq_address_is_banned(client->address))
 		why = "its address is banned";
 	return why != NULL && !client_is_inside(client) ? why : NULL;
 }

@@ -26,6 +26,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/json.tar.xz \
 	tests/fuzz/corpus/jwt.tar.xz \
 	tests/fuzz/corpus/line.tar.xz \
+	tests/fuzz/corpus/login.tar.xz \
 	tests/fuzz/corpus/map.tar.xz \
 	tests/fuzz/corpus/memo.tar.xz \
 	tests/fuzz/corpus/mqtt.tar.xz \

@@ -24,6 +24,12 @@ def add(daemon, user, **arguments):
     return change(daemon, "user-add", user=user, hash=HASH, **arguments)
 
 
+def add_operator(daemon, user, rights="read"):
+    """It can log in at the console."""
+    add(daemon, user)
+    change(daemon, "user-console", user=user, rights=rights)
+
+
 def users(daemon, **arguments):
     return [line["user"] for line in ask(daemon, "user-list", **arguments)]
 

@@ -8,7 +8,7 @@ import urllib.parse
 
 from lib.daemon import Daemon
 from lib.tap import PATIENCE
-from lib.users import write
+from lib.users import PASSWORD, write
 
 TOKEN, OTHER_TOKEN = "a token that has 32 characters, or more", "another token that has 32 characters"
 
@@ -76,10 +76,14 @@ def add_http(node):
 
 
 def call(node, path, body=None, token=TOKEN, method=None, **fields):
-    """Returns the status and the object of an answer of /api/v1. A dict is sent as JSON, another body as it is."""
+    """Returns the status and the object of an answer of /api/v1. A dict is sent as JSON, another body as it is.
+
+    A path that begins with / is another route.
+    """
     connection = http.client.HTTPConnection(node.logged(r"http: .*http://([\d.]+:\d+)").group(1), timeout=60 * PATIENCE)
     try:
-        connection.request(method or ("GET" if body is None else "POST"), "/api/v1/" + path,
+        connection.request(method or ("GET" if body is None else "POST"),
+                           path if path.startswith("/") else "/api/v1/" + path,
                            json.dumps(body) if isinstance(body, dict) else body,
                            {"Authorization": "Bearer " + token, "Content-Type": "application/json", **fields})
         answer = connection.getresponse()
@@ -87,6 +91,19 @@ def call(node, path, body=None, token=TOKEN, method=None, **fields):
         return answer.status, json.load(answer)
     finally:
         connection.close()
+
+
+def log_in(node, user, password=PASSWORD):
+    """Returns the token."""
+    status, answer = call(node, "/login", {"user": user, "password": password}, "")
+    assert status == 200, answer
+    return answer["token"]
+
+
+def is_logged_in(node, token):
+    status, answer = call(node, "commands", token=token)
+    assert status in (200, 401), answer
+    return status == 200
 
 
 def fetch(node, path, method="GET"):

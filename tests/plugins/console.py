@@ -13,7 +13,7 @@ import socket
 import urllib.parse
 
 from lib import packet as p
-from lib.accounts import add, change
+from lib.accounts import add, add_operator, change
 from lib.browser import DESK, PHONE, Browser
 from lib.cluster import await_map, free_port
 from lib.control import ask, with_control
@@ -23,7 +23,7 @@ from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
 from lib.wait import wait_until
-from lib.web import Broker
+from lib.web import Broker, is_logged_in
 
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
 
@@ -106,17 +106,58 @@ def a_token_is_asked_for_and_decides_what_is_offered(broker):
     browser = open_page(broker, "Overview")
     assert "token" not in browser.evaluate("location.href")
     browser.click("#account button", "Sign out")
-    browser.submit(".login", token="wrong")
+    browser.submit(".by-token", token="wrong")
     browser.sees(".login", "not valid")
     look(browser, "login")
-    browser.submit(".login", token=broker.reader)
+    browser.submit(".by-token", token=broker.reader)
     browser.sees("#account", "may only read, no payloads")
     browser.click("nav a", "Topics")
     browser.click(".pick", "6 B")
     assert "need the right" in browser.sees(".topic", "Retained") and not browser.texts("main", "secret")
     assert browser.texts(".topic footer > *") == ["Trace", "Why"]
     browser.click("nav a", "Publish")
-    browser.sees("main", "needs a token with the right")
+    browser.sees("main", "needs the right")
+
+
+@test
+@within(240)
+def a_user_is_given_rights_and_logs_in_until_they_are_taken_away(broker):
+    restart_with(broker, {"name": "auth"})
+    add(broker, HTML, roles="")
+    browser = open_page(broker, "Users")
+    browser.click(".people button", "Console")
+    browser.click("dialog [name=change]")
+    look(browser, "user-rights")
+    browser.submit("dialog")
+    browser.sees(".people .pill", "change")
+    browser.click("#account button", "Sign out")
+    browser.submit(".by-password", user=HTML, password="wrong")
+    browser.sees(".login", "password is wrong")
+    look(browser, "login-refused")
+    browser.submit(".by-password", password=PASSWORD)
+    assert HTML in browser.sees("#account", "may change, no payloads")
+    browser.sees(".people .pill", "change")
+    look(browser, "logged-in")
+    change(broker, "user-console", user=HTML, rights="")
+    browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    browser.sees(".login", "Your login has ended")
+    assert browser.evaluate("localStorage.length + document.cookie.length") == 0
+
+
+@test
+@within(240)
+def without_tokens_a_user_signs_in_to_change_and_signs_out(broker):
+    del broker.options["tokens"]
+    restart_with(broker, {"name": "auth"})
+    add_operator(broker, "anna", "change")
+    browser = open_page(broker, "Users")
+    browser.click("#account button", "Sign in")
+    browser.submit(".by-password", user="anna", password=PASSWORD)
+    browser.sees("#account", "may change")
+    token = browser.evaluate("localStorage.getItem('vibemq token')")
+    browser.click("#account button", "Sign out")
+    browser.sees("#account", "may only read")
+    assert not is_logged_in(broker, token)
 
 
 @test

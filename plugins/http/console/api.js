@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* api.js - asks the broker, with the token that this browser keeps */
+import {sentence} from './format.js';
 
 const STORED = 'vibemq token';
 const PATIENCE_MS = 30000;
 
 /* What the broker has said about the token, and the commands that it has. */
-export const me = {name: '', has_token: false, rights: [], commands: new Set()};
+export const me = {
+	name : '',
+	user : null,
+	has_token : false,
+	rights : [],
+	commands : new Set()
+};
 
 export const may = (right) => me.rights.includes(right);
 export const has = (command) => me.commands.has(command);
 
 export const has_token = () => localStorage.getItem(STORED) !== null;
+export const has_login = () =>
+	has_token() && localStorage.getItem(STORED).startsWith('vibemq-login.');
 export const set_token = (token) => token === null ? localStorage.removeItem(STORED) : localStorage.setItem(STORED, token);
 
 /* Arguments that are false or missing are left out. An empty text is a value. */
@@ -22,11 +31,35 @@ export const link = (page, values) => '#/' + page + (query(values) && '?' + quer
 /* A field takes bytes, and a token may have any character. */
 const as_bytes = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 
-async function send(path, options) {
+function request(path, options)
+{
 	const headers = {...options?.headers};
 	if (has_token())
 		headers.Authorization = 'Bearer ' + as_bytes(localStorage.getItem(STORED));
-	const response = await fetch(path, {signal: AbortSignal.timeout(PATIENCE_MS), ...options, headers});
+	return fetch(path, {signal : AbortSignal.timeout(PATIENCE_MS), ...options, headers});
+}
+
+/* For login and logout. An error may also come from a proxy, or from a node that is too old for them. */
+export async function post(path, values)
+{
+	const response = await request(path, {
+		method : 'POST',
+		body : JSON.stringify(values),
+		headers : {'Content-Type' : 'application/json'}
+	});
+	const                  answer =
+		await          response.json().catch(() => ({
+							     error : `the answer has the status ${
+                                                            response.status}, and is not understood`
+                                            }));
+        if (!response.ok || answer.error)
+                throw new Error(sentence(answer.error ?? response.statusText));
+	return answer;
+}
+
+async function send(path, options)
+{
+	const response = await request(path, options);
 	if (response.status === 401)
 		dispatchEvent(new Event('unauthorized'));
 	if (!response.ok && response.headers.get('Content-Type') !== 'application/x-ndjson')

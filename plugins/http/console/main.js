@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* main.js - the frame around the pages: the token, the menu, and alarms that every page shows */
-import {ask, has_token, introduce, link, may, me, set_token} from './api.js';
+import {ask, has, has_login, has_token, introduce, link, may, me, post, set_token} from './api.js';
 import * as bans from './bans.js';
 import * as bridges from './bridges.js';
 import * as client from './client.js';
@@ -13,8 +13,9 @@ import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
 import {icon, sign} from './icons.js';
 import * as letters from './letters.js';
+import {login_card, use_token} from './login.js';
 import * as overview from './overview.js';
-import {button, field, form} from './parts.js';
+import {button} from './parts.js';
 import {poll} from './poll.js';
 import * as publish from './publish.js';
 import * as queue from './queue.js';
@@ -82,24 +83,37 @@ function show_page() {
 
 /* ---- the token ---- */
 
-function use_token(token) {
-	set_token(token);
-	location.reload();
-}
-
-function show_login() {
-	if (signed_in.signal.aborted)
-		return;
+function show_login(problem)
+{
 	signed_in.abort();
 	page.abort();
 	$('dialog')?.close();
 	$('aside').hidden = true;
 	patch($('#alarms'));
-	$('main').replaceChildren(form('card.stack.login', ({token}) => use_token(token.trim()),
-		h('h1', 'vibemq'), has_token() && h('p.note.bad', 'This token is not valid.'),
-		field('Token', 'token', {type: 'password', required: true, hint: 'A line of a file that the option token_file or tokens of the plugin http names.'}),
-		h('button.primary', 'Sign in')));
+	$('main').replaceChildren(login_card(problem));
 	$('input').focus();
+	if (has_login())
+		set_token(null);
+}
+
+function on_unauthorized()
+{
+	if (!signed_in.signal.aborted)
+		show_login(has_login() ? 'Your login has ended.'
+		                       : has_token() && 'This token is not valid.');
+}
+
+async function sign_out()
+{
+	signed_in.abort();
+	try {
+		if (me.user)
+			await post('logout', {});
+		use_token(null);
+	} catch (error) {
+		show_login(`This browser is signed out, but the broker has not confirmed it. ${
+			error.message}`);
+	}
 }
 
 /* A link may bring the token, which must not stay in the history. */
@@ -123,16 +137,19 @@ async function start() {
 		return;
 	}
 	failures.delete(start);
-	patch($('#account'), h('div', me.has_token && h('b.name', me.name),
-		h('small.soft', may('change') ? 'may change' : 'may only read', may('payloads') ? '' : ', no payloads')),
-	me.has_token && button('Sign out', () => use_token(null), 'small'));
+	patch($('#account'),
+	      h('div', me.has_token && h('b.name', me.user ?? me.name),
+	        h('small.soft', may('change') ? 'may change' : 'may only read',
+	          may('payloads') ? '' : ', no payloads')),
+	      me.has_token ? button('Sign out', sign_out, 'small')
+	                   : has('user-console') && button('Sign in', () => show_login(), 'small'));
 	$('aside').hidden = false;
 	addEventListener('hashchange', show_page, {signal: signed_in.signal});
 	poll(signed_in.signal, 5000, async () => nodes = (await ask('status')).of('status').sort(by('node')));
 	show_page();
 }
 
-addEventListener('unauthorized', show_login);
+addEventListener('unauthorized', on_unauthorized);
 addEventListener('polled', on_polled);
 addEventListener('hashchange', () => take_token() && location.reload());
 take_token();

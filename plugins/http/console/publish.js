@@ -13,7 +13,7 @@ let published = [];
 export function show({topic}) {
 	const head = heading('Publish', 'The broker itself sends the message, so no access rule applies.');
 	if (!may('change'))
-		return [head, note('idle', 'Publishing needs a token with the right “change”.')];
+		return [ head, note('idle', 'Publishing needs the right “change”.') ];
 	const earlier = h('div');
 	const draw = () => patch(earlier, published.length > 0 && section('Published from here', null, h('div.card.list', table([
 		{title: 'Topic', kind: 'main.code', get: (line) => h('a', {href: link('topics', {topic: line.topic})}, line.topic)},

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * operators.h - users with console rights: the plugin auth knows them, and the plugin http logs them in
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include <vibemq/registry.h>
+
+/* Entries of the registry with the key that signs a user's logins. Backups leave them out. */
+#define VMQ_LOGIN_KEYS "login-key/"
+
+typedef enum {
+	VMQ_CONSOLE_CHANGE = 1,
+	VMQ_CONSOLE_PAYLOADS = 2,
+	VMQ_CONSOLE_READ = 4,
+} VmqConsoleRights;
+
+typedef struct {
+	unsigned rights;  /* VmqConsoleRights; 0: there is no such user, or it may not log in now */
+	VmqStamp version; /* differs after each change of the user */
+} VmqOperator;
+
+typedef struct {
+	const char *user, *password, *address;
+
+	/* Success, Server busy, or another refusal. */
+	void (*on_verdict)(void *data, VmqReason reason);
+	void *data;
+} VmqLoginAttempt;
+
+typedef struct {
+	VmqOperator (*find)(const char *user);
+
+	/*
+	 * Copies the attempt, and gives the verdict in a later turn. The result must be passed to
+	 * forget(), which also cancels the verdict.
+	 */
+	void *(*check)(const VmqLoginAttempt *attempt);
+	void (*forget)(void *check);
+} VmqOperators;
+
+/* NULL: no plugin has users. */
+VMQ_EXPORT void                vmq_operators_set(const VmqOperators *operators);
+VMQ_EXPORT const VmqOperators *vmq_operators_get(void);
+
+VMQ_EXPORT bool vmq_user_is_banned(const char *user);
+VMQ_EXPORT bool vmq_address_is_banned(const char *address); /* as "192.0.2.1:49152" */
+
+/* Whether it was asked with VMQ_ASK_PAYLOADS. False for what another node has passed on. */
+VMQ_EXPORT bool vmq_request_may_see_payloads(const VmqRequest *request);

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * login.h - a user exchanges its password for a token that every node accepts
+ *
+ * No node stores a login. The token is signed with a key of the user in the registry, and for one version
+ * of the user. So any change of the user ends all of its logins, and so does a logout, which replaces
+ * the key. The key is an entry of its own: as a part of the user's, a logout at one node could overwrite
+ * the loss of a right at another.
+ *
+ * There is no cookie, which a browser would also send for other sites, and to other ports.
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include "access.h"
+#include "server.h"
+
+#define LOGIN_BODY_BYTES 4096
+
+typedef enum {
+	LOGIN_NONE,  /* the request has no token of a login */
+	LOGIN_ENDED, /* or it never was valid */
+	LOGIN_VALID,
+} LoginState;
+
+/* Fills in `holder` if the login is valid. */
+LoginState login_find(const VmqHttpRequest *request, Holder *holder);
+bool       login_is_valid(const char *token);
+
+/* Answer POST /login and POST /logout. */
+void login_begin(Exchange *exchange, const VmqHttpRequest *request, int64_t lifetime_ms);
+void login_end(Exchange *exchange, const Holder *holder);

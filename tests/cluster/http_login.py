@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""http_login.py - a login at one node counts at all, as a load balancer needs it"""
+import os
+
+from lib.accounts import add_operator, change
+from lib.control import ask
+from lib.pair import Secured
+from lib.tap import run, test
+from lib.wait import wait_until
+from lib.web import call, is_logged_in, log_in
+
+
+def given(_):
+    cluster = Secured(secured=True, n=2, copy=False)
+    for node in cluster.nodes:
+        node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True},
+                                     {"name": "persist", "path": os.path.join(node.dir, "journal")},
+                                     {"name": "http", "address": "127.0.0.1:0", "require_login": True}]
+    return cluster
+
+
+@test
+def a_login_counts_and_ends_at_every_node_and_outlasts_a_restart(cluster):
+    add_operator(cluster[1], "anna", "change")
+    wait_until(lambda: any("console" in line for line in ask(cluster[2], "user-list")), 30)
+    first = log_in(cluster[2], "anna")
+    wait_until(lambda: is_logged_in(cluster[1], first), 30)
+    _, answer = call(cluster[1], "user-console", {"user": "anna", "rights": ["payloads"], "node": "node2"}, first)
+    assert 'needs the right "payloads"' in answer["error"]
+    assert call(cluster[1], "/logout", {}, first)[0] == 200
+    wait_until(lambda: not is_logged_in(cluster[2], first), 30)
+    second = log_in(cluster[2], "anna")
+    cluster[2].stop()
+    cluster[2].start()
+    wait_until(lambda: cluster[2].status().get("state") == "ready", 60, cluster[2].log)
+    assert is_logged_in(cluster[2], second) and not is_logged_in(cluster[2], first)
+    change(cluster[1], "user-remove", user="anna")
+    wait_until(lambda: not is_logged_in(cluster[2], second), 30)
+
+
+run(given)
