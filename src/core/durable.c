@@ -367,7 +367,7 @@ get_haste(const VmqMsg *msg)
 	bool is_of_client = msg->source_size > 0 && !msg->is_will;
 
 	if (msg->qos > 0)
-		return HASTE_NOW;
+		return HASTE_NORMAL;
 	return msg->is_change && is_of_client && msg->payload_size > 0 && may_spare_disk(msg)
 	               ? HASTE_SPARING
 	               : HASTE_SOON;
@@ -378,7 +378,7 @@ durable_get_delivery_haste(const VmqMsg *msg)
 {
 	bool is_lazy = msg != NULL && vmq_tap_is_of_qos0(msg_topic(msg), msg_properties(msg));
 
-	return is_lazy && may_spare_disk(msg) ? HASTE_SOON : HASTE_NOW;
+	return is_lazy && may_spare_disk(msg) ? HASTE_SOON : HASTE_NORMAL;
 }
 
 void
@@ -393,7 +393,7 @@ durable_retain(VmqMsg *msg, bool is_kept)
 	throttle(msg);
 	journal_set_haste(get_haste(msg));
 	journal_write(&(Record){.type = RECORD_RETAINED, .message = durable_write(msg)});
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 Record
@@ -441,7 +441,7 @@ durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8
 		record.id = returns_get(msg, grant->group).n;
 	record.filter = record_string(filter);
 	journal_write(&record);
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 	buf_free(&ids);
 }
 
@@ -515,7 +515,7 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 	                        .message = msg->name,
 	                        .flags = group != 0 ? RECORD_SHARED : 0,
 	                        .filter = record_string(filter)});
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 /* ---- restoring ---- */

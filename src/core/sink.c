@@ -424,7 +424,7 @@ write_accepted(const PluginSink *self, VmqMsg *msg)
 	journal_set_haste(durable_get_delivery_haste(msg));
 	durable_write(msg);
 	put_for(self, RECORD_RECEIVER, msg, 0);
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 /* NULL: the journal does not keep the message. */
@@ -467,7 +467,7 @@ vmq_sink_done(VmqAddr addr, VmqMsg *msg, uint64_t number)
 		return;
 	journal_set_haste(durable_get_delivery_haste(msg));
 	put_for(self, number != 0 ? RECORD_DONE : RECORD_DROPPED, msg, number);
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 void

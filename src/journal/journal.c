@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "journal/capacity.h"
 #include "journal/copy.h"
 #include "journal/follow.h"
 #include "journal/records.h"
@@ -30,9 +31,6 @@ static struct {
 	uint64_t         version;    /* see vmq_journal_copy_get_version() */
 	void (*go_on)(void);         /* with the start of the broker */
 	_Atomic uint32_t n_rounds;
-	_Atomic bool     is_full;
-	_Atomic uint64_t room, reserve; /* vmq_journal_set_room() */
-	uint64_t (*more_room)(void *store);
 	VmqCounter       deferred;
 	_Atomic uint64_t n_copied;    /* bytes that rounds have written */
 	bool             is_in_round; /* the thread of the commits uses it */
@@ -43,7 +41,7 @@ static struct {
 	bool             is_taken;    /* vmq_journal_take_copy() */
 	VmqJournalFound  found;
 	bool             is_settling; /* it is written when all is restored, and a round follows */
-} journal = {.room = UINT64_MAX};
+} journal;
 
 /* What this worker writes. */
 static _Thread_local struct {
@@ -57,13 +55,11 @@ static _Thread_local struct {
 	uint64_t    dated_unit;  /* the last one that has a CLOCK for its times */
 	Haste       haste;       /* journal_set_haste() */
 	Haste       unit_haste;  /* the most of its records; HASTE_NOW if somebody waits for it */
-	bool        was_lazy;    /* the last unit was appended lazily, and nobody has asked for it */
+	uint64_t    n_hurried;   /* so many of the first units are written without a delay */
 	bool        has_stopped; /* nothing more is written */
 	bool        has_refused; /* in this turn */
 	TurnTask    forget_refusal;
-	uint64_t    more_room; /* what the plugin has said */
-	int64_t     more_room_until_ms;
-} mine = {.haste = HASTE_NOW};
+} mine = {.haste = HASTE_NORMAL};
 
 /* ---- writing ---- */
 
@@ -73,7 +69,11 @@ append(TurnTask *task)
 	(void) task;
 	journal_complete_unit();
 	mine.n++;
-	mine.was_lazy = mine.unit_haste != HASTE_NOW;
+	/* To wait is worth it where a commit costs several nodes a sync. */
+	if (mine.unit_haste == HASTE_NORMAL && !follow_exists())
+		mine.unit_haste = HASTE_NOW;
+	if (mine.unit_haste == HASTE_NOW)
+		mine.n_hurried = mine.n;
 	commit_append_with(&mine.unit, mine.unit_haste);
 	mine.unit_haste = HASTE_SPARING;
 }
@@ -188,8 +188,8 @@ journal_is_safe(uint64_t unit)
 		return true;
 	if (unit > mine.n) {
 		mine.unit_haste = HASTE_NOW;
-	} else if (mine.was_lazy && !mine.has_stopped) {
-		mine.was_lazy = false;
+	} else if (unit > mine.n_hurried && !mine.has_stopped) {
+		mine.n_hurried = mine.n;
 		commit_hurry();
 	}
 	return false;
@@ -235,6 +235,7 @@ static void
 append_now(void)
 {
 	worker_cancel(worker_here(), &mine.append);
+	mine.unit_haste = HASTE_NOW;
 	append(&mine.append);
 }
 
@@ -422,66 +423,12 @@ journal_count_deferred(void)
 	vmq_counter_add(journal.deferred, 1);
 }
 
-/* The answer may cost a system call, so it is used for so long. */
-#define MORE_ROOM_MS 5
-
-static uint64_t
-get_more_room(void)
-{
-	if (journal.more_room == NULL)
-		return 0;
-	if (vmq_now_ms() >= mine.more_room_until_ms) {
-		mine.more_room = journal.more_room(journal.store);
-		mine.more_room_until_ms = vmq_now_ms() + MORE_ROOM_MS;
-	}
-	return mine.more_room;
-}
-
 bool
 journal_has_room(uint64_t n_bytes, bool can_wait)
 {
 	uint64_t needed = commit_unsafe_bytes() + buf_size(&mine.unit) + n_bytes;
-	uint64_t room = atomic_load_explicit(&journal.room, memory_order_relaxed);
 
-	if (!can_wait)
-		needed -= MIN(needed, atomic_load_explicit(&journal.reserve, memory_order_relaxed));
-	return !vmq_journal_is_full() && (needed <= room || needed - room <= get_more_room());
-}
-
-/* The part of that room which is in files already, so that other programs cannot take it. */
-static uint64_t
-get_allocated(void)
-{
-	return vmq_journal_is_full() ? 0 : journal.room;
-}
-
-void
-vmq_journal_set_room(VmqHost *host, uint64_t n_bytes, uint64_t n_reserve)
-{
-	(void) host;
-	atomic_store_explicit(&journal.room, n_bytes, memory_order_relaxed);
-	atomic_store_explicit(&journal.reserve, n_reserve, memory_order_relaxed);
-}
-
-void
-vmq_journal_set_more_room(VmqHost *host, uint64_t (*func)(void *store))
-{
-	(void) host;
-	journal.more_room = func;
-}
-
-bool
-vmq_journal_is_full(void)
-{
-	return atomic_load_explicit(&journal.is_full, memory_order_relaxed) ||
-	       stall_get() != STALL_NONE;
-}
-
-void
-vmq_journal_set_full(VmqHost *host, bool is_full)
-{
-	(void) host;
-	atomic_store_explicit(&journal.is_full, is_full, memory_order_relaxed);
+	return capacity_has_room(journal.store, needed, can_wait);
 }
 
 bool
@@ -578,7 +525,7 @@ vmq_journal_open(VmqHost *host, const VmqJournalOps *ops, void *store, unsigned 
 	                     .maintain = maintain,
 	                     .copy = follow_take,
 	                     .thin_out = thin_out_units,
-	                     .get_room = get_allocated,
+	                     .get_room = capacity_get_allocated,
 	                     .get_promised = stall_get_promised,
 	                     .interval_ms = interval_ms};
 
@@ -793,7 +740,7 @@ journal_close(void)
 	stall_reset();
 	timekeeper_reset();
 	journal.ops = NULL;
-	journal.more_room = NULL;
+	vmq_journal_set_more_room(NULL, NULL);
 	journal.begin_round = NULL;
 	journal.round_is_due = journal.is_in_round = journal.is_resumed = false;
 	journal.is_settling = journal.has_lost = journal.is_taken = false;

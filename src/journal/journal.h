@@ -36,7 +36,8 @@ void journal_write(const Record *record);
 
 /*
  * For the records that this worker writes from now on. Only those of QoS 0 messages have less than
- * HASTE_NOW. A unit has the most haste of its records, and all once journal_is_safe() is asked about it.
+ * HASTE_NORMAL. A unit has the most haste of its records, and all once journal_is_safe() is asked about
+ * it.
  */
 void journal_set_haste(Haste haste);
 

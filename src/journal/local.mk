@@ -8,7 +8,7 @@ libjournal_la_SOURCES = src/journal/copy.c src/journal/copy.h src/journal/follow
 libjournal_la_SOURCES += src/journal/backup.c src/journal/backup.h src/journal/stall.c src/journal/stall.h src/journal/waits.h
 libjournal_la_SOURCES += src/journal/deliveries.c src/journal/pool.c src/journal/pool.h
 libjournal_la_SOURCES += src/journal/thinning.c src/journal/thinning.h
-libjournal_la_SOURCES += src/journal/segments.c
+libjournal_la_SOURCES += src/journal/capacity.c src/journal/capacity.h src/journal/segments.c
 libjournal_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
 
 if HAVE_CHECK

@@ -15,7 +15,8 @@
 
 #define SPACE_RETRY_MS 1000
 
-/* Units with HASTE_SOON are written after this time, or when there are so many bytes. */
+/* Units with HASTE_NORMAL and HASTE_SOON are written after these times, or at so many bytes. */
+#define NORMAL_MS  50
 #define LAZY_MS    1000
 #define LAZY_BYTES (UINT64_C(32) * 1024)
 
@@ -84,7 +85,9 @@ void
 commit_append_with(Buf *unit, Haste haste)
 {
 	size_t  size = buf_size(unit);
-	int64_t due_ms = haste != HASTE_NOW ? clock_monotonic_ms() + LAZY_MS : 0;
+	bool    is_lazy = haste < HASTE_NORMAL;
+	int64_t due_ms =
+		haste == HASTE_NOW ? 0 : clock_monotonic_ms() + (is_lazy ? LAZY_MS : NORMAL_MS);
 
 	atomic_fetch_add_explicit(&n_appended, size, memory_order_relaxed);
 	pthread_mutex_lock(&lock);
@@ -95,7 +98,7 @@ commit_append_with(Buf *unit, Haste haste)
 	} else if (pending.bytes - pending.sparing_bytes >= LAZY_BYTES) {
 		due_ms = 0;
 	}
-	if (haste != HASTE_NOW && pending.n_lazy == pending.units->len)
+	if (is_lazy && pending.n_lazy == pending.units->len)
 		pending.n_lazy++;
 
 	bool is_earlier = pending.units->len == 0 || due_ms < pending.due_ms;

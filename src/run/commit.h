@@ -36,7 +36,7 @@ typedef struct {
 	void (*copy)(const VmqBytes *units, size_t n, uint64_t end);
 
 	/*
-	 * Called on the thread before `copy`, with units that nobody had waited for, if one of them had
+	 * Called on the thread before `copy`, with lazy units, if one of them had
 	 * HASTE_SPARING. It removes from them what others of them make needless, and may leave some
 	 * empty. Positions count the bytes that were appended. NULL: no unit has HASTE_SPARING.
 	 */
@@ -75,8 +75,9 @@ void commit_stop(void); /* writes all that was appended and finds space, and end
 void commit_append(Buf *unit);
 
 /*
- * Each commit costs a disk a whole block, so a *lazy* unit, which nobody waits for, waits for others.
- * Units keep their order: none waits beyond a later one, or beyond commit_hurry().
+ * Each commit costs a sync and a whole block of the disk, so a unit that nobody waits for waits for
+ * others. Units keep their order: none waits beyond a later one, or beyond commit_hurry(). Those
+ * with less than HASTE_NORMAL are *lazy*.
  */
 typedef enum {
 	/*
@@ -85,8 +86,9 @@ typedef enum {
 	 * minute. The caller limits the memory that this takes.
 	 */
 	HASTE_SPARING,
-	HASTE_SOON, /* it waits a second at most */
-	HASTE_NOW,  /* as commit_append() */
+	HASTE_SOON,   /* it waits a second at most */
+	HASTE_NORMAL, /* 50 ms; not for a journal that has units with HASTE_SPARING */
+	HASTE_NOW,    /* as commit_append() */
 } Haste;
 
 void commit_append_with(Buf *unit, Haste haste);

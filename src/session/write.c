@@ -85,7 +85,10 @@ session_write_will(Session *session)
 		record.listener = record_string(draft->client->listener);
 		record.flags |= draft->client->has_lost_data ? RECORD_LOST_DATA : 0;
 	}
+	/* A client relies on this without waiting for it: DISCONNECT has no answer. */
+	journal_set_haste(HASTE_NOW);
 	put(session, record);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 void
@@ -192,7 +195,7 @@ write_sent(Session *session, InFlight *flight)
 	                      .flags = group != 0 ? RECORD_SHARED : 0,
 	                      .filter = record_string(filter),
 	                      .packet_id = flight->packet_id});
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 /*
@@ -217,7 +220,7 @@ session_write_done(Session *session, InFlight *flight)
 		session_write_id(session, RECORD_DONE, flight->packet_id);
 	else
 		delivery_write_drop(&session->queue, &flight->delivery);
-	journal_set_haste(HASTE_NOW);
+	journal_set_haste(HASTE_NORMAL);
 }
 
 static void
