@@ -41,6 +41,7 @@ struct Worker {
 	unsigned      index;
 	int64_t       now_ms, now_ns; /* the time of the last epoll_wait() */
 	int           epoll_fd;
+	bool          has_wakeup_fd; /* that of `context` is in the epoll set */
 	Mailbox      *mailbox;
 	Watch         mailbox_watch;
 	Slots         slots;
@@ -171,7 +172,8 @@ end_last_turn(Worker *worker)
 static bool
 take_events(Worker *worker, int max)
 {
-	int n = epoll_wait(worker->epoll_fd, worker->events, max, 0);
+	int n = worker->n_events > 0 ? worker->n_events /* from sleep_in_epoll() */
+	                             : epoll_wait(worker->epoll_fd, worker->events, max, 0);
 
 	worker->now_ns = clock_monotonic_ns();
 	worker->now_ms = MAX(worker->now_ns / 1000000, 1);
@@ -278,6 +280,37 @@ on_dispatch(GSource *source, GSourceFunc callback, gpointer data)
 
 static GSourceFuncs source_funcs = {on_prepare, on_check, on_dispatch, NULL, NULL, NULL};
 
+/*
+ * GLib would poll() the epoll set. That costs a second system call for each wake-up, and a new
+ * connection wakes all workers, because EPOLLEXCLUSIVE counts only threads in epoll_wait(). Unless a
+ * plugin has added some, the context has only one other descriptor, with which it is woken.
+ */
+static gint
+sleep_in_epoll(GPollFD *fds, guint n_fds, gint timeout_ms)
+{
+	Worker *worker = worker_here();
+
+	if (timeout_ms == 0 || n_fds != 2 || worker->in_turn)
+		return g_poll(fds, n_fds, timeout_ms);
+
+	GPollFD *own = &fds[fds[1].fd == worker->epoll_fd], *wakeup = &fds[own == fds];
+
+	if (!worker->has_wakeup_fd && epoll_ctl(worker->epoll_fd, EPOLL_CTL_ADD, wakeup->fd,
+	                                        &(struct epoll_event){.events = EPOLLIN}) != 0)
+		g_error("epoll_ctl: %s", g_strerror(errno));
+	worker->has_wakeup_fd = true;
+
+	int n = epoll_wait(worker->epoll_fd, worker->events, EVENTS_PER_WAIT, timeout_ms);
+
+	worker->n_events = MAX(n, 0);
+	worker->event = 0;
+	for (int i = 0; i < n; i++)
+		(worker->events[i].data.ptr == NULL ? wakeup : own)->revents = G_IO_IN;
+	if (own->revents == 0)
+		worker->n_events = 0;
+	return MIN(n, 1);
+}
+
 /* ---- starting and stopping ---- */
 
 static void
@@ -319,6 +352,7 @@ worker_new(unsigned i)
 	 */
 	g_source_set_can_recurse(worker->source, TRUE);
 	g_source_attach(worker->source, worker->context);
+	g_main_context_set_poll_func(worker->context, sleep_in_epoll);
 	return worker;
 }
 
@@ -327,6 +361,7 @@ worker_free(Worker *worker)
 {
 	buf_pool_clear(&worker->bufs);
 	mailbox_free(worker->mailbox);
+	g_main_context_set_poll_func(worker->context, NULL);
 	g_source_destroy(worker->source);
 	g_source_unref(worker->source);
 	g_main_loop_unref(worker->loop);

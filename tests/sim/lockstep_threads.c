@@ -227,9 +227,11 @@ REPLACED(int, poll, struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 /* While many sockets stay ready, as those of refused dials do, a worker polls until the clock ticks. */
 REPLACED(int, epoll_wait, int fd, void *events, int n_events, int timeout_ms)
 {
-	if (++n_spins > MAX_SPINS)
+	if (timeout_ms != 0)
+		fake_poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms);
+	else if (++n_spins > MAX_SPINS)
 		await_event(NULL, lockstep_now_ms() + 1);
-	return real_epoll_wait()(fd, events, n_events, timeout_ms);
+	return real_epoll_wait()(fd, events, n_events, 0);
 }
 
 /* Later versions of GLib wait with this one. */
