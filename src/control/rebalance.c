@@ -12,6 +12,7 @@
 #include "control/balance.h"
 #include "control/health.h"
 #include "control/survey.h"
+#include "core/client_workers.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "net/address.h"
@@ -74,9 +75,9 @@ static VmqAnswerState
 run_shed(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
          G_GNUC_UNUSED uint64_t *position)
 {
-	unsigned n = (unsigned) read_number(request, "count", 1, answer), n_workers = vmq_workers();
+	unsigned n = (unsigned) read_number(request, "count", 1, answer);
 	unsigned turn = (unsigned) read_number(request, "turn", 1, answer);
-	unsigned own = (n + (vmq_worker_here() + turn) % n_workers) / n_workers;
+	unsigned own = client_workers_share(vmq_worker_here(), n, turn);
 
 	if (answer->has_error)
 		return VMQ_ANSWER_DONE;

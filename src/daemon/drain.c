@@ -2,6 +2,7 @@
 /* drain.c - sends the clients away a few at a time */
 #include "daemon/drain.h"
 
+#include "core/client_workers.h"
 #include "core/core.h"
 #include "net/conn.h"
 #include "net/listener.h"
@@ -29,16 +30,16 @@ close_some(void *n)
 static void
 on_tick(void *unused)
 {
-	unsigned n_workers = vmq_workers(), n;
+	unsigned n;
 
 	(void) unused;
 	drain.n_due += drain.per_second * TICK_MS;
 	n = drain.n_due / 1000;
 	drain.n_due %= 1000;
-	for (unsigned i = 0; i < n_workers; i++)
-		vmq_invoke((drain.next + i) % n_workers, close_some,
-		           GUINT_TO_POINTER((n + n_workers - 1 - i) / n_workers), NULL);
-	drain.next = (drain.next + n) % n_workers;
+	for (unsigned i = client_workers_first(); i < vmq_workers(); i++)
+		vmq_invoke(i, close_some, GUINT_TO_POINTER(client_workers_share(i, n, drain.next)),
+		           NULL);
+	drain.next = (drain.next + n) % client_workers_count();
 	vmq_timer_set(drain.timer, TICK_MS);
 }
 

@@ -132,6 +132,12 @@ acceptor_share_port(int fd, bool is_shared)
 }
 
 void
+acceptor_stand_by(VmqAcceptor *acceptor)
+{
+	worker_unwatch(worker_here(), &acceptor->watch);
+}
+
+void
 acceptor_drain(VmqAcceptor *acceptor)
 {
 	while (accept_one(acceptor))

@@ -25,5 +25,8 @@ void acceptor_share_port(int fd, bool is_shared);
 /* Accepts connections of a listening socket. The caller closes the socket. */
 VmqAcceptor *acceptor_new(int fd, VmqAcceptFunc on_stream, void *data);
 
+/* From now on it accepts only in acceptor_drain(). */
+void acceptor_stand_by(VmqAcceptor *acceptor);
+
 /* Accepts all connections that wait. The kernel resets those that wait when their socket is closed. */
 void acceptor_drain(VmqAcceptor *acceptor);

@@ -3,6 +3,7 @@
 #include "net/listener.h"
 
 #include "core/client.h"
+#include "core/client_workers.h"
 #include "mqtt/types.h"
 #include "net/acceptor.h"
 #include "net/address.h"
@@ -273,6 +274,8 @@ open_listener(Listener *listener)
 {
 	listener->state = LISTENER_OPEN;
 	open_here(listener);
+	if (client_workers_first() > 0)
+		acceptor_stand_by(listener->acceptors[0]);
 	for (unsigned i = 1; i < vmq_workers(); i++)
 		vmq_invoke(i, open_here, listener, NULL);
 	vmq_info("listener", "listening on %s", vmq_acceptor_get_address(listener->acceptors[0]));

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/quote.h"
+#include "core/client_workers.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/registry.h"
@@ -306,7 +307,7 @@ recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, co
 	const Limits *limits = core_limits();
 	RecentEnd    *end = end_new(client, vmq_now_ms() - client->connected_ms, why);
 	Past         *past = add(&connected[vmq_worker_here()], client->id, mount, end,
-	                         limits->max_recent_clients / vmq_workers());
+	                         limits->max_recent_clients / client_workers_count());
 
 	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
 	/* If a network fails, all clients behind one address go at once, and none is at fault. */
@@ -326,7 +327,7 @@ recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 
 	if (is_remembered(client))
 		add(&refused[vmq_worker_here()], client->id, own, end_new(client, -1, why),
-		    core_limits()->max_recent_clients / 4 / vmq_workers());
+		    core_limits()->max_recent_clients / 4 / client_workers_count());
 }
 
 /* ---- questions ---- */

@@ -3,7 +3,9 @@
 #include "session/session_priv.h"
 
 #include "base/container.h"
+#include "core/client_workers.h"
 #include "run/worker.h"
+#include "session/dead_queue.h"
 
 #include <vibemq/hash.h>
 
@@ -94,7 +96,14 @@ table_clear(void)
 unsigned
 session_worker_for(const char *client_id)
 {
-	return g_str_hash(client_id) % vmq_workers();
+	uint32_t hash = g_str_hash(client_id);
+
+	/* Dead letters are kept by the worker that gives them up, which for exports is control. */
+	if (client_workers_first() == 0 || g_str_has_prefix(client_id, DEAD_LETTERS_PREFIX))
+		return hash % vmq_workers();
+	/* The hash multiplies by 33, so modulo 3 or 11 little but the last character would count. */
+	return client_workers_first() +
+	       (hash * UINT32_C(0x9e3779b1) >> 16) % client_workers_count();
 }
 
 unsigned
