@@ -145,6 +145,12 @@ check_LTLIBRARIES += tests/fake/clock_back.la
 tests_fake_clock_back_la_SOURCES = tests/fake/clock_back.c
 tests_fake_clock_back_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -rpath /nowhere
 
+check_LTLIBRARIES += tests/fake/counted_syncs.la
+
+tests_fake_counted_syncs_la_SOURCES = tests/fake/counted_syncs.c
+tests_fake_counted_syncs_la_CFLAGS = $(AM_CFLAGS) -fno-sanitize=all
+tests_fake_counted_syncs_la_LDFLAGS = $(tests_fake_clock_back_la_LDFLAGS)
+
 check_LTLIBRARIES += tests/fake/dying_disk.la
 
 tests_fake_dying_disk_la_SOURCES = tests/fake/dying_disk.c

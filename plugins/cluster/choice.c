@@ -9,32 +9,63 @@
  * The node with the highest score does it (rendezvous hashing). So several tasks are spread over the nodes,
  * and when one dies, only its own tasks go to others.
  */
-static guint
-get_score(const char *node, const char *task)
+static uint64_t
+get_score(const char *node, const char *task, bool spreads)
 {
 	g_autofree char *text = g_strconcat(node, "\n", task, NULL);
 
-	return g_str_hash(text);
+	if (!spreads) /* names of equal length nearly always choose the same node */
+		return g_str_hash(text);
+
+	g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
+
+	digest[16] = '\0';
+	return g_ascii_strtoull(digest, NULL, 16);
+}
+
+static bool
+is_candidate(const Peer *peer)
+{
+	return gossip_is_present(peer->cluster->gossip, peer_get_name(peer)) &&
+	       !peer_is_stand_in(peer) && !peer->entry.is_draining;
+}
+
+/* Nodes with different scores would take a task from each other, or leave it to each other. */
+static bool
+do_all_spread(const Cluster *cluster)
+{
+	FOR_EACH_PEER (peer, cluster) {
+		if (!is_candidate(peer))
+			continue;
+
+		const Node *node = gossip_newest(cluster->gossip, peer_get_name(peer));
+
+		if (node->max_version > 0 &&
+		    !link_caps_have(node_get(node, "x.caps"), CLUSTER_CAP_SPREAD))
+			return false;
+	}
+	return true;
 }
 
 VmqVerdict
 choice_make(void *state, const char *task)
 {
 	const Cluster *cluster = state;
-	guint          own_score;
 
 	if (cluster->takeover == NULL)
 		return VMQ_NEXT;
 	if (cluster->stand_in != NULL || cluster->stopping ||
 	    (cluster->readiness != NULL && !cluster->is_ready))
 		return VMQ_DENY;
-	own_score = get_score(cluster->node_id, task);
+
+	bool     spreads = do_all_spread(cluster);
+	uint64_t own_score = get_score(cluster->node_id, task, spreads);
+
 	FOR_EACH_PEER (peer, cluster) {
 		const char *name = peer_get_name(peer);
-		guint       score = get_score(name, task);
+		uint64_t    score = get_score(name, task, spreads);
 
-		if (gossip_is_present(cluster->gossip, name) && !peer_is_stand_in(peer) &&
-		    !peer->entry.is_draining &&
+		if (is_candidate(peer) &&
 		    (score > own_score ||
 		     (score == own_score && strcmp(name, cluster->node_id) > 0)))
 			return VMQ_DENY;

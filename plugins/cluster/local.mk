@@ -201,7 +201,8 @@ endif
 dist_check_SCRIPTS += tests/cluster/catch_up.py
 dist_check_SCRIPTS += tests/cluster/formats.py
 dist_check_SCRIPTS += tests/cluster/refused_users.py
-dist_check_SCRIPTS += tests/cluster/workers.py
+dist_check_SCRIPTS += tests/cluster/scaling.py tests/cluster/workers.py
+EXTRA_DIST += tests/lib/scaling.py
 dist_check_SCRIPTS += tests/rules/calls.sh
 EXTRA_DIST += plugins/cluster/PROTOCOL.md tests/data
 

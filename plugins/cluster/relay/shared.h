@@ -48,7 +48,10 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room events"
+	"registry echo presence room events " CLUSTER_CAP_SPREAD
+
+/* It has the score that spreads exports and bridges over the nodes (choice.c). */
+#define CLUSTER_CAP_SPREAD "spread"
 
 /* With a journal: this node and the sessions of its clients survive a restart. */
 #define CLUSTER_CAP_JOURNAL "journal"
