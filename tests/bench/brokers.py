@@ -243,7 +243,7 @@ listener {port} 127.0.0.1
 
 class FlashMQ(KnownPeer):
     template = """allow_anonymous true
-thread_count 1
+thread_count {threads}
 log_level warning
 max_qos_msg_pending_per_client 65535
 max_qos_bytes_pending_per_client 1073741824
@@ -258,12 +258,13 @@ listen {
     layers = {"tcp": "protocol mqtt", "tls": "protocol mqtt\n  fullchain {cert}\n  privkey {key}",
               "ws": "protocol websockets"}
 
-    def __init__(self, path):
+    def __init__(self, path, threads=1):
         super().__init__("FlashMQ", shlex.quote(path) + " -c {dir}/conf")
-        self.path = path
+        self.path, self.threads = path, threads
+        self.template = self.template.replace("{threads}", str(threads))
 
     def version(self):
-        return version_of([self.path, "--version"]) + "; 1 thread, TCP_NODELAY, large queues"
+        return version_of([self.path, "--version"]) + "; thread_count %d, TCP_NODELAY, large queues" % self.threads
 
 
 class Nats(Broker):
@@ -342,10 +343,10 @@ def find_nats():
     return [Nats(path)] if path else []
 
 
-def find_flashmq():
+def find_flashmq(threads=1):
     """Debian has no package of it, so it has to be in PATH."""
     path = shutil.which("flashmq")
-    return [FlashMQ(path)] if path else []
+    return [FlashMQ(path, threads)] if path else []
 
 
 def output_of(*command):

@@ -32,6 +32,7 @@ Without SCENARIO, the instructions of single operations are counted at the end.
   ./dev bench --instructions [FAN-OUT ...]  measures CPU time and instructions per message
   ./dev bench --flame SCENARIO [FILE]       draws a flame graph
   ./dev bench --fleet SESSIONS NODES        measures what sessions cost a cluster, and how fast they move
+  ./dev bench --scale COMMIT [ROW ...]      measures what more nodes and workers cost, beside that commit
   ./dev bench --failover                    measures how long clients wait when a node fails
   ./dev bench --backlog [ROW ...]           measures what a long queue costs, beside RabbitMQ
   ./dev bench --export [MESSAGES]           measures an export into PostgreSQL, beside COPY and a script

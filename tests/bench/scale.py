@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""scale.py - what more nodes and workers cost, in turns with the build of an earlier commit"""
+import argparse
+import concurrent.futures
+import json
+import os
+import statistics
+import subprocess
+import time
+from unittest import mock
+
+import moves
+from backlog import cpu_s
+from brokers import Durable, Nodes, Replicated, Vibemqd, find_flashmq, our_version
+from lib.cluster import await_whole
+from lib.daemon import BUILD, Daemon
+from lib.exports import Hook
+from lib.pair import Secured
+from lib.scaling import add_exports, await_exporters, counted_syncs
+from machine import describe
+from report import FAULTS, value_of
+from scenarios import CLUSTER, DURABLE, SINGLE
+
+SCENARIOS = {one.key: one for one in (*SINGLE, *DURABLE, *CLUSTER)}
+SECONDS, WARMUP_S = 3, 1
+LIGHT_RATE = 1000       # of the scenario r2
+
+
+def load(broker, key, seconds=SECONDS):
+    """The first figure of the scenario. Subscribers connect to the node after that of their publisher."""
+    scenario, addresses = SCENARIOS[key], broker.addresses
+    report = json.loads(subprocess.check_output([
+        os.path.join(BUILD, "vibemq-bench"), *scenario.arguments, "--json", "--pub-address", ",".join(addresses),
+        "--sub-address", ",".join(addresses[1:] + addresses[:1]),
+        *(("--duration", str(seconds), "--warmup", str(WARMUP_S)) if scenario.lasts else ())]))
+    assert not any(map(report.get, FAULTS)), report
+    return value_of(report, scenario.figures[0])
+
+
+def rate(broker, key):
+    with broker:
+        return load(broker, key)
+
+
+def measure_burst(build):
+    cost = moves.burst(build)
+    return {"a burst of moves on 12 nodes: ms of CPU time for each": cost.cpu_ms,
+            "the same: KB on links": cost.link_bytes / 1000}
+
+
+def measure_single(build):
+    return {"single moves on 12 nodes: ms of CPU time for each": moves.single(build).cpu_ms}
+
+
+def measure_light(_):
+    with counted_syncs() as count, Replicated() as broker, concurrent.futures.ThreadPoolExecutor() as pool:
+        def read_later():
+            time.sleep(SECONDS)
+            return time.monotonic() * LIGHT_RATE, count(), sum(map(cpu_s, broker.pids))
+        running = pool.submit(load, broker, "r2", 2 * SECONDS)
+        n, syncs, seconds = (now - then for then, now in zip(read_later(), read_later()))
+        running.result()
+    return {"QoS 1 at 1,000 a second, three nodes with disks: syncs for each": syncs / n,
+            "the same: µs of CPU time for each": seconds * 1e6 / n}
+
+
+def measure_full(_):
+    safe, plain = rate(Replicated(), "r"), rate(Nodes(3), "r")
+    return {"QoS 1 at full speed, three nodes with disks: per second": safe,
+            "the same without disks and replicas": plain, "the first as % of the second": 100 * safe / plain}
+
+
+def measure_exports(_):
+    with Hook() as hook:
+        nodes = Secured(secured=True, n=4)
+        add_exports(nodes.nodes, hook.url, 8)
+        with nodes:
+            await_whole(nodes.nodes)
+            time.sleep(SECONDS)     # exports leave the node that was ready first
+            return {"nodes that run one of eight exports, of four": len(set(await_exporters(nodes.nodes, 8).values()))}
+
+
+def measure_fanout(_):
+    ours = rate(Vibemqd("auto"), "e")
+    peers = {"FlashMQ with thread_count %d" % n: rate(peer, "e") for n in (1, 2) for peer in find_flashmq(n)}
+    ratio = {"vibemqd as a multiple of the better one": ours / max(peers.values())} if peers else {}
+    return {"one node, QoS 1, 5 to 500, default workers: per second": ours, **peers, **ratio}
+
+
+def measure_others(_):
+    return {SCENARIOS[key].title + ": per second": rate(Durable() if key == "q1" else Vibemqd(), key)
+            for key in (*"abcdef", "q1")}
+
+
+ROWS = {"burst": measure_burst, "single": measure_single, "light": measure_light, "full": measure_full,
+        "exports": measure_exports, "fanout": measure_fanout, "others": measure_others}
+
+
+def measure(row, build):
+    with mock.patch.multiple(Daemon, binary=os.path.join(build, "vibemqd"), plugin_dir=os.path.join(build, ".libs")):
+        return ROWS[row](build)
+
+
+def show(value):
+    return "{:,.0f}".format(value) if value >= 100 else "%.3g" % value
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="./dev bench --scale COMMIT", description=__doc__.partition(" - ")[2])
+    parser.add_argument("rows", nargs="*", metavar="ROW", default=list(ROWS), help=", ".join(ROWS) + " (all)")
+    parser.add_argument("--rounds", type=int, default=3, help="the figures are their medians (3)")
+    options = parser.parse_args()
+    if not set(options.rows) <= set(ROWS) or options.rounds < 1:
+        parser.error("it needs at least one round, and the rows are " + ", ".join(ROWS))
+    print("%s\n%s\n\n| | this build | the earlier one | ratio |\n|---|--:|--:|--:|" % (describe(), our_version(1)))
+    for row in options.rows:
+        rounds = [[measure(row, build) for build in (BUILD, os.environ["VMQ_OLD_BUILDDIR"])]
+                  for _ in range(options.rounds)]
+        for what in rounds[0][0]:
+            now, before = (statistics.median(one[what] for one in results) for results in zip(*rounds))
+            print("| %s | %s | %s | %.2f |" % (what, show(now), show(before), now / before), flush=True)
+
+
+if __name__ == "__main__":
+    main()
