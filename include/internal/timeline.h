@@ -25,3 +25,12 @@ typedef enum {
  */
 VMQ_EXPORT void vmq_timeline_add(VmqEventKind kind, VmqLogLevel level, const char *subject,
                                  uint64_t count, const char *format, ...) G_GNUC_PRINTF(5, 6);
+
+/*
+ * Reads the timeline and the charts from a file in this folder, and keeps them there. Failures are
+ * only logged. Call it in init().
+ */
+VMQ_EXPORT void vmq_history_open(const char *folder);
+
+/* The process is about to end. Blocks until that file is written. Threads: control. */
+VMQ_EXPORT void vmq_history_close(void);

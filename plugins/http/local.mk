@@ -52,7 +52,7 @@ console_files = plugins/http/console/index.html plugins/http/console/api.js plug
 	plugins/http/console/cluster.js plugins/http/console/dialogs.js plugins/http/console/dom.js \
 	plugins/http/console/format.js plugins/http/console/health.js plugins/http/console/icons.js \
 	plugins/http/console/groups.js plugins/http/console/exports.js plugins/http/console/letters.js \
-	plugins/http/console/queue.js plugins/http/console/queues.js \
+	plugins/http/console/queue.js plugins/http/console/queues.js plugins/http/console/history.js \
 	plugins/http/console/main.js plugins/http/console/overview.js plugins/http/console/pages.css \
 	plugins/http/console/paging.js plugins/http/console/parts.js plugins/http/console/payload.js \
 	plugins/http/console/poll.js plugins/http/console/publish.js plugins/http/console/roles.js \

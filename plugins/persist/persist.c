@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <internal/timeline.h>
 #include <vibemq/journal.h>
 #include <vibemq/plugin.h>
 #include <vibemq/segment.h>
@@ -690,8 +691,11 @@ init(VmqHost *host, const VmqConf *conf, GError **error)
 		                               (unsigned) vmq_conf_get_int(conf, "hang_timeout"));
 		vmq_journal_set_more_room(host, get_more_room);
 		vmq_replicas_offer(host, &replicas_ops, store);
-		if (vmq_journal_open(host, &ops, store, is_lazy ? 1000 : 0))
+		if (vmq_journal_open(host, &ops, store, is_lazy ? 1000 : 0)) {
+			if (g_getenv(STAND_IN) == NULL)
+				vmq_history_open(store->path);
 			return store;
+		}
 		vmq_conf_set_error(conf, error, NULL, "another plugin keeps the journal already");
 	}
 	free_store(store);

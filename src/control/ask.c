@@ -410,8 +410,7 @@ vmq_ask_new_by(VmqHost *host, const char *who, VmqBytes request, unsigned flags,
 		request_read(&ask->request, request, &ask->answer) && is_allowed(ask, flags);
 
 	ask->request.may_see_payloads = flags & VMQ_ASK_PAYLOADS;
-	if (who != NULL && ask->request.changes &&
-	    !(ask->request.command->command->flags & VMQ_COMMAND_INTERNAL))
+	if (who != NULL && ask->request.changes)
 		ask->audit = audit_new(who, &ask->request, flags & VMQ_ASK_MAY_CHANGE);
 	if (is_valid)
 		audit_begin(ask->audit);

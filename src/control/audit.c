@@ -2,6 +2,7 @@
 /* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
 #include "control/audit.h"
 
+#include <internal/timeline.h>
 #include <json-glib/json-glib.h>
 #include <vibemq/log.h>
 
@@ -10,6 +11,8 @@
 
 struct Audit {
 	GString *line; /* who, and the command */
+	char    *subject; /* for the timeline */
+	bool     is_step; /* of an import or a restore, which have too many for the log */
 	bool     has_right;
 	bool     has_effect; /* some node may have changed something */
 	GString *error;      /* the first one, with its node; NULL: none */
@@ -40,11 +43,27 @@ add_value(GString *line, const char *name, const char *value)
 	add_text(line, value);
 }
 
+/* Each command of a script has another process ("pid=1,uid=0") or port ("name at address"). */
+static char *
+name_series(const char *who, const char *command)
+{
+	const char *address = g_strrstr(who, " at "), *user = strstr(who, "uid=");
+
+	if (address != NULL)
+		return g_strdup_printf("%s by %.*s", command, (int) (address - who), who);
+	return g_strdup_printf("%s by %s", command, user != NULL ? user : who);
+}
+
 Audit *
 audit_new(const char *who, const VmqRequest *request, bool has_right)
 {
 	const VmqCommand *command = request->command->command;
-	GString          *line = g_string_new(NULL);
+	bool              is_step = command->flags & VMQ_COMMAND_INTERNAL;
+
+	if (is_step && vmq_request_get(request, "check") != NULL)
+		return NULL;
+
+	GString *line = g_string_new(NULL);
 
 	g_string_printf(line, "%s: %s", who, command->name);
 	if (request->node != NULL)
@@ -52,7 +71,7 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 	for (const VmqArgument *at = command->arguments; at != NULL && at->name != NULL; at++) {
 		const char *value = vmq_request_get(request, at->name);
 
-		if (value == NULL)
+		if (value == NULL || is_step)
 			continue;
 		if (at->value == NULL)
 			g_string_append_printf(line, " --%s", at->name);
@@ -61,13 +80,17 @@ audit_new(const char *who, const VmqRequest *request, bool has_right)
 		else
 			g_string_append_printf(line, " --%s (not logged)", at->name);
 	}
-	return g_memdup2(&(Audit){.line = line, .has_right = has_right}, sizeof(Audit));
+	return g_memdup2(&(Audit){.line = line,
+	                          .subject = name_series(who, command->name),
+	                          .is_step = is_step,
+	                          .has_right = has_right},
+	                 sizeof(Audit));
 }
 
 void
 audit_begin(const Audit *audit)
 {
-	if (audit != NULL)
+	if (audit != NULL && !audit->is_step)
 		vmq_info("audit", "%s: asked", audit->line->str);
 }
 
@@ -122,12 +145,19 @@ audit_end(Audit *audit, bool is_complete)
 		g_string_append_printf(audit->line, ": %s%s",
 		                       audit->has_effect ? "failed in part" : "refused",
 		                       audit->error->str);
-	if (audit->has_right)
+	if (audit->has_right && (audit->has_effect || !is_complete))
+		vmq_timeline_add(VMQ_EVENT_CHANGE,
+		                 is_complete && audit->error == NULL ? VMQ_LOG_INFO : VMQ_LOG_WARN,
+		                 audit->subject, 1, "%s", audit->line->str);
+	if (audit->is_step)
+		vmq_debug("audit", "%s", audit->line->str);
+	else if (audit->has_right)
 		vmq_info("audit", "%s", audit->line->str);
 	else
 		vmq_info_limited(1000, "audit", "%s", audit->line->str);
 	if (audit->error != NULL)
 		g_string_free(audit->error, TRUE);
 	g_string_free(audit->line, TRUE);
+	g_free(audit->subject);
 	g_free(audit);
 }

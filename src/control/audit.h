@@ -3,7 +3,8 @@
  * audit.h - the lines in the log that say who has asked for a change, and how it has ended
  *
  * A command that runs has the line "asked" first, so that a crash cannot hide it. The last line says
- * "done", "refused" (by all nodes), "failed in part" or "cancelled".
+ * "done", "refused" (by all nodes), "failed in part" or "cancelled". Unless the command was
+ * refused, that line is also an event of the timeline.
  *
  * Owner:   the VmqAsk.        Threads: control.
  */
@@ -16,6 +17,7 @@ typedef struct Audit Audit;
 /*
  * `who` is written as it is. Passwords, payloads and other values of unknown kinds are left out.
  * Without `has_right`, the lines are limited, as whoever may only read could fill the log.
+ * NULL: the request only checks whether a change is possible.
  */
 Audit *audit_new(const char *who, const VmqRequest *request, bool has_right);
 

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history.c - how busy the broker was in the last minutes */
+/* history.c - measures how busy the node is, and has that saved together with its timeline */
 #include "control/history.h"
 
+#include "base/clock.h"
+#include "control/past_file.h"
+#include "core/core.h"
+#include "core/hold.h"
 #include "core/sys.h"
+#include "queue/totals.h"
 
 #include <vibemq/control.h>
 #include <vibemq/loop.h>
@@ -10,6 +15,9 @@
 /* How long a rate is measured, and how many lines the answer has. */
 #define SPAN_MS 5000
 #define N_KEPT  60
+
+/* A smaller change of the wall clock is ignored. */
+#define JUMP_MS 2000
 
 typedef enum {
 	VALUE_NOW, /* at the end of the span */
@@ -20,11 +28,12 @@ typedef enum {
 static const struct {
 	const char *member, *topic; /* of sys_get_value() */
 	ValueKind   kind;
+	Figure      figure;
 } values[] = {
-	{"clients", "clients/connected", VALUE_NOW},
-	{"received_per_s", "publish/messages/received", VALUE_PER_SECOND},
-	{"sent_per_s", "publish/messages/sent", VALUE_PER_SECOND},
-	{"dropped", "publish/messages/dropped", VALUE_ADDED},
+	{"clients", "clients/connected", VALUE_NOW, FIGURE_CLIENT_MS},
+	{"received_per_s", "publish/messages/received", VALUE_PER_SECOND, FIGURE_RECEIVED},
+	{"sent_per_s", "publish/messages/sent", VALUE_PER_SECOND, FIGURE_SENT},
+	{"dropped", "publish/messages/dropped", VALUE_ADDED, FIGURE_DROPPED},
 };
 
 typedef struct {
@@ -35,6 +44,11 @@ static struct {
 	VmqTimer *timer;
 	Sample    samples[N_KEPT + 1]; /* a ring; a rate needs two */
 	unsigned  n;                   /* that were ever taken */
+	GArray   *minutes;
+	unsigned  n_restored; /* the first minutes are those of earlier runs */
+	int64_t   began_ms;   /* monotonic; 0: the run has not begun */
+	int64_t   offset_ms;  /* the wall clock minus the monotonic one */
+	int64_t   unended_ms; /* the last save of a run that has not stopped; 0: it has */
 } history;
 
 static Sample *
@@ -43,15 +57,111 @@ get_sample(unsigned i)
 	return &history.samples[i % G_N_ELEMENTS(history.samples)];
 }
 
+bool
+history_follow_clock(void)
+{
+	if (history.began_ms == 0)
+		return false;
+
+	int64_t now_ms = clock_monotonic_ms();
+	int64_t jump_ms = clock_wall_ms() - now_ms - history.offset_ms;
+
+	/* The process may have stood still between the two clocks. */
+	if (ABS(jump_ms) >= JUMP_MS + clock_monotonic_ms() - now_ms) {
+		history.offset_ms += jump_ms;
+		for (unsigned i = history.n_restored; i < history.minutes->len; i++)
+			g_array_index(history.minutes, Minute, i).number += jump_ms / MINUTE_MS;
+		vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_WARN, "clock", 0,
+		                 "the clock has jumped %s by %.0f s; the times since the start "
+		                 "were moved with it",
+		                 jump_ms > 0 ? "ahead" : "back", (double) ABS(jump_ms) / 1000);
+	}
+	return true;
+}
+
+int64_t
+history_get_time(const TimelineEvent *event)
+{
+	return event->is_restored ? MIN(event->at_ms, history.began_ms + history.offset_ms)
+	                          : event->at_ms + history.offset_ms;
+}
+
+void
+history_sum_up(int64_t from_ms, int64_t step_ms, unsigned n, int64_t (*steps)[N_FIGURES])
+{
+	int64_t first_of_run = (history.began_ms + history.offset_ms) / MINUTE_MS;
+
+	for (unsigned i = 0; i < history.minutes->len; i++) {
+		const Minute *minute = &g_array_index(history.minutes, Minute, i);
+		int64_t       middle_ms = minute->number * MINUTE_MS + MINUTE_MS / 2 - from_ms;
+
+		if (middle_ms >= 0 && middle_ms < n * step_ms &&
+		    (i >= history.n_restored || minute->number <= first_of_run))
+			figures_add(steps[middle_ms / step_ms], minute->figures);
+	}
+}
+
+static Minute *
+get_present_minute(void)
+{
+	GArray *minutes = history.minutes;
+	Minute  next = {.number = (vmq_now_ms() + history.offset_ms) / MINUTE_MS};
+
+	if (minutes->len == history.n_restored ||
+	    g_array_index(minutes, Minute, minutes->len - 1).number != next.number)
+		g_array_append_val(minutes, next);
+	if (minutes->len > PAST_MINUTES) {
+		g_array_remove_index(minutes, 0);
+		history.n_restored -= history.n_restored > 0;
+	}
+	return &g_array_index(minutes, Minute, minutes->len - 1);
+}
+
 static void
-take_sample(void *unused)
+add_to_minute(const Sample *before, const Sample *sample)
+{
+	/* The time in which the process stood still is a gap. */
+	int64_t span_ms = MIN(sample->at_ms - before->at_ms, 2 * SPAN_MS);
+	int64_t waiting = (int64_t) queue_get_totals().n + sys_get_value("messages/inflight");
+	int64_t figures[N_FIGURES] = {[FIGURE_MEASURED_MS] = span_ms, [FIGURE_WAITING] = waiting};
+
+	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++)
+		figures[values[i].figure] = values[i].kind == VALUE_NOW
+		                                    ? sample->values[i] * span_ms
+		                                    : sample->values[i] - before->values[i];
+	figures_add(get_present_minute()->figures, figures);
+}
+
+static void
+save(bool is_running)
+{
+	Past past = {.events = timeline_copy(),
+	             .minutes = g_array_copy(history.minutes),
+	             .offset_ms = history.offset_ms,
+	             .saved_ms = clock_wall_ms(),
+	             .is_running = is_running};
+
+	past_file_write(g_memdup2(&past, sizeof(past)));
+}
+
+static void
+take_sample(void)
 {
 	Sample *sample = get_sample(history.n++);
 
-	(void) unused;
 	sample->at_ms = vmq_now_ms();
 	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++)
 		sample->values[i] = sys_get_value(values[i].topic);
+	if (history_follow_clock())
+		add_to_minute(get_sample(history.n - 2), sample);
+}
+
+static void
+on_tick(G_GNUC_UNUSED void *unused)
+{
+	take_sample();
+	if (past_file_is_due(timeline_take_news(), vmq_now_ms()))
+		save(true);
 	vmq_timer_set(history.timer, SPAN_MS);
 }
 
@@ -95,12 +205,69 @@ void
 history_start(void)
 {
 	vmq_commands_add(NULL, commands, NULL);
-	history.timer = vmq_timer_new(take_sample, NULL);
-	take_sample(NULL);
+	history.timer = vmq_timer_new(on_tick, NULL);
+	history.minutes = g_array_new(FALSE, FALSE, sizeof(Minute));
+	history.offset_ms = clock_wall_ms() - clock_monotonic_ms();
+	on_tick(NULL);
+}
+
+void
+vmq_history_open(const char *folder)
+{
+	Past *past = past_file_open(folder, vmq_now_ms());
+
+	while (past->events->len > 0)
+		timeline_prepend(g_ptr_array_steal_index(past->events, past->events->len - 1));
+	g_array_prepend_vals(history.minutes, past->minutes->data, past->minutes->len);
+	history.n_restored = past->minutes->len;
+	history.unended_ms = past->is_running ? past->saved_ms : 0;
+	past_free(past);
+}
+
+static const char *
+get_name(void)
+{
+	return core.node_id != NULL ? core.node_id : "the broker";
+}
+
+void
+history_begin_run(void)
+{
+	g_autoptr(GDateTime) saved = g_date_time_new_from_unix_utc(history.unended_ms / 1000);
+	g_autofree char *time = g_date_time_format(saved, "%F %R UTC");
+
+	history.began_ms = vmq_now_ms();
+	if (history.unended_ms != 0)
+		vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_ERROR, "crash", 0,
+		                 "the last run of %s ended without a recorded stop (crash, kill or "
+		                 "power cut); its last record is from %s",
+		                 get_name(), time);
+	vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_INFO, "start", 0, "%s has started, version %s",
+	                 get_name(), PACKAGE_VERSION);
+	timeline_take_news();
+	save(true);
+}
+
+void
+vmq_history_close(void)
+{
+	const char *text;
+
+	if (g_str_equal(hold_get(&text), "disk_hung"))
+		return;
+	if (history.began_ms != 0) {
+		take_sample();
+		save(false);
+	}
+	past_file_close();
 }
 
 void
 history_stop(void)
 {
+	vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_INFO, "stop", 0, "%s has stopped", get_name());
+	vmq_history_close();
+	history.began_ms = 0;
+	g_clear_pointer(&history.minutes, g_array_unref);
 	g_clear_pointer(&history.timer, vmq_timer_free);
 }

@@ -7,6 +7,8 @@ libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/as
 	src/control/banning.c src/control/banning.h src/control/confirm.c src/control/confirm.h src/control/facts.c src/control/facts.h \
 	src/control/why.c src/control/why.h
 libcontrol_la_SOURCES += src/control/backup.c src/control/backup.h src/control/restore.c src/control/restore.h
+libcontrol_la_SOURCES += src/control/history_commands.c src/control/history_commands.h \
+	src/control/past.c src/control/past.h src/control/past_file.c src/control/past_file.h
 libcontrol_la_SOURCES += src/control/compose.c src/control/compose.h src/control/publishing.c src/control/publishing.h
 libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/find.c src/control/find.h \
 	src/control/live.c src/control/live.h src/control/paging.c src/control/paging.h \
@@ -36,4 +38,18 @@ check_PROGRAMS += tests/unit/test-balance
 tests_unit_test_balance_SOURCES = tests/unit/test-balance.c
 tests_unit_test_balance_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_balance_LDADD = libcontrol.la $(UNIT_LIBS)
+endif
+
+dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py
+EXTRA_DIST += tests/lib/history.py
+check_PROGRAMS += tests/fuzz/fuzz-history
+tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz-history.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_history_LDADD = libcontrol.la $(GLIB_LIBS)
+tests_fuzz_fuzz_history_LDFLAGS = $(FUZZ_LINKING)
+
+if HAVE_CHECK
+check_PROGRAMS += tests/unit/test-past_file
+tests_unit_test_past_file_SOURCES = tests/unit/test-past_file.c
+tests_unit_test_past_file_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_past_file_LDADD = libcontrol.la $(UNIT_LIBS)
 endif

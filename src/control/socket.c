@@ -8,6 +8,7 @@
 #include "control/find.h"
 #include "control/groups.h"
 #include "control/history.h"
+#include "control/history_commands.h"
 #include "control/letters.h"
 #include "control/live.h"
 #include "control/messages.h"
@@ -173,6 +174,7 @@ control_start(void)
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
 	history_start();
+	vmq_commands_add(NULL, history_commands, NULL);
 }
 
 bool

@@ -7,6 +7,8 @@
 struct Survey {
 	VmqAsk    *ask; /* NULL: all have answered */
 	GPtrArray *lines;
+	SurveyReader read;
+	void        *data;
 };
 
 static void
@@ -20,7 +22,11 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 	for (char **text = texts; *text != NULL; text++) {
 		g_autoptr(JsonNode) node = **text != '\0' ? json_from_string(*text, NULL) : NULL;
 
-		if (node != NULL && JSON_NODE_HOLDS_OBJECT(node))
+		if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
+			continue;
+		if (survey->read != NULL)
+			survey->read(json_node_get_object(node), survey->data);
+		else
 			g_ptr_array_add(survey->lines, json_node_dup_object(node));
 	}
 	if (is_last)
@@ -49,6 +55,13 @@ survey_new(unsigned flags, const char *command, ...)
 	survey->lines = g_ptr_array_new_with_free_func((GDestroyNotify) json_object_unref);
 	survey->ask = vmq_ask_new(NULL, vmq_bytes(text), flags, on_lines, survey);
 	return survey;
+}
+
+void
+survey_set_reader(Survey *survey, SurveyReader read, void *data)
+{
+	survey->read = read;
+	survey->data = data;
 }
 
 void

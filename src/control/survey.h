@@ -18,6 +18,10 @@ void    survey_free(Survey *survey); /* accepts NULL */
 /* The lines, as JsonObject; NULL: not all nodes have answered or failed yet. */
 GPtrArray *survey_get_lines(const Survey *survey);
 
+/* For larger answers: read() gets each line as it comes, and the survey keeps none. */
+typedef void (*SurveyReader)(JsonObject *line, void *data);
+void survey_set_reader(Survey *survey, SurveyReader read, void *data);
+
 /* A member that is missing is empty, or 0. */
 const char *survey_get_text(JsonObject *line, const char *key);
 int64_t     survey_get_number(JsonObject *line, const char *key);

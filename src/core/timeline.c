@@ -12,6 +12,12 @@
 /* If its kind is full, a subject with so many events pushes out only its own. */
 #define PER_SUBJECT (TIMELINE_PER_KIND / 5)
 
+const char *const timeline_kinds[] = {"run",  "node",   "failover", "health",
+                                      "loss", "reload", "change",   NULL};
+const char *const timeline_levels[] = {"error", "warn", "info", NULL};
+
+G_STATIC_ASSERT(G_N_ELEMENTS(timeline_kinds) == VMQ_N_EVENT_KINDS + 1);
+
 static struct {
 	Lock     lock;
 	GQueue   events;
@@ -26,6 +32,9 @@ cut_text(const char *text, size_t most)
 
 	if (strlen(valid) > most)
 		memcpy(g_utf8_prev_char(valid + most - 2), "...", sizeof("..."));
+	for (char *at = valid; *at != '\0'; at++)
+		if (g_ascii_iscntrl(*at))
+			*at = '?';
 	return valid;
 }
 
@@ -53,7 +62,7 @@ find_series(const TimelineEvent *event)
 	for (GList *link = timeline.events.tail; link != NULL; link = link->prev) {
 		const TimelineEvent *old = link->data;
 
-		if (ABS(next_ms - old->at_ms) > SERIES_PAUSE_MS)
+		if (old->is_restored || next_ms - old->at_ms > SERIES_PAUSE_MS)
 			break;
 		if (old->kind != event->kind || old->level != event->level ||
 		    !g_str_equal(old->subject, event->subject))
@@ -126,7 +135,7 @@ vmq_timeline_add(VmqEventKind kind, VmqLogLevel level, const char *subject, uint
 	event->level = level;
 	event->count = count;
 	lock_take(&timeline.lock);
-	event->at_ms = clock_wall_ms();
+	event->at_ms = clock_monotonic_ms();
 	append(event);
 	lock_release(&timeline.lock);
 }

@@ -14,7 +14,8 @@
 
 /* Immutable once it is in the timeline, and counted with g_atomic_rc_box_acquire(). */
 typedef struct {
-	int64_t      at_ms; /* of the wall clock, as in the log */
+	int64_t      at_ms; /* of the monotonic clock; of the wall clock if it is restored */
+	bool         is_restored;
 	VmqEventKind kind;
 	VmqLogLevel  level;
 	uint64_t     count; /* lost messages, or the commands that the event stands for */
@@ -22,7 +23,10 @@ typedef struct {
 	char         text[];
 } TimelineEvent;
 
-/* Cuts both texts, and makes them UTF-8. The caller sets the other members. */
+/* The names of VmqEventKind and VmqLogLevel. Both lists end with NULL. */
+extern const char *const timeline_kinds[], *const timeline_levels[];
+
+/* Cuts both texts, and makes them UTF-8 without control characters. The caller sets the rest. */
 TimelineEvent *timeline_event_new(const char *subject, const char *text);
 
 /* Takes an event of an earlier run, and puts it before all others if its kind has room. */

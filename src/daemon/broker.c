@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "conf/conf.h"
 #include "control/control.h"
+#include "control/history.h"
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/durable.h"
@@ -301,6 +302,8 @@ reload(GError **error)
 		          (*error)->message);
 		vmq_conf_free(conf);
 	}
+	vmq_timeline_add(VMQ_EVENT_RELOAD, is_valid ? VMQ_LOG_INFO : VMQ_LOG_WARN, NULL, 0,
+	                 is_valid ? "configuration reloaded" : "a reload failed; the log says why");
 	in_use_end(is_valid ? conf : NULL);
 	if (was_ready)
 		notify_send("READY=1");
@@ -666,6 +669,8 @@ start(GError **error)
 	}
 	in_use_end(broker.conf);
 	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);
+	if (g_getenv(BROKER_STAND_IN) == NULL)
+		history_begin_run();
 	broker.state = BROKER_RESTORING;
 	signals_watch(stop_early, NULL);
 	journal_prepare(restore);

@@ -22,6 +22,7 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/form.tar.xz \
 	tests/fuzz/corpus/frame.tar.xz \
 	tests/fuzz/corpus/gossip.tar.xz \
+	tests/fuzz/corpus/history.tar.xz \
 	tests/fuzz/corpus/http.tar.xz \
 	tests/fuzz/corpus/json.tar.xz \
 	tests/fuzz/corpus/jwt.tar.xz \

@@ -120,6 +120,9 @@ typedef struct {
 
 	void (*log)(void *data, AgentLevel level, const char *text);
 
+	/* A step of the failover of `node`, in the same words on all nodes. May be NULL. */
+	void (*on_failover)(void *data, AgentLevel level, const char *node, const char *text);
+
 	/* Whether a dead member, or this one when it leaves, must stay for its segments. May be NULL. */
 	bool (*needs_member)(void *data, const MapMember *member);
 } AgentOps;

@@ -61,10 +61,20 @@ agent_note_sessions(const Agent *agent, uint64_t journal, uint64_t n_sessions)
 }
 
 static void
+note_failover(const Agent *agent, AgentLevel level, const char *node, const char *text)
+{
+	if (agent->ops->on_failover != NULL)
+		agent->ops->on_failover(agent->data, level, node, text);
+}
+
+static void
 begin_failover(const Agent *agent, const Map *old, const MapJournal *entry)
 {
 	Failover failover = {entry->id, agent->roster.now_ms, old->n_members};
+	g_autofree char *text = g_strconcat(agent_name_disk(agent->map, entry->writer_disk),
+	                                    " takes over its sessions", NULL);
 
+	note_failover(agent, AGENT_LOG_WARN, entry->origin, text);
 	if (!g_hash_table_contains(agent->failovers, &entry->id))
 		g_hash_table_add(agent->failovers, g_memdup2(&failover, sizeof(failover)));
 	if (entry->writer_disk != agent->self.disk) /* else see agent_note_sessions() */
@@ -90,6 +100,7 @@ log_completion(const Agent *agent, const Failover *failover, const char *origin)
 
 	bool is_last = n_up <= 1 || (n_voters > 1 && n_votes <= n_voters / 2 + 1);
 
+	note_failover(agent, AGENT_LOG_INFO, origin, "complete");
 	agent_log(agent, is_last ? AGENT_LOG_WARN : AGENT_LOG_INFO,
 	          "failover of %s is complete after %d.%d s; %u of %u nodes %s left%s", origin,
 	          (int) (tenths / 10), (int) (tenths % 10), n_up,
@@ -102,9 +113,15 @@ log_journal(const Agent *agent, const Map *old, const Map *map, const MapJournal
 {
 	const MapJournal *is = map_find_journal(map, was->id);
 	const Failover   *failover = g_hash_table_lookup(agent->failovers, &was->id);
+	bool              is_lost = map_is_overruled(map, was->id, was->writer_disk) &&
+	               (is == NULL || is->writer_disk != was->writer_disk);
 
-	if (map_is_overruled(map, was->id, was->writer_disk) &&
-	    (is == NULL || is->writer_disk != was->writer_disk))
+	if (is_lost)
+		note_failover(agent, AGENT_LOG_ERROR, was->origin,
+		              is != NULL
+		                      ? "an older copy is used, which may lack the last messages"
+		                      : "no copy is left, so its sessions and messages are lost");
+	if (is_lost)
 		agent_log(
 			agent, AGENT_LOG_ERROR,
 			"all listed copies of the journal of %s are gone, and %s; a disk that "

@@ -15,6 +15,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include <internal/timeline.h>
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
@@ -441,11 +442,18 @@ on_changed(void *data)
 	hurry(data);
 }
 
+static const VmqLogLevel levels[] = {VMQ_LOG_INFO, VMQ_LOG_WARN, VMQ_LOG_ERROR};
+
+static void
+on_failover(G_GNUC_UNUSED void *data, AgentLevel level, const char *node, const char *text)
+{
+	vmq_timeline_add(VMQ_EVENT_FAILOVER, levels[level], node, 0, "failover of %s: %s", node,
+	                 text);
+}
+
 static void
 on_log(void *data, AgentLevel level, const char *text)
 {
-	static const VmqLogLevel levels[] = {VMQ_LOG_INFO, VMQ_LOG_WARN, VMQ_LOG_ERROR};
-
 	(void) data;
 	vmq_log(levels[level], "cluster", "%s", text);
 }
@@ -471,6 +479,7 @@ static const AgentOps agent_ops = {
 	.get_extent = on_get_extent,
 	.on_changed = on_changed,
 	.log = on_log,
+	.on_failover = on_failover,
 	.needs_member = needs_member,
 };
 

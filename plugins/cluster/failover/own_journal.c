@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <internal/replicas.h>
+#include <internal/timeline.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 
@@ -317,6 +318,10 @@ own_journal_tend(OwnJournal *own)
 static void
 restart(const OwnJournal *own)
 {
+	vmq_timeline_add(VMQ_EVENT_RUN, VMQ_LOG_WARN, "restart", 0,
+	                 "%s cannot go on with its journal, and ends this run to join anew",
+	                 own->cluster->node_id);
+	vmq_history_close();
 	/* The program would not know any more that it was told to stop. */
 	if (vmq_stop_is_requested())
 		_exit(EXIT_SUCCESS);

@@ -4,6 +4,8 @@
 
 #include "link/protection.h"
 
+#include <internal/timeline.h>
+
 /* The pause between two dials doubles each time, and varies by a fifth at random. */
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_LAST_MS  10000
@@ -94,6 +96,26 @@ note_failure(Dialler *dialler, const char *why)
 	         dialler->peer->name, dialler->address, why);
 }
 
+/* The texts name no reason, which may differ from node to node. A stand-in is not the node. */
+static void
+record_link(const Peer *peer, const Link *link, VmqLogLevel level, const char *what)
+{
+	if (!link_can(link, CLUSTER_CAP_STAND_IN) && !peer->cluster->stopping)
+		vmq_timeline_add(VMQ_EVENT_NODE, level, peer->name, 0, "%s %s", peer->name, what);
+}
+
+/* The failover of a silent node may begin before its link times out. */
+static void
+record_loss(const Peer *peer, const Link *link, VmqLogLevel level)
+{
+	if (peer->said_goodbye)
+		record_link(peer, link, VMQ_LOG_INFO, "has stopped");
+	else if (level <= VMQ_LOG_WARN || (peer_is_listed(peer) && !peer_is_writer(peer, link)))
+		record_link(peer, link, VMQ_LOG_ERROR, "is down or out of reach");
+	else
+		record_link(peer, link, VMQ_LOG_INFO, "is disconnected");
+}
+
 void
 dialler_drop(Dialler *dialler, VmqLogLevel level, const char *why)
 {
@@ -114,6 +136,7 @@ dialler_drop(Dialler *dialler, VmqLogLevel level, const char *why)
 		peer->last_link_ms = vmq_now_ms();
 		vmq_counter_add(dialler->cluster->counters.link_downs, 1);
 		vmq_log(level, "cluster", "peer %s down: %s", peer->name, why);
+		record_loss(peer, link, level);
 		dialler->backoff_ms =
 			has_lasted ? BACKOFF_FIRST_MS : MIN(dialler->backoff_ms, BACKOFF_LOST_MS);
 	} else {
@@ -167,6 +190,9 @@ on_up(Link *link, void *data)
 		set_state(dialler, DIALLER_UP);
 		dialler->warned_one_way = false;
 		dialler_forget(dialler, DIAL_REFUSED);
+		/* Those that a starting node finds have not come now. */
+		if (peer->cluster->is_ready || peer->cluster->readiness == NULL)
+			record_link(peer, link, VMQ_LOG_INFO, "is connected");
 		dialler->events->link.on_up(link, peer);
 	}
 }

@@ -9,6 +9,7 @@
 #include "tools/ctl/backup.h"
 #include "tools/ctl/connection.h"
 #include "tools/ctl/groups.h"
+#include "tools/ctl/history.h"
 #include "tools/ctl/import.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/status.h"
@@ -75,7 +76,7 @@ note_command(Command *command, const char *name, const char *help)
 	/* This hyphen is part of a word; the others stand before verbs. */
 	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
 	if (command->name == NULL)
-		printf("  %-20s %s\n", words, help);
+		printf("  %-20s %s\n", words, g_str_equal(name, "history") ? HISTORY_HELP : help);
 	else if (g_str_has_prefix(words, group))
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
@@ -263,6 +264,8 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 		} else if (command->is_live) {
 			table_print_live(line);
 			n++;
+		} else if (g_str_equal(command->name, "timeline")) {
+			history_add_row(table, line);
 		} else if (is_status || g_str_equal(command->name, "groups")) {
 			g_ptr_array_add(gathered, json_object_ref(line));
 		} else {
@@ -316,12 +319,31 @@ learn_words(Connection *connection, Command *command, char ***words, GError **er
 	return learn_command(connection, command, error);
 }
 
+/* People get the timeline, if the broker has one. Programs get the samples that they always got. */
+static bool
+learn_history(Connection *connection, Command *command, char ***words, GError **error)
+{
+	if (g_strcmp0(**words, "--samples") == 0) {
+		++*words;
+	} else if (**words != NULL || (!options.is_json && options.sort == NULL)) {
+		command->name = "timeline";
+		if (!learn_command(connection, command, error))
+			return false;
+		if (command->is_found)
+			return true;
+	}
+	command->name = "history";
+	return learn_command(connection, command, error);
+}
+
 static int
 run(Connection *connection, Command *command, char **words, GError **error)
 {
 	g_autoptr(JsonObject) request = json_object_new();
 
-	if (!learn_words(connection, command, &words, error))
+	if (g_str_equal(command->name, "history")
+	            ? !learn_history(connection, command, &words, error)
+	            : !learn_words(connection, command, &words, error))
 		return EXIT_FAILURE;
 	if (g_str_equal(command->name, "user-import"))
 		return import_run(&(ImportOptions){connection, options.node, options.is_json},

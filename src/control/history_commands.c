@@ -1,0 +1,493 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * history_commands.c - the commands "timeline" and "charts", which merge what all nodes remember
+ *
+ * The node that is asked sends each node an internal command, and converts the times to its own clock.
+ */
+#include "control/history_commands.h"
+
+#include "base/clock.h"
+#include "control/commands.h"
+#include "control/health.h"
+#include "control/history.h"
+#include "control/paging.h"
+#include "control/survey.h"
+
+#include <vibemq/conf.h>
+
+#define DEFAULT_COUNT "100"
+#define MAX_COUNT     500
+#define MAX_STEPS     336
+
+/* Nodes that record the same text within this time mean the same event. */
+#define SAME_EVENT_MS 30000
+
+static const char *const figure_names[N_FIGURES] = {"measured_ms", "client_ms", "received",
+                                                    "sent",        "dropped",   "waiting"};
+
+typedef struct {
+	int64_t     since_ms, until_ms; /* before now */
+	guint64     count;
+	const char *kind, *text;
+} Filter;
+
+typedef struct {
+	int64_t     at_ms, count;
+	const char *node, *kind, *level, *subject, *text;
+	GPtrArray  *nodes; /* all that have recorded it; NULL: it is merged into another row */
+} Row;
+
+typedef struct {
+	Survey       *survey;
+	bool          is_local;
+	int64_t       asked_ms;
+	GStringChunk *texts;
+	GHashTable   *missing; /* node -> why */
+	GHashTable   *skews;   /* node -> how far its clock is ahead */
+	GArray       *rows;
+	int64_t       steps[MAX_STEPS][N_FIGURES];
+} Query;
+
+/* ---- both commands ---- */
+
+static const char *
+get_argument(const VmqRequest *request, const char *name, const char *fallback)
+{
+	return vmq_request_get(request, name) != NULL ? vmq_request_get(request, name) : fallback;
+}
+
+static bool
+read_duration(const VmqRequest *request, const char *name, int64_t *ms, VmqAnswer *answer)
+{
+	const char *text = vmq_request_get(request, name);
+
+	if (text == NULL || (vmq_parse_duration(text, ms) && *ms >= 0 && *ms <= PAST_MAX_NUMBER))
+		return true;
+	vmq_answer_error(answer, "%s: write a duration with its unit, such as 30m, 12h or 7d",
+	                 name);
+	return false;
+}
+
+static char *
+keep_text(const Query *query, JsonObject *line, const char *key)
+{
+	return g_string_chunk_insert_const(query->texts, survey_get_text(line, key));
+}
+
+static int64_t
+get_number(JsonObject *line, const char *key)
+{
+	return CLAMP(survey_get_number(line, key), 0, PAST_MAX_NUMBER);
+}
+
+/* The node has read its clock between the question and its first line. Any other time is skew. */
+static int64_t
+find_skew(const Query *query, JsonObject *line)
+{
+	char   *node = keep_text(query, line, "node");
+	int64_t its_ms = get_number(line, "now_ms"), now_ms = clock_wall_ms();
+	int64_t skew_ms = its_ms - CLAMP(its_ms, query->asked_ms, now_ms);
+
+	if (!g_hash_table_contains(query->skews, node))
+		g_hash_table_insert(query->skews, node, g_memdup2(&skew_ms, sizeof(skew_ms)));
+	return *(const int64_t *) g_hash_table_lookup(query->skews, node);
+}
+
+static void
+take_event(Query *query, JsonObject *line)
+{
+	Row row = {.at_ms = get_number(line, "at_ms") - find_skew(query, line),
+	           .count = get_number(line, "count"),
+	           .node = keep_text(query, line, "node"),
+	           .kind = keep_text(query, line, "kind"),
+	           .level = keep_text(query, line, "level"),
+	           .subject = keep_text(query, line, "subject"),
+	           .text = keep_text(query, line, "text")};
+
+	g_array_append_val(query->rows, row);
+}
+
+static void
+take_step(int64_t *figures, JsonObject *line)
+{
+	for (Figure i = 0; i < N_FIGURES; i++) {
+		int64_t value = get_number(line, figure_names[i]);
+
+		figures[i] = i == FIGURE_MEASURED_MS ? MAX(figures[i], value) : figures[i] + value;
+	}
+}
+
+static void
+on_line(JsonObject *line, void *data)
+{
+	Query      *query = data;
+	const char *type = survey_get_text(line, "type");
+
+	if (g_str_equal(type, "event"))
+		take_event(query, line);
+	else if (g_str_equal(type, "step") && get_number(line, "step") < MAX_STEPS)
+		take_step(query->steps[get_number(line, "step")], line);
+	else if (g_str_equal(type, "down") && !query->is_local)
+		g_hash_table_insert(query->missing, keep_text(query, line, "peer"),
+		                    (char *) "it is down");
+	else if (g_str_equal(type, "error"))
+		g_hash_table_insert(
+			query->missing, keep_text(query, line, "node"),
+			g_str_has_prefix(survey_get_text(line, "error"), "there is no command")
+				? (char *) "its version keeps none"
+				: keep_text(query, line, "error"));
+}
+
+static unsigned
+get_flags(const VmqRequest *request)
+{
+	return request->node != NULL ? VMQ_ASK_ONLY_HERE : VMQ_ASK_INTERNAL;
+}
+
+static uint64_t
+begin_query(const VmqRequest *request, int64_t asked_ms, Survey *survey)
+{
+	Query *query = g_new0(Query, 1);
+
+	query->survey = survey;
+	query->is_local = request->node != NULL;
+	query->asked_ms = asked_ms;
+	query->texts = g_string_chunk_new(4096);
+	query->missing = g_hash_table_new(NULL, NULL);
+	query->skews = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+	query->rows = g_array_new(FALSE, FALSE, sizeof(Row));
+	survey_set_reader(survey, on_line, query);
+	return (uintptr_t) query;
+}
+
+static void
+end_query(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	Query *query = (Query *) (uintptr_t) position;
+
+	if (query == NULL)
+		return;
+	survey_free(query->survey);
+	for (unsigned i = 0; i < query->rows->len; i++)
+		g_clear_pointer(&g_array_index(query->rows, Row, i).nodes, g_ptr_array_unref);
+	g_array_unref(query->rows);
+	g_hash_table_unref(query->missing);
+	g_hash_table_unref(query->skews);
+	g_string_chunk_free(query->texts);
+	g_free(query);
+}
+
+static void
+put_missing(void *node, void *why, void *answer)
+{
+	g_autofree char *text =
+		g_strdup_printf("the history of %s is missing: %s", (char *) node, (char *) why);
+
+	vmq_answer_line(answer, "warning");
+	vmq_answer_text(answer, "warning", text);
+}
+
+/* ---- timeline ---- */
+
+static bool
+read_filter(const VmqRequest *request, Filter *filter, VmqAnswer *answer)
+{
+	g_autofree char *kinds = g_strjoinv(", ", (char **) timeline_kinds);
+
+	*filter = (Filter){.kind = get_argument(request, "kind", "all"),
+	                   .text = get_argument(request, "text", "")};
+	if (!g_ascii_string_to_unsigned(get_argument(request, "count", DEFAULT_COUNT), 10, 1,
+	                                MAX_COUNT, &filter->count, NULL))
+		vmq_answer_error(answer, "count: write a number from 1 to %d", MAX_COUNT);
+	else if (!g_strv_contains(timeline_kinds, filter->kind) &&
+	         !g_str_equal(filter->kind, "all") && !g_str_equal(filter->kind, "problem"))
+		vmq_answer_error(answer, "kind: write %s, problem or all", kinds);
+	else if (strlen(filter->text) > TIMELINE_TEXT_BYTES)
+		vmq_answer_error(answer, "text: write at most %d bytes", TIMELINE_TEXT_BYTES);
+	else
+		return read_duration(request, "since", &filter->since_ms, answer) &&
+		       read_duration(request, "until", &filter->until_ms, answer);
+	return false;
+}
+
+static bool
+matches(const Filter *filter, const TimelineEvent *event, int64_t ago_ms)
+{
+	return (filter->since_ms == 0 || ago_ms <= filter->since_ms) &&
+	       (filter->until_ms == 0 || ago_ms >= filter->until_ms) &&
+	       (g_str_equal(filter->kind, "all") ||
+	        g_str_equal(filter->kind, timeline_kinds[event->kind]) ||
+	        (g_str_equal(filter->kind, "problem") && event->level != VMQ_LOG_INFO)) &&
+	       paging_matches(event->text, filter->text);
+}
+
+static void
+put_row(VmqAnswer *answer, const Row *row)
+{
+	vmq_answer_line(answer, "event");
+	vmq_answer_number(answer, "at_ms", row->at_ms);
+	vmq_answer_text(answer, "kind", row->kind);
+	vmq_answer_text(answer, "level", row->level);
+	vmq_answer_text(answer, "subject", row->subject);
+	vmq_answer_number(answer, "count", row->count);
+	vmq_answer_text(answer, "text", row->text);
+}
+
+static void
+put_own_event(VmqAnswer *answer, const TimelineEvent *event)
+{
+	g_autoptr(GString) text = g_string_new(event->text);
+
+	if (event->kind == VMQ_EVENT_CHANGE && event->count > 1)
+		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " such commands)",
+		                       event->count);
+	put_row(answer, &(Row){.at_ms = history_get_time(event),
+	                       .count = (int64_t) event->count,
+	                       .kind = timeline_kinds[event->kind],
+	                       .level = timeline_levels[event->level],
+	                       .subject = event->subject,
+	                       .text = text->str});
+	vmq_answer_number(answer, "now_ms", clock_wall_ms());
+}
+
+static void
+end_own_timeline(G_GNUC_UNUSED void *unused, uint64_t position)
+{
+	if (position != 0)
+		g_ptr_array_unref((GPtrArray *) (uintptr_t) position);
+}
+
+/* The newest first. One more than is wanted shows that there are older ones. */
+static GPtrArray *
+choose_events(const Filter *filter)
+{
+	g_autoptr(GPtrArray) all = timeline_copy();
+	GPtrArray *chosen = g_ptr_array_new_with_free_func(g_atomic_rc_box_release);
+	int64_t    now_ms = clock_wall_ms();
+
+	for (unsigned i = all->len; i-- > 0 && chosen->len <= filter->count;)
+		if (matches(filter, all->pdata[i], now_ms - history_get_time(all->pdata[i])))
+			g_ptr_array_add(chosen, g_atomic_rc_box_acquire(all->pdata[i]));
+	return chosen;
+}
+
+static VmqAnswerState
+run_own_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+                 uint64_t *position)
+{
+	Filter filter;
+
+	if (!history_follow_clock() || !read_filter(request, &filter, answer))
+		return VMQ_ANSWER_DONE;
+	if (*position == 0)
+		*position = (uintptr_t) choose_events(&filter);
+
+	GPtrArray *left = (GPtrArray *) (uintptr_t) *position;
+
+	for (; left->len > 0; g_ptr_array_remove_index(left, left->len - 1)) {
+		if (vmq_answer_is_full(answer))
+			return VMQ_ANSWER_MORE;
+		put_own_event(answer, left->pdata[left->len - 1]);
+	}
+	health_put_down(request, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+static int
+oldest_first(gconstpointer a, gconstpointer b)
+{
+	const Row *one = a, *other = b;
+
+	return (one->at_ms > other->at_ms) - (one->at_ms < other->at_ms);
+}
+
+/* Returns the rows that are left. Each loss and command is an event of its own, whatever its text. */
+static GPtrArray *
+merge_rows(GArray *rows)
+{
+	g_autoptr(GHashTable) latest =
+		g_hash_table_new(NULL, NULL); /* equal texts are one pointer */
+	GPtrArray *merged = g_ptr_array_new();
+
+	g_array_sort(rows, oldest_first);
+	for (unsigned i = 0; i < rows->len; i++) {
+		Row *row = &g_array_index(rows, Row, i),
+		    *first = g_hash_table_lookup(latest, row->text);
+
+		if (first == NULL || row->count > 0 || row->at_ms - first->at_ms > SAME_EVENT_MS ||
+		    g_ptr_array_find(first->nodes, row->node, NULL)) {
+			first = row;
+			row->nodes = g_ptr_array_new_null_terminated(1, NULL, TRUE);
+			g_hash_table_insert(latest, (char *) row->text, row);
+			g_ptr_array_add(merged, row);
+		}
+		g_ptr_array_add(first->nodes, (char *) row->node);
+	}
+	return merged;
+}
+
+static int
+compare_names(gconstpointer a, gconstpointer b)
+{
+	return strcmp(*(char *const *) a, *(char *const *) b);
+}
+
+static VmqAnswerState
+run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+             uint64_t *position)
+{
+	Query  *query = (Query *) (uintptr_t) *position;
+	int64_t now_ms = clock_wall_ms();
+	Filter  filter;
+
+	if (!read_filter(request, &filter, answer))
+		return VMQ_ANSWER_DONE;
+	if (query == NULL)
+		*position = begin_query(
+			request, now_ms,
+			survey_new(get_flags(request), "own-timeline", "kind", filter.kind, "text",
+		                   filter.text, "since", get_argument(request, "since", "0s"),
+		                   "until", get_argument(request, "until", "0s"), "count",
+		                   get_argument(request, "count", DEFAULT_COUNT), NULL));
+	if (query == NULL || survey_get_lines(query->survey) == NULL)
+		return VMQ_ANSWER_LATER;
+
+	g_autoptr(GPtrArray) rows = merge_rows(query->rows);
+
+	for (unsigned i = rows->len - MIN(rows->len, (unsigned) filter.count); i < rows->len; i++) {
+		const Row *row = rows->pdata[i];
+
+		g_ptr_array_sort(row->nodes, compare_names);
+
+		g_autofree char *nodes = g_strjoinv(", ", (char **) row->nodes->pdata);
+
+		put_row(answer, row);
+		vmq_answer_text(answer, "nodes", *nodes != '\0' ? nodes : NULL);
+	}
+	if (rows->len > filter.count) {
+		vmq_answer_line(answer, "warning");
+		vmq_answer_text(answer, "warning",
+		                "there are older events: use --until, --kind or --count");
+		vmq_answer_text(answer, "code", "more");
+	}
+	g_hash_table_foreach(query->missing, put_missing, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+/* ---- charts ---- */
+
+/* Returns the number of steps; 0: the answer has an error. */
+static unsigned
+read_span(const VmqRequest *request, int64_t *step_ms, VmqAnswer *answer)
+{
+	int64_t span_ms = MINUTE_MS * 60 * 24;
+
+	if (!read_duration(request, "since", &span_ms, answer))
+		return 0;
+	if (span_ms < MINUTE_MS || span_ms > PAST_MINUTES * MINUTE_MS) {
+		vmq_answer_error(answer, "since: write a duration from 1m to 7d");
+		return 0;
+	}
+	*step_ms = ((span_ms - 1) / (MAX_STEPS * MINUTE_MS) + 1) * MINUTE_MS;
+	return (unsigned) ((span_ms - 1) / *step_ms + 1);
+}
+
+static VmqAnswerState
+run_own_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+               G_GNUC_UNUSED uint64_t *position)
+{
+	int64_t  steps[MAX_STEPS][N_FIGURES] = {{0}}, step_ms = 0, ago_ms = 0;
+	unsigned n = read_span(request, &step_ms, answer);
+
+	if (n == 0 || !read_duration(request, "from", &ago_ms, answer) || !history_follow_clock())
+		return VMQ_ANSWER_DONE;
+	history_sum_up(clock_wall_ms() - ago_ms, step_ms, n, steps);
+	for (unsigned i = 0; i < n; i++) {
+		if (steps[i][FIGURE_MEASURED_MS] == 0)
+			continue;
+		vmq_answer_line(answer, "step");
+		vmq_answer_number(answer, "step", i);
+		for (Figure k = 0; k < N_FIGURES; k++)
+			vmq_answer_number(answer, figure_names[k], steps[i][k]);
+	}
+	health_put_down(request, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+static void
+put_step(VmqAnswer *answer, int64_t at_ms, const int64_t *figures)
+{
+	int64_t ms = figures[FIGURE_MEASURED_MS];
+
+	if (ms == 0)
+		return;
+	vmq_answer_line(answer, "step");
+	vmq_answer_number(answer, "since_s", at_ms / 1000);
+	vmq_answer_number(answer, "measured_s", MAX(1, (ms + 500) / 1000));
+	vmq_answer_number(answer, "clients", (figures[FIGURE_CLIENT_MS] + ms / 2) / ms);
+	for (Figure i = FIGURE_RECEIVED; i < N_FIGURES; i++)
+		vmq_answer_number(answer, figure_names[i], figures[i]);
+}
+
+static VmqAnswerState
+run_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
+           uint64_t *position)
+{
+	Query   *query = (Query *) (uintptr_t) *position;
+	int64_t  step_ms = 0, asked_ms = query != NULL ? query->asked_ms : clock_wall_ms();
+	unsigned n = read_span(request, &step_ms, answer);
+
+	if (n == 0)
+		return VMQ_ANSWER_DONE;
+
+	int64_t          from_ms = (asked_ms / step_ms + 1 - n) * step_ms;
+	g_autofree char *ago = g_strdup_printf("%" G_GINT64_FORMAT "ms", asked_ms - from_ms);
+
+	if (query == NULL)
+		*position = begin_query(request, asked_ms,
+		                        survey_new(get_flags(request), "own-charts", "from", ago,
+		                                   "since", get_argument(request, "since", "24h"),
+		                                   NULL));
+	if (query == NULL || survey_get_lines(query->survey) == NULL)
+		return VMQ_ANSWER_LATER;
+	vmq_answer_line(answer, "span");
+	vmq_answer_number(answer, "since_s", from_ms / 1000);
+	vmq_answer_number(answer, "step_s", step_ms / 1000);
+	vmq_answer_number(answer, "steps", n);
+	vmq_answer_number(answer, "at_ms", asked_ms);
+	for (unsigned i = 0; i < n; i++)
+		put_step(answer, from_ms + i * step_ms, query->steps[i]);
+	g_hash_table_foreach(query->missing, put_missing, answer);
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument of_timeline[] = {
+	{.name = "since", .value = "DURATION", .help = "only events that are younger, such as 12h"},
+	{.name = "until", .value = "DURATION", .help = "only events that are older"},
+	{.name = "kind",
+         .value = "KIND",
+         .help = "run, node, failover, health, loss, reload or change; problem: all warnings and "
+                 "errors"},
+	{.name = "text", .value = "TEXT", .help = "only events whose text contains this"},
+	{.name = "count", .value = "N", .help = "the latest so many, up to 500; default: 100"},
+	{.name = NULL},
+};
+
+/* Operators have all but the first. */
+static const VmqArgument of_charts[] = {
+	{.name = "from", .value = "DURATION", .help = "how long ago the first step began"},
+	{.name = "since", .value = "DURATION", .help = "how far back, up to 7d; default: 24h"},
+	{.name = NULL},
+};
+
+const VmqCommand history_commands[] = {
+	{"timeline", "lists what has happened: verdicts, nodes, failovers, losses and changes",
+         of_timeline, VMQ_COMMAND_ONE_NODE, run_timeline, end_query},
+	{"charts", "lists how many clients and messages there were in the last day or week",
+         of_charts + 1, VMQ_COMMAND_ONE_NODE, run_charts, end_query},
+	{"own-timeline", "a node's part of timeline", of_timeline, VMQ_COMMAND_INTERNAL,
+         run_own_timeline, end_own_timeline},
+	{"own-charts", "a node's part of charts", of_charts, VMQ_COMMAND_INTERNAL, run_own_charts,
+         NULL},
+	{.name = NULL},
+};

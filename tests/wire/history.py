@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""history.py - the timeline and the charts of one broker, and their file"""
+import contextlib
+import json
+import os
+import re
+import time
+
+from lib.accounts import add
+from lib.clock import set_clock, with_clock
+from lib.control import ask, vibemqctl, with_control
+from lib.disks import fill, mounted
+from lib.history import await_saved, events, file_of, write_history
+from lib.tap import run, skip, test
+from lib.users import LASTING, PASSWORD
+from lib.wait import wait_until
+from lib.web import Broker, call
+
+
+@contextlib.contextmanager
+def given(_):
+    broker = with_control(Broker(has_token=True, limits={"max_queued_messages": 2}))
+    broker.folder = os.path.join(broker.dir, "journal")
+    broker.settings["plugins"] += [{"name": "persist", "path": broker.folder, "file_size": "64KiB"},
+                                   {"name": "auth", "allow_anonymous": True}]
+    with broker:
+        yield broker
+
+
+def runs(broker):
+    return [event["subject"] for event in events(broker, kind="run")]
+
+
+def steps(broker, **arguments):
+    return [line for line in ask(broker, "charts", **arguments) if line["type"] == "step"]
+
+
+@test
+def events_survive_a_stop_and_a_kill_and_have_no_secrets(broker):
+    add(broker, "anna")
+    ask(broker, "publish", topic="a", payload="secret payload")
+    assert ask(broker, "user-add", user="anna", password=PASSWORD)[0]["type"] == "error"
+    broker.stop()
+    broker.start().reload()
+    await_saved(broker, "reloaded")
+    broker.kill()
+    broker.start()
+    assert runs(broker) == ["start", "stop", "start", "crash", "start"], events(broker)
+    added, published = [event["text"] for event in events(broker, kind="change")]
+    assert re.search(r'uid=\d+: user-add --user "anna"', added) and '--topic "a"' in published, (added, published)
+    assert len(events(broker, kind="reload")) == 1
+    assert not re.search("secret payload|" + PASSWORD, file_of(broker).read_text())
+
+
+@test
+def people_get_the_timeline_and_programs_the_samples(broker):
+    assert re.search(r"\d-\d\d \d\d:\d\d:\d\d +info +the broker has started", vibemqctl(broker, "history"))
+    wait_until(lambda: ask(broker, "history"), 30)
+    lines = [json.loads(line) for line in vibemqctl(broker, "--json", "history").splitlines()]
+    assert {line["type"] for line in lines + call(broker, "history")[1]["items"]} == {"history"}
+    assert "received/s" in vibemqctl(broker, "history", "--samples")
+    assert json.loads(vibemqctl(broker, "--json", "history", "--kind", "run"))["subject"] == "start"
+    assert call(broker, "timeline?kind=run")[1]["items"][0]["subject"] == "start"
+    for wrong in "timeline?kind=x", "timeline?since=x", "timeline?count=501", "charts?since=8d", "charts?since=0s":
+        status, answer = call(broker, wrong)
+        assert status == 400 and ": write " in answer["error"], answer
+
+
+@test
+def the_commands_of_a_script_become_few_events(broker):
+    for i in range(50):
+        assert call(broker, "publish", {"topic": "t/%d" % i, "payload": ""})[0] == 200
+    found = events(broker, kind="change")
+    assert [event["count"] for event in found] == [1] * 9 + [41] and "the last of 41" in found[-1]["text"], found
+    *latest, more = ask(broker, "timeline", kind="change", count=2)
+    assert latest == found[-2:] and more["code"] == "more"
+
+
+@test
+def charts_have_waiting_and_dropped_messages_after_a_restart(broker):
+    away = broker.client("away", clean=False, properties=LASTING)
+    away.subscribed("a", qos=1)
+    away.disconnect()
+    broker.await_idle()
+    for _ in range(5):
+        broker.client().published("a", b"", 1)
+    broker.stop()
+    found = steps(broker.start())
+    assert [sum(step[key] for step in found) for key in ("received", "dropped")] == [5, 3], found
+    assert found[-1]["waiting"] == 2
+
+
+@test
+def a_full_week_is_read_has_its_gaps_and_does_not_grow(broker):
+    broker.stop()
+    end = int(time.time()) // 1800 * 30
+    minutes = [*range(end - 10080 - 60, end - 90), *range(end - 30, end)]
+    write_history(broker, [["minute", i, 60000, 7 * 60000, 10, 20, 1, i % 30, "later"] for i in minutes] + [["later"]]
+                  + [["event", (end - 60 * i) * 60000, "node", "error", 0, i, "x" * 400] for i in range(600, 0, -1)])
+    found = {step.pop("since_s") // 60 - end: step for step in steps(broker.start(), since="7d")}
+    assert found[-30] == found[-9000] == dict(type="step", measured_s=1800, clients=7, received=300, sent=600,
+                                              dropped=30, waiting=29)
+    assert -60 not in found and -90 not in found and runs(broker) == ["start"]
+    assert [int(event["subject"]) for event in events(broker, kind="node", count=500)] == [*range(500, 0, -1)]
+    assert [event["subject"] for event in events(broker, since="230m", until="110m")] == ["3", "2"]
+    broker.stop()
+    assert file_of(broker).read_text().count("\tminute\t") == 10080
+
+
+@test
+def damage_costs_only_its_lines_and_never_the_start(broker):
+    path = file_of(broker)
+    broker.stop()
+    path.write_bytes(path.read_bytes().replace(b"has started", b"has st\0\xffted"))
+    assert runs(broker.start()) == ["stop", "damage", "start"]
+    for spoil in lambda: os.truncate(path, 1 << 30), lambda: (path.unlink(), path.mkdir()):
+        broker.stop()
+        spoil()
+        assert runs(broker.start()) == ["damage", "start"]
+
+
+@test
+def a_full_disk_keeps_the_old_file_and_prevents_no_start(broker):
+    if os.geteuid() != 0:
+        skip("only root can mount a small disk")
+    broker.stop()
+    with mounted(broker, broker.folder, "16m") as disk:
+        broker.start().stop()
+        fill(disk)
+        broker.start().logged("history cannot be saved")
+        assert runs(broker) == ["start", "stop", "start"] and "has stopped" in (disk / "history").read_text()
+        (disk / "other").unlink()
+        broker.stop()
+        assert (disk / "history").read_text().count("has stopped") == 2
+
+
+@test
+def the_times_of_a_run_follow_the_clock_and_none_is_in_the_future(broker):
+    broker.stop()
+    set_clock(with_clock(broker), -86400 * 30)
+    began = time.time()
+    assert runs(broker.start()) == ["start", "stop", "start"]
+    assert all(event["at_ms"] / 1000 < began - 86400 for event in events(broker))
+    broker.client().published("a", b"", 1)
+    wait_until(lambda: any(step["received"] for step in steps(broker)), 30)
+    set_clock(broker, 0)
+    assert runs(broker) == ["start", "stop", "start", "clock"]
+    assert began - 2 < events(broker, kind="run")[2]["at_ms"] / 1000 < time.time()
+    assert sum(step["received"] for step in steps(broker)) == 1
+
+
+run(given=given)
