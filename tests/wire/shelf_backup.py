@@ -138,7 +138,7 @@ def wrong_lines_of_segments_are_named_and_nothing_is_written(broker):
                          ([segment, dict(message, topic="")], "line 3: topic is missing"),
                          ([segment, message, receiver, message], "line 2: the last sealed_message")):
         assert error in load(broker, [session] + lines, status=1), error
-        assert os.listdir(broker.folder) == ["lock"]
+        assert sorted(os.listdir(broker.folder)) == ["history", "lock"]
 
 
 run(given=broker_with_shelf)
