@@ -184,6 +184,13 @@
 #  max_traffic_bytes: 64MiB
   # Sessions that may move to or from one worker during a backup. With more, it fails. 0: no limit.
 #  max_backup_moves: 500000
+  # The verdict is degraded if a message for a group, an export, a bridge or a connected client has
+  # waited longer than this, or if its queue is so full. 0: never.
+#  health_max_wait: 5m
+#  health_queue_percent: 80
+  # It also is for health_window after a loss, a refusal for lack of room, or so many dead letters.
+#  health_window: 5m
+#  health_dead_letters: 10
   # The longest time that a session lasts without a connection. 0: as long as the client requests.
 #  session_expiry_max: 0s
 

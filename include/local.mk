@@ -10,7 +10,7 @@ dist_pluginheader_DATA += \
 	include/vibemq/registry.h include/vibemq/replicas.h include/vibemq/text.h include/vibemq/types.h include/vibemq/vibemq.h
 dist_pluginheader_DATA += include/vibemq/segment.h
 dist_pluginheader_DATA += include/vibemq/tap.h
-EXTRA_DIST += include/internal/dead_letters.h include/internal/segment.h include/internal/tap.h
+EXTRA_DIST += include/internal/dead_letters.h include/internal/losses.h include/internal/segment.h include/internal/tap.h
 EXTRA_DIST += include/internal/timeline.h
 EXTRA_DIST += include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h

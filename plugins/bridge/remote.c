@@ -7,6 +7,7 @@
 #include "proof.h"
 #include "report.h"
 
+#include <internal/losses.h>
 #include <vibemq/hooks.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
@@ -97,6 +98,7 @@ struct Remote {
 	char                 *last_why;   /* of the last failure, NULL: it was connected since */
 	char                 *last_error; /* a failure, a drop or a refusal; NULL: none */
 	int64_t               error_ms;
+	uint64_t              n_noted_drops;
 };
 
 /* ---- the state of the bridge ---- */
@@ -135,6 +137,10 @@ set_error(Remote *remote, char *text)
 static void
 take_problem(Remote *remote)
 {
+	vmq_losses_note(VMQ_LOSS_OF_SERVICE, &(VmqConsumer){"bridge", remote->relay->name, NULL},
+	                remote->relay->n_own_drops - remote->n_noted_drops,
+	                "\"vibemqctl bridges\" tells why");
+	remote->n_noted_drops = remote->relay->n_own_drops;
 	if (remote->relay->problem != NULL)
 		set_error(remote, g_steal_pointer(&remote->relay->problem));
 }

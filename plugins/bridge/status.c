@@ -25,6 +25,8 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 		Queueing            queueing = remote_get_queueing(remote);
 
 		remote_describe(remote, figures != NULL ? figures->backlog : -1, answer);
+		if (figures != NULL)
+			vmq_answer_number(answer, "oldest_s", figures->oldest_s);
 		startup_describe(queueing, source->has_joined, answer);
 	}
 	return VMQ_ANSWER_DONE;

@@ -14,10 +14,6 @@
 #define NO_ROOM_MS      1000
 #define LOG_INTERVAL_MS 60000
 
-/* So many dead letters in a row change the verdict, for so long. */
-#define MANY_LETTERS    10
-#define MANY_LETTERS_MS 300000
-
 struct Engine {
 	const Shared *shared;
 	Settings     *settings;
@@ -28,7 +24,7 @@ struct Engine {
 	VmqTimer     *timer;   /* for these */
 	TargetState   target;
 	uint64_t      oldest_ns; /* the arrival of the first item of the sender; 0: none */
-	int64_t       counts[N_COUNTS], n_letters_in_row;
+	int64_t       counts[N_COUNTS];
 	char         *last_error, *last_dead_letter;
 	int64_t       error_ms, dead_letter_ms;
 	VmqLogLimit   failure_log, refusal_log;
@@ -109,12 +105,10 @@ static void
 settle(Engine *engine, Item *item)
 {
 	if (item->fate == FATE_TAKEN) {
-		engine->n_letters_in_row = 0;
 		unfit_report(item, engine->settings->name);
 		acknowledge(engine, item, COUNT_EXPORTED);
 		return;
 	}
-	engine->n_letters_in_row++;
 	g_queue_push_tail(&engine->refused, item);
 	if (engine->refused.length == 1)
 		keep_refused(engine);
@@ -301,13 +295,6 @@ engine_check_health(const Engine *engine, VmqHealth *health)
 		                  "\"vibemqctl exports\" shows why; mend the target, or raise "
 		                  "max_refusals if the messages are to blame",
 		                  "the target of the export %s refuses all messages, so they wait",
-		                  name);
-	else if (engine->n_letters_in_row >= MANY_LETTERS &&
-	         vmq_now_ms() - engine->dead_letter_ms < MANY_LETTERS_MS)
-		vmq_health_report(health, VMQ_DEGRADED, "export",
-		                  "\"vibemqctl exports\" shows why; mend that, and run "
-		                  "\"vibemqctl dead-letters resend\"",
-		                  "the latest messages of the export %s are all dead letters",
 		                  name);
 }
 

@@ -28,6 +28,7 @@ describe_queue(const QueueFigures *figures, VmqAnswer *answer)
 	if (figures == NULL)
 		return;
 	vmq_answer_number(answer, "backlog", figures->backlog);
+	vmq_answer_number(answer, "oldest_s", figures->oldest_s);
 	vmq_answer_number(answer, "dropped", figures->n_dropped);
 }
 

@@ -6,8 +6,9 @@
 #include <vibemq/hash.h>
 #include <vibemq/metrics.h>
 
-const char *const metrics_commands[] = {"status", "listeners",   "peers",   "bridges",
-                                        "groups", "queues-here", "exports", NULL};
+const char *const metrics_commands[] = {"status",  "listeners",   "peers",
+                                        "bridges", "groups",      "queues-here",
+                                        "exports", "health-here", NULL};
 
 /* A series for each line of a type. */
 typedef struct {
@@ -44,6 +45,8 @@ static const Series all_series[] = {
 	{"vibemq_bridge_backlog_messages",
          "Messages with QoS 1 and 2 that the other broker has not acknowledged", "bridge", "bridge",
          "backlog", NULL},
+	{"vibemq_bridge_backlog_age_seconds", "How long the oldest of them has waited", "bridge",
+         "bridge", "oldest_s", NULL},
 	{"vibemq_bridge_refused_filters", "Subscriptions that the other broker refuses", "bridge",
          "bridge", "refused_filters", NULL},
 	{"vibemq_export_up", "Whether this node runs the export, and its target takes messages",
@@ -52,6 +55,8 @@ static const Series all_series[] = {
          "export", "state", "retrying"},
 	{"vibemq_export_backlog_messages", "Messages that the target has not confirmed", "export",
          "export", "backlog", NULL},
+	{"vibemq_export_backlog_age_seconds", "How long the oldest of them has waited", "export",
+         "export", "oldest_s", NULL},
 	{"vibemq_export_lag_seconds", "The age of the oldest of them", "export", "export", "lag_s",
          NULL},
 	{"vibemq_export_error_age_seconds", "The time since the last error of the export", "export",
@@ -131,8 +136,10 @@ static const Series group_series[] = {
          "connected", NULL},
 	{"vibemq_group_backlog_messages", "Messages that wait for a member", "group", NULL,
          "backlog", NULL},
-	{"vibemq_group_backlog_age_seconds", "How long the first of them has waited", "group", NULL,
-         "oldest_s", NULL},
+	{"vibemq_group_unacknowledged_messages", "Messages that wait for a member or are in flight",
+         "group", NULL, "unacknowledged", NULL},
+	{"vibemq_group_backlog_age_seconds", "How long the oldest of them has waited", "group",
+         NULL, "oldest_s", NULL},
 	{"vibemq_group_member_sent_total", "Messages of the group that the member was sent",
          "group_member", "client", "sent", NULL},
 };
@@ -159,8 +166,11 @@ put_group_series(GString *out, const Series *series, JsonArray *lines)
 			          json_object_get_string_member(line, series->label));
 
 		const int64_t *before = g_hash_table_lookup(sums, labels->str);
-		int64_t        sum = get_value(series, line) + (before != NULL ? *before : 0);
+		int64_t        sum = get_value(series, line);
 
+		if (before != NULL) /* ages do not add up */
+			sum = g_str_has_suffix(series->name, "_seconds") ? MAX(sum, *before)
+			                                                 : sum + *before;
 		g_hash_table_replace(sums, g_string_free(labels, FALSE),
 		                     g_memdup2(&sum, sizeof(sum)));
 	}
@@ -224,7 +234,9 @@ put_queue_series(GString *out, const Series *series, JsonArray *lines)
 
 		if (!g_str_equal(json_object_get_string_member(line, "type"), series->type) ||
 		    !json_object_has_member(line, series->member) ||
-		    (json_object_get_int_member(line, "messages") < QUEUE_LEAST_MESSAGES &&
+		    (json_object_get_int_member(line, "messages") +
+		                     json_object_get_int_member(line, "in_flight") <
+		             QUEUE_LEAST_MESSAGES &&
 		     json_object_get_int_member(line, "size_bytes") < QUEUE_LEAST_BYTES))
 			continue;
 		g_string_append(out, series->name);
@@ -272,6 +284,28 @@ put_health(GString *out, JsonObject *status)
 	g_string_append(out, " 1\n");
 }
 
+/* The verdict has only the first problem. This has the first of each cause, so that each can have an alert. */
+static void
+put_problems(GString *out, JsonArray *lines)
+{
+	static const char *const labels[] = {"cause", "reason", "remedy"};
+	g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+
+	put_head(out, "vibemq_health_problem", "The first problem of each cause", "gauge");
+	for (unsigned i = 0; i < json_array_get_length(lines); i++) {
+		JsonObject *line = json_array_get_object_element(lines, i);
+		const char *cause = json_object_get_string_member_with_default(line, "cause", NULL);
+
+		if (cause == NULL || !g_hash_table_add(seen, (char *) cause))
+			continue;
+		g_string_append(out, "vibemq_health_problem");
+		for (size_t k = 0; k < G_N_ELEMENTS(labels); k++)
+			put_label(out, labels[k],
+			          json_object_get_string_member_with_default(line, labels[k], ""));
+		g_string_append(out, " 1\n");
+	}
+}
+
 /* In Prometheus, a bucket includes all smaller ones. */
 static void
 put_histogram(const VmqHistogram *histogram, void *data)
@@ -311,6 +345,7 @@ metrics_print(JsonArray *lines)
 		put_queue_series(out, &queue_series[i], lines);
 	put_hold(out, lines);
 	put_health(out, json_array_get_object_element(lines, 0));
+	put_problems(out, lines);
 	vmq_counter_foreach(put_counter, out);
 	vmq_histogram_foreach(put_histogram, out);
 	return g_string_free(out, FALSE);

@@ -24,9 +24,11 @@ read_line(Inquiry *inquiry, const char *text)
 	                 INSIDE))
 		return;
 
-	QueueFigures figures = {.backlog = json_object_get_int_member(line, "queued") +
-	                                   json_object_get_int_member(line, "in_flight"),
-	                        .n_dropped = json_object_get_int_member(line, "dropped")};
+	QueueFigures figures = {
+		.backlog = json_object_get_int_member(line, "queued") +
+	                   json_object_get_int_member(line, "in_flight"),
+		.n_dropped = json_object_get_int_member(line, "dropped"),
+		.oldest_s = json_object_get_int_member_with_default(line, "oldest_s", 0)};
 
 	g_hash_table_insert(
 		inquiry->figures,

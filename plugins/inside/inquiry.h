@@ -15,6 +15,7 @@ typedef struct Inquiry Inquiry;
 typedef struct {
 	int64_t backlog;   /* messages that are queued or in flight */
 	int64_t n_dropped; /* since the session began, or the broker */
+	int64_t oldest_s;  /* of the backlog */
 } QueueFigures;
 
 /* A client identifier is `prefix` and a name. The name "*" stands for all. */

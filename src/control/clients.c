@@ -12,7 +12,9 @@
 #include "net/listener.h"
 #include "net/recent.h"
 #include "net/subnet.h"
+#include "session/consumer.h"
 
+#include <vibemq/conf.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -66,6 +68,28 @@ is_from(const SessionInfo *info, const VmqRequest *request, const Subnet *networ
 	       (info->client != NULL && subnet_contains(network, info->client->address));
 }
 
+/* Reads the argument "away"; -1: it is not given. False: it is wrong, and the answer says so. */
+static bool
+read_away(const VmqRequest *request, VmqAnswer *answer, int64_t *away_ms)
+{
+	const char *text = vmq_request_get(request, "away");
+
+	*away_ms = -1;
+	if (text == NULL || (vmq_parse_duration(text, away_ms) && *away_ms > 0))
+		return true;
+	vmq_answer_error(answer,
+	                 "away: write a duration above 0 with its unit, such as 12h or 30d");
+	return false;
+}
+
+/* Exports, bridges and dead letters have sessions without a connection, too. */
+static bool
+is_abandoned(const SessionInfo *info, int64_t away_ms)
+{
+	return info->client == NULL && info->away_ms >= away_ms && !info->is_moving &&
+	       g_strcmp0(info->owner.mount, INSIDE_MOUNT) != 0;
+}
+
 void
 clients_put(VmqAnswer *answer, const char *type, const SessionInfo *info)
 {
@@ -100,9 +124,10 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 	const char *user = vmq_request_get(request, "user");
 	guint64     least = 0;
 	Subnet      network;
+	int64_t     away_ms;
 
 	(void) unused;
-	if (!read_network(request, answer, &network))
+	if (!read_network(request, answer, &network) || !read_away(request, answer, &away_ms))
 		return VMQ_ANSWER_DONE;
 	if (queued != NULL &&
 	    !g_ascii_string_to_unsigned(queued, 10, 0, UINT32_MAX, &least, NULL)) {
@@ -120,8 +145,13 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 		if (info.n_queued >= least && is_like(info.owner.client_id, pattern) &&
 		    (user == NULL ||
 		     (info.owner.username != NULL && is_like(info.owner.username, user))) &&
-		    is_from(&info, request, &network))
+		    is_from(&info, request, &network) &&
+		    (away_ms < 0 || is_abandoned(&info, away_ms))) {
 			clients_put(answer, "client", &info);
+			if (info.n_queued > 0 || info.n_in_flight > 0)
+				vmq_answer_number(answer, "oldest_s",
+				                  consumer_measure(session, 0).oldest_s);
+		}
 	}
 	return VMQ_ANSWER_MORE;
 }
@@ -380,6 +410,52 @@ count_tenants(VmqRequest *request, const char *client)
 /* Closing a connection costs as much as looking at so many. */
 #define LOOKS_PER_KICK 20
 
+static bool
+is_owned_as_asked(const SessionInfo *info, const VmqRequest *request)
+{
+	const char *user = vmq_request_get(request, "user");
+	const char *mount = vmq_request_get(request, "mount_point");
+
+	return (user == NULL || g_strcmp0(info->owner.username, user) == 0) &&
+	       (mount == NULL || g_strcmp0(info->owner.mount, *mount != '\0' ? mount : NULL) == 0);
+}
+
+static VmqAnswerState
+end_abandoned(const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	const char *pattern = vmq_request_get(request, "client");
+	int64_t     away_ms;
+
+	if (!read_away(request, answer, &away_ms))
+		return VMQ_ANSWER_DONE;
+	if (pattern == NULL || strlen(pattern) > MAX_PATTERN ||
+	    vmq_request_get(request, "end_session") == NULL ||
+	    vmq_request_get(request, "address") != NULL) {
+		vmq_answer_error(
+			answer,
+			"away needs end_session and a pattern of at most %d bytes, and takes no "
+			"address: kick 'sensor-*' --away 30d --end-session",
+			MAX_PATTERN);
+		return VMQ_ANSWER_DONE;
+	}
+	for (size_t i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
+		Session *session = sessions_next(position);
+
+		if (session == NULL)
+			return VMQ_ANSWER_DONE;
+
+		SessionInfo info = session_inspect(session);
+
+		i += strlen(info.owner.client_id) / LOOK_BYTES;
+		if (is_abandoned(&info, away_ms) && is_owned_as_asked(&info, request) &&
+		    is_like(info.owner.client_id, pattern)) {
+			kick(answer, session, true);
+			i += LOOKS_PER_KICK + info.n_queued + info.n_filters;
+		}
+	}
+	return VMQ_ANSWER_MORE;
+}
+
 static VmqAnswerState
 run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
@@ -391,6 +467,8 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 	Subnet      network;
 
 	(void) unused;
+	if (vmq_request_get(request, "away") != NULL)
+		return end_abandoned(request, answer, position);
 	if (client == NULL && !is_narrowed) {
 		vmq_answer_error(answer, "kick needs the argument client, user or address");
 		return VMQ_ANSWER_DONE;
@@ -429,10 +507,7 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 
 		SessionInfo info = session_inspect(session);
 
-		if ((user != NULL && g_strcmp0(info.owner.username, user) != 0) ||
-		    (mount != NULL &&
-		     g_strcmp0(info.owner.mount, *mount != '\0' ? mount : NULL) != 0) ||
-		    !is_from(&info, request, &network) ||
+		if (!is_owned_as_asked(&info, request) || !is_from(&info, request, &network) ||
 		    (client == NULL && info.client == NULL && !ends))
 			continue;
 		kick(answer, session, ends);
@@ -535,6 +610,9 @@ static const VmqArgument arguments_of_clients[] = {
          .is_first = true,
          .help = "only clients whose identifier is like this: * stands for any text, ? for a "
                  "character"},
+	{.name = "away",
+         .value = "DURATION",
+         .help = "only clients that have been away for so long"},
 	{.name = "queued",
          .value = "NUMBER",
          .help = "only clients for which at least this many messages are queued"},
@@ -567,6 +645,9 @@ static const VmqArgument arguments_of_kick[] = {
 	{.name = "mount_point",
          .value = "PREFIX",
          .help = "only clients at this mount point; if it is empty, those at none"},
+	{.name = "away",
+         .value = "DURATION",
+         .help = "only clients that have been away for so long; the identifier is then a pattern"},
 	{.name = "end_session",
          .changes = true,
          .help = "end the session, too: its subscriptions and messages are lost"},

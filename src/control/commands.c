@@ -10,9 +10,6 @@
 #define NODE  "node"
 #define LIMIT "limit"
 
-/* Looking for a pattern can take as long as the product of its length and that of a text. */
-#define MAX_PATTERN 256
-
 static GArray *commands; /* of Command */
 
 void

@@ -45,3 +45,6 @@ bool request_is_durable(const VmqRequest *request); /* see VMQ_COMMAND_DURABLE *
 
 /* Ends a successful answer, if the command has VMQ_COMMAND_STORES_NAMES. */
 void request_warn_of_artifacts(const VmqRequest *request, VmqAnswer *answer);
+
+/* Looking for a pattern can take as long as the product of its length and that of a text. */
+#define MAX_PATTERN 256

@@ -4,6 +4,7 @@
 
 #include "core/core.h"
 #include "route/router.h"
+#include "session/consumer.h"
 #include "session/inspect.h"
 #include "session/shares.h"
 #include "session/waiting.h"
@@ -14,6 +15,7 @@
 /* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
 #define LOOK_AT_ONCE 1000
 #define LOOK_BYTES   32
+#define LOOK_IN_FLIGHT 32
 
 /* Lines of each type from one worker without --all. Metrics and the console ask again and again. */
 #define LINES_MOST 500
@@ -22,6 +24,7 @@ typedef struct {
 	uint32_t number;
 	char    *filter; /* NULL: the group is not shown */
 	int64_t  n_members, n_connected, n_sent, n_waiting, waited_s, n_dropped, n_postponed;
+	int64_t  n_in_flight;
 } Sum;
 
 typedef struct {
@@ -48,6 +51,7 @@ put_sum(VmqAnswer *answer, const Sum *sum)
 	vmq_answer_number(answer, "oldest_s", sum->waited_s);
 	vmq_answer_number(answer, "dropped", sum->n_dropped);
 	vmq_answer_number(answer, "postponed", sum->n_postponed);
+	vmq_answer_number(answer, "unacknowledged", sum->n_waiting + sum->n_in_flight);
 }
 
 static bool
@@ -59,6 +63,17 @@ is_wanted(const char *pattern, const char *filter)
 	       g_pattern_match_simple(pattern, filter);
 }
 
+/* Returns how many looks that was worth. */
+static size_t
+add_jobs(Sum *sum, const Session *session)
+{
+	Unacknowledged jobs = consumer_measure(session, sum->number);
+
+	sum->n_in_flight += jobs.n_in_flight;
+	sum->waited_s = MAX(sum->waited_s, jobs.oldest_s);
+	return session_inspect(session).n_in_flight / LOOK_IN_FLIGHT;
+}
+
 static void
 add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 {
@@ -68,7 +83,6 @@ add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 	if (progress->member.is_group_queue) {
 		sum->n_waiting = info.n_queued;
 		sum->n_postponed = MIN(progress->member.n_postponed, info.n_queued);
-		sum->waited_s = progress->member.waited_s;
 		sum->n_dropped = (int64_t) info.n_dropped;
 		return;
 	}
@@ -114,8 +128,10 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 			    ++progress->n_groups > most)
 				g_clear_pointer(&sum->filter, g_free);
 		}
-		if (sum->filter != NULL)
-			add_member(answer, progress, most);
+		if (sum->filter == NULL)
+			continue;
+		i += add_jobs(sum, progress->member.session);
+		add_member(answer, progress, most);
 	}
 	put_sum(answer, sum);
 	if (progress->n_groups > most || progress->n_members > most) {

@@ -3,7 +3,10 @@
 #include "control/health.h"
 
 #include "control/commands.h"
+#include "control/findings.h"
+#include "control/health_events.h"
 #include "control/survey.h"
+#include "control/sweep.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/memory.h"
@@ -11,6 +14,12 @@
 #include "journal/journal.h"
 #include "net/listener.h"
 #include "queue/stuck.h"
+
+#include <vibemq/loop.h>
+
+/* The node examines itself so often, or ten times within a short health_max_wait or health_window. */
+#define WATCH_MS       5000
+#define WATCH_LEAST_MS 100
 
 typedef struct {
 	VmqHealthLevel level;
@@ -31,6 +40,11 @@ static const char *const level_names[] = {"healthy", "degraded", "not serving"};
 
 static const char *(*name_state)(void);
 static GSList *checks;
+
+static struct {
+	VmqTimer *timer;
+	char     *causes; /* of the last verdict that was recorded; NULL: the node is starting */
+} watch;
 
 void
 vmq_health_add_check(G_GNUC_UNUSED VmqHost *host, VmqHealthCheck check, void *state)
@@ -164,10 +178,16 @@ check_queues(VmqHealth *health)
 		return;
 
 	g_autofree char *others = n > 1 ? g_strdup_printf(" (one of %u)", n) : g_strdup("");
+	g_autofree char *who = consumer_describe((VmqConsumer){"queue", one->name, NULL});
 
 	vmq_health_report(health, VMQ_DEGRADED, "queue_stuck", one->why,
-	                  "the queue %s%s waits for a segment that cannot be read", one->name,
-	                  others);
+	                  "%s%s waits for a segment that cannot be read", who, others);
+}
+
+static void
+report_finding(void *health, const char *cause, const char *reason, const char *remedy)
+{
+	vmq_health_report(health, VMQ_DEGRADED, cause, remedy, "%s", reason);
 }
 
 static void
@@ -201,6 +221,8 @@ examine(void)
 
 		check->func(check->state, &health);
 	}
+	findings_update();
+	findings_foreach(report_finding, &health);  /* last, as they may follow from the others */
 	g_array_sort(health.problems, worst_first); /* stable */
 	return health;
 }
@@ -213,6 +235,69 @@ clear_health(VmqHealth *health)
 }
 
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(VmqHealth, clear_health)
+
+/* ---- without being asked ---- */
+
+/* A new cause is a change even below a worse one. Another reason for the same cause is none. */
+static void
+record_change(const VmqHealth *health)
+{
+	const Problem *all = (const Problem *) (void *) health->problems->data, *news = NULL;
+	VmqHealthLevel level = health->problems->len > 0 ? all->level : VMQ_HEALTHY;
+	g_autoptr(GString) causes = g_string_new(NULL);
+	g_autoptr(GString) text = g_string_new("the verdict is ");
+
+	g_string_append(text, level_names[level]);
+	for (unsigned i = 0; i < health->problems->len; i++) {
+		g_autofree char *key = g_strdup_printf("<%d %s>", all[i].level, all[i].cause);
+
+		if (strstr(causes->str, key) != NULL)
+			continue;
+		g_string_append(causes, key);
+		if (strstr(watch.causes, key) != NULL)
+			continue;
+		g_string_append_printf(text, "%s %s", news == NULL ? ":" : ";", all[i].reason);
+		news = news != NULL ? news : &all[i];
+	}
+	if (news == NULL && causes->len == strlen(watch.causes))
+		return;
+	if (news == NULL && level != VMQ_HEALTHY) {
+		news = all;
+		g_string_append_printf(text, ", with fewer problems: %s", news->reason);
+	}
+	if (health_events_write_verdict(level, news != NULL ? news->cause : NULL, text->str)) {
+		g_free(watch.causes);
+		watch.causes = g_strdup(causes->str);
+	}
+}
+
+static void
+on_watch(G_GNUC_UNUSED void *unused)
+{
+	health_watch();
+	if (watch.causes == NULL && health_is_ready())
+		watch.causes = g_strdup("");
+	if (watch.causes == NULL || core.is_stopping)
+		return;
+	sweep_begin();
+
+	g_auto(VmqHealth) health = examine();
+
+	health_events_write_losses(false);
+	record_change(&health);
+}
+
+void
+health_watch(void)
+{
+	const Limits *limits = core_limits();
+	/* 0 wraps around, and so is the longest. */
+	uint32_t shortest_ms = MIN(limits->health_max_wait_ms - 1, limits->health_window_ms - 1);
+
+	if (watch.timer == NULL)
+		watch.timer = vmq_timer_new(on_watch, NULL);
+	vmq_timer_set(watch.timer, CLAMP(shortest_ms / 10, WATCH_LEAST_MS, WATCH_MS));
+}
 
 /* ---- answers ---- */
 
@@ -278,6 +363,25 @@ warn_if_unasked(VmqAnswer *answer, JsonObject *line)
 	vmq_answer_text(answer, "warning", text);
 }
 
+static void
+put_problems(VmqAnswer *answer, const VmqHealth *health)
+{
+	for (unsigned i = 0; i < MAX(health->problems->len, 1); i++) {
+		vmq_answer_line(answer, i == 0 ? "health" : "problem");
+		put_problem(answer, health, i);
+	}
+}
+
+static VmqAnswerState
+run_here(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, VmqAnswer *answer,
+         G_GNUC_UNUSED uint64_t *position)
+{
+	g_auto(VmqHealth) health = examine();
+
+	put_problems(answer, &health);
+	return VMQ_ANSWER_DONE;
+}
+
 static VmqAnswerState
 run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            uint64_t *position)
@@ -296,10 +400,7 @@ run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 
 	for (unsigned i = 0; others != NULL && i < others->len; i++)
 		take_other_verdict(&health, others->pdata[i]);
-	for (unsigned i = 0; i < MAX(health.problems->len, 1); i++) {
-		vmq_answer_line(answer, i == 0 ? "health" : "problem");
-		put_problem(answer, &health, i);
-	}
+	put_problems(answer, &health);
 	for (unsigned i = 0; others != NULL && i < others->len; i++)
 		warn_if_unasked(answer, others->pdata[i]);
 	return VMQ_ANSWER_DONE;
@@ -318,6 +419,10 @@ static const VmqCommand commands[] = {
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_RECORD,
          .run = run_health,
          .end = end_health},
+	{.name = "health-here",
+         .help = "lists the problems of this node, for its metrics",
+         .flags = VMQ_COMMAND_INTERNAL,
+         .run = run_here},
 	{.name = NULL},
 };
 
@@ -331,5 +436,12 @@ health_start(const char *(*get_state)(void) )
 void
 health_stop(void)
 {
+	if (watch.timer != NULL) {
+		findings_update();
+		health_events_write_losses(true);
+	}
+	findings_clear();
+	g_clear_pointer(&watch.timer, vmq_timer_free);
+	g_clear_pointer(&watch.causes, g_free);
 	g_clear_slist(&checks, g_free);
 }

@@ -16,6 +16,9 @@
 void health_start(const char *(*get_state)(void) );
 void health_stop(void);
 
+/* From now on the node searches for late consumers, and records losses and verdicts. */
+void health_watch(void);
+
 bool health_is_ready(void);
 
 /* For "status", if all nodes are asked: a line "down" for each one that cannot answer. */

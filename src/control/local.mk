@@ -17,6 +17,8 @@ libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/fin
 libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h
 libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/queues.c src/control/queues.h
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c src/control/survey.h
+libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \
+	src/control/health_events.c src/control/health_events.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h
 libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control/resend.c src/control/resend.h
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
@@ -25,6 +27,8 @@ libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py
 dist_check_SCRIPTS += tests/cluster/rebalance.py tests/cluster/verdict.py tests/cluster/safe_changes.py
+dist_check_SCRIPTS += tests/wire/consumer_health.py
+EXTRA_DIST += tests/lib/verdicts.py
 check_LTLIBRARIES += tests/plugins/gives_up.la
 tests_plugins_gives_up_la_LDFLAGS = $(PLUGIN_TEST_LDFLAGS)
 

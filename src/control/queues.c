@@ -55,11 +55,12 @@ read_arguments(const VmqRequest *request, VmqAnswer *answer, Order *order)
 static bool
 rank(Paging *paging, Order order, const Waiting *queue, const char *name)
 {
-	const uint64_t values[] = {queue->bytes, queue->n, (uint64_t) queue->oldest_s,
-	                           (uint64_t) MAX(queue->percent, 0)};
+	const uint64_t values[] = {queue->bytes, queue->n + queue->n_in_flight,
+	                           (uint64_t) queue->oldest_s, (uint64_t) MAX(queue->percent, 0)};
 
 	paging_key_number(paging, queue->obstacle != NULL);
 	paging_key_number(paging, values[order]);
+	paging_key_number(paging, values[BY_MESSAGES]);
 	paging_key_text(paging, vmq_bytes(name));
 	return paging_wants(paging);
 }
@@ -79,7 +80,7 @@ typedef struct {
 static size_t
 look_at(Walk *walk, const Session *session, const char *pattern)
 {
-	if (waiting_count(session) == 0)
+	if (!waiting_has_any(session))
 		return 1;
 
 	const char *name = session_inspect(session).owner.client_id;
@@ -92,6 +93,7 @@ look_at(Walk *walk, const Session *session, const char *pattern)
 		walk->n_half_full += queue.percent > 50;
 		walk->n_stuck += queue.obstacle != NULL;
 		walk->all.n += queue.n;
+		walk->all.n_in_flight += queue.n_in_flight;
 		walk->all.bytes += queue.bytes;
 		walk->all.sealed_bytes += queue.sealed_bytes;
 		if (rank(walk->paging, walk->order, &queue, name))
@@ -110,6 +112,7 @@ put_unless_negative(VmqAnswer *answer, const char *key, int64_t number)
 static void
 put_size(VmqAnswer *answer, const Waiting *queue)
 {
+	vmq_answer_number(answer, "in_flight", (int64_t) queue->n_in_flight);
 	vmq_answer_number(answer, "messages", (int64_t) queue->n);
 	vmq_answer_number(answer, "size_bytes", (int64_t) queue->bytes);
 	vmq_answer_number(answer, "on_disk_bytes", (int64_t) queue->sealed_bytes);
@@ -131,11 +134,10 @@ put_queue(VmqAnswer *answer, Session *session)
 {
 	Waiting           queue = waiting_inspect(session);
 	SessionInfo       info = session_inspect(session);
-	const QueueRates *rates = waiting_measure(session);
+	const QueueRates *rates = queue.n > 0 ? waiting_measure(session) : NULL;
 
 	queue_put_name(answer, "queue", session);
 	vmq_answer_text(answer, "state", name_state(session, &queue, &info));
-	vmq_answer_number(answer, "in_flight", info.n_in_flight);
 	put_size(answer, &queue);
 	put_unless_negative(answer, "percent_full", queue.percent);
 	vmq_answer_number(answer, "oldest_s", queue.oldest_s);
@@ -155,7 +157,7 @@ put_page(Walk *walk, VmqAnswer *answer)
 	for (const VmqAddr *addr; (addr = paging_next(walk->paging)) != NULL;) {
 		Session *session = session_find_at(*addr);
 
-		if (session != NULL && waiting_count(session) > 0)
+		if (session != NULL && waiting_has_any(session))
 			put_queue(answer, session);
 		if (vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
@@ -236,6 +238,7 @@ lacks_rates(const GPtrArray *lines)
 {
 	for (unsigned i = 0; i < lines->len; i++)
 		if (has_type(lines->pdata[i], "queue") &&
+		    survey_get_number(lines->pdata[i], "messages") > 0 &&
 		    !json_object_has_member(lines->pdata[i], "in_per_s"))
 			return true;
 	return false;
@@ -249,6 +252,7 @@ sort(Merge *merge, const GPtrArray *lines)
 		JsonObject *line = lines->pdata[i];
 		Waiting     queue = {
 			    .n = (uint64_t) survey_get_number(line, "messages"),
+			    .n_in_flight = (uint64_t) survey_get_number(line, "in_flight"),
 			    .bytes = (uint64_t) survey_get_number(line, "size_bytes"),
 			    .oldest_s = survey_get_number(line, "oldest_s"),
 			    .percent = survey_get_number(line, "percent_full"),
@@ -274,8 +278,8 @@ pass_on(VmqAnswer *answer, JsonObject *line)
 static void
 put_totals(VmqAnswer *answer, const GPtrArray *lines)
 {
-	static const char *const keys[] = {"queues",   "half_full",  "stuck",
-	                                   "messages", "size_bytes", "on_disk_bytes"};
+	static const char *const keys[] = {"queues",     "half_full",     "stuck",    "messages",
+	                                   "size_bytes", "on_disk_bytes", "in_flight"};
 	g_autoptr(JsonObject) totals = json_object_new();
 
 	json_object_set_string_member(totals, "type", "all_queues");

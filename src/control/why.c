@@ -16,6 +16,7 @@
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
+#include "route/dispatch.h"
 #include "route/router.h"
 #include "session/inspect.h"
 #include "session/rights.h"
@@ -240,6 +241,22 @@ choose_member(const Question *question, const char *group, bool is_connected)
 	return (Outcome){GRADE_GOOD, "given to this member of the group"};
 }
 
+/* The group's queue is on another worker, so only its length is known here. */
+static void
+check_group_queue(VmqAnswer *answer, const char *group, Outcome *choice)
+{
+	uint32_t n =
+		dispatch_take_census(core.router, router_find_group(core.router, group)).n_jobs;
+
+	if (n == 0)
+		return;
+	put_check(answer, "group", GRADE_MAYBE,
+	          "%u messages wait for a member on this node; \"queues\" tells how full that "
+	          "queue is",
+	          n);
+	worsen(choice, GRADE_MAYBE, "added to the queue of the group, if that has room");
+}
+
 static bool
 is_own_message(const Question *question, const SessionInfo *info)
 {
@@ -279,6 +296,8 @@ check_filter(Question *question, VmqAnswer *answer, const SessionInfo *info,
 	          subscription->filter, subscription->qos, group_size > 0 ? "; a message is " : "",
 	          group_size > 0 ? choice.text : "",
 	          is_no_local ? "; not for its own messages" : "");
+	if (group_size > 0)
+		check_group_queue(answer, subscription->filter, &choice);
 	if (question->choice.text == NULL || choice.grade > question->choice.grade) {
 		question->choice = choice;
 		question->qos = subscription->qos;

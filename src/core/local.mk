@@ -5,7 +5,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/core.c src/core/core.h src/core/counters.c \
 	src/core/counters.h src/core/crowd.c src/core/crowd.h \
 	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
-	src/core/hold.c src/core/hold.h src/core/presence.c src/core/presence.h \
+	src/core/hold.c src/core/hold.h src/core/losses.c src/core/losses.h src/core/presence.c src/core/presence.h \
 	src/core/hooks.c src/core/hooks.h src/core/limits.h \
 	src/core/reserve.c src/core/reserve.h src/core/returns.c src/core/returns.h \
 	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \

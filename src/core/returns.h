@@ -25,6 +25,7 @@ typedef struct {
 	uint16_t    trial_size; /* of a suspect: how many may be tried together, itself included */
 	ReturnState state;
 	int64_t     due_ms; /* of a suspect: the end of its wait; 0: that has not begun */
+	uint32_t    since_s; /* when its first member got it, as vmq_now_ms(); 0: not known */
 } Returns;
 
 /* `group` is its number in the router. All is zero for a job that has not come back. */

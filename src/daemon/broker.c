@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "conf/conf.h"
 #include "control/control.h"
+#include "control/health.h"
 #include "control/history.h"
 #include "core/core.h"
 #include "core/deliver.h"
@@ -660,6 +661,8 @@ start(GError **error)
 	memory_watch();
 	control_start();
 	operate_start(&operations);
+	if (g_getenv(BROKER_STAND_IN) == NULL)
+		health_watch();
 	if (!plugins_init(on_plugins_changed, error))
 		return false;
 	if (settings->control_path != NULL &&

@@ -3,6 +3,7 @@
 #include "queue/queue.h"
 
 #include "base/clock.h"
+#include "core/returns.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "queue/records.h"
@@ -96,16 +97,21 @@ queue_has_segments(const Queue *queue)
 	return !queue_is_empty(queue) && queue->state->sealed != NULL;
 }
 
-/* The name of a message in the journal is a VmqStamp, and outlasts a restart. */
-static int64_t
-get_age_s(const Delivery *delivery)
+/*
+ * The name of a message in the journal is a VmqStamp, and outlasts a restart. But a retained message
+ * may have had it long before anybody subscribed.
+ */
+int64_t
+delivery_get_age_s(const Delivery *delivery, uint32_t since_s)
 {
-	uint64_t name = delivery->msg->name;
+	uint64_t name = delivery->msg != NULL && !delivery->retain ? delivery->msg->name : 0;
 	int64_t  named_s = name != 0 ? (clock_wall_ms() - (int64_t) (name >> 16)) / 1000 : 0;
-	uint32_t queued_s =
-		delivery->n_ids <= 1 ? (uint32_t) (vmq_now_ms() / 1000) - delivery->queued_s : 0;
+	uint32_t first_s =
+		delivery->is_shared ? returns_get(delivery->msg, delivery->group).since_s : 0;
 
-	return MAX(named_s, (int64_t) queued_s);
+	if (first_s != 0)
+		since_s = first_s;
+	return MAX(MAX(named_s, 0), since_s != 0 ? vmq_now_ms() / 1000 - since_s : 0);
 }
 
 int64_t
@@ -115,7 +121,9 @@ queue_get_oldest_s(const Queue *queue)
 	const Delivery *first = queue_peek_in_memory(queue, 0);
 	int64_t         sealed_ms =
                 segment != NULL ? steady_now_ms() - segment->oldest_ms - segment->shift_ms : 0;
-	int64_t other_s = first != NULL ? get_age_s(first) : 0;
+	int64_t other_s =
+		first != NULL ? delivery_get_age_s(first, first->n_ids <= 1 ? first->queued_s : 0)
+			      : 0;
 
 	return MAX(sealed_ms / 1000, other_s);
 }

@@ -40,6 +40,9 @@ bool      queue_has_qos0(const Queue *queue);               /* anywhere */
 bool      queue_has_segments(const Queue *queue);
 int64_t   queue_get_oldest_s(const Queue *queue); /* the age of its first delivery */
 
+/* Also of one in flight. `since_s` is when its session got it, as Delivery.queued_s. */
+int64_t delivery_get_age_s(const Delivery *delivery, uint32_t since_s);
+
 typedef struct {
 	QueueSize   all, merged; /* see SEGMENTS_MERGED */
 	uint64_t    first_bytes; /* of the oldest segment */

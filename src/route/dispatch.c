@@ -614,6 +614,7 @@ dispatch_take_census(Router *router, uint32_t number)
 		census.owners_version = get_owners_version(router, group);
 		census.n_suspended = members->suspended.n;
 		census.most_members = group->most_members;
+		census.n_jobs = group->n_waiting;
 		census.has_jobs = group->n_waiting > 0;
 		census.membership_version = group->membership.version;
 	}

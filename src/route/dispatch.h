@@ -95,6 +95,7 @@ typedef struct {
 	bool     has_jobs;                   /* in its queue, or on their way to or from it */
 	uint32_t owners_version;             /* changes whenever a key may get another owner */
 	uint32_t n_connected_here;
+	uint32_t n_jobs; /* see has_jobs */
 } GroupCensus;
 
 GroupCensus  dispatch_take_census(Router *router, uint32_t number);

@@ -10,6 +10,7 @@
 #include "route/dispatch.h"
 #include "run/brlock.h"
 #include "run/worker.h"
+#include "session/consumer.h"
 #include "session/room.h"
 
 #include <internal/dead_letters.h>
@@ -323,7 +324,9 @@ vmq_dead_letters_keep(const VmqDeadLetter *letter)
 		session = make_queue(letter->owner);
 
 	Delivery delivery = delivery_new(msg, &(VmqGrant){0}, msg->qos, false);
+	VmqConsumer owner = consumer_of_service(letter->owner);
 
+	vmq_losses_note(VMQ_LOSS_DEAD_LETTER, &owner, 1, "\"vibemqctl dead-letters\" tells why");
 	if (room_make(session, &delivery))
 		queue_add(&session->queue, delivery, QUEUE_BACK);
 	recount(find(session));

@@ -20,8 +20,9 @@ struct SessionDrops {
 };
 
 void
-drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why)
+drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why, bool is_failure)
 {
+	consumer_note_loss(session, n, why, is_failure);
 	if (session->rare->drops == NULL)
 		session_change_rare(session)->drops = g_new0(struct SessionDrops, 1);
 	session->rare->drops->n += n;

@@ -17,7 +17,8 @@ drops_take_oldest(const Session *session)
 }
 
 /* Every such message passes here. `msg` is NULL for several, or for one in a segment. `why` is a static text. */
-void drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why);
+void drops_note(Session *session, uint64_t n, const VmqMsg *msg, const char *why,
+                bool is_failure); /* see consumer_note_loss() */
 
 /* queue_refuse() and queue_drop() because of a limit, with its log line. The result is bytes; 0: there was none. */
 void     drops_refuse(Session *session, Delivery delivery, DropReason limit);

@@ -157,11 +157,13 @@ give_up_if_lost(Session *session, InFlight *flight)
 
 /* Returns whether it is a suspect that its group can postpone. The oldest job is the likeliest cause. */
 static bool
-count_return(const Delivery *job, unsigned n_jobs, bool is_oldest)
+count_return(const InFlight *flight, unsigned n_jobs, bool is_oldest)
 {
+	const Delivery *job = &flight->delivery;
 	Returns before = returns_get(job->msg, job->group);
-	Returns after = {(uint16_t) MIN(before.n + 1, UINT16_MAX),
-	                 .state = is_oldest ? RETURN_LEADING : RETURN_QUEUED};
+	Returns         after = {(uint16_t) MIN(before.n + 1, UINT16_MAX),
+	                         .state = is_oldest ? RETURN_LEADING : RETURN_QUEUED,
+	                         .since_s = before.since_s != 0 ? before.since_s : flight->since_s};
 
 	if (before.n >= RETURNS_SUSPECT)
 		n_jobs = MIN(n_jobs, before.trial_size);
@@ -197,7 +199,7 @@ failure_detach(Session *session)
 
 		if (has_finished && !is_oldest && !returns_is_suspect(job->msg, job->group))
 			continue;
-		if (count_return(job, jobs->len, is_oldest) && n_suspects++ == 0)
+		if (count_return(jobs->pdata[i], jobs->len, is_oldest) && n_suspects++ == 0)
 			group = job->group;
 	}
 

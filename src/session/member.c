@@ -192,6 +192,7 @@ session_redispatch(Session *session)
 		}
 	}
 	n_lost += session_redispatch_queue(session);
+	consumer_note_loss(session, n_lost, "it left jobs that no other member could get", false);
 	if (n_lost > 0)
 		vmq_info_limited(
 			1000, "session",

@@ -62,7 +62,8 @@ on_lost(Queue *queue, const QueueLoss *loss)
 		audience_note_removal(session->rare->group_queue->audience, loss->place, loss->n);
 	dead_letters_note_loss(session, loss);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
-		drops_note(session, loss->n, loss->msg, loss->reason.name);
+		drops_note(session, loss->n, loss->msg, loss->reason.name,
+		           loss->reason.counter != core.counters.dropped_expired);
 }
 
 bool

@@ -77,7 +77,8 @@ send_qos0(Session *session, const Delivery *delivery)
 			is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
 		drops_note(session, 1, delivery->msg,
 		           is_short ? "limits.memory_limit was reached"
-		                    : "QoS 0, and the client did not read");
+		                    : "QoS 0, and the client did not read",
+		           true);
 		vmq_warn_limited(
 			10000, "session",
 			"QoS 0 messages dropped: client=%s at %s does not read (limits.%s)",
@@ -86,7 +87,7 @@ send_qos0(Session *session, const Delivery *delivery)
 		return;
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
-		drops_note(session, 1, delivery->msg, too_large);
+		drops_note(session, 1, delivery->msg, too_large, session_is_internal(session));
 	else if (delivery->is_shared) {
 		shares_count(session, delivery->group);
 		member_update(session);
@@ -107,7 +108,7 @@ session_complete(Session *session, InFlight *flight)
 static void
 drop_too_large(Session *session, InFlight *flight)
 {
-	drops_note(session, 1, flight->delivery.msg, too_large);
+	drops_note(session, 1, flight->delivery.msg, too_large, session_is_internal(session));
 	session_complete(session, flight);
 }
 
@@ -125,12 +126,21 @@ may_read(Session *session, const VmqMsg *msg)
 	return rights_may_read(session, msg_topic(msg), false);
 }
 
+static void
+begin_wait(InFlight *flight)
+{
+	if (flight->since_s == 0)
+		flight->since_s = (uint32_t) (vmq_now_ms() / 1000);
+}
+
 /* Sends a QoS 1 or 2 message for the first time. Takes the delivery. */
 static void
 send_new(Session *session, Delivery delivery)
 {
 	InFlight *flight = window_add(&session->window, delivery);
 
+	flight->since_s = delivery.n_ids <= 1 ? delivery.queued_s : 0;
+	begin_wait(flight);
 	note_qos(session, delivery.qos);
 	if (delivery.is_shared)
 		shares_count(session, delivery.group);
@@ -153,6 +163,7 @@ send_again(Session *session, InFlight *flight)
 	if (flight->delivery.msg != NULL && !may_read(session, flight->delivery.msg) &&
 	    !withhold_sent(session, flight))
 		return;
+	begin_wait(flight);
 	note_qos(session, flight->delivery.qos);
 	if (flight->delivery.msg == NULL)
 		session->outlet->pubrel(session->conn, flight->packet_id);

@@ -196,6 +196,16 @@ session_forget(Session *session)
 	worker_at_turn_end(worker_here(), TURN_WORK, &session_change_rare(session)->forget);
 }
 
+static void
+end_unasked(Session *session, const char *why)
+{
+	if (!session->is_member) /* whose jobs go to others */
+		consumer_note_loss(session,
+		                   queue_size(&session->queue).n + session->window.n_in_flight, why,
+		                   false);
+	session_end(session);
+}
+
 /* The most sessions that one call ends. More follow when memory is measured again. */
 #define END_AT_ONCE 1000
 
@@ -229,7 +239,7 @@ sessions_end_disconnected(size_t bytes)
 		                 "session of client=%s ended, because limits.memory_limit is "
 		                 "reached: the client is not connected, and %zu KiB are freed",
 		                 ended->owner.client_id, disconnected_bytes(ended) / 1024);
-		session_end(ended);
+		end_unasked(ended, "its session was ended at limits.memory_limit");
 	}
 }
 
@@ -282,7 +292,7 @@ on_expiry(Timer *timer)
 	}
 	vmq_debug("session", "session of client=%s has expired", session->owner.client_id);
 	vmq_counter_add(core.counters.sessions_expired, 1);
-	session_end(session);
+	end_unasked(session, "its session had expired");
 }
 
 static void

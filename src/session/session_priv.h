@@ -123,6 +123,8 @@ typedef struct {
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
+
+	int64_t wait_begins_ms; /* see consumer_sample_wait(); 0: the client was never held up */
 } SessionRare;
 
 /* The fields that each delivery reads come first, so that they share cache lines. */
@@ -261,6 +263,11 @@ bool session_has_no_local_match(const Session *session, VmqBytes topic);
 /* An entry of session->filters, and its value. The result has retain_handling 0. */
 SubscribeRequest session_read_filter(GTreeNode *entry);
 gpointer         session_pack_options(const SubscribeRequest *request);
+
+/* ---- consumer.c ---- */
+
+/* `is_failure`: a limit or a fault is the reason, not a choice of the publisher or the client. */
+void consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_failure);
 
 /* ---- queue_owner.c ---- */
 

@@ -70,13 +70,11 @@ shares_next(GroupMember *member)
 
 		if (entry->session->left != NULL) /* its new node lists it */
 			continue;
-		*member = (GroupMember){
-			.key = entry->key,
-			.group = (uint32_t) (entry->key >> 32),
-			.session = entry->session,
-			.n_sent = entry->n_sent,
-			.is_group_queue = session_is_group_queue(entry->session),
-			.waited_s = (uint32_t) queue_get_oldest_s(&entry->session->queue)};
+		*member = (GroupMember){.key = entry->key,
+		                        .group = (uint32_t) (entry->key >> 32),
+		                        .session = entry->session,
+		                        .n_sent = entry->n_sent,
+		                        .is_group_queue = session_is_group_queue(entry->session)};
 		if (entry->session->rare->group_queue != NULL)
 			member->n_postponed = (uint32_t) audience_count_postponed(
 						      entry->session->rare->group_queue->audience)

@@ -24,7 +24,6 @@ typedef struct {
 	const Session *session;
 	uint64_t       n_sent;
 	bool           is_group_queue; /* the session is the group's queue, not a client's */
-	uint32_t       waited_s; /* of a group queue: how long its first message has been queued */
 	uint32_t       n_postponed; /* of a group queue: see retry.h */
 } GroupMember;
 

@@ -3,6 +3,7 @@
 #include "session/waiting.h"
 
 #include "route/dispatch.h"
+#include "session/consumer.h"
 #include "session/room.h"
 
 #include <vibemq/loop.h>
@@ -14,6 +15,12 @@ uint64_t
 waiting_count(const Session *session)
 {
 	return queue_size(&session->queue).n;
+}
+
+bool
+waiting_has_any(const Session *session)
+{
+	return waiting_count(session) > 0 || session->window.n_in_flight > 0;
 }
 
 static int64_t
@@ -40,7 +47,9 @@ waiting_inspect(const Session *session)
 	return (Waiting){.n = n,
 	                 .bytes = bytes,
 	                 .sealed_bytes = segments.all.bytes,
-	                 .oldest_s = queue_get_oldest_s(&session->queue),
+	                 .oldest_s = consumer_measure(session, 0).oldest_s,
+	                 .n_in_flight = session->window.n_in_flight,
+	                 .is_of_group = session_is_group_queue(session),
 	                 .percent = MAX(get_percent(n, most.n), get_percent(bytes, most.bytes)),
 	                 .is_served = is_served(session),
 	                 .obstacle = segments.obstacle};

@@ -14,13 +14,16 @@
 typedef struct {
 	uint64_t    n, bytes;
 	uint64_t    sealed_bytes; /* a part of `bytes` */
-	int64_t     oldest_s;
+	uint64_t    n_in_flight;
+	int64_t     oldest_s; /* also of those in flight */
+	bool        is_of_group;
 	int64_t     percent;   /* of the nearest of its own limits; -1: it has none */
 	bool        is_served; /* its client, or a member of its group, is connected */
 	const char *obstacle;  /* as in QueueSegments */
 } Waiting;
 
 uint64_t waiting_count(const Session *session);
+bool     waiting_has_any(const Session *session); /* queued or in flight */
 Waiting  waiting_inspect(const Session *session);
 
 QueueReader *waiting_read(const Session *session, uint64_t most);

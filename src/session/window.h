@@ -14,11 +14,12 @@
 
 typedef struct {
 	Delivery delivery; /* msg is NULL after PUBREC: then PUBREL is sent and PUBCOMP awaited */
+	uint32_t since_s;  /* as Delivery.queued_s, which ends with PUBREC; 0: not known */
 	uint16_t packet_id;
-	bool     is_sent;     /* on the present connection */
-	bool     uses_quota;  /* counts against the client's Receive Maximum */
-	bool     is_unsent;   /* the client cannot have it: see session_not_sent() */
-	bool     is_complete; /* and only waits until all messages before it are complete, too */
+	bool     is_sent    : 1; /* on the present connection */
+	bool     uses_quota : 1; /* counts against the client's Receive Maximum */
+	bool     is_unsent  : 1; /* the client cannot have it: see session_not_sent() */
+	bool is_complete    : 1; /* and only waits until all messages before it are complete, too */
 } InFlight;
 
 typedef struct {

@@ -90,7 +90,7 @@ withhold_new(Session *session, Delivery delivery)
 void
 withhold_waiting(Session *session, Delivery delivery)
 {
-	drops_note(session, 1, delivery.msg, unreadable);
+	drops_note(session, 1, delivery.msg, unreadable, false);
 	discard(session, delivery);
 }
 
@@ -104,7 +104,7 @@ withhold_sent(Session *session, InFlight *flight)
 	const Delivery *sent = &flight->delivery;
 
 	if (sent->qos == 2 && !flight->is_unsent) {
-		drops_note(session, 1, sent->msg, unreadable);
+		drops_note(session, 1, sent->msg, unreadable, false);
 		session_write_id(session, RECORD_ACCEPTED, flight->packet_id);
 		window_release_msg(&session->window, flight);
 		return true;

@@ -1,64 +1,21 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """verdict.py - commands, metrics and alerts show one verdict, and dead nodes stay in sight"""
-import json
-import os
-import re
-import subprocess
-
 from lib.cluster import await_map, await_whole
-from lib.control import ask, start_vibemqctl, vibemqctl, with_control
+from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.dead_nodes import Nodes
 from lib.etcd import Etcd
 from lib.pair import Secured
+from lib.pools import Worker, finish, hold, publish_jobs
 from lib.tap import run, test, within
-from lib.users import write
-from lib.wait import wait_until
-from lib.web import add_http, fetch
-
-RULES = os.path.join(os.path.abspath(os.environ["VMQ_TOP_SRCDIR"]), "contrib", "prometheus", "vibemq.yaml")
-HEALTHY, DEGRADED, NOT_SERVING = 0, 3, 4
+from lib.verdicts import DEGRADED, HEALTHY, NOT_SERVING, await_metrics, await_output, check_alerts
+from lib.web import add_http
 
 
 def with_http(nodes):
     add_http(nodes[1])
     return nodes
-
-
-def await_output(node, command, pattern, status=0):
-    """A node that stands still for a moment changes the verdict, so each look may have to be repeated."""
-    def look():
-        with start_vibemqctl(node, command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
-            return process.communicate()[0], process.returncode
-
-    def matches():
-        output, code = look()
-        return code == status and re.search(pattern, output, re.M)
-    wait_until(matches, 60, look)
-
-
-def await_metrics(node, *texts):
-    def look():
-        metrics = fetch(node, "/metrics")[1]
-        return all(text in metrics for text in texts) and metrics
-    return wait_until(look, 60, lambda: ask(node, "health"))[0]
-
-
-def check_alerts(node, metrics, *alerts, description=None):
-    """Exactly these alerts fire if Prometheus reads these metrics for three minutes."""
-    series = [{"series": '%s{instance="i",%s}' % (name, labels), "values": value + "+0x3"}
-              for name, labels, value in re.findall(r"^(\w+)(?:{(.*)})? (\S+)$", metrics, re.M)]
-    case = {"interval": "1m", "input_series": series, "promql_expr_test": [{
-        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "3m",
-        "exp_samples": [{"labels": '{alertname="%s"}' % alert, "value": 1} for alert in alerts]}]}
-    if description:
-        case["alert_rule_test"] = [{"eval_time": "3m", "alertname": "VibemqDegraded", "exp_alerts": [{
-            "exp_labels": {"instance": "i", "severity": "warning"},
-            "exp_annotations": {"summary": "i is not healthy", "description": description}}]}]
-    path = write(node, "alerts.yaml", json.dumps({"rule_files": [RULES], "tests": [case]}))
-    result = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def lose(nodes, victim):
@@ -98,6 +55,21 @@ def a_dead_node_is_shown_everywhere_and_fires_alerts_until_it_is_back():
         await_output(one, "health", "healthy", HEALTHY)
         ask(nodes[2], "drain")
         await_output(one, "health", "node2 reports: this node is draining", DEGRADED)
+
+
+@test
+@within(300)
+def a_group_whose_member_hangs_on_another_node_is_named_by_each_node():
+    with Nodes() as nodes:
+        for node in nodes.nodes:
+            node.reload(limits={"health_max_wait": "1s"})
+        worker = Worker(nodes[2], "hung")
+        publish_jobs(nodes[1].client(timeout=60), range(500))
+        hold([worker], 4)
+        await_output(nodes[3], "health", "node2 reports: the client hung holds a job of the group .share/g/", DEGRADED)
+        await_output(nodes[3], "health", "node1 reports: the group .share/g/jobs/# is stuck or far behind", DEGRADED)
+        assert finish([worker], 500) == list(range(500))
+        await_output(nodes[3], "health", "healthy", HEALTHY)
 
 
 @test

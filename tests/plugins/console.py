@@ -561,8 +561,12 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
             wait_until(lambda: "vibemq_export_" + line in broker.ask("/metrics", token=broker.token)[1], 60, line)
         open_page(broker, "Exports")
         browser.sees("article:has(.pill.good)", "good")
-        assert "Lag" in browser.sees("article:has(.note.bad)", "503")
+        assert "Oldest" in browser.sees("article:has(.note.bad)", "503")
         look(browser, "exports")
+        browser.evaluate("location.hash = '#/overview'")       # its only message is in flight
+        browser.lists(".queues [data-title=Messages]", ["1"])
+        look(browser, "overview-in-flight")
+        browser.evaluate("location.hash = '#/exports'")
         for _ in range(3):      # three batches are in flight
             broker.client().published("t", b"2", 1)
         browser.click("article:has(.note.bad) a", "Queue")

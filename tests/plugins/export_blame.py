@@ -121,14 +121,14 @@ def after_many_refusals_in_a_row_the_backlog_stays(hook):
         assert "cause" not in ask(broker, "health")[0]
         broker.send(*NUMBERS[:10])
         broker.await_line(dead_letters=11)
-        assert "all dead letters" in ask(broker, "health")[0]["reason"]
+        assert "of the export out have lately become dead letters" in ask(broker, "health")[0]["reason"]
         broker.send(*NUMBERS)
         broker.await_line(state="retrying", dead_letters=15, dead_letters_waiting=15, backlog=16)
         assert "max_refusals" in ask(broker, "health")[0]["remedy"]
         assert ask(broker, "counters", counter="vibemq_export_halts_total")[0]["value"] == 1
         hook.always(200)
         broker.await_line(exported=16, dead_letters=15, state="running")
-        assert "cause" not in ask(broker, "health")[0]
+        assert [line["cause"] for line in ask(broker, "health")] == ["dead_letters"]
 
 
 @test

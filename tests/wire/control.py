@@ -295,7 +295,7 @@ def the_shell_completes_what_the_broker_knows(broker):
         leave_session(broker, name, "a")
     assert complete(broker, "vibemqctl cl") == ["client", "clients"]
     assert complete(broker, "vibemqctl --js") == ["--json"] and "kick" in complete(broker, "vibemqctl --json ")
-    assert complete(broker, "vibemqctl kick --") == ["--address", "--end-session", "--json", "--mount-point",
+    assert complete(broker, "vibemqctl kick --") == ["--address", "--away", "--end-session", "--json", "--mount-point",
                                                      "--node", "--sort", "--user"]
     assert complete(broker, "vibemqctl why x --t") == ["--to"]
     assert complete(broker, "vibemqctl why x --to b") == [r"b\ c"] == complete(broker, r"vibemqctl client b\ ")

@@ -6,6 +6,7 @@
 #include "relay/peer.h"
 #include "relay/spool.h"
 
+#include <internal/losses.h>
 #include <vibemq/log.h>
 
 #define CHECK_INTERVAL_MS 50
@@ -62,6 +63,8 @@ keep(Early *early, VmqMsg *msg, const VmqGrant *grant)
 	if (n_dropped == 0 || early->state != EARLY_FOR_GROUPS)
 		return;
 	vmq_counter_add(early->cluster->counters.dropped_full, n_dropped);
+	vmq_losses_note(VMQ_LOSS_ROUTINE, &(VmqConsumer){"groups on absent", "nodes", NULL},
+	                n_dropped, "max_spool_messages or max_spool_bytes");
 	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
 	                 "messages are dropped that shared groups on an absent node may want: too "
 	                 "many wait (max_spool_messages, max_spool_bytes)");

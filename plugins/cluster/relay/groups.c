@@ -4,6 +4,7 @@
 
 #include "relay/spool.h"
 
+#include <internal/losses.h>
 #include <internal/membership.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
@@ -167,6 +168,8 @@ static void
 count_lost(const Cluster *cluster, const char *group, unsigned n)
 {
 	vmq_counter_add(cluster->counters.dropped_without_member, n);
+	vmq_losses_note(VMQ_LOSS_ROUTINE, &(VmqConsumer){"group", group, NULL}, n,
+	                "its last member had left");
 	vmq_info_limited(LOG_INTERVAL_MS, "cluster",
 	                 "%u messages for group=%s are lost: its last member has left", n, group);
 }

@@ -6,6 +6,7 @@
 #include "relay/flow.h"
 #include "relay/peer_names.h"
 
+#include <internal/losses.h>
 #include <internal/membership.h>
 #include <vibemq/presence.h>
 
@@ -214,9 +215,18 @@ is_held(const Outbox *outbox)
 }
 
 static void
+note_loss(const Outbox *outbox, uint64_t n, const char *why)
+{
+	if (n > 0)
+		vmq_losses_note(VMQ_LOSS_OF_SERVICE,
+		                &(VmqConsumer){"node", outbox->peer->name, NULL}, n, why);
+}
+
+static void
 count_drops(Outbox *outbox, uint64_t n, const char *why)
 {
 	vmq_counter_add(outbox->cluster->counters.dropped_full, (int64_t) n);
+	note_loss(outbox, n, why);
 	if (n > 0 && outbox->n_dropped == 0)
 		vmq_warn("cluster", "peer %s: messages are dropped: %s", outbox->peer->name, why);
 	outbox->n_dropped += n;
@@ -284,6 +294,7 @@ make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
 	if (outbox->frame->len - FRAME_HEAD_BYTES <= max_bytes)
 		return true;
 	vmq_counter_add(outbox->cluster->counters.dropped_large, 1);
+	note_loss(outbox, 1, "larger than its limits.max_packet_size");
 	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
 	                 "peer %s: a message of %u bytes was not sent and is lost there: the peer "
 	                 "takes %zu at most",

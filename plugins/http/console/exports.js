@@ -14,7 +14,8 @@ function card(lines) {
 	const total = (key) => lines.some((line) => key in line) && number(sum(lines, key));
 	return h('article.card.stack',
 		h('header.spread', h('h2.name', line.export), pill(level, line.state)),
-		facts({Target: line.kind, Node: level !== 'idle' && line.node, Backlog: total('backlog'), Lag: line.lag_s != null && duration(line.lag_s),
+		facts({Target: line.kind, Node: level !== 'idle' && line.node, Backlog: total('backlog'),
+			Oldest: line.backlog > 0 && duration(line.oldest_s ?? line.lag_s ?? 0),
 			Exported: total('exported'), 'Dead letters': total('dead_letters'), Failures: total('failures'), Dropped: total('dropped')}),
 		line.state === 'removed' && note('warn', 'It is no longer configured, but its queue still has messages.'),
 		line.last_error && note(level === 'bad' ? 'bad' : 'idle', h('b', `Last error, ${ago(line.error_ago_s)}: `), line.last_error),

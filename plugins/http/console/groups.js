@@ -18,11 +18,12 @@ function ask_to_end(group, then) {
 /* Each worker of each node has a line for its part of the group. */
 function card(parts, members, update) {
 	const sent = sum(parts, 'sent'), backlog = sum(parts, 'backlog'), connected = sum(parts, 'connected');
+	const in_flight = parts.reduce((n, part) => n + (part.unacknowledged ?? part.backlog), 0) - backlog;
 	return h('article.card.stack',
 		h('header.spread', h('h2.name', parts[0].group),
 			pill(connected ? 'good' : 'warn', `${number(connected)} of ${number(sum(parts, 'members'))} connected`)),
 		facts({Strategy: distinct(parts, 'strategy').join(', '), Sent: number(sent), Backlog: number(backlog),
-			Oldest: backlog > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped')),
+			'In flight': number(in_flight), Oldest: backlog + in_flight > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped')),
 			Postponed: number(sum(parts, 'postponed'))}),
 		members.length > 0 && table([
 			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},

@@ -6,6 +6,8 @@ import {by, bytes, count, duration, sentence, sum} from './format.js';
 import {sign} from './icons.js';
 
 const CERTIFICATE_WARNING_S = 14 * 86400;
+const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'queues', messages_lost: 'queues', dead_letters: 'letters',
+	export: 'exports'};
 
 export const is_held = (node) => Boolean(node.hold) && node.hold !== 'none';
 
@@ -33,7 +35,7 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	const problems = [];
 	const add = (level, node, text, page) => problems.push({level, node, text, page});
 	for (const line of health.of('problem'))
-		add(level_of_health(line), '', `${line.reason}. ${sentence(line.remedy)}`, {queue_stuck: 'queues', export: 'exports'}[line.cause] || 'cluster');
+		add(level_of_health(line), '', `${line.reason}. ${sentence(line.remedy)}`, PAGES[line.cause] || 'cluster');
 	for (const error of status.errors)
 		add('bad', error.node, error.error, 'cluster');
 	check_nodes(add, nodes);

@@ -39,7 +39,7 @@ async function queues() {
 		{title: 'Queue', kind: 'main', get: queue_link}, NODE,
 		{title: 'State', kind: 'soft', get: (line) => line.state},
 		{title: 'Oldest', kind: 'number', get: (line) => duration(line.oldest_s)},
-		{title: 'Messages', kind: 'number', get: (line) => number(line.messages)},
+		{title: 'Messages', kind: 'number', get: (line) => number(line.messages + line.in_flight)},
 	], (await ask('queues', {by: 'messages', count: 8})).of('queue'), 'No messages wait.');
 }
 

@@ -27,7 +27,7 @@ const messages = (answer) => section('First messages', null, errors(answer), h('
 	PAYLOAD, NODE,
 	{title: 'QoS', kind: 'number', get: (line) => String(line.qos)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.payload_bytes)},
-], answer.of('queued'), answer.errors.length ? 'They cannot be shown.' : 'No messages wait. Those in flight are not shown.')));
+], answer.of('queued'), answer.errors.length ? 'They cannot be shown.' : 'No messages wait to be sent. Those in flight are not shown.')));
 
 /* A group may have a queue on each node. */
 export function show({queue = '', mount_point}, signal) {
@@ -39,10 +39,10 @@ export function show({queue = '', mount_point}, signal) {
 			const purge = () => ask_to_purge({queue, mount_point}, sum(lines, 'messages'), () => updates.forEach((update) => update()));
 			patch(top, heading(h('span.name', queue), mount_point && 'in ' + mount_point,
 				lines[0]?.kind === 'session' && h('a.button', {href: link('client', {id: queue})}, 'Client'),
-				may('change') && lines.length > 0 && button('Purge', purge)),
+				may('change') && sum(lines, 'messages') > 0 && button('Purge', purge)),
 			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Kind: line.kind,
 				...Object.fromEntries(FIGURES.map(({title, get}) => [title, get(line)])),
-				'In flight': number(line.in_flight), Dropped: number(line.dropped)})))));
+				Dropped: number(line.dropped)})))));
 		}),
 		poll(signal, 10000, async () => patch(first, messages(await ask('queue-show', {queue, mount_point, values: may('payloads')}))))];
 	return [h('a.back', {href: link('queues')}, '← Queues'), top, first];

@@ -22,7 +22,8 @@ function outlook(line) {
 export const FIGURES = [
 	NODE,
 	{title: 'State', kind: 'bare', get: (line) => line.state && pill({stuck: 'bad', connected: 'good'}[line.state] || 'idle', line.state)},
-	{title: 'Messages', kind: 'number', get: (line) => number(line.messages)},
+	{title: 'Messages', kind: 'number', get: (line) => number(line.messages + line.in_flight)},
+	{title: 'In flight', kind: 'number', get: (line) => number(line.in_flight)},
 	{title: 'Size', kind: 'number', get: (line) => bytes(line.size_bytes)},
 	{title: 'On disk', kind: 'number', get: (line) => line.on_disk_bytes > 0 && bytes(line.on_disk_bytes)},
 	{title: 'Full', kind: 'number', get: (line) => line.percent_full != null && line.percent_full + ' %'},
@@ -46,7 +47,7 @@ export function show({text, by}, signal) {
 	const update = poll(signal, 3000, async () => {
 		const answer = await ask('queues', {queue: view.text && `*${view.text}*`, by: view.by});
 		const lines = answer.of('queue'), [all] = answer.of('all_queues');
-		patch(total, all && `${count(all.messages, 'message')} (${bytes(all.size_bytes)}) in ${count(all.queues, 'queue')}`,
+		patch(total, all && `${count(all.messages + all.in_flight, 'message')} (${bytes(all.size_bytes)}) in ${count(all.queues, 'queue')}`,
 			all?.queues > lines.length && `; the first ${lines.length} are shown`);
 		patch(root, troubles(answer, lines), h('div.card.list', table([{title: 'Queue', kind: 'main', get: queue_link}, ...FIGURES], lines,
 			view.text ? `No messages wait in a queue whose name contains “${view.text}”.` : 'No messages wait.')));

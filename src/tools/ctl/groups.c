@@ -24,8 +24,8 @@ compare_lines(gconstpointer a, gconstpointer b)
 static void
 add_part(JsonObject *sum, JsonObject *part)
 {
-	static const char *const keys[] = {"members", "connected", "sent",     "backlog",
-	                                   "dropped", "oldest_s",  "postponed"};
+	static const char *const keys[] = {"members", "connected", "sent",      "backlog",
+	                                   "dropped", "oldest_s",  "postponed", "unacknowledged"};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(keys); i++) {
 		gint64 one = json_object_get_int_member_with_default(sum, keys[i], 0);
@@ -45,6 +45,12 @@ groups_add_tables(Table *table, GPtrArray *lines)
 	g_autoptr(GHashTable) sums = g_hash_table_new(g_str_hash, g_str_equal);
 	g_autoptr(GPtrArray) rows = g_ptr_array_new();
 
+	for (guint i = 0; i < lines->len; i++) /* older nodes tell only their backlog */
+		if (json_object_has_member(lines->pdata[i], "backlog") &&
+		    !json_object_has_member(lines->pdata[i], "unacknowledged"))
+			json_object_set_int_member(
+				lines->pdata[i], "unacknowledged",
+				json_object_get_int_member(lines->pdata[i], "backlog"));
 	g_ptr_array_sort(lines, compare_lines);
 	for (guint i = 0; i < lines->len; i++) {
 		JsonObject *line = lines->pdata[i];

@@ -30,6 +30,52 @@ groups:
             {{ range printf "vibemq_health_info{instance=%q}" $labels.instance | query -}}
             {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
 
+      - alert: VibemqMessagesLate
+        expr: max without (reason, remedy) (vibemq_health_problem{cause="messages_late"})
+        labels: { severity: warning }
+        annotations:
+          summary: "A consumer at {{ $labels.instance }} is stuck or far behind"
+          description: >-
+            {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
+      - alert: VibemqQueueNearlyFull
+        expr: max without (reason, remedy) (vibemq_health_problem{cause="queue_filling"})
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The queue of a consumer at {{ $labels.instance }} is nearly full"
+          description: >-
+            {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
+      - alert: VibemqMessagesLost
+        expr: max without (reason, remedy) (vibemq_health_problem{cause="messages_lost"})
+        labels: { severity: warning }
+        annotations:
+          summary: "A consumer at {{ $labels.instance }} has lost messages"
+          description: >-
+            {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
+      - alert: VibemqDeadLetters
+        expr: max without (reason, remedy) (vibemq_health_problem{cause="dead_letters"})
+        labels: { severity: warning }
+        annotations:
+          summary: "Many messages at {{ $labels.instance }} become dead letters"
+          description: >-
+            {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
+      - alert: VibemqNoRoom
+        expr: max without (reason, remedy) (vibemq_health_problem{cause="no_room"})
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients or messages for lack of room"
+          description: >-
+            {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
+            {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
+
       - alert: VibemqNotReady
         expr: vibemq_ready == 0
         for: 5m

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* findings.c - what the verdict remembers about messages: late consumers, losses and refusals */
+#include "control/findings.h"
+
+#include "control/health_events.h"
+#include "core/core.h"
+
+#include <vibemq/loop.h>
+
+#define FINDINGS_KEPT 32 /* of each kind */
+#define CLEAN_SWEEPS  6  /* after which a consumer has recovered */
+
+#define LOSS_REMEDY                                                                          \
+	"`vibemqctl history` tells how many; make the consumer faster, or raise the limit " \
+	"that was reached"
+#define FULL_REMEDY                                                                         \
+	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \
+	"`vibemqctl queues --by full`"
+
+static const struct {
+	const char *cause, *remedy;
+} kinds[N_FINDING_KINDS] = {
+	[FINDING_REFUSAL] = {"no_room", "raise that limit, or remove what nobody needs"},
+	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY},
+	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY},
+	[FINDING_DEAD_LETTERS] = {"dead_letters", "`vibemqctl dead-letters` shows why; mend that, "
+                                                  "and run `vibemqctl dead-letters resend`"},
+	[FINDING_HELD_JOB] =
+		{"messages_late",
+                 "if it hangs or is gone, `vibemqctl kick ID --end-session` returns its "
+                 "jobs to the group; if the whole group is behind, add members"},
+	[FINDING_NO_MEMBER] = {"messages_late", "start its members, or end an abandoned group with "
+                                                "`vibemqctl kick GROUP --end-session`"},
+	[FINDING_SERVICE_LATE] =
+		{"messages_late",
+                 "give a group more members, and check the target of an export or "
+                 "bridge; `vibemqctl queues --by oldest` tells whether it catches up"},
+	[FINDING_SERVICE_FULL] = {"queue_filling", FULL_REMEDY},
+	[FINDING_CLIENT_LATE] = {"messages_late", "restart it if it hangs, or share its work in a "
+                                                  "group; see `vibemqctl queues --by oldest`"},
+	[FINDING_CLIENT_FULL] = {"queue_filling", FULL_REMEDY},
+};
+
+/* Limits of the node, not those of one client or address. A full disk has its own cause. */
+static struct {
+	const VmqCounter *counter;
+	const char       *what;
+	int64_t           n_seen;
+} refusals[] = {
+	{&core.counters.refused_memory, "refused new sessions (limits.memory_limit)", 0},
+	{&core.counters.refused_full, "refused connections (max_connections)", 0},
+	{&core.counters.connections_shed, "closed connections (limits.memory_limit)", 0},
+	{&core.counters.sessions_shed, "ended sessions (limits.memory_limit)", 0},
+	{&core.counters.reserve_refused, "refused messages (limits.memory_limit)", 0},
+	{&core.counters.retained_refused,
+         "refused retained messages (limits.max_retained_messages or memory_limit)", 0},
+	{&core.counters.entries_refused,
+         "refused users, roles or bans (limits.max_registry_entries)", 0},
+};
+
+typedef struct {
+	char    *reason; /* NULL: the place is free */
+	int64_t  at_ms;  /* when it was last confirmed; before that, when it was made */
+	uint64_t sweep;
+	uint64_t n; /* occurrences since `at_ms` */
+	bool     is_confirmed;
+} Finding;
+
+static Finding  findings[N_FINDING_KINDS][FINDINGS_KEPT];
+static uint64_t n_sweeps;
+
+/* Its own place, a free one, or one that is not confirmed; NULL: the verdict has reasons enough. */
+static Finding *
+find_place(FindingKind kind, const char *reason)
+{
+	Finding *place = NULL;
+
+	for (Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++) {
+		if (g_strcmp0(at->reason, reason) == 0)
+			return at;
+		if (!at->is_confirmed && (place == NULL || at->n < place->n))
+			place = at;
+	}
+	if (place != NULL) {
+		g_free(place->reason);
+		*place = (Finding){g_strdup(reason), .at_ms = vmq_now_ms()};
+	}
+	return place;
+}
+
+/* Each `n_needed` occurrences confirm a finding. */
+static void
+count(FindingKind kind, char *reason, uint64_t n, uint64_t n_needed)
+{
+	Finding *finding = find_place(kind, reason);
+
+	if (finding != NULL && (finding->n += n) >= n_needed)
+		*finding = (Finding){finding->reason, vmq_now_ms(), n_sweeps, .is_confirmed = true};
+	g_free(reason);
+}
+
+void
+findings_add(FindingKind kind, char *reason)
+{
+	count(kind, reason, 1, 1);
+}
+
+void
+findings_end_sweep(void)
+{
+	n_sweeps++;
+}
+
+static void
+add_loss(VmqLossKind kind, const Loss *loss)
+{
+	g_autofree char *who = consumer_describe(loss_get_consumer(loss));
+
+	if (kind == VMQ_LOSS_OF_SERVICE || kind == VMQ_LOSS_OF_CLIENT)
+		findings_add(
+			kind == VMQ_LOSS_OF_SERVICE ? FINDING_SERVICE_LOSS : FINDING_CLIENT_LOSS,
+			g_strdup_printf("messages for %s were lately dropped: %s", who, loss->why));
+	else if (kind == VMQ_LOSS_DEAD_LETTER && core_limits()->health_dead_letters != 0)
+		count(FINDING_DEAD_LETTERS,
+		      g_strdup_printf("many messages of %s have lately become dead letters", who),
+		      loss->n, core_limits()->health_dead_letters);
+}
+
+static bool
+is_over(FindingKind kind, const Finding *finding)
+{
+	if (kind >= FINDING_HELD_JOB)
+		return n_sweeps - finding->sweep > CLEAN_SWEEPS;
+	return vmq_now_ms() - finding->at_ms >= core_limits()->health_window_ms;
+}
+
+static void
+forget(bool forgets_all)
+{
+	for (FindingKind kind = 0; kind < N_FINDING_KINDS; kind++) {
+		for (Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++) {
+			if (at->reason == NULL || !(forgets_all || is_over(kind, at)))
+				continue;
+			g_free(at->reason);
+			*at = (Finding){0};
+		}
+	}
+}
+
+void
+findings_update(void)
+{
+	for (VmqLossKind kind = 0; kind < VMQ_N_LOSS_KINDS; kind++) {
+		Losses losses = losses_take(kind);
+
+		health_events_add_losses(kind, &losses);
+		for (unsigned i = 0; i < losses.n_named; i++)
+			add_loss(kind, &losses.named[i]);
+	}
+	for (size_t i = 0; i < G_N_ELEMENTS(refusals); i++) {
+		int64_t n = vmq_counter_read(*refusals[i].counter);
+
+		if (n > refusals[i].n_seen)
+			findings_add(FINDING_REFUSAL,
+			             g_strconcat("the node has lately ", refusals[i].what, NULL));
+		refusals[i].n_seen = n;
+	}
+	forget(false);
+}
+
+void
+findings_foreach(FindingFunc func, void *data)
+{
+	for (FindingKind kind = 0; kind < N_FINDING_KINDS; kind++) {
+		unsigned n = 0;
+
+		for (const Finding *at = findings[kind]; at < findings[kind] + FINDINGS_KEPT; at++)
+			if (at->is_confirmed && n++ < FINDINGS_SHOWN)
+				func(data, kinds[kind].cause, at->reason, kinds[kind].remedy);
+	}
+}
+
+void
+findings_clear(void)
+{
+	forget(true);
+}

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* consumer.c - a session as the verdict sees it: its name, how long its messages wait, and its losses */
+#include "session/consumer.h"
+
+#include "session/dead_queue.h"
+#include "session/session_priv.h"
+
+#include <vibemq/loop.h>
+
+#define BRIDGE_PREFIX "bridge."
+
+VmqConsumer
+consumer_of_service(const char *queue)
+{
+	if (g_str_has_prefix(queue, VMQ_TAP_PREFIX))
+		return (VmqConsumer){"export", queue + strlen(VMQ_TAP_PREFIX), NULL};
+	if (g_str_has_prefix(queue, BRIDGE_PREFIX))
+		return (VmqConsumer){"bridge", queue + strlen(BRIDGE_PREFIX), NULL};
+	return (VmqConsumer){g_str_has_prefix(queue, "$share/") ? "group" : "queue", queue, NULL};
+}
+
+VmqConsumer
+consumer_of(const Session *session)
+{
+	if (!session_is_internal(session))
+		return (VmqConsumer){"client", session->id, session->owner.mount};
+	if (dead_letters_get_owner(session) != NULL)
+		return (VmqConsumer){"dead letters of", dead_letters_get_owner(session), NULL};
+	return consumer_of_service(session->id);
+}
+
+static bool
+is_service(const Session *session)
+{
+	return session_is_internal(session) && dead_letters_get_owner(session) == NULL;
+}
+
+void
+consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_failure)
+{
+	VmqConsumer consumer = consumer_of(session);
+	VmqLossKind kind = VMQ_LOSS_ROUTINE;
+
+	if (is_failure && is_service(session))
+		kind = VMQ_LOSS_OF_SERVICE;
+	else if (is_failure && session->outlet != NULL)
+		kind = VMQ_LOSS_OF_CLIENT;
+	vmq_losses_note(kind, &consumer, n, why);
+}
+
+static uint32_t
+get_group(const Delivery *delivery)
+{
+	return delivery != NULL && delivery->is_shared ? delivery->group : 0;
+}
+
+Unacknowledged
+consumer_measure(const Session *session, uint32_t group)
+{
+	Unacknowledged  found = {.group = get_group(queue_peek(&session->queue, 0))};
+	const InFlight *first = NULL;
+	uint32_t        i = 0;
+
+	if (group == 0 || group == found.group || group == session_get_group(session))
+		found.oldest_s = queue_get_oldest_s(&session->queue);
+	if (group == 0) {
+		found.n_in_flight = session->window.n_in_flight;
+		first = window_next(&session->window, &i);
+	} else {
+		for (const InFlight *flight; (flight = window_next(&session->window, &i)) != NULL;)
+			if (get_group(&flight->delivery) == group && found.n_in_flight++ == 0)
+				first = flight;
+	}
+
+	int64_t age_s = first != NULL ? delivery_get_age_s(&first->delivery, first->since_s) : -1;
+
+	if (age_s >= found.oldest_s)
+		return (Unacknowledged){found.n_in_flight, age_s, get_group(&first->delivery)};
+	return found;
+}
+
+/* A job is late for its group wherever it waits, so a member cannot excuse it by connecting again. */
+ConsumerWait
+consumer_sample_wait(Session *session, int64_t passed_ms)
+{
+	if ((session->window.n_in_flight == 0 && queue_is_empty(&session->queue)) ||
+	    (session->outlet == NULL && !session->is_member && !is_service(session)))
+		return (ConsumerWait){0};
+
+	Unacknowledged oldest = consumer_measure(session, 0);
+	int64_t        now_ms = vmq_now_ms();
+	ConsumerWait   wait = {oldest.oldest_s * 1000, .is_service = is_service(session)};
+
+	if (wait.is_service)
+		return wait;
+
+	int64_t connected_ms = session->outlet != NULL ? now_ms - session->client->connected_ms : 0;
+
+	wait.group = session->is_member ? oldest.group : 0;
+	wait.is_catching_up = wait.waited_ms > connected_ms + 1000; /* ages are whole seconds */
+	if (wait.group == 0)
+		wait.waited_ms = MIN(wait.waited_ms, connected_ms);
+	if (session->rare->wait_begins_ms != 0)
+		wait.waited_ms = MIN(wait.waited_ms, now_ms - session->rare->wait_begins_ms);
+	if (wait.waited_ms > 0 && session->outlet != NULL &&
+	    session->outlet->is_held_up(session->conn)) {
+		wait.waited_ms = MAX(wait.waited_ms - passed_ms, 0);
+		session_change_rare(session)->wait_begins_ms = now_ms - wait.waited_ms;
+	}
+	return wait;
+}

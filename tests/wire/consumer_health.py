@@ -1,0 +1,257 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""consumer_health.py - the verdict tells of late and lost messages, but not of devices that sleep"""
+import os
+import re
+import socket
+
+from lib import packet as p
+from lib.backlogs import backend, leave
+from lib.cluster import free_port
+from lib.control import ask, vibemqctl, with_control
+from lib.daemon import Daemon
+from lib.pools import POOL, Mortal, Worker, count, finish, hold, of_group, publish_jobs
+from lib.tap import config, run, test, within
+from lib.verdicts import DEGRADED, HEALTHY, await_metrics, await_output, check_alerts
+from lib.wait import wait_until
+from lib.web import add_http
+
+GROUP = re.escape("the group " + POOL)
+
+
+def given(one):
+    broker = with_control(Daemon({"workers": 3, "plugins": [], "limits": {"health_max_wait": "1s", **one.config}}))
+    add_http(broker)
+    return broker
+
+
+def add_plugin(broker, **plugin):
+    broker.stop()
+    broker.settings["plugins"].append(plugin)
+    broker.start()
+
+
+def add_journal(broker):
+    add_plugin(broker, name="persist", path=os.path.join(broker.dir, "journal"))
+
+
+def set_limits(broker, **limits):
+    broker.reload(limits={**broker.settings["limits"], **limits})
+
+
+def publish(broker, n, **how):
+    publish_jobs(broker.client(timeout=60), range(n), **how)
+
+
+def await_problem(broker, reason, *alerts):
+    await_output(broker, "health", reason, DEGRADED)
+    if alerts:
+        check_alerts(broker, await_metrics(broker, "\nvibemq_health 1"), "VibemqDegraded", *alerts)
+
+
+def await_recovery(broker):
+    set_limits(broker, health_window="1s")
+    await_output(broker, "health", "healthy", HEALTHY)
+    check_alerts(broker, await_metrics(broker, "\nvibemq_health 0"))
+
+
+def await_age(broker, name, seconds):
+    return wait_until(lambda: [line for line in ask(broker, "queues", queue=name) if line.get("oldest_s", 0) >= seconds],
+                      60)[0][0]
+
+
+def problems_after_a_search(broker):
+    """Those beside a client that hangs from now on, which proves that the node has looked."""
+    canary = Worker(broker, "canary", filters=["canary"])
+    publish(broker, 1, topic="canary")
+    await_problem(broker, "the client canary is stuck")
+    others = [line["reason"] for line in ask(broker, "health") if "canary" not in line["reason"]]
+    finish([canary], 1)
+    return others
+
+
+def events(broker, kind):
+    return [line for line in ask(broker, "timeline") if line.get("kind") == kind]
+
+
+@test
+@within(120)
+def a_worker_that_pings_but_holds_its_jobs_is_named(broker):
+    worker = Worker(broker, "hung", 20)
+    publish(broker, 20)
+    hold([worker], 20)
+    wait_until(lambda: worker.read() and broker.logged("warn +health: the verdict is degraded: the client hung"), 60)
+    await_problem(broker, "the client hung holds a job of " + GROUP, "VibemqMessagesLate")
+    assert await_age(broker, "hung", 2)["in_flight"] == of_group(broker, "unacknowledged") == 20
+    assert of_group(broker, "oldest_s") >= 2
+    await_metrics(broker, "\nvibemq_ready 1", 'vibemq_group_unacknowledged_messages{group="%s"} 20' % POOL)
+    worker.work()
+    await_recovery(broker)
+    wait_until(lambda: sorted(line["text"][:22] for line in events(broker, "health")) ==
+               ["the verdict is degrade", "the verdict is healthy"], 60, lambda: events(broker, "health"))
+
+
+@test
+@within(120)
+def a_pool_that_works_but_is_far_behind_is_named(broker):
+    workers = [Worker(broker, name, 1) for name in "abc"]
+    publish(broker, 2000)
+    wait_until(lambda: workers[0].work() and "far behind" in str(ask(broker, "health")), 60)
+    await_problem(broker, GROUP + " is stuck or far behind", "VibemqMessagesLate")
+    assert "wait for a member" in vibemqctl(broker, "why", "jobs/a", "--to", "a")
+    age_s = re.search(r"^vibemq_group_backlog_age_seconds.* (\d+)$", await_metrics(broker), re.M)[1]
+    assert 2 <= int(age_s) <= max(line.get("oldest_s", 0) for line in ask(broker, "groups"))
+    assert finish(workers + [Worker(broker, "fast", 500)], 2000) == list(range(2000))
+    await_recovery(broker)
+
+
+@test
+@within(120)
+@config(max_queued_messages=10, health_max_wait="0s", health_window="1s")
+def a_queue_that_fills_and_then_drops_is_named(broker):
+    client = backend(broker, "a b=c", 1)
+    publish(broker, 10)
+    await_problem(broker, r"the queue of the client a\\+x20b\\+x3dc is nearly full", "VibemqQueueNearlyFull")
+    set_limits(broker, health_window="1h", health_max_wait="1s")
+    publish(broker, 4)
+    finish([client], 11)
+    wait_until(lambda: len(ask(broker, "health")) == 1, 60)
+    await_problem(broker, "the client a.* were lately dropped: limits.max_queued_messages", "VibemqMessagesLost")
+    wait_until(lambda: sum(line["count"] for line in events(broker, "loss") if line["subject"] == "a b=c") == 3, 60)
+    await_recovery(broker)
+
+
+@test
+@within(120)
+@config(durable_groups=True, groups=[{"name": "g", "max_deliveries": 1}], health_dead_letters=3)
+def many_new_dead_letters_count_but_not_a_single_one_or_old_ones(broker):
+    worker = Mortal([broker], [0])
+    for n in 1, 2, 3:
+        assert "dead_letters" not in str(ask(broker, "health"))
+        publish(broker, 1)
+        worker.work_until(lambda: count(broker, "dead_letters") == n)
+    wait_until(lambda: len(ask(broker, "health")) == 1, 60)
+    await_problem(broker, "many messages of %s have lately become dead letters" % GROUP, "VibemqDeadLetters")
+    await_recovery(broker)
+    assert problems_after_a_search(broker) == []
+    assert sum(line["count"] for line in events(broker, "loss") if "dead letter" in line["text"]) == 3
+    assert ask(broker, "kick", client="*", away="1ms", end_session=True) == []
+    await_metrics(broker, "\nvibemq_dead_letters 3")
+
+
+@test
+@within(120)
+def a_session_that_was_refused_counts_even_if_there_is_memory_again(broker):
+    add_journal(broker)
+    set_limits(broker, memory_limit="4MiB")
+    await_problem(broker, "memory_limit is reached")
+    client = broker.open()
+    client.send(p.connect(5, "new", clean=False))
+    wait_until(lambda: ask(broker, "counters", counter="*refused_memory*")[0]["value"], 60)
+    set_limits(broker, memory_limit=0)
+    await_problem(broker, r"^reason +the node has lately refused new sessions \(limits.memory_limit", "VibemqNoRoom")
+    await_recovery(broker)
+
+
+@test
+@within(180)
+@config(max_queued_messages=5)
+def a_thousand_sleeping_devices_with_full_queues_are_healthy_and_can_be_ended(broker):
+    for i in range(1000):
+        device = backend(broker, "device-%d" % i)
+        leave(device)
+        device.client.socket.close()
+    publish(broker, 7)
+    await_age(broker, "device-0", 2)
+    assert problems_after_a_search(broker) == []
+    await_output(broker, "health", "healthy", HEALTHY)
+    source = broker.client("source", timeout=60)        # the queues go on dropping while the node looks ten times
+    wait_until(lambda: publish_jobs(source, [0]) or ask(broker, "client", client="source")[0]["connected_for_s"], 60)
+    assert ask(broker, "health")[0]["health"] == "healthy"
+    losses = events(broker, "loss")
+    assert len(losses) < 18 and "further queues" in str(losses) and "for the client device-" in str(losses), losses
+
+    backend(broker, "device-1-awake")
+    assert "needs end_session" in vibemqctl(broker, "kick", "*", "--away", "1s", status=1)
+    assert "a pattern" in vibemqctl(broker, "kick", "--away", "1s", "--end-session", status=1)
+    assert "with its unit" in vibemqctl(broker, "kick", "*", "--away", "30", "--end-session", status=1)
+    for spared in {}, {"away": "1d"}, {"away": "1s", "user": "other"}, {"away": "1s", "mount_point": "other/"}:
+        assert ask(broker, "kick", client="device-*", end_session=True, **spared) == []
+    assert len(ask(broker, "clients", client="device-1*", away="1s")) == 111
+    assert len(ask(broker, "kick", client="device-1*", away="1s", end_session=True)) == 111
+    assert len(ask(broker, "clients", client="device-*")) == 890
+
+
+@test
+@within(120)
+@config(max_queued_messages=10, health_max_wait="3s")
+def the_wait_of_a_device_that_wakes_up_begins_with_its_connection(broker):
+    leave(backend(broker))
+    publish(broker, 10)
+    await_age(broker, "backend", 4)
+    backend(broker, window=1, session_present=True)
+    await_problem(broker, "the client backend")
+    assert ask(broker, "client", client="backend")[0]["connected_for_s"] >= 3
+    assert [line["cause"] for line in ask(broker, "health")] == ["messages_late"]
+
+
+@test
+@within(120)
+@config(clients=[{"client_id": "fast", "max_publish_rate": 1}])
+def a_client_is_not_blamed_while_the_broker_does_not_read_from_it(broker):
+    client = backend(broker, "fast").client
+    for _ in range(600):
+        client.publish("noise", b"", 0)
+    wait_until(lambda: ask(broker, "counters", counter="*publishers_slowed*")[0]["value"], 60)
+    publish(broker, 1)
+    await_age(broker, "fast", 2)
+    assert problems_after_a_search(broker) == []
+
+
+@test
+@within(120)
+@config(durable_groups=True)
+def a_job_keeps_its_age_when_it_returns_and_a_group_without_members_is_late(broker):
+    worker = Worker(broker, "first")
+    publish(broker, 1)
+    await_age(broker, "first", 3)
+    worker.client.drop()
+    await_problem(broker, GROUP + " has no connected member")
+    assert ask(broker, "kick", client="*", away="1ms", end_session=True) == []
+    hold([Worker(broker, "second")], 1)
+    assert of_group(broker, "oldest_s") >= 3
+
+
+@test
+@within(120)
+def an_old_retained_message_has_not_waited(broker):
+    add_journal(broker)
+    backend(broker, "early")
+    broker.client().published("jobs/a", b"1", 1, retain=True)
+    await_age(broker, "early", 3)
+    hold([backend(broker, "late")], 1)
+    line, = ask(broker, "clients", client="late")
+    assert line["oldest_s"] <= line["connected_for_s"] + 1
+
+
+@test
+@within(120)
+def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
+    address = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    broker.settings["plugins"].append({"name": "export", "to": [
+        {"name": "db", "webhook": "http://" + address, "topics": ["jobs/#"]}]})
+    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address,
+                                                "topics": [{"out": "jobs/#"}]}])
+    wait_until(lambda: ask(broker, "subscriptions", topic="jobs/a"), 60)
+    publish(broker, 1)
+    for kind, name in ("export", "db"), ("bridge", "far"):
+        await_problem(broker, "the %s %s is stuck" % (kind, name))
+        line, = ask(broker, kind + "s")
+        assert line["backlog"] == 1 and line["oldest_s"] >= 2, line
+        await_metrics(broker, 'vibemq_%s_backlog_age_seconds{%s="%s"}' % (kind, kind, name))
+    totals = ask(broker, "queues")[-1]
+    assert (totals["queues"], totals["in_flight"], totals["messages"]) == (2, 2, 0)
+    assert ask(broker, "kick", client="*", away="1ms", end_session=True, mount_point="$inside") == []
+
+
+run(given)
