@@ -11,6 +11,7 @@ import * as exports from './exports.js';
 import {by, sentence} from './format.js';
 import * as groups from './groups.js';
 import {is_held, level_of_health} from './health.js';
+import * as history_page from './history.js';
 import {icon, sign} from './icons.js';
 import * as letters from './letters.js';
 import {login_card, use_token} from './login.js';
@@ -27,10 +28,31 @@ import * as users from './users.js';
 import * as why from './why.js';
 
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
-const PAGES = new Map(Object.entries(
-	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports, letters}));
-const MENU = [['overview', 'cluster'], ['clients', 'groups', 'queues', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'],
-	['bridges', 'exports', 'letters']];
+const PAGES = new Map(Object.entries({
+	overview,
+	cluster,
+	clients,
+	client,
+	groups,
+	queues,
+	queue,
+	topics,
+	publish,
+	why,
+	trace,
+	users,
+	roles,
+	bans,
+	bridges,
+	exports,
+	letters,
+	history : history_page
+}));
+const MENU = [
+	[ 'overview', 'cluster', 'history' ],
+	[ 'clients', 'groups', 'queues', 'topics', 'publish' ], [ 'why', 'trace' ],
+	[ 'users', 'roles', 'bans' ], [ 'bridges', 'exports', 'letters' ]
+];
 
 const $ = (selector) => document.querySelector(selector);
 const title_of = (name) => name === 'letters' ? 'Dead letters' : name[0].toUpperCase() + name.slice(1);
