@@ -45,6 +45,9 @@ typedef struct {
 VMQ_EXPORT void                vmq_operators_set(const VmqOperators *operators);
 VMQ_EXPORT const VmqOperators *vmq_operators_get(void);
 
+/* False until the node was ready once: its journal or other nodes may still bring users. */
+VMQ_EXPORT bool vmq_operators_are_complete(void);
+
 VMQ_EXPORT bool vmq_user_is_banned(const char *user);
 VMQ_EXPORT bool vmq_address_is_banned(const char *address); /* as "192.0.2.1:49152" */
 

@@ -310,7 +310,7 @@ const char *
 access_explain(const Holder *holder)
 {
 	if (holder->token == NULL)
-		return "without the option token_file, nothing can be changed";
+		return "without the option token_file or a login, nothing can be changed";
 	if (holder->user != NULL)
 		return "this user does not have the right \"change\"";
 	if (holder->rights == ACCESS_PUBLISH)

@@ -374,10 +374,13 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 		                "/login, /logout, /api/v1/openapi.json and /api/COMMAND");
 	else if (!route->is_json && !is_method(route, request->method))
 		refuse_method(exchange, route);
+	else if (!route->is_public && asked.holder == NULL &&
+	         login_find(request, &login) == LOGIN_ENDED)
+		login_refuse(exchange, "this login has ended: log in again");
 	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
-		                "option token_file or tokens, or of a login that has not ended");
+		                "option token_file or tokens, or of /login");
 	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
 		exchange_refuse(exchange, "403 Forbidden", "", access_explain(asked.holder));
 	else if (!has_tokens(http) && (!route->is_public || route->answer == answer_login) &&

@@ -144,6 +144,17 @@ admit(const Attempt *attempt)
 	exchange_answer(attempt->exchange, "200 OK", SERVER_JSON, vmq_bytes(body));
 }
 
+void
+login_refuse(Exchange *exchange, const char *why)
+{
+	if (vmq_operators_are_complete())
+		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n", why);
+	else
+		exchange_refuse(exchange, "503 Service Unavailable", "Retry-After: 1\r\n",
+		                "this node is starting and may lack users; /health/ready says what "
+		                "it waits for, and /#token=TOKEN opens the console with a token");
+}
+
 static void
 on_verdict(void *data, VmqReason reason)
 {
@@ -155,8 +166,8 @@ on_verdict(void *data, VmqReason reason)
 		exchange_refuse(attempt->exchange, "503 Service Unavailable", "Retry-After: 1\r\n",
 		                "too many passwords wait for their check: try again");
 	else
-		exchange_refuse(
-			attempt->exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
+		login_refuse(
+			attempt->exchange,
 			"the name or the password is wrong, or this user may not use the console");
 }
 

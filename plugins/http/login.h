@@ -28,6 +28,9 @@ typedef enum {
 LoginState login_find(const VmqHttpRequest *request, Holder *holder);
 bool       login_is_valid(const char *token);
 
+/* Answers 401, or 503 while the node may lack the user: its browser then keeps the login. */
+void login_refuse(Exchange *exchange, const char *why);
+
 /* Answer POST /login and POST /logout. */
 void login_begin(Exchange *exchange, const VmqHttpRequest *request, int64_t lifetime_ms);
 void login_end(Exchange *exchange, const Holder *holder);

@@ -10,6 +10,7 @@
 #include "control/audit.h"
 #include "control/confirm.h"
 #include "core/core.h"
+#include "core/hooks.h"
 #include "journal/journal.h"
 
 #include <internal/operators.h>
@@ -86,6 +87,12 @@ const VmqOperators *
 vmq_operators_get(void)
 {
 	return known_operators;
+}
+
+bool
+vmq_operators_are_complete(void)
+{
+	return hooks_were_ready();
 }
 
 bool

@@ -7,6 +7,7 @@ from lib.accounts import add_operator, change
 from lib.control import ask
 from lib.pair import Secured
 from lib.tap import run, test
+from lib.users import PASSWORD
 from lib.wait import wait_until
 from lib.web import call, is_logged_in, log_in
 
@@ -37,6 +38,23 @@ def a_login_counts_and_ends_at_every_node_and_outlasts_a_restart(cluster):
     assert is_logged_in(cluster[2], second) and not is_logged_in(cluster[2], first)
     change(cluster[1], "user-remove", user="anna")
     wait_until(lambda: not is_logged_in(cluster[2], second), 30)
+
+
+@test
+def a_node_that_still_lacks_the_users_calls_no_login_wrong(cluster):
+    cluster[2].stop()
+    cluster[2].options["join_timeout"] = "1h"
+    add_operator(cluster[1], "anna")
+    token = log_in(cluster[1], "anna")
+    cluster[1].freeze()
+    try:
+        cluster[2].start()
+        assert call(cluster[2], "/login", {"user": "anna", "password": PASSWORD})[0] == 503
+        assert call(cluster[2], "status", token=token)[0] == 503
+    finally:
+        cluster[1].thaw()
+    wait_until(lambda: cluster[2].status().get("state") == "ready", 60, cluster[2].log)
+    assert is_logged_in(cluster[2], token)
 
 
 run(given)
