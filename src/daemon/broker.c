@@ -58,7 +58,6 @@
 
 /* How often old tombstones and expired retained messages are removed. */
 #define SWEEP_MS (60 * 1000)
-#define SWEEPS_PER_DAY (24 * 60)
 
 /* If the broker waits this long for one thing, it logs the name of that thing. */
 #define LONG_WAIT_MS 1000
@@ -92,7 +91,7 @@ static struct {
 	BrokerLoad  load;
 	bool        is_interrupted; /* by a signal during the start */
 	VmqTimer   *sweep_timer, *extend_timer, *long_wait_timer, *drain_timer;
-	unsigned    n_sweeps;
+	VmqTimer   *certificate_timer;
 	unsigned    n_restored;  /* of restore_steps */
 	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
 	enum { HOOK_DUE, HOOK_RUNNING, HOOK_DONE } ready_hook;
@@ -228,6 +227,12 @@ get_state_code(void)
 
 /* ---- reload ---- */
 
+static void
+check_certificates(G_GNUC_UNUSED void *unused)
+{
+	vmq_timer_set(broker.certificate_timer, listeners_check_certificates());
+}
+
 /* If this fails, listeners_discard() undoes it. */
 static bool
 prepare_listeners(const Settings *settings, GError **error)
@@ -260,7 +265,7 @@ apply(VmqConf *conf, Settings *settings)
 	operate_apply(settings);
 	listeners_apply(conn_accept); /* now, as plugins have their new rules */
 	conns_check_listeners();
-	listeners_check_certificates();
+	check_certificates(NULL);
 	g_ptr_array_add(broker.old_confs, broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
@@ -469,7 +474,8 @@ stop(const char *signal_name)
 	notify_send("STOPPING=1");
 	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);
 	set_deadline(MOVES_END);
-	vmq_timer_stop(broker.sweep_timer); /* it looks at the listeners */
+	vmq_timer_stop(broker.sweep_timer);
+	vmq_timer_stop(broker.certificate_timer); /* it looks at the listeners */
 	drain_end();
 	listeners_close();
 	router_close_members(core.router);
@@ -509,8 +515,6 @@ static void
 on_sweep(void *unused)
 {
 	(void) unused;
-	if (++broker.n_sweeps % SWEEPS_PER_DAY == 0)
-		listeners_check_certificates();
 	retained_sweep(core.retained, broker.settings.retained_tombstone_ttl_ms);
 	vmq_timer_set(broker.sweep_timer, SWEEP_MS);
 }
@@ -562,7 +566,7 @@ open_to_clients(void)
 		vmq_invoke(i, restore_timers, NULL, NULL);
 	restore_timers(NULL);
 	listeners_apply(conn_accept);
-	listeners_check_certificates();
+	check_certificates(NULL);
 	broker.state = BROKER_WAITING;
 	broker.waiting_for = NULL;
 	update_readiness();
@@ -651,6 +655,7 @@ start(GError **error)
 		return false;
 	workers_start(n_workers);
 	vmq_info("broker", "%u worker%s", n_workers, n_workers == 1 ? "" : "s");
+	broker.certificate_timer = vmq_timer_new(check_certificates, NULL);
 	broker.sweep_timer = vmq_timer_new(on_sweep, NULL);
 	broker.extend_timer = vmq_timer_new(on_extend, NULL);
 	broker.long_wait_timer = vmq_timer_new(on_long_wait, NULL);
@@ -730,6 +735,7 @@ tear_down(void)
 		vmq_timer_free(broker.long_wait_timer);
 		vmq_timer_free(broker.extend_timer);
 		vmq_timer_free(broker.sweep_timer);
+		vmq_timer_free(broker.certificate_timer);
 		signals_unwatch();
 		for (unsigned i = 1; i < vmq_workers(); i++)
 			vmq_invoke(i, free_worker_state, NULL, NULL);

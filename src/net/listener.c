@@ -317,9 +317,11 @@ listeners_apply(VmqAcceptFunc func)
 
 #define EXPIRY_WARNING_DAYS 14
 
-void
+unsigned
 listeners_check_certificates(void)
 {
+	int64_t next_s = 86400;
+
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
 		if (listener->state != LISTENER_OPEN)
 			continue;
@@ -327,6 +329,8 @@ listeners_check_certificates(void)
 		int64_t left_s = layers_expire_s(atomic_load(&listener->layers));
 		int     days = (int) CLAMP(left_s / 86400, -9999, 9999);
 
+		if (left_s >= 0 && left_s < next_s)
+			next_s = left_s + 1;
 		if (left_s < 0)
 			vmq_error("listener",
 			          "%s: a certificate or the crl has expired, so clients cannot "
@@ -335,10 +339,13 @@ listeners_check_certificates(void)
 			          vmq_acceptor_get_address(listener->acceptors[0]));
 		else if (days < EXPIRY_WARNING_DAYS)
 			vmq_warn("listener",
-			         "%s: a certificate or the crl expires in %d days: renew it and "
+			         "%s: a certificate or the crl expires in %d %s: renew it and "
 			         "send SIGHUP",
-			         vmq_acceptor_get_address(listener->acceptors[0]), days);
+			         vmq_acceptor_get_address(listener->acceptors[0]),
+			         days > 0 ? days : (int) (left_s / 60),
+			         days > 0 ? "days" : "minutes");
 	}
+	return (unsigned) next_s * 1000;
 }
 
 /* ---- a single listener ---- */

@@ -69,8 +69,11 @@ void listeners_apply(VmqAcceptFunc on_stream);
 
 void listeners_discard(void);
 
-/* Logs a warning for each listener with a certificate that expires soon. */
-void listeners_check_certificates(void);
+/*
+ * Logs each listener with a certificate that has expired, or will soon. Returns the milliseconds
+ * until the next check: a day, or until a certificate expires.
+ */
+unsigned listeners_check_certificates(void);
 
 typedef struct {
 	const char *address; /* as configured, interned */

@@ -45,3 +45,15 @@ gettimeofday(struct timeval *now, void *zone)
 	*now = (struct timeval){exact.tv_sec, exact.tv_nsec / 1000};
 	return result;
 }
+
+/* OpenSSL uses this one. */
+VMQ_EXPORT time_t /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+time(time_t *now)
+{
+	struct timespec exact;
+
+	clock_gettime(CLOCK_REALTIME, &exact);
+	if (now != NULL)
+		*now = exact.tv_sec;
+	return exact.tv_sec;
+}
