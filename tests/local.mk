@@ -87,6 +87,7 @@ dist_check_SCRIPTS += tests/cluster/returns.py
 dist_check_SCRIPTS += tests/cluster/scenarios.py
 dist_check_SCRIPTS += tests/cluster/secret.py
 dist_check_SCRIPTS += tests/cluster/stopped.py
+dist_check_SCRIPTS += tests/cluster/balancer.py
 dist_check_SCRIPTS += tests/cluster/takeover.py
 dist_check_SCRIPTS += tests/cluster/two_crashes.py
 dist_check_SCRIPTS += tests/cluster/users.py

@@ -80,16 +80,30 @@ on_metrics(JsonArray *lines, void *data)
 }
 
 static void
-on_ready(JsonArray *lines, void *data)
+answer_state(JsonArray *lines, const Report *report, bool is_drain_404)
 {
-	const Report *report = data;
-	const char   *state =
+	const char *state =
 		json_object_get_string_member(json_array_get_object_element(lines, 0), "state");
 	g_autofree char *text = g_strconcat(state, "\n", NULL);
+	const char      *failure = is_drain_404 && g_str_equal(state, "draining")
+	                                   ? "404 Not Found"
+	                                   : "503 Service Unavailable";
 
-	exchange_answer(report->exchange,
-	                g_str_equal(state, "ready") ? "200 OK" : "503 Service Unavailable", TEXT,
+	exchange_answer(report->exchange, g_str_equal(state, "ready") ? "200 OK" : failure, TEXT,
 	                vmq_bytes(text));
+}
+
+static void
+on_ready(JsonArray *lines, void *report)
+{
+	answer_state(lines, report, false);
+}
+
+/* Only 404 tells haproxy to send no new clients, and to leave the others alone. */
+static void
+on_ready_for_haproxy(JsonArray *lines, void *report)
+{
+	answer_state(lines, report, true);
 }
 
 /* ---- paths ---- */
@@ -136,7 +150,9 @@ answer_ready(const Asked *asked)
 {
 	static const char *const commands[] = {"status", NULL};
 
-	begin_report(asked->http, asked->exchange, commands, on_ready);
+	begin_report(asked->http, asked->exchange, commands,
+	             vmq_http_equals(asked->rest, "?draining=404") ? on_ready_for_haproxy
+	                                                           : on_ready);
 }
 
 static void
