@@ -9,6 +9,7 @@
 #include "control/survey.h"
 #include "core/client.h"
 #include "core/core.h"
+#include "net/conn.h"
 #include "net/listener.h"
 #include "net/recent.h"
 #include "net/subnet.h"
@@ -302,11 +303,26 @@ put_connections(VmqAnswer *answer, const char *client_id)
 		vmq_answer_number(answer, "ago_s", (vmq_now_ms() - end->at_ms) / 1000);
 		if (end->lasted_ms >= 0)
 			vmq_answer_number(answer, "lasted_s", end->lasted_ms / 1000);
+		if (end->n_refused > 0)
+			vmq_answer_number(answer, "refused", end->n_refused);
 		vmq_answer_text(answer, "address", end->address);
 		vmq_answer_text(answer, "mount_point", end->mount);
 		vmq_answer_text(answer, "user", end->username);
 		vmq_answer_text(answer, "why", end->why);
 	}
+}
+
+static void
+put_publishing(VmqAnswer *answer, const SessionInfo *info)
+{
+	ConnInfo conn = conn_inspect(info->client);
+
+	vmq_answer_switch(answer, "throttled", info->is_throttled || conn.is_slowed);
+	vmq_answer_number(answer, "refused", conn.refusals != NULL ? conn.refusals->n : 0);
+	if (conn.refusals == NULL)
+		return;
+	vmq_answer_text(answer, "refused_topic", conn.refusals->topic);
+	vmq_answer_text(answer, "refused_why", vmq_reason_name(conn.refusals->reason));
 }
 
 static void
@@ -323,7 +339,7 @@ put_details(VmqAnswer *answer, const Session *session)
 	if (info.client != NULL) {
 		vmq_answer_number(answer, "in_flight_max", session_get_max_in_flight(session));
 		vmq_answer_switch(answer, "reads", info.is_reading);
-		vmq_answer_switch(answer, "throttled", info.is_throttled);
+		put_publishing(answer, &info);
 	}
 	vmq_answer_number(answer, "queued_max", session_get_max_queued(session));
 	if (limits->max_publish_rate != 0)

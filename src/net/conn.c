@@ -378,6 +378,7 @@ rare_free(ConnRare *rare)
 	g_free(rare->auth_method);
 	g_free(rare->for_event);
 	g_free(rare->rate);
+	g_free(rare->refusals);
 	g_free(rare);
 }
 
@@ -484,7 +485,8 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)
-		recent_note_end(&conn->client, conn->mount, reason, why);
+		recent_note_end(&conn->client, conn->mount, reason, why,
+		                conn->rare->refusals != NULL ? conn->rare->refusals->n : 0);
 	else if (conn->client.id != NULL)
 		recent_note_refusal(&conn->client, conn->mount, why);
 	if (trace_is_on())

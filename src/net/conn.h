@@ -10,7 +10,23 @@
  */
 #pragma once
 
+#include <vibemq/client.h>
 #include <vibemq/stream.h>
+
+/* The messages of a connection that the broker has refused, and the last of them. */
+typedef struct {
+	uint32_t  n;
+	VmqReason reason;
+	char      topic[128]; /* or its beginning */
+} ConnRefusals;
+
+typedef struct {
+	bool is_slowed; /* by a rate or a slow receiver, now or within the last second */
+	const ConnRefusals *refusals; /* NULL: none; valid until the end of the turn */
+} ConnInfo;
+
+/* For the client of a session that is connected, on its worker. */
+ConnInfo conn_inspect(const VmqClient *client);
 
 /*
  * For listeners_open(): takes over a stream that was accepted at `listener`, which is a Listener.

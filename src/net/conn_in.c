@@ -114,6 +114,20 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 	return VMQ_REASON_TOPIC_NAME_INVALID;
 }
 
+static void
+note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
+{
+	if (conn->rare->refusals == NULL)
+		conn_change_rare(conn)->refusals = g_new0(ConnRefusals, 1);
+
+	ConnRefusals *refusals = conn->rare->refusals;
+	const char   *text = (const char *) topic.data, *end;
+
+	g_utf8_validate_len(text, MIN(topic.size, sizeof(refusals->topic) - 1), &end);
+	*refusals = (ConnRefusals){.n = MIN(refusals->n, UINT32_MAX - 1) + 1, .reason = reason};
+	memcpy(refusals->topic, text, (size_t) (end - text));
+}
+
 static VmqReason
 answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is_written)
 {
@@ -169,6 +183,8 @@ on_publish(Conn *conn, const MqttPacket *packet)
 	publish_set_resent(publish->dup);
 	reason = receive_publish(conn, &draft, publish);
 	publish_set_resent(false);
+	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
+		note_refusal(conn, topic, reason);
 	buf_free(&scratch);
 	buf_free(&mounted);
 

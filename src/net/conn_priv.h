@@ -106,6 +106,7 @@ typedef struct {
 	int64_t      gone_check_ms, pingresp_ms; /* when that timer does these next */
 	bool         is_gone;     /* it has, so its rates do not apply any more */
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
+	ConnRefusals *refusals;    /* NULL: none */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
 	const char  *close_why;

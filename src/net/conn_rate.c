@@ -123,6 +123,14 @@ conn_slow(Conn *conn, PauseReason reason)
 	worker_set_timer(worker_here(), &rare->slow_timer, vmq_now_ms() + SLOW_CHECK_MS);
 }
 
+ConnInfo
+conn_inspect(const VmqClient *client)
+{
+	const ConnRare *rare = container_of((VmqClient *) client, Conn, client)->rare;
+
+	return (ConnInfo){.is_slowed = rare->slow_timer.place != 0, .refusals = rare->refusals};
+}
+
 /* How long the next message has to wait. A new rate, after a reload, begins with a whole budget. */
 static int64_t
 budget_wait_ms(Budget *budget, uint32_t per_s)

@@ -299,7 +299,8 @@ is_remembered(const VmqClient *client)
 }
 
 void
-recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why)
+recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
+                uint32_t n_refused)
 {
 	if (!is_remembered(client))
 		return;
@@ -309,6 +310,7 @@ recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, co
 	Past         *past = add(&connected[vmq_worker_here()], client->id, mount, end,
 	                         limits->max_recent_clients / client_workers_count());
 
+	end->n_refused = n_refused;
 	end->was_taken_over = reason == VMQ_REASON_SESSION_TAKEN_OVER;
 	/* If a network fails, all clients behind one address go at once, and none is at fault. */
 	if (end->lasted_ms > limits->flapping_window_ms ||

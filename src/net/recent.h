@@ -22,12 +22,14 @@ typedef struct {
 	int64_t     at_ms;     /* as vmq_now_ms() */
 	int64_t     lasted_ms; /* -1: the client was refused */
 	bool        was_taken_over;
+	uint32_t    n_refused; /* of the messages that it has published */
 	const char *address, *why;
 	const char *username, *mount; /* NULL: none */
 } RecentEnd;
 
 /* A connection has ended; or a client that has sent CONNECT was refused. */
-void recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why);
+void recent_note_end(const VmqClient *client, const char *mount, VmqReason reason, const char *why,
+                     uint32_t n_refused);
 void recent_note_refusal(const VmqClient *client, const char *mount, const char *why);
 
 /* Appends the RecentEnd that this worker has of an identifier, at up to 100 mount points, the newest first. */

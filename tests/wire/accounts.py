@@ -101,6 +101,20 @@ def a_user_with_a_role_that_is_gone_may_do_nothing(broker):
 
 
 @test
+def the_command_client_shows_publishes_that_were_denied(broker):
+    ann = login(broker, "ann")
+    name = ask(broker, "clients")[0]["client"]
+    assert may_publish(ann, "ann/a") and ask(broker, "client", client=name)[0]["refused"] == 0
+    ann.publish("a", b"")
+    assert not may_publish(ann, "\u00e4" * 100)
+    line = ask(broker, "client", client=name)[0]
+    assert (line["refused"], line["refused_topic"]) == (2, "\u00e4" * 63), line
+    assert line["refused_why"].lower() == "not authorized", line
+    ann.disconnect()
+    assert [line["refused"] for line in ask(broker, "client", client=name) if line["type"] == "connection"] == [2]
+
+
+@test
 def without_an_acl_only_users_with_roles_are_limited(broker):
     del broker.auth["acl"]
     broker.reload()

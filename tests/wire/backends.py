@@ -10,7 +10,7 @@ from lib.cluster import drain
 from lib.control import ask, with_control
 from lib.tap import config, run, test, versions, within
 from lib.users import LASTING, Guarded, resume, roles, take
-from lib.wait import with_enough_time, in_less_than
+from lib.wait import wait_until, with_enough_time, in_less_than
 
 
 def consumer(broker, name="c", window=None, version=5, present=0, **how):
@@ -184,6 +184,17 @@ def a_fast_publisher_is_slowed_and_loses_nothing_even_if_it_closes_at_once(broke
         client.expect_publish("t", b"%d" % i)
     assert time.monotonic() - began > 1.9
     assert broker.logged("slowed down: client=source .* limits.max_publish_rate")
+
+
+@test
+@config(limits={"max_publish_rate": 1})
+def a_client_is_shown_as_throttled_while_its_rate_holds_it(broker):
+    source = broker.client("source")
+    assert not facts(broker, "source")["throttled"]
+    source.send(burst(300, qos=0))
+    wait_until(lambda: facts(broker, "source")["throttled"], 20, broker.log)
+    broker.reload(limits={"max_publish_rate": 0})
+    wait_until(lambda: not facts(broker, "source")["throttled"], 20, broker.log)
 
 
 @test

@@ -34,6 +34,7 @@ const describe = (one) => h('div.card', facts({
 	Queued: number(one.queued) + (one.queued_max ? ' of ' + number(one.queued_max) : '') + (one.queue_bytes ? ', ' + bytes(one.queue_bytes) : ''),
 	'In flight': number(one.in_flight) + (one.in_flight_max ? ' of ' + number(one.in_flight_max) : ''),
 	Dropped: number(one.dropped),
+	'Publishes refused': one.refused > 0 && `${number(one.refused)}, last on ${one.refused_topic}: ${one.refused_why}`,
 	Session: one.expires_after_s === 0 ? 'ends with the connection' : one.expires_after_s ? 'kept for ' + duration(one.expires_after_s) : 'kept for ever',
 	'Survives a restart': one.survives_restart ? 'yes' : 'no', Will: one.has_will ? 'yes' : 'no',
 	Trouble: one.reads === false ? pill('warn', 'does not read') : one.throttled && pill('warn', 'throttled'),
