@@ -112,6 +112,15 @@ tell_that_nothing_is_left(Cluster *cluster)
 	gossip_leave(cluster->gossip, vmq_now_ms());
 }
 
+/* Then a peer whose replica has stopped acknowledges nothing. The journal keeps its messages. */
+static bool
+do_all_stop(const Cluster *cluster)
+{
+	const Agent *agent = cluster->member != NULL ? member_get_agent(cluster->member) : NULL;
+
+	return agent != NULL && agent_is_stop_prepared(agent);
+}
+
 /*
  * Returns whether all peers have the messages that were published here, and have been told. If
  * acknowledgements are held, nothing is worth waiting for: the journal has the rest, or has retired.
@@ -126,7 +135,7 @@ say_goodbye(Cluster *cluster)
 	bool           is_safe = cluster->member == NULL || vmq_journal_is_safe(vmq_journal_mark());
 
 	FOR_EACH_PEER (peer, cluster)
-		if (is_held || (is_safe && is_served(peer, may_need)))
+		if (is_held || (is_safe && (do_all_stop(cluster) || is_served(peer, may_need))))
 			say_goodbye_to(peer);
 		else
 			is_done = false;

@@ -44,23 +44,45 @@ health_find_down(const Cluster *cluster)
 	return names;
 }
 
-static void
-check_nodes(const Cluster *cluster, AgentHold hold, VmqHealth *health)
+/* Whether a member is neither heard nor taken for dead, as all are for a node that has just started. */
+static bool
+is_one_silent(const Agent *agent)
 {
+	const Map *map = agent != NULL ? agent_get_map(agent) : NULL;
+
+	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
+		if (agent_guess(agent, &map->members[i]) == AGENT_MEMBER_SILENT)
+			return true;
+	return false;
+}
+
+static void
+check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
+{
+	AgentHold hold = agent != NULL ? agent_get_hold(agent) : HOLD_NONE;
+	bool      is_apart = hold == HOLD_FENCED || hold == HOLD_CUT || hold == HOLD_ISOLATED;
+	bool      is_unsure = is_one_silent(agent);
 	g_autoptr(GPtrArray) down = health_find_down(cluster);
 	g_autofree char *names = g_strjoinv(", ", (char **) down->pdata);
-	g_autofree char *remedy =
-		g_strdup_printf("start or reconnect %s%s", names,
-	                        cluster->has_map ? "; if it runs, ask it with `vibemqctl health`; "
-	                                           "replace a node that is gone for good, or run "
-	                                           "`vibemqctl cluster remove NODE`"
-	                                         : "");
+	g_autofree char *remedy = g_strdup_printf(
+		"start or reconnect %s%s", names,
+		cluster->has_map && !is_unsure ? "; if it runs, ask it with `vibemqctl health`; "
+						 "replace a node that is gone for good, or run "
+						 "`vibemqctl cluster remove NODE`"
+					       : "");
 
+	if (down->len > 0 && is_unsure && !is_apart && !cluster->is_ready) {
+		vmq_health_report(health, VMQ_DEGRADED, "node_down",
+		                  "wait; if this lasts, check those nodes and the network",
+		                  "%s is starting, and has not heard from %s yet", cluster->node_id,
+		                  names);
+		return;
+	}
 	for (unsigned i = 0; i < down->len; i++)
 		vmq_health_list_down(health, down->pdata[i]);
-	if (hold == HOLD_DISK_HUNG) /* the others drop their links because of that */
+	if (hold == HOLD_DISK_HUNG || cluster->is_drained) /* so the others drop their links */
 		return;
-	if (down->len > 0 && (hold == HOLD_FENCED || hold == HOLD_CUT || hold == HOLD_ISOLATED)) {
+	if (down->len > 0 && is_apart) {
 		vmq_health_report(
 			health, VMQ_DEGRADED, "node_down",
 			"start what is down, or check the network: others may still serve",
@@ -74,11 +96,11 @@ check_nodes(const Cluster *cluster, AgentHold hold, VmqHealth *health)
 	}
 	FOR_EACH_PEER (peer, cluster)
 		if (!peer_has_links(peer) && !peer->entry.is_draining && !peer->said_goodbye)
-			vmq_health_report(
-				health, VMQ_DEGRADED, "no_link",
-				"check the network between the two, and peer_advertise_addr",
-				"%s has no link with %s, so messages between them wait",
-				cluster->node_id, peer->name);
+			vmq_health_report(health, VMQ_DEGRADED, "no_link",
+			                  "if this lasts, check the network between the two, and "
+			                  "peer_advertise_addr",
+			                  "%s has no link with %s, so messages between them wait",
+			                  cluster->node_id, peer->name);
 }
 
 static void
@@ -99,7 +121,11 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 			vmq_health_report(
 				health, VMQ_DEGRADED, "no_journal",
 				"wait; if this lasts, run `vibemqctl health` on that node",
-				"%s has no journal, so it serves no clients", map->members[i].name);
+				"%s %s, so it serves no clients", map->members[i].name,
+				map->members[i].is_leaving ? "is leaving the cluster"
+							   : "has no journal");
+	if (agent_get_journal(agent) == 0)
+		return;
 	if (cluster->lacks_copy ||
 	    (agent_should_list_replica(agent) && agent_count_listed(agent, cluster->journal) == 1))
 		vmq_health_report(
@@ -133,7 +159,10 @@ check(void *state, VmqHealth *health)
 	if (agent != NULL && agent_get_store_problem(agent) != NULL)
 		vmq_health_report(health, VMQ_DEGRADED, "coordinator", NULL,
 		                  "no failover is possible: %s", agent_get_store_problem(agent));
-	check_nodes(cluster, agent != NULL ? agent_get_hold(agent) : HOLD_NONE, health);
+	if (agent != NULL && agent_is_stop_prepared(agent))
+		vmq_health_report(health, VMQ_DEGRADED, "stop_prepared", NULL,
+		                  AGENT_STOP_IS_PREPARED);
+	check_nodes(cluster, agent, health);
 	if (agent == NULL || agent_get_map(agent) == NULL)
 		return;
 	if (member_get_old_node(cluster->member) != NULL)

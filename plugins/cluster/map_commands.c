@@ -87,7 +87,10 @@ find_silent_member(const Agent *agent, const Map *map)
 		return NULL;
 
 	const MapJournal *journal = find_journal_only_at(map, names);
+	g_autofree char  *list = g_strjoinv(", ", names);
 
+	if (!agent_has_quorum(agent)) /* no node can be added then */
+		return g_strdup_printf("it does not hear %s", list);
 	if (journal == NULL)
 		return g_strdup_printf(
 			"%s does not answer: start or reconnect it, or add another node", *names);
@@ -117,8 +120,10 @@ find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 	for (unsigned i = 0; cluster->store == NULL && i < map->n_members; i++)
 		if (!voters_can_spare(map, n_voters, map->members[i].disk))
 			return g_strdup_printf(
-				"there is no majority without %s, so its sessions would wait for it. A "
-				"third node gives automatic failover (it needs no listeners, but a disk if "
+				"the other nodes would have no majority without %s, so its "
+				"sessions would wait for it. A "
+				"third node gives automatic failover (it needs no listeners, but a "
+				"disk if "
 				"the others have one), and so does another coordinator",
 				map->members[i].name);
 	return NULL;
@@ -147,6 +152,9 @@ find_weak_segments(const Cluster *cluster)
 static char *
 find_weakness(const Cluster *cluster, const Agent *agent, const Map *map)
 {
+	if (agent_is_stop_prepared(agent))
+		return g_strdup(AGENT_STOP_IS_PREPARED);
+
 	char *weakness = find_weak_member(cluster, agent, map);
 
 	if (agent_get_store_problem(agent) != NULL) {
@@ -187,10 +195,14 @@ static void
 put_summary(VmqAnswer *answer, const Cluster *cluster, const Agent *agent, const Map *map)
 {
 	g_autofree char *weakness = find_weakness(cluster, agent, map);
+	const char      *risk = agent_has_quorum(agent)
+	                                ? "the cluster may not survive the loss of a node: "
+	                        : agent_get_hold(agent) == HOLD_NONE
+	                                ? "this node has no quorum, so nothing can fail over to it: "
+	                                : "this node has no quorum, and acknowledges nothing: ";
 	g_autofree char *verdict =
-		weakness != NULL
-			? g_strconcat("the cluster may not survive the loss of a node: ", weakness, NULL)
-			: g_strdup("the cluster survives the loss of any one node");
+		weakness != NULL ? g_strconcat(risk, weakness, NULL)
+				 : g_strdup("the cluster survives the loss of any one node");
 
 	vmq_answer_line(answer, "cluster");
 	put_id(answer, "cluster", map->cluster);
@@ -290,6 +302,10 @@ begin_removal(const Cluster *cluster, Agent *agent, char **names, bool force, Vm
 {
 	if (*names == NULL) {
 		vmq_answer_error(answer, "name a member: see `vibemqctl cluster`");
+		return false;
+	}
+	if (agent_is_stop_prepared(agent)) {
+		vmq_answer_error(answer, AGENT_STOP_IS_PREPARED);
 		return false;
 	}
 	for (char **name = names; *name != NULL; name++)
@@ -414,6 +430,58 @@ run_restore(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 	return VMQ_ANSWER_DONE;
 }
 
+/* ---- cluster-freeze ---- */
+
+/* How many members, whichever they are, the others can start without. */
+static unsigned
+count_spare_nodes(const Cluster *cluster, const Map *map)
+{
+	g_autofree char *weakness = find_weak_segments(cluster);
+	unsigned n = cluster->store == NULL ? (voters_count(map) - 1) / 2 : map->n_members - 1;
+
+	for (unsigned i = 0; i < map->n_journals; i++)
+		n = MIN(n, map->journals[i].in_sync.n - 1);
+	return weakness != NULL || member_get_segments(cluster->member).n_short > 0 ? 0 : n;
+}
+
+static VmqAnswerState
+run_freeze(void *state, const VmqRequest *request, VmqAnswer *answer,
+           G_GNUC_UNUSED uint64_t *position)
+{
+	const Cluster *cluster = state;
+	Agent         *agent = cluster->stand_in == NULL ? get_agent(cluster, answer) : NULL;
+	const Map     *map = get_map(agent, answer);
+	bool           prepares = vmq_request_get(request, "cancel") == NULL;
+
+	if (map == NULL)
+		return VMQ_ANSWER_DONE;
+	for (unsigned i = 0; prepares && i < map->n_members; i++) {
+		if (map->members[i].has_disk)
+			continue;
+		vmq_answer_error(
+			answer,
+			"%s has no persist, so it cannot keep its sessions and its vote: stop "
+			"such nodes first, or remove them if they are dead",
+			map->members[i].name);
+		return VMQ_ANSWER_DONE;
+	}
+	if (!agent_prepare_stop(agent, prepares)) {
+		vmq_answer_error(answer, "this node is joining or stopping: use --cancel, let it "
+		                         "finish, and try again");
+		return VMQ_ANSWER_DONE;
+	}
+	vmq_answer_line(answer, "stop");
+	vmq_answer_switch(answer, "prepared", prepares);
+	if (prepares)
+		vmq_answer_number(answer, "spare_nodes", count_spare_nodes(cluster, map));
+	return VMQ_ANSWER_DONE;
+}
+
+static const VmqArgument freeze_arguments[] = {
+	{.name = "cancel", .help = "nodes fail over and hand over again"},
+	{.name = NULL},
+};
+
 static const VmqArgument restore_arguments[] = {
 	{.name = "force", .help = "also if a member does not answer"},
 	{.name = NULL},
@@ -439,6 +507,11 @@ static const VmqCommand table[] = {
          .arguments = remove_arguments,
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,
          .run = run_remove},
+	{.name = "cluster-freeze",
+         .help = "lets each node keep its data and its vote, before all nodes are stopped",
+         .arguments = freeze_arguments,
+         .flags = VMQ_COMMAND_CHANGES,
+         .run = run_freeze},
 	{.name = "cluster-found",
          .help = "founds a cluster on a node that waits for its seeds",
          .flags = VMQ_COMMAND_ONE_NODE | VMQ_COMMAND_CHANGES,

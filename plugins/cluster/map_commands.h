@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * map_commands.h - the commands "cluster", "cluster-remove" and "cluster-found"
+ * map_commands.h - the command "cluster", and those that begin with "cluster-"
  *
  * Threads: control.
  */

@@ -9,6 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import cluster, packet as p
+from lib.control import ask, vibemqctl
 from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
                             with_and_without_disks)
 from lib.pair import await_filters
@@ -33,6 +34,7 @@ def a_stop_leaves_nothing_and_the_node_can_return_and_die(nodes):
     nodes[1].stop()
     await_no_remains(nodes.without(nodes[1]))
     assert not nodes.on_disk or not replica_folders(nodes[1])
+    assert not nodes[1].logged("(?s)is empty, and retires.*peer node. down"), nodes[1].log()
     for node, name in ((nodes[2], "a"), (nodes[3], "b")):
         cluster.await_map(node, lambda map: set(map.members) == {"node2", "node3"})
         take(find_session(node, name), b"1")
@@ -64,6 +66,71 @@ def all_nodes_stop_and_start_again_together_or_in_turn(nodes):
     await_no_remains(nodes.nodes)
     for node in nodes.nodes:
         take(find_session(node, node.name), b"1", b"2")
+
+
+def check_prepared_stop(nodes, *missing):
+    """The nodes stop in turn, each when the one before is taken for dead. All but the missing ones start again."""
+    def has_all_copies(map):
+        return all(len(map.replicas(node.name)) == len(missing) and map.members[node.name]["votes"] for node in nodes.nodes)
+
+    for node in nodes.nodes:
+        cluster.await_map(node, has_all_copies)
+        leave_session(node, node.name, qos=2)
+        await_filters(node, *nodes.without(node))
+    lines = ask(nodes[2], "cluster-freeze")
+    assert [line.get("spare_nodes") for line in lines] == [len(missing)] * len(nodes.nodes), lines
+    for node in nodes.nodes:
+        publish(node, node.name.encode())
+    for node in nodes.nodes:
+        node.stop()
+        node.options["takeover_after"] = "5s"
+        if node is not nodes.nodes[-1]:
+            cluster.await_map(nodes.nodes[-1], lambda map: map.members[node.name]["state"] == "dead")
+    majority = nodes.without(*missing)
+    cluster.start_together(*majority)
+    for node in nodes.nodes:
+        client = find_session(majority[0], node.name)
+        take(client, *(one.name.encode() for one in nodes.nodes))
+        client.disconnect()
+    cluster.start_together(*missing)
+    cluster.await_whole(nodes.nodes)
+
+
+@test
+@within(400)
+@config(on_disk=True)
+def after_a_prepared_stop_any_two_of_three_nodes_start_with_everything(nodes):
+    for node in reversed(nodes.nodes):
+        check_prepared_stop(nodes, node)
+
+
+@test
+@within(300)
+@config(on_disk=True, n=5, replicas=2)
+def after_a_prepared_stop_the_first_three_of_five_nodes_start_with_everything(nodes):
+    check_prepared_stop(nodes, nodes[4], nodes[5])
+
+
+@test
+@within(180)
+@config(on_disk=True)
+def a_prepared_stop_is_shown_until_it_is_cancelled(nodes):
+    leave_session(nodes[3], "c", qos=2)
+    publish(nodes[3], b"1")
+    assert vibemqctl(nodes[1], "cluster", "freeze").count("yes") == 3
+    assert "stop_prepared" in [line["cause"] for line in nodes[2].answer("health")]
+    assert not nodes[2].map().summary["survives"]
+    nodes[3].stop()
+    assert "--cancel" in vibemqctl(nodes[1], "cluster", "remove", "node3", status=1)
+    ask(nodes[1], "cluster-freeze", cancel=True)
+    take(find_session(nodes[1], "c"), b"1")
+
+
+@test
+@config(n=1)
+def a_stop_is_not_prepared_while_a_member_has_no_disk(nodes):
+    assert "node1 has no persist" in vibemqctl(nodes[1], "cluster", "freeze", status=1)
+    assert "stop_prepared" not in str(nodes[1].answer("health"))
 
 
 @test

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """verdict.py - commands, metrics and alerts show one verdict, and dead nodes stay in sight"""
+import re
+
 from lib.cluster import await_map, await_whole
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
@@ -10,6 +12,7 @@ from lib.pair import Secured
 from lib.pools import Worker, finish, hold, publish_jobs
 from lib.tap import run, test, within
 from lib.verdicts import DEGRADED, HEALTHY, NOT_SERVING, await_metrics, await_output, check_alerts
+from lib.wait import wait_until
 from lib.web import add_http
 
 
@@ -51,6 +54,7 @@ def a_dead_node_is_shown_everywhere_and_fires_alerts_until_it_is_back():
         await_output(one, "peers", "^node2 +node3 +dead; failed over")
         metrics = await_metrics(one, 'reason="node3 is down"', '_up{peer="node3"} 0', '_up{peer="node2"} 1')
         check_alerts(one, metrics, "VibemqDegraded", "VibemqPeerDown")
+        assert not one.logged("(?s)node3 is down;.*(peer node3 up|debug)"), one.log()
         nodes[3].start()
         await_output(one, "health", "healthy", HEALTHY)
         ask(nodes[2], "drain")
@@ -70,6 +74,22 @@ def a_group_whose_member_hangs_on_another_node_is_named_by_each_node():
         await_output(nodes[3], "health", "node1 reports: the group .share/g/jobs/# is stuck or far behind", DEGRADED)
         assert finish([worker], 500) == list(range(500))
         await_output(nodes[3], "health", "healthy", HEALTHY)
+
+
+@test
+@within(180)
+def a_node_that_starts_does_not_call_others_down_before_they_could_answer():
+    with Nodes(on_disk=True) as nodes:
+        for node in nodes.nodes:
+            node.freeze()
+        nodes.crash(nodes[3])
+        nodes[3].spawn()
+        wait_until(lambda: nodes[3].logged("no majority without"), 60, nodes[3].log)
+        said = str([ask(nodes[3], command) for command in ("health", "status", "cluster")]) + nodes[3].log()
+        assert "has not heard from node1, node2 yet" in said and not re.search("remove|are down|'down'", said), said
+        for node in nodes[1], nodes[2]:
+            node.thaw()
+        await_whole(nodes.nodes)
 
 
 @test

@@ -245,6 +245,21 @@ bool agent_has_applied(const Agent *agent);
 /* Leads to AGENT_STOPPED, unless the store is away. The host means to end within `within_ms`. */
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
+/*
+ * While the stop of the whole cluster is prepared, this process proposes no change of members or
+ * journals, and stops without a handover. So votes and copies stay where they are. False: it joins
+ * or stops, and has to finish that.
+ */
+bool agent_prepare_stop(Agent *agent, bool is_prepared);
+bool agent_is_stop_prepared(const Agent *agent);
+
+#define AGENT_STOP_IS_PREPARED                                                                  \
+	"the stop of the whole cluster is prepared, so nothing fails over: stop all nodes, or " \
+	"run `vibemqctl cluster freeze --cancel`"
+
+/* Whether it hears most voters, or can use the external store. It must have a map. */
+bool agent_has_quorum(const Agent *agent);
+
 /* Whether it hands over to nodes that stay, which would lack a journal or a majority if it ended now. */
 bool agent_is_indispensable(const Agent *agent);
 

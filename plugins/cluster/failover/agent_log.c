@@ -138,8 +138,8 @@ log_journal(const Agent *agent, const Map *old, const Map *map, const MapJournal
 		begin_failover(agent, old, is);
 	else if (is->writer == agent->self.process && is->in_sync.n == 1 && was->in_sync.n > 1)
 		agent_log(agent, AGENT_LOG_WARN,
-		          "the journal of %s has no listed replica, so it cannot fail over: add a "
-		          "node",
+		          "the journal of %s has no listed replica, so it cannot fail over until a "
+		          "node returns or is added",
 		          was->origin);
 	if (is == NULL)
 		g_hash_table_remove(agent->failovers, &was->id);

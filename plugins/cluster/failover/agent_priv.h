@@ -61,6 +61,7 @@ struct Agent {
 
 	bool       gives_way;   /* see plan.h */
 	bool       has_applied; /* see agent.h */
+	bool       is_stop_prepared; /* see agent.h */
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
 	int64_t    stop_within_ms; /* of agent_stop(); 0: that was not called */

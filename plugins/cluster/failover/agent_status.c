@@ -45,6 +45,12 @@ agent_hears_most_voters(const Agent *agent, uint64_t saved_version)
 	return agent->builtin == NULL || n_heard > n / 2;
 }
 
+bool
+agent_has_quorum(const Agent *agent)
+{
+	return agent->store_problem == NULL && agent_hears_most_voters(agent, 0);
+}
+
 static void
 look_for_heir(Agent *agent)
 {
@@ -71,6 +77,9 @@ continue_stop(Agent *agent)
 			set_phase(agent, AGENT_STOPPED, "has left the cluster");
 	} else if (!is_member) {
 		set_phase(agent, AGENT_STOPPED, "stops before it has joined");
+	} else if (agent->is_stop_prepared) {
+		set_phase(agent, AGENT_STOPPED,
+		          "keeps its sessions and remains a member, as the whole cluster stops");
 	} else if (agent->roster.now_ms >= agent->leave_ms || agent->map->n_members == 1) {
 		look_for_heir(agent);
 	}
@@ -88,6 +97,26 @@ agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms)
 	agent->leave_ms = now_ms + MIN(agent->roster.ack_timeout_ms, within_ms / 4);
 	set_phase(agent, AGENT_STOPPING, "stops");
 	agent_greet(agent, 0);
+}
+
+bool
+agent_prepare_stop(Agent *agent, bool is_prepared)
+{
+	if (is_prepared == agent->is_stop_prepared)
+		return true;
+	if (is_prepared && agent->phase != AGENT_SERVING)
+		return false;
+	agent->is_stop_prepared = is_prepared;
+	agent_log(agent, is_prepared ? AGENT_LOG_WARN : AGENT_LOG_INFO, "%s",
+	          is_prepared ? AGENT_STOP_IS_PREPARED
+	                      : "the stop of the whole cluster is cancelled");
+	return true;
+}
+
+bool
+agent_is_stop_prepared(const Agent *agent)
+{
+	return agent->is_stop_prepared;
 }
 
 static bool
@@ -197,7 +226,7 @@ find_hold(Agent *agent)
 	if (own == NULL)
 		return plan_find_rival(&agent->self, agent->map) != NULL ? HOLD_NAME_IN_USE
 		                                                         : HOLD_MAP;
-	if (agent->store_problem == NULL && agent_hears_most_voters(agent, 0) &&
+	if (agent_has_quorum(agent) &&
 	    (agent->n_swaps == 0 || !has_lasted(agent, agent->asking_ms)))
 		return HOLD_REPLICA;
 	return agent->roster.now_ms - agent->flowing_ms >= agent->roster.takeover_after_ms
@@ -306,6 +335,11 @@ explain_founding(const Agent *agent, GString *text)
 {
 	const Roster *roster = &agent->roster;
 
+	if (agent->latest != NULL) {
+		g_string_append(
+			text, "this node is saving the cluster map: check its disk if this lasts");
+		return;
+	}
 	for (unsigned i = 0; i < agent->seeds->len; i++) {
 		const AgentSeed *seed = &g_array_index(agent->seeds, AgentSeed, i);
 
@@ -338,6 +372,27 @@ explain_founding(const Agent *agent, GString *text)
 	                      "`vibemqctl cluster found`");
 }
 
+/* A node that has just started has heard nobody, and only dead members can be removed. */
+static void
+explain_majority(const Agent *agent, GString *text)
+{
+	const char *before = "there is no majority without ";
+	bool        are_dead = true;
+
+	for (unsigned i = 0; i < agent->map->n_members; i++) {
+		const MapMember *member = &agent->map->members[i];
+
+		if (!member->votes || agent_guess(agent, member) == AGENT_MEMBER_UP)
+			continue;
+		g_string_append_printf(text, "%s%s", before, member->name);
+		before = ", ";
+		are_dead &= agent_guess(agent, member) == AGENT_MEMBER_DEAD;
+	}
+	g_string_append(text, are_dead ? "; start or reconnect them, or see `vibemqctl cluster "
+	                                 "remove` if they are gone for good"
+	                               : "; if this lasts, start or reconnect them");
+}
+
 static void
 explain_map(const Agent *agent, GString *text)
 {
@@ -352,16 +407,13 @@ explain_map(const Agent *agent, GString *text)
 		g_string_append(text, "this node hears too few members, and asks through the "
 		                      "coordinator whether the others are alive");
 	} else if (map == NULL || agent_hears_most_voters(agent, 0)) {
-		g_string_append(text, "the store has not answered yet; check it if this lasts");
+		g_string_append(text,
+		                agent->builtin != NULL
+		                        ? "the voting nodes have not agreed yet; check their disks "
+		                          "if this lasts"
+		                        : "the store has not answered yet; check it if this lasts");
 	} else {
-		g_string_append(text, "there is no majority without");
-		for (unsigned i = 0; i < map->n_members; i++)
-			if (map->members[i].votes && map->members[i].disk != agent->self.disk &&
-			    roster_find_disk(&agent->roster, map->cluster, map->members[i].disk) ==
-			            NULL)
-				g_string_append_printf(text, " %s", map->members[i].name);
-		g_string_append(text, "; start or reconnect them, or see `vibemqctl cluster "
-		                      "remove` if they are gone for good");
+		explain_majority(agent, text);
 	}
 }
 
@@ -403,6 +455,11 @@ explain_cut(const Agent *agent, GString *text)
 char *
 agent_get_hold_text(const Agent *agent)
 {
+	if (agent->is_stop_prepared &&
+	    (agent->hold == HOLD_REPLICA || agent->hold == HOLD_MAP || agent->hold == HOLD_FENCED))
+		return g_strdup(
+			"clients wait for a node that is down, and " AGENT_STOP_IS_PREPARED);
+
 	GString *text = g_string_new(NULL);
 
 	switch (agent->hold) {

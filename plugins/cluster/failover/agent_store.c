@@ -520,7 +520,8 @@ agent_ask_store(Agent *agent)
 	g_autoptr(Map) next =
 		may_swap ? standing_plan(&agent->standing, &agent->self, agent->map) : NULL;
 
-	if (next == NULL && may_swap && standing_may_act(&agent->standing))
+	if (next == NULL && may_swap && standing_may_act(&agent->standing) &&
+	    !agent->is_stop_prepared)
 		next = plan_next(&input);
 	if (next != NULL && agent->builtin != NULL)
 		map_set_parent(next, agent->map);

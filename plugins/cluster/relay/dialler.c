@@ -116,6 +116,18 @@ record_loss(const Peer *peer, const Link *link, VmqLogLevel level)
 		record_link(peer, link, VMQ_LOG_INFO, "is disconnected");
 }
 
+/* A link that ends with a journal, or with this node, says nothing about the other node. */
+static void
+log_loss(const Peer *peer, VmqLogLevel level, const char *why)
+{
+	if (peer->entry.is_draining || peer->cluster->is_drained ||
+	    (peer->cluster->stopping && peer_is_listed(peer)))
+		vmq_log(level, "cluster", "the link to the journal of %s has ended: %s", peer->name,
+		        why);
+	else
+		vmq_log(level, "cluster", "peer %s down: %s", peer->name, why);
+}
+
 void
 dialler_drop(Dialler *dialler, VmqLogLevel level, const char *why)
 {
@@ -135,8 +147,8 @@ dialler_drop(Dialler *dialler, VmqLogLevel level, const char *why)
 	if (was_up) {
 		peer->last_link_ms = vmq_now_ms();
 		vmq_counter_add(dialler->cluster->counters.link_downs, 1);
-		vmq_log(level, "cluster", "peer %s down: %s", peer->name, why);
 		record_loss(peer, link, level);
+		log_loss(peer, level, why);
 		dialler->backoff_ms =
 			has_lasted ? BACKOFF_FIRST_MS : MIN(dialler->backoff_ms, BACKOFF_LOST_MS);
 	} else {

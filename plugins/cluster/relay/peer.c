@@ -103,11 +103,13 @@ on_dialled_up(Link *link, void *data)
 	send_version(peer, link);
 	outbox_set_link(peer->outbox, link);
 	peer->said_goodbye = false;
-	vmq_log(link_can(link, CLUSTER_CAP_STAND_IN) ? VMQ_LOG_DEBUG : VMQ_LOG_INFO, "cluster",
-	        "peer %s up at %s (%s)", peer->name, dialler_get_address(peer->dialler),
-	        link_can(link, CLUSTER_CAP_STAND_IN) ? "a stand-in"
-	        : link_is_vibemqd(link)              ? "vibemqd"
-	                                             : "VibeMQ");
+	if (link_can(link, CLUSTER_CAP_STAND_IN))
+		vmq_debug("cluster", "connected to the stand-in for the journal of %s at %s",
+		          peer->name, dialler_get_address(peer->dialler));
+	else
+		vmq_info("cluster", "peer %s up at %s (%s)", peer->name,
+		         dialler_get_address(peer->dialler),
+		         link_is_vibemqd(link) ? "vibemqd" : "VibeMQ");
 	peer_send_groups(peer);
 	meet_process(peer, link);
 	peer_join_groups(peer);
