@@ -121,6 +121,13 @@ list_queues(unsigned n)
 }
 
 static void
+end_abandoned(unsigned n)
+{
+	start_with_sessions(n);
+	measure("{'command':'kick','client':'dev*','away':'1ms','end_session':true}", n);
+}
+
+static void
 show_top(unsigned n)
 {
 	start_with_sessions(n);
@@ -437,6 +444,7 @@ const Cost cost_commands[] = {
 	{"command-clients", 2500, list_clients, "clients, with n sessions"},
 	{"command-client", 1024, show_each_client, "client, for n / 16 of n sessions"},
 	{"command-find", 2500, find_clients, "find, with n sessions"},
+	{"command-kick-away", 2500, end_abandoned, "kick, with n abandoned sessions"},
 	{"command-queues", 2500, list_queues, "queues, with n sessions"},
 	{"command-top", 2500, show_top, "top, with n sessions"},
 	{"command-subscriptions", 2500, list_subscriptions, "subscriptions, with n sessions"},

@@ -56,8 +56,9 @@ def await_recovery(broker):
 
 
 def await_age(broker, name, seconds):
-    return wait_until(lambda: [line for line in ask(broker, "queues", queue=name) if line.get("oldest_s", 0) >= seconds],
-                      60)[0][0]
+    def find():
+        return [line for line in ask(broker, "queues", queue=name) if line.get("oldest_s", 0) >= seconds]
+    return wait_until(find, 60)[0][0]
 
 
 def problems_after_a_search(broker):
