@@ -10,6 +10,7 @@ from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import await_filters, await_map, await_whole
 from lib.daemon import BUILD
 from lib.dead_nodes import Nodes
+from lib.mqtt import Closed
 from lib.tap import diagnose, run, test, within
 from lib.wait import wait_until
 
@@ -25,6 +26,27 @@ class Balancer:
         return (self.usual if is_there else random.choice(self.nodes.nodes)).client_address()
 
 
+class Roamer(Subscriber):
+    """Goes to another node after a few messages. It gets those of one publisher, so most nodes lack its filter."""
+
+    def __init__(self, nodes, publisher):
+        super().__init__(Balancer(nodes, nodes[1]), "roamer of " + publisher.name, 2, "t/" + publisher.name)
+        self.publisher, self.n_moves = publisher, 0
+
+    def take(self, packet):
+        super().take(packet)
+        if self.random.random() < 0.03:
+            self.broker.usual = self.random.choice(self.broker.nodes.without(self.broker.usual))
+            self.n_moves += 1
+            raise Closed
+
+
+def await_traffic(clients, roamers):
+    enough = {one: one.n_moves + 4 for one in roamers}
+    await_messages(clients, 200)
+    wait_until(lambda: all(one.n_moves >= enough[one] or one.failure for one in roamers), 60, "moves of all roamers")
+
+
 def install(node, tree):
     node.binary, node.plugin_dir = os.path.join(tree, "vibemqd"), os.path.join(tree, ".libs")
 
@@ -32,41 +54,49 @@ def install(node, tree):
 def old_nodes(_):
     nodes = Nodes(on_disk=True)
     for node in nodes.nodes:
+        node.settings["workers"] = 4
         install(node, os.environ["VMQ_OLD_BUILDDIR"])
     return nodes
 
 
-def start_clients(kind, nodes):
-    clients = [kind(Balancer(nodes, node), "%s%d%s" % (kind.__name__, qos, node.name), qos)
-               for node in nodes.nodes for qos in (1, 2)]
+def make_clients(kind, nodes):
+    return [kind(Balancer(nodes, node), "%s%d%s" % (kind.__name__, qos, node.name), qos)
+            for node in nodes.nodes for qos in (1, 2)]
+
+
+def start(clients):
     for one in clients:
         one.pause = 0.04
         one.start()
-    return clients
 
 
 @test
 @within(600)
 def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
     diagnose("VMQ_SEED=%d" % SEED)
-    subscribers = start_clients(Subscriber, nodes)
-    wait_until(lambda: all(one.is_subscribed for one in subscribers), 40, "the subscriptions")
+    subscribers, publishers = make_clients(Subscriber, nodes), make_clients(Publisher, nodes)
+    roamers = [Roamer(nodes, one) for one in publishers]
+    start(subscribers + roamers)
+    wait_until(lambda: all(one.is_subscribed for one in subscribers + roamers), 40, "the subscriptions")
     await_filters(nodes.nodes)
-    publishers = start_clients(Publisher, nodes)
-    clients = subscribers + publishers
-    await_messages(clients, 200)
+    start(publishers)
+    clients = subscribers + roamers + publishers
+    await_traffic(clients, roamers)
     for node in nodes.nodes:
         node.stop()
         install(node, BUILD)
         node.start()
         await_whole(nodes.nodes)
-        await_messages(clients, 200)
+        await_traffic(clients, roamers)
         diagnose("versions: " + ", ".join(one.status()["version"] for one in nodes.nodes))
     busiest = max(nodes.nodes, key=lambda node: node.status()["sessions"])
     nodes.crash(busiest)
     await_map(nodes.without(busiest)[0], lambda map: map.is_served_by(nodes.without(busiest)))
-    await_messages(clients, 200)
+    await_traffic(clients, roamers)
     finish(publishers, subscribers)
+    for one in roamers:
+        finish([one.publisher], [one])
+    diagnose("the roamers have moved %d times" % sum(one.n_moves for one in roamers))
     diagnose("%s has failed over; %d messages" % (busiest.name, sum(one.next for one in publishers)))
 
 

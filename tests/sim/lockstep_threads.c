@@ -2,8 +2,9 @@
 /*
  * lockstep_threads.c - runs the threads of a process one at a time, in a seeded order
  *
- * A thread runs until it waits: for a descriptor, a condition, another thread or the disk. It holds
- * no lock then. When all threads wait, the process waits for the world.
+ * A thread runs until it waits: for a descriptor, a condition, another thread or the disk. It may also
+ * pause before it takes a lock. It holds no lock at any of these. When all threads wait, the process
+ * waits for the world.
  */
 #include "lockstep.h"
 
@@ -17,6 +18,7 @@
 #define MAX_THREADS 64
 #define MAX_SYNC_MS 4
 #define STALL_ODDS  8
+#define LOCK_ODDS   4
 #define MAX_SPINS   1000
 #define HANG_MS     10
 
@@ -38,6 +40,9 @@ static unsigned n_threads = 1;
 static Thread  *running = threads;
 static int      max_stall_ms;
 static unsigned n_spins; /* since a thread has waited */
+
+static _Thread_local unsigned n_locks;
+static _Thread_local bool     has_read; /* from a socket, since it has slept */
 
 static Thread *
 choose_next(void)
@@ -137,6 +142,7 @@ run_thread(void *data)
 
 	void *result = self->run(self->data);
 
+	has_read = false;
 	self->run = NULL;
 	announce(self);
 	pass_turn();
@@ -186,6 +192,7 @@ REPLACED(int, pthread_cond_timedwait, void *condition, void *lock, const struct 
 {
 	int64_t until_ms = until != NULL ? to_ms(until) : NEVER;
 
+	has_read = false;
 	pthread_mutex_unlock(lock);
 	await_event(condition, until_ms);
 	pthread_mutex_lock(lock);
@@ -207,6 +214,30 @@ REPLACED(int, pthread_cond_broadcast, void *condition)
 	return announce(condition);
 }
 
+REPLACED(ssize_t, recv, int fd, void *bytes, size_t size, int flags)
+{
+	has_read = true;
+	return real_recv()(fd, bytes, size, flags);
+}
+
+/* A worker takes locks after it has routed a message, and before other workers have that. */
+REPLACED(int, pthread_mutex_lock, void *lock)
+{
+	if (has_read && n_locks == 0 && max_stall_ms > 0 && running != threads &&
+	    g_random_int() % LOCK_ODDS == 0) {
+		stall_sometimes();
+		hang("LOCKSTEP_TURN_HANGS");
+	}
+	n_locks++;
+	return real_pthread_mutex_lock()(lock);
+}
+
+REPLACED(int, pthread_mutex_unlock, void *lock)
+{
+	n_locks--;
+	return real_pthread_mutex_unlock()(lock);
+}
+
 REPLACED(int, sched_yield, void)
 {
 	return 0;
@@ -215,6 +246,7 @@ REPLACED(int, sched_yield, void)
 REPLACED(int, poll, struct pollfd *fds, nfds_t n_fds, int timeout_ms)
 {
 	if (timeout_ms != 0) {
+		has_read = false;
 		running->fds = fds;
 		running->n_fds = n_fds;
 		await_event(NULL, timeout_ms < 0 ? NEVER : lockstep_now_ms() + timeout_ms);

@@ -20,6 +20,7 @@ RUSH = 200      # longer than a move
 
 class Moves(Story):
     """Each chapter is one rush, in which all movers change their node. Nothing happens between the chapters."""
+    topics = TOPICS
 
     def __init__(self, world, **options):
         self.options = options
@@ -54,12 +55,12 @@ class Moves(Story):
     def publish_at(self, node):
         for client in self.publishers:
             if client.home is node:
-                client.publish(self.random.choice(TOPICS))
+                client.publish(self.random.choice(self.topics))
 
     def rush(self):
         for _ in range(40):
             self.world.after(self.random.randrange(RUSH), self.random.choice(self.publishers).publish,
-                             self.random.choice(TOPICS))
+                             self.random.choice(self.topics))
         for client in self.movers:
             self.world.after(self.random.randrange(RUSH // 2), self.move, client)
 
@@ -178,13 +179,54 @@ class Merges(Moves):
         super().finish()
 
 
-def check(events, kind=Moves, **options):
+class Bystanders(Moves):
+    """Each mover has a filter of its own, which other nodes begin to route to the new node during the move."""
+
+    def add_clients(self):
+        self.topics = ["own/%d" % i for i in range(N_MOVERS)]
+        self.movers = [self.add_client("mover", 2, False, filter=topic) for topic in self.topics]
+
+    def publish_at(self, node):
+        for client in self.publishers:
+            for topic in self.topics if client.home is node else ():
+                client.publish(topic)
+
+    def play_chapter(self, event):
+        self.network.delays = {pair: self.random.choice((1, 3, 10)) for pair in itertools.permutations(HOSTS, 2)}
+        self.strike(event)
+        self.world.run(RUSH)
+        self.settle()
+
+    def lag(self, node, _, fault=lambda: None):
+        """Sessions move between the other two nodes, while workers of this one hold routed messages."""
+        with node.hanging("turn"):
+            self.publish_at(node)
+            self.world.run(10)
+            for client in self.movers:
+                client.awaited = next(other for other in self.world.nodes if other not in (node, client.node))
+            self.rush()
+            self.world.run(RUSH + self.random.randrange(RUSH))
+            fault()
+        self.publish_at(node)
+
+    def crash_before_mark(self, node, _):
+        victim = self.random.choice(self.world.nodes)
+        self.lag(node, None, victim.kill)
+        victim.start()
+
+    def crash_around_mark(self, node, _):
+        self.lag(node, None)
+        self.world.run(self.random.randrange(40))
+        self.crash(self.random.choice(self.world.nodes), None)
+
+
+def check(events, kind=Moves, owed_per_event=100, **options):
     with World(SEED, stall=10) as world:
         story = kind(world, **options)
         story.play(events)
     assert not story.ledger.faults, "\n".join(["with VMQ_SEED=%d:" % SEED, *story.ledger.faults[:20]])
     n_owed = len(list(story.ledger.owed()))
-    assert n_owed > 100 * len(events), "the story has promised only %d deliveries" % n_owed
+    assert n_owed > owed_per_event * len(events), "the story has promised only %d deliveries" % n_owed
     figure("%d promised deliveries" % n_owed)
 
 
@@ -210,6 +252,12 @@ def promises_hold_while_nodes_crash():
 @within(600)
 def promises_hold_while_sessions_merge():
     check(["calm"] + ["crash"] * 3, Merges)
+
+
+@test
+@within(600)
+def promises_hold_while_the_workers_of_a_third_node_lag():
+    check(["lag"] * 8 + ["crash_before_mark"] * 2 + ["crash_around_mark"] * 4, Bystanders, owed_per_event=40)
 
 
 run()

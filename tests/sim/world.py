@@ -122,7 +122,7 @@ class Node:
             file.write(yaml(self.settings))
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         environment = dict(self.world.environment, LOCKSTEP_DISK_HANGS=self.path + ".disk",
-                           LOCKSTEP_WORKER_HANGS=self.path + ".worker")
+                           LOCKSTEP_WORKER_HANGS=self.path + ".worker", LOCKSTEP_TURN_HANGS=self.path + ".turn")
         with theirs:
             self.pid = os.posix_spawn(
                 Daemon.binary, ["vibemqd", "-c", self.path + ".yaml"], environment, file_actions=[
@@ -145,7 +145,7 @@ class Node:
 
     @contextlib.contextmanager
     def hanging(self, part):
-        """The "disk" writes nothing meanwhile, or one "worker" does nothing."""
+        """The "disk" writes nothing meanwhile, one "worker" does nothing, or workers stop within a "turn"."""
         self.world.note("%s: a %s hangs", self.name, part)
         os.mkdir(self.path + "." + part)
         yield
