@@ -16,3 +16,4 @@ EXTRA_DIST += include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
 EXTRA_DIST += include/internal/operators.h
 EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h
+EXTRA_DIST += include/internal/workers.h

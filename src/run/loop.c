@@ -7,6 +7,8 @@
 
 #include <sys/epoll.h>
 
+#include <internal/workers.h>
+
 /* ---- watches ---- */
 
 struct VmqWatch {
@@ -178,6 +180,8 @@ visit_next(TurnTask *turn_end)
 {
 	Retired *retired = container_of(turn_end, Retired, turn_end);
 
+	while (retired->next < vmq_workers() && vmq_worker_is_idle(retired->next))
+		retired->next++;
 	if (retired->next == vmq_workers())
 		vmq_invoke(retired->home, destroy_retired, retired, destroy_retired);
 	else

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 struct Mailbox {
-	pthread_mutex_t lock; /* protects first, last and closed */
+	pthread_mutex_t lock; /* protects all but fd */
 	Mail           *first, *last;
-	bool            closed;
+	bool            closed, is_asleep;
 	int             fd;
 };
 
@@ -62,14 +62,15 @@ mailbox_get_fd(const Mailbox *box)
 	return box->fd;
 }
 
-void
-mailbox_post(Mailbox *box, Mail *mail)
+/* Returns whether it is the only mail. */
+static bool
+add(Mailbox *box, Mail *mail)
 {
 	mail->next = NULL;
 
 	pthread_mutex_lock(&box->lock);
 	bool closed = box->closed;
-	bool wake = !closed && box->first == NULL;
+	bool is_first = !closed && box->first == NULL;
 
 	if (!closed) {
 		if (box->last != NULL)
@@ -82,7 +83,13 @@ mailbox_post(Mailbox *box, Mail *mail)
 
 	if (closed)
 		mail->drop(mail);
-	else if (wake && eventfd_write(box->fd, 1) != 0)
+	return is_first;
+}
+
+void
+mailbox_post(Mailbox *box, Mail *mail)
+{
+	if (add(box, mail) && eventfd_write(box->fd, 1) != 0)
 		g_assert_not_reached(); /* the counter cannot overflow: mail is taken in between */
 }
 
@@ -92,10 +99,41 @@ mailbox_open_all(Mailbox *box)
 	eventfd_t ignored;
 
 	/* Reset the descriptor first: mail that is posted after take_all() sets it again. */
-	if (eventfd_read(box->fd, &ignored) != 0)
-		return;
+	if (eventfd_read(box->fd, &ignored) == 0)
+		mailbox_open_quietly(box);
+}
+
+void
+mailbox_post_quietly(Mailbox *box, Mail *mail)
+{
+	add(box, mail);
+}
+
+void
+mailbox_open_quietly(Mailbox *box)
+{
 	for (Mail *mail = take_all(box, false), *next; mail != NULL; mail = next) {
 		next = mail->next;
 		mail->open(mail);
 	}
+}
+
+void
+mailbox_set_asleep(Mailbox *box, bool is_asleep)
+{
+	if (box->is_asleep == is_asleep) /* only this thread changes it */
+		return;
+	pthread_mutex_lock(&box->lock);
+	box->is_asleep = is_asleep;
+	pthread_mutex_unlock(&box->lock);
+}
+
+bool
+mailbox_is_idle(Mailbox *box)
+{
+	pthread_mutex_lock(&box->lock);
+	bool is_idle = box->is_asleep && box->first == NULL;
+
+	pthread_mutex_unlock(&box->lock);
+	return is_idle;
 }

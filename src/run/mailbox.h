@@ -29,3 +29,13 @@ int      mailbox_get_fd(const Mailbox *box); /* readable while there is mail */
 void mailbox_post(Mailbox *box, Mail *mail); /* on any thread */
 void mailbox_open_all(Mailbox *box);         /* on the owner's thread */
 void mailbox_close(Mailbox *box);            /* on any thread; drops all mail from now on */
+
+/*
+ * The same on the owner's thread, without the descriptor. After such a post no mail wakes the owner,
+ * so it must open the mailbox quietly before it sleeps.
+ */
+void mailbox_post_quietly(Mailbox *box, Mail *mail);
+void mailbox_open_quietly(Mailbox *box);
+
+void mailbox_set_asleep(Mailbox *box, bool is_asleep); /* on the owner's thread */
+bool mailbox_is_idle(Mailbox *box); /* on any thread: the owner sleeps, and has no mail */

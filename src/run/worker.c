@@ -12,6 +12,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include <internal/workers.h>
+
 #define EVENTS_PER_WAIT 1024
 
 /*
@@ -66,6 +68,7 @@ struct Worker {
 
 	/* What it has sent to itself in this turn, which can take mail several times. */
 	Mail *own_first, *own_last;
+	bool  has_own_mail; /* of the last turn, which was posted quietly */
 };
 
 typedef struct {
@@ -152,10 +155,11 @@ post_own_mail(Worker *worker)
 	Mail *mail = g_steal_pointer(&worker->own_first);
 
 	worker->own_last = NULL;
+	worker->has_own_mail = mail != NULL;
 	while (mail != NULL) {
 		Mail *next = mail->next;
 
-		mailbox_post(worker->mailbox, mail);
+		mailbox_post_quietly(worker->mailbox, mail);
 		mail = next;
 	}
 }
@@ -193,7 +197,8 @@ take_events(Worker *worker, int max)
 static bool
 is_unfinished(const Worker *worker)
 {
-	return worker->agenda.n[TURN_WORK] > 0 || worker->agenda.n[TURN_FLUSH] > 0;
+	return worker->has_own_mail || worker->agenda.n[TURN_WORK] > 0 ||
+	       worker->agenda.n[TURN_FLUSH] > 0;
 }
 
 /* Returns whether another turn should follow at once. */
@@ -208,6 +213,8 @@ turn(Worker *worker)
 	bool has_more =
 		take_events(worker, has_old_writes ? EVENTS_WHILE_WRITING : EVENTS_PER_WAIT);
 
+	if (worker->has_own_mail)
+		mailbox_open_quietly(worker->mailbox);
 	/* Under load, read for up to a millisecond: the more is read, the fewer writes follow. */
 	for (int64_t first_ms = worker->now_ms;
 	     has_more && !has_old_writes && worker->now_ms == first_ms;)
@@ -233,6 +240,16 @@ to_timeout(int64_t left_ms)
 	return (gint) CLAMP(left_ms, 0, G_MAXINT);
 }
 
+/* Another GSource of the context may have left some. */
+static bool
+has_tasks(const Worker *worker)
+{
+	for (unsigned phase = 0; phase < TURN_N_PHASES; phase++)
+		if (worker->agenda.n[phase] > 0)
+			return true;
+	return false;
+}
+
 static gboolean
 on_prepare(GSource *source, gint *timeout)
 {
@@ -244,6 +261,8 @@ on_prepare(GSource *source, gint *timeout)
 		*timeout = 0;
 	else if (next != INT64_MAX)
 		*timeout = to_timeout(next - clock_monotonic_ms());
+	mailbox_set_asleep(worker->mailbox,
+	                   *timeout != 0 && !worker->in_turn && !has_tasks(worker));
 	return *timeout == 0;
 }
 
@@ -252,6 +271,7 @@ on_check(GSource *source)
 {
 	WorkerSource *self = (WorkerSource *) source;
 
+	mailbox_set_asleep(self->worker->mailbox, false);
 	return g_source_query_unix_fd(source, self->tag) != 0 ||
 	       timers_next_ms(&self->worker->timers) <= clock_monotonic_ms();
 }
@@ -548,6 +568,12 @@ worker_post(unsigned to, Mail *mail)
 	mail->next = NULL;
 	*(self->own_last != NULL ? &self->own_last->next : &self->own_first) = mail;
 	self->own_last = mail;
+}
+
+bool
+vmq_worker_is_idle(unsigned worker)
+{
+	return workers[worker] != worker_self && mailbox_is_idle(workers[worker]->mailbox);
 }
 
 unsigned

@@ -6,6 +6,7 @@
 #include "core/client_workers.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
+#include "session/known.h"
 
 #include <vibemq/hash.h>
 
@@ -67,6 +68,7 @@ table_list(Session *session)
 		g_hash_table_insert(hollow, session->left, &session->owner);
 		return;
 	}
+	known_add_session(session->owner.client_id);
 	g_hash_table_add(sessions, &session->owner);
 	if (session->owner.mount != NULL && !session_is_group_queue(session))
 		g_tree_replace(mounted, &session->owner, session);
@@ -79,7 +81,8 @@ table_unlist(Session *session)
 		g_hash_table_remove(hollow, session->left);
 		return;
 	}
-	g_hash_table_remove(sessions, &session->owner);
+	if (g_hash_table_remove(sessions, &session->owner))
+		known_remove_session(session->owner.client_id);
 	g_tree_remove(mounted, &session->owner);
 }
 

@@ -713,6 +713,8 @@ find_fault(unsigned most_sessions)
 		const GPtrArray *all = brokers[i].journal.stored;
 
 		here = &brokers[i];
+		if (here->n_known != 0)
+			return g_strdup_printf("a move is still counted at %s", keys[i]);
 		for (guint j = N_NODES; j < all->len; j++) {
 			const Stored *stored = all->pdata[j];
 

@@ -13,6 +13,7 @@
 #include "migration/moves.h"
 #include "ownership/takeover.h"
 
+#include <internal/workers.h>
 #include <vibemq/move.h>
 
 #define N_NODES     4 /* the last one joins later */
@@ -119,6 +120,7 @@ struct Broker {
 	GQueue               mail[MAX_WORKERS];
 	GQueue               batches[MAX_WORKERS][MAX_WORKERS]; /* by sender and receiver */
 	bool                 is_in_turn[MAX_WORKERS];
+	int                  n_known; /* vmq_known_clients_count() */
 	const TakeoverMover *mover;
 };
 

@@ -44,6 +44,12 @@ vmq_worker_here(void)
 	return worker_now;
 }
 
+bool
+vmq_worker_is_idle(unsigned worker)
+{
+	return !here->is_in_turn[worker] && g_queue_is_empty(&here->mail[worker]);
+}
+
 unsigned
 vmq_client_worker(const char *client_id)
 {

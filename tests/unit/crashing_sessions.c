@@ -159,6 +159,25 @@ sessions_find(void)
 	return find(NULL);
 }
 
+void
+vmq_known_clients_start(void)
+{
+	here->n_known = 0;
+}
+
+void
+vmq_known_clients_count(G_GNUC_UNUSED const char *client_id, int step)
+{
+	here->n_known += step;
+	g_assert(here->n_known >= 0);
+}
+
+bool
+vmq_known_clients_may_have(G_GNUC_UNUSED const char *client_id)
+{
+	return here->n_known > 0 || sessions_find() != NULL;
+}
+
 static void
 start_moving(Sink *session, const VmqMoveOps *ops, void *data)
 {

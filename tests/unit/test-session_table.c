@@ -6,6 +6,8 @@
 #include "session/session_priv.h"
 #include "unit.h"
 
+#include <internal/workers.h>
+
 static const SessionTerms long_lived = {.expiry_s = 100, .receive_maximum = UINT16_MAX};
 
 START_TEST(a_client_gets_its_session_again)
@@ -185,9 +187,43 @@ START_TEST(the_largest_sessions_without_connection_end_when_memory_is_short)
 }
 END_TEST
 
+START_TEST(a_client_is_known_until_a_turn_after_the_end_of_its_session)
+{
+	bool present;
+
+	fixture_start(1);
+	ck_assert(vmq_known_clients_may_have("c"));
+	vmq_known_clients_start();
+	ck_assert(!vmq_known_clients_may_have("c"));
+	session_claim(&(SessionOwner){"c"}, false, &present);
+
+	Session *second = session_claim(&(SessionOwner){"c"}, true, &present);
+
+	turn_once();
+	turn_once();
+	ck_assert(vmq_known_clients_may_have("c"));
+	session_end(second);
+	ck_assert(vmq_known_clients_may_have("c"));
+	TURN_UNTIL(!vmq_known_clients_may_have("c"));
+	fixture_stop();
+}
+END_TEST
+
+START_TEST(a_client_stays_known_if_its_counter_overflows)
+{
+	vmq_known_clients_start();
+	for (unsigned i = 0; i < 599; i++) {
+		vmq_known_clients_count("c", i < 300 ? 1 : -1);
+		ck_assert(vmq_known_clients_may_have("c"));
+	}
+}
+END_TEST
+
 UNIT_MAIN("session_table", the_largest_sessions_without_connection_end_when_memory_is_short,
           a_client_gets_its_session_again, a_clean_start_ends_the_older_session,
           an_older_connection_is_closed_and_its_session_is_taken_over,
           a_session_that_ends_with_its_connection_is_not_taken_over,
           another_user_name_or_mount_point_does_not_get_the_session,
-          the_client_id_determines_the_worker)
+          the_client_id_determines_the_worker,
+          a_client_is_known_until_a_turn_after_the_end_of_its_session,
+          a_client_stays_known_if_its_counter_overflows)

@@ -10,6 +10,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <internal/workers.h>
+
 /* ---- the end of the turn ---- */
 
 typedef struct {
@@ -497,6 +499,30 @@ START_TEST(retired_data_lasts_until_every_worker_has_ended_its_turn)
 }
 END_TEST
 
+static void
+call_again(void *unused)
+{
+	if (is_blocked)
+		vmq_invoke(vmq_worker_here(), call_again, unused, NULL);
+}
+
+START_TEST(a_worker_is_not_idle_until_it_has_made_all_calls_also_its_own)
+{
+	workers_start(2);
+	for (unsigned round = 0; round < 4; round++) {
+		TURN_UNTIL(vmq_worker_is_idle(1));
+		is_blocked = true;
+		vmq_invoke(1, round % 2 == 0 ? block_turn : call_again, NULL, NULL);
+		for (unsigned i = 0; i < 20; i++) {
+			ck_assert(!vmq_worker_is_idle(0) && !vmq_worker_is_idle(1));
+			turn_once();
+		}
+		is_blocked = false;
+	}
+	workers_stop();
+}
+END_TEST
+
 #define N_BUSY 8
 
 static Watch    busy[N_BUSY];
@@ -609,5 +635,6 @@ UNIT_MAIN("worker", a_turn_ends_with_mail_then_writes_then_freeing,
           timers_run_by_the_clock_of_the_turn, a_call_runs_on_the_worker_that_it_was_sent_to,
           unread_mail_is_dropped_when_the_workers_stop, workers_can_be_started_again,
           retired_data_lasts_until_every_worker_has_ended_its_turn,
+          a_worker_is_not_idle_until_it_has_made_all_calls_also_its_own,
           a_turn_has_not_ended_while_it_still_takes_events,
           long_work_is_spread_over_turns_and_others_are_served_in_between)

@@ -23,8 +23,8 @@
 typedef struct Marks Marks;
 
 /*
- * As `worker`: all of them. A node that ends sets no marks, so its end counts as one. What comes
- * after it is from a later process.
+ * As `worker`: all of them. A third node sets this mark if the session moves between journals of
+ * the map. The end of a node counts as one, too: what comes after it is from a later process.
  */
 #define MARKS_ALL 255
 

@@ -3,6 +3,7 @@
 #include "migration/moves_priv.h"
 #include "ownership/takeover.h"
 
+#include <internal/workers.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 
@@ -50,6 +51,7 @@ remove_leaving(Moves *moves, const Move *move)
 	g_autofree char *key = key_of(move->claim, move->other);
 
 	g_hash_table_remove(moves->leaving, &move->number);
+	vmq_known_clients_count(move->client_id, -1);
 	if (g_hash_table_lookup(moves->wanted, key) == move)
 		g_hash_table_remove(moves->wanted, key);
 }
@@ -306,6 +308,7 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 	move->mount = g_strdup(mount);
 	move->name = key_of(move->number, move->other);
 	g_hash_table_insert(moves->leaving, &move->number, move);
+	vmq_known_clients_count(move->client_id, 1);
 	count_asked(moves, move, 1);
 	return move;
 }
@@ -354,36 +357,6 @@ moves_count_arrivals(const Moves *moves)
 	return moves->n_arrivals;
 }
 
-/* One without a sink counts no marks, and only takes what the old node still passes on. */
-bool
-moves_are_arriving(const Moves *moves)
-{
-	GHashTableIter iter;
-	gpointer       value;
-
-	g_hash_table_iter_init(&iter, moves->arriving);
-	while (g_hash_table_iter_next(&iter, NULL, &value)) {
-		const Move *move = value;
-
-		if (!move->has_sink || !vmq_addr_is_none(move->sink))
-			return true;
-	}
-	return false;
-}
-
-bool
-moves_go_to(const Moves *moves, const char *node)
-{
-	GHashTableIter iter;
-	gpointer       move;
-
-	g_hash_table_iter_init(&iter, moves->leaving);
-	while (g_hash_table_iter_next(&iter, NULL, &move))
-		if (g_str_equal(((const Move *) move)->other, node))
-			return true;
-	return false;
-}
-
 /*
  * This node was started again while a session moved, so it still has the session. The peer has it, too,
  * and gets what has come here since.
@@ -399,9 +372,8 @@ send_rest(Moves *moves, const void *peer, const MoveMessage *done)
 }
 
 static void
-look_up(void *data, void *peer, const ClaimsLookup *lookup)
+ask_worker(Moves *moves, void *peer, const ClaimsLookup *lookup)
 {
-	Moves           *moves = data;
 	g_autofree char *key = key_of(lookup->number, moves->ops->get_key(peer));
 	Move            *move = g_hash_table_lookup(moves->wanted, key);
 
@@ -436,6 +408,22 @@ look_up(void *data, void *peer, const ClaimsLookup *lookup)
 		vmq_now_ms() < moves->cluster->no_moves_until_ms || moves->ops->is_stopping(peer);
 	g_hash_table_insert(moves->wanted, g_steal_pointer(&key), move);
 	vmq_invoke(move->worker, move_leave, move, move_free);
+}
+
+/*
+ * Nearly all claims are for clients that have neither a session nor a move here. One that is repeated, or has
+ * closed a connection, may have to wait until the journal has the end of the session.
+ */
+static void
+look_up(void *data, void *peer, const ClaimsLookup *lookup)
+{
+	Moves *moves = data;
+
+	if (lookup->is_repeated || lookup->batch == 0 ||
+	    vmq_known_clients_may_have(lookup->client_id))
+		ask_worker(moves, peer, lookup);
+	else
+		claims_looked_up(moves->ops->get_claims(peer), lookup, CLAIMS_NO_SESSION);
 }
 
 /* ---- sessions that arrive ---- */
@@ -539,6 +527,7 @@ on_new_ended(void *data)
 		moves->ops->on_answers(moves->cluster);
 	}
 	g_hash_table_remove(moves->arriving, move);
+	vmq_known_clients_count(move->client_id, -1);
 	if (move->is_unannounced)
 		g_queue_remove(&moves->unannounced, move);
 	moves_sweep_ledger(moves);
@@ -569,6 +558,7 @@ moves_add_arriving(Moves *moves, const void *peer, const MoveMessage *state)
 	move->worker = vmq_client_worker(move->client_id);
 	move->mount = moves_dup(state->mount);
 	g_hash_table_add(moves->arriving, move);
+	vmq_known_clients_count(move->client_id, 1);
 	moves->n_arrivals++;
 	return move;
 }
@@ -751,6 +741,7 @@ moves_new(Cluster *cluster, const MovesOps *ops)
 	moves->arriving = g_hash_table_new(hash_move, is_same_move);
 	moves->passes = g_ptr_array_new_with_free_func(passes_unref);
 	moves_init_ledger(moves);
+	vmq_known_clients_start();
 	moves->left = vmq_counter_register("vibemq_cluster_sessions_left_total",
 	                                   "Sessions that have moved to other nodes");
 	moves->arrived = vmq_counter_register("vibemq_cluster_sessions_arrived_total",
@@ -794,6 +785,7 @@ moves_free(Moves *moves)
 	g_hash_table_unref(moves->on_way);
 	g_hash_table_unref(moves->asked);
 	g_hash_table_unref(moves->arriving);
+	moves_free_markings(moves);
 	moves_free_restored(moves);
 	moves_free_ledger(moves);
 	g_free(moves);

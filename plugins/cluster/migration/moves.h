@@ -8,7 +8,7 @@
  *
  *	1.	The old node sends the session, and from now on passes on what still comes for it.
  *	2.	The new one tells all nodes its interest, and then that the session has arrived.
- *	3.	Each worker of each node sets a mark (marks.h).
+ *	3.	Each worker of these two nodes sets a mark, and each other node one for all (marks.h).
  *	4.	When all marks have come, also by way of the old node, that forgets the session.
  *
  * Owner:   the cluster.        Threads: control.

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* moves_marks.c - the marks that this node sets for each session that moves (marks.h) */
 #include "migration/moves_priv.h"
+#include "relay/taking.h"
 
 /* The old or the new node, if it is not this one. */
 typedef struct {
 	VmqAddr sink; /* none: it gets no marks */
-	bool    takes_batches;
+	bool    is_listed; /* it takes batches, and one mark for all workers */
 } Target;
 
 /* The marks for a batch of moves. One for all workers, which only read it. */
@@ -59,7 +60,7 @@ static void
 send_marks(const Marking *marking, const Target *target, const MoveMessage *mark)
 {
 	const GArray *numbers = marking->numbers;
-	guint         step = target->takes_batches ? numbers->len : 1;
+	guint         step = target->is_listed ? numbers->len : 1;
 
 	for (guint i = 0; i < numbers->len && !vmq_addr_is_none(target->sink); i += step) {
 		g_autoptr(VmqMsg) msg =
@@ -146,12 +147,48 @@ tell_workers(void *data)
 		vmq_invoke(i, set_mark, marking, marking_unref);
 }
 
-/* Takes the marking. */
+static void on_barrier(void *cluster);
+
+/* A message that was routed without the filters of the new node must be before the mark. */
+static void
+begin_barrier(Moves *moves)
+{
+	if (moves->n_at_barrier > 0 || g_queue_is_empty(&moves->markings))
+		return;
+	moves->n_at_barrier = moves->markings.length;
+	taking_begin(moves->cluster, NULL, on_barrier);
+}
+
+/* Control gives each message to all peers at once, so this is the same place in both streams. */
+static void
+on_barrier(void *cluster)
+{
+	Moves *moves = ((Cluster *) cluster)->moves;
+
+	for (; moves->n_at_barrier > 0; moves->n_at_barrier--) {
+		Marking *marking = g_queue_pop_head(&moves->markings);
+
+		marking->mark.worker = MARKS_ALL;
+		marking->mark.n_workers = 0;
+		for (unsigned i = 0; i < G_N_ELEMENTS(marking->targets); i++)
+			send_marks(marking, &marking->targets[i], &marking->mark);
+		marking_unref(marking);
+	}
+	begin_barrier(moves);
+}
+
+void
+moves_free_markings(Moves *moves)
+{
+	g_queue_clear_full(&moves->markings, marking_unref);
+}
+
+/* Takes the marking. Messages for a session of this node do not pass control, so there each worker sets a mark. */
 static void
 set_marks(Marking *marking)
 {
-	const Moves *moves = marking->moves;
-	const void  *old = g_hash_table_lookup(moves->cluster->peers, marking->old);
+	Moves      *moves = marking->moves;
+	const void *old = g_hash_table_lookup(moves->cluster->peers, marking->old);
 
 	if (marking->numbers->len == 0) {
 		marking_unref(marking);
@@ -159,6 +196,11 @@ set_marks(Marking *marking)
 	}
 	if (old != NULL)
 		claims_precede_marks(moves->ops->get_claims(old));
+	if (marking->targets[0].is_listed && marking->targets[1].is_listed) {
+		g_queue_push_tail(&moves->markings, marking);
+		begin_barrier(moves);
+		return;
+	}
 	/* The journal gets the interest of the new node, which may have come in this turn, before any mark. */
 	vmq_invoke(0, tell_workers, marking, marking_unref);
 }

@@ -292,3 +292,33 @@ moves_is_leaving(const Moves *moves, uint64_t number)
 {
 	return g_hash_table_contains(moves->leaving, &number);
 }
+
+/* One without a sink counts no marks, and only takes what the old node still passes on. */
+bool
+moves_are_arriving(const Moves *moves)
+{
+	GHashTableIter iter;
+	gpointer       value;
+
+	g_hash_table_iter_init(&iter, moves->arriving);
+	while (g_hash_table_iter_next(&iter, NULL, &value)) {
+		const Move *move = value;
+
+		if (!move->has_sink || !vmq_addr_is_none(move->sink))
+			return true;
+	}
+	return false;
+}
+
+bool
+moves_go_to(const Moves *moves, const char *node)
+{
+	GHashTableIter iter;
+	gpointer       move;
+
+	g_hash_table_iter_init(&iter, moves->leaving);
+	while (g_hash_table_iter_next(&iter, NULL, &move))
+		if (g_str_equal(((const Move *) move)->other, node))
+			return true;
+	return false;
+}

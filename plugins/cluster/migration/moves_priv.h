@@ -38,6 +38,8 @@ struct Moves {
 	GPtrArray      *passes;   /* of Passes, by worker */
 	GQueue          restored; /* of moves_restart.c, until moves_start() */
 	GQueue          unannounced; /* of Move: they have arrived, and no node has been told */
+	GQueue          markings;    /* of moves_marks.c: for moves between other nodes */
+	unsigned        n_at_barrier; /* the first of them; the others need the next one */
 	Ledger          ledger;
 	VmqCounter      left, arrived, cleans_dropped;
 };
@@ -77,7 +79,7 @@ void moves_note_arrival(Moves *moves, Move *move);
 /* The session is here. All nodes are told in a later turn, together with others. */
 void moves_announce(Move *move);
 
-/* MOVE_ARRIVED: each worker of this node sets its mark for the old node and the new one. */
+/* MOVE_ARRIVED: this node sets its marks for the old node and the new one. */
 void moves_take_arrived(Moves *moves, const void *peer, const MoveMessage *arrived);
 
 /* MOVE_PASSED, on the new node. `number` is its place in the stream of the old one. */
@@ -99,6 +101,7 @@ void moves_set_last_mark(Move *move, const char *peer);
  */
 void moves_set_marks_of_gone(Move *move);
 
+void moves_free_markings(Moves *moves);
 void moves_free_restored(Moves *moves);
 
 /* ---- moves_late.c ---- */

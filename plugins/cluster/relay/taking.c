@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include <vibemq/loop.h>
+#include <internal/workers.h>
 
 /* One for all workers. */
 typedef struct {
@@ -64,10 +64,14 @@ on_sent(void *data)
 {
 	Taking *taking = data;
 
-	taking->refs = (gint) vmq_workers();
-	taking->n_left = vmq_workers();
-	for (unsigned i = 0; i < vmq_workers(); i++)
+	for (unsigned i = 0; i < vmq_workers(); i++) {
+		if (vmq_worker_is_idle(i)) /* never control, whose report follows their mail */
+			continue;
+		g_atomic_int_inc(&taking->refs);
+		taking->n_left++;
 		vmq_invoke(i, on_worker_told, taking, taking_unref);
+	}
+	taking_unref(taking);
 }
 
 void

@@ -6,6 +6,9 @@
  * have handed over what they have written, and made the calls, because of calls and messages that control
  * sent them before. If `peer` is NULL, it is called with the cluster.
  *
+ * So it is also a barrier: by then control has all messages that any worker had routed at the beginning. A worker
+ * that is idle is not woken.
+ *
  * Threads: control.
  */
 #pragma once
