@@ -26,6 +26,16 @@ class Balancer:
         return (self.usual if is_there else random.choice(self.nodes.nodes)).client_address()
 
 
+class Paced(Publisher):
+    """Slows down while a subscriber lags: on a busy machine, moves would wait behind a backlog that keeps growing."""
+    readers = ()
+
+    @property
+    def pause(self):
+        least = min(max(one.received["t/" + self.name], default=0) for one in self.readers)
+        return 0.04 if self.n_done - least < 10 else 1
+
+
 class Roamer(Subscriber):
     """Goes to another node after a few messages. It gets those of one publisher, so most nodes lack its filter."""
 
@@ -35,14 +45,14 @@ class Roamer(Subscriber):
 
     def take(self, packet):
         super().take(packet)
-        if self.random.random() < 0.03:
+        if self.random.random() < 0.05:
             self.broker.usual = self.random.choice(self.broker.nodes.without(self.broker.usual))
             self.n_moves += 1
             raise Closed
 
 
 def await_traffic(clients, roamers):
-    enough = {one: one.n_moves + 4 for one in roamers}
+    enough = {one: one.n_moves + 2 for one in roamers}
     await_messages(clients, 200)
     wait_until(lambda: all(one.n_moves >= enough[one] or one.failure for one in roamers), 60, "moves of all roamers")
 
@@ -66,7 +76,6 @@ def make_clients(kind, nodes):
 
 def start(clients):
     for one in clients:
-        one.pause = 0.04
         one.start()
 
 
@@ -74,8 +83,10 @@ def start(clients):
 @within(600)
 def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
     diagnose("VMQ_SEED=%d" % SEED)
-    subscribers, publishers = make_clients(Subscriber, nodes), make_clients(Publisher, nodes)
+    subscribers, publishers = make_clients(Subscriber, nodes), make_clients(Paced, nodes)
     roamers = [Roamer(nodes, one) for one in publishers]
+    for one in roamers:
+        one.publisher.readers = [one, *subscribers]
     start(subscribers + roamers)
     wait_until(lambda: all(one.is_subscribed for one in subscribers + roamers), 40, "the subscriptions")
     await_filters(nodes.nodes)
