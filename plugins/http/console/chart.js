@@ -59,10 +59,8 @@ export function history_chart(totals, colour) {
  * `values` are steps of equal length, with null where nothing was measured. `marks` are {x, colour}, and `labels` {x, text},
  * with x from 0 to 100.
  */
-export function step_chart(values, colour, marks, labels)
-{
-	const scale = ticks(0, Math.max(2, ...values)),
-	      x = (i) => (100 * i / values.length).toFixed(2);
+export function step_chart(values, colour, marks, labels) {
+	const scale = ticks(0, Math.max(2, ...values)), x = (i) => (100 * i / values.length).toFixed(2);
 	let line = '', area = '', gaps = '';
 	values.forEach((value, i) => {
 		const y = (100 - 100 * value / scale[0]).toFixed(2);
@@ -73,12 +71,9 @@ export function step_chart(values, colour, marks, labels)
 			area += `M${x(i)} 100V${y}H${x(i + 1)}V100Z`;
 		}
 	});
-	return h('div.plot', h('div.y-axis', scale.map((n) => h('span', label(n)))),
-	         h('svg.chart.' + colour,
-	           {viewBox : '0 0 100 100', preserveAspectRatio : 'none', 'aria-hidden' : 'true'},
-	           h('path.gap', {d : gaps}),
-	           h('path.grid',
-	             {d : 'M0 0H100M0 100H100' + labels.map((one) => `M${one.x} 0V100`).join('')}),
-		   marks.map((mark) => h('path.mark.' + mark.colour, {d : `M${mark.x} 0V100`})),
-		   h('path.area', {d : area}), h('path.line', {d : line})));
+	return h('div.plot',
+		h('div.y-axis', scale.map((n) => h('span', label(n)))),
+		h('svg.chart.' + colour, {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
+			h('path.gap', {d: gaps}), h('path.grid', {d: 'M0 0H100M0 100H100' + labels.map((one) => `M${one.x} 0V100`).join('')}),
+			marks.map((mark) => h('path.mark.' + mark.colour, {d: `M${mark.x} 0V100`})), h('path.area', {d: area}), h('path.line', {d: line})));
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* dom.js - makes and renews elements. A text is only ever text: nothing here parses HTML. */
 
-const SVG = new Set([ 'svg', 'path', 'circle', 'text', 'title' ]);
+const SVG = new Set(['svg', 'path', 'circle', 'text', 'title']);
 
 const present = (children) => children.flat(Infinity).filter((child) => child != null && child !== false);
 

@@ -28,31 +28,11 @@ import * as users from './users.js';
 import * as why from './why.js';
 
 /* Each has show(values, signal), which returns its elements. `signal` says when the page is left. */
-const PAGES = new Map(Object.entries({
-	overview,
-	cluster,
-	clients,
-	client,
-	groups,
-	queues,
-	queue,
-	topics,
-	publish,
-	why,
-	trace,
-	users,
-	roles,
-	bans,
-	bridges,
-	exports,
-	letters,
-	history : history_page
-}));
-const MENU = [
-	[ 'overview', 'cluster', 'history' ],
-	[ 'clients', 'groups', 'queues', 'topics', 'publish' ], [ 'why', 'trace' ],
-	[ 'users', 'roles', 'bans' ], [ 'bridges', 'exports', 'letters' ]
-];
+const PAGES = new Map(Object.entries(
+	{overview, cluster, clients, client, groups, queues, queue, topics, publish, why, trace, users, roles, bans, bridges, exports, letters,
+		history: history_page}));
+const MENU = [['overview', 'cluster', 'history'], ['clients', 'groups', 'queues', 'topics', 'publish'], ['why', 'trace'], ['users', 'roles', 'bans'],
+	['bridges', 'exports', 'letters']];
 
 const $ = (selector) => document.querySelector(selector);
 const title_of = (name) => name === 'letters' ? 'Dead letters' : name[0].toUpperCase() + name.slice(1);
