@@ -218,7 +218,8 @@ matches(const Filter *filter, const TimelineEvent *event, int64_t ago_ms)
 	       (g_str_equal(filter->kind, "all") ||
 	        g_str_equal(filter->kind, timeline_kinds[event->kind]) ||
 	        (g_str_equal(filter->kind, "problem") && event->level != VMQ_LOG_INFO)) &&
-	       paging_matches(event->text, filter->text);
+	       (paging_matches(event->text, filter->text) ||
+	        paging_matches(event->subject, filter->text));
 }
 
 static void
@@ -468,7 +469,7 @@ static const VmqArgument of_timeline[] = {
          .value = "KIND",
          .help = "run, node, failover, health, loss, reload or change; problem: all warnings and "
                  "errors"},
-	{.name = "text", .value = "TEXT", .help = "only events whose text contains this"},
+	{.name = "text", .value = "TEXT", .help = "only events that mention this"},
 	{.name = "count", .value = "N", .help = "the latest so many, up to 500; default: 100"},
 	{.name = NULL},
 };

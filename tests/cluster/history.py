@@ -36,10 +36,11 @@ def earlier_days():
 def given(one):
     nodes = Nodes(on_disk=True, settings={"limits": {"max_queued_messages": 2}}, **one.config.get("options", {}))
     set_clock(with_clock(nodes[2]), one.config.get("skew", 0))
+    past = list(earlier_days())
     for node in nodes.nodes if "has_console" in one.config else ():
         add_http(node)
         node.settings["plugins"].append({"name": "auth", "allow_anonymous": True})
-        write_history(node, earlier_days())
+        write_history(node, past)
     return nodes
 
 
@@ -122,6 +123,10 @@ def after_a_restart_of_all_nodes_a_user_finds_when_one_died_and_what_was_dropped
         browser.submit(".by-password", user="anna", password=PASSWORD)
         browser.click("nav a", "History")
         browser.sees(".strips", "7 in all")
+        losses = browser.texts(".events td.main", "dropped: limits.max_queued_messages")
+        assert sum(int(text.split()[0]) for text in losses if "billing<img" in text and text[0].isdigit()) == 7, losses
+        assert sum(event["count"] for event in events(nodes[3], text=QUEUE)) == 7
+        browser.sees(".events", 'user-add --user "anna"')
         deaths = "".join(browser.texts(".events tr", "node3 is down or out of reach"))
         assert any(time.strftime("%T", time.gmtime(s)) in deaths for s in range(int(before) - 1, int(after) + 1))
         assert browser.evaluate("document.querySelector('.line').getAttribute('d')").count("M") == 2
