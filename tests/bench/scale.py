@@ -10,11 +10,11 @@ import time
 from unittest import mock
 
 import moves
-from backlog import cpu_s
 from brokers import Durable, Nodes, Replicated, Vibemqd, find_flashmq, our_version
 from lib.cluster import await_whole
 from lib.daemon import BUILD, Daemon
 from lib.exports import Hook
+from lib.idle import cpu_time_ns
 from lib.pair import Secured
 from lib.scaling import add_exports, await_exporters, counted_syncs
 from machine import describe
@@ -56,12 +56,12 @@ def measure_light(_):
     with counted_syncs() as count, Replicated() as broker, concurrent.futures.ThreadPoolExecutor() as pool:
         def read_later():
             time.sleep(SECONDS)
-            return time.monotonic() * LIGHT_RATE, count(), sum(map(cpu_s, broker.pids))
+            return time.monotonic() * LIGHT_RATE, count(), sum(map(cpu_time_ns, broker.pids))
         running = pool.submit(load, broker, "r2", 2 * SECONDS)
-        n, syncs, seconds = (now - then for then, now in zip(read_later(), read_later()))
+        n, syncs, ns = (now - then for then, now in zip(read_later(), read_later()))
         running.result()
     return {"QoS 1 at 1,000 a second, three nodes with disks: syncs for each": syncs / n,
-            "the same: µs of CPU time for each": seconds * 1e6 / n}
+            "the same: µs of CPU time for each": ns / 1000 / n}
 
 
 def measure_full(_):
