@@ -100,7 +100,8 @@ def running(_):
     nodes = Secured(secured=True, n=2)
     with Authority() as authority, Daemon() as other, Hook() as hook:
         add_plugins(nodes[1], "%s:%d" % other.addresses[0], authority)
-        nodes[2].settings["plugins"].append(nodes[1].settings["plugins"][-2])     # either node may run the bridge
+        # http and the bridge: either node may run the bridge and the export
+        nodes[2].settings["plugins"] += nodes[1].settings["plugins"][-3:-1]
         for node in nodes.nodes:
             node.settings["plugins"].append({"name": "export", "to": [{"webhook": hook.url, "topics": ["kept"]}]})
         with nodes:
@@ -115,7 +116,8 @@ def running(_):
 
 
 def present(nodes):
-    return {*commands(nodes[1]), *routes_and_metrics(nodes[1]), *sys_topics(nodes[1]), *sys_topics(nodes[2])}
+    return {*commands(nodes[1]), *(name for node in nodes.nodes for find in (routes_and_metrics, sys_topics)
+                                   for name in find(node))}
 
 
 @for_releases("names.txt")
