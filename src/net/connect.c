@@ -428,7 +428,9 @@ claim_session(Conn *conn)
 	bool         has_session;
 
 	if (!hooks_has_claim()) {
-		attach_session(conn);
+		/* At the limit it was admitted only because it might have a session. */
+		if (!(conn->request->clean_start && memory_is_short() && deny_if_full(conn, &owner)))
+			attach_session(conn);
 		return;
 	}
 	if (!check_session(conn, &owner) ||
