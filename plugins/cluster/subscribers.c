@@ -2,6 +2,7 @@
 /* subscribers.c - the hooks that tell the peers what the clients of this node subscribe to */
 #include "subscribers.h"
 
+#include "migration/moves.h"
 #include "relay/confirm.h"
 #include "relay/credit.h"
 #include "relay/groups.h"
@@ -16,8 +17,9 @@ subscribers_on_filter_changed(void *state, const char *filter)
 	if (cluster->interest == NULL || cluster->stopping ||
 	    !interest_update(cluster->interest, filter))
 		return;
+	/* Whoever waits for a change sends a frame behind it: Arrived for a move, a Ping for SUBACK. */
 	FOR_EACH_PEER (peer, cluster)
-		accepted_send_interest_change(peer->accepted, filter);
+		accepted_send_interest_change(peer->accepted, filter, moves_exist(cluster->moves));
 	confirm_note(cluster->confirm, filter);
 }
 

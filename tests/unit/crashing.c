@@ -150,6 +150,7 @@ read_message(Neighbour *peer)
 	peer->read++;
 	host_trace(keys[peer->other->i], sent);
 	if (move_message_is(sent->topic)) {
+		host_check_mark(peer, sent->payload);
 		moves_receive(here->cluster.moves, peer, peer->read, sent->payload);
 		if (!peer->is_taking)
 			begin_taking(peer);

@@ -152,6 +152,9 @@ void  sessions_stop(void);
 /* With VMQ_TRACE in the environment, prints what the present worker does. */
 void host_trace(const char *what, const VmqMsg *msg);
 
+/* Aborts if a third node has sent the mark of a single worker. */
+void host_check_mark(const Neighbour *peer, VmqBytes payload);
+
 void on_warning(const char *text); /* for crashing_log.c */
 
 /* ---- for the test ---- */

@@ -2,6 +2,8 @@
 /* crashing_host.c - the workers, messages and sinks of a node of crashing.h */
 #include "crashing.h"
 
+#include "migration/marks.h"
+
 struct VmqTimer {
 	unsigned     worker;
 	int64_t      at_ms; /* INT64_MAX: not set */
@@ -301,6 +303,18 @@ host_trace(const char *what, const VmqMsg *msg)
 		        message.n_workers, (int) message.node.size,
 		        (const char *) message.node.data);
 	g_print("\n");
+}
+
+/* If neither end of the link is the old node, a mark is that of a third one. */
+void
+host_check_mark(const Neighbour *peer, VmqBytes payload)
+{
+	MoveMessage mark;
+
+	if (move_message_read(payload, &mark) && mark.type == MOVE_MARK && mark.flags == 0 &&
+	    (char) mark.node.data[0] != here->cluster.key[0] &&
+	    (char) mark.node.data[0] != peer->other->cluster.key[0])
+		g_assert(mark.worker == MARKS_ALL);
 }
 
 /* ---- sinks ---- */

@@ -23,6 +23,10 @@ typedef enum {
 } LinkState;
 
 /* Counts references: the owner has one, and on_bytes() another, as callbacks may free the link. */
+/* The limits of link_send_lazily(). */
+#define LAZY_MS    200
+#define LAZY_BYTES 4096
+
 struct Link {
 	const LinkConfig *config;
 	const LinkEvents *events;
@@ -40,6 +44,9 @@ struct Link {
 
 	uint64_t asked, echoed; /* see link_ask_echo() */
 
+	GByteArray *lazy; /* frames of link_send_lazily() */
+	VmqTimer   *lazy_timer;
+
 	LinkNewsFunc make_news; /* NULL: none */
 	void        *news_data;
 	uint64_t     news_position;
@@ -53,8 +60,21 @@ struct Link {
 };
 
 static void
+send_lazy(void *data)
+{
+	Link *link = data;
+
+	if (link->state == LINK_UP)
+		vmq_stream_write(link->stream, (VmqBytes){link->lazy->data, link->lazy->len});
+	g_byte_array_set_size(link->lazy, 0);
+	vmq_timer_stop(link->lazy_timer);
+}
+
+static void
 send_frames(Link *link, const GByteArray *frames)
 {
+	if (link->lazy->len > 0)
+		send_lazy(link);
 	vmq_stream_write(link->stream, (VmqBytes){frames->data, frames->len});
 }
 
@@ -387,6 +407,8 @@ link_new(const LinkConfig *config, const LinkEvents *events, void *data)
 	link->events = events;
 	link->data = data;
 	link->heard_ms = vmq_now_ms();
+	link->lazy = g_byte_array_new();
+	link->lazy_timer = vmq_timer_new(send_lazy, link);
 	link->timer = vmq_timer_new(on_timer, link);
 	vmq_timer_set(link->timer, LINK_HANDSHAKE_MS);
 	return link;
@@ -430,6 +452,8 @@ link_free(Link *link)
 	link->state = LINK_DOWN;
 	vmq_stream_free(link->stream);
 	vmq_timer_free(link->timer);
+	vmq_timer_free(link->lazy_timer);
+	g_byte_array_unref(link->lazy);
 	g_free(link->node_id);
 	g_free(link->caps);
 	g_free(link->told);
@@ -580,6 +604,19 @@ link_send(Link *link, const GByteArray *frames)
 	send_news(link);
 	if (link->state == LINK_UP)
 		send_frames(link, frames);
+}
+
+void
+link_send_lazily(Link *link, const GByteArray *frames)
+{
+	if (link->state != LINK_UP || link->lazy->len + frames->len > LAZY_BYTES) {
+		link_send(link, frames);
+		return;
+	}
+	send_news(link);
+	if (link->lazy->len == 0)
+		vmq_timer_set(link->lazy_timer, LAZY_MS);
+	g_byte_array_append(link->lazy, frames->data, frames->len);
 }
 
 uint64_t

@@ -126,6 +126,9 @@ void     link_send(Link *link, const GByteArray *frames); /* made with frame_put
 size_t   link_get_unsent(const Link *link);               /* bytes that wait in this process */
 uint64_t link_get_sent(const Link *link);                 /* bytes, ever */
 
+/* Saves a packet: the frames leave ahead of the next other one, or after 200 ms. */
+void link_send_lazily(Link *link, const GByteArray *frames);
+
 /*
  * Frames that nothing must overtake. The function is asked now and by each link_send(), with a position
  * of its own that is 0 at first. It returns frames, which the link frees, or NULL.

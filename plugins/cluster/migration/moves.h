@@ -138,3 +138,6 @@ bool moves_have_left(const Moves *moves);
 
 /* Whether this move from this node has not ended. */
 bool moves_is_leaving(const Moves *moves, uint64_t number);
+
+/* Whether a session has left or begun to arrive, and its move has not ended. */
+bool moves_exist(const Moves *moves);

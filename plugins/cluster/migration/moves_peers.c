@@ -322,3 +322,9 @@ moves_go_to(const Moves *moves, const char *node)
 			return true;
 	return false;
 }
+
+bool
+moves_exist(const Moves *moves)
+{
+	return g_hash_table_size(moves->on_way) > 0 || g_hash_table_size(moves->arriving) > 0;
+}

@@ -198,7 +198,7 @@ accepted_send_sums(Accepted *accepted)
 }
 
 void
-accepted_send_interest_change(Accepted *accepted, const char *filter)
+accepted_send_interest_change(Accepted *accepted, const char *filter, bool is_lazy)
 {
 	for (guint i = 0; i < accepted->links->len; i++) {
 		Link *link = accepted->links->pdata[i];
@@ -206,7 +206,7 @@ accepted_send_interest_change(Accepted *accepted, const char *filter)
 		if (!link_is_vibemqd(link))
 			continue;
 		if (link_get_unsent(link) < accepted->cluster->max_unsent_bytes) {
-			interest_send_change(accepted->cluster->interest, link, filter);
+			interest_send_change(accepted->cluster->interest, link, filter, is_lazy);
 			continue;
 		}
 		if (link_get_told(link) == NULL)

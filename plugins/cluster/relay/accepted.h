@@ -30,5 +30,8 @@ bool peer_is_stand_in(const Peer *peer);
 void accepted_send_sums(Accepted *accepted);
 void accepted_send_sums_over(Accepted *accepted, Link *link);
 
-/* Tells the peer whether clients here have subscribed to `filter`, after interest_update(). */
-void accepted_send_interest_change(Accepted *accepted, const char *filter);
+/*
+ * Tells the peer whether clients here have subscribed to `filter`, after interest_update(). `is_lazy`: see
+ * link_send_lazily().
+ */
+void accepted_send_interest_change(Accepted *accepted, const char *filter, bool is_lazy);

@@ -18,6 +18,9 @@
 #define ACK_BYTES    ((size_t) 256 << 10)
 #define ACK_DELAY_MS 50
 
+/* Every journal sends marks for every move, and waits for no acknowledgement of them (peer_drain.c). */
+#define MARK_ACK_DELAY_MS 250
+
 /*
  * An acknowledgement costs a commit, so QoS 0 messages for exports wait longer for it. They are too few
  * to make the peer throttle its publishers (flow.c).
@@ -83,6 +86,7 @@ struct Inbox {
 	uint64_t  taken_number; /* of the last message that sessions take; 0: of another process, */
 	uint64_t  taking_number; /* and of the last one that they will have written next */
 	size_t    taking_bytes;  /* the size of all of them */
+	bool      takes_only_marks; /* of a journal, since the inbox was last open */
 	size_t    skipped_bytes; /* the room that the first skipped message needs */
 	VmqTimer *room_timer;
 };
@@ -302,8 +306,9 @@ note_received(Inbox *inbox, uint64_t number, unsigned qos, bool is_optional, boo
 	tell_received(inbox, number);
 	inbox->n_unacknowledged++;
 	inbox->lazy_until_ms = 0;
-	if (inbox->n_unacknowledged == 1)
-		set_ack_timer(inbox, ACK_DELAY_MS);
+	set_ack_timer(inbox, inbox->state == INBOX_TAKING && inbox->takes_only_marks
+	                             ? MARK_ACK_DELAY_MS
+	                             : ACK_DELAY_MS);
 	if (inbox->ack == ACK_NONE && is_ack_due(inbox))
 		inbox_send_ack(inbox);
 }
@@ -352,6 +357,14 @@ on_taken(void *peer)
 		link_set_reading(peer_get_accepted(inbox->peer), true);
 }
 
+static bool
+is_mark(VmqBytes payload)
+{
+	MoveMessage message;
+
+	return move_message_read(payload, &message) && message.type == MOVE_MARK;
+}
+
 /*
  * What a session gets in a move is written by its worker, and the number of the message by this one. If
  * this node crashes in between, it must get the message again.
@@ -373,6 +386,8 @@ receive_move(Inbox *inbox, const Link *link, const Frame *frame, uint64_t number
 		note_received(inbox, number, frame->qos, true, true);
 		return;
 	}
+	inbox->takes_only_marks = (inbox->state != INBOX_TAKING || inbox->takes_only_marks) &&
+	                          peer_is_listed(inbox->peer) && is_mark(payload);
 	inbox->taken_number = number;
 	inbox->taking_bytes += frame->payload.size + TAKING_EXTRA_BYTES;
 	if (inbox->state != INBOX_TAKING)

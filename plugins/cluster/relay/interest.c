@@ -88,7 +88,7 @@ interest_send_part(const Interest *interest, Link *link)
 }
 
 void
-interest_send_change(const Interest *interest, Link *link, const char *filter)
+interest_send_change(const Interest *interest, Link *link, const char *filter, bool is_lazy)
 {
 	g_autoptr(GPtrArray) one = g_ptr_array_new();
 	g_autoptr(GByteArray) frame = g_byte_array_new();
@@ -96,7 +96,10 @@ interest_send_change(const Interest *interest, Link *link, const char *filter)
 
 	g_ptr_array_add(one, (char *) filter);
 	frame_put_update(frame, is_wanted ? one : NULL, is_wanted ? NULL : one);
-	link_send(link, frame);
+	if (is_lazy && link_echoes(link))
+		link_send_lazily(link, frame);
+	else
+		link_send(link, frame);
 }
 
 /* ---- the filters ---- */

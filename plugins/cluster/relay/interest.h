@@ -34,7 +34,7 @@ bool interest_update(Interest *interest, const char *filter);
  * other node has been told all filters. Changes can be sent in between.
  */
 bool interest_send_part(const Interest *interest, Link *link);
-void interest_send_change(const Interest *interest, Link *link, const char *filter);
+void interest_send_change(const Interest *interest, Link *link, const char *filter, bool is_lazy);
 
 /* Puts the set into gossip if it has changed; called once per interval. */
 void interest_gossip(Interest *interest, Gossip *gossip);
