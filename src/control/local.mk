@@ -36,7 +36,7 @@ if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-answers
 tests_unit_test_answers_SOURCES = tests/unit/test-answers.c
 tests_unit_test_answers_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_answers_LDADD = libcontrol.la $(UNIT_LIBS)
+tests_unit_test_answers_LDADD = libcontrol.la libconf.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-balance
 tests_unit_test_balance_SOURCES = tests/unit/test-balance.c
