@@ -86,6 +86,12 @@ journal_set_haste(Haste haste)
 }
 
 void
+journal_hurry(void)
+{
+	mine.unit_haste = HASTE_NOW;
+}
+
+void
 journal_copy_to(Buf *unit)
 {
 	mine.copy = unit;

@@ -41,6 +41,9 @@ void journal_write(const Record *record);
  */
 void journal_set_haste(Haste haste);
 
+/* For the unit of this turn, if a client relies on it without an answer, as after DISCONNECT. */
+void journal_hurry(void);
+
 /*
  * For another node: until the next call, what this worker writes is appended to `unit`, and not to the
  * journal, which need not be open. NULL ends that.

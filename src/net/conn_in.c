@@ -320,6 +320,7 @@ on_disconnect(Conn *conn, const MqttPacket *packet)
 		    disconnect->properties.session_expiry_s != 0)
 			return VMQ_REASON_PROTOCOL_ERROR;
 		session_set_expiry(conn->session, disconnect->properties.session_expiry_s);
+		journal_hurry();
 	}
 	if (conn->has_events)
 		conn_change_rare(conn)->for_event = conn_events_describe(&disconnect->properties);

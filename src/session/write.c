@@ -85,10 +85,9 @@ session_write_will(Session *session)
 		record.listener = record_string(draft->client->listener);
 		record.flags |= draft->client->has_lost_data ? RECORD_LOST_DATA : 0;
 	}
-	/* A client relies on this without waiting for it: DISCONNECT has no answer. */
-	journal_set_haste(HASTE_NOW);
 	put(session, record);
-	journal_set_haste(HASTE_NORMAL);
+	if (!journal_is_copying())
+		journal_hurry();
 }
 
 void
