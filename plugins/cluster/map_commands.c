@@ -439,6 +439,8 @@ count_spare_nodes(const Cluster *cluster, const Map *map)
 	g_autofree char *weakness = find_weak_segments(cluster);
 	unsigned n = cluster->store == NULL ? (voters_count(map) - 1) / 2 : map->n_members - 1;
 
+	if (!agent_has_quorum(member_get_agent(cluster->member))) /* the map may be outdated */
+		return 0;
 	for (unsigned i = 0; i < map->n_journals; i++)
 		n = MIN(n, map->journals[i].in_sync.n - 1);
 	return weakness != NULL || member_get_segments(cluster->member).n_short > 0 ? 0 : n;

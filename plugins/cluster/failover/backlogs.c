@@ -96,7 +96,12 @@ on_send(void *data, uint64_t process, VmqBytes message)
 static uint64_t
 on_find(void *data, const MapMember *member, bool *is_stopping)
 {
-	return agent_find_heard(((const Backlogs *) data)->agent, member, is_stopping);
+	const Agent *agent = ((const Backlogs *) data)->agent;
+	uint64_t     process = agent_find_heard(agent, member, is_stopping);
+
+	/* With a frozen map no disk is about to go, so each segment still needs all its copies. */
+	*is_stopping &= !agent_is_stop_prepared(agent);
+	return process;
 }
 
 static void
