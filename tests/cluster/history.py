@@ -78,6 +78,7 @@ def a_death_is_one_event_although_a_clock_is_wrong(nodes):
     nodes[3].stop()
     await_events(nodes[1], text="node3 has stopped")
     assert len(events(nodes[1], node="node1", text="out of reach")) == problems
+    assert not events(nodes[3].start(), node="node3", text="out of reach")      # its peers have closed their links
 
 
 @test

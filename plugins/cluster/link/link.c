@@ -22,11 +22,11 @@ typedef enum {
 	LINK_DOWN,
 } LinkState;
 
-/* Counts references: the owner has one, and on_bytes() another, as callbacks may free the link. */
 /* The limits of link_send_lazily(). */
 #define LAZY_MS    200
 #define LAZY_BYTES 4096
 
+/* Counts references: the owner has one, and on_bytes() another, as callbacks may free the link. */
 struct Link {
 	const LinkConfig *config;
 	const LinkEvents *events;

@@ -100,7 +100,8 @@ note_failure(Dialler *dialler, const char *why)
 static void
 record_link(const Peer *peer, const Link *link, VmqLogLevel level, const char *what)
 {
-	if (!link_can(link, CLUSTER_CAP_STAND_IN) && !peer->cluster->stopping)
+	if (!link_can(link, CLUSTER_CAP_STAND_IN) && !peer->cluster->stopping &&
+	    !peer->cluster->is_drained)
 		vmq_timeline_add(VMQ_EVENT_NODE, level, peer->name, 0, "%s %s", peer->name, what);
 }
 
