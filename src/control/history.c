@@ -6,6 +6,7 @@
 #include "control/past_file.h"
 #include "core/core.h"
 #include "core/hold.h"
+#include "core/losses.h"
 #include "core/sys.h"
 #include "queue/totals.h"
 
@@ -38,6 +39,8 @@ static const struct {
 
 typedef struct {
 	int64_t at_ms, values[G_N_ELEMENTS(values)];
+	uint64_t
+		n_lost; /* all that the timeline calls dropped; $SYS counts only what limits drop */
 } Sample;
 
 static struct {
@@ -129,6 +132,7 @@ add_to_minute(const Sample *before, const Sample *sample)
 		figures[values[i].figure] = values[i].kind == VALUE_NOW
 		                                    ? sample->values[i] * span_ms
 		                                    : sample->values[i] - before->values[i];
+	figures[FIGURE_DROPPED] = (int64_t) (sample->n_lost - before->n_lost);
 	figures_add(get_present_minute()->figures, figures);
 }
 
@@ -150,6 +154,7 @@ take_sample(void)
 	Sample *sample = get_sample(history.n++);
 
 	sample->at_ms = vmq_now_ms();
+	sample->n_lost = losses_count_dropped();
 	for (unsigned i = 0; i < G_N_ELEMENTS(values); i++)
 		sample->values[i] = sys_get_value(values[i].topic);
 	if (history_follow_clock())

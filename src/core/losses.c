@@ -9,6 +9,7 @@
 /* A worker shares its lock only with control, so workers that drop do not wait for each other. */
 static Lock   locks[WORKER_MAX] = {[0 ... WORKER_MAX - 1] = LOCK_INIT};
 static Losses noted[WORKER_MAX][VMQ_N_LOSS_KINDS];
+static uint64_t n_dropped[WORKER_MAX];
 
 static void
 add(Losses *sum, VmqConsumer consumer, uint64_t n, const char *why)
@@ -42,6 +43,7 @@ vmq_losses_note(VmqLossKind kind, const VmqConsumer *consumer, uint64_t n, const
 
 	lock_take(&locks[worker]);
 	add(&noted[worker][kind], *consumer, n, why);
+	n_dropped[worker] += kind != VMQ_LOSS_DEAD_LETTER ? n : 0;
 	lock_release(&locks[worker]);
 }
 
@@ -65,6 +67,19 @@ losses_take(VmqLossKind kind)
 		lock_release(&locks[i]);
 	}
 	return sum;
+}
+
+uint64_t
+losses_count_dropped(void)
+{
+	uint64_t n = 0;
+
+	for (unsigned i = 0; i < vmq_workers(); i++) {
+		lock_take(&locks[i]);
+		n += n_dropped[i];
+		lock_release(&locks[i]);
+	}
+	return n;
 }
 
 char *

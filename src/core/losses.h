@@ -31,3 +31,5 @@ loss_get_consumer(const Loss *loss)
 
 /* "the group $share/a/b", shortened and escaped as in the log. The caller frees it. */
 char *consumer_describe(VmqConsumer consumer);
+
+uint64_t losses_count_dropped(void); /* since the start, without dead letters */

@@ -85,9 +85,12 @@ def charts_have_waiting_and_dropped_messages_after_a_restart(broker):
     broker.await_idle()
     for _ in range(5):
         broker.client().published("a", b"", 1)
+    small = broker.client("small", properties={"maximum_packet_size": 200})
+    small.subscribed("large", qos=1)
+    small.published("large", bytes(300), 1)
     broker.stop()
     found = steps(broker.start())
-    assert [sum(step[key] for step in found) for key in ("received", "dropped")] == [5, 3], found
+    assert [sum(step[key] for step in found) for key in ("received", "dropped")] == [6, 4], found
     assert found[-1]["waiting"] == 2
 
 
