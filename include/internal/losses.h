@@ -23,3 +23,6 @@ typedef enum {
 /* `why` is a static text, and `n` may be 0. Any worker may call this for each message. */
 VMQ_EXPORT void vmq_losses_note(VmqLossKind kind, const VmqConsumer *consumer, uint64_t n,
                                 const char *why);
+
+/* limits.health_max_wait; 0: no wait changes the verdict. */
+VMQ_EXPORT uint32_t vmq_health_get_max_wait_ms(void);

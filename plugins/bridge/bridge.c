@@ -265,6 +265,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 		vmq_counter_register("vibemq_bridge_start_timeouts_total",
 	                             "Starts that no longer waited for a bridge to subscribe");
 	vmq_commands_add(host, status_commands, &bridge->status);
+	vmq_health_add_check(host, status_check_health, &bridge->status);
 	bridge->counters = (BridgeCounters){
 		.connected = vmq_counter_register("vibemq_bridge_connected",
 	                                          "Bridges that are connected to another broker"),

@@ -51,6 +51,7 @@ typedef enum {
 
 #define TO(stage) (1u << STAGE_##stage)
 #define TO_IDLE   (TO(WAITING) | TO(ELSEWHERE))
+#define TO_SERVED (TO(CONNECTED) | TO(ELSEWHERE))
 
 static const struct {
 	const char *name; /* for operators */
@@ -92,7 +93,7 @@ struct Remote {
 	WillForm              will; /* for the next connection */
 	unsigned              retry_ms;
 	unsigned              n_attempts;
-	int64_t               changed_ms; /* it became connected, or ceased to be */
+	int64_t               changed_ms; /* it came here, became connected, or ceased to be */
 	int64_t               connect_ms; /* the last CONNECT to the other broker; 0: none */
 	int64_t               ping_ms;
 	char                 *last_why;   /* of the last failure, NULL: it was connected since */
@@ -110,11 +111,13 @@ set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
 	bool is_connected = stage == STAGE_CONNECTED;
 
 	g_assert(stages[remote->stage].may_follow & 1u << stage);
+	if (was_connected != is_connected ||
+	    (remote->stage == STAGE_ELSEWHERE && stage == STAGE_LOCAL))
+		remote->changed_ms = vmq_now_ms();
 	remote->stage = stage;
 	vmq_timer_set(remote->timer, timeout_ms);
 	if (was_connected == is_connected)
 		return;
-	remote->changed_ms = vmq_now_ms();
 	vmq_counter_add(remote->counters->connected, is_connected ? 1 : -1);
 	report_state(remote->host, remote->settings->name, is_connected ? "1" : "0");
 }
@@ -777,6 +780,12 @@ const char *
 remote_name(const Remote *remote)
 {
 	return remote->settings->name;
+}
+
+int64_t
+remote_get_outage_ms(const Remote *remote)
+{
+	return 1u << remote->stage & TO_SERVED ? 0 : vmq_now_ms() - remote->changed_ms;
 }
 
 void

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * status.h - the command "bridges"
+ * status.h - the command "bridges", and their part of the verdict
  *
  * Threads: control.
  */
@@ -16,3 +16,5 @@ typedef struct {
 
 /* For vmq_commands_add(), with a StatusSource as their state. */
 extern const VmqCommand status_commands[];
+
+void status_check_health(void *state, VmqHealth *health); /* with the same state */

@@ -21,7 +21,8 @@ static const struct {
 	const char *cause, *remedy;
 } kinds[N_FINDING_KINDS] = {
 	[FINDING_REFUSAL] = {"no_room", "raise that limit, or remove what nobody needs"},
-	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY},
+	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY
+                                  "; limits.durable_groups lets a group outlive its members"},
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY},
 	[FINDING_DEAD_LETTERS] = {"dead_letters", "`vibemqctl dead-letters` shows why; mend that, "
                                                   "and run `vibemqctl dead-letters resend`"},
@@ -33,7 +34,8 @@ static const struct {
                                                 "`vibemqctl kick GROUP --end-session`"},
 	[FINDING_SERVICE_LATE] =
 		{"messages_late",
-                 "give a group more members, and check the target of an export or "
+                 "give a group more members, or max_deliveries if one job keeps failing; check the "
+                 "target of an export or "
                  "bridge; `vibemqctl queues --by oldest` tells whether it catches up"},
 	[FINDING_SERVICE_FULL] = {"queue_filling", FULL_REMEDY},
 	[FINDING_CLIENT_LATE] = {"messages_late", "restart it if it hangs, or share its work in a "

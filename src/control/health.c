@@ -86,6 +86,12 @@ vmq_health_list_down(VmqHealth *health, const char *node)
 	g_ptr_array_add(health->down, g_strdup(node));
 }
 
+uint32_t
+vmq_health_get_max_wait_ms(void)
+{
+	return core_limits()->health_max_wait_ms;
+}
+
 /* ---- this node ---- */
 
 bool
@@ -382,34 +388,53 @@ run_here(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 	return VMQ_ANSWER_DONE;
 }
 
+/* Every release tells its worst problem with its status. The further ones need 0.3.0. */
+typedef struct {
+	Survey *status, *further;
+} Others;
+
 static VmqAnswerState
 run_health(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            uint64_t *position)
 {
-	const GPtrArray *others = NULL;
+	if (request->node != NULL || core.node_id == NULL)
+		return run_here(NULL, request, answer, position);
+	if (*position == 0) {
+		Others asked = {survey_new(0, "status", NULL),
+		                survey_new(VMQ_ASK_INTERNAL, "health-here", NULL)};
 
-	if (request->node == NULL && core.node_id != NULL) {
-		if (*position == 0)
-			*position = (uintptr_t) survey_new(0, "status", NULL);
-		others = survey_get_lines((Survey *) (uintptr_t) *position);
-		if (others == NULL)
-			return VMQ_ANSWER_LATER;
+		*position = (uintptr_t) g_memdup2(&asked, sizeof(asked));
 	}
+
+	const Others    *others = (Others *) (uintptr_t) *position;
+	const GPtrArray *status = survey_get_lines(others->status);
+	const GPtrArray *further = survey_get_lines(others->further);
+
+	if (status == NULL || further == NULL)
+		return VMQ_ANSWER_LATER;
 
 	g_auto(VmqHealth) health = examine();
 
-	for (unsigned i = 0; others != NULL && i < others->len; i++)
-		take_other_verdict(&health, others->pdata[i]);
+	for (unsigned i = 0; i < status->len; i++)
+		take_other_verdict(&health, status->pdata[i]);
+	for (unsigned i = 0; i < further->len; i++)
+		if (g_str_equal(survey_get_text(further->pdata[i], "type"), "problem"))
+			take_other_verdict(&health, further->pdata[i]);
 	put_problems(answer, &health);
-	for (unsigned i = 0; others != NULL && i < others->len; i++)
-		warn_if_unasked(answer, others->pdata[i]);
+	for (unsigned i = 0; i < status->len; i++)
+		warn_if_unasked(answer, status->pdata[i]);
 	return VMQ_ANSWER_DONE;
 }
 
 static void
 end_health(G_GNUC_UNUSED void *unused, uint64_t position)
 {
-	survey_free((Survey *) (uintptr_t) position);
+	g_autofree Others *others = (Others *) (uintptr_t) position;
+
+	if (others == NULL)
+		return;
+	survey_free(others->status);
+	survey_free(others->further);
 }
 
 static const VmqCommand commands[] = {
@@ -420,7 +445,7 @@ static const VmqCommand commands[] = {
          .run = run_health,
          .end = end_health},
 	{.name = "health-here",
-         .help = "lists the problems of this node, for its metrics",
+         .help = "lists the problems of this node, for its metrics and for other nodes",
          .flags = VMQ_COMMAND_INTERNAL,
          .run = run_here},
 	{.name = NULL},

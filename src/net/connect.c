@@ -161,6 +161,14 @@ is_held_up(void *data)
 	return (conn->paused & ~PAUSE_UNREAD) != 0 || buf_bytes(&conn->held).size > 0;
 }
 
+static int64_t
+get_silence_ms(void *data)
+{
+	const Conn *conn = data;
+
+	return conn->keep_alive_s != 0 ? vmq_now_ms() - conn->last_seen_ms : 0;
+}
+
 static void
 on_set_throttled(void *conn, bool is_throttled)
 {
@@ -224,6 +232,7 @@ static const SessionOutlet outlet = {
 	.has_room = conn_has_room,
 	.set_throttled = on_set_throttled,
 	.is_held_up = is_held_up,
+	.get_silence_ms = get_silence_ms,
 	.close = on_close,
 	.evict = on_evict,
 };

@@ -98,6 +98,10 @@ consumer_sample_wait(Session *session, int64_t passed_ms)
 
 	wait.group = session->is_member ? oldest.group : 0;
 	wait.is_catching_up = wait.waited_ms > connected_ms + 1000; /* ages are whole seconds */
+	/* A device may sleep on its connection. It counts once it shows that it is awake. */
+	if (wait.group == 0 && session->outlet != NULL &&
+	    session->outlet->get_silence_ms(session->conn) + 1000 > wait.waited_ms)
+		wait.waited_ms = 0;
 	if (wait.group == 0)
 		wait.waited_ms = MIN(wait.waited_ms, connected_ms);
 	if (session->rare->wait_begins_ms != 0)

@@ -60,7 +60,7 @@ session_kick(Session *session, bool ends)
 {
 	if (session->outlet == NULL) {
 		if (ends)
-			session_end(session);
+			session_end_on_request(session, "an operator ended its session");
 		return;
 	}
 	if (ends)

@@ -208,7 +208,7 @@ vmq_session_end(const VmqSessionOwner *given)
 	VmqLeaveResult result = find(given, &session);
 
 	if (result == VMQ_LEAVE_DONE)
-		session_end(session);
+		session_end_on_request(session, ENDED_BY_CLEAN_START);
 	return result;
 }
 
@@ -225,7 +225,7 @@ vmq_session_end_before(const VmqSessionOwner *given, VmqStamp stamp, VmqStamp *n
 		return VMQ_LEAVE_NO_SESSION;
 	}
 	if (session->outlet == NULL) {
-		session_end(session);
+		session_end_on_request(session, ENDED_BY_CLEAN_START);
 		return VMQ_LEAVE_DONE;
 	}
 	session_set_expiry(session, 0);

@@ -206,6 +206,16 @@ end_unasked(Session *session, const char *why)
 	session_end(session);
 }
 
+void
+session_end_on_request(Session *session, const char *why)
+{
+	if (queue_is_empty(&session->queue) ||
+	    session_is_group_queue(session)) /* it notes its own */
+		session_end(session);
+	else
+		end_unasked(session, why);
+}
+
 /* The most sessions that one call ends. More follow when memory is measured again. */
 #define END_AT_ONCE 1000
 
@@ -378,7 +388,7 @@ session_replace(Session *session, const char *username)
 	                 session->owner.username != NULL ? session->owner.username : "-",
 	                 queue_size(&session->queue).n + session->window.n_in_flight,
 	                 username != NULL ? username : "-");
-	session_end(session);
+	end_unasked(session, "its client came back with another user name");
 }
 
 static bool
@@ -447,7 +457,7 @@ session_claim(const SessionOwner *owner, bool clean_start, bool *is_present)
 		session_replace(session, owner->username);
 		session = NULL;
 	} else if (session != NULL && clean_start) {
-		session_end(session);
+		session_end_on_request(session, ENDED_BY_CLEAN_START);
 		session = NULL;
 	}
 
@@ -571,7 +581,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 		session_write_will(session);
 	}
 	if (session->expiry_s == 0) {
-		session_end(session);
+		session_end_on_request(session, "its session ended with its connection");
 		return true;
 	}
 

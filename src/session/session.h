@@ -45,6 +45,9 @@ typedef struct {
 	/* Whether the broker does not read from the client now, or keeps packets back from it. */
 	bool (*is_held_up)(void *conn);
 
+	/* How long the client has sent nothing; 0 if it has no Keep Alive that limits this. */
+	int64_t (*get_silence_ms)(void *conn);
+
 	/*
 	 * Disconnects with this reason and detaches, at the end of the turn. `why` is a static string for
 	 * the log and the client.

@@ -290,6 +290,10 @@ void session_replace(Session *session, const char *username);
 /* Publishes its will, gives messages of shared groups to other members, and frees the session. */
 void session_end(Session *session);
 
+/* Also notes a backlog as lost. To leave with only messages in flight is ordinary. `why` is static. */
+#define ENDED_BY_CLEAN_START "its client connected with Clean Start"
+void session_end_on_request(Session *session, const char *why);
+
 /*
  * Removes everything but the subscriptions, and the session from the table, so that its client can
  * have a new one. `move` names what is left, which session_forget() ends.

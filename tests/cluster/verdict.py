@@ -72,6 +72,10 @@ def a_group_whose_member_hangs_on_another_node_is_named_by_each_node():
         hold([worker], 4)
         await_output(nodes[3], "health", "node2 reports: the client hung holds a job of the group .share/g/", DEGRADED)
         await_output(nodes[3], "health", "node1 reports: the group .share/g/jobs/# is stuck or far behind", DEGRADED)
+        dashboard = Worker(nodes[2], "dashboard", filters=["news"])
+        publish_jobs(nodes[1].client(timeout=60), [0], topic="news")
+        await_output(nodes[3], "health", "(?s)node2 reports: the client hung.*node2 reports: the client dash", DEGRADED)
+        finish([dashboard], 1)
         assert finish([worker], 500) == list(range(500))
         await_output(nodes[3], "health", "healthy", HEALTHY)
 

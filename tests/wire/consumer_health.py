@@ -255,4 +255,43 @@ def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
     assert ask(broker, "kick", client="*", away="1ms", end_session=True, mount_point="$inside") == []
 
 
+@test
+@within(120)
+def a_bridge_without_a_connection_is_named_although_nothing_waits_here(broker):
+    address = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address, "topics": [{"in": "a"}]}])
+    await_problem(broker, "the bridge far has had no connection", "VibemqMessagesLate")
+    with Daemon({"listeners": [{"address": address}]}):
+        await_recovery(broker)
+
+
+@test
+@within(120)
+def a_device_that_sleeps_on_its_connection_counts_only_when_it_is_heard(broker):
+    device = broker.client("device", keep_alive=900)
+    device.subscribed("jobs/#", qos=1)
+    publish(broker, 1)
+    await_age(broker, "device", 3)
+    assert problems_after_a_search(broker) == []
+    device.publish("awake", b"")
+    await_problem(broker, "the client device is stuck")
+
+
+@test
+@within(120)
+def a_backlog_that_ends_with_its_session_is_in_the_timeline(broker):
+    slow, prompt = broker.client("slow", properties={"receive_maximum": 2}), broker.client("prompt")
+    for client in slow, prompt:
+        client.subscribed("jobs/#", qos=1)
+    leave(backend(broker, "forgetful"))
+    publish(broker, 7)
+    broker.await_idle()
+    for client in prompt, slow:
+        client.drop()
+    broker.client("forgetful")
+    wait_until(lambda: len(events(broker, "loss")) >= 2, 60)
+    assert {line["subject"]: line["count"] for line in events(broker, "loss")} == {"slow": 7, "forgetful": 7}
+    await_output(broker, "health", "healthy", HEALTHY)
+
+
 run(given)

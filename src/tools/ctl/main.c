@@ -291,6 +291,10 @@ print_answer(Connection *connection, const Command *command, JsonObject *request
 		fprintf(stderr, "vibemqctl: %s\n",
 		        asks_for_client(command) ? "this client is not connected, and has no session"
 		                                 : "nothing found");
+		if (g_str_equal(command->name, "kick"))
+			fputs("vibemqctl: a pattern needs --away, and matches only clients that "
+			      "have been away for so long\n",
+			      stderr);
 		return EXIT_FAILURE;
 	}
 	return status;
