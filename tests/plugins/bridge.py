@@ -437,7 +437,7 @@ def a_node_that_gets_a_bridge_back_releases_what_the_other_one_has_sent():
         for node in nodes.nodes:
             node.settings["plugins"].append({"name": "bridge", "remotes": [remote]})
         with nodes:
-            *others, first = nodes.nodes        # for the name of this bridge, node3 has the highest score
+            first, others = nodes[2], [nodes[1], nodes[3]]      # for the name of this bridge, node2 has the highest score
             first.stop()
             wait_until(lambda: only_runner(others), 60, "another node with the connection")
             cloud.connects.clear()      # so it has no session

@@ -23,7 +23,7 @@ def await_payloads(cloud, payloads):
 
 @contextlib.contextmanager
 def three_nodes(port, bridged=(1, 2, 3), secured=True):
-    """They are not started yet. For the name of this bridge, node3 has the highest score."""
+    """They are not started yet. For the name of this bridge, node2 has the highest score."""
     remote = {"name": "far", "address": "mqtt://127.0.0.1:%d" % port, "topics": [{"out": "a"}], "client_id": "site"}
     nodes = Secured(secured=secured)
     for i in bridged:
@@ -56,14 +56,14 @@ def nodes_start_and_restart_while_the_other_broker_is_down(cloud):
     with Line(cloud.port) as line, three_nodes(line.port) as nodes:
         line.cut()
         start_and_publish(*nodes.nodes)
-        for node in (nodes[1], nodes[3]):
+        for node in (nodes[1], nodes[2]):
             cluster.await_whole(nodes.nodes)
             node.stop()
             await_readiness(node.start())
             assert not node.logged(GAVE_UP), node.log()
             node.client("").published("a", b"%d" % node.i, 1)
         line.mend()
-        await_payloads(cloud, (b"node1", b"node2", b"node3", b"1", b"3"))
+        await_payloads(cloud, (b"node1", b"node2", b"node3", b"1", b"2"))
 
 
 @test
@@ -93,7 +93,7 @@ def a_node_becomes_ready_although_the_chosen_one_has_no_bridge(cloud):
     with three_nodes(cloud.port, bridged=(1,)) as nodes:
         cluster.start_together(*nodes.nodes)
         cluster.await_whole(nodes.nodes)
-        nodes[1].stop()     # it may have been ready before it knew node3
+        nodes[1].stop()     # it may have been ready before it knew node2
         await_readiness(nodes[1].start())
         assert nodes[1].logged(GAVE_UP), nodes[1].log()
         assert nodes[1].answer("counters", counter="vibemq_bridge_start_timeouts_total")[0]["value"] == 1
@@ -106,7 +106,7 @@ def nodes_without_a_secret_become_ready_although_they_cannot_ask_each_other(clou
         cluster.start_together(*nodes.nodes)
         for node in nodes.nodes:
             await_readiness(node)
-        wait_until(lambda: nodes[3].answer("bridges")[0]["state"] == "connected", 60, nodes[3].log)
+        wait_until(lambda: nodes[2].answer("bridges")[0]["state"] == "connected", 60, nodes[2].log)
 
 
 run(lambda _: Cloud())
