@@ -26,20 +26,20 @@ SECONDS, WARMUP_S = 3, 1
 LIGHT_RATE = 1000       # of the scenario r2
 
 
-def load(broker, key, seconds=SECONDS):
+def load(broker, key, *words, seconds=SECONDS):
     """The first figure of the scenario. Subscribers connect to the node after that of their publisher."""
     scenario, addresses = SCENARIOS[key], broker.addresses
     report = json.loads(subprocess.check_output([
         os.path.join(BUILD, "vibemq-bench"), *scenario.arguments, "--json", "--pub-address", ",".join(addresses),
-        "--sub-address", ",".join(addresses[1:] + addresses[:1]),
+        "--sub-address", ",".join(addresses[1:] + addresses[:1]), *words,
         *(("--duration", str(seconds), "--warmup", str(WARMUP_S)) if scenario.lasts else ())]))
     assert not any(map(report.get, FAULTS)), report
     return value_of(report, scenario.figures[0])
 
 
-def rate(broker, key):
+def rate(broker, key, *words):
     with broker:
-        return load(broker, key)
+        return load(broker, key, *words)
 
 
 def measure_burst(build):
@@ -57,7 +57,7 @@ def measure_light(_):
         def read_later():
             time.sleep(SECONDS)
             return time.monotonic() * LIGHT_RATE, count(), sum(map(cpu_time_ns, broker.pids))
-        running = pool.submit(load, broker, "r2", 2 * SECONDS)
+        running = pool.submit(load, broker, "r2", "--persistent", seconds=2 * SECONDS)
         n, syncs, ns = (now - then for then, now in zip(read_later(), read_later()))
         running.result()
     return {"QoS 1 at 1,000 a second, three nodes with disks: syncs for each": syncs / n,
@@ -65,7 +65,7 @@ def measure_light(_):
 
 
 def measure_full(_):
-    safe, plain = rate(Replicated(), "r"), rate(Nodes(3), "r")
+    safe, plain = (rate(broker, "r", "--persistent") for broker in (Replicated(), Nodes(3)))
     return {"QoS 1 at full speed, three nodes with disks: per second": safe,
             "the same without disks and replicas": plain, "the first as % of the second": 100 * safe / plain}
 

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -133,6 +134,15 @@ def a_backlog_is_queued_and_received():
             report = run_small(daemon, "backlog", "-P", "4", "-S", "3", *options, messages=100)
             assert report["queued"]["count"] == report["drained"]["count"] == 4 * 100 * 3, report
             assert 0 < report["latency_us"]["p50"] <= report["latency_us"]["p99"], report
+
+
+@test
+def persistent_sessions_are_in_the_journal_and_are_deleted_in_the_end():
+    with Durable() as broker:
+        run_small(broker.daemon, "fan-out", *FEW_CLIENTS, "-q", "1", "--persistent", messages=10)
+        broker.daemon.stop()
+        assert any(b"vb-" in path.read_bytes() for path in pathlib.Path(broker.daemon.dir).glob("journal/*.wal"))
+        assert not broker.daemon.start().logged("restored: [1-9]")
 
 
 @test

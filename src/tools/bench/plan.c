@@ -26,7 +26,7 @@
 typedef struct {
 	char *address, *pub_address, *sub_address, *mqtt, *pace, *pids;
 	char    *cafile, *cert, *key;
-	gboolean tls, is_insecure, ws;
+	gboolean tls, is_insecure, ws, is_persistent;
 	gint  publishers, subscribers, topics, filters, connections, threads, idle, dialing, window,
 		qos, size;
 	gint64 messages;
@@ -319,6 +319,8 @@ add_transport_options(GOptionContext *context, Plan *plan, Given *given)
 		{"key", 0, 0, G_OPTION_ARG_FILENAME, &given->key, "Its key", "FILE"},
 		{"insecure", 0, 0, G_OPTION_ARG_NONE, &given->is_insecure,
 	         "Accept any certificate of the broker", NULL},
+		{"persistent", 0, 0, G_OPTION_ARG_NONE, &given->is_persistent,
+	         "Subscribers have persistent sessions", NULL},
 		{"ws", 0, 0, G_OPTION_ARG_NONE, &given->ws, "Connect with WebSocket", NULL},
 		{"ws-path", 0, 0, G_OPTION_ARG_STRING, &plan->ws_path,
 	         "Path of the WebSocket (" DEFAULT_WS_PATH ")", "PATH"},
@@ -391,6 +393,7 @@ read_options(Plan *plan, Given *given, int *argc, char ***argv, GError **error)
 	add_transport_options(context, plan, given);
 	if (!g_option_context_parse(context, argc, argv, error))
 		return false;
+	plan->is_persistent = given->is_persistent;
 	plan->as_json = as_json;
 	plan->show_version = version;
 	return true;

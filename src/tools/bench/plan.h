@@ -62,6 +62,7 @@ typedef struct {
 	char      *ws_path; /* NULL: no WebSocket */
 	int      *pids; /* of the broker */
 	unsigned  n_pids;
+	bool       is_persistent; /* the sessions of subscribers under continuous load */
 	bool      as_json, show_version;
 } Plan;
 

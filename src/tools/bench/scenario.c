@@ -154,6 +154,26 @@ disconnect_subscribers(Run *run)
 		client_disconnect(&run->subscribers[i].client);
 }
 
+static void
+reconnect_subscribers(Run *run, bool has_persistent_session)
+{
+	for (unsigned i = 0; i < run->n_subscribers; i++) {
+		Client *client = &run->subscribers[i].client;
+
+		client->has_persistent_session = has_persistent_session;
+		run_reconnect(run, client);
+	}
+}
+
+/* Connecting without a persistent session deletes the sessions in the broker. */
+static void
+end_sessions(Run *run)
+{
+	disconnect_subscribers(run);
+	reconnect_subscribers(run, false);
+	connect_all(run);
+}
+
 /* ---- fan-in, fan-out, pairs, topics, subscriptions: continuous load ---- */
 
 static bool
@@ -198,8 +218,11 @@ run_traffic(Run *run, Result *result)
 		.is_done = is_all_received,
 		.on_tick = give_up_old_messages,
 	};
+	PhaseEnd end = PHASE_FAILED;
 
 	run_add_subscribers(run);
+	for (unsigned i = 0; i < run->n_subscribers; i++)
+		run->subscribers[i].client.has_persistent_session = run->plan->is_persistent;
 	run_add_publishers(run);
 	if (!connect_all(run) || !probe(run))
 		return;
@@ -207,23 +230,14 @@ run_traffic(Run *run, Result *result)
 	if ((warm_up.most_s == 0 || run_phase(run, &warm_up) != PHASE_FAILED) &&
 	    measure_traffic(run, result)) {
 		run->is_publishing = false;
-		run_phase(run, &drain);
+		end = run_phase(run, &drain);
 	}
 	result->lost = run_count_lost(run);
+	if (run->plan->is_persistent && end != PHASE_FAILED)
+		end_sessions(run);
 }
 
 /* ---- backlog: messages are queued for subscribers that are disconnected, and then drained ---- */
-
-static void
-reconnect_subscribers(Run *run, bool has_persistent_session)
-{
-	for (unsigned i = 0; i < run->n_subscribers; i++) {
-		Client *client = &run->subscribers[i].client;
-
-		client->has_persistent_session = has_persistent_session;
-		run_reconnect(run, client);
-	}
-}
 
 static void
 run_backlog(Run *run, Result *result)
@@ -259,11 +273,7 @@ run_backlog(Run *run, Result *result)
 	if (end == PHASE_FAILED)
 		return;
 	result->lost = run_count_lost(run);
-
-	/* Connecting without a persistent session deletes the sessions in the broker. */
-	disconnect_subscribers(run);
-	reconnect_subscribers(run, false);
-	connect_all(run);
+	end_sessions(run);
 }
 
 /* ---- retained: messages are retained, drained by subscribers with "#", and deleted ---- */
