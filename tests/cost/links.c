@@ -253,3 +253,15 @@ protection_allows(G_GNUC_UNUSED const Protection *protection, G_GNUC_UNUSED cons
 {
 	g_assert_not_reached();
 }
+
+bool
+link_echoes(const Link *link)
+{
+	return link_can(link, "echo");
+}
+
+void
+link_send_lazily(Link *link, const GByteArray *frames)
+{
+	link_send(link, frames);
+}

@@ -259,7 +259,8 @@ def an_export_and_a_bridge_whose_messages_are_all_in_flight_are_named(broker):
 @within(120)
 def a_bridge_without_a_connection_is_named_although_nothing_waits_here(broker):
     address = "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
-    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address, "topics": [{"in": "a"}]}])
+    add_plugin(broker, name="bridge", remotes=[{"name": "far", "address": "mqtt://" + address,
+                                                "topics": [{"in": "a"}]}])
     await_problem(broker, "the bridge far has had no connection", "VibemqMessagesLate")
     with Daemon({"listeners": [{"address": address}]}):
         await_recovery(broker)
