@@ -1,7 +1,8 @@
 # vibemqd.yaml - configuration of vibemqd(8), described in vibemqd.yaml(5)
 #
-# This file lists every option, commented out and with its default value. To change an option, remove
-# the "#" from its line and from the line of its section.
+# The options below are commented out. Those of the broker have their default values; for plugins, some
+# values are examples, and the manual pages have further options. To change an option, remove the "#"
+# from its line and from the line of its section.
 #
 # Files in the folder conf.d beside this file are merged into it, in the order of their names. A value
 # can contain variables of the environment, ${NAME} or ${NAME:-default}; $$ is a dollar sign. The
@@ -144,9 +145,9 @@
   # Unless this is set, it holds back only the messages beyond max_inflight.
 #  max_inflight_bytes: 16MiB
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
-  # In a cluster the default is 100000 messages until a client has been away for two minutes.
-  # With the plugin persist, a persistent session by default has any number of messages, and 1GiB or a
-  # third of the disk.
+  # With the plugin persist, a persistent session, a group, a bridge or an export by default has any
+  # number of messages, and 1GiB or a third of the disk. Setting these options replaces that default.
+  # For other queues in a cluster, it is 100000 messages until a client has been away for two minutes.
 #  max_queued_messages: 1000
 #  max_queued_bytes: 16MiB
   # The same for all clients together: the largest queue loses messages. 0: no limit.
@@ -194,11 +195,9 @@
   # The longest time that a session lasts without a connection. 0: as long as the client requests.
 #  session_expiry_max: 0s
 
-  # The memory of the broker. Above this limit it accepts no connections and subscriptions, and drops
-  # messages that it would have to retain, until it uses 5 % less. The largest queues lose messages.
-  # If that is not enough, it ends the
-  # largest sessions of clients that are not connected. auto: 80 % of the limit of the control group,
-  # such as a container or a service. 0: no limit.
+  # The memory of the broker. At this limit it refuses new clients, subscriptions and retained messages,
+  # and queues that cannot go to disk lose messages: see "When memory is short" in vibemqd.yaml(5).
+  # auto: 80 % of the limit of the control group, such as a container or a service. 0: no limit.
 #  memory_limit: auto
 
   # -- retained messages
@@ -206,6 +205,10 @@
 #  retained_available: true
   # Whether a new subscriber gets a retained message only if its publisher may still publish it.
 #  check_retain_source: true
+  # Topics with a retained message. 0: no limit.
+#  max_retained_messages: 0
+
+  # -- flapping clients, users and bans
   # A client that disconnects so often within the window is flapping, and is named in a warning. 0: none is.
 #  flapping_count: 15
 #  flapping_window: 1m
@@ -217,8 +220,6 @@
 #  max_recent_clients: 5000
   # Users, roles and bans of the cluster, with removed ones. 0: no limit.
 #  max_registry_entries: 1000000
-  # Topics with a retained message. 0: no limit.
-#  max_retained_messages: 0
 
 # The plugins (restart), in the order in which they are asked. By default there are none. The name is that
 # of a file in the folder of plugins. For a file elsewhere, add its path: FILE.
@@ -291,14 +292,14 @@
         # What is forwarded: out, in or both. The prefix is for the topics there, local_prefix for those here.
 #        topics: [{ out: "site1/#", qos: 2, prefix: factory/ }, { in: "commands/#" }]
 
-  # A dashboard, metrics for Prometheus, health checks and commands: vibemq-http(7).
+  # The console, metrics for Prometheus, health checks and commands: vibemq-http(7).
 #  - name: http
-    # Where HTTP requests are accepted. Other addresses than loopback need a token_file or require_login.
+    # Where HTTP requests are accepted. Other addresses than loopback need tokens or require_login.
 #    address: 127.0.0.1:9883
-    # A file with a token in each line. Who has one may read and change everything. Without this file, every user
-    # of this machine may read everything.
+    # A file with a token in each line. Who has one may read and change everything, but not see payloads.
+    # Without tokens and require_login, every user of this machine may read all but payloads.
 #    token_file:
-    # Tokens with a name for the log, and with rights: read, change, payloads.
+    # Tokens with a name for the log, and with rights: read, change, payloads, or publish with topics.
 #    tokens:
       #- { name: anna, file: /etc/vibemq/anna.token, rights: [read, change, payloads] }
     # Without tokens: answer only users who have logged in. "vibemqctl user console" gives them the rights.
@@ -309,7 +310,7 @@
 #    show_payloads: false
     # With this, only HTTPS is answered.
     #tls: { cert: /etc/vibemq/console.pem, key: /etc/vibemq/console.key }
-    # Without token_file: whether a proxy on this machine, which checks who asks, may pass answers on.
+    # Without tokens: whether a proxy on this machine, which checks who asks, may pass answers on.
 #    trust_proxies: false
 
   # Birth certificates of Sparkplug are retained: vibemq-sparkplug(7).
@@ -348,11 +349,11 @@
     # How long a dead node is remembered.
 #    dead_node_grace_period: 24h
     # How long a client that connects waits until other nodes have closed its older connections and sent its
-    # session. With takeover, the default is 30s.
-#    claim_timeout: 2s
+    # session. Without takeover, the default is 2s.
+#    claim_timeout: 30s
     # Whether a session moves with a client that connects to another node. All nodes need it, and a secret. This,
     # copy and takeover are true if there is a secret_file.
-#    move_sessions: false
+#    move_sessions: true
     # Bytes kept for a node that does not read them, and how long such a node throttles publishers; messages
     # kept for a node whose link is down, and their bytes.
 #    max_unsent_bytes: 16MiB
@@ -360,11 +361,11 @@
 #    catch_up_timeout: 30s
 #    max_spool_messages: 100000
 #    max_spool_bytes: 64MiB
-    # Memory for the topic filters of other nodes, about 500 bytes for each. Above this limit, the node with
-    # the most filters gets every message instead.
+    # Memory for the topic filters of other nodes, mostly 12 to 24 bytes for each. Above this limit, the node
+    # with the most filters gets every message instead.
 #    max_filter_bytes: 512MiB
     # Whether the nodes agree on a cluster map, and keep replicas of each other's journals. It needs secret_file.
-#    copy: false
+#    copy: true
     # How many other nodes have this node's journal, from 1 to 3. Replicas go to other zones; by default each node
     # is a zone.
 #    replicas: 1
@@ -374,11 +375,11 @@
 #    max_copy_backlog: 256MiB
     # Whether the journal of a dead node fails over, which needs copy and move_sessions, and how long a node is
     # silent before it counts as dead.
-#    takeover: false
+#    takeover: true
 #    takeover_after: 5s
     # What is added to drain_timeout if the nodes that stay still depend on this one.
 #    stop_overtime: 15s
-    # This has no effect any more.
+    # This has no effect.
 #    takeover_port: 0
     # Where the cluster map is kept: by the nodes (builtin), in etcd, or in a ConfigMap (kubernetes).
 #    coordinator: builtin
