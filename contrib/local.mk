@@ -12,7 +12,6 @@ EXTRA_DIST += \
 	contrib/cluster/node1.yaml \
 	contrib/cluster/node2.yaml \
 	contrib/cluster/node3.yaml \
-	contrib/cluster/operating.md \
 	contrib/dashboard.png \
 	contrib/debian/auth.yaml \
 	contrib/debian/bridge.yaml \

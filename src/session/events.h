@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * events.h - publishes that clients have connected and disconnected (docs/presence.md)
+ * events.h - publishes that clients have connected and disconnected (docs/applications.md)
  *
  * The session of a connected client has an *announcement*: the topic and the members of the event
  * for the end of its connection. The journal keeps that with the session, as it keeps a will, so

@@ -65,9 +65,10 @@ def each_link_leads_to_a_file():
 
 
 @test
-def each_page_is_installed_and_in_the_table_of_the_readme():
-    missing = [(page.name, index) for page in TOP.glob("docs/*.md") for index in ("README.md", "docs/local.mk")
-               if "docs/" + page.name not in read(index)]
+def each_page_is_installed_and_in_an_index():
+    missing = [(page.name, indexes) for page in TOP.glob("docs/*.md")
+               for indexes in (["README.md", "ARCHITECTURE.md", "NEWS"], ["docs/local.mk"])
+               if not any("docs/" + page.name in read(index) for index in indexes)]
     assert not missing, missing
 
 

@@ -55,7 +55,7 @@ def add_limited(broker, *rights):
 
 @test
 def the_requests_of_the_manual_work_as_written(broker):
-    page = (TOP / "docs/api.md").read_text()
+    page = (TOP / "docs/applications.md").read_text()
     shop, = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.S)[1])["plugins"][1]["tokens"]
     broker.options["tokens"] = [{**shop, "file": write(broker, "shop", OTHER_TOKEN)}]
     broker.reload()
