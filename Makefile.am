@@ -1,7 +1,7 @@
 # There is one Makefile. Each folder lists its files in local.mk.
 ACLOCAL_AMFLAGS = -I m4
 
-AM_CPPFLAGS = -I$(top_srcdir)/include -I$(top_srcdir)/src \
+AM_CPPFLAGS = -include ./config.h -I$(top_srcdir)/include -I$(top_srcdir)/src \
 	-DG_LOG_DOMAIN='"vibemq"' -DPLUGINDIR='"$(plugindir)"' -DCONFDIR='"$(confdir)"' \
 	-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74 -DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74
 AM_CFLAGS = $(VMQ_CFLAGS) $(GLIB_CFLAGS)

@@ -88,7 +88,7 @@ def read_options():
     parser.add_argument("--seconds", type=float, default=3, metavar="N", help="duration of each measurement (3)")
     parser.add_argument("--threads", type=int, default=1, metavar="N", help="threads of the load generator (1)")
     parser.add_argument("--report", default=os.path.join(BUILD, "bench"), metavar="DIR",
-                        help="folder for the report (build/bench)")
+                        help="folder for the report (build-bench/bench)")
     options = parser.parse_args(namespace=Options())
     if options.cluster and options.durable:
         parser.error("--cluster cannot be combined with --durable")

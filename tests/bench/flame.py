@@ -92,7 +92,7 @@ def read_options():
                                      epilog="\n".join("  %-4s %s" % (s.key, s.title) for s in table.values()),
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenario", metavar="SCENARIO", choices=table, help="one of those below")
-    parser.add_argument("file", nargs="?", metavar="FILE", help="(build/flame-SCENARIO.svg)")
+    parser.add_argument("file", nargs="?", metavar="FILE", help="(build-bench/flame-SCENARIO.svg)")
     parser.add_argument("--seconds", type=float, default=3, metavar="N", help="duration of the recording (3)")
     options = parser.parse_args()
     options.file = options.file or os.path.join(BUILD, "flame-%s.svg" % options.scenario)

@@ -79,7 +79,7 @@ def flags_for(path):
 def clang_tidy(path, headers):
     return ["clang-tidy", "--quiet", "--config-file=" + os.path.join(TOP, ".clang-tidy"),
             "--header-filter=/(%s)$" % "|".join(map(re.escape, headers)), os.path.join(TOP, path), "--", "-xc",
-            *flags_for(path), "-Wno-pragma-once-outside-header",
+            *flags_for(path), "-include", "./config.h", "-Wno-pragma-once-outside-header",
             "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=%d" % ANALYZER_STEPS]
 
 
