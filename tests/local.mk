@@ -50,6 +50,7 @@ EXTRA_DIST += tests/model/scripts/other-user-takes-session.script
 EXTRA_DIST += tests/model/scripts/outdated-will-in-a-group.script
 EXTRA_DIST += tests/model/scripts/qos-0-keeps-its-order.script
 EXTRA_DIST += tests/model/scripts/shared-member-comes-and-goes.script
+EXTRA_DIST += tests/model/scripts/two-full-queues.script
 EXTRA_DIST += tests/model/shrink.py
 EXTRA_DIST += tests/rules/lint.py
 EXTRA_DIST += tests/rules/circles.txt tests/rules/unlinted.txt

@@ -214,9 +214,12 @@ class Session:
         may_be_copy = any(d.filter is not None for d in alike)
         found = min(alike, key=lambda d: (self.is_late(d), may_be_copy and self.is_early(d), len(d.terms) > 1,
                                           d.filter is not None, not d.must))
+        # Of two queues that drop, either may have sent it, so it does not tell how far one of them is.
+        is_guess = any(d.group != found.group for d in alike) and not all(d.must for d in alike)
+        assert not (is_guess and found.is_ordered and self.is_late(found)), "something newer came before"
         for one in alike:               # it may have been any of them
             one.must &= found.must
-            one.is_ordered &= found.is_ordered and not may_be_copy
+            one.is_ordered &= found.is_ordered and not may_be_copy and not is_guess
         if any(one.group != found.group for one in alike):
             found.possible_group = next(one.group for one in alike if one.group)
         return found

@@ -15,7 +15,7 @@ lines of a script is a script.
 """
 
 
-FLAGS = ("keep", "retain", "nolocal", "rap", "dup", "wretain", "twice", "kill")
+FLAGS = ("keep", "retain", "nolocal", "rap", "dup", "wretain", "twice", "kill", "empty")
 
 
 class Step:
