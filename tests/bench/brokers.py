@@ -243,7 +243,7 @@ listener {port} 127.0.0.1
 
 class FlashMQ(KnownPeer):
     template = """allow_anonymous true
-thread_count {threads}
+{threads}
 log_level warning
 max_qos_msg_pending_per_client 65535
 max_qos_bytes_pending_per_client 1073741824
@@ -258,13 +258,15 @@ listen {
     layers = {"tcp": "protocol mqtt", "tls": "protocol mqtt\n  fullchain {cert}\n  privkey {key}",
               "ws": "protocol websockets"}
 
-    def __init__(self, path, threads=1):
-        super().__init__("FlashMQ", shlex.quote(path) + " -c {dir}/conf")
-        self.path, self.threads = path, threads
-        self.template = self.template.replace("{threads}", str(threads))
+    def __init__(self, path, threads):
+        """`threads`: a number, or "auto" for its default, which is one for each core."""
+        self.path, self.threads = path, "" if threads == "auto" else "thread_count %d" % threads
+        super().__init__("FlashMQ" + (self.threads and ", " + self.threads), shlex.quote(path) + " -c {dir}/conf")
+        self.template = self.template.replace("{threads}", self.threads)
 
     def version(self):
-        return version_of([self.path, "--version"]) + "; thread_count %d, TCP_NODELAY, large queues" % self.threads
+        return "%s; %s, TCP_NODELAY, large queues" % (version_of([self.path, "--version"]),
+                                                      self.threads or "default threads")
 
 
 class Nats(Broker):
@@ -343,10 +345,10 @@ def find_nats():
     return [Nats(path)] if path else []
 
 
-def find_flashmq(threads=1):
+def find_flashmq(*threads):
     """Debian has no package of it, so it has to be in PATH."""
     path = shutil.which("flashmq")
-    return [FlashMQ(path, threads)] if path else []
+    return [FlashMQ(path, n) for n in threads] if path else []
 
 
 def output_of(*command):

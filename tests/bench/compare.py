@@ -79,8 +79,8 @@ def read_options():
     parser.add_argument("--ws", action="store_true", help="the same with WebSocket")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=COMMAND",
                         help="another broker; {port} in the command, and {dir} for a temporary folder")
-    parser.add_argument("--workers", default="1", metavar="N,…",
-                        help="number of workers of vibemqd; several numbers are compared (1)")
+    parser.add_argument("--workers", default="auto", metavar="N,…",
+                        help="number of workers of vibemqd; several numbers are compared (auto)")
     parser.add_argument("--share", type=float, default=1, metavar="X",
                         help="part of a core that each worker may use, as if there were enough cores; requires root,"
                         " and only vibemqd is measured (1)")
@@ -121,7 +121,7 @@ def choose_brokers(options):
     ours = [Vibemqd(w, len(workers) == 1, options.share) for w in workers]
     if options.share < 1:
         return ours
-    others = find_mosquitto() + find_flashmq() + [Peer(*p.split("=", 1)) for p in options.peer] + [Floor()]
+    others = find_mosquitto() + find_flashmq("auto", 1) + [Peer(*p.split("=", 1)) for p in options.peer] + [Floor()]
     return ours + [b for b in others if any(b.supports(s) for s in options.table)]
 
 

@@ -82,7 +82,7 @@ def measure_exports(_):
 
 def measure_fanout(_):
     ours = rate(Vibemqd("auto"), "e")
-    peers = {"FlashMQ with thread_count %d" % n: rate(peer, "e") for n in (1, 2) for peer in find_flashmq(n)}
+    peers = {peer.name: rate(peer, "e") for peer in find_flashmq(1, 2)}
     ratio = {"vibemqd as a multiple of the better one": ours / max(peers.values())} if peers else {}
     return {"one node, QoS 1, 5 to 500, default workers: per second": ours, **peers, **ratio}
 
