@@ -13,7 +13,7 @@ from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
 SESSION = {"clean": False, "properties": {"session_expiry_interval": 1000}}
-SERVER_BUSY, QUOTA_EXCEEDED = 0x89, 0x97
+SERVER_BUSY, SESSION_TAKEN_OVER, QUOTA_EXCEEDED = 0x89, 0x8E, 0x97
 
 
 @contextlib.contextmanager
@@ -229,9 +229,10 @@ def a_session_stays_on_a_node_that_cannot_write_and_its_client_is_served_there(c
 @within(120)
 @config(n=3, claim_timeout="50s")
 def a_clean_start_that_a_node_cannot_write_does_not_lock_its_client_out(cluster):
-    cluster[2].client("c")
+    first = cluster[2].client("c")
     stall(cluster)
     cluster[1].open().connect("c")
+    first.expect_closed(SESSION_TAKEN_OVER, timeout=60)     # or this CONNECT could win over the next one
     wait_until(lambda: try_to_connect(cluster[3], "c") == 0, 8, cluster[2].log)
     os.remove(cluster.stalled)
 
