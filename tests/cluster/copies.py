@@ -10,6 +10,7 @@ from lib.control import ask
 from lib.daemon import clock_set_back, need_clock_set_back
 from lib.dead_nodes import (connect, find_session, for_test, leave_session, publish, replica_of, take, try_session,
                             with_and_without_disks)
+from lib.shelves import dump
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -25,6 +26,18 @@ def a_node_warns_of_a_clock_that_differs(nodes):
         nodes[2].spawn()
     wait_until(lambda: nodes[1].logged("clock of peer node2 is 3[56].. s behind"), 40, nodes[1].log)
     wait_until(lambda: nodes[2].logged("clock of peer node1 is 3[56].. s ahead"), 40, nodes[2].log)
+
+
+@test
+@within(120)
+@config(on_disk=True)
+def the_expiry_interval_of_a_disconnect_does_not_wait_for_a_later_commit(nodes):
+    client = nodes[1].client("c", clean=False, properties={"session_expiry_interval": 1000})
+    client.disconnect(0, {"session_expiry_interval": 5000})
+    for node in nodes[1], *nodes.nodes:
+        node.await_idle()
+    nodes.crash(*nodes.nodes)
+    assert [line["interval_s"] for line in dump(nodes[1].folder) if line.get("client_id") == "c"] == [5000]
 
 
 @with_and_without_disks
@@ -196,7 +209,7 @@ def no_node_hears_of_a_moved_session_before_the_replica_has_it(nodes):
     publisher = old.client("")
     frozen.freeze()
     new.open().connect("c", clean=False, properties={"session_expiry_interval": 1000})
-    wait_until(lambda: any(line.get("client") == "c" for line in ask(new, "clients", node=new.name)), 60, new.log)
+    wait_until(lambda: any(line.get("client_id") == "c" for line in ask(new, "clients", node=new.name)), 60, new.log)
     publisher.published("a", b"1", 2)
     new.await_idle()
     assert arrivals() == 0 or frozen.name not in new.map().replicas(new.name)

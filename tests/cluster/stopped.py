@@ -3,15 +3,16 @@
 """stopped.py - nodes that are stopped with SIGTERM: the others go on with all that they had"""
 import functools
 import itertools
+import os
 import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from lib import cluster, packet as p
+from lib import backlogs, cluster, packet as p
 from lib.control import ask, vibemqctl
-from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, take,
-                            with_and_without_disks)
+from lib.dead_nodes import (Nodes, await_no_remains, find_session, leave_session, publish, replica_folders, replica_of,
+                            take, with_and_without_disks)
 from lib.pair import await_filters
 from lib.stalls import routed
 from lib.tap import config, run, test, within
@@ -109,6 +110,31 @@ def after_a_prepared_stop_any_two_of_three_nodes_start_with_everything(nodes):
 @config(on_disk=True, n=5, replicas=2)
 def after_a_prepared_stop_the_first_three_of_five_nodes_start_with_everything(nodes):
     check_prepared_stop(nodes, nodes[4], nodes[5])
+
+
+@test
+@within(180)
+@config(on_disk=True, ack_timeout="1m", takeover_after="10m", settings={"drain_timeout": "10m"})
+def in_a_prepared_stop_a_stopping_replica_takes_new_segments(nodes):
+    def names(node):
+        return set(map(os.path.basename, backlogs.segments(node)))
+
+    backlogs.leave(backlogs.backend(nodes[1]))
+    replica = replica_of(nodes, nodes[1])
+    other, = nodes.without(nodes[1], replica)
+    leave_session(other, "c", qos=1)
+    await_filters(other, replica)
+    ask(nodes[1], "cluster-freeze")
+    other.freeze()
+    publisher = replica.client("")
+    publisher.publish("a", b"the stop waits until the silent node has this", 1)
+    replica.await_idle()
+    replica.signal(signal.SIGTERM)
+    wait_until(lambda: replica.logged("as the whole cluster stops"), 30, replica.log)
+    backlogs.pile_up(nodes[1], range(800))
+    backlogs.await_segments(nodes[1], 1)
+    wait_until(lambda: names(nodes[1]) & names(replica), 30, replica.log)
+    nodes.crash(*nodes.nodes)
 
 
 @test
