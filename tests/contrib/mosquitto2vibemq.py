@@ -38,6 +38,14 @@ log:
 
 
 @test
+def a_queue_on_disk_keeps_a_quota(folder):
+    for lines, counts_messages in (("persistence true", False), ("persistence false", True),
+                                   ("persistence true\nmax_queued_messages 50", True)):
+        write(folder, "quota.conf", lines + "\n")
+        assert ("max_queued_bytes: 0" in Translation("quota.conf", folder).yaml) == counts_messages, lines
+
+
+@test
 def the_configuration_of_debian_and_its_include_dir_are_translated(folder):
     write(folder, "conf.d/10-listener.conf", "listener 1883\nallow_anonymous true\n")
     write(folder, "conf.d/20-more.conf", "max_queued_messages 0\n")

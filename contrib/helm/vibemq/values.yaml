@@ -63,7 +63,7 @@ service:
 # The console, the API and the metrics, on port 9883.
 console:
   # token: it has a Service of its own, and asks for a token.
-  # loopback: only `kubectl port-forward` reaches it, and it changes nothing.
+  # loopback: only `kubectl port-forward` reaches it, and changes need a login.
   access: token
   # A Secret with two different tokens of at least 32 characters: the key token has all rights, and the key
   # metrics only reads. Default: one is generated, and kept over upgrades.

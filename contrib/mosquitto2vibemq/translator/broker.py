@@ -40,7 +40,7 @@ LIMITS: dict[str, tuple[str, Callable[[Line], object]]] = {
 }
 
 # The limits of mosquitto where those of vibemqd differ.
-DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_queued_bytes": 0, "max_topic_levels": 200}
+DEFAULT_LIMITS: Section = {"max_inflight": 20, "max_topic_levels": 200}
 
 # Options that no client notices, and the note about them.
 HARMLESS = {
@@ -196,6 +196,9 @@ class Broker:
             self.limits["max_connections"] = min(filter(None, self.connections.values()))
         for key, value in DEFAULT_LIMITS.items():
             self.limits.setdefault(key, value)
+        # By default only its bytes limit a queue on disk.
+        if not self.is_persistent or "max_queued_messages" in self.limits:
+            self.limits.setdefault("max_queued_bytes", 0)
 
     def sections(self) -> Section:
         return {"limits": self.limits, **self.top, **({"log": self.log} if self.log else {})}
