@@ -27,6 +27,17 @@ accounts_find(const char *username)
 	return entry != NULL ? entry->object : NULL;
 }
 
+const Account *
+accounts_find_former(const char *username)
+{
+	static char         *no_roles[] = {NULL};
+	static const Account former = {.roles = no_roles, .is_limited = true};
+
+	if (username == NULL || vmq_registry_find(ACCOUNTS_USER, username) == NULL)
+		return NULL;
+	return &former;
+}
+
 unsigned
 accounts_count(unsigned at_most)
 {

@@ -39,6 +39,12 @@ void accounts_stop(void);
 /* NULL: there is no such user. */
 const Account *accounts_find(const char *username);
 
+/*
+ * For a name that accounts_find() does not know: a limited account without roles if the user was
+ * removed or is not understood. NULL: there has never been such a user.
+ */
+const Account *accounts_find_former(const char *username);
+
 /* Counts the users one by one, and stops at `at_most`. Worker 0. */
 unsigned accounts_count(unsigned at_most);
 

@@ -140,6 +140,10 @@ authorize(const Policy *policy, VmqAccess *access)
 		access->why = "its user was removed";
 		return VMQ_DENY;
 	}
+	/* A certificate outlasts its user, and must not gain what the roles have withheld. */
+	if (account == NULL && policy->accounts_at != 0 &&
+	    vmq_client_get_checked_by(access->client) == CHECKED_BY_TLS)
+		account = accounts_find_former(vmq_client_get_username(access->client));
 	if (account == NULL || !account->is_limited)
 		return ask_acl(policy, policy->acl, access);
 	if (!accounts_get_rights(account, policy->acl, &rights)) {

@@ -8,6 +8,8 @@ from lib import packet as p
 from lib.accounts import BAD_PASSWORD, LET_IN, NOT_AUTHORIZED, add, change, refusal, try_login, users
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.layers import certified, conversation, tls
+from lib.secure import Authority
 from lib.tap import run, test
 from lib.users import HASH, Guarded, login, roles, write_users
 from lib.wait import wait_until
@@ -223,6 +225,36 @@ def what_a_document_adds_to_an_argument_is_told_once(broker):
     for words in ("role", "set", "“r”"), ("kick", "“c”"), ("ban", "--user", "“u”"), ("user", "remove", "“u”"):
         _, said = start_vibemqctl(broker, *words, stdout=subprocess.PIPE, stderr=subprocess.PIPE).communicate()
         assert said.count("typographic quotes") == 1, words
+
+
+@test
+def the_certificate_of_a_removed_user_gains_no_rights(_):
+    def connect(name):
+        return conversation(broker, tls(authority.context(name))).connected(name)
+
+    with Authority() as authority:
+        authority.certificate("server")
+        for name in "hall", "other":
+            authority.certificate(name, name)
+        secured = certified(authority, client_ca=authority.path("ca.pem"), require_client_cert=True, identity="cn")
+        listeners = [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:0", "tls": secured}]
+        plugins = [{"name": "auth"}, {"name": "persist", "path": authority.path("data")}]
+        with with_control(Daemon({"listeners": listeners, "plugins": plugins})) as broker:
+            change(broker, "role-set", role="sensor", publish="own", subscribe="own")
+            add(broker, "hall", roles="sensor")
+            hall = connect("hall")
+            assert may_publish(hall, "own") and not may_publish(hall, "foreign")
+            hall.subscribed("own")
+            change(broker, "user-remove", user="hall")
+            broker.await_idle()
+            assert may_publish(connect("other"), "own")
+            hall.expect_quiet()
+            assert not may_publish(hall, "foreign") and not may_publish(hall, "own")
+            broker.stop()
+            broker.start()
+            assert not may_publish(connect("hall"), "foreign")
+            add(broker, "hall", roles="sensor")
+            assert may_publish(connect("hall"), "own")
 
 
 run(for_test)
