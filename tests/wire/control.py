@@ -290,6 +290,14 @@ def complete(broker, line):
 
 
 @test
+def rows_without_the_number_are_sorted_last(broker):
+    leave_session(broker, "absent", "a")
+    broker.client("present")
+    shown = vibemqctl(broker, "clients", "--sort", "connected_for_s")
+    assert shown.index("present") < shown.index("absent"), shown
+
+
+@test
 def the_shell_completes_what_the_broker_knows(broker):
     for name in ("ab", "a:b:1", "a:b:2", "$(touch bad)", "b c"):
         leave_session(broker, name, "a")

@@ -133,7 +133,9 @@ compare_rows(gconstpointer a, gconstpointer b, gpointer key)
 {
 	JsonObject *one = *(JsonObject *const *) a, *other = *(JsonObject *const *) b;
 
-	if (is_number(one, key) && is_number(other, key)) {
+	if (is_number(one, key) != is_number(other, key))
+		return is_number(one, key) ? -1 : 1;
+	if (is_number(one, key)) {
 		gint64 first = json_object_get_int_member(one, key);
 		gint64 second = json_object_get_int_member(other, key);
 
