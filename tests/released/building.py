@@ -46,7 +46,7 @@ def drivers_without_their_library_are_left_out_unless_they_are_demanded(folder):
         said = configure(folder, "--with-" + driver, status=1)
         assert "error: --with-%s needs %s" % (driver, library) in said, said
     said = configure(folder)
-    call(folder, "make", "-s", "--assume-old=Makefile", "export.la")
+    call(folder, "make", "-s", "--assume-old=Makefile", "--assume-old=config.h", "export.la")
     plugin = os.path.join(folder, ".libs", "export.so")
     for driver, library in OPTIONAL.items():
         assert re.search("%s .* without the driver %s" % (library, driver), said), said
@@ -71,7 +71,7 @@ def with_sources(_):
         for name in "build-aux", "include", "plugins", "src":
             shutil.copytree(os.path.join(SOURCE, name), os.path.join(folder, "source", name),
                             ignore=shutil.ignore_patterns(".*", "*.o", "*.lo"))
-        for name in "configure", "Makefile.in", "vibemq.pc.in":
+        for name in "configure", "config.h.in", "Makefile.in", "vibemq.pc.in":
             shutil.copy(os.path.join(SOURCE, name), os.path.join(folder, "source"))
         pathlib.Path(folder, "pkg-config").write_text(PKG_CONFIG)
         pathlib.Path(folder, "pkg-config").chmod(0o755)
