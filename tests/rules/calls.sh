@@ -25,7 +25,8 @@ part()
 # object SOURCE: its object file in a library or a program. Those that only a test links may be outdated.
 object()
 {
-	at=$VMQ_TOP_BUILDDIR/${1%/*} name=$(basename "$1" .c)
+	at=$VMQ_TOP_BUILDDIR/${1%/*} name=${1##*/}
+	name=${name%.c}
 	for file in "$at/.libs/"*"_la-$name.o" "$at/.libs/$name.o" "$at/vibemq"*"-$name.o" "$at/$name.o"; do
 		case ${file##*/} in tests_*) continue ;; esac
 		[ ! -f "$file" ] || { echo "$file" && return 0; }
@@ -38,12 +39,17 @@ symbols()
 {
 	(cd "$VMQ_TOP_SRCDIR/$1" && find . -name '*.c') | cut -c 3- | sort | while read -r source; do
 		case $source in tools/*) program=${source%/*}: ;; *) program= ;; esac
-		if file=$(object "$1/$source") && nm -gP "$file" >"$dir/one" && [ -s "$dir/one" ]; then
-			sed "s|^|$(part "$source") $program|" "$dir/one"
-		else
-			echo "$source: has no object file with symbols; build it first" >>"$dir/missing"
-		fi
-	done
+		echo "$(object "$1/$source" || echo "$source")	$(part "$source") $program"
+	done >"$dir/objects"
+	# nm takes much longer to start than to read a file.
+	cut -f 1 "$dir/objects" | xargs -d '\n' nm -AgP 2>>"$dir/missing" | awk -F '\t|: ' -v missing="$dir/missing" '
+	NR == FNR { owner[$1] = $2; next }
+	{ seen[$1]; print owner[$1] $2 }
+	END {
+		for (file in owner)
+			if (!(file in seen))
+				print file ": has no object file with symbols; build it first" >>missing
+	}' "$dir/objects" -
 }
 
 # Makes "USER PROVIDER SYMBOL" of that.

@@ -22,13 +22,11 @@ sources()
 	done | sort
 }
 
-# search_code PATTERN FILE…: prints each line that matches, with its place. Comments and strings are
-# ignored.
+# search_code PATTERN: reads names of files, and prints each line that matches, with its place. Comments
+# and strings are ignored.
 search_code()
 {
-	pattern=$1
-	shift
-	[ $# -eq 0 ] || awk -v pattern="$pattern" '
+	xargs -r awk -v pattern="$1" '
 	FNR == 1 { inside = 0 }
 	{
 		code = $0
@@ -50,7 +48,14 @@ search_code()
 		}
 		gsub(/"([^"\\]|\\.)*"/, "\"\"", code)
 		if (code ~ pattern) print FILENAME ":" FNR ": " $0
-	}' "$@"
+	}'
+}
+
+# includes FOLDER…: prints "FILE KIND HEADER" for each #include, where KIND is " or <.
+includes()
+{
+	sources "$@" | xargs -r grep -HE '^[[:blank:]]*#[[:blank:]]*include[[:blank:]]*["<]' |
+		sed 's/:[^"<]*\(["<]\)\([^">]*\).*/ \1 \2/'
 }
 
 # ---- layers ----
@@ -99,37 +104,34 @@ allowed_folders()
 
 no_file_includes_a_higher_layer()
 {
-	sources include src plugins contrib | while read -r file; do
-		sed -n 's/^[ \t]*#[ \t]*include[ \t]*"\([^"]*\)".*/\1/p' "$file" | while read -r header; do
-			case $header in
-			*..*) folder=elsewhere ;;
-			tools/*/*) folder=${header%/*} ;;
-			*/*) folder=${header%%/*} ;;
-			*) folder=. ;;
-			esac
-			case $folder:$file in
-			base:plugins/*) [ "$header" != base/json.h ] || continue ;; # they link a copy
-			.:plugins/cluster/*/*) [ ! -f "${file%/*}/$header" ] || continue ;;
-			esac
-			case " $(allowed_folders "$file") " in
-			*" $folder "*) ;;
-			*) echo "$file: may not include \"$header\"" ;;
-			esac
-		done
+	includes include src plugins contrib | grep ' " ' | while read -r file _ header; do
+		[ "${file%/*}" = "${within:-}" ] || allowed=$(allowed_folders "$file")
+		within=${file%/*}
+		case $header in
+		*..*) folder=elsewhere ;;
+		tools/*/*) folder=${header%/*} ;;
+		*/*) folder=${header%%/*} ;;
+		*) folder=. ;;
+		esac
+		case $folder:$file in
+		base:plugins/*) [ "$header" != base/json.h ] || continue ;; # they link a copy
+		.:plugins/cluster/*/*) [ ! -f "$within/$header" ] || continue ;;
+		esac
+		case " $allowed " in
+		*" $folder "*) ;;
+		*) echo "$file: may not include \"$header\"" ;;
+		esac
 	done
 }
 
 # A source and its headers, NAME.c, NAME.h and NAME_priv.h, count as one.
 no_files_include_each_other_in_a_circle()
 {
-	sources src plugins | while read -r file; do
-		name=${file%.*}
-		sed -n 's/^[ \t]*#[ \t]*include[ \t]*"\([^"]*\)[.]h".*/\1/p' "$file" | while read -r header; do
-			folder=${file%/*}
-			[ -f "src/$header.h" ] && folder=src
-			case $file in plugins/cluster/*) [ -f "$folder/$header.h" ] || folder=plugins/cluster ;; esac
-			echo "${name%_priv} $folder/${header%_priv}"
-		done
+	includes src plugins | grep ' " .*[.]h$' | while read -r file _ header; do
+		name=${file%.*} folder=${file%/*} header=${header%.h}
+		[ -f "src/$header.h" ] && folder=src
+		case $file in plugins/cluster/*) [ -f "$folder/$header.h" ] || folder=plugins/cluster ;; esac
+		echo "${name%_priv} $folder/${header%_priv}"
 	done | awk '$1 != $2' | tsort 2>&1 >"$dir/sorted" |
 		sed -n 's/^tsort: \([^ :]*\)$/\1: is in a circle of files that include each other/p'
 }
@@ -137,14 +139,12 @@ no_files_include_each_other_in_a_circle()
 # Plugins include only headers of include/. Those in include/internal are not installed.
 angle_brackets_are_for_public_and_system_headers()
 {
-	sources include src plugins contrib | while read -r file; do
-		sed -n 's/^[ \t]*#[ \t]*include[ \t]*<\([^>]*\)>.*/\1/p' "$file" | while read -r header; do
-			case $header:$file in
-			internal/*:include/vibemq/* | internal/*:contrib/*) echo "$file: <$header> is not installed" ;;
-			vibemq/* | internal/*) [ -f "include/$header" ] || echo "$file: there is no <$header>" ;;
-			*) ! [ -f "src/$header" ] || echo "$file: <$header> belongs in quotes" ;;
-			esac
-		done
+	includes include src plugins contrib | grep ' < ' | while read -r file _ header; do
+		case $header:$file in
+		internal/*:include/vibemq/* | internal/*:contrib/*) echo "$file: <$header> is not installed" ;;
+		vibemq/* | internal/*) [ -f "include/$header" ] || echo "$file: there is no <$header>" ;;
+		*) ! [ -f "src/$header" ] || echo "$file: <$header> belongs in quotes" ;;
+		esac
 	done
 }
 
@@ -156,10 +156,10 @@ only_src_queue_sees_the_state_of_a_queue()
 
 the_codec_does_no_input_or_output_and_reads_no_clock()
 {
-	sources src/mqtt | while read -r file; do
-		search_code '#[ \t]*include[ \t]*<(sys/|netinet/|arpa/|time[.]h|unistd[.]h|fcntl[.]h|gio/)' "$file"
-		search_code 'g_get_(monotonic|real)_time|clock_gettime|_Thread_local' "$file"
-	done
+	sources src/mqtt |
+		search_code '#[ \t]*include[ \t]*<(sys/|netinet/|arpa/|time[.]h|unistd[.]h|fcntl[.]h|gio/)'
+	sources src/mqtt |
+		search_code 'g_get_(monotonic|real)_time|clock_gettime|_Thread_local'
 }
 
 # These macros evaluate their arguments several times, so a clock that ticks in between escapes their bounds.
@@ -171,9 +171,8 @@ no_macro_reads_the_monotonic_clock_twice()
 # src/tools/bench is a program of its own.
 threads_and_locks_are_only_in_src_run()
 {
-	sources include src plugins contrib | grep -v '^src/run/\|^src/tools/bench/' | while read -r file; do
-		search_code 'pthread|<threads[.]h>|<semaphore[.]h>|(thrd|mtx|cnd|sem)_[a-z]+ *[(]|G(Rec|Static)?Mutex|GRWLock|GCond|GThread|GAsyncQueue|g_(rec_)?mutex_|g_rw_lock_|g_cond_|g_thread_|g_once|g_bit_lock|g_async_queue_' "$file"
-	done
+	sources include src plugins contrib | grep -v '^src/run/\|^src/tools/bench/' |
+		search_code 'pthread|<threads[.]h>|<semaphore[.]h>|(thrd|mtx|cnd|sem)_[a-z]+ *[(]|G(Rec|Static)?Mutex|GRWLock|GCond|GThread|GAsyncQueue|g_(rec_)?mutex_|g_rw_lock_|g_cond_|g_thread_|g_once|g_bit_lock|g_async_queue_'
 }
 
 # ---- every file ----
@@ -184,10 +183,10 @@ every_file_begins_with_its_licence()
 		sources include src plugins contrib tests
 		[ ! -d tests ] || find tests \( -name '*.py' -o -name '*.sh' \) -print
 	} | while read -r file; do
-		case $(head -n 2 "$file") in
+		{ IFS= read -r first; IFS= read -r second; } <"$file"
+		case "$first|$second" in
 		'/* SPDX-License-Identifier: Apache-2.0 */'* | '# SPDX-License-Identifier: Apache-2.0'*) ;;
-		'#!'*'
-# SPDX-License-Identifier: Apache-2.0') ;;
+		'#!'*'|# SPDX-License-Identifier: Apache-2.0') ;;
 		*) echo "$file: does not begin with its SPDX line" ;;
 		esac
 	done
@@ -195,9 +194,8 @@ every_file_begins_with_its_licence()
 
 every_header_has_pragma_once()
 {
-	sources include src plugins contrib | grep '[.]h$' | while read -r file; do
-		grep -q '^#pragma once$' "$file" || echo "$file: has no #pragma once"
-	done
+	sources include src plugins contrib | grep '[.]h$' | xargs -r grep -L '^#pragma once$' |
+		sed 's/$/: has no #pragma once/'
 }
 
 no_file_is_longer_than_800_lines()
@@ -205,29 +203,25 @@ no_file_is_longer_than_800_lines()
 	{
 		sources include src plugins contrib tests
 		[ ! -d tests ] || find tests -name '*.py'
-	} | while read -r file; do
-		lines=$(wc -l <"$file")
-		[ "$lines" -le 800 ] || echo "$file: $lines lines"
-	done
+	} | xargs -r awk 'FNR == 801 { print FILENAME ": more than 800 lines" }'
 }
 
 no_function_is_longer_than_70_lines()
 {
-	sources src plugins contrib tests | grep '[.]c$' | while read -r file; do
+	sources src plugins contrib tests | grep '[.]c$' | xargs -r \
 		awk '/^[{]/ { first = FNR }
 			/^[}]/ && first && FNR - first - 1 > 70 { print FILENAME ":" first ": " FNR - first - 1 " lines" }
-			/^[}]/ { first = 0 }' "$file"
-	done
+			/^[}]/ { first = 0 }'
 }
 
 forbidden_words_are_not_used()
 {
-	sources include src plugins contrib | while read -r file; do
-		search_code '(^|[^A-Za-z0-9_])(goto|alloca|g_alloca|g_newa|strcpy|sprintf|strtok|gets|sleep|usleep|nanosleep|g_usleep)([ \t]*[(]|[ \t]+[a-z_]+;)' "$file"
-		search_code '#[ \t]*if[ \t]+0' "$file"
-		search_code '(^|[ \t;])//' "$file"
-		grep -nE '(^|[^A-Za-z])(TODO|FIXME|XXX)([^A-Za-z]|$)' "$file" | sed "s|^|$file:|"
-	done
+	sources include src plugins contrib |
+		search_code '(^|[^A-Za-z0-9_])(goto|alloca|g_alloca|g_newa|strcpy|sprintf|strtok|gets|sleep|usleep|nanosleep|g_usleep)([ \t]*[(]|[ \t]+[a-z_]+;)'
+	sources include src plugins contrib | search_code '#[ \t]*if[ \t]+0'
+	sources include src plugins contrib | search_code '(^|[ \t;])//'
+	sources include src plugins contrib |
+		xargs -r grep -HnE '(^|[^A-Za-z])(TODO|FIXME|XXX)([^A-Za-z]|$)'
 }
 
 # ---- the tests, each with examples ----
