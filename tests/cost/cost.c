@@ -4,6 +4,7 @@
  *
  *     cost                runs all operations with n and 4 n; callgrind writes a file for each
  *     cost NAME [N]       runs one operation
+ *     cost --each         reads names, runs each in a copy of this process, and prints its status
  *     cost --list         prints name, n, scope and description of each operation
  *     cost --can-count    succeeds if instructions can be counted in this build
  */
@@ -22,6 +23,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #if __has_include(<valgrind/callgrind.h>) && !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 #	include <valgrind/callgrind.h>
@@ -254,6 +257,26 @@ run_one(const char *name, unsigned n)
 	return EXIT_FAILURE;
 }
 
+/* valgrind takes longer to start than to count most operations. */
+static int
+run_each(void)
+{
+	char name[100];
+	int  status;
+
+	while (fgets(name, sizeof(name), stdin) != NULL) {
+		pid_t child = fork();
+
+		if (child == 0)
+			_exit(run_one(g_strchomp(name), 0));
+		if (child < 0 || waitpid(child, &status, 0) != child)
+			return EXIT_FAILURE;
+		printf("%d\n", status);
+		fflush(stdout);
+	}
+	return EXIT_SUCCESS;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -267,6 +290,8 @@ main(int argc, char **argv)
 
 	if (argc > 1 && g_str_equal(argv[1], "--can-count"))
 		return CAN_COUNT ? EXIT_SUCCESS : EXIT_FAILURE;
+	if (argc > 1 && g_str_equal(argv[1], "--each"))
+		return run_each();
 	if (argc > 1 && g_str_equal(argv[1], "--list"))
 		foreach (list)
 			;

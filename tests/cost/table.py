@@ -12,6 +12,7 @@ The broker divides it into several turns and serves other clients in between. Th
 
     table.py [PART OF A NAME ...]
 """
+import atexit
 import functools
 import glob
 import os
@@ -20,6 +21,7 @@ import subprocess
 import tempfile
 from collections import defaultdict, namedtuple
 
+from lib import faults
 from lib.tap import diagnose, run, skip, test, within
 
 COST = os.path.join(os.environ["VMQ_TOP_BUILDDIR"], "tests", "cost", "cost")
@@ -43,17 +45,30 @@ def read_dump(path):
     return label and label.group(1), int(total.group(1)) if total else 0
 
 
+@functools.cache
+def start_callgrind():
+    """Returns the process, which serves all tests of this one, and the folder of its dumps."""
+    folder = tempfile.TemporaryDirectory(prefix="cost-")
+    process = subprocess.Popen(["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", "--separate-recs=1",
+                                "--callgrind-out-file=" + os.path.join(folder.name, "out%p"), COST, "--each"],
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    atexit.register(folder.cleanup)
+    atexit.register(process.communicate)
+    return process, folder.name
+
+
 def count(operation):
     """Returns the numbers of instructions with n and with 4 n."""
     counts = defaultdict(list)
-    with tempfile.TemporaryDirectory(prefix="cost-") as folder:
-        done = subprocess.run(["valgrind", "--tool=callgrind", "--instr-atstart=no",
-                               "--callgrind-out-file=" + os.path.join(folder, "out"), COST, operation.name],
-                              capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stderr
-        for path in glob.glob(os.path.join(folder, "out*")):
-            label, total = read_dump(path)
-            counts[label].append(total)
+    process, folder = start_callgrind()
+    print(operation.name, file=process.stdin, flush=True)
+    status = process.stdout.readline()
+    if status != "0\n":
+        faults.found("%s has ended with the status %r" % (operation.name, status))
+    for path in glob.glob(os.path.join(folder, "out*")):
+        label, total = read_dump(path)
+        counts[label].append(total)
+        os.remove(path)
     few, many = (counts["%s %d" % (operation.name, n)] for n in (operation.n, 4 * operation.n))
     return (max(few), max(many)) if operation.scope == "turn" else (sum(few), sum(many))
 
