@@ -9,6 +9,7 @@
 #include "core/presence.h"
 #include "mqtt/writer.h"
 
+#include <stdatomic.h>
 #include <vibemq/group.h>
 
 /* VmqDraft has no room for it: plugins of earlier releases know its size. */
@@ -256,9 +257,9 @@ vmq_msg_unref(VmqMsg *msg)
 	    !g_atomic_int_dec_and_test(&msg->refs))
 		return;
 	if (G_UNLIKELY(msg->is_interned))
-		forget_interned(msg);
+		atomic_load(&forget_interned)(msg);
 	if (G_UNLIKELY(msg->has_returned))
-		forget_returned(msg);
+		atomic_load(&forget_returned)(msg);
 	count(-1, -(int64_t) msg->payload_size);
 	g_free(msg);
 }
