@@ -263,12 +263,12 @@ static GPtrArray *
 choose_events(const Filter *filter)
 {
 	g_autoptr(GPtrArray) all = timeline_copy();
-	GPtrArray *chosen = g_ptr_array_new_with_free_func(g_atomic_rc_box_release);
+	GPtrArray *chosen = g_ptr_array_new_with_free_func(g_free);
 	int64_t    now_ms = clock_wall_ms();
 
 	for (unsigned i = all->len; i-- > 0 && chosen->len <= filter->count;)
 		if (matches(filter, all->pdata[i], now_ms - history_get_time(all->pdata[i])))
-			g_ptr_array_add(chosen, g_atomic_rc_box_acquire(all->pdata[i]));
+			g_ptr_array_add(chosen, g_steal_pointer(&all->pdata[i]));
 	return chosen;
 }
 

@@ -129,7 +129,7 @@ past_parse(VmqBytes text)
 {
 	Past *past = g_new0(Past, 1);
 
-	past->events = g_ptr_array_new_with_free_func(g_atomic_rc_box_release);
+	past->events = g_ptr_array_new_with_free_func(g_free);
 	past->minutes = g_array_new(FALSE, FALSE, sizeof(Minute));
 	for (size_t at = 0; at < text.size;) {
 		const uint8_t   *start = text.data + at, *end = memchr(start, '\n', text.size - at);

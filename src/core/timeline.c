@@ -44,7 +44,7 @@ timeline_event_new(const char *subject, const char *text)
 	g_autofree char *short_subject = cut_text(subject, TIMELINE_SUBJECT_BYTES);
 	g_autofree char *short_text = cut_text(text, TIMELINE_TEXT_BYTES);
 	size_t           size = strlen(short_text) + 1;
-	TimelineEvent   *event = g_atomic_rc_box_alloc0(sizeof(*event) + size);
+	TimelineEvent   *event = g_malloc0(sizeof(*event) + size);
 
 	g_strlcpy(event->subject, short_subject, sizeof(event->subject));
 	memcpy(event->text, short_text, size);
@@ -108,7 +108,7 @@ append(TimelineEvent *event)
 			replaced = find_evicted(event);
 	}
 	if (replaced != NULL) {
-		g_atomic_rc_box_release(replaced->data);
+		g_free(replaced->data);
 		g_queue_delete_link(&timeline.events, replaced);
 	} else {
 		timeline.n_of_kind[event->kind]++;
@@ -148,7 +148,7 @@ timeline_prepend(TimelineEvent *event)
 		timeline.n_of_kind[event->kind]++;
 		g_queue_push_head(&timeline.events, event);
 	} else {
-		g_atomic_rc_box_release(event);
+		g_free(event);
 	}
 	lock_release(&timeline.lock);
 }
@@ -156,11 +156,14 @@ timeline_prepend(TimelineEvent *event)
 GPtrArray *
 timeline_copy(void)
 {
-	GPtrArray *events = g_ptr_array_new_with_free_func(g_atomic_rc_box_release);
+	GPtrArray *events = g_ptr_array_new_with_free_func(g_free);
 
 	lock_take(&timeline.lock);
-	for (const GList *link = timeline.events.head; link != NULL; link = link->next)
-		g_ptr_array_add(events, g_atomic_rc_box_acquire(link->data));
+	for (const GList *link = timeline.events.head; link != NULL; link = link->next) {
+		const TimelineEvent *event = link->data;
+
+		g_ptr_array_add(events, g_memdup2(event, sizeof(*event) + strlen(event->text) + 1));
+	}
 	lock_release(&timeline.lock);
 	return events;
 }
@@ -181,7 +184,7 @@ void
 timeline_clear(void)
 {
 	lock_take(&timeline.lock);
-	g_queue_clear_full(&timeline.events, g_atomic_rc_box_release);
+	g_queue_clear_full(&timeline.events, g_free);
 	memset(timeline.n_of_kind, 0, sizeof(timeline.n_of_kind));
 	timeline.news = 0;
 	lock_release(&timeline.lock);

@@ -12,7 +12,7 @@
 #define TIMELINE_TEXT_BYTES    400
 #define TIMELINE_SUBJECT_BYTES 120
 
-/* Immutable once it is in the timeline, and counted with g_atomic_rc_box_acquire(). */
+/* It is freed with g_free(). */
 typedef struct {
 	int64_t      at_ms; /* of the monotonic clock; of the wall clock if it is restored */
 	bool         is_restored;
@@ -32,7 +32,7 @@ TimelineEvent *timeline_event_new(const char *subject, const char *text);
 /* Takes an event of an earlier run, and puts it before all others if its kind has room. */
 void timeline_prepend(TimelineEvent *event);
 
-/* References to all events, the oldest first. */
+/* Copies of all events, the oldest first. */
 GPtrArray *timeline_copy(void);
 
 /* A bit for each kind that has got an event since the last call. */
