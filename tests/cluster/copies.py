@@ -209,7 +209,7 @@ def no_node_hears_of_a_moved_session_before_the_replica_has_it(nodes):
     publisher = old.client("")
     frozen.freeze()
     new.open().connect("c", clean=False, properties={"session_expiry_interval": 1000})
-    wait_until(lambda: any(line.get("client_id") == "c" for line in ask(new, "clients", node=new.name)), 60, new.log)
+    wait_until(lambda: any(line.get("client") == "c" for line in ask(new, "clients", node=new.name)), 60, new.log)
     publisher.published("a", b"1", 2)
     new.await_idle()
     assert arrivals() == 0 or frozen.name not in new.map().replicas(new.name)
