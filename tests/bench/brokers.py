@@ -386,7 +386,7 @@ def compiler():
 
 def our_version(workers):
     is_clone = os.path.exists(os.path.join(TOP, ".git"))
-    revision = output_of("git", "-C", TOP, "describe", "--always", "--dirty") if is_clone else ""
+    is_changed = is_clone and output_of("git", "-C", TOP, "describe", "--always", "--dirty").endswith("-dirty")
     return "%s%s, %s %s; %s; unlimited queues, 512 messages in flight to a client" % (
-        version_of([os.path.join(BUILD, "vibemqd"), "--version"]), " (%s)" % revision if revision else "", workers,
+        version_of([os.path.join(BUILD, "vibemqd"), "--version"]), " with changes" if is_changed else "", workers,
         "worker" if workers == 1 else "workers", compiler())
