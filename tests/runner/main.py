@@ -31,7 +31,9 @@ Cargo = enum.Enum("Cargo", "NOT_STARTED RUNNING ENDED")
 def folder_in_memory():
     """Where tests write, if it has enough room. Else a disk that is busy for seconds could decide a test."""
     memory = "/dev/shm"
-    return memory if os.access(memory, os.W_OK) and shutil.disk_usage(memory).free >= 2 << 30 else "/tmp"
+    if not os.access(memory, os.W_OK) or os.statvfs(memory).f_flag & os.ST_NOEXEC:      # tests write programs
+        return "/tmp"
+    return memory if shutil.disk_usage(memory).free >= 2 << 30 else "/tmp"
 
 
 def test_environment(kind):
