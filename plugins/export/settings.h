@@ -6,6 +6,7 @@
 
 extern const VmqOption export_options[];
 
-/* NULL with `error`. g_atomic_rc_box_acquire() takes another reference. */
+/* NULL with `error`. Any thread may take and release references. */
 Settings *settings_new(const VmqConf *conf, GError **error);
+Settings *settings_ref(Settings *settings);
 void      settings_unref(void *settings);
