@@ -68,7 +68,7 @@ def a_minority_acknowledges_nothing_even_if_the_others_refuse_connections(nodes)
     nodes.crash(nodes[2], nodes[3])
     id = writer.publish("a", b"2", 2)
     await_map(nodes[1], lambda map: map.members["node2"]["state"] == map.members["node3"]["state"] == "dead")
-    assert "cluster remove" in await_hold(nodes[1], "map")["hold_text"]
+    wait_until(lambda: "cluster remove" in await_hold(nodes[1], "map")["hold_text"], 30, nodes[1].status)
     assert nodes[1].map().summary["verdict"].startswith("this node has no quorum, and acknowledges nothing")
     assert not cluster.drain(writer)
     assert "no majority" in vibemqctl(nodes[1], "cluster", "remove", "node2,node3", status=1)
