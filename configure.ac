@@ -86,7 +86,8 @@ VMQ_CFLAGS='-std=c11 -fvisibility=hidden -Wall -Wextra -Wshadow -Wstrict-prototy
 AS_IF([test "x$enable_werror" = xyes], [VMQ_CFLAGS="$VMQ_CFLAGS -Werror"])
 AS_CASE([$enable_sanitize],
 	[address], [SANITIZE='-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer'],
-	[thread], [SANITIZE='-fsanitize=thread -fno-omit-frame-pointer'],
+	[thread], [SANITIZE='-fsanitize=thread -fno-omit-frame-pointer'
+		VMQ_CFLAGS="$VMQ_CFLAGS -include \$(top_srcdir)/tests/tsan.h"],
 	[no], [SANITIZE=],
 	[AC_MSG_ERROR([--enable-sanitize takes address or thread, not $enable_sanitize])])
 AS_IF([test "x$enable_fuzzers" = xyes], [SANITIZE="$SANITIZE -fsanitize=fuzzer-no-link"])
