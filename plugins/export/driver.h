@@ -31,8 +31,6 @@ typedef struct {
 	GPtrArray    *hidden; /* secrets, which no message may show */
 	unsigned      batch_size, timeout_ms, n_connections;
 	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
-
-	int refs; /* atomic; the thread sanitizer cannot see those of g_atomic_rc_box_new() */
 } Settings;
 
 typedef struct {

@@ -211,7 +211,7 @@ engine_new(const Shared *shared, Settings *settings)
 
 	engine->shared = shared;
 	engine->read = g_ptr_array_new_with_free_func(item_free);
-	engine->settings = settings_ref(settings);
+	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->timer = vmq_timer_new(keep_refused, engine);
 	open_feed(engine);
 	return engine;
@@ -225,7 +225,7 @@ engine_reload(Engine *engine, Settings *settings)
 	bool is_elsewhere = !g_str_equal(settings->target, engine->settings->target);
 
 	settings_unref(engine->settings);
-	engine->settings = settings_ref(settings);
+	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->failure_log = (VmqLogLimit){0};
 	if (has_other_window) {
 		feed_free(engine->feed);

@@ -85,7 +85,7 @@ report(Sender *sender, Item **items, unsigned n, char *error)
 
 	mail->sender = g_atomic_rc_box_acquire(sender);
 	mail->report = (Report){.settled = g_ptr_array_new_full(n, item_free),
-	                        .settings = settings_ref(sender->settings),
+	                        .settings = g_atomic_rc_box_acquire(sender->settings),
 	                        .error = error,
 	                        .target = plan_get_target(sender->plan),
 	                        .oldest_ns = oldest != NULL ? oldest->time_ns : 0};
@@ -252,7 +252,7 @@ sender_add(Sender *sender, GPtrArray *items)
 void
 sender_reload(Sender *sender, Settings *settings, bool interrupts)
 {
-	Order order = {sender, .settings = settings_ref(settings)};
+	Order order = {sender, .settings = g_atomic_rc_box_acquire(settings)};
 
 	announce_order(sender, interrupts);
 	vmq_serial_add(sender->serial, carry_out, NULL, g_memdup2(&order, sizeof(order)));

@@ -327,7 +327,7 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 Settings *
 settings_new(const VmqConf *conf, GError **error)
 {
-	Settings *settings = settings_ref(g_new0(Settings, 1));
+	Settings *settings = g_atomic_rc_box_new0(Settings);
 
 	settings->hidden = g_ptr_array_new_with_free_func(g_free);
 	settings->picks = g_array_new(false, false, sizeof(Pick));
@@ -359,18 +359,8 @@ settings_clear(void *data)
 	g_ptr_array_unref(self->hidden);
 }
 
-Settings *
-settings_ref(Settings *settings)
-{
-	g_atomic_int_inc(&settings->refs);
-	return settings;
-}
-
 void
 settings_unref(void *settings)
 {
-	if (!g_atomic_int_dec_and_test(&((Settings *) settings)->refs))
-		return;
-	settings_clear(settings);
-	g_free(settings);
+	g_atomic_rc_box_release_full(settings, settings_clear);
 }

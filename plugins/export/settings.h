@@ -6,7 +6,6 @@
 
 extern const VmqOption export_options[];
 
-/* NULL with `error`. Any thread may take and release references. */
+/* NULL with `error`. g_atomic_rc_box_acquire() takes another reference. */
 Settings *settings_new(const VmqConf *conf, GError **error);
-Settings *settings_ref(Settings *settings);
 void      settings_unref(void *settings);
