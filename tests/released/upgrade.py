@@ -1,18 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""upgrade.py - three nodes of an earlier commit are upgraded one by one, while clients check every message
+"""upgrade.py - three nodes of an earlier commit are upgraded one by one, and go back, while clients check messages
 
 `./dev upgrade COMMIT` runs this, with the build tree of that commit in VMQ_OLD_BUILDDIR.
 """
 import os
 import random
 
+from lib.backlogs import await_segments, backend, drain, leave, pile_up
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import await_filters, await_map, await_whole
 from lib.daemon import BUILD
 from lib.dead_nodes import Nodes
 from lib.mqtt import Closed
-from lib.tap import diagnose, run, test, within
+from lib.tap import diagnose, run, skip, test, within
 from lib.wait import wait_until
+
+OLD_BUILD = os.environ["VMQ_OLD_BUILDDIR"]
 
 
 class Balancer:
@@ -65,7 +68,7 @@ def old_nodes(_):
     nodes = Nodes(on_disk=True)
     for node in nodes.nodes:
         node.settings["workers"] = 4
-        install(node, os.environ["VMQ_OLD_BUILDDIR"])
+        install(node, OLD_BUILD)
     return nodes
 
 
@@ -79,9 +82,15 @@ def start(clients):
         one.start()
 
 
-@test
-@within(600)
-def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
+def restart_with(tree, nodes, node):
+    node.stop()
+    install(node, tree)
+    node.start()
+    await_whole(nodes.nodes)
+
+
+def change_under_traffic(nodes, tree):
+    """Restarts each node with that build, and then crashes one. Returns the other two."""
     diagnose("VMQ_SEED=%d" % SEED)
     subscribers, publishers = make_clients(Subscriber, nodes), make_clients(Paced, nodes)
     roamers = [Roamer(nodes, one) for one in publishers]
@@ -94,10 +103,7 @@ def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
     clients = subscribers + roamers + publishers
     await_traffic(clients, roamers)
     for node in nodes.nodes:
-        node.stop()
-        install(node, BUILD)
-        node.start()
-        await_whole(nodes.nodes)
+        restart_with(tree, nodes, node)
         await_traffic(clients, roamers)
         diagnose("versions: " + ", ".join(one.status()["version"] for one in nodes.nodes))
     busiest = max(nodes.nodes, key=lambda node: node.status()["sessions"])
@@ -109,6 +115,29 @@ def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
         finish([one.publisher], [one])
     diagnose("the roamers have moved %d times" % sum(one.n_moves for one in roamers))
     diagnose("%s has failed over; %d messages" % (busiest.name, sum(one.next for one in publishers)))
+    return nodes.without(busiest)
+
+
+@test
+@within(600)
+def no_message_is_lost_or_doubled_in_an_upgrade_and_a_failover_after_it(nodes):
+    change_under_traffic(nodes, BUILD)
+
+
+@test
+@within(600)
+def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
+    if nodes[1].status()["version"].startswith("0.1."):
+        skip("0.1.0 cannot read queues on disk")
+    for node in nodes.nodes:
+        restart_with(BUILD, nodes, node)
+    readers, numbers = {"backend": "jobs/#", "worker": "$share/pool/jobs/#"}, list(range(1500))
+    for name, filter in readers.items():
+        leave(backend(nodes[1], name, filters=(filter,)))
+    pile_up(nodes[1], numbers)
+    await_segments(nodes[1], 4)
+    for name, node in zip(readers, change_under_traffic(nodes, OLD_BUILD)):
+        assert drain(backend(node, name, filters=(), session_present=True), numbers[-1]) == numbers, name
 
 
 run(given=old_nodes)
