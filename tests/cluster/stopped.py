@@ -116,12 +116,14 @@ def after_a_prepared_stop_the_first_three_of_five_nodes_start_with_everything(no
 @within(180)
 @config(on_disk=True, ack_timeout="1m", takeover_after="10m", settings={"drain_timeout": "10m"})
 def in_a_prepared_stop_a_stopping_replica_takes_new_segments(nodes):
+    """The replica's stop lasts while its own replica is silent, so that must be the third node."""
     def names(node):
         return set(map(os.path.basename, backlogs.segments(node)))
 
-    backlogs.leave(backlogs.backend(nodes[1]))
-    replica = replica_of(nodes, nodes[1])
-    other, = nodes.without(nodes[1], replica)
+    replicas = {node: replica_of(nodes, node) for node in nodes.nodes}
+    writer, replica = next((node, its) for node, its in replicas.items() if replicas[its] is not node)
+    other = replicas[replica]
+    backlogs.leave(backlogs.backend(writer))
     leave_session(other, "c", qos=1)
     await_filters(other, replica)
     ask(nodes[1], "cluster-freeze")
@@ -131,9 +133,9 @@ def in_a_prepared_stop_a_stopping_replica_takes_new_segments(nodes):
     replica.await_idle()
     replica.signal(signal.SIGTERM)
     wait_until(lambda: replica.logged("as the whole cluster stops"), 30, replica.log)
-    backlogs.pile_up(nodes[1], range(800))
-    backlogs.await_segments(nodes[1], 1)
-    wait_until(lambda: names(nodes[1]) & names(replica), 30, replica.log)
+    backlogs.pile_up(writer, range(800))
+    backlogs.await_segments(writer, 1)
+    wait_until(lambda: names(writer) & names(replica), 30, replica.log)
     nodes.crash(*nodes.nodes)
 
 
