@@ -422,6 +422,19 @@ def systemd_makes_a_folder_for_the_socket(broker):
 
 
 @test
+def the_broker_starts_without_a_default_socket_that_cannot_be_made(broker):
+    broker.stop()
+    del broker.settings["control"]
+    os.environ["RUNTIME_DIRECTORY"] = os.path.join(broker.dir, "none")
+    try:
+        broker.start()
+    finally:
+        del os.environ["RUNTIME_DIRECTORY"]
+    broker.client("c").pinged()
+    assert broker.logged("vibemqctl cannot reach this broker: cannot listen on"), broker.log()
+
+
+@test
 def a_wrong_path_is_an_error_that_names_its_place(broker):
     broker.stop()
     for path, error in (("x", r"vibemqd.yaml:\d+:\d+: path: .x. is not valid"), ("/none/x", "cannot listen on")):
