@@ -60,6 +60,7 @@ include etc/local.mk
 include man/local.mk
 include docs/local.mk
 include contrib/local.mk
+include contrib/docker/local.mk
 include tests/local.mk
 include tests/clients/local.mk
 include tests/cost/local.mk

@@ -22,7 +22,7 @@ RUN cd .. && ./bootstrap && cd build \
  && find /out -name '*.la' -delete
 
 
-FROM debian:bookworm-slim
+FROM debian:bookworm-slim AS runtime
 
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
@@ -32,14 +32,27 @@ RUN apt-get update \
  && groupadd --gid 1883 vibemq \
  && useradd --uid 1883 --gid vibemq --no-create-home --home-dir /nonexistent \
         --shell /usr/sbin/nologin vibemq \
- && install -d -o vibemq -g vibemq /run/vibemq /var/lib/vibemq
+ && install -d -o vibemq -g vibemq /var/lib/vibemq \
+ && install -d -o vibemq -g vibemq -m 1777 /run/vibemq # for any `docker run --user`
 
 COPY --from=build /out/ /
-COPY contrib/docker/vibemqd.yaml /etc/vibemq/vibemqd.yaml
 COPY contrib/docker/health contrib/docker/drain /usr/lib/vibemq/
 
 # The health check reads this file. The variable overrides the option status_file.
 ENV VIBEMQ__STATUS_FILE=/run/vibemq/status
+# The folder of the socket for vibemqctl, unless the configuration names one.
+ENV RUNTIME_DIRECTORY=/run/vibemq
+
+STOPSIGNAL SIGTERM
+HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
+        CMD ["/usr/lib/vibemq/health"]
+
+
+# The last target is the default.
+FROM runtime AS vibemq
+
+COPY contrib/docker/vibemqd.yaml /etc/vibemq/
+COPY contrib/docker/vibemqd.yaml contrib/docker/start /usr/lib/vibemq/
 
 # Sessions and messages, which survive a restart. Give the volume a name to use it in another container,
 # for example of a newer image: docker run -v vibemq:/var/lib/vibemq
@@ -48,8 +61,5 @@ VOLUME /var/lib/vibemq
 # A number, because Kubernetes cannot check for runAsNonRoot with a name.
 USER 1883:1883
 EXPOSE 1883 7946/udp 7947 9883
-STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
-        CMD ["/usr/lib/vibemq/health"]
-ENTRYPOINT ["/usr/sbin/vibemqd"]
+ENTRYPOINT ["/usr/lib/vibemq/start"]
 CMD ["-c", "/etc/vibemq/vibemqd.yaml"]

@@ -2,8 +2,6 @@
 # decides which addresses of the host lead to it. To change other options, mount your own file here.
 listeners:
   - address: 0.0.0.0:1883
-control:
-  path: /run/vibemq/control.sock # docker exec CONTAINER vibemqctl status
 plugins:
   - name: persist # in the volume /var/lib/vibemq
   # The console, on the loopback address of the container. For `docker run -p 127.0.0.1:9883:9883`, mount a

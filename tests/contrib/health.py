@@ -104,6 +104,32 @@ def a_broker_that_hangs_or_has_stopped_is_not_live(broker):
     assert broker.probe_once("live") == NO_ANSWER
 
 
+def check_without_port(broker, socket):
+    environment = dict(os.environ, VIBEMQ_CONTROL=socket, VIBEMQ__STATUS_FILE=broker.settings["status_file"],
+                       PATH=daemon.BUILD + ":" + os.environ["PATH"])
+    done = subprocess.run(["bash", HEALTH], env=environment, text=True, capture_output=True, check=False)
+    return done.returncode, done.stdout.strip()
+
+
+@test
+def a_broker_without_a_plain_listener_is_healthy_until_it_hangs(broker):
+    broker.stop()
+    broker.settings["listeners"][0]["proxy_protocol"] = True
+    with_control(broker).start()
+    wait_until(lambda: check_without_port(broker, broker.control) == (0, ""), 30, "a check that passes")
+    assert not broker.logged("conn: closed"), broker.log()
+    broker.freeze()
+    assert check_without_port(broker, broker.control) == (1, "no answer at the control socket")
+    broker.thaw()
+
+
+@test
+def without_a_socket_and_a_port_the_status_file_decides(broker):
+    assert check_without_port(broker, broker.dir + "/none") == (0, "")
+    broker.stop()
+    assert check_without_port(broker, broker.dir + "/none")[0] == 1
+
+
 def given(one):
     if subprocess.run(["bash", "-c", "exec 3<>/dev/tcp/localhost/1"], stderr=subprocess.PIPE, text=True,
                       check=False).stderr.find("No such file") >= 0:
