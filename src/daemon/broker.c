@@ -638,24 +638,6 @@ restore(void)
 	restore_next(image);
 }
 
-/* A socket that nobody has asked for is not worth a failed start, as in a read-only container. */
-static bool
-open_control(const Settings *settings, GError **error)
-{
-	g_autoptr(GError) failure = NULL;
-
-	if (settings->control_path == NULL ||
-	    control_listen(settings->control_path, settings->control_mode, &failure))
-		return true;
-	if (settings->control == NULL) {
-		vmq_warn("broker", "vibemqctl cannot reach this broker: %s", failure->message);
-		return true;
-	}
-	conf_prefix_place(settings->control, "path", &failure);
-	g_propagate_error(error, g_steal_pointer(&failure));
-	return false;
-}
-
 /* If this fails, tear_down() frees everything that was created until then. */
 static bool
 start(GError **error)
@@ -686,7 +668,7 @@ start(GError **error)
 	operate_start(&operations);
 	if (g_getenv(BROKER_STAND_IN) == NULL)
 		health_watch();
-	if (!plugins_init(on_plugins_changed, error) || !open_control(settings, error))
+	if (!plugins_init(on_plugins_changed, error) || !operate_listen(settings, error))
 		return false;
 	in_use_end(broker.conf);
 	log_set_quiet(g_getenv(BROKER_STAND_IN) != NULL ? VMQ_LOG_INFO : VMQ_LOG_DEBUG);

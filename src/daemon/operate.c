@@ -3,6 +3,8 @@
 #include "daemon/operate.h"
 
 #include "base/log.h"
+#include "conf/conf.h"
+#include "control/control.h"
 #include "control/facts.h"
 #include "control/health.h"
 #include "core/core.h"
@@ -267,6 +269,23 @@ operate_start(const Operations *operations)
 	started_ms = vmq_now_ms();
 	health_start(operations->get_state);
 	vmq_commands_add(NULL, commands, NULL);
+}
+
+bool
+operate_listen(const Settings *settings, GError **error)
+{
+	g_autoptr(GError) failure = NULL;
+
+	if (settings->control_path == NULL ||
+	    control_listen(settings->control_path, settings->control_mode, &failure))
+		return true;
+	if (settings->control == NULL) {
+		vmq_warn("broker", "vibemqctl cannot reach this broker: %s", failure->message);
+		return true;
+	}
+	conf_prefix_place(settings->control, "path", &failure);
+	g_propagate_error(error, g_steal_pointer(&failure));
+	return false;
 }
 
 void

@@ -32,3 +32,6 @@ void operate_stop(void);
 
 /* Each connection needs a descriptor. */
 void operate_raise_file_limit(void);
+
+/* Opens the control socket. If that is only the default, a failure is a warning, as in a read-only container. */
+bool operate_listen(const Settings *settings, GError **error);
