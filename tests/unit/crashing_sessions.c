@@ -250,6 +250,8 @@ vmq_session_leave(const VmqSessionOwner *owner, const char *move, const VmqMoveO
 	*addr = session->addr;
 	if (session->move != NULL || session->n_pins > 0)
 		return VMQ_LEAVE_ARRIVING;
+	if (!ops->has_room(data, session->queue->len * sizeof(unsigned)))
+		return VMQ_LEAVE_FULL;
 
 	g_autoptr(GArray) queue = empty_queue(session);
 

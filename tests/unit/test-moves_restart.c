@@ -8,6 +8,7 @@
  * tests/sim/moves.py checks that with whole brokers. tests/sim/README.md lists the races that need this test.
  */
 #include "crashing.h"
+#include "migration/move.h"
 #include "unit.h"
 
 static void
@@ -69,7 +70,72 @@ START_TEST(a_clean_start_is_answered_when_the_session_cannot_come_back_or_says_t
 }
 END_TEST
 
-UNIT_MAIN("moves_restart", messages_of_a_node_that_joins_come_once,
+static void
+ignore(void *data)
+{
+	(void) data;
+}
+
+static void
+count_free(void *n_frees)
+{
+	++*(unsigned *) n_frees;
+}
+
+/* A session at a worker other than control is asked to leave, and the broker stops. */
+static void
+stop_while_leaving(const VmqMoveOps *former_move, VmqLeaveResult expected)
+{
+	static const MoveEvents events = {
+		.on_left = ignore, .on_waiting = ignore, .on_ended = ignore};
+	unsigned n_frees = 0;
+	Move    *move = move_new(&events, NULL, "node1", "node2", 30000);
+
+	brokers[0] = (Broker){.n_workers = 2,
+	                      .sinks = g_ptr_array_new(),
+	                      .timers = g_ptr_array_new_with_free_func(g_free)};
+	g_ptr_array_set_size(brokers[0].sinks, N_NODES);
+	journal_init(&brokers[0].journal);
+	host_run_on(&brokers[0], 1);
+	sessions_add(1)->move = former_move;
+
+	move->client_id = g_strdup(CLIENT);
+	move->name = g_strdup("move");
+	move->load = g_atomic_rc_box_new0(SpoolLoad);
+	move->load->n_here = expected == VMQ_LEAVE_FULL ? G_MAXINT / 2 : 0;
+	move->loans = &n_frees;
+	move->free_loans = count_free;
+	move_leave(move);
+	ck_assert_int_eq(move->result, expected);
+
+	move_stop(move);
+	sessions_stop();
+	host_drop_all();
+	ck_assert_uint_eq(n_frees, 1);
+	journal_clear(&here->journal);
+	g_ptr_array_unref(here->sinks);
+	g_ptr_array_unref(here->timers);
+}
+
+/* Both the session and the report that it has left know the move. */
+START_TEST(a_move_is_freed_once_if_the_broker_stops_when_the_session_has_just_left)
+{
+	stop_while_leaving(NULL, VMQ_LEAVE_DONE);
+}
+END_TEST
+
+/* Only its timer knows the move. */
+START_TEST(a_move_that_waits_is_freed_if_the_broker_stops)
+{
+	static const VmqMoveOps arriving = {.on_end = ignore};
+
+	stop_while_leaving(&arriving, VMQ_LEAVE_ARRIVING);
+	stop_while_leaving(NULL, VMQ_LEAVE_FULL);
+}
+END_TEST
+
+UNIT_MAIN("moves_restart", a_move_is_freed_once_if_the_broker_stops_when_the_session_has_just_left,
+          a_move_that_waits_is_freed_if_the_broker_stops, messages_of_a_node_that_joins_come_once,
           so_do_messages_of_nodes_that_crash, also_if_they_return_with_more_or_fewer_workers,
           moves_wait_for_an_absent_journal_and_end_when_it_has_retired,
           sessions_that_are_merged_lose_nothing, their_moves_end_although_nodes_crash,
