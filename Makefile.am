@@ -16,6 +16,7 @@ check_PROGRAMS =
 check_LTLIBRARIES =
 check_DATA =
 EXTRA_PROGRAMS =
+EXTRA_LTLIBRARIES =
 dist_check_SCRIPTS =
 dist_man_MANS =
 examplesdir = $(docdir)/examples
@@ -23,7 +24,7 @@ dist_examples_DATA =
 TESTS =
 EXTRA_DIST = bootstrap dev README.md ARCHITECTURE.md HACKING.md NEWS COPYING .clang-format \
 	.clang-tidy .flake8
-CLEANFILES = $(EXTRA_PROGRAMS)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EXTRA_LTLIBRARIES)
 
 pkgconfig_DATA = vibemq.pc
 pluginheaderdir = $(includedir)/vibemq

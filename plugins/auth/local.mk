@@ -63,7 +63,7 @@ dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/ac
 EXTRA_DIST += tests/lib/accounts.py tests/lib/issuer.py
 
 # The broker's functions are not linked into the tests, which use small fakes instead.
-AUTH_FAKES = tests/fake/conf.c tests/fake/plugin-host.c tests/fake/plugin-host.h
+AUTH_FAKES = $(FAKE_CONF) $(FAKE_PLUGIN_HOST)
 
 if HAVE_CHECK
 AUTH_TEST_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE $(CRYPTO_CFLAGS) $(JSON_CFLAGS) $(XCRYPT_CFLAGS) \
@@ -74,29 +74,29 @@ check_PROGRAMS += tests/unit/test-auth tests/unit/test-auth-acl tests/unit/test-
 	tests/unit/test-auth-checks tests/unit/test-auth-fair_queue \
 	tests/unit/test-auth-filter tests/unit/test-auth-hash tests/unit/test-auth-jwt \
 	tests/unit/test-auth-passwd tests/unit/test-auth-saslprep tests/unit/test-auth-scram
-tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c tests/fake/registry.c $(AUTH_FAKES)
-tests_unit_test_auth_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_SOURCES = tests/unit/test-auth.c plugins/auth/auth.c tests/fake/registry.c
+tests_unit_test_auth_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_CFLAGS = $(AUTH_TEST_CFLAGS)
-tests_unit_test_auth_acl_SOURCES = tests/unit/test-auth-acl.c $(AUTH_FAKES)
-tests_unit_test_auth_acl_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_acl_SOURCES = tests/unit/test-auth-acl.c
+tests_unit_test_auth_acl_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_acl_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_approvals_SOURCES = tests/unit/test-auth-approvals.c
 tests_unit_test_auth_approvals_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_approvals_CFLAGS = $(AUTH_TEST_CFLAGS)
-tests_unit_test_auth_checks_SOURCES = tests/unit/test-auth-checks.c $(AUTH_FAKES)
-tests_unit_test_auth_checks_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_checks_SOURCES = tests/unit/test-auth-checks.c
+tests_unit_test_auth_checks_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_checks_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_fair_queue_SOURCES = tests/unit/test-auth-fair_queue.c
 tests_unit_test_auth_fair_queue_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_fair_queue_CFLAGS = $(AUTH_TEST_CFLAGS)
-tests_unit_test_auth_filter_SOURCES = tests/unit/test-auth-filter.c $(AUTH_FAKES)
-tests_unit_test_auth_filter_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_filter_SOURCES = tests/unit/test-auth-filter.c
+tests_unit_test_auth_filter_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_filter_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_hash_SOURCES = tests/unit/test-auth-hash.c
 tests_unit_test_auth_hash_LDADD = $(AUTH_TEST_LIBS)
 tests_unit_test_auth_hash_CFLAGS = $(AUTH_TEST_CFLAGS)
-tests_unit_test_auth_jwt_SOURCES = tests/unit/test-auth-jwt.c $(AUTH_FAKES)
-tests_unit_test_auth_jwt_LDADD = $(AUTH_TEST_LIBS)
+tests_unit_test_auth_jwt_SOURCES = tests/unit/test-auth-jwt.c
+tests_unit_test_auth_jwt_LDADD = $(AUTH_FAKES) $(AUTH_TEST_LIBS)
 tests_unit_test_auth_jwt_CFLAGS = $(AUTH_TEST_CFLAGS)
 tests_unit_test_auth_passwd_SOURCES = tests/unit/test-auth-passwd.c
 tests_unit_test_auth_passwd_LDADD = $(AUTH_TEST_LIBS)
@@ -110,24 +110,24 @@ tests_unit_test_auth_scram_CFLAGS = $(AUTH_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-acl tests/fuzz/fuzz-jwt tests/fuzz/fuzz-passwd tests/fuzz/fuzz-scram
-tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz-acl.c $(AUTH_FAKES) $(FUZZ_MAIN)
-tests_fuzz_fuzz_acl_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz-acl.c
+tests_fuzz_fuzz_acl_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_acl_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_acl_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
-tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz-jwt.c $(AUTH_FAKES) $(FUZZ_MAIN)
-tests_fuzz_fuzz_jwt_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz-jwt.c
+tests_fuzz_fuzz_jwt_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_jwt_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_jwt_CFLAGS = $(AUTH_CFLAGS) $(YAML_CFLAGS) -I$(top_srcdir)/plugins/auth -I$(top_srcdir)/tests
-tests_fuzz_fuzz_passwd_SOURCES = tests/fuzz/fuzz-passwd.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_passwd_LDADD = libauth.la libtext.la $(AUTH_LIBS)
+tests_fuzz_fuzz_passwd_SOURCES = tests/fuzz/fuzz-passwd.c
+tests_fuzz_fuzz_passwd_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_passwd_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_passwd_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
 check_PROGRAMS += tests/fuzz/fuzz-verdict
-tests_fuzz_fuzz_verdict_SOURCES = tests/fuzz/fuzz-verdict.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_verdict_LDADD = libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_verdict_SOURCES = tests/fuzz/fuzz-verdict.c
+tests_fuzz_fuzz_verdict_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_verdict_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_verdict_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
-tests_fuzz_fuzz_scram_SOURCES = tests/fuzz/fuzz-scram.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_scram_LDADD = libauth.la libtext.la $(AUTH_LIBS)
+tests_fuzz_fuzz_scram_SOURCES = tests/fuzz/fuzz-scram.c
+tests_fuzz_fuzz_scram_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS)
 tests_fuzz_fuzz_scram_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_scram_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth

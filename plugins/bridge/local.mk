@@ -56,9 +56,9 @@ tests_unit_test_bridge_probe_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/bri
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-salvage
-tests_fuzz_fuzz_salvage_SOURCES = tests/fuzz/fuzz-salvage.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_salvage_SOURCES = tests/fuzz/fuzz-salvage.c
 tests_fuzz_fuzz_salvage_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/bridge
-tests_fuzz_fuzz_salvage_LDADD = librelay.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_salvage_LDADD = $(FUZZ_MAIN) librelay.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_salvage_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/salvage.tar.xz
 corpus/unpacked: tests/fuzz/corpus/salvage.tar.xz

@@ -28,8 +28,9 @@ libengines_la_SOURCES = \
 libengines_la_CFLAGS = $(CLUSTER_CFLAGS)
 libengines_la_LIBADD = $(ZSTD_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS) $(GLIB_LIBS)
 
-plugin_LTLIBRARIES += cluster.la
-cluster_la_SOURCES = \
+# The rest of the plugin. A test that links it gets the parts that it needs and does not fake.
+noinst_LTLIBRARIES += libcluster.la
+libcluster_la_SOURCES = \
 	plugins/cluster/gossip/own_address.c plugins/cluster/gossip/own_address.h \
 	plugins/cluster/gossip/seeds.c plugins/cluster/gossip/seeds.h \
 	plugins/cluster/gossip/udp.c plugins/cluster/gossip/udp.h \
@@ -101,7 +102,6 @@ cluster_la_SOURCES = \
 	plugins/cluster/failover/program.c plugins/cluster/failover/program.h \
 	plugins/cluster/failover/stand_in.c plugins/cluster/failover/stand_in.h \
 	plugins/cluster/choice.c plugins/cluster/choice.h plugins/cluster/subscribers.c plugins/cluster/subscribers.h \
-	plugins/cluster/cluster.c \
 	plugins/cluster/commands.c plugins/cluster/commands.h \
 	plugins/cluster/entries.c plugins/cluster/entries.h \
 	plugins/cluster/goodbye.c plugins/cluster/goodbye.h \
@@ -111,9 +111,13 @@ cluster_la_SOURCES = \
 	plugins/cluster/pending.c plugins/cluster/pending.h \
 	plugins/cluster/readiness.c plugins/cluster/readiness.h \
 	plugins/cluster/restart.c plugins/cluster/restart.h
+libcluster_la_CFLAGS = $(CLUSTER_CFLAGS)
+
+plugin_LTLIBRARIES += cluster.la
+cluster_la_SOURCES = plugins/cluster/cluster.c
 cluster_la_CFLAGS = $(CLUSTER_CFLAGS)
 cluster_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-cluster_la_LIBADD = libengines.la libdepot.la libagent.la libremote.la $(GLIB_LIBS)
+cluster_la_LIBADD = libcluster.la libengines.la libdepot.la libagent.la libremote.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 ENGINE_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/cluster
@@ -169,8 +173,8 @@ tests_unit_test_listed_claims_SOURCES = tests/unit/test-listed_claims.c
 tests_unit_test_listed_claims_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_listed_claims_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-absent
-tests_unit_test_absent_SOURCES = tests/unit/test-absent.c plugins/cluster/failover/absent.c
-tests_unit_test_absent_LDADD = $(ENGINE_TEST_LIBS)
+tests_unit_test_absent_SOURCES = tests/unit/test-absent.c
+tests_unit_test_absent_LDADD = libcluster.la $(ENGINE_TEST_LIBS)
 tests_unit_test_absent_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-lookups
 tests_unit_test_lookups_SOURCES = tests/unit/test-lookups.c
@@ -180,19 +184,14 @@ check_PROGRAMS += tests/unit/test-marks
 tests_unit_test_marks_SOURCES = tests/unit/test-marks.c
 tests_unit_test_marks_LDADD = $(ENGINE_TEST_LIBS)
 tests_unit_test_marks_CFLAGS = $(ENGINE_TEST_CFLAGS)
-MOVES_TEST_SOURCES = tests/unit/crashing_log.c plugins/cluster/link/move_message.c plugins/cluster/relay/taking.c \
-	plugins/cluster/migration/move.c plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/moves_ledger.c \
-	plugins/cluster/migration/moves.c plugins/cluster/migration/moves_marks.c plugins/cluster/migration/moves_restart.c \
-	plugins/cluster/migration/moves_clean.c plugins/cluster/migration/moves_late.c plugins/cluster/migration/moves_peers.c plugins/cluster/migration/passes.c
 check_PROGRAMS += tests/unit/test-moves_restart
 tests_unit_test_moves_restart_SOURCES = tests/unit/test-moves_restart.c tests/unit/crashing.c tests/unit/crashing.h tests/unit/crashing_host.c \
-	tests/unit/crashing_journal.c tests/unit/crashing_sessions.c $(MOVES_TEST_SOURCES)
-tests_unit_test_moves_restart_LDADD = $(ENGINE_TEST_LIBS)
+	tests/unit/crashing_journal.c tests/unit/crashing_sessions.c tests/unit/crashing_log.c
+tests_unit_test_moves_restart_LDADD = libcluster.la $(ENGINE_TEST_LIBS)
 tests_unit_test_moves_restart_CFLAGS = $(ENGINE_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-spool
-tests_unit_test_spool_SOURCES = tests/unit/test-spool.c plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h tests/unit/messages.h \
-	plugins/cluster/link/move_message.c plugins/cluster/gossip/reader.c
-tests_unit_test_spool_LDADD = $(SESSION_TEST_LIBS)
+tests_unit_test_spool_SOURCES = tests/unit/test-spool.c tests/unit/messages.h
+tests_unit_test_spool_LDADD = libcluster.la libengines.la $(SESSION_TEST_LIBS)
 tests_unit_test_spool_CFLAGS = $(ENGINE_TEST_CFLAGS)
 tests_unit_test_state_SOURCES = tests/unit/test-state.c
 tests_unit_test_state_LDADD = $(ENGINE_TEST_LIBS)
@@ -208,16 +207,16 @@ EXTRA_DIST += plugins/cluster/PROTOCOL.md tests/data
 
 FUZZ_ENGINE_CFLAGS = $(CLUSTER_CFLAGS)
 check_PROGRAMS += tests/fuzz/fuzz-envelope tests/fuzz/fuzz-frame tests/fuzz/fuzz-gossip
-tests_fuzz_fuzz_envelope_SOURCES = tests/fuzz/fuzz-envelope.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_envelope_LDADD = libengines.la libtext.la $(GLIB_LIBS)
+tests_fuzz_fuzz_envelope_SOURCES = tests/fuzz/fuzz-envelope.c
+tests_fuzz_fuzz_envelope_LDADD = $(FUZZ_MAIN) libengines.la libtext.la $(GLIB_LIBS)
 tests_fuzz_fuzz_envelope_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_envelope_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
-tests_fuzz_fuzz_frame_SOURCES = tests/fuzz/fuzz-frame.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_frame_LDADD = libengines.la $(GLIB_LIBS)
+tests_fuzz_fuzz_frame_SOURCES = tests/fuzz/fuzz-frame.c
+tests_fuzz_fuzz_frame_LDADD = $(FUZZ_MAIN) libengines.la $(GLIB_LIBS)
 tests_fuzz_fuzz_frame_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_frame_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
-tests_fuzz_fuzz_gossip_SOURCES = tests/fuzz/fuzz-gossip.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_gossip_LDADD = libengines.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_gossip_SOURCES = tests/fuzz/fuzz-gossip.c
+tests_fuzz_fuzz_gossip_LDADD = $(FUZZ_MAIN) libengines.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_gossip_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_gossip_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 

@@ -49,17 +49,17 @@ tests_unit_test_export_plan_LDADD = libformats.la libmqtt.la libbase.la $(UNIT_L
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-export
-tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_export_SOURCES = tests/fuzz/fuzz-export.c
 tests_fuzz_fuzz_export_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
-tests_fuzz_fuzz_export_LDADD = libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_export_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_export_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/export.tar.xz
 corpus/unpacked: tests/fuzz/corpus/export.tar.xz
 
 check_PROGRAMS += tests/fuzz/fuzz-answers
-tests_fuzz_fuzz_answers_SOURCES = tests/fuzz/fuzz-answers.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_answers_SOURCES = tests/fuzz/fuzz-answers.c
 tests_fuzz_fuzz_answers_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/export
-tests_fuzz_fuzz_answers_LDADD = libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_answers_LDADD = $(FUZZ_MAIN) libformats.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_answers_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/answers.tar.xz
 corpus/unpacked: tests/fuzz/corpus/answers.tar.xz

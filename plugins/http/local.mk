@@ -27,21 +27,21 @@ dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/lib/browser.py tests/lib/web.py
 
 check_PROGRAMS += tests/fuzz/fuzz-form
-tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_form_LDADD = $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_form_SOURCES = tests/fuzz/fuzz-form.c plugins/http/form.c
+tests_fuzz_fuzz_form_LDADD = $(FUZZ_MAIN) $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_form_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_form_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 
 check_PROGRAMS += tests/fuzz/fuzz-body
 tests_fuzz_fuzz_body_SOURCES = tests/fuzz/fuzz-body.c plugins/http/arguments.c plugins/http/schema.c \
-	plugins/http/strict.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_body_LDADD = libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+	plugins/http/strict.c
+tests_fuzz_fuzz_body_LDADD = $(FUZZ_MAIN) libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_body_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_body_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 
 check_PROGRAMS += tests/fuzz/fuzz-login
-tests_fuzz_fuzz_login_SOURCES = tests/fuzz/fuzz-login.c plugins/http/login_token.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_login_LDADD = $(GLIB_LIBS)
+tests_fuzz_fuzz_login_SOURCES = tests/fuzz/fuzz-login.c plugins/http/login_token.c
+tests_fuzz_fuzz_login_LDADD = $(FUZZ_MAIN) $(GLIB_LIBS)
 tests_fuzz_fuzz_login_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_login_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/http
 

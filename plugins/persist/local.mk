@@ -27,9 +27,8 @@ WAL_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/persist
 WAL_TEST_LIBS = libwal.la $(UNIT_LIBS)
 
 check_PROGRAMS += tests/unit/test-cleaning
-tests_unit_test_cleaning_SOURCES = tests/unit/test-cleaning.c tests/fake/clock.c tests/fake/commits.c \
-	tests/fake/listener.c tests/fake/machine.c tests/fake/memory-disk.c tests/fake/outlet.c
-tests_unit_test_cleaning_LDADD = libwal.la libnet.la $(UNIT_LIBS)
+tests_unit_test_cleaning_SOURCES = tests/unit/test-cleaning.c
+tests_unit_test_cleaning_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(FAKE_DISK) $(FAKE_OUTLET) libwal.la libnet.la $(UNIT_LIBS)
 tests_unit_test_cleaning_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-crc32c tests/unit/test-disk tests/unit/test-wal tests/unit/test-wal-crash \
 	tests/unit/test-wal-full tests/unit/test-wal-starts
@@ -39,46 +38,44 @@ tests_unit_test_crc32c_CFLAGS = $(WAL_TEST_CFLAGS)
 tests_unit_test_disk_SOURCES = tests/unit/test-disk.c
 tests_unit_test_disk_LDADD = $(WAL_TEST_LIBS)
 tests_unit_test_disk_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_SOURCES = tests/unit/test-wal.c tests/fake/memory-disk.c tests/fake/memory-disk.h
-tests_unit_test_wal_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_wal_SOURCES = tests/unit/test-wal.c
+tests_unit_test_wal_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_crash_SOURCES = tests/unit/test-wal-crash.c tests/fake/memory-disk.c tests/fake/memory-disk.h
-tests_unit_test_wal_crash_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_wal_crash_SOURCES = tests/unit/test-wal-crash.c
+tests_unit_test_wal_crash_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_crash_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_full_SOURCES = tests/unit/test-wal-full.c tests/fake/memory-disk.c tests/fake/memory-disk.h
-tests_unit_test_wal_full_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_wal_full_SOURCES = tests/unit/test-wal-full.c
+tests_unit_test_wal_full_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_full_CFLAGS = $(WAL_TEST_CFLAGS)
-tests_unit_test_wal_starts_SOURCES = tests/unit/test-wal-starts.c tests/fake/memory-disk.c tests/fake/memory-disk.h
-tests_unit_test_wal_starts_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_wal_starts_SOURCES = tests/unit/test-wal-starts.c
+tests_unit_test_wal_starts_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_wal_starts_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-growth
-tests_unit_test_growth_SOURCES = tests/unit/test-growth.c tests/fake/memory-disk.c tests/fake/memory-disk.h
-tests_unit_test_growth_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_growth_SOURCES = tests/unit/test-growth.c
+tests_unit_test_growth_LDADD = $(FAKE_DISK) $(WAL_TEST_LIBS)
 tests_unit_test_growth_CFLAGS = $(WAL_TEST_CFLAGS)
 check_PROGRAMS += tests/unit/test-feeds
-tests_unit_test_feeds_SOURCES = tests/unit/test-feeds.c plugins/cluster/replication/writer.c \
-	plugins/cluster/store/map.c plugins/cluster/store/wire.c plugins/cluster/gossip/reader.c
-tests_unit_test_feeds_LDADD = $(WAL_TEST_LIBS)
+tests_unit_test_feeds_SOURCES = tests/unit/test-feeds.c
+tests_unit_test_feeds_LDADD = libagent.la libengines.la $(WAL_TEST_LIBS)
 tests_unit_test_feeds_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
 check_PROGRAMS += tests/unit/test-keeper tests/unit/test-vault
-tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/vault.c \
-	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper_memory.c
-tests_unit_test_keeper_LDADD = libjournal.la $(WAL_TEST_LIBS)
+tests_unit_test_keeper_SOURCES = tests/unit/test-keeper.c plugins/persist/vault.c
+tests_unit_test_keeper_LDADD = libcluster.la libjournal.la $(WAL_TEST_LIBS)
 tests_unit_test_keeper_CFLAGS = $(WAL_TEST_CFLAGS) -I$(top_srcdir)/plugins/cluster
-tests_unit_test_vault_SOURCES = tests/unit/test-vault.c plugins/persist/vault.c tests/fake/memory-disk.c
-tests_unit_test_vault_LDADD = libjournal.la $(WAL_TEST_LIBS)
+tests_unit_test_vault_SOURCES = tests/unit/test-vault.c plugins/persist/vault.c
+tests_unit_test_vault_LDADD = $(FAKE_DISK) libjournal.la $(WAL_TEST_LIBS)
 tests_unit_test_vault_CFLAGS = $(WAL_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-wal
-tests_fuzz_fuzz_wal_SOURCES = tests/fuzz/fuzz-wal.c tests/fake/memory-disk.c tests/fake/memory-disk.h $(FUZZ_MAIN)
-tests_fuzz_fuzz_wal_LDADD = libwal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_wal_SOURCES = tests/fuzz/fuzz-wal.c
+tests_fuzz_fuzz_wal_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_wal_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_wal_CFLAGS = $(AM_CFLAGS) -I$(top_srcdir)/plugins/persist -I$(top_srcdir)/tests
 
 check_PROGRAMS += tests/fuzz/fuzz-catalog
-tests_fuzz_fuzz_catalog_SOURCES = tests/fuzz/fuzz-catalog.c tests/fake/memory-disk.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_catalog_LDADD = libwal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_catalog_SOURCES = tests/fuzz/fuzz-catalog.c
+tests_fuzz_fuzz_catalog_LDADD = $(FAKE_DISK) $(FUZZ_MAIN) libwal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_catalog_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_catalog_CFLAGS = $(tests_fuzz_fuzz_wal_CFLAGS)
 

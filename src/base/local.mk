@@ -16,14 +16,14 @@ noinst_LTLIBRARIES += libjson.la
 libjson_la_SOURCES = src/base/json.c src/base/json.h
 
 check_PROGRAMS += tests/fuzz/fuzz-json
-tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz-json.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz-json.c
 tests_fuzz_fuzz_json_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
-tests_fuzz_fuzz_json_LDADD = libjson.la $(GLIB_LIBS) $(JSON_LIBS)
+tests_fuzz_fuzz_json_LDADD = $(FUZZ_MAIN) libjson.la $(GLIB_LIBS) $(JSON_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINKING)
 
 check_PROGRAMS += tests/fuzz/fuzz-text
-tests_fuzz_fuzz_text_SOURCES = tests/fuzz/fuzz-text.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_text_LDADD = libtext.la $(GLIB_LIBS)
+tests_fuzz_fuzz_text_SOURCES = tests/fuzz/fuzz-text.c
+tests_fuzz_fuzz_text_LDADD = $(FUZZ_MAIN) libtext.la $(GLIB_LIBS)
 tests_fuzz_fuzz_text_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK

@@ -11,8 +11,8 @@ libconf_la_LIBADD = $(YAML_LIBS) $(GLIB_LIBS)
 dist_check_SCRIPTS += tests/wire/config_spellings.py
 
 check_PROGRAMS += tests/fuzz/fuzz-toml
-tests_fuzz_fuzz_toml_SOURCES = tests/fuzz/fuzz-toml.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_toml_LDADD = libconf.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_toml_SOURCES = tests/fuzz/fuzz-toml.c
+tests_fuzz_fuzz_toml_LDADD = $(FUZZ_MAIN) libconf.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_toml_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK

@@ -47,8 +47,8 @@ endif
 dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py
 EXTRA_DIST += tests/lib/history.py
 check_PROGRAMS += tests/fuzz/fuzz-history
-tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz-history.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_history_LDADD = libcontrol.la $(GLIB_LIBS)
+tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz-history.c
+tests_fuzz_fuzz_history_LDADD = $(FUZZ_MAIN) libcontrol.la $(GLIB_LIBS)
 tests_fuzz_fuzz_history_LDFLAGS = $(FUZZ_LINKING)
 
 if HAVE_CHECK

@@ -50,6 +50,6 @@ tests_unit_test_settings_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-yaml
-tests_fuzz_fuzz_yaml_SOURCES = tests/fuzz/fuzz-yaml.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_yaml_LDADD = libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
+tests_fuzz_fuzz_yaml_SOURCES = tests/fuzz/fuzz-yaml.c
+tests_fuzz_fuzz_yaml_LDADD = $(FUZZ_MAIN) libsettings.la libnet.la libconf.la libmqtt.la libbase.la $(GLIB_LIBS)
 tests_fuzz_fuzz_yaml_LDFLAGS = $(FUZZ_LINKING)

@@ -39,8 +39,8 @@ tests_unit_test_record_CFLAGS = $(UNIT_CFLAGS) -D_GNU_SOURCE
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-record
-tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz-record.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_record_LDADD = libjournal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_record_SOURCES = tests/fuzz/fuzz-record.c
+tests_fuzz_fuzz_record_LDADD = $(FUZZ_MAIN) libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_record_LDFLAGS = $(FUZZ_LINKING)
 
 dist_check_SCRIPTS += tests/wire/long_expiry.py

@@ -35,9 +35,9 @@ tests_unit_test_utf8_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-mqtt tests/fuzz/fuzz-topic
-tests_fuzz_fuzz_mqtt_SOURCES = tests/fuzz/fuzz-mqtt.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_mqtt_LDADD = libmqtt.la $(GLIB_LIBS)
+tests_fuzz_fuzz_mqtt_SOURCES = tests/fuzz/fuzz-mqtt.c
+tests_fuzz_fuzz_mqtt_LDADD = $(FUZZ_MAIN) libmqtt.la $(GLIB_LIBS)
 tests_fuzz_fuzz_mqtt_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_topic_SOURCES = tests/fuzz/fuzz-topic.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_topic_LDADD = libmqtt.la $(GLIB_LIBS)
+tests_fuzz_fuzz_topic_SOURCES = tests/fuzz/fuzz-topic.c
+tests_fuzz_fuzz_topic_LDADD = $(FUZZ_MAIN) libmqtt.la $(GLIB_LIBS)
 tests_fuzz_fuzz_topic_LDFLAGS = $(FUZZ_LINKING)

@@ -30,43 +30,42 @@ tests_unit_test_acceptor_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_address_SOURCES = tests/unit/test-address.c
 tests_unit_test_address_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_address_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_conn_SOURCES = tests/unit/test-conn.c tests/fake/clock.c tests/fake/clock.h \
-	tests/fake/listener.c tests/fake/listener.h tests/unit/core_fixture.h tests/unit/messages.h tests/unit/turn.h
-tests_unit_test_conn_LDADD = $(NET_TEST_LIBS)
+tests_unit_test_conn_SOURCES = tests/unit/test-conn.c tests/unit/core_fixture.h tests/unit/messages.h \
+	tests/unit/turn.h
+tests_unit_test_conn_LDADD = $(FAKE_CLOCK) $(FAKE_LISTENER) $(NET_TEST_LIBS)
 tests_unit_test_conn_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_connect_request_SOURCES = tests/unit/test-connect-request.c tests/unit/core_fixture.h tests/unit/messages.h tests/unit/turn.h
 tests_unit_test_connect_request_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_connect_request_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_exactly_once_SOURCES = tests/unit/test-exactly-once.c tests/fake/clock.c tests/fake/commits.c \
-	tests/fake/commits.h tests/fake/listener.c tests/fake/machine.c tests/fake/machine.h
-tests_unit_test_exactly_once_LDADD = $(NET_TEST_LIBS)
+tests_unit_test_exactly_once_SOURCES = tests/unit/test-exactly-once.c
+tests_unit_test_exactly_once_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(NET_TEST_LIBS)
 tests_unit_test_exactly_once_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_stream_SOURCES = tests/unit/test-stream.c tests/unit/turn.h
 tests_unit_test_stream_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_stream_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_test_tls_SOURCES = tests/unit/test-tls.c tests/fake/clock.c tests/fake/clock.h tests/unit/turn.h
-tests_unit_test_tls_LDADD = $(NET_TEST_LIBS)
+tests_unit_test_tls_SOURCES = tests/unit/test-tls.c tests/unit/turn.h
+tests_unit_test_tls_LDADD = $(FAKE_CLOCK) $(NET_TEST_LIBS)
 tests_unit_test_tls_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-http tests/fuzz/fuzz-proxy tests/fuzz/fuzz-psk tests/fuzz/fuzz-websocket
-tests_fuzz_fuzz_http_SOURCES = tests/fuzz/fuzz-http.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_http_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_http_SOURCES = tests/fuzz/fuzz-http.c
+tests_fuzz_fuzz_http_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_http_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_proxy_SOURCES = tests/fuzz/fuzz-proxy.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_proxy_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_proxy_SOURCES = tests/fuzz/fuzz-proxy.c
+tests_fuzz_fuzz_proxy_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_proxy_LDFLAGS = $(FUZZ_LINKING)
-tests_fuzz_fuzz_psk_SOURCES = tests/fuzz/fuzz-psk.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_psk_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_psk_SOURCES = tests/fuzz/fuzz-psk.c
+tests_fuzz_fuzz_psk_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_psk_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/psk.tar.xz
 corpus/unpacked: tests/fuzz/corpus/psk.tar.xz
-tests_fuzz_fuzz_websocket_SOURCES = tests/fuzz/fuzz-websocket.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_websocket_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_websocket_SOURCES = tests/fuzz/fuzz-websocket.c
+tests_fuzz_fuzz_websocket_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_websocket_LDFLAGS = $(FUZZ_LINKING)
 check_PROGRAMS += tests/fuzz/fuzz-registry
-tests_fuzz_fuzz_registry_SOURCES = tests/fuzz/fuzz-registry.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_registry_LDADD = libnet.la $(GLIB_LIBS)
+tests_fuzz_fuzz_registry_SOURCES = tests/fuzz/fuzz-registry.c
+tests_fuzz_fuzz_registry_LDADD = $(FUZZ_MAIN) libnet.la $(GLIB_LIBS)
 tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz

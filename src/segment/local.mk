@@ -14,9 +14,9 @@ tests_unit_test_block_CFLAGS = $(UNIT_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-block
-tests_fuzz_fuzz_block_SOURCES = tests/fuzz/fuzz-block.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_block_SOURCES = tests/fuzz/fuzz-block.c
 tests_fuzz_fuzz_block_CFLAGS = $(AM_CFLAGS) $(ZSTD_CFLAGS)
-tests_fuzz_fuzz_block_LDADD = libsegment.la libjournal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_block_LDADD = $(FUZZ_MAIN) libsegment.la libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_block_LDFLAGS = $(FUZZ_LINKING)
 
 check_LTLIBRARIES += tests/fake/crashing_shelf.la

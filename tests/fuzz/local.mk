@@ -5,10 +5,11 @@ if FUZZERS
 FUZZ_MAIN =
 FUZZ_LINKING = $(AM_LDFLAGS) -fsanitize=fuzzer
 else
-FUZZ_MAIN = tests/fuzz/replay.c
+FUZZ_MAIN = tests/fuzz/libreplay.la
 FUZZ_LINKING = $(AM_LDFLAGS) $(NO_LTO)
 endif
-EXTRA_DIST += tests/fuzz/replay.c
+EXTRA_LTLIBRARIES += tests/fuzz/libreplay.la
+tests_fuzz_libreplay_la_SOURCES = tests/fuzz/replay.c
 
 # The inputs of each target are packed into one archive; `./dev fuzz --pack` writes it. The build
 # unpacks them into the folder corpus of the build tree.

@@ -24,8 +24,8 @@ tests_sim_test_segments_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-memo
-tests_fuzz_fuzz_memo_SOURCES = tests/fuzz/fuzz-memo.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_memo_LDADD = libdepot.la libagent.la $(GLIB_LIBS)
+tests_fuzz_fuzz_memo_SOURCES = tests/fuzz/fuzz-memo.c
+tests_fuzz_fuzz_memo_LDADD = $(FUZZ_MAIN) libdepot.la libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_memo_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_memo_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 

@@ -90,13 +90,13 @@ tests_sim_test_life_CFLAGS = $(ENGINE_TEST_CFLAGS)
 endif
 
 check_PROGRAMS += tests/fuzz/fuzz-map
-tests_fuzz_fuzz_map_SOURCES = tests/fuzz/fuzz-map.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_map_LDADD = libagent.la $(GLIB_LIBS)
+tests_fuzz_fuzz_map_SOURCES = tests/fuzz/fuzz-map.c
+tests_fuzz_fuzz_map_LDADD = $(FUZZ_MAIN) libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_map_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_map_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
 check_PROGRAMS += tests/fuzz/fuzz-recall
-tests_fuzz_fuzz_recall_SOURCES = tests/fuzz/fuzz-recall.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_recall_LDADD = libagent.la $(GLIB_LIBS)
+tests_fuzz_fuzz_recall_SOURCES = tests/fuzz/fuzz-recall.c
+tests_fuzz_fuzz_recall_LDADD = $(FUZZ_MAIN) libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_recall_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_recall_CFLAGS = $(FUZZ_ENGINE_CFLAGS)

@@ -19,15 +19,15 @@ dist_check_SCRIPTS += tests/cluster/backup.py tests/wire/backup.py
 EXTRA_DIST += tests/lib/backups.py
 
 check_PROGRAMS += tests/fuzz/fuzz-backup
-tests_fuzz_fuzz_backup_SOURCES = tests/fuzz/fuzz-backup.c src/tools/ctl/archive.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_backup_LDADD = libjournal.la $(GLIB_LIBS)
+tests_fuzz_fuzz_backup_SOURCES = tests/fuzz/fuzz-backup.c src/tools/ctl/archive.c
+tests_fuzz_fuzz_backup_LDADD = $(FUZZ_MAIN) libjournal.la $(GLIB_LIBS)
 tests_fuzz_fuzz_backup_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_backup_CFLAGS = $(AM_CFLAGS)
 
 dist_check_SCRIPTS += tests/wire/user_import.py
 check_PROGRAMS += tests/fuzz/fuzz-users
-tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER) $(FUZZ_MAIN)
-tests_fuzz_fuzz_users_LDADD = libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
+tests_fuzz_fuzz_users_SOURCES = tests/fuzz/fuzz-users.c $(USER_FILE_READER)
+tests_fuzz_fuzz_users_LDADD = $(FUZZ_MAIN) libjson.la libtext.la $(GLIB_LIBS) $(JSON_LIBS) $(CRYPTO_LIBS)
 tests_fuzz_fuzz_users_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_users_CFLAGS = $(vibemqctl_CFLAGS)
 EXTRA_DIST += tests/fuzz/corpus/users.tar.xz
