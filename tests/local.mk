@@ -59,6 +59,7 @@ EXTRA_DIST += tests/runner/jobs.py
 EXTRA_DIST += tests/runner/main.py
 EXTRA_DIST += tests/runner/results.py
 EXTRA_DIST += tests/runner/schedule.py
+EXTRA_DIST += tests/runner/times.tsv
 EXTRA_DIST += tests/tsan.h tests/tsan.supp
 
 dist_check_SCRIPTS += tests/bounds/clients.py

@@ -3,17 +3,32 @@
 
 The release build runs everything. The other builds run what can tell something new there, which is everything that
 is not named here: a new test runs in all builds.
+
+The parts `main` and `slow` divide the release build's programs, and `third` is a share of those of `asan`. Both
+follow times.tsv, which is the build-test/logs/times.tsv of one `./dev test release`. It decides no test.
 """
+import csv
 import fnmatch
+import functools
 import os
+import re
 import subprocess
 
 from runner.schedule import Rank
 
+HERE = os.path.dirname(os.path.abspath(__file__))
+
+# A program is slow if it has taken more CPU time than this, or if its source uses a server, a browser or cargo.
+# `./dev test` does not install those.
+SLOW_CPU_S = 10
+USES_OTHER_PROGRAMS = re.compile(r"""_postgres\b|\b(Postgres|Influx|Victoria|\w*Kafka|Etcd|Browser)\(|\{"etcd",|"""
+                                 r"""lib\.coordinated|sbin/nginx|which\("(cargo|chromium|haproxy|nginx|promtool)\b""")
+
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (
     "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
-    "tests/contrib/examples.py", "tests/contrib/mosquitto*", "tests/plugins/console.py", "tests/released/building.py",
+    "tests/contrib/examples.py", "tests/contrib/image_start.py", "tests/contrib/mosquitto*", "tests/contrib/publish.py",
+    "tests/plugins/console.py", "tests/released/building.py",
 )
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of
@@ -66,14 +81,45 @@ def needs_threads(name, release_tree):
         can_start_threads(os.path.join(release_tree, name))
 
 
-def runs_in(kind, name, release_tree):
-    if kind == "release":
+@functools.cache
+def recorded_cpu_seconds():
+    with open(os.path.join(HERE, "times.tsv"), encoding="utf-8") as file:
+        return {row["program"]: float(row["CPU seconds"]) for row in csv.DictReader(file, delimiter="\t")}
+
+
+def is_slow(name):
+    if recorded_cpu_seconds().get(name, 0) > SLOW_CPU_S:
         return True
-    if kind == "quick":
+    source = os.path.join(HERE, "../..", name if is_script(name) else name + ".c")
+    if not os.path.exists(source):
+        return False
+    with open(source, encoding="utf-8") as file:
+        return USES_OTHER_PROGRAMS.search(file.read()) is not None
+
+
+def runs_in(part, name, release_tree):
+    if part == "release":
+        return True
+    if part in ("main", "slow"):
+        return is_slow(name) == (part == "slow")
+    if part in ("quick", "lto"):
         return matches(name, QUICK) and not matches(name, NOT_QUICK)
     if matches(name, ONCE):
         return False
-    return kind != "tsan" or needs_threads(name, release_tree)
+    return part != "tsan" or needs_threads(name, release_tree)
+
+
+def third_of_commit(top):
+    """0, 1 or 2, by VMQ_THIRD, which may also be a commit's hash, or else by the hash of HEAD."""
+    word = os.environ.get("VMQ_THIRD") or subprocess.run(
+        "git rev-parse HEAD", shell=True, cwd=top, capture_output=True, text=True, check=False).stdout.strip()
+    return int(word or "0", 16) % 3
+
+
+def take_third(names, third):
+    """All programs in C, and every third script by CPU time, so that the thirds take about equally long."""
+    scripts = sorted(filter(is_script, names), key=lambda name: (-recorded_cpu_seconds().get(name, 0), name))
+    return [name for name in names if not is_script(name) or name in scripts[third::3]]
 
 
 def rank(kind, name):
@@ -83,6 +129,6 @@ def rank(kind, name):
     return Rank.EARLY if matches(name, WAITING) or kind == "release" and not is_script(name) else Rank.COMPUTING
 
 
-def choose(kind, names, release_tree):
-    """The programs of a build. Those in C come first, as several processes cannot share their tests."""
-    return sorted((name for name in dict.fromkeys(names) if runs_in(kind, name, release_tree)), key=is_script)
+def choose(part, names, release_tree):
+    """The programs of a part. Those in C come first, as several processes cannot share their tests."""
+    return sorted((name for name in dict.fromkeys(names) if runs_in(part, name, release_tree)), key=is_script)

@@ -247,8 +247,39 @@ def tests_that_wait_begin_before_those_that_compute_even_if_their_build_is_later
 @test
 def a_new_test_runs_in_every_build(folder):
     names = ["tests/new/one.py", "tests/new/test-one"]
-    for kind in ("release", "asan", "tsan"):
-        assert sorted(choice.choose(kind, names, folder)) == names
+    for part in ("main", "release", "asan", "tsan"):
+        assert sorted(choice.choose(part, names, folder)) == names
+
+
+def all_programs():
+    return set(subprocess.check_output(["make", "-s", "list-tests"], cwd=BUILD, text=True).split())
+
+
+@test
+def main_and_slow_run_each_program_once(folder):
+    every = all_programs()
+    main, slow = (choice.choose(part, every, folder) for part in ("main", "slow"))
+    assert sorted(main + slow) == sorted(every)
+    assert {"tests/cost/table.py", "tests/plugins/export_postgresql.py", "tests/unit/test-remote"} <= set(slow)
+    assert {"tests/cluster/scenarios.py", "tests/wire/will.py"} <= set(main)
+
+
+@test
+def the_three_thirds_cover_all_that_asan_runs(folder):
+    whole = choice.choose("asan", all_programs(), folder)
+    thirds = [choice.take_third(whole, third) for third in range(3)]
+    for name in whole:
+        assert sum(name in third for third in thirds) == (1 if choice.is_script(name) else 3), name
+    assert set().union(*thirds) == set(whole)
+
+
+@test
+def a_run_that_continues_another_counts_both_once(folder):
+    source = "echo 1..2; echo ok 1 - a; echo %s 2 - b"
+    assert verdict(folder, "one.sh", source % "not ok")[1] == "1 passed, 1 failed, 0 skipped"
+    is_green, last, printed = verdict(folder, "two.sh", source % "ok", continues=True)
+    assert (is_green, last) == (False, "3 passed, 1 failed, 0 skipped") and "FAIL release: one.sh: b" in printed
+    assert verdict(folder, "two.sh", source % "ok", continues=True)[:2] == (True, "2 passed, 0 failed, 0 skipped")
 
 
 @test

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """main.py - what ./dev test does once the packages are installed
 
-    main.py [--strict] PART ... [tests/PATTERN ...]
+    main.py [--strict] [--continue] PART ... [tests/PATTERN ...]
 
-A part is release, asan, tsan, quick, lint, armhf or distcheck. They are built one after the other, with ./dev, and
-the tests of each build run beside the next build. Patterns select test programs by the beginning of their path.
+HACKING.md has the parts. They are built one after the other, with ./dev, and the tests of each build run beside the
+next build. Patterns select test programs by the beginning of their path.
+With --continue the logs of the last run stay, and the last line counts its tests, too.
 With --strict no test is repeated, so a flaky one fails the run.
 """
 import enum
@@ -21,7 +22,9 @@ from runner.schedule import Schedule
 
 TOP = os.environ["VMQ_TOP_SRCDIR"]
 TREES = {"release": "build-test", "quick": "build-test", "lint": "build-test", "asan": "build-asan",
-         "tsan": "build-tsan"}
+         "tsan": "build-tsan", "lto": "build-lto"}
+SHARES = {"main": "release", "slow": "release", "third": "asan"}    # parts with some of the programs of another
+OPTIONS = ("--strict", "--continue")
 OTHER_PARTS = ("armhf", "distcheck")
 CHITCHAT = "tests/interop/with_chitchat.py"
 
@@ -56,9 +59,9 @@ def test_environment(kind):
 
 
 class Run:
-    def __init__(self, parts, patterns, most_flaky):
+    def __init__(self, parts, patterns, report):
         self.parts, self.patterns = list(parts), [pattern + "*" for pattern in patterns] or ["*"]
-        self.report = Report(os.path.join(TOP, "build-test", "logs"), most_flaky)
+        self.report = report
         self.schedule, self.chosen = Schedule(), set()      # the programs of all builds so far
         self.cargo, self.waiting_for_cargo = Cargo.NOT_STARTED, []
 
@@ -69,30 +72,36 @@ class Run:
     def next_part(self, _=None):
         if not self.parts:
             return
-        kind = self.parts.pop(0)
-        self.report.say(kind)
+        part = self.parts.pop(0)
+        kind = SHARES.get(part, part)
+        self.report.say(part)
         if kind in OTHER_PARTS:
             self.step(kind, kind, [kind], self.next_part)
         else:
             self.step(kind, "configure", ["make", TREES[kind], "Makefile"],
-                      lambda passed: self.configured(kind) if passed else self.next_part())
+                      lambda passed: self.configured(part, kind) if passed else self.next_part())
 
-    def configured(self, kind):
+    def configured(self, part, kind):
         if kind == "lint":
             self.schedule.add(Program(self.report, kind, "tests/rules/lint.py", test_environment(kind)))
             self.next_part()
             return
         every = subprocess.run(["make", "-s", "list-tests"], cwd=os.path.join(TOP, TREES[kind]), check=True,
                                stdout=subprocess.PIPE, text=True).stdout.split()
-        names = choice.choose(kind, [name for name in every if choice.matches(name, self.patterns)],
-                              os.path.join(TOP, TREES["release"]))
+        names = choice.choose(part, every, os.path.join(TOP, TREES["release"]))
+        if part == "third":
+            third = choice.third_of_commit(TOP)
+            names = choice.take_third(names, third)
+            self.report.say("with sanitizers: the programs in C, and these (VMQ_THIRD=%d): %s" % (
+                third, " ".join(name.removeprefix("tests/") for name in names if choice.is_script(name))))
+        names = [name for name in names if choice.matches(name, self.patterns)]
         self.chosen.update(names)
         for pattern in self.patterns:
             if not any(choice.matches(name, [pattern]) for name in self.chosen):
                 self.report.add_failure(kind, "no program of this build is named " + pattern)
         targets = ["--keep-going", "test-support"] + [name for name in names if not choice.is_script(name)]
         if not any(name.startswith("tests/cost/") for name in names):
-            targets.append("--assume-old=tests/cost/cost")      # it compiles much of the cluster a second time
+            targets.append("--assume-old=tests/cost/cost")      # only those tests need it
         self.step(kind, "build", ["make", TREES[kind], *targets], lambda passed: self.built(kind, names * passed))
 
     def built(self, kind, names):
@@ -123,14 +132,16 @@ class Run:
 
 def main():
     patterns = [word for word in sys.argv[1:] if word.startswith("tests/")]
-    parts = [word for word in sys.argv[1:] if word not in patterns and word != "--strict"]
+    parts = [word for word in sys.argv[1:] if word not in patterns and word not in OPTIONS]
     for part in parts:
-        if part not in TREES and part not in OTHER_PARTS:
+        if part not in (*SHARES, *TREES, *OTHER_PARTS):
             sys.exit("./dev test: %s is no part (%s) and no path below tests/" % (
-                part, ", ".join([*TREES, *OTHER_PARTS, "or all as the first word"])))
+                part, ", ".join([*SHARES, *TREES, *OTHER_PARTS, "or all or rest as the first word"])))
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
-    run = Run(parts or ["release"], patterns, 0 if "--strict" in sys.argv else MOST_FLAKY)
+    run = Run(parts or ["release"], patterns, Report(os.path.join(TOP, "build-test", "logs"),
+                                                     0 if "--strict" in sys.argv else MOST_FLAKY,
+                                                     "--continue" in sys.argv))
     run.next_part()
     try:
         run.schedule.run()

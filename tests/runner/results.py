@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """results.py - reads TAP, judges skips and flaky tests, and reports"""
 import collections
+import json
 import os
 import re
 import shutil
@@ -87,15 +88,38 @@ def title(job, result):
 
 
 class Report:
-    """Prints failures as they come. `folder` is emptied, and gets all output and times.tsv."""
+    """Prints failures as they come. `folder` gets all output and times.tsv, and is emptied first.
 
-    def __init__(self, folder, most_flaky=MOST_FLAKY):
-        self.folder, self.started = folder, time.monotonic()
+    A report that `continues` keeps the folder, and ends with the results of the run that has ended there, too.
+    """
+
+    def __init__(self, folder, most_flaky=MOST_FLAKY, continues=False):
+        self.folder, self.started, self.continues = folder, time.monotonic(), continues
         self.most_flaky, self.n_repeated, self.flaky = most_flaky, 0, []
         self.counts = collections.defaultdict(collections.Counter)      # by kind, then by outcome
         self.skips, self.failures, self.times = collections.Counter(), [], []
-        shutil.rmtree(folder, ignore_errors=True)
-        os.makedirs(folder)
+        self.summary = os.path.join(folder, "summary.json")
+        if continues and os.path.exists(self.summary):
+            self.load_summary()
+        else:
+            shutil.rmtree(folder, ignore_errors=True)
+            os.makedirs(folder)
+
+    def load_summary(self):
+        """Only one run can continue it, so no result counts twice."""
+        with open(self.summary, encoding="utf-8") as file:
+            seconds, counts, skips, self.n_repeated, self.flaky, self.failures, times = json.load(file)
+        os.remove(self.summary)
+        self.started -= seconds
+        self.skips.update(skips)
+        self.times = [tuple(row) for row in times]
+        for kind, outcomes in counts.items():
+            self.counts[kind].update(outcomes)
+
+    def save_summary(self):
+        with open(self.summary, "w", encoding="utf-8") as file:
+            json.dump([time.monotonic() - self.started, self.counts, self.skips, self.n_repeated, self.flaky,
+                       self.failures, self.times], file)
 
     def log_path(self, job, n=0):
         return os.path.join(self.folder, job.kind, job.name + (".%d.log" % n if n else ".log"))
@@ -159,6 +183,8 @@ class Report:
     def finish(self):
         """Returns whether all is well."""
         self.write_times()
+        if not self.continues:
+            self.save_summary()
         print()
         for kind, counts in self.counts.items():
             print("%-10s %5d tests, %d failures, %4d s of CPU time" % (
