@@ -1,0 +1,50 @@
+# A release for each tag such as v0.4.0. HACKING.md names the variables and the secret.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+env:
+  VIBEMQ_REGISTRY: ${{ vars.VIBEMQ_REGISTRY }}
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          - {arch: amd64, runner: ubuntu-24.04}
+          - {arch: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev release "$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.arch }}
+          path: build/release
+          if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          path: build
+      - run: ./dev publish build/amd64 build/arm64
+        env:
+          GH_TOKEN: ${{ github.token }}
+          VIBEMQ_REGISTRY_USER: ${{ vars.VIBEMQ_REGISTRY_USER || github.actor }}
+          # The token of this run goes to no registry but GitHub's own.
+          VIBEMQ_REGISTRY_PASSWORD: >-
+            ${{ secrets.VIBEMQ_REGISTRY_PASSWORD || startsWith(vars.VIBEMQ_REGISTRY, 'ghcr.io/') && github.token || '' }}

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""publish.py - what ./dev publish sends where; programs that note their arguments stand in for docker and gh"""
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+
+from lib.tap import run, test
+
+TOP = pathlib.Path(os.environ["VMQ_TOP_SRCDIR"])
+VERSION = re.search(r"AC_INIT\(\[vibemq\], \[(.*?)\]", (TOP / "configure.ac").read_text())[1]
+IMAGE = "registry.example.org/team/vibemq"
+
+
+def release(folder, arch):
+    made = pathlib.Path(folder, arch)
+    made.mkdir()
+    for name in ("vibemq-%s.tar.xz", "vibemq-%s.tgz", "vibemqd_%s-1_ARCH.deb", "vibemq-image-%s-ARCH.tar.gz",
+                 "vibemq-image-%s-mosquitto-ARCH.tar.gz"):
+        (made / (name % VERSION).replace("ARCH", arch)).write_text(name + arch)
+    (made / "SHA256SUMS").write_bytes(subprocess.check_output(["sha256sum", *os.listdir(made)], cwd=made))
+    return made
+
+
+def publish(folder, *releases, registry="registry.example.org/team"):
+    """Returns the message of a failure, and the commands that were run."""
+    calls = pathlib.Path(folder, "calls")
+    calls.write_text("")
+    for name, more in (("docker", ""), ("gh", 'shift 8; mkdir "%s/page" && cp "$@" "%s/page"' % (folder, folder))):
+        pathlib.Path(folder, name).write_text('#!/bin/sh\necho %s "$@" >>%s\n%s\n' % (name, calls, more))
+        pathlib.Path(folder, name).chmod(0o755)
+    done = subprocess.run([TOP / "dev", "publish", *releases], capture_output=True, text=True, check=False,
+                          env={"PATH": folder + ":/usr/bin:/bin", "VIBEMQ_REGISTRY": registry})
+    assert (done.returncode != 0) == (done.stderr != ""), done
+    return done.stderr, calls.read_text().splitlines()
+
+
+@test
+def each_tag_gets_both_architectures_and_the_page_gets_all_files(folder):
+    error, calls = publish(folder, release(folder, "amd64"), release(folder, "arm64"))
+    assert error == ""
+    for exact, moving in ((VERSION, "latest"), (VERSION + "-mosquitto", "mosquitto")):
+        for tag in (exact, moving):
+            assert "docker manifest create --amend {0}:{1} {0}:{2}-amd64 {0}:{2}-arm64".format(
+                IMAGE, tag, exact) in calls, calls
+            assert "docker manifest push --purge %s:%s" % (IMAGE, tag) in calls
+    assert calls[-1].startswith("gh release create v%s " % VERSION)
+    checked = subprocess.check_output(["sha256sum", "-c", "SHA256SUMS"], cwd=folder + "/page")
+    assert len(checked.splitlines()) == len(os.listdir(folder + "/page")) - 1 == 8
+
+
+@test
+def nothing_is_published_from_a_damaged_folder_or_without_a_place(folder):
+    first, second = release(folder, "amd64"), release(folder, "arm64")
+    error, calls = publish(folder, first, second, registry="")
+    assert "set VIBEMQ_REGISTRY" in error and calls == []
+    next(second.glob("*.deb")).write_text("other")
+    error, calls = publish(folder, first, second)
+    assert "does not match" in error and calls == []
+
+
+run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
