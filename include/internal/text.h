@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * text.h - finds what documents and spreadsheets add to names and filters; not installed
+ * text.h - additions to <vibemq/text.h> for our own code; not installed
  *
- * MQTT allows all of it, so callers warn and go on. The results quote nothing of the text.
+ * An artifact is what documents and spreadsheets add to names and filters. MQTT allows all of it, so
+ * callers warn and go on. The results quote nothing of the text.
  *
  * Threads: any.
  */
@@ -21,3 +22,9 @@ VMQ_EXPORT const char *vmq_text_find_artifact(const char *name);
  * names, topics, filters and lists of them are looked at.
  */
 char *text_doubt_argument(const char *argument, const char *kind, const char *value);
+
+/*
+ * For a path that could not be read with EACCES: the cause, which may be a folder on the way, and
+ * what to do. The caller frees it. The errors of vmq_text_load() already have it.
+ */
+VMQ_EXPORT char *vmq_text_explain_denial(const char *path);

@@ -395,8 +395,12 @@ vmq_text_load(const char *path, VmqTextFlags flags, size_t max_bytes, GError **e
 
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 
-	if (fd < 0)
-		return refuse(path, errno, NULL, error);
+	if (fd < 0) {
+		int              code = errno;
+		g_autofree char *cause = code == EACCES ? vmq_text_explain_denial(path) : NULL;
+
+		return refuse(path, code, cause, error);
+	}
 
 	VmqText *text = vmq_text_read(fd, path, flags, max_bytes, error);
 

@@ -56,11 +56,7 @@ refuse_unreadable(GError **error, const char *option, const char *path, const GE
 {
 	g_autofree char *start = g_strdup_printf("cannot read \"%s\": ", path);
 
-	if (g_error_matches(cause, G_FILE_ERROR, G_FILE_ERROR_ACCES))
-		refuse(error, option, path,
-		       "permission denied: let the broker's group read it: chgrp vibemq, chmod "
-		       "640");
-	else if (g_str_has_prefix(cause->message, start))
+	if (g_str_has_prefix(cause->message, start))
 		refuse(error, option, path, cause->message + strlen(start));
 	else
 		g_set_error(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT, "%s %s", option,
