@@ -11,8 +11,9 @@
 # "vibemqd --check-config -c FILE" checks a file. SIGHUP (systemctl reload vibemqd) reads it again;
 # changes of options marked "restart" need a restart of the broker.
 
-# The addresses at which clients connect. By default only this machine can connect. To accept
-# clients from anywhere, write 0.0.0.0:1883, or "[::]:1883" for IPv4 and IPv6, and use the plugin auth.
+# The addresses at which clients connect. By default only this machine can connect, at 127.0.0.1 and ::1;
+# in a list of your own, localhost:1883 stands for both. To accept clients from anywhere, write
+# 0.0.0.0:1883, or "[::]:1883" for IPv4 and IPv6, and use the plugin auth.
 #listeners:
 #  - address: 127.0.0.1:1883
     # An address can be a Unix socket, such as unix:/run/vibemq/mqtt.sock, to which the broker's user and group
@@ -163,6 +164,7 @@
 #  durable_groups: false
   # Another window, queue, drop_policy or rate for some clients. The first entry that matches applies.
 #  clients:
+    #- { client_id: "$share/*", max_queued_messages: 1000000 }
     #- { user: telegraf, max_inflight: 1000, max_queued_messages: 100000 }
     #- { client_id: "sensor-*", max_publish_rate: 10 }
   # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.

@@ -11,6 +11,12 @@
 VMQ_EXPORT void vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(void *data));
 
 /*
+ * Lets an acceptor of vmq_acceptor_new() listen at the host of this numeric address, too, with its own
+ * port, if this machine has the address. A failure causes a warning. Call it before setting a gate.
+ */
+VMQ_EXPORT void vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address);
+
+/*
  * For how long a TCP connection has carried no data in either direction, which includes its time in
  * the backlog. 0 while bytes wait to be read or sent.
  */

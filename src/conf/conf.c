@@ -173,11 +173,20 @@ check_scalar(VmqConf *node, const VmqOption *option, GError **error)
 	return check_number(node, option, error);
 }
 
+/* Quotes keep a variable with [word] one value, if the option takes any text, such as a topic. */
+static bool
+is_kept_whole(const VmqConf *node, const VmqOption *option)
+{
+	return !node->is_plain && node->as_list != NULL && option->type == VMQ_OPTION_LIST &&
+	       option->choices == NULL && strpbrk(node->text, ",\"'") == NULL;
+}
+
 /* Only a variable can give a value without quotes that begins with a bracket. */
 static bool
 expand_list(NodeEntry *entry, const VmqOption *option, GError **error)
 {
-	if (option->type != VMQ_OPTION_LIST && option->type != VMQ_OPTION_SECTIONS)
+	if ((option->type != VMQ_OPTION_LIST && option->type != VMQ_OPTION_SECTIONS) ||
+	    is_kept_whole(entry->value, option))
 		return true;
 	node_use_list(entry);
 

@@ -60,6 +60,13 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 		warn(node, option, "a part of this value is ", odd);
 	if (option->type != VMQ_OPTION_LIST)
 		return true;
+	if (node->is_plain && node->as_list != NULL && strstr(text, ", ") != NULL) {
+		node_set_error(node->place, error,
+		               "%s: this variable has a whole list: write it after the colon, "
+		               "not as an item",
+		               option->key);
+		return false;
+	}
 	if (node->is_plain && (strstr(text, ", ") != NULL || strstr(text, "; ") != NULL)) {
 		node_set_error(node->place, error,
 		               "%s: write several values as a list: [a, b]; if this is one value, "
@@ -71,11 +78,11 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 	if (node->has_bare_hash && g_str_has_suffix(text, "/"))
 		warn(node, option, "the \"#\" is a comment",
 		     "; for the wildcard, remove the space");
-	else if (strchr(text, '\n') != NULL || strstr(text, ", ") != NULL)
-		warn(node, option, "this counts as one value", "; write several as a list: [a, b]");
 	else if (*text == '[' && g_str_has_suffix(text, "]"))
 		warn(node, option, "this counts as one value",
 		     "; a list, or a variable with one, stands after the colon without quotes");
+	else if (strchr(text, '\n') != NULL || strstr(text, ", ") != NULL)
+		warn(node, option, "this counts as one value", "; write several as a list: [a, b]");
 	else if (node->is_plain && (strpbrk(text, ",; \t") != NULL || *text == '-'))
 		warn(node, option, "this counts as one value",
 		     "; write several as a list: [a, b], or put it into quotes and brackets");
@@ -85,6 +92,12 @@ check_text(VmqConf *node, const VmqOption *option, GError **error)
 bool
 doubt_check(VmqConf *value, const VmqOption *option, GError **error)
 {
+	/* Who expects a variable to replace the list would keep a token or a peer unawares. */
+	if (value->is_joined && !g_str_equal(option->key, "plugins"))
+		warn(value, option,
+		     "this list is appended to that of an earlier file, although one of them is "
+		     "from a variable",
+		     "; write all items in one place");
 	if (option->type == VMQ_OPTION_LIST && value->kind == NODE_SEQUENCE) {
 		for (unsigned i = 0; i < node_length(value); i++) {
 			VmqConf *item = node_entry(value, i)->value;

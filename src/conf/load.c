@@ -5,8 +5,8 @@
 #include "conf/value.h"
 #include "conf/yaml.h"
 
+#include <internal/text.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 #include <string.h>
 
@@ -130,6 +130,12 @@ list_folder(const char *folder, GError **error)
 	g_autoptr(GError) failure = NULL;
 	g_autoptr(GDir) dir = g_dir_open(folder, 0, &failure);
 
+	if (g_error_matches(failure, G_FILE_ERROR, G_FILE_ERROR_ACCES)) {
+		g_autofree char *cause = vmq_text_explain_denial(folder);
+
+		g_set_error(error, CONF_ERROR, 0, "%s: %s", folder, cause);
+		return NULL;
+	}
 	if (failure != NULL && !g_error_matches(failure, G_FILE_ERROR, G_FILE_ERROR_NOENT)) {
 		g_propagate_error(error, g_steal_pointer(&failure));
 		return NULL;
@@ -138,6 +144,57 @@ list_folder(const char *folder, GError **error)
 		add_name(names, folder, name);
 	g_ptr_array_sort(names, by_name);
 	return g_steal_pointer(&names);
+}
+
+static const VmqConf *
+find_listener(const VmqConf *list, const char *address)
+{
+	for (unsigned i = 0; address != NULL && i < node_length(list); i++)
+		if (g_strcmp0(conf_text(node_entry(list, i)->value, "address"), address) == 0)
+			return node_entry(list, i)->value;
+	return NULL;
+}
+
+static bool
+repeats_address(const VmqConf *earlier, const VmqConf *later)
+{
+	for (unsigned i = 0; i < node_length(earlier); i++) {
+		const char *address = conf_text(node_entry(earlier, i)->value, "address");
+
+		if (find_listener(later, address) != NULL && !g_str_has_suffix(address, ":0"))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Listeners from a variable replace the earlier ones. Listeners in a file replace those from a variable
+ * if they repeat an address, so that the two lists could not be joined.
+ */
+static void
+drop_replaced_listeners(VmqConf *root, const VmqConf *over)
+{
+	const NodeEntry *to = node_find(root, "listeners"), *from = node_find(over, "listeners");
+	const VmqConf   *earlier = to != NULL ? node_get_list(to->value) : NULL;
+	const VmqConf   *later = from != NULL ? node_get_list(from->value) : NULL;
+
+	if (earlier == NULL || later == NULL ||
+	    (later == from->value && (earlier == to->value || !repeats_address(earlier, later))))
+		return;
+	for (unsigned i = 0; i < node_length(earlier); i++) {
+		const VmqConf   *dropped = node_entry(earlier, i)->value;
+		const char      *address = conf_text(dropped, "address");
+		g_autofree char *place = node_place_text(later->place);
+		g_autofree char *old_place = node_place_text(dropped->place);
+
+		if (address != NULL && !node_is_equal(dropped, find_listener(later, address)))
+			vmq_warn("settings",
+			         "%s: listeners: this list replaces the earlier one, as one of "
+			         "them is from a variable, so the listener %s of %s is dropped: "
+			         "copy it into this list, or remove it",
+			         place, address, old_place);
+	}
+	vmq_conf_free(node_take(root, "listeners"));
 }
 
 static bool
@@ -154,6 +211,7 @@ merge_folder(VmqConf *root, const char *path, GPtrArray *strays, GError **error)
 
 		if (over == NULL)
 			return false;
+		drop_replaced_listeners(root, over);
 		node_merge(root, over);
 	}
 	return true;

@@ -174,10 +174,27 @@ find_named(const VmqConf *sequence, const char *name)
 	return NULL;
 }
 
-static bool
-is_list(const VmqConf *node)
+VmqConf *
+node_get_list(VmqConf *node)
 {
-	return node->kind == NODE_SEQUENCE || node->as_list != NULL;
+	return node->kind == NODE_SEQUENCE ? node : node->as_list;
+}
+
+/* Puts the list of `to` before that of `from`. At least one of them is from a variable. */
+static void
+join_lists(NodeEntry *to, NodeEntry *from)
+{
+	VmqConf **later = from->value->as_list != NULL ? &from->value->as_list : &from->value;
+
+	node_use_list(to);
+
+	VmqConf *joined = g_steal_pointer(&to->value);
+
+	joined->is_joined = node_length(joined) > 0;
+	joined->place = (*later)->place;
+	node_merge(joined, *later);
+	*later = joined;
+	to->value = g_steal_pointer(&from->value);
 }
 
 static void
@@ -187,14 +204,13 @@ merge_mapping(VmqConf *base, VmqConf *over)
 		NodeEntry *from = node_entry(over, i);
 		NodeEntry *to = node_find(base, from->key);
 
-		if (to != NULL && is_list(to->value) && is_list(from->value)) {
-			node_use_list(to);
-			node_use_list(from);
-		}
 		if (to == NULL) {
 			node_add(base, from->key, from->place, g_steal_pointer(&from->value));
 		} else if (!node_has_value(from->value)) {
 			continue;
+		} else if (node_get_list(to->value) != NULL && node_get_list(from->value) != NULL &&
+		           (to->value->as_list != NULL || from->value->as_list != NULL)) {
+			join_lists(to, from);
 		} else if (to->value->kind != NODE_SCALAR && to->value->kind == from->value->kind) {
 			node_merge(to->value, g_steal_pointer(&from->value));
 		} else {

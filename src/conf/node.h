@@ -42,6 +42,7 @@ struct VmqConf {
 	bool             is_plain; /* a scalar that was written without quotes */
 	bool             is_cut;   /* a scalar without a value, in whose place a comment begins */
 	bool             has_bare_hash; /* a scalar after which a "#" ends the line */
+	bool             is_joined;     /* a list of several files, with a part from a variable */
 	bool             is_told;  /* a message has dealt with it */
 };
 
@@ -52,6 +53,9 @@ void       node_add(VmqConf *node, const char *key, NodePlace place, VmqConf *va
 unsigned   node_length(const VmqConf *node);
 NodeEntry *node_entry(const VmqConf *node, unsigned i);
 NodeEntry *node_find(const VmqConf *mapping, const char *key); /* or NULL */
+
+/* The node if it is a sequence, or else its `as_list`, or NULL. */
+VmqConf *node_get_list(VmqConf *node);
 
 /* Where a list belongs: replaces the value by its `as_list`, if it has one. Accepts NULL. */
 void node_use_list(NodeEntry *entry);
@@ -71,7 +75,8 @@ bool node_is_equal(const VmqConf *a, const VmqConf *b);
 /*
  * Merges `over` into `base`, and frees `over`. Mappings are merged key by key, and a key without a
  * value changes nothing. Scalars are replaced. Sequences are appended, but items with the same
- * `name` are merged.
+ * `name` are merged. A variable with a list is merged in both ways, as only the check tells
+ * whether it is a text.
  */
 void node_merge(VmqConf *base, VmqConf *over);
 

@@ -395,7 +395,8 @@ read_scalar(Reader *reader, GError **error)
 	VmqConf *node = node_new_scalar(*text == '\0' && is_plain ? NULL : text, place);
 
 	node->is_plain = is_plain;
-	if (is_plain && g_str_has_prefix((const char *) event->data.scalar.value, "${"))
+	if (g_str_has_prefix((const char *) event->data.scalar.value, "${") &&
+	    (is_plain || text[strspn(text, " \t\r\n")] == '['))
 		node->as_list = yaml_read_list(text, place);
 	node->has_bare_hash = is_plain && is_bare_hash(find_rest(reader));
 	return node;

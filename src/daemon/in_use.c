@@ -16,7 +16,7 @@
 /* A tree, and the files by their paths. Another format needs another variable. */
 #define PACKED_TYPE "(va(ayay))"
 
-/* Kind, file, line, column, is_plain, text, entries. */
+/* Kind, file, line, column, is_plain, text, entries. The only entry of a scalar is its as_list. */
 #define NODE_TYPE "(yayuubmsa(msv))"
 
 typedef struct {
@@ -36,6 +36,8 @@ pack(const VmqConf *node)
 	GVariantBuilder entries;
 
 	g_variant_builder_init(&entries, G_VARIANT_TYPE("a(msv)"));
+	if (node->as_list != NULL)
+		g_variant_builder_add(&entries, "(msv)", NULL, pack(node->as_list));
 	for (unsigned i = 0; i < node_length(node); i++)
 		g_variant_builder_add(&entries, "(msv)", node_entry(node, i)->key,
 		                      pack(node_entry(node, i)->value));
@@ -66,13 +68,16 @@ unpack(GVariant *packed)
 	node->text = g_strdup(text);
 	node->is_plain = is_plain;
 	for (GVariant *inner; g_variant_iter_next(entries, "(m&sv)", &key, &inner);) {
-		bool     fits = kind == (key != NULL ? NODE_MAPPING : NODE_SEQUENCE);
+		bool     fits = (kind == NODE_MAPPING) == (key != NULL) && node->as_list == NULL;
 		VmqConf *value = fits ? unpack(inner) : NULL;
 
 		g_variant_unref(inner);
 		if (value == NULL)
 			return NULL;
-		node_add(node, key, value->place, value);
+		if (kind == NODE_SCALAR)
+			node->as_list = value;
+		else
+			node_add(node, key, value->place, value);
 	}
 	return g_steal_pointer(&node);
 }

@@ -38,6 +38,7 @@ load(Settings *settings, GError **error)
 		return NULL;
 	if (port_address != NULL) {
 		settings->listeners[0].address = port_address;
+		settings->listeners[0].options.has_both_loopbacks = true;
 		settings->listeners[0].conf = NULL;
 		settings->n_listeners = 1;
 		settings->has_default_listener = false;

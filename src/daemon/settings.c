@@ -43,6 +43,7 @@
 /* In the order of TlsIdentity and VmqLogLevel. */
 static const char *const identities[] = {"none", "cn", "san", NULL};
 static const char *const tls_versions[] = {"1.2", "1.3", NULL};
+static const char *const mqtt_versions[] = {"3.1", "3.1.1", "5.0", NULL};
 static const char *const levels[] = {"error", "warn", "info", "debug", NULL};
 static const char *const log_formats[] = {"text", "json", NULL};
 
@@ -98,7 +99,7 @@ static const VmqOption listener_table[] = {
 	 .help = "the host:port at which clients connect; with port 0 the system chooses one"},
 	{.key = "mode", .type = VMQ_OPTION_STRING, .fallback = "0660", .reload = true,
 	 .help = "who may connect to a Unix socket, as for chmod"},
-	{.key = "protocol_versions", .type = VMQ_OPTION_LIST, .reload = true,
+	{.key = "protocol_versions", .type = VMQ_OPTION_LIST, .choices = mqtt_versions, .reload = true,
 	 .help = "any of 3.1, 3.1.1 and 5.0; by default all"},
 	{.key = "tls", .type = VMQ_OPTION_SECTION, .section = tls_options, .reload = true,
 	 .help = "clients connect with TLS"},
@@ -667,7 +668,7 @@ read_control(const VmqConf *conf, Settings *settings, GError **error)
 	return read_mode(conf, &settings->control_mode, error);
 }
 
-/* Equal to a section that has only an address. */
+/* Equal to a section that has only an address, but it listens at ::1, too. */
 static void
 make_default_listener(SettingsListener *listener)
 {
@@ -678,6 +679,7 @@ make_default_listener(SettingsListener *listener)
 	if (!conf_check(conf, listener_table, NULL) || !read_listener(conf, listener, NULL))
 		g_assert_not_reached();
 	listener->address = SETTINGS_DEFAULT_ADDRESS;
+	listener->options.has_both_loopbacks = true;
 	listener->conf = NULL;
 }
 
@@ -745,6 +747,7 @@ settings_read(VmqConf *from, Settings *to, GError **error)
 		vmq_conf_set_error(from, error, "server_moved", "needs a server_reference");
 		return false;
 	}
+	settings_rules_warn_of_groups(from, &to->limits);
 	read_status_file(from, to);
 	to->watch_files = vmq_conf_get(from, "watch_files");
 	return true;
@@ -754,13 +757,11 @@ bool
 settings_prepare_listener(const Settings *settings, unsigned i, GError **error)
 {
 	const SettingsListener *listener = &settings->listeners[i];
-	bool                    ipv6_only = false;
+	const char             *all[SETTINGS_MAX_LISTENERS + 1] = {NULL};
 
-	for (unsigned other = 0; other < settings->n_listeners && !ipv6_only; other++)
-		ipv6_only = address_needs_ipv6_only(listener->address,
-		                                    settings->listeners[other].address);
-	if (listeners_prepare(listener->address, ipv6_only, &listener->options, &listener->layers,
-	                      error))
+	for (unsigned other = 0; other < settings->n_listeners; other++)
+		all[other] = settings->listeners[other].address;
+	if (listeners_prepare(listener->address, all, &listener->options, &listener->layers, error))
 		return true;
 	conf_prefix_place(listener->conf, "address", error);
 	return false;

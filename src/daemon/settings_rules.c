@@ -190,3 +190,66 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 	}
 	return true;
 }
+
+/* ---- entries for clients that limit their groups, too: see choose_rule() in session/audience.c ---- */
+
+/* What a group's queue holds for each member by default, and its bytes on disk: see session/room.c. */
+#define GROUP_MESSAGES   100000
+#define GROUP_DISK_BYTES (UINT64_C(1) << 30)
+
+/* The option of the rule that is below what a group has without it, or NULL. 0 is no limit, and wraps around. */
+static const char *
+find_lower_size(const VmqConf *entry, const ClientLimits *own, const ClientLimits *usual,
+                bool has_disk)
+{
+	uint64_t n = usual->max_queued_messages, bytes = usual->max_queued_bytes;
+
+	if (usual->is_queue_default)
+		n = has_disk ? 0 : GROUP_MESSAGES;
+	if (usual->is_queue_bytes_default && has_disk)
+		bytes = GROUP_DISK_BYTES;
+	if (vmq_conf_has(entry, "max_queued_messages") &&
+	    (uint64_t) own->max_queued_messages - 1 < n - 1)
+		return "max_queued_messages";
+	if (vmq_conf_has(entry, "max_queued_bytes") &&
+	    (uint64_t) own->max_queued_bytes - 1 < bytes - 1)
+		return "max_queued_bytes";
+	return NULL;
+}
+
+static bool
+is_for(const ClientRule *rule, const char *prefix)
+{
+	return rule->client_id != NULL && g_str_has_prefix(rule->client_id, prefix);
+}
+
+void
+settings_rules_warn_of_groups(const VmqConf *root, const Limits *limits)
+{
+	const VmqConf *list = vmq_conf_get(vmq_conf_get(root, "limits"), "clients");
+	const VmqConf *plugins = vmq_conf_get(root, "plugins");
+	bool           has_disk = false;
+
+	for (unsigned i = 0; i < vmq_conf_length(plugins); i++)
+		has_disk |= g_strcmp0(conf_text(vmq_conf_at(plugins, i), "name"), "persist") == 0;
+	for (unsigned i = 0; i < limits->n_client_rules; i++)
+		if (is_for(&limits->client_rules[i], "$share"))
+			return;
+	for (unsigned i = 0; i < limits->n_client_rules && limits->shared_available; i++) {
+		const ClientRule *rule = &limits->client_rules[i];
+		const VmqConf    *entry = vmq_conf_at(list, i);
+		const char       *key =
+			find_lower_size(entry, &rule->limits, &limits->of_others, has_disk);
+		g_autoptr(GError) warning = NULL;
+
+		if (key == NULL || is_for(rule, "$export"))
+			continue;
+		vmq_conf_set_error(entry, &warning, key,
+		                   "this also limits the queue of a shared group that such clients "
+		                   "join, which drops what does not fit: give groups a limit of "
+		                   "their own in an earlier entry, such as {client_id: "
+		                   "\"$share/*\", %s: %s}",
+		                   key, g_str_has_suffix(key, "bytes") ? "1GiB" : "1000000");
+		vmq_warn("settings", "%s", warning->message);
+	}
+}

@@ -17,3 +17,6 @@ extern const VmqOption settings_rules_group_options[];
 
 /* Reads both lists and Limits.of_others from the section `limits`, which has been checked. */
 bool settings_rules_read(const VmqConf *section, Limits *limits, GError **error);
+
+/* Warns of entries for clients that also shorten the queues of their groups. `root` is the whole tree. */
+void settings_rules_warn_of_groups(const VmqConf *root, const Limits *limits);

@@ -41,8 +41,9 @@ struct VmqAcceptor {
 	void         *data;
 	bool          owns_fd;
 	int           max_fd; /* the highest descriptor that a connection may have */
-	char          address[ADDRESS_TEXT_BYTES];
+	const char   *address;        /* interned */
 	bool (*has_room)(void *data); /* NULL: always */
+	VmqAcceptor *next;            /* at a further address; this one owns it */
 };
 
 static void
@@ -204,6 +205,23 @@ acceptor_bind(const char *text, bool ipv6_only, bool shares_port, GError **error
 	return fd;
 }
 
+const char *
+acceptor_get_bound(int fd)
+{
+	Address bound = {.size = sizeof(bound.storage)};
+	char    text[ADDRESS_TEXT_BYTES];
+
+	getsockname(fd, (struct sockaddr *) &bound.storage, &bound.size);
+	address_format(&bound, text);
+	return g_intern_string(text);
+}
+
+void
+acceptor_warn_of_further(const GError *error, const char *first)
+{
+	vmq_warn("listener", "%s; meanwhile, clients have to connect to %s", error->message, first);
+}
+
 static int
 max_fd_of_clients(void)
 {
@@ -218,21 +236,19 @@ VmqAcceptor *
 acceptor_new(int fd, VmqAcceptFunc on_stream, void *data)
 {
 	VmqAcceptor *acceptor = g_new0(VmqAcceptor, 1);
-	Address      bound = {.size = sizeof(bound.storage)};
 
 	acceptor->watch = (Watch){.fd = fd, .on_ready = on_ready};
 	acceptor->pause.func = on_pause_over;
 	acceptor->on_stream = on_stream;
 	acceptor->data = data;
 	acceptor->max_fd = max_fd_of_clients();
-	getsockname(fd, (struct sockaddr *) &bound.storage, &bound.size);
-	address_format(&bound, acceptor->address);
+	acceptor->address = acceptor_get_bound(fd);
 	start_accepting(acceptor);
 	return acceptor;
 }
 
-VmqAcceptor *
-vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GError **error)
+static VmqAcceptor *
+bind_and_accept(const char *address, VmqAcceptFunc on_stream, void *data, GError **error)
 {
 	int fd = acceptor_bind(address, false, false, error);
 
@@ -247,9 +263,37 @@ vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GErro
 }
 
 void
+vmq_acceptor_add_address(VmqAcceptor *acceptor, const char *address)
+{
+	g_autofree char *text = address_at_port_of(address, acceptor->address);
+	g_autoptr(GError) error = NULL;
+	VmqAcceptor *last = acceptor;
+
+	while (last->next != NULL)
+		last = last->next;
+	if (address_is_local(text))
+		last->next = bind_and_accept(text, acceptor->on_stream, acceptor->data, &error);
+	if (error != NULL)
+		acceptor_warn_of_further(error, acceptor->address);
+}
+
+VmqAcceptor *
+vmq_acceptor_new(const char *address, VmqAcceptFunc on_stream, void *data, GError **error)
+{
+	g_auto(GStrv) all = address_list_local(address, error);
+	VmqAcceptor *acceptor =
+		all != NULL ? bind_and_accept(all[0], on_stream, data, error) : NULL;
+
+	for (unsigned i = 1; acceptor != NULL && all[i] != NULL; i++)
+		vmq_acceptor_add_address(acceptor, all[i]);
+	return acceptor;
+}
+
+void
 vmq_acceptor_set_gate(VmqAcceptor *acceptor, bool (*has_room)(void *data))
 {
-	acceptor->has_room = has_room;
+	for (; acceptor != NULL; acceptor = acceptor->next)
+		acceptor->has_room = has_room;
 }
 
 void
@@ -280,11 +324,12 @@ vmq_acceptor_get_address(const VmqAcceptor *acceptor)
 void
 vmq_acceptor_free(VmqAcceptor *acceptor)
 {
-	if (acceptor == NULL)
-		return;
-	worker_stop_timer(worker_here(), &acceptor->pause);
-	worker_unwatch(worker_here(), &acceptor->watch);
-	if (acceptor->owns_fd)
-		close(acceptor->watch.fd);
-	g_free(acceptor);
+	for (VmqAcceptor *next; acceptor != NULL; acceptor = next) {
+		next = acceptor->next;
+		worker_stop_timer(worker_here(), &acceptor->pause);
+		worker_unwatch(worker_here(), &acceptor->watch);
+		if (acceptor->owns_fd)
+			close(acceptor->watch.fd);
+		g_free(acceptor);
+	}
 }

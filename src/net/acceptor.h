@@ -19,6 +19,12 @@
  */
 int acceptor_bind(const char *address, bool ipv6_only, bool shares_port, GError **error);
 
+/* The address of a socket, with its port. Interned. */
+const char *acceptor_get_bound(int fd);
+
+/* Logs that a further address of a name, or ::1 beside 127.0.0.1, could not be bound. */
+void acceptor_warn_of_further(const GError *error, const char *first);
+
 /* Whether further sockets may listen at the same address, if they belong to the same user. */
 void acceptor_share_port(int fd, bool is_shared);
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 const char *
 address_unix_name(const char *text)
@@ -40,8 +41,8 @@ split(const char *text, char **host, char **port)
 	return true;
 }
 
-static bool
-look_up(const char *text, int flags, Address *address, GError **error)
+static struct addrinfo *
+look_up_all(const char *text, int flags, GError **error)
 {
 	g_autofree char *host = NULL, *port = NULL;
 
@@ -50,7 +51,7 @@ look_up(const char *text, int flags, Address *address, GError **error)
 	    !g_ascii_string_to_unsigned(port, 10, 0, UINT16_MAX, NULL, NULL)) {
 		g_set_error(error, G_IO_ERROR, G_IO_ERROR_INVALID_ARGUMENT,
 		            "\"%s\" is not an address: write host:port or [ipv6]:port", text);
-		return false;
+		return NULL;
 	}
 
 	struct addrinfo  hints = {.ai_flags = flags | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
@@ -63,8 +64,18 @@ look_up(const char *text, int flags, Address *address, GError **error)
 		            status == EAI_AGAIN ? G_IO_ERROR_HOST_UNREACHABLE
 		                                : G_IO_ERROR_INVALID_ARGUMENT,
 		            "\"%s\": %s", text, gai_strerror(status));
-		return false;
+		return NULL;
 	}
+	return found;
+}
+
+static bool
+look_up(const char *text, int flags, Address *address, GError **error)
+{
+	struct addrinfo *found = look_up_all(text, flags, error);
+
+	if (found == NULL)
+		return false;
 	memcpy(&address->storage, found->ai_addr, found->ai_addrlen);
 	address->size = found->ai_addrlen;
 	freeaddrinfo(found);
@@ -81,6 +92,75 @@ bool
 address_resolve(const char *text, Address *address, GError **error)
 {
 	return look_up(text, AI_PASSIVE, address, error);
+}
+
+char *
+address_at_port_of(const char *text, const char *other)
+{
+	return g_strdup_printf("%.*s%s", (int) (strrchr(text, ':') - text), text,
+	                       strrchr(other, ':'));
+}
+
+bool
+address_is_local(const char *text)
+{
+	g_autofree char *any_port = address_at_port_of(text, ":0");
+	Address          address;
+
+	if (!address_parse(any_port, &address, NULL))
+		return false;
+
+	int  fd = socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	bool is_local =
+		fd >= 0 && bind(fd, (struct sockaddr *) &address.storage, address.size) == 0;
+
+	if (fd >= 0)
+		close(fd);
+	return is_local;
+}
+
+/* Unlike address_format(), this keeps the interface of a link-local address. */
+static char *
+format_found(const struct addrinfo *found, const char *text)
+{
+	char host[NI_MAXHOST] = "";
+
+	getnameinfo(found->ai_addr, found->ai_addrlen, host, sizeof(host), NULL, 0, NI_NUMERICHOST);
+	return g_strdup_printf(found->ai_family == AF_INET6 ? "[%s]%s" : "%s%s", host,
+	                       strrchr(text, ':'));
+}
+
+static bool
+is_loopback(const char *numeric)
+{
+	return g_str_has_prefix(numeric, "127.") || g_str_has_prefix(numeric, "[::1]") ||
+	       g_str_has_prefix(numeric, "[::ffff:127.");
+}
+
+GStrv
+address_list_local(const char *text, GError **error)
+{
+	struct addrinfo *found = look_up_all(text, AI_PASSIVE, error);
+
+	if (found == NULL)
+		return NULL;
+
+	g_autofree char *first = format_found(found, text);
+	GPtrArray       *list = g_ptr_array_new();
+
+	for (const struct addrinfo *at = found; at != NULL && found->ai_next != NULL;
+	     at = at->ai_next) {
+		g_autofree char *one = format_found(at, text);
+
+		if ((is_loopback(one) || !is_loopback(first)) && address_is_local(one) &&
+		    !g_ptr_array_find_with_equal_func(list, one, g_str_equal, NULL))
+			g_ptr_array_add(list, g_steal_pointer(&one));
+	}
+	if (list->len == 0)
+		g_ptr_array_add(list, g_steal_pointer(&first));
+	g_ptr_array_add(list, NULL);
+	freeaddrinfo(found);
+	return (GStrv) g_ptr_array_free(list, FALSE);
 }
 
 static bool

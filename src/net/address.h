@@ -31,6 +31,19 @@ bool address_parse(const char *text, Address *address, GError **error);
 bool address_resolve(const char *text, Address *address, GError **error);
 
 /*
+ * The numeric addresses at which to listen for this one, in the resolver's order; never an empty list.
+ * Of a name, it leaves out the addresses that this machine lacks, and, if the first one is a loopback
+ * address, those that are not. May wait for DNS.
+ */
+GStrv address_list_local(const char *text, GError **error);
+
+/* The host of `text` with the port of `other`. The caller frees it. */
+char *address_at_port_of(const char *text, const char *other);
+
+/* Whether the host is a numeric address of this machine. */
+bool address_is_local(const char *text);
+
+/*
  * Whether only one socket can listen at these two addresses: they have the same port, and the same
  * IP address, or one of them is a wildcard such as 0.0.0.0. With port 0 the kernel chooses
  * different ports. Host names are compared as text.

@@ -39,6 +39,13 @@ struct Listener {
 	/* What it has after listeners_apply(). NULL: it will be closed. */
 	ListenerOptions *next_options;
 	Layers          *next_layers;
+
+	const char *bound; /* the numeric address of its socket; interned */
+	GStrv       hosts; /* all addresses of its name, as of when it was bound */
+
+	/* An entry with an owner is only a socket at a further address of that listener. */
+	Listener *owner;
+	bool      is_wanted; /* such a socket stays; set during listeners_apply() */
 };
 
 /* In the order of the configuration, also those that are closed. */
@@ -52,20 +59,27 @@ static VmqAcceptFunc on_stream;
  * same address.
  */
 static Listener *
-find(const char *address, bool ipv6_only, ListenerState state)
+find(const char *address, bool ipv6_only, const Listener *owner, ListenerState state)
 {
 	for (Listener *listener = first; listener != NULL; listener = listener->next)
 		if (listener->state == state && listener->next_options == NULL &&
-		    listener->ipv6_only == ipv6_only && g_str_equal(listener->address, address))
+		    listener->owner == owner && listener->ipv6_only == ipv6_only &&
+		    g_str_equal(listener->address, address))
 			return listener;
 	return NULL;
 }
 
 static Listener *
-add(const char *address, bool ipv6_only)
+find_or_add(const char *address, bool ipv6_only, Listener *owner)
 {
-	Listener *listener = g_new0(Listener, 1);
+	Listener *listener = find(address, ipv6_only, owner, LISTENER_OPEN);
 
+	if (listener == NULL)
+		listener = find(address, ipv6_only, owner, LISTENER_CLOSED);
+	if (listener != NULL)
+		return listener;
+	listener = g_new0(Listener, 1);
+	listener->owner = owner;
 	listener->address = g_intern_string(address);
 	listener->ipv6_only = ipv6_only;
 	listener->fd = -1;
@@ -95,15 +109,15 @@ share_ports(bool is_shared)
  * processes of this user have it, too, as long as it is in use, and so a second broker would get a part of the clients.
  */
 static int
-bind_port(const Listener *listener, GError **error)
+bind_port(const char *address, bool ipv6_only, GError **error)
 {
 	g_autoptr(GError) problem = NULL;
-	int fd = acceptor_bind(listener->address, listener->ipv6_only, false, &problem);
+	int fd = acceptor_bind(address, ipv6_only, false, &problem);
 
 	if (fd < 0 && g_error_matches(problem, G_IO_ERROR, G_IO_ERROR_ADDRESS_IN_USE) &&
 	    share_ports(true)) {
 		g_clear_error(&problem);
-		fd = acceptor_bind(listener->address, listener->ipv6_only, true, &problem);
+		fd = acceptor_bind(address, ipv6_only, true, &problem);
 		share_ports(false);
 		if (fd >= 0)
 			acceptor_share_port(fd, false);
@@ -113,16 +127,41 @@ bind_port(const Listener *listener, GError **error)
 	return fd;
 }
 
+/* Of the addresses of a name, it takes the first one that no other listener has in numbers. */
+static int
+bind_first_host(Listener *listener, const char *const *all, GError **error)
+{
+	g_strfreev(listener->hosts);
+	listener->hosts = address_list_local(listener->address, error);
+	if (listener->hosts == NULL)
+		return -1;
+
+	char **host = listener->hosts;
+
+	while (host[1] != NULL && g_strv_contains(all, *host))
+		host++;
+	return bind_port(*host, listener->ipv6_only, error);
+}
+
 static bool
-bind_socket(Listener *listener, uint16_t mode, GError **error)
+take_socket(Listener *listener, int fd)
+{
+	if (fd < 0)
+		return false;
+	listener->fd = fd;
+	listener->bound = acceptor_get_bound(fd);
+	listener->state = LISTENER_BOUND;
+	return true;
+}
+
+static bool
+bind_socket(Listener *listener, const char *const *all, uint16_t mode, GError **error)
 {
 	const char *path = address_unix_name(listener->address);
 
-	listener->fd = path != NULL ? unix_socket_bind(path, mode, &listener->file, error)
-	                            : bind_port(listener, error);
-	if (listener->fd >= 0)
-		listener->state = LISTENER_BOUND;
-	return listener->fd >= 0;
+	return take_socket(listener, path != NULL
+	                                     ? unix_socket_bind(path, mode, &listener->file, error)
+	                                     : bind_first_host(listener, all, error));
 }
 
 static bool uses_mounts;
@@ -134,20 +173,21 @@ listeners_use_mounts(void)
 }
 
 bool
-listeners_prepare(const char *address, bool ipv6_only, const ListenerOptions *options,
+listeners_prepare(const char *address, const char *const *all, const ListenerOptions *options,
                   const LayerSettings *layer_settings, GError **error)
 {
-	Layers   *layers = layers_new(layer_settings, error);
-	Listener *listener = find(address, ipv6_only, LISTENER_OPEN);
+	Layers *layers = layers_new(layer_settings, error);
+	bool    ipv6_only = false;
 
 	if (layers == NULL)
 		return false;
-	if (listener == NULL)
-		listener = find(address, ipv6_only, LISTENER_CLOSED);
-	if (listener == NULL)
-		listener = add(address, ipv6_only);
+	for (const char *const *other = all; *other != NULL && !ipv6_only; other++)
+		ipv6_only = address_needs_ipv6_only(address, *other);
+
+	Listener *listener = find_or_add(address, ipv6_only, NULL);
+
 	if (listener->state == LISTENER_CLOSED &&
-	    !bind_socket(listener, options->socket_mode, error)) {
+	    !bind_socket(listener, all, options->socket_mode, error)) {
 		layers_free(layers);
 		return false;
 	}
@@ -243,6 +283,7 @@ listeners_free(void)
 		close_socket(listener);
 		g_free(atomic_exchange(&listener->options, NULL));
 		layers_free(atomic_exchange(&listener->layers, NULL));
+		g_strfreev(listener->hosts);
 		g_free(listener);
 	}
 	end = &first;
@@ -266,7 +307,8 @@ open_here(void *data)
 {
 	Listener *listener = data;
 
-	listener->acceptors[vmq_worker_here()] = acceptor_new(listener->fd, on_accepted, listener);
+	listener->acceptors[vmq_worker_here()] = acceptor_new(
+		listener->fd, on_accepted, listener->owner != NULL ? listener->owner : listener);
 }
 
 static void
@@ -296,17 +338,69 @@ replace_options(Listener *listener)
 	           free_layers);
 }
 
+/* Whether a socket that stays, or else one that goes, has the connections to this address. */
+static bool
+is_covered(const char *address, bool by_staying)
+{
+	for (Listener *listener = first; listener != NULL; listener = listener->next) {
+		if (listener->fd < 0 || address_unix_name(listener->address) != NULL ||
+		    (listener->next_options != NULL || listener->is_wanted) != by_staying)
+			continue;
+		if (address_overlaps(listener->bound, address) ||
+		    (!listener->ipv6_only && address_needs_ipv6_only(listener->bound, address)))
+			return true;
+	}
+	return false;
+}
+
+/* It shares the port only with a socket of this broker that goes, never with another program. */
+static void
+want_further_host(Listener *owner, const char *host)
+{
+	g_autofree char *address = address_at_port_of(host, owner->bound);
+	g_autoptr(GError) error = NULL;
+
+	if (is_covered(address, true) || !address_is_local(address))
+		return;
+
+	Listener *further = find_or_add(address, false, owner);
+
+	further->is_wanted =
+		further->state == LISTENER_OPEN ||
+		take_socket(further, is_covered(address, false)
+	                                     ? bind_port(address, false, &error)
+	                                     : acceptor_bind(address, false, false, &error));
+	if (error != NULL)
+		acceptor_warn_of_further(error, owner->bound);
+}
+
+static void
+want_further_hosts(Listener *owner)
+{
+	if (g_strv_length(owner->hosts) > 1)
+		for (char **host = owner->hosts; *host != NULL; host++)
+			want_further_host(owner, *host);
+	if (owner->next_options->has_both_loopbacks)
+		want_further_host(owner, "[::1]:0");
+}
+
 void
 listeners_apply(VmqAcceptFunc func)
 {
 	if (on_stream == NULL) /* it is always the same one, and other workers read it */
 		on_stream = func;
+	for (Listener *listener = first; listener != NULL; listener = listener->next)
+		if (listener->next_options != NULL && listener->hosts != NULL)
+			want_further_hosts(listener);
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
-		if (listener->next_options != NULL) {
-			replace_options(listener);
-			if (listener->state == LISTENER_BOUND)
-				open_listener(listener);
-		} else if (listener->state == LISTENER_OPEN) {
+		bool stays = listener->next_options != NULL || listener->is_wanted;
+
+		listener->is_wanted = false;
+		if (listener->next_options != NULL)
+			replace_options(listener); /* an owner comes before its further sockets */
+		if (listener->state == LISTENER_BOUND) {
+			open_listener(listener);
+		} else if (listener->state == LISTENER_OPEN && !stays) {
 			vmq_info("listener",
 			         "no longer listening on %s; its clients stay connected",
 			         vmq_acceptor_get_address(listener->acceptors[0]));
@@ -323,7 +417,7 @@ listeners_check_certificates(void)
 	int64_t next_s = 86400;
 
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
-		if (listener->state != LISTENER_OPEN)
+		if (listener->state != LISTENER_OPEN || listener->owner != NULL)
 			continue;
 
 		int64_t left_s = layers_expire_s(atomic_load(&listener->layers));
@@ -404,7 +498,7 @@ bool
 listeners_get(unsigned i, ListenerInfo *info)
 {
 	for (Listener *listener = first; listener != NULL; listener = listener->next) {
-		if (listener->state != LISTENER_OPEN || i-- > 0)
+		if (listener->state != LISTENER_OPEN || listener->owner != NULL || i-- > 0)
 			continue;
 		*info = (ListenerInfo){listener->address, listener_count(listener, 0),
 		                       layers_expire_s(atomic_load(&listener->layers))};

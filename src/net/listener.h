@@ -43,6 +43,7 @@ typedef struct {
 	LISTENER_OPTIONS(FIELD_NUMBER, FIELD_SWITCH)
 	uint8_t     protocol_levels; /* a bit for each version of MQTT: 1 << 3, 1 << 4, 1 << 5 */
 	bool        has_tls;
+	bool        has_both_loopbacks; /* its address is 127.0.0.1, and it listens at ::1, too */
 	uint16_t    socket_mode;     /* of a Unix socket: who may connect */
 	char        id_prefix[LISTENER_ID_PREFIX_BYTES]; /* of assigned client identifiers */
 	const char *mount;                               /* mount point, interned; NULL: none */
@@ -55,15 +56,18 @@ typedef struct Listener Listener;
  * there shall be, and then listeners_apply(), or listeners_discard() if anything is wrong. Until then the
  * listeners stay as they are.
  *
- * A listener that is open at the same address is kept, otherwise a socket is bound. `ipv6_only` is for
- * "[::]:port" when another listener has an IPv4 address of that port. All arguments are copied.
+ * A listener that is open at the same address is kept, otherwise a socket is bound. `all` has the
+ * addresses of all listeners that there shall be, and ends with NULL. All arguments are copied.
  */
-bool listeners_prepare(const char *address, bool ipv6_only, const ListenerOptions *options,
+bool listeners_prepare(const char *address, const char *const *all, const ListenerOptions *options,
                        const LayerSettings *layers, GError **error);
 
 /*
  * From now on each worker calls on_stream(stream, listener) for the connections that it accepts. Listeners
  * that were not prepared are closed; their connections go on.
+ *
+ * Only now does a listener get the further addresses of its name, so that it takes none that another
+ * listener or a plugin names. If one cannot be bound, that causes a warning.
  */
 void listeners_apply(VmqAcceptFunc on_stream);
 

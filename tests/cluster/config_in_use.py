@@ -26,8 +26,10 @@ def spoil_files(node):
 @test
 @within(300)
 def a_node_fails_over_and_joins_again_whatever_the_files_say(stack):
-    nodes = stack.enter_context(Nodes(takeover_after="15s"))
-    await_whole(nodes.nodes)
+    nodes = Nodes(takeover_after="15s")
+    os.environ["VERSIONS"] = "[3.1.1, 5.0]"     # a list from a variable is passed on, too
+    nodes[3].settings["listeners"][0]["protocol_versions"] = "${VERSIONS}"
+    await_whole(stack.enter_context(nodes).nodes)
     leave_session(nodes[3], "meter", qos=2)
     publish(nodes[3], b"kept")
     for node in nodes.nodes:

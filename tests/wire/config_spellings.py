@@ -273,7 +273,7 @@ def a_variable_may_hold_a_list(folder):
 
 
 @test
-def a_list_in_a_variable_is_merged_and_overridden_like_any_other(folder):
+def a_list_in_a_variable_is_overridden_like_any_other(folder):
     for plugins in "[{name: auth, acl: missing}]", "- name: auth\n  acl: missing\n":
         override = {"VIBEMQ__PLUGINS__AUTH__ALLOW_ANONYMOUS": "true"}
         assert '"missing"' in check(folder, "plugins: ${P}", EX_CONFIG, P=plugins)
@@ -281,11 +281,71 @@ def a_list_in_a_variable_is_merged_and_overridden_like_any_other(folder):
         assert '"missing"' in check(folder, "", EX_CONFIG, VIBEMQ__PLUGINS=plugins, **override)
         assert '"other"' in check(folder, "", EX_CONFIG, VIBEMQ__PLUGINS__AUTH__ACL="other", VIBEMQ__PLUGINS=plugins)
     assert "without quotes" in check(folder, "watch_files: '${W}'", W="[v.yaml]")
-    (folder / "conf.d").mkdir()
+
+
+def check_two(folder, first, second, status=0, **environment):
+    (folder / "conf.d").mkdir(exist_ok=True)
+    (folder / "conf.d" / "a.yaml").write_text(second)
+    return check(folder, first, status, **environment)
+
+
+@test
+def listeners_from_a_variable_replace_the_earlier_ones(folder):
     bad, good = "[{address: x}]", "[{address: 127.0.0.1:1}]"
-    for first, second in (bad, "${GOOD}"), ("${BAD}", good), ("${BAD}", "${GOOD}"):
-        (folder / "conf.d" / "a.yaml").write_text("listeners: " + second)
-        assert 'address: "x"' in check(folder, "listeners: " + first, EX_CONFIG, BAD=bad, GOOD=good)
+    both = "[{address: x}, {address: 127.0.0.1:1}]"
+    for first, second in (bad, "${GOOD}"), ("${BAD}", "${GOOD}"), (both, "${GOOD}"), ("${BOTH}", good):
+        said = check_two(folder, "listeners: " + first, "listeners: " + second, BAD=bad, GOOD=good, BOTH=both)
+        assert "a.yaml:1:12: listeners: " in said and "the listener x of v.yaml:1:" in said, said
+        assert said.count("is dropped") == 1, said
+    changed = "listeners: [{address: 127.0.0.1:1, max_qos: 0}]"
+    assert "is dropped" in check_two(folder, changed, "listeners: ${L}", L=good)
+    assert 'address: "x"' in check_two(folder, "listeners: " + bad, "listeners: " + good, EX_CONFIG)
+    said = check_two(folder, "listeners: ${BAD}", "listeners: " + good, EX_CONFIG, BAD=bad)
+    assert 'address: "x"' in said and "is appended" in said, said
+
+
+@test
+def other_lists_from_a_variable_are_appended(folder):
+    said = check_two(folder, "plugins: [{name: auth, acl: missing}]", "plugins: ${P}", EX_CONFIG,
+                     P="[{name: sparkplug}]")
+    assert '"missing"' in said and "appended" not in said, said
+    said = check_two(folder, "limits: {clients: [{user: a}]}", "limits:\n  clients: ${C}", C="[{user: a}]")
+    assert "a.yaml:2:12: clients: this list is appended" in said and "never applies" in said, said
+
+
+@test
+def a_text_from_a_variable_stays_one_although_it_looks_like_a_list(folder):
+    for value in "${T}", "'${T}'":
+        text = "response_information: " + value
+        assert check(folder, text, T="[a, b]") == ""
+        assert check_two(folder, text, text, T="[a, b]") == ""
+        said = check_two(folder, "response_information: ${A}", text, EX_CONFIG, A="[a]", T="[a%x]")
+        assert '"%x" is not valid' in said, said
+    assert check(folder, "", T="", VIBEMQ__RESPONSE_INFORMATION="[a, b]") == ""
+
+
+@test
+def a_variable_in_quotes_may_hold_a_list(folder):
+    for good in "[3.1, 5.0]", '["5.0"]', "[5.0]":
+        assert check(folder, "listeners: [{address: 127.0.0.1:1, protocol_versions: '${V}'}]", V=good) == ""
+    assert check(folder, "listeners: '${L}'", L="[{address: 127.0.0.1:1}]") == ""
+    assert check(folder, "watch_files: '${W}'", W="[v.yaml, w.yaml]") == ""
+    assert "not as an item" in check(folder, "watch_files:\n  - ${W}", EX_CONFIG, W="[v.yaml, w.yaml]")
+
+
+@test
+def a_limit_of_clients_that_shortens_the_queue_of_their_group_is_told(folder):
+    def said(*entries, more=""):
+        return check(folder, "limits:\n  clients:\n" + "".join(f"    - {{{entry}}}\n" for entry in entries) + more)
+    worker, large = "client_id: worker-*, max_queued_messages: 100", "user: a, max_queued_messages: 200000"
+    assert "v.yaml:3:50: max_queued_messages: this also limits the queue of a shared group" in said(worker)
+    assert '{client_id: "$share/*", max_queued_bytes: 1GiB}' in said("user: a, max_queued_bytes: 1MiB")
+    folder.chmod(0o777)
+    assert "shared group" in said(large, more=f"plugins: [{{name: persist, path: {folder}}}]")
+    assert said('client_id: "$share/*", max_queued_messages: 1000000', worker) == ""
+    assert said(large, "user: b, max_inflight: 1", "user: c, max_queued_messages: 0",
+                "client_id: $export/*, max_queued_messages: 1") == ""
+    assert said(worker, more="  max_queued_messages: 50\n") == said(worker, more="  shared_available: false\n") == ""
 
 
 @test

@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""closed_folders.py - if a file cannot be read, the message names the obstacle, and a command that removes it"""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+
+from lib.daemon import BUILD, Daemon, die_with_parent, share_plugin
+from lib.secure import Authority
+from lib.tap import run, skip, test
+from lib.wait import wait_until
+
+NOBODY = 65534
+
+
+@contextlib.contextmanager
+def as_root(_):
+    if os.geteuid() != 0:
+        skip("needs root")
+    broker = Daemon()
+    os.chmod(broker.dir, 0o755)
+    broker.plugin_dir = broker.dir
+    try:
+        yield broker
+    finally:
+        broker.close()
+
+
+def like_certbot(broker, name, content):
+    """Only root may enter live and archive, or read the file."""
+    top = pathlib.Path(broker.dir)
+    for folder in "live", "archive":
+        (top / folder / "site").mkdir(parents=True, exist_ok=True)
+        (top / folder / "site").chmod(0o755)
+        (top / folder).chmod(0o700)
+    (top / "archive/site" / name).write_text(content)
+    (top / "archive/site" / name).chmod(0o600)
+    (top / "live/site" / name).symlink_to("../../archive/site/" + name)
+    return str(top / "live/site" / name)
+
+
+def follow_advice(broker):
+    """Runs the commands that --check-config names, until it is content. Returns what they have opened."""
+    opened = []
+    while True:
+        done = subprocess.run([broker.binary, "--check-config", "--user", "nobody", "-c", broker.write_settings()],
+                              env=dict(os.environ, VMQ_PLUGIN_DIR=broker.dir), capture_output=True, text=True,
+                              check=False)
+        if done.returncode == 0:
+            return opened
+        advice = re.search(r"""run "(chgrp \d+ '(.*?)' .*?)\"""", done.stderr)
+        assert advice and len(opened) < 5, (opened, done.stderr)
+        if advice[2].endswith(("live", "archive")):
+            assert f"folder {advice[2]} is closed" in done.stderr
+        subprocess.run(advice[1], shell=True, check=True)
+        opened.append(os.path.relpath(advice[2], broker.dir))
+
+
+def use_tls(broker):
+    with Authority() as authority:
+        files = {key: pathlib.Path(path).read_text() for key, path in authority.certificate("server").items()}
+    broker.settings["listeners"][0]["tls"] = {key: like_certbot(broker, key, text) for key, text in files.items()}
+
+
+def use_plugin(broker, name, **options):
+    share_plugin(name, broker.dir)
+    broker.settings["plugins"] = [dict(options, name=name)]
+
+
+def become_nobody():
+    os.setgroups([])
+    os.setgid(NOBODY)
+    os.setuid(NOBODY)
+    die_with_parent()
+
+
+def start_as_nobody(broker):
+    broker.binary = shutil.copy(os.path.join(BUILD, "vibemqd"), broker.dir)
+    return broker.spawn(prepare=become_nobody)
+
+
+def expect_reload_names_archive(broker):
+    start_as_nobody(broker).await_ready()
+    os.chmod(broker.dir + "/archive", 0o700)
+    broker.signal(signal.SIGHUP)
+    wait_until(lambda: broker.logged(f"reload failed.*the folder {broker.dir}/archive is closed"), 10, broker.log)
+    broker.stop()
+
+
+@test
+def the_advice_opens_the_way_to_a_certificate_and_its_key(broker):
+    use_tls(broker)
+    assert start_as_nobody(broker).wait_exit() == 78 and f"the folder {broker.dir}/live is closed" in broker.log()
+    assert follow_advice(broker) == ["live", "archive", "archive/site/cert", "archive/site/key"]
+    expect_reload_names_archive(broker)
+
+
+@test
+def the_advice_opens_the_way_to_conf_d(broker):
+    os.mkdir(broker.dir + "/conf.d", 0o700)
+    assert follow_advice(broker) == ["conf.d"]
+
+
+@test
+def the_advice_opens_the_way_to_tokens(broker):
+    use_plugin(broker, "http", address="127.0.0.1:0", token_file=like_certbot(broker, "tokens", "0123456789abcdef" * 3))
+    assert follow_advice(broker) == ["live", "archive", "archive/site/tokens"]
+
+
+@test
+def a_folder_that_a_group_may_enter_keeps_that_group(broker):
+    use_tls(broker)
+    os.chown(broker.dir + "/live", 0, 4321)
+    os.chmod(broker.dir + "/live", 0o710)
+    assert start_as_nobody(broker).wait_exit() == 78
+    assert "add the user to the group 4321" in broker.log() and "chgrp" not in broker.log(), broker.log()
+
+
+run(given=as_root)
