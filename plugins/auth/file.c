@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "file.h"
 
+#include <internal/text.h>
 #include <vibemq/log.h>
-#include <vibemq/text.h>
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -15,8 +15,6 @@
 static const char *
 find_remedy(const char *path, int code, const char *if_missing)
 {
-	if (code == EACCES)
-		return "let the broker's group read it: chgrp vibemq, chmod 640";
 	if (code == EISDIR)
 		return "give the path of a file in it";
 	if (!g_path_is_absolute(path))
@@ -54,7 +52,12 @@ file_check(const VmqConf *conf, const char *key, const char *if_missing, GError 
 
 	if (code != 0 && is_inherited(path))
 		return true;
-	if (code != 0)
+
+	g_autofree char *denial = code == EACCES ? vmq_text_explain_denial(path) : NULL;
+
+	if (denial != NULL)
+		vmq_conf_set_error(conf, error, key, "cannot read \"%s\": %s", path, denial);
+	else if (code != 0)
 		vmq_conf_set_error(conf, error, key, "cannot read \"%s\": %s; %s", path,
 		                   g_strerror(code), find_remedy(path, code, if_missing));
 	else if (!S_ISREG(status.st_mode))

@@ -2,10 +2,12 @@
 /* access.c - who may ask */
 #include "access.h"
 
+#include <errno.h>
 #include <gio/gio.h>
 #include <openssl/crypto.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
@@ -119,7 +121,7 @@ read_option(const Reader *reader, const VmqConf *conf, const char *key, const Ho
 	bool is_in_use = reader->old != NULL && g_hash_table_contains(reader->old->files, path);
 	g_autoptr(GError) cause = NULL;
 
-	if ((!is_in_use || g_file_test(path, G_FILE_TEST_EXISTS)) &&
+	if ((!is_in_use || access(path, F_OK) == 0 || errno == EACCES) &&
 	    !read_file(holders, path, like, &cause)) {
 		vmq_conf_set_error(conf, error, key, "%s", cause->message);
 		return false;

@@ -618,6 +618,8 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 		http_exit(http);
 		return NULL;
 	}
+	if (!vmq_conf_has(conf, "address"))
+		server_add_address(http->server, "[::1]:0");
 	http->has_tls = tls != NULL;
 	server_set_tls(http->server, tls);
 	running = http;

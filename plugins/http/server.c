@@ -681,6 +681,13 @@ server_new(const char *address, ServerHandler handler, ServerJsonLimit get_json_
 	return server;
 }
 
+void
+server_add_address(Server *server, const char *address)
+{
+	vmq_acceptor_add_address(server->acceptor, address);
+	vmq_acceptor_set_gate(server->acceptor, has_room);
+}
+
 const char *
 server_get_address(const Server *server)
 {

@@ -31,6 +31,7 @@ bool server_has_type(const VmqHttpRequest *request, const char *wanted);
 
 Server     *server_new(const char *address, ServerHandler handler, ServerJsonLimit get_json_limit,
                        void *data, GError **error);
+void        server_add_address(Server *server, const char *address); /* with the same port */
 const char *server_get_address(const Server *server);
 void        server_free(Server *server); /* accepts NULL */
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """closed_folders.py - if a file cannot be read, the message names the obstacle, and a command that removes it"""
+import base64
 import contextlib
 import os
 import pathlib
@@ -12,6 +13,7 @@ import subprocess
 from lib.daemon import BUILD, Daemon, die_with_parent, share_plugin
 from lib.secure import Authority
 from lib.tap import run, skip, test
+from lib.users import HASH
 from lib.wait import wait_until
 
 NOBODY = 65534
@@ -109,6 +111,21 @@ def the_advice_opens_the_way_to_conf_d(broker):
 def the_advice_opens_the_way_to_tokens(broker):
     use_plugin(broker, "http", address="127.0.0.1:0", token_file=like_certbot(broker, "tokens", "0123456789abcdef" * 3))
     assert follow_advice(broker) == ["live", "archive", "archive/site/tokens"]
+    expect_reload_names_archive(broker)
+
+
+@test
+def the_advice_opens_the_way_to_a_password_file(broker):
+    use_plugin(broker, "auth", users=like_certbot(broker, "passwd", f"ann:{HASH}\n"))
+    assert follow_advice(broker) == ["live", "archive", "archive/site/passwd"]
+    expect_reload_names_archive(broker)
+
+
+@test
+def the_advice_opens_the_way_to_the_secret_of_a_cluster(broker):
+    secret = like_certbot(broker, "secret", base64.b64encode(os.urandom(32)).decode())
+    use_plugin(broker, "cluster", secret_file=secret, gossip_addr="127.0.0.1:0", peer_addr="127.0.0.1:0")
+    assert follow_advice(broker) == ["live", "archive", "archive/site/secret"]
 
 
 @test

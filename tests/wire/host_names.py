@@ -130,5 +130,12 @@ def a_plugin_listens_at_all_addresses_of_a_name():
         assert listening(9000) == BOTH
 
 
+@test
+def the_console_is_at_both_loopback_addresses_unless_one_is_written():
+    for options, expected in ({}, BOTH), ({"address": "127.0.0.1:9883"}, ["127.0.0.1"]):
+        with Daemon({"plugins": [dict(options, name="http")]}):
+            assert listening(9883) == expected
+
+
 dns.in_namespace()
 run(given=own_network)

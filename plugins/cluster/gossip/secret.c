@@ -193,8 +193,7 @@ find_obstacle(const char *path)
 	struct stat status;
 
 	if (stat(path, &status) != 0 || access(path, R_OK) != 0)
-		return errno == EACCES ? "permission denied; let the broker's group read it: "
-		                         "chgrp vibemq, chmod 640"
+		return errno == EACCES ? NULL /* vmq_text_load() says more */
 		       : errno == ENOENT
 		               ? "there is no such file; copy it from another node, or make the "
 		                 "first one: openssl rand -base64 32"
