@@ -279,6 +279,8 @@
 #        clean_session: false
         # A topic there that is 1 while the bridge is connected, and else 0.
         #state_topic: factory/site1/state
+        # A topic here that tells the same.
+        #local_state_topic: bridges/factory/state
         # With TLS: the protocol that is named in the handshake.
         #alpn: mqtt
         # The limits of the other broker, if it does not announce them: those of aws or azure, or your own.

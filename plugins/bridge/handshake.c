@@ -149,6 +149,14 @@ handshake_adapt_will(WillForm *will, VmqReason reason)
 	return true;
 }
 
+const char *
+handshake_advise_will(WillForm will)
+{
+	return will.retain || will.qos > 0 ? " (if it refuses the will for state_topic, set "
+	                                     "retain: false or max_qos: 0)"
+	                                   : "";
+}
+
 /* ---- CONNECT ---- */
 
 /* Frees the properties. */

@@ -54,6 +54,9 @@ WillForm handshake_will(const RemoteSettings *settings);
 /* Takes from the will what a CONNACK has refused. False: the reason is not about this will. */
 bool handshake_adapt_will(WillForm *will, VmqReason reason);
 
+/* What the log adds if no CONNACK has come. A bad network looks the same, so the will stays as it is. */
+const char *handshake_advise_will(WillForm will);
+
 /* `is_clean` ends the session. */
 void handshake_connect_here(Buf *out, const char *name, bool is_clean);
 

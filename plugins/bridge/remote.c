@@ -116,6 +116,8 @@ set_stage(Remote *remote, Stage stage, unsigned timeout_ms)
 		remote->changed_ms = vmq_now_ms();
 	remote->stage = stage;
 	vmq_timer_set(remote->timer, timeout_ms);
+	if (was_connected || stage != STAGE_ELSEWHERE)
+		report_local_state(remote->traffic, is_connected);
 	if (was_connected == is_connected)
 		return;
 	vmq_counter_add(remote->counters->connected, is_connected ? 1 : -1);
@@ -515,18 +517,13 @@ on_closed(void *data, const char *why)
 {
 	End             *end = data;
 	Remote          *remote = end->remote;
-	g_autofree char *hint = NULL;
+	bool             is_unanswered = end->side == SIDE_REMOTE && remote->stage == STAGE_REMOTE;
+	g_autofree char *text =
+		g_strconcat(why, is_unanswered ? handshake_advise_will(remote->will) : "", NULL);
 
-	if (end->side == SIDE_REMOTE && remote->stage == STAGE_REMOTE) {
+	if (is_unanswered)
 		handshake_closed(&remote->level, remote->settings);
-		/* A bad network looks the same, so the will stays as it is. */
-		if (remote->will.retain || remote->will.qos > 0)
-			hint = g_strdup_printf("%s (if it refuses the will for state_topic, "
-			                       "set retain: false or max_qos: 0)",
-			                       why);
-	}
-	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE,
-	       hint != NULL ? hint : why);
+	on_end(end, end->side == SIDE_REMOTE ? BLAME_CLOSED : BLAME_NONE, text);
 }
 
 static void
@@ -656,6 +653,7 @@ on_timer(void *data)
 		fail(remote, why);
 	} else {
 		vmq_timer_set(remote->timer, CHECK_MS);
+		report_local_state(remote->traffic, remote->stage == STAGE_CONNECTED);
 		pump(remote);
 	}
 }
@@ -718,6 +716,9 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	if (settings->password_doubt != NULL)
 		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
 	report_state(host, settings->name, "0");
+	if (vmq_choose_node(settings->name) !=
+	    VMQ_DENY) /* no client may see a "1" of before a crash */
+		report_local_state(remote->traffic, false);
 	vmq_timer_set(remote->timer, 0);
 	return remote;
 }
@@ -763,7 +764,7 @@ remote_free(Remote *remote)
 		return;
 	close_ends(remote, SIDE_LOCAL, BLAME_NONE);
 	if (remote->stage == STAGE_CONNECTED)
-		vmq_counter_add(remote->counters->connected, -1);
+		set_stage(remote, STAGE_WAITING, 0);
 	vmq_timer_free(remote->timer);
 	vmq_timer_free(remote->pump);
 	traffic_free(remote->traffic);

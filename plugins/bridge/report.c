@@ -4,16 +4,39 @@
 
 #include <vibemq/broker.h>
 
-void
-report_state(VmqHost *host, const char *name, const char *state)
+static void
+retain(VmqHost *host, const char *topic, const char *state, uint8_t qos)
 {
-	VmqDraft         draft = VMQ_DRAFT_INIT;
-	g_autofree char *topic = g_strdup_printf("$SYS/broker/connection/%s/state", name);
+	VmqDraft draft = VMQ_DRAFT_INIT;
 
 	draft.topic = vmq_bytes(topic);
 	draft.payload = vmq_bytes(state);
+	draft.qos = qos;
 	draft.retain = true;
 	vmq_publish(host, &draft);
+}
+
+void
+report_state(VmqHost *host, const char *name, const char *state)
+{
+	g_autofree char *topic = g_strdup_printf("$SYS/broker/connection/%s/state", name);
+
+	retain(host, topic, state, 0);
+}
+
+void
+report_local_state(const Traffic *traffic, bool is_connected)
+{
+	const char *topic = traffic->settings->local_state_topic, *state = is_connected ? "1" : "0";
+
+	if (topic == NULL)
+		return;
+
+	g_autoptr(VmqMsg) old = notes_look_up(traffic->notes, topic);
+	VmqBytes payload = old != NULL ? vmq_msg_get_payload(old) : vmq_bytes("");
+
+	if (payload.size != 1 || payload.data[0] != (uint8_t) *state)
+		retain(traffic->host, topic, state, 1);
 }
 
 void

@@ -57,6 +57,8 @@ const VmqOption remote_options[] = {
 	 .help = "with MQTT 3.1.1: whether the protocol level of bridges is tried"},
 	{.key = "state_topic", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING, .reload = true,
 	 .help = "a topic at the other broker that is 1 while the bridge is connected, and else 0"},
+	{.key = "local_state_topic", .type = VMQ_OPTION_STRING, .max = MQTT_MAX_STRING,
+	 .reload = true, .help = "a topic at this broker that tells the same"},
 	{.key = "service", .type = VMQ_OPTION_ENUM, .fallback = "auto", .choices = services,
 	 .reload = true, .help = "the cloud service whose documented limits apply"},
 	{.key = "retain", .type = VMQ_OPTION_BOOL, .fallback = "true", .reload = true,
@@ -95,6 +97,7 @@ remote_settings_free(RemoteSettings *settings)
 	g_free(settings->password);
 	g_free(settings->password_doubt);
 	g_free(settings->state_topic);
+	g_free(settings->local_state_topic);
 	g_free(settings->checksum);
 	g_free(settings->route_checksum);
 	g_clear_pointer(&settings->topics, g_ptr_array_unref);
@@ -197,13 +200,12 @@ read_alpn(RemoteSettings *settings, const VmqConf *conf, GError **error)
 }
 
 static bool
-read_state_topic(RemoteSettings *settings, const VmqConf *conf, GError **error)
+read_topic(char **topic, const VmqConf *conf, const char *key, GError **error)
 {
-	settings->state_topic = g_strdup(vmq_conf_get_string(conf, "state_topic"));
-	if (settings->state_topic == NULL || vmq_topic_is_valid(vmq_bytes(settings->state_topic)))
+	*topic = g_strdup(vmq_conf_get_string(conf, key));
+	if (*topic == NULL || vmq_topic_is_valid(vmq_bytes(*topic)))
 		return true;
-	vmq_conf_set_error(conf, error, "state_topic", "\"%s\" is not a topic",
-	                   settings->state_topic);
+	vmq_conf_set_error(conf, error, key, "\"%s\" is not a topic", *topic);
 	return false;
 }
 
@@ -319,7 +321,9 @@ remote_settings_read(const VmqConf *conf, GError **error)
 		return NULL;
 	read_limits(settings, conf);
 	if (!read_password(settings, conf, error) || !read_tls(settings, conf, has_tls, error) ||
-	    !read_alpn(settings, conf, error) || !read_state_topic(settings, conf, error) ||
+	    !read_alpn(settings, conf, error) ||
+	    !read_topic(&settings->state_topic, conf, "state_topic", error) ||
+	    !read_topic(&settings->local_state_topic, conf, "local_state_topic", error) ||
 	    (settings->topics = topics_read(conf, error)) == NULL)
 		return NULL;
 	settings->name = name != NULL ? g_strdup(name)
@@ -343,5 +347,7 @@ remote_settings_read(const VmqConf *conf, GError **error)
 	settings->tries_private = vmq_conf_get_bool(conf, "try_private");
 	settings->route_checksum = make_route_checksum(settings, conf);
 	settings->checksum = make_checksum(settings, conf);
+	if (settings->local_state_topic != NULL) /* not in the checksum, which names the notes */
+		topics_exclude(settings->topics, settings->local_state_topic);
 	return g_steal_pointer(&settings);
 }

@@ -32,6 +32,7 @@ typedef struct {
 	char      *password; /* NULL: none */
 	GPtrArray *topics;   /* topics.h */
 	char        *state_topic;    /* at the other broker; NULL: none */
+	char        *local_state_topic; /* the same at this broker */
 	char        *password_doubt; /* a warning about the password file; NULL: none */
 	char        *checksum;       /* of all options, and of the files that they name */
 	char        *route_checksum; /* of the host, the port and the topics */

@@ -111,6 +111,26 @@ topics_read(const VmqConf *conf, GError **error)
 	return topics;
 }
 
+void
+topics_exclude(GPtrArray *topics, const char *name)
+{
+	Topic *topic = g_new0(Topic, 1);
+
+	topic->filters[SIDE_LOCAL] = g_strdup(name);
+	topic->prefixes[SIDE_LOCAL] = g_strdup("");
+	topic->prefixes[SIDE_REMOTE] = g_strdup("");
+	g_ptr_array_add(topics, topic);
+}
+
+static bool
+is_excluded(const GPtrArray *topics, VmqBytes local_name)
+{
+	const Topic *last = topics->len > 0 ? topics->pdata[topics->len - 1] : NULL;
+
+	return last != NULL && !last->is_from[SIDE_LOCAL] && !last->is_from[SIDE_REMOTE] &&
+	       vmq_filter_matches(last->filters[SIDE_LOCAL], local_name);
+}
+
 bool
 topics_translate(const GPtrArray *topics, SideName side, VmqBytes name, GByteArray *result)
 {
@@ -126,7 +146,11 @@ topics_translate(const GPtrArray *topics, SideName side, VmqBytes name, GByteArr
 		g_byte_array_set_size(result, 0);
 		g_byte_array_append(result, (const guint8 *) prefix, (guint) strlen(prefix));
 		g_byte_array_append(result, name.data + skipped, (guint) (name.size - skipped));
-		return vmq_topic_is_valid((VmqBytes){result->data, result->len});
+
+		VmqBytes other = {result->data, result->len};
+
+		return vmq_topic_is_valid(other) &&
+		       !is_excluded(topics, side == SIDE_LOCAL ? name : other);
 	}
 	return false;
 }
@@ -138,7 +162,7 @@ topics_match(const GPtrArray *topics, SideName side, VmqBytes name)
 		const Topic *topic = topics->pdata[i];
 
 		if (topic->is_from[side] && vmq_filter_matches(topic->filters[side], name))
-			return true;
+			return side == SIDE_REMOTE || !is_excluded(topics, name);
 	}
 	return false;
 }

@@ -26,6 +26,9 @@ extern const VmqOption topic_options[];
 /* Reads the option `topics`, a list of Topic. NULL with `error` if one is not valid. */
 GPtrArray *topics_read(const VmqConf *conf, GError **error);
 
+/* This local topic is forwarded in neither direction. It becomes the last entry, without `is_from`. */
+void topics_exclude(GPtrArray *topics, const char *name);
+
 /*
  * The name at the other side of a topic that comes from `side`: that of the first entry which matches.
  * False: no entry does, or the name would be too long.

@@ -10,7 +10,9 @@ from lib.bridges import Site
 from lib.cloud import Cloud, Line, Server, read_packet
 from lib.daemon import Daemon
 from lib.mosquitto import Mosquitto
+from lib.pair import Secured
 from lib.tap import run, test, versions, within
+from lib.wait import wait_until
 
 OUT = {"out": "out/#"}
 
@@ -41,6 +43,79 @@ def the_state_topic_at_the_other_broker_follows_the_connection(version):
         assert cluster.retained(site, "site/state") is None
         site.stop()
         await_state(b"0")
+
+
+@test
+@within(90)
+def the_local_state_topic_follows_the_connection_and_is_not_forwarded():
+    with Mosquitto("allow_anonymous true") as far, Line(far.port) as line:
+        far.client("").published("state", b"of another site", 1, retain=True)
+        site = Site(line.port, {"both": "#"}, local_state_topic="state")
+        site.settings["plugins"].append({"name": "persist", "path": os.path.join(site.dir, "journal")})
+
+        def watch():
+            reader = site.client("")
+            reader.subscribed("state", qos=1)
+            return lambda state: reader.expect_publish("state", state, timeout=60)
+
+        line.cut()
+        with site:
+            expect = watch()
+            expect(b"0")
+            for change, state in ((line.mend, b"1"), (line.cut, b"0"), (line.mend, b"1")):
+                change()
+                expect(state)
+            site.await_bridge(retained_synced=True)
+            site.client("").published("state", b"0", 1, retain=True)    # like the late word of another node
+            expect(b"0")
+            expect(b"1")
+            site.client("").published("other", b"commits the journal", 1, retain=True)
+            site.kill()
+            line.cut()
+            site.start()
+            expect = watch()
+            expect(b"0")
+            line.mend()
+            expect(b"1")
+            site.await_bridge(retained_synced=True)
+            site.settings["plugins"][0]["remotes"] = []
+            site.reload()
+            expect(b"0")
+        assert cluster.retained(far, "state") == b"of another site"
+
+
+@test
+@within(180)
+def the_node_that_runs_the_bridge_sets_the_local_state_topic_of_all_nodes():
+    with Cloud() as cloud, Line(cloud.port) as line, contextlib.ExitStack() as stack:
+        nodes = stack.push(Secured(secured=True))
+
+        def await_state(state, *where):
+            for node in where:
+                wait_until(lambda: cluster.retained(node, "state") == state, 60, node.log)
+
+        for node in nodes.nodes:
+            node.settings["plugins"].append({"name": "bridge", "remotes": [
+                {"name": "far", "address": "mqtt://127.0.0.1:%d" % line.port, "topics": [OUT], "client_id": "site",
+                 "local_state_topic": "state"}]})
+        cluster.start_together(*nodes.nodes)
+        cluster.await_whole(nodes.nodes)
+        runner, _ = wait_until(lambda: next((node for node in nodes.nodes if node.answer(
+            "counters", counter="vibemq_bridge_connected")[0]["value"]), None), 60)
+        await_state(b"1", *nodes.nodes)
+        others = [node for node in nodes.nodes if node is not runner]
+        reader = others[0].client("")
+        reader.subscribed("state")
+        reader.expect_publish("state", b"1")
+        others[1].stop()
+        others[1].start()
+        cluster.await_whole(nodes.nodes)
+        reader.expect_quiet()
+        runner.kill()
+        line.cut()
+        await_state(b"0", *others)
+        line.mend()
+        await_state(b"1", *others)
 
 
 @test
@@ -181,6 +256,7 @@ def mistakes_in_the_options_for_the_other_broker_are_found():
     right = {"address": "mqtt://a", "topics": [OUT]}
     for wrong, why in (({"alpn": "mqtt"}, "alpn: it needs an address with mqtts://"),
                        ({"state_topic": "a/#"}, "state_topic: .* is not a topic"),
+                       ({"local_state_topic": "a/+"}, "local_state_topic: .* is not a topic"),
                        ({"max_qos": 3}, "max_qos"), ({"service": "google"}, "service")):
         broker = Daemon({"plugins": [{"name": "bridge", "remotes": [dict(right, **wrong)]}]})
         try:
