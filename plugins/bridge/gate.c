@@ -273,6 +273,16 @@ await_room(Gate *gate, Flight *refused, MqttPacket answer)
 	                 gate->relay->problem);
 }
 
+/* For PUBACK and PUBREC. The sender would take any other for the answer to its message with that identifier. */
+static bool
+is_awaited(const Gate *gate, const Flight *flight, MqttType type)
+{
+	return flight != NULL && flight->state == FLIGHT_SENT &&
+	       (type == MQTT_PUBACK ||
+	        (flight->traits.forms & ~flight->plan.form & FORM_NO_QOS_2 &&
+	         !relay_is_releasing(gate->relay, gate->to, flight->packet_id)));
+}
+
 const char *
 gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 {
@@ -280,12 +290,16 @@ gate_answer(Gate *gate, const MqttPacket *packet, int64_t now_ms)
 	bool    is_first = packet->type == MQTT_PUBACK || packet->type == MQTT_PUBREC;
 	bool    is_own = flight != NULL && flight->is_own && is_first;
 
-	if (flight != NULL && flight->state == FLIGHT_SENT && is_first && !is_own &&
-	    is_for_full_disk(gate, packet->ack.reason)) {
+	if (is_first && !is_awaited(gate, flight, packet->type)) {
+		if (packet->type == MQTT_PUBREC && !vmq_reason_is_failure(packet->ack.reason))
+			relay_receive_stray(gate->relay, gate->to, packet->ack.packet_id);
+		return NULL;
+	}
+	if (is_first && !is_own && is_for_full_disk(gate, packet->ack.reason)) {
 		await_room(gate, flight, *packet);
 		return NULL;
 	}
-	if (flight != NULL && flight->state == FLIGHT_SENT && is_first)
+	if (is_first)
 		on_first_answer(gate, flight, packet, now_ms);
 	else if (flight != NULL && flight->state == FLIGHT_RECEIVED && packet->type == MQTT_PUBREL)
 		advance(gate, flight, FLIGHT_RELEASED);

@@ -12,6 +12,7 @@ enum {
 	ID_IS_FREE = 1,   /* no message of an earlier session has it */
 	ID_ENDS_HERE = 2, /* the message has QoS 2, but was not sent with it: the bridge answers */
 	ID_IS_RELEASING = 4, /* its message is held until PUBCOMP */
+	ID_IS_STRAY = 8,     /* the broker has sent a PUBREC for it, and has got no PUBREL since */
 };
 
 typedef struct {
@@ -24,7 +25,6 @@ drop_first_held(RelaySide *side)
 {
 	g_autofree Held *held = g_queue_pop_head(&side->held);
 
-	side->ids[held->packet_id] &= (uint8_t) ~ID_IS_RELEASING;
 	buf_free(&held->packet);
 }
 
@@ -91,6 +91,8 @@ relay_begin(Relay *relay)
 
 		buf_clear(&side->out);
 		drop_all_held(side); /* these are sent again */
+		for (unsigned id = 0; id <= UINT16_MAX; id++)
+			side->ids[id] &= (uint8_t) ~ID_IS_RELEASING;
 		side->is_new |= side->was_lost;
 		side->n_pings = side->n_pongs = side->n_open = 0;
 		memset(side->is_open, 0, sizeof(side->is_open));
@@ -151,7 +153,24 @@ send_ack(RelaySide *to, MqttType type, uint16_t packet_id)
 
 	if (type == MQTT_PUBACK || type == MQTT_PUBCOMP)
 		set_open(to, packet_id, false);
+	if (type == MQTT_PUBREL)
+		to->ids[packet_id] &= (uint8_t) ~ID_IS_STRAY;
 	mqtt_encode_ack(&to->out, to->terms.protocol, type, &ack);
+}
+
+/* The PUBCOMP is then for the bridge. */
+static void
+release(RelaySide *to, uint16_t packet_id)
+{
+	if (!(to->ids[packet_id] & ID_IS_RELEASING))
+		send_ack(to, MQTT_PUBREL, packet_id);
+	to->ids[packet_id] |= ID_IS_RELEASING;
+}
+
+bool
+relay_is_releasing(const Relay *relay, SideName to, uint16_t packet_id)
+{
+	return relay->sides[to].ids[packet_id] & ID_IS_RELEASING;
 }
 
 /* ---- PUBLISH ---- */
@@ -228,10 +247,8 @@ send_message(RelaySide *to, const MqttPublishHead *head, bool must_release)
 	held->packet_id = head->packet_id;
 	mqtt_encode_publish(&held->packet, head);
 	g_queue_push_tail(&to->held, held);
-	if (must_release) {
-		send_ack(to, MQTT_PUBREL, head->packet_id);
-		to->ids[head->packet_id] |= ID_IS_RELEASING;
-	}
+	if (must_release)
+		release(to, head->packet_id);
 }
 
 /* AWS IoT Core does not count the beginning of a topic for one of its rules: "$aws/rules/NAME/". */
@@ -313,9 +330,12 @@ send_head(Relay *relay, SideName name, const Message *message, const MqttPublish
 		*id &= (uint8_t) ~ID_ENDS_HERE; /* of an earlier message */
 	if (message->qos == 2 && head->qos < 2)
 		end_here(to, message);
+
 	/* A repeated message may be known there already. */
-	send_message(to, head,
-	             head->qos == 2 && !(*id & ID_IS_FREE) && (from->is_new || !message->dup));
+	bool may_be_taken = message->dup ? from->is_new && !(*id & ID_IS_FREE)
+	                                 : !(*id & ID_IS_FREE) || *id & ID_IS_STRAY;
+
+	send_message(to, head, head->qos == 2 && may_be_taken);
 	if (head->qos == 0)
 		relay_skip(relay, name, message);
 }
@@ -474,6 +494,31 @@ on_pubcomp(Relay *relay, SideName name, const MqttAck *ack)
 	}
 }
 
+void
+relay_receive_stray(Relay *relay, SideName from, uint16_t packet_id)
+{
+	RelaySide *side = &relay->sides[from];
+
+	if (relay_is_releasing(relay, from, packet_id))
+		return;
+	side->ids[packet_id] |= ID_IS_STRAY;
+	side->has_strays = true;
+	relay_ping(relay, 1 - from);
+}
+
+/* An identifier that is in use gets the PUBREL of its message, or waits for a later ping. */
+static void
+release_strays(RelaySide *to, const RelaySide *sender)
+{
+	to->has_strays = false;
+	for (unsigned id = 1; id <= UINT16_MAX; id++) {
+		if (to->ids[id] & ID_IS_STRAY && sender->is_open[id])
+			to->has_strays = true;
+		else if (to->ids[id] & ID_IS_STRAY)
+			release(to, (uint16_t) id);
+	}
+}
+
 const char *
 relay_receive(Relay *relay, SideName from, const MqttPacket *packet)
 {
@@ -494,6 +539,8 @@ relay_receive(Relay *relay, SideName from, const MqttPacket *packet)
 	case MQTT_PINGRESP:
 		if (relay->sides[from].n_pongs < relay->sides[from].n_pings)
 			relay->sides[from].n_pongs++;
+		if (relay->sides[1 - from].has_strays)
+			release_strays(&relay->sides[1 - from], &relay->sides[from]);
 		return NULL;
 	default:
 		return "a packet that no broker sends now";

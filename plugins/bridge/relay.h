@@ -12,6 +12,10 @@
  * released (PUBREL) before its first use, and the message is held until that is acknowledged. Later
  * messages with QoS 2 are held behind it [MQTT-4.6.0-6].
  *
+ * A PUBREC that answers no message needs a PUBREL, too [MQTT-4.3.3-4]. But if the sender is about to repeat
+ * that message, an early PUBREL would double it. So the bridge first pings the sender, whose repetitions
+ * come before the answer, and releases only an identifier that the sender does not use.
+ *
  * Pure: bytes, but no sockets and no time.
  * Threads: control.
  */
@@ -68,6 +72,7 @@ typedef struct {
 	BrokerTerms terms;
 	bool was_lost; /* there was a CONNACK without a session since the last relay_begin() */
 	bool        is_new;     /* its session began while this Relay existed */
+	bool        has_strays; /* some of `ids` may wait for that PUBREL */
 	VmqCounter  n_messages; /* that it was sent */
 	uint64_t    n_sent;     /* the same for this bridge alone */
 	uint64_t    n_pings, n_pongs; /* of this connection */
@@ -114,6 +119,12 @@ void relay_begin(Relay *relay);
  * why the connections must be closed: then the brokers keep the message for a later attempt.
  */
 const char *relay_receive(Relay *relay, SideName from, const MqttPacket *packet);
+
+/* Whether a message with this identifier has not been sent yet, as the identifier is being released. */
+bool relay_is_releasing(const Relay *relay, SideName to, uint16_t packet_id);
+
+/* In place of relay_receive(), for a PUBREC that answers no message of this connection. */
+void relay_receive_stray(Relay *relay, SideName from, uint16_t packet_id);
 
 /* Each PUBLISH of a broker, whatever becomes of it: see `n_open`. */
 void relay_open(Relay *relay, SideName from, const Message *message);

@@ -716,8 +716,7 @@ remote_new(VmqHost *host, RemoteSettings *settings, const BridgeCounters *counte
 	if (settings->password_doubt != NULL)
 		vmq_warn("bridge", "%s: %s", settings->name, settings->password_doubt);
 	report_state(host, settings->name, "0");
-	if (vmq_choose_node(settings->name) !=
-	    VMQ_DENY) /* no client may see a "1" of before a crash */
+	if (vmq_choose_node(settings->name) != VMQ_DENY) /* a crash may have left "1" */
 		report_local_state(remote->traffic, false);
 	vmq_timer_set(remote->timer, 0);
 	return remote;

@@ -5,7 +5,7 @@ import http.client
 import json
 import os
 
-from lib import cluster, control
+from lib import cluster, control, packet as p
 from lib.bridges import Site
 from lib.cloud import Cloud, Line, Server, read_packet
 from lib.daemon import Daemon
@@ -116,6 +116,57 @@ def the_node_that_runs_the_bridge_sets_the_local_state_topic_of_all_nodes():
         await_state(b"0", *others)
         line.mend()
         await_state(b"1", *others)
+
+
+class Holder(Cloud):
+    """It holds messages with QoS 2 until their PUBREL, and repeats its PUBRECs behind each CONNACK."""
+
+    def __init__(self):
+        super().__init__()
+        self.held, self.released, self.completed, self.is_mute = {}, [], [], False
+
+    def take_connect(self, sock, body):
+        super().take_connect(sock, body)
+        sock.sendall(b"".join(p.ack(p.PUBREC, self.version, one) for one in self.held))
+        return True
+
+    def take(self, sock, first, body):
+        if first >> 4 == p.PUBREL and p.Reader(body).u16() in self.held:
+            self.released.append(self.held.pop(p.Reader(body).u16()))
+        if first >> 4 == p.PUBCOMP:
+            self.completed.append(p.Reader(body).u16())
+        return super().take(sock, first, body)
+
+    def take_publish(self, sock, message):
+        if message.qos == 2:
+            self.held.setdefault(message.id, message.payload)
+        return self.is_mute or super().take_publish(sock, message)
+
+
+@test
+@versions(4, 5)
+@within(90)
+def acknowledgements_of_unknown_messages_are_answered_and_double_nothing(version):
+    with Holder() as far, \
+            Site(far.port, OUT, {"in": "in"}, protocol_version="5.0" if version == 5 else "3.1.1") as site:
+        site.await_bridge()
+        far.held[77] = b"stray"
+        far.sock.sendall(p.ack(p.PUBREC, version, 77) + p.ack(p.PUBREL, version, 78) + p.ack(p.PUBACK, version, 79))
+        site.until(lambda: (far.released, far.completed) == ([b"stray"], [78]))
+        far.is_mute = True
+        site.client("writer").published("out/a", b"once", 2)
+        site.until(lambda: far.held)
+        far.is_mute = False
+        far.close_connections()
+        site.until(lambda: len(far.released) > 1)
+        site.await_bridge(state="connected", backlog=0)
+        far.held[1] = b"of a lost session"
+        site.stop()
+        site.start()
+        site.until(lambda: not far.held)
+        site.client("writer").published("out/a", b"last", 2)
+        site.until(lambda: b"last" in far.released)
+        assert far.released == [b"stray", b"once", b"of a lost session", b"last"], far.released
 
 
 @test
