@@ -27,7 +27,7 @@ typedef struct {
 	char         *username, *password, *token, *secret;
 	char         *ca_file, *cert, *key;
 	unsigned      max_refusals, retry_for_ms, dead_letter_expiry_s;
-	bool          sends_arrays;
+	bool          sends_arrays, signs_twice;
 	GPtrArray    *hidden; /* secrets, which no message may show */
 	unsigned      batch_size, timeout_ms, n_connections;
 	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;

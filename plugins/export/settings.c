@@ -73,6 +73,8 @@ const VmqOption export_options[] = {
 	OPTION("token_file", STRING, "a file with a token for the header Authorization"),
 	OPTION("headers", LIST, "further headers, as \"Name: value\""),
 	OPTION("secret_file", STRING, "a file with the secret that signs requests"),
+	OPTION("second_signature", BOOL, "whether a secret without whsec_ is also read as base64",
+	       .fallback = "false"),
 	OPTION("connections", INT, "requests at a time", .fallback = "8", .min = 1, .max = 256),
 	OPTION("batch", BOOL, "whether a request has an array of messages", .fallback = "false"),
 	OPTION("kafka_topic", STRING, "the topic of the records", .max = 249),
@@ -310,6 +312,7 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	settings->dead_letter_expiry_s =
 		(unsigned) ((vmq_conf_get_int(conf, "dead_letter_expiry") + 999) / 1000);
 	settings->sends_arrays = vmq_conf_get_bool(conf, "batch");
+	settings->signs_twice = vmq_conf_get_bool(conf, "second_signature");
 	settings->timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
 	settings->n_connections = (unsigned) vmq_conf_get_int(conf, "connections");
 	settings->has_tls = vmq_conf_get_bool(conf, "tls") || settings->ca_file != NULL ||

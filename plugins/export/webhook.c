@@ -3,6 +3,8 @@
 #include "payload.h"
 #include "web.h"
 
+#include <vibemq/log.h>
+
 #define SECRET_PREFIX "whsec_"
 
 /* ---- signatures ---- */
@@ -37,7 +39,7 @@ decode_secret(const char *secret, gsize *size)
 	return g_base64_decode(digits->str, size);
 }
 
-/* Without the prefix, one verifier takes the secret as it is and another as base64. Each gets its own. */
+/* Without the prefix, one verifier takes the secret as it is and another as base64. */
 static void
 sign(Request *request, const char *id, const char *stamp)
 {
@@ -50,7 +52,7 @@ sign(Request *request, const char *id, const char *stamp)
 
 	if (skip == 0)
 		append_signature(signatures, vmq_bytes(secret), head, request->body);
-	if (size > 0)
+	if (size > 0 && (skip > 0 || request->attempt->settings->signs_twice))
 		append_signature(signatures, (VmqBytes){key, size}, head, request->body);
 	request_add_header(request, "webhook-signature", signatures->str);
 }
@@ -220,13 +222,20 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 		                   "after " SECRET_PREFIX " the secret must be base64");
 		return false;
 	}
+	if (secret != NULL && !g_str_has_prefix(secret, SECRET_PREFIX) &&
+	    !vmq_conf_has(conf, "second_signature"))
+		vmq_warn("export",
+		         "%s: the secret lacks " SECRET_PREFIX ", so it signs as plain text; set "
+		         "second_signature: true if the service reads it as base64, or else false",
+		         settings->name);
 	return web_check(settings, conf, error);
 }
 
 const Driver webhook_driver = {
 	.name = "webhook",
-	.options = (const char *const[]){"token_file", "headers", "secret_file", "connections",
-                                         "partition_by", "format", "batch", NULL},
+	.options =
+		(const char *const[]){"token_file", "headers", "secret_file", "connections",
+                                      "partition_by", "format", "batch", "second_signature", NULL},
 	.batch_size = 200,
 	.retry_for_ms = 30000,
 	.check = webhook_check,

@@ -58,9 +58,13 @@ def only_an_answer_about_the_message_makes_a_dead_letter():
 def each_reading_of_a_secret_has_its_signature():
     key = bytes(range(32))
     text = base64.b64encode(key).decode()
-    for secret, keys in (("whsec_" + text.rstrip("="), [key]), (text, [text.encode(), key]), ("?!", [b"?!"]),
-                         ("my-own secret", [b"my-own secret", base64.b64decode("myownsecret=")])):
-        with Hook() as hook, Exporter(webhook=hook.url, secret_file=secret) as broker:
+    once, twice = {"second_signature": False}, {"second_signature": True}
+    for secret, options, keys in (("whsec_" + text.rstrip("="), {}, [key]), (text, {}, [text.encode()]),
+                                  (text, once, [text.encode()]), (text, twice, [text.encode(), key]),
+                                  ("?!", twice, [b"?!"]),
+                                  ("my-own secret", twice, [b"my-own secret", base64.b64decode("myownsecret=")])):
+        with Hook() as hook, Exporter(webhook=hook.url, secret_file=secret, **options) as broker:
+            assert bool(broker.logged("warn.*lacks whsec_.*second_signature")) == (secret == text and not options)
             broker.send(b"1")
             broker.await_line(exported=1)
             (one,) = hook.requests
