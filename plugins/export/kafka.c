@@ -36,13 +36,29 @@ on_report(rd_kafka_t *producer, const rd_kafka_message_t *message, void *data)
 	kafka->n_awaited--;
 }
 
+static bool
+repeats_nonce(rd_kafka_t *producer)
+{
+	char   mechanism[32] = "";
+	size_t size = sizeof(mechanism);
+
+	rd_kafka_conf_get(rd_kafka_conf(producer), "sasl.mechanisms", mechanism, &size);
+	return rd_kafka_version() < 0x02060100 && g_str_has_prefix(mechanism, "SCRAM");
+}
+
+/* Kafka answers a wrong nonce like a wrong password. */
 static void
 on_error(rd_kafka_t *producer, int code, const char *reason, void *data)
 {
 	Kafka *kafka = data;
 
-	(void) producer;
-	if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || *kafka->trouble == '\0')
+	if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION && repeats_nonce(producer))
+		g_snprintf(
+			kafka->trouble, sizeof(kafka->trouble),
+			"Kafka 4 refuses the SCRAM of librdkafka before 2.6.1, and this is %s; if "
+			"the password is right, upgrade it or use PLAIN with TLS: %s",
+			rd_kafka_version_str(), reason);
+	else if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || *kafka->trouble == '\0')
 		g_strlcpy(kafka->trouble, reason, sizeof(kafka->trouble));
 	if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || code == RD_KAFKA_RESP_ERR__FATAL)
 		kafka->is_hopeless = true;

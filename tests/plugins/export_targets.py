@@ -5,9 +5,11 @@ import ctypes
 import hmac
 import json
 import signal
+import struct
 import threading
 import time
 
+from lib.cloud import Server
 from lib.exports import Exporter, Hook, Influx, Kafka, SteeredKafka, Victoria, flood
 from lib.secure import Authority
 from lib.tap import run, test, within
@@ -312,6 +314,31 @@ def the_certificate_of_kafka_is_checked():
     with Authority() as authority, Hook(authority) as hook, \
             Exporter(kafka="127.0.0.1:%d" % hook.server_port, tls=True) as broker:
         broker.await_error("certificate verify failed")
+
+
+class Doorkeeper(Server):
+    """As much of Kafka as it takes to refuse a login."""
+
+    def serve(self, sock):
+        versions, handshake, authenticate = 18, 17, 36
+        with sock.makefile("rb") as stream:
+            while size := stream.read(4):
+                key, version, number = struct.unpack(">hhi", stream.read(int.from_bytes(size, "big"))[:8])
+                answer = {versions: struct.pack(">hi6h", 35 if version else 0, 2, handshake, 0, 1, authenticate, 0, 0),
+                          handshake: struct.pack(">hi", 0, 0),
+                          authenticate: struct.pack(">hh19si", 58, 19, b"invalid credentials", 0)}[key]
+                sock.sendall(struct.pack(">ii", 4 + len(answer), number) + answer)
+
+
+@test
+@within(60)
+def a_failed_scram_names_a_library_that_kafka_4_refuses():
+    is_old = ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100
+    for mechanism in ("SCRAM-SHA-512", "PLAIN"):
+        with Doorkeeper() as kafka, Exporter(kafka="127.0.0.1:%d" % kafka.port, username="u", password_file="hunter2",
+                                             properties=["sasl.mechanism=" + mechanism]) as broker:
+            broker.await_error("invalid credentials")
+            assert ("before 2.6.1" in broker.line()["last_error"]) == (is_old and mechanism != "PLAIN"), broker.line()
 
 
 run()
