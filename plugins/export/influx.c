@@ -14,18 +14,20 @@
 #define MAX_ANSWER_BYTES ((size_t) 1024 * 1024)
 #define MAX_LISTED       100 /* a list of so many bad lines may have been cut */
 
+/* InfluxDB 3 answers 422 if a line exceeds a limit of the schema, such as 500 columns. */
 static bool
 complains_of(const Request *request, const char *words)
 {
-	return request->status == 400 && strstr(request->answer->str, words) != NULL;
+	return (request->status == 400 || request->status == 422) &&
+	       strstr(request->answer->str, words) != NULL;
 }
 
 static void
-refuse_line(Attempt *attempt, Item *item, const char *why)
+refuse_line(const Request *request, Item *item, const char *why)
 {
-	attempt_fail(attempt, "HTTP status 400");
-	attempt_quote(attempt, why);
-	attempt_refuse(attempt, item);
+	attempt_fail(request->attempt, "HTTP status %ld", request->status);
+	attempt_quote(request->attempt, why);
+	attempt_refuse(request->attempt, item);
 }
 
 /* If all lines are bad, the target may be to blame, which is for the plan to decide. */
@@ -44,7 +46,7 @@ refuse_bad_lines(const Request *request, const GPtrArray *sent)
 		return SEND_REFUSED;
 	for (guint i = 0; i < sent->len; i++)
 		if (faults->pdata[i] != NULL)
-			refuse_line(request->attempt, sent->pdata[i], faults->pdata[i]);
+			refuse_line(request, sent->pdata[i], faults->pdata[i]);
 	return has_stored && n < MAX_LISTED ? SEND_TAKEN : SEND_AGAIN;
 }
 

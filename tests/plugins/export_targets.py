@@ -133,10 +133,10 @@ def the_bad_lines_that_influxdb_3_names_need_no_halving():
     def named(_):
         return {"message": "line protocol parse failed: " + why}
 
-    for complain, statuses in ((listed, [400]), (named, [400, 204])):
+    for complain, statuses in ((listed, [400]), (listed, [422]), (named, [400, 204])):
         def answer(request):
             bad = [i + 1 for i, line in enumerate(request.body.splitlines()) if b"count=7" in line]
-            return (400, json.dumps(complain(bad)).encode()) if bad else (204, b"")
+            return (statuses[0], json.dumps(complain(bad)).encode()) if bad else (204, b"")
 
         with Hook() as hook, Exporter(influx=hook.url) as broker:
             hook.always(503)
@@ -147,7 +147,8 @@ def the_bad_lines_that_influxdb_3_names_need_no_halving():
             broker.await_line(exported=3, dead_letters=2)
             assert [one.status for one in hook.requests if one.body and one.status != 503] == statuses
             for letter in dead_letter(), dead_letter():
-                assert letter["reason"].endswith(why) and '"count":7' in letter["message"]["payload"]
+                assert letter["reason"] == "HTTP status %d: %s" % (statuses[0], why)
+                assert '"count":7' in letter["message"]["payload"]
 
 
 @test
