@@ -13,6 +13,12 @@
 	"EXCEPTION WHEN data_exception OR feature_not_supported "                   \
 	"THEN bad := array_append(bad, cell[1]); WHEN OTHERS THEN END; END LOOP; "
 
+/* The lock lasts until the commit, so of two writers of a row the second sees both. */
+#define REFUSE_TWINS                                                                \
+	"BEGIN PERFORM pg_advisory_xact_lock(hashtext('vibemq export')); "          \
+	"PERFORM FROM %s WHERE id = ANY ('{%s}') GROUP BY id HAVING count(*) > 1; " \
+	"IF FOUND THEN RAISE unique_violation; END IF; END"
+
 typedef struct {
 	uint64_t first_ns, last_ns; /* 0: it is empty */
 } TimeRange;
@@ -175,4 +181,44 @@ lookup_rejected(PGconn *conn, Attempt *attempt, const Rows *rows)
 	}
 	/* Without the right to PL/pgSQL none is found, and the row becomes a dead letter. */
 	return pq_is_ok(result) || (code != NULL && g_str_has_prefix(code, "42")) ? n : -1;
+}
+
+static bool
+has_null_in_key(const Rows *rows, unsigned row, GString *scratch)
+{
+	char *rest = NULL;
+
+	for (guint k = 0, n_read = 0; k < rows->columns->len; k++) {
+		const char *cell = NULL;
+
+		if (!g_array_index(rows->columns, Column, k).is_nullable_key)
+			continue;
+		if (n_read == 0) {
+			rows_append(g_string_truncate(scratch, 0), rows, row, 1);
+			rest = scratch->str;
+		}
+		for (; n_read <= k; n_read++)
+			cell = strsep(&rest, "\t\n");
+		if (g_strcmp0(cell, "\\N") == 0)
+			return true;
+	}
+	return false;
+}
+
+char *
+lookup_make_null_check(const char *table, const Rows *rows)
+{
+	g_autoptr(GString) ids = g_string_new(NULL);
+	g_autoptr(GString) scratch = g_string_new(NULL);
+
+	for (unsigned i = 0; i < rows->n; i++)
+		if (has_null_in_key(rows, i, scratch))
+			g_string_append_printf(ids, ",%s", rows->items[i]->id);
+	if (ids->len == 0)
+		return g_strdup("");
+
+	g_autofree char *program = g_strdup_printf(REFUSE_TWINS, table, ids->str + 1);
+
+	pq_append_literal(g_string_truncate(scratch, 0), program);
+	return g_strconcat("DO ", scratch->str, "; ", NULL);
 }

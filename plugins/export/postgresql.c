@@ -20,11 +20,11 @@
 
 /* These three are about the table t. Its version changes with its columns and unique indexes. */
 #define ATTRIBUTES "pg_attribute WHERE attrelid = t AND attnum > 0 AND NOT attisdropped"
-#define KEYS       "pg_index i WHERE indrelid = t AND indisunique AND indisvalid AND indpred IS NULL"
+#define IS_KEY     "indrelid = t AND indisunique AND indisvalid AND indpred IS NULL"
 #define TABLE_VERSION                                                                     \
 	"concat((SELECT sum(hashtext((attname, atttypid, atttypmod, attnotnull)::text)) " \
 	"FROM " ATTRIBUTES "), "                                                          \
-	"'/', (SELECT sum(indexrelid::bigint) FROM " KEYS "))"
+	"'/', (SELECT sum(indexrelid::bigint) FROM pg_index WHERE " IS_KEY "))"
 
 enum { ABOUT_NAME, ABOUT_TYPE, ABOUT_FULL_TYPE, ABOUT_READABLE, ABOUT_VERSION };
 #define DESCRIBE                                                                \
@@ -32,15 +32,23 @@ enum { ABOUT_NAME, ABOUT_TYPE, ABOUT_FULL_TYPE, ABOUT_READABLE, ABOUT_VERSION };
 	"has_column_privilege(t, attnum, 'SELECT'), " TABLE_VERSION " FROM %s, " ATTRIBUTES
 
 /*
- * A key recognises a repetition if it has `id`, and only columns that the export fills and in which NULL
- * hides no duplicate. The result is whether all such keys have `time`, or NULL if there is none.
+ * A key recognises a repetition if it has `id`, and only columns that the export fills. This chooses the one
+ * with the fewest columns in which NULL would hide a duplicate, and has a row for each of these.
  */
-#define FIND_KEY                                                                                 \
-	"SELECT bool_and('time' = ANY (names)) FROM %s, LATERAL (SELECT indnkeyatts, ARRAY("     \
-	"SELECT attname::text FROM " ATTRIBUTES " AND attnum = ANY (indkey[0:indnkeyatts - 1]) " \
-	"AND (attnotnull OR attname IN ('id', 'time', 'topic', 'qos', 'retain') "                \
-	"OR to_jsonb(i)->>'indnullsnotdistinct' = 'true')) AS names FROM " KEYS ") k "           \
-	"WHERE cardinality(names) = indnkeyatts AND 'id' = ANY (names) AND names <@ ARRAY["
+enum { KEY_HAS_TIME, KEY_HAS_MORE, KEY_NULLABLE };
+#define IS_NEVER_NULL                                                         \
+	"(attnotnull OR attname IN ('id', 'time', 'topic', 'qos', 'retain') " \
+	"OR (to_jsonb(i)->>'indnullsnotdistinct')::bool IS TRUE)"
+#define FIND_KEY                                                                           \
+	"SELECT 'time' = ANY (names), NOT names <@ '{id,time}', nullable FROM ("           \
+	"SELECT names, nullables FROM %s, pg_index i, LATERAL ("                           \
+	"SELECT array_agg(attname::text) AS names, "                                       \
+	"array_agg(attname) FILTER (WHERE NOT " IS_NEVER_NULL ") AS nullables "            \
+	"FROM " ATTRIBUTES " AND attnum = ANY (indkey[0:indnkeyatts - 1])) a "             \
+	"WHERE " IS_KEY " AND cardinality(names) = indnkeyatts "                           \
+	"AND 'id' = ANY (names) AND names <@ ARRAY['id'%s] "                               \
+	"ORDER BY cardinality(nullables) NULLS FIRST, 'time' = ANY (names) LIMIT 1) best " \
+	"LEFT JOIN unnest(nullables) nullable ON true"
 
 /* It follows the COPY, which holds the table's lock, and undoes rows that were made for other columns. */
 #define GUARD                                                                         \
@@ -73,6 +81,7 @@ typedef struct {
 	GString *table, *as_t, *copy; /* SQL */
 	char    *version;             /* of the table, as `columns` have it */
 	bool     is_keyed_by_time;    /* and the user may read that column */
+	bool     is_keyed_by_more;    /* than the identifier and the time */
 	bool     expects_rejects;     /* the last batch had values that the server cannot read */
 	uint64_t opened_ns;
 	GArray  *columns; /* of Column */
@@ -204,29 +213,37 @@ use_column(Database *db, Attempt *attempt, const PGresult *description, Column c
 static bool
 check_key(Database *db, Attempt *attempt, const PGresult *description)
 {
-	g_autoptr(GString) sql = g_string_new(NULL);
+	g_autoptr(GString) filled = g_string_new(NULL);
 	int time = find_row(description, "time");
 
-	g_string_printf(sql, FIND_KEY "'id'", db->as_t->str);
 	for (guint i = 0; i < db->columns->len; i++)
-		pq_append_literal(g_string_append_c(sql, ','),
+		pq_append_literal(g_string_append_c(filled, ','),
 		                  g_array_index(db->columns, Column, i).name);
 
-	g_autoptr(PGresult) key = pq_run(db->conn, attempt, g_string_append(sql, "]")->str, NULL);
+	g_autofree char *sql = g_strdup_printf(FIND_KEY, db->as_t->str, filled->str);
+	g_autoptr(PGresult) key = pq_run(db->conn, attempt, sql, NULL);
 
 	if (!pq_is_ok(key))
 		return false;
-	if (PQgetisnull(key, 0, 0)) {
+	if (PQntuples(key) == 0) {
 		attempt_fail(
 			attempt,
 			"the table %s could get a message twice; give it a column \"id uuid\", "
 			"and a unique index with id and otherwise only columns that the export "
-			"fills and that are NOT NULL",
+		        "fills",
 			db->table->str);
 		return false;
 	}
-	db->is_keyed_by_time = *PQgetvalue(key, 0, 0) == 't' &&
+	db->is_keyed_by_time = *PQgetvalue(key, 0, KEY_HAS_TIME) == 't' &&
 	                       *PQgetvalue(description, time, ABOUT_READABLE) == 't';
+	db->is_keyed_by_more = *PQgetvalue(key, 0, KEY_HAS_MORE) == 't';
+	for (guint i = 0; i < db->columns->len; i++) {
+		Column *column = &g_array_index(db->columns, Column, i);
+
+		for (int k = 0; k < PQntuples(key); k++)
+			column->is_nullable_key |=
+				g_str_equal(PQgetvalue(key, k, KEY_NULLABLE), column->name);
+	}
 	return true;
 }
 
@@ -259,8 +276,7 @@ choose_columns(Database *db, Attempt *attempt)
 		return false;
 	}
 	db->version = g_strdup(PQgetvalue(description, 0, ABOUT_VERSION));
-	g_string_append_printf(db->copy, ") FROM STDIN; " GUARD "; COMMIT", db->as_t->str,
-	                       db->version);
+	g_string_append_printf(db->copy, ") FROM STDIN; " GUARD "; ", db->as_t->str, db->version);
 	return true;
 }
 
@@ -271,8 +287,7 @@ open_database(Database *db, Attempt *attempt)
 
 	db->table = g_string_new(NULL);
 	db->as_t = g_string_new("to_regclass(");
-	/* Without BEGIN, PgBouncer takes the server away at an error, while rows are on their way. */
-	db->copy = g_string_prepend(begin_sql(attempt->settings), "BEGIN; ");
+	db->copy = begin_sql(attempt->settings);
 	db->opened_ns = (uint64_t) g_get_real_time() * 1000;
 	db->columns = g_array_new(false, false, sizeof(Column));
 	pq_append_name(db->table, parts[0]);
@@ -348,8 +363,9 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 		return SEND_FAILED;
 	if (is_fault_of_row(db, result, code))
 		return SEND_REFUSED;
-	/* A device with a wrong clock must not stop the others for want of a partition. */
-	if (g_str_equal(code, "23514") && attempt->settings->time.name != NULL)
+	/* A device with a wrong clock or topic must not stop the others for want of a partition. */
+	if (g_str_equal(code, "23514") &&
+	    (attempt->settings->time.name != NULL || db->is_keyed_by_more))
 		return SEND_DOUBTED;
 	/* A trigger can raise any code. */
 	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
@@ -377,7 +393,10 @@ refuse_losses(Attempt *attempt, const Rows *rows)
 	return SEND_TAKEN;
 }
 
-/* Each further round has more rejected values. */
+/*
+ * Each further round has more rejected values.
+ * Without BEGIN, PgBouncer takes the server away at an error, while rows are on their way.
+ */
 static SendResult
 copy_rows(void **state, Attempt *attempt, const Rows *rows)
 {
@@ -385,7 +404,11 @@ copy_rows(void **state, Attempt *attempt, const Rows *rows)
 	int       n_rejected = db->expects_rejects ? lookup_rejected(db->conn, attempt, rows) : 0;
 
 	while (n_rejected >= 0) {
-		g_autoptr(PGresult) result = pq_run(db->conn, attempt, db->copy->str, rows);
+		g_autofree char *check = lookup_make_null_check(db->table->str, rows);
+		g_autofree char *sql = g_strconcat(
+			*check != '\0' ? "BEGIN ISOLATION LEVEL READ COMMITTED; " : "BEGIN; ",
+			db->copy->str, check, "COMMIT", NULL);
+		g_autoptr(PGresult) result = pq_run(db->conn, attempt, sql, rows);
 		const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
 
 		db->expects_rejects = n_rejected > 0;

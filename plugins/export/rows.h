@@ -34,6 +34,7 @@ typedef struct {
 	Form        form; /* of its type in the table */
 	const Pick *pick;
 	const char *type; /* in SQL; it and the name are interned */
+	bool is_nullable_key; /* with NULL in it, the table's key does not recognise a repetition */
 } Column;
 
 typedef struct {

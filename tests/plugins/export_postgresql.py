@@ -116,7 +116,7 @@ def a_silent_host_is_left_for_the_next(db):
 @within(120)
 def a_table_that_fits_no_message_keeps_them_all(db):
     tables = (("(id uuid, payload text)", "unique index"), ("(id serial PRIMARY KEY, payload text)", "has the type"),
-              ("(id uuid, username text, payload text, UNIQUE (id, username))", '"t2" could get a message twice'),
+              ("(id uuid, at date DEFAULT now(), payload text, UNIQUE (id, at))", '"t2" could get a message twice'),
               ("(id uuid, n serial, payload text, PRIMARY KEY (id, n))", '"t3" could get a message twice'),
               ("(id uuid PRIMARY KEY, data text)", "nothing of the payloads"),
               ("(id uuid PRIMARY KEY, payload text, other int NOT NULL)", "23502"),
@@ -192,6 +192,28 @@ def a_repetition_reads_only_the_partitions_of_its_times(db):
            "PARTITION BY RANGE (time); CREATE TABLE rest PARTITION OF out DEFAULT;"
            "CREATE TABLE old PARTITION OF out FOR VALUES FROM ('2019-01-01') TO ('2020-01-01')")
     lose_an_answer(db, [b"1500000000.7", *NUMBERS], time_member=".")
+
+
+@test
+@within(120)
+def a_key_may_have_a_level_of_the_topic_also_if_that_is_null(db):
+    for level in (1, 2):
+        db.sql("CREATE TABLE out (id uuid, site text, username text, payload jsonb, UNIQUE (id, site%s)) "
+               "PARTITION BY LIST (site); CREATE TABLE rest PARTITION OF out DEFAULT" % (", username" * (level - 1)))
+        lose_an_answer(db, NUMBERS, columns=[{"name": "site", "level": level}])
+        assert set(db.column("site")) == {"a" if level == 1 else None}
+        db.sql("DROP TABLE out CASCADE; DROP FUNCTION IF EXISTS hold")
+
+
+@test
+@within(90)
+def a_site_without_a_partition_does_not_stop_the_others(db):
+    db.sql("CREATE TABLE out (id uuid, site text, payload jsonb, UNIQUE (id, site)) PARTITION BY LIST (site);"
+           "CREATE TABLE a PARTITION OF out FOR VALUES IN ('a')")
+    with Exporter(postgresql=db.url, columns=[{"name": "site", "level": 1}]) as broker:
+        broker.send(b"1", topic="new")
+        broker.send(*NUMBERS)
+        broker.await_line(exported=50, dead_letters=1)
 
 
 @test
