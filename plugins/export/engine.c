@@ -11,6 +11,7 @@
 #include <vibemq/plugin.h>
 
 #define BATCHES_AHEAD   3
+#define LOOK_AHEAD_BYTES (UINT64_C(64) * 1024 * 1024)
 #define NO_ROOM_MS      1000
 #define LOG_INTERVAL_MS 60000
 
@@ -22,6 +23,10 @@ struct Engine {
 	GPtrArray    *read;    /* items for the sender */
 	GQueue        refused; /* items that wait for room among the dead letters */
 	VmqTimer     *timer;   /* for these */
+	uint16_t      window;  /* of the feed */
+	unsigned      n_held;  /* items that are not acknowledged */
+	uint64_t      held_bytes;
+	bool is_halted; /* it was when the window grew, and the target has taken nothing since */
 	TargetState   target;
 	uint64_t      oldest_ns; /* the arrival of the first item of the sender; 0: none */
 	int64_t       counts[N_COUNTS];
@@ -51,9 +56,17 @@ note_failure(Engine *engine, const char *why)
 	                engine->settings->name, why);
 }
 
+static size_t
+weigh(const Item *item)
+{
+	return sizeof(*item) + item->topic.size + item->properties.size + item->payload.size;
+}
+
 static void
 acknowledge(Engine *engine, Item *item, Count as)
 {
+	engine->n_held--;
+	engine->held_bytes -= weigh(item);
 	count(engine, as);
 	feed_acknowledge(engine->feed, item);
 	item_free(item);
@@ -105,6 +118,7 @@ static void
 settle(Engine *engine, Item *item)
 {
 	if (item->fate == FATE_TAKEN) {
+		engine->is_halted = false;
 		unfit_report(item, engine->settings->name);
 		acknowledge(engine, item, COUNT_EXPORTED);
 		return;
@@ -132,6 +146,43 @@ set_target(Engine *engine, TargetState target)
 }
 
 static void
+drop_items(Engine *engine)
+{
+	if (engine->sender != NULL)
+		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
+	g_ptr_array_set_size(engine->read, 0);
+	g_queue_clear_full(&engine->refused, item_free);
+	engine->oldest_ns = engine->held_bytes = engine->n_held = 0;
+}
+
+static uint16_t
+get_usual_window(const Engine *engine)
+{
+	return (uint16_t) (BATCHES_AHEAD * engine->settings->batch_size);
+}
+
+/*
+ * Only a message that the target takes tells bad messages from a broken target. So when failing ones fill
+ * the window, it grows to reach those behind them, until the queue is empty.
+ */
+static void
+adapt_window(Engine *engine, bool is_blocked)
+{
+	uint64_t window = engine->window;
+
+	if (engine->n_held == 0)
+		window = get_usual_window(engine);
+	else if (is_blocked && engine->n_held >= window && window == get_usual_window(engine))
+		window = CLAMP(window * LOOK_AHEAD_BYTES / engine->held_bytes, window, UINT16_MAX);
+	if (window == engine->window)
+		return;
+	engine->window = (uint16_t) window;
+	engine->is_halted = engine->target == TARGET_REFUSES;
+	drop_items(engine);
+	feed_resize(engine->feed, engine->window);
+}
+
+static void
 on_report(void *data, const Report *report)
 {
 	Engine           *engine = data;
@@ -145,8 +196,10 @@ on_report(void *data, const Report *report)
 		return;
 	if (report->error != NULL)
 		note_failure(engine, report->error);
-	if (report->target != TARGET_UNTRIED)
+	if (report->target != TARGET_UNTRIED &&
+	    !(report->target == TARGET_WORKS && engine->is_halted && engine->n_held > 0))
 		set_target(engine, report->target);
+	adapt_window(engine, report->is_blocked);
 }
 
 /* ---- the feed ---- */
@@ -156,6 +209,8 @@ on_item(void *data, Item *item)
 {
 	Engine *engine = data;
 
+	engine->n_held++;
+	engine->held_bytes += weigh(item);
 	if (item->fate == FATE_OPEN)
 		g_ptr_array_add(engine->read, item);
 	else
@@ -170,7 +225,7 @@ on_read(void *data)
 	if (engine->read->len == 0 && feed_get_queueing(engine->feed) != QUEUEING_HERE)
 		return;
 	if (engine->sender == NULL)
-		engine->sender = sender_new(engine->settings, on_report, engine);
+		engine->sender = sender_new(engine->settings, engine->is_halted, on_report, engine);
 	sender_add(engine->sender, engine->read);
 }
 
@@ -179,12 +234,9 @@ on_lost(void *data, const char *why)
 {
 	Engine *engine = data;
 
-	if (engine->sender != NULL)
-		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
-	g_ptr_array_set_size(engine->read, 0);
-	g_queue_clear_full(&engine->refused, item_free);
+	drop_items(engine);
 	engine->target = why != NULL ? TARGET_FAILS : TARGET_UNTRIED;
-	engine->oldest_ns = 0;
+	engine->is_halted = false;
 	if (why != NULL) {
 		g_autofree char *text =
 			g_strconcat("this broker cannot serve the queue: ", why, NULL);
@@ -199,9 +251,8 @@ open_feed(Engine *engine)
 	static const FeedEvents events = {
 		.on_item = on_item, .on_read = on_read, .on_lost = on_lost};
 
-	engine->feed = feed_new(engine->settings->name,
-	                        (uint16_t) (BATCHES_AHEAD * engine->settings->batch_size), &events,
-	                        engine);
+	engine->window = get_usual_window(engine);
+	engine->feed = feed_new(engine->settings->name, engine->window, &events, engine);
 }
 
 Engine *
@@ -227,6 +278,7 @@ engine_reload(Engine *engine, Settings *settings)
 	settings_unref(engine->settings);
 	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->failure_log = (VmqLogLimit){0};
+	engine->is_halted = false;
 	if (has_other_window) {
 		feed_free(engine->feed);
 		on_lost(engine, NULL);

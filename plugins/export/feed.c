@@ -16,6 +16,7 @@ struct Feed {
 	void             *data;
 	VmqStream        *stream; /* NULL: it is not connected */
 	bool              is_subscribed, needs_pings;
+	bool              is_resizing; /* DISCONNECT is sent, and the broker is to close */
 	VmqTimer         *timer;
 	Buf               out;
 };
@@ -44,8 +45,11 @@ on_closed(void *data, const char *why)
 	Feed *feed = data;
 
 	g_clear_pointer(&feed->stream, vmq_stream_free);
-	feed->is_subscribed = feed->needs_pings = false;
-	feed->events->on_lost(feed->data, why);
+	if (feed->is_resizing)
+		vmq_timer_set(feed->timer, 0);
+	else
+		feed->events->on_lost(feed->data, why);
+	feed->is_subscribed = feed->needs_pings = feed->is_resizing = false;
 }
 
 static VmqReason
@@ -76,6 +80,8 @@ on_bytes(void *data, VmqBytes bytes)
 	Feed  *feed = data;
 	size_t at = 0;
 
+	if (feed->is_resizing)
+		return bytes.size;
 	for (size_t used = 0; at < bytes.size; at += used) {
 		MqttPacket       packet;
 		VmqReason        reason;
@@ -137,6 +143,7 @@ feed_check(Feed *feed)
 		connect_here(feed);
 	} else if (!is_chosen && feed->stream != NULL) {
 		disconnect(feed);
+		feed->is_resizing = false;
 		on_closed(feed, NULL);
 	} else if (feed->needs_pings) {
 		mqtt_encode_pingreq(&feed->out);
@@ -172,6 +179,18 @@ feed_free(Feed *feed)
 	buf_free(&feed->out);
 	g_free(feed->id);
 	g_free(feed);
+}
+
+/* A new connection could overtake the last acknowledgements, so the old one has to end first. */
+void
+feed_resize(Feed *feed, uint16_t window)
+{
+	feed->window = window;
+	if (feed->stream == NULL || feed->is_resizing)
+		return;
+	feed->is_resizing = true;
+	mqtt_encode_disconnect(&feed->out, MQTT_V5, &(MqttDisconnect){0});
+	send_out(feed);
 }
 
 void

@@ -26,6 +26,9 @@ typedef struct {
 Feed *feed_new(const char *name, uint16_t window, const FeedEvents *events, void *data);
 void  feed_free(Feed *feed); /* the session stays */
 
+/* Its items can no longer be acknowledged, and come again; on_lost is not called. */
+void feed_resize(Feed *feed, uint16_t window);
+
 /* Connects at once if this node is chosen. */
 void feed_check(Feed *feed);
 

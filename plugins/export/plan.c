@@ -4,7 +4,8 @@
  *
  * Messages that keep their order share a lane, which has one batch running at a time, and pauses on its
  * own. A lane's portion halves with each refusal until the bad message is alone, and doubles with each
- * success. All lanes pause when the target is away, and after each hundred failures without a success.
+ * success. All lanes pause when the target is away. Each hundred failures without a success only defer the
+ * failing lanes: a message that has not been tried may be the one that shows that the target works.
  */
 #include "plan.h"
 
@@ -30,12 +31,21 @@ typedef struct {
 	bool     is_aside;  /* later ones may pass it; such entries are the first of a lane */
 } Entry;
 
-typedef enum { LANE_NEW, LANE_GATHERING, LANE_READY, LANE_RUNNING, LANE_PAUSING } LaneState;
+typedef enum {
+	LANE_NEW,
+	LANE_GATHERING,
+	LANE_READY,
+	LANE_RUNNING,
+	LANE_PAUSING,
+	LANE_DEFERRED, /* until the plan's `repeat_ms` */
+} LaneState;
 
 typedef struct {
-	GList     link; /* in `ready`, or in `waiting` while it gathers or pauses */
+	GList     link; /* in `ready`, in `deferred`, or in `waiting` while it gathers or pauses */
 	LaneState state;
 	GQueue    entries;
+	GList    *last_aside; /* NULL: none is */
+	bool      is_refused; /* its last failure was definite */
 	size_t    bytes;
 	unsigned  key, portion, pause_ms;
 	unsigned  n_failures; /* since its last success */
@@ -64,15 +74,16 @@ typedef struct {
 struct Plan {
 	const Settings *settings;
 	unsigned        max_running, max_portion;
-	GQueue          entries, ready, waiting;
+	GQueue          entries, ready, waiting, deferred;
 	GHashTable     *lanes;
 	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
 	Refusals        refusals;
 	unsigned        n_failures;                   /* since the last success */
 	uint64_t        n_begun, taken_at, paused_at; /* numbers of batches */
+	uint64_t proved_at; /* the first taken after max_refusals; what waited then is believed */
 	TargetState     target;
 	unsigned        pause_ms;
-	int64_t         resume_ms;
+	int64_t resume_ms, repeat_ms; /* the ends of pauses: of all lanes, of failing ones */
 	int64_t hurry_ms; /* a doubt has lately proved right: until then, repetitions do not pause */
 	size_t  max_bytes;
 	int64_t too_long_ms; /* how long the last batch took that was too much */
@@ -85,7 +96,7 @@ keeps_keys_apart(const Settings *settings)
 }
 
 Plan *
-plan_new(const Settings *settings)
+plan_new(const Settings *settings, bool is_halted)
 {
 	Plan *plan = g_new0(Plan, 1);
 	bool  has_lanes = keeps_keys_apart(settings);
@@ -95,6 +106,7 @@ plan_new(const Settings *settings)
 	plan->max_portion = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
 	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	plan->max_bytes = MAX_BATCH_BYTES;
+	plan->refusals.n = is_halted ? settings->max_refusals + 1 : 0;
 	return plan;
 }
 
@@ -118,6 +130,8 @@ make_ready(Plan *plan, Lane *lane)
 	g_assert(lane->state != LANE_READY);
 	if (lane->state == LANE_GATHERING || lane->state == LANE_PAUSING)
 		g_queue_unlink(&plan->waiting, &lane->link);
+	else if (lane->state == LANE_DEFERRED)
+		g_queue_unlink(&plan->deferred, &lane->link);
 	lane->state = LANE_READY;
 	if (lane->passing_ms != 0)
 		g_queue_push_head_link(&plan->ready, &lane->link);
@@ -158,6 +172,19 @@ static bool
 has_gathered(const Lane *lane)
 {
 	return lane->entries.length >= lane->portion || lane->bytes >= GATHER_BYTES;
+}
+
+static GList *
+skip_aside(const Lane *lane)
+{
+	return lane->last_aside != NULL ? lane->last_aside->next : lane->entries.head;
+}
+
+/* A doubt may be an outage, so its lane waits for the sake of the order. A refusal holds up nothing. */
+static bool
+has_untried(const Lane *lane)
+{
+	return lane->n_failures == 0 || (lane->is_refused && skip_aside(lane) != NULL);
 }
 
 /* An empty lane ends. */
@@ -215,13 +242,16 @@ plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms)
 	lane->bytes += weigh(item);
 	if (lane->state == LANE_NEW)
 		go_on(plan, lane);
-	else if (lane->state == LANE_GATHERING && has_gathered(lane))
+	else if (lane->state == LANE_GATHERING ? has_gathered(lane)
+	                                       : lane->state >= LANE_PAUSING && lane->is_refused)
 		make_ready(plan, lane);
 }
 
 static void
 remove_entry(Plan *plan, Lane *lane, Entry *entry)
 {
+	if (lane->last_aside == &entry->in_lane)
+		lane->last_aside = entry->in_lane.prev;
 	g_queue_unlink(&plan->entries, &entry->in_plan);
 	g_queue_unlink(&lane->entries, &entry->in_lane);
 	lane->bytes -= weigh(entry->item);
@@ -231,21 +261,12 @@ remove_entry(Plan *plan, Lane *lane, Entry *entry)
 
 /* ---- making batches ---- */
 
-static GList *
-skip_aside(const Lane *lane)
-{
-	GList *link = lane->entries.head;
-
-	while (link != NULL && ((Entry *) link->data)->is_aside)
-		link = link->next;
-	return link;
-}
-
 /* If all are aside, some may only have met an outage. */
 static GList *
 choose_first(const Plan *plan, Lane *lane, int64_t now_ms)
 {
-	if (lane->passing_ms < plan->resume_ms || now_ms > lane->due_ms)
+	if (lane->passing_ms < plan->resume_ms || now_ms > lane->due_ms ||
+	    (lane->passing_ms < plan->repeat_ms && !has_untried(lane)))
 		lane->passing_ms = 0;
 	if (lane->passing_ms == 0)
 		return lane->entries.head;
@@ -306,9 +327,34 @@ plan_get_due_ms(const Plan *plan)
 		return INT64_MAX;
 	if (tests || plan->ready.length > 0)
 		return plan->resume_ms;
-	return plan->waiting.head != NULL
-	               ? MAX(((Lane *) plan->waiting.head->data)->due_ms, plan->resume_ms)
-	               : INT64_MAX;
+
+	int64_t due_ms = plan->deferred.length > 0 ? plan->repeat_ms : INT64_MAX;
+
+	if (plan->waiting.head != NULL)
+		due_ms = MIN(due_ms, ((Lane *) plan->waiting.head->data)->due_ms);
+	return MAX(due_ms, plan->resume_ms);
+}
+
+/* The deferred ones take turns with each other, but let no untried message wait. */
+static Lane *
+take_lane(Plan *plan, int64_t now_ms)
+{
+	bool   may_repeat = now_ms >= plan->repeat_ms;
+	GList *link;
+
+	if (may_repeat && plan->deferred.length > 0 &&
+	    (plan->ready.length == 0 || plan->n_failures == 0))
+		make_ready(plan, plan->deferred.head->data);
+	while ((link = g_queue_pop_head_link(&plan->ready)) != NULL) {
+		Lane *lane = link->data;
+
+		if (may_repeat || has_untried(lane))
+			return lane;
+		lane->state = LANE_DEFERRED;
+		lane->passing_ms = 0;
+		g_queue_push_tail_link(&plan->deferred, link);
+	}
+	return NULL;
 }
 
 Batch *
@@ -320,8 +366,12 @@ plan_begin(Plan *plan, int64_t now_ms)
 	     (lane = g_queue_peek_head(&plan->waiting)) != NULL && lane->due_ms <= now_ms;)
 		make_ready(plan, lane);
 
-	GList   *link = g_queue_pop_head_link(&plan->ready);
-	Running *running = link != NULL ? fill(plan, link->data, now_ms) : g_new0(Running, 1);
+	Lane *lane = take_lane(plan, now_ms);
+
+	if (lane == NULL && plan->entries.length > 0)
+		return NULL;
+
+	Running *running = lane != NULL ? fill(plan, lane, now_ms) : g_new0(Running, 1);
 
 	running->batch.attempt.settings = plan->settings;
 	running->batch.items = running->items;
@@ -347,9 +397,9 @@ lengthen(unsigned *pause_ms)
 	return *pause_ms - g_random_int() % (*pause_ms / 2);
 }
 
-/* Batches that ran together cause one pause. */
+/* Sets `resume_ms` or `repeat_ms`. Batches that ran together cause one pause. */
 static void
-pause_all(Plan *plan, const Running *running, int64_t now_ms)
+pause_until(Plan *plan, int64_t *end_ms, const Running *running, int64_t now_ms)
 {
 	unsigned pause_ms = 0;
 
@@ -358,7 +408,7 @@ pause_all(Plan *plan, const Running *running, int64_t now_ms)
 		pause_ms = lengthen(&plan->pause_ms);
 	}
 	pause_ms = MAX(pause_ms, running->batch.attempt.retry_after_ms);
-	plan->resume_ms = MAX(plan->resume_ms, now_ms + pause_ms);
+	*end_ms = MAX(*end_ms, now_ms + pause_ms);
 }
 
 /* If a single message is too much, size was not the cause. */
@@ -379,8 +429,9 @@ adapt_size(Plan *plan, const Running *running, int64_t now_ms)
 
 /* The target has taken the first after all, so the others have also failed by its fault. */
 static void
-acquit(const Lane *lane)
+acquit(Lane *lane)
 {
+	lane->last_aside = NULL;
 	for (GList *link = lane->entries.head; link != NULL; link = link->next) {
 		Entry *entry = link->data;
 
@@ -415,9 +466,12 @@ remove_settled(Plan *plan, const Running *running)
 	}
 	if (taken != NULL) {
 		plan->taken_at = MAX(plan->taken_at, running->number);
+		if (plan->refusals.n > plan->settings->max_refusals)
+			plan->proved_at = running->number;
 		plan->refusals =
 			(Refusals){.taken_client = item_hash_key(taken, false), .are_of_one = true};
 		plan->n_failures = plan->pause_ms = 0;
+		plan->repeat_ms = 0;
 		plan->target = TARGET_WORKS;
 		set_failures(plan, lane, 0);
 	}
@@ -459,12 +513,17 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 	bool   is_definite = running->batch.result == SEND_REFUSED;
 	bool   is_believed =
 		entry->item->is_resent ||
-		(is_definite && (running->is_to_blame || count_refusal(plan, entry->item)));
+		(is_definite && (running->is_to_blame || entry->added_at < plan->proved_at ||
+	                         count_refusal(plan, entry->item)));
 
 	if (!is_believed)
 		set_failures(plan, lane, lane->n_failures + 1);
-	entry->is_aside |=
-		is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms);
+	if (!entry->is_aside &&
+	    (is_definite || (lane->n_failures >= LEAST_FAILURES && now_ms >= entry->old_ms))) {
+		entry->is_aside = true;
+		lane->last_aside = &entry->in_lane;
+	}
+	lane->is_refused = is_definite;
 	if (is_believed || (entry->is_aside && running->is_to_blame)) {
 		if (!is_believed)
 			plan->hurry_ms = now_ms + LONGEST_PAUSE_MS;
@@ -478,8 +537,8 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 		lane->pause_ms = MIN(lane->pause_ms, DOUBT_PAUSE_MS / 2);
 	entry->failed_at = get_suspected_at(lane, entry);
 	plan->target = is_definite ? TARGET_REFUSES : TARGET_FAILS;
-	if (++plan->n_failures % FAILURES_AT_ONCE == 0)
-		pause_all(plan, running, now_ms);
+	if (!has_untried(lane) && ++plan->n_failures % FAILURES_AT_ONCE == 0)
+		pause_until(plan, &plan->repeat_ms, running, now_ms);
 	else if (entry->is_aside ? lets_next_pass(plan, lane, entry, is_definite, now_ms)
 	                         : entry->old_ms <= now_ms && now_ms < plan->hurry_ms)
 		return OUTCOME_GOES_ON;
@@ -499,7 +558,7 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 	adapt_size(plan, running, now_ms);
 	if (batch->result == SEND_FAILED || (lane == NULL && is_bad)) {
 		plan->target = TARGET_FAILS;
-		pause_all(plan, running, now_ms);
+		pause_until(plan, &plan->resume_ms, running, now_ms);
 		outcome = OUTCOME_PAUSES;
 	} else if (lane == NULL && batch->result == SEND_TAKEN && plan->entries.length == 0) {
 		plan->target = TARGET_WORKS;
@@ -510,6 +569,7 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 	g_assert(lane->state == LANE_RUNNING);
 	if (n_open < batch->n)
 		lane->passing_ms = 0;
+	lane->is_refused &= is_bad;
 	if (is_bad)
 		lane->portion = MAX(batch->n / 2, 1);
 	else if (batch->result == SEND_TAKEN)
@@ -523,6 +583,13 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 		go_on(plan, lane);
 	}
 	return outcome;
+}
+
+bool
+plan_is_blocked(const Plan *plan, int64_t now_ms)
+{
+	return (plan->target == TARGET_REFUSES || plan->n_stuck > 0) && now_ms >= plan->resume_ms &&
+	       plan->n_running + plan->ready.length == 0;
 }
 
 /* ---- for operators ---- */

@@ -5,6 +5,7 @@
  * A definite refusal makes a dead letter at once, but after `max_refusals` in a row it only counts as a
  * doubt. In doubt a message is repeated; once it has failed five times and is older than `retry_for`,
  * later messages may pass it, and it is given up if the target takes another and then fails on it again.
+ * Messages that were refused keep no other from its first attempt.
  * "Dead letters" in docs/exports.md has the exceptions.
  *
  * It has neither a clock nor a connection. Threads: one at a time.
@@ -21,7 +22,8 @@ typedef enum {
 	OUTCOME_PAUSES,
 } Outcome;
 
-Plan *plan_new(const Settings *settings);
+/* `is_halted`: `max_refusals` has been reached already. */
+Plan *plan_new(const Settings *settings, bool is_halted);
 
 /* No batch may be running. Its items go to `rest`, in the order in which they were added. */
 void plan_free(Plan *plan, GPtrArray *rest);
@@ -38,6 +40,9 @@ void    batch_free(Batch *batch);
 
 /* When plan_begin() may have more, unless something is added or ends before; INT64_MAX: never. */
 int64_t plan_get_due_ms(const Plan *plan);
+
+/* After OUTCOME_PAUSES: the target answers, but takes none of these messages. It might take others. */
+bool plan_is_blocked(const Plan *plan, int64_t now_ms);
 
 unsigned    plan_count_running(const Plan *plan);
 TargetState plan_get_target(const Plan *plan);

@@ -30,6 +30,7 @@ struct Sender {
 	/* Only the thread uses these. */
 	Settings *settings;
 	void     *state;
+	bool      is_halted; /* for the first plan */
 	Plan     *plan; /* NULL: it has no settings */
 };
 
@@ -84,11 +85,13 @@ report(Sender *sender, Item **items, unsigned n, char *error)
 	Mail       *mail = g_new(Mail, 1);
 
 	mail->sender = g_atomic_rc_box_acquire(sender);
-	mail->report = (Report){.settled = g_ptr_array_new_full(n, item_free),
-	                        .settings = g_atomic_rc_box_acquire(sender->settings),
-	                        .error = error,
-	                        .target = plan_get_target(sender->plan),
-	                        .oldest_ns = oldest != NULL ? oldest->time_ns : 0};
+	mail->report =
+		(Report){.settled = g_ptr_array_new_full(n, item_free),
+	                 .settings = g_atomic_rc_box_acquire(sender->settings),
+	                 .error = error,
+	                 .target = plan_get_target(sender->plan),
+	                 .is_blocked = error != NULL && plan_is_blocked(sender->plan, now_ms()),
+	                 .oldest_ns = oldest != NULL ? oldest->time_ns : 0};
 	for (unsigned i = 0; i < n; i++)
 		if (items[i]->fate != FATE_OPEN)
 			g_ptr_array_add(mail->report.settled, items[i]);
@@ -197,7 +200,8 @@ change_settings(Sender *sender, Settings *settings)
 	sender->settings = settings;
 	if (settings == NULL)
 		return;
-	sender->plan = plan_new(settings);
+	sender->plan = plan_new(settings, sender->is_halted);
+	sender->is_halted = false;
 	add_items(sender, (Item **) rest->pdata, rest->len);
 }
 
@@ -259,12 +263,13 @@ sender_reload(Sender *sender, Settings *settings, bool interrupts)
 }
 
 Sender *
-sender_new(Settings *settings, SenderReport on_report, void *data)
+sender_new(Settings *settings, bool is_halted, SenderReport on_report, void *data)
 {
 	Sender *sender = g_atomic_rc_box_new0(Sender);
 
 	sender->on_report = on_report;
 	sender->data = data;
+	sender->is_halted = is_halted;
 	sender->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	sender->serial = vmq_serial_new();
 	sender_reload(sender, settings, false);

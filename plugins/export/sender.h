@@ -13,15 +13,17 @@ typedef struct Sender Sender;
 /* What has happened since the last report. */
 typedef struct {
 	GPtrArray  *settled;   /* items that are no longer open; the receiver may take them out */
-	Settings   *settings;  /* to which the next two apply */
+	Settings   *settings;  /* to which the next three apply */
 	char       *error;     /* NULL: no attempt has failed */
 	TargetState target;    /* TARGET_UNTRIED: as before */
+	bool        is_blocked; /* see plan_is_blocked() */
 	uint64_t    oldest_ns; /* the arrival of its first open item; 0: there is none */
 } Report;
 
 typedef void (*SenderReport)(void *data, const Report *report);
 
-Sender *sender_new(Settings *settings, SenderReport on_report, void *data);
+/* `is_halted`: the previous sender has reached `max_refusals`, so this one believes no refusal yet. */
+Sender *sender_new(Settings *settings, bool is_halted, SenderReport on_report, void *data);
 
 /* Takes the items out of the array. */
 void sender_add(Sender *sender, GPtrArray *items);

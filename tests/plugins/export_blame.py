@@ -7,7 +7,7 @@ import threading
 
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl
-from lib.exports import Exporter, Hook
+from lib.exports import Exporter, Hook, flood
 from lib.tap import run, test, within
 from lib.wait import wait_until
 
@@ -129,6 +129,30 @@ def after_many_refusals_in_a_row_the_backlog_stays(hook):
         hook.always(200)
         broker.await_line(exported=16, dead_letters=15, state="running")
         assert [line["cause"] for line in ask(broker, "health")] == ["dead_letters"]
+
+
+@test
+@within(180)
+def a_good_message_passes_more_bad_ones_than_the_window_holds(hook):
+    for kind, status, n_devices, sender in (("webhook", 409, 7, "other"), ("webhook", 422, 1, "bad0"),
+                                            ("webhook", 400, 70, "other"), ("influx", 422, 7, "bad3")):
+        hook.requests.clear()
+        hook.answer = lambda request: (status if b"wrong" in request.body else 204, b"")
+        with Exporter(batch_size=5, max_refusals=10, retry_for="1h", **{kind: hook.url}) as broker:
+            for i in range(n_devices):
+                flood(broker.client("bad%d" % i), "a", [b"wrong"] * (70 // n_devices))
+            n_believed = 0 if status == 400 else 10
+            wait_until(lambda: len({one.body for one in hook.requests if one.body.count(b"wrong") == 1}) == 70, 60)
+            broker.await_line(state="retrying", dead_letters=n_believed, backlog=70 - n_believed)
+            flood(broker.client(sender), "a", [b"good"])
+            broker.await_line(exported=1)
+            if status == 400:
+                hook.always(204)
+            broker.await_line(backlog=0, state="running", dead_letters=70 if n_believed else 0)
+            flood(broker.client(sender), "a", [b"good"])
+            broker.await_line(backlog=0, exported=2 if n_believed else 72)
+            assert sum(one.body.count(b"good") for one in hook.requests if one.status == 204) == 2
+            assert ask(broker, "counters", counter="vibemq_export_halts_total")[0]["value"] == bool(n_believed)
 
 
 @test

@@ -47,7 +47,7 @@ setup(Kind kind, unsigned n, unsigned n_keys, unsigned seed)
 	                          .max_refusals = 100,
 	                          .retry_for_ms = kind != KIND_DATABASE ? 30000 : 0,
 	                          .sends_arrays = kind == KIND_ARRAYS};
-	sim.plan = plan_new(&sim.settings);
+	sim.plan = plan_new(&sim.settings, false);
 	sim.now_ms = 1;
 	sim.n = n;
 	sim.most_at_once = MOST;
@@ -219,6 +219,35 @@ START_TEST(a_long_run_of_refusals_of_one_client_stops_no_other)
 }
 END_TEST
 
+START_TEST(a_new_message_waits_for_no_pause_of_refused_ones)
+{
+	for (unsigned i = 0; i < 4 * N_KINDS; i++) {
+		setup(i % N_KINDS, WINDOW, i < 2 * N_KINDS ? 7 : 70, i);
+		for (unsigned k = 0; k < WINDOW - 1; k++)
+			sim.answers[k] = SEND_REFUSED;
+		sim.keys[WINDOW - 1] = i % 2 ? 0 : 99;
+		sim.n--;
+		run_for(10 * MINUTE_MS);
+		ck_assert_uint_eq(sim.n_dead, 100);
+		sim.n++;
+		run_for(100);
+		ck_assert_uint_eq(sim.n_taken, 1);
+		finish(MINUTE_MS, WINDOW - 1);
+	}
+}
+END_TEST
+
+START_TEST(a_success_after_a_halt_settles_all_that_have_waited)
+{
+	setup(KIND_WEBHOOK, WINDOW, 200, 1);
+	plan_free(sim.plan, NULL);
+	sim.plan = plan_new(&sim.settings, true);
+	for (unsigned k = 1; k < WINDOW; k++)
+		sim.answers[k] = SEND_REFUSED;
+	finish(MINUTE_MS, WINDOW - 1);
+}
+END_TEST
+
 START_TEST(a_slow_answer_stops_only_its_key)
 {
 	setup(KIND_WEBHOOK, MOST, 100, 1);
@@ -269,5 +298,7 @@ UNIT_MAIN("export-plan", a_target_that_refuses_all_costs_max_refusals_and_few_re
           a_run_of_bad_messages_within_the_window_is_passed,
           a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other,
           a_long_run_of_refusals_of_one_client_stops_no_other, a_slow_answer_stops_only_its_key,
+          a_new_message_waits_for_no_pause_of_refused_ones,
+          a_success_after_a_halt_settles_all_that_have_waited,
           batches_shrink_until_they_fit_and_grow_again,
           exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order)
