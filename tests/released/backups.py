@@ -10,7 +10,7 @@ from lib.control import vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.exports import Hook
 from lib.tap import run
-from released import contents
+from released import contents, operations
 from released.releases import RECORD, for_releases, path
 
 
@@ -54,6 +54,19 @@ def long_queues_and_imported_users_are_restored(folder, release):
             restore(broker, path(release, "queues-backup.xz"))
             contents.check_queues(broker, hook)
             contents.check_imported_users(broker)
+
+
+@for_releases("operations-backup.xz")
+def dead_letters_and_console_rights_are_restored(folder, release):
+    if RECORD:
+        with tempfile.TemporaryDirectory() as old, Hook() as hook:
+            with operations.broker_at(operations.WRITTEN_S, old, hook) as broker:
+                operations.fill(broker, hook)
+                record(broker, path(release, "operations-backup.xz"))
+    with Hook() as hook, operations.broker_at(operations.READ_S, folder, hook) as broker:
+        restore(broker, path(release, "operations-backup.xz"))
+        operations.check_letters(broker, hook)
+        operations.check_rights(broker)
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))

@@ -25,7 +25,7 @@ from lib.pools import finish
 from lib.shelves import dump as dumped
 from lib.tap import run
 from lib.wait import wait_until
-from released import contents
+from released import contents, operations
 from released.releases import RECORD, for_releases, path, unpack
 
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
@@ -191,6 +191,29 @@ def long_queues_and_imported_users_open_whole(folder, release):
     with Hook() as hook, contents.queueing_broker(folder, hook) as broker:
         contents.check_queues(broker, hook)
         contents.check_imported_users(broker)
+
+
+def write_operations(folder):
+    """The file `answers` has what the release itself reads from a copy."""
+    with Hook() as hook:
+        with operations.broker_at(operations.WRITTEN_S, folder, hook) as broker:
+            operations.fill(broker, hook)
+            broker.stop()       # this saves the minutes
+        with tempfile.TemporaryDirectory(prefix="vibemq-") as copy:
+            shutil.copytree(folder, copy, dirs_exist_ok=True)
+            with operations.broker_at(operations.READ_S, copy, hook) as broker:
+                pathlib.Path(folder, "answers").write_text(json.dumps(operations.read_answers(broker), indent=1))
+
+
+@for_releases("operations.tar.xz")
+def dead_letters_the_history_and_console_rights_open_whole(folder, release):
+    restore(release, "operations.tar.xz", folder, write_operations)
+    then = json.loads(pathlib.Path(folder, "answers").read_text())
+    assert {line["type"] for line in then} == {"event", "step", "dead_letter"}
+    with Hook() as hook, operations.broker_at(operations.READ_S, folder, hook) as broker:
+        assert_has_all(*("\n".join(map(json.dumps, lines)) for lines in (operations.read_answers(broker), then)))
+        operations.check_letters(broker, hook)
+        operations.check_rights(broker)
 
 
 # ---- three nodes ----

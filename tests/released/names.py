@@ -34,7 +34,10 @@ ROUTES = ("GET /", "HEAD /", "GET /health/live", "GET /health/ready", "GET /metr
           "GET /api/v1/openapi.json")
 ASKED = {"status": {}, "counters": {}, "commands": {}, "listeners": {}, "peers": {}, "clients": {}, "retained": {},
          "subscriptions": {}, "client": {"client": "anna"}, "why": {"to": "anna", "topic": "a"},
-         "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {}}
+         "cluster": {}, "find": {}, "topics": {}, "queues": {}, "groups": {}, "exports": {}, "health": {},
+         "history": {}, "timeline": {}, "charts": {}, "dead-letters": {},
+         "dead-letters-show": {"of": "$export/webhook", "values": True}}
+ONLY_WITH_GIT = {"member status status.commit"}     # a build from the tarball lacks it
 # The words with which a schema refuses values, and whether a change from one value to another refuses no more.
 LIMITING = {**dict.fromkeys(("minimum", "minLength", "minItems"), operator.ge),
             **dict.fromkeys(("maximum", "maxLength", "maxItems"), operator.le),
@@ -102,11 +105,14 @@ def running(_):
         add_plugins(nodes[1], "%s:%d" % other.addresses[0], authority)
         # http and the bridge: either node may run the bridge and the export
         nodes[2].settings["plugins"] += nodes[1].settings["plugins"][-3:-1]
+        topics = ["kept", "refused"]
+        hook.answer = lambda request: (422 if b'"refused"' in request.body else 200, b"")
         for node in nodes.nodes:
-            node.settings["plugins"].append({"name": "export", "to": [{"webhook": hook.url, "topics": ["kept"]}]})
+            node.settings["plugins"].append({"name": "export", "to": [{"webhook": hook.url, "topics": topics}]})
         with nodes:
             client = nodes[1].client("anna", clean=False, properties={"session_expiry_interval": 1000})
             client.published("kept", b"x", 1, retain=True)
+            client.published("refused", b"x", 1)
             client.subscribed("a", "$share/group/a", qos=1)
             away = nodes[1].client("away", clean=False, properties={"session_expiry_interval": 1000})
             away.subscribed("queued", qos=1)
@@ -125,8 +131,9 @@ def every_name_is_still_there(nodes, release):
     found = set(flags(nodes[1]))
     if RECORD:
         wait_until(lambda: sum("/state" in name or "/15min" in name for name in present(nodes)) >= 10, 20, "$SYS")
+        wait_until(lambda: ask(nodes[1], "history") and ask(nodes[1], "dead-letters"), 20)
         with open(path(release, "names.txt"), "w", encoding="utf-8") as file:
-            file.writelines(name + "\n" for name in sorted(found | present(nodes)))
+            file.writelines(name + "\n" for name in sorted((found | present(nodes)) - ONLY_WITH_GIT))
     with open(path(release, "names.txt"), encoding="utf-8") as file:
         released = set(file.read().splitlines())
     assert len(released) > 100
