@@ -11,7 +11,7 @@
 #define CLEAN_SWEEPS  6  /* after which a consumer has recovered */
 
 #define LOSS_REMEDY                                                                          \
-	"`vibemqctl history` tells how many; make the consumer faster, or raise the limit " \
+	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
 #define FULL_REMEDY                                                                         \
 	"make the consumer faster, or raise max_queued_messages and max_queued_bytes; see " \

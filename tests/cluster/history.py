@@ -64,7 +64,7 @@ def a_death_is_one_event_although_a_clock_is_wrong(nodes):
         assert event["nodes"] == "node1, node2" and before - 30 < event["at_ms"] / 1000 < after + 30, events(nodes[1])
     assert "the history of node3 is missing" in ask(nodes[1], "timeline")[-1]["warning"]
     assert {event["nodes"] for event in events(nodes[1], node="node2")} == {"node2"}
-    assert "node1, node2  node3 is down" in vibemqctl(nodes[1], "history", "--kind", "node", "--text", "node3")
+    assert "node1, node2  node3 is down" in vibemqctl(nodes[1], "timeline", "--kind", "node", "--text", "node3")
     for node in nodes[1], nodes[2]:
         node.client().published("a", b"", 1)
     n = sum(line.get("value", 0) for line in ask(nodes[1], "counters", counter="vibemq_publishes_received_total"))

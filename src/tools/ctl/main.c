@@ -47,6 +47,7 @@ static const GOptionEntry entries[] = {
 /* What the broker tells of the command that was given. */
 typedef struct {
 	const char *name;
+	const char *hint; /* follows the answer, on standard error */
 	bool        is_found, is_record, is_live;
 	JsonArray  *arguments;
 	GString    *verbs; /* with the name "user": "add, list" for user-add and user-list */
@@ -76,7 +77,7 @@ note_command(Command *command, const char *name, const char *help)
 	/* This hyphen is part of a word; the others stand before verbs. */
 	g_strdelimit(words + (g_str_has_prefix(name, "dead-") ? strlen("dead-") : 0), "-", ' ');
 	if (command->name == NULL)
-		printf("  %-20s %s\n", words, g_str_equal(name, "history") ? HISTORY_HELP : help);
+		printf("  %-20s %s\n", words, help);
 	else if (g_str_has_prefix(words, group))
 		g_string_append_printf(command->verbs, "%s%s", command->verbs->len > 0 ? ", " : "",
 		                       words + strlen(group));
@@ -323,13 +324,15 @@ learn_words(Connection *connection, Command *command, char ***words, GError **er
 	return learn_command(connection, command, error);
 }
 
-/* People get the timeline, if the broker has one. Programs get the samples that they always got. */
+/* With arguments other than --samples, "history" is an earlier name of "timeline". */
 static bool
 learn_history(Connection *connection, Command *command, char ***words, GError **error)
 {
 	if (g_strcmp0(**words, "--samples") == 0) {
 		++*words;
-	} else if (**words != NULL || (!options.is_json && options.sort == NULL)) {
+	} else if (**words == NULL && !options.is_json && options.sort == NULL) {
+		command->hint = "this is the load; \"vibemqctl timeline\" lists events";
+	} else if (**words != NULL) {
 		command->name = "timeline";
 		if (!learn_command(connection, command, error))
 			return false;
@@ -450,6 +453,8 @@ main(int argc, char **argv)
 		status = run(connection, &command, argv + 2, &error);
 	if (error != NULL)
 		fprintf(stderr, "vibemqctl: %s\n", error->message);
+	else if (command.hint != NULL && fflush(stdout) == 0)
+		fprintf(stderr, "vibemqctl: %s\n", command.hint);
 	connection_close(connection);
 	json_array_unref(command.arguments);
 	g_string_free(command.verbs, TRUE);
