@@ -14,6 +14,7 @@
 #include "net/recent.h"
 #include "net/subnet.h"
 #include "session/consumer.h"
+#include "session/dead_queue.h"
 
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
@@ -40,6 +41,9 @@ next_like(const char *pattern, uint64_t *position)
 {
 	if (pattern != NULL && strpbrk(pattern, "*?") == NULL)
 		return sessions_next_of(pattern, position);
+	/* The queues of dead letters are listed only for a pattern that names them. */
+	if (pattern != NULL && g_str_has_prefix(pattern, DEAD_LETTERS_PREFIX))
+		return sessions_next_with_groups(position);
 	return sessions_next(position);
 }
 

@@ -9,8 +9,11 @@
 
 typedef struct Session Session;
 
-/* The export or group whose letters and limits it has (own_limits.c); NULL: it is another session. */
+/* The export or group whose letters and limits it has (table.c); NULL: it is another session. */
 const char *dead_letters_get_owner(const Session *session);
+
+/* Whether it only holds the queue of a group or of dead letters, and so counts as no client. */
+bool session_is_only_a_queue(const Session *session);
 
 /* These three do nothing for other sessions. */
 void dead_letters_adopt(Session *session);        /* it was restored, or is arriving */

@@ -9,17 +9,6 @@
 #include "session/inspect.h"
 #include "session/session_priv.h"
 
-const char *
-dead_letters_get_owner(const Session *session)
-{
-	bool is_one = session->owner.mount != NULL &&
-	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
-	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
-	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
-
-	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
-}
-
 const ClientLimits *
 session_limits(const Session *session)
 {

@@ -71,7 +71,7 @@ static size_t
 disconnected_bytes(const Session *session)
 {
 	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
-	    session_is_group_queue(session) || dead_letters_get_owner(session) != NULL)
+	    session_is_only_a_queue(session))
 		return 0;
 	return sizeof(Session) + session->window.bytes +
 	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
@@ -118,7 +118,7 @@ session_free(Session *session)
 	session_stop_moving(session);
 	session_forget_late_will(session);
 	dead_letters_forget(session);
-	vmq_counter_add(core.counters.sessions, -!session_is_group_queue(session));
+	vmq_counter_add(core.counters.sessions, -!session_is_only_a_queue(session));
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
@@ -344,7 +344,7 @@ session_new(const SessionOwner *owner)
 	                                .username = g_strdup(none_if_empty(owner->username))};
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
-	vmq_counter_add(core.counters.sessions, !session_is_group_queue(session));
+	vmq_counter_add(core.counters.sessions, !session_is_only_a_queue(session));
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
 	rights_begin(session);

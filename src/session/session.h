@@ -106,7 +106,7 @@ unsigned sessions_count(void);
  * end. Between two calls, other sessions may come and go, also in later turns.
  */
 Session *sessions_next(uint64_t *position);
-Session *sessions_next_with_groups(uint64_t *position); /* also the queues of shared groups */
+Session *sessions_next_with_groups(uint64_t *position); /* also queues of groups and dead letters */
 Session *
 sessions_next_any(uint64_t *position); /* also what is left of those that have moved away */
 

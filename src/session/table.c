@@ -47,6 +47,23 @@ compare_clients(gconstpointer a, gconstpointer b)
 	return order != 0 ? order : g_strcmp0(one->mount, other->mount);
 }
 
+const char *
+dead_letters_get_owner(const Session *session)
+{
+	bool is_one = session->owner.mount != NULL &&
+	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
+	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
+	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
+
+	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
+}
+
+bool
+session_is_only_a_queue(const Session *session)
+{
+	return session_is_group_queue(session) || dead_letters_get_owner(session) != NULL;
+}
+
 /* ---- changes ---- */
 
 void
@@ -185,7 +202,7 @@ sessions_next(uint64_t *position)
 
 	do
 		session = sessions_next_with_groups(position);
-	while (session != NULL && session_is_group_queue(session));
+	while (session != NULL && session_is_only_a_queue(session));
 	return session;
 }
 

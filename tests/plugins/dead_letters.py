@@ -151,7 +151,7 @@ def letters_that_fail_again_come_back_once_and_can_be_discarded():
     with refused(5) as (broker, hook):
         ids = [line["id"] for line in shown(broker)]
         assert ids == [json.loads(one.body)["id"] for one in hook.requests]
-        assert sum(line.get("queued", 0) for line in ask(broker, "find")) == counter(broker, "dead_letters") == 5
+        assert counter(broker, "dead_letters") == 5
         resend(broker)
         broker.await_line(dead_letters=10, backlog=0)
         assert total(broker, "resending") == 0 and [line["id"] for line in shown(broker)] == ids
@@ -161,6 +161,24 @@ def letters_that_fail_again_come_back_once_and_can_be_discarded():
         assert counter(broker, "dead_letters") == counter(broker, "dead_letters_dropped_total") == 0
         broker.kill()
         assert not shown(broker.start())
+
+
+@test
+@within(120)
+def their_queue_is_no_client_but_is_found_by_its_name():
+    with refused(2) as (broker, _):
+        for is_restarted in False, True:
+            if is_restarted:
+                broker.stop()
+                broker.start().await_line(state="running")
+            wait_until(lambda: counter(broker, "sessions") == 1, 60, lambda: ask(broker, "clients"))
+            for command in "clients", "find":
+                assert [line["client"] for line in ask(broker, command) if "client" in line] == [OUT], command
+            name, = (line["queue"] for line in ask(broker, "queues") if line.get("kind") == "dead letters")
+            for command, client in ("client", name), ("clients", name), ("clients", "$dead-letters/*"):
+                assert ask(broker, command, client=client)[0]["queued"] == 2, (command, client)
+        assert ask(broker, "kick", client=name, end_session=True)[0]["session_ended"]
+        assert total(broker) == 0 and ask(broker, "status")[0]["sessions"] == 1
 
 
 @test
