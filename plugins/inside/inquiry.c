@@ -2,7 +2,7 @@
 /* inquiry.c - asks this broker about the sessions of bridges or exports */
 #include "inquiry.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
 
 /* What the command calls the mount point of a plugin's sessions. */
 #define INSIDE "$inside"
@@ -16,8 +16,9 @@ struct Inquiry {
 static void
 read_line(Inquiry *inquiry, const char *text)
 {
-	g_autoptr(JsonNode) node = *text != '\0' ? json_from_string(text, NULL) : NULL;
-	JsonObject *line = node != NULL ? json_node_get_object(node) : NULL;
+	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
+	JsonObject *line =
+		node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
 
 	if (line == NULL ||
 	    !g_str_equal(json_object_get_string_member_with_default(line, "mount_point", ""),

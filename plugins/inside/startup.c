@@ -2,7 +2,7 @@
 /* startup.c - keeps a node from being ready until messages are queued for the clients of a plugin */
 #include "startup.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -31,7 +31,7 @@ struct Startup {
 static void
 read_line(Startup *startup, const char *text)
 {
-	g_autoptr(JsonNode) node = *text != '\0' ? json_from_string(text, NULL) : NULL;
+	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
 
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
 		return;

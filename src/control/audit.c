@@ -2,8 +2,8 @@
 /* audit.c - the lines in the log that say who has asked for a change, and how it has ended */
 #include "control/audit.h"
 
+#include <internal/json_tree.h>
 #include <internal/timeline.h>
-#include <json-glib/json-glib.h>
 #include <vibemq/log.h>
 
 /* Longer values are cut. */
@@ -97,11 +97,10 @@ audit_begin(const Audit *audit)
 static GString *
 describe_error(VmqBytes line)
 {
-	g_autofree char *text = g_strndup((const char *) line.data, line.size);
-	g_autoptr(JsonNode) json = json_from_string(text, NULL);
+	g_autoptr(JsonNode) json = json_tree_read(line, NULL);
 	GString *error = g_string_new(NULL);
 
-	if (json == NULL)
+	if (json == NULL || !JSON_NODE_HOLDS_OBJECT(json))
 		return error;
 
 	JsonObject *object = json_node_get_object(json);

@@ -3,8 +3,8 @@
 #include "control/commands.h"
 
 #include <internal/control.h>
+#include <internal/json_tree.h>
 #include <internal/text.h>
-#include <json-glib/json-glib.h>
 
 /* Arguments of every command. */
 #define NODE  "node"
@@ -106,33 +106,6 @@ read_value(JsonNode *node)
 	return g_strdup(json_node_get_string(node));
 }
 
-/* The parser calls itself for each level. A request has one. */
-#define MAX_BRACKETS 1000
-
-/* The parser also knows comments and single quotes. From the first of these, all brackets count. */
-static bool
-may_be_nested(VmqBytes json)
-{
-	enum { BETWEEN_TEXTS, IN_TEXT, ESCAPED, UNKNOWN } place = BETWEEN_TEXTS;
-	unsigned n = 0;
-
-	for (size_t i = 0; i < json.size; i++) {
-		uint8_t c = json.data[i];
-
-		if (place == ESCAPED)
-			place = IN_TEXT;
-		else if (place == IN_TEXT)
-			place = c == '\\' ? ESCAPED : c == '"' ? BETWEEN_TEXTS : IN_TEXT;
-		else if (c == '[' || c == '{')
-			n++;
-		else if (c == '\'' || c == '/' || c == '#')
-			place = UNKNOWN;
-		else if (c == '"' && place == BETWEEN_TEXTS)
-			place = IN_TEXT;
-	}
-	return n > MAX_BRACKETS;
-}
-
 /* All values of the object, which has no others. */
 static GHashTable *
 read_values(VmqBytes json)
@@ -144,8 +117,7 @@ read_values(VmqBytes json)
 	const char    *name;
 	JsonNode      *node;
 
-	if (may_be_nested(json) ||
-	    !json_parser_load_from_data(parser, (const char *) json.data, (gssize) json.size, NULL))
+	if (!json_tree_load(parser, json, NULL))
 		return NULL;
 	node = json_parser_get_root(parser);
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))

@@ -9,8 +9,7 @@
 #include "route/router.h"
 #include "session/inspect.h"
 
-#include <json-glib/json-glib.h>
-
+#include <internal/json_tree.h>
 #include <vibemq/hash.h>
 
 /* ---- the command ---- */
@@ -200,7 +199,7 @@ take_publisher(Publisher *publisher, JsonObject *line)
 static void
 take_line(Publisher *publisher, const char *text)
 {
-	g_autoptr(JsonNode) node = *text != '\0' ? json_from_string(text, NULL) : NULL;
+	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
 
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
 		return;

@@ -4,6 +4,8 @@
 
 #include "base/quote.h"
 
+#include <internal/json_tree.h>
+
 struct Survey {
 	VmqAsk    *ask; /* NULL: all have answered */
 	GPtrArray *lines;
@@ -20,7 +22,7 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 	g_auto(GStrv) texts = g_strsplit(all, "\n", -1);
 
 	for (char **text = texts; *text != NULL; text++) {
-		g_autoptr(JsonNode) node = **text != '\0' ? json_from_string(*text, NULL) : NULL;
+		g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(*text), NULL);
 
 		if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
 			continue;

@@ -3,10 +3,13 @@
  * fuzz-json.c - reads any bytes as JSON, with each leniency
  *
  * json-glib must accept what passes without a leniency, and find the same content in each string.
+ * It must go no deeper than json_tree_is_safe() has promised.
  */
 #include "base/json.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
+
+#define SHALLOW 3
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -48,6 +51,31 @@ is_valid(VmqBytes text, JsonLeniency leniency)
 	return json_cursor_finish(&in);
 }
 
+static void
+on_open(int *depth)
+{
+	g_assert(++*depth <= SHALLOW);
+}
+
+static void
+on_close(int *depth)
+{
+	--*depth;
+}
+
+static void
+watch_depth(VmqBytes text)
+{
+	g_autoptr(JsonParser) parser = json_parser_new();
+	int depth = 0;
+
+	g_signal_connect_swapped(parser, "array-start", G_CALLBACK(on_open), &depth);
+	g_signal_connect_swapped(parser, "object-start", G_CALLBACK(on_open), &depth);
+	g_signal_connect_swapped(parser, "array-end", G_CALLBACK(on_close), &depth);
+	g_signal_connect_swapped(parser, "object-end", G_CALLBACK(on_close), &depth);
+	json_tree_load(parser, text, NULL);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -58,5 +86,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		g_assert(is_valid(text, leniency) || !is_strict);
 	if (is_strict && g_utf8_validate_len((const char *) data, size, NULL))
 		compare(text);
+	if (json_tree_is_safe(text, SHALLOW))
+		watch_depth(text);
 	return 0;
 }

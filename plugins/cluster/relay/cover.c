@@ -2,7 +2,7 @@
 /* cover.c - topic filters as the gossip value `subscriptions` */
 #include "relay/cover.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
 #include <string.h>
 
 #include <vibemq/hash.h>
@@ -249,14 +249,8 @@ cover_to_json(const Cover *cover, size_t max_bytes)
 GPtrArray *
 cover_from_json(VmqBytes json)
 {
-	g_autoptr(JsonParser) parser = json_parser_new_immutable();
+	g_autoptr(JsonNode) root = json_tree_read(json, NULL);
 	g_autoptr(GPtrArray) filters = g_ptr_array_new_with_free_func(g_free);
-
-	if (json.size == 0 ||
-	    !json_parser_load_from_data(parser, (const char *) json.data, (gssize) json.size, NULL))
-		return NULL;
-
-	JsonNode *root = json_parser_get_root(parser);
 
 	if (root == NULL || !JSON_NODE_HOLDS_ARRAY(root))
 		return NULL;

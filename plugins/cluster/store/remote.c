@@ -5,6 +5,7 @@
 #include "store/wire.h"
 
 #include <curl/curl.h>
+#include <internal/json_tree.h>
 
 /* Room for any value that these servers take, so that one which is too large is named as that. */
 #define MAX_ANSWER_BYTES (4 * 1024 * 1024)
@@ -170,7 +171,7 @@ remote_call(Remote *remote, const char *method, const char *path, const char *au
 		if (status == 0)
 			remote_fail(remote, REMOTE_ERROR_ANSWER, "the answer has no status", NULL);
 		else
-			*answer = json_from_string(body->str, NULL);
+			*answer = json_tree_read(vmq_bytes(body->str), NULL);
 	}
 	g_free(remote->refusal);
 	remote->refusal = read_refusal(status, *answer, body->str);

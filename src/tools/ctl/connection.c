@@ -3,6 +3,7 @@
 #include "tools/ctl/connection.h"
 
 #include <errno.h>
+#include <internal/json_tree.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -117,7 +118,7 @@ connection_read(Connection *connection, const char **text, GError **error)
 		set_lost(connection, error);
 		return NULL;
 	}
-	if (!json_parser_load_from_data(connection->parser, connection->line, -1, error))
+	if (!json_tree_load(connection->parser, vmq_bytes(connection->line), error))
 		return NULL;
 	node = json_parser_get_root(connection->parser);
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node) ||
