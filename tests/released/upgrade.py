@@ -137,7 +137,9 @@ def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
     pile_up(nodes[1], numbers)
     await_segments(nodes[1], 4)
     for name, node in zip(readers, change_under_traffic(nodes, OLD_BUILD)):
-        assert drain(backend(node, name, filters=(), session_present=True), numbers[-1]) == numbers, name
+        got = drain(backend(node, name, filters=(), session_present=True), numbers[-1])
+        jumps = [(one, following) for one, following in zip([-1] + got, got) if following != one + 1]
+        assert got == numbers, "%s got %d, %d different, with the jumps %s" % (name, len(got), len(set(got)), jumps)
 
 
 run(given=old_nodes)
