@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 
+#include <internal/json_tree.h>
 #include <vibemq/text.h>
 
 /* The place of a fault, or NULL. json-glib decides how numbers and strings may be spelled. */
@@ -33,7 +34,7 @@ json_explain(const char *text, unsigned *line)
 		bad = find_harm(text);
 	if (bad == NULL) {
 		g_signal_connect(parser, "error", G_CALLBACK(on_error), line);
-		return g_strdup(json_parser_load_from_data(parser, text, -1, NULL)
+		return g_strdup(json_tree_load(parser, vmq_bytes(text), NULL)
 		                        ? "it is not an object of JSON"
 		                        : "the JSON is not valid here");
 	}
@@ -56,8 +57,7 @@ json_read_object(VmqBytes text)
 	g_autoptr(JsonParser) parser = json_parser_new_immutable();
 
 	if (text.size == 0 || !g_utf8_validate_len(copy, text.size, NULL) ||
-	    find_harm(copy) != NULL ||
-	    !json_parser_load_from_data(parser, copy, (gssize) text.size, NULL))
+	    find_harm(copy) != NULL || !json_tree_load(parser, text, NULL))
 		return NULL;
 
 	JsonNode *root = json_parser_get_root(parser);
@@ -86,7 +86,7 @@ json_repeats_a_name(const char *text)
 
 	g_signal_connect(parser, "object-member", G_CALLBACK(on_member), &n_lost);
 	g_signal_connect(parser, "object-end", G_CALLBACK(on_object), &n_lost);
-	json_parser_load_from_data(parser, text, -1, NULL);
+	json_tree_load(parser, vmq_bytes(text), NULL);
 	return n_lost != 0;
 }
 

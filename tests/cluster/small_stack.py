@@ -11,6 +11,7 @@ from lib.cluster import Node
 from lib.control import Operator, ask, with_control
 from lib.daemon import Daemon
 from lib.exports import Hook
+from lib.issuer import encode, try_token
 from lib.partner import Partner
 from lib.tap import run, test, within
 from lib.users import write
@@ -58,6 +59,15 @@ def a_request_at_the_control_socket_is_nested(_):
                      json.dumps({"command": "publish", "topic": "a", "payload": "'\\u1" + DEEP})):
             operator.socket.sendall(text.encode() + b"\n")
             assert all(line["type"] != "error" for line in operator.rest()), text[:20]
+
+
+@test
+def the_header_of_a_token_is_nested(_):
+    broker = Daemon()
+    broker.settings["plugins"] = [{"name": "auth", "sources": [{"jwt": {"secret": write(broker, "secret", "s" * 40)}}]}]
+    with broker:
+        for text in TEXTS:
+            assert try_token(broker, ".".join(map(encode, (text.encode(), b"{}", b"sign"))).encode()) >= 0x80, text[:20]
 
 
 @test
