@@ -8,7 +8,7 @@
 
 #include "engine.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
 #include <vibemq/log.h>
 
 struct Census {
@@ -58,7 +58,7 @@ read_part(Census *census, VmqBytes bytes, bool is_last)
 	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
 
 	for (char **line = lines; *line != NULL; line++) {
-		g_autoptr(JsonNode) node = **line != '\0' ? json_from_string(*line, NULL) : NULL;
+		g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(*line), NULL);
 
 		if (node != NULL && JSON_NODE_HOLDS_OBJECT(node))
 			read_line(census, json_node_get_object(node));

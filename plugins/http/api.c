@@ -4,6 +4,8 @@
 
 #include "form.h"
 
+#include <internal/json_tree.h>
+
 #define TYPE "Content-Type: application/x-ndjson\r\n"
 
 typedef struct {
@@ -80,7 +82,7 @@ bool
 api_is_allowed_publish(const Exchange *exchange, VmqBytes command, const Holder *holder)
 {
 	g_autofree char *text = form_read(command, exchange_get_form(exchange));
-	g_autoptr(JsonNode) node = text != NULL ? json_from_string(text, NULL) : NULL;
+	g_autoptr(JsonNode) node = text != NULL ? json_tree_read(vmq_bytes(text), NULL) : NULL;
 	JsonObject *request = node != NULL ? json_node_get_object(node) : NULL;
 
 	return request != NULL &&

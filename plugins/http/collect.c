@@ -2,6 +2,8 @@
 /* collect.c - what this node answers to a few commands */
 #include "collect.h"
 
+#include <internal/json_tree.h>
+
 struct Collect {
 	VmqHost           *host;
 	const char *const *commands; /* those that are left */
@@ -18,7 +20,7 @@ parse(const GString *lines)
 	JsonArray *array = json_array_new();
 
 	for (char **text = texts; *text != NULL; text++) {
-		JsonNode *node = **text != '\0' ? json_from_string(*text, NULL) : NULL;
+		JsonNode *node = json_tree_read(vmq_bytes(*text), NULL);
 
 		if (node != NULL)
 			json_array_add_element(array, node);

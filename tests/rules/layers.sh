@@ -168,6 +168,13 @@ no_macro_reads_the_monotonic_clock_twice()
 	sources src plugins | xargs grep -HnE '(MIN|MAX|CLAMP)[(][^;]*(clock_monotonic_.s|g_get_monotonic_time)[(]'
 }
 
+# These parsers call themselves for each level of a text. src/conf/yaml.c reads events, and counts the levels.
+no_parser_is_called_without_a_limit_of_depth()
+{
+	sources include src plugins contrib | grep -v '^include/internal/json_tree[.]h$' |
+		search_code 'json_parser_load_|json_from_string|json_[a-z_]*(from|deserialize)_data|yaml_parser_load|g_variant_parse'
+}
+
 # src/tools/bench is a program of its own.
 threads_and_locks_are_only_in_src_run()
 {
@@ -255,7 +262,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..12
+echo 1..13
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -310,6 +317,12 @@ check the_codec_does_no_input_or_output_and_reads_no_clock src/mqtt/socket.c src
 echo 'left = MAX(end - clock_monotonic_ms(), 0);' | example src/run/twice.c
 echo 'then = clock_monotonic_ms() - MAX(age, 0);' | example src/run/once.c
 check no_macro_reads_the_monotonic_clock_twice src/run/twice.c
+
+echo 'node = json_from_string(text, NULL);' | example plugins/x/bare.c
+echo 'json_parser_load_from_data(parser, text, -1, NULL);' | example src/control/bare.c
+echo 'json_parser_load_from_data(parser, text, -1, NULL);' | example include/internal/json_tree.h
+echo 'node = json_tree_read(text, NULL);' | example src/control/right.c
+check no_parser_is_called_without_a_limit_of_depth plugins/x/bare.c src/control/bare.c
 
 echo '#include <pthread.h>' | example src/net/thread.c
 echo 'static GMutex lock;' | example plugins/x/lock.c

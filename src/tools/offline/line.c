@@ -5,7 +5,7 @@
 #include "base/quote.h"
 #include "tools/offline/strict.h"
 
-#include <json-glib/json-glib.h>
+#include <internal/json_tree.h>
 
 #define MAX_EXACT_DOUBLE (INT64_C(1) << 53)
 #define BASE64           "_base64"
@@ -257,7 +257,7 @@ line_read(const char *line, Record *record, bool *is_sealed, GPtrArray *memory, 
 
 	if (fault != NULL)
 		return refuse(error, "the line", fault);
-	node = json_from_string(line, error);
+	node = json_tree_read(vmq_bytes(line), error);
 	if (node == NULL && *error != NULL)
 		return false;
 	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
