@@ -172,6 +172,34 @@ def messages_that_are_left_out_are_reported(broker):
     assert '1 messages for "local.bridge" are left out' in done.stderr and "local.bridge" not in done.stdout, done
 
 
+def warnings(file, *options):
+    return subprocess.run([sys.executable, PROGRAM, *options, file], capture_output=True, text=True, check=True).stderr
+
+
+@test
+def a_bridge_gets_a_session_only_if_no_other_matches(broker):
+    for name in "local.old.up", "local.new.up":
+        client = broker.client(name, 4, clean=False)
+        client.subscribed("a", qos=1)
+        client.disconnect()
+    broker.client("writer", 4).published("a", b"x", 1)
+    broker.stop()
+    file = broker.path("mosquitto.db")
+    assert '"client_id":"bridge.up"' in translate(file, "--bridge", "local.new.*", "up")
+    assert '"session"' not in translate(file, "--bridge", "local.*.up", "up")
+    assert warnings(file, "--bridge", "local.*.up", "up").count("1 messages for") == 2
+
+
+@test
+def a_file_that_ends_after_a_chunk_causes_a_warning(broker):
+    broker.client("writer", 4).published("a", b"x", 1, retain=True)
+    broker.stop()
+    file = broker.path("mosquitto.db")
+    assert warnings(file) == ""
+    os.truncate(file, os.path.getsize(file) - 16)
+    assert "1 messages are left out" in warnings(file)
+
+
 @test
 def a_file_that_cannot_be_read_is_refused(broker):
     write(broker)
