@@ -132,7 +132,7 @@ def random_lines_give_a_valid_result(folder):
         one = conversion.Conversion("m.conf", chance.choice(["2.0", "2.1"]))
         one.translate(reading.read(write(folder, "m.conf", text.encode("utf-8", "surrogateescape"))))
         result.yaml = one.to_yaml().encode().decode()
-        assert "Left out" not in result.yaml or one.report.has_changes, text
+        assert "Left out" not in result.yaml or one.report.changes, text
         if n_checked < int(os.environ.get("VMQ_ROUNDS", 40)) and ("Left out" not in result.yaml or i % 20 == 0):
             result.check(folder)
             n_checked += 1

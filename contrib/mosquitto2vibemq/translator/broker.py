@@ -7,7 +7,7 @@ from . import values
 from .output import Section
 from .reading import Line
 from .report import Report
-from .values import KIB, LARGEST_PACKET, MIB, Untranslatable
+from .values import KIB, LARGEST_PACKET, MIB, Malformed, Untranslatable
 
 NO_LOG = "vibemqd logs to standard error, from where the service manager writes to its journal"
 LOG_TIMES = "vibemqd chooses the form of the times in its log"
@@ -155,7 +155,7 @@ class Broker:
 
     def on_include_dir(self, line: Line) -> None:
         if line.problem:
-            raise Untranslatable(line.problem)
+            raise Malformed(line.problem)
         if line.is_included:
             self.report.note(line, "it is ignored, as mosquitto reads it only in the main file")
 

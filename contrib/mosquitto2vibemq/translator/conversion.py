@@ -17,7 +17,7 @@ from .output import Section
 from .reading import Line, file_name
 from .report import Report
 from .security import OPEN_PLUGINS, OWN_PLUGINS, Plugin, Security
-from .values import Untranslatable
+from .values import Malformed, Untranslatable
 
 MAX_LISTENERS = 32
 
@@ -62,8 +62,10 @@ class Place:
 
 
 class Conversion:
-    def __init__(self, file: str, version: str) -> None:
-        self.file, self.version = file, version
+    def __init__(self, file: str, version: str, host: Optional[str] = None) -> None:
+        """With the `host` of a mosquitto that has stopped, bridges get its client identifiers."""
+        self.file, self.version, self.host = file, version, host
+        self.is_malformed = False                   # mosquitto would refuse the file
         self.report = Report(file)
         self.broker = Broker(self.report, version)
         self.default = Listener(self.report)        # has the options before the first `listener` of a file
@@ -92,6 +94,7 @@ class Conversion:
                 self.translate_line(line, place)
             except Untranslatable as why:
                 owner.leave_out(line, str(why))
+                self.is_malformed |= isinstance(why, Malformed)
         self.finish()
         self.note_unused(lines)
 
@@ -126,7 +129,7 @@ class Conversion:
             self.common.translate(line)
         elif option in OF_BRIDGE:
             if place.bridge is None:
-                raise Untranslatable("there is no connection before it in this file")
+                raise Malformed("there is no connection before it in this file")
             place.bridge.translate(line)
         elif option in OF_PLUGINS or option.startswith(("auth_opt_", "plugin_opt_")):
             self.translate_plugin(line, place)
@@ -134,7 +137,7 @@ class Conversion:
             self.is_per_listener |= values.boolean(line)
         else:
             nearest = difflib.get_close_matches(option[:60], OPTIONS, 1, 0.8)
-            raise Untranslatable("unknown option" + (", perhaps %s" % nearest[0] if nearest else ""))
+            raise Malformed("unknown option" + (", perhaps %s" % nearest[0] if nearest else ""))
 
     def translate_plugin(self, line: Line, place: Place) -> None:
         if line.option in ("plugin", "auth_plugin", "global_plugin"):
@@ -220,6 +223,8 @@ class Conversion:
                                    % listener.addresses[0])
         names = Counter(bridge.name for bridge in self.bridges)
         for bridge in self.bridges:
+            if self.host:
+                bridge.plain.setdefault("client_id", "%s.%s" % (self.host, bridge.name))
             bridge.finish()
             if names[bridge.name] > 1:
                 bridge.leave_out(bridge.line, "another connection has the same name")

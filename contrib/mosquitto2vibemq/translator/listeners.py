@@ -112,6 +112,7 @@ class Listener:
         # finish() sets these.
         self.addresses: list[str] = []
         self.files: dict[str, str] = {}
+        self.chain: Optional[str] = None        # a file with certificates that the certfile lacks
 
     @staticmethod
     def options() -> set[str]:
@@ -273,6 +274,7 @@ class Listener:
                                  "is true")
         self.report.unused(self.lines, ("crlfile",), "clients show no certificates")
         if "client_ca" in tls and completes_chain(str(tls["client_ca"]), str(tls["cert"])):
+            self.chain = str(tls["client_ca"])
             self.report.change(self.lines["cafile"], "clients need its intermediate certificates to verify the "
                                                      "broker: append them to the certfile")
             return only("cert", "key")

@@ -42,4 +42,4 @@ def main() -> int:
     sys.stdout.buffer.write(conversion.to_yaml().encode())
     for message in conversion.report.messages():
         print(printable(message), file=sys.stderr)
-    return 1 if conversion.report.has_changes else 0
+    return 1 if conversion.report.changes else 0

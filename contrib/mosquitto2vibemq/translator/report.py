@@ -9,12 +9,14 @@ from .reading import Line
 class Report:
     def __init__(self, file: str) -> None:
         self.file = file
-        self.has_changes = False
+        self.changes: set[str] = set()          # the messages that are not notes
         self.found: dict[str, float] = {}       # the messages, with the positions of their lines
 
-    def add(self, line: Optional[Line], text: str) -> None:
+    def add(self, line: Optional[Line], text: str) -> str:
         place = "%s:%d: %s" % (line.file, line.number, line.option[:60]) if line else self.file
-        self.found["%s: %s" % (place, text)] = line.position if line else float("inf")
+        message = "%s: %s" % (place, text)
+        self.found[message] = line.position if line else float("inf")
+        return message
 
     def note(self, line: Optional[Line], text: str) -> None:
         """A difference that no client notices, or something to check."""
@@ -28,8 +30,7 @@ class Report:
 
     def change(self, line: Optional[Line], text: str) -> None:
         """A difference that clients can notice."""
-        self.has_changes = True
-        self.add(line, text)
+        self.changes.add(self.add(line, text))
 
     def messages(self) -> list[str]:
         return sorted(self.found, key=self.found.__getitem__)

@@ -17,9 +17,13 @@ class Untranslatable(Exception):
     """Carries the reason. The listener or the bridge that the line belongs to is left out."""
 
 
+class Malformed(Untranslatable):
+    """mosquitto refuses the line, too."""
+
+
 def text(line: Line) -> str:
     if not line.value:
-        raise Untranslatable("there is no value")
+        raise Malformed("there is no value")
     if re.search("[\ud800-\udfff]", line.value):
         raise Untranslatable("the value is not UTF-8")
     return line.value
@@ -45,13 +49,13 @@ def path(line: Line) -> str:
 
 def choice(line: Line, *choices: str) -> str:
     if word(line) not in choices:
-        raise Untranslatable('"%s" is none of %s' % (word(line), ", ".join(choices)))
+        raise Malformed('"%s" is none of %s' % (word(line), ", ".join(choices)))
     return word(line)
 
 
 def boolean(line: Line) -> bool:
     if word(line).lower() not in ("true", "1", "false", "0"):
-        raise Untranslatable('"%s" is neither true nor false' % word(line))
+        raise Malformed('"%s" is neither true nor false' % word(line))
     return word(line).lower() in ("true", "1")
 
 
@@ -59,9 +63,9 @@ def to_number(digits: str, least: Optional[int], most: Optional[int]) -> int:
     if re.fullmatch(r"0[0-9]+|0[xX][0-9a-fA-F]+", digits) and not re.fullmatch(r"0+[0-7]", digits):
         raise Untranslatable('mosquitto 2.0 and 2.1 read "%s" differently: write it without the 0 in front' % digits)
     if not re.fullmatch(r"[-+]?[0-9]{1,20}", digits):
-        raise Untranslatable('"%s" is not a number' % digits)
+        raise Malformed('"%s" is not a number' % digits)
     if least is not None and most is not None and not least <= int(digits) <= most:
-        raise Untranslatable("%d is out of range, which is %d to %d" % (int(digits), least, most))
+        raise Malformed("%d is out of range, which is %d to %d" % (int(digits), least, most))
     return int(digits)
 
 
