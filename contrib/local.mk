@@ -91,4 +91,5 @@ EXTRA_DIST += tests/contrib/mosquitto_translation.py
 dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py
 dist_check_SCRIPTS += tests/contrib/upgrade.py
 
+include contrib/docker/mosquitto/local.mk
 include contrib/helm/local.mk

@@ -48,6 +48,47 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
         CMD ["/usr/lib/vibemq/health"]
 
 
+# In place of eclipse-mosquitto: docker build -t vibemq:mosquitto --target mosquitto -f contrib/docker/Dockerfile .
+FROM runtime AS mosquitto
+
+# Of Debian's mosquitto only mosquitto_passwd is installed, so that password files stay readable for mosquitto.
+# Health checks and scripts were written for Alpine: busybox supplies the missing tools, though in Debian it
+# lacks pgrep and nc -z. Debian's own pidof and ps would not show the broker, and its sh knows less than ash.
+RUN apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+        busybox mosquitto-clients netcat-openbsd procps python3 \
+ && cd /tmp && apt-get download mosquitto \
+ && dpkg-deb --extract mosquitto_*.deb package \
+ && install package/usr/bin/mosquitto_passwd /usr/bin/ \
+ && install -D -m 644 package/usr/share/doc/mosquitto/copyright /usr/share/doc/mosquitto/copyright \
+ && rm -rf /tmp/* /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
+ && ln -sf bash /bin/sh && ln -s bash /bin/ash && ln -s certs/ca-certificates.crt /etc/ssl/cert.pem \
+ && for tool in $(busybox --list); do command -v "$tool" >/dev/null || ln -s busybox "/bin/$tool"; done \
+ && ln -s /bin/busybox /usr/local/bin/pidof && ln -s /bin/busybox /usr/local/bin/ps \
+ && usermod --login mosquitto vibemq && groupmod --new-name mosquitto vibemq \
+ && install -d -o mosquitto -g mosquitto /mosquitto /mosquitto/config \
+ && install -d -o mosquitto -g mosquitto -m 1777 /mosquitto/data /mosquitto/log # for any `user:`
+
+COPY contrib/mosquitto2vibemq /usr/lib/vibemq/mosquitto2vibemq
+COPY contrib/docker/mosquitto /usr/lib/vibemq/docker/mosquitto
+RUN cd /usr/lib/vibemq/docker/mosquitto \
+ && ln -s "$PWD/mosquitto" /usr/sbin/ \
+ && cp docker-entrypoint.sh mosquitto-no-auth.conf / \
+ && install -o mosquitto -g mosquitto -m 644 mosquitto.conf /mosquitto/config/ \
+ && python3 -m compileall -q /usr/lib/vibemq
+
+# /dev/shm can be written in a read-only container, too.
+ENV RUNTIME_DIRECTORY=/dev/shm/vibemq \
+    VIBEMQ__STATUS_FILE=/dev/shm/vibemq/status \
+    VIBEMQ_CONTROL=/dev/shm/vibemq/control.sock
+
+VOLUME ["/mosquitto/data", "/mosquitto/log"]
+EXPOSE 1883
+# It starts as root, and the command mosquitto gives that up.
+ENTRYPOINT ["/docker-entrypoint.sh"]
+CMD ["/usr/sbin/mosquitto", "-c", "/mosquitto/config/mosquitto.conf"]
+
+
 # The last target is the default.
 FROM runtime AS vibemq
 
