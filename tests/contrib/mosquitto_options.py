@@ -83,11 +83,11 @@ LINES = [
         cleansession; clientid c; idle_timeout 5; keepalive_interval 10; local_clientid c; local_password p;
         local_username u; notifications false; notifications_local_only; password p; remote_clientid c;
         remote_password p; remote_username other; restart_timeout 5; round_robin; threshold 5; topic other;
-        try_private false; username other"""),
+        notification_topic t; try_private false; username other"""),
     ("bridge", 1, """
         bridge_attempt_unsubscribe false; bridge_bind_address ::1; bridge_certfile f; bridge_ciphers C;
         bridge_ciphers_tls1.3 C; bridge_identity i; bridge_keyfile f; bridge_psk 00; local_cleansession;
-        notification_topic t; start_type lazy"""),
+        start_type lazy"""),
     ("bridge 5.0", 0, "bridge_session_expiry_interval 0xFFFFFFFF"),
     ("bridge 5.0", 1, "bridge_session_expiry_interval 3600"),
     ("bridge with tls", 1, "bridge_insecure; bridge_require_ocsp; bridge_tls_version tlsv1.3"),

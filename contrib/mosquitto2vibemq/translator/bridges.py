@@ -218,14 +218,12 @@ class Bridge:
         if not self.switches["notifications"]:
             self.report.unused(self.lines, ("notification_topic", "notifications_local_only"), "notifications is false")
             return
-        here = "here the state is at $SYS/broker/connection/%s/state" % self.name
         client_id = self.plain.get("client_id", "%s.%s" % (socket.gethostname(), self.name))
         topic = "$SYS/broker/connection/%s/state" % client_id
         if line := self.lines.get("notification_topic"):
-            topic = values.uncommented(line)
-            self.report.change(line, here)
+            topic = self.plain["local_state_topic"] = values.uncommented(line)
         elif client_id != self.name:
-            self.report.note(self.line, here)
+            self.report.note(self.line, "here the state is at $SYS/broker/connection/%s/state" % self.name)
         if not self.switches["notifications_local_only"] and values.is_topic(topic):
             self.plain["state_topic"] = topic
 
