@@ -15,6 +15,7 @@ dist_manual_DATA += docs/internals-moves.md
 dist_manual_DATA += docs/internals-rules.md
 dist_manual_DATA += docs/kubernetes.md
 dist_manual_DATA += docs/monitoring.md
+dist_manual_DATA += docs/one-node.md
 dist_manual_DATA += docs/performance.md
 dist_manual_DATA += docs/proxies.md
 dist_manual_DATA += docs/queues.md

@@ -1,7 +1,11 @@
 # tests/docs: the documents say what the code does
 dist_check_SCRIPTS += tests/docs/manual.py
+dist_check_SCRIPTS += tests/docs/one_node.py
 dist_check_SCRIPTS += tests/docs/package.py
 dist_check_SCRIPTS += tests/docs/pages.py
+# `./dev compose` runs the first of these, which needs Docker.
+EXTRA_DIST += tests/contrib/one_node.py tests/contrib/postgres/Dockerfile tests/contrib/postgres/start
+EXTRA_DIST += tests/lib/guide.py
 
 # Of settings.c the linker keeps only the tables, so the plugin needs nothing of what its functions call.
 check_LTLIBRARIES += tests/docs/options.la
