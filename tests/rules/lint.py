@@ -18,6 +18,7 @@ TOP = os.path.realpath(os.environ["VMQ_TOP_SRCDIR"])
 BUILD = os.environ["VMQ_TOP_BUILDDIR"]
 UNLINTED = "tests/rules/unlinted.txt"
 FOLDERS = (".ci", "contrib", "docs", "etc", "include", "man", "plugins", "src", "tests")
+PACKAGES = "contrib/docker/mosquitto:contrib/mosquitto2vibemq"      # where scripts find theirs
 ANALYZER_STEPS = 20000      # for each function; clang's default takes ten times as long
 
 
@@ -94,7 +95,8 @@ def checks(new, manuals):
         yield "flake8 accepts %d files" % len(python), ["flake8", *python], TOP
     for path in python:
         if not path.startswith("tests/"):
-            yield "mypy accepts " + path, ["mypy", "--strict", "--cache-dir", os.path.join(BUILD, "mypy"), path], TOP
+            yield "mypy accepts " + path, ["env", "MYPYPATH=" + PACKAGES, "mypy", "--strict", "--cache-dir",
+                                           os.path.join(BUILD, "mypy"), path], TOP
     for path in shell:
         yield "shellcheck accepts " + path, ["shellcheck", path], TOP
     for path in manuals:

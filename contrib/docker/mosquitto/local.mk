@@ -18,7 +18,6 @@ EXTRA_DIST += \
 	contrib/docker/mosquitto/supervisor/settings.py \
 	contrib/docker/mosquitto/supervisor/storage.py \
 	contrib/docker/mosquitto/supervisor/variables.py \
-	mypy.ini \
 	tests/contrib/mosquitto_container.py \
 	tests/contrib/move_in.py
 
