@@ -48,6 +48,9 @@ VMQ_EXPORT const VmqOperators *vmq_operators_get(void);
 /* False until the node was ready once: its journal or other nodes may still bring users. */
 VMQ_EXPORT bool vmq_operators_are_complete(void);
 
+/* Remembers a failed login for the command "refused". */
+VMQ_EXPORT void vmq_operators_note_refusal(const char *user, const char *address, const char *why);
+
 VMQ_EXPORT bool vmq_user_is_banned(const char *user);
 VMQ_EXPORT bool vmq_address_is_banned(const char *address); /* as "192.0.2.1:49152" */
 

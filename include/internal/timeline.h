@@ -13,6 +13,7 @@ typedef enum {
 	VMQ_EVENT_LOSS,     /* the subject is the queue, and the count its lost messages */
 	VMQ_EVENT_RELOAD,
 	VMQ_EVENT_CHANGE, /* the subject is the command and who gave it */
+	VMQ_EVENT_LOGIN,  /* a login at the console has failed; the count is 1 */
 	VMQ_N_EVENT_KINDS,
 } VmqEventKind;
 

@@ -239,6 +239,9 @@ put_own_event(VmqAnswer *answer, const TimelineEvent *event)
 {
 	g_autoptr(GString) text = g_string_new(event->text);
 
+	if (event->kind == VMQ_EVENT_LOGIN && event->count > 1)
+		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " failed logins)",
+		                       event->count);
 	if (event->kind == VMQ_EVENT_CHANGE && event->count > 1)
 		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " such commands)",
 		                       event->count);
@@ -467,7 +470,8 @@ static const VmqArgument of_timeline[] = {
 	{.name = "until", .value = "DURATION", .help = "only events that are older"},
 	{.name = "kind",
          .value = "KIND",
-         .help = "run, node, failover, health, loss, reload or change; problem: all warnings and "
+         .help = "run, node, failover, health, loss, reload, change or login; "
+                 "problem: all warnings and "
                  "errors"},
 	{.name = "text", .value = "TEXT", .help = "only events that mention this"},
 	{.name = "count", .value = "N", .help = "the latest so many, up to 500; default: 100"},

@@ -12,8 +12,8 @@
 /* If its kind is full, a subject with so many events pushes out only its own. */
 #define PER_SUBJECT (TIMELINE_PER_KIND / 5)
 
-const char *const timeline_kinds[] = {"run",  "node",   "failover", "health",
-                                      "loss", "reload", "change",   NULL};
+const char *const timeline_kinds[] = {"run",    "node",   "failover", "health", "loss",
+                                      "reload", "change", "login",    NULL};
 const char *const timeline_levels[] = {"error", "warn", "info", NULL};
 
 G_STATIC_ASSERT(G_N_ELEMENTS(timeline_kinds) == VMQ_N_EVENT_KINDS + 1);
@@ -98,7 +98,8 @@ find_evicted(const TimelineEvent *event)
 static void
 append(TimelineEvent *event)
 {
-	GList *replaced = event->kind == VMQ_EVENT_CHANGE ? find_series(event) : NULL;
+	bool   is_summed = event->kind == VMQ_EVENT_CHANGE || event->kind == VMQ_EVENT_LOGIN;
+	GList *replaced = is_summed ? find_series(event) : NULL;
 
 	if (replaced != NULL) {
 		event->count += ((const TimelineEvent *) replaced->data)->count;

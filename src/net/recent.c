@@ -13,6 +13,7 @@
 #include "net/subnet.h"
 #include "run/worker.h"
 
+#include <internal/operators.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 
@@ -330,6 +331,15 @@ recent_note_refusal(const VmqClient *client, const char *mount, const char *why)
 	if (is_remembered(client))
 		add(&refused[vmq_worker_here()], client->id, own, end_new(client, -1, why),
 		    core_limits()->max_recent_clients / 4 / client_workers_count());
+}
+
+/* Only the last refusal of an identifier is listed, so each user gets one of its own. */
+void
+vmq_operators_note_refusal(const char *user, const char *address, const char *why)
+{
+	g_autofree char *id = g_strconcat("(console) ", user, NULL);
+
+	recent_note_refusal(&(VmqClient){.id = id, .username = user, .address = address}, NULL, why);
 }
 
 /* ---- questions ---- */
