@@ -110,6 +110,42 @@ def a_hash_in_the_column_password_does_not_become_the_password(broker):
         assert try_login(broker, "eve", password) == LET_IN
 
 
+def warnings_of(broker, content, *words):
+    load(broker, content, "--replace", *words)
+    with start_vibemqctl(broker, "user", "import", broker.dir + "/users", *words, "--replace", stdout=PIPE,
+                         stderr=PIPE) as process:
+        return process.communicate()[1]
+
+
+@test
+def what_looks_like_a_hash_is_a_password_only_with_the_header_user_id(broker):
+    def encode(size):
+        return base64.b64encode(hashlib.shake_128(b"x").digest(size)).decode()
+
+    for text in (digest(name="md5"), *map(encode, (16, 20, 24, 28, 32, 36, 40, 48, 49, 61, 72, 80)),
+                 encode(8) + ":" + encode(32), encode(16) + "$" + encode(6), encode(40).rstrip("=")):
+        assert "look like hashes" in warnings_of(broker, "user_id,password\neve,%s\n" % text), text
+        assert try_login(broker, "eve", text) == LET_IN
+        for content in ("username,password\neve,%s\n", "user_id,salt,password\neve,x,%s\n",
+                        '[{"login": "eve", "password": "%s"}]'):
+            assert "looks like a hash" in load(broker, content % text, status=1), text
+    assert "look like hashes" in warnings_of(broker, json.dumps([{"user_id": "eve", "password": encode(36)}]))
+    for text in "CorrectHorseBatteryStapleCorrect", "a-long-phrase-with-many-words-in-it", encode(15):
+        assert "hash" not in warnings_of(broker, "username,password\neve,%s\n" % text)
+
+
+@test
+def with_user_id_and_an_algorithm_a_password_is_a_hash_only_if_nothing_speaks_against_it(broker):
+    text, short = digest(PASSWORD), digest(name="md5")
+    for content, password, warning in (
+            ("user_id,password\neve,%s\n" % text, PASSWORD, "--algorithm plain"),
+            ("user_id,password\neve,%s\n" % short, short, "look like hashes"),
+            ("user_id,password,salt\neve,simple,x\n", "simple", ""),
+            ("user_id,password,password_hash\neve,%s,\nnew,,%s\n" % (text, text), text, "look like hashes")):
+        assert warning in warnings_of(broker, content, "--algorithm", "sha256")
+        assert try_login(broker, "eve", password) == LET_IN, content
+
+
 @test
 def the_export_of_emqx_4_is_read_and_that_of_5_is_explained(broker):
     export = json.dumps({

@@ -146,6 +146,7 @@ static void
 warn_of_file(Import *import)
 {
 	bool has_superuser = false, has_guess = false, has_hash_as_password = false;
+	bool has_password_as_hash = false;
 
 	for (guint i = 0; i < import->table->omitted->len; i++)
 		add_warning(import, g_strdup_printf("the %s of this export are not imported",
@@ -166,12 +167,18 @@ warn_of_file(Import *import)
 			                            user->place, "user_id", artifact));
 		has_hash_as_password |=
 			user->hash == NULL && user_rows_looks_hashed(user->password);
+		has_password_as_hash |= user->may_be_plain;
 		has_superuser |= user->is_superuser;
 		has_guess |= user->hash != NULL && g_str_has_prefix(user->hash, SALTED_PREFIX);
 	}
 	if (has_hash_as_password)
 		add_warning(import, g_strdup("some plain passwords look like hashes; if they are, "
 		                             "repeat this with their --algorithm and --replace"));
+	if (has_password_as_hash)
+		add_warning(import,
+		            g_strdup("some values of the column password are taken for hashes; "
+		                     "if they are the passwords themselves, repeat this with "
+		                     "--algorithm plain and --replace"));
 	if (has_superuser && import->superuser_roles == NULL)
 		add_warning(import, g_strdup("superusers have no more rights than the others; "
 		                             "--superuser-roles gives them roles of their own"));

@@ -13,6 +13,9 @@
 
 #define PACKED_SALT_BYTES 4
 
+/* The Base64 of the shortest digest with a salt: MD5 and four bytes. */
+#define SALTED_BASE64_PATTERN "^[\\w+/-]{27}=$|^[\\w+/-]{30,}={0,2}$"
+
 /* A digest in hexadecimal digits or in Base64, or a hash that names its scheme, as $2b$ and {SSHA} do. */
 #define HASH_PATTERN                                                                  \
 	"[[:xdigit:]]{32}|^([\\w+/]{22}==|[\\w+/]{27}=|[\\w+/]{43}=|[\\w+/]{86}==)$|" \
@@ -97,12 +100,38 @@ unpack(const char *text, const char *algorithm)
 	return NULL;
 }
 
-bool
-user_rows_looks_hashed(const char *password)
+static bool
+looks_like_digest(const char *password)
 {
 	g_autofree char *packed = unpack(password, NULL);
 
 	return packed != NULL || g_regex_match_simple(HASH_PATTERN, password, G_REGEX_RAW, 0);
+}
+
+/* Two in five digits of random bytes are capitals, and as many small letters. Words have other shares. */
+static bool
+is_random_base64(const char *text)
+{
+	size_t n_capitals = 0, n_small = 0;
+
+	for (const char *at = text; *at != '\0'; at++) {
+		n_capitals += g_ascii_isupper(*at);
+		n_small += g_ascii_islower(*at);
+	}
+	return 6 * MIN(n_capitals, n_small) >= strlen(text) &&
+	       g_regex_match_simple(SALTED_BASE64_PATTERN, text, G_REGEX_RAW, 0);
+}
+
+/* A salt is encoded together with its digest, or stands beside it. */
+bool
+user_rows_looks_hashed(const char *password)
+{
+	g_auto(GStrv) parts = g_strsplit_set(password, ":$.|;,*#", -1);
+
+	for (char **part = parts; *part != NULL; part++)
+		if (looks_like_digest(*part) || is_random_base64(*part))
+			return true;
+	return looks_like_digest(password);
 }
 
 static const char *
@@ -151,7 +180,7 @@ take_packed_plain(ImportedUser *user, const char *text)
 	g_autofree char   *again = g_base64_encode(bytes, size);
 	g_autofree char   *copy = NULL;
 
-	if (size > PACKED_SALT_BYTES && g_str_equal(again, text) && !user_rows_looks_hashed(again))
+	if (size > PACKED_SALT_BYTES && g_str_equal(again, text) && !looks_like_digest(again))
 		copy = g_strndup((char *) bytes + PACKED_SALT_BYTES, size - PACKED_SALT_BYTES);
 	if (copy == NULL || !g_utf8_validate_len(copy, size - PACKED_SALT_BYTES, NULL))
 		return "this export of EMQX 4 seems to have no plain password here: check "
@@ -159,14 +188,34 @@ take_packed_plain(ImportedUser *user, const char *text)
 	return take_plain(user, copy, "", NULL);
 }
 
+/* A file for EMQX 5. The text is a hash only if --algorithm fits it, and is meant for no other column. */
+static const char *
+take_likely_plain(ImportedUser *user, const char *text, const char *salt, const Hashing *hashing,
+                  bool has_hashes)
+{
+	bool looks_hashed = user_rows_looks_hashed(text);
+
+	user->may_be_plain = hashing->algorithm != NULL && !has_hashes &&
+	                     (looks_hashed || salt != NULL) &&
+	                     take_hash(user, text, salt, hashing) == NULL;
+	if (user->may_be_plain)
+		return NULL;
+	g_clear_pointer(&user->hash, g_free);
+	return take_plain(user, text, "", NULL);
+}
+
 /* The column has plain text in files for EMQX 5, and hashes in EMQX 4. Whoever knows a hash must not get in. */
 static const char *
-take_password(ImportedUser *user, char *const *cells, const Hashing *hashing, bool is_export)
+take_password(ImportedUser *user, const UserRow *row, const Hashing *hashing,
+              const UserTable *table)
 {
-	const char *text = cells[COLUMN_PASSWORD], *salt = cells[COLUMN_SALT];
+	const char *text = row->cells[COLUMN_PASSWORD], *salt = row->cells[COLUMN_SALT];
+	bool        is_export = table->is_export;
 
 	if (is(hashing->algorithm, "plain"))
 		return is_export ? take_packed_plain(user, text) : take_plain(user, text, "", NULL);
+	if (row->has_user_id && !is_export && (salt == NULL || !user_rows_looks_hashed(text)))
+		return take_likely_plain(user, text, salt, hashing, table->has_hashes);
 	if (is_export || (hashing->algorithm != NULL && salt != NULL))
 		return take_hash(user, text, salt, hashing);
 	if (!user_rows_looks_hashed(text))
@@ -194,9 +243,10 @@ take_superuser(ImportedUser *user, const char *text)
 }
 
 static const char *
-take_row(ImportedUser *user, char *const *cells, const Hashing *hashing, bool is_export)
+take_row(ImportedUser *user, const UserRow *row, const Hashing *hashing, const UserTable *table)
 {
-	const char *fault = take_superuser(user, cells[COLUMN_SUPERUSER]);
+	char *const *cells = row->cells;
+	const char  *fault = take_superuser(user, cells[COLUMN_SUPERUSER]);
 
 	if (user->name == NULL)
 		return "user_id is missing";
@@ -210,7 +260,7 @@ take_row(ImportedUser *user, char *const *cells, const Hashing *hashing, bool is
 		return fault;
 	return cells[COLUMN_HASH] != NULL
 	               ? take_hash(user, cells[COLUMN_HASH], cells[COLUMN_SALT], hashing)
-	               : take_password(user, cells, hashing, is_export);
+	               : take_password(user, row, hashing, table);
 }
 
 /* ---- all rows ---- */
@@ -234,7 +284,7 @@ user_rows_convert(UserTable *table, const Hashing *hashing)
 	for (guint i = 0; i < table->rows->len; i++) {
 		UserRow       *row = &g_array_index(table->rows, UserRow, i);
 		ImportedUser   user = {.place = row->place, .name = row->cells[COLUMN_USER]};
-		const char    *fault = take_row(&user, row->cells, hashing, table->is_export);
+		const char    *fault = take_row(&user, row, hashing, table);
 		const UserRow *twin = fault == NULL ? g_hash_table_lookup(rows, user.name) : NULL;
 
 		if (fault == NULL && twin == NULL) {

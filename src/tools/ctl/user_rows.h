@@ -17,6 +17,7 @@ typedef struct {
 	const char *name;            /* belongs to the table */
 	char       *hash, *password; /* one of them */
 	bool        is_superuser;
+	bool        may_be_plain; /* its hash is from a column that can also have plain passwords */
 } ImportedUser;
 
 /* What is wrong with the options, or NULL. */

@@ -43,6 +43,7 @@ row_clear(void *data)
 static void
 end_row(UserTable *table, UserRow *row, bool is_good)
 {
+	table->has_hashes |= row->cells[COLUMN_HASH] != NULL;
 	if (is_good)
 		g_array_append_val(table->rows, *row);
 	else
@@ -268,12 +269,14 @@ is_filler(const GArray *header, const GArray *cells)
 static bool
 read_csv(UserTable *table, const char *text)
 {
-	Csv csv;
+	Csv  csv;
+	bool has_user_id = false;
 	g_autoptr(GArray) header = NULL;
 
 	for (size_t i = 0; header == NULL && i < G_N_ELEMENTS(user_names); i++) {
 		csv = (Csv){.at = text, .line = 1};
 		header = find_header(&csv, user_names[i]);
+		has_user_id = i == 0;
 	}
 	if (header == NULL)
 		return user_table_fail(
@@ -283,7 +286,7 @@ read_csv(UserTable *table, const char *text)
 	if (!check_header(table, header, csv.line - 1))
 		return false;
 	while (*csv.at != '\0') {
-		UserRow row = {.place = csv.line};
+		UserRow row = {.place = csv.line, .has_user_id = has_user_id};
 		g_autoptr(GArray) cells = read_cells(&csv);
 
 		if (cells == NULL)
@@ -331,6 +334,7 @@ fill_entry(UserTable *table, UserRow *row, JsonNode *entry)
 
 	const char *user = find_user_name(json_node_get_object(entry));
 
+	row->has_user_id = user == user_names[0];
 	json_object_iter_init(&iter, json_node_get_object(entry));
 	while (json_object_iter_next(&iter, &name, &value)) {
 		UserColumn column = find_column(name, user);

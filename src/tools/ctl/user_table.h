@@ -26,10 +26,12 @@ typedef enum {
 typedef struct {
 	unsigned place;            /* the number of its line, or of its entry in JSON */
 	char    *cells[N_COLUMNS]; /* UTF-8; NULL: missing or empty */
+	bool     has_user_id;      /* its name has this header, as in files for EMQX 5 */
 } UserRow;
 
 typedef struct {
 	bool       is_json;
+	bool       has_hashes;       /* in the column password_hash */
 	GArray    *rows;             /* of UserRow; without those that could not be read */
 	GPtrArray *faults, *ignored; /* texts; the names of some unknown columns */
 	bool       is_export;        /* of EMQX 4, whose passwords are all hashes */
