@@ -9,17 +9,26 @@ import {button, errors, field, heading, note, pill, search, table} from './parts
 import {poll} from './poll.js';
 
 const password = () => field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'});
-const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas.'});
+const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas. They grant the topics for MQTT.'});
 const tidy = (list) => (list || '').split(',').map((name) => name.trim()).filter(Boolean).join(',');
+
+const all_topics = (checked) => field('All topics over MQTT, unless an ACL file decides', 'all_topics', {type: 'checkbox', checked});
+
+/* The argument roles: the empty list grants no topic, and no list leaves the user unrestricted. */
+function chosen_roles(values) {
+	if (values.all_topics && tidy(values.roles))
+		throw new Error('Roles limit the topics: remove them, or untick “All topics”.');
+	return values.all_topics ? undefined : tidy(values.roles);
+}
 
 function ask_to_add(then) {
 	ask_first({
 		title : 'Add a user',
 		action : 'Add',
 		then,
-		fields : [ field('Name', 'user', {required : true}), password(), roles() ],
+		fields : [ field('Name', 'user', {required : true}), password(), roles(), all_topics(false) ],
 		run : (values) =>
-			change('user-add', {...values, roles : tidy(values.roles) || undefined}),
+			change('user-add', {user : values.user, password : values.password, roles : chosen_roles(values)}),
 		done : (_, {user}) => `${user} can connect now.`
 	});
 }
@@ -47,7 +56,7 @@ function ask_for_rights(user, had, then)
 	});
 }
 
-const actions = ({user, roles : had, console : rights}, then) =>
+const actions = ({user, roles : had, console : rights, every_topic}, then) =>
 	[button('Password', () => ask_first({
 				    title : `A new password for ${user}`,
 				    action : 'Change',
@@ -62,10 +71,9 @@ const actions = ({user, roles : had, console : rights}, then) =>
 			title : `The roles of ${user}`,
 			action : 'Save',
 			then,
-			fields : roles(had),
-			/* Saving no roles would take all rights from a user who has never had any. */
+			fields : [ roles(had), every_topic && all_topics(true) ],
 			run : (values) =>
-				tidy(values.roles) === tidy(had)
+				tidy(values.roles) === tidy(had) && (!every_topic || values.all_topics)
 					? null
 					: change('user-roles', {user, roles : tidy(values.roles)}),
 			done : (answer) =>
