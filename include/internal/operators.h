@@ -39,6 +39,9 @@ typedef struct {
 	 */
 	void *(*check)(const VmqLoginAttempt *attempt);
 	void (*forget)(void *check);
+
+	/* A text, to be freed, that is the same for all addresses that one machine can have. */
+	char *(*get_network)(const char *address);
 } VmqOperators;
 
 /* NULL: no plugin has users. */

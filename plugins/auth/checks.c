@@ -130,6 +130,8 @@ answer(const Pending *pending, VmqReason reason, const char *why)
 
 	if (why != NULL)
 		denials_log_connection(check->client_id, check->username, check->address, why);
+	if (why != NULL && pending->on_verdict != NULL)
+		vmq_operators_note_refusal(check->username, check->address, why);
 	if (pending->on_verdict == NULL)
 		vmq_ticket_answer(pending->ticket, why != NULL ? VMQ_DENY : VMQ_ALLOW, reason, why,
 		                  NULL);
@@ -258,12 +260,8 @@ checks_use_permit(VmqConnect *connect, VmqTicket ticket)
 
 /* ---- the queue ---- */
 
-/*
- * The key of a client's checks in the queue: its IPv4 address, or the first 64 bits of its IPv6 address,
- * because whoever has one IPv6 address usually has the whole /64 network.
- */
-static char *
-queue_key(const char *address)
+char *
+checks_get_network(const char *address)
 {
 	const char      *host = address + (address[0] == '[');
 	g_autofree char *key = g_strndup(host, strcspn(host, address[0] == '[' ? "]" : ":"));
@@ -279,7 +277,7 @@ on_new(void *data)
 {
 	Pending         *pending = data;
 	Checks          *checks = pending->checks;
-	g_autofree char *key = queue_key(pending->check.address);
+	g_autofree char *key = checks_get_network(pending->check.address);
 
 	checks->n_pending++;
 	if (skip_check(pending))

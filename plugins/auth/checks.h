@@ -59,6 +59,12 @@ VmqVerdict checks_add(Checks *checks, const Check *check, VmqConnect *connect, V
 void *checks_add_login(Checks *checks, const Check *check, const VmqLoginAttempt *attempt);
 void  checks_forget_login(void *added);
 
+/*
+ * The key of a client's checks in the queue: its IPv4 address, or the first 64 bits of its IPv6 address,
+ * because whoever has one IPv6 address usually has the whole /64 network.
+ */
+char *checks_get_network(const char *address);
+
 /* Lets the client in if `why` is NULL. Otherwise `why` is a static string for the log. */
 void check_finish(Check *check, VmqReason reason, const char *why);
 

@@ -49,7 +49,8 @@ check(const VmqLoginAttempt *attempt)
 void
 operators_start(_Atomic(Settings *) *settings)
 {
-	static const VmqOperators operators = {find, check, checks_forget_login};
+	static const VmqOperators operators = {find, check, checks_forget_login,
+	                                       checks_get_network};
 
 	current = settings;
 	vmq_operators_set(&operators);

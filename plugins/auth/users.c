@@ -21,6 +21,7 @@ typedef struct {
 	Decoys decoys;
 	bool   is_user; /* the user exists, and the first of the decoys is its hash */
 	bool   is_right;
+	bool   tries_all; /* the right password takes as long as a wrong one */
 
 	const char *why_not; /* for the log, unless it is right */
 	LoginDigest login;
@@ -33,9 +34,9 @@ on_work(void *data)
 	const Check   *check = data;
 	PasswordCheck *mine = check->data;
 
-	for (unsigned i = 0; i < mine->decoys.n && !mine->is_right; i++)
-		mine->is_right = hash_verify(mine->decoys.hashes[i], check->password) && i == 0 &&
-		                 mine->is_user;
+	for (unsigned i = 0; i < mine->decoys.n && (!mine->is_right || mine->tries_all); i++)
+		mine->is_right |= hash_verify(mine->decoys.hashes[i], check->password) && i == 0 &&
+		                  mine->is_user;
 }
 
 static void
@@ -145,6 +146,9 @@ users_check_login(Checks *checks, const VmqLoginAttempt *attempt, const char *wh
 	LoginDigest login = verified_digest(attempt->user, hash != NULL ? hash : "", password);
 	Check       check = make_check(hash, why_not, login, &of_no_files);
 
+	/* A remembered password would be answered sooner, and also while wrong ones get "busy". */
+	check.is_approved = NULL;
+	((PasswordCheck *) check.data)->tries_all = true;
 	return checks_add_login(checks, &check, &checked);
 }
 

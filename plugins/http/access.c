@@ -15,6 +15,9 @@
 
 #define ADVICE "\"openssl rand -base64 32\" prints a good one"
 
+/* The console leaves Authorization to the browser, which may need it for a proxy. */
+#define CONSOLE_FIELD "Vibemq-Authorization"
+
 #define NAME_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-@"
 
 const VmqOption access_options[] = {
@@ -264,14 +267,14 @@ access_warn(const Access *access)
 		                 "and reload; only a restart lets this machine read without one");
 }
 
-VmqBytes
-access_get_token(const VmqHttpRequest *request)
+static VmqBytes
+get_bearer(const VmqHttpRequest *request, const char *field)
 {
 	static const char scheme[] = "Bearer ";
 
 	VmqBytes value = {0};
 
-	if (!vmq_http_next_field(request, "Authorization", &value) || value.size < strlen(scheme) ||
+	if (!vmq_http_next_field(request, field, &value) || value.size < strlen(scheme) ||
 	    g_ascii_strncasecmp((const char *) value.data, scheme, strlen(scheme)) != 0)
 		return vmq_bytes("");
 	value.data += strlen(scheme);
@@ -279,6 +282,22 @@ access_get_token(const VmqHttpRequest *request)
 	for (; value.size > 0 && value.data[0] == ' '; value.size--)
 		value.data++;
 	return value;
+}
+
+VmqBytes
+access_get_token(const VmqHttpRequest *request)
+{
+	VmqBytes token = get_bearer(request, CONSOLE_FIELD);
+
+	return token.size > 0 ? token : get_bearer(request, "Authorization");
+}
+
+/* After a 401, a browser forgets the password that it has for a proxy, and asks for it again. */
+const char *
+access_get_refusal(const VmqHttpRequest *request)
+{
+	return vmq_http_next_field(request, CONSOLE_FIELD, &(VmqBytes){0}) ? "403 Forbidden"
+	                                                                   : "401 Unauthorized";
 }
 
 /* The time that it takes must not tell how much of a token is right. */

@@ -61,8 +61,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Access, access_free)
 /* Warns about files that all users can read or that have no token, and if nobody can ask. */
 void access_warn(const Access *access);
 
-/* What follows "Authorization: Bearer"; empty if there is no such field. */
+/* What follows "Bearer" in the field Vibemq-Authorization, or else in Authorization; may be empty. */
 VmqBytes access_get_token(const VmqHttpRequest *request);
+
+/* The status for a request that lacks a valid token or password: 401, or 403 for the console. */
+const char *access_get_refusal(const VmqHttpRequest *request);
 
 /* The holder of the token of the request; NULL: it has none of theirs. */
 const Holder *access_find(const Access *access, const VmqHttpRequest *request);

@@ -4,6 +4,7 @@
 #include "api.h"
 #include "collect.h"
 #include "login.h"
+#include "login_pace.h"
 #include "metrics.h"
 #include "page.h"
 #include "server.h"
@@ -231,7 +232,8 @@ static void
 answer_login(const Asked *asked)
 {
 	if (check_post(asked))
-		login_begin(asked->exchange, asked->request, asked->http->login_lifetime_ms);
+		login_begin(asked->exchange, asked->request, asked->holder,
+		            asked->http->login_lifetime_ms);
 }
 
 static void
@@ -392,9 +394,11 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 		refuse_method(exchange, route);
 	else if (!route->is_public && asked.holder == NULL &&
 	         login_find(request, &login) == LOGIN_ENDED)
-		login_refuse(exchange, "this login has ended: log in again");
+		login_refuse(exchange, access_get_refusal(request),
+		             "this login has ended: log in again");
 	else if (!route->is_public && asked.holder == NULL)
-		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n",
+		exchange_refuse(exchange, access_get_refusal(request),
+		                "WWW-Authenticate: Bearer\r\n",
 		                "this needs \"Authorization: Bearer TOKEN\", with a token of the "
 		                "option token_file or tokens, or of /login");
 	else if (!route->is_public && !route->is_api && !(asked.holder->rights & ACCESS_READ))
@@ -464,6 +468,12 @@ static const VmqOption options[] = {
          .min = 1000,
          .max = INT64_C(2592000000),
          .help = "after this time a user has to log in again",
+         .reload = true},
+	{.key = "failed_login_delay",
+         .type = VMQ_OPTION_DURATION,
+         .fallback = "2s",
+         .max = 3600000,
+         .help = "after some wrong passwords, one is checked in this time; 0: no limit",
          .reload = true},
 	{.key = "tls",
          .type = VMQ_OPTION_SECTION,
@@ -543,6 +553,7 @@ read_switches(Http *http, const VmqConf *conf)
 		ACCESS_READ | (vmq_conf_get_bool(conf, "show_payloads") ? ACCESS_PAYLOADS : 0);
 	http->max_body_size = (size_t) vmq_conf_get_int(conf, "max_body_size");
 	http->login_lifetime_ms = vmq_conf_get_int(conf, "login_lifetime");
+	login_pace_set_delay((unsigned) vmq_conf_get_int(conf, "failed_login_delay"));
 }
 
 static void
@@ -590,6 +601,7 @@ http_exit(void *state)
 	Http *http = state;
 
 	server_free(http->server);
+	login_pace_stop();
 	access_free(http->access);
 	running = NULL;
 	g_free(http);
@@ -606,6 +618,7 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 
 	http->host = host;
 	http->everybody.name = everybody;
+	login_pace_start();
 	read_switches(http, conf);
 	http->access = access_read(conf, NULL, error);
 	if (http->access != NULL && read_tls(conf, &tls, error))

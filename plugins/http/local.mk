@@ -10,6 +10,7 @@ http_la_SOURCES = plugins/http/access.c plugins/http/access.h \
 	plugins/http/server.c plugins/http/server.h
 http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
 	plugins/http/login.c plugins/http/login.h \
+	plugins/http/login_pace.c plugins/http/login_pace.h \
 	plugins/http/login_token.c plugins/http/login_token.h \
 	plugins/http/merge.c plugins/http/merge.h \
 	plugins/http/openapi.c plugins/http/openapi.h \
@@ -21,7 +22,7 @@ http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/pl
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
 http_la_LIBADD = libjson.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
-dist_check_SCRIPTS += tests/plugins/http_proxies.py tests/plugins/http_rights.py
+dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.py tests/plugins/http_rights.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py
 dist_check_SCRIPTS += tests/cluster/http_login.py tests/plugins/http_login.py
 EXTRA_DIST += tests/lib/browser.py tests/lib/web.py

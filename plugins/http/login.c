@@ -2,12 +2,14 @@
 /* login.c - a user exchanges its password for a token that every node accepts */
 #include "login.h"
 
+#include "login_pace.h"
 #include "login_token.h"
 #include "strict.h"
 
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
+#include <internal/timeline.h>
 #include <vibemq/log.h>
 
 /* ---- keys ---- */
@@ -31,15 +33,6 @@ make_key(void)
 	return key;
 }
 
-static bool
-replace_key(const char *user, GError **error)
-{
-	g_autofree char *name = g_strconcat(VMQ_LOGIN_KEYS, user, NULL);
-	Key              key = make_key();
-
-	return vmq_registry_add(name, key.text, 0, error);
-}
-
 /* A node that can store no key uses one of its own: that is when operators need the console most. */
 static const char *
 get_key(const char *user)
@@ -51,6 +44,56 @@ get_key(const char *user)
 	if (own.text[0] == '\0')
 		own = make_key();
 	return entry != NULL && entry->value != NULL ? entry->value : own.text;
+}
+
+/* The first key of the user, which a logout keeps in the field "first". */
+static char *
+get_proof_key(const char *user)
+{
+	char *first = vmq_registry_get_field(get_key(user), "first");
+
+	return first != NULL ? first : g_strdup(get_key(user));
+}
+
+static bool
+replace_key(const char *user, GError **error)
+{
+	g_autofree char *name = g_strconcat(VMQ_LOGIN_KEYS, user, NULL);
+	g_autofree char *first =
+		vmq_registry_find(VMQ_LOGIN_KEYS, user) != NULL ? get_proof_key(user) : NULL;
+	Key              key = make_key();
+	g_autofree char *value = g_strjoin("\nfirst=", key.text, first, NULL);
+
+	return vmq_registry_add(name, value, 0, error);
+}
+
+/* ---- proofs of an earlier login ---- */
+
+/* What a token signs begins with a digit, so a proof is never the signature of one. */
+static char *
+make_proof(const char *user)
+{
+	g_autofree char *key = get_proof_key(user);
+	g_autofree char *claim = g_strconcat("proof.", user, NULL);
+
+	return g_compute_hmac_for_string(G_CHECKSUM_SHA256, (const guchar *) key, strlen(key),
+	                                 claim, -1);
+}
+
+/* The field has the proofs of the browser's users, with a comma between two. */
+static bool
+has_proof(const VmqHttpRequest *request, const char *user)
+{
+	g_autofree char *proof = make_proof(user);
+	size_t           size = strlen(proof);
+	VmqBytes         proofs = {0};
+
+	if (!vmq_http_next_field(request, "Vibemq-Proof", &proofs))
+		return false;
+	for (size_t at = 0; at + size <= proofs.size; at += size + 1)
+		if (CRYPTO_memcmp(proofs.data + at, proof, size) == 0)
+			return true;
+	return false;
 }
 
 /* ---- tokens ---- */
@@ -105,11 +148,13 @@ login_is_valid(const char *token)
 /* ---- logging in and out ---- */
 
 typedef struct {
-	Exchange *exchange;
-	char     *user;
-	VmqStamp  version; /* of the user whose password is checked; it may change meanwhile */
-	int64_t   lifetime_ms;
-	void     *check;
+	LoginTurn   turn; /* the first member, so that a turn can be converted back */
+	Exchange   *exchange;
+	const char *refusal; /* the status for a wrong password */
+	char       *user, *password;
+	VmqStamp    version; /* of the user whose password is checked; it may change meanwhile */
+	int64_t     lifetime_ms;
+	void       *check; /* NULL: it waits for its turn */
 	void (*forget)(void *check);
 } Attempt;
 
@@ -118,7 +163,13 @@ free_attempt(void *data)
 {
 	Attempt *attempt = data;
 
-	attempt->forget(attempt->check);
+	login_pace_leave(&attempt->turn);
+	if (attempt->check != NULL)
+		attempt->forget(attempt->check);
+	g_free(attempt->turn.source[SOURCE_NETWORK]);
+	g_free(attempt->turn.source[SOURCE_FORWARDED]);
+	OPENSSL_cleanse(attempt->password, strlen(attempt->password));
+	g_free(attempt->password);
 	g_free(attempt->user);
 	g_free(attempt);
 }
@@ -137,22 +188,37 @@ admit(const Attempt *attempt)
 	int64_t          until_ms = g_get_real_time() / 1000 + attempt->lifetime_ms;
 	g_autofree char *name = name_for_log(user);
 	g_autofree char *token = login_token_make(get_key(user), user, attempt->version, until_ms);
-	g_autofree char *body = g_strdup_printf(
-		"{\"token\":\"%s\",\"until_s\":%" G_GINT64_FORMAT "}\n", token, until_ms / 1000);
+	g_autofree char *proof = make_proof(user);
+	g_autofree char *body = g_strdup_printf("{\"token\":\"%s\",\"until_s\":%" G_GINT64_FORMAT
+	                                        ",\"proof\":\"%s\"}\n",
+	                                        token, until_ms / 1000, proof);
 
 	vmq_info("audit", "%s at %s: login: done", name, exchange_get_address(attempt->exchange));
 	exchange_answer(attempt->exchange, "200 OK", SERVER_JSON, vmq_bytes(body));
 }
 
 void
-login_refuse(Exchange *exchange, const char *why)
+login_refuse(Exchange *exchange, const char *status, const char *why)
 {
 	if (vmq_operators_are_complete())
-		exchange_refuse(exchange, "401 Unauthorized", "WWW-Authenticate: Bearer\r\n", why);
+		exchange_refuse(exchange, status, "WWW-Authenticate: Bearer\r\n", why);
 	else
 		exchange_refuse(exchange, "503 Service Unavailable", "Retry-After: 1\r\n",
 		                "this node is starting and may lack users; /health/ready says what "
 		                "it waits for, and /#token=TOKEN opens the console with a token");
+}
+
+/* All of these events have one subject, so the timeline sums them up whatever names are tried. */
+static void
+reject(const Attempt *attempt)
+{
+	g_autofree char *name = name_for_log(attempt->user);
+
+	vmq_timeline_add(VMQ_EVENT_LOGIN, VMQ_LOG_WARN, "console", 1,
+	                 "a login at the console from %s has failed: %s",
+	                 exchange_get_address(attempt->exchange), name);
+	login_refuse(attempt->exchange, attempt->refusal,
+	             "the name or the password is wrong, or this user may not use the console");
 }
 
 static void
@@ -160,28 +226,78 @@ on_verdict(void *data, VmqReason reason)
 {
 	const Attempt *attempt = data;
 
+	if (reason == VMQ_REASON_SUCCESS || reason == VMQ_REASON_SERVER_BUSY)
+		login_pace_refund(&attempt->turn);
 	if (reason == VMQ_REASON_SUCCESS)
 		admit(attempt);
 	else if (reason == VMQ_REASON_SERVER_BUSY)
 		exchange_refuse(attempt->exchange, "503 Service Unavailable", "Retry-After: 1\r\n",
 		                "too many passwords wait for their check: try again");
 	else
-		login_refuse(
-			attempt->exchange,
-			"the name or the password is wrong, or this user may not use the console");
+		reject(attempt);
 }
 
 static void
-check_password(Exchange *exchange, const char *user, const char *password, int64_t lifetime_ms)
+on_turn(LoginTurn *turn)
 {
 	const VmqOperators *operators = vmq_operators_get();
-	Attempt            *attempt = g_new(Attempt, 1);
+	Attempt            *attempt = (Attempt *) turn;
 
-	*attempt = (Attempt){exchange, g_strdup(user), operators->find(user).version, lifetime_ms,
-	                     .forget = operators->forget};
-	attempt->check = operators->check(&(VmqLoginAttempt){
-		user, password, exchange_get_address(exchange), on_verdict, attempt});
-	exchange_set_work(exchange, attempt, NULL, free_attempt);
+	if (operators == NULL) /* the broker stops, and is about to close the connection */
+		return;
+	attempt->version = operators->find(attempt->user).version;
+	attempt->forget = operators->forget;
+	attempt->check = operators->check(
+		&(VmqLoginAttempt){attempt->user, attempt->password,
+	                           exchange_get_address(attempt->exchange), on_verdict, attempt});
+}
+
+static void
+on_crowded_out(LoginTurn *turn)
+{
+	exchange_refuse(
+		((Attempt *) turn)->exchange, "429 Too Many Requests", "Retry-After: 5\r\n",
+		"too many logins wait after wrong passwords (failed_login_delay), so this "
+		"one was not checked: try again, or use a browser that has logged in before");
+}
+
+/* The last address of X-Forwarded-For, which the nearest proxy has written, or else the client. */
+static char *
+get_forwarded_network(const VmqHttpRequest *request)
+{
+	VmqBytes last = vmq_bytes("");
+
+	for (VmqBytes field = {0}; vmq_http_next_field(request, "X-Forwarded-For", &field);)
+		last = field;
+
+	g_autofree char *list = g_strndup((const char *) last.data, last.size);
+	char            *comma = strrchr(list, ',');
+	const char      *host = g_strstrip(comma != NULL ? comma + 1 : list);
+	bool             is_bare_ipv6 = *host != '[' && strchr(host, ':') != strrchr(host, ':');
+	g_autofree char *address = g_strdup_printf(is_bare_ipv6 ? "[%s]" : "%s", host);
+
+	return vmq_operators_get()->get_network(address);
+}
+
+/* Whoever may change users can vouch for one, and so get the proof for its first login. */
+static void
+queue_attempt(Attempt values, const VmqHttpRequest *request, const Holder *holder)
+{
+	const VmqOperators *operators = vmq_operators_get();
+	Attempt            *attempt = g_memdup2(&values, sizeof(values));
+	bool                is_known = (holder != NULL && holder->rights & ACCESS_CHANGE) ||
+	                has_proof(request, attempt->user);
+
+	attempt->refusal = access_get_refusal(request);
+	attempt->turn = (LoginTurn){
+		.source = {operators->get_network(exchange_get_address(values.exchange)),
+	                   get_forwarded_network(request), attempt->user},
+		.on_turn = on_turn,
+		.on_crowded_out = on_crowded_out};
+	exchange_set_work(attempt->exchange, attempt, NULL, free_attempt);
+	login_pace_enter(&attempt->turn, is_known && operators->find(attempt->user).rights != 0
+	                                         ? attempt->user
+	                                         : NULL);
 }
 
 /* NULL unless `body` is an object of two members, and this one is a string. */
@@ -200,7 +316,8 @@ get_text(JsonNode *body, const char *name)
 }
 
 void
-login_begin(Exchange *exchange, const VmqHttpRequest *request, int64_t lifetime_ms)
+login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *holder,
+            int64_t lifetime_ms)
 {
 	g_autofree char *why = NULL;
 	g_autoptr(JsonNode) body = strict_parse(exchange_get_form(exchange), &why);
@@ -225,7 +342,11 @@ login_begin(Exchange *exchange, const VmqHttpRequest *request, int64_t lifetime_
 	else if (vmq_address_is_banned(exchange_get_address(exchange)))
 		exchange_refuse(exchange, "403 Forbidden", "", "this address is banned");
 	else if (!exchange_refuse_if_busy(exchange))
-		check_password(exchange, user, password, lifetime_ms);
+		queue_attempt((Attempt){.exchange = exchange,
+		                        .user = g_strdup(user),
+		                        .password = g_strdup(password),
+		                        .lifetime_ms = lifetime_ms},
+		              request, holder);
 }
 
 void

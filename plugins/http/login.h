@@ -7,6 +7,9 @@
  * the key. The key is an entry of its own: as a part of the user's, a logout at one node could overwrite
  * the loss of a right at another.
  *
+ * A login also gives the browser a proof, which lets its later attempts pass those of strangers
+ * (login_pace.h). It grants nothing else, so it outlasts a logout and changes of the user.
+ *
  * There is no cookie, which a browser would also send for other sites, and to other ports.
  *
  * Threads: control.
@@ -28,9 +31,10 @@ typedef enum {
 LoginState login_find(const VmqHttpRequest *request, Holder *holder);
 bool       login_is_valid(const char *token);
 
-/* Answers 401, or 503 while the node may lack the user: its browser then keeps the login. */
-void login_refuse(Exchange *exchange, const char *why);
+/* Answers `status`, or 503 while the node may lack the user: its browser then keeps the login. */
+void login_refuse(Exchange *exchange, const char *status, const char *why);
 
-/* Answer POST /login and POST /logout. */
-void login_begin(Exchange *exchange, const VmqHttpRequest *request, int64_t lifetime_ms);
+/* Answer POST /login and POST /logout. For a login, `holder` may be NULL. */
+void login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *holder,
+                 int64_t lifetime_ms);
 void login_end(Exchange *exchange, const Holder *holder);

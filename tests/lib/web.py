@@ -1,16 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """web.py - a daemon with the plugin http"""
+import contextlib
 import http.client
 import json
 import os
+import pathlib
 import socket
+import subprocess
+import tempfile
 import urllib.parse
 
-from lib.daemon import Daemon
+from lib.daemon import Daemon, die_with_parent
 from lib.tap import PATIENCE
 from lib.users import PASSWORD, write
+from lib.wait import wait_until
 
 TOKEN, OTHER_TOKEN = "a token that has 32 characters, or more", "another token that has 32 characters"
+NGINX = """daemon off; master_process off; pid nginx.pid; events {}
+http {
+    access_log off;
+    client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+    server { listen %s; location / { proxy_pass http://127.0.0.1:%d; %s } }
+}"""
+AUTH_BASIC = "auth_basic x; auth_basic_user_file users;"     # for the user outer with the password door
 
 
 class Broker(Daemon):
@@ -67,6 +79,21 @@ class Broker(Daemon):
         with socket.create_connection(self.address(), 20 * PATIENCE) as talk:
             talk.sendall(request)
             return b"".join(iter(lambda: talk.recv(65536), b""))
+
+
+@contextlib.contextmanager
+def behind_nginx(port, address, directives):
+    """nginx listens at `address`, and passes requests on to `port`."""
+    with tempfile.TemporaryDirectory() as folder:
+        pathlib.Path(folder, "conf").write_text(NGINX % (address, port, directives), encoding="ascii")
+        pathlib.Path(folder, "users").write_text("outer:{PLAIN}door\n", encoding="ascii")
+        with subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", os.path.join(folder, "conf"), "-e", "log"],
+                              preexec_fn=die_with_parent) as process:
+            try:
+                wait_until(lambda: os.path.exists(os.path.join(folder, "nginx.pid")), 10, "nginx")
+                yield
+            finally:
+                process.kill()
 
 
 def add_http(node):

@@ -23,7 +23,7 @@ from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
 from lib.wait import wait_until
-from lib.web import Broker, is_logged_in
+from lib.web import AUTH_BASIC, Broker, behind_nginx, call, is_logged_in
 
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
 
@@ -141,7 +141,72 @@ def a_user_is_given_rights_and_logs_in_until_they_are_taken_away(broker):
     change(broker, "user-console", user=HTML, rights="")
     browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     browser.sees(".login", "Your login has ended")
-    assert browser.evaluate("localStorage.length + document.cookie.length") == 0
+    assert browser.evaluate("Object.keys(localStorage) + document.cookie") == "vibemq proofs"
+
+
+@test
+@within(240)
+def the_console_works_behind_a_proxy_that_asks_for_a_password(broker):
+    restart_with(broker, {"name": "auth"})
+    add_operator(broker, "anna", "change")
+    browser, address, client = get_browser(), "127.0.0.1:%d" % free_port(socket.SOCK_STREAM), login(broker, "anna", "c")
+    with behind_nginx(broker.address()[1], address, AUTH_BASIC):
+        browser.open("http://outer:door@%s/" % address)
+        browser.submit(".by-token", token="wrong")
+        browser.sees(".login", "not valid")
+        browser.leave()
+        browser.open("http://%s/" % address)        # no refusal has made the browser forget the proxy's password
+        browser.submit(".by-token", token=broker.token)
+        browser.click("#account button", "Sign out")
+        browser.submit(".by-password", user="anna", password="wrong")
+        browser.sees(".login", "password is wrong")
+        browser.submit(".by-password", password=PASSWORD)
+        browser.sees("#account", "anna")
+        browser.open("http://%s/#/trace?client=c" % address)
+        browser.until(lambda: (client.published("traced", b"", 1), browser.texts("td", "traced"))[1], "a trace")
+        browser.click("nav a", "Users")
+        browser.click(".people button", "Console")
+        browser.submit("dialog")
+        browser.sees(".login", "Your login has ended")
+        browser.submit(".by-password", user="anna", password=PASSWORD)
+        browser.click("#account button", "Sign out")
+        browser.sees(".login")
+        assert broker.logged("user:anna at .*: logout: done")
+
+
+@test
+@within(240)
+def a_node_that_reads_only_the_field_authorization_is_asked_in_that(broker):
+    browser, address = get_browser(), "127.0.0.1:%d" % free_port(socket.SOCK_STREAM)
+    with behind_nginx(broker.address()[1], address, 'proxy_set_header Vibemq-Authorization "";'):
+        browser.open("http://%s/#token=%s" % (address, urllib.parse.quote(broker.token)))
+        browser.sees("#account", "may change")
+
+
+@test
+@within(240)
+def a_browser_with_a_proof_signs_in_while_strangers_wait(broker):
+    broker.options["failed_login_delay"] = "1h"
+    restart_with(broker, {"name": "auth"})
+    for user in "anna", "bob":
+        add_operator(broker, user)
+    browser = open_page(broker, "Overview")
+    browser.click("#account button", "Sign out")
+    browser.submit(".by-password", user="anna", password=PASSWORD)
+    browser.click("#account button", "Sign out")
+    browser.sees(".login")
+    for _ in range(5):
+        assert call(broker, "/login", {"user": "anna", "password": "wrong"}, "")[0] == 401
+    proof = call(broker, "/login", {"user": "bob", "password": PASSWORD}, broker.token)[1]["proof"]
+    browser.leave()
+    browser.open("http://%s:%d/#proof=%s" % (*broker.address(), proof))
+    for user in "anna", "bob":
+        browser.submit(".by-password", user=user, password=PASSWORD)
+        browser.sees("#account", user)
+        browser.click("nav a", "History")
+        browser.sees(".events tr", "Failed login")
+        browser.click("#account button", "Sign out")
+        browser.sees(".login")
 
 
 @test
@@ -457,6 +522,48 @@ def saving_unchanged_roles_takes_no_rights(broker):
     browser.submit("dialog")
     browser.sees(".toast", "unchanged")
     login(broker, "eve").subscribed("#")
+
+
+@test
+@within(240)
+def a_new_user_gets_no_topic_unless_all_are_ticked(broker):
+    def may_use_topics(user):
+        client = login(broker, user)
+        client.send(p.subscribe(5, client.fresh_id(), ("#", 0)))
+        reasons = set(client.expect(p.SUBACK).reasons)
+        client.publish("commands/stop", b"", 1)
+        reasons.add(client.expect(p.PUBACK).reason)
+        client.socket.close()
+        return reasons != {0x87}
+
+    restart_with(broker, {"name": "auth"})
+    browser = open_page(broker, "Users")
+    browser.click("button", "Add a user")
+    browser.submit("dialog", user="colleague", password=PASSWORD)
+    browser.sees(".people td", "colleague")
+    for action, values in ("Console", {}), ("Roles", {}), ("Password", {"password": PASSWORD}):
+        assert not may_use_topics("colleague")
+        browser.click(".people button", action)
+        browser.submit("dialog", **values)
+        browser.lists("dialog", [])
+    assert not may_use_topics("colleague")
+    assert "every topic" not in str(change(broker, "user-console", user="colleague", rights="read"))
+    browser.click("button", "Add a user")
+    browser.click("dialog [name=all_topics]")
+    browser.submit("dialog", user="boss", password=PASSWORD, roles="some")
+    browser.sees("dialog .note", "Roles limit the topics")
+    look(browser, "user-add")
+    browser.submit("dialog", roles="")
+    assert "boss" in browser.sees(".people tr", "may use every topic")
+    assert len(browser.texts(".people .pill.warn")) == 1
+    look(browser, "users-unrestricted")
+    login(broker, "boss").subscribed("#")
+    assert "every topic" in str(change(broker, "user-console", user="boss", rights="read"))
+    browser.click(".people button", "Roles")
+    browser.click("dialog [name=all_topics]")
+    browser.submit("dialog")
+    browser.lists(".people .pill.warn", [])
+    assert not may_use_topics("boss")
 
 
 @test

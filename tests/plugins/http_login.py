@@ -24,6 +24,7 @@ def given(one):
     broker = with_control(Broker(has_token="without_tokens" not in one.function.__name__))
     broker.auth = {"name": "auth", "users": write_users(broker, "filed"), "allow_anonymous": True}
     broker.settings["plugins"].append(broker.auth)
+    broker.options["failed_login_delay"] = "0s"
     return broker
 
 
@@ -210,6 +211,23 @@ def logins_and_clients_share_the_limit_for_passwords_that_wait(broker):
     add_slow_user(broker)
     wait_until(lambda: makes_busy(lambda: try_login(broker, "nobody") == SERVER_BUSY), 60)
     wait_until(lambda: makes_busy(lambda: attempt(broker, "nobody")[0] == 503), 60)
+
+
+@test
+def a_password_that_was_right_before_is_not_answered_while_others_get_busy(broker):
+    def is_busy():
+        first = begin_login(broker, "nobody")
+        try:
+            return attempt(broker, "anna")[0] == 503
+        finally:
+            first.getresponse()
+
+    add_operator(broker, "anna")
+    broker.auth["max_pending"] = 1
+    broker.reload()
+    log_in(broker, "anna")
+    add_slow_user(broker)
+    wait_until(is_busy, 60)
 
 
 @test

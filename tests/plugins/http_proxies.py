@@ -1,24 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """http_proxies.py - the plugin http behind a proxy, the forms of a request, and files of tokens"""
+import base64
 import contextlib
 import http.client
 import os
 import pathlib
 import socket
-import subprocess
-import tempfile
 
-from lib.daemon import Daemon, die_with_parent
+from lib.daemon import Daemon
 from lib.tap import PATIENCE, run, test
-from lib.wait import wait_until
+from lib.web import AUTH_BASIC, behind_nginx
 
 TOKEN = "0123456789abcdefghijklmnopqrstuvwxyz"
-NGINX = """daemon off; master_process off; pid nginx.pid; events {}
-http {
-    access_log off;
-    client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
-    server { listen unix:%s; location / { proxy_pass http://127.0.0.1:%d; %s } }
-}"""
 
 
 def daemon(tokens=None, **options):
@@ -50,16 +43,9 @@ def status(broker, head):
 
 @contextlib.contextmanager
 def nginx(broker, directives):
-    with tempfile.TemporaryDirectory() as folder:
-        path = os.path.join(folder, "socket")
-        pathlib.Path(folder, "conf").write_text(NGINX % (path, port(broker), directives), encoding="ascii")
-        with subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", "conf", "-e", "log"],
-                              preexec_fn=die_with_parent) as process:
-            try:
-                wait_until(lambda: os.path.exists(os.path.join(folder, "nginx.pid")), 10, "nginx")
-                yield lambda target, fields="": ask(path, "GET %s HTTP/1.1\r\nHost: example.org%s" % (target, fields))
-            finally:
-                process.kill()
+    path = os.path.join(broker.dir, "nginx-%x" % abs(hash(directives)))
+    with behind_nginx(port(broker), "unix:" + path, directives):
+        yield lambda target, fields="": ask(path, "GET %s HTTP/1.1\r\nHost: example.org%s" % (target, fields))
 
 
 @test
@@ -81,6 +67,25 @@ def nginx_passes_answers_on_with_a_token_or_if_it_is_trusted():
         with broker, nginx(broker, "") as get:
             broker.client("lamp").pinged()
             assert b'"lamp"' in get("/api/clients", "\r\nAuthorization: Bearer " + TOKEN)[2]
+
+
+@test
+def behind_auth_basic_the_token_has_a_field_of_its_own():
+    basic = "\r\nAuthorization: Basic " + base64.b64encode(b"outer:door").decode()
+    own = "\r\nVibemq-Authorization: Bearer "
+    with daemon(TOKEN.encode()) as broker:
+        with nginx(broker, AUTH_BASIC) as get:
+            for fields, expected in ((basic + own + TOKEN, (200, None)), (own + TOKEN, (401, 'Basic realm="x"')),
+                                     (basic, (401, "Bearer")), (basic + own, (403, "Bearer")),
+                                     (basic + own + TOKEN[1:], (403, "Bearer")),
+                                     (basic + own + "vibemq-login.1.2.x", (403, "Bearer"))):
+                code, answered, _ = get("/api/clients", fields)
+                assert (code, answered["WWW-Authenticate"]) == expected, fields
+        with nginx(broker, AUTH_BASIC + 'proxy_set_header Authorization "Bearer %s";' % TOKEN) as get:
+            assert get("/api/clients", basic + own)[0] == 200
+        code, answered, _ = ask(("127.0.0.1", port(broker)), "OPTIONS /api/kick HTTP/1.1\r\nOrigin: http://a.test\r\n"
+                                "Access-Control-Request-Headers: vibemq-authorization")
+        assert code == 405 and not [name for name in answered if name.lower().startswith("access-control")]
 
 
 @test

@@ -3,7 +3,9 @@
 import {sentence} from './format.js';
 
 const STORED = 'vibemq token';
+const PROOFS = 'vibemq proofs', MAX_PROOFS = 20;
 const PATIENCE_MS = 30000;
+const LOGIN_PATIENCE_MS = 120000; /* it may wait for its turn */
 
 /* What the broker has said about the token, and the commands that it has. */
 export const me = {
@@ -22,6 +24,15 @@ export const has_login = () =>
 	has_token() && localStorage.getItem(STORED).startsWith('vibemq-login.');
 export const set_token = (token) => token === null ? localStorage.removeItem(STORED) : localStorage.setItem(STORED, token);
 
+/* A proof of an earlier login lets this browser pass strangers who guess passwords. It stays after signing out. */
+const get_proofs = () => localStorage.getItem(PROOFS)?.split(',') ?? [];
+
+export function add_proof(proof)
+{
+	if (/^[0-9a-f]{64}$/.test(proof))
+		localStorage.setItem(PROOFS, [...new Set([proof, ...get_proofs()])].slice(0, MAX_PROOFS).join(','));
+}
+
 /* Arguments that are false or missing are left out. An empty text is a value. */
 export const query = (values) => Object.entries(values || {}).filter(([, value]) => value != null && value !== false)
 	.map(([name, value]) => name + '=' + encodeURIComponent(value)).join('&');
@@ -31,13 +42,20 @@ export const link = (page, values) => '#/' + page + (query(values) && '?' + quer
 /* A field takes bytes, and a token may have any character. */
 const as_bytes = (text) => String.fromCharCode(...new TextEncoder().encode(text));
 
-function request(path, options)
+/* fetch() refuses a relative path if the address of the page has a user and a password. */
+const BASE = new URL(document.baseURI).username ? location.origin + location.pathname : '';
+
+/* The field Authorization is left to the browser, which may need it for a proxy. Only nodes before 0.4.0 ask for it. */
+async function request(path, options)
 {
-	const headers = {...options?.headers};
-	if (has_token())
-		headers.Authorization = 'Bearer ' + as_bytes(localStorage.getItem(STORED));
-	return fetch(path, {signal : AbortSignal.timeout(PATIENCE_MS), ...options, headers});
+	const bearer = 'Bearer ' + as_bytes(localStorage.getItem(STORED) ?? '');
+	const send_in = (field) => fetch(BASE + path,
+		{signal: AbortSignal.timeout(PATIENCE_MS), ...options, headers: {...options?.headers, [field]: bearer}});
+	const response = await send_in('Vibemq-Authorization');
+	return response.status === 401 && wants_token(response) && has_token() ? send_in('Authorization') : response;
 }
+
+const wants_token = (response) => response.headers.get('WWW-Authenticate') === 'Bearer';
 
 /* For login and logout. An error may also come from a proxy, or from a node that is too old for them. */
 export async function post(path, values)
@@ -45,7 +63,8 @@ export async function post(path, values)
 	const response = await request(path, {
 		method : 'POST',
 		body : JSON.stringify(values),
-		headers : {'Content-Type' : 'application/json'}
+		signal : AbortSignal.timeout(path === 'login' ? LOGIN_PATIENCE_MS : PATIENCE_MS),
+		headers : {'Content-Type' : 'application/json', 'Vibemq-Proof' : get_proofs().join(',')}
 	});
 	const                  answer =
 		await          response.json().catch(() => ({
@@ -60,7 +79,7 @@ export async function post(path, values)
 async function send(path, options)
 {
 	const response = await request(path, options);
-	if (response.status === 401)
+	if (wants_token(response))
 		dispatchEvent(new Event('unauthorized'));
 	if (!response.ok && response.headers.get('Content-Type') !== 'application/x-ndjson')
 		throw new Error(response.status === 413 ? 'This is too long: a request has at most 64 KiB.' : (await response.text()).trim());

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* login.js - asks for a user and a password, or for a token */
-import {post, set_token} from './api.js';
+import {add_proof, post, set_token} from './api.js';
 import {h} from './dom.js';
 import {field, form, note} from './parts.js';
 
@@ -10,12 +10,25 @@ export function use_token(token)
 	location.reload();
 }
 
+async function log_in(values, element)
+{
+	const submit = element.querySelector('button');
+	submit.textContent = 'Signing in…';
+	try {
+		const {token, proof} = await post('login', values);
+		add_proof(proof);
+		use_token(token);
+	} finally {
+		submit.textContent = 'Sign in';
+	}
+}
+
 export const login_card = (problem) => h(
 	'div.card.stack.login', h('h1', 'vibemq'), problem && note('bad', problem),
 	!isSecureContext &&
 		note('warn',
                      'This connection is not encrypted, so others on the network can read what you enter.'),
-	form('stack.by-password', async (values) => use_token((await post('login', values)).token),
+	form('stack.by-password', log_in,
              field('User', 'user', {required : true, autocomplete : 'username'}),
              field('Password', 'password',
                    {type : 'password', required : true, autocomplete : 'current-password'}),

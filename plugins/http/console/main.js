@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* main.js - the frame around the pages: the token, the menu, and alarms that every page shows */
-import {ask, has, has_login, has_token, introduce, link, may, me, post, set_token} from './api.js';
+import {add_proof, ask, has, has_login, has_token, introduce, link, may, me, post, set_token} from './api.js';
 import * as bans from './bans.js';
 import * as bridges from './bridges.js';
 import * as client from './client.js';
@@ -118,12 +118,15 @@ async function sign_out()
 	}
 }
 
-/* A link may bring the token, which must not stay in the history. */
+/* A link may bring the token or a proof, which must not stay in the history. */
 function take_token() {
-	const token = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B')).get('token');
-	if (!location.hash.startsWith('#token='))
+	const values = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B'));
+	if (location.hash.startsWith('#token='))
+		set_token(values.get('token'));
+	else if (location.hash.startsWith('#proof='))
+		add_proof(values.get('proof'));
+	else
 		return false;
-	set_token(token);
 	history.replaceState(null, '', '#/');
 	return true;
 }
