@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "fake/plugin-host.h"
 
+#include <internal/operators.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -266,4 +267,13 @@ vmq_filter_is_valid(const char *filter)
 			return false;
 	}
 	return *filter != '\0';
+}
+
+/* The list of refusals is the broker's; tests/plugins/http_guessing.py looks at it. */
+void
+vmq_operators_note_refusal(const char *user, const char *address, const char *why)
+{
+	(void) user;
+	(void) address;
+	(void) why;
 }
