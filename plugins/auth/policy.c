@@ -99,6 +99,30 @@ add_accounts(Policy *policy, Checks *passwords)
 	policy->rights_at += policy->rights_at > at;
 }
 
+/* A token that a source has refused stays refused. */
+static VmqVerdict
+admit_unknown(G_GNUC_UNUSED Source *source, VmqConnect *connect, G_GNUC_UNUSED VmqTicket ticket)
+{
+	return connect->why == NULL && vmq_client_get_username(connect->client) != NULL ? VMQ_ALLOW
+	                                                                                : VMQ_NEXT;
+}
+
+static void
+free_unknown(Source *source)
+{
+	g_free(source);
+}
+
+/* As the last source, it leaves each known name to its password. */
+static void
+add_unknown_users(Policy *policy)
+{
+	Source source = {.connect = admit_unknown, .free = free_unknown};
+
+	append(policy, g_memdup2(&source, sizeof(source)), CHECKED_BY_NOBODY);
+	policy->has_users = true;
+}
+
 /* A listener with users of its own is meant for these only, unless it says otherwise. */
 static bool
 wants_accounts(const VmqConf *conf, const VmqConf *common)
@@ -154,6 +178,8 @@ policy_load(const VmqConf *conf, const VmqConf *common, Checks *passwords, GErro
 		return NULL;
 	if (wants_accounts(conf, common))
 		add_accounts(policy, passwords);
+	if (conf != common && vmq_conf_get_bool(conf, "allow_unknown_users"))
+		add_unknown_users(policy);
 	policy->has_acl = acl != NULL;
 	policy->acl_digest = acl != NULL ? file_digest(acl) : 0;
 	policy->acl = acl != NULL ? acl_load(acl, error) : acl_new();

@@ -12,6 +12,11 @@ static const VmqOption listener_options[] = {
          .required = true,
          .help = "the address of a listener, as in its own section"},
 	POLICY_OPTIONS,
+	{.key = "allow_unknown_users",
+         .type = VMQ_OPTION_BOOL,
+         .fallback = "false",
+         .help = "accept every user name that no source knows, with any password",
+         .reload = true},
 	VMQ_OPTIONS_END,
 };
 

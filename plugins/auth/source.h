@@ -13,7 +13,7 @@
 /* How a client was let in: VmqConnect.checked_by. */
 typedef enum {
 	CHECKED_BY_TLS = 1,
-	CHECKED_BY_NOBODY, /* it has no user name */
+	CHECKED_BY_NOBODY, /* it has no user name, or one that nobody knows */
 	CHECKED_BY_FILE,
 	CHECKED_BY_TOKEN,
 	CHECKED_BY_SERVICE,

@@ -12,8 +12,7 @@ from lib.tap import run, test
 
 NO_LOG = "note: vibemqd logs to standard error, from where the service manager writes to its journal"
 PACKETS = "%s: note: as in mosquitto 2.0, max_packet_size is 256 MB; that of 2.1 is 2 MB"
-UNCHECKED = ("%s accepted every user name and password, because it has no password_file; now it accepts only clients "
-             "without a user name")
+UNCHECKED = "      - address: %s\n        allow_unknown_users: true\n"
 
 
 # ---- files
@@ -104,6 +103,8 @@ plugins:
   - name: auth
     allow_anonymous: true
     listeners:
+      - address: 127.0.0.1:1883
+        allow_unknown_users: true
       - address: "[::]:1884"
         users: /etc/mosquitto/passwd
         acl: %s/factory.acl
@@ -111,8 +112,7 @@ plugins:
         users: /etc/mosquitto/passwd
         acl: %s/factory.acl
 """ % (folder, folder))
-    assert result.changed() == ["message_size_limit", "max_keepalive", "listener"], result.messages
-    assert "factory.conf:17: listener: " + UNCHECKED % "127.0.0.1:1883" in result.messages
+    assert result.changed() == ["message_size_limit", "max_keepalive"], result.messages
     assert result.status == 1
 
 
@@ -123,16 +123,15 @@ def an_acl_file_is_used_as_it_is(folder):
     result = Translation("m.conf", folder)
     result.check(folder)
     assert "    acl: %s/m.acl\n" % folder in result.yaml, result.yaml
-    assert "m.conf:1: listener: " + UNCHECKED % "[::1]:1" in result.messages and result.status == 1, result.messages
+    assert UNCHECKED % '"[::1]:1"' in result.yaml and result.status == 0, (result.yaml, result.messages)
 
 
 @test
-def a_message_says_that_an_acl_file_alone_excludes_clients_with_a_user_name(folder):
+def an_acl_file_alone_does_not_exclude_clients_with_a_user_name(folder):
     write(folder, "m.conf", "acl_file factory.acl\n")
     result = Translation("m.conf", folder)
     result.check(folder)
-    assert "m.conf: " + UNCHECKED % "127.0.0.1:1883" in result.messages, result.messages
-    assert result.status == 1
+    assert UNCHECKED % "127.0.0.1:1883" in result.yaml and result.status == 0, (result.yaml, result.messages)
 
 
 @test

@@ -53,12 +53,13 @@ LINES = [
         max_packet_size 5000; max_qos 1; max_queued_bytes 5; max_queued_messages 5; max_topic_alias 5;
         max_topic_alias_broker 5; maximum_qos 1; memory_limit 100000000; mount_point m/; packet_buffer_size 8192;
         password_file other; persistence; persistence_file f; persistence_location /data/;
+        acl_file f;
         persistent_client_expiration 1d; pid_file f; plugin_load p mosquitto_acl_file.so; protocol websockets;
         psk_file other; queue_qos0_messages; retain_available false; retain_expiry_interval 5; retained_persistence;
         retry_interval 5; set_tcp_nodelay; store_clean_interval 5; sys_interval 5; trace_level 5; trace_output f;
         user u; websockets_headers_size 4096; websockets_log_level 5; websockets_origin https://example.org"""),
     ("listener", 1, """
-        acl_file f; allow_duplicate_messages; auth_plugin other.so; clientid_prefixes a;
+        allow_duplicate_messages; auth_plugin other.so; clientid_prefixes a;
         connection c; enable_control_api; global_max_clients 5; global_plugin other.so; http_dir d; include_dir none;
         log_dest topic; max_keepalive 5; message_size_limit 5; packet_buffer_size 8193; plugin other.so; plugin_use p;
         protocol http_api; proxy_protocol_v2_require_tls; upgrade_outgoing_qos; use_username_as_clientid;

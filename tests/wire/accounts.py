@@ -207,6 +207,28 @@ def a_listener_with_users_of_its_own_accepts_the_others_only_if_asked(_):
 
 
 @test
+def only_a_listener_that_says_so_accepts_unknown_users_and_known_ones_need_their_password(_):
+    broker = with_control(Daemon({"listeners": [{"address": "127.0.0.1:0"}, {"address": "127.0.0.1:00"}]}))
+    own = {"address": "127.0.0.1:00", "allow_unknown_users": True}
+    broker.settings["plugins"] = [{"name": "auth", "users": write_users(broker, "ann"), "listeners": [own]}]
+    with broker:
+        add(broker, "eve")
+        assert [try_login(broker, "max", "any", at=at) for at in (0, 1)] == [BAD_PASSWORD, LET_IN]
+        for user in "ann", "eve":
+            assert [try_login(broker, user, "any", at=1), try_login(broker, user, at=1)] == [BAD_PASSWORD, LET_IN]
+        assert try_login(broker, None, at=1) == NOT_AUTHORIZED
+        stranger = broker.open(5, 1)
+        stranger.connect("c", username="max", password="any")
+        assert stranger.expect(p.CONNACK).reason == LET_IN
+        broker.reload()
+        stranger.pinged()
+        own["allow_unknown_users"] = False
+        broker.reload()
+        stranger.expect_closed(NOT_AUTHORIZED)
+        assert try_login(broker, "max", "any", at=1) == BAD_PASSWORD
+
+
+@test
 def the_limit_refuses_new_entries_only(broker):
     broker.reload(limits={"max_registry_entries": 1})
     add(broker, "eve")

@@ -216,11 +216,6 @@ class Conversion:
             listener.finish(self.common)
             listener.left_out = listener.left_out or self.left_out
         self.check_addresses()
-        for listener in self.kept() if self.needs_auth() else ():
-            if listener.is_anonymous and "users" not in listener.files and not listener.has_identities():
-                self.report.change(listener.line, "%s accepted every user name and password, because it has no "
-                                                  "password_file; now it accepts only clients without a user name"
-                                   % listener.addresses[0])
         names = Counter(bridge.name for bridge in self.bridges)
         for bridge in self.bridges:
             if self.host:
@@ -281,8 +276,13 @@ class Conversion:
         section: Section = {"name": "auth", **common}
         if any(listener.is_anonymous for listener in self.kept()):
             section["allow_anonymous"] = True
-        others = [line for listener in self.kept() if listener.files != common for address in listener.addresses
-                  for line in output.item(output.pairs({"address": address, **listener.files}))]
+        others: list[str] = []
+        for listener in self.kept():
+            own: Section = {} if listener.files == common else {**listener.files}
+            if listener.is_anonymous and "users" not in listener.files and not listener.has_identities():
+                own["allow_unknown_users"] = True
+            for address in listener.addresses if own else ():
+                others += output.item(output.pairs({"address": address, **own}))
         return output.item(output.pairs(section) + (output.below("listeners", others) if others else []))
 
     def write_plugins(self) -> list[str]:
