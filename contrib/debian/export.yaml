@@ -5,4 +5,4 @@
 #    to:
 #      - name: history
 #        topics: ["sensors/#"]
-#        postgresql: "postgresql://mqtt@localhost/iot"
+#        postgresql: "postgresql://vibemq@/iot"

@@ -14,7 +14,8 @@ find_obstacle(const char *user)
 	const Account  *account = accounts_find(user);
 
 	if (account == NULL)
-		return "no such user was made with \"vibemqctl user add\"";
+		return "no such user was made with \"vibemqctl user add\"; users of password files "
+		       "cannot log in here";
 	if (account->console == 0)
 		return "the user has no console rights, which \"vibemqctl user console\" gives";
 	if (vmq_user_is_banned(user))

@@ -539,8 +539,8 @@ on_check(const VmqConf *conf, GError **error)
 		return true;
 	vmq_conf_set_error(
 		conf, error, "address",
-		"%s is not only for this machine, so token_file is needed, too, or require_login: "
-		"everybody could read what clients do",
+		"%s is not only for this machine, so everybody could read what clients do: set "
+		"require_login, or a token_file",
 		address);
 	return false;
 }

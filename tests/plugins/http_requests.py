@@ -201,7 +201,7 @@ def pages_of_other_hosts_are_not_answered(broker):
 def mistakes_in_the_configuration_are_named_with_their_place(broker):
     broker.stop()
     for changes, error in (
-            ({"address": "0.0.0.0:0"}, r"vibemqd.yaml:\d+:\d+: address: .*token_file is needed"),
+            ({"address": "0.0.0.0:0"}, r"vibemqd.yaml:\d+:\d+: address: .*or a token_file"),
             ({"token_file": "/none"}, r"vibemqd.yaml:\d+:\d+: token_file: .*/none"),
             ({"token_file": broker.token_file}, r"vibemqd.yaml:\d+:\d+: token_file: .*tokens:3: .*32 characters"),
             ({"address": "127.0.0.1:%d" % broker.addresses[0][1]}, "in use")):
