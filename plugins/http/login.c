@@ -6,6 +6,7 @@
 #include "login_token.h"
 #include "strict.h"
 
+#include <gio/gio.h>
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
@@ -152,6 +153,7 @@ typedef struct {
 	Exchange   *exchange;
 	const char *refusal; /* the status for a wrong password */
 	char       *user, *password;
+	char       *forwarded; /* see get_forwarded() */
 	VmqStamp    version; /* of the user whose password is checked; it may change meanwhile */
 	int64_t     lifetime_ms;
 	void       *check; /* NULL: it waits for its turn */
@@ -171,6 +173,7 @@ free_attempt(void *data)
 	OPENSSL_cleanse(attempt->password, strlen(attempt->password));
 	g_free(attempt->password);
 	g_free(attempt->user);
+	g_free(attempt->forwarded);
 	g_free(attempt);
 }
 
@@ -208,15 +211,21 @@ login_refuse(Exchange *exchange, const char *status, const char *why)
 		                "it waits for, and /#token=TOKEN opens the console with a token");
 }
 
-/* All of these events have one subject, so the timeline sums them up whatever names are tried. */
+/*
+ * All of these events have one subject, so the timeline sums them up whatever names are tried. It is stored,
+ * so it gets no name that may be a password in the wrong field.
+ */
 static void
 reject(const Attempt *attempt)
 {
-	g_autofree char *name = name_for_log(attempt->user);
+	g_autofree char *name = attempt->version != 0 ? name_for_log(attempt->user) : NULL;
 
 	vmq_timeline_add(VMQ_EVENT_LOGIN, VMQ_LOG_WARN, "console", 1,
-	                 "a login at the console from %s has failed: %s",
-	                 exchange_get_address(attempt->exchange), name);
+	                 "a login at the console from %s%s%s has failed: %s",
+	                 exchange_get_address(attempt->exchange),
+	                 attempt->forwarded != NULL ? ", forwarded for " : "",
+	                 attempt->forwarded != NULL ? attempt->forwarded : "",
+	                 name != NULL ? name : "no user of the console has that name");
 	login_refuse(attempt->exchange, attempt->refusal,
 	             "the name or the password is wrong, or this user may not use the console");
 }
@@ -224,10 +233,12 @@ reject(const Attempt *attempt)
 static void
 on_verdict(void *data, VmqReason reason)
 {
-	const Attempt *attempt = data;
+	Attempt *attempt = data;
 
 	if (reason == VMQ_REASON_SUCCESS || reason == VMQ_REASON_SERVER_BUSY)
 		login_pace_refund(&attempt->turn);
+	else
+		login_pace_reject(&attempt->turn);
 	if (reason == VMQ_REASON_SUCCESS)
 		admit(attempt);
 	else if (reason == VMQ_REASON_SERVER_BUSY)
@@ -261,9 +272,12 @@ on_crowded_out(LoginTurn *turn)
 		"one was not checked: try again, or use a browser that has logged in before");
 }
 
-/* The last address of X-Forwarded-For, which the nearest proxy has written, or else the client. */
+/*
+ * The last address of X-Forwarded-For, which the nearest proxy has written, or else the client. It has no
+ * port, and IPv6 is in brackets. NULL: there is none.
+ */
 static char *
-get_forwarded_network(const VmqHttpRequest *request)
+get_forwarded(const VmqHttpRequest *request)
 {
 	VmqBytes last = vmq_bytes("");
 
@@ -272,11 +286,28 @@ get_forwarded_network(const VmqHttpRequest *request)
 
 	g_autofree char *list = g_strndup((const char *) last.data, last.size);
 	char            *comma = strrchr(list, ',');
-	const char      *host = g_strstrip(comma != NULL ? comma + 1 : list);
-	bool             is_bare_ipv6 = *host != '[' && strchr(host, ':') != strrchr(host, ':');
-	g_autofree char *address = g_strdup_printf(is_bare_ipv6 ? "[%s]" : "%s", host);
+	char            *host = g_strstrip(comma != NULL ? comma + 1 : list);
 
-	return vmq_operators_get()->get_network(address);
+	if (*host == '[')
+		host = strsep(&(char *){host + 1}, "]");
+	else if (strchr(host, ':') == strrchr(host, ':'))
+		host[strcspn(host, ":")] = '\0';
+
+	g_autoptr(GInetAddress) address = g_inet_address_new_from_string(host);
+	g_autofree char *text = address != NULL ? g_inet_address_to_string(address) : NULL;
+
+	return text != NULL && strchr(text, ':') != NULL ? g_strdup_printf("[%s]", text)
+	                                                 : g_steal_pointer(&text);
+}
+
+/* Whoever forges a banned address only locks itself out. */
+static bool
+is_banned(const Exchange *exchange, const char *forwarded)
+{
+	g_autofree char *address = forwarded != NULL ? g_strconcat(forwarded, ":0", NULL) : NULL;
+
+	return vmq_address_is_banned(exchange_get_address(exchange)) ||
+	       (address != NULL && vmq_address_is_banned(address));
 }
 
 /* Whoever may change users can vouch for one, and so get the proof for its first login. */
@@ -291,7 +322,8 @@ queue_attempt(Attempt values, const VmqHttpRequest *request, const Holder *holde
 	attempt->refusal = access_get_refusal(request);
 	attempt->turn = (LoginTurn){
 		.source = {operators->get_network(exchange_get_address(values.exchange)),
-	                   get_forwarded_network(request), attempt->user},
+	                   operators->get_network(values.forwarded != NULL ? values.forwarded : ""),
+	                   attempt->user},
 		.on_turn = on_turn,
 		.on_crowded_out = on_crowded_out};
 	exchange_set_work(attempt->exchange, attempt, NULL, free_attempt);
@@ -322,6 +354,7 @@ login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *hol
 	g_autofree char *why = NULL;
 	g_autoptr(JsonNode) body = strict_parse(exchange_get_form(exchange), &why);
 	const char *user = get_text(body, "user"), *password = get_text(body, "password");
+	g_autofree char *forwarded = get_forwarded(request);
 
 	/* A page of another site cannot send this type without a permission, which it never gets. */
 	if (!server_has_type(request, "application/json"))
@@ -339,12 +372,13 @@ login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *hol
 		exchange_refuse(
 			exchange, "404 Not Found", "",
 			"this broker has no users, as it lacks the plugin auth: use a token");
-	else if (vmq_address_is_banned(exchange_get_address(exchange)))
+	else if (is_banned(exchange, forwarded))
 		exchange_refuse(exchange, "403 Forbidden", "", "this address is banned");
 	else if (!exchange_refuse_if_busy(exchange))
 		queue_attempt((Attempt){.exchange = exchange,
 		                        .user = g_strdup(user),
 		                        .password = g_strdup(password),
+		                        .forwarded = g_steal_pointer(&forwarded),
 		                        .lifetime_ms = lifetime_ms},
 		              request, holder);
 }

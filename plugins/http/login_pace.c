@@ -2,14 +2,21 @@
 /* login_pace.c - decides when the password of a login may be checked */
 #include "login_pace.h"
 
+#include <vibemq/hash.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
+/* So many wrong guesses of a lane count against their sources. */
+#define REMEMBERED 100
+
 typedef struct LoginLane {
 	GQueue    waiting;   /* of LoginTurn; empty unless n_charged is LOGIN_PACE_BURST */
 	unsigned  n_charged; /* attempts that the timer has not yet written off */
-	VmqTimer *timer;     /* it is set while n_charged is not 0 */
+	unsigned  n_checking;
+	VmqTimer *timer; /* it is set while n_charged is not 0 */
+	uint64_t  n_failed;
+	unsigned  failed[REMEMBERED][N_SOURCE_LEVELS]; /* a ring of the last ones' `hashes` */
 } Lane;
 
 static struct {
@@ -20,40 +27,48 @@ static struct {
 
 /* ---- fairness ---- */
 
-static int
-count_common_levels(const LoginTurn *a, const LoginTurn *b)
+/* An attempt counts at each level at which it shares the source. A higher level outweighs all lower ones. */
+static uint64_t
+weigh_one(const unsigned *own, const unsigned *other)
 {
-	int n = 0;
+	uint64_t weight = 0;
 
-	while (n < N_SOURCE_LEVELS && g_str_equal(a->source[n], b->source[n]))
-		n++;
-	return n;
+	for (int i = 0; i < N_SOURCE_LEVELS && own[i] == other[i]; i++)
+		weight += UINT64_C(1) << 16 * (N_SOURCE_LEVELS - 1 - i);
+	return weight;
 }
 
-static int
-compare_closeness(gconstpointer a, gconstpointer b, gpointer served)
+/* How many attempts of this turn's source wait, or have lately failed. */
+static uint64_t
+weigh(const Lane *lane, const LoginTurn *turn)
 {
-	return count_common_levels(a, served) - count_common_levels(b, served);
+	uint64_t weight = 0;
+
+	for (const GList *other = lane->waiting.head; other != NULL; other = other->next)
+		weight += weigh_one(turn->hashes, ((const LoginTurn *) other->data)->hashes);
+	for (unsigned i = 0; i < MIN(lane->n_failed, REMEMBERED); i++)
+		weight += weigh_one(turn->hashes, lane->failed[i]);
+	return weight;
 }
 
-/* The newest turn of the source that has most, compared level by level. */
+typedef enum { OLDEST_OF_LIGHTEST, NEWEST_OF_HEAVIEST } Choice;
+
 static LoginTurn *
-find_greediest(const Lane *lane)
+take_turn(Lane *lane, Choice choice)
 {
 	LoginTurn *found = NULL;
-	uint8_t    most[N_SOURCE_LEVELS] = {0};
+	uint64_t   best = 0;
 
 	for (const GList *one = lane->waiting.head; one != NULL; one = one->next) {
-		uint8_t n[N_SOURCE_LEVELS] = {0};
+		uint64_t weight = weigh(lane, one->data);
 
-		for (const GList *other = lane->waiting.head; other != NULL; other = other->next)
-			for (int i = count_common_levels(one->data, other->data); i-- > 0;)
-				n[i]++;
-		if (memcmp(n, most, sizeof(n)) >= 0) {
-			memcpy(most, n, sizeof(n));
+		if (found == NULL ||
+		    (choice == OLDEST_OF_LIGHTEST ? weight < best : weight >= best)) {
 			found = one->data;
+			best = weight;
 		}
 	}
+	g_queue_remove(&lane->waiting, found);
 	return found;
 }
 
@@ -63,13 +78,32 @@ static void
 serve(Lane *lane)
 {
 	while (lane->waiting.length > 0 && lane->n_charged < LOGIN_PACE_BURST) {
-		LoginTurn *turn = g_queue_pop_head(&lane->waiting);
+		LoginTurn *turn = take_turn(lane, OLDEST_OF_LIGHTEST);
 
-		/* The sort is stable, so it only sends the turns of this source to the end. */
-		g_queue_sort(&lane->waiting, compare_closeness, turn);
+		turn->state = TURN_CHECKING;
+		lane->n_checking++;
 		if (pace.delay_ms != 0 && lane->n_charged++ == 0)
 			vmq_timer_set(lane->timer, pace.delay_ms);
 		turn->on_turn(turn);
+	}
+}
+
+/* Until a charge is known to be for a wrong password, a crowd may consist of right ones. */
+static bool
+has_wrong_guess(const Lane *lane)
+{
+	return lane->n_charged > lane->n_checking;
+}
+
+static void
+crowd_out(Lane *lane)
+{
+	while (lane->waiting.length > LOGIN_PACE_MAX_WAITING && has_wrong_guess(lane)) {
+		LoginTurn *turn = take_turn(lane, NEWEST_OF_HEAVIEST);
+
+		turn->state = TURN_ENDED;
+		vmq_counter_add(pace.crowded_out, 1);
+		turn->on_crowded_out(turn);
 	}
 }
 
@@ -85,6 +119,7 @@ on_timer(void *data)
 {
 	Lane *lane = data;
 
+	crowd_out(lane);
 	write_off(lane);
 	if (lane->n_charged > 0)
 		vmq_timer_set(lane->timer, pace.delay_ms);
@@ -118,35 +153,60 @@ login_pace_enter(LoginTurn *turn, const char *known_user)
 {
 	Lane *lane = turn->lane = get_lane(known_user != NULL ? known_user : "");
 
+	for (int i = 0; i < N_SOURCE_LEVELS; i++)
+		turn->hashes[i] = vmq_str_hash(turn->source[i]);
+	turn->state = TURN_WAITING;
 	g_queue_push_tail(&lane->waiting, turn);
 	serve(lane);
 	if (lane->waiting.length == 0)
 		return;
 	vmq_counter_add(pace.delayed, 1);
-	vmq_warn_limited(
-		60000, "http",
-		"logins at the console wait for failed_login_delay, such as that of "
-		"user=%s: somebody may be guessing passwords; \"vibemqctl refused\" shows who",
-		turn->source[SOURCE_USER]);
-	if (lane->waiting.length > LOGIN_PACE_MAX_WAITING) {
-		LoginTurn *greediest = find_greediest(lane);
+	if (has_wrong_guess(lane))
+		vmq_warn_limited(
+			60000, "http",
+			"logins at the console wait for failed_login_delay, such as that of "
+			"user=%s: somebody may be guessing passwords; \"vibemqctl timeline "
+			"--kind login\" shows who",
+			turn->source[SOURCE_USER]);
+	crowd_out(lane);
+}
 
-		login_pace_leave(greediest);
-		vmq_counter_add(pace.crowded_out, 1);
-		greediest->on_crowded_out(greediest);
-	}
+static void
+end_check(LoginTurn *turn)
+{
+	g_assert(turn->state == TURN_CHECKING);
+	turn->state = TURN_ENDED;
+	turn->lane->n_checking--;
 }
 
 void
-login_pace_refund(const LoginTurn *turn)
+login_pace_refund(LoginTurn *turn)
 {
+	end_check(turn);
 	write_off(turn->lane);
+}
+
+void
+login_pace_reject(LoginTurn *turn)
+{
+	Lane *lane = turn->lane;
+
+	login_pace_leave(turn);
+	crowd_out(lane);
 }
 
 void
 login_pace_leave(LoginTurn *turn)
 {
-	g_queue_remove(&turn->lane->waiting, turn);
+	Lane *lane = turn->lane;
+
+	if (turn->state == TURN_WAITING) {
+		g_queue_remove(&lane->waiting, turn);
+	} else if (turn->state == TURN_CHECKING) {
+		end_check(turn);
+		memcpy(lane->failed[lane->n_failed++ % REMEMBERED], turn->hashes,
+		       sizeof(turn->hashes));
+	}
 }
 
 void

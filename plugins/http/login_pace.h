@@ -7,8 +7,9 @@
  * gets its charge back. All unknown browsers share one lane, whatever their names and addresses are. The
  * known browsers of each user have another one, which a stranger cannot enter.
  *
- * Attempts that must wait take turns by their sources. A source has several levels, and each one only
- * divides the share of the level above it. So a forged level takes nothing from other networks.
+ * Of the attempts that must wait, the source with the fewest waiting and lately failed ones goes first, and
+ * the one with the most is crowded out. A source has several levels, and each one only divides the share of
+ * the level above it. So a forged level takes nothing from other networks.
  *
  * Memory: the caller owns the turns. There is at most one lane for each user of the console.
  * Threads: control.
@@ -32,7 +33,10 @@ struct LoginTurn {
 	void (*on_turn)(LoginTurn *turn);
 	void (*on_crowded_out)(LoginTurn *turn);
 
-	struct LoginLane *lane; /* private */
+	/* Private. */
+	struct LoginLane *lane;
+	enum { TURN_WAITING, TURN_CHECKING, TURN_ENDED } state;
+	unsigned hashes[N_SOURCE_LEVELS]; /* of `source` */
 };
 
 void login_pace_start(void);
@@ -41,5 +45,7 @@ void login_pace_stop(void);                   /* when no turn is left */
 
 /* `known_user` NULL: the browser is unknown. */
 void login_pace_enter(LoginTurn *turn, const char *known_user);
-void login_pace_refund(const LoginTurn *turn); /* after on_turn(): it was no wrong guess */
-void login_pace_leave(LoginTurn *turn);        /* before the turn is freed */
+void login_pace_refund(LoginTurn *turn); /* after on_turn(): it was no wrong guess */
+void login_pace_reject(LoginTurn *turn); /* after on_turn(): it was one */
+void
+login_pace_leave(LoginTurn *turn); /* before the turn is freed; an open check counts as wrong */

@@ -159,6 +159,48 @@ def a_first_login_gets_its_turn_if_address_forwarded_address_or_name_differ(brok
 
 
 @test
+def a_first_login_passes_more_addresses_than_can_wait_once_these_have_failed(broker):
+    add_operator(broker, "anna")
+    crowd = [{"X_Forwarded_For": "192.0.2.%d" % i} for i in range(MAX_WAITING + BURST)]
+    set_delay(broker, "0s")
+    for fields in crowd:
+        finish(begin(broker, "anna", "wrong", **fields), 401)
+    set_delay(broker, "1h")
+    use_up_burst(broker, **crowd[-1])
+    waiting = [begin_waiting(broker, "anna", "wrong", **fields) for fields in crowd[:MAX_WAITING]]
+    login = begin_waiting(broker, "anna", X_Forwarded_For="198.51.100.1")
+    finish(waiting.pop(), 429)
+    finish(begin(broker, "anna", "wrong", **crowd[-2]), 429)
+    set_delay(broker, "0s")
+    finish(login)
+
+
+@test
+def many_right_passwords_at_once_are_no_guessing(broker):
+    add_operator(broker, "anna")
+    broker.freeze()     # so that they arrive together
+    connections = [begin(broker, "anna") for _ in range(2 * MAX_WAITING)]
+    broker.thaw()
+    for connection in connections:
+        finish(connection)
+    assert not broker.logged("guessing")
+
+
+@test
+def a_forwarded_address_is_in_the_timeline_and_can_be_banned(broker):
+    add_operator(broker, "anna")
+    set_delay(broker, "0s")
+    for field in "10.0.0.1, 192.0.2.7", "192.0.2.8:4711", "2001:DB8::1", "[2001:db8::2]:4711", "<b>":
+        finish(begin(broker, "anna", "wrong", X_Forwarded_For=field), 401)
+    shown = vibemqctl(broker, "timeline")
+    assert re.findall(r"forwarded for (\S+)", shown) == ["192.0.2.7", "192.0.2.8", "[2001:db8::1]", "[2001:db8::2]"]
+    for address in "192.0.2.7", "2001:db8::1":
+        change(broker, "ban", address=address)
+        finish(begin(broker, "anna", X_Forwarded_For=address), 403)
+    finish(begin(broker, "anna", X_Forwarded_For="192.0.2.8"))
+
+
+@test
 def failed_logins_are_among_the_refusals_and_summed_up_in_the_timeline(broker):
     add_operator(broker, "anna")
     set_delay(broker, "0s")
@@ -172,6 +214,7 @@ def failed_logins_are_among_the_refusals_and_summed_up_in_the_timeline(broker):
     shown = vibemqctl(broker, "refused") + vibemqctl(broker, "timeline")
     assert "(console) anna" in shown and "has failed: user:anna" in shown and "the last of 14 failed logins" in shown
     assert "\x1b" not in shown and "hunter2" not in shown
+    assert "user1" not in vibemqctl(broker, "timeline"), "a name that nobody has may be a password"
 
 
 run(given)

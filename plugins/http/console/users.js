@@ -9,7 +9,7 @@ import {button, errors, field, heading, note, pill, search, table} from './parts
 import {poll} from './poll.js';
 
 const password = () => field('Password', 'password', {type: 'password', required: true, autocomplete: 'new-password'});
-const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas. They grant the topics for MQTT.'});
+const roles = (value) => field('Roles', 'roles', {value, hint: 'Names, separated by commas. They grant the topics for MQTT, beside those that an ACL file gives to all users.'});
 const tidy = (list) => (list || '').split(',').map((name) => name.trim()).filter(Boolean).join(',');
 
 const all_topics = (checked) => field('All topics over MQTT, unless an ACL file decides', 'all_topics', {type: 'checkbox', checked});
