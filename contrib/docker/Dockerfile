@@ -67,7 +67,7 @@ RUN apt-get update \
  && ln -s /bin/busybox /usr/local/bin/pidof && ln -s /bin/busybox /usr/local/bin/ps \
  && usermod --login mosquitto vibemq && groupmod --new-name mosquitto vibemq \
  && install -d -o mosquitto -g mosquitto /mosquitto /mosquitto/config \
- && install -d -o mosquitto -g mosquitto -m 1777 /mosquitto/data /mosquitto/log # for any `user:`
+ && install -d -o mosquitto -g mosquitto -m 1777 /mosquitto/data /mosquitto/log /var/lib/vibemq # for any `user:`
 
 COPY contrib/mosquitto2vibemq /usr/lib/vibemq/mosquitto2vibemq
 COPY contrib/docker/mosquitto /usr/lib/vibemq/docker/mosquitto

@@ -55,6 +55,13 @@ def with_only_a_tls_listener_and_no_control_it_is_healthy_and_takes_commands(fol
 
 @test
 @within(60)
+def it_is_healthy_with_a_read_only_root(_):
+    with healthy_container("--read-only"):
+        pass
+
+
+@test
+@within(60)
 def it_does_not_start_beside_a_mosquitto_conf_that_asks_for_passwords(folder):
     os.chmod(folder, 0o755)
     pathlib.Path(folder, "mosquitto.conf").write_text("listener 1883\nallow_anonymous false\n")
