@@ -78,7 +78,10 @@ file_warn_if_public(const char *path)
 	struct stat status;
 
 	if (stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
-		vmq_warn("auth", "all users of this machine can read %s: chmod o-r it", path);
+		vmq_warn("auth",
+		         "all users of this machine can read %s: chmod o-r it, and chgrp it to the "
+		         "broker's group",
+		         path);
 }
 
 uint32_t

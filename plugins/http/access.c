@@ -255,7 +255,10 @@ warn_about_file(gpointer key, gpointer n_tokens, G_GNUC_UNUSED gpointer unused)
 		         "configuration, or the next start will fail",
 		         path);
 	else if (stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
-		vmq_warn("http", "all users of this machine can read %s: chmod o-r it", path);
+		vmq_warn("http",
+		         "all users of this machine can read %s: chmod o-r it, and chgrp it to the "
+		         "broker's group",
+		         path);
 }
 
 void

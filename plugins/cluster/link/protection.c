@@ -110,7 +110,10 @@ protection_check(const VmqConf *conf, GError **error)
 		         path);
 	secret_wipe(&secret);
 	if (path != NULL && stat(path, &status) == 0 && (status.st_mode & S_IROTH) != 0)
-		vmq_warn("cluster", "all users of this machine can read %s: chmod o-r it", path);
+		vmq_warn("cluster",
+		         "all users of this machine can read %s: chmod o-r it, and chgrp it to the "
+		         "broker's group",
+		         path);
 	if (path == NULL && (is_reachable(conf, "gossip_addr") || is_reachable(conf, "peer_addr")))
 		vmq_warn("cluster",
 		         "the nodes have no secret: whoever reaches %s or %s can read and publish "
