@@ -140,6 +140,16 @@ def failover_works_again_after_an_old_stand_in_with_the_name_of_a_running_node_h
     await_whole(nodes.nodes)
     leave_session(nodes[2], "meter", qos=2)
     publish(nodes[2], b"kept")
+
+    def is_frozen_with_a_replica():
+        """For a minute, the old node counts again whenever the real node3 is late with its gossip."""
+        await_whole(nodes.nodes)
+        nodes[2].freeze()
+        if nodes[1].map().replicas("node2") and nodes[3].map().replicas("node2"):
+            return True
+        nodes[2].thaw()
+        return False
+    wait_until(is_frozen_with_a_replica, 120, "a replica of node2")
     nodes.crash(nodes[2])
     take(find_session(nodes[1], "meter"), b"kept")
     await_map(nodes[1], lambda map: map.is_served_by(nodes.without(nodes[2])))

@@ -112,6 +112,7 @@ stop_while_leaving(const VmqMoveOps *former_move, VmqLeaveResult expected)
 	sessions_stop();
 	host_drop_all();
 	ck_assert_uint_eq(n_frees, 1);
+	journal_crash(0);
 	journal_clear(&here->journal);
 	g_ptr_array_unref(here->sinks);
 	g_ptr_array_unref(here->timers);
