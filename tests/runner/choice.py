@@ -21,8 +21,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 # A program is slow if it has taken more CPU time than this, or if its source uses a server, a browser or cargo.
 # `./dev test` does not install those.
 SLOW_CPU_S = 10
-USES_OTHER_PROGRAMS = re.compile(r"""_postgres\b|\b(Postgres|Influx|Victoria|\w*Kafka|Etcd|Browser)\(|\{"etcd",|"""
-                                 r"""lib\.coordinated|sbin/nginx|which\("(cargo|chromium|haproxy|nginx|promtool)\b""")
+NAMES_OTHER_PROGRAM = r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|postgres|promtool|victoria-metrics)"|[{[]"etcd",'
+USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.coordinated|\b(Postgres|Influx|Victoria|"
+                                 r"\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
 
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (

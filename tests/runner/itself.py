@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """itself.py - the runner counts every test once, and takes nothing for a pass that is none"""
+import ast
 import contextlib
 import io
 import os
+import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -262,6 +265,18 @@ def main_and_slow_run_each_program_once(folder):
     assert sorted(main + slow) == sorted(every)
     assert {"tests/cost/table.py", "tests/plugins/export_postgresql.py", "tests/unit/test-remote"} <= set(slow)
     assert {"tests/cluster/scenarios.py", "tests/wire/will.py"} <= set(main)
+
+
+@test
+def whatever_runs_a_server_or_a_browser_in_the_library_makes_its_callers_slow(_):
+    """Otherwise ./dev test would pass here, and fail on a machine that has only its packages."""
+    found = []
+    for path in pathlib.Path(choice.HERE, "../lib").glob("*.py"):
+        text = path.read_text(encoding="utf-8")
+        lines = text.splitlines()
+        found += [node.name for node in ast.parse(text).body if isinstance(node, (ast.FunctionDef, ast.ClassDef)) and
+                  re.search(choice.NAMES_OTHER_PROGRAM, "\n".join(lines[node.lineno:node.end_lineno]))]
+    assert "Etcd" in found and not [name for name in found if not choice.USES_OTHER_PROGRAMS.search(name + "(")], found
 
 
 @test
