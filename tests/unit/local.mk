@@ -5,9 +5,10 @@ UNIT_LIBS = $(GLIB_LIBS) $(CHECK_LIBS)
 # Each fake is compiled once. A test names its object first in LDADD, so that it replaces the real part; nothing
 # links the library itself.
 EXTRA_LTLIBRARIES += libfakes.la
-libfakes_la_SOURCES = tests/fake/clock.c tests/fake/clock.h tests/fake/commits.c tests/fake/conf.c \
-	tests/fake/listener.c tests/fake/machine.c tests/fake/memory-disk.c tests/fake/memory-disk.h \
-	tests/fake/outlet.c tests/fake/outlet.h tests/fake/plugin-host.c tests/fake/plugin-host.h
+libfakes_la_SOURCES = tests/fake/clock.c tests/fake/clock.h tests/fake/commits.c tests/fake/commits.h \
+	tests/fake/conf.c tests/fake/listener.c tests/fake/listener.h tests/fake/machine.c tests/fake/machine.h \
+	tests/fake/memory-disk.c tests/fake/memory-disk.h tests/fake/outlet.c tests/fake/outlet.h \
+	tests/fake/plugin-host.c tests/fake/plugin-host.h
 libfakes_la_CFLAGS = $(UNIT_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins -I$(top_srcdir)/plugins/persist
 FAKE_CLOCK = tests/fake/libfakes_la-clock.lo
 FAKE_COMMITS = tests/fake/libfakes_la-commits.lo
