@@ -42,6 +42,7 @@ include src/segment/local.mk
 include src/route/local.mk
 include src/core/local.mk
 include src/queue/local.mk
+include src/group/local.mk
 include src/session/local.mk
 include src/net/local.mk
 include src/control/local.mk

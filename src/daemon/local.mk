@@ -20,7 +20,8 @@ vibemqd_SOURCES = $(PLUGIN_HOST_SOURCES) \
 nodist_vibemqd_SOURCES = version.c
 # Plugins may call functions that the daemon itself does not use. So it is linked with all object files:
 # from a library, the linker would take only those that the daemon needs.
-vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_OBJECTS) $(libsession_la_OBJECTS) $(libqueue_la_OBJECTS) $(libcore_la_OBJECTS) $(libroute_la_OBJECTS) \
+vibemqd_LDADD = $(libsettings_la_OBJECTS) $(libcontrol_la_OBJECTS) $(libnet_la_OBJECTS) $(libsession_la_OBJECTS) \
+	$(libgroup_la_OBJECTS) $(libqueue_la_OBJECTS) $(libcore_la_OBJECTS) $(libroute_la_OBJECTS) \
 	$(libsegment_la_OBJECTS) $(libjournal_la_OBJECTS) \
 	$(librun_la_OBJECTS) $(libmqtt_la_OBJECTS) $(libconf_la_OBJECTS) $(libbase_la_OBJECTS) \
 	$(YAML_LIBS) $(GLIB_LIBS) $(JSON_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(ZSTD_LIBS)

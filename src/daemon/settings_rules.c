@@ -191,7 +191,7 @@ settings_rules_read(const VmqConf *section, Limits *limits, GError **error)
 	return true;
 }
 
-/* ---- entries for clients that limit their groups, too: see choose_rule() in session/audience.c ---- */
+/* ---- entries for clients that limit their groups, too: see choose_rule() in group/selection.c ---- */
 
 /* What a group's queue holds for each member by default, and its bytes on disk: see session/room.c. */
 #define GROUP_MESSAGES   100000

@@ -174,7 +174,7 @@
 	ADDED(4, SESSION, message) /* and that of the Clean Start with which it began */ \
 	ADDED(11, SESSION, topic)  /* while its client is connected: see session/events.h */ \
 	ADDED(12, SESSION, payload) \
-	ADDED(15, SESSION, key)    /* of a durable group: see session/former.h */ \
+	ADDED(15, SESSION, key)    /* of a durable group: see group/former_members.h */ \
 	ADDED(5, INCOMING, id)     /* in a cluster: the digest of the message (session/receive.c) */ \
 	ADDED(6, WILL, key)        /* in a cluster: the name of its connection (core/presence.h) */ \
 	ADDED(7, MESSAGE, key)     /* the same, if it is a will */ \

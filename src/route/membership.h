@@ -4,7 +4,7 @@
  *
  * An *ordinary* member may read all that the group's filter matches, and has no entry of limits.clients. The
  * membership lists the others. It also has the lists that other nodes have sent, and the former members of a durable
- * group. The group's queue decides by it (session/audience.h).
+ * group. The group's queue decides by it (group/selection.h).
  *
  * Owner:   the group. With all fields 0 it is empty.
  * Threads: the router provides locking.

@@ -4,8 +4,8 @@
 
 #include "core/deliver.h"
 #include "core/hooks.h"
+#include "group/former_members.h"
 #include "run/worker.h"
-#include "session/former.h"
 
 typedef enum { NEWS_ROOM, NEWS_JOINED, NEWS_LEFT } NewsKind;
 

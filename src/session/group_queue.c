@@ -20,10 +20,10 @@
 #include "core/durable.h"
 #include "core/hooks.h"
 #include "core/returns.h"
+#include "group/former_members.h"
+#include "group/selection.h"
 #include "queue/cache.h"
 #include "run/worker.h"
-#include "session/audience.h"
-#include "session/former.h"
 #include "session/room.h"
 
 #include <vibemq/log.h>

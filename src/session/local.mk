@@ -1,11 +1,9 @@
 # src/session: the state of each client; does no input or output
 noinst_LTLIBRARIES += libsession.la
 libsession_la_SOURCES = \
-	src/session/access.c src/session/access.h src/session/audience.c src/session/audience.h \
-	src/session/skipped.c src/session/skipped.h \
-	src/session/failure.c src/session/retry.c src/session/retry.h \
+	src/session/failure.c \
 	src/session/budget.c src/session/budget.h src/session/drops.c src/session/drops.h src/session/events.c \
-	src/session/events.h src/session/filters.c src/session/former.c src/session/former.h \
+	src/session/events.h src/session/filters.c \
 	src/session/group_news.c src/session/inspect.c src/session/inspect.h src/session/group_queue.c \
 	src/session/dead_letters.c src/session/dead_letters.h src/session/dead_queue.h src/session/dedup.c src/session/dedup.h \
 	src/session/late_will.c src/session/load.c src/session/load.h src/session/loan.c src/session/loan.h \
@@ -21,7 +19,7 @@ libsession_la_SOURCES = \
 	src/session/consumer.c src/session/consumer.h \
 	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/window.c \
 	src/session/window.h src/session/withhold.c src/session/write.c
-libsession_la_LIBADD = libqueue.la $(GLIB_LIBS)
+libsession_la_LIBADD = libgroup.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py
 dist_check_SCRIPTS += tests/wire/removed_keys.py tests/wire/rights_edges.py

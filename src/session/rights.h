@@ -22,7 +22,7 @@
  */
 #pragma once
 
-#include "session/access.h"
+#include "core/access.h"
 #include "session/session.h"
 
 /*

@@ -6,8 +6,10 @@
  */
 #pragma once
 
+#include "core/access.h"
 #include "core/reserve.h"
 #include "core/tap.h"
+#include "group/selection.h"
 #include "journal/image.h"
 #include "journal/waits.h"
 #include "queue/queue.h"
@@ -17,8 +19,6 @@
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
-#include "session/access.h"
-#include "session/audience.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
 #include "session/session.h"
@@ -117,7 +117,7 @@ typedef struct {
 	TurnTask   give_back;        /* see member_give_back() */
 	MemberWatch     watch;
 	GroupQueue     *group_queue;      /* NULL: it is none, or has left */
-	GBytes         *former_members;   /* of a group queue: see former.h */
+	GBytes         *former_members;   /* of a group queue: see former_members.h */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* write.c - writes the changes of a durable session into the journal */
-#include "session/former.h"
+#include "group/former_members.h"
 #include "session/session_priv.h"
 
 #include "core/core.h"

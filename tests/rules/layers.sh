@@ -84,15 +84,16 @@ allowed_folders()
 	src/segment/*) echo segment journal mqtt run base ;;
 	src/core/*) echo core segment journal route mqtt run base ;;
 	src/queue/*) echo queue core segment journal route mqtt run base ;;
-	src/session/*) echo session queue core segment journal route mqtt run base ;;
-	src/net/*) echo net session queue core segment journal route mqtt run base ;;
-	src/control/*) echo control net session queue core segment journal route mqtt run base ;;
+	src/group/*) echo group queue core segment journal route mqtt run base ;;
+	src/session/*) echo session group queue core segment journal route mqtt run base ;;
+	src/net/*) echo net session group queue core segment journal route mqtt run base ;;
+	src/control/*) echo control net session group queue core segment journal route mqtt run base ;;
 	src/tools/ctl/*) echo tools/ctl tools/passwd journal . ;; # "." is plugins/auth, for imported users
 	src/tools/passwd/*) echo tools/passwd . ;; # "." is plugins/auth, which has the hash functions
 	src/tools/bench/*) echo tools/bench mqtt base ;;
 	src/tools/offline/*) echo tools/offline segment journal mqtt base . ;; # "." is plugins/persist, which has the log
-	src/plugin/*) echo plugin control net session queue core segment journal route mqtt run conf base ;;
-	src/daemon/*) echo daemon plugin control net session queue core segment journal route mqtt run conf base ;;
+	src/plugin/*) echo plugin control net session group queue core segment journal route mqtt run conf base ;;
+	src/daemon/*) echo daemon plugin control net session group queue core segment journal route mqtt run conf base ;;
 	src/*) ;;
 	include/*) ;;
 	plugins/bridge/* | plugins/export/*) echo mqtt base . ;; # they have the codec and plugins/inside
@@ -268,6 +269,7 @@ echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
 echo ' #  include "plugin.h"' | example src/net/main.c
 echo '#include "conf/conf.h"' | example src/core/conf.c
+echo '#include "session/session.h"' | example src/group/up.c
 echo '#include "base/log.h"' | example include/vibemq/quoted.h
 echo '#include "core/router.h"' | example plugins/x/ours.c
 echo '#include "../y/y.h"' | example plugins/x/neighbour.c
@@ -279,7 +281,7 @@ echo '#include "gossip/state.h"' | example plugins/cluster/unknown/folder.c
 printf '#include "gossip/state.h"\n#include "relay/peer.h"\n' | example plugins/cluster/relay/right.c
 printf '#include "options.h"\n#include "failover/program.h"\n' | example plugins/cluster/right.c
 check no_file_includes_a_higher_layer src/run/up.c src/mqtt/sideways.c src/net/main.c src/core/conf.c \
-	include/vibemq/quoted.h plugins/x/ours.c plugins/x/neighbour.c plugins/cluster/relay/up.c \
+	src/group/up.c include/vibemq/quoted.h plugins/x/ours.c plugins/x/neighbour.c plugins/cluster/relay/up.c \
 	plugins/cluster/failover/top.c plugins/cluster/unknown/folder.c
 
 echo '#include "net/b.h"' | example src/net/a.c

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* skipped.c - for which owner each of the first jobs in the queue of a keyed group waits */
-#include "session/skipped.h"
+/* key_index.c - for which owner each of the first jobs in the queue of a keyed group waits */
+#include "group/key_index.h"
 
 #include "route/matches.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * skipped.h - for which owner each of the first jobs in the queue of a keyed group waits
+ * key_index.h - for which owner each of the first jobs in the queue of a keyed group waits
  *
  * With this index a member that has room again finds its oldest job without a search. A `place` counts from the front
  * of the queue. A *pass* visits each owner that had jobs when it began.

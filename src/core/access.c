@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* access.c - asks the plugins what a client may read by the present rules, also if it is away */
-#include "session/access.h"
+#include "core/access.h"
 
 #include "core/hooks.h"
 

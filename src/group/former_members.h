@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * former.h - the members that a durable group remembers
+ * former_members.h - the members that a durable group remembers
  *
  * Such a group keeps jobs for members whose sessions have ended, so it needs their names to know their rights and
  * limits. The list is that of membership_pack(), or NULL while it is empty. The journal has it with the group's queue.

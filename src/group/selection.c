@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* audience.c - applies the rights and limits of a group's members to its queue */
-#include "session/audience.h"
+/* selection.c - applies the rights and limits of a group's members to its queue */
+#include "group/selection.h"
 
+#include "core/access.h"
 #include "core/core.h"
 #include "core/deliver.h"
+#include "group/key_index.h"
+#include "group/retry.h"
 #include "run/worker.h"
-#include "session/access.h"
-#include "session/retry.h"
-#include "session/skipped.h"
 
 #include <vibemq/log.h>
 #include <vibemq/presence.h>

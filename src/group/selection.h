@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * audience.h - applies the rights and limits of a group's members to its queue
+ * selection.h - applies the rights and limits of a group's members to its queue
  *
  * The queue takes a job only if some member may read it, connected or not. A job goes only to a member that may
  * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
  * member with the highest ones.
  *
  * In a *keyed* group (by_publisher, by_topic) a job goes only to the owner of its key. While that has no room, the others
- * skip the job, too (skipped.h).
+ * skip the job, too (key_index.h).
  *
  * The plugins are asked by a member's names (route/membership.h), so they do not know the rights of its token. The
  * member's session has the last word, and returns a job that it may not read (withhold.c).

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* former.c - the members that a durable group remembers */
-#include "session/former.h"
+/* former_members.c - the members that a durable group remembers */
+#include "group/former_members.h"
 
+#include "core/access.h"
 #include "core/core.h"
-#include "session/access.h"
 
 #define MOST_FORMER 32
 

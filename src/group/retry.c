@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* retry.c - which jobs in a group's queue are postponed, because workers may have died of them */
-#include "session/retry.h"
+#include "group/retry.h"
 
 #include "base/container.h"
 #include "base/hash.h"

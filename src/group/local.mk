@@ -1,0 +1,8 @@
+# src/group: which job of a shared group's queue goes to which member, and when; does not know sessions
+noinst_LTLIBRARIES += libgroup.la
+libgroup_la_SOURCES = \
+	src/group/former_members.c src/group/former_members.h \
+	src/group/key_index.c src/group/key_index.h \
+	src/group/retry.c src/group/retry.h \
+	src/group/selection.c src/group/selection.h
+libgroup_la_LIBADD = libqueue.la $(GLIB_LIBS)
