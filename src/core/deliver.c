@@ -258,7 +258,7 @@ vmq_group_get_returns(const char *group, const VmqMsg *msg)
 	uint64_t left_ms =
 		returns.due_ms != 0 ? (uint64_t) MAX(returns.due_ms - vmq_now_ms(), 1) : 0;
 
-	return returns.n | (uint64_t) returns.trial_size << 16 | left_ms << 32;
+	return returns.n | (uint64_t) returns.batch_size << 16 | left_ms << 32;
 }
 
 static Returns
@@ -298,7 +298,7 @@ deliver_to_member(VmqMsg *msg, uint32_t group, RouteFlags flags, JobKind kind)
 		draft_returns = 0;
 		job.kind = JOB_RETURNED;
 	}
-	job.is_suspect = returns_is_suspect(msg, group);
+	job.is_failing = returns_is_failing(msg, group);
 	matches_add_group(&matches, group);
 	dispatch_assign(core.router, flags, &job, &matches);
 

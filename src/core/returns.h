@@ -11,20 +11,20 @@
 
 #include "core/message.h"
 
-/* A job that has come back so often is a *suspect*: it may be what its workers die of. */
-#define RETURNS_SUSPECT 3
+/* A job that has come back so often is a *failing job*: its members may be dying of it. */
+#define RETURNS_FAILING 3
 
 typedef enum {
 	RETURN_QUEUED,
 	RETURN_LEADING, /* on its way to the queue, as the oldest of those that a member has left */
-	RETURN_ON_TRIAL, /* a suspect that the queue has given to a member */
+	RETURN_IN_BATCH, /* a failing job that the queue has given to a member again */
 } ReturnState;
 
 typedef struct {
 	uint16_t    n;
-	uint16_t    trial_size; /* of a suspect: how many may be tried together, itself included */
+	uint16_t    batch_size; /* of a failing job: how many may be retried together */
 	ReturnState state;
-	int64_t     due_ms; /* of a suspect: the end of its wait; 0: that has not begun */
+	int64_t     due_ms;  /* of a failing job: the end of its wait; 0: that has not begun */
 	uint32_t    since_s; /* when its first member got it, as vmq_now_ms(); 0: not known */
 } Returns;
 
@@ -33,7 +33,7 @@ Returns returns_get(const VmqMsg *msg, uint32_t group);
 void    returns_set(VmqMsg *msg, uint32_t group, Returns returns);
 
 static inline bool
-returns_is_suspect(const VmqMsg *msg, uint32_t group)
+returns_is_failing(const VmqMsg *msg, uint32_t group)
 {
-	return G_UNLIKELY(msg->has_returned) && returns_get(msg, group).n >= RETURNS_SUSPECT;
+	return G_UNLIKELY(msg->has_returned) && returns_get(msg, group).n >= RETURNS_FAILING;
 }

@@ -8,7 +8,7 @@
 #define MOST_FORMER 32
 
 VmqBytes
-former_get_bytes(GBytes *list)
+former_members_get_bytes(GBytes *list)
 {
 	VmqBytes bytes = {0};
 
@@ -41,7 +41,7 @@ find_rule(const MembershipEntry *entry)
 	               : 0;
 }
 
-/* Workers may have a new identifier after each start. With too many users, the rest count as ordinary. */
+/* Members may have a new identifier after each start. With too many users, the rest count as ordinary. */
 static void
 add(GPtrArray *entries, MembershipEntry member)
 {
@@ -65,18 +65,18 @@ add(GPtrArray *entries, MembershipEntry member)
 }
 
 void
-former_add(GBytes **list, const MembershipEntry *member)
+former_members_add(GBytes **list, const MembershipEntry *member)
 {
-	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) entries = membership_unpack(former_members_get_bytes(*list));
 
 	add(entries, *member);
 	store(list, entries);
 }
 
 void
-former_merge(GBytes **list, VmqBytes other)
+former_members_merge(GBytes **list, VmqBytes other)
 {
-	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) entries = membership_unpack(former_members_get_bytes(*list));
 	g_autoptr(GPtrArray) others = membership_unpack(other);
 
 	for (guint i = 0; i < others->len; i++)
@@ -85,9 +85,9 @@ former_merge(GBytes **list, VmqBytes other)
 }
 
 void
-former_remove(GBytes **list, const MembershipEntry *member, const char *filter)
+former_members_remove(GBytes **list, const MembershipEntry *member, const char *filter)
 {
-	g_autoptr(GPtrArray) entries = membership_unpack(former_get_bytes(*list));
+	g_autoptr(GPtrArray) entries = membership_unpack(former_members_get_bytes(*list));
 
 	for (guint i = entries->len; i-- > 0;) {
 		const MembershipEntry *entry = entries->pdata[i];

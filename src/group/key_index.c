@@ -12,7 +12,7 @@ typedef struct {
 	GList    link;
 } OwnJobs;
 
-struct Skipped {
+struct KeyIndex {
 	GSequence  *jobs;   /* the OwnJobs of each, in the order of the queue */
 	GHashTable *by_key; /* a set of OwnJobs */
 	GQueue      owners; /* the same */
@@ -20,51 +20,51 @@ struct Skipped {
 	unsigned    n_owners[N_KEY_OWNER_KINDS];
 };
 
-Skipped *
-skipped_new(void)
+KeyIndex *
+key_index_new(void)
 {
-	Skipped *skipped = g_new0(Skipped, 1);
+	KeyIndex *keys = g_new0(KeyIndex, 1);
 
-	skipped->jobs = g_sequence_new(NULL);
-	skipped->by_key = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-	return skipped;
+	keys->jobs = g_sequence_new(NULL);
+	keys->by_key = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+	return keys;
 }
 
 void
-skipped_free(Skipped *skipped)
+key_index_free(KeyIndex *keys)
 {
-	skipped_remove(skipped, 0, UINT64_MAX);
-	g_sequence_free(skipped->jobs);
-	g_hash_table_unref(skipped->by_key);
-	g_free(skipped);
+	key_index_remove(keys, 0, UINT64_MAX);
+	g_sequence_free(keys->jobs);
+	g_hash_table_unref(keys->by_key);
+	g_free(keys);
 }
 
 static OwnJobs *
-find_own(const Skipped *skipped, KeyOwner owner)
+find_own(const KeyIndex *keys, KeyOwner owner)
 {
-	return g_hash_table_lookup(skipped->by_key, &(uint64_t){match_key(owner.addr)});
+	return g_hash_table_lookup(keys->by_key, &(uint64_t){match_key(owner.addr)});
 }
 
 void
-skipped_append(Skipped *skipped, KeyOwner owner)
+key_index_append(KeyIndex *keys, KeyOwner owner)
 {
-	OwnJobs *own = find_own(skipped, owner);
+	OwnJobs *own = find_own(keys, owner);
 
 	if (own == NULL) {
 		own = g_new(OwnJobs, 1);
 		*own = (OwnJobs){match_key(owner.addr), owner, .link.data = own};
-		g_hash_table_add(skipped->by_key, own);
-		g_queue_push_head_link(&skipped->owners, &own->link);
-		skipped->n_owners[owner.kind]++;
+		g_hash_table_add(keys->by_key, own);
+		g_queue_push_head_link(&keys->owners, &own->link);
+		keys->n_owners[owner.kind]++;
 	}
-	g_queue_push_tail(&own->jobs, g_sequence_append(skipped->jobs, own));
+	g_queue_push_tail(&own->jobs, g_sequence_append(keys->jobs, own));
 }
 
 void
-skipped_remove(Skipped *skipped, uint64_t place, uint64_t n)
+key_index_remove(KeyIndex *keys, uint64_t place, uint64_t n)
 {
-	for (; n > 0 && place < skipped_count(skipped); n--) {
-		GSequenceIter *job = g_sequence_get_iter_at_pos(skipped->jobs, (int) place);
+	for (; n > 0 && place < key_index_count(keys); n--) {
+		GSequenceIter *job = g_sequence_get_iter_at_pos(keys->jobs, (int) place);
 		OwnJobs       *own = g_sequence_get(job);
 
 		if (g_queue_peek_tail(&own->jobs) == job)
@@ -74,50 +74,50 @@ skipped_remove(Skipped *skipped, uint64_t place, uint64_t n)
 		g_sequence_remove(job);
 		if (own->jobs.length > 0)
 			continue;
-		if (skipped->visited == &own->link)
-			skipped_visit_next(skipped);
-		skipped->n_owners[own->owner.kind]--;
-		g_queue_unlink(&skipped->owners, &own->link);
-		g_hash_table_remove(skipped->by_key, own);
+		if (keys->visited == &own->link)
+			key_index_visit_next(keys);
+		keys->n_owners[own->owner.kind]--;
+		g_queue_unlink(&keys->owners, &own->link);
+		g_hash_table_remove(keys->by_key, own);
 	}
 }
 
 uint64_t
-skipped_count(const Skipped *skipped)
+key_index_count(const KeyIndex *keys)
 {
-	return (uint64_t) g_sequence_get_length(skipped->jobs);
+	return (uint64_t) g_sequence_get_length(keys->jobs);
 }
 
 unsigned
-skipped_count_owners(const Skipped *skipped, KeyOwnerKind kind)
+key_index_count_owners(const KeyIndex *keys, KeyOwnerKind kind)
 {
-	return skipped->n_owners[kind];
+	return keys->n_owners[kind];
 }
 
 uint64_t
-skipped_find(const Skipped *skipped, KeyOwner owner)
+key_index_find(const KeyIndex *keys, KeyOwner owner)
 {
-	OwnJobs *own = find_own(skipped, owner);
+	OwnJobs *own = find_own(keys, owner);
 
 	return own != NULL ? (uint64_t) g_sequence_iter_get_position(g_queue_peek_head(&own->jobs))
-	                   : skipped_count(skipped);
+	                   : key_index_count(keys);
 }
 
 void
-skipped_begin_pass(Skipped *skipped)
+key_index_begin_pass(KeyIndex *keys)
 {
-	skipped->visited = skipped->owners.head;
+	keys->visited = keys->owners.head;
 }
 
 const KeyOwner *
-skipped_get_visited(const Skipped *skipped)
+key_index_get_visited(const KeyIndex *keys)
 {
-	return skipped->visited != NULL ? &((const OwnJobs *) skipped->visited->data)->owner : NULL;
+	return keys->visited != NULL ? &((const OwnJobs *) keys->visited->data)->owner : NULL;
 }
 
 void
-skipped_visit_next(Skipped *skipped)
+key_index_visit_next(KeyIndex *keys)
 {
-	g_assert(skipped->visited != NULL);
-	skipped->visited = skipped->visited->next;
+	g_assert(keys->visited != NULL);
+	keys->visited = keys->visited->next;
 }

@@ -5,26 +5,26 @@
  * With this index a member that has room again finds its oldest job without a search. A `place` counts from the front
  * of the queue. A *pass* visits each owner that had jobs when it began.
  *
- * Owner:   an Audience.   Threads: its worker.
+ * Owner:   a MemberSelection.   Threads: its worker.
  */
 #pragma once
 
 #include "route/job.h"
 
-typedef struct Skipped Skipped;
+typedef struct KeyIndex KeyIndex;
 
-Skipped *skipped_new(void);
-void     skipped_free(Skipped *skipped);
+KeyIndex *key_index_new(void);
+void      key_index_free(KeyIndex *keys);
 
-void skipped_append(Skipped *skipped, KeyOwner owner);
-void skipped_remove(Skipped *skipped, uint64_t place, uint64_t n); /* as far as it has them */
+void key_index_append(KeyIndex *keys, KeyOwner owner);
+void key_index_remove(KeyIndex *keys, uint64_t place, uint64_t n); /* as far as it has them */
 
-uint64_t skipped_count(const Skipped *skipped);
-unsigned skipped_count_owners(const Skipped *skipped, KeyOwnerKind kind);
+uint64_t key_index_count(const KeyIndex *keys);
+unsigned key_index_count_owners(const KeyIndex *keys, KeyOwnerKind kind);
 
-/* The place of the owner's oldest job; skipped_count() if it has none. */
-uint64_t skipped_find(const Skipped *skipped, KeyOwner owner);
+/* The place of the owner's oldest job; key_index_count() if it has none. */
+uint64_t key_index_find(const KeyIndex *keys, KeyOwner owner);
 
-void            skipped_begin_pass(Skipped *skipped);
-const KeyOwner *skipped_get_visited(const Skipped *skipped); /* NULL: the pass is over */
-void            skipped_visit_next(Skipped *skipped);
+void            key_index_begin_pass(KeyIndex *keys);
+const KeyOwner *key_index_get_visited(const KeyIndex *keys); /* NULL: the pass is over */
+void            key_index_visit_next(KeyIndex *keys);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* retry.c - which jobs in a group's queue are postponed, because workers may have died of them */
+/* retry.c - which jobs in a group's queue are postponed, because members may have died of them */
 #include "group/retry.h"
 
 #include "base/container.h"
@@ -11,8 +11,8 @@
 #define FIRST_WAIT_MS   1000
 #define LONGEST_WAIT_MS 900000
 
-/* A member may never answer. So a trial is also over after this time plus the wait of its newest job. */
-#define TRIAL_MS 10000
+/* A member may never answer, so a batch also ends after this time plus the wait of its newest job. */
+#define BATCH_MS 10000
 
 struct Retries {
 	uint32_t    group;
@@ -23,9 +23,9 @@ struct Retries {
 	int64_t     review_ms;        /* the earliest end of a wait; INT64_MAX: none */
 	Timer       review;
 
-	GPtrArray *trial; /* of VmqMsg */
-	unsigned   trial_size;
-	int64_t    trial_end_ms;
+	GPtrArray *batch;      /* of VmqMsg: the failing jobs that members have now */
+	unsigned   batch_size; /* the most that `batch` may hold */
+	int64_t    batch_end_ms;
 };
 
 static void
@@ -43,7 +43,7 @@ retries_new(uint32_t group, const char *filter)
 	                g_hash_table_new(NULL, NULL),
 	                .review_ms = INT64_MAX,
 	                .review.func = on_review,
-	                .trial = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref)};
+	                .batch = g_ptr_array_new_with_free_func((GDestroyNotify) vmq_msg_unref)};
 
 	return g_memdup2(&self, sizeof(self));
 }
@@ -54,17 +54,17 @@ retries_free(Retries *self)
 	worker_stop_timer(worker_here(), &self->review);
 	g_hash_table_unref(self->postponed);
 	g_hash_table_unref(self->keys);
-	g_ptr_array_unref(self->trial);
+	g_ptr_array_unref(self->batch);
 	g_free(self);
 }
 
-/* Workers that are mended get the job within about a third of the time for which it has failed. */
+/* Each wait is a third longer. So a repaired member gets the job after a third of the time for which it has failed. */
 static int64_t
 get_wait_ms(Returns returns)
 {
 	int64_t wait_ms = FIRST_WAIT_MS;
 
-	for (unsigned n = RETURNS_SUSPECT; n < returns.n && wait_ms < LONGEST_WAIT_MS; n++)
+	for (unsigned n = RETURNS_FAILING; n < returns.n && wait_ms < LONGEST_WAIT_MS; n++)
 		wait_ms += wait_ms / 3;
 	return MIN(wait_ms, LONGEST_WAIT_MS);
 }
@@ -80,13 +80,13 @@ wait_until(Retries *self, int64_t at_ms)
 	return true;
 }
 
-/* The wait begins when a member is there. Otherwise a worker that is slow to restart would always get this job first. */
+/* The wait begins when a member is there. Otherwise a member that is slow to restart would always get this job first. */
 static bool
 has_to_wait(Retries *self, VmqMsg *msg)
 {
 	Returns returns = returns_get(msg, self->group);
 
-	if (returns.n < RETURNS_SUSPECT)
+	if (returns.n < RETURNS_FAILING)
 		return false;
 	if (returns.due_ms == 0) {
 		if (!dispatch_take_census(core.router, self->group).has_connected) {
@@ -97,9 +97,9 @@ has_to_wait(Retries *self, VmqMsg *msg)
 		returns_set(msg, self->group, returns);
 	}
 	return wait_until(self, returns.due_ms) ||
-	       (self->trial->len > 0 &&
-	        self->trial->len >= MIN(self->trial_size, returns.trial_size) &&
-	        wait_until(self, self->trial_end_ms));
+	       (self->batch->len > 0 &&
+	        self->batch->len >= MIN(self->batch_size, returns.batch_size) &&
+	        wait_until(self, self->batch_end_ms));
 }
 
 /* NULL: the group is not keyed. */
@@ -137,27 +137,27 @@ retries_note_given(Retries *self, VmqMsg *msg)
 {
 	Returns returns = returns_get(msg, self->group);
 
-	if (returns.n < RETURNS_SUSPECT)
+	if (returns.n < RETURNS_FAILING)
 		return;
-	returns.state = RETURN_ON_TRIAL;
+	returns.state = RETURN_IN_BATCH;
 	returns_set(msg, self->group, returns);
-	if (self->trial->len == 0 || returns.trial_size < self->trial_size)
-		self->trial_size = returns.trial_size;
-	self->trial_end_ms = vmq_now_ms() + TRIAL_MS + get_wait_ms(returns);
-	g_ptr_array_add(self->trial, vmq_msg_ref(msg));
+	if (self->batch->len == 0 || returns.batch_size < self->batch_size)
+		self->batch_size = returns.batch_size;
+	self->batch_end_ms = vmq_now_ms() + BATCH_MS + get_wait_ms(returns);
+	g_ptr_array_add(self->batch, vmq_msg_ref(msg));
 }
 
 bool
 retries_update(Retries *self)
 {
-	GPtrArray *trial = self->trial;
-	bool       had_trial = trial->len > 0;
+	GPtrArray *batch = self->batch;
+	bool       had_batch = batch->len > 0;
 
-	while (trial->len > 0 &&
-	       (self->trial_end_ms <= vmq_now_ms() ||
-	        returns_get(trial->pdata[0], self->group).state != RETURN_ON_TRIAL))
-		g_ptr_array_remove_index_fast(trial, 0);
-	return (had_trial && trial->len == 0) || self->review_ms <= vmq_now_ms() ||
+	while (batch->len > 0 &&
+	       (self->batch_end_ms <= vmq_now_ms() ||
+	        returns_get(batch->pdata[0], self->group).state != RETURN_IN_BATCH))
+		g_ptr_array_remove_index_fast(batch, 0);
+	return (had_batch && batch->len == 0) || self->review_ms <= vmq_now_ms() ||
 	       (self->awaits_member &&
 	        dispatch_take_census(core.router, self->group).has_connected);
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * retry.h - which jobs in a group's queue are *postponed*, because workers may have died of them
+ * retry.h - which jobs in a group's queue are *postponed*, because members may have died of them
  *
- * A suspect (core/returns.h) waits, longer after each return. Then it goes *on trial* with only a few other
- * suspects, so that the innocent jobs of a window get away from the fatal one. The next trial follows when this one is over.
+ * A failing job (core/returns.h) waits, longer after each return. Then it is retried in a small *batch* of failing jobs,
+ * one batch at a time. The batches shrink until the bad job is retried alone, and the other jobs get done.
  * In a keyed group the later jobs of a postponed job's key are postponed, too.
  *
  * The jobs stay in the queue, where members skip them. So they are as safe as any other.
  *
- * Owner:   an Audience, from its first suspect on.   Threads: its worker.
+ * Owner:   a MemberSelection, from its first failing job on.   Threads: its worker.
  */
 #pragma once
 
@@ -22,9 +22,12 @@ void     retries_free(Retries *self);
 
 /* Whether members are to skip the job. `is_newest`: it is behind all that were asked about. */
 bool retries_postpone(Retries *self, VmqMsg *msg, bool is_newest);
-bool retries_hold_key(const Retries *self,
-                      const VmqMsg  *msg);               /* a job of its key is postponed */
-void retries_note_given(Retries *self, VmqMsg *msg); /* to a member on this node */
+
+/* Whether a job with the same key is postponed. */
+bool retries_hold_key(const Retries *self, const VmqMsg *msg);
+
+/* The job goes to a member on this node. */
+void retries_note_given(Retries *self, VmqMsg *msg);
 
 /* True: a postponed job may be able to go. retries_rewind() follows, and all jobs are asked about again. */
 bool retries_update(Retries *self);

@@ -24,7 +24,7 @@ typedef struct {
 	bool                   is_busy;
 } Cursor;
 
-struct Audience {
+struct MemberSelection {
 	uint32_t    group;
 	const char *filter;
 	uint32_t    membership_version, n_reloads; /* these three say how old the rest is */
@@ -37,35 +37,35 @@ struct Audience {
 	uint8_t                *rules; /* of limits_find_rule() */
 	unsigned                n_cursors, n_rules;
 
-	Skipped *skipped;                       /* NULL: the group is not keyed */
-	uint32_t owners_version, rules_version; /* by which `skipped` was made */
-	Retries *retries;                       /* NULL: the queue has had no suspect */
+	KeyIndex *keys;                          /* NULL: the group is not keyed */
+	uint32_t  owners_version, rules_version; /* by which `keys` was made */
+	Retries  *retries;                       /* NULL: the queue has had no failing job */
 };
 
-#define FOR_EACH_CURSOR(audience_)                  \
-	for (Cursor *cursor = (audience_)->cursors; \
-	     cursor < (audience_)->cursors + (audience_)->n_cursors; cursor++)
+#define FOR_EACH_CURSOR(selection_)                  \
+	for (Cursor *cursor = (selection_)->cursors; \
+	     cursor < (selection_)->cursors + (selection_)->n_cursors; cursor++)
 
-Audience *
-audience_new(uint32_t group, const char *filter)
+MemberSelection *
+selection_new(uint32_t group, const char *filter)
 {
-	Audience *audience = g_new(Audience, 1);
+	MemberSelection *selection = g_new(MemberSelection, 1);
 
-	*audience = (Audience){group, filter, .reads_all = true, .cursors = g_new0(Cursor, 1),
-	                       .n_cursors = 1};
-	return audience;
+	*selection = (MemberSelection){group, filter, .reads_all = true,
+	                               .cursors = g_new0(Cursor, 1), .n_cursors = 1};
+	return selection;
 }
 
 void
-audience_free(Audience *audience)
+selection_free(MemberSelection *selection)
 {
-	g_clear_pointer(&audience->members, g_ptr_array_unref);
-	g_free(audience->cursors);
-	g_free(audience->takers);
-	g_free(audience->rules);
-	g_clear_pointer(&audience->skipped, skipped_free);
-	g_clear_pointer(&audience->retries, retries_free);
-	g_free(audience);
+	g_clear_pointer(&selection->members, g_ptr_array_unref);
+	g_free(selection->cursors);
+	g_free(selection->takers);
+	g_free(selection->rules);
+	g_clear_pointer(&selection->keys, key_index_free);
+	g_clear_pointer(&selection->retries, retries_free);
+	g_free(selection);
 }
 
 /* ---- limits ---- */
@@ -106,68 +106,68 @@ choose_rule(const MembershipEntry *member, unsigned of_group)
 }
 
 static void
-find_rules(Audience *audience)
+find_rules(MemberSelection *selection)
 {
-	unsigned of_group = limits_find_rule(core_limits(), audience->filter, NULL, false);
+	unsigned of_group = limits_find_rule(core_limits(), selection->filter, NULL, false);
 
-	audience->rules = g_realloc(audience->rules, audience->members->len);
-	audience->n_rules = 0;
-	for (guint i = 0; i < audience->members->len; i++) {
-		const MembershipEntry *entry = audience->members->pdata[i];
+	selection->rules = g_realloc(selection->rules, selection->members->len);
+	selection->n_rules = 0;
+	for (guint i = 0; i < selection->members->len; i++) {
+		const MembershipEntry *entry = selection->members->pdata[i];
 		unsigned               rule = choose_rule(entry, of_group);
 
 		if (entry->reach != REACH_NONE &&
-		    memchr(audience->rules, (int) rule, audience->n_rules) == NULL)
-			audience->rules[audience->n_rules++] = (uint8_t) rule;
+		    memchr(selection->rules, (int) rule, selection->n_rules) == NULL)
+			selection->rules[selection->n_rules++] = (uint8_t) rule;
 	}
-	if (audience->n_rules == 1 && audience->rules[0] == of_group)
-		audience->n_rules = 0;
+	if (selection->n_rules == 1 && selection->rules[0] == of_group)
+		selection->n_rules = 0;
 }
 
 const ClientLimits *
-audience_get_limits(const Audience *audience, unsigned i)
+selection_get_limits(const MemberSelection *selection, unsigned i)
 {
 	const Limits *limits = core_limits();
 
-	if (i >= audience->n_rules || audience->n_reloads != limits->n_reloads)
+	if (i >= selection->n_rules || selection->n_reloads != limits->n_reloads)
 		return NULL;
-	return limits_of_rule(limits, audience->rules[i]);
+	return limits_of_rule(limits, selection->rules[i]);
 }
 
 /* ---- rights ---- */
 
-/* If nobody may read anything, a durable group keeps all: its workers may come back as another user. */
+/* If nobody may read anything, a durable group keeps all: its members may come back as another user. */
 static void
-find_reaches(Audience *audience)
+find_reaches(MemberSelection *selection)
 {
 	MembershipEntry *former = NULL;
 	bool             reads_any = false;
 
-	audience->reads_all = false;
-	for (guint i = 0; i < audience->members->len; i++) {
-		MembershipEntry *entry = audience->members->pdata[i];
+	selection->reads_all = false;
+	for (guint i = 0; i < selection->members->len; i++) {
+		MembershipEntry *entry = selection->members->pdata[i];
 
 		if (entry->reach == REACH_FORMER) {
 			former = entry;
-			entry->reach = access_find_reach(entry, audience->filter);
+			entry->reach = access_find_reach(entry, selection->filter);
 		} else if (entry->reach == REACH_PART && !vmq_addr_is_none(entry->source) &&
-		           access_find_reach(entry, audience->filter) != REACH_PART) {
+		           access_find_reach(entry, selection->filter) != REACH_PART) {
 			entry->reach = REACH_UNKNOWN; /* its node has other rules */
 		}
-		audience->reads_all |= entry->reach == REACH_ALL;
+		selection->reads_all |= entry->reach == REACH_ALL;
 		reads_any |= entry->reach != REACH_NONE;
 	}
 	if (former != NULL && !reads_any) {
 		former->reach = REACH_ALL;
-		audience->reads_all = true;
+		selection->reads_all = true;
 	}
 }
 
 /* How far the member had got, if that is at least `least`. */
 static uint64_t
-find_skipped(const Audience *audience, const MembershipEntry *entry, uint64_t least)
+find_skipped(const MemberSelection *selection, const MembershipEntry *entry, uint64_t least)
 {
-	FOR_EACH_CURSOR (audience)
+	FOR_EACH_CURSOR (selection)
 		if (cursor->n_skipped >= least && cursor->entry != NULL &&
 		    cursor->entry->reach == entry->reach &&
 		    membership_is_same_client(cursor->entry, entry))
@@ -176,80 +176,80 @@ find_skipped(const Audience *audience, const MembershipEntry *entry, uint64_t le
 }
 
 static void
-find_cursors(Audience *audience, uint64_t least_kept)
+find_cursors(MemberSelection *selection, uint64_t least_kept)
 {
-	Cursor  *cursors = g_new0(Cursor, audience->members->len);
+	Cursor  *cursors = g_new0(Cursor, selection->members->len);
 	unsigned n = 0;
 	bool     is_selective = false;
 
-	for (guint i = 0; i < audience->members->len; i++) {
-		const MembershipEntry *entry = audience->members->pdata[i];
+	for (guint i = 0; i < selection->members->len; i++) {
+		const MembershipEntry *entry = selection->members->pdata[i];
 
 		if (entry->n_connected == 0)
 			continue;
-		cursors[n++] = (Cursor){entry, find_skipped(audience, entry, least_kept), false};
+		cursors[n++] = (Cursor){entry, find_skipped(selection, entry, least_kept), false};
 		is_selective |= entry->reach != REACH_ALL;
 	}
 	if (!is_selective)
 		cursors[0] = (Cursor){0};
-	g_free(audience->cursors);
-	audience->cursors = cursors;
-	audience->n_cursors = is_selective ? n : 1;
-	audience->takers = g_renew(const MembershipEntry *, audience->takers, n);
+	g_free(selection->cursors);
+	selection->cursors = cursors;
+	selection->n_cursors = is_selective ? n : 1;
+	selection->takers = g_renew(const MembershipEntry *, selection->takers, n);
 }
 
 static void
-update_keys(Audience *audience, uint32_t owners_version)
+update_keys(MemberSelection *selection, uint32_t owners_version)
 {
 	const Limits *limits = core_limits();
 	uint32_t      rules_version = limits->n_reloads + access_get_epoch();
 
-	if (!group_strategy_is_keyed(limits_get_group_strategy(limits, audience->filter))) {
-		g_clear_pointer(&audience->skipped, skipped_free);
+	if (!group_strategy_is_keyed(limits_get_group_strategy(limits, selection->filter))) {
+		g_clear_pointer(&selection->keys, key_index_free);
 		return;
 	}
-	if (audience->skipped == NULL)
-		audience->skipped = skipped_new();
-	else if (owners_version == audience->owners_version &&
-	         rules_version == audience->rules_version)
+	if (selection->keys == NULL)
+		selection->keys = key_index_new();
+	else if (owners_version == selection->owners_version &&
+	         rules_version == selection->rules_version)
 		return;
-	audience->owners_version = owners_version;
-	audience->rules_version = rules_version;
-	audience_rewind(audience);
+	selection->owners_version = owners_version;
+	selection->rules_version = rules_version;
+	selection_rewind(selection);
 }
 
 void
-audience_update(Audience *audience, uint64_t n_in_memory)
+selection_update(MemberSelection *selection, uint64_t n_in_memory)
 {
-	GroupCensus census = dispatch_take_census(core.router, audience->group);
+	GroupCensus census = dispatch_take_census(core.router, selection->group);
 	uint32_t    version = census.membership_version;
 
-	update_keys(audience, census.owners_version);
-	if (audience->retries != NULL && retries_update(audience->retries))
-		audience_rewind(audience);
+	update_keys(selection, census.owners_version);
+	if (selection->retries != NULL && retries_update(selection->retries))
+		selection_rewind(selection);
 	if (version == 0 ||
-	    (version == audience->membership_version && audience->epoch == access_get_epoch() &&
-	     audience->n_reloads == core_limits()->n_reloads))
+	    (version == selection->membership_version && selection->epoch == access_get_epoch() &&
+	     selection->n_reloads == core_limits()->n_reloads))
 		return;
 
-	GPtrArray *members = dispatch_list_members(core.router, audience->group, true);
+	GPtrArray *members = dispatch_list_members(core.router, selection->group, true);
 	bool       is_deserted = members->len == 0; /* it keeps the limits of its last members */
 
 	if (is_deserted)
 		g_ptr_array_add(members, g_new0(MembershipEntry, 1));
 
-	G_GNUC_UNUSED g_autoptr(GPtrArray) of_old_cursors = audience->members;
+	G_GNUC_UNUSED g_autoptr(GPtrArray) of_old_cursors = selection->members;
 	uint16_t      epoch = access_get_epoch();
 
-	audience->members = members;
-	audience->membership_version = version;
-	find_reaches(audience);
-	find_cursors(audience, epoch == audience->epoch ? 1 : n_in_memory + 1);
-	audience->epoch = epoch;
-	if (is_deserted && audience->n_reloads == core_limits()->n_reloads)
+	selection->members = members;
+	selection->membership_version = version;
+	find_reaches(selection);
+	find_cursors(selection, epoch == selection->epoch ? 1 : n_in_memory + 1);
+	selection->epoch = epoch;
+	if (is_deserted && selection->n_reloads == core_limits()->n_reloads)
 		return;
-	audience->n_reloads = core_limits()->n_reloads;
-	find_rules(audience);
+	selection->n_reloads = core_limits()->n_reloads;
+	find_rules(selection);
 }
 
 /* The last tries of a job that sessions have refused are left to the members whose rights are known best. */
@@ -265,12 +265,12 @@ may_read(const MembershipEntry *entry, const VmqMsg *msg)
 }
 
 bool
-audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
+selection_may_read(const MemberSelection *selection, const VmqMsg *msg, bool is_new)
 {
 	const MembershipEntry *asked = NULL;
 
-	for (guint i = 0; !audience->reads_all && i < audience->members->len; i++) {
-		const MembershipEntry *entry = audience->members->pdata[i];
+	for (guint i = 0; !selection->reads_all && i < selection->members->len; i++) {
+		const MembershipEntry *entry = selection->members->pdata[i];
 
 		if (may_read(entry, msg))
 			return true;
@@ -278,7 +278,7 @@ audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new)
 	}
 	if (asked != NULL && is_new) /* so that the plugin counts one denial */
 		access_member_may_read(asked, msg_topic(msg), true);
-	return audience->reads_all;
+	return selection->reads_all;
 }
 
 /* ---- keys ---- */
@@ -292,85 +292,85 @@ get_route(const Job *job)
 
 /* Among the connected members that may read the job, which become its takers. */
 static KeyOwner
-find_owner(const Audience *audience, const VmqMsg *msg, Job *job)
+find_owner(const MemberSelection *selection, const VmqMsg *msg, Job *job)
 {
-	job->owners_version = audience->owners_version;
-	job->takers = audience->takers;
-	FOR_EACH_CURSOR (audience)
+	job->owners_version = selection->owners_version;
+	job->takers = selection->takers;
+	FOR_EACH_CURSOR (selection)
 		if (cursor->entry != NULL && may_read(cursor->entry, msg))
 			job->takers[job->n_takers++] = cursor->entry;
-	if (audience_is_selective(audience) && job->n_takers == 0)
+	if (selection_is_selective(selection) && job->n_takers == 0)
 		return (KeyOwner){0};
-	return dispatch_find_owner(core.router, audience->group, get_route(job), job);
+	return dispatch_find_owner(core.router, selection->group, get_route(job), job);
 }
 
 /* Skipped jobs come before further ones. The first job is always looked at, as it may have expired. */
 static uint64_t
-find_next_by_key(Audience *audience)
+find_next_by_key(MemberSelection *selection)
 {
-	Skipped *skipped = audience->skipped;
+	KeyIndex *keys = selection->keys;
 
-	for (const KeyOwner *owner; (owner = skipped_get_visited(skipped)) != NULL;
-	     skipped_visit_next(skipped)) {
-		uint64_t place = skipped_find(skipped, *owner);
+	for (const KeyOwner *owner; (owner = key_index_get_visited(keys)) != NULL;
+	     key_index_visit_next(keys)) {
+		uint64_t place = key_index_find(keys, *owner);
 
-		if (place == 0 || dispatch_has_room(core.router, audience->group, owner))
+		if (place == 0 || dispatch_has_room(core.router, selection->group, owner))
 			return place;
 	}
-	return audience->cursors[0].is_busy ? AUDIENCE_BUSY : skipped_count(skipped);
+	return selection->cursors[0].is_busy ? SELECTION_BUSY : key_index_count(keys);
 }
 
 /* A job that was skipped for a busy owner is older than any postponed one of its key. */
 static bool
-postpone(Audience *audience, uint64_t place, VmqMsg *msg)
+postpone(MemberSelection *selection, uint64_t place, VmqMsg *msg)
 {
-	if (audience->retries == NULL && returns_is_suspect(msg, audience->group))
-		audience->retries = retries_new(audience->group, audience->filter);
-	return audience->retries != NULL &&
-	       retries_postpone(audience->retries, msg,
-	                        audience_is_keyed(audience) &&
-	                                place >= skipped_count(audience->skipped));
+	if (selection->retries == NULL && returns_is_failing(msg, selection->group))
+		selection->retries = retries_new(selection->group, selection->filter);
+	return selection->retries != NULL &&
+	       retries_postpone(selection->retries, msg,
+	                        selection_is_keyed(selection) &&
+	                                place >= key_index_count(selection->keys));
 }
 
 static bool
-assign(const Audience *audience, VmqMsg *msg, const Job *job, Matches *matches)
+assign(const MemberSelection *selection, VmqMsg *msg, const Job *job, Matches *matches)
 {
 	matches_clear(matches);
-	matches_add_group(matches, audience->group);
+	matches_add_group(matches, selection->group);
 	dispatch_assign(core.router, get_route(job), job, matches);
-	if (audience->retries != NULL && matches->n > 0 &&
+	if (selection->retries != NULL && matches->n > 0 &&
 	    !(matches->items[0].flags & VMQ_GRANT_RELAY))
-		retries_note_given(audience->retries, msg);
+		retries_note_given(selection->retries, msg);
 	return matches->n > 0;
 }
 
 static bool
-assign_by_key(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches)
+assign_by_key(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *matches)
 {
 	Job      job = deliver_describe(msg, JOB_QUEUED);
-	KeyOwner owner = find_owner(audience, msg, &job);
+	KeyOwner owner = find_owner(selection, msg, &job);
 
 	/* A job is postponed at the node of its owner, where the later ones of its key arrive. */
-	if (owner.kind != KEY_OWNER_NODE && postpone(audience, place, msg)) {
+	if (owner.kind != KEY_OWNER_NODE && postpone(selection, place, msg)) {
 		owner = (KeyOwner){0};
-		if (place < skipped_count(audience->skipped) &&
-		    skipped_find(audience->skipped, owner) != place) {
-			audience_rewind(
-				audience); /* it has waited for its owner, and a trial has begun */
+		if (place < key_index_count(selection->keys) &&
+		    key_index_find(selection->keys, owner) != place) {
+			/* It was skipped for its owner, but a batch of retries has begun since. */
+			selection_rewind(selection);
 			return false;
 		}
 	}
-	if (owner.kind != KEY_OWNER_NONE && skipped_find(audience->skipped, owner) >= place &&
-	    assign(audience, msg, &job, matches))
+	if (owner.kind != KEY_OWNER_NONE && key_index_find(selection->keys, owner) >= place &&
+	    assign(selection, msg, &job, matches))
 		return true;
-	if (place < skipped_count(audience->skipped) ||
-	    !dispatch_has_room(core.router, audience->group, NULL)) {
-		audience_set_busy(audience, place);
+	if (place < key_index_count(selection->keys) ||
+	    !dispatch_has_room(core.router, selection->group, NULL)) {
+		selection_set_busy(selection, place);
 	} else if (place < MOST_SKIPPED) {
-		skipped_append(audience->skipped, owner);
+		key_index_append(selection->keys, owner);
 	} else {
-		audience_log_wait(audience, place);
-		audience_set_busy(audience, place);
+		selection_log_wait(selection, place);
+		selection_set_busy(selection, place);
 	}
 	return false;
 }
@@ -380,36 +380,36 @@ assign_by_key(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches)
  * offered for an idle member: that node may be waiting for this one, too.
  */
 static uint64_t
-count_skipped_by_key(const Audience *audience)
+count_skipped_by_key(const MemberSelection *selection)
 {
-	const Skipped *skipped = audience->skipped;
+	const KeyIndex *keys = selection->keys;
 
-	if (skipped_count_owners(skipped, KEY_OWNER_MEMBER) >=
-	    dispatch_take_census(core.router, audience->group).n_connected_here)
+	if (key_index_count_owners(keys, KEY_OWNER_MEMBER) >=
+	    dispatch_take_census(core.router, selection->group).n_connected_here)
 		return 0;
-	return skipped_count_owners(skipped, KEY_OWNER_NODE) > 0 ? UINT64_MAX
-	                                                         : skipped_count(skipped);
+	return key_index_count_owners(keys, KEY_OWNER_NODE) > 0 ? UINT64_MAX
+	                                                        : key_index_count(keys);
 }
 
 /* ---- a pass through the queue ---- */
 
 void
-audience_begin_pass(Audience *audience)
+selection_begin_pass(MemberSelection *selection)
 {
-	FOR_EACH_CURSOR (audience)
+	FOR_EACH_CURSOR (selection)
 		cursor->is_busy = false;
-	if (audience_is_keyed(audience))
-		skipped_begin_pass(audience->skipped);
+	if (selection_is_keyed(selection))
+		key_index_begin_pass(selection->keys);
 }
 
 uint64_t
-audience_next(Audience *audience)
+selection_next(MemberSelection *selection)
 {
-	uint64_t place = AUDIENCE_BUSY;
+	uint64_t place = SELECTION_BUSY;
 
-	if (audience_is_keyed(audience))
-		return find_next_by_key(audience);
-	FOR_EACH_CURSOR (audience)
+	if (selection_is_keyed(selection))
+		return find_next_by_key(selection);
+	FOR_EACH_CURSOR (selection)
 		if (!cursor->is_busy)
 			place = MIN(place, cursor->n_skipped);
 	return place;
@@ -420,14 +420,14 @@ audience_next(Audience *audience)
  * whoever may read it has not skipped that. False: none of those that have reached the job may read it.
  */
 static bool
-select_takers(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
+select_takers(MemberSelection *selection, uint64_t place, const VmqMsg *msg, Job *job)
 {
 	bool is_due = false;
 
-	if (!audience_is_selective(audience))
+	if (!selection_is_selective(selection))
 		return true;
-	job->takers = audience->takers;
-	FOR_EACH_CURSOR (audience) {
+	job->takers = selection->takers;
+	FOR_EACH_CURSOR (selection) {
 		if (cursor->n_skipped > place)
 			continue;
 		if (may_read(cursor->entry, msg)) {
@@ -441,64 +441,64 @@ select_takers(Audience *audience, uint64_t place, const VmqMsg *msg, Job *job)
 }
 
 bool
-audience_assign(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches)
+selection_assign(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *matches)
 {
-	if (audience_is_keyed(audience))
-		return assign_by_key(audience, place, msg, matches);
+	if (selection_is_keyed(selection))
+		return assign_by_key(selection, place, msg, matches);
 
 	Job job = deliver_describe(msg, JOB_QUEUED);
 
-	if (postpone(audience, place, msg)) {
-		FOR_EACH_CURSOR (audience)
+	if (postpone(selection, place, msg)) {
+		FOR_EACH_CURSOR (selection)
 			cursor->n_skipped += cursor->n_skipped == place;
 		return false;
 	}
-	if (!select_takers(audience, place, msg, &job))
+	if (!select_takers(selection, place, msg, &job))
 		return false;
-	if (assign(audience, msg, &job, matches))
+	if (assign(selection, msg, &job, matches))
 		return true;
-	audience_set_busy(audience, place); /* the router wakes the queue when there is room */
+	selection_set_busy(selection, place); /* the router wakes the queue when there is room */
 	return false;
 }
 
 void
-audience_set_busy(Audience *audience, uint64_t place)
+selection_set_busy(MemberSelection *selection, uint64_t place)
 {
-	if (audience_is_keyed(audience) && place < skipped_count(audience->skipped)) {
-		skipped_visit_next(audience->skipped);
+	if (selection_is_keyed(selection) && place < key_index_count(selection->keys)) {
+		key_index_visit_next(selection->keys);
 		return;
 	}
-	FOR_EACH_CURSOR (audience)
-		cursor->is_busy |= cursor->n_skipped == place || audience_is_keyed(audience);
+	FOR_EACH_CURSOR (selection)
+		cursor->is_busy |= cursor->n_skipped == place || selection_is_keyed(selection);
 }
 
 void
-audience_note_removal(Audience *audience, uint64_t place, uint64_t n)
+selection_note_removal(MemberSelection *selection, uint64_t place, uint64_t n)
 {
-	FOR_EACH_CURSOR (audience)
+	FOR_EACH_CURSOR (selection)
 		if (cursor->n_skipped > place)
 			cursor->n_skipped -= MIN(n, cursor->n_skipped - place);
-	if (audience_is_keyed(audience))
-		skipped_remove(audience->skipped, place, n);
+	if (selection_is_keyed(selection))
+		key_index_remove(selection->keys, place, n);
 }
 
 void
-audience_rewind(Audience *audience)
+selection_rewind(MemberSelection *selection)
 {
-	audience_note_removal(audience, 0, UINT64_MAX);
-	if (audience->retries != NULL)
-		retries_rewind(audience->retries);
-	audience_begin_pass(audience);
+	selection_note_removal(selection, 0, UINT64_MAX);
+	if (selection->retries != NULL)
+		retries_rewind(selection->retries);
+	selection_begin_pass(selection);
 }
 
 uint64_t
-audience_count_skipped(const Audience *audience)
+selection_count_skipped(const MemberSelection *selection)
 {
 	uint64_t n = 0;
 
-	if (audience_is_keyed(audience))
-		return count_skipped_by_key(audience);
-	FOR_EACH_CURSOR (audience)
+	if (selection_is_keyed(selection))
+		return count_skipped_by_key(selection);
+	FOR_EACH_CURSOR (selection)
 		if (cursor->n_skipped > n &&
 		    (cursor->entry == NULL || vmq_addr_is_none(cursor->entry->source)))
 			n = cursor->n_skipped;
@@ -506,35 +506,35 @@ audience_count_skipped(const Audience *audience)
 }
 
 QueueSize
-audience_count_postponed(const Audience *audience)
+selection_count_postponed(const MemberSelection *selection)
 {
-	return retries_count(audience->retries);
+	return retries_count(selection->retries);
 }
 
 bool
-audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *msg)
+selection_is_denied_here(const MemberSelection *selection, uint64_t place, const VmqMsg *msg)
 {
-	FOR_EACH_CURSOR (audience)
+	FOR_EACH_CURSOR (selection)
 		if (cursor->entry != NULL && vmq_addr_is_none(cursor->entry->source) &&
-		    (audience_is_keyed(audience) ? !may_read(cursor->entry, msg)
-		                                 : cursor->n_skipped > place))
+		    (selection_is_keyed(selection) ? !may_read(cursor->entry, msg)
+		                                   : cursor->n_skipped > place))
 			return true;
 	return false;
 }
 
 bool
-audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg)
+selection_has_taker_behind(const MemberSelection *selection, uint64_t place, const VmqMsg *msg)
 {
-	if (audience->retries != NULL && retries_hold_key(audience->retries, msg))
+	if (selection->retries != NULL && retries_hold_key(selection->retries, msg))
 		return false;
-	if (audience_is_keyed(audience) && skipped_count(audience->skipped) > place) {
+	if (selection_is_keyed(selection) && key_index_count(selection->keys) > place) {
 		Job      job = deliver_describe(msg, JOB_QUEUED);
-		KeyOwner owner = find_owner(audience, msg, &job);
+		KeyOwner owner = find_owner(selection, msg, &job);
 
 		return owner.kind != KEY_OWNER_NONE &&
-		       skipped_find(audience->skipped, owner) > place;
+		       key_index_find(selection->keys, owner) > place;
 	}
-	FOR_EACH_CURSOR (audience)
+	FOR_EACH_CURSOR (selection)
 		if (cursor->n_skipped > place &&
 		    (cursor->entry == NULL || may_read(cursor->entry, msg)))
 			return true;
@@ -542,39 +542,40 @@ audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg
 }
 
 bool
-audience_is_selective(const Audience *audience)
+selection_is_selective(const MemberSelection *selection)
 {
-	return audience->cursors[0].entry != NULL;
+	return selection->cursors[0].entry != NULL;
 }
 
 bool
-audience_is_keyed(const Audience *audience)
+selection_is_keyed(const MemberSelection *selection)
 {
-	return audience->skipped != NULL;
+	return selection->keys != NULL;
 }
 
 void
-audience_log_wait(const Audience *audience, uint64_t n_skipped)
+selection_log_wait(const MemberSelection *selection, uint64_t n_skipped)
 {
-	if (audience_count_postponed(audience).n > n_skipped / 2)
+	if (selection_count_postponed(selection).n > n_skipped / 2)
 		vmq_warn_limited(LOG_INTERVAL_MS, "session",
 		                 "members of group=%s wait behind %u postponed jobs. Mend the "
 		                 "workers, or set "
 		                 "max_deliveries in limits.groups",
-		                 audience->filter, (unsigned) audience_count_postponed(audience).n);
-	else if (audience_is_keyed(audience) &&
-	         skipped_count_owners(audience->skipped, KEY_OWNER_NONE) == 0)
+		                 selection->filter,
+		                 (unsigned) selection_count_postponed(selection).n);
+	else if (selection_is_keyed(selection) &&
+	         key_index_count_owners(selection->keys, KEY_OWNER_NONE) == 0)
 		vmq_info_limited(LOG_INTERVAL_MS, "session",
 		                 "members of group=%s wait behind %" G_GUINT64_FORMAT
 		                 " messages whose "
 		                 "publishers or topics belong to busy members. Disconnect a member "
 		                 "that hangs",
-		                 audience->filter, n_skipped);
+		                 selection->filter, n_skipped);
 	else
 		vmq_warn_limited(
 			LOG_INTERVAL_MS, "session",
 			"members of group=%s wait behind %" G_GUINT64_FORMAT " messages that they "
 			"may not read. Start a member that may, or give members with different "
 			"rights different groups",
-			audience->filter, n_skipped);
+			selection->filter, n_skipped);
 }

@@ -21,55 +21,58 @@
 #include "queue/queue.h"
 #include "route/dispatch.h"
 
-typedef struct Audience Audience;
+typedef struct MemberSelection MemberSelection;
 
 /* `filter` is the name of the group, and has to outlast the result. */
-Audience *audience_new(uint32_t group, const char *filter);
-void      audience_free(Audience *audience);
+MemberSelection *selection_new(uint32_t group, const char *filter);
+void             selection_free(MemberSelection *selection);
 
 /*
  * Precedes the functions below: the members or the rules may have changed. After new rules, members look at their
  * skipped jobs again, unless these are more than the queue has in memory.
  */
-void audience_update(Audience *audience, uint64_t n_in_memory);
+void selection_update(MemberSelection *selection, uint64_t n_in_memory);
 
 /* Whether any member may. `is_new`: the plugins count a denial. */
-bool audience_may_read(const Audience *audience, const VmqMsg *msg, bool is_new);
+bool selection_may_read(const MemberSelection *selection, const VmqMsg *msg, bool is_new);
 
 /* The different limits of the members; NULL after the last. There are none if those of the group apply. */
-const ClientLimits *audience_get_limits(const Audience *audience, unsigned i);
+const ClientLimits *selection_get_limits(const MemberSelection *selection, unsigned i);
 
 /* ---- a pass through the queue; a `place` counts from its front ---- */
 
-#define AUDIENCE_BUSY UINT64_MAX
+#define SELECTION_BUSY UINT64_MAX
 
-void audience_begin_pass(Audience *audience); /* nobody is known to be busy */
+void selection_begin_pass(MemberSelection *selection); /* nobody is known to be busy */
 
-/* The first job that a member which is not busy has not skipped; or AUDIENCE_BUSY. */
-uint64_t audience_next(Audience *audience);
+/* The first job that a member which is not busy has not skipped; or SELECTION_BUSY. */
+uint64_t selection_next(MemberSelection *selection);
 
-/* Finds the member that gets the job at audience_next(). False: there is none, and members skip it or wait there. */
-bool audience_assign(Audience *audience, uint64_t place, VmqMsg *msg, Matches *matches);
+/* Finds the member that gets the job at selection_next(). False: there is none, and members skip it or wait there. */
+bool selection_assign(MemberSelection *selection, uint64_t place, VmqMsg *msg, Matches *matches);
 
-void audience_set_busy(Audience *audience, uint64_t place); /* the members that wait there */
+void selection_set_busy(MemberSelection *selection,
+                        uint64_t         place); /* the members that wait there */
 
 /* `n` jobs from there on have left the queue. */
-void audience_note_removal(Audience *audience, uint64_t place, uint64_t n);
-void audience_rewind(Audience *audience); /* the order of the queue has changed */
+void selection_note_removal(MemberSelection *selection, uint64_t place, uint64_t n);
+void selection_rewind(MemberSelection *selection); /* the order of the queue has changed */
 
 /* The jobs that are no reason to refuse more from other nodes. */
-uint64_t audience_count_skipped(const Audience *audience);
+uint64_t selection_count_skipped(const MemberSelection *selection);
 
-QueueSize audience_count_postponed(const Audience *audience); /* see retry.h */
+QueueSize selection_count_postponed(const MemberSelection *selection); /* see retry.h */
 
-bool audience_is_selective(const Audience *audience); /* a connected member may not read all */
-bool audience_is_keyed(const Audience *audience);
+bool
+selection_is_selective(const MemberSelection *selection); /* a connected member may not read all */
+bool selection_is_keyed(const MemberSelection *selection);
 
 /* Whether a member on this node has skipped this job because it may not read it. */
-bool audience_is_denied_here(const Audience *audience, uint64_t place, const VmqMsg *msg);
+bool selection_is_denied_here(const MemberSelection *selection, uint64_t place, const VmqMsg *msg);
 
 /* Whether a member that has skipped the jobs up to `place` could get the message. */
-bool audience_has_taker_behind(const Audience *audience, uint64_t place, const VmqMsg *msg);
+bool selection_has_taker_behind(const MemberSelection *selection, uint64_t place,
+                                const VmqMsg *msg);
 
 /* Logs that members with room cannot skip more jobs than these. */
-void audience_log_wait(const Audience *audience, uint64_t n_skipped);
+void selection_log_wait(const MemberSelection *selection, uint64_t n_skipped);

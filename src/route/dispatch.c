@@ -376,7 +376,7 @@ find_way(const Router *router, Group *group, Choice *choice)
 	if (job->qos == 0 || (!dispatch_is_open(router) && vmq_addr_is_none(group->queue)))
 		return choice_make(choice) ? WAY_UNCOUNTED : WAY_NONE;
 	choice->reserves = true;
-	if (group->n_waiting == 0 && !group->membership.is_selective && !job->is_suspect &&
+	if (group->n_waiting == 0 && !group->membership.is_selective && !job->is_failing &&
 	    choice_make(choice))
 		return WAY_DIRECT;
 	if (!waits_here(router, group, choice))

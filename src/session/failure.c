@@ -2,8 +2,8 @@
 /*
  * failure.c - a member of shared groups does not acknowledge its jobs: it hangs, or its connection ends
  *
- * Nobody knows which job of a window a worker has died of, so the return counts for all of them. A worker that has
- * finished jobs may only have had enough, so then it counts for the oldest one and for suspects. Only a job that
+ * Nobody knows which job of a window a member has died of, so the return counts for all of them. A member that has
+ * finished jobs may only have had enough, so then it counts for the oldest one and for failing jobs. Only a job that
  * was alone becomes a dead letter. For a job's last delivery, the member's window is *narrowed* to one message.
  */
 #include "session/session_priv.h"
@@ -16,8 +16,8 @@
 #include <internal/dead_letters.h>
 #include <vibemq/log.h>
 
-/* Suspects that have failed together are tried again in so many parts. */
-#define TRIAL_PARTS 8
+/* Jobs that have failed together are retried in so many batches. */
+#define BATCH_PARTS 8
 
 #define TICK_MS 250
 
@@ -74,11 +74,11 @@ failure_attach(Session *session)
 		failure_prepare(session, &flight->delivery);
 }
 
-/* Its group's queue may be waiting for the end of its trial. */
+/* Its group's queue may be waiting for the end of its batch. */
 static void
 forget(const Delivery *job)
 {
-	if (returns_is_suspect(job->msg, job->group))
+	if (returns_is_failing(job->msg, job->group))
 		dispatch_wake_queue(core.router, job->group);
 	returns_set(job->msg, job->group, (Returns){0});
 }
@@ -155,7 +155,7 @@ give_up_if_lost(Session *session, InFlight *flight)
 	       give_up(session, flight, "sent with QoS 2 to a session that has ended");
 }
 
-/* Returns whether it is a suspect that its group can postpone. The oldest job is the likeliest cause. */
+/* Returns whether it is a failing job that its group can postpone. The oldest job is the likeliest cause. */
 static bool
 count_return(const InFlight *flight, unsigned n_jobs, bool is_oldest)
 {
@@ -165,11 +165,11 @@ count_return(const InFlight *flight, unsigned n_jobs, bool is_oldest)
 	                         .state = is_oldest ? RETURN_LEADING : RETURN_QUEUED,
 	                         .since_s = before.since_s != 0 ? before.since_s : flight->since_s};
 
-	if (before.n >= RETURNS_SUSPECT)
-		n_jobs = MIN(n_jobs, before.trial_size);
-	after.trial_size = (uint16_t) (is_oldest ? 1 : MAX(n_jobs / TRIAL_PARTS, 1));
+	if (before.n >= RETURNS_FAILING)
+		n_jobs = MIN(n_jobs, before.batch_size);
+	after.batch_size = (uint16_t) (is_oldest ? 1 : MAX(n_jobs / BATCH_PARTS, 1));
 	returns_set(job->msg, job->group, after);
-	return after.n >= RETURNS_SUSPECT && job->qos == 1;
+	return after.n >= RETURNS_FAILING && job->qos == 1;
 }
 
 bool
@@ -180,7 +180,7 @@ failure_detach(Session *session)
 
 	MemberWatch *watch = &session_change_rare(session)->watch;
 	bool         has_hung = watch->has_timed_out, has_finished = watch->has_finished;
-	uint32_t     i = 0, n_suspects = 0, group = 0;
+	uint32_t     i = 0, n_failing = 0, group = 0;
 	g_autoptr(GPtrArray) jobs = g_ptr_array_new();
 	g_autoptr(GHashTable) groups = g_hash_table_new(NULL, NULL);
 
@@ -197,23 +197,23 @@ failure_detach(Session *session)
 		const Delivery *job = &((const InFlight *) jobs->pdata[i])->delivery;
 		bool            is_oldest = g_hash_table_add(groups, GUINT_TO_POINTER(job->group));
 
-		if (has_finished && !is_oldest && !returns_is_suspect(job->msg, job->group))
+		if (has_finished && !is_oldest && !returns_is_failing(job->msg, job->group))
 			continue;
-		if (count_return(jobs->pdata[i], jobs->len, is_oldest) && n_suspects++ == 0)
+		if (count_return(jobs->pdata[i], jobs->len, is_oldest) && n_failing++ == 0)
 			group = job->group;
 	}
 
-	g_autofree char *filter = n_suspects > 0 ? router_name_group(core.router, group) : NULL;
+	g_autofree char *filter = n_failing > 0 ? router_name_group(core.router, group) : NULL;
 
-	vmq_counter_add(core.counters.jobs_postponed, n_suspects);
+	vmq_counter_add(core.counters.jobs_postponed, n_failing);
 	if (filter != NULL)
 		vmq_warn_limited(10000, "session",
 		                 "%u jobs of group=%s have come back again and again, now from "
 		                 "client=%s. They "
 		                 "wait while the others go on; max_deliveries in limits.groups "
 		                 "sets such jobs aside",
-		                 n_suspects, filter, session->id);
-	return has_hung || n_suspects > 0;
+		                 n_failing, filter, session->id);
+	return has_hung || n_failing > 0;
 }
 
 /* ---- ack_timeout ---- */

@@ -44,11 +44,11 @@ update_lasting(Session *session, const News *news)
 
 	if (lasts && news->kind == NEWS_LEFT) {
 		if (!may_have_colleague(session, news->member))
-			former_remove(former, news->member, news->filter);
+			former_members_remove(former, news->member, news->filter);
 		lasts = router_has_members(core.router, news->filter) ||
 		        (*former != NULL && news->member->reach != REACH_ALL);
 	} else if (lasts) {
-		former_add(former, news->member);
+		former_members_add(former, news->member);
 	}
 	if (!lasts)
 		g_clear_pointer(former, g_bytes_unref);

@@ -78,7 +78,7 @@ get_length(const Session *session)
 static void
 count_queue(GroupQueue *self, uint32_t n)
 {
-	uint64_t n_skipped = audience_count_skipped(self->audience);
+	uint64_t n_skipped = selection_count_skipped(self->selection);
 
 	dispatch_count_queued(core.router, self->group, (int32_t) (n - self->n_counted),
 	                      (uint32_t) MIN(n_skipped, n));
@@ -91,7 +91,7 @@ remove_job(GroupQueue *self, uint64_t place)
 	Delivery job = queue_remove(&self->session->queue, place);
 
 	delivery_clear(&job);
-	audience_note_removal(self->audience, place, 1);
+	selection_note_removal(self->selection, place, 1);
 }
 
 /* Nodes whose rules differ must not pass a job to and fro for ever, so it counts as refused if it was skipped here. */
@@ -101,7 +101,7 @@ hand_over(GroupQueue *self, uint64_t place, const Matches *matches)
 	Delivery job = *queue_peek(&self->session->queue, place);
 	bool     is_refused = matches->items[0].flags & VMQ_GRANT_RELAY &&
 	                  msg_origin(job.msg) != NULL &&
-	                  audience_is_denied_here(self->audience, place, job.msg);
+	                  selection_is_denied_here(self->selection, place, job.msg);
 	g_autoptr(VmqMsg) msg =
 		is_refused ? withhold_copy(job.msg, self->session->id) : vmq_msg_ref(job.msg);
 
@@ -120,7 +120,7 @@ give(GroupQueue *self, uint64_t place, Matches *matches)
 		queue_drop_at(&self->session->queue, place, DROP_EXPIRED);
 	else if (deliver_is_late_will(msg))
 		remove_job(self, place);
-	else if (audience_assign(self->audience, place, msg, matches))
+	else if (selection_assign(self->selection, place, msg, matches))
 		hand_over(self, place, matches);
 }
 
@@ -142,12 +142,12 @@ review_first(GroupQueue *self)
 
 	if (first == NULL && !queue_is_empty(queue)) {
 		queue_fetch(queue);
-	} else if (first != NULL && audience_count_postponed(self->audience).n == 0 &&
-	           audience_has_taker_behind(self->audience, 0, first->msg)) {
-		audience_rewind(self->audience); /* it has got the right since */
+	} else if (first != NULL && selection_count_postponed(self->selection).n == 0 &&
+	           selection_has_taker_behind(self->selection, 0, first->msg)) {
+		selection_rewind(self->selection); /* it has got the right since */
 		return true;
-	} else if (first == NULL || !audience_is_selective(self->audience) ||
-	           audience_may_read(self->audience, first->msg, false)) {
+	} else if (first == NULL || !selection_is_selective(self->selection) ||
+	           selection_may_read(self->selection, first->msg, false)) {
 		self->drop_at_ms = 0;
 	} else if (self->drop_at_ms == 0) {
 		vmq_warn_limited(
@@ -181,7 +181,7 @@ static void
 read_on(GroupQueue *self, uint64_t place)
 {
 	Queue   *queue = &self->session->queue;
-	QueueSize postponed = audience_count_postponed(self->audience);
+	QueueSize postponed = selection_count_postponed(self->selection);
 	uint64_t bytes = place <= postponed.n ? postponed.bytes : queue_size_in_memory(queue).bytes;
 
 	if (place > 0)
@@ -191,7 +191,7 @@ read_on(GroupQueue *self, uint64_t place)
 	     !memory_is_pressed()))
 		queue_fetch(queue);
 	else
-		audience_log_wait(self->audience, place);
+		selection_log_wait(self->selection, place);
 }
 
 static void
@@ -209,7 +209,7 @@ update_attendance(GroupQueue *self)
 {
 	if (self->attendance == MEMBERS_ARRIVING)
 		return;
-	if (!audience_is_keyed(self->audience) || queue_is_empty(&self->session->queue)) {
+	if (!selection_is_keyed(self->selection) || queue_is_empty(&self->session->queue)) {
 		self->attendance = MEMBERS_PRESENT;
 	} else if (!dispatch_take_census(core.router, self->group).has_connected) {
 		self->attendance = MEMBERS_AWAY;
@@ -227,11 +227,11 @@ give_some(GroupQueue *self)
 	Matches  matches = {0};
 	uint32_t n_before = get_length(session);
 
-	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
-	audience_begin_pass(self->audience);
+	selection_update(self->selection, queue_size_in_memory(&session->queue).n);
+	selection_begin_pass(self->selection);
 	update_attendance(self);
 	for (bool goes_on = self->attendance != MEMBERS_ARRIVING; goes_on;) {
-		uint64_t steps = router_steps(), place = audience_next(self->audience);
+		uint64_t steps = router_steps(), place = selection_next(self->selection);
 
 		if (worker_steps_left(worker_here()) == 0) {
 			worker_at_turn_end(worker_here(), TURN_WORK, &self->give);
@@ -243,7 +243,7 @@ give_some(GroupQueue *self)
 			give(self, place, &matches);
 		} else {
 			read_on(self, place);
-			audience_set_busy(self->audience, place);
+			selection_set_busy(self->selection, place);
 		}
 		worker_take_steps(worker_here(),
 		                  STEPS_PER_MESSAGE + (unsigned) (router_steps() - steps));
@@ -376,7 +376,7 @@ void
 group_queue_describe_former(const Session *session)
 {
 	dispatch_describe_others(core.router, session_get_group(session), session->addr,
-	                         former_get_bytes(session->rare->former_members));
+	                         former_members_get_bytes(session->rare->former_members));
 	hooks_group_changed(session->id);
 }
 
@@ -385,7 +385,7 @@ group_queue_load_former(Session *session, const Record *settings)
 {
 	if (settings->key.size == 0 || !session_is_group_queue(session))
 		return;
-	former_merge(&session_change_rare(session)->former_members, settings->key);
+	former_members_merge(&session_change_rare(session)->former_members, settings->key);
 	group_queue_describe_former(session);
 }
 
@@ -399,7 +399,7 @@ group_queue_begin(Session *session)
 		*self = (GroupQueue){
 			session, .group = router_find_group(core.router, session->owner.client_id),
 			.is_needed = true, .linger.func = on_linger, .give.run = on_give};
-		self->audience = audience_new(self->group, session->id);
+		self->selection = selection_new(self->group, session->id);
 		dispatch_set_queue(core.router, self->group, session->addr);
 		if (session->rare->former_members != NULL)
 			group_queue_describe_former(session);
@@ -423,7 +423,7 @@ group_queue_stop(Session *session)
 	worker_cancel(worker_here(), &self->give);
 	worker_stop_timer(worker_here(), &self->drop);
 	worker_stop_timer(worker_here(), &self->arrival);
-	audience_free(self->audience);
+	selection_free(self->selection);
 	g_clear_pointer(&session_change_rare(session)->group_queue, g_free);
 }
 
@@ -466,7 +466,7 @@ note_return(GroupQueue *self, VmqMsg *msg)
 
 	if (returns.state == RETURN_QUEUED)
 		return;
-	if (returns.state == RETURN_LEADING && audience_is_keyed(self->audience))
+	if (returns.state == RETURN_LEADING && selection_is_keyed(self->selection))
 		queue_close_front(&self->session->queue);
 	returns.state = RETURN_QUEUED;
 	returns_set(msg, self->group, returns);
@@ -479,15 +479,16 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 	Delivery delivery = delivery_new(msg, &(VmqGrant){.group = self->group}, msg->qos, false);
 
 	delivery.is_written = is_written;
-	audience_update(self->audience, queue_size_in_memory(&session->queue).n);
+	selection_update(self->selection, queue_size_in_memory(&session->queue).n);
 	if (way == WAY_TO_FRONT) { /* it was within the limits where it has been */
 		note_return(self, msg);
 		queue_add(&session->queue, delivery, QUEUE_RETURNED);
-		audience_rewind(self->audience);
-	} else if (!has_had_reader(msg) && !audience_may_read(self->audience, msg, true)) {
+		selection_rewind(self->selection);
+	} else if (!has_had_reader(msg) && !selection_may_read(self->selection, msg, true)) {
 		withhold_new(session, delivery);
 	} else {
-		if ((audience_is_selective(self->audience) || audience_is_keyed(self->audience)) &&
+		if ((selection_is_selective(self->selection) ||
+		     selection_is_keyed(self->selection)) &&
 		    !room_suffices(session, &delivery))
 			group_queue_give(session); /* a whole burst comes here, also for idle members */
 		session_receive(session, delivery);
@@ -501,7 +502,7 @@ group_queue_take_segments(Session *session, const ImageSession *stored)
 	make_durable(session);
 	queue_add_segments(&session->queue, stored, SEGMENTS_MERGED);
 	if (session->rare->group_queue != NULL)
-		audience_rewind(session->rare->group_queue->audience);
+		selection_rewind(session->rare->group_queue->selection);
 }
 
 void
@@ -514,7 +515,7 @@ group_queue_take_over(Session *session, const ImageDelivery *stored)
 	delivery.is_ahead = receiver.flags & RECORD_AHEAD;
 	make_durable(session);
 	queue_add(&session->queue, delivery, QUEUE_BACK);
-	audience_rewind(session->rare->group_queue->audience);
+	selection_rewind(session->rare->group_queue->selection);
 }
 
 /* The group queue that the router has named may not exist yet, or not any more. */

@@ -59,7 +59,7 @@ on_lost(Queue *queue, const QueueLoss *loss)
 	Session *session = get_session(queue);
 
 	if (session->rare->group_queue != NULL)
-		audience_note_removal(session->rare->group_queue->audience, loss->place, loss->n);
+		selection_note_removal(session->rare->group_queue->selection, loss->place, loss->n);
 	dead_letters_note_loss(session, loss);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
 		drops_note(session, loss->n, loss->msg, loss->reason.name,

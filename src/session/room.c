@@ -116,7 +116,7 @@ get_member_limits(const Session *session, unsigned i)
 {
 	const GroupQueue *group_queue = session->rare->group_queue;
 
-	return G_UNLIKELY(group_queue != NULL) ? audience_get_limits(group_queue->audience, i)
+	return G_UNLIKELY(group_queue != NULL) ? selection_get_limits(group_queue->selection, i)
 	                                       : NULL;
 }
 
@@ -143,8 +143,8 @@ get_capacity(const Session *session, const Delivery *delivery)
 	}
 	/* Jobs for an absent member must not take all room from a member that skips them. */
 	if (session->rare->group_queue != NULL && delivery->msg != NULL &&
-	    audience_has_taker_behind(session->rare->group_queue->audience,
-	                              queue_size(&session->queue).n / 2, delivery->msg))
+	    selection_has_taker_behind(session->rare->group_queue->selection,
+	                               queue_size(&session->queue).n / 2, delivery->msg))
 		return (QueueSize){2 * most.n, 2 * most.bytes};
 	return most;
 }

@@ -76,7 +76,7 @@ typedef struct {
 /* What the queue of a shared group has besides its session. Only group_queue.c changes it. */
 typedef struct {
 	Session  *session;
-	Audience *audience;
+	MemberSelection *selection;
 	uint32_t  group;
 	uint32_t  n_counted;  /* the length of the queue that the router knows */
 	bool      is_lasting; /* for the router */
@@ -327,10 +327,10 @@ session_drop_policy(const Session *session)
 	DropPolicy        own = session_limits_fast(session)->drop_policy;
 
 	if (group == NULL || own != core_limits()->drop_policy ||
-	    audience_get_limits(group->audience, 1) != NULL)
+	    selection_get_limits(group->selection, 1) != NULL)
 		return own;
 
-	const ClientLimits *of_members = audience_get_limits(group->audience, 0);
+	const ClientLimits *of_members = selection_get_limits(group->selection, 0);
 
 	return of_members != NULL ? of_members->drop_policy : own;
 }

@@ -76,8 +76,8 @@ shares_next(GroupMember *member)
 		                        .n_sent = entry->n_sent,
 		                        .is_group_queue = session_is_group_queue(entry->session)};
 		if (entry->session->rare->group_queue != NULL)
-			member->n_postponed = (uint32_t) audience_count_postponed(
-						      entry->session->rare->group_queue->audience)
+			member->n_postponed = (uint32_t) selection_count_postponed(
+						      entry->session->rare->group_queue->selection)
 			                              .n;
 		return true;
 	}

@@ -33,7 +33,7 @@ session_describe(const Session *session)
 	                                     .username = record_string(session->owner.username),
 	                                     .listener = record_string(session->left != NULL ? session->left
 	                                                                                     : session->listener),
-	                                     .key = former_get_bytes(session->rare->former_members),
+	                                     .key = former_members_get_bytes(session->rare->former_members),
 	                                     .interval_s = session->expiry_s,
 	                                     .stamp = session->used,
 	                                     .message = session->cleaned,
