@@ -4,5 +4,6 @@ libgroup_la_SOURCES = \
 	src/group/former_members.c src/group/former_members.h \
 	src/group/key_index.c src/group/key_index.h \
 	src/group/retry.c src/group/retry.h \
+	src/group/scheduler.c src/group/scheduler.h \
 	src/group/selection.c src/group/selection.h
 libgroup_la_LIBADD = libqueue.la $(GLIB_LIBS)

@@ -3,7 +3,7 @@
  * dispatch.h - a shared group is a work queue
  *
  * A job with QoS 1 or 2 goes to a connected member that has room (capacity.h, choice.h). If there is none, or
- * if other jobs wait, it goes to the *group queue* on this node (session/group_queue.c):
+ * if other jobs wait, it goes to the *group queue* on this node (group/scheduler.h):
  *
  *     publisher ──► member with room, here or on another node
  *         └──► group queue ──► the same, later

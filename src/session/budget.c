@@ -121,7 +121,7 @@ is_spared(const Session *session, Budget budget)
 	if (budget != BUDGET_MEMORY)
 		return false;
 	if (!do_queues_use(MATTER_DIVISOR))
-		return session->outlet != NULL || session->rare->group_queue != NULL ||
+		return session->outlet != NULL || session->rare->scheduler != NULL ||
 		       queue_can_seal(&session->queue);
 	if (queue_size(&session->queue).bytes < QUEUE_SEAL_LEAST_BYTES && memory_is_exhausted() &&
 	    !cache_has_backlog())

@@ -108,8 +108,8 @@ log_full(Session *session, uint32_t n, bool is_oldest, DropReason limit)
 		           "; its window is full: %u messages are not acknowledged (%s)",
 		           session->window.n_in_flight, window_limit);
 	else if (limit.counter == core.counters.dropped_queue_full &&
-	         session->rare->group_queue != NULL &&
-	         selection_get_limits(session->rare->group_queue->selection, 0) != NULL)
+	         session->rare->scheduler != NULL &&
+	         scheduler_get_member_limits(session->rare->scheduler, 0) != NULL)
 		g_strlcpy(cause, "; the group has the limits of its members", sizeof(cause));
 	vmq_warn("session", "queue full: client=%s at %s, dropping the %s messages: %s%s",
 	         session->owner.client_id, session->client != NULL ? session->client->address : "-",

@@ -13,7 +13,7 @@ typedef struct {
 	NewsKind     kind;
 	char        *filter;
 	MembershipEntry *member; /* NULL with NEWS_ROOM */
-	Heir         heir;   /* these two with NEWS_LEFT */
+	LastMember   last; /* these two with NEWS_LEFT; `last` counts only if no member remains */
 	VmqAddr      hold;
 } News;
 
@@ -69,7 +69,7 @@ take_news(Session *session, const News *news)
 		group_queue_give(session);
 	if (news->kind == NEWS_LEFT &&
 	    !dispatch_take_census(core.router, session_get_group(session)).has_members)
-		group_queue_bequeath(session, news->heir);
+		group_queue_give_backlog(session, news->last);
 }
 
 static void
@@ -126,9 +126,9 @@ group_hold(const char *filter)
 }
 
 void
-group_left(const char *filter, const MembershipEntry *member, Heir heir, VmqAddr hold)
+group_left(const char *filter, const MembershipEntry *member, LastMember last, VmqAddr hold)
 {
-	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .heir = heir, .hold = hold});
+	tell_queue(filter, member, (News){.kind = NEWS_LEFT, .last = last, .hold = hold});
 }
 
 static void

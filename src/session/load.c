@@ -204,7 +204,7 @@ load_moved_message(Session *session, const ImageDelivery *stored)
 {
 	if (session != NULL && !session_is_group_queue(session))
 		load_message(session, stored, FROM_MOVE);
-	else if (session != NULL && session->rare->group_queue != NULL && !stored->is_sent &&
+	else if (session != NULL && session->rare->scheduler != NULL && !stored->is_sent &&
 	         (queue_has_segments(&session->queue) || is_ahead(stored)))
 		group_queue_take_over(session, stored);
 	else

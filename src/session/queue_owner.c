@@ -58,8 +58,8 @@ on_lost(Queue *queue, const QueueLoss *loss)
 {
 	Session *session = get_session(queue);
 
-	if (session->rare->group_queue != NULL)
-		selection_note_removal(session->rare->group_queue->selection, loss->place, loss->n);
+	if (session->rare->scheduler != NULL)
+		scheduler_note_loss(session->rare->scheduler, loss);
 	dead_letters_note_loss(session, loss);
 	if (loss->reason.counter != core.counters.purged) /* the operator has wanted that */
 		drops_note(session, loss->n, loss->msg, loss->reason.name,

@@ -72,7 +72,7 @@ get_memory_capacity(const Session *session, const ClientLimits *limits, const De
 	GroupCensus         census = dispatch_take_census(core.router, delivery->group);
 	uint64_t            n_members = CLAMP(census.most_members, 1, UINT16_MAX);
 	const ClientLimits *usual = &core_limits()->of_others;
-	bool                is_group_queue = session->rare->group_queue != NULL;
+	bool                is_group_queue = session->rare->scheduler != NULL;
 	bool                is_named = is_group_queue && limits == session_limits_fast(session);
 	QueueSize one = {limits->is_queue_default ? BACKLOG_MESSAGES : limits->max_queued_messages,
 	                 limits->max_queued_bytes};
@@ -101,8 +101,8 @@ get_capacity_by(const Session *session, const ClientLimits *limits, const Delive
 		most.n = 0;
 	if (limits->is_queue_bytes_default)
 		most.bytes = MAX(most.bytes, of_disk != 0 ? MIN(of_disk, DISK_BYTES) : DISK_BYTES);
-	if (session->rare->group_queue !=
-	    NULL) { /* what it has taken over had room on other nodes */
+	/* What a group's queue has taken over had room on other nodes. */
+	if (session->rare->scheduler != NULL) {
 		QueueSize merged = queue_inspect_segments(&session->queue).merged;
 
 		most.n += MIN(merged.n, most.n * FORWARDED_FACTOR);
@@ -114,10 +114,9 @@ get_capacity_by(const Session *session, const ClientLimits *limits, const Delive
 static const ClientLimits *
 get_member_limits(const Session *session, unsigned i)
 {
-	const GroupQueue *group_queue = session->rare->group_queue;
+	const GroupScheduler *scheduler = session->rare->scheduler;
 
-	return G_UNLIKELY(group_queue != NULL) ? selection_get_limits(group_queue->selection, i)
-	                                       : NULL;
+	return G_UNLIKELY(scheduler != NULL) ? scheduler_get_member_limits(scheduler, i) : NULL;
 }
 
 /* The limits of a group queue are the highest ones of its members. */
@@ -142,9 +141,9 @@ get_capacity(const Session *session, const Delivery *delivery)
 		most.bytes = MAX(most.bytes - 1, other.bytes - 1) + 1;
 	}
 	/* Jobs for an absent member must not take all room from a member that skips them. */
-	if (session->rare->group_queue != NULL && delivery->msg != NULL &&
-	    selection_has_taker_behind(session->rare->group_queue->selection,
-	                               queue_size(&session->queue).n / 2, delivery->msg))
+	if (session->rare->scheduler != NULL && delivery->msg != NULL &&
+	    scheduler_has_taker_behind(session->rare->scheduler, queue_size(&session->queue).n / 2,
+	                               delivery->msg))
 		return (QueueSize){2 * most.n, 2 * most.bytes};
 	return most;
 }
@@ -152,7 +151,7 @@ get_capacity(const Session *session, const Delivery *delivery)
 QueueSize
 room_get_capacity(const Session *session)
 {
-	Delivery job = {.is_shared = session->rare->group_queue != NULL,
+	Delivery job = {.is_shared = session->rare->scheduler != NULL,
 	                .group = session_get_group(session)};
 
 	return get_capacity(session, &job);
@@ -261,7 +260,7 @@ is_crowded(const Session *session)
 {
 	if (session->n_dropped > 0 || !room_is_half_full(session) || has_ample_room(session))
 		return false;
-	if (session->rare->group_queue == NULL)
+	if (session->rare->scheduler == NULL)
 		return session->outlet != NULL &&
 		       is_above_half(queue_size(&session->queue), room_get_capacity(session));
 

@@ -9,7 +9,7 @@
 #include "core/access.h"
 #include "core/reserve.h"
 #include "core/tap.h"
-#include "group/selection.h"
+#include "group/scheduler.h"
 #include "journal/image.h"
 #include "journal/waits.h"
 #include "queue/queue.h"
@@ -73,27 +73,6 @@ typedef struct {
 	bool     has_left_denied : 1; /* in `epoch`, a filter that it may not read all of */
 } Rights;
 
-/* What the queue of a shared group has besides its session. Only group_queue.c changes it. */
-typedef struct {
-	Session  *session;
-	MemberSelection *selection;
-	uint32_t  group;
-	uint32_t  n_counted;  /* the length of the queue that the router knows */
-	bool      is_lasting; /* for the router */
-	bool      is_needed;  /* false: `linger` runs */
-	bool      has_heir;   /* it lingers: see group_queue_bequeath() */
-	bool      is_reading_on; /* from segments, behind jobs that members have skipped */
-	Timer     linger;
-	TurnTask  give;
-
-	/* While no member may read the first job: when that is dropped; else 0. */
-	int64_t drop_at_ms;
-	Timer   drop;
-
-	enum { MEMBERS_PRESENT, MEMBERS_AWAY, MEMBERS_ARRIVING } attendance; /* of a keyed group */
-	Timer arrival;
-} GroupQueue;
-
 /* Of the present connection of a member. Only failure.c changes it. */
 typedef struct {
 	Timer    tick;
@@ -116,7 +95,10 @@ typedef struct {
 	uint64_t   joined_in;        /* the unit for which the SUBACK of its newest group waits */
 	TurnTask   give_back;        /* see member_give_back() */
 	MemberWatch     watch;
-	GroupQueue     *group_queue;      /* NULL: it is none, or has left */
+	GroupScheduler
+		*scheduler; /* NULL: it is no group queue, has not subscribed yet, or has left */
+	struct GroupQueue
+		*group_queue; /* private to group_queue.c; it comes and goes with `scheduler` */
 	GBytes         *former_members;   /* of a group queue: see former_members.h */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
@@ -221,7 +203,7 @@ session_is_internal(const Session *session)
 static inline uint32_t
 session_get_group(const Session *session)
 {
-	return session->rare->group_queue != NULL ? session->rare->group_queue->group : 0;
+	return session->rare->scheduler != NULL ? scheduler_get_group(session->rare->scheduler) : 0;
 }
 
 static inline SessionRare *
@@ -323,14 +305,14 @@ session_limits_fast(const Session *session)
 static inline DropPolicy
 session_drop_policy(const Session *session)
 {
-	const GroupQueue *group = session->rare->group_queue;
-	DropPolicy        own = session_limits_fast(session)->drop_policy;
+	const GroupScheduler *scheduler = session->rare->scheduler;
+	DropPolicy            own = session_limits_fast(session)->drop_policy;
 
-	if (group == NULL || own != core_limits()->drop_policy ||
-	    selection_get_limits(group->selection, 1) != NULL)
+	if (scheduler == NULL || own != core_limits()->drop_policy ||
+	    scheduler_get_member_limits(scheduler, 1) != NULL)
 		return own;
 
-	const ClientLimits *of_members = selection_get_limits(group->selection, 0);
+	const ClientLimits *of_members = scheduler_get_member_limits(scheduler, 0);
 
 	return of_members != NULL ? of_members->drop_policy : own;
 }
@@ -519,9 +501,6 @@ void rights_stop_worker(void);
 void withhold_new(Session *session, Delivery delivery);
 void withhold_waiting(Session *session, Delivery delivery);
 
-/* A copy for the group, which counts one more refusal. */
-VmqMsg *withhold_copy(const VmqMsg *msg, const char *group);
-
 /* One from an earlier connection. True: it stays in flight, for a PUBREL. */
 bool withhold_sent(Session *session, InFlight *flight);
 
@@ -578,12 +557,7 @@ void group_queue_drop_all(Session *session);
 void group_queues_set_restoring(bool is_restoring);
 
 /* The last member that unsubscribes gets the backlog, as far as its own queue has room. */
-typedef struct {
-	Match    grant;
-	uint64_t n, bytes;
-} Heir;
-
-void group_queue_bequeath(Session *session, Heir heir);
+void group_queue_give_backlog(Session *session, LastMember member);
 
 Session *group_queue_find(const char *filter, bool makes); /* NULL: there is none */
 void     group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way);
@@ -597,7 +571,7 @@ void group_joined(const char *filter, const MembershipEntry *member);
 
 /* Before and after a member unsubscribes. In between, and until the group queue knows, the group cannot end. */
 VmqAddr group_hold(const char *filter);
-void    group_left(const char *filter, const MembershipEntry *member, Heir heir, VmqAddr hold);
+void group_left(const char *filter, const MembershipEntry *member, LastMember last, VmqAddr hold);
 
 /* ---- failure.c ---- */
 

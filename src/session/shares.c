@@ -75,10 +75,9 @@ shares_next(GroupMember *member)
 		                        .session = entry->session,
 		                        .n_sent = entry->n_sent,
 		                        .is_group_queue = session_is_group_queue(entry->session)};
-		if (entry->session->rare->group_queue != NULL)
-			member->n_postponed = (uint32_t) selection_count_postponed(
-						      entry->session->rare->group_queue->selection)
-			                              .n;
+		if (entry->session->rare->scheduler != NULL)
+			member->n_postponed =
+				scheduler_count_postponed(entry->session->rare->scheduler);
 		return true;
 	}
 	return false;

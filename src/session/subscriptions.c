@@ -447,7 +447,7 @@ leave_group(Session *session, const char *filter)
 
 	leave(session, filter);
 	if (entry.reach != REACH_NONE)
-		group_left(filter, &entry, (Heir){grant, room.n, room.bytes}, hold);
+		group_left(filter, &entry, (LastMember){grant, room}, hold);
 }
 
 static VmqReason

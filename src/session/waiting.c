@@ -32,7 +32,7 @@ get_percent(uint64_t used, uint64_t most)
 static bool
 is_served(const Session *session)
 {
-	if (session->rare->group_queue == NULL)
+	if (session->rare->scheduler == NULL)
 		return session->outlet != NULL;
 	return dispatch_take_census(core.router, session_get_group(session)).has_connected;
 }

@@ -13,26 +13,6 @@
 
 static const char unreadable[] = "the client may not read it";
 
-/* Refusals are counted, also from node to node, because perhaps no member may read it. */
-VmqMsg *
-withhold_copy(const VmqMsg *msg, const char *group)
-{
-	VmqDraft draft = {.topic = msg_topic(msg),
-	                  .payload = msg_payload(msg),
-	                  .properties = msg_properties(msg),
-	                  .expiry_s = VMQ_NO_EXPIRY,
-	                  .qos = msg->qos,
-	                  .retain = msg->retain,
-	                  .group = group,
-	                  .n_refusals = (uint8_t) MIN(vmq_msg_get_refusals(msg) + 1, VMQ_MAX_REFUSALS),
-	                  .publisher = msg->publisher};
-	VmqMsg *copy = msg_freeze(&draft, vmq_now_ms());
-
-	copy->expires_ms = msg->expires_ms;
-	copy->sender = msg->sender;
-	return copy;
-}
-
 static void
 pass_on(Session *session, const Delivery *delivery)
 {
@@ -45,7 +25,7 @@ pass_on(Session *session, const Delivery *delivery)
 	if (session->rights.state != RIGHTS_PARTIAL || session->rare->groups_to_update != NULL)
 		session_update_group(session, group); /* it does not know the new rights yet */
 
-	g_autoptr(VmqMsg) copy = withhold_copy(msg, group);
+	g_autoptr(VmqMsg) copy = scheduler_copy_refused(msg, group);
 
 	deliver_to_group(copy, delivery->group);
 }

@@ -155,6 +155,12 @@ only_src_queue_sees_the_state_of_a_queue()
 	sources src plugins | grep -v '^src/queue/' | xargs grep -HnE '"queue/(state|resident|sealed|sealing|unsealing)[.]h"'
 }
 
+only_src_group_sees_the_parts_of_a_scheduler()
+{
+	sources src plugins | grep -v '^src/group/' | xargs grep -HnE '"group/(selection|key_index|retry)[.]h"'
+	grep -HnE '"group/' src/group/scheduler.h src/group/former_members.h 2>/dev/null
+}
+
 the_codec_does_no_input_or_output_and_reads_no_clock()
 {
 	sources src/mqtt |
@@ -263,7 +269,7 @@ check()
 
 spdx='/* SPDX-License-Identifier: Apache-2.0 */'
 
-echo 1..13
+echo 1..14
 
 echo '#include "core/session.h"' | example src/run/up.c
 echo '#include "run/worker.h"' | example src/mqtt/sideways.c
@@ -310,6 +316,12 @@ echo '#include "queue/resident.h"' | example src/session/inside.c
 echo '#include "queue/queue.h"' | example src/session/right.c
 echo '#include "queue/state.h"' | example src/queue/right.c
 check only_src_queue_sees_the_state_of_a_queue src/session/inside.c
+
+echo '#include "group/selection.h"' | example src/session/inside.c
+echo '#include "group/scheduler.h"' | example src/session/right.c
+echo '#include "group/retry.h"' | example src/group/right.c
+echo '#include "group/retry.h"' | example src/group/scheduler.h
+check only_src_group_sees_the_parts_of_a_scheduler src/session/inside.c src/group/scheduler.h
 
 echo '#include <sys/socket.h>' | example src/mqtt/socket.c
 echo 'int64_t now = g_get_monotonic_time();' | example src/mqtt/clock.c
