@@ -14,7 +14,6 @@
 #include "net/recent.h"
 #include "net/subnet.h"
 #include "session/consumer.h"
-#include "session/dead_queue.h"
 
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
@@ -92,7 +91,7 @@ static bool
 is_abandoned(const SessionInfo *info, int64_t away_ms)
 {
 	return info->client == NULL && info->away_ms >= away_ms && !info->is_moving &&
-	       g_strcmp0(info->owner.mount, INSIDE_MOUNT) != 0;
+	       !session_kind_rules[info->kind].is_inside;
 }
 
 void
@@ -509,11 +508,12 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		return VMQ_ANSWER_DONE;
 	}
 	if (ends && !is_narrowed && g_str_has_prefix(client, "$share/")) {
-		if (tenants == TENANTS_NONE || g_strcmp0(mount, GROUP_MOUNT) == 0)
+		if (tenants == TENANTS_NONE || g_strcmp0(mount, GROUP_QUEUE_MOUNT) == 0)
 			return groups_end(client, answer, position);
 		if (mount == NULL && groups_have(client)) {
 			vmq_answer_error(answer, "a group and a client have this name: add "
-			                         "--mount-point '" GROUP_MOUNT "' for the group, or the "
+			                         "--mount-point '" GROUP_QUEUE_MOUNT
+			                         "' for the group, or the "
 			                         "client's mount point, which may be ''");
 			return VMQ_ANSWER_DONE;
 		}

@@ -218,7 +218,7 @@ groups_end(const char *name, VmqAnswer *answer, uint64_t *position)
 			vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
 			return VMQ_ANSWER_DONE;
 		}
-		if (g_strcmp0(info.owner.mount, GROUP_MOUNT) == 0)
+		if (info.kind == SESSION_GROUP_QUEUE)
 			end_queue(name, session, answer);
 		else
 			remove_member(name, session, answer);

@@ -6,9 +6,6 @@
 
 extern const VmqCommand groups_commands[];
 
-/* In place of a mount point, this chooses a group rather than a client of the same name. */
-#define GROUP_MOUNT "$share"
-
 /* Whether this node knows a group of this name, "$share/NAME/FILTER". */
 bool groups_have(const char *name);
 

@@ -5,6 +5,7 @@
 #include "control/answer.h"
 #include "control/resend.h"
 #include "control/value.h"
+#include "core/tap.h"
 #include "session/waiting.h"
 
 #include <internal/dead_letters.h>

@@ -55,7 +55,7 @@ put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 	vmq_answer_line(answer, "publisher");
 	vmq_answer_text(answer, "client", info->owner.client_id);
 	vmq_answer_text(answer, "mount_point", publisher_get_prefix(info->owner.mount));
-	if (g_strcmp0(info->owner.mount, INSIDE_MOUNT) == 0)
+	if (session_kind_rules[info->kind].is_inside)
 		vmq_answer_switch(answer, "inside", true);
 	vmq_answer_switch(answer, "connected", info->client != NULL);
 	vmq_answer_text(answer, "topic", topic);

@@ -6,7 +6,6 @@
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
-#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
@@ -25,7 +24,7 @@ typedef struct {
 } Kind;
 
 static const Kind kinds[] = {
-	{"group", "$share/", GROUP_MOUNT},
+	{"group", "$share/", GROUP_QUEUE_MOUNT},
 	{"bridge", "bridge.", INSIDE_MOUNT},
 	{"export", EXPORT_PREFIX, INSIDE_MOUNT},
 	{"dead letters", DEAD_LETTERS_PREFIX, INSIDE_MOUNT},

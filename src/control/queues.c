@@ -14,7 +14,6 @@
 #include "control/queue.h"
 #include "control/survey.h"
 #include "core/client.h"
-#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
@@ -120,13 +119,13 @@ put_size(VmqAnswer *answer, const Waiting *queue)
 
 /* A bridge or an export is connected to its session even while its target is away. */
 static const char *
-name_state(const Session *session, const Waiting *queue, const SessionInfo *info)
+name_state(const Waiting *queue, const SessionInfo *info)
 {
 	if (queue->obstacle != NULL)
 		return "stuck";
-	if (!queue->is_served && dead_letters_get_owner(session) == NULL)
+	if (!queue->is_served && info->kind != SESSION_DEAD_LETTERS)
 		return "away";
-	return g_strcmp0(info->owner.mount, INSIDE_MOUNT) == 0 ? NULL : "connected";
+	return session_kind_rules[info->kind].is_inside ? NULL : "connected";
 }
 
 static void
@@ -137,7 +136,7 @@ put_queue(VmqAnswer *answer, Session *session)
 	const QueueRates *rates = queue.n > 0 ? waiting_measure(session) : NULL;
 
 	queue_put_name(answer, "queue", session);
-	vmq_answer_text(answer, "state", name_state(session, &queue, &info));
+	vmq_answer_text(answer, "state", name_state(&queue, &info));
 	put_size(answer, &queue);
 	put_unless_negative(answer, "percent_full", queue.percent);
 	vmq_answer_number(answer, "oldest_s", queue.oldest_s);

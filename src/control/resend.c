@@ -4,6 +4,7 @@
 
 #include "control/groups.h"
 #include "core/deliver.h"
+#include "core/tap.h"
 #include "journal/journal.h"
 #include "mqtt/property.h"
 #include "queue/cache.h"

@@ -27,13 +27,6 @@ tap_owns(VmqBytes topic)
 	       memcmp(topic.data, VMQ_TAP_PREFIX, strlen(VMQ_TAP_PREFIX)) == 0;
 }
 
-/* Whether a session is the queue of an export. */
-static inline bool
-tap_owns_session(const char *mount, const char *client_id)
-{
-	return mount != NULL && strcmp(mount, INSIDE_MOUNT) == 0 && tap_owns(vmq_bytes(client_id));
-}
-
 /* Whether a subscription could read copies. */
 bool tap_owns_filter(const char *filter);
 

@@ -2,6 +2,7 @@
 /* consumer.c - a session as the verdict sees it: its name, how long its messages wait, and its losses */
 #include "session/consumer.h"
 
+#include "core/tap.h"
 #include "session/dead_queue.h"
 #include "session/session_priv.h"
 
@@ -22,17 +23,11 @@ consumer_of_service(const char *queue)
 VmqConsumer
 consumer_of(const Session *session)
 {
-	if (!session_is_internal(session))
+	if (session->kind == SESSION_CLIENT)
 		return (VmqConsumer){"client", session->id, session->owner.mount};
-	if (dead_letters_get_owner(session) != NULL)
+	if (session->kind == SESSION_DEAD_LETTERS)
 		return (VmqConsumer){"dead letters of", dead_letters_get_owner(session), NULL};
 	return consumer_of_service(session->id);
-}
-
-static bool
-is_service(const Session *session)
-{
-	return session_is_internal(session) && dead_letters_get_owner(session) == NULL;
 }
 
 void
@@ -41,7 +36,7 @@ consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_
 	VmqConsumer consumer = consumer_of(session);
 	VmqLossKind kind = VMQ_LOSS_ROUTINE;
 
-	if (is_failure && is_service(session))
+	if (is_failure && session_rules(session)->is_service)
 		kind = VMQ_LOSS_OF_SERVICE;
 	else if (is_failure && session->outlet != NULL)
 		kind = VMQ_LOSS_OF_CLIENT;
@@ -84,12 +79,13 @@ ConsumerWait
 consumer_sample_wait(Session *session, int64_t passed_ms)
 {
 	if ((session->window.n_in_flight == 0 && queue_is_empty(&session->queue)) ||
-	    (session->outlet == NULL && !session->is_member && !is_service(session)))
+	    (session->outlet == NULL && !session->is_member && !session_rules(session)->is_service))
 		return (ConsumerWait){0};
 
 	Unacknowledged oldest = consumer_measure(session, 0);
 	int64_t        now_ms = vmq_now_ms();
-	ConsumerWait   wait = {oldest.oldest_s * 1000, .is_service = is_service(session)};
+	ConsumerWait   wait = {oldest.oldest_s * 1000,
+	                       .is_service = session_rules(session)->is_service};
 
 	if (wait.is_service)
 		return wait;

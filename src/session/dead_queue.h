@@ -3,17 +3,10 @@
 #pragma once
 
 #include "queue/owner.h"
-
-#define DEAD_LETTERS_PREFIX   "$dead-letters/"
-#define DEAD_LETTERS_OWNER_AT (sizeof(DEAD_LETTERS_PREFIX) + 16)
-
-typedef struct Session Session;
+#include "session/kind.h"
 
 /* The export or group whose letters and limits it has (table.c); NULL: it is another session. */
 const char *dead_letters_get_owner(const Session *session);
-
-/* Whether it only holds the queue of a group or of dead letters, and so counts as no client. */
-bool session_is_only_a_queue(const Session *session);
 
 /* These three do nothing for other sessions. */
 void dead_letters_adopt(Session *session);        /* it was restored, or is arriving */

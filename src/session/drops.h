@@ -6,14 +6,12 @@
  */
 #pragma once
 
-#include "session/dead_queue.h"
 #include "session/session_priv.h"
 
 static inline bool
 drops_take_oldest(const Session *session)
 {
-	return session_drop_policy(session) == DROP_OLDEST ||
-	       dead_letters_get_owner(session) != NULL;
+	return session_drop_policy(session) == DROP_OLDEST || session_rules(session)->drops_oldest;
 }
 
 /* Every such message passes here. `msg` is NULL for several, or for one in a segment. `why` is a static text. */

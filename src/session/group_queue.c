@@ -198,7 +198,7 @@ group_queue_describe_former(const Session *session)
 void
 group_queue_load_former(Session *session, const Record *settings)
 {
-	if (settings->key.size == 0 || !session_is_group_queue(session))
+	if (settings->key.size == 0 || session->kind != SESSION_GROUP_QUEUE)
 		return;
 	former_members_merge(&session_change_rare(session)->former_members, settings->key);
 	group_queue_describe_former(session);

@@ -13,6 +13,7 @@ session_inspect(const Session *session)
 
 	return (SessionInfo){
 		.owner = session->owner,
+		.kind = session->kind,
 		.client = session->client,
 		.away_ms = is_connected ? 0 : steady_now_ms() - (int64_t) session->left_ms,
 		.expiry_s = session->expiry_s,

@@ -7,10 +7,12 @@
  */
 #pragma once
 
+#include "session/kind.h"
 #include "session/session.h"
 
 typedef struct {
 	SessionOwner     owner;
+	SessionKind      kind;
 	const VmqClient *client;  /* NULL: not connected */
 	int64_t          away_ms; /* since then */
 	uint32_t         expiry_s;

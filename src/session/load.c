@@ -183,7 +183,8 @@ static void
 load_message(Session *session, const ImageDelivery *stored, Origin origin)
 {
 	/* Even a new broker has the sessions of its bridges and exports. */
-	bool is_own = origin == FROM_BACKUP && session_is_internal(session) && !stored->is_sent;
+	bool is_own =
+		origin == FROM_BACKUP && !session_rules(session)->has_user && !stored->is_sent;
 
 	/* A connected client may use the packet identifier. In a move, this node may have had it before a restart. */
 	bool is_sent = stored->is_sent && session->outlet == NULL;
@@ -202,7 +203,7 @@ load_message(Session *session, const ImageDelivery *stored, Origin origin)
 static void
 load_moved_message(Session *session, const ImageDelivery *stored)
 {
-	if (session != NULL && !session_is_group_queue(session))
+	if (session != NULL && session->kind != SESSION_GROUP_QUEUE)
 		load_message(session, stored, FROM_MOVE);
 	else if (session != NULL && session->rare->scheduler != NULL && !stored->is_sent &&
 	         (queue_has_segments(&session->queue) || is_ahead(stored)))
@@ -248,7 +249,7 @@ load_segments(Session *session, const ImageSession *stored, Origin origin)
 {
 	if (origin == FROM_JOURNAL)
 		queue_add_segments(&session->queue, stored, SEGMENTS_RESTORED);
-	else if (origin == FROM_MOVE && session_is_group_queue(session))
+	else if (origin == FROM_MOVE && session->kind == SESSION_GROUP_QUEUE)
 		group_queue_take_segments(session, stored);
 	else if (origin == FROM_MOVE) /* a backup has the messages instead */
 		queue_add_segments(&session->queue, stored,
@@ -261,7 +262,7 @@ load_messages(Session *session, const ImageSession *stored, Origin origin)
 {
 	const GList *tail = stored->waiting.head;
 	bool shares = rules[origin].is_foreign && session != NULL && !is_merged(session, origin) &&
-	              !session_is_group_queue(session);
+	              session->kind != SESSION_GROUP_QUEUE;
 	Dedup dedup = dedup_begin(shares ? session : NULL, stored);
 
 	g_assert(session != NULL || origin == FROM_MOVE);

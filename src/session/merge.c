@@ -55,7 +55,7 @@ merge_begin(Session *session, const ImageSession *stored)
 {
 	Record settings = image_read(stored->settings);
 
-	if (!session_is_group_queue(session))
+	if (session->kind != SESSION_GROUP_QUEUE)
 		vmq_info_limited(1000, "session",
 		                 "client=%s has a second session from another node: the two are "
 		                 "merged, and the client may get messages twice",

@@ -52,7 +52,7 @@ static _Thread_local struct {
 static void
 name_session(Session *session)
 {
-	if (session_is_group_queue(session))
+	if (session->kind == SESSION_GROUP_QUEUE)
 		each_session.n_group_queues++;
 	else
 		each_session.func(session->owner.client_id, session->owner.mount,
@@ -72,7 +72,7 @@ vmq_sessions_foreach(VmqSessionFunc func, void *data)
 static void
 name_group_queue(Session *session)
 {
-	if (session_is_group_queue(session))
+	if (session->kind == SESSION_GROUP_QUEUE)
 		each_session.func(session->owner.client_id, session->owner.mount,
 		                  each_session.data);
 }

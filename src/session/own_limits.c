@@ -19,9 +19,8 @@ session_limits(const Session *session)
 		const char *owner = dead_letters_get_owner(session);
 		const char *name = owner != NULL ? owner : session->owner.client_id;
 
-		cache->rule = (uint8_t) limits_find_rule(limits, name,
-		                                         session->owner.username,
-		                                         !session_is_internal(session));
+		cache->rule = (uint8_t) limits_find_rule(limits, name, session->owner.username,
+		                                         session_rules(session)->has_user);
 		cache->rule_found_in = limits->n_reloads + 1;
 	}
 	return limits_of_rule(limits, session->rule);

@@ -68,7 +68,7 @@ access_of(const SubscribeRequest *subscription)
 static bool
 has_no_user(const Session *session)
 {
-	return session->left != NULL || session_is_internal(session);
+	return session->left != NULL || !session_rules(session)->has_user;
 }
 
 static bool

@@ -43,8 +43,7 @@ get_max_in_memory(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
-	if (limits->is_queue_default &&
-	    (session_is_export(session) || dead_letters_get_owner(session) != NULL))
+	if (limits->is_queue_default && session_rules(session)->has_long_queue)
 		return BACKLOG_MESSAGES;
 	if (limits->is_queue_default && hooks_has_claim() &&
 	    (session->outlet != NULL || session->move != NULL ||
@@ -342,7 +341,7 @@ warn_at_half(const Session *session, const Delivery *pushed)
 	last = session->addr;
 
 	int64_t          age_s = queue_get_oldest_s(&session->queue);
-	bool           is_inside = g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	bool             is_inside = session_rules(session)->is_inside;
 	g_autofree char *command =
 		quote_command("kick --end-session", session->owner.client_id, session->owner.mount);
 
@@ -359,7 +358,7 @@ room_note_push(Session *session, const Delivery *delivery)
 {
 	if (msg_origin(delivery->msg) != NULL && is_crowded(session))
 		crowd_join(session->addr);
-	if (queue_has_segments(&session->queue) && dead_letters_get_owner(session) == NULL)
+	if (queue_has_segments(&session->queue) && session_rules(session)->warns_at_half)
 		warn_at_half(session, delivery);
 }
 

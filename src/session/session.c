@@ -71,7 +71,7 @@ static size_t
 disconnected_bytes(const Session *session)
 {
 	if (session->outlet != NULL || queue_has_segments(&session->queue) ||
-	    session_is_only_a_queue(session))
+	    session_rules(session)->is_only_a_queue)
 		return 0;
 	return sizeof(Session) + session->window.bytes +
 	       queue_size_in_memory(&session->queue).bytes + session_held_bytes(session) +
@@ -118,7 +118,7 @@ session_free(Session *session)
 	session_stop_moving(session);
 	session_forget_late_will(session);
 	dead_letters_forget(session);
-	vmq_counter_add(core.counters.sessions, -!session_is_only_a_queue(session));
+	vmq_counter_add(core.counters.sessions, -!session_rules(session)->is_only_a_queue);
 	stop_timers(session);
 	session_unsubscribe_all(session);
 	member_end(session);
@@ -210,7 +210,7 @@ void
 session_end_on_request(Session *session, const char *why)
 {
 	if (queue_is_empty(&session->queue) ||
-	    session_is_group_queue(session)) /* it notes its own */
+	    session->kind == SESSION_GROUP_QUEUE) /* it notes its own */
 		session_end(session);
 	else
 		end_unasked(session, why);
@@ -342,9 +342,10 @@ session_new(const SessionOwner *owner)
 	session->owner = (SessionOwner){.client_id = memcpy(session->id, owner->client_id, size),
 	                                .mount = owner->mount,
 	                                .username = g_strdup(none_if_empty(owner->username))};
+	session->kind = (uint8_t) session_find_kind(owner);
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
-	vmq_counter_add(core.counters.sessions, !session_is_only_a_queue(session));
+	vmq_counter_add(core.counters.sessions, !session_rules(session)->is_only_a_queue);
 	session->queue.ops = &session_queue_ops;
 	table_add(session, &session_sink_ops);
 	rights_begin(session);
@@ -626,7 +627,7 @@ session_set_throttled(VmqAddr addr, bool is_throttled)
 void
 session_set_expiry(Session *session, uint32_t expiry_s)
 {
-	bool is_exempt = session_is_export(session);
+	bool is_exempt = session_rules(session)->has_no_expiry_cap;
 
 	session->expiry_s = is_exempt ? expiry_s : MIN(expiry_s, core_limits()->session_expiry_max_s);
 }

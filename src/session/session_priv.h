@@ -8,7 +8,6 @@
 
 #include "core/access.h"
 #include "core/reserve.h"
-#include "core/tap.h"
 #include "group/scheduler.h"
 #include "journal/image.h"
 #include "journal/waits.h"
@@ -19,6 +18,7 @@
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
+#include "session/kind.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
 #include "session/session.h"
@@ -154,6 +154,7 @@ struct Session {
 	uint8_t  hold;         /* SessionHold */
 	uint8_t  rule;         /* limits_find_rule(), if `rule_found_in` is up to date */
 	uint8_t  merge;        /* SessionMerge */
+	uint8_t  kind;         /* SessionKind */
 	uint16_t qos2_maximum; /* of SessionTerms */
 	uint16_t n_pins;       /* see vmq_session_pin() */
 	uint32_t rule_found_in; /* 1 + Limits.n_reloads at that time */
@@ -182,21 +183,10 @@ session_name_connection(const Session *session)
 	return presence_name(owner->mount, owner->client_id, owner->username, session->unheard);
 }
 
-/* In place of a mount point. No listener can have this one, so no client can have such a session. */
-#define GROUP_QUEUE_MOUNT "$share"
-
-static inline bool
-session_is_group_queue(const Session *session)
+static inline const SessionRules *
+session_rules(const Session *session)
 {
-	return session->owner.mount != NULL && strcmp(session->owner.mount, GROUP_QUEUE_MOUNT) == 0;
-}
-
-/* Whether it is a group queue, or the session of a plugin. */
-static inline bool
-session_is_internal(const Session *session)
-{
-	return session_is_group_queue(session) ||
-	       g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	return &session_kind_rules[session->kind];
 }
 
 /* The number of the group whose queue it is; 0: none. */
@@ -317,18 +307,12 @@ session_drop_policy(const Session *session)
 	return of_members != NULL ? of_members->drop_policy : own;
 }
 
-static inline bool
-session_is_export(const Session *session)
-{
-	return tap_owns_session(session->owner.mount, session->owner.client_id);
-}
-
 /* The broker's limit for messages in flight. The client's Receive Maximum applies, too. */
 static inline uint32_t
 session_max_inflight(const Session *session, const ClientLimits *limits)
 {
 	bool is_lifted = session->has_receive_maximum &&
-	                 (limits->is_inflight_default || session_is_export(session));
+	                 (limits->is_inflight_default || session_rules(session)->has_large_window);
 
 	return is_lifted ? UINT16_MAX : limits->max_inflight;
 }
@@ -354,7 +338,7 @@ session_max_inflight_bytes(const Session *session, const ClientLimits *limits)
 		return most != 0 ? MIN(most, SLOW_START_BYTES) : SLOW_START_BYTES;
 	if (G_UNLIKELY(session->window.bytes >= EXPORT_LEAST_BYTES) &&
 	    limits->is_inflight_bytes_default && core_limits()->memory_limit != 0 &&
-	    session_is_export(session))
+	    session_rules(session)->has_large_window)
 		most = MIN(limits->max_inflight_bytes,
 		           core_limits()->memory_limit / EXPORT_MEMORY_DIVISOR);
 	return memory_bound(most);

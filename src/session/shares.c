@@ -74,7 +74,8 @@ shares_next(GroupMember *member)
 		                        .group = (uint32_t) (entry->key >> 32),
 		                        .session = entry->session,
 		                        .n_sent = entry->n_sent,
-		                        .is_group_queue = session_is_group_queue(entry->session)};
+		                        .is_group_queue =
+		                                entry->session->kind == SESSION_GROUP_QUEUE};
 		if (entry->session->rare->scheduler != NULL)
 			member->n_postponed =
 				scheduler_count_postponed(entry->session->rare->scheduler);

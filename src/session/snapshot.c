@@ -45,7 +45,7 @@ snapshot_get_key(const Session *session)
 bool
 snapshot_is_own(const Session *session)
 {
-	return g_strcmp0(session->owner.mount, INSIDE_MOUNT) == 0;
+	return session_rules(session)->is_inside;
 }
 
 bool
@@ -237,11 +237,11 @@ load_part(const ImageSession *stored, bool is_first)
 	if (session == NULL)
 		session = load_session(&settings, stored->will, FROM_BACKUP);
 	else if (is_first &&
-	         !session_is_group_queue(session)) /* each node had a queue for the group */
+	         session->kind != SESSION_GROUP_QUEUE) /* each node had a queue for the group */
 		merge_begin(session, stored);
 	load_subscriptions(session, stored, FROM_BACKUP);
 	load_messages(session, stored, FROM_BACKUP);
-	if (session_is_group_queue(session)) {
+	if (session->kind == SESSION_GROUP_QUEUE) {
 		session->expiry_s = MAX(session->expiry_s, (uint32_t) settings.interval_s);
 		group_queue_load_former(session, &settings);
 		session_write_state(session);

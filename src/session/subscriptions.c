@@ -40,7 +40,7 @@ count_filter(Session *session, const char *filter, int step)
 		memory_allocated(bytes);
 
 	session->filter_bytes += step > 0 ? bytes : -bytes;
-	if (session_is_group_queue(session))
+	if (session->kind == SESSION_GROUP_QUEUE)
 		return;
 	vmq_counter_add(core.counters.subscriptions, step);
 	if (is_shared(filter))
@@ -84,7 +84,7 @@ route(Session *session, const SubscribeRequest *request)
 
 	if (session->is_durable)
 		grant.flags |= MATCH_DURABLE;
-	if (session_is_group_queue(session))
+	if (session->kind == SESSION_GROUP_QUEUE)
 		grant.flags |= group_queue_is_lasting(session) ? MATCH_KEEPER
 		                                               : MATCH_KEEPER | VMQ_GRANT_RELAY;
 	else if (is_shared(request->filter))
@@ -95,7 +95,7 @@ route(Session *session, const SubscribeRequest *request)
 		end_suspension(session, request->filter);
 		shares_add(session, request->filter);
 		hooks_group_changed(request->filter);
-		if (session_is_group_queue(session) && session->left == NULL &&
+		if (session->kind == SESSION_GROUP_QUEUE && session->left == NULL &&
 		    g_str_equal(request->filter, session->id))
 			group_queue_begin(session);
 	}
@@ -137,7 +137,7 @@ introduce(Session *session, const char *filter, Reach reach)
 	MembershipEntry entry = describe_member(session, reach);
 
 	session->rights.was_narrow |= reach != REACH_ALL;
-	if (!session_is_group_queue(session))
+	if (session->kind != SESSION_GROUP_QUEUE)
 		dispatch_describe_member(core.router, router_find_group(core.router, filter), session->addr,
 		                         reach != REACH_ALL || session->rule != 0 ? &entry : NULL);
 	if (session->outlet != NULL && reach != REACH_NONE)

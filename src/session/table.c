@@ -50,18 +50,7 @@ compare_clients(gconstpointer a, gconstpointer b)
 const char *
 dead_letters_get_owner(const Session *session)
 {
-	bool is_one = session->owner.mount != NULL &&
-	              g_str_equal(session->owner.mount, INSIDE_MOUNT) &&
-	              g_str_has_prefix(session->owner.client_id, DEAD_LETTERS_PREFIX) &&
-	              strlen(session->owner.client_id) > DEAD_LETTERS_OWNER_AT;
-
-	return is_one ? session->owner.client_id + DEAD_LETTERS_OWNER_AT : NULL;
-}
-
-bool
-session_is_only_a_queue(const Session *session)
-{
-	return session_is_group_queue(session) || dead_letters_get_owner(session) != NULL;
+	return session->kind == SESSION_DEAD_LETTERS ? session->id + DEAD_LETTERS_OWNER_AT : NULL;
 }
 
 /* ---- changes ---- */
@@ -87,7 +76,7 @@ table_list(Session *session)
 	}
 	known_add_session(session->owner.client_id);
 	g_hash_table_add(sessions, &session->owner);
-	if (session->owner.mount != NULL && !session_is_group_queue(session))
+	if (session->owner.mount != NULL && session->kind != SESSION_GROUP_QUEUE)
 		g_tree_replace(mounted, &session->owner, session);
 }
 
@@ -202,7 +191,7 @@ sessions_next(uint64_t *position)
 
 	do
 		session = sessions_next_with_groups(position);
-	while (session != NULL && session_is_only_a_queue(session));
+	while (session != NULL && session_rules(session)->is_only_a_queue);
 	return session;
 }
 

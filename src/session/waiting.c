@@ -49,7 +49,7 @@ waiting_inspect(const Session *session)
 	                 .sealed_bytes = segments.all.bytes,
 	                 .oldest_s = consumer_measure(session, 0).oldest_s,
 	                 .n_in_flight = session->window.n_in_flight,
-	                 .is_of_group = session_is_group_queue(session),
+	                 .is_of_group = session->kind == SESSION_GROUP_QUEUE,
 	                 .percent = MAX(get_percent(n, most.n), get_percent(bytes, most.bytes)),
 	                 .is_served = is_served(session),
 	                 .obstacle = segments.obstacle};

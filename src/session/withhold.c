@@ -47,7 +47,7 @@ static void
 discard(Session *session, Delivery delivery)
 {
 	delivery_write_drop(&session->queue, &delivery);
-	if (delivery.is_shared && !session_is_group_queue(session) &&
+	if (delivery.is_shared && session->kind != SESSION_GROUP_QUEUE &&
 	    has_other_member(session, &delivery))
 		pass_on(session, &delivery);
 	delivery_clear(&delivery);

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kind.c - the kinds of sessions, and how they differ */
+#include "session/kind.h"
+
+#include "core/tap.h"
+
+const SessionRules session_kind_rules[N_SESSION_KINDS] = {
+	[SESSION_CLIENT] = {.has_user = true, .warns_at_half = true},
+	[SESSION_GROUP_QUEUE] = {.is_only_a_queue = true,
+                                 .is_service = true,
+                                 .warns_at_half = true},
+	[SESSION_EXPORT] = {.is_inside = true,
+                            .is_service = true,
+                            .has_long_queue = true,
+                            .has_large_window = true,
+                            .warns_at_half = true,
+                            .has_no_expiry_cap = true},
+	[SESSION_PLUGIN] = {.is_inside = true, .is_service = true, .warns_at_half = true},
+	[SESSION_DEAD_LETTERS] = {.is_inside = true,
+                                  .is_only_a_queue = true,
+                                  .has_long_queue = true,
+                                  .drops_oldest = true},
+};
+
+SessionKind
+session_find_kind(const SessionOwner *owner)
+{
+	if (g_strcmp0(owner->mount, GROUP_QUEUE_MOUNT) == 0)
+		return SESSION_GROUP_QUEUE;
+	if (g_strcmp0(owner->mount, INSIDE_MOUNT) != 0)
+		return SESSION_CLIENT;
+	if (tap_owns(vmq_bytes(owner->client_id)))
+		return SESSION_EXPORT;
+	if (g_str_has_prefix(owner->client_id, DEAD_LETTERS_PREFIX) &&
+	    strlen(owner->client_id) > DEAD_LETTERS_OWNER_AT)
+		return SESSION_DEAD_LETTERS;
+	return SESSION_PLUGIN;
+}
