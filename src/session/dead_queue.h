@@ -5,6 +5,8 @@
 #include "queue/owner.h"
 #include "session/kind.h"
 
+typedef struct Session Session;
+
 /* The export or group whose letters and limits it has (table.c); NULL: it is another session. */
 const char *dead_letters_get_owner(const Session *session);
 

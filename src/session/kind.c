@@ -2,6 +2,7 @@
 /* kind.c - the kinds of sessions, and how they differ */
 #include "session/kind.h"
 
+#include "core/client.h"
 #include "core/tap.h"
 
 const SessionRules session_kind_rules[N_SESSION_KINDS] = {
@@ -23,16 +24,16 @@ const SessionRules session_kind_rules[N_SESSION_KINDS] = {
 };
 
 SessionKind
-session_find_kind(const SessionOwner *owner)
+session_find_kind(const char *mount, const char *client_id)
 {
-	if (g_strcmp0(owner->mount, GROUP_QUEUE_MOUNT) == 0)
+	if (g_strcmp0(mount, GROUP_QUEUE_MOUNT) == 0)
 		return SESSION_GROUP_QUEUE;
-	if (g_strcmp0(owner->mount, INSIDE_MOUNT) != 0)
+	if (g_strcmp0(mount, INSIDE_MOUNT) != 0)
 		return SESSION_CLIENT;
-	if (tap_owns(vmq_bytes(owner->client_id)))
+	if (tap_owns(vmq_bytes(client_id)))
 		return SESSION_EXPORT;
-	if (g_str_has_prefix(owner->client_id, DEAD_LETTERS_PREFIX) &&
-	    strlen(owner->client_id) > DEAD_LETTERS_OWNER_AT)
+	if (g_str_has_prefix(client_id, DEAD_LETTERS_PREFIX) &&
+	    strlen(client_id) > DEAD_LETTERS_OWNER_AT)
 		return SESSION_DEAD_LETTERS;
 	return SESSION_PLUGIN;
 }

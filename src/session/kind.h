@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "session/session.h"
+#include <stdbool.h>
 
 /*
  * In place of a mount point. No listener can have this one, so no client can have such a session. In a
@@ -52,4 +52,4 @@ typedef struct {
 
 extern const SessionRules session_kind_rules[N_SESSION_KINDS];
 
-SessionKind session_find_kind(const SessionOwner *owner);
+SessionKind session_find_kind(const char *mount, const char *client_id);

@@ -342,7 +342,7 @@ session_new(const SessionOwner *owner)
 	session->owner = (SessionOwner){.client_id = memcpy(session->id, owner->client_id, size),
 	                                .mount = owner->mount,
 	                                .username = g_strdup(none_if_empty(owner->username))};
-	session->kind = (uint8_t) session_find_kind(owner);
+	session->kind = (uint8_t) session_find_kind(owner->mount, owner->client_id);
 	session->expiry.func = on_expiry;
 	session->rare = &no_rare;
 	vmq_counter_add(core.counters.sessions, !session_rules(session)->is_only_a_queue);
