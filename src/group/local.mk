@@ -7,3 +7,10 @@ libgroup_la_SOURCES = \
 	src/group/scheduler.c src/group/scheduler.h \
 	src/group/selection.c src/group/selection.h
 libgroup_la_LIBADD = libqueue.la $(GLIB_LIBS)
+
+if HAVE_CHECK
+check_PROGRAMS += tests/unit/test-scheduler
+tests_unit_test_scheduler_SOURCES = tests/unit/test-scheduler.c tests/unit/group_fixture.h
+tests_unit_test_scheduler_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) libgroup.la $(UNIT_LIBS)
+tests_unit_test_scheduler_CFLAGS = $(UNIT_CFLAGS)
+endif

@@ -7,19 +7,11 @@
  */
 #include "core/durable.h"
 #include "core/reserve.h"
-#include "fake/clock.h"
-#include "fake/commits.h"
-#include "journal/steady.h"
 #include "messages.h"
-#include "queue/queue.h"
 #include "queue/reader.h"
 #include "queue/records.h"
 #include "queue/totals.h"
-#include "run/offload.h"
-#include "segment/file.h"
-#include "segment/store.h"
-#include "turn.h"
-#include "unit.h"
+#include "queue_fixture.h"
 
 #define N_SEEDS 30
 #define N_STEPS 400
@@ -121,83 +113,6 @@ on_lost(G_GNUC_UNUSED Queue *queue, const QueueLoss *loss)
 }
 
 static const QueueOps queue_ops = {describe, find, on_change, on_lost, NULL};
-
-/* ---- the disk ---- */
-
-typedef struct {
-	GBytes        *blocks; /* NULL: it is a write */
-	VmqSegmentDone done;
-	void          *data;
-} Request;
-
-static GPtrArray  *units; /* of GBytes */
-static GHashTable *files;
-static GQueue      requests;
-
-static bool
-on_commit(G_GNUC_UNUSED void *unused, const VmqBytes *new_units, size_t *n)
-{
-	for (size_t i = 0; i < *n; i++)
-		g_ptr_array_add(units, g_bytes_new(new_units[i].data, new_units[i].size));
-	return true;
-}
-
-static void
-on_put(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done,
-       void *data)
-{
-	g_hash_table_insert(files, g_memdup2(name, sizeof(*name)), g_bytes_ref(file));
-	g_queue_push_tail(&requests, g_memdup2(&(Request){NULL, done, data}, sizeof(Request)));
-}
-
-static void
-on_read(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, uint64_t offset,
-        VmqSegmentDone done, void *data)
-{
-	GBytes *file = g_hash_table_lookup(files, name);
-
-	EXPECT(file != NULL);
-
-	Request request = {g_bytes_new_from_bytes(file, offset, g_bytes_get_size(file) - offset),
-	                   done, data};
-
-	g_queue_push_tail(&requests, g_memdup2(&request, sizeof(request)));
-}
-
-static void
-on_used(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqSegmentName *name)
-{
-}
-
-static void
-on_unused(G_GNUC_UNUSED void *unused, const VmqSegmentName *name, G_GNUC_UNUSED bool is_private)
-{
-	g_hash_table_remove(files, name);
-}
-
-static void
-let_time_pass(void)
-{
-	fake_clock_advance(300);
-	for (unsigned i = 0; i < 3; i++) {
-		offload_stop(); /* waits until a segment is packed */
-		turn_once();
-		if (fake_commits_pending()->len > 0)
-			fake_commits_sync(fake_commits_pending()->len);
-	}
-}
-
-static void
-answer(VmqSegmentResult result)
-{
-	for (Request *request; (request = g_queue_pop_head(&requests)) != NULL; g_free(request)) {
-		request->done(result, result == VMQ_SEGMENT_OK ? request->blocks : NULL, NULL,
-		              request->data);
-		g_bytes_unref(request->blocks);
-		seen.failed += result != VMQ_SEGMENT_OK;
-	}
-	let_time_pass();
-}
 
 /* ---- changes ---- */
 
@@ -362,7 +277,11 @@ seal(void)
 static void
 end_requests(void)
 {
-	answer(roll(6) > 0 ? VMQ_SEGMENT_OK : roll(2) > 0 ? VMQ_SEGMENT_AWAY : VMQ_SEGMENT_DAMAGED);
+	VmqSegmentResult result = roll(6) > 0   ? VMQ_SEGMENT_OK
+	                          : roll(2) > 0 ? VMQ_SEGMENT_AWAY
+	                                        : VMQ_SEGMENT_DAMAGED;
+
+	seen.failed += answer(result) > 0 && result != VMQ_SEGMENT_OK;
 }
 
 /* ---- reading and restarting ---- */
@@ -417,13 +336,8 @@ compact(void)
 static void
 load(void)
 {
-	Image *image = image_new();
+	Image *image = read_journal();
 
-	for (guint i = 0; i < units->len; i++)
-		EXPECT(image_apply(image, (VmqBytes){g_bytes_get_data(units->pdata[i], NULL),
-		                                     g_bytes_get_size(units->pdata[i])}));
-	image_finish(image);
-	image_set_clock(image, steady_now_ms(), steady_skew_ms());
 	durable_restore(image);
 
 	const ImageSession *stored = g_hash_table_lookup(
@@ -553,19 +467,7 @@ play(unsigned seed)
 
 START_TEST(a_queue_behaves_like_a_list)
 {
-	static const VmqJournalOps journal_ops = {.commit = on_commit};
-	static const VmqSegmentOps segment_ops = {on_put, on_read, on_used, on_unused};
-
-	units = g_ptr_array_new_with_free_func((GDestroyNotify) g_bytes_unref);
-	files = g_hash_table_new_full(segment_name_hash, segment_name_equal, g_free,
-	                              (GDestroyNotify) g_bytes_unref);
-	core_start(1, &(Limits){.max_journal_bytes = 1 << 30, .queue_memory = 512 << 10}, 0);
-	workers_start(1);
-	ck_assert(vmq_journal_open(NULL, &journal_ops, NULL, 0));
-	vmq_segments_take_over(NULL, &segment_ops, NULL);
-	vmq_segments_set_mode(NULL, VMQ_SEGMENTS_SEAL);
-	segments_start();
-	let_time_pass();
+	queue_fixture_start(&(Limits){.max_journal_bytes = 1 << 30, .queue_memory = 512 << 10});
 	run.queue.ops = &queue_ops;
 	run.addr.generation = 1;
 	for (unsigned i = 0; i < N_SEEDS; i++)
@@ -573,15 +475,7 @@ START_TEST(a_queue_behaves_like_a_list)
 	ck_assert(seen.sealed > 0 && seen.returned_ahead > 0 && seen.restored_ahead > 0);
 	ck_assert(seen.failed > 0 && seen.lost_sealed > 0 && seen.checked > 0 &&
 	          seen.unchecked > 0);
-	queues_stop_worker();
-	segments_stop();
-	journal_stop();
-	let_time_pass();
-	journal_close();
-	workers_stop();
-	core_stop();
-	g_hash_table_unref(files);
-	g_ptr_array_unref(units);
+	queue_fixture_stop();
 }
 END_TEST
 

@@ -1,0 +1,449 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test-scheduler.c - the jobs of a shared group under random changes of members, rights and strategy
+ *
+ * group_fixture.h checks each delivery. This file checks the queue whenever the scheduler has come to rest.
+ */
+#include "group_fixture.h"
+
+#define N_SEEDS 60
+#define N_STEPS 300
+
+/* ---- steps ---- */
+
+static Member *
+any_member(void)
+{
+	return &run.members[roll(N_MEMBERS)];
+}
+
+static VmqMsg *
+make_job(bool is_large)
+{
+	TestJob          job = {JOB_WAITS, roll(N_TOPICS), roll(N_SENDERS)};
+	g_autofree char *payload = g_strdup_printf("%-*u", is_large ? 20000 : 8, run.n_jobs);
+	VmqMsg          *msg = message_of((char[]){(char) ('0' + job.topic), '\0'}, payload, 1);
+
+	EXPECT(run.n_jobs < MOST_JOBS);
+	run.jobs[run.n_jobs++] = job;
+	msg->sender = (uint16_t) job.sender;
+	if (run.has_expiry && roll(10) == 0)
+		msg->expires_ms = vmq_now_ms() + roll(5000);
+	return msg;
+}
+
+static void
+publish(void)
+{
+	for (unsigned n = 1 + roll(8); n > 0; n--) {
+		g_autoptr(VmqMsg) msg = make_job(run.has_large_jobs);
+
+		if (!deliver_to_member(msg, run.group, 0, JOB_NEW))
+			job_of(msg)->state = JOB_LOST;
+	}
+}
+
+static void
+work(void)
+{
+	acknowledge(any_member(), 1 + roll(4));
+}
+
+static void
+join(void)
+{
+	Member *member = any_member();
+
+	if (member->state == MEMBER_CONNECTED || (run.is_narrow && member->capacity == NULL))
+		return;
+	member->window = 1 + roll(4);
+	set_state(member, MEMBER_CONNECTED);
+}
+
+static void
+leave(void)
+{
+	Member *member = any_member();
+
+	if (member->state != MEMBER_GONE)
+		disconnect(member,
+		           member->capacity != NULL && roll(3) == 0 ? MEMBER_AWAY : MEMBER_GONE);
+}
+
+/* Skipped jobs that are on disk are not looked at again for a new right: see selection_update(). */
+static void
+begin_epoch(void)
+{
+	EXPECT(access_begin_epoch());
+	FOR_EACH_MEMBER (member) {
+		member->known = member->may_read &
+		                (queue_has_segments(&run.queue) ? member->known : ALL_TOPICS);
+		run.has_untold_rights |= member->known != member->may_read;
+		describe_member(member);
+	}
+}
+
+static void
+change_rights(void)
+{
+	unsigned some = (roll(ALL_TOPICS) & roll(ALL_TOPICS)) | 1u << roll(N_TOPICS);
+
+	run.members[roll(N_MEMBERS - 1)].may_read =
+		!run.is_narrow && roll(2) == 0 ? ALL_TOPICS : some;
+	begin_epoch();
+}
+
+/* A plugin may change its answers without telling the broker. */
+static void
+grant_untold(void)
+{
+	const Delivery *first = queue_peek(&run.queue, 0);
+	Member         *member = any_member();
+	unsigned more = member->may_read | 1u << (first != NULL ? job_of(first->msg)->topic : 0);
+
+	if (run.seed % 3 != 0 || more == ALL_TOPICS || group_strategy_is_keyed(get_strategy()))
+		return;
+	member->may_read = more;
+	run.has_untold_rights = true;
+	on_due(&run.queue);
+}
+
+static void
+change_strategy(void)
+{
+	Limits limits = *core_limits();
+
+	limits.group_rules[0].strategy = (GroupStrategy) roll(GROUP_BY_TOPIC + 1);
+	core_set_limits(&limits);
+	if (run.has_untold_rights)
+		begin_epoch();
+	for (unsigned i = 0; i < run.n_jobs;
+	     i++) /* the old strategy may have changed their order */
+		run.jobs[i].has_moved |= run.jobs[i].was_returned;
+	on_due(&run.queue);
+}
+
+static void
+drop(void)
+{
+	uint64_t place = roll((unsigned) queue_size(&run.queue).n + 1);
+
+	if (queue_peek(&run.queue, place) == NULL)
+		return;
+	queue_drop_at(&run.queue, place, (DropReason){"a limit", core.counters.dropped_queue_full});
+	on_due(&run.queue);
+}
+
+static void
+take_moved_job(void)
+{
+	g_autoptr(VmqMsg) msg = make_job(false);
+	Delivery job = delivery_of(msg);
+
+	job_of(msg)->has_moved = true;
+	job.is_ahead = roll(2);
+	scheduler_add_moved(run.scheduler, job);
+	on_due(&run.queue);
+}
+
+/* Another queue is filled until it is on disk, and its journal then tells what a move would bring. */
+static void
+take_moved_segments(void)
+{
+	Queue *other = &run.of_other_node;
+
+	if (run.has_expiry || roll(3) > 0)
+		return;
+	let_time_pass();
+	g_ptr_array_set_size(units, 0);
+	journal_write(&(Record){.type = RECORD_SESSION,
+	                        .session = record_addr(get_other_addr()),
+	                        .client_id = vmq_bytes("other"),
+	                        .interval_s = UINT32_MAX});
+	while (!queue_has_segments(other)) {
+		g_autoptr(VmqMsg) msg = make_job(true);
+
+		job_of(msg)->has_moved = true;
+		queue_add(other, delivery_of(msg), QUEUE_BACK);
+		answer(VMQ_SEGMENT_OK);
+	}
+	for (uint32_t i = 0; queue_peek_in_memory(other, i) != NULL; i++)
+		job_of(queue_peek_in_memory(other, i)->msg)->state = JOB_DONE;
+
+	Image *image = read_journal();
+
+	scheduler_add_moved_segments(
+		run.scheduler, g_hash_table_lookup(image->sessions,
+	                                           &(ImageSession){.client_id = (char *) "other"}));
+	image_free(image);
+	queue_end(other);
+	run.unreadable = NULL; /* there were passes without a check */
+	seen.moved_segments++;
+}
+
+/* All members leave, and the last one gets what fits into its own queue. */
+static void
+unsubscribe_all(void)
+{
+	Member  *last = &run.members[0];
+	unsigned n = roll(6), n_before = (unsigned) queue_size(&run.queue).n;
+
+	if (last->may_read != ALL_TOPICS || roll(3) > 0)
+		return;
+	FOR_EACH_MEMBER (member) {
+		set_state(member, MEMBER_GONE);
+		acknowledge(member, UINT_MAX);
+	}
+	scheduler_give_backlog(run.scheduler,
+	                       (LastMember){{last->addr, .qos = 1}, {n, UINT64_MAX}});
+	EXPECT(last->in_flight.length == (queue_has_segments(&run.queue) ? 0 : MIN(n, n_before)));
+	seen.backlogs += last->in_flight.length > 0;
+	acknowledge(last, UINT_MAX);
+	on_due(&run.queue);
+}
+
+static void
+wait_long(void)
+{
+	fake_clock_advance(roll(2) == 0 ? 3000 : GROUP_LINGER_MS);
+}
+
+/* ---- checks while the scheduler rests ---- */
+
+/* The clock stands still, so a scheduler that spins until some timer fires is noticed. */
+static void
+finish_passes(void)
+{
+	for (unsigned n_turns = 0, n_passes = UINT_MAX; n_passes != run.n_passes; n_turns++) {
+		EXPECT(n_turns < 200);
+		n_passes = run.n_passes;
+		turn_once();
+	}
+}
+
+/* Time passes, too, so that members which return together have arrived. */
+static void
+come_to_rest(void)
+{
+	for (unsigned n_quiet = 0, n_rounds = 0; n_quiet < 2; n_rounds++) {
+		unsigned n_passes = run.n_passes;
+
+		finish_passes();
+		n_quiet = answer(VMQ_SEGMENT_OK) == 0 && run.n_passes == n_passes ? n_quiet + 1 : 0;
+		EXPECT(n_rounds < 1000);
+	}
+}
+
+/* The member that the router names for the key of this job, among those that may read it; NULL: none. */
+static const Member *
+find_owner(const VmqMsg *msg)
+{
+	g_autoptr(GPtrArray) entries = dispatch_list_members(core.router, run.group, true);
+	const MembershipEntry *takers[N_MEMBERS + 2];
+	Job                    job = deliver_describe(msg, JOB_QUEUED);
+
+	job.takers = takers;
+	for (guint i = 0; i < entries->len; i++) {
+		const MembershipEntry *entry = entries->pdata[i];
+
+		if (entry->n_connected > 0 &&
+		    (entry->reach == REACH_ALL ||
+		     access_member_may_read(entry, msg_topic(msg), false)))
+			takers[job.n_takers++] = entry;
+	}
+
+	KeyOwner owner = dispatch_find_owner(core.router, run.group, 0, &job);
+
+	FOR_EACH_MEMBER (member)
+		if (job.n_takers > 0 && vmq_addr_equal(member->addr, owner.addr))
+			return member;
+	return NULL;
+}
+
+/* A right that the broker was not told of is noticed only at the first job. */
+static void
+check_nobody_is_idle_for(const VmqMsg *msg, bool is_first)
+{
+	const Member *owner = group_strategy_is_keyed(get_strategy()) ? find_owner(msg) : NULL;
+
+	FOR_EACH_MEMBER (member) {
+		unsigned rights = is_first ? member->may_read : member->known;
+		bool     is_taker = group_strategy_is_keyed(get_strategy())
+		                            ? member == owner
+		                            : rights & 1u << job_of(msg)->topic;
+
+		if (is_taker && count_room(member) > 0)
+			expect(false, "a member has room, but a job waits for it");
+		seen.skipped += count_room(member) > 0;
+	}
+}
+
+static void
+check_unreadable_job_leaves(void)
+{
+	const Delivery *first = queue_peek(&run.queue, 0);
+	const TestJob  *job =
+                first != NULL && !run.is_lasting && is_selective() ? job_of(first->msg) : NULL;
+
+	if (job == NULL || has_reader(job))
+		job = NULL;
+	else if (job == run.unreadable)
+		EXPECT(vmq_now_ms() - run.unreadable_since_ms < GROUP_LINGER_MS);
+	else
+		run.unreadable_since_ms = vmq_now_ms();
+	run.unreadable = job;
+}
+
+static void
+check_queue(void)
+{
+	bool     has_postponed = scheduler_count_postponed(run.scheduler) > 0;
+	uint64_t n_waiting = 0;
+	unsigned held_keys = 0;
+
+	for (unsigned i = 0; i < run.n_jobs; i++)
+		n_waiting += run.jobs[i].state == JOB_WAITS;
+	EXPECT(n_waiting == queue_size(&run.queue).n);
+	EXPECT(n_waiting == dispatch_take_census(core.router, run.group).n_jobs);
+	if (!has_postponed)
+		run.stale_keys = 0;
+	for (uint64_t place = 0; queue_peek(&run.queue, place) != NULL; place++) {
+		const VmqMsg *msg = queue_peek(&run.queue, place)->msg;
+		unsigned      key = 1u << key_of(job_of(msg));
+
+		EXPECT(job_of(msg)->state == JOB_WAITS);
+		if (job_of(msg)->has_failed)
+			held_keys |= key;
+		else if (!group_strategy_is_keyed(get_strategy()) ||
+		         !((held_keys | run.stale_keys) & key))
+			check_nobody_is_idle_for(msg, place == 0 && !has_postponed);
+	}
+	check_unreadable_job_leaves();
+	seen.postponed += has_postponed;
+	seen.sealed += queue_has_segments(&run.queue);
+}
+
+/* ---- a run ---- */
+
+static void
+begin_run(unsigned seed)
+{
+	Slots *slots = worker_slots(worker_here());
+
+	memset(&run, 0, sizeof(run));
+	run.seed = seed;
+	run.dice = g_rand_new_with_seed(seed);
+	run.is_lasting = roll(3) == 0;
+	run.has_large_jobs = roll(3) == 0;
+	run.has_expiry = !run.has_large_jobs && roll(2) == 0;
+	run.is_narrow = roll(2) == 0;
+	run.queue.ops = run.of_other_node.ops = &queue_ops;
+	run.pass.run = on_pass;
+	run.addr = slots_add(slots, &run, NULL);
+	router_add(core.router, FILTER, run.addr,
+	           &(VmqGrant){2, run.is_lasting ? MATCH_KEEPER : MATCH_KEEPER | VMQ_GRANT_RELAY});
+	run.group = router_find_group(core.router, FILTER);
+	run.scheduler = scheduler_new(&run.queue, run.group, FILTER, on_due);
+	dispatch_set_queue(core.router, run.group, run.addr);
+	for (unsigned i = 0; i < N_MEMBERS; i++) {
+		Member *member = &run.members[i];
+
+		*member = (Member){{'m', (char) ('0' + i)},
+		                   slots_add(slots, member, &member_ops),
+		                   .may_read = ALL_TOPICS,
+		                   .known = ALL_TOPICS};
+		if (i < N_MEMBERS - 1)
+			member->capacity =
+				dispatch_open_capacity(core.router, member->addr, member->id);
+	}
+	for (unsigned n = run.is_narrow ? 3 * N_MEMBERS : 0; n > 0; n--)
+		change_rights();
+	change_strategy();
+}
+
+/* The members that are here do all the work. Nothing else changes, so a job that the scheduler has forgotten stays. */
+static void
+finish_jobs(void)
+{
+	run.members[0].may_read = ALL_TOPICS;
+	run.members[0].window = MAX(run.members[0].window, 4);
+	begin_epoch();
+	set_state(&run.members[0], MEMBER_CONNECTED);
+	for (unsigned n_rounds = 0; !queue_is_empty(&run.queue); n_rounds++) {
+		EXPECT(n_rounds < 2 * run.n_jobs + 10);
+		FOR_EACH_MEMBER (member)
+			acknowledge(member, UINT_MAX);
+		fake_clock_advance(GROUP_LINGER_MS);
+		come_to_rest();
+		check_queue();
+	}
+}
+
+static void
+end_run(void)
+{
+	FOR_EACH_MEMBER (member) {
+		acknowledge(member, UINT_MAX);
+		set_state(member, MEMBER_GONE);
+		if (member->capacity != NULL)
+			dispatch_close_capacity(core.router, member->capacity);
+		slots_remove(worker_slots(worker_here()), member->addr);
+	}
+	dispatch_set_queue(core.router, run.group, VMQ_ADDR_NONE);
+	g_clear_pointer(&run.scheduler, scheduler_free);
+	worker_cancel(worker_here(), &run.pass);
+	router_remove(core.router, FILTER, run.addr);
+	slots_remove(worker_slots(worker_here()), run.addr);
+	answer(VMQ_SEGMENT_OK);
+	g_rand_free(run.dice);
+}
+
+static void
+play(unsigned seed)
+{
+	static void (*const usual[])(void) = {publish, work, work, work, work, join, join, leave};
+	static void (*const rare[])(void) = {
+		change_rights,  change_rights,       grant_untold,    change_strategy, drop,
+		take_moved_job, take_moved_segments, unsubscribe_all, wait_long};
+
+	begin_run(seed);
+	for (run.step = 0; run.step < N_STEPS; run.step++) {
+		(roll(4) > 0 ? usual[roll(G_N_ELEMENTS(usual))] : rare[roll(G_N_ELEMENTS(rare))])();
+		EXPECT(dispatch_take_census(core.router, run.group).n_jobs >=
+		       queue_size(&run.queue).n);
+		if (roll(3) == 0) /* several things happen before the next pass */
+			continue;
+		come_to_rest();
+		check_queue();
+	}
+	finish_jobs();
+	end_run();
+}
+
+START_TEST(each_job_goes_in_order_and_without_delay_to_a_member_that_may_read_it)
+{
+	static const DispatchOps ops = {find_worker, on_wake, ignore, ignore};
+	VmqHooks hooks = {VMQ_HOOKS_INIT, .on_authorize = on_authorize, .on_review = on_review};
+
+	hooks_add("test", &hooks, NULL);
+	hooks_open();
+	queue_fixture_start(&(Limits){.max_journal_bytes = 1 << 30,
+	                              .queue_memory = 1 << 20,
+	                              .n_group_rules = 1,
+	                              .group_rules = {{.name = "g"}}});
+	access_swap_listeners(g_array_new(FALSE, FALSE, sizeof(RightsListener)));
+	ck_assert(access_begin_epoch());
+	deliver_to_group_queue = on_job_waits;
+	dispatch_start(core.router, &ops);
+	for (unsigned i = 0; i < N_SEEDS; i++)
+		play(unit_seed() + i);
+	ck_assert(seen.skipped > 0 && seen.postponed > 0 && seen.unreadable > 0 &&
+	          seen.expired > 0);
+	ck_assert(seen.sealed > 0 && seen.moved_segments > 0 && seen.backlogs > 0);
+	dispatch_stop_worker();
+	queue_fixture_stop();
+	g_array_unref(access_swap_listeners(NULL));
+}
+END_TEST
+
+UNIT_MAIN("scheduler", each_job_goes_in_order_and_without_delay_to_a_member_that_may_read_it)
