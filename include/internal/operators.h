@@ -11,6 +11,12 @@
 /* Entries of the registry with the key that signs a user's logins. Backups leave them out. */
 #define VMQ_LOGIN_KEYS "login-key/"
 
+/*
+ * The internal command that sets the `password` of a `user` who has proved the old one. It fails with
+ * VMQ_ERROR_CONFLICT unless the user still has that `version`. A line "version" tells the new one.
+ */
+#define VMQ_OWN_PASSWORD "user-own-password"
+
 typedef enum {
 	VMQ_CONSOLE_CHANGE = 1,
 	VMQ_CONSOLE_PAYLOADS = 2,

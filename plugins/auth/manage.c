@@ -51,6 +51,7 @@ typedef struct {
 	char           *after;  /* the last user that role-remove has looked at */
 	const char     *result; /* "added", "changed" or "removed" */
 	const char     *console; /* the user's new console rights; NULL: they stay */
+	VmqStamp        version; /* that a user has got by changing its own password; else 0 */
 	VmqSaving       saving;
 } Change;
 
@@ -142,7 +143,8 @@ go_on(Change *change, const Action *action, const VmqRequest *request, GError **
 		return true;
 	change->step = STEP_CONFIRM;
 	if (g_str_equal(action->what, "user"))
-		vmq_info("auth", "user=%s was %s by an operator", change->name, change->result);
+		vmq_info("auth", "user=%s was %s by %s", change->name, change->result,
+		         change->version != 0 ? "itself" : "an operator");
 	else
 		vmq_info("auth", "role \"%s\" was %s by an operator", change->name, change->result);
 	return true;
@@ -170,6 +172,16 @@ warn_if_unlimited(const Change *change, VmqAnswer *answer)
 	vmq_answer_line(answer, "warning");
 	vmq_answer_text(answer, "warning",
 	                "this user has no roles and no acl is set, so it may use every topic");
+}
+
+/* As a text, because readers of JSON may round so large a number. */
+static void
+put_version(VmqAnswer *answer, VmqStamp version)
+{
+	g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, version);
+
+	vmq_answer_line(answer, "version");
+	vmq_answer_text(answer, "version", text);
 }
 
 static VmqAnswerState
@@ -200,7 +212,9 @@ run_action(const Action *action, void *state, const VmqRequest *request, VmqAnsw
 	if (vmq_registry_confirm(&change->saving, answer, action->what, change->name,
 	                         change->result) != VMQ_ANSWER_DONE)
 		return VMQ_ANSWER_LATER;
-	if (g_str_equal(action->what, "user"))
+	if (change->version != 0)
+		put_version(answer, change->version);
+	else if (g_str_equal(action->what, "user"))
 		warn_if_unlimited(change, answer);
 	return VMQ_ANSWER_DONE;
 }
@@ -346,6 +360,27 @@ put_user(Change *change, const VmqRequest *request, GError **error)
 	return append_list(value, "roles", roles != NULL ? roles : old_roles, error) &&
 	       (old != NULL ? vmq_registry_change(old, value->str, error)
 	                    : vmq_registry_add(key, value->str, 0, error));
+}
+
+/* The old password was checked for one version of the user, and says nothing about a later one. */
+static bool
+check_version(const Change *change, const VmqRequest *request, GError **error)
+{
+	VmqStamp version = g_ascii_strtoull(vmq_request_get(request, "version"), NULL, 10);
+
+	if (version != 0 && vmq_operators_get()->find(change->name).version == version)
+		return true;
+	return refuse_as(G_FILE_ERROR_EXIST, error,
+	                 "this user was changed meanwhile, so the password was not: log in again");
+}
+
+static bool
+put_own_password(Change *change, const VmqRequest *request, GError **error)
+{
+	if (!put_user(change, request, error))
+		return false;
+	change->version = find_live(ACCOUNTS_USER, change->name)->stamp;
+	return true;
 }
 
 static bool
@@ -531,6 +566,7 @@ remove_role(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **er
 
 DEFINE_RUN(run_user_add, "user", true, check_new_user, put_user)
 DEFINE_RUN(run_user_passwd, "user", true, check_passwd, put_user)
+DEFINE_RUN(run_own_password, "user", true, check_version, put_own_password)
 DEFINE_RUN(run_user_console, "user", false, check_console, put_user)
 DEFINE_RUN(run_user_roles, "user", false, check_old_user, put_user)
 DEFINE_RUN(run_user_remove, "user", false, check_old_user, remove_user)
@@ -634,6 +670,12 @@ end_list(G_GNUC_UNUSED void *state, uint64_t position)
 
 static const VmqArgument of_user_add[] = {NAME_OF("user"), ROLES(false), SECRET, {.name = NULL}};
 static const VmqArgument of_user_passwd[] = {NAME_OF("user"), SECRET, {.name = NULL}};
+static const VmqArgument of_own_password[] = {
+	NAME_OF("user"),
+	{.name = "version", .value = "VERSION", .is_required = true, .help = "of the user"},
+	{.name = "password", .value = "PASSWORD", .is_required = true, .help = "the new one"},
+	{.name = NULL},
+};
 static const VmqArgument of_user_roles[] = {NAME_OF("user"), ROLES(true), {.name = NULL}};
 static const VmqArgument of_user_console[] = {
 	NAME_OF("user"),
@@ -666,6 +708,8 @@ static const VmqCommand commands[] = {
 	 run_user_add, end_change},
 	{"user-passwd", "gives such a user another password", of_user_passwd, CHANGES,
 	 run_user_passwd, end_change},
+	{VMQ_OWN_PASSWORD, "sets the password of a user who has proved the old one", of_own_password,
+	 CHANGES | VMQ_COMMAND_INTERNAL, run_own_password, end_change},
 	{"user-roles", "gives such a user other roles", of_user_roles, CHANGES, run_user_roles,
 	 end_change},
 	{"user-console", "lets such a user log in at the console", of_user_console, CHANGES,

@@ -243,6 +243,14 @@ answer_logout(const Asked *asked)
 		login_end(asked->exchange, asked->holder);
 }
 
+static void
+answer_password(const Asked *asked)
+{
+	if (check_post(asked))
+		login_change_password(asked->http->host, asked->exchange, asked->request,
+		                      asked->holder);
+}
+
 /* "OPTIONS /" is haproxy's default health check. The page would call every node healthy. */
 static void
 answer_root(const Asked *asked)
@@ -272,6 +280,7 @@ static const Route routes[] = {
 	{.path = "/whoami", .answer = answer_whoami},
 	{.path = "/login", .is_public = true, .is_json = true, .answer = answer_login},
 	{.path = "/logout", .is_json = true, .answer = answer_logout},
+	{.path = "/password", .is_json = true, .answer = answer_password},
 	{.path = "/api/v1/",
          .is_folder = true,
          .is_api = true,
@@ -379,7 +388,8 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 	Asked        asked = {http, exchange, request, {0}, find_holder(http, request, &login)};
 	const Route *route = find_route(&asked);
 
-	if (asked.holder == &login)
+	/* A change of the password ends its own token, and must still be answered. */
+	if (asked.holder == &login && route != NULL && route->answer != answer_password)
 		exchange_set_guard(exchange, login_is_valid, login.token);
 	if (!has_tokens(http) && !is_for_this_machine(request))
 		exchange_refuse(exchange, "403 Forbidden", "",
@@ -387,15 +397,15 @@ on_request(void *data, Exchange *exchange, const VmqHttpRequest *request)
 		                "and loopback addresses "
 		                "are answered");
 	else if (route == NULL)
-		exchange_refuse(exchange, "404 Not Found", "",
-		                "there are /, /metrics, /health/live, /health/ready, /whoami, "
-		                "/login, /logout, /api/v1/openapi.json and /api/COMMAND");
+		exchange_refuse(
+			exchange, "404 Not Found", "",
+			"there are /, /metrics, /health/live, /health/ready, /whoami, "
+			"/login, /logout, /password, /api/v1/openapi.json and /api/COMMAND");
 	else if (!route->is_json && !is_method(route, request->method))
 		refuse_method(exchange, route);
 	else if (!route->is_public && asked.holder == NULL &&
 	         login_find(request, &login) == LOGIN_ENDED)
-		login_refuse(exchange, access_get_refusal(request),
-		             "this login has ended: log in again");
+		login_refuse(exchange, access_get_refusal(request), LOGIN_HAS_ENDED);
 	else if (!route->is_public && asked.holder == NULL)
 		exchange_refuse(exchange, access_get_refusal(request),
 		                "WWW-Authenticate: Bearer\r\n",
@@ -420,7 +430,7 @@ get_json_limit(void *data, const VmqHttpRequest *request)
 
 	if (route == NULL || !route->is_json)
 		return 0;
-	if (route->answer == answer_login)
+	if (route->answer == answer_login || route->answer == answer_password)
 		return LOGIN_BODY_BYTES;
 	if (find_holder(http, request, &login) == NULL)
 		return 1;

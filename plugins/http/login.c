@@ -10,6 +10,7 @@
 #include <openssl/crypto.h>
 #include <sys/random.h>
 
+#include <internal/json_tree.h>
 #include <internal/timeline.h>
 #include <vibemq/log.h>
 
@@ -146,9 +147,10 @@ login_is_valid(const char *token)
 	return verify(token, &holder);
 }
 
-/* ---- logging in and out ---- */
+/* ---- attempts: a password waits for its turn, and is checked ---- */
 
-typedef struct {
+typedef struct Attempt Attempt;
+struct Attempt {
 	LoginTurn   turn; /* the first member, so that a turn can be converted back */
 	Exchange   *exchange;
 	const char *refusal; /* the status for a wrong password */
@@ -158,7 +160,22 @@ typedef struct {
 	int64_t     lifetime_ms;
 	void       *check; /* NULL: it waits for its turn */
 	void (*forget)(void *check);
-} Attempt;
+	void (*on_checked)(Attempt *attempt, bool is_right);
+
+	/* Only for a change of the password. */
+	VmqHost *host;
+	char    *token, *new_password;
+	char    *key; /* that has signed the token, so that a logout also ends the new one */
+	VmqAsk  *ask;
+};
+
+static void
+free_secret(char *secret)
+{
+	if (secret != NULL)
+		OPENSSL_cleanse(secret, strlen(secret));
+	g_free(secret);
+}
 
 static void
 free_attempt(void *data)
@@ -170,8 +187,11 @@ free_attempt(void *data)
 		attempt->forget(attempt->check);
 	g_free(attempt->turn.source[SOURCE_NETWORK]);
 	g_free(attempt->turn.source[SOURCE_FORWARDED]);
-	OPENSSL_cleanse(attempt->password, strlen(attempt->password));
-	g_free(attempt->password);
+	vmq_ask_free(attempt->ask);
+	free_secret(attempt->password);
+	free_secret(attempt->new_password);
+	free_secret(attempt->key);
+	g_free(attempt->token);
 	g_free(attempt->user);
 	g_free(attempt->forwarded);
 	g_free(attempt);
@@ -216,16 +236,26 @@ login_refuse(Exchange *exchange, const char *status, const char *why)
  * so it gets no name that may be a password in the wrong field.
  */
 static void
-reject(const Attempt *attempt)
+note_failure(const Attempt *attempt, const char *what)
 {
 	g_autofree char *name = attempt->version != 0 ? name_for_log(attempt->user) : NULL;
 
 	vmq_timeline_add(VMQ_EVENT_LOGIN, VMQ_LOG_WARN, "console", 1,
-	                 "a login at the console from %s%s%s has failed: %s",
+	                 "%s at the console from %s%s%s has failed: %s", what,
 	                 exchange_get_address(attempt->exchange),
 	                 attempt->forwarded != NULL ? ", forwarded for " : "",
 	                 attempt->forwarded != NULL ? attempt->forwarded : "",
 	                 name != NULL ? name : "no user of the console has that name");
+}
+
+static void
+on_login_checked(Attempt *attempt, bool is_right)
+{
+	if (is_right) {
+		admit(attempt);
+		return;
+	}
+	note_failure(attempt, "a login");
 	login_refuse(attempt->exchange, attempt->refusal,
 	             "the name or the password is wrong, or this user may not use the console");
 }
@@ -239,13 +269,11 @@ on_verdict(void *data, VmqReason reason)
 		login_pace_refund(&attempt->turn);
 	else
 		login_pace_reject(&attempt->turn);
-	if (reason == VMQ_REASON_SUCCESS)
-		admit(attempt);
-	else if (reason == VMQ_REASON_SERVER_BUSY)
+	if (reason == VMQ_REASON_SERVER_BUSY)
 		exchange_refuse(attempt->exchange, "503 Service Unavailable", "Retry-After: 1\r\n",
 		                "too many passwords wait for their check: try again");
 	else
-		reject(attempt);
+		attempt->on_checked(attempt, reason == VMQ_REASON_SUCCESS);
 }
 
 static void
@@ -310,14 +338,12 @@ is_banned(const Exchange *exchange, const char *forwarded)
 	       (address != NULL && vmq_address_is_banned(address));
 }
 
-/* Whoever may change users can vouch for one, and so get the proof for its first login. */
+/* `is_known`: the attempt waits only with the known browsers of its user. */
 static void
-queue_attempt(Attempt values, const VmqHttpRequest *request, const Holder *holder)
+queue_attempt(Attempt values, const VmqHttpRequest *request, bool is_known)
 {
 	const VmqOperators *operators = vmq_operators_get();
 	Attempt            *attempt = g_memdup2(&values, sizeof(values));
-	bool                is_known = (holder != NULL && holder->rights & ACCESS_CHANGE) ||
-	                has_proof(request, attempt->user);
 
 	attempt->refusal = access_get_refusal(request);
 	attempt->turn = (LoginTurn){
@@ -347,13 +373,10 @@ get_text(JsonNode *body, const char *name)
 	               : NULL;
 }
 
-void
-login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *holder,
-            int64_t lifetime_ms)
+/* False: the request was refused. `mistake` is what is wrong with its body, or NULL. */
+static bool
+check_request(Exchange *exchange, const VmqHttpRequest *request, const char *mistake)
 {
-	g_autofree char *why = NULL;
-	g_autoptr(JsonNode) body = strict_parse(exchange_get_form(exchange), &why);
-	const char *user = get_text(body, "user"), *password = get_text(body, "password");
 	g_autofree char *forwarded = get_forwarded(request);
 
 	/* A page of another site cannot send this type without a permission, which it never gets. */
@@ -362,25 +385,44 @@ login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *hol
 			exchange, "415 Unsupported Media Type", "",
 			"send JSON with \"Content-Type: application/json\", as curl --json does");
 	else if (exchange_get_exceeded_limit(exchange) != 0)
-		exchange_refuse(exchange, "413 Content Too Large", "", "a login has at most 4 KiB");
-	else if (user == NULL || password == NULL)
-		exchange_refuse(exchange, "400 Bad Request", "",
-		                why != NULL
-		                        ? why
-		                        : "send an object with only the strings user and password");
+		exchange_refuse(exchange, "413 Content Too Large", "",
+		                "the body may have at most 4 KiB");
+	else if (mistake != NULL)
+		exchange_refuse(exchange, "400 Bad Request", "", mistake);
 	else if (vmq_operators_get() == NULL)
 		exchange_refuse(
 			exchange, "404 Not Found", "",
 			"this broker has no users, as it lacks the plugin auth: use a token");
 	else if (is_banned(exchange, forwarded))
 		exchange_refuse(exchange, "403 Forbidden", "", "this address is banned");
-	else if (!exchange_refuse_if_busy(exchange))
+	else
+		return !exchange_refuse_if_busy(exchange);
+	return false;
+}
+
+/* ---- logging in and out ---- */
+
+/* Whoever may change users can vouch for one, and so get the proof for its first login. */
+void
+login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *holder,
+            int64_t lifetime_ms)
+{
+	g_autofree char *why = NULL;
+	g_autoptr(JsonNode) body = strict_parse(exchange_get_form(exchange), &why);
+	const char *user = get_text(body, "user"), *password = get_text(body, "password");
+
+	if (why == NULL && (user == NULL || password == NULL))
+		why = g_strdup("send an object with only the strings user and password");
+	if (check_request(exchange, request, why))
 		queue_attempt((Attempt){.exchange = exchange,
 		                        .user = g_strdup(user),
 		                        .password = g_strdup(password),
-		                        .forwarded = g_steal_pointer(&forwarded),
-		                        .lifetime_ms = lifetime_ms},
-		              request, holder);
+		                        .forwarded = get_forwarded(request),
+		                        .lifetime_ms = lifetime_ms,
+		                        .on_checked = on_login_checked},
+		              request,
+		              (holder != NULL && holder->rights & ACCESS_CHANGE) ||
+		                      has_proof(request, user));
 }
 
 void
@@ -397,4 +439,121 @@ login_end(Exchange *exchange, const Holder *holder)
 		         exchange_get_address(exchange));
 		exchange_answer(exchange, "200 OK", SERVER_JSON, vmq_bytes("{}\n"));
 	}
+}
+
+/* ---- changing one's own password ---- */
+
+/* The new token ends when the old one would have. */
+static void
+answer_new_token(const Attempt *attempt, const char *version, const char *warnings)
+{
+	int64_t          until_ms = 0;
+	g_autofree char *user = login_token_read(attempt->token, &until_ms);
+	g_autofree char *name = name_for_log(user);
+	g_autofree char *token =
+		login_token_make(attempt->key, user, g_ascii_strtoull(version, NULL, 10), until_ms);
+	g_autofree char *body = g_strdup_printf("{\"token\":\"%s\",\"until_s\":%" G_GINT64_FORMAT
+	                                        ",\"warnings\":[%s]}\n",
+	                                        token, until_ms / 1000, warnings);
+
+	vmq_info("audit", "%s at %s: password: done", name,
+	         exchange_get_address(attempt->exchange));
+	exchange_answer(attempt->exchange, "200 OK", SERVER_JSON, vmq_bytes(body));
+}
+
+/* The command writes all of its lines when it ends: an error, or warnings and then the version. */
+static void
+on_password_set(G_GNUC_UNUSED VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
+{
+	const Attempt   *attempt = data;
+	g_autofree char *text = g_strndup((const char *) lines.data, lines.size);
+	g_auto(GStrv) texts = g_strsplit(text, "\n", -1);
+	g_autoptr(GString) warnings = g_string_new(NULL);
+
+	g_assert(is_last);
+	for (char **at = texts; *at != NULL && **at != '\0'; at++) {
+		g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(*at), NULL);
+		JsonObject *line = json_node_get_object(node);
+		const char *type = json_object_get_string_member(line, "type");
+		const char *value = json_object_get_string_member_with_default(line, type, "");
+
+		if (g_str_equal(type, "warning")) {
+			strict_quote(g_string_append(warnings, warnings->len > 0 ? "," : ""),
+			             value);
+		} else if (g_str_equal(type, "version")) {
+			answer_new_token(attempt, value, warnings->str);
+			return;
+		} else if (g_str_equal(type, "error")) {
+			exchange_refuse(
+				attempt->exchange,
+				json_object_has_member(line, "outcome") ? "503 Service Unavailable"
+				: json_object_has_member(line, VMQ_ERROR_CODE) ? "409 Conflict"
+									       : "400 Bad Request",
+				"", value);
+			return;
+		}
+	}
+}
+
+static void
+set_password(Attempt *attempt)
+{
+	g_autofree char *name = name_for_log(attempt->user);
+	g_autofree char *who =
+		g_strconcat(name, " at ", exchange_get_address(attempt->exchange), NULL);
+	GString *request = g_string_sized_new(2 * LOGIN_BODY_BYTES);
+
+	attempt->key = g_strdup(get_key(attempt->user));
+	g_string_append_printf(request, "{\"command\":\"%s\",\"version\":\"%" G_GUINT64_FORMAT "\"",
+	                       VMQ_OWN_PASSWORD, attempt->version);
+	strict_put_name(request, "user");
+	strict_quote(request, attempt->user);
+	strict_put_name(request, "password");
+	strict_quote(request, attempt->new_password);
+	g_string_append_c(request, '}');
+	attempt->ask =
+		vmq_ask_new_by(attempt->host, who, vmq_bytes(request->str),
+	                       VMQ_ASK_MAY_CHANGE | VMQ_ASK_INTERNAL, on_password_set, attempt);
+	free_secret(g_string_free(request, FALSE));
+}
+
+/* A login that has ended while it waited does not learn whether the password was right. */
+static void
+on_old_password_checked(Attempt *attempt, bool is_right)
+{
+	if (!is_right)
+		note_failure(attempt, "the check of an old password");
+	if (!login_is_valid(attempt->token))
+		login_refuse(attempt->exchange, attempt->refusal, LOGIN_HAS_ENDED);
+	else if (!is_right)
+		exchange_refuse(attempt->exchange, "403 Forbidden", "",
+		                "the old password is wrong");
+	else
+		set_password(attempt);
+}
+
+void
+login_change_password(VmqHost *host, Exchange *exchange, const VmqHttpRequest *request,
+                      const Holder *holder)
+{
+	g_autofree char *why = NULL;
+	g_autoptr(JsonNode) body = strict_parse(exchange_get_form(exchange), &why);
+	const char *old = get_text(body, "old_password"), *password = get_text(body, "password");
+
+	if (why == NULL && (old == NULL || password == NULL))
+		why = g_strdup("send an object with only the strings old_password and password");
+	if (holder->user == NULL)
+		exchange_refuse(exchange, "400 Bad Request", "",
+		                "this needs a token of /login: other tokens have no password, and "
+		                "users of files or services are changed there");
+	else if (check_request(exchange, request, why))
+		queue_attempt((Attempt){.exchange = exchange,
+		                        .user = g_strdup(holder->user),
+		                        .password = g_strdup(old),
+		                        .forwarded = get_forwarded(request),
+		                        .on_checked = on_old_password_checked,
+		                        .host = host,
+		                        .token = g_strdup(holder->token),
+		                        .new_password = g_strdup(password)},
+		              request, true);
 }

@@ -20,6 +20,7 @@
 #include "server.h"
 
 #define LOGIN_BODY_BYTES 4096
+#define LOGIN_HAS_ENDED  "this login has ended: log in again"
 
 typedef enum {
 	LOGIN_NONE,  /* the request has no token of a login */
@@ -34,7 +35,11 @@ bool       login_is_valid(const char *token);
 /* Answers `status`, or 503 while the node may lack the user: its browser then keeps the login. */
 void login_refuse(Exchange *exchange, const char *status, const char *why);
 
-/* Answer POST /login and POST /logout. For a login, `holder` may be NULL. */
+/* Answer POST /login, /logout and /password. For a login, `holder` may be NULL. */
 void login_begin(Exchange *exchange, const VmqHttpRequest *request, const Holder *holder,
                  int64_t lifetime_ms);
 void login_end(Exchange *exchange, const Holder *holder);
+
+/* The change ends all logins of the user, so the answer has a token that replaces the holder's. */
+void login_change_password(VmqHost *host, Exchange *exchange, const VmqHttpRequest *request,
+                           const Holder *holder);

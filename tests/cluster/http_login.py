@@ -41,6 +41,17 @@ def a_login_counts_and_ends_at_every_node_and_outlasts_a_restart(cluster):
 
 
 @test
+def a_password_that_its_user_has_changed_counts_at_every_node(cluster):
+    add_operator(cluster[1], "anna")
+    old = log_in(cluster[1], "anna")
+    wait_until(lambda: is_logged_in(cluster[2], old), 30)
+    status, answer = call(cluster[2], "/password", {"old_password": PASSWORD, "password": "new"}, old)
+    assert status == 200, answer
+    wait_until(lambda: is_logged_in(cluster[1], answer["token"]), 30)
+    assert not is_logged_in(cluster[1], old) and log_in(cluster[1], "anna", "new")
+
+
+@test
 def a_node_that_still_lacks_the_users_calls_no_login_wrong(cluster):
     cluster[2].stop()
     cluster[2].options["join_timeout"] = "1h"

@@ -23,7 +23,7 @@ from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
 from lib.wait import wait_until
-from lib.web import AUTH_BASIC, Broker, behind_nginx, call, is_logged_in
+from lib.web import AUTH_BASIC, Broker, behind_nginx, call, is_logged_in, log_in
 
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
 
@@ -38,6 +38,20 @@ window.fetch = async (path, options) => {
         return response;
     return new Response((await response.text()).trim().split('\\n')
         .map((line) => JSON.stringify({...JSON.parse(line), ...status_has})).join('\\n'), response);
+};
+}"""
+
+# The new token comes only after a poll with the old one was refused.
+LATE_PASSWORD = """{
+const real = fetch;
+let on_refusal;
+window.fetch = async (path, options) => {
+    const response = await real(path, options);
+    if (!response.ok)
+        setTimeout(() => on_refusal?.());
+    else if (path === 'password')
+        await new Promise((resolve) => (on_refusal = resolve, document.dispatchEvent(new Event('visibilitychange'))));
+    return response;
 };
 }"""
 
@@ -142,6 +156,28 @@ def a_user_is_given_rights_and_logs_in_until_they_are_taken_away(broker):
     browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     browser.sees(".login", "Your login has ended")
     assert browser.evaluate("Object.keys(localStorage) + document.cookie") == "vibemq proofs"
+
+
+@test
+@within(240)
+def a_user_changes_its_password_and_stays_signed_in(broker):
+    restart_with(broker, {"name": "auth"})
+    add_operator(broker, "anna")
+    browser = open_page(broker, "Overview")
+    browser.lists("#account button", ["Sign out"])
+    browser.leave()
+    open_page(broker, "Overview", log_in(broker, "anna")).click("#account button", "Password")
+    browser.submit("dialog", old_password="wrong", password="new", again="other")
+    browser.sees("dialog", "differ")
+    browser.submit("dialog", again="new")
+    browser.sees("dialog", "old password is wrong")
+    look(browser, "password")
+    browser.evaluate(LATE_PASSWORD)
+    browser.submit("dialog", old_password=PASSWORD)
+    browser.sees(".toast", "password was changed")
+    browser.click("nav a", "History")
+    browser.sees(".events tr", "user-own-password: done")
+    assert log_in(broker, "anna", "new")
 
 
 @test

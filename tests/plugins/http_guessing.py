@@ -217,4 +217,20 @@ def failed_logins_are_among_the_refusals_and_summed_up_in_the_timeline(broker):
     assert "user1" not in vibemqctl(broker, "timeline"), "a name that nobody has may be a password"
 
 
+@test
+def wrong_old_passwords_are_slowed_and_a_change_that_waits_loses_to_an_administrator(broker):
+    add_operator(broker, "anna", "change")
+    token = finish(begin(broker, "anna"))["token"]
+    for _ in range(BURST):
+        assert call(broker, "/password", {"old_password": "wrong", "password": "new"}, token)[0] == 403
+    waiting = http.client.HTTPConnection(*broker.address(), timeout=60 * PATIENCE)
+    waiting.request("POST", "/password", json.dumps({"old_password": PASSWORD, "password": "new"}),
+                    {"Content-Type": "application/json", "Authorization": "Bearer " + token})
+    wait_until(lambda: count(broker, "http_logins_delayed") == 1, 60)
+    change(broker, "user-console", user="anna", rights="read")
+    set_delay(broker, "0s")
+    assert "has ended" in finish(waiting, 401)["error"]
+    assert call(broker, "/whoami", token=finish(begin(broker, "anna"))["token"])[1]["rights"] == ["read"]
+
+
 run(given)

@@ -6,6 +6,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import select
 
 from lib.accounts import LET_IN, add, add_operator, change, refusal, try_login
@@ -287,6 +288,46 @@ def an_import_gives_no_rights_and_takes_them_from_a_user_whose_password_it_repla
     path = write(broker, "users.csv", "user_id,password,is_superuser\nanna,other,true\nroot,other,true\n")
     vibemqctl(broker, "user", "import", path, "--replace")
     assert get_rights(broker) == {"anna": None, "root": None} and attempt(broker, "root", "other") == REFUSED
+
+
+def set_password(broker, token, old=PASSWORD, new="new secret", **fields):
+    return call(broker, "/password", {"old_password": old, "password": new}, token, **fields)
+
+
+@test
+def a_reader_changes_its_own_password_and_only_this_login_goes_on(broker):
+    change(broker, "role-set", role="r", publish="a")
+    add(broker, "anna", roles="r")
+    change(broker, "user-console", user="anna", rights="payloads")
+    other, first = log_in(broker, "anna"), attempt(broker, "anna")[1]
+    assert set_password(broker, first["token"], "wrong secret") == (403, {"error": "the old password is wrong"})
+    status, answer = set_password(broker, first["token"])
+    assert status == 200 and answer["until_s"] == first["until_s"] and "only in memory" in answer["warnings"][0], answer
+    assert [is_logged_in(broker, token) for token in (answer["token"], first["token"], other)] == [True, False, False]
+    assert attempt(broker, "anna") == REFUSED and log_in(broker, "anna", "new secret")
+    assert try_login(broker, "anna", "new secret") == LET_IN != try_login(broker, "anna")
+    assert [(line["roles"], line["console"]) for line in ask(broker, "user-list")] == [("r", "payloads")]
+    events = json.dumps(ask(broker, "timeline"))
+    assert re.search(r"user:anna at \S+ user-own-password: done", events), events
+    assert re.search(r"old password at the console from \S+ has failed: user:anna", events), events
+    assert broker.logged(r"audit: user:anna at \S+ password: done")
+    assert not re.search("(new|wrong) secret", events + broker.log())
+
+
+@test
+def a_password_is_changed_only_by_its_user_and_to_a_valid_one(broker):
+    add_operator(broker, "anna", "change")
+    token = log_in(broker, "anna")
+    assert "token of /login" in set_password(broker, TOKEN)[1]["error"]
+    assert set_password(broker, "")[0] == 401
+    assert set_password(broker, token, **{"Content-Type": "text/plain"})[0] == 415
+    assert call(broker, "/password", token=token)[0] == 405
+    assert call(broker, "/password", {"old_password": PASSWORD, "password": "x", "user": "bob"}, token)[0] == 400
+    for new, status in ("", 400), ("x" * 1000, 400), ("a\0b", 400), ("x" * 5000, 413):
+        assert set_password(broker, token, new=new)[0] == status, new
+    assert call(broker, "user-own-password", {"user": "anna", "version": "1", "password": "x"}, token)[0] == 404
+    assert "changed meanwhile" in refusal(broker, "user-own-password", user="anna", version="1", password="x")
+    assert is_logged_in(broker, token) and log_in(broker, "anna")
 
 
 run(given)

@@ -57,13 +57,13 @@ async function request(path, options)
 
 const wants_token = (response) => response.headers.get('WWW-Authenticate') === 'Bearer';
 
-/* For login and logout. An error may also come from a proxy, or from a node that is too old for them. */
+/* For login, logout and password. An error may also come from a proxy, or from a node that is too old for them. */
 export async function post(path, values)
 {
 	const response = await request(path, {
 		method : 'POST',
 		body : JSON.stringify(values),
-		signal : AbortSignal.timeout(path === 'login' ? LOGIN_PATIENCE_MS : PATIENCE_MS),
+		signal : AbortSignal.timeout(path === 'logout' ? PATIENCE_MS : LOGIN_PATIENCE_MS),
 		headers : {'Content-Type' : 'application/json', 'Vibemq-Proof' : get_proofs().join(',')}
 	});
 	const                  answer =
@@ -76,11 +76,24 @@ export async function post(path, values)
 	return answer;
 }
 
+/* A change of the password ends the token before its answer brings the next one. */
+let renewal = null;
+
+export function change_password(values) {
+	const answer = post('password', values).then((answer) => (set_token(answer.token), answer));
+	renewal = answer.catch(() => null);
+	return answer;
+}
+
 async function send(path, options)
 {
-	const response = await request(path, options);
-	if (wants_token(response))
+	const token = localStorage.getItem(STORED), response = await request(path, options);
+	if (wants_token(response)) {
+		await renewal;
+		if (has_login() && localStorage.getItem(STORED) !== token)
+			return send(path, options);
 		dispatchEvent(new Event('unauthorized'));
+	}
 	if (!response.ok && response.headers.get('Content-Type') !== 'application/x-ndjson')
 		throw new Error(response.status === 413 ? 'This is too long: a request has at most 64 KiB.' : (await response.text()).trim());
 	return response;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* login.js - asks for a user and a password, or for a token */
-import {add_proof, post, set_token} from './api.js';
+/* login.js - asks for a user and a password, or for a token, and changes the user's own password */
+import {add_proof, change_password, me, post, set_token} from './api.js';
+import {ask_first} from './dialogs.js';
 import {h} from './dom.js';
 import {field, form, note} from './parts.js';
 
@@ -22,6 +23,21 @@ async function log_in(values, element)
 		submit.textContent = 'Sign in';
 	}
 }
+
+const secret = (label, name, autocomplete) => field(label, name, {type: 'password', required: true, autocomplete});
+
+/* The hidden name tells a password manager whose password this is. */
+export const ask_for_password = () => ask_first({title: 'Change your password', action: 'Change',
+	text: 'You stay signed in here, and are signed out everywhere else. MQTT clients of this user need the new password, too.',
+	fields: [h('input', {hidden: true, autocomplete: 'username', value: me.user}), secret('Old password', 'old_password', 'current-password'),
+		secret('New password', 'password', 'new-password'), secret('New password again', 'again', 'new-password')],
+	async run({again, ...values}) {
+		if (again !== values.password)
+			throw new Error('The two new passwords differ.');
+		const {warnings} = await change_password(values);
+		return {of: () => warnings.map((warning) => ({warning}))};
+	},
+	done: () => 'Your password was changed.'});
 
 export const login_card = (problem) => h(
 	'div.card.stack.login', h('h1', 'vibemq'), problem && note('bad', problem),

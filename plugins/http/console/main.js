@@ -14,7 +14,7 @@ import {is_held, level_of_health} from './health.js';
 import * as history_page from './history.js';
 import {icon, sign} from './icons.js';
 import * as letters from './letters.js';
-import {login_card, use_token} from './login.js';
+import {ask_for_password, login_card, use_token} from './login.js';
 import * as overview from './overview.js';
 import {button} from './parts.js';
 import {poll} from './poll.js';
@@ -143,11 +143,12 @@ async function start() {
 	}
 	failures.delete(start);
 	patch($('#account'),
-	      h('div', me.has_token && h('b.name', me.user ?? me.name),
+	      h('div', me.has_token && h('b.name', {title: me.user ?? me.name}, me.user ?? me.name),
 	        h('small.soft', may('change') ? 'may change' : 'may only read',
 	          may('payloads') ? '' : ', no payloads')),
-	      me.has_token ? button('Sign out', sign_out, 'small')
-	                   : has('user-console') && button('Sign in', () => show_login(), 'small'));
+	      h('p', me.user && button('Password', ask_for_password, 'small'),
+	        me.has_token ? button('Sign out', sign_out, 'small')
+	                     : has('user-console') && button('Sign in', () => show_login(), 'small')));
 	$('aside').hidden = false;
 	addEventListener('hashchange', show_page, {signal: signed_in.signal});
 	poll(signed_in.signal, 5000, async () => nodes = (await ask('status')).of('status').sort(by('node')));
