@@ -58,6 +58,7 @@ console_files = plugins/http/console/index.html plugins/http/console/api.js plug
 	plugins/http/console/paging.js plugins/http/console/parts.js plugins/http/console/payload.js \
 	plugins/http/console/poll.js plugins/http/console/publish.js plugins/http/console/roles.js \
 	plugins/http/console/topic.js plugins/http/console/topics.js plugins/http/console/trace.js \
+	plugins/http/console/remedy.js \
 	plugins/http/console/login.js plugins/http/console/users.js plugins/http/console/why.js
 EXTRA_DIST += $(console_files) plugins/http/embed.sh
 nodist_http_la_SOURCES = plugins/http/page.c

@@ -283,6 +283,70 @@ def the_overview_shows_queues_drops_holds_and_a_broker_that_has_gone(broker):
     browser.sees(".alarm", "The broker does not answer")
 
 
+def get_links(browser, selector):
+    return browser.evaluate("[...document.querySelectorAll(%s)].map((a) => [a.innerText, decodeURIComponent(a.hash)])"
+                            % json.dumps(selector + " a"))
+
+
+@test
+@within(240)
+@config(limits={"max_inflight": 1, "health_max_wait": "1s"})
+def a_remedy_links_to_its_subject_whose_name_forges_nothing(broker):
+    names = ["`vibemqctl", 'a `vibemqctl bans` "bans" max_x; the client b %41']
+    for name in names:
+        broker.client(name, clean=False, properties=LASTING).subscribed("t", qos=1)
+    for _ in range(2):
+        broker.client().published("t", b"", 1)
+    browser = open_page(broker, "Overview")
+    browser.sees(".problems", "is stuck")
+    links = get_links(browser, ".verdict") + get_links(browser, ".problems")
+    assert sorted(link for _, link in links) == sorted(
+        page + name for page in ("#/client?id=", "#/queue?queue=") for name in names), links
+    assert set(browser.texts("code")) == {"limits.health_max_wait"}
+    look(browser, "overview-remedies")
+    browser.click(".verdict a", "Queue")
+    browser.lists(".messages td.main", ["t"])
+    change(broker, "ban", client="`vibemqctl bans`")
+    browser.click("nav a", "History")
+    browser.sees(".events td", "`vibemqctl bans`")
+    browser.sees(".events a")
+    assert all(link.removeprefix("#/client?id=") in names for _, link in get_links(browser, ".events"))
+    look(browser, "history-remedies")
+    browser.evaluate("location.hash = '#/why?topic=`vibemqctl bans`/%2B&to=x'")
+    browser.sees(".note", '"`vibemqctl bans`/+" is not a topic name')
+
+
+# A reason, its remedy, and what the console makes of that; [links] and <code> are marked.
+REMEDIES = [
+    ("many messages of the export a have become dead letters", "mend that, and run `vibemqctl dead-letters resend`",
+     "Mend that, and use “Send again” on the page [Dead letters #/letters?of=$export/a]."),
+    ("the export a fails", '"vibemqctl exports" shows why; raise max_refusals',
+     "The page [Exports #/exports?at=a] shows why; raise <max_refusals>. Options are set in the configuration file."),
+    ("the client a\\x20b in m/ holds a job of the group $share/g/t that", "`vibemqctl kick ID --end-session` helps",
+     "Ending its session on the page [Client #/client?id=a b] helps."),
+    ("the queue of the client `a in m/ is full", "see `vibemqctl queues --by full`",
+     "See the page [Queue #/queue?queue=`a&mount_point=m/]."),
+    ("the group $share/g/t has no member", "end it with `vibemqctl kick GROUP --end-session`",
+     "End it with “End group” on the page [Groups #/groups?at=$share/g/t]."),
+    ("n is down", "see `vibemqctl cluster`, or run `vibemqctl cluster remove NODE`",
+     "See the page [Cluster #/cluster], or run <vibemqctl cluster remove NODE> (in a shell)."),
+    ("x", "try `vibemqctl groups --all`, or vibemqctl kick '$export/NAME'",
+     "Try <vibemqctl groups --all> (in a shell), or <vibemqctl kick '$export/NAME'> (in a shell)."),
+    ("x", '"bans" lists client=`vibemqctl bans`', "The page [Bans #/bans] lists client=`vibemqctl bans`.")]
+
+
+@test
+@within(240)
+def commands_in_remedies_become_links_or_code(broker):
+    browser = open_page(broker, "Overview")
+    browser.evaluate("""import('./console/remedy.js').then(({explain_remedy}) => window.shown = %s.map(
+        ([reason, remedy]) => [...explain_remedy(remedy, reason).childNodes].map((node) => node.data ?? (node.hash
+            ? `[${node.text} ${decodeURIComponent(node.hash)}]` : `<${node.textContent}>`)).join('')))"""
+                     % json.dumps(REMEDIES))
+    shown = browser.until(lambda: browser.evaluate("window.shown"), "the remedies")
+    assert shown == [text for _, _, text in REMEDIES], shown
+
+
 @test
 @within(240)
 @config(is_cluster=True)
@@ -709,7 +773,9 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         browser.evaluate("location.hash = '#/overview'")       # its only message is in flight
         browser.lists(".queues [data-title=Messages]", ["1"])
         look(browser, "overview-in-flight")
-        browser.evaluate("location.hash = '#/exports'")
+        browser.click(".verdict a", "Exports")
+        browser.until(lambda: browser.evaluate("document.getAnimations()[0]?.effect.target.innerText.startsWith('bad')"),
+                      "the card of the export")
         for _ in range(3):      # three batches are in flight
             broker.client().published("t", b"2", 1)
         browser.click("article:has(.note.bad) a", "Queue")

@@ -101,12 +101,13 @@ async function send(path, options)
 
 const parse = (text) => text.split('\n').filter(Boolean).map((line) => JSON.parse(line));
 
-async function read(response) {
+/* An error may repeat the arguments, so it gets them as `names`, for explain(). */
+async function read(response, values) {
 	const lines = parse(await response.text());
 	if (lines.pop()?.type !== 'end')
 		throw new Error('The answer of the broker was cut off.');
 	const of = (type) => lines.filter((line) => line.type === type);
-	return {lines, of, errors: of('error')};
+	return {lines, of, errors: of('error').map((line) => ({...line, names: Object.values(values ?? {})}))};
 }
 
 export const describe = (error) => (error.node ? error.node + ': ' : '') + error.error;
@@ -115,15 +116,15 @@ export const describe = (error) => (error.node ? error.node + ': ' : '') + error
 export async function ask(command, values) {
 	if (command !== 'commands' && !has(command))
 		return {lines: [], of: () => [], errors: []};
-	return read(await send('api/' + command + '?' + query(values)));
+	return read(await send('api/' + command + '?' + query(values)), values);
 }
 
 /* Throws if a node reports an error. The arguments are in no URL, as they may be passwords. */
 export async function change(command, values) {
 	const answer = await read(await send('api/' + command,
-		{method: 'POST', body: query(values), headers: {'Content-Type': 'application/x-www-form-urlencoded'}}));
+		{method: 'POST', body: query(values), headers: {'Content-Type': 'application/x-www-form-urlencoded'}}), values);
 	if (answer.errors.length)
-		throw new Error(describe(answer.errors[0]));
+		throw Object.assign(new Error(describe(answer.errors[0])), {names: answer.errors[0].names});
 	return answer;
 }
 

@@ -7,6 +7,7 @@ import {count, duration} from './format.js';
 import {Paging} from './paging.js';
 import {NODE, button, client_link, errors, field, heading, note, pill, search, section, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 const MAX_FLAPPING = 100;
 const KINDS = {client: 'Client identifier', user: 'User', address: 'Address or network'};
@@ -52,10 +53,10 @@ export function show(_, signal) {
 			{title: 'Client', kind: 'main', get: (line) => line.client ? [client_link(line.client), place(line)] : h('span.soft', 'several')},
 			{title: 'Address', kind: 'soft', get: (line) => line.address}, NODE,
 			{title: 'Connects', kind: 'bare', get: (line) => `${count(line.connects, 'time')} in ${duration(line.window_s)}`},
-			{title: 'Last end', kind: 'text', get: (line) => line.why},
+			{title: 'Last end', kind: 'text', get: (line) => explain(line.why)},
 			{title: '', kind: 'actions', get: (line) => may('change') && button('Ban', () => ask_to_ban(line, update), 'small')},
 		], flapping.of('flapping'), 'No client does.'))),
-		flapping.lines.length === MAX_FLAPPING && note('idle', `These are the first ${MAX_FLAPPING}; “vibemqctl flapping” has more.`));
+		flapping.lines.length === MAX_FLAPPING && note('idle', explain(`These are the first ${MAX_FLAPPING}; "vibemqctl flapping" has more.`)));
 	});
 	function on_search(typed) {
 		text = typed;

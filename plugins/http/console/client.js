@@ -7,6 +7,7 @@ import {h, patch} from './dom.js';
 import {ago, bytes, count, duration, number} from './format.js';
 import {button, errors, facts, field, heading, note, pill, section, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 /* A client may have any number of subscriptions. */
 const MAX_LINES = 500;
@@ -50,10 +51,10 @@ const lists = (answer) => [
 		{title: 'QoS', kind: 'number', get: (line) => String(line.qos)}]),
 	list('The last messages that it did not get', answer.of('dropped'), [
 		{title: 'Topic', kind: 'main.code', get: (line) => line.topic},
-		{title: 'Why', kind: 'text', get: (line) => line.why},
+		{title: 'Why', kind: 'text', get: (line) => explain(line.why)},
 		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)}]),
 	list('Earlier connections', answer.of('connection').sort((a, b) => a.ago_s - b.ago_s), [
-		{title: 'Why it ended', kind: 'main.plain', get: (line) => line.why},
+		{title: 'Why it ended', kind: 'main.plain', get: (line) => explain(line.why)},
 		{title: 'Address', kind: 'soft', get: (line) => line.address},
 		{title: 'User', kind: 'text', get: (line) => line.user},
 		{title: 'Mount point', kind: 'soft', get: (line) => line.mount_point},

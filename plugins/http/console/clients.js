@@ -6,6 +6,7 @@ import {ago, count, duration, number, sum} from './format.js';
 import {Paging} from './paging.js';
 import {NODE, client_link, errors, heading, search, section, select, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 const amount = (key) => (line) => line[key] > 0 && number(line[key]);
 
@@ -26,10 +27,10 @@ const COLUMNS = {
 
 function refusals(answer) {
 	const lines = answer.of('refused').sort((a, b) => a.ago_s - b.ago_s);
-	return section('Refused', answer.of('warning')[0]?.warning, errors(answer), h('div.card.list.refused', table([
+	return section('Refused', explain(answer.of('warning')[0]?.warning), errors(answer), h('div.card.list.refused', table([
 		{title: 'Client', kind: 'main', get: (line) => line.client ? client_link(line.client) : h('i.soft', 'no identifier')},
 		COLUMNS.user, COLUMNS.address, NODE,
-		{title: 'Why', kind: 'text', get: (line) => line.why},
+		{title: 'Why', kind: 'text', get: (line) => explain(line.why)},
 		{title: 'When', kind: 'soft.bare', get: (line) => ago(line.ago_s)},
 	], lines, 'No such client was refused lately.')));
 }

@@ -7,6 +7,7 @@ import {by, bytes, duration, number, sentence} from './format.js';
 import {bad_verdict, examine, headline, is_held} from './health.js';
 import {NODE, errors, facts, pill, section, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 const MEMBER_LEVELS = {up: 'good', leaving: 'warn'};
 
@@ -17,10 +18,10 @@ function verdict({health, nodes, peers}, map) {
 	if (line?.survives)
 		return headline('good', 'The cluster survives the loss of any one node', 'Each journal has a copy on another node.');
 	if (line)
-		return headline('warn', 'The cluster may not survive the loss of a node', sentence(line.verdict.replace(/^the cluster may not [^:]*: /, '')));
+		return headline('warn', 'The cluster may not survive the loss of a node', explain(sentence(line.verdict.replace(/^the cluster may not [^:]*: /, ''))));
 	if (nodes.length === 1 && !peers.length)
 		return headline('warn', 'This broker runs alone', 'No other node has a copy of its sessions and messages.');
-	return headline('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => sentence(error.error)));
+	return headline('warn', 'There is no failover now', ...map.errors.slice(0, 1).map((error) => explain(sentence(error.error))));
 }
 
 function node_card(name, {nodes, peers, history}, member) {

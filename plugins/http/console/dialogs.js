@@ -2,6 +2,7 @@
 /* dialogs.js - asks before a change, and says afterwards what has happened */
 import {h} from './dom.js';
 import {button, form} from './parts.js';
+import {explain} from './remedy.js';
 
 const TOAST_MS = 6000;
 
@@ -22,7 +23,7 @@ export function ask_first({title, text, fields, action, is_harmful, run, done, t
 		dialog.close();
 		toast('good', done(answer, values));
 		for (const line of answer?.of('warning') ?? [])
-			toast('warn', line.warning);
+			toast('warn', explain(line.warning, Object.values(values)));
 		then?.();
 	}
 	const dialog = h('dialog.card', {onclose: () => dialog.remove()}, form('stack', submit,

@@ -6,6 +6,7 @@ import {h, patch} from './dom.js';
 import {by, duration, number, sentence, sum} from './format.js';
 import {NODE, button, client_link, errors, facts, heading, note, pill, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 const distinct = (lines, key) => [...new Set(lines.map((line) => line[key]))];
 
@@ -41,7 +42,7 @@ export function show(_, signal) {
 	const update = poll(signal, 3000, async () => {
 		const answer = await ask('groups'), parts = answer.of('group').sort(by('group')), members = answer.of('group_member');
 		const of = (lines, group) => lines.filter((line) => line.group === group);
-		patch(root, errors(answer), distinct(answer.of('warning'), 'warning').map((text) => note('warn', sentence(text))),
+		patch(root, errors(answer), distinct(answer.of('warning'), 'warning').map((text) => note('warn', explain(sentence(text)))),
 			distinct(parts, 'group').map((group) => card(of(parts, group), of(members, group), update)),
 			!parts.length && note('idle', 'There are no shared groups. Clients form one by subscribing to $share/NAME/FILTER.'));
 	});

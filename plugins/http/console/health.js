@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.js - the broker's verdict, and lesser things that need attention */
-import {ask} from './api.js';
+import {ask, link} from './api.js';
 import {h} from './dom.js';
 import {by, bytes, count, duration, sentence, sum} from './format.js';
 import {sign} from './icons.js';
+import {explain, explain_remedy, explain_report, page_link, title_of} from './remedy.js';
 
 const CERTIFICATE_WARNING_S = 14 * 86400;
 const PAGES = {queue_stuck: 'queues', queue_filling: 'queues', messages_late: 'queues', messages_lost: 'queues', dead_letters: 'letters',
@@ -16,11 +17,15 @@ export const level_of_health = (line) => ({degraded: 'warn', 'not serving': 'bad
 export const headline = (level, title, ...texts) =>
 	h('header.verdict', sign(level), h('div', h('h1', title), texts.map((text) => h('p.soft', text))));
 
-const with_code = (text) => text.split('`').map((part, i) => i % 2 ? h('code', part) : part);
+/* The reason is not capitalised, as it may begin with a name. If the remedy names no page, that of the cause follows. */
+function explain_problem({cause, reason, remedy}) {
+	const advice = explain_remedy(remedy, reason), page = PAGES[cause] || 'cluster';
+	return [h('b', explain_report(reason), '. '), advice,
+		!advice.querySelector('a') && !location.hash.startsWith(link(page)) && [' ', page_link(page, null, title_of(page) + '\u00a0→')]];
+}
 
-/* The reason is not capitalised, as it may begin with a name. */
 export const bad_verdict = (health, ...texts) => headline(level_of_health(health), sentence(health.health).slice(0, -1),
-	[h('b', health.reason + '. '), ...with_code(sentence(health.remedy))], ...texts);
+	explain_problem(health), ...texts);
 
 function check_nodes(add, nodes) {
 	for (const node of nodes)
@@ -35,9 +40,9 @@ function find_problems({status, nodes, listeners, bridges, flapping, dropped}, h
 	const problems = [];
 	const add = (level, node, text, page) => problems.push({level, node, text, page});
 	for (const line of health.of('problem'))
-		add(level_of_health(line), '', `${line.reason}. ${sentence(line.remedy)}`, PAGES[line.cause] || 'cluster');
+		add(level_of_health(line), '', explain_problem(line));
 	for (const error of status.errors)
-		add('bad', error.node, error.error, 'cluster');
+		add('bad', error.node, [explain(error.error), ' ', page_link('cluster', null, 'Cluster\u00a0→')]);
 	check_nodes(add, nodes);
 	for (const {node, listener, certificate_expires_s: s} of listeners)
 		if (s >= 0 && s < CERTIFICATE_WARNING_S)

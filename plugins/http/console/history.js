@@ -6,6 +6,7 @@ import {h, patch} from './dom.js';
 import {number, sentence, sum} from './format.js';
 import {button, errors, heading, note, pill, search, select, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain_event} from './remedy.js';
 
 const SPANS = {'1h': 'Last hour', '24h': 'Last day', '7d': 'Last week'};
 const KINDS = {all: 'All events', problem: 'Only problems', node: 'Node', failover: 'Failover', loss: 'Loss', health: 'Verdict',
@@ -74,7 +75,7 @@ function timeline(answer, {until}, choose) {
 		table([
 			{title: 'Time', kind: 'soft.bare', get: (event) => moment(event.at_ms)},
 			{title: 'Kind', kind: 'bare', get: (event) => pill(COLOURS[event.level], KINDS[event.kind] || event.kind)},
-			{title: 'Event', kind: 'main.plain', get: (event) => event.text},
+			{title: 'Event', kind: 'main.plain', get: explain_event},
 			{title: 'Seen by', kind: 'soft', get: seen_by},
 		], events, 'No such event was recorded in this time.'),
 		has_more && h('div.pager', button('Older', () => choose({until: events.at(-1).at_ms}), 'small'))];

@@ -21,6 +21,7 @@ import {poll} from './poll.js';
 import * as publish from './publish.js';
 import * as queue from './queue.js';
 import * as queues from './queues.js';
+import {explain, title_of} from './remedy.js';
 import * as roles from './roles.js';
 import * as topics from './topics.js';
 import * as trace from './trace.js';
@@ -35,7 +36,6 @@ const MENU = [['overview', 'cluster', 'history'], ['clients', 'groups', 'queues'
 	['bridges', 'exports', 'letters']];
 
 const $ = (selector) => document.querySelector(selector);
-const title_of = (name) => name === 'letters' ? 'Dead letters' : name[0].toUpperCase() + name.slice(1);
 
 const signed_in = new AbortController();
 let page = new AbortController();
@@ -52,7 +52,7 @@ function show_alarms() {
 	const [failure] = failures.values();
 	patch($('#alarms'),
 		failure && alarm('The broker does not answer', `What is below may be old. (${failure.message})`),
-		nodes.filter(is_held).map((node) => alarm(`${node.node || 'The broker'} is on hold`, sentence(node.hold_text || node.hold))));
+		nodes.filter(is_held).map((node) => alarm(`${node.node || 'The broker'} is on hold`, explain(sentence(node.hold_text || node.hold)))));
 	const levels = nodes.map(level_of_health);
 	const colour = failure || levels.includes('bad') ? 'c8313b' : levels.includes('warn') ? 'd08a1d' : '16855a';
 	$('link[rel=icon]').href =
@@ -69,16 +69,31 @@ function on_polled({detail}) {
 
 /* ---- pages ---- */
 
+/* A link may name one card of a page. It is pointed out as soon as the page has loaded it. */
+function point_at(name, signal) {
+	addEventListener('polled', function look() {
+		const card = [...document.querySelectorAll('article .name')].find((title) => title.textContent === name)?.closest('article');
+		if (!card)
+			return;
+		removeEventListener('polled', look);
+		card.scrollIntoView({block: 'nearest'});
+		card.animate({boxShadow: ['0 0 0 3px var(--accent)', '0 0 0 3px transparent']}, {duration: 3000, easing: 'ease-in'});
+	}, {signal});
+}
+
 function show_page() {
 	const [, wanted, rest] = location.hash.match(/^#\/(\w*)\??(.*)$/) || [];
 	const name = PAGES.has(wanted) ? wanted : 'overview';
+	const values = Object.fromEntries(new URLSearchParams(rest));
 	page.abort();
 	page = new AbortController();
 	$('dialog')?.close();
 	document.title = title_of(name) + ' · vibemq';
 	patch($('nav'), MENU.map((group) => h('div', group.map((item) =>
 		h('a', {href: link(item), 'aria-current': (item === name || item === name + 's') && 'page'}, icon(item), title_of(item))))));
-	$('main').replaceChildren(h('div.page.' + name, PAGES.get(name).show(Object.fromEntries(new URLSearchParams(rest)), page.signal)));
+	$('main').replaceChildren(h('div.page.' + name, PAGES.get(name).show(values, page.signal)));
+	if (values.at)
+		point_at(values.at, page.signal);
 	$('nav [aria-current]').scrollIntoView({block: 'nearest', inline: 'center'});
 	scrollTo(0, 0);
 }

@@ -2,6 +2,7 @@
 /* parts.js - what many pages are made of: headings, tables, fields and notes */
 import {describe, link} from './api.js';
 import {h} from './dom.js';
+import {explain} from './remedy.js';
 
 export const heading = (title, text, ...tools) => h('header.heading', h('div', h('h1', title), text && h('p.soft', text)), h('div.tools', tools));
 export const section = (title, note, ...content) => h('section', h('header', h('h2', title), note && h('span.soft', note)), content);
@@ -12,7 +13,8 @@ export const client_link = (id) => h('a.name', {href: link('client', {id})}, id)
 export const button = (label, onclick, kind = '') => h('button.' + kind, {type: 'button', onclick}, label);
 
 /* What some nodes have answered instead of lines, each once. */
-export const errors = (...answers) => [...new Set(answers.flatMap((answer) => answer.errors).map(describe))].map((text) => note('bad', text));
+export const errors = (...answers) => [...new Map(answers.flatMap((answer) => answer.errors).map((error) => [describe(error), error.names]))]
+	.map(([text, names]) => note('bad', explain(text, names)));
 
 const is_blank = (value) => value == null || value === false || value === '';
 
@@ -49,7 +51,7 @@ export function field(label, name, {hint, choices, rows, value, ...attributes} =
 		rows ? h('textarea', {name, rows, ...PLAIN, ...attributes}, value) : h('input', {name, value, ...PLAIN, ...attributes});
 	if (attributes.type === 'checkbox')
 		return h('label.check', input, label);
-	return h('label.field', h('span', label), input, hint && h('small.soft', hint));
+	return h('label.field', h('span', label), input, hint && h('small.soft', explain(hint)));
 }
 
 /* Calls on_search(text) when the typing pauses; the text is undefined if there is none. */
@@ -73,7 +75,7 @@ export function form(kind, submit, ...content) {
 		try {
 			await submit(Object.fromEntries([...new FormData(element)].filter(([, value]) => value !== '')), element);
 		} catch (error) {
-			problem.textContent = error.message;
+			problem.replaceChildren(explain(error.message, error.names));
 			problem.hidden = false;
 		}
 		is_busy = false;

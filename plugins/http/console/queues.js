@@ -5,6 +5,7 @@ import {h, patch} from './dom.js';
 import {bytes, count, duration, number, sentence} from './format.js';
 import {NODE, errors, heading, note, pill, search, select, table} from './parts.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 const ORDERS = {size: 'Largest', messages: 'Longest', oldest: 'Oldest', full: 'Fullest'};
 
@@ -34,7 +35,7 @@ export const FIGURES = [
 ];
 
 export const troubles = (answer, lines) => [errors(answer), answer.of('warning').map((line) => note('warn', sentence(line.warning))),
-	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', line.queue), ' is stuck: ', line.why))];
+	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', line.queue), ' is stuck: ', explain(line.why)))];
 
 export function show({text, by}, signal) {
 	const view = {text, by}, total = h('span'), root = h('div.stack.loads');

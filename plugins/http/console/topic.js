@@ -9,6 +9,7 @@ import {ago, by, bytes, clock, count, duration, number, rate} from './format.js'
 import {button, client_link, errors, facts, field} from './parts.js';
 import {numbers, payload, preview} from './payload.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 
 /* At most one is taken in a second. */
 const MAX_SAMPLES = 300;
@@ -51,7 +52,7 @@ function draw_subscribers(answer) {
 		lines.slice(0, MAX_SUBSCRIBERS).map((line) =>
 			h('li', client_link(line.client), h('span.value', {title: line.filter}, line.filter), h('small.soft', 'QoS ' + line.qos))),
 		!answer.lines.length && h('li.soft', 'No subscription matches this topic.'),
-		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', 'There are more; vibemqctl subscriptions --topic lists all.'))];
+		answer.lines.length > MAX_SUBSCRIBERS && h('li.soft', explain('There are more; `vibemqctl subscriptions --topic TOPIC` lists all.')))];
 }
 
 function draw(view, {topic, redraw, on_cleared}) {

@@ -8,6 +8,7 @@ import {icon} from './icons.js';
 import {empty, errors, heading, note, search} from './parts.js';
 import {preview} from './payload.js';
 import {poll} from './poll.js';
+import {explain} from './remedy.js';
 import {show_topic} from './topic.js';
 
 function draw_row(view, branch, row) {
@@ -44,7 +45,7 @@ function draw(view) {
 	if (!root.page)
 		return;
 	patch(view.notes, errors(...root.answers), root.left_out > 0 &&
-		note('warn', 'Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.'));
+		note('warn', explain('Some topics are missing, because they are too long or too many (limits.max_traffic_bytes). Their messages are delivered.')));
 	patch(view.tree, root.page.rows.length || root.paging.after ? draw_branch(view, root) :
 		empty(root.text ? `No topic contains “${root.text}”.` : 'Topics appear here when messages are published.'));
 }

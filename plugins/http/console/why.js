@@ -5,9 +5,19 @@ import {h, patch} from './dom.js';
 import {sentence} from './format.js';
 import {sign} from './icons.js';
 import {errors, field, form, heading, note} from './parts.js';
+import {explain} from './remedy.js';
 
 const LEVELS = {good: 'good', maybe: 'warn', bad: 'bad'};
 const TITLES = {good: 'The client would get it', maybe: 'It depends', bad: 'The client would not get it'};
+
+/* These checks quote no topic or filter. */
+const WITHOUT_NAMES = ['node', 'cluster', 'group', 'earlier', 'segment', 'window', 'queue', 'result'];
+
+/* Where the broker asks for an argument, the form has a field. */
+function detail(line) {
+	const text = line.detail.replace(/(?<=(?:name the|or a) publisher )\(--from\)$|(?<=^[^(]*name its user )\(--user\)/, 'in the form above');
+	return WITHOUT_NAMES.includes(line.check) ? explain(line.check === 'result' ? sentence(text) : text) : text;
+}
 
 /* The checks of each session end with its result. The lines of several nodes may alternate. */
 function draw(answer, to) {
@@ -18,8 +28,8 @@ function draw(answer, to) {
 		if (line.check === 'result')
 			cards.push(h('article.card.result',
 				h('header.verdict', sign(LEVELS[line.result]), h('div', h('h2', TITLES[line.result]),
-					h('p.soft', sentence(line.detail), line.node && ` Its session is on ${line.node}.`))),
-				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check), h('span.name', check.detail))))));
+					h('p.soft', detail(line), line.node && ` Its session is on ${line.node}.`))),
+				h('ol', earlier.map((check) => h('li', sign(LEVELS[check.result]), h('b', check.check), h('span.name', detail(check)))))));
 	}
 	return [errors(answer), cards, !answer.lines.length && note('bad', `${to} is not connected, and has no session. So it gets nothing.`)];
 }
