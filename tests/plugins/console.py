@@ -180,6 +180,28 @@ def a_user_changes_its_password_and_stays_signed_in(broker):
     assert log_in(broker, "anna", "new")
 
 
+# Whether each entry of the menu can be clicked where it is, or once it was scrolled to.
+IS_REACHABLE = """[...document.querySelectorAll('aside :is(a, button)')].every((e) => {
+    %s;
+    const box = e.getBoundingClientRect();
+    return box.bottom <= innerHeight + 1 && e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+})"""
+
+
+@test
+@within(240)
+def the_menu_fits_a_laptop_and_is_reachable_in_smaller_windows(broker):
+    restart_with(broker, {"name": "auth"})
+    add_operator(broker, "somebody.with.a.long.name@example.org")
+    browser = open_page(broker, "Overview", log_in(broker, "somebody.with.a.long.name@example.org"))
+    for size, scrolls in ((1366, 768), False), ((1365, 650), False), ((700, 500), False), ((1000, 300), True):
+        browser.resize(size)
+        if "VMQ_SCREENSHOTS" in os.environ:
+            browser.screenshot(os.path.join(os.environ["VMQ_SCREENSHOTS"], "menu-%d.png" % size[1]))
+        assert browser.evaluate(IS_REACHABLE % ("e.scrollIntoView({block: 'nearest'})" if scrolls else "")), size
+    browser.resize(DESK)
+
+
 @test
 @within(240)
 def the_console_works_behind_a_proxy_that_asks_for_a_password(broker):
