@@ -4,9 +4,6 @@
 
 All tests of a process share one browser. With VMQ_SCREENSHOTS=FOLDER they save what they see.
 """
-import atexit
-import contextlib
-import functools
 import json
 import os
 import socket
@@ -14,32 +11,18 @@ import urllib.parse
 
 from lib import packet as p
 from lib.accounts import add, add_operator, change
-from lib.browser import DESK, PHONE, Browser
+from lib.browser import DESK
 from lib.cluster import await_map, free_port
-from lib.control import ask, with_control
+from lib.console import get_browser, given, look, open_page
+from lib.control import ask
 from lib.daemon import Daemon
 from lib.exports import Hook
-from lib.pair import Secured
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
 from lib.wait import wait_until
-from lib.web import AUTH_BASIC, Broker, behind_nginx, call, is_logged_in, log_in
+from lib.web import AUTH_BASIC, behind_nginx, call, is_logged_in, log_in
 
 HTML = "<img src=x onerror=alert(1)>\"'&amp;"
-
-# Notes what the page asks for, and adds members to the lines of status.
-SPY = """{
-const real = fetch;
-window.asked = [];
-window.fetch = async (path, options) => {
-    asked.push(path);
-    const response = await real(path, options);
-    if (!path.startsWith('api/status') || !window.status_has)
-        return response;
-    return new Response((await response.text()).trim().split('\\n')
-        .map((line) => JSON.stringify({...JSON.parse(line), ...status_has})).join('\\n'), response);
-};
-}"""
 
 # The new token comes only after a poll with the old one was refused.
 LATE_PASSWORD = """{
@@ -54,50 +37,6 @@ window.fetch = async (path, options) => {
     return response;
 };
 }"""
-
-
-@functools.cache
-def get_browser():
-    browser = Browser()
-    atexit.register(browser.close)
-    browser.attach(SPY)
-    return browser
-
-
-@contextlib.contextmanager
-def given(one):
-    settings = dict(one.config)
-    if settings.pop("is_cluster", False):
-        site = Secured(secured=True)
-        site.nodes[0].settings["plugins"].append({"name": "http", "address": "127.0.0.1:0"})
-    else:
-        site = with_control(Broker(**settings))
-        site.token, site.reader = site.add_token("anna", "change", "payloads"), site.add_token("reader", "read")
-    with site:
-        try:
-            yield site
-            assert not get_browser().exceptions, get_browser().exceptions
-        finally:
-            get_browser().leave()
-
-
-def open_page(broker, page, token=None):
-    browser, token = get_browser(), token or getattr(broker, "token", "")
-    browser.open(broker.logged(r"http://[\d.]+:\d+").group() + "/#token=" + urllib.parse.quote(token))
-    browser.click("nav a", page)
-    browser.sees("nav [aria-current]", page)
-    return browser
-
-
-def look(browser, name):
-    """No text has become an element, no script has failed, and the page is not wider than a desk or a phone."""
-    assert browser.evaluate("document.querySelectorAll('img').length") == 0
-    assert not browser.texts(".alarm", "The broker does not answer"), browser.texts(".alarm")
-    for size, scheme in (PHONE, "dark"), (DESK, "light"):
-        browser.resize(size, scheme)
-        assert browser.evaluate("document.documentElement.scrollWidth") <= size[0], (name, size)
-        if "VMQ_SCREENSHOTS" in os.environ:
-            browser.screenshot(os.path.join(os.environ["VMQ_SCREENSHOTS"], "%s-%s.png" % (name, scheme)))
 
 
 def leave_session(broker, name, topic):
@@ -184,7 +123,8 @@ def a_user_changes_its_password_and_stays_signed_in(broker):
 IS_REACHABLE = """[...document.querySelectorAll('aside :is(a, button)')].every((e) => {
     %s;
     const box = e.getBoundingClientRect();
-    return box.bottom <= innerHeight + 1 && e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+    const found = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2);
+    return box.bottom <= innerHeight + 1 && e.contains(found);
 })"""
 
 
@@ -303,70 +243,6 @@ def the_overview_shows_queues_drops_holds_and_a_broker_that_has_gone(broker):
     broker.stop()
     browser.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     browser.sees(".alarm", "The broker does not answer")
-
-
-def get_links(browser, selector):
-    return browser.evaluate("[...document.querySelectorAll(%s)].map((a) => [a.innerText, decodeURIComponent(a.hash)])"
-                            % json.dumps(selector + " a"))
-
-
-@test
-@within(240)
-@config(limits={"max_inflight": 1, "health_max_wait": "1s"})
-def a_remedy_links_to_its_subject_whose_name_forges_nothing(broker):
-    names = ["`vibemqctl", 'a `vibemqctl bans` "bans" max_x; the client b %41']
-    for name in names:
-        broker.client(name, clean=False, properties=LASTING).subscribed("t", qos=1)
-    for _ in range(2):
-        broker.client().published("t", b"", 1)
-    browser = open_page(broker, "Overview")
-    browser.sees(".problems", "is stuck")
-    links = get_links(browser, ".verdict") + get_links(browser, ".problems")
-    assert sorted(link for _, link in links) == sorted(
-        page + name for page in ("#/client?id=", "#/queue?queue=") for name in names), links
-    assert set(browser.texts("code")) == {"limits.health_max_wait"}
-    look(browser, "overview-remedies")
-    browser.click(".verdict a", "Queue")
-    browser.lists(".messages td.main", ["t"])
-    change(broker, "ban", client="`vibemqctl bans`")
-    browser.click("nav a", "History")
-    browser.sees(".events td", "`vibemqctl bans`")
-    browser.sees(".events a")
-    assert all(link.removeprefix("#/client?id=") in names for _, link in get_links(browser, ".events"))
-    look(browser, "history-remedies")
-    browser.evaluate("location.hash = '#/why?topic=`vibemqctl bans`/%2B&to=x'")
-    browser.sees(".note", '"`vibemqctl bans`/+" is not a topic name')
-
-
-# A reason, its remedy, and what the console makes of that; [links] and <code> are marked.
-REMEDIES = [
-    ("many messages of the export a have become dead letters", "mend that, and run `vibemqctl dead-letters resend`",
-     "Mend that, and use “Send again” on the page [Dead letters #/letters?of=$export/a]."),
-    ("the export a fails", '"vibemqctl exports" shows why; raise max_refusals',
-     "The page [Exports #/exports?at=a] shows why; raise <max_refusals>. Options are set in the configuration file."),
-    ("the client a\\x20b in m/ holds a job of the group $share/g/t that", "`vibemqctl kick ID --end-session` helps",
-     "Ending its session on the page [Client #/client?id=a b] helps."),
-    ("the queue of the client `a in m/ is full", "see `vibemqctl queues --by full`",
-     "See the page [Queue #/queue?queue=`a&mount_point=m/]."),
-    ("the group $share/g/t has no member", "end it with `vibemqctl kick GROUP --end-session`",
-     "End it with “End group” on the page [Groups #/groups?at=$share/g/t]."),
-    ("n is down", "see `vibemqctl cluster`, or run `vibemqctl cluster remove NODE`",
-     "See the page [Cluster #/cluster], or run <vibemqctl cluster remove NODE> (in a shell)."),
-    ("x", "try `vibemqctl groups --all`, or vibemqctl kick '$export/NAME'",
-     "Try <vibemqctl groups --all> (in a shell), or <vibemqctl kick '$export/NAME'> (in a shell)."),
-    ("x", '"bans" lists client=`vibemqctl bans`', "The page [Bans #/bans] lists client=`vibemqctl bans`.")]
-
-
-@test
-@within(240)
-def commands_in_remedies_become_links_or_code(broker):
-    browser = open_page(broker, "Overview")
-    browser.evaluate("""import('./console/remedy.js').then(({explain_remedy}) => window.shown = %s.map(
-        ([reason, remedy]) => [...explain_remedy(remedy, reason).childNodes].map((node) => node.data ?? (node.hash
-            ? `[${node.text} ${decodeURIComponent(node.hash)}]` : `<${node.textContent}>`)).join('')))"""
-                     % json.dumps(REMEDIES))
-    shown = browser.until(lambda: browser.evaluate("window.shown"), "the remedies")
-    assert shown == [text for _, _, text in REMEDIES], shown
 
 
 @test
@@ -795,9 +671,9 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         browser.evaluate("location.hash = '#/overview'")       # its only message is in flight
         browser.lists(".queues [data-title=Messages]", ["1"])
         look(browser, "overview-in-flight")
+        browser.evaluate("Element.prototype.animate = function () { window.pointed_at = this.innerText; }")
         browser.click(".verdict a", "Exports")
-        browser.until(lambda: browser.evaluate("document.getAnimations()[0]?.effect.target.innerText.startsWith('bad')"),
-                      "the card of the export")
+        browser.until(lambda: browser.evaluate("window.pointed_at?.startsWith('bad')"), "the card of the export")
         for _ in range(3):      # three batches are in flight
             broker.client().published("t", b"2", 1)
         browser.click("article:has(.note.bad) a", "Queue")
