@@ -54,6 +54,12 @@ typedef struct {
 VMQ_EXPORT void                vmq_operators_set(const VmqOperators *operators);
 VMQ_EXPORT const VmqOperators *vmq_operators_get(void);
 
+/*
+ * As vmq_registry_change(), but the entry gets the least stamp after its present one. So this loses
+ * against a change at another node that this node has not heard of yet, even an earlier one.
+ */
+VMQ_EXPORT bool vmq_registry_amend(const VmqEntry *entry, const char *value, GError **error);
+
 /* False until the node was ready once: its journal or other nodes may still bring users. */
 VMQ_EXPORT bool vmq_operators_are_complete(void);
 

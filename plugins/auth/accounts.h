@@ -5,7 +5,8 @@
  * They are entries of the registry (<vibemq/registry.h>), with lists that are separated by commas:
  *
  *	user/NAME	hash=HASH, roles=LIST, and limited=true once an operator has chosen its roles;
- *			console=LIST, which 0.2.0 ignores, and drops when it changes the user
+ *			console=LIST, which 0.2.0 ignores, and drops when it changes the user;
+ *			changed_s=TIME if the user has set its own password, which hardly moves the stamp
  *	role/NAME	publish=LIST, subscribe=LIST, deny=LIST
  *
  * Threads: any worker reads them; accounts_start() and accounts_stop() are for worker 0.

@@ -374,11 +374,23 @@ check_version(const Change *change, const VmqRequest *request, GError **error)
 	                 "this user was changed meanwhile, so the password was not: log in again");
 }
 
+/* An operator may just be taking a right away at another node, and this must not bring it back. */
 static bool
-put_own_password(Change *change, const VmqRequest *request, GError **error)
+put_own_password(Change *change, G_GNUC_UNUSED const VmqRequest *request, GError **error)
 {
-	if (!put_user(change, request, error))
+	const VmqEntry *old = find_live(ACCOUNTS_USER, change->name);
+	g_auto(GStrv) lines = g_strsplit(old->value, "\n", -1);
+	g_autoptr(GString) value = g_string_new(NULL);
+
+	g_string_printf(value, "hash=%s\nchanged_s=%" G_GINT64_FORMAT "\n", change->hash,
+	                g_get_real_time() / G_USEC_PER_SEC);
+	for (char **line = lines; *line != NULL; line++)
+		if (**line != '\0' && !g_str_has_prefix(*line, "hash=") &&
+		    !g_str_has_prefix(*line, "changed_s="))
+			g_string_append_printf(value, "%s\n", *line);
+	if (!vmq_registry_amend(old, value->str, error))
 		return false;
+	change->result = "changed";
 	change->version = find_live(ACCOUNTS_USER, change->name)->stamp;
 	return true;
 }
@@ -598,7 +610,12 @@ put_entry(VmqAnswer *answer, const Settings *settings, const char *what, const c
 		vmq_answer_switch(answer, "every_topic", true);
 	for (size_t i = 0; g_str_equal(what, "role") && i < G_N_ELEMENTS(lists_of_roles); i++)
 		put_field(answer, entry, lists_of_roles[i]);
-	vmq_answer_number(answer, "changed_s", (int64_t) (entry->stamp >> 16) / 1000);
+
+	g_autofree char *changed_s = vmq_registry_get_field(entry->value, "changed_s");
+
+	vmq_answer_number(answer, "changed_s",
+	                  changed_s != NULL ? g_ascii_strtoll(changed_s, NULL, 10)
+	                                    : (int64_t) (entry->stamp >> 16) / 1000);
 }
 
 /* `position` is the last key that was looked at. */

@@ -10,6 +10,7 @@
 #include "run/brlock.h"
 #include "run/worker.h"
 
+#include <internal/operators.h>
 #include <vibemq/hash.h>
 #include <vibemq/log.h>
 
@@ -491,8 +492,8 @@ vmq_registry_add(const char *key, const char *value, int64_t forget_ms, GError *
 	return true;
 }
 
-bool
-vmq_registry_change(const VmqEntry *entry, const char *value, GError **error)
+static bool
+change(const VmqEntry *entry, const char *value, VmqStamp stamp, GError **error)
 {
 	VmqEntry changed = *entry;
 
@@ -500,9 +501,21 @@ vmq_registry_change(const VmqEntry *entry, const char *value, GError **error)
 	if (!check_open(error) || (value != NULL && !vmq_registry_check(entry->key, value, error)))
 		return false;
 	changed.value = value;
-	changed.stamp = stamp_after(entry);
+	changed.stamp = stamp;
 	commit(&changed);
 	return true;
+}
+
+bool
+vmq_registry_change(const VmqEntry *entry, const char *value, GError **error)
+{
+	return change(entry, value, stamp_after(entry), error);
+}
+
+bool
+vmq_registry_amend(const VmqEntry *entry, const char *value, GError **error)
+{
+	return change(entry, value, entry->stamp + 1, error);
 }
 
 /* ---- other nodes ---- */

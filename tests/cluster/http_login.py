@@ -12,8 +12,8 @@ from lib.wait import wait_until
 from lib.web import call, is_logged_in, log_in
 
 
-def given(_):
-    cluster = Secured(secured=True, n=2, copy=False)
+def given(one):
+    cluster = Secured(secured=True, n=2, copy=False, behind_proxy=(1, 2) if "cut" in one.function.__name__ else ())
     for node in cluster.nodes:
         node.settings["plugins"] += [{"name": "auth", "allow_anonymous": True},
                                      {"name": "persist", "path": os.path.join(node.dir, "journal")},
@@ -49,6 +49,21 @@ def a_password_that_its_user_has_changed_counts_at_every_node(cluster):
     assert status == 200, answer
     wait_until(lambda: is_logged_in(cluster[1], answer["token"]), 30)
     assert not is_logged_in(cluster[1], old) and log_in(cluster[1], "anna", "new")
+
+
+@test
+def a_new_password_behind_a_cut_brings_back_no_right_that_was_taken_away(cluster):
+    add_operator(cluster[1], "anna", "change")
+    token = log_in(cluster[1], "anna")
+    wait_until(lambda: is_logged_in(cluster[2], token), 30)
+    for proxy in cluster.proxies.values():
+        proxy.disconnect()
+    change(cluster[1], "user-console", user="anna", rights="read")
+    assert call(cluster[2], "/password", {"old_password": PASSWORD, "password": "new"}, token)[0] == 200
+    for proxy in cluster.proxies.values():
+        proxy.admitting = True
+    wait_until(lambda: len({ask(node, "user-list")[0]["console"] for node in cluster.nodes}) == 1, 60)
+    assert ask(cluster[1], "user-list")[0]["console"] == "read"
 
 
 @test
