@@ -1,9 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""console_remedies.py - commands in the broker's sentences become links or code, and names forge neither
-
-The tests share one Browser(). By that word the runner knows that they need Chromium.
-"""
+"""console_remedies.py - commands in the broker's sentences become links or code, and names forge neither"""
 import json
 
 from lib.accounts import change

@@ -22,14 +22,14 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 # `./dev test` does not install those.
 SLOW_CPU_S = 10
 NAMES_OTHER_PROGRAM = r'["/](cargo|chromium|haproxy|influxd|kcat|nginx|postgres|promtool|victoria-metrics)"|[{[]"etcd",'
-USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.coordinated|\b(Postgres|Influx|Victoria|"
-                                 r"\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
+USES_OTHER_PROGRAMS = re.compile(NAMES_OTHER_PROGRAM + r"|_postgres\b|lib\.(coordinated|console)\b|\b(Postgres|Influx|"
+                                 r"Victoria|\w*Kafka|Etcd|Browser|behind_nginx|check_alerts)\(")
 
 # They read files, run scripts, or measure what a sanitizer would change.
 ONCE = (
     "tests/bounds/*", "tests/cost/*", "tests/docs/*", "tests/perf/*.py", "tests/rules/*", "tests/runner/*",
     "tests/contrib/examples.py", "tests/contrib/image_start.py", "tests/contrib/mosquitto*", "tests/contrib/publish.py",
-    "tests/plugins/console.py", "tests/released/building.py",
+    "tests/plugins/console*", "tests/released/building.py",
 )
 
 # Scripts whose subject is a program with one thread. For programs in C, their symbols tell, or this line of
