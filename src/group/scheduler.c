@@ -277,7 +277,8 @@ scheduler_run(GroupScheduler *self)
 			self->on_due(self->queue);
 			break;
 		}
-		if (place >= get_length(self)) {
+		if (place == SELECTION_BUSY || place >= get_length(self)) {
+			/* Each member is busy, or has skipped all jobs. */
 			goes_on = review_first_job(self);
 		} else if (queue_peek(self->queue, place) != NULL) {
 			offer_job(self, place, &matches);
@@ -310,7 +311,12 @@ scheduler_accepts(GroupScheduler *self, const VmqMsg *msg)
 void
 scheduler_note_loss(GroupScheduler *self, const QueueLoss *loss)
 {
+	bool may_have_failed =
+		loss->msg != NULL ? returns_is_failing(loss->msg, self->group) : loss->place == 0;
+
 	selection_note_removal(self->selection, loss->place, loss->n);
+	if (may_have_failed && scheduler_count_postponed(self) > 0)
+		selection_rewind(self->selection); /* the later jobs of its key need not wait */
 }
 
 void
@@ -376,12 +382,6 @@ uint32_t
 scheduler_count_postponed(const GroupScheduler *self)
 {
 	return (uint32_t) selection_count_postponed(self->selection).n;
-}
-
-bool
-scheduler_may_skip(const GroupScheduler *self)
-{
-	return selection_is_selective(self->selection) || selection_is_keyed(self->selection);
 }
 
 bool

@@ -6,6 +6,16 @@
  * (route/dispatch.h). A *pass* goes through that queue, and gives jobs to members until all of them are busy. The
  * scheduler asks for a pass with `on_due`, and so does the router when a member has room again or the members change.
  *
+ * A job waits although a member has room if:
+ *
+ *	that member may not read it                select_takers() in selection.c
+ *	its key belongs to a busy member           assign_by_key() in selection.c
+ *	it or an older job of its key has failed   retries_postpone()
+ *	members are returning to a backlog         ARRIVAL_MS
+ *	too many jobs before it were skipped       MOST_SKIPPED in selection.c, and read_segment()
+ *	its segment is still being read            queue_fetch()
+ *	an older job is on its way to a member     n_older in route/dispatch.c
+ *
  * The owner of the queue applies its limits. It adds new jobs at the back, and may drop any job; the scheduler has to
  * hear of both. All other changes go through the functions here, which keep the scheduler's state in step.
  *
@@ -77,9 +87,6 @@ void scheduler_give_backlog(GroupScheduler *self, LastMember member);
 
 uint32_t scheduler_get_group(const GroupScheduler *self);
 uint32_t scheduler_count_postponed(const GroupScheduler *self);
-
-/* Whether a member can be idle while jobs wait for others, because of its rights or of their keys. */
-bool scheduler_may_skip(const GroupScheduler *self);
 
 /* Whether a member that has skipped the jobs up to this place in the queue could get the message. */
 bool scheduler_has_taker_behind(const GroupScheduler *self, uint64_t place, const VmqMsg *msg);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* selection.c - applies the rights and limits of a group's members to its queue */
+/* selection.c - which members may get each waiting job, and how far each has got in the queue */
 #include "group/selection.h"
 
 #include "core/access.h"
@@ -564,7 +564,8 @@ selection_log_wait(const MemberSelection *selection, uint64_t n_skipped)
 		                 selection->filter,
 		                 (unsigned) selection_count_postponed(selection).n);
 	else if (selection_is_keyed(selection) &&
-	         key_index_count_owners(selection->keys, KEY_OWNER_NONE) == 0)
+	         (!selection_is_selective(selection) ||
+	          key_index_count_owners(selection->keys, KEY_OWNER_NONE) == 0))
 		vmq_info_limited(LOG_INTERVAL_MS, "session",
 		                 "members of group=%s wait behind %" G_GUINT64_FORMAT
 		                 " messages whose "

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * selection.h - applies the rights and limits of a group's members to its queue
+ * selection.h - which members may get each waiting job, and how far each has got in the queue
  *
  * The queue takes a job only if some member may read it, connected or not. A job goes only to a member that may
  * read it. Meanwhile the other members *skip* it, and get the jobs behind it. The queue has the limits of the
@@ -58,7 +58,7 @@ void selection_set_busy(MemberSelection *selection,
 void selection_note_removal(MemberSelection *selection, uint64_t place, uint64_t n);
 void selection_rewind(MemberSelection *selection); /* the order of the queue has changed */
 
-/* The jobs that are no reason to refuse more from other nodes. */
+/* The waiting jobs that idle members here cannot take. The load that other nodes are told leaves them out. */
 uint64_t selection_count_skipped(const MemberSelection *selection);
 
 QueueSize selection_count_postponed(const MemberSelection *selection); /* see retry.h */

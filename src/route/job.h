@@ -10,12 +10,13 @@ typedef enum {
 	GROUP_ROUND_ROBIN,  /* the members on all nodes take turns */
 	GROUP_BY_PUBLISHER, /* the same one for all messages of a publisher */
 	GROUP_BY_TOPIC,
+	N_GROUP_STRATEGIES,
 } GroupStrategy;
 
 static inline bool
 group_strategy_is_keyed(GroupStrategy strategy)
 {
-	return strategy >= GROUP_BY_PUBLISHER;
+	return strategy == GROUP_BY_PUBLISHER || strategy == GROUP_BY_TOPIC;
 }
 
 typedef enum { KEY_OWNER_NONE, KEY_OWNER_MEMBER, KEY_OWNER_NODE, N_KEY_OWNER_KINDS } KeyOwnerKind;

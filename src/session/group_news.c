@@ -112,7 +112,7 @@ group_joined(const char *filter, const MembershipEntry *member)
 	tell_queue(filter, member, (News){.kind = NEWS_JOINED});
 }
 
-/* Each hold has an address of its own. No sink has a slot in the upper half. */
+/* A hold is a suspended member with an invented address. The top bit of its slot keeps it apart from real sinks. */
 VmqAddr
 group_hold(const char *filter)
 {

@@ -122,14 +122,18 @@ on_give(TurnTask *task)
 {
 	GroupQueue *self = container_of(task, GroupQueue, give);
 	Session    *session = self->session;
-	bool        is_wanted = !is_deserted(session);
+	bool        has_members = !is_deserted(session);
 
-	self->is_needed |= is_wanted && !queue_is_empty(&session->queue);
+	self->is_needed |= has_members && !queue_is_empty(&session->queue);
 	run_scheduler(session);
 
-	bool is_needed = self->is_lasting || (is_wanted && !queue_is_empty(&session->queue));
+	bool is_needed = self->is_lasting || (has_members && !queue_is_empty(&session->queue));
 
-	if (!is_wanted && may_end(session) && !self->awaits_member &&
+	/*
+	 * The last member has gone. A single node ends the queue at once. In a cluster its jobs linger, as the member may
+	 * be changing its node. A queue that has never had a member lingers, too: members may come later in a backup.
+	 */
+	if (!has_members && may_end(session) && !self->awaits_member &&
 	    (queue_is_empty(&session->queue) || core.node_id == NULL) &&
 	    take_census(session).most_members > 0) {
 		session_end(session);
@@ -264,7 +268,7 @@ group_queue_find(const char *filter, bool makes)
 /* ---- messages that have to wait ---- */
 
 static void
-take(Session *session, VmqMsg *msg, bool is_written, Way way)
+add_job(Session *session, VmqMsg *msg, bool is_written, Way way)
 {
 	GroupScheduler *scheduler = session->rare->scheduler;
 	VmqGrant        grant = {.group = session_get_group(session)};
@@ -277,7 +281,7 @@ take(Session *session, VmqMsg *msg, bool is_written, Way way)
 		withhold_new(session, job);
 	} else {
 		/* A whole burst comes here before the next pass, also the jobs for idle members. */
-		if (scheduler_may_skip(scheduler) && !room_suffices(session, &job))
+		if (!room_suffices(session, &job))
 			group_queue_give(session);
 		session_receive(session, job);
 	}
@@ -328,7 +332,7 @@ group_queue_receive(VmqMsg *msg, VmqAddr addr, const VmqGrant *grant, Way way)
 	}
 	if (is_durable)
 		make_durable(session);
-	take(session, msg, is_durable && is_named, way);
+	add_job(session, msg, is_durable && is_named, way);
 }
 
 /* MQTT lets a client that unsubscribes get what was queued for it (3.10.4). The rest lingers for the next member. */

@@ -21,6 +21,10 @@
 #define DEAD_LETTERS_PREFIX   "$dead-letters/"
 #define DEAD_LETTERS_OWNER_AT (sizeof(DEAD_LETTERS_PREFIX) + 16)
 
+/*
+ * A new kind needs a row and a test in kind.c. Operators get its name from consumer_of() and from `kinds` in
+ * control/queue.c. Older nodes take an unknown name at INSIDE_MOUNT for SESSION_PLUGIN.
+ */
 typedef enum {
 	SESSION_CLIENT,
 	SESSION_GROUP_QUEUE,

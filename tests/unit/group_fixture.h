@@ -65,7 +65,7 @@ static struct {
 	TestJob  jobs[MOST_JOBS];
 	unsigned n_jobs;
 
-	/* A key stays postponed for a while after its failing job has left the queue. */
+	/* A key stays postponed for a while after its failing job has gone to a member, or was in a segment. */
 	unsigned stale_keys;
 
 	const TestJob *unreadable; /* the first job, while no member may read it */
@@ -181,7 +181,8 @@ on_lost(G_GNUC_UNUSED Queue *queue, const QueueLoss *loss)
 
 	EXPECT(loss->n == 1 && job->state == JOB_WAITS);
 	job->state = JOB_LOST;
-	note_departure(loss->msg);
+	if (!returns_is_failing(loss->msg, run.group))
+		note_departure(loss->msg);
 	seen.expired += loss->reason.counter == core.counters.dropped_expired;
 	if (loss->reason.counter == core.counters.dropped_with_member) {
 		EXPECT(!has_reader(job));

@@ -113,7 +113,7 @@ change_strategy(void)
 {
 	Limits limits = *core_limits();
 
-	limits.group_rules[0].strategy = (GroupStrategy) roll(GROUP_BY_TOPIC + 1);
+	limits.group_rules[0].strategy = (GroupStrategy) roll(N_GROUP_STRATEGIES);
 	core_set_limits(&limits);
 	if (run.has_untold_rights)
 		begin_epoch();
@@ -126,7 +126,10 @@ change_strategy(void)
 static void
 drop(void)
 {
-	uint64_t place = roll((unsigned) queue_size(&run.queue).n + 1);
+	unsigned n_postponed =
+		scheduler_count_postponed(run.scheduler); /* these are near the front */
+	uint64_t place =
+		roll(n_postponed > 0 ? n_postponed : (unsigned) queue_size(&run.queue).n + 1);
 
 	if (queue_peek(&run.queue, place) == NULL)
 		return;
@@ -318,6 +321,8 @@ check_queue(void)
 		         !((held_keys | run.stale_keys) & key))
 			check_nobody_is_idle_for(msg, place == 0 && !has_postponed);
 	}
+	EXPECT(!has_postponed || held_keys != 0 || run.stale_keys != 0 ||
+	       queue_has_segments(&run.queue));
 	check_unreadable_job_leaves();
 	seen.postponed += has_postponed;
 	seen.sealed += queue_has_segments(&run.queue);

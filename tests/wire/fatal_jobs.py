@@ -78,6 +78,24 @@ def a_job_that_is_too_large_to_skip_otherwise_does_not_stop_the_reading(broker):
     worker.finish(range(1, 300))
 
 
+def postpone_a_job(broker):
+    """Returns the member that has died of job 0. It has room for more."""
+    worker = Mortal([broker], [0])
+    publish_jobs(broker.client("first"), [0])
+    worker.work_until(lambda: of_group(broker, "postponed") == 1)
+    return worker
+
+
+@test
+@within(120)
+@config(workers=1, limits={"durable_groups": True, "max_queued_messages": 5})
+def a_burst_behind_it_is_not_dropped_while_a_member_has_room(broker):
+    postpone_a_job(broker).client.drop()
+    worker, source = Worker(broker, "idle", 100), broker.client("p")
+    source.send(b"".join(p.publish(5, "jobs/a", b"%d" % n, qos=1, id=n) for n in range(1, 51)))
+    assert finish([worker], 51) == list(range(51))
+
+
 def keeps_order(broker, topic_of, publisher_of):
     worker = Mortal([broker], [4])
     sources = [broker.client("p%d" % i) for i in range(2)]
