@@ -21,10 +21,14 @@ static struct {
 	_Atomic VmqReason reason; /* workers read it */
 } drain;
 
+/* A member that its group has needed is tried again at each tick, also if the rate is low. */
 static void
-close_some(void *n)
+close_some(void *share)
 {
-	conns_close_oldest(GPOINTER_TO_UINT(n), drain.reason);
+	static _Thread_local bool is_behind;
+	unsigned                  n = MAX(GPOINTER_TO_UINT(share), is_behind);
+
+	is_behind = conns_close_oldest(n, drain.reason) < n;
 }
 
 static void

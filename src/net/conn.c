@@ -13,6 +13,7 @@
 #include "net/admission.h"
 #include "net/bans.h"
 #include "net/recent.h"
+#include "session/release.h"
 #include "session/session.h"
 
 #include <stdatomic.h>
@@ -60,34 +61,59 @@ conns_close_all(VmqReason reason)
 	}
 }
 
-void
+/*
+ * Closes up to `n` of the oldest connections that `is_wanted` accepts, and returns how many. A member that
+ * its shared group needs counts as the newest connection from then on, so that all others come before it.
+ */
+static unsigned
+close_oldest(unsigned n, bool (*is_wanted)(const Conn *conn), VmqReason reason, const char *why)
+{
+	const Conn *first_kept = NULL;
+	unsigned    n_closed = 0;
+
+	for (Conn *conn = last_conn, *prev; conn != NULL && conn != first_kept && n_closed < n;
+	     conn = prev) {
+		prev = conn->prev;
+		if (!is_wanted(conn))
+			continue;
+		if (session_release_from_groups(conn->session)) {
+			conn_close(conn, reason, why);
+			n_closed++;
+			continue;
+		}
+		conn_list_remove(conn);
+		conn_list_add(conn);
+		first_kept = first_kept != NULL ? first_kept : conn;
+		if (worker_steps_left(worker_here()) == 0)
+			break;
+	}
+	return n_closed;
+}
+
+static bool
+is_active(const Conn *conn)
+{
+	return conn->state == CONN_ACTIVE;
+}
+
+unsigned
 conns_close_oldest(unsigned n, VmqReason reason)
 {
-	for (Conn *conn = last_conn, *prev; conn != NULL && n > 0; conn = prev) {
-		prev = conn->prev;
-		if (conn->state != CONN_ACTIVE)
-			continue;
-		conn_close(conn, reason, "the broker will stop soon");
-		n--;
-	}
+	return close_oldest(n, is_active, reason, "the broker will stop soon");
+}
+
+static bool
+can_go_elsewhere(const Conn *conn)
+{
+	return is_active(conn) && !conn_holds_connack(conn) && !client_is_inside(&conn->client) &&
+	       address_unix_name(conn->client.address) == NULL;
 }
 
 unsigned
 conns_send_elsewhere(unsigned n)
 {
-	unsigned n_closed = 0;
-
-	for (Conn *conn = last_conn, *prev; conn != NULL && n_closed < n; conn = prev) {
-		prev = conn->prev;
-		if (conn->state != CONN_ACTIVE || conn_holds_connack(conn) ||
-		    client_is_inside(&conn->client) ||
-		    address_unix_name(conn->client.address) != NULL)
-			continue;
-		conn_close(conn, VMQ_REASON_USE_ANOTHER_SERVER,
-		           "an operator rebalances the cluster");
-		n_closed++;
-	}
-	return n_closed;
+	return close_oldest(n, can_go_elsewhere, VMQ_REASON_USE_ANOTHER_SERVER,
+	                    "an operator rebalances the cluster");
 }
 
 /* Whether its session may be older than the connection, or outlive it. */

@@ -41,11 +41,12 @@ void conns_close_all(VmqReason reason);
 
 /*
  * Closes the connections of up to `n` clients of this worker that have been connected longest, because the
- * broker will stop soon.
+ * broker will stop soon. Shared groups keep a member for a while (route/last_member.h). Returns how many
+ * it has closed.
  */
-void conns_close_oldest(unsigned n, VmqReason reason);
+unsigned conns_close_oldest(unsigned n, VmqReason reason);
 
-/* The same for clients that can reach another node. Returns how many it has closed. */
+/* The same for clients that can reach another node. */
 unsigned conns_send_elsewhere(unsigned n);
 
 /*

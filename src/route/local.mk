@@ -9,7 +9,10 @@ libroute_la_SOURCES += src/route/router_interest.c src/route/router_priv.h
 libroute_la_SOURCES += src/route/choice.c src/route/choice.h src/route/dispatch.c src/route/dispatch.h \
 	src/route/job.h src/route/pool.c src/route/pool.h src/route/membership.c src/route/membership.h \
 	src/route/capacity.h
+libroute_la_SOURCES += src/route/last_member.c src/route/last_member.h
 libroute_la_LIBADD = libmqtt.la librun.la $(GLIB_LIBS)
+
+dist_check_SCRIPTS += tests/cluster/deploys.py
 
 if HAVE_CHECK
 ROUTE_TEST_LIBS = libroute.la $(UNIT_LIBS)
@@ -25,6 +28,10 @@ check_PROGRAMS += tests/unit/test-hashed
 tests_unit_test_hashed_SOURCES = tests/unit/test-hashed.c
 tests_unit_test_hashed_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_hashed_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-last_member
+tests_unit_test_last_member_SOURCES = tests/unit/test-last_member.c
+tests_unit_test_last_member_LDADD = $(ROUTE_TEST_LIBS)
+tests_unit_test_last_member_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_matches_SOURCES = tests/unit/test-matches.c
 tests_unit_test_matches_LDADD = $(ROUTE_TEST_LIBS)
 tests_unit_test_matches_CFLAGS = $(UNIT_CFLAGS)

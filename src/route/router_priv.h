@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* router_priv.h - the inside of the router, for router.c, router_interest.c and dispatch.c */
+/* router_priv.h - the inside of the router, for the files of this folder */
 #pragma once
 
 #include "route/members.h"
@@ -72,6 +72,9 @@ struct Router {
 	GHashTable               *capacities;   /* a set of MemberCapacity */
 	GHashTable        *pool_members; /* a set of PoolMember */
 	const struct DispatchOps *ops;
+
+	/* For last_member.c: the requests since the last client that could go at once. 0: none. */
+	_Atomic int64_t first_kept_ms, last_kept_ms;
 
 	_Atomic uint32_t generation;
 	_Atomic uint32_t last_group; /* the number that was used last */
