@@ -169,8 +169,9 @@
     #- { client_id: "sensor-*", max_publish_rate: 10 }
   # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.
   # A job becomes a dead letter after max_deliveries, and a member that hangs is disconnected after ack_timeout.
+  # An entry can also set durable_groups.
 #  groups:
-    #- { name: billing, strategy: by_publisher }
+    #- { name: billing, strategy: by_publisher, durable_groups: true }
     #- { name: thumbnails, max_deliveries: 10, ack_timeout: 5m }
   # With the plugin persist: the memory for queues. The rest goes to disk, and publishers wait for that.
   # 0: a quarter of memory_limit, or 256MiB if there is none.

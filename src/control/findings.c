@@ -22,7 +22,8 @@ static const struct {
 } kinds[N_FINDING_KINDS] = {
 	[FINDING_REFUSAL] = {"no_room", "raise that limit, or remove what nobody needs"},
 	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY
-                                  "; limits.durable_groups lets a group outlive its members"},
+                                  "; durable_groups in limits.groups lets a group outlive its "
+                                  "members"},
 	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY},
 	[FINDING_DEAD_LETTERS] = {"dead_letters", "`vibemqctl dead-letters` shows why; mend that, "
                                                   "and run `vibemqctl dead-letters resend`"},

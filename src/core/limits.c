@@ -75,13 +75,13 @@ limits_find_rule(const Limits *limits, const char *client_id, const char *userna
 	return 0;
 }
 
+static const GroupRule default_group_rule = {.strategy = GROUP_PREFER_LOCAL};
+
 const GroupRule *
 limits_find_group_rule(const Limits *limits, const char *filter)
 {
-	static const GroupRule defaults = {.strategy = GROUP_PREFER_LOCAL};
-
 	if (limits->n_group_rules == 0)
-		return &defaults;
+		return &default_group_rule;
 
 	VmqBytes rest = vmq_bytes(filter);
 	VmqBytes name = mqtt_filter_strip_share(&rest);
@@ -89,11 +89,19 @@ limits_find_group_rule(const Limits *limits, const char *filter)
 	for (unsigned i = 0; i < limits->n_group_rules; i++)
 		if (matches(limits->group_rules[i].name, name))
 			return &limits->group_rules[i];
-	return &defaults;
+	return &default_group_rule;
 }
 
 GroupStrategy
 limits_get_group_strategy(const Limits *limits, const char *filter)
 {
 	return limits_find_group_rule(limits, filter)->strategy;
+}
+
+bool
+limits_is_group_durable(const Limits *limits, const char *filter)
+{
+	const GroupRule *rule = limits_find_group_rule(limits, filter);
+
+	return rule != &default_group_rule ? rule->is_durable : limits->durable_groups;
 }

@@ -144,6 +144,7 @@ typedef struct {
 	const char   *name; /* a pattern */
 	GroupStrategy strategy;
 	uint32_t      max_deliveries, ack_timeout_ms; /* 0: none */
+	bool          is_durable;                     /* ask limits_is_group_durable() */
 } GroupRule;
 
 typedef struct {
@@ -191,6 +192,7 @@ limits_of_rule(const Limits *limits, unsigned rule)
 GroupStrategy limits_get_group_strategy(const Limits *limits, const char *filter);
 const GroupRule *limits_find_group_rule(const Limits *limits,
                                         const char   *filter); /* or the defaults */
+bool             limits_is_group_durable(const Limits *limits, const char *filter);
 
 /* As the configuration writes them, in the order of the enums. */
 extern const char *const drop_policy_names[];

@@ -151,7 +151,7 @@ static const VmqOption limits_options[] = {
 	{.key = "clients", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_client_options,
 	 .reload = true, .help = "other limits for certain users or client identifiers"},
 	{.key = "groups", .type = VMQ_OPTION_SECTIONS, .section = settings_rules_group_options,
-	 .reload = true, .help = "how certain shared groups choose a member"},
+	 .reload = true, .help = "how certain shared groups choose a member and keep their jobs"},
 	VMQ_OPTIONS_END,
 };
 

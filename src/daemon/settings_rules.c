@@ -36,6 +36,8 @@ const VmqOption settings_rules_group_options[] = {
 	 .help = "a job that is not acknowledged in so many deliveries becomes a dead letter; 0: never"},
 	{.key = "ack_timeout", .type = VMQ_OPTION_DURATION, .fallback = "0s", .max = INT64_C(7) * 24 * 3600 * 1000,
 	 .reload = true, .help = "a member that does not acknowledge a job for so long is disconnected; 0: never"},
+	{.key = "durable_groups", .type = VMQ_OPTION_BOOL, .reload = true,
+	 .help = "whether such a group keeps messages while no member is connected"},
 	VMQ_OPTIONS_END,
 };
 /* clang-format on */
@@ -141,6 +143,9 @@ add_group_rule(const VmqConf *entry, Limits *limits, GError **error)
 	rule->strategy = (GroupStrategy) read_choice(entry, "strategy", group_strategy_names);
 	rule->max_deliveries = (uint32_t) vmq_conf_get_int(entry, "max_deliveries");
 	rule->ack_timeout_ms = (uint32_t) vmq_conf_get_int(entry, "ack_timeout");
+	rule->is_durable = vmq_conf_has(entry, "durable_groups")
+	                           ? vmq_conf_get_bool(entry, "durable_groups")
+	                           : limits->durable_groups;
 	limits->has_ack_timeout |= rule->ack_timeout_ms > 0;
 	limits->needs_senders |= rule->strategy == GROUP_BY_PUBLISHER;
 	for (const GroupRule *earlier = limits->group_rules; earlier < rule; earlier++) {

@@ -40,7 +40,7 @@ update_lasting(Session *session, const News *news)
 {
 	GBytes **former = &session_change_rare(session)->former_members;
 	g_autoptr(GBytes) before = *former != NULL ? g_bytes_ref(*former) : g_bytes_new(NULL, 0);
-	bool lasts = core_limits()->durable_groups;
+	bool lasts = limits_is_group_durable(core_limits(), news->filter);
 
 	if (lasts && news->kind == NEWS_LEFT) {
 		if (!may_have_colleague(session, news->member))
@@ -84,9 +84,9 @@ static void
 on_news(void *data)
 {
 	News *news = data;
-	bool  makes = core_limits()->durable_groups &&
-	             (news->kind == NEWS_JOINED ||
-	              (news->kind == NEWS_LEFT && router_has_members(core.router, news->filter)));
+	bool  makes = news->kind != NEWS_ROOM &&
+	             limits_is_group_durable(core_limits(), news->filter) &&
+	             (news->kind == NEWS_JOINED || router_has_members(core.router, news->filter));
 	Session *session = group_queue_find(news->filter, makes);
 
 	if (session != NULL)

@@ -7,7 +7,7 @@
  * (group/scheduler.h) gives its messages to members.
  *
  * A group queue is made when a message has to wait, and ends when it is not needed any more. With
- * limits.durable_groups it is *lasting* instead: it counts as a member that is away, until the last real
+ * durable_groups it is *lasting* instead: it counts as a member that is away, until the last real
  * member unsubscribes. Only its expiry interval tells the two kinds apart.
  *
  * Threads: the worker that the group's name chooses, unless a function says otherwise.
@@ -84,7 +84,7 @@ group_queue_drop_all(Session *session)
 		vmq_warn_limited(10000, "session",
 		                 "%" G_GUINT64_FORMAT
 		                 " messages for group=%s are lost, as its last "
-		                 "member has gone; limits.durable_groups would keep them",
+		                 "member has gone; durable_groups in limits.groups would keep them",
 		                 queue_size(&session->queue).n, session->owner.client_id);
 	queue_drop(&session->queue, QUEUE_EVERYTHING,
 	           (DropReason){"its group has ended", core.counters.dropped_with_member});

@@ -254,11 +254,18 @@ update_members(G_GNUC_UNUSED void *unused)
 	sessions_foreach(update_if_member);
 }
 
-/* Without rules, the entries of a membership give the general limits, too. */
+/*
+ * Without rules, the entries of a membership give the general limits, too. A group becomes durable when
+ * it hears of a connected member.
+ */
 void
 sessions_renew_limits(void)
 {
-	for (unsigned i = 0; core_limits()->n_client_rules > 0 && i < vmq_workers(); i++)
+	const Limits *limits = core_limits();
+	bool          may_differ =
+		limits->n_client_rules > 0 || limits->n_group_rules > 0 || limits->durable_groups;
+
+	for (unsigned i = 0; may_differ && i < vmq_workers(); i++)
 		vmq_invoke(i, update_members, NULL, NULL);
 }
 

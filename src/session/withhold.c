@@ -111,7 +111,8 @@ has_taker(Session *session, const Delivery *delivery)
 	                 g_tree_lookup_node(session->filters, group) != NULL &&
 	                 rights_find_reach(session, group) != REACH_NONE;
 
-	return core_limits()->durable_groups || members.n_connected + members.n_away > is_member;
+	return limits_is_group_durable(core_limits(), group) ||
+	       members.n_connected + members.n_away > is_member;
 }
 
 static bool
