@@ -14,7 +14,7 @@ libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/fin
 	src/control/live.c src/control/live.h src/control/paging.c src/control/paging.h \
 	src/control/publisher.c src/control/publisher.h src/control/similar.c src/control/similar.h \
 	src/control/topics.c src/control/topics.h src/control/value.c src/control/value.h
-libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h
+libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h src/control/deserted_groups.c src/control/deserted_groups.h
 libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/queues.c src/control/queues.h
 libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c src/control/survey.h
 libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \

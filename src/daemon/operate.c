@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "conf/conf.h"
 #include "control/control.h"
+#include "control/deserted_groups.h"
 #include "control/facts.h"
 #include "control/health.h"
 #include "core/core.h"
@@ -268,6 +269,7 @@ operate_start(const Operations *operations)
 	broker = operations;
 	started_ms = vmq_now_ms();
 	health_start(operations->get_state);
+	deserted_groups_start();
 	vmq_commands_add(NULL, commands, NULL);
 }
 
@@ -313,6 +315,7 @@ void
 operate_stop(void)
 {
 	health_stop();
+	deserted_groups_stop();
 	file_watch_stop();
 	g_clear_pointer(&restart_warning, g_free);
 }

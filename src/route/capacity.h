@@ -37,6 +37,7 @@ typedef struct {
 	_Atomic uint32_t n_coming, bytes_coming;
 	atomic_bool      is_awaited[NEED_NOTHING]; /* somebody has found no such room */
 	atomic_bool      is_rechecked;             /* see wake_groups() in dispatch.c */
+	atomic_bool      has_had_jobs;             /* another node, from this one */
 	Lock             lock;
 	GQueue           parked[NEED_NOTHING]; /* of a session: see pool.h */
 } MemberCapacity;

@@ -289,6 +289,7 @@ dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *nod
 	uint64_t n = count_members(&group->members);
 
 	update_pool(router, group, sink);
+	desertion_note_change(router, group, sink);
 	if (!is_member)
 		g_hash_table_remove(router->capacities,
 		                    &(MemberKey){match_key(sink), group->number});
@@ -423,6 +424,8 @@ assign(Router *router, Group *group, Choice *choice, Matches *matches)
 		way = WAY_UNCOUNTED;
 	if (way == WAY_NONE)
 		return;
+	if (!group->presence.has_had_jobs && job != NULL && job->qos > 0)
+		group->presence.has_had_jobs = true;
 	if (is_older(way))
 		group->n_older++;
 	if (way > WAY_DIRECT)
@@ -464,10 +467,13 @@ dispatch_note_arrival(Router *router, uint32_t number, VmqAddr receiver, Way way
 
 	if (way == WAY_DIRECT || way == WAY_FROM_QUEUE) {
 		capacity = choice_find_capacity(router->capacities, receiver, 0);
-		if (capacity == NULL)
+		if (capacity == NULL) {
 			capacity = choice_find_capacity(router->capacities, receiver, number);
-		else if (group != NULL)
+			if (capacity != NULL && !capacity->has_had_jobs)
+				capacity->has_had_jobs = true;
+		} else if (group != NULL) {
 			group->n_taken++;
+		}
 	}
 	if (capacity != NULL) {
 		capacity_give_back(capacity, bytes);

@@ -108,6 +108,7 @@ end_change(Router *router)
 {
 	atomic_fetch_add_explicit(&router->generation, 1, memory_order_release);
 	brlock_write_done(router->lock);
+	desertion_report(router);
 }
 
 uint32_t

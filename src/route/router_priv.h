@@ -19,6 +19,21 @@ typedef struct {
 	VmqBytes      name;
 } GroupKey;
 
+typedef enum {
+	GROUP_NO_MEMBER,
+	GROUP_HAS_MEMBERS,
+	GROUP_TO_REPORT, /* when no sink is suspended any more: see router_set_suspended() */
+} GroupPresenceState;
+
+/* For desertion.c. With all fields 0 it never had a member. */
+typedef struct {
+	GroupPresenceState state;
+	bool               has_connected, has_member_here; /* as of the last change */
+	atomic_bool        has_had_jobs;
+	int64_t            began_ms;     /* when the first member came */
+	int64_t            left_here_ms; /* when the last member on this node left */
+} GroupPresence;
+
 /* A shared group. Groups with one name on different filters have nothing to do with each other. */
 typedef struct Group Group;
 struct Group {
@@ -26,6 +41,7 @@ struct Group {
 	uint32_t     number;
 	Group       *next, *prev;             /* of the same filter */
 	Members      members;
+	GroupPresence presence;
 
 	/* For dispatch.c. */
 	Pool             pool;
@@ -72,6 +88,7 @@ struct Router {
 	GHashTable               *capacities;   /* a set of MemberCapacity */
 	GHashTable        *pool_members; /* a set of PoolMember */
 	const struct DispatchOps *ops;
+	void (*_Atomic on_desertion)(const char *group, uint64_t member_ms);
 
 	/* For last_member.c: the requests since the last client that could go at once. 0: none. */
 	_Atomic int64_t first_kept_ms, last_kept_ms;
@@ -86,3 +103,9 @@ GHashTable *dispatch_new_set(void); /* it owns structs that begin with a MemberK
 
 /* With the write lock: the sink has joined, changed or left. `node` is that of router_set_node(). */
 void dispatch_note_change(Router *router, Group *group, VmqAddr sink, const char *node);
+
+/* With the write lock, and before the sink loses its capacity. */
+void desertion_note_change(Router *router, Group *group, VmqAddr sink);
+
+/* After the write lock is released. */
+void desertion_report(Router *router);

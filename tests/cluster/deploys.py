@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""deploys.py - a shared group keeps a member while clients are sent away"""
+"""deploys.py - a shared group keeps a member while clients are sent away, and the operator hears when it has none"""
 import itertools
 import select
 import subprocess
 
 from lib import packet as p
+from lib.cluster import await_whole
 from lib.control import ask, start_vibemqctl
-from lib.dead_nodes import for_test
+from lib.dead_nodes import find_session, for_test
+from lib.history import await_events, events
 from lib.mqtt import Closed
 from lib.pair import await_filters
-from lib.pools import POOL
+from lib.pools import POOL, Worker, finish, publish_jobs
 from lib.tap import config, run, test, within
 from lib.wait import wait_until
 
@@ -103,6 +105,70 @@ def a_drain_disconnects_the_only_member_of_a_group_in_the_end(nodes):
     member.subscribed(POOL, qos=1)
     ask(nodes[1], "drain", rate=1)
     member.expect(p.DISCONNECT, 60)
+
+
+# ---- the warning
+
+WARNING = "has lost its last member"
+
+
+def give_jobs(nodes, workers):
+    settle(nodes)
+    for node in nodes.nodes:
+        publish_jobs(node.client(), range(2))
+    finish(workers, 2 * len(nodes.nodes))
+
+
+def who_warns(nodes):
+    settle(nodes)
+    return [node for node in nodes.nodes if node.logged(WARNING)]
+
+
+@test
+@within(120)
+def only_the_node_of_the_last_member_warns_that_it_has_left(nodes):
+    worker = Worker(nodes[2], "w")
+    give_jobs(nodes, [worker])
+    worker.client.drop()
+    assert len(await_events(nodes[1], text=WARNING)) == 1
+    assert who_warns(nodes) == [nodes[2]]
+
+
+@test
+@within(120)
+def members_that_leave_two_nodes_at_once_are_missed_too(nodes):
+    workers = [Worker(nodes[1], "a"), Worker(nodes[2], "b")]
+    give_jobs(nodes, workers)
+    for worker in workers:
+        worker.client.socket.close()
+    await_events(nodes[3], text=WARNING)
+    settle(nodes)
+    assert len(events(nodes[3], text=WARNING)) == 1
+
+
+@test
+@within(180)
+def a_member_that_dies_with_its_node_is_missed(nodes):
+    give_jobs(nodes, [Worker(nodes[2], "w")])
+    nodes.crash(nodes[2])
+    await_events(nodes[1], text=WARNING)
+
+
+@test
+@within(240)
+@config(on_disk=True)
+def a_persistent_member_is_not_missed_when_it_moves_or_its_node_stops_or_dies(nodes):
+    give_jobs(nodes, [Worker(nodes[1], "w", expiry=1000)])
+    give_jobs(nodes, [Worker(nodes[2], "w", expiry=1000, session_present=1)])
+    nodes[2].stop()
+    assert not nodes[2].logged(WARNING)
+    nodes[2].start()
+    await_whole(nodes.nodes)
+    give_jobs(nodes, [Worker(nodes[3], "w", expiry=1000, session_present=1)])
+    nodes.crash(nodes[3])
+    find_session(nodes[1], "w")
+    await_filters(nodes[1], nodes[2])
+    assert not [node.name for node in nodes.nodes if node.logged(WARNING)]
 
 
 run(given=for_test)
