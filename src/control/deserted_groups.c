@@ -8,6 +8,7 @@
 #include "control/deserted_groups.h"
 
 #include "core/core.h"
+#include "core/losses.h"
 #include "route/desertion.h"
 
 #include <internal/timeline.h>
@@ -60,11 +61,15 @@ warn(const char *group, unsigned n_others, bool is_for_timeline)
 		"session",
 		"group=%s has lost its last member%s, and misses all jobs until one subscribes. %s",
 		group, others, remedy);
-	if (is_for_timeline)
-		vmq_timeline_add(VMQ_EVENT_LOSS, VMQ_LOG_WARN, group, 0,
-		                 "the group %.120s has lost its last member%s, and misses all jobs "
-		                 "until one subscribes. %s",
-		                 group, others, remedy);
+	if (!is_for_timeline)
+		return;
+
+	g_autofree char *name = consumer_describe((VmqConsumer){"group", group, NULL});
+
+	vmq_timeline_add(
+		VMQ_EVENT_LOSS, VMQ_LOG_WARN, group, 0,
+		"%s has lost its last member%s, and misses all jobs until one subscribes. %s", name,
+		others, remedy);
 }
 
 static void

@@ -92,6 +92,14 @@ def the_log_and_the_timeline_tell_when_a_group_with_jobs_loses_its_last_member(b
 
 
 @test
+def the_name_of_such_a_group_stays_one_word_in_the_timeline(broker):
+    member = join(broker, "a b")
+    give_job(broker, "a b", member)
+    member.client.drop()
+    await_events(broker, text=r"the group $share/a\x20b/a\x20b has lost its last member")
+
+
+@test
 @config(groups=[{"name": "durable", "durable_groups": True}])
 def there_is_no_warning_while_something_keeps_the_jobs_or_when_the_broker_stops(broker):
     members = {"durable": join(broker, "durable"), "running": join(broker, "running"),
