@@ -24,6 +24,8 @@ static const Example good[] = {
 	{"claims", "00000014d50901070100000000000000050163026d2f0175"},
 	{"no claims", "00000003d50900"},
 	{"claim answers", "00000011d6092a0107020100000000000000016300"},
+	{"copy", "0000000bd8fc701101000503616263"},
+	{"copy state", "00000008d9fc701101000501"},
 };
 
 /* Frames without their length. */
@@ -205,32 +207,6 @@ START_TEST(groups_are_decoded_as_they_were_encoded)
 }
 END_TEST
 
-START_TEST(copies_are_decoded_as_they_were_encoded)
-{
-	g_autoptr(GByteArray) bytes = g_byte_array_new();
-	FrameCopy copy = {
-		.stream = 70000, .end = 5, .is_complete = true, .units = vmq_bytes("abc")};
-
-	frame_put_copy(bytes, &copy);
-
-	Frame frame = decode_whole(bytes);
-
-	ck_assert_int_eq(frame.type, FRAME_COPY);
-	ck_assert(frame.copy.stream == 70000 && frame.copy.end == 5);
-	ck_assert_uint_eq(frame.copy.units.size, 3);
-	ck_assert_mem_eq(frame.copy.units.data, "abc", 3);
-	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
-		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
-	g_byte_array_set_size(bytes, 0);
-	frame_put_copy_state(bytes, &copy);
-	frame = decode_whole(bytes);
-	ck_assert_int_eq(frame.type, FRAME_COPY_STATE);
-	ck_assert(frame.copy.stream == 70000 && frame.copy.end == 5 && frame.copy.is_complete);
-	for (guint size = 1; size < bytes->len - FRAME_HEAD_BYTES; size++)
-		ck_assert(!decode(bytes->data + FRAME_HEAD_BYTES, size));
-}
-END_TEST
-
 START_TEST(messages_of_agents_and_versions_are_decoded_as_they_were_encoded)
 {
 	g_autoptr(GByteArray) bytes = g_byte_array_new();
@@ -392,7 +368,7 @@ UNIT_MAIN("frame", checksums_of_retained_messages_are_decoded_as_they_were_encod
           a_frame_that_is_too_large_is_refused_by_its_length,
           payloads_of_every_size_are_decoded_as_they_were_encoded,
           a_trailer_is_decoded_as_it_was_encoded_and_changes_nothing_before_it,
-          groups_are_decoded_as_they_were_encoded, copies_are_decoded_as_they_were_encoded,
+          groups_are_decoded_as_they_were_encoded,
           messages_of_agents_and_versions_are_decoded_as_they_were_encoded,
           pauses_and_portions_are_decoded_as_they_were_encoded,
           an_empty_group_is_not_the_same_as_none, unknown_trailers_and_records_are_ignored,

@@ -263,13 +263,6 @@ renew(Gossip *gossip, uint64_t former)
 }
 
 void
-gossip_follow(Gossip *gossip, uint64_t generation)
-{
-	if (generation >= gossip->config.self.generation && generation <= gossip->max_generation)
-		renew(gossip, generation);
-}
-
-void
 gossip_set_address(Gossip *gossip, const NodeAddress *address)
 {
 	gossip->config.self.address = *address;

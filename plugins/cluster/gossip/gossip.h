@@ -64,12 +64,6 @@ void    gossip_free(Gossip *gossip); /* accepts NULL */
  */
 void gossip_set(Gossip *gossip, const char *key, const char *value, int64_t now_ms);
 
-/*
- * Another process of this node had that generation. A later one is the newest for others, also if the clock here is
- * behind.
- */
-void gossip_follow(Gossip *gossip, uint64_t generation);
-
 /* This node has another address now. It gets a new generation, too. */
 void gossip_set_address(Gossip *gossip, const NodeAddress *address);
 

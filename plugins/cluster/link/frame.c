@@ -121,17 +121,16 @@ take_groups(Reader *in)
 	return groups;
 }
 
-static FrameCopy
-take_copy(Reader *in, FrameType type)
+/* Only builds before 0.1.0 send these, and no field is used. */
+static void
+skip_copy(Reader *in, FrameType type)
 {
-	FrameCopy copy = {.stream = take_number(in, 8)};
-
-	copy.end = take_number(in, 8);
+	take_number(in, 8); /* the stream */
+	take_number(in, 8); /* the position in it */
 	if (type == FRAME_COPY)
-		copy.units = take_bytes(in);
+		take_bytes(in);
 	else
-		copy.is_complete = take_bool(in);
-	return copy;
+		take_bool(in);
 }
 
 static FrameCommand
@@ -221,7 +220,7 @@ take_message(Reader *in, Frame *frame)
 		break;
 	case FRAME_COPY:
 	case FRAME_COPY_STATE:
-		frame->copy = take_copy(in, frame->type);
+		skip_copy(in, frame->type);
 		break;
 	case FRAME_COMMAND:
 		frame->command = take_command(in);

@@ -101,14 +101,6 @@ typedef struct {
 	uint64_t n;
 } FrameClaims;
 
-/* A part of a copy of the journal, or how far it has come. */
-typedef struct {
-	uint64_t stream;      /* later copies have higher numbers; 0: there is none */
-	uint64_t end;         /* the position behind it */
-	bool     is_complete; /* COPY_STATE */
-	VmqBytes units;       /* COPY */
-} FrameCopy;
-
 typedef enum {
 	FRAME_COMMAND_READ = 1, /* `text` is a request, which may change nothing */
 	FRAME_COMMAND_CHANGE,   /* a request that may */
@@ -167,7 +159,6 @@ typedef struct {
 	VmqBytes     sums;    /* RETAINED_SUMS, see frame_get_sum() */
 	bool         is_first; /* GROUPS: replaces all that was told; PAUSED: of a backlog */
 	FrameStrings groups;   /* GROUPS, see frame_next_group() */
-	FrameCopy    copy;     /* COPY, COPY_STATE */
 	FrameCommand command;  /* COMMAND */
 	FramePortion portion;  /* PORTION */
 	FrameRoom     room;     /* ROOM */
@@ -281,8 +272,6 @@ void frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,
                              const FrameClaimAnswer *answers, unsigned n);
 void frame_put_groups(GByteArray *out, bool is_first, const FrameGroup *groups, size_t n);
 void frame_put_group(GByteArray *out, const FrameGroup *group, const Trailer *trailer);
-void frame_put_copy(GByteArray *out, const FrameCopy *copy);
-void frame_put_copy_state(GByteArray *out, const FrameCopy *copy);
 void frame_put_command(GByteArray *out, const FrameCommand *command);
 void frame_put_registry(GByteArray *out, const FrameRegistry *registry);
 void frame_put_echo(GByteArray *out, FrameType type, uint64_t number); /* PING, PONG */

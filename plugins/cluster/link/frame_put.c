@@ -367,26 +367,6 @@ frame_put_group(GByteArray *out, const FrameGroup *group, const Trailer *trailer
 }
 
 void
-frame_put_copy(GByteArray *out, const FrameCopy *copy)
-{
-	guint    start;
-	uint8_t *at = begin(out, FRAME_COPY, 3 * NUMBER_BYTES + copy->units.size, &start);
-
-	at = put_number(put_number(at, copy->stream), copy->end);
-	end(out, start, put_bytes(at, copy->units));
-}
-
-void
-frame_put_copy_state(GByteArray *out, const FrameCopy *copy)
-{
-	guint    start;
-	uint8_t *at = begin(out, FRAME_COPY_STATE, 2 * NUMBER_BYTES + 1, &start);
-
-	at = put_number(put_number(at, copy->stream), copy->end);
-	end(out, start, put_u8(at, copy->is_complete));
-}
-
-void
 frame_put_command(GByteArray *out, const FrameCommand *command)
 {
 	guint    start;
