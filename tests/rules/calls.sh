@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# calls.sh - checks who calls whom in plugins/cluster and src, by the symbols of their object files.
+# calls.sh - checks who calls whom in plugins and src, by the symbols of their object files.
 #
 # layers.sh checks the includes, but a header may declare what a file of another folder defines. Each
 # rule reads the uses, and prints a line for each violation. It is also run on uses that violate it.
@@ -10,17 +10,6 @@ dir=$(mktemp -d) || exit 1
 trap 'rm -rf "$dir"' EXIT
 n=0
 folders=$(sed -n "s/^cluster_folders='\(.*\)'$/\1/p" "$VMQ_TOP_SRCDIR/tests/rules/layers.sh")
-
-# part SOURCE: its name without ".c". The files of a few engines share a NAME_priv.h, and are one part.
-part()
-{
-	case ${1%%_*} in
-	gossip/gossip | ownership/claims | migration/move | migration/moves | replication/keeper | failover/agent)
-		echo "${1%%_*}"
-		;;
-	*) echo "${1%.c}" ;;
-	esac
-}
 
 # object SOURCE: its object file in a library or a program. Those that only a test links may be outdated.
 object()
@@ -34,12 +23,29 @@ object()
 	return 1
 }
 
-# symbols FOLDER: prints "PART SYMBOL TYPE", as nm has them. Each folder of src/tools is a program of its own.
+# is_left_out SOURCE: whether it is only built with a library that configure has not found.
+is_left_out()
+{
+	case $1 in
+	plugins/export/postgresql.c | plugins/export/pq.c | plugins/export/lookup.c) library=PQ ;;
+	plugins/export/kafka.c) library=KAFKA ;;
+	*) return 1 ;;
+	esac
+	grep -qxF "S[\"HAVE_${library}_TRUE\"]=\"#\"" "$VMQ_TOP_BUILDDIR/config.status"
+}
+
+# symbols FOLDER: prints "FILE SYMBOL TYPE", as nm has them. FILE is the path in FOLDER, without ".c".
+# Each folder of src/tools is a program of its own, and so is each plugin.
 symbols()
 {
 	(cd "$VMQ_TOP_SRCDIR/$1" && find . -name '*.c') | cut -c 3- | sort | while read -r source; do
-		case $source in tools/*) program=${source%/*}: ;; *) program= ;; esac
-		echo "$(object "$1/$source" || echo "$source")	$(part "$source") $program"
+		case $1/$source in
+		src/tools/*) program=${source%/*}: ;;
+		plugins/*) program=${source%%/*}: ;;
+		*) program= ;;
+		esac
+		is_left_out "$1/$source" ||
+			echo "$(object "$1/$source" || echo "$source")	${source%.c} $program"
 	done >"$dir/objects"
 	# nm takes much longer to start than to read a file.
 	cut -f 1 "$dir/objects" | xargs -d '\n' nm -AgP 2>>"$dir/missing" | awk -F '\t|: ' -v missing="$dir/missing" '
@@ -50,6 +56,14 @@ symbols()
 			if (!(file in seen))
 				print file ": has no object file with symbols; build it first" >>missing
 	}' "$dir/objects" -
+}
+
+# Of these symbols, those of the cluster by their part. That is a file, but the files of a few engines share a
+# NAME_priv.h, and are one part.
+cluster_parts()
+{
+	sed -En 's,^cluster/,,p' |
+		sed -E 's,^(gossip/gossip|ownership/claims|migration/moves?|replication/keeper|failover/agent)_[^ ]*,\1,'
 }
 
 # Makes "USER PROVIDER SYMBOL" of that.
@@ -113,7 +127,7 @@ listed_circles()
 	grep -v '^#' "$VMQ_TOP_SRCDIR/tests/rules/circles.txt"
 }
 
-the_circles_in_src_are_those_of_the_list()
+the_circles_of_files_are_those_of_the_list()
 {
 	circles | sort >"$dir/circles"
 	listed_circles | awk '{ for (i = 1; i <= NF; i++) print $i, $1 }' | sort >"$dir/listed"
@@ -141,7 +155,8 @@ check()
 
 echo 1..3
 : >"$dir/missing"
-symbols plugins/cluster | uses >"$dir/uses"
+symbols plugins >"$dir/plugins"
+cluster_parts <"$dir/plugins" | uses >"$dir/uses"
 
 check no_folder_calls_a_later_one failover/top relay/up unknown/folder <<EXAMPLE
 cluster start T
@@ -162,9 +177,9 @@ relay/b a U
 relay/above a U
 EXAMPLE
 
-symbols src | uses >"$dir/uses"
+{ symbols src && sed 's,^,plugins/,' "$dir/plugins"; } | uses >"$dir/uses"
 
-check the_circles_in_src_are_those_of_the_list queue/a queue/b <<EXAMPLE
+check the_circles_of_files_are_those_of_the_list queue/a queue/b <<EXAMPLE
 $(listed_circles | awk '{ for (i = 1; i <= NF; i++) print $i, $i, "T\n" $i, $(i % NF + 1), "U" }')
 queue/a a T
 queue/a b U
