@@ -73,6 +73,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/migration/move.c plugins/cluster/migration/move.h \
 	plugins/cluster/migration/move_arrive.c plugins/cluster/migration/move_leave.c plugins/cluster/migration/move_priv.h \
 	plugins/cluster/migration/moves.c plugins/cluster/migration/moves.h \
+	plugins/cluster/migration/moves_asked.c \
 	plugins/cluster/migration/moves_clean.c \
 	plugins/cluster/migration/moves_late.c plugins/cluster/migration/moves_ledger.c \
 	plugins/cluster/migration/moves_marks.c \

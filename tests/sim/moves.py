@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """moves.py - sessions move under dense traffic, and faults strike in the middle of the moves; see README.md"""
+import functools
 import itertools
 import json
 import os
@@ -220,6 +221,64 @@ class Bystanders(Moves):
         self.crash(self.random.choice(self.world.nodes), None)
 
 
+class Races(Moves):
+    """Each client dials the node that the chapter names, and nobody publishes."""
+
+    def __init__(self, world, n_movers, **options):
+        self.n_movers = n_movers
+        super().__init__(world, **options)
+
+    def add_clients(self):
+        self.clients = self.movers = [self.add_client("mover", 2, False, home=self.world.nodes[0])
+                                      for _ in range(self.n_movers)]
+
+    def send_to(self, node, client, pause=0):
+        client.home, client.on_online = node, lambda: None
+        client.leave(pause)
+
+    def outlive_claim(self, old, new, third):
+        """The sessions have not arrived completely when the third node claims them and crashes. They can leave for it
+        when it is back, which is also when their clients can return to them."""
+        self.network.cuts = {(third.host, old.host)}
+        for client in self.movers:
+            self.send_to(new, client, self.random.randrange(300))
+            client.on_online = functools.partial(self.send_to, third, client)
+        self.expect(lambda: all(client.home is third for client in self.movers), "all clients have moved", step=10)
+        self.world.run(2000)    # the pauses between two tries to leave grow, and spread
+        third.kill()
+        self.network.cuts, self.network.delays = set(), {(old.host, new.host): 30}
+        for client in self.movers:
+            self.send_to(new, client, self.random.randrange(500))
+        third.start()
+        for _ in range(8):
+            with new.hanging("turn"):
+                self.world.run(60)
+            self.world.run(15)
+        self.settle()
+        self.world.run(RECOVERY // 2)
+
+    def lose_answer(self, old, new, heir):
+        """A node that stops has sent sessions to its heir. It loses the link over which it tells the node of their
+        clients that they have arrived."""
+        for client in self.movers:
+            self.send_to(new, client, None)
+        self.network.delays = {(old.host, heir.host): 200}
+        old.stop()
+        self.expect(lambda: old.ask("counters", counter="vibemq_cluster_sessions_left_total")[0]["value"],
+                    "sessions leave", step=5)
+        self.network.delays, self.network.cuts = {}, {(old.host, heir.host)}
+        for client in self.movers:
+            client.connect()
+        self.world.run(100)
+        self.network.cuts = {(old.host, new.host)}
+        self.world.run(600)
+        for stream in self.network.streams(old.host, new.host):
+            stream.on_the_way.clear()
+            stream.reset()
+        self.network.cuts = set()
+        self.settle()
+
+
 def check(events, kind=Moves, owed_per_event=100, **options):
     with World(SEED, stall=10) as world:
         story = kind(world, **options)
@@ -258,6 +317,27 @@ def promises_hold_while_sessions_merge():
 @within(600)
 def promises_hold_while_the_workers_of_a_third_node_lag():
     check(["lag"] * 8 + ["crash_before_mark"] * 2 + ["crash_around_mark"] * 4, Bystanders, owed_per_event=40)
+
+
+@test
+@within(600)
+def promises_hold_if_a_client_returns_to_a_session_that_a_crashed_node_has_claimed():
+    with World(SEED, stall=10) as world:
+        story = Races(world, 100)
+        for i in range(2):
+            story.outlive_claim(*(world.nodes[(i + j) % 3] for j in range(3)))
+    assert not story.ledger.faults, story.ledger.faults
+
+
+@test
+@within(600)
+def promises_hold_if_the_last_answer_to_a_claim_is_lost():
+    """If the cut parts the old node from its replica, no move ends meanwhile. So the other two swap their roles."""
+    for copy, roles in (True, (0, 1, 2)), (True, (0, 2, 1)), (False, (0, 1, 2)):
+        with World(SEED, stall=10) as world:
+            story = Races(world, N_MOVERS, copy=copy)
+            story.lose_answer(*(world.nodes[i] for i in roles))
+        assert not story.ledger.faults, (copy, roles, story.ledger.faults)
 
 
 run()

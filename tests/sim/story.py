@@ -39,8 +39,8 @@ class Story:
         self.add_clients()
         self.act()
 
-    def expect(self, condition, what):
-        assert self.world.run_until(condition, PATIENCE), "it never happens that " + what
+    def expect(self, condition, what, step=250):
+        assert self.world.run_until(condition, PATIENCE, step), "it never happens that " + what
 
     def add_node(self):
         return self.world.add_node(workers=self.random.choice((1, 1, 2)), has_disk=self.has_disks)

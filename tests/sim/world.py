@@ -231,11 +231,11 @@ class World:
             action(*arguments)
         self.now = end
 
-    def run_until(self, condition, limit):
+    def run_until(self, condition, limit, step=250):
         """Returns whether the condition has come true."""
         end = self.now + limit
         while not condition() and self.now < end:
-            self.run(250)
+            self.run(step)
         return condition()
 
     def note(self, text, *arguments):

@@ -43,6 +43,16 @@ typedef enum {
 	N_MOVE_PHASES,
 } MovePhase;
 
+/*
+ * On the old node. A move can outlive the claim that has asked for it, for example if the claim's node crashes. So
+ * control may be letting the client in just when its worker sends the session away. Both try to end RIGHT_OPEN.
+ */
+typedef enum {
+	RIGHT_OPEN,
+	RIGHT_USED,      /* by the worker: the session leaves */
+	RIGHT_WITHDRAWN, /* by control: the session stays for a client of this node */
+} LeaveRight;
+
 /* Called on control, with the move. */
 typedef struct {
 	/* On the old node: `result` is set. The move has ended unless that is VMQ_LEAVE_DONE. */
@@ -114,6 +124,8 @@ struct Move {
 
 	/* Set by control: the other node is forgotten, so the session must not be sent there. */
 	_Atomic bool is_cancelled;
+
+	_Atomic LeaveRight right;
 
 	/* Set before on_overdue: a node whose marks are missing, interned; NULL: none. */
 	const char *_Atomic missing;
@@ -187,6 +199,9 @@ bool move_cannot_leave(const Move *move);
 
 /* The same after a restart, for a session that had left. */
 void move_leave_again(void *data);
+
+/* Returns false if the right was used or withdrawn before, with the other outcome. Any thread. */
+bool move_decide_right(Move *move, LeaveRight outcome);
 
 /*
  * After on_left, if the session has left: tells the new node that this was all. Marks may come at

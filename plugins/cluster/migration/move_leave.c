@@ -3,6 +3,8 @@
 #include "migration/move_priv.h"
 #include "relay/entry.h"
 
+#include <stdatomic.h>
+
 #include <vibemq/broker.h>
 
 /* A session cannot leave yet: how often that is looked at. */
@@ -158,17 +160,30 @@ get_max_waiting_kib(size_t bytes)
 	return MAX((gint) kib, MAX_WAITING_KIB * 5 / 4);
 }
 
+bool
+move_decide_right(Move *move, LeaveRight outcome)
+{
+	LeaveRight former = RIGHT_OPEN;
+
+	return atomic_compare_exchange_strong(&move->right, &former, outcome) || former == outcome;
+}
+
+/* The last question before the session leaves. */
 static bool
 has_room(void *data, size_t bytes)
 {
 	Move      *move = data;
 	SpoolLoad *load = move->load;
 
-	if (move->must_stay || move->is_cancelled)
+	if (move->must_stay || move->is_cancelled ||
+	    g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) >=
+	            get_max_waiting_kib(bytes) ||
+	    !move_decide_right(move, RIGHT_USED))
 		return false;
-	return g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) <
-	               get_max_waiting_kib(bytes) &&
-	       (move->lend == NULL || move->lend(move));
+	if (move->lend == NULL || move->lend(move))
+		return true;
+	move->right = RIGHT_OPEN; /* the session waits for a loan */
+	return false;
 }
 
 static const VmqMoveOps old_ops = {
@@ -397,6 +412,7 @@ move_leave(void *data)
 	move->result =
 		vmq_session_leave(&owner, move->name, &old_ops, move, send_state, &move->session);
 	move->must_stay |= move->result == VMQ_LEAVE_FULL && vmq_journal_is_full();
+	move->must_stay |= move->right == RIGHT_WITHDRAWN;
 	if (move_cannot_leave(move) && !move->must_stay && !move->is_cancelled) {
 		leave_later(move);
 		return;

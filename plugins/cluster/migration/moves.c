@@ -155,34 +155,6 @@ send_early(void *data)
 }
 
 static void
-count_asked(Moves *moves, const Move *move, int step)
-{
-	if (!moves->cluster->has_map)
-		return;
-
-	g_autofree char *client = moves_name_client(move->client_id, move->mount);
-	int              n = GPOINTER_TO_INT(g_hash_table_lookup(moves->asked, client)) + step;
-
-	if (n > 0)
-		g_hash_table_insert(moves->asked, g_steal_pointer(&client), GINT_TO_POINTER(n));
-	else
-		g_hash_table_remove(moves->asked, client);
-}
-
-static bool
-may_leave(void *data, const char *client_id, const char *mount)
-{
-	const Moves *moves = data;
-
-	if (g_hash_table_size(moves->asked) == 0)
-		return false;
-
-	g_autofree char *client = moves_name_client(client_id, mount);
-
-	return g_hash_table_contains(moves->asked, client);
-}
-
-static void
 on_left(void *data)
 {
 	Move  *move = data;
@@ -193,7 +165,7 @@ on_left(void *data)
 	bool is_on_way = move->result == VMQ_LEAVE_NO_SESSION && !move->is_rest &&
 	                 move->newer == 0 && let_wait(moves, move);
 
-	count_asked(moves, move, -1);
+	moves_remove_asked(moves, move);
 	g_atomic_int_add(&move->load->n_coming, -move->n_coming); /* the spool has it */
 	if (peer != NULL && !move->is_rest)
 		answer(move, peer,
@@ -309,7 +281,7 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 	move->name = key_of(move->number, move->other);
 	g_hash_table_insert(moves->leaving, &move->number, move);
 	vmq_known_clients_count(move->client_id, 1);
-	count_asked(moves, move, 1);
+	moves_add_asked(moves, move);
 	return move;
 }
 
@@ -394,7 +366,7 @@ ask_worker(Moves *moves, void *peer, const ClaimsLookup *lookup)
 
 	/* With its connection, or because of an earlier claim. */
 	bool follows_end = (lookup->is_clean && (lookup->batch == 0 || lookup->is_repeated)) ||
-	                   may_leave(moves, lookup->client_id, lookup->mount);
+	                   moves_may_leave(moves, lookup->client_id, lookup->mount);
 
 	move = moves_add_leaving(moves, peer, lookup->client_id, lookup->mount, 0);
 	move->follows_end = follows_end;
@@ -721,7 +693,8 @@ moves_have_left(const Moves *moves)
 
 static const TakeoverMover mover = {
 	.await = await,
-	.may_leave = may_leave,
+	.may_leave = moves_may_leave,
+	.keep = moves_keep_session,
 	.end_session = moves_send_clean,
 	.look_up = look_up,
 };
@@ -737,7 +710,8 @@ moves_new(Cluster *cluster, const MovesOps *ops)
 	moves->leaving = g_hash_table_new(g_int64_hash, g_int64_equal);
 	moves->wanted = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
 	moves->on_way = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	moves->asked = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	moves->asked = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free,
+	                                     (GDestroyNotify) g_hash_table_unref);
 	moves->arriving = g_hash_table_new(hash_move, is_same_move);
 	moves->passes = g_ptr_array_new_with_free_func(passes_unref);
 	moves_init_ledger(moves);

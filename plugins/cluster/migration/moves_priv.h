@@ -5,6 +5,7 @@
  * moves.c has the usual way of a move. moves_marks.c sets marks, moves_restart.c goes on after a restart of this
  * node, and moves_ledger.c keeps what that needs. moves_peers.c deals with peers that come, go or take long,
  * and moves_clean.c with those that have missed a Clean Start. moves_late.c has messages that follow a session.
+ * moves_asked.c has the moves whose worker has not said yet whether a session leaves.
  */
 #pragma once
 
@@ -32,7 +33,7 @@ struct Moves {
 	GHashTable     *leaving;  /* number -> Move */
 	GHashTable     *wanted;   /* the same: "claim node", of the new node -> Move */
 	GHashTable     *on_way;   /* the same: client and mount point -> Move, which has left */
-	GHashTable     *asked;    /* with a map: the same key -> how many moves have not left yet */
+	GHashTable     *asked;    /* the same key -> a set of Move, which have not left yet */
 	uint64_t        n_arrivals;
 	GHashTable     *arriving; /* a set of Move, by number and old node */
 	GPtrArray      *passes;   /* of Passes, by worker */
@@ -73,6 +74,15 @@ void moves_expect_marks_when_received(const Move *move, void *old);
 
 /* On the old node: the new one has said that the session has arrived. */
 void moves_note_arrival(Moves *moves, Move *move);
+
+/* ---- moves_asked.c ---- */
+
+void moves_add_asked(Moves *moves, Move *move);
+void moves_remove_asked(Moves *moves, const Move *move);
+
+/* For TakeoverMover. */
+bool        moves_may_leave(void *data, const char *client_id, const char *mount);
+const char *moves_keep_session(void *data, const char *client_id, const char *mount);
 
 /* ---- moves_marks.c ---- */
 

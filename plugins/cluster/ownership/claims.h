@@ -229,10 +229,11 @@ void claims_session_leaves(ClaimsPeer *peer, const char *client_id, const char *
 void claims_session_has_left(ClaimsPeer *peer, const char *client_id, const char *mount);
 
 /*
- * A node that has not answered the claims above this number may have stopped, and given sessions to one that
- * has answered before. So these claims are sent to all peers once more before their clients are let in.
+ * The links with the peer have changed before its last answer to some claims; with NULL, to any claim. It may have
+ * given sessions to a node that has answered before, and forgotten them. So these claims are sent to all peers once
+ * more before their clients are let in.
  */
-void claims_doubt_answers(Claims *claims, uint64_t answered);
+void claims_doubt_answers(Claims *claims, const ClaimsPeer *peer);
 
 /*
  * This node is about to set its marks for a session that leaves the peer. The peer forgets the session then, so

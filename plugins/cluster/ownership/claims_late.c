@@ -140,17 +140,25 @@ claim_end_old_sessions(const Claim *claim)
 
 /* ---- answers that may be outdated ---- */
 
-void
-claims_doubt_answers(Claims *claims, uint64_t answered)
+static bool
+lacks_last_answer(const Claim *claim, const ClaimsPeer *peer)
 {
+	/* ASK_AGAIN may be lost with the link, and the answer to the repeated claim is only CLOSED. */
+	if (peer != NULL && claim_has_closer(claim, peer))
+		return true;
 	/* A listed peer that has no more of a client may have given it to one that was not asked again. */
-	unsigned n_stages = claims->config.has_map ? WAIT_N_STAGES : WAIT_ANSWERS + 1;
+	return (claim->claims->config.has_map || claim->wait->stage == WAIT_ANSWERS) &&
+	       (peer == NULL || claim->number > peer->answered);
+}
 
-	for (unsigned i = 0; i < n_stages; i++)
+void
+claims_doubt_answers(Claims *claims, const ClaimsPeer *peer)
+{
+	for (unsigned i = 0; i < WAIT_N_STAGES; i++)
 		for (const GList *link = claims->queues[i].tail; link != NULL; link = link->prev) {
 			Claim *claim = link->data;
 
-			claim->wait->is_doubted |= claim->number > answered;
+			claim->wait->is_doubted |= lacks_last_answer(claim, peer);
 		}
 }
 

@@ -528,7 +528,7 @@ claims_peer_connect(ClaimsPeer *peer, bool can_move)
 	unsigned n = 0;
 
 	if (can_move && (!peer->is_connected || peer->is_listed))
-		claims_doubt_answers(peer->claims, peer->answered);
+		claims_doubt_answers(peer->claims, peer);
 	claims_forget_promise(peer);
 	peer->series = ++peer->claims->n_series;
 	peer->sent_now = 0;
@@ -584,7 +584,7 @@ claims_peer_disconnect(ClaimsPeer *peer, bool returns)
 		return;
 	claims_forget_promise(peer);
 	if (peer->can_move)
-		claims_doubt_answers(claims, peer->answered);
+		claims_doubt_answers(claims, peer);
 	if (peer->is_connected || !returns)
 		peer->is_late = false;
 	peer->is_connected = false;
@@ -642,7 +642,7 @@ claims_peer_free(ClaimsPeer *peer)
 	/* First, as claims that settle now would answer the peer. */
 	g_ptr_array_remove(peer->claims->peers, peer);
 	if (peer->is_listed) {
-		claims_doubt_answers(peer->claims, 0);
+		claims_doubt_answers(peer->claims, NULL);
 		claims_review_silent(peer->claims);
 		peer->is_listed = false;
 	}

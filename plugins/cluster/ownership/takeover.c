@@ -17,6 +17,10 @@ typedef struct {
 	VmqTicket ticket;
 	bool      is_granted; /* else its connection is taken over, */
 	unsigned  flags;      /* with these VmqTakeoverFlags */
+
+	/* If it is granted. The claim may be freed before the next turn. */
+	char       *client_id;
+	const char *mount; /* interned */
 } Decision;
 
 struct Takeover {
@@ -39,6 +43,39 @@ struct Takeover {
 /* ---- decisions ---- */
 
 static void
+refuse_for_now(const Takeover *takeover, VmqTicket ticket, const char *client_id, const char *node)
+{
+	vmq_counter_add(takeover->unavailable, 1);
+	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+	                 "client=%s is refused: its session cannot come from peer %s now. The "
+	                 "session is kept, and the client can try again; look for a node that "
+	                 "is silent, or whose disk is full",
+	                 client_id, node);
+	vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_BUSY,
+	                  "its session cannot come from another node now", NULL);
+}
+
+/*
+ * No answer to a claim tells of a session that a worker of this node is sending away at this moment. In that case
+ * the client is refused, and the result is false.
+ */
+static bool
+keep_session(const Takeover *takeover, VmqTicket ticket, const char *client_id, const char *mount)
+{
+	const char *receiver = takeover->mover->keep(takeover->mover_data, client_id, mount);
+
+	if (receiver != NULL)
+		refuse_for_now(takeover, ticket, client_id, receiver);
+	return receiver == NULL;
+}
+
+static void
+decision_clear(void *decision)
+{
+	g_free(((Decision *) decision)->client_id);
+}
+
+static void
 carry_out(void *data)
 {
 	Takeover *takeover = data;
@@ -46,11 +83,12 @@ carry_out(void *data)
 	for (guint i = 0; i < takeover->decisions->len; i++) {
 		const Decision *decision = &g_array_index(takeover->decisions, Decision, i);
 
-		if (decision->is_granted)
+		if (!decision->is_granted)
+			vmq_ticket_take_over(decision->ticket, decision->flags);
+		else if (keep_session(takeover, decision->ticket, decision->client_id,
+		                      decision->mount)) /* a move may have begun since */
 			vmq_ticket_answer(decision->ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL,
 			                  NULL);
-		else
-			vmq_ticket_take_over(decision->ticket, decision->flags);
 	}
 	g_array_set_size(takeover->decisions, 0);
 }
@@ -71,17 +109,22 @@ decide_later(Takeover *takeover, Decision decision)
 static void
 on_granted(const Claim *claim, bool had_older, void *data)
 {
-	Takeover *takeover = data;
-	VmqTicket ticket = claim_get_ticket(claim);
+	Takeover   *takeover = data;
+	VmqTicket   ticket = claim_get_ticket(claim);
+	const char *client_id = claim_get_client_id(claim), *mount = claim_get_mount(claim);
+	bool        is_later = had_older || takeover->grants_later;
 
+	takeover->grants_later = false;
+	if (!keep_session(takeover, ticket, client_id, mount))
+		return;
 	if (claim_is_tacit(claim))
 		vmq_debug("cluster", "client=%s returns to its session: no peer is asked",
-		          claim_get_client_id(claim));
-	if (had_older || takeover->grants_later)
-		decide_later(data, (Decision){ticket, .is_granted = true});
+		          client_id);
+	if (is_later)
+		decide_later(data, (Decision){ticket, .is_granted = true,
+		                              .client_id = g_strdup(client_id), .mount = mount});
 	else
 		vmq_ticket_answer(ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
-	takeover->grants_later = false;
 }
 
 static void
@@ -96,15 +139,7 @@ on_refused(const Claim *claim, const char *node, ClaimsRefusal why, void *data)
 		return;
 	}
 	if (why == CLAIMS_REFUSED_BUSY) {
-		vmq_counter_add(takeover->unavailable, 1);
-		vmq_warn_limited(
-			LOG_INTERVAL_MS, "cluster",
-			"client=%s is refused: its session cannot come from peer %s now. The "
-			"session is kept, and the client can try again; look for a node that "
-			"is silent, or whose disk is full",
-			claim_get_client_id(claim), node);
-		vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_BUSY,
-		                  "its session cannot come from another node now", NULL);
+		refuse_for_now(takeover, ticket, claim_get_client_id(claim), node);
 		return;
 	}
 	vmq_counter_add(takeover->other_users, 1);
@@ -381,7 +416,7 @@ void
 takeover_has_joined(Takeover *takeover)
 {
 	if (takeover->cluster->move_sessions)
-		claims_doubt_answers(takeover->claims, 0);
+		claims_doubt_answers(takeover->claims, NULL);
 	g_clear_pointer(&takeover->unknown, claims_peer_free);
 	takeover_schedule(
 		takeover); /* claims that waited for these nodes may have to be sent again */
@@ -417,6 +452,7 @@ takeover_new(Cluster *cluster)
 	takeover->send_timer = vmq_timer_new(on_send_timer, takeover);
 	takeover->check_timer = vmq_timer_new(on_check_timer, takeover);
 	takeover->decisions = g_array_new(FALSE, FALSE, sizeof(Decision));
+	g_array_set_clear_func(takeover->decisions, decision_clear);
 	takeover->timeouts = vmq_counter_register(
 		"vibemq_cluster_claim_timeouts_total",
 		"Times that clients were let in because a peer had not answered about them");

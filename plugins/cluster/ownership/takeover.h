@@ -25,6 +25,12 @@ typedef struct {
 	/* Whether a worker may be sending the session of this client to a peer, and has not said so yet. */
 	bool (*may_leave)(void *data, const char *client_id, const char *mount);
 
+	/*
+	 * The client is about to be let in, so its session must not leave for an earlier claim. Returns NULL, or
+	 * the key of the peer to which a worker has just sent it.
+	 */
+	const char *(*keep)(void *data, const char *client_id, const char *mount);
+
 	/* See ClaimsEvents.on_unanswered. */
 	bool (*end_session)(void *data, void *peer, const VmqSessionOwner *owner, VmqStamp stamp);
 
