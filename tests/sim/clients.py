@@ -9,6 +9,7 @@ from sim.network import CLIENT_PORT, CLIENTS, End
 
 CONNECT_TIMEOUT = 4000
 WINDOW = 20
+WORK = 100      # the time that a SlowClient takes for a message
 
 
 class Connection(End):
@@ -198,3 +199,11 @@ class Client:
             self.unreleased.add(packet.id)
         self.ledger.receive(self.reader(), message, packet.qos, self.world.now)
         self.on_message(message)
+
+
+class SlowClient(Client):
+    busy_until = 0
+
+    def on_publish(self, packet):
+        connection, self.busy_until = self.connection, max(self.busy_until, self.world.now) + WORK
+        self.world.at(self.busy_until, lambda: self.connection is connection and Client.on_publish(self, packet))

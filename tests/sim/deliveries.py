@@ -3,9 +3,9 @@
 import os
 
 from lib.tap import figure, run, skip, test, within
-from sim.clients import Client
+from sim.clients import Client, SlowClient
 from sim.ledger import TRANSIT, Ledger, Outage, Subscription
-from sim.story import play
+from sim.story import PATIENCE, play
 from sim.world import World, fix_addresses
 
 SEED = int(os.environ.get("VMQ_SEED", "1"))
@@ -119,7 +119,8 @@ def subscribe_after_move(seed):
         mover.awaited = new
         mover.leave(0)
         world.run(5000)
-    assert list(ledger.owed()) and not ledger.missing(), ledger.missing()
+    faults = ledger.faults + ledger.missing()
+    assert list(ledger.owed()) and not faults, faults
 
 
 @test
@@ -127,6 +128,47 @@ def subscribe_after_move(seed):
 def a_session_that_is_arriving_can_subscribe_to_a_filter_that_its_new_node_has():
     for seed in range(1, 9):
         subscribe_after_move(seed)
+
+
+@test
+@patiently
+def a_client_notices_that_its_session_is_lost():
+    with World(SEED) as world:
+        node = world.add_node(workers=1, has_disk=False, seeds=[])
+        client = Client(world, Ledger(), "client", 1, False)
+        for _ in range(2):
+            assert world.run_until(lambda: client.is_online, PATIENCE)
+            node.kill()
+            node.start()
+            world.run(100)
+    assert client.ledger.faults[:1] == ["session lost: client"], client.ledger.faults
+
+
+@test
+@patiently
+def a_move_waits_for_the_backlog_of_a_slow_subscriber_no_longer_than_catch_up_timeout():
+    timeout = 5000
+    with World(SEED) as world:
+        old, new, _ = (world.add_node(lambda node: node.settings["limits"].update(max_queued_messages=100), workers=1,
+                                      has_disk=True, catch_up_timeout="%dms" % timeout) for _ in range(3))
+        world.run(8000)
+        ledger = Ledger()
+        source, mover = (Client(world, ledger, name, 1, False, home=old) for name in ("source", "mover"))
+        slow = SlowClient(world, ledger, "slow", 1, True, home=new)
+        slow.properties["receive_maximum"] = 1
+        slow.on_online = lambda: slow.subscribe("a")
+        world.run(1000)
+        world.network.cuts = {(old.host, new.host), (new.host, old.host)}
+        assert world.run_until(lambda: source.publish("a") or len(ledger.messages) >= 600, PATIENCE, step=1)
+        for stream in world.network.streams(old.host, new.host):
+            stream.on_the_way.clear()
+            stream.reset()
+        world.network.cuts = set()
+        world.run(1000)
+        began, mover.home = world.now, new
+        mover.leave(0)
+        assert world.run_until(lambda: mover.is_online, timeout + 1000, step=10) and not ledger.faults, ledger.faults
+        figure("CONNACK came after %d ms" % (world.now - began))
 
 
 run()

@@ -8,7 +8,7 @@ import subprocess
 
 from lib.daemon import Daemon
 from lib.tap import figure, run, test, within
-from sim.clients import WINDOW, Client
+from sim.clients import WINDOW, SlowClient
 from sim.story import PATIENCE, RECOVERY, Story
 from sim.world import World, clock
 
@@ -20,19 +20,10 @@ SEGMENT_SYNC = 100
 N_SLEEPERS, N_KEYS = 12, 8
 QUOTA = 20                  # messages, of the client "capped"
 EXPIRY = 2000
-WORK = 100                  # the time for one job
 
 # The first level of a topic: how many topics there are, and their share of the messages.
 TRAFFIC = {"own": (N_SLEEPERS, 30), "all": (1, 1), "backend": (1, 30), "jobs": (1, 15), "keyed": (N_KEYS, 15),
            "capped": (1, 6), "brief": (1, 3)}
-
-
-class SlowClient(Client):
-    busy_until = 0
-
-    def on_publish(self, packet):
-        connection, self.busy_until = self.connection, max(self.busy_until, self.world.now) + WORK
-        self.world.at(self.busy_until, lambda: self.connection is connection and Client.on_publish(self, packet))
 
 
 class Floods(Story):
