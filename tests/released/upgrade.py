@@ -6,12 +6,13 @@
 import os
 import random
 
-from lib.backlogs import await_segments, backend, drain, leave, pile_up
+from lib.backlogs import await_segments, backend, leave, pile_up
 from lib.checked import SEED, Publisher, Subscriber, await_messages, finish
 from lib.cluster import await_filters, await_map, await_whole
 from lib.daemon import BUILD
 from lib.dead_nodes import Nodes
 from lib.mqtt import Closed
+from lib.pools import work_until
 from lib.tap import diagnose, run, skip, test, within
 from lib.wait import wait_until
 
@@ -137,9 +138,13 @@ def the_way_back_keeps_the_traffic_and_the_queues_on_disk(nodes):
     pile_up(nodes[1], numbers)
     await_segments(nodes[1], 4)
     for name, node in zip(readers, change_under_traffic(nodes, OLD_BUILD)):
-        got = drain(backend(node, name, filters=(), session_present=True), numbers[-1])
+        reader = backend(node, name, filters=(), session_present=True)
+        work_until([reader], lambda: len(set(reader.jobs)) == len(numbers))
+        reader.work()
+        got = reader.jobs
         jumps = [(one, following) for one, following in zip([-1] + got, got) if following != one + 1]
-        assert got == numbers, "%s got %d, %d different, with the jumps %s" % (name, len(got), len(set(got)), jumps)
+        assert sorted(got) == numbers, "%s got %d messages, so some came twice: %s" % (name, len(got), jumps)
+        assert got == numbers, "%s got each message once, but with the jumps %s" % (name, jumps)
 
 
 run(given=old_nodes)
