@@ -67,6 +67,21 @@ groups:
             {{ range printf "vibemq_health_problem{instance=%q,cause=%q}" $labels.instance $labels.cause | query -}}
             {{ .Labels.reason }}: {{ .Labels.remedy }}{{ end }}
 
+      - alert: VibemqDeadLettersWait
+        expr: vibemq_dead_letters_waiting > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} dead letters of {{ $labels.of }} wait at {{ $labels.instance }}"
+          description: "Send them again or discard them, on the console's page Dead letters or with \"vibemqctl dead-letters\"."
+
+      - alert: VibemqDeadLettersExpire
+        expr: vibemq_dead_letters_expiry_seconds < 3 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "Dead letters of {{ $labels.of }} at {{ $labels.instance }} expire in {{ $value | humanizeDuration }}"
+          description: "Then they are lost. Send them again, on the console's page Dead letters or with \"vibemqctl dead-letters\"."
+
       - alert: VibemqNoRoom
         expr: max without (reason, remedy) (vibemq_health_problem{cause="no_room"})
         labels: { severity: warning }
@@ -130,7 +145,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The queue {{ $labels.queue }} at {{ $labels.instance }} will be full within an hour"
+          summary: "The queue {{ with $labels.of }}of the dead letters of {{ . }}{{ else }}{{ $labels.queue }}{{ end }} at {{ $labels.instance }} will be full within an hour"
           description: "Then messages are dropped. Bring its consumer back, or raise its limit; see \"vibemqctl queues\"."
 
       - alert: VibemqQueuesHalfFull

@@ -8,7 +8,9 @@
 #include "settings.h"
 #include "unfit.h"
 
+#include <internal/timeline.h>
 #include <vibemq/plugin.h>
+#include <vibemq/tap.h>
 
 #define BATCHES_AHEAD   3
 #define LOOK_AHEAD_BYTES (UINT64_C(64) * 1024 * 1024)
@@ -32,6 +34,7 @@ struct Engine {
 	int64_t       counts[N_COUNTS];
 	char         *last_error, *last_dead_letter;
 	int64_t       error_ms, dead_letter_ms;
+	int64_t       recovered_ms; /* 0: it has not recovered from its last failure */
 	VmqLogLimit   failure_log, refusal_log;
 	bool          has_warned; /* and has not said since that it works */
 };
@@ -51,6 +54,7 @@ note_failure(Engine *engine, const char *why)
 	engine->last_error = g_strdup(why);
 	engine->error_ms = vmq_now_ms();
 	engine->has_warned = true;
+	engine->recovered_ms = 0;
 	vmq_log_limited(&engine->failure_log, LOG_INTERVAL_MS, VMQ_LOG_WARN, "export",
 	                "%s: its messages stay in the queue, and it keeps trying: %s",
 	                engine->settings->name, why);
@@ -129,13 +133,27 @@ settle(Engine *engine, Item *item)
 }
 
 static void
+note_recovery(Engine *engine)
+{
+	const char      *name = engine->settings->name;
+	g_autofree char *queue = g_strconcat(VMQ_TAP_PREFIX, name, NULL);
+
+	engine->has_warned = false;
+	engine->recovered_ms = vmq_now_ms();
+	vmq_info_limited(1000, "export", "%s: it works again", name);
+	vmq_timeline_add(VMQ_EVENT_HEALTH, VMQ_LOG_INFO, queue, 1,
+	                 "the export %s has recovered, and delivers again", name);
+}
+
+static void
 set_target(Engine *engine, TargetState target)
 {
 	if (target == TARGET_WORKS && engine->has_warned && engine->refused.length == 0) {
-		engine->has_warned = false;
-		vmq_info_limited(1000, "export", "%s: it works again", engine->settings->name);
+		note_recovery(engine);
 	} else if (target == TARGET_REFUSES && engine->target != TARGET_REFUSES) {
 		count(engine, COUNT_HALTS);
+		engine->has_warned = true;
+		engine->recovered_ms = 0;
 		vmq_warn_limited(
 			1000, "export",
 			"%s: the target has refused %u messages in a row (max_refusals), so "
@@ -382,6 +400,9 @@ engine_describe_work(const Engine *engine, VmqAnswer *answer)
 		                  (vmq_now_ms() - engine->dead_letter_ms) / 1000);
 		vmq_answer_text(answer, "last_dead_letter", engine->last_dead_letter);
 	}
+	if (engine->recovered_ms != 0)
+		vmq_answer_number(answer, "recovered_ago_s",
+		                  (vmq_now_ms() - engine->recovered_ms) / 1000);
 	if (engine->last_error == NULL)
 		return;
 	vmq_answer_number(answer, "error_ago_s", (vmq_now_ms() - engine->error_ms) / 1000);

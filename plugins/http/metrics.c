@@ -6,9 +6,9 @@
 #include <vibemq/hash.h>
 #include <vibemq/metrics.h>
 
-const char *const metrics_commands[] = {"status",  "listeners",   "peers",
-                                        "bridges", "groups",      "queues-here",
-                                        "exports", "health-here", NULL};
+const char *const metrics_commands[] = {"status",       "listeners",   "peers",   "bridges",
+                                        "groups",       "queues-here", "exports", "health-here",
+                                        "dead-letters", NULL};
 
 /* A series for each line of a type. */
 typedef struct {
@@ -65,6 +65,10 @@ static const Series all_series[] = {
          "export", "exported", NULL},
 	{"vibemq_export_rejected_total", "Messages of the export that became dead letters",
          "export", "export", "dead_letters", NULL},
+	{"vibemq_dead_letters_waiting", "Dead letters of the export or group on this node",
+         "dead_letters", "of", "letters", NULL},
+	{"vibemq_dead_letters_expiry_seconds", "The time until the first of them expires",
+         "dead_letters", "of", "expires_after_s", NULL},
 };
 
 static void
@@ -226,7 +230,7 @@ static const Series queue_series[] = {
 static void
 put_queue_series(GString *out, const Series *series, JsonArray *lines)
 {
-	static const char *const labels[] = {"queue", "kind", "mount_point"};
+	static const char *const labels[] = {"queue", "kind", "mount_point", "of"};
 
 	put_head(out, series->name, series->help, "gauge");
 	for (unsigned i = 0; i < json_array_get_length(lines); i++) {

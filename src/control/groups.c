@@ -5,12 +5,16 @@
 #include "core/core.h"
 #include "route/router.h"
 #include "session/consumer.h"
+#include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/shares.h"
 #include "session/waiting.h"
 
+#include <internal/dead_letters.h>
 #include <vibemq/broker.h>
+#include <vibemq/hash.h>
 #include <vibemq/log.h>
+#include <vibemq/loop.h>
 
 /* The members that are looked at for one part. A long filter counts once for each LOOK_BYTES. */
 #define LOOK_AT_ONCE 1000
@@ -31,10 +35,15 @@ typedef struct {
 	GroupMember member;
 	Sum         sum;
 	unsigned    n_groups, n_members; /* that were found */
+	bool        has_seen_members;
+
+	/* The first worker tells the dead letters of the whole node. NULL on the others. */
+	GHashTable *told;       /* the groups that have got a line */
+	char       *last_owner; /* of the letters that were looked at last */
 } Progress;
 
 static void
-put_sum(VmqAnswer *answer, const Sum *sum)
+put_sum(VmqAnswer *answer, const Sum *sum, GHashTable *told)
 {
 	if (sum->filter == NULL)
 		return;
@@ -52,6 +61,10 @@ put_sum(VmqAnswer *answer, const Sum *sum)
 	vmq_answer_number(answer, "dropped", sum->n_dropped);
 	vmq_answer_number(answer, "postponed", sum->n_postponed);
 	vmq_answer_number(answer, "unacknowledged", sum->n_waiting + sum->n_in_flight);
+	vmq_answer_number(answer, "dead_letters_waiting",
+	                  told != NULL ? (int64_t) vmq_dead_letters_count(sum->filter) : 0);
+	if (told != NULL)
+		g_hash_table_add(told, g_strdup(sum->filter));
 }
 
 static bool
@@ -100,24 +113,58 @@ add_member(VmqAnswer *answer, Progress *progress, unsigned most)
 	vmq_answer_number(answer, "sent", (int64_t) progress->member.n_sent);
 }
 
+/* After a failover, a group's dead letters can be on a node without its members. False: call it again. */
+static bool
+put_letters(VmqAnswer *answer, Progress *progress, const char *pattern, unsigned most)
+{
+	for (unsigned i = 0; progress->told != NULL && progress->n_groups <= most; i++) {
+		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
+			return false;
+
+		DeadLetterSum letters = dead_letters_sum_next(progress->last_owner);
+
+		if (letters.owner == NULL)
+			break;
+		g_free(progress->last_owner);
+		progress->last_owner = letters.owner;
+		if (letters.n > 0 && groups_have(letters.owner) &&
+		    is_wanted(pattern, letters.owner) &&
+		    !g_hash_table_contains(progress->told, letters.owner) &&
+		    ++progress->n_groups <= most)
+			put_sum(answer, &(Sum){.filter = letters.owner}, progress->told);
+	}
+	return true;
+}
+
+static Progress *
+begin_groups(void)
+{
+	Progress *progress = g_new0(Progress, 1);
+
+	progress->last_owner = g_strdup("");
+	if (vmq_worker_here() == 0)
+		progress->told = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
+	return progress;
+}
+
 static VmqAnswerState
 run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
            uint64_t *position)
 {
 	if (*position == 0)
-		*position = (uintptr_t) g_new0(Progress, 1);
+		*position = (uintptr_t) begin_groups();
 
 	Progress *progress = (Progress *) (uintptr_t) *position;
 	Sum      *sum = &progress->sum;
 	unsigned  most = vmq_request_get(request, "all") != NULL ? UINT_MAX : LINES_MOST;
 
-	for (size_t i = 0; progress->n_groups <= most; i++) {
+	for (size_t i = 0; progress->n_groups <= most && !progress->has_seen_members; i++) {
 		if (i >= LOOK_AT_ONCE || vmq_answer_is_full(answer))
 			return VMQ_ANSWER_MORE;
 		if (!shares_next(&progress->member))
 			break;
 		if (progress->member.group != sum->number) {
-			put_sum(answer, sum);
+			put_sum(answer, sum, progress->told);
 			g_free(sum->filter);
 			*sum = (Sum){.number = progress->member.group};
 			sum->filter = router_name_group(core.router, sum->number);
@@ -133,7 +180,11 @@ run_groups(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 		i += add_jobs(sum, progress->member.session);
 		add_member(answer, progress, most);
 	}
-	put_sum(answer, sum);
+	put_sum(answer, sum, progress->told);
+	g_clear_pointer(&sum->filter, g_free);
+	progress->has_seen_members = true;
+	if (!put_letters(answer, progress, vmq_request_get(request, "group"), most))
+		return VMQ_ANSWER_MORE;
 	if (progress->n_groups > most || progress->n_members > most) {
 		vmq_answer_line(answer, "warning");
 		vmq_answer_text(
@@ -148,8 +199,11 @@ end_groups(G_GNUC_UNUSED void *unused, uint64_t position)
 {
 	Progress *progress = (Progress *) (uintptr_t) position;
 
-	if (progress != NULL)
-		g_free(progress->sum.filter);
+	if (progress == NULL)
+		return;
+	g_free(progress->sum.filter);
+	g_free(progress->last_owner);
+	g_clear_pointer(&progress->told, g_hash_table_unref);
 	g_free(progress);
 }
 

@@ -86,6 +86,9 @@ run_list(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 		if (sum.n > 0) {
 			put_count(answer, "dead_letters", sum.owner, "letters", sum.n);
 			vmq_answer_number(answer, "resending", (int64_t) sum.n_due);
+			if (sum.expires_ms != 0)
+				vmq_answer_number(answer, "expires_after_s",
+				                  MAX(sum.expires_ms - vmq_now_ms(), 0) / 1000);
 		}
 		g_string_assign(last, sum.owner);
 		g_free(sum.owner);

@@ -6,6 +6,7 @@
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
+#include "session/dead_queue.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
@@ -48,6 +49,14 @@ queue_name_is_special(const char *name)
 	return find_kind(name)->mount != NULL;
 }
 
+VmqConsumer
+queue_name_to_consumer(const char *name)
+{
+	if (session_find_kind(INSIDE_MOUNT, name) == SESSION_DEAD_LETTERS)
+		return (VmqConsumer){"dead letters of", name + DEAD_LETTERS_OWNER_AT, NULL};
+	return (VmqConsumer){"queue", name, NULL};
+}
+
 void
 queue_put_name(VmqAnswer *answer, const char *type, const Session *session)
 {
@@ -60,6 +69,7 @@ queue_put_name(VmqAnswer *answer, const char *type, const Session *session)
 	if (!is_usual)
 		vmq_answer_text(answer, "mount_point", owner.mount != NULL ? owner.mount : "");
 	vmq_answer_text(answer, "kind", is_usual ? kind->name : "session");
+	vmq_answer_text(answer, "of", dead_letters_get_owner(session));
 }
 
 /* The request alone decides which queue is meant, so no node takes that of another tenant for it. */

@@ -8,6 +8,7 @@
 #include "journal/journal.h"
 #include "journal/steady.h"
 #include "mqtt/property.h"
+#include "queue/reader.h"
 #include "route/dispatch.h"
 #include "run/brlock.h"
 #include "run/worker.h"
@@ -25,15 +26,19 @@
 #define REVIEW_MS      1000
 #define EXPIRE_AT_ONCE 1000
 #define LINGER_MS      60000 /* an empty queue stays so long, as a restore may bring more */
+#define READ_MS        60000 /* how often a first letter that is in a segment is read */
 #define LOG_MS         60000
 
-/* Other workers read the names and the two numbers, with the lock. */
+/* Other workers read the names and the atomic numbers, with the lock. */
 typedef struct {
 	const char      *owner, *name;
 	_Atomic uint64_t n, n_due;
+	_Atomic int64_t  expires_ms; /* of the first letter */
 	Session         *session;
 	Timer            review;
 	int64_t          used_ms;
+	QueueReader     *reader; /* of the first letter; NULL: no read is in progress */
+	int64_t          next_read_ms;
 } Entry;
 
 static struct {
@@ -99,6 +104,10 @@ static void
 add_up(const char *owner, DeadLetterSum *sum)
 {
 	for (const Entry *at = find_next(owner, ""); at != NULL; at = find_next(owner, at->name)) {
+		int64_t expires_ms = at->expires_ms;
+
+		if (expires_ms != 0 && (sum->expires_ms == 0 || expires_ms < sum->expires_ms))
+			sum->expires_ms = expires_ms;
 		sum->n += at->n;
 		sum->n_due += at->n_due;
 	}
@@ -150,9 +159,37 @@ vmq_dead_letters_count(const char *owner)
 static void
 recount(Entry *entry)
 {
-	uint64_t n = queue_size(&entry->session->queue).n;
+	uint64_t        n = queue_size(&entry->session->queue).n;
+	const Delivery *first = queue_peek(&entry->session->queue, 0);
 
+	if (first != NULL || n == 0)
+		entry->expires_ms = first != NULL ? first->msg->expires_ms : 0;
 	vmq_counter_add(all.waiting, (int64_t) (n - atomic_exchange(&entry->n, n)));
+}
+
+/* A segment knows only when its last letter expires, which can be days after the first. */
+static void
+read_first(Entry *entry)
+{
+	const Queue *queue = &entry->session->queue;
+	Delivery     first;
+
+	if (entry->reader == NULL) {
+		if (queue_is_empty(queue) || queue_peek(queue, 0) != NULL ||
+		    vmq_now_ms() < entry->next_read_ms)
+			return;
+		entry->reader = queue_reader_new(queue, 1);
+		entry->next_read_ms = vmq_now_ms() + READ_MS;
+	}
+
+	ReadResult result = queue_reader_next(entry->reader, &first);
+
+	if (result < READ_WAITS) {
+		entry->expires_ms = first.msg->expires_ms;
+		delivery_clear(&first);
+	}
+	if (result != READ_WAITS)
+		g_clear_pointer(&entry->reader, queue_reader_free);
 }
 
 /* Segments expire by themselves. */
@@ -171,6 +208,7 @@ on_review(Timer *timer)
 	while ((first = queue_peek(&session->queue, 0)) != NULL &&
 	       msg_is_expired(first->msg, now_ms) && n++ < EXPIRE_AT_ONCE)
 		queue_drop_at(&session->queue, 0, DROP_EXPIRED);
+	read_first(entry);
 	recount(entry);
 	if (now_ms - entry->used_ms >= LINGER_MS)
 		all.end(session);
@@ -208,6 +246,7 @@ dead_letters_forget(const Session *session)
 	brlock_write_done(all.lock);
 	vmq_counter_add(all.waiting, -(int64_t) entry->n);
 	worker_stop_timer(worker_here(), &entry->review);
+	g_clear_pointer(&entry->reader, queue_reader_free);
 }
 
 void

@@ -33,12 +33,12 @@ def await_metrics(node, *texts):
     return wait_until(look, 60, lambda: ask(node, "health"))[0]
 
 
-def check_alerts(node, metrics, *alerts, description=None):
-    """Exactly these alerts fire if Prometheus reads these metrics for three minutes."""
-    series = [{"series": '%s{instance="i",%s}' % (name, labels), "values": value + "+0x3"}
+def check_alerts(node, metrics, *alerts, description=None, minutes=3):
+    """Exactly these alerts fire if Prometheus reads these metrics for so many minutes."""
+    series = [{"series": '%s{instance="i",%s}' % (name, labels), "values": value + "+0x%d" % minutes}
               for name, labels, value in re.findall(r"^(\w+)(?:{(.*)})? (\S+)$", metrics, re.M)]
     case = {"interval": "1m", "input_series": series, "promql_expr_test": [{
-        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "3m",
+        "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "%dm" % minutes,
         "exp_samples": [{"labels": '{alertname="%s"}' % alert, "value": 1} for alert in alerts]}]}
     if description:
         case["alert_rule_test"] = [{"eval_time": "3m", "alertname": "VibemqDegraded", "exp_alerts": [{

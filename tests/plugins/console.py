@@ -6,6 +6,7 @@ All tests of a process share one browser. With VMQ_SCREENSHOTS=FOLDER they save 
 """
 import json
 import os
+import re
 import socket
 import urllib.parse
 
@@ -17,6 +18,7 @@ from lib.console import get_browser, given, look, open_page
 from lib.control import ask
 from lib.daemon import Daemon
 from lib.exports import Hook
+from lib.history import events
 from lib.tap import config, run, test, within
 from lib.users import LASTING, PASSWORD, login, write_users
 from lib.wait import wait_until
@@ -679,6 +681,12 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
         browser.click("article:has(.note.bad) a", "Queue")
         browser.lists(".messages td.main", ["t"])
         assert [line["kind"] for line in ask(broker, "queue-purge", queue="$export/bad")] == ["export"]
+        bad.always(200)
+        browser.evaluate("location.hash = '#/exports'")
+        assert "503" in browser.sees("article:has(.note.good)", "Recovered") and not browser.texts(".note.bad")
+        look(browser, "exports-recovered")
+        assert [event["text"] for event in events(broker, text="$export/")
+                if event["kind"] == "health"] == ["the export bad has recovered, and delivers again"]
         broker.stop()
 
 
@@ -687,12 +695,22 @@ def exports_show_their_states_and_errors_as_the_metrics_do(broker):
 def dead_letters_are_shown_sent_again_and_discarded(broker):
     with Hook() as hook:
         hook.always(422, HTML.encode())
+        broker.settings["plugins"].append({"name": "persist", "path": os.path.join(broker.dir, "journal")})
         restart_with(broker, {"name": "export", "to": [
             {"name": name, "topics": ["#"], "webhook": hook.url} for name in ("billing", "history")]})
         for topic in (HTML, "plant/7/meter"):
             broker.client().published(topic, HTML.encode(), 1)
         wait_until(lambda: [line["letters"] for line in ask(broker, "dead-letters")] == [2, 2], 60)
-        browser = open_page(broker, "Dead letters")
+        broker.stop()
+        browser = open_page(broker.start(), "Exports")
+        assert re.search(r"Dead letters\s*2", browser.sees("article:has(a.button)", "billing"))
+        look(browser, "exports-with-dead-letters")
+        browser.click("nav a", "Overview")
+        browser.sees(".problems a", "2 dead letters of $export/history wait. The first expires in 6 days.")
+        for name in "billing", "history":
+            browser.sees(".queues td.main", "Dead letters of $export/" + name)
+        look(browser, "overview-with-dead-letters")
+        browser.click(".problems a", "$export/billing")
         assert "422" in browser.sees(".messages tr", HTML)
         look(browser, "dead-letters")
         hook.always(200)

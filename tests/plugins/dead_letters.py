@@ -6,14 +6,16 @@ VMQ_DEAD_LETTERS sets the size of the test with a crash, such as 1000000.
 import contextlib
 import json
 import os
+import re
 import time
 
 from lib import cluster, tiny
 from lib import packet as p
-from lib.control import ask, vibemqctl
+from lib.control import ask, vibemqctl, with_control
 from lib.exports import Exporter, Hook, empty_postgres, flood
 from lib.pair import Secured
 from lib.tap import figure, run, test, within
+from lib.verdicts import await_metrics, check_alerts
 from lib.wait import wait_until
 from lib.web import Broker
 
@@ -177,6 +179,9 @@ def their_queue_is_no_client_but_is_found_by_its_name():
             name, = (line["queue"] for line in ask(broker, "queues") if line.get("kind") == "dead letters")
             for command, client in ("client", name), ("clients", name), ("clients", "$dead-letters/*"):
                 assert ask(broker, command, client=client)[0]["queued"] == 2, (command, client)
+        assert ask(broker, "queues")[0]["of"] == OUT
+        table = vibemqctl(broker, "queues")
+        assert "\n" + "dead letters of " + OUT in table and name not in table, table
         assert ask(broker, "kick", client=name, end_session=True)[0]["session_ended"]
         assert total(broker) == 0 and ask(broker, "status")[0]["sessions"] == 1
 
@@ -270,6 +275,30 @@ def the_api_needs_the_rights_to_payloads_and_to_changes():
 
 @test
 @within(120)
+def alerts_fire_days_before_the_first_one_expires_even_if_it_is_in_a_segment():
+    broker = with_source(with_control(Broker(has_token=True)))
+    broker.settings["plugins"].append({"name": "persist", "path": os.path.join(broker.dir, "journal")})
+    broker.settings["limits"] = {"health_dead_letters": 0}
+
+    def expiries():
+        return {line["of"]: line.get("expires_after_s", 0) // 3600 for line in ask(broker, "dead-letters")}
+    with broker:
+        give_up(broker, 95, expiry=7 * 86400)
+        metrics = await_metrics(broker, 'vibemq_dead_letters_waiting{of="$export/out"} 95')
+        check_alerts(broker, metrics)
+        check_alerts(broker, metrics, "VibemqDeadLettersWait", minutes=16)
+        give_up(broker, 1, "$export/lasting")
+        give_up(broker, 1, "$export/long", expiry=2 * 86400)
+        give_up(broker, 3000, "$export/long", size=3000, expiry=7 * 86400)
+        wait_until(lambda: counter(broker, "sealed_messages") > 0, 60)
+        broker.stop()
+        broker.start()
+        wait_until(lambda: expiries() == {OUT: 167, "$export/lasting": 0, "$export/long": 47}, 30, expiries)
+        check_alerts(broker, await_metrics(broker, 'expiry_seconds{of="$export/long"}'), "VibemqDeadLettersExpire")
+
+
+@test
+@within(120)
 def they_expire_in_memory_and_on_disk():
     with Hook() as hook, with_source(Exporter(persists=True, webhook=hook.url, dead_letter_expiry="1s")) as broker:
         hook.always(422)
@@ -312,6 +341,9 @@ def they_leave_with_their_node_and_reach_an_export_or_a_group_on_another_one():
             member.subscribed(group, qos=1)
             for name in ("a", "$share/other/a"):
                 other.subscribed(name, qos=1)
+            wait_until(lambda: sum(line.get("dead_letters_waiting", 0) for line in ask(rest[1], "groups")) == 300, 60,
+                       lambda: ask(rest[1], "groups"))
+            assert re.search(r"pool/a .* 300$", vibemqctl(rest[1], "groups"), re.M), vibemqctl(rest[1], "groups")
             resend(rest[1], group)
             jobs = []
             while len(jobs) < 300:

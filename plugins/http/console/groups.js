@@ -25,7 +25,7 @@ function card(parts, members, update) {
 			pill(connected ? 'good' : 'warn', `${number(connected)} of ${number(sum(parts, 'members'))} connected`)),
 		facts({Strategy: distinct(parts, 'strategy').join(', '), Sent: number(sent), Backlog: number(backlog),
 			'In flight': number(in_flight), Oldest: backlog + in_flight > 0 && duration(Math.max(...parts.map((part) => part.oldest_s))), Dropped: number(sum(parts, 'dropped')),
-			Postponed: number(sum(parts, 'postponed'))}),
+			Postponed: number(sum(parts, 'postponed')), 'Dead letters': number(sum(parts, 'dead_letters_waiting'))}),
 		members.length > 0 && table([
 			{title: 'Member', kind: 'main', get: (line) => client_link(line.client)},
 			NODE,

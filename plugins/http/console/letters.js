@@ -3,7 +3,7 @@
 import {ask, change, link, may} from './api.js';
 import {ask_first} from './dialogs.js';
 import {h, patch} from './dom.js';
-import {ago, count, number, sum} from './format.js';
+import {ago, count, duration, number, sum} from './format.js';
 import {NODE, button, errors, heading, note, pill, table} from './parts.js';
 import {poll} from './poll.js';
 import {PAYLOAD} from './queue.js';
@@ -23,9 +23,15 @@ const oldest = (answer) => [errors(answer), h('div.messages', table([
 	{title: 'Given up', kind: 'number', get: (line) => ago(Math.floor(Date.now() / 1000) - line.since_s)},
 ], answer.of('dead_letter').sort((a, b) => a.since_s - b.since_s), 'They cannot be shown.'))];
 
-/* Each node has a line for its part. */
+/* Each node has a line for its part. The result is empty if none of the letters expires. */
+export function first_expiry(lines) {
+	const s = Math.min(...lines.map((line) => line.expires_after_s ?? Infinity));
+	return s < Infinity ? `The first expires in ${duration(s)}.` : '';
+}
+
 const card = (of, lines, shown, update) => h('article.card.stack',
 	h('header.spread', h('h2.name', of), pill('warn', number(sum(lines, 'letters')) + ' waiting')),
+	first_expiry(lines) && h('p.soft', first_expiry(lines)),
 	sum(lines, 'resending') > 0 && note('idle', `Sending again: ${number(sum(lines, 'resending'))} to go.`),
 	h('p', !shown && [button('Show the oldest', () => location.assign(link('letters', {of}))), ' '],
 		may('change') && [button('Send again', () => ask_to_resend(of, update)), ' ', button('Discard', () => ask_to_discard(of, update))]),

@@ -5,12 +5,24 @@ import {add_up, history_chart} from './chart.js';
 import {h, patch} from './dom.js';
 import {count, duration, number, sum} from './format.js';
 import {bad_verdict, examine, headline} from './health.js';
+import {first_expiry} from './letters.js';
 import {NODE, section, table} from './parts.js';
 import {poll} from './poll.js';
 import {queue_link} from './queues.js';
 
-function verdict({health, nodes, problems}) {
-	const n = problems.length;
+/* More owners of dead letters are only counted. */
+const MAX_OWNERS = 3;
+
+function waiting_letters(all) {
+	const owners = [...new Set(all.map((line) => line.of))].sort();
+	const row = (lines, whose, of) => h('a.note.warn', {href: link('letters', {of})},
+		count(sum(lines, 'letters'), 'dead letter') + ' of ', h('b.name', whose), sum(lines, 'letters') === 1 ? ' waits. ' : ' wait. ', first_expiry(lines));
+	return owners.length > MAX_OWNERS ? [row(all, owners.length + ' exports and groups')] :
+		owners.map((of) => row(all.filter((line) => line.of === of), of, of));
+}
+
+function verdict({health, nodes, problems}, letters) {
+	const n = problems.length + letters.length;
 	const summary = [nodes.length > 1 && count(nodes.length, 'node'), count(sum(nodes, 'clients'), 'client'),
 		count(sum(nodes, 'subscriptions'), 'subscription'),
 		'version ' + [...new Set(nodes.map((node) => node.version))].join(', ')].filter(Boolean).join(' · ');
@@ -18,7 +30,7 @@ function verdict({health, nodes, problems}) {
 		health.health !== 'healthy' ? bad_verdict(health, summary) : n === 0 ? headline('good', 'All is well', summary) :
 			headline('warn', `Healthy, but ${n === 1 ? 'one thing needs' : n + ' things need'} attention`, summary),
 		h('div.problems', problems.map(({level, node, text, page}) =>
-			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)))];
+			h((page ? 'a' : 'p') + '.note.' + level, {href: page && link(page)}, node && h('b', node + ' '), text)), letters)];
 }
 
 function figures({nodes, history, dropped}) {
@@ -56,8 +68,8 @@ async function drops() {
 export function show(_, signal) {
 	const top = h('div.loads'), waiting = h('div.card.list.queues'), lost = h('div.card.list.drops');
 	poll(signal, 5000, async () => {
-		const state = await examine();
-		patch(top, verdict(state), figures(state));
+		const [state, letters] = await Promise.all([examine(), ask('dead-letters')]);
+		patch(top, verdict(state, waiting_letters(letters.of('dead_letters'))), figures(state));
 	});
 	poll(signal, 10000, async () => patch(waiting, await queues()));
 	poll(signal, 10000, async () => patch(lost, await drops()));

@@ -7,14 +7,14 @@ import {bytes, count, number, sum} from './format.js';
 import {NODE, button, errors, facts, heading, section, table} from './parts.js';
 import {has_value, preview} from './payload.js';
 import {poll} from './poll.js';
-import {FIGURES, troubles} from './queues.js';
+import {FIGURES, queue_title, troubles} from './queues.js';
 
 /* A pattern has at most 256 bytes. */
 const PATTERN_CHARACTERS = 60;
 const PREVIEW_CHARACTERS = 300;
 
-function ask_to_purge({queue, mount_point}, n, then) {
-	ask_first({title: `Purge ${queue}${mount_point ? ' in ' + mount_point : ''}?`, action: 'Purge', is_harmful: true, then,
+function ask_to_purge({queue, mount_point}, title, n, then) {
+	ask_first({title: `Purge ${title}${mount_point ? ' in ' + mount_point : ''}?`, action: 'Purge', is_harmful: true, then,
 		text: `Its ${count(n, 'message')} will be lost, and any that arrive until you confirm. Subscriptions and messages in flight stay.`,
 		run: () => change('queue-purge', {queue, mount_point}), done: (answer) => count(sum(answer.of('purged'), 'purged'), 'message') + ' purged.'});
 }
@@ -36,8 +36,9 @@ export function show({queue = '', mount_point}, signal) {
 		poll(signal, 3000, async () => {
 			const answer = await ask('queues', {queue: start === queue ? queue : start + '*', count: 500});
 			const lines = answer.of('queue').filter((line) => line.queue === queue && line.mount_point === mount_point);
-			const purge = () => ask_to_purge({queue, mount_point}, sum(lines, 'messages'), () => updates.forEach((update) => update()));
-			patch(top, heading(h('span.name', queue), mount_point && 'in ' + mount_point,
+			const title = queue_title(lines[0] ?? {queue});
+			const purge = () => ask_to_purge({queue, mount_point}, title, sum(lines, 'messages'), () => updates.forEach((update) => update()));
+			patch(top, heading(h('span.name', title), mount_point && 'in ' + mount_point,
 				lines[0]?.kind === 'session' && h('a.button', {href: link('client', {id: queue})}, 'Client'),
 				may('change') && sum(lines, 'messages') > 0 && button('Purge', purge)),
 			h('div.stack', troubles(answer, lines), lines.map((line) => h('div.card', facts({Kind: line.kind,

@@ -9,7 +9,10 @@ import {explain} from './remedy.js';
 
 const ORDERS = {size: 'Largest', messages: 'Longest', oldest: 'Oldest', full: 'Fullest'};
 
-export const queue_link = ({queue, mount_point}) =>
+/* Only a queue of dead letters has an owner, `of`. */
+export const queue_title = ({queue, of}) => of ? 'Dead letters of ' + of : queue;
+
+export const queue_link = ({queue, mount_point, of}) => of ? h('a.name', {href: link('letters', {of})}, queue_title({of})) :
 	[h('a.name', {href: link('queue', {queue, mount_point})}, queue), mount_point && h('small.soft', ' in ' + mount_point)];
 
 function outlook(line) {
@@ -35,7 +38,7 @@ export const FIGURES = [
 ];
 
 export const troubles = (answer, lines) => [errors(answer), answer.of('warning').map((line) => note('warn', sentence(line.warning))),
-	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', line.queue), ' is stuck: ', explain(line.why)))];
+	lines.filter((line) => line.why).map((line) => note('bad', h('b.name', queue_title(line)), ' is stuck: ', explain(line.why)))];
 
 export function show({text, by}, signal) {
 	const view = {text, by}, total = h('span'), root = h('div.stack.loads');

@@ -24,8 +24,9 @@ compare_lines(gconstpointer a, gconstpointer b)
 static void
 add_part(JsonObject *sum, JsonObject *part)
 {
-	static const char *const keys[] = {"members", "connected", "sent",      "backlog",
-	                                   "dropped", "oldest_s",  "postponed", "unacknowledged"};
+	static const char *const keys[] = {"members",   "connected",      "sent",
+	                                   "backlog",   "dropped",        "oldest_s",
+	                                   "postponed", "unacknowledged", "dead_letters_waiting"};
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(keys); i++) {
 		gint64 one = json_object_get_int_member_with_default(sum, keys[i], 0);

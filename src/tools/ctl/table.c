@@ -309,6 +309,21 @@ begin_table(Table *table)
 	g_array_set_size(table->widths, 0);
 }
 
+/* People know a queue of dead letters by its owner. */
+static void
+name_by_owner(JsonObject *line)
+{
+	const char *owner = json_object_get_string_member_with_default(line, "of", NULL);
+
+	if (owner == NULL || !json_object_has_member(line, "queue"))
+		return;
+
+	g_autofree char *name = g_strconcat("dead letters of ", owner, NULL);
+
+	json_object_set_string_member(line, "queue", name);
+	json_object_remove_member(line, "of");
+}
+
 void
 table_add(Table *table, JsonObject *line, bool is_record)
 {
@@ -316,6 +331,7 @@ table_add(Table *table, JsonObject *line, bool is_record)
 
 	if (g_strcmp0(type, "status") == 0 || g_strcmp0(type, "peer") == 0)
 		json_object_remove_member(line, "code"); /* people read the state */
+	name_by_owner(line);
 	if (is_record) {
 		begin_table(table);
 		print_record(table, line);

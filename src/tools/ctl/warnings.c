@@ -11,6 +11,7 @@ static const struct {
 struct Warnings {
 	GString *texts;
 	size_t   n_printed; /* bytes of them */
+	gint64   n_letters_made, n_letters_waiting; /* of all exports and nodes */
 
 	/* For each digest: "node1 0a1b2c3d, node2 none", the first value, and whether another one came. */
 	struct {
@@ -91,6 +92,12 @@ warnings_take(Warnings *warnings, JsonObject *line)
 {
 	if (g_str_equal(get_text(line, "type"), "status"))
 		take_digests(warnings, line);
+	if (g_str_equal(get_text(line, "type"), "export")) {
+		warnings->n_letters_made +=
+			json_object_get_int_member_with_default(line, "dead_letters", 0);
+		warnings->n_letters_waiting +=
+			json_object_get_int_member_with_default(line, "dead_letters_waiting", 0);
+	}
 	if (!g_str_equal(get_text(line, "type"), "warning"))
 		return false;
 
@@ -114,6 +121,13 @@ warnings_print(const Warnings *warnings)
 		if (warnings->seen[i].differs)
 			append_line(texts, text);
 	}
+	if (warnings->n_letters_waiting > warnings->n_letters_made)
+		g_string_append_printf(
+			texts,
+			"vibemqctl: warning: dead letters wait, %" G_GINT64_FORMAT
+			" in all; the column \"dead letters\" counts only "
+			"those since a node's start, so see \"vibemqctl dead-letters\"\n",
+			warnings->n_letters_waiting);
 	fflush(stdout);
 	fputs(texts->str, stderr);
 }

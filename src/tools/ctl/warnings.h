@@ -2,7 +2,8 @@
 /*
  * warnings.h - what is printed on standard error, below an answer
  *
- * These are its lines "warning", and that the nodes in "status" have different password or ACL files.
+ * These are its lines "warning", that the nodes in "status" have different password or ACL files, and that
+ * exports have dead letters from earlier runs.
  */
 #pragma once
 
