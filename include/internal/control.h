@@ -9,3 +9,6 @@
  * unnoticed. Its answer ends with a warning for each that has an artifact (text.h).
  */
 #define VMQ_COMMAND_STORES_NAMES (1u << 30)
+
+/* Whether the problem that was reported last follows from a drain or an orderly stop. Then its event is no warning. */
+VMQ_EXPORT void vmq_health_set_planned(VmqHealth *health, bool is_planned);

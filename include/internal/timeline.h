@@ -9,8 +9,8 @@ typedef enum {
 	VMQ_EVENT_RUN,      /* this process started or stopped, or its clock jumped */
 	VMQ_EVENT_NODE,     /* another node came or went; the subject is its name */
 	VMQ_EVENT_FAILOVER, /* the subject is the dead node */
-	VMQ_EVENT_HEALTH,   /* the verdict changed; the subject is the cause */
-	VMQ_EVENT_LOSS,     /* the subject is the queue, and the count its lost messages */
+	VMQ_EVENT_HEALTH, /* the verdict changed, and the subject is the cause; or an export recovered */
+	VMQ_EVENT_LOSS, /* the subject is the queue, and the count its lost messages */
 	VMQ_EVENT_RELOAD,
 	VMQ_EVENT_CHANGE, /* the subject is the command and who gave it */
 	VMQ_EVENT_LOGIN,  /* a login at the console has failed; the count is 1 */
@@ -20,7 +20,8 @@ typedef enum {
 /*
  * `level` is VMQ_LOG_INFO, VMQ_LOG_WARN or VMQ_LOG_ERROR. `subject` may be NULL, and `count` 0.
  * People see only the text, so it repeats both. It is cut at 400 bytes, and never has passwords or
- * payloads. If several nodes record the same text at about the same time, it is shown once.
+ * payloads. Except for losses, a long series of events with one subject and a count is summed into one.
+ * An event about another node is shown once if several nodes record its text at about the same time.
  *
  * Threads: any. It takes a lock and searches a list, so do not call it for each message.
  */

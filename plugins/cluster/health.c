@@ -5,7 +5,7 @@
 #include "failover/member.h"
 #include "relay/peer.h"
 
-#include <vibemq/control.h>
+#include <internal/control.h>
 
 static const Agent *
 get_agent(const Cluster *cluster)
@@ -56,6 +56,43 @@ is_one_silent(const Agent *agent)
 	return false;
 }
 
+/* Whether the member, which may be NULL, was told to stop. */
+static bool
+stops(const Agent *agent, const MapMember *member)
+{
+	bool is_stopping = false;
+
+	if (member != NULL)
+		agent_find_heard(agent, member, &is_stopping);
+	return member != NULL && (member->is_leaving || is_stopping);
+}
+
+static bool
+does_one_stop(const Agent *agent, const Map *map)
+{
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (stops(agent, &map->members[i]))
+			return true;
+	return false;
+}
+
+static bool
+have_all_stopped(const Cluster *cluster, const Agent *agent, const GPtrArray *down)
+{
+	const Map *map = agent != NULL ? agent_get_map(agent) : NULL;
+
+	for (unsigned i = 0; i < down->len; i++) {
+		bool has_stopped = map != NULL && stops(agent, map_find_name(map, down->pdata[i]));
+
+		FOR_EACH_PEER (peer, cluster)
+			has_stopped |=
+				peer->said_goodbye && g_str_equal(peer->name, down->pdata[i]);
+		if (!has_stopped)
+			return false;
+	}
+	return true;
+}
+
 static void
 check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 {
@@ -92,6 +129,7 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	if (down->len > 0) {
 		vmq_health_report(health, VMQ_DEGRADED, "node_down", remedy, "%s %s down", names,
 		                  down->len > 1 ? "are" : "is");
+		vmq_health_set_planned(health, have_all_stopped(cluster, agent, down));
 		return;
 	}
 	FOR_EACH_PEER (peer, cluster)
@@ -109,33 +147,41 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 	g_autofree MapLoad *loads = map_count_loads(map);
 
 	for (unsigned i = 0; i < map->n_journals; i++)
-		if (map->journals[i].state == MAP_DRAINING)
+		if (map->journals[i].state == MAP_DRAINING) {
 			vmq_health_report(
 				health, VMQ_DEGRADED, "handover",
 				"wait; if this lasts, look for \"cannot retire yet\" in the logs",
 				"the sessions of %s are moving to other nodes",
 				map->journals[i].origin);
+			vmq_health_set_planned(
+				health,
+				stops(agent, map_find_disk(map, map->journals[i].writer_disk)));
+		}
 	for (unsigned i = 0; i < map->n_members; i++)
 		if (loads[i].n_written == 0 &&
-		    agent_guess(agent, &map->members[i]) == AGENT_MEMBER_UP)
+		    agent_guess(agent, &map->members[i]) == AGENT_MEMBER_UP) {
 			vmq_health_report(
 				health, VMQ_DEGRADED, "no_journal",
 				"wait; if this lasts, run `vibemqctl health` on that node",
 				"%s %s, so it serves no clients", map->members[i].name,
 				map->members[i].is_leaving ? "is leaving the cluster"
 							   : "has no journal");
+			vmq_health_set_planned(health, stops(agent, &map->members[i]));
+		}
 	if (agent_get_journal(agent) == 0)
 		return;
-	if (cluster->lacks_copy ||
-	    (agent_should_list_replica(agent) && agent_count_listed(agent, cluster->journal) == 1))
+	if (cluster->lacks_copy || (agent_should_list_replica(agent) &&
+	                            agent_count_listed(agent, cluster->journal) == 1)) {
 		vmq_health_report(
 			health, VMQ_DEGRADED, "no_replica",
 			"wait; if this lasts, check the disks and logs of the other nodes",
 			"the journal of %s has no replica that is in sync", cluster->node_id);
+		vmq_health_set_planned(health, does_one_stop(agent, map));
+	}
 }
 
 static void
-check_segments(const Cluster *cluster, VmqHealth *health)
+check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 {
 	DepotStatus status = member_get_segments(cluster->member);
 
@@ -144,10 +190,12 @@ check_segments(const Cluster *cluster, VmqHealth *health)
 		                  "long queues wait for %u segments that no node in reach has: start "
 		                  "or reconnect %s",
 		                  status.n_away, status.absent);
-	if (status.n_short > 0)
+	if (status.n_short > 0) {
 		vmq_health_report(health, VMQ_DEGRADED, "segments_short",
 		                  "wait; if this lasts, check the disks and logs of all nodes",
 		                  "%u segments of long queues have too few copies", status.n_short);
+		vmq_health_set_planned(health, does_one_stop(agent, agent_get_map(agent)));
+	}
 }
 
 static void
@@ -159,9 +207,11 @@ check(void *state, VmqHealth *health)
 	if (agent != NULL && agent_get_store_problem(agent) != NULL)
 		vmq_health_report(health, VMQ_DEGRADED, "coordinator", NULL,
 		                  "no failover is possible: %s", agent_get_store_problem(agent));
-	if (agent != NULL && agent_is_stop_prepared(agent))
+	if (agent != NULL && agent_is_stop_prepared(agent)) {
 		vmq_health_report(health, VMQ_DEGRADED, "stop_prepared", NULL,
 		                  AGENT_STOP_IS_PREPARED);
+		vmq_health_set_planned(health, true);
+	}
 	check_nodes(cluster, agent, health);
 	if (agent == NULL || agent_get_map(agent) == NULL)
 		return;
@@ -171,7 +221,7 @@ check(void *state, VmqHealth *health)
 		                  "%s has no cluster map, so nothing fails over",
 		                  member_get_old_node(cluster->member));
 	check_journals(cluster, agent, agent_get_map(agent), health);
-	check_segments(cluster, health);
+	check_segments(cluster, agent, health);
 }
 
 void

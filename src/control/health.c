@@ -5,6 +5,7 @@
 #include "control/commands.h"
 #include "control/findings.h"
 #include "control/health_events.h"
+#include "control/queue.h"
 #include "control/survey.h"
 #include "control/sweep.h"
 #include "core/core.h"
@@ -15,6 +16,7 @@
 #include "net/listener.h"
 #include "queue/stuck.h"
 
+#include <internal/control.h>
 #include <vibemq/loop.h>
 
 /* The node examines itself so often, or ten times within a short health_max_wait or health_window. */
@@ -24,6 +26,7 @@
 typedef struct {
 	VmqHealthLevel level;
 	char          *cause, *reason, *remedy;
+	bool           is_planned;
 } Problem;
 
 struct VmqHealth {
@@ -81,6 +84,13 @@ vmq_health_report(VmqHealth *health, VmqHealthLevel level, const char *cause, co
 }
 
 void
+vmq_health_set_planned(VmqHealth *health, bool is_planned)
+{
+	g_assert(health->problems->len > 0);
+	g_array_index(health->problems, Problem, health->problems->len - 1).is_planned = is_planned;
+}
+
+void
 vmq_health_list_down(VmqHealth *health, const char *node)
 {
 	g_ptr_array_add(health->down, g_strdup(node));
@@ -100,6 +110,12 @@ health_is_ready(void)
 	return g_str_equal(name_state(), "ready");
 }
 
+static bool
+is_draining(void)
+{
+	return g_str_equal(name_state(), "draining");
+}
+
 static void
 check_service(VmqHealth *health)
 {
@@ -111,10 +127,12 @@ check_service(VmqHealth *health)
 	if (hold_explain() == NULL && !health_is_ready())
 		vmq_health_report(
 			health, VMQ_NOT_SERVING, "not_ready",
-			g_str_equal(name_state(), "draining")
+			is_draining()
 				? "stop it, or let clients in again with `vibemqctl reload`"
 				: "wait, and read its log if this lasts",
 			"this node is %s", name_state());
+	if (hold_explain() == NULL && is_draining())
+		vmq_health_set_planned(health, true);
 }
 
 /* NULL: the node is large enough. The texts have no figures, so that those of several nodes are merged. */
@@ -184,7 +202,7 @@ check_queues(VmqHealth *health)
 		return;
 
 	g_autofree char *others = n > 1 ? g_strdup_printf(" (one of %u)", n) : g_strdup("");
-	g_autofree char *who = consumer_describe((VmqConsumer){"queue", one->name, NULL});
+	g_autofree char *who = consumer_describe(queue_name_to_consumer(one->name));
 
 	vmq_health_report(health, VMQ_DEGRADED, "queue_stuck", one->why,
 	                  "%s%s waits for a segment that cannot be read", who, others);
@@ -250,13 +268,17 @@ record_change(const VmqHealth *health)
 {
 	const Problem *all = (const Problem *) (void *) health->problems->data, *news = NULL;
 	VmqHealthLevel level = health->problems->len > 0 ? all->level : VMQ_HEALTHY;
+	VmqHealthLevel unplanned = VMQ_HEALTHY;
 	g_autoptr(GString) causes = g_string_new(NULL);
 	g_autoptr(GString) text = g_string_new("the verdict is ");
 
 	g_string_append(text, level_names[level]);
 	for (unsigned i = 0; i < health->problems->len; i++) {
-		g_autofree char *key = g_strdup_printf("<%d %s>", all[i].level, all[i].cause);
+		g_autofree char *key = g_strdup_printf("<%d %d %s>", all[i].level,
+		                                       all[i].is_planned, all[i].cause);
 
+		if (!all[i].is_planned)
+			unplanned = MAX(unplanned, all[i].level);
 		if (strstr(causes->str, key) != NULL)
 			continue;
 		g_string_append(causes, key);
@@ -271,7 +293,7 @@ record_change(const VmqHealth *health)
 		news = all;
 		g_string_append_printf(text, ", with fewer problems: %s", news->reason);
 	}
-	if (health_events_write_verdict(level, news != NULL ? news->cause : NULL, text->str)) {
+	if (health_events_write_verdict(unplanned, news != NULL ? news->cause : NULL, text->str)) {
 		g_free(watch.causes);
 		watch.causes = g_strdup(causes->str);
 	}
@@ -281,7 +303,7 @@ static void
 on_watch(G_GNUC_UNUSED void *unused)
 {
 	health_watch();
-	if (watch.causes == NULL && health_is_ready())
+	if (watch.causes == NULL && (health_is_ready() || is_draining()))
 		watch.causes = g_strdup("");
 	if (watch.causes == NULL || core.is_stopping)
 		return;
@@ -289,7 +311,7 @@ on_watch(G_GNUC_UNUSED void *unused)
 
 	g_auto(VmqHealth) health = examine();
 
-	health_events_write_losses(false);
+	health_events_write_losses();
 	record_change(&health);
 }
 
@@ -459,12 +481,18 @@ health_start(const char *(*get_state)(void) )
 }
 
 void
-health_stop(void)
+health_record_losses(void)
 {
 	if (watch.timer != NULL) {
 		findings_update();
-		health_events_write_losses(true);
+		health_events_write_losses();
 	}
+}
+
+void
+health_stop(void)
+{
+	health_record_losses();
 	findings_clear();
 	g_clear_pointer(&watch.timer, vmq_timer_free);
 	g_clear_pointer(&watch.causes, g_free);

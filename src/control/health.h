@@ -16,6 +16,9 @@
 void health_start(const char *(*get_state)(void) );
 void health_stop(void);
 
+/* When a stop begins, so that the last losses still reach the other nodes. */
+void health_record_losses(void);
+
 /* From now on the node searches for late consumers, and records losses and verdicts. */
 void health_watch(void);
 

@@ -2,23 +2,31 @@
 /* health_events.c - writes losses and changes of the verdict into the timeline, without flooding it */
 #include "control/health_events.h"
 
-#include <internal/timeline.h>
+#include "control/history_copies.h"
+#include "core/timeline.h"
+
 #include <vibemq/loop.h>
 
 /* After a burst of events, each source may add one in EVENT_MS: 144 in a day. */
 #define EVENT_MS      INT64_C(600000)
-#define LOSS_BURST    12
+#define LOSS_BURST    6
 #define VERDICT_BURST 40
 
 typedef struct {
 	int64_t refilled_ms; /* when it has a whole burst again */
 } Allowance;
 
+typedef struct {
+	uint64_t id, n; /* of an event */
+} Written;
+
+/* Without allowance a sum goes on growing, and so do its events. */
 static struct {
 	Losses    sum;
+	Written   written[LOSSES_NAMED + 1];
 	int64_t   since_ms;
 	Allowance allowance;
-} unwritten[VMQ_N_LOSS_KINDS];
+} sums[VMQ_N_LOSS_KINDS];
 
 static bool
 take_allowance(Allowance *allowance, unsigned burst, unsigned n_events)
@@ -32,47 +40,60 @@ take_allowance(Allowance *allowance, unsigned burst, unsigned n_events)
 void
 health_events_add_losses(VmqLossKind kind, const Losses *losses)
 {
-	if (unwritten[kind].sum.n_named == 0)
-		unwritten[kind].since_ms = vmq_now_ms();
-	losses_merge(&unwritten[kind].sum, losses);
+	if (sums[kind].sum.n_named == 0)
+		sums[kind].since_ms = vmq_now_ms();
+	losses_merge(&sums[kind].sum, losses);
 }
 
+/* Writes a part of the sum if it has grown. Its event keeps its id, and so is replaced. */
 static void
-write_loss(VmqLossKind kind, const char *queue, const char *who, uint64_t n, const char *why)
+write_loss(VmqLossKind kind, unsigned part, const char *queue, const char *who, uint64_t n,
+           const char *why)
 {
-	int64_t     minutes = (vmq_now_ms() - unwritten[kind].since_ms + 30000) / 60000;
+	int64_t     minutes = (vmq_now_ms() - sums[kind].since_ms + 30000) / 60000;
 	const char *fate = n == 1 ? "was dropped" : "were dropped";
 	char        span[48] = "";
+	Written    *written = &sums[kind].written[part];
 
+	if (n == written->n)
+		return;
 	if (kind == VMQ_LOSS_DEAD_LETTER)
 		fate = n == 1 ? "became a dead letter" : "became dead letters";
 	if (minutes > 0)
 		g_snprintf(span, sizeof(span), " in the last %" G_GINT64_FORMAT " min", minutes);
-	vmq_timeline_add(VMQ_EVENT_LOSS, kind <= VMQ_LOSS_OF_CLIENT ? VMQ_LOG_ERROR : VMQ_LOG_WARN,
-	                 queue, n, "%" G_GUINT64_FORMAT " message%s for %s %s%s: %s", n,
-	                 n == 1 ? "" : "s", who, fate, span, why);
+
+	g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT " message%s for %s %s%s: %s",
+	                                        n, n == 1 ? "" : "s", who, fate, span, why);
+	TimelineEvent   *event = timeline_event_new(queue, text);
+
+	event->kind = VMQ_EVENT_LOSS;
+	event->level = kind <= VMQ_LOSS_OF_CLIENT ? VMQ_LOG_ERROR : VMQ_LOG_WARN;
+	event->count = n;
+	event->id = written->id;
+	*written = (Written){timeline_add(event), n};
 }
 
 void
-health_events_write_losses(bool is_last)
+health_events_write_losses(void)
 {
 	for (VmqLossKind kind = 0; kind < VMQ_N_LOSS_KINDS; kind++) {
-		Losses *sum = &unwritten[kind].sum;
+		Losses *sum = &sums[kind].sum;
 
-		if (!is_last && !take_allowance(&unwritten[kind].allowance, LOSS_BURST,
-		                                sum->n_named + (sum->n_other > 0)))
-			continue;
-		for (const Loss *loss = sum->named; loss < sum->named + sum->n_named; loss++) {
+		for (unsigned i = 0; i < sum->n_named; i++) {
+			const Loss      *loss = &sum->named[i];
 			g_autofree char *who = consumer_describe(loss_get_consumer(loss));
-			g_autofree char *queue = g_utf8_make_valid(loss->name, -1);
 
-			write_loss(kind, queue, who, loss->n, loss->why);
+			write_loss(kind, i, loss->name, who, loss->n, loss->why);
 		}
-		if (sum->n_other > 0)
-			write_loss(kind, NULL, "further queues", sum->n_other,
-			           "they are too many to be named");
-		*sum = (Losses){0};
+		write_loss(kind, LOSSES_NAMED, "", "further queues", sum->n_other,
+		           "they are too many to be named");
+		if (take_allowance(&sums[kind].allowance, LOSS_BURST,
+		                   sum->n_named + (sum->n_other > 0))) {
+			*sum = (Losses){0};
+			memset(sums[kind].written, 0, sizeof(sums[kind].written));
+		}
 	}
+	history_copies_send();
 }
 
 bool
@@ -84,6 +105,7 @@ health_events_write_verdict(VmqHealthLevel level, const char *cause, const char 
 	if (!take_allowance(&allowance, VERDICT_BURST, 1))
 		return false;
 	vmq_timeline_add(VMQ_EVENT_HEALTH, levels[level], cause, 0, "%s", text);
+	history_copies_send();
 	if (level == VMQ_HEALTHY)
 		vmq_info("health", "%s", text);
 	else

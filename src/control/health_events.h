@@ -11,7 +11,10 @@
 #include <vibemq/control.h>
 
 void health_events_add_losses(VmqLossKind kind, const Losses *losses);
-void health_events_write_losses(bool is_last); /* those that are due, or at the stop all */
+void health_events_write_losses(void); /* also sends new events to the other nodes */
 
-/* Records and logs a change. False: there were too many; tell the verdict again later. */
+/*
+ * Records and logs a change. `level` is that of the worst problem that was not planned.
+ * False: there were too many changes; tell the verdict again later.
+ */
 bool health_events_write_verdict(VmqHealthLevel level, const char *cause, const char *text);

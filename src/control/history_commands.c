@@ -19,8 +19,10 @@
 #define MAX_COUNT     500
 #define MAX_STEPS     336
 
-/* Nodes that record the same text within this time mean the same event. */
+/* Nodes that record the same text about the cluster within this time mean the same event. */
 #define SAME_EVENT_MS 30000
+
+static const char too_old[] = "its version keeps no history";
 
 static const char *const figure_names[N_FIGURES] = {"measured_ms", "client_ms", "received",
                                                     "sent",        "dropped",   "waiting"};
@@ -32,7 +34,10 @@ typedef struct {
 } Filter;
 
 typedef struct {
-	int64_t     at_ms, count;
+	int64_t     at_ms, count, id;
+	int64_t     place;      /* among the lines, which orders the events of one millisecond */
+	bool        is_copy;    /* another node than `node` has told it */
+	bool        is_matched; /* it has no id, and a copy of it was found */
 	const char *node, *kind, *level, *subject, *text;
 	GPtrArray  *nodes; /* all that have recorded it; NULL: it is merged into another row */
 } Row;
@@ -94,11 +99,14 @@ find_skew(const Query *query, JsonObject *line)
 }
 
 static void
-take_event(Query *query, JsonObject *line)
+take_event(Query *query, JsonObject *line, bool is_copy)
 {
 	Row row = {.at_ms = get_number(line, "at_ms") - find_skew(query, line),
 	           .count = get_number(line, "count"),
-	           .node = keep_text(query, line, "node"),
+	           .id = get_number(line, "id"),
+	           .place = query->rows->len,
+	           .is_copy = is_copy,
+	           .node = keep_text(query, line, is_copy ? "origin" : "node"),
 	           .kind = keep_text(query, line, "kind"),
 	           .level = keep_text(query, line, "level"),
 	           .subject = keep_text(query, line, "subject"),
@@ -124,7 +132,9 @@ on_line(JsonObject *line, void *data)
 	const char *type = survey_get_text(line, "type");
 
 	if (g_str_equal(type, "event"))
-		take_event(query, line);
+		take_event(query, line, false);
+	else if (g_str_equal(type, "copy") && !query->is_local)
+		take_event(query, line, true);
 	else if (g_str_equal(type, "step") && get_number(line, "step") < MAX_STEPS)
 		take_step(query->steps[get_number(line, "step")], line);
 	else if (g_str_equal(type, "down") && !query->is_local)
@@ -134,7 +144,7 @@ on_line(JsonObject *line, void *data)
 		g_hash_table_insert(
 			query->missing, keep_text(query, line, "node"),
 			g_str_has_prefix(survey_get_text(line, "error"), "there is no command")
-				? (char *) "its version keeps none"
+				? (char *) too_old
 				: keep_text(query, line, "error"));
 }
 
@@ -178,13 +188,29 @@ end_query(G_GNUC_UNUSED void *unused, uint64_t position)
 }
 
 static void
-put_missing(void *node, void *why, void *answer)
+warn(VmqAnswer *answer, char *text)
 {
-	g_autofree char *text =
-		g_strdup_printf("the history of %s is missing: %s", (char *) node, (char *) why);
-
 	vmq_answer_line(answer, "warning");
 	vmq_answer_text(answer, "warning", text);
+	g_free(text);
+}
+
+static void
+put_missing_events(void *node, void *why, void *answer)
+{
+	const char *except = why != too_old ? ", except the losses, dead letters and verdicts that "
+	                                      "it has sent to other nodes"
+	                                    : "";
+
+	warn(answer, g_strdup_printf("the history of %s is missing%s: %s", (char *) node, except,
+	                             (char *) why));
+}
+
+static void
+put_missing_steps(void *node, void *why, void *answer)
+{
+	warn(answer, g_strdup_printf("the share of %s in the charts is missing: %s", (char *) node,
+	                             (char *) why));
 }
 
 /* ---- timeline ---- */
@@ -223,9 +249,9 @@ matches(const Filter *filter, const TimelineEvent *event, int64_t ago_ms)
 }
 
 static void
-put_row(VmqAnswer *answer, const Row *row)
+put_row(VmqAnswer *answer, const char *type, const Row *row)
 {
-	vmq_answer_line(answer, "event");
+	vmq_answer_line(answer, type);
 	vmq_answer_number(answer, "at_ms", row->at_ms);
 	vmq_answer_text(answer, "kind", row->kind);
 	vmq_answer_text(answer, "level", row->level);
@@ -237,20 +263,25 @@ put_row(VmqAnswer *answer, const Row *row)
 static void
 put_own_event(VmqAnswer *answer, const TimelineEvent *event)
 {
+	static const char *const series[VMQ_N_EVENT_KINDS] = {[VMQ_EVENT_HEALTH] = "recoveries",
+	                                                      [VMQ_EVENT_CHANGE] = "such commands",
+	                                                      [VMQ_EVENT_LOGIN] = "failed logins"};
 	g_autoptr(GString) text = g_string_new(event->text);
+	bool is_copy = event->origin[0] != '\0';
 
-	if (event->kind == VMQ_EVENT_LOGIN && event->count > 1)
-		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " failed logins)",
-		                       event->count);
-	if (event->kind == VMQ_EVENT_CHANGE && event->count > 1)
-		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " such commands)",
-		                       event->count);
-	put_row(answer, &(Row){.at_ms = history_get_time(event),
-	                       .count = (int64_t) event->count,
-	                       .kind = timeline_kinds[event->kind],
-	                       .level = timeline_levels[event->level],
-	                       .subject = event->subject,
-	                       .text = text->str});
+	if (series[event->kind] != NULL && event->count > 1)
+		g_string_append_printf(text, " (the last of %" G_GUINT64_FORMAT " %s)",
+		                       event->count, series[event->kind]);
+	/* 0.3.0 ignores the type "copy". */
+	put_row(answer, is_copy ? "copy" : "event",
+	        &(Row){.at_ms = history_get_time(event),
+	               .count = (int64_t) event->count,
+	               .kind = timeline_kinds[event->kind],
+	               .level = timeline_levels[event->level],
+	               .subject = event->subject,
+	               .text = text->str});
+	vmq_answer_number(answer, "id", (int64_t) event->id);
+	vmq_answer_text(answer, "origin", is_copy ? event->origin : NULL);
 	vmq_answer_number(answer, "now_ms", clock_wall_ms());
 }
 
@@ -261,17 +292,35 @@ end_own_timeline(G_GNUC_UNUSED void *unused, uint64_t position)
 		g_ptr_array_unref((GPtrArray *) (uintptr_t) position);
 }
 
-/* The newest first. One more than is wanted shows that there are older ones. */
+static int
+compare_times(gconstpointer a, gconstpointer b)
+{
+	int64_t one = history_get_time(*(TimelineEvent *const *) a);
+	int64_t other = history_get_time(*(TimelineEvent *const *) b);
+
+	return (one > other) - (one < other);
+}
+
+/*
+ * The newest first. One more than is wanted shows that there are older ones. Copies are counted
+ * apart, because the node that asks may ignore them.
+ */
 static GPtrArray *
 choose_events(const Filter *filter)
 {
 	g_autoptr(GPtrArray) all = timeline_copy();
 	GPtrArray *chosen = g_ptr_array_new_with_free_func(g_free);
 	int64_t    now_ms = clock_wall_ms();
+	unsigned   n_own = 0, n_copies = 0;
 
-	for (unsigned i = all->len; i-- > 0 && chosen->len <= filter->count;)
-		if (matches(filter, all->pdata[i], now_ms - history_get_time(all->pdata[i])))
+	g_ptr_array_sort(all, compare_times); /* a copy may have come late */
+	for (unsigned i = all->len; i-- > 0;) {
+		const TimelineEvent *event = all->pdata[i];
+
+		if (matches(filter, event, now_ms - history_get_time(event)) &&
+		    (event->origin[0] != '\0' ? n_copies++ : n_own++) <= filter->count)
 			g_ptr_array_add(chosen, g_steal_pointer(&all->pdata[i]));
+	}
 	return chosen;
 }
 
@@ -300,29 +349,109 @@ run_own_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswe
 static int
 oldest_first(gconstpointer a, gconstpointer b)
 {
-	const Row *one = a, *other = b;
+	const Row *one = *(Row *const *) a, *other = *(Row *const *) b;
 
-	return (one->at_ms > other->at_ms) - (one->at_ms < other->at_ms);
+	if (one->at_ms != other->at_ms)
+		return one->at_ms < other->at_ms ? -1 : 1;
+	return (one->place > other->place) - (one->place < other->place);
 }
 
-/* Returns the rows that are left. Each loss and command is an event of its own, whatever its text. */
+/* The rows of one event follow each other. First comes the latest version, if possible from its own node. */
+static int
+compare_versions(gconstpointer a, gconstpointer b)
+{
+	const Row *one = a, *other = b;
+
+	if (one->node != other->node)
+		return strcmp(one->node, other->node);
+	if (one->id != other->id)
+		return one->id < other->id ? -1 : 1;
+	if (one->id != 0 && one->count != other->count)
+		return one->count > other->count ? -1 : 1;
+	return one->is_copy - other->is_copy;
+}
+
+/* A node that has gone back to 0.3.0 has forgotten its ids, so text and time must identify the original. */
+static bool
+match_original(GArray *rows, unsigned first_of_node, const Row *copy)
+{
+	for (Row *row = &g_array_index(rows, Row, first_of_node); row->id == 0; row++) {
+		if (!row->is_matched && row->text == copy->text &&
+		    ABS(row->at_ms - copy->at_ms) <= SAME_EVENT_MS) {
+			row->is_matched = true;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Returns one row for each event of each node, the oldest first. */
+static GPtrArray *
+drop_duplicates(GArray *rows)
+{
+	GPtrArray *distinct = g_ptr_array_new();
+
+	g_array_sort(rows, compare_versions);
+	for (unsigned i = 0, first_of_node = 0; i < rows->len; i++) {
+		Row *row = &g_array_index(rows, Row, i);
+
+		if (i == 0 || row[-1].node != row->node)
+			first_of_node = i;
+		else if (row->id != 0 &&
+		         (row[-1].id == row->id ||
+		          (row->is_copy && match_original(rows, first_of_node, row))))
+			continue;
+		g_ptr_array_add(distinct, row);
+	}
+	g_ptr_array_sort(distinct, oldest_first);
+	return distinct;
+}
+
+/*
+ * Whether other nodes can have seen the same occurrence, because it is about another node or the cluster.
+ * `sharing` has the nodes whose last verdict was such a one: that they are healthy again is one event, too.
+ */
+static bool
+is_shared(const Row *row, GHashTable *sharing)
+{
+	static const char *const causes[] = {"node_down", "handover",    "no_journal",
+	                                     "old_node",  "coordinator", "stop_prepared",
+	                                     NULL};
+
+	if (g_str_equal(row->kind, "run"))
+		return g_str_equal(row->subject, "stop");
+	if (!g_str_equal(row->kind, "health") || row->count > 0)
+		return g_str_equal(row->kind, "node") || g_str_equal(row->kind, "failover");
+
+	bool was_shared = g_hash_table_remove(sharing, row->node);
+
+	if (!g_strv_contains(causes, row->subject))
+		return was_shared && *row->subject == '\0';
+	g_hash_table_add(sharing, (char *) row->node);
+	return true;
+}
+
+/* Returns the rows that are left. */
 static GPtrArray *
 merge_rows(GArray *rows)
 {
 	g_autoptr(GHashTable) latest =
 		g_hash_table_new(NULL, NULL); /* equal texts are one pointer */
+	g_autoptr(GHashTable) sharing = g_hash_table_new(NULL, NULL);
+	g_autoptr(GPtrArray) distinct = drop_duplicates(rows);
 	GPtrArray *merged = g_ptr_array_new();
 
-	g_array_sort(rows, oldest_first);
-	for (unsigned i = 0; i < rows->len; i++) {
-		Row *row = &g_array_index(rows, Row, i),
-		    *first = g_hash_table_lookup(latest, row->text);
+	for (unsigned i = 0; i < distinct->len; i++) {
+		Row *row = distinct->pdata[i];
+		bool may_merge = is_shared(row, sharing);
+		Row *first = may_merge ? g_hash_table_lookup(latest, row->text) : NULL;
 
-		if (first == NULL || row->count > 0 || row->at_ms - first->at_ms > SAME_EVENT_MS ||
+		if (first == NULL || row->at_ms - first->at_ms > SAME_EVENT_MS ||
 		    g_ptr_array_find(first->nodes, row->node, NULL)) {
 			first = row;
 			row->nodes = g_ptr_array_new_null_terminated(1, NULL, TRUE);
-			g_hash_table_insert(latest, (char *) row->text, row);
+			if (may_merge)
+				g_hash_table_insert(latest, (char *) row->text, row);
 			g_ptr_array_add(merged, row);
 		}
 		g_ptr_array_add(first->nodes, (char *) row->node);
@@ -365,7 +494,7 @@ run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *a
 
 		g_autofree char *nodes = g_strjoinv(", ", (char **) row->nodes->pdata);
 
-		put_row(answer, row);
+		put_row(answer, "event", row);
 		vmq_answer_text(answer, "nodes", *nodes != '\0' ? nodes : NULL);
 	}
 	if (rows->len > filter.count) {
@@ -374,7 +503,7 @@ run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *a
 		                "there are older events: use --until, --kind or --count");
 		vmq_answer_text(answer, "code", "more");
 	}
-	g_hash_table_foreach(query->missing, put_missing, answer);
+	g_hash_table_foreach(query->missing, put_missing_events, answer);
 	return VMQ_ANSWER_DONE;
 }
 
@@ -461,7 +590,7 @@ run_charts(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *ans
 	vmq_answer_number(answer, "at_ms", asked_ms);
 	for (unsigned i = 0; i < n; i++)
 		put_step(answer, from_ms + i * step_ms, query->steps[i]);
-	g_hash_table_foreach(query->missing, put_missing, answer);
+	g_hash_table_foreach(query->missing, put_missing_steps, answer);
 	return VMQ_ANSWER_DONE;
 }
 

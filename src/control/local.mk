@@ -8,6 +8,7 @@ libcontrol_la_SOURCES = src/control/answer.c src/control/answer.h src/control/as
 	src/control/why.c src/control/why.h
 libcontrol_la_SOURCES += src/control/backup.c src/control/backup.h src/control/restore.c src/control/restore.h
 libcontrol_la_SOURCES += src/control/history_commands.c src/control/history_commands.h \
+	src/control/history_copies.c src/control/history_copies.h \
 	src/control/past.c src/control/past.h src/control/past_file.c src/control/past_file.h
 libcontrol_la_SOURCES += src/control/compose.c src/control/compose.h src/control/publishing.c src/control/publishing.h
 libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/find.c src/control/find.h \
@@ -45,7 +46,7 @@ tests_unit_test_balance_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_balance_LDADD = libcontrol.la $(UNIT_LIBS)
 endif
 
-dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py
+dist_check_SCRIPTS += tests/wire/history.py tests/cluster/history.py tests/cluster/history_copies.py
 EXTRA_DIST += tests/lib/history.py
 check_PROGRAMS += tests/fuzz/fuzz-history
 tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz-history.c

@@ -33,10 +33,13 @@ past_print(const Past *past)
 	for (unsigned i = 0; i < past->events->len; i++) {
 		const TimelineEvent *event = past->events->pdata[i];
 
-		g_string_printf(line, "event\t%" PRId64 "\t%s\t%s\t%" PRIu64 "\t%s\t%s",
-		                event->at_ms + (event->is_restored ? 0 : past->offset_ms),
+		g_string_printf(line, "%s\t%" PRId64 "\t%s\t%s\t%" PRIu64 "\t%s\t%s\t%" PRIu64,
+		                event->origin[0] != '\0' ? "copy" : "event",
+		                MAX(event->at_ms + (event->is_restored ? 0 : past->offset_ms), 0),
 		                timeline_kinds[event->kind], timeline_levels[event->level],
-		                event->count, event->subject, event->text);
+		                event->count, event->subject, event->text, event->id);
+		if (event->origin[0] != '\0')
+			g_string_append_printf(line, "\t%s", event->origin);
 		put_line(out, line);
 	}
 	for (unsigned i = 0; i < past->minutes->len; i++) {
@@ -66,15 +69,16 @@ find_name(const char *const *names, const char *name)
 }
 
 static bool
-read_event(Past *past, char **fields)
+read_event(Past *past, char **fields, const char *origin)
 {
 	int     kind = find_name(timeline_kinds, fields[1]);
 	int     level = find_name(timeline_levels, fields[2]);
-	int64_t at_ms, count;
+	int64_t at_ms, count, id = 0;
 
 	if (kind < 0 || level < 0) /* of a later version */
 		return true;
-	if (!read_number(fields[0], &at_ms) || !read_number(fields[3], &count))
+	if (!read_number(fields[0], &at_ms) || !read_number(fields[3], &count) ||
+	    (fields[6] != NULL && !read_number(fields[6], &id)))
 		return false;
 
 	TimelineEvent *event = timeline_event_new(fields[4], fields[5]);
@@ -84,6 +88,8 @@ read_event(Past *past, char **fields)
 	event->kind = (VmqEventKind) kind;
 	event->level = (VmqLogLevel) level;
 	event->count = (uint64_t) count;
+	event->id = (uint64_t) id;
+	timeline_event_set_origin(event, origin);
 	g_ptr_array_add(past->events, event);
 	return true;
 }
@@ -113,7 +119,9 @@ read_line(Past *past, const char *line)
 	unsigned n = g_strv_length(fields);
 
 	if (g_str_equal(fields[0], "event"))
-		return n >= 7 && read_event(past, fields + 1);
+		return n >= 7 && read_event(past, fields + 1, "");
+	if (g_str_equal(fields[0], "copy"))
+		return n >= 9 && *fields[8] != '\0' && read_event(past, fields + 1, fields[8]);
 	if (g_str_equal(fields[0], "minute"))
 		return n >= 2 + N_FIGURES && read_minute(past, fields + 1);
 	if (!g_str_equal(fields[0], "saved"))

@@ -6,9 +6,11 @@
  * them. So damage costs only the lines that it hits. Unknown lines and further fields are ignored.
  *
  *     saved   MS  running|stopped
- *     event   MS  KIND  LEVEL  COUNT  SUBJECT  TEXT
+ *     event   MS  KIND  LEVEL  COUNT  SUBJECT  TEXT  ID
+ *     copy    MS  KIND  LEVEL  COUNT  SUBJECT  TEXT  ID  NODE
  *     minute  NUMBER  FIGURE...
  *
+ * A copy is an event of another node. 0.3.0 knows neither copies nor ids.
  * Times count from 1970. Threads: one at a time.
  */
 #pragma once

@@ -9,6 +9,7 @@
 #include "control/groups.h"
 #include "control/history.h"
 #include "control/history_commands.h"
+#include "control/history_copies.h"
 #include "control/letters.h"
 #include "control/live.h"
 #include "control/messages.h"
@@ -174,6 +175,7 @@ control_start(void)
 	top_start();
 	vmq_commands_add(NULL, commands_list, NULL);
 	history_start();
+	history_copies_start();
 	vmq_commands_add(NULL, history_commands, NULL);
 }
 
@@ -194,6 +196,7 @@ control_listen(const char *path, mode_t mode, GError **error)
 void
 control_stop(void)
 {
+	history_copies_stop();
 	history_stop();
 	restore_stop();
 	resend_stop();

@@ -5,12 +5,17 @@
 #include "base/clock.h"
 #include "run/lock.h"
 
-/* After so many commands with one subject and no pause, one event stands for all further ones. */
+#include <vibemq/hash.h>
+
+/* After so many counted events with one subject and no pause, one event stands for all further ones. */
 #define SERIES_LENGTH   10
 #define SERIES_PAUSE_MS (5 * 60 * 1000)
 
 /* If its kind is full, a subject with so many events pushes out only its own. */
 #define PER_SUBJECT (TIMELINE_PER_KIND / 5)
+
+/* An id has so many bits more than 32, which the numbers of the file "history" can hold. */
+#define ID_EXTRA_BITS 14
 
 const char *const timeline_kinds[] = {"run",    "node",   "failover", "health", "loss",
                                       "reload", "change", "login",    NULL};
@@ -23,6 +28,7 @@ static struct {
 	GQueue   events;
 	unsigned n_of_kind[VMQ_N_EVENT_KINDS];
 	unsigned news;
+	uint64_t serial, serial_of_kind[VMQ_N_EVENT_KINDS];
 } timeline = {.lock = LOCK_INIT};
 
 static char *
@@ -51,6 +57,14 @@ timeline_event_new(const char *subject, const char *text)
 	return event;
 }
 
+void
+timeline_event_set_origin(TimelineEvent *event, const char *node)
+{
+	g_autofree char *clean = cut_text(node, TIMELINE_ORIGIN_BYTES);
+
+	g_strlcpy(event->origin, clean, sizeof(event->origin));
+}
+
 /* The last event of the long series that `event` continues; NULL: there is none. */
 static GList *
 find_series(const TimelineEvent *event)
@@ -62,6 +76,8 @@ find_series(const TimelineEvent *event)
 	for (GList *link = timeline.events.tail; link != NULL; link = link->prev) {
 		const TimelineEvent *old = link->data;
 
+		if (old->origin[0] != '\0')
+			continue;
 		if (old->is_restored || next_ms - old->at_ms > SERIES_PAUSE_MS)
 			break;
 		if (old->kind != event->kind || old->level != event->level ||
@@ -76,15 +92,53 @@ find_series(const TimelineEvent *event)
 }
 
 static GList *
+find_version(const TimelineEvent *event)
+{
+	for (GList *link = timeline.events.tail; link != NULL; link = link->prev) {
+		const TimelineEvent *old = link->data;
+
+		if (old->id == event->id && old->kind == event->kind &&
+		    g_str_equal(old->origin, event->origin))
+			return link;
+	}
+	return NULL;
+}
+
+/* Whose event makes room in a full kind: the node with most copies if copies have half of it, or else this one. */
+static const char *
+choose_origin(VmqEventKind kind)
+{
+	g_autoptr(GHashTable) counts = g_hash_table_new(vmq_str_hash, g_str_equal);
+	const char *largest = "";
+	unsigned    most = 0, n_copies = 0;
+
+	for (GList *link = timeline.events.tail; link != NULL; link = link->prev) {
+		TimelineEvent *old = link->data;
+
+		if (old->kind != kind || old->origin[0] == '\0')
+			continue;
+
+		unsigned n = GPOINTER_TO_UINT(g_hash_table_lookup(counts, old->origin)) + 1;
+
+		g_hash_table_insert(counts, old->origin, GUINT_TO_POINTER(n));
+		largest = n >= most ? old->origin : largest;
+		most = MAX(most, n);
+		n_copies++;
+	}
+	return n_copies > TIMELINE_PER_KIND / 2 ? largest : "";
+}
+
+static GList *
 find_evicted(const TimelineEvent *event)
 {
-	GList   *of_kind = NULL, *of_subject = NULL;
-	unsigned n = 0;
+	const char *origin = choose_origin(event->kind);
+	GList      *of_kind = NULL, *of_subject = NULL;
+	unsigned    n = 0;
 
 	for (GList *link = timeline.events.tail; link != NULL; link = link->prev) {
 		const TimelineEvent *old = link->data;
 
-		if (old->kind != event->kind)
+		if (old->kind != event->kind || !g_str_equal(old->origin, origin))
 			continue;
 		of_kind = link;
 		if (g_str_equal(old->subject, event->subject)) {
@@ -92,29 +146,59 @@ find_evicted(const TimelineEvent *event)
 			n++;
 		}
 	}
-	return n >= PER_SUBJECT ? of_subject : of_kind;
+	return n > PER_SUBJECT ? of_subject : of_kind;
 }
 
 static void
-append(TimelineEvent *event)
+drop(GList *link)
 {
-	bool   is_summed = event->kind == VMQ_EVENT_CHANGE || event->kind == VMQ_EVENT_LOGIN;
-	GList *replaced = is_summed ? find_series(event) : NULL;
+	timeline.n_of_kind[((const TimelineEvent *) link->data)->kind]--;
+	g_free(link->data);
+	g_queue_delete_link(&timeline.events, link);
+}
 
-	if (replaced != NULL) {
-		event->count += ((const TimelineEvent *) replaced->data)->count;
+/* An own event continues a series as its later version, or else gets a new id. */
+static void
+identify(TimelineEvent *event)
+{
+	const GList *series =
+		event->kind != VMQ_EVENT_LOSS && event->count > 0 ? find_series(event) : NULL;
+
+	if (series != NULL) {
+		event->count += ((const TimelineEvent *) series->data)->count;
+		event->id = ((const TimelineEvent *) series->data)->id;
 	} else {
-		timeline.news |= 1u << event->kind;
-		if (timeline.n_of_kind[event->kind] == TIMELINE_PER_KIND)
-			replaced = find_evicted(event);
+		event->id = ((uint64_t) g_random_int() << ID_EXTRA_BITS ^ g_random_int()) + 1;
 	}
-	if (replaced != NULL) {
-		g_free(replaced->data);
-		g_queue_delete_link(&timeline.events, replaced);
+}
+
+uint64_t
+timeline_add(TimelineEvent *event)
+{
+	lock_take(&timeline.lock);
+	if (event->origin[0] == '\0') {
+		event->at_ms = clock_monotonic_ms();
+		event->serial = timeline.serial_of_kind[event->kind] = ++timeline.serial;
+	}
+	if (event->id == 0)
+		identify(event);
+
+	uint64_t id = event->id;
+	GList   *version = find_version(event);
+
+	if (version != NULL && ((const TimelineEvent *) version->data)->count >= event->count) {
+		g_free(event);
 	} else {
-		timeline.n_of_kind[event->kind]++;
+		if (version != NULL)
+			drop(version);
+		else
+			timeline.news |= 1u << event->kind;
+		g_queue_push_tail(&timeline.events, event);
+		if (++timeline.n_of_kind[event->kind] > TIMELINE_PER_KIND)
+			drop(find_evicted(event));
 	}
-	g_queue_push_tail(&timeline.events, event);
+	lock_release(&timeline.lock);
+	return id;
 }
 
 void
@@ -135,10 +219,20 @@ vmq_timeline_add(VmqEventKind kind, VmqLogLevel level, const char *subject, uint
 	event->kind = kind;
 	event->level = level;
 	event->count = count;
+	timeline_add(event);
+}
+
+uint64_t
+timeline_get_serial(unsigned kinds)
+{
+	uint64_t serial = 0;
+
 	lock_take(&timeline.lock);
-	event->at_ms = clock_monotonic_ms();
-	append(event);
+	for (unsigned i = 0; i < VMQ_N_EVENT_KINDS; i++)
+		if (kinds & 1u << i)
+			serial = MAX(serial, timeline.serial_of_kind[i]);
 	lock_release(&timeline.lock);
+	return serial;
 }
 
 void

@@ -2,6 +2,9 @@
 /*
  * timeline.h - the events that this node remembers, in the order in which it recorded them
  *
+ * Some are *copies* of the events of other nodes. Copies have the room that a kind's own events leave, and at
+ * least half of it.
+ *
  * Owner:   itself, until core_stop().        Threads: any.
  */
 #pragma once
@@ -11,6 +14,7 @@
 #define TIMELINE_PER_KIND      500
 #define TIMELINE_TEXT_BYTES    400
 #define TIMELINE_SUBJECT_BYTES 120
+#define TIMELINE_ORIGIN_BYTES  255
 
 /* It is freed with g_free(). */
 typedef struct {
@@ -19,6 +23,9 @@ typedef struct {
 	VmqEventKind kind;
 	VmqLogLevel  level;
 	uint64_t     count; /* lost messages, or the commands that the event stands for */
+	uint64_t     id;    /* the same in its copies and later versions; 0: 0.3.0 has saved it */
+	uint64_t     serial; /* grows with each own event of this run; 0: it is another one */
+	char         origin[TIMELINE_ORIGIN_BYTES + 1]; /* the node of a copy; empty: this one */
 	char         subject[TIMELINE_SUBJECT_BYTES + 1];
 	char         text[];
 } TimelineEvent;
@@ -28,6 +35,17 @@ extern const char *const timeline_kinds[], *const timeline_levels[];
 
 /* Cuts both texts, and makes them UTF-8 without control characters. The caller sets the rest. */
 TimelineEvent *timeline_event_new(const char *subject, const char *text);
+
+void timeline_event_set_origin(TimelineEvent *event, const char *node); /* cleans it likewise */
+
+/*
+ * Takes an event, and returns its id, which it draws if that is 0. Of two versions with one id and origin, the
+ * one with the higher count stays. An own event gets the present time.
+ */
+uint64_t timeline_add(TimelineEvent *event);
+
+/* The highest serial number among the kinds whose bits are set. */
+uint64_t timeline_get_serial(unsigned kinds);
 
 /* Takes an event of an earlier run, and puts it before all others if its kind has room. */
 void timeline_prepend(TimelineEvent *event);

@@ -476,6 +476,7 @@ stop(const char *signal_name)
 	set_deadline(MOVES_END);
 	vmq_timer_stop(broker.sweep_timer);
 	vmq_timer_stop(broker.certificate_timer); /* it looks at the listeners */
+	health_record_losses();
 	drain_end();
 	listeners_close();
 	router_close_members(core.router);

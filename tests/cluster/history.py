@@ -139,7 +139,7 @@ def after_a_restart_of_all_nodes_a_user_finds_when_one_died_and_what_was_dropped
         browser.lists(".events .pill.idle", [])
         look(browser, "history-week")
         browser.act(".marks .warn", "", "e.dispatchEvent(new Event('click'))")
-        browser.lists(".events td.main", ["degraded: the disk of the journal is full"])
+        browser.lists(".events td.main", ["degraded: the disk of the journal is full"] * 3)
         browser.click(".events button", "Latest")
         browser.sees(".events", "failover of node3")
         assert not browser.exceptions, browser.exceptions

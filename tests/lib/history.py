@@ -22,12 +22,14 @@ def await_saved(daemon, text):
     wait_until(lambda: file_of(daemon).exists() and text in file_of(daemon).read_text(errors="replace"), 60, text)
 
 
+def history_line(*fields):
+    """As src/control/past.h describes it."""
+    text, checksum = "\t".join(map(str, fields)), 5381
+    for byte in text.encode("ascii"):
+        checksum = (33 * checksum + byte) & 0xFFFFFFFF
+    return "%08x\t%s\n" % (checksum, text)
+
+
 def write_history(daemon, lines):
-    """Each line is a list of fields, as src/control/past.h describes them."""
     file_of(daemon).parent.mkdir(exist_ok=True)
-    with open(file_of(daemon), "wb") as file:
-        for fields in lines:
-            text, checksum = "\t".join(map(str, fields)).encode("ascii"), 5381
-            for byte in text:
-                checksum = (33 * checksum + byte) & 0xFFFFFFFF
-            file.write(b"%08x\t%s\n" % (checksum, text))
+    file_of(daemon).write_text("".join(history_line(*fields) for fields in lines))

@@ -12,7 +12,7 @@ from lib.accounts import add
 from lib.clock import set_clock, with_clock
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.disks import fill, mounted
-from lib.history import await_saved, events, file_of, write_history
+from lib.history import await_events, await_saved, events, file_of, history_line, write_history
 from lib.tap import run, skip, test
 from lib.users import LASTING, PASSWORD
 from lib.wait import wait_until
@@ -74,6 +74,12 @@ def history_has_the_samples_and_with_arguments_is_the_timeline(broker):
 
 
 @test
+def a_drain_just_after_the_start_is_recorded(broker):
+    ask(broker, "drain")
+    assert await_events(broker, kind="health", text="is draining")[0]["level"] == "info"
+
+
+@test
 def the_commands_of_a_script_become_few_events(broker):
     for i in range(50):
         assert call(broker, "publish", {"topic": "t/%d" % i, "payload": ""})[0] == 200
@@ -115,6 +121,39 @@ def a_full_week_is_read_has_its_gaps_and_does_not_grow(broker):
     assert [event["subject"] for event in events(broker, since="230m", until="110m")] == ["3", "2"]
     broker.stop()
     assert file_of(broker).read_text().count("\tminute\t") == 10080
+
+
+def copy(broker, origin, *losses):
+    """Each loss is its id, its count, and its age in seconds."""
+    lines = [history_line("event", 10 ** 9 - 1000 * age, "loss", "warn", n, id, "lost\x1b", id)
+             for id, n, age in losses]
+    text = history_line("saved", 10 ** 9, "running") + "".join(lines)
+    return ask(broker, "timeline-copy", origin=origin, events=text)[0]
+
+
+@test
+def events_of_other_nodes_are_checked_kept_once_and_push_out_no_others(broker):
+    def losses():
+        return [(event.get("nodes"), event["count"]) for event in events(broker, kind="loss", count=500)]
+    broker.stop()
+    write_history(broker, [["event", 1000 * i, "loss", "warn", 1, i, "own"] for i in range(500)])
+    broker.start()
+    for n in 5, 7, 7, 6:
+        assert copy(broker, "quiet", (1, n, 3600))["type"] == "copied"
+    event, = events(broker, since="2h", until="59m")
+    assert (event["nodes"], event["count"], event["text"]) == ("quiet", 7, "lost?"), event
+    for origin, *wrong in (["", (2, 1, 0)], ["x" * 256, (2, 1, 0)], ["a", (0, 1, 0)], ["a", (2, -1, 0)],
+                           ["a", (2, 1, -1)], ["a", *[(i, 1, 0) for i in range(1, 34)]], ["a", ("2" * 40000, 1, 0)]):
+        assert ": write " in copy(broker, origin, *wrong)["error"]
+    for text in "no line", history_line("event", 0, "run", "info", 0, "", "forged", 2):
+        assert "events: write " in ask(broker, "timeline-copy", origin="a", events=text)[0]["error"]
+    for first in range(1, 640, 32):
+        copy(broker, "loud", *[(i, 2, 0) for i in range(first, first + 32)])
+    expected = [(None, 1)] * 250 + [("quiet", 7)] + [("loud", 2)] * 249
+    assert losses() == expected and runs(broker) == ["start"]
+    broker.stop()
+    broker.start()
+    assert losses() == expected and file_of(broker).read_text().count("\tloss\t") == 500
 
 
 @test

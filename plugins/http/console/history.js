@@ -96,7 +96,7 @@ export function show({since, kind, text}, signal) {
 		/* By the clock of the broker, as that of the browser may differ. */
 		const until = shown.until && Math.max(0, load.of('span')[0].at_ms - shown.until) + 'ms';
 		const [events, problems] = await Promise.all([ask('timeline', {...shown, until}), ask('timeline', {since, kind: 'problem', count: 500})]);
-		patch(top, errors(events), load.of('warning').map((line) => note('warn', sentence(line.warning))),
+		patch(top, errors(events), [...load.of('warning'), ...events.of('warning')].filter((line) => line.code !== 'more').map((line) => note('warn', sentence(line.warning))),
 			charts(load, [...problems.of('event'), ...events.of('event')], choose));
 		patch(list, timeline(events, shown, choose));
 	});
