@@ -9,6 +9,7 @@ import {first_expiry} from './letters.js';
 import {NODE, section, table} from './parts.js';
 import {poll} from './poll.js';
 import {queue_link} from './queues.js';
+import {explain} from './remedy.js';
 
 /* More owners of dead letters are only counted. */
 const MAX_OWNERS = 3;
@@ -60,7 +61,7 @@ async function drops() {
 	for (const line of (await ask('counters', {counter: '*_dropped_*'})).of('counter'))
 		reasons.set(line.help, (reasons.get(line.help) || 0) + line.value);
 	return table([
-		{title: 'Reason', kind: 'main.plain', get: ([help]) => help.replace(/^(QoS 0 )?[Mm]essages (dropped )?(because )?/, '')},
+		{title: 'Reason', kind: 'main.plain', get: ([help]) => explain(help.replace(/^(QoS 0 )?[Mm]essages (dropped )?(because )?/, ''))},
 		{title: 'Messages', kind: 'number', get: ([, n]) => number(n)},
 	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No message was dropped.');
 }
