@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include <internal/certificates.h>
 #include <vibemq/loop.h>
 #include <vibemq/plugin.h>
 
@@ -135,10 +136,12 @@ start(Bridge *bridge)
 
 	while (bridge->remotes->len > 0)
 		g_ptr_array_add(old, g_ptr_array_steal_index(bridge->remotes, 0));
+	vmq_certificates_remove("bridge");
 	for (guint i = 0; i < bridge->settings->len; i++) {
 		RemoteSettings *settings = g_steal_pointer(&bridge->settings->pdata[i]);
 		Remote         *remote = take_remote(old, settings->name);
 
+		vmq_certificates_add("bridge", settings->name, settings->tls);
 		if (remote != NULL)
 			remote = remote_reload(remote, settings);
 		else

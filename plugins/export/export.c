@@ -7,6 +7,7 @@
 #include "unfit.h"
 
 #include <curl/curl.h>
+#include <internal/certificates.h>
 #include <internal/tap.h>
 #include <vibemq/plugin.h>
 
@@ -84,9 +85,11 @@ update_engines(Plugin *plugin)
 {
 	GPtrArray *engines = plugin->engines;
 
+	vmq_certificates_remove("export");
 	for (guint i = 0, at; i < plugin->settings->len; i++) {
 		Settings *settings = plugin->settings->pdata[i];
 
+		vmq_certificates_add_file("export", settings->name, settings->cert);
 		if (g_ptr_array_find_with_equal_func(engines, settings->name, has_name, &at)) {
 			engine_reload(engines->pdata[at], settings);
 			g_ptr_array_add(engines, g_ptr_array_steal_index(engines, at));

@@ -11,6 +11,7 @@
 #include "strict.h"
 #include "v1.h"
 
+#include <internal/certificates.h>
 #include <vibemq/plugin.h>
 
 #define TEXT "Content-Type: text/plain; charset=utf-8\r\n"
@@ -581,6 +582,14 @@ reload_tokens(Http *http, const VmqConf *conf)
 	access_warn(access);
 }
 
+static void
+set_tls(Http *http, VmqTls *tls)
+{
+	vmq_certificates_remove("console");
+	vmq_certificates_add("console", server_get_address(http->server), tls);
+	server_set_tls(http->server, tls);
+}
+
 /* Tokens must not begin to cross the network in the clear because a line was lost. */
 static void
 reload_tls(Http *http, const VmqConf *conf)
@@ -590,7 +599,7 @@ reload_tls(Http *http, const VmqConf *conf)
 	if (!read_tls(conf, &tls, NULL))
 		return;
 	if ((tls != NULL) == http->has_tls) {
-		server_set_tls(http->server, tls);
+		set_tls(http, tls);
 		return;
 	}
 	vmq_warn("http", "only a restart can add or remove tls, so it stays as it is");
@@ -644,7 +653,7 @@ http_init(VmqHost *host, const VmqConf *conf, GError **error)
 	if (!vmq_conf_has(conf, "address"))
 		server_add_address(http->server, "[::1]:0");
 	http->has_tls = tls != NULL;
-	server_set_tls(http->server, tls);
+	set_tls(http, tls);
 	running = http;
 	access_warn(http->access);
 	vmq_info("http", "http%s://%s%s", http->has_tls ? "s" : "",

@@ -13,7 +13,7 @@
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "journal/journal.h"
-#include "net/listener.h"
+#include "net/certificates.h"
 #include "queue/stuck.h"
 
 #include <internal/control.h>
@@ -174,22 +174,30 @@ check_memory(VmqHealth *health)
 		                  "%s", reason);
 }
 
+static bool
+is_of_listener(const CertificateInfo *owner)
+{
+	return g_str_equal(owner->kind, CERTIFICATE_OF_LISTENER);
+}
+
 static void
 check_resources(VmqHealth *health)
 {
-	ListenerInfo listener;
+	CertificateInfo owner;
 
 	if (journal_is_open() && (vmq_journal_is_full() || journal_is_stalled()))
 		vmq_health_report(health, VMQ_DEGRADED, "disk_full", "free some space",
 		                  "the disk of the journal is full, so messages and sessions that "
 		                  "need it are refused");
 	check_memory(health);
-	for (unsigned i = 0; listeners_get(i, &listener); i++)
-		if (listener.expires_s < 0)
-			vmq_health_report(health, VMQ_DEGRADED, "certificate",
-			                  "renew it, and reload",
-			                  "a certificate or the crl of the listener %s has expired",
-			                  listener.address);
+	for (unsigned i = 0; certificates_get(i, &owner); i++)
+		if (owner.expires_s < 0)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "certificate",
+				"renew it, and reload; look at every certificate of the chain",
+				"a certificate%s of the %s %s has expired",
+				is_of_listener(&owner) ? " or the crl" : "", owner.kind,
+				owner.name);
 }
 
 static void
@@ -303,6 +311,7 @@ static void
 on_watch(G_GNUC_UNUSED void *unused)
 {
 	health_watch();
+	certificates_check();
 	if (watch.causes == NULL && (health_is_ready() || is_draining()))
 		watch.causes = g_strdup("");
 	if (watch.causes == NULL || core.is_stopping)
@@ -410,6 +419,26 @@ run_here(G_GNUC_UNUSED void *unused, G_GNUC_UNUSED const VmqRequest *request, Vm
 	return VMQ_ANSWER_DONE;
 }
 
+/* The command "listeners" has the certificates of listeners. */
+static VmqAnswerState
+run_for_metrics(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
+{
+	CertificateInfo owner;
+
+	run_here(unused, request, answer, position);
+	for (unsigned i = 0; certificates_get(i, &owner); i++) {
+		if (is_of_listener(&owner))
+			continue;
+
+		g_autofree char *name = g_strconcat(owner.kind, " ", owner.name, NULL);
+
+		vmq_answer_line(answer, "certificate");
+		vmq_answer_text(answer, "owner", name);
+		vmq_answer_number(answer, "expires_s", owner.expires_s);
+	}
+	return VMQ_ANSWER_DONE;
+}
+
 /* Every release tells its worst problem with its status. The further ones need 0.3.0. */
 typedef struct {
 	Survey *status, *further;
@@ -469,7 +498,7 @@ static const VmqCommand commands[] = {
 	{.name = "health-here",
          .help = "lists the problems of this node, for its metrics and for other nodes",
          .flags = VMQ_COMMAND_INTERNAL,
-         .run = run_here},
+         .run = run_for_metrics},
 	{.name = NULL},
 };
 
@@ -494,6 +523,7 @@ health_stop(void)
 {
 	health_record_losses();
 	findings_clear();
+	vmq_certificates_remove(NULL);
 	g_clear_pointer(&watch.timer, vmq_timer_free);
 	g_clear_pointer(&watch.causes, g_free);
 	g_clear_slist(&checks, g_free);

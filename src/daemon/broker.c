@@ -91,7 +91,6 @@ static struct {
 	BrokerLoad  load;
 	bool        is_interrupted; /* by a signal during the start */
 	VmqTimer   *sweep_timer, *extend_timer, *long_wait_timer, *drain_timer;
-	VmqTimer   *certificate_timer;
 	unsigned    n_restored;  /* of restore_steps */
 	const char *waiting_for; /* the last result of plugins_waiting(); NULL: none yet */
 	enum { HOOK_DUE, HOOK_RUNNING, HOOK_DONE } ready_hook;
@@ -227,12 +226,6 @@ get_state_code(void)
 
 /* ---- reload ---- */
 
-static void
-check_certificates(G_GNUC_UNUSED void *unused)
-{
-	vmq_timer_set(broker.certificate_timer, listeners_check_certificates());
-}
-
 /* If this fails, listeners_discard() undoes it. */
 static bool
 prepare_listeners(const Settings *settings, GError **error)
@@ -265,7 +258,7 @@ apply(VmqConf *conf, Settings *settings)
 	operate_apply(settings);
 	listeners_apply(conn_accept); /* now, as plugins have their new rules */
 	conns_check_listeners();
-	check_certificates(NULL);
+	listeners_note_certificates();
 	g_ptr_array_add(broker.old_confs, broker.conf);
 	broker.conf = conf;
 	broker.settings = *settings;
@@ -475,7 +468,6 @@ stop(const char *signal_name)
 	notify_extend(settings->drain_timeout_ms + STOP_MARGIN_MS);
 	set_deadline(MOVES_END);
 	vmq_timer_stop(broker.sweep_timer);
-	vmq_timer_stop(broker.certificate_timer); /* it looks at the listeners */
 	health_record_losses();
 	drain_end();
 	listeners_close();
@@ -567,7 +559,7 @@ open_to_clients(void)
 		vmq_invoke(i, restore_timers, NULL, NULL);
 	restore_timers(NULL);
 	listeners_apply(conn_accept);
-	check_certificates(NULL);
+	listeners_note_certificates();
 	broker.state = BROKER_WAITING;
 	broker.waiting_for = NULL;
 	update_readiness();
@@ -656,7 +648,6 @@ start(GError **error)
 		return false;
 	workers_start(n_workers);
 	vmq_info("broker", "%u worker%s", n_workers, n_workers == 1 ? "" : "s");
-	broker.certificate_timer = vmq_timer_new(check_certificates, NULL);
 	broker.sweep_timer = vmq_timer_new(on_sweep, NULL);
 	broker.extend_timer = vmq_timer_new(on_extend, NULL);
 	broker.long_wait_timer = vmq_timer_new(on_long_wait, NULL);
@@ -731,7 +722,6 @@ tear_down(void)
 		vmq_timer_free(broker.long_wait_timer);
 		vmq_timer_free(broker.extend_timer);
 		vmq_timer_free(broker.sweep_timer);
-		vmq_timer_free(broker.certificate_timer);
 		signals_unwatch();
 		for (unsigned i = 1; i < vmq_workers(); i++)
 			vmq_invoke(i, free_worker_state, NULL, NULL);

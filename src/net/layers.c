@@ -114,6 +114,12 @@ layers_have_key(const Layers *layers, const TlsKey *key)
 	return layers->tls != NULL && tls_context_has_key(layers->tls, key);
 }
 
+const VmqTls *
+layers_get_tls(const Layers *layers)
+{
+	return layers->tls;
+}
+
 int64_t
 layers_expire_s(const Layers *layers)
 {

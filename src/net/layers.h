@@ -46,5 +46,7 @@ bool layers_trust_forwarder(const Layers *layers, const char *address);
 
 bool layers_have_key(const Layers *layers, const TlsKey *key);
 
+const VmqTls *layers_get_tls(const Layers *layers); /* NULL: there is none */
+
 /* Seconds until a certificate expires; INT64_MAX: there is none. */
 int64_t layers_expire_s(const Layers *layers);

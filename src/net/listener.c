@@ -7,6 +7,7 @@
 #include "mqtt/types.h"
 #include "net/acceptor.h"
 #include "net/address.h"
+#include "net/certificates.h"
 #include "net/unix_socket.h"
 #include "run/worker.h"
 
@@ -409,37 +410,15 @@ listeners_apply(VmqAcceptFunc func)
 	}
 }
 
-#define EXPIRY_WARNING_DAYS 14
-
-unsigned
-listeners_check_certificates(void)
+void
+listeners_note_certificates(void)
 {
-	int64_t next_s = 86400;
-
-	for (Listener *listener = first; listener != NULL; listener = listener->next) {
-		if (listener->state != LISTENER_OPEN || listener->owner != NULL)
-			continue;
-
-		int64_t left_s = layers_expire_s(atomic_load(&listener->layers));
-		int     days = (int) CLAMP(left_s / 86400, -9999, 9999);
-
-		if (left_s >= 0 && left_s < next_s)
-			next_s = left_s + 1;
-		if (left_s < 0)
-			vmq_error("listener",
-			          "%s: a certificate or the crl has expired, so clients cannot "
-			          "connect: "
-			          "renew it and send SIGHUP",
-			          vmq_acceptor_get_address(listener->acceptors[0]));
-		else if (days < EXPIRY_WARNING_DAYS)
-			vmq_warn("listener",
-			         "%s: a certificate or the crl expires in %d %s: renew it and "
-			         "send SIGHUP",
-			         vmq_acceptor_get_address(listener->acceptors[0]),
-			         days > 0 ? days : (int) (left_s / 60),
-			         days > 0 ? "days" : "minutes");
-	}
-	return (unsigned) next_s * 1000;
+	vmq_certificates_remove(CERTIFICATE_OF_LISTENER);
+	for (Listener *listener = first; listener != NULL; listener = listener->next)
+		if (listener->state == LISTENER_OPEN && listener->owner == NULL)
+			vmq_certificates_add(CERTIFICATE_OF_LISTENER,
+			                     vmq_acceptor_get_address(listener->acceptors[0]),
+			                     layers_get_tls(atomic_load(&listener->layers)));
 }
 
 /* ---- a single listener ---- */

@@ -73,11 +73,8 @@ void listeners_apply(VmqAcceptFunc on_stream);
 
 void listeners_discard(void);
 
-/*
- * Logs each listener with a certificate that has expired, or will soon. Returns the milliseconds
- * until the next check: a day, or until a certificate expires.
- */
-unsigned listeners_check_certificates(void);
+/* Tells net/certificates.h about those of the open listeners. */
+void listeners_note_certificates(void);
 
 typedef struct {
 	const char *address; /* as configured, interned */

@@ -48,7 +48,7 @@ char *tls_doubt_ciphers(const char *list, bool is_1_3);
 
 bool tls_context_has_key(const VmqTls *context, const TlsKey *key);
 
-/* Seconds until the first of its certificates expires; negative when one has. */
+/* Seconds until the first certificate expires that the other end needs; negative when one has. */
 int64_t tls_context_expires_s(const VmqTls *context);
 
 /*

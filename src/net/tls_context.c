@@ -22,24 +22,13 @@ choose_protocol(SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t 
 	               : SSL_TLSEXT_ERR_NOACK;
 }
 
-static void
-note_expiry(VmqTls *context, const ASN1_TIME *end)
-{
-	int days, seconds;
-
-	if (end != NULL && ASN1_TIME_diff(&days, &seconds, NULL, end) == 1)
-		context->expires_s =
-			MIN(context->expires_s,
-		            g_get_real_time() / G_USEC_PER_SEC + (int64_t) days * 86400 + seconds);
-}
-
 static bool
 load_certificate(VmqTls *context, SSL_CTX *ssl, const TlsCertificate *certificate, GError **error)
 {
 	if (!tls_read_chain(ssl, certificate->cert, error) ||
 	    !tls_read_private_key(ssl, certificate->key, error))
 		return false;
-	note_expiry(context, X509_get0_notAfter(SSL_CTX_get0_certificate(ssl)));
+	tls_expiry_note_chain(&context->expiry, ssl);
 	return true;
 }
 
@@ -100,7 +89,7 @@ load_trust(VmqTls *context, SSL_CTX *ssl, const TlsSettings *settings, GError **
 			sk_X509_OBJECT_value(X509_STORE_get0_objects(store), i));
 
 		if (crl != NULL)
-			note_expiry(context, X509_CRL_get0_nextUpdate(crl));
+			tls_expiry_note(&context->expiry, X509_CRL_get0_nextUpdate(crl), true);
 	}
 	return true;
 }
@@ -171,7 +160,7 @@ make_context(TlsIdentity identity)
 	context->keys = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
 	                                      (GDestroyNotify) g_bytes_unref);
 	context->bio = tls_bio_method();
-	context->expires_s = INT64_MAX;
+	context->expiry = TLS_NO_EXPIRY;
 	context->identity = identity;
 	return context;
 }
@@ -304,5 +293,5 @@ vmq_tls_free(VmqTls *context)
 int64_t
 tls_context_expires_s(const VmqTls *context)
 {
-	return context->expires_s - g_get_real_time() / G_USEC_PER_SEC;
+	return context->expiry.needed_s - g_get_real_time() / G_USEC_PER_SEC;
 }

@@ -14,6 +14,19 @@
  */
 #define TLS_CHAIN_KIB 16
 
+/* When the first of some certificates expires, in Unix time. */
+typedef struct {
+	int64_t needed_s; /* of those without which the other end certainly refuses the connection */
+	int64_t any_s;    /* also of old copies, and of what may be a cross-signature */
+} TlsExpiry;
+
+#define TLS_NO_EXPIRY ((TlsExpiry){INT64_MAX, INT64_MAX})
+
+void tls_expiry_note(TlsExpiry *expiry, const ASN1_TIME *end,
+                     bool is_needed);                           /* `end` may be NULL */
+void tls_expiry_note_chain(TlsExpiry *expiry, SSL_CTX *ssl);    /* after tls_read_chain() */
+bool tls_expiry_read_file(const char *path, TlsExpiry *expiry); /* false: `expiry` is unchanged */
+
 struct VmqTls {
 	gatomicrefcount refs;
 	GPtrArray      *ssl;              /* an SSL_CTX for each certificate */
@@ -21,7 +34,7 @@ struct VmqTls {
 	char           *connect_identity; /* of the key that a connecting end uses, or NULL */
 	char *server_name; /* of the server to connect to; NULL: it is an address, or none */
 	BIO_METHOD     *bio;
-	int64_t         expires_s; /* Unix time */
+	TlsExpiry       expiry;
 	TlsIdentity     identity;
 	bool            ignores_uid;
 };

@@ -190,10 +190,10 @@ groups:
           description: "max_connections or memory_limit was reached."
 
       - alert: VibemqCertificateExpires
-        expr: vibemq_listener_certificate_seconds < 14 * 86400
+        expr: vibemq_listener_certificate_seconds < 14 * 86400 or vibemq_plugin_certificate_seconds < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.listener }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: "The certificate of {{ $labels.listener }}{{ $labels.owner }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Renew it, and reload the broker."
 
       - alert: VibemqJournalDiskFull

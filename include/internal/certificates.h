@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * certificates.h - tells the log, the verdict and the metrics which certificates a plugin presents
+ *
+ * `kind` is a word such as "bridge", and `name` tells those of one kind apart. Both are copied.
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include <vibemq/stream.h>
+
+/* `tls` may be NULL, or have no certificate. No reference to it is kept. */
+VMQ_EXPORT void vmq_certificates_add(const char *kind, const char *name, const VmqTls *tls);
+
+/* For a PEM file that a library reads for each connection, so that a renewal needs no reload. NULL: none. */
+VMQ_EXPORT void vmq_certificates_add_file(const char *kind, const char *name, const char *path);
+
+/* Call this before adding those of a new configuration. NULL stands for all kinds. */
+VMQ_EXPORT void vmq_certificates_remove(const char *kind);

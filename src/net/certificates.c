@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* certificates.c - when the certificates expire that listeners and plugins present */
+#include "net/certificates.h"
+
+#include "base/clock.h"
+#include "net/tls_priv.h"
+
+#include <vibemq/log.h>
+#include <vibemq/loop.h>
+
+#define DAY_S     86400
+#define WARNING_S (14 * DAY_S)
+#define REREAD_MS 60000 /* only a file that expires within WARNING_S is read again */
+
+typedef enum { VALID, SPARE_EXPIRES, SPARE_EXPIRED, EXPIRES, EXPIRED } State;
+
+typedef struct {
+	char     *kind, *name;
+	char     *path; /* NULL: only a reload renews it */
+	TlsExpiry expiry;
+	State     logged;
+	int64_t   logged_ms, read_ms;
+} Owner;
+
+static GSList *owners;
+
+static int64_t
+get_left_s(int64_t time_s)
+{
+	return time_s - clock_wall_ms() / 1000;
+}
+
+static State
+get_state(TlsExpiry expiry)
+{
+	int64_t needed_s = get_left_s(expiry.needed_s), any_s = get_left_s(expiry.any_s);
+
+	if (needed_s < WARNING_S)
+		return needed_s < 0 ? EXPIRED : EXPIRES;
+	return any_s < 0 ? SPARE_EXPIRED : any_s < WARNING_S ? SPARE_EXPIRES : VALID;
+}
+
+static void
+log_state(Owner *owner)
+{
+	State       state = get_state(owner->expiry);
+	int64_t     left_s = get_left_s(owner->expiry.needed_s);
+	bool        is_listener = g_str_equal(owner->kind, CERTIFICATE_OF_LISTENER);
+	const char *what = is_listener ? "a certificate or the crl" : "a certificate";
+
+	if (state == owner->logged && vmq_now_ms() - owner->logged_ms < DAY_S * INT64_C(1000))
+		return;
+	owner->logged = state;
+	owner->logged_ms = vmq_now_ms();
+	if (state == EXPIRED)
+		vmq_error(owner->kind, "%s: %s has expired, so %s: renew it and send SIGHUP",
+		          owner->name, what,
+		          is_listener ? "clients cannot connect" : "new connections fail");
+	else if (state == EXPIRES)
+		vmq_warn(owner->kind, "%s: %s expires in %d %s: renew it and send SIGHUP",
+		         owner->name, what, (int) (left_s / (left_s >= DAY_S ? DAY_S : 60)),
+		         left_s >= DAY_S ? "days" : "minutes");
+	else if (state != VALID)
+		vmq_warn(owner->kind,
+		         "%s: a further certificate of the chain %s. If it is a cross-signature or "
+		         "an old copy, remove it from the file; otherwise renew it",
+		         owner->name, state == SPARE_EXPIRED ? "has expired" : "expires soon");
+}
+
+static void
+add(const char *kind, const char *name, const char *path, TlsExpiry expiry)
+{
+	Owner owner = {g_strdup(kind), g_strdup(name), g_strdup(path), expiry,
+	               .read_ms = vmq_now_ms()};
+
+	log_state(&owner);
+	owners = g_slist_append(owners, g_memdup2(&owner, sizeof(owner)));
+}
+
+void
+vmq_certificates_add(const char *kind, const char *name, const VmqTls *tls)
+{
+	if (tls != NULL && tls->expiry.needed_s != INT64_MAX)
+		add(kind, name, NULL, tls->expiry);
+}
+
+/* The owner reports a file that cannot be used, when it connects. */
+void
+vmq_certificates_add_file(const char *kind, const char *name, const char *path)
+{
+	TlsExpiry expiry;
+
+	if (path != NULL && tls_expiry_read_file(path, &expiry))
+		add(kind, name, path, expiry);
+}
+
+void
+vmq_certificates_remove(const char *kind)
+{
+	for (GSList *link = owners, *next; link != NULL; link = next) {
+		Owner *owner = link->data;
+
+		next = link->next;
+		if (kind != NULL && !g_str_equal(owner->kind, kind))
+			continue;
+		owners = g_slist_delete_link(owners, link);
+		g_free(owner->kind);
+		g_free(owner->name);
+		g_free(owner->path);
+		g_free(owner);
+	}
+}
+
+bool
+certificates_get(unsigned i, CertificateInfo *info)
+{
+	const Owner *owner = g_slist_nth_data(owners, i);
+
+	if (owner != NULL)
+		*info = (CertificateInfo){owner->kind, owner->name,
+		                          get_left_s(owner->expiry.needed_s)};
+	return owner != NULL;
+}
+
+void
+certificates_check(void)
+{
+	for (const GSList *link = owners; link != NULL; link = link->next) {
+		Owner *owner = link->data;
+
+		if (owner->path != NULL && get_state(owner->expiry) != VALID &&
+		    vmq_now_ms() - owner->read_ms >= REREAD_MS) {
+			owner->read_ms = vmq_now_ms();
+			tls_expiry_read_file(owner->path, &owner->expiry);
+		}
+		log_state(owner);
+	}
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * certificates.h - when the certificates expire that listeners and plugins present
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include <internal/certificates.h>
+
+#define CERTIFICATE_OF_LISTENER "listener"
+
+typedef struct {
+	const char *kind, *name;
+	int64_t     expires_s; /* from now; negative when one has expired */
+} CertificateInfo;
+
+/* The certificates of the owner with the number `i`, counted from 0. False: there are no more. */
+bool certificates_get(unsigned i, CertificateInfo *info);
+
+/* Logs those that have expired or will soon: when that begins, and then daily. Call it every few seconds. */
+void certificates_check(void);
