@@ -15,3 +15,20 @@ VMQ_EXPORT bool vmq_tap_is_of_qos0(VmqBytes topic, VmqBytes properties);
 
 /* A dead letter that is sent again has this bit in the label's digit for the QoS. 0.2.0 ignores it. */
 #define VMQ_TAP_RESENT 4
+
+/*
+ * Since 0.4.0, 16 more digits follow the label. They say how the wall clock was set when the message arrived: 24 bits
+ * stand for the node and this boot of its machine, and 40 have the wall clock minus the uptime, in seconds.
+ * Until the machine boots again, that node can therefore tell how far its clock has been set since.
+ *
+ * `time_ns` and `then` are from a label; `then` is 0 if it lacks these digits. Any thread.
+ */
+#define VMQ_TAP_CLOCK_SIZE 16
+
+VMQ_EXPORT uint64_t vmq_tap_read_clock(void);
+
+/* The arrival by the clock as it is set `now`. It is `time_ns` if that is not known, or cannot be right. */
+VMQ_EXPORT uint64_t vmq_tap_correct_ns(uint64_t time_ns, uint64_t then, uint64_t now);
+
+/* The time since the arrival, which setting the clock does not raise. */
+VMQ_EXPORT int64_t vmq_tap_get_age_ms(uint64_t time_ns, uint64_t then);

@@ -20,6 +20,7 @@
  * The label has 34 hexadecimal digits: 16 for the time of arrival in nanoseconds since 1970,
  * 16 that the worker has chosen at random, the QoS, and the RETAIN flag. The
  * first 32 identify the message. Journals keep all this, so it can only be extended, behind the label.
+ * Ignore what follows it.
  *
  * Threads: control.
  */

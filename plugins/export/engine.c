@@ -30,7 +30,7 @@ struct Engine {
 	uint64_t      held_bytes;
 	bool is_halted; /* it was when the window grew, and the target has taken nothing since */
 	TargetState   target;
-	uint64_t      oldest_ns; /* the arrival of the first item of the sender; 0: none */
+	int64_t       oldest_ms; /* of the sender's last report */
 	int64_t       counts[N_COUNTS];
 	char         *last_error, *last_dead_letter;
 	int64_t       error_ms, dead_letter_ms;
@@ -170,7 +170,8 @@ drop_items(Engine *engine)
 		sender_end(g_steal_pointer(&engine->sender), engine->shared->ending);
 	g_ptr_array_set_size(engine->read, 0);
 	g_queue_clear_full(&engine->refused, item_free);
-	engine->oldest_ns = engine->held_bytes = engine->n_held = 0;
+	engine->held_bytes = engine->n_held = 0;
+	engine->oldest_ms = INT64_MAX;
 }
 
 static uint16_t
@@ -209,7 +210,7 @@ on_report(void *data, const Report *report)
 
 	for (gsize i = 0; i < n; i++)
 		settle(engine, items[i]);
-	engine->oldest_ns = report->oldest_ns;
+	engine->oldest_ms = report->oldest_ms;
 	if (report->settings != engine->settings) /* a reload may have mended it */
 		return;
 	if (report->error != NULL)
@@ -279,6 +280,7 @@ engine_new(const Shared *shared, Settings *settings)
 	Engine *engine = g_new0(Engine, 1);
 
 	engine->shared = shared;
+	engine->oldest_ms = INT64_MAX;
 	engine->read = g_ptr_array_new_with_free_func(item_free);
 	engine->settings = g_atomic_rc_box_acquire(settings);
 	engine->timer = vmq_timer_new(keep_refused, engine);
@@ -385,11 +387,10 @@ engine_describe(const Engine *engine, VmqAnswer *answer)
 void
 engine_describe_work(const Engine *engine, VmqAnswer *answer)
 {
-	uint64_t oldest_ns = engine->oldest_ns;
-	int64_t  lag_us = oldest_ns != 0 ? g_get_real_time() - (int64_t) (oldest_ns / 1000) : 0;
+	int64_t lag_ms = vmq_now_ms() - MIN(engine->oldest_ms, vmq_now_ms());
 
 	if (engine_get_queueing(engine) == QUEUEING_HERE)
-		vmq_answer_number(answer, "lag_s", MAX(lag_us, 0) / G_USEC_PER_SEC);
+		vmq_answer_number(answer, "lag_s", lag_ms / 1000);
 	vmq_answer_number(answer, "exported", engine->counts[COUNT_EXPORTED]);
 	vmq_answer_number(answer, "dead_letters", engine->counts[COUNT_DEAD_LETTERS]);
 	vmq_answer_number(answer, "dead_letters_waiting",

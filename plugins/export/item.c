@@ -2,6 +2,8 @@
 /* item.c - a message on its way from the queue to the target */
 #include "item.h"
 
+#include "base/real_time.h"
+
 static bool
 take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 {
@@ -14,6 +16,20 @@ take_pair(VmqBytes *rest, VmqBytes *name, VmqBytes *value)
 	return true;
 }
 
+/* 16 digits; 0: they are not hexadecimal. */
+static uint64_t
+read_hex(const uint8_t *digits)
+{
+	uint64_t number = 0;
+
+	for (unsigned i = 0; i < 16; i++) {
+		if (!g_ascii_isxdigit(digits[i]))
+			return 0;
+		number = number << 4 | (unsigned) g_ascii_xdigit_value((char) digits[i]);
+	}
+	return number;
+}
+
 static bool
 read_label(Item *item, VmqBytes label)
 {
@@ -23,8 +39,9 @@ read_label(Item *item, VmqBytes label)
 		if (!g_ascii_isxdigit(label.data[i]))
 			return false;
 	memcpy(item->id, label.data, VMQ_TAP_ID_SIZE);
-	for (unsigned i = 0; i < 16; i++)
-		item->time_ns = item->time_ns << 4 | (unsigned) g_ascii_xdigit_value(item->id[i]);
+	item->time_ns = item->label_ns = read_hex(label.data);
+	if (label.size >= VMQ_TAP_LABEL_SIZE + VMQ_TAP_CLOCK_SIZE)
+		item->label_clock = read_hex(label.data + VMQ_TAP_LABEL_SIZE);
 	item->qos = label.data[VMQ_TAP_ID_SIZE] & 3;
 	item->is_resent = label.data[VMQ_TAP_ID_SIZE] & VMQ_TAP_RESENT;
 	item->retain = label.data[VMQ_TAP_ID_SIZE + 1] == '1';
@@ -135,6 +152,16 @@ item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *s
 	return value_get_text(value_find(payload->json, pick->path, scratch), scratch);
 }
 
+/* Either setting of the clock may be the right one. One that cannot be right judges no device. */
+uint64_t
+item_read_time_ns(const Item *item, VmqBytes text)
+{
+	uint64_t arrival_ns = MAX(item->label_ns, item->time_ns);
+
+	return text_to_time_ns(text, time_is_real((int64_t) (arrival_ns / 1000000)) ? arrival_ns
+	                                                                            : UINT64_MAX);
+}
+
 uint64_t
 item_get_time_ns(Item *item, const Pick *time)
 {
@@ -144,7 +171,7 @@ item_get_time_ns(Item *item, const Pick *time)
 	g_auto(Payload) payload = payload_read(item->payload);
 	g_autoptr(GString) scratch = g_string_new(NULL);
 	VmqBytes text = item_pick(item, &payload, time, scratch);
-	uint64_t time_ns = text_to_time_ns(text, item->time_ns);
+	uint64_t time_ns = item_read_time_ns(item, text);
 
 	item->lacks_time = time_ns == 0;
 	return item->lacks_time ? item->time_ns : time_ns;

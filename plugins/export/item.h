@@ -29,7 +29,9 @@ typedef struct {
 	bool     retain;
 	bool     is_resent; /* it has been a dead letter */
 	char     id[VMQ_TAP_ID_SIZE + 1];
-	uint64_t time_ns;    /* of its arrival */
+	uint64_t label_ns, label_clock; /* its arrival, and how the clock was set then */
+	uint64_t time_ns;    /* its arrival, by the clock as it was set at the last attempt */
+	int64_t  arrived_ms; /* the same by the monotonic clock, once the sender has it */
 	bool     lacks_time; /* at `time_member` */
 	Unfit    unfit;
 	VmqBytes topic, payload, properties, client_id, username, address, node;
@@ -60,6 +62,9 @@ void    item_note_unfit(Item *item, const char *what);
 
 /* The text that `pick` names; data NULL: there is none. */
 VmqBytes item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch);
+
+/* A time in its payload; 0: it is none, or is too far ahead of the arrival. */
+uint64_t item_read_time_ns(const Item *item, VmqBytes text);
 
 /* The time for the target: that which `time` names, or else that of the arrival. Sets `lacks_time`. */
 uint64_t item_get_time_ns(Item *item, const Pick *time);

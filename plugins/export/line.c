@@ -134,7 +134,7 @@ add_scalar(Line *line, VmqBytes value)
 		bare = payload_as_json(text);
 		if (bare.size == 0 || (bare.data[0] != '-' && !g_ascii_isdigit(bare.data[0]))) {
 			if (line->settings->time.name == NULL ||
-			    text_to_time_ns(text, line->item->time_ns) == 0)
+			    item_read_time_ns(line->item, text) == 0)
 				item_note_unfit(line->item,
 				                "a text is no field with strings: false");
 			return;

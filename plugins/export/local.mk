@@ -66,6 +66,7 @@ corpus/unpacked: tests/fuzz/corpus/answers.tar.xz
 
 EXTRA_DIST += tests/lib/exports.py tests/bench/export.py
 dist_check_SCRIPTS += tests/plugins/export_blame.py
+dist_check_SCRIPTS += tests/plugins/export_clock.py
 dist_check_SCRIPTS += tests/plugins/export_cluster.py
 dist_check_SCRIPTS += tests/plugins/export_operation.py
 dist_check_SCRIPTS += tests/plugins/export_postgresql.py

@@ -40,11 +40,11 @@ add_other_times(TimeRange *ranges, const Item *item, uint64_t own_ns)
 	g_autoptr(GString) scratch = g_string_new(NULL);
 
 	add_time(ranges, item->time_ns, own_ns);
-	add_time(ranges, text_to_time_ns(payload.text, item->time_ns), own_ns);
+	add_time(ranges, item->label_ns, own_ns);
+	add_time(ranges, item_read_time_ns(item, payload.text), own_ns);
 	for (JsonCursor in = json_cursor(payload.json, JSON_MAX_DEPTH, 0); json_cursor_next(&in);)
 		if (in.kind == JSON_NUMBER || in.kind == JSON_STRING)
-			add_time(ranges,
-			         text_to_time_ns(value_get_text(in.token, scratch), item->time_ns),
+			add_time(ranges, item_read_time_ns(item, value_get_text(in.token, scratch)),
 			         own_ns);
 }
 

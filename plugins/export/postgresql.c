@@ -453,9 +453,10 @@ postgresql_send(void **state, Attempt *attempt, Item **items, unsigned n)
 	uint64_t oldest_ns = UINT64_MAX;
 	int      n_stored = 0;
 
-	/* An earlier connection may have had another time_member, and then the key refuses nothing. */
+	/* An earlier connection may have had another time_member or clock, and then the key refuses nothing. */
 	for (unsigned i = 0; i < n; i++)
-		oldest_ns = MIN(oldest_ns, items[i]->time_ns);
+		oldest_ns = MIN(oldest_ns,
+		                items[i]->time_ns == items[i]->label_ns ? items[i]->time_ns : 0);
 	if (db->is_keyed_by_time && oldest_ns < db->opened_ns + MAX_SKEW_NS)
 		n_stored = lookup_stored(db->conn, attempt, db->table->str, &rows,
 		                         LOOKUP_AT_OTHER_TIMES);

@@ -91,7 +91,7 @@ report(Sender *sender, Item **items, unsigned n, char *error)
 	                 .error = error,
 	                 .target = plan_get_target(sender->plan),
 	                 .is_blocked = error != NULL && plan_is_blocked(sender->plan, now_ms()),
-	                 .oldest_ns = oldest != NULL ? oldest->time_ns : 0};
+	                 .oldest_ms = oldest != NULL ? oldest->arrived_ms : INT64_MAX};
 	for (unsigned i = 0; i < n; i++)
 		if (items[i]->fate != FATE_OPEN)
 			g_ptr_array_add(mail->report.settled, items[i]);
@@ -129,6 +129,18 @@ end_batch(Sender *sender, Batch *batch)
 		close_driver(sender);
 }
 
+static void
+follow_clock(Batch *batch)
+{
+	uint64_t clock = vmq_tap_read_clock();
+
+	for (unsigned i = 0; i < batch->n; i++) {
+		Item *item = batch->items[i];
+
+		item->time_ns = vmq_tap_correct_ns(item->label_ns, item->label_clock, clock);
+	}
+}
+
 static bool
 begin_batch(Sender *sender)
 {
@@ -137,6 +149,7 @@ begin_batch(Sender *sender)
 
 	if (batch == NULL)
 		return false;
+	follow_clock(batch);
 	batch->attempt.is_cancelled = &sender->is_cancelled;
 	attempt_extend(&batch->attempt);
 	if (driver->start != NULL && batch->n > 0) {
@@ -173,12 +186,15 @@ await(Sender *sender, int64_t due_ms)
 static void
 add_items(Sender *sender, Item **items, gsize n)
 {
-	int64_t wall_ms = g_get_real_time() / 1000, steady_ms = now_ms();
+	int64_t steady_ms = now_ms();
 	bool    was_empty = plan_get_oldest(sender->plan) == NULL;
 
-	for (gsize i = 0; i < n; i++)
-		plan_add(sender->plan, items[i], wall_ms - (int64_t) (items[i]->time_ns / 1000000),
-		         steady_ms);
+	for (gsize i = 0; i < n; i++) {
+		int64_t age_ms = vmq_tap_get_age_ms(items[i]->label_ns, items[i]->label_clock);
+
+		items[i]->arrived_ms = steady_ms - age_ms;
+		plan_add(sender->plan, items[i], age_ms, steady_ms);
+	}
 	if (was_empty)
 		report(sender, NULL, 0, NULL);
 }

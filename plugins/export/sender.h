@@ -17,7 +17,7 @@ typedef struct {
 	char       *error;     /* NULL: no attempt has failed */
 	TargetState target;    /* TARGET_UNTRIED: as before */
 	bool        is_blocked; /* see plan_is_blocked() */
-	uint64_t    oldest_ns; /* the arrival of its first open item; 0: there is none */
+	int64_t     oldest_ms;  /* `arrived_ms` of its first open item; INT64_MAX: there is none */
 } Report;
 
 typedef void (*SenderReport)(void *data, const Report *report);

@@ -312,6 +312,7 @@ on_watch(G_GNUC_UNUSED void *unused)
 {
 	health_watch();
 	certificates_check();
+	journal_follow_clock();
 	if (watch.causes == NULL && (health_is_ready() || is_draining()))
 		watch.causes = g_strdup("");
 	if (watch.causes == NULL || core.is_stopping)

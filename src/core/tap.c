@@ -2,11 +2,15 @@
 /* tap.c - copies of messages, for the queue of an export */
 #include "core/tap.h"
 
+#include "base/clock.h"
+#include "base/real_time.h"
 #include "core/core.h"
+#include "journal/steady.h"
 #include "mqtt/property.h"
 #include "run/worker.h"
 
 #include <internal/tap.h>
+#include <time.h>
 #include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/presence.h>
@@ -20,6 +24,83 @@ GPtrArray *_Atomic taps_in_use;
 
 static atomic_bool is_holding;
 static VmqCounter  n_unqueued;
+
+/* ---- the setting of the clock: see <internal/tap.h> ---- */
+
+#define OFFSET_BITS  40
+#define OFFSET_MASK  ((UINT64_C(1) << OFFSET_BITS) - 1)
+#define LEAST_STEP_S 5 /* a smaller step is not worth a repetition with another time */
+
+static uint64_t boot; /* the bits above the offset; it is set before the first tap */
+
+static uint64_t
+identify_boot(void)
+{
+	g_autofree char *id = NULL;
+	uint64_t         hash = g_random_int();
+
+	if (g_file_get_contents("/proc/sys/kernel/random/boot_id", &id, NULL, NULL))
+		hash = g_str_hash(id) + g_str_hash(core.node_id != NULL ? core.node_id : "");
+	return (hash | 1) << OFFSET_BITS;
+}
+
+/* Unlike the monotonic clock, this one goes on while the machine is suspended. */
+static int64_t
+read_uptime_us(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_BOOTTIME, &now);
+	return (int64_t) now.tv_sec * G_USEC_PER_SEC + now.tv_nsec / 1000;
+}
+
+uint64_t
+vmq_tap_read_clock(void)
+{
+	int64_t before_us, wall_us;
+
+	for (unsigned i = 0; i < 5; i++) { /* the thread may stand still between two readings */
+		before_us = read_uptime_us();
+		wall_us = g_get_real_time();
+		if (read_uptime_us() - before_us < 50)
+			break;
+	}
+	return boot | ((uint64_t) ((wall_us - before_us) / G_USEC_PER_SEC) & OFFSET_MASK);
+}
+
+static bool
+is_of_this_boot(uint64_t clock)
+{
+	return (clock & ~OFFSET_MASK) == boot;
+}
+
+static int64_t
+get_step_s(uint64_t then, uint64_t now)
+{
+	int64_t step_s = (int64_t) ((now - then) << (64 - OFFSET_BITS)) >> (64 - OFFSET_BITS);
+
+	return is_of_this_boot(then) && ABS(step_s) >= LEAST_STEP_S ? step_s : 0;
+}
+
+uint64_t
+vmq_tap_correct_ns(uint64_t time_ns, uint64_t then, uint64_t now)
+{
+	uint64_t corrected_ns = time_ns + (uint64_t) get_step_s(then, now) * 1000000000;
+
+	return time_is_real((int64_t) corrected_ns / 1000000) ? corrected_ns : time_ns;
+}
+
+int64_t
+vmq_tap_get_age_ms(uint64_t time_ns, uint64_t then)
+{
+	int64_t time_ms = (int64_t) (time_ns / 1000000);
+
+	if (!is_of_this_boot(then))
+		return steady_get_age_ms(clock_stamp_at(time_ms));
+	return clock_wall_ms() - time_ms - get_step_s(then, vmq_tap_read_clock()) * 1000;
+}
+
+/* ---- taps ---- */
 
 static void
 tap_free(void *data)
@@ -43,10 +124,12 @@ vmq_taps_set_excluding(const VmqTap *taps, char **const *excluded, unsigned n)
 {
 	GPtrArray *list = g_ptr_array_new_with_free_func(tap_free);
 
-	if (!taps_exist())
+	if (!taps_exist()) {
+		boot = identify_boot();
 		n_unqueued =
 			vmq_counter_register("vibemq_export_unqueued_total",
 		                             "Messages that could not be queued for an export");
+	}
 	for (unsigned i = 0; i < n; i++) {
 		Tap tap = {g_strconcat(VMQ_TAP_PREFIX, taps[i].name, NULL),
 		           g_strdupv(taps[i].filters),
@@ -157,9 +240,10 @@ static Buf
 make_properties(const VmqMsg *msg, const VmqClient *client)
 {
 	Buf     out = worker_take_buf(worker_here());
-	uint8_t label[VMQ_TAP_LABEL_SIZE];
+	uint8_t label[VMQ_TAP_LABEL_SIZE + VMQ_TAP_CLOCK_SIZE];
 
 	put_id(label);
+	put_hex(label + VMQ_TAP_LABEL_SIZE, vmq_tap_read_clock());
 	label[VMQ_TAP_ID_SIZE] = (uint8_t) ('0' + msg->qos);
 	label[VMQ_TAP_ID_SIZE + 1] = msg->retain ? '1' : '0';
 	mqtt_property_append_user(&out, (VmqBytes){label, sizeof(label)}, msg_topic(msg));

@@ -317,7 +317,9 @@ vmq_journal_copy_pack_parts(VmqJournalCopy *copy, VmqUnitFunc func, void *data)
 	pack_record(&(Record){.type = RECORD_ROUND, .message = PACKED_ROUND}, &packer);
 	records_foreach(copy->image, pack_record, &packer);
 	if (copy->image->clock.state == IMAGE_CLOCK_KNOWN)
-		pack_record(&(Record){.type = RECORD_CLOCK, .time_ms = copy->image->clock.wall_ms},
+		pack_record(&(Record){.type = RECORD_CLOCK,
+		                      .time_ms = copy->image->clock.wall_ms,
+		                      .stamp = copy->image->clock.set_ms},
 		            &packer);
 	if (buf_size(&packer.unit) > 0)
 		end_unit(&packer);

@@ -74,6 +74,7 @@ typedef enum {
 typedef struct {
 	ImageClockState state;
 	uint64_t        steady_ms, wall_ms; /* of the last CLOCK */
+	uint64_t        set_ms;             /* the last steady_get_set_ms() */
 	bool            has_times;          /* a message or session has had a time */
 	bool            has_skew;           /* a stored record may have skew_ms */
 } ImageClock;

@@ -37,6 +37,7 @@ static struct {
 	bool             is_resumed;  /* the broker was started during the first round */
 	Record           start;       /* the first record of this start */
 	Record           clock;       /* and the second one */
+	uint64_t         set_ms;      /* the last steady_get_set_ms() that the journal has */
 	bool             has_lost;    /* units could not be read */
 	bool             is_taken;    /* vmq_journal_take_copy() */
 	VmqJournalFound  found;
@@ -513,6 +514,8 @@ take_over_image(void)
 	image_set_clock(journal.image, (int64_t) (clock->time_ms - clock->skew_ms),
 	                (int64_t) clock->skew_ms);
 	clock_stamp_continue(journal.image->newest);
+	steady_continue(journal.image->newest, (int64_t) journal.image->clock.set_ms);
+	journal.set_ms = journal.image->clock.set_ms;
 }
 
 static VmqJournalFound
@@ -729,8 +732,20 @@ journal_take_image(void)
 }
 
 void
+journal_follow_clock(void)
+{
+	Record clock = timekeeper_read();
+
+	if (!journal_open_ || clock.stamp == journal.set_ms)
+		return;
+	journal.set_ms = clock.stamp;
+	write_record(&clock);
+}
+
+void
 journal_stop(void)
 {
+	journal_follow_clock();
 	timekeeper_stop();
 	if (journal.ops != NULL)
 		set_open_everywhere(false);

@@ -115,6 +115,9 @@ bool journal_outlives_broker(void);
  */
 Image *journal_take_image(void);
 
+/* If the wall clock was set, writes that down for the ages of messages after a restart. Control. */
+void journal_follow_clock(void);
+
 /*
  * When the broker stops. After journal_stop(), each worker ends its turn and then writes nothing
  * more; then journal_close() waits until everything is safe. Control.

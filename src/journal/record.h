@@ -181,6 +181,7 @@
 	ADDED(13, MESSAGE, packet_id) /* only in a move: the loan that has its payload */ \
 	ADDED(14, RECEIVER, stamp) /* it is sorted as if its message had this later name */ \
 	ADDED(16, RECEIVER, id)    /* only in a copy: how often the job has come back (core/returns.h) */ \
+	ADDED(17, CLOCK, stamp)    /* steady_get_set_ms(): lower names of messages tell no age */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

@@ -20,3 +20,15 @@ int64_t steady_skew_ms(void);
 
 /* The stamp of a steady time, as the wall clock would have it. 0 gives 0: no stamp. */
 VmqStamp steady_stamp_at(int64_t time_ms);
+
+/*
+ * The time since the wall clock showed `stamp`, such as the name of a message. If the clock was set since then,
+ * only the time after that counts. So the result may be too low, but setting the clock never raises it.
+ */
+int64_t steady_get_age_ms(VmqStamp stamp);
+
+/* What the wall clock showed just after it was last set, also in an earlier run; 0: it never was. */
+int64_t steady_get_set_ms(void);
+
+/* Stamps up to `newest` are from earlier runs, and `set_ms` is their last steady_get_set_ms(). Control. */
+void steady_continue(VmqStamp newest, int64_t set_ms);

@@ -22,7 +22,8 @@ timekeeper_read(void)
 
 	return (Record){.type = RECORD_CLOCK,
 	                .time_ms = (uint64_t) (steady_now_ms() + skew_ms),
-	                .skew_ms = (uint64_t) skew_ms};
+	                .skew_ms = (uint64_t) skew_ms,
+	                .stamp = (uint64_t) steady_get_set_ms()};
 }
 
 static bool

@@ -15,19 +15,17 @@
  *
  * A version that writes no CLOCK has only the wall clock, and its times stay what they are.
  */
+#include "base/real_time.h"
 #include "journal/image_priv.h"
 #include "journal/timekeeper.h"
 
 /* How much older than the last record the last CLOCK may be. */
 #define CLOCK_LAG_MS (TIMEKEEPER_INTERVAL_MS + 5000)
 
-/* 2025-01-01. A clock that shows less has not been set since the machine was switched on. */
-#define FIRST_REAL_MS INT64_C(1735689600000)
-
 static bool
 is_real(uint64_t wall_ms)
 {
-	return (int64_t) wall_ms >= FIRST_REAL_MS;
+	return time_is_real((int64_t) wall_ms);
 }
 
 /* If the clocks cannot tell it, it is 0: nothing may expire early. */
@@ -133,6 +131,8 @@ image_on_clock(Image *image, const Record *record)
 	ImageClockState state = image->clock.state;
 	uint64_t        steady_ms = record->time_ms - record->skew_ms;
 
+	if (record->stamp != 0)
+		image->clock.set_ms = record->stamp;
 	if (state == IMAGE_CLOCK_ENDED || state == IMAGE_CLOCK_LOST)
 		change_clock(image, steady_ms, record->time_ms);
 	else if (state == IMAGE_CLOCK_NONE ||

@@ -2,7 +2,6 @@
 /* queue.c - deliveries that wait for a client, or for a member of a shared group */
 #include "queue/queue.h"
 
-#include "base/clock.h"
 #include "core/returns.h"
 #include "journal/journal.h"
 #include "journal/steady.h"
@@ -105,13 +104,13 @@ int64_t
 delivery_get_age_s(const Delivery *delivery, uint32_t since_s)
 {
 	uint64_t name = delivery->msg != NULL && !delivery->retain ? delivery->msg->name : 0;
-	int64_t  named_s = name != 0 ? (clock_wall_ms() - (int64_t) (name >> 16)) / 1000 : 0;
+	int64_t  named_s = name != 0 ? steady_get_age_ms(name) / 1000 : 0;
 	uint32_t first_s =
 		delivery->is_shared ? returns_get(delivery->msg, delivery->group).since_s : 0;
 
 	if (first_s != 0)
 		since_s = first_s;
-	return MAX(MAX(named_s, 0), since_s != 0 ? vmq_now_ms() / 1000 - since_s : 0);
+	return MAX(named_s, since_s != 0 ? vmq_now_ms() / 1000 - since_s : 0);
 }
 
 int64_t

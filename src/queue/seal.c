@@ -7,6 +7,8 @@
 #include "queue/records.h"
 #include "segment/block.h"
 
+#include <vibemq/loop.h>
+
 static bool
 is_sealable(void *seal, Delivery *delivery)
 {
@@ -28,16 +30,26 @@ seal_free(void *data)
 	g_free(seal);
 }
 
+/* The name outlasts a restart, and `queued_s` a setting of the clock. */
+static int64_t
+get_age_ms(const Delivery *delivery)
+{
+	VmqStamp name = delivery->retain ? 0 : delivery->msg->name;
+	int64_t  named_ms = name != 0 ? steady_get_age_ms(name) : 0;
+	int64_t  queued_s = delivery->n_ids <= 1 ? delivery->queued_s : 0;
+
+	return MAX(named_ms, queued_s != 0 ? vmq_now_ms() - (queued_s + 1) * 1000 : 0);
+}
+
 static void
 seal_add(Seal *seal, const Delivery *delivery)
 {
 	Segment *segment = &seal->segment;
 	VmqMsg  *msg = delivery->msg;
 	Delivery copy = delivery_copy(delivery);
-	int64_t  named_ms = (int64_t) (msg->name >> 16);
 
-	if (named_ms != 0)
-		segment->oldest_ms = MIN(segment->oldest_ms, named_ms);
+	if (segment->n == 0)
+		segment->oldest_ms = MAX(segment->oldest_ms - get_age_ms(delivery), 1);
 	if (msg->expires_ms == 0) {
 		segment->expires_ms = 0;
 	} else if (segment->n == 0 || segment->expires_ms != 0) {

@@ -11,6 +11,7 @@ import os
 import signal
 import time
 
+from lib.backlogs import await_segments, backend, leave as leave_queue, pile_up
 from lib.clock import set_clock, with_clock
 from lib.cluster import all_retained
 from lib.control import ask, with_control
@@ -187,6 +188,54 @@ def a_bridge_that_starts_in_1970_does_not_take_its_old_messages_for_changes(brok
             wait_until(lambda expected=expected: all_retained(broker, "a") == expected, 20, broker.log)
             broker.stop()
             assert all_retained(far, "a") == expected
+
+
+def expect_waits(broker, began, least=0):
+    waits = {line["queue"]: line["oldest_s"] for line in ask(broker, "queues") if "queue" in line}
+    assert len(waits) == 3 and all(least <= wait <= time.monotonic() - began + 2 for wait in waits.values()), waits
+
+
+@test
+def setting_the_clock_makes_no_waiting_message_older_not_even_after_restarts(broker):
+    """The messages are in flight, in a queue, in the queue of a group, and then in segments."""
+    broker.settings["limits"] = {"durable_groups": True}
+    broker.settings["plugins"][0].update(file_size="4MiB", clean_after="4MiB")
+    start(broker, EPOCH)
+    began, holder = time.monotonic(), backend(broker, "holder")
+    leave_queue(backend(broker, "away"))
+    leave_queue(backend(broker, "member", filters=["$share/g/jobs/#"]))
+    ask(broker, "kick", client="member", end_session=True)
+    for offset in -YEAR, -3 * 86400:
+        pile_up(broker, [1])
+        set_clock(broker, offset)
+    wait_until(lambda: ask(broker, "queues", queue="away")[0]["oldest_s"] >= 2, 60)
+    pile_up(broker, [2])
+    for offset in YEAR, -2 * 86400, 0:
+        set_clock(broker, offset)
+        expect_waits(broker, began, 1)
+    holder.client.drop()
+    for _ in range(2):
+        restart(broker, 0)
+        expect_waits(broker, began)
+    pile_up(broker, range(800))
+    await_segments(broker, 1)
+    restart(broker, 0, signal.SIGKILL)
+    expect_waits(broker, began)
+
+
+@test
+def a_message_from_1970_has_not_waited_for_decades_but_downtime_counts(broker):
+    start(broker, EPOCH)
+    leave_queue(backend(broker))
+    pile_up(broker, [1])
+    restart(broker, 0)
+    assert ask(broker, "queues")[0]["oldest_s"] < INTERVAL
+    ask(broker, "kick", client="backend", end_session=True)
+    leave_queue(backend(broker))
+    pile_up(broker, [2])
+    restart(broker, INTERVAL)
+    set_clock(broker, YEAR)
+    assert INTERVAL <= ask(broker, "queues")[0]["oldest_s"] < 2 * INTERVAL
 
 
 def expect_refusal(broker, name, reason, **how):
