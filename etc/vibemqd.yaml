@@ -163,9 +163,10 @@
   # ended. It ends when its last member unsubscribes.
 #  durable_groups: false
   # Another window, queue, drop_policy or rate for some clients. The first entry that matches applies.
+  # An important client counts for the verdict also while it is away.
 #  clients:
     #- { client_id: "$share/*", max_queued_messages: 1000000 }
-    #- { user: telegraf, max_inflight: 1000, max_queued_messages: 100000 }
+    #- { user: telegraf, max_inflight: 1000, max_queued_messages: 100000, important: true }
     #- { client_id: "sensor-*", max_publish_rate: 10 }
   # How a shared group chooses a member: prefer_local (the default), round_robin, by_publisher or by_topic.
   # A job becomes a dead letter after max_deliveries, and a member that hangs is disconnected after ack_timeout.
@@ -188,8 +189,8 @@
 #  max_traffic_bytes: 64MiB
   # Sessions that may move to or from one worker during a backup. With more, it fails. 0: no limit.
 #  max_backup_moves: 500000
-  # The verdict is degraded if a message for a group, an export, a bridge or a connected client has
-  # waited longer than this, or if its queue is so full. 0: never.
+  # The verdict is degraded if a message for a group, an export, a bridge, or a client that is important or
+  # connected with a persistent session, has waited longer than this, or if its queue is so full. 0: never.
 #  health_max_wait: 5m
 #  health_queue_percent: 80
   # It also is for health_window after a loss, a refusal for lack of room, or so many dead letters.

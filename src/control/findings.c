@@ -10,6 +10,16 @@
 #define FINDINGS_KEPT 32 /* of each kind */
 #define CLEAN_SWEEPS  6  /* after which a consumer has recovered */
 
+/* A node that refuses so many connections within health_window is full, and has not only met a peak. */
+#define MANY_REFUSALS 10
+
+/* Fewer show the same if they go on for so long, as when one device keeps trying. */
+#define LASTING_REFUSALS    3
+#define LASTING_REFUSALS_MS 60000
+
+#define AWAY_REMEDY                                                                              \
+	"the client is away: start it, or mend its connection; `vibemqctl client ID` tells why " \
+	"it left; if it is gone for good, run `vibemqctl kick ID --end-session`"
 #define LOSS_REMEDY                                                                          \
 	"`vibemqctl timeline` tells how many; make the consumer faster, or raise the limit " \
 	"that was reached"
@@ -39,6 +49,8 @@ static const struct {
                  "target of an export or "
                  "bridge; `vibemqctl queues --by oldest` tells whether it catches up"},
 	[FINDING_SERVICE_FULL] = {"queue_filling", FULL_REMEDY},
+	[FINDING_AWAY_LATE] = {"messages_late", AWAY_REMEDY},
+	[FINDING_AWAY_FULL] = {"queue_filling", AWAY_REMEDY},
 	[FINDING_CLIENT_LATE] = {"messages_late", "restart it if it hangs, or share its work in a "
                                                   "group; see `vibemqctl queues --by oldest`"},
 	[FINDING_CLIENT_FULL] = {"queue_filling", FULL_REMEDY},
@@ -97,6 +109,9 @@ count(FindingKind kind, char *reason, uint64_t n, uint64_t n_needed)
 {
 	Finding *finding = find_place(kind, reason);
 
+	if (finding != NULL && kind == FINDING_REFUSAL &&
+	    vmq_now_ms() - finding->at_ms >= LASTING_REFUSALS_MS)
+		n_needed = MIN(n_needed, LASTING_REFUSALS);
 	if (finding != NULL && (finding->n += n) >= n_needed)
 		*finding = (Finding){finding->reason, vmq_now_ms(), n_sweeps, .is_confirmed = true};
 	g_free(reason);
@@ -132,6 +147,9 @@ add_loss(VmqLossKind kind, const Loss *loss)
 static bool
 is_over(FindingKind kind, const Finding *finding)
 {
+	/* Once it is back, it is not away, and another finding tells whether it is still late. */
+	if (kind == FINDING_AWAY_LATE || kind == FINDING_AWAY_FULL)
+		return n_sweeps - finding->sweep > 1;
 	if (kind >= FINDING_HELD_JOB)
 		return n_sweeps - finding->sweep > CLEAN_SWEEPS;
 	return vmq_now_ms() - finding->at_ms >= core_limits()->health_window_ms;
@@ -164,8 +182,11 @@ findings_update(void)
 		int64_t n = vmq_counter_read(*refusals[i].counter);
 
 		if (n > refusals[i].n_seen)
-			findings_add(FINDING_REFUSAL,
-			             g_strconcat("the node has lately ", refusals[i].what, NULL));
+			count(FINDING_REFUSAL,
+			      g_strconcat("the node has lately ", refusals[i].what, NULL),
+			      (uint64_t) (n - refusals[i].n_seen),
+			      refusals[i].counter == &core.counters.refused_full ? MANY_REFUSALS
+			                                                         : 1);
 		refusals[i].n_seen = n;
 	}
 	forget(false);

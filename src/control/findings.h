@@ -3,7 +3,7 @@
  * findings.h - what the verdict remembers about messages: late consumers, losses and refusals
  *
  * A finding outlasts its cause for a while, so that the verdict does not flap. Its text has no
- * figures, because it is a label of a metric, and equal texts of several nodes are merged.
+ * figures that change, because it is a label of a metric, and equal texts of several nodes are merged.
  *
  * Threads: control.
  */
@@ -21,6 +21,8 @@ typedef enum {
 	FINDING_NO_MEMBER,
 	FINDING_SERVICE_LATE,
 	FINDING_SERVICE_FULL,
+	FINDING_AWAY_LATE, /* an important client that is not connected */
+	FINDING_AWAY_FULL,
 	FINDING_CLIENT_LATE,
 	FINDING_CLIENT_FULL,
 	N_FINDING_KINDS,

@@ -5,9 +5,11 @@
 #include "control/findings.h"
 #include "core/core.h"
 #include "core/losses.h"
+#include "journal/steady.h"
 #include "queue/totals.h"
 #include "route/router.h"
 #include "session/consumer.h"
+#include "session/inspect.h"
 #include "session/waiting.h"
 
 #include <vibemq/loop.h>
@@ -29,10 +31,26 @@ static bool    is_running;
 static int64_t begun_ms;
 
 static char *
+explain_absence(FindingKind kind, const Session *session, const char *who)
+{
+	int64_t left_ms = steady_now_ms() - session_inspect(session).away_ms + steady_skew_ms();
+	g_autoptr(GDateTime) left =
+		g_date_time_new_from_unix_utc(CLAMP(left_ms / 1000, 0, UINT32_MAX));
+	g_autofree char *since = g_date_time_format(left, "%F %R UTC");
+
+	return g_strdup_printf("%s has been away since %s, and %s", who, since,
+	                       kind == FINDING_AWAY_FULL
+	                               ? "its queue is nearly full"
+	                               : "a message has waited longer than limits.health_max_wait");
+}
+
+static char *
 explain(FindingKind kind, const Session *session, uint32_t group)
 {
 	g_autofree char *who = consumer_describe(consumer_of(session));
 
+	if (kind == FINDING_AWAY_LATE || kind == FINDING_AWAY_FULL)
+		return explain_absence(kind, session, who);
 	if (kind == FINDING_SERVICE_FULL || kind == FINDING_CLIENT_FULL)
 		return g_strdup_printf("the queue of %s is nearly full", who);
 	if (kind == FINDING_NO_MEMBER)
@@ -58,12 +76,22 @@ explain(FindingKind kind, const Session *session, uint32_t group)
 static FindingKind
 classify_late(const Session *session, const ConsumerWait *wait)
 {
+	if (wait->is_away)
+		return FINDING_AWAY_LATE;
 	if (!wait->is_service)
 		return wait->group != 0 ? FINDING_HELD_JOB : FINDING_CLIENT_LATE;
 
 	Waiting queue = waiting_inspect(session);
 
 	return queue.is_of_group && !queue.is_served ? FINDING_NO_MEMBER : FINDING_SERVICE_LATE;
+}
+
+static FindingKind
+classify_full(const ConsumerWait *wait)
+{
+	if (wait->is_away)
+		return FINDING_AWAY_FULL;
+	return wait->is_service ? FINDING_SERVICE_FULL : FINDING_CLIENT_FULL;
 }
 
 static void
@@ -84,8 +112,7 @@ look_at(Sweep *sweep, Session *session)
 	if (limits->health_queue_percent != 0 && wait.waited_ms >= FULL_LEAST_MS &&
 	    !wait.is_catching_up &&
 	    waiting_inspect(session).percent >= limits->health_queue_percent)
-		note(sweep, wait.is_service ? FINDING_SERVICE_FULL : FINDING_CLIENT_FULL, session,
-		     0);
+		note(sweep, classify_full(&wait), session, 0);
 }
 
 static void

@@ -122,10 +122,12 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 /* clang-format on */
 
 /* The switches tell that max_queued_* and max_inflight* were not set. */
-#define CLIENT_FIELDS               \
-	CLIENT_LIMITS(FIELD_NUMBER) \
-	DropPolicy drop_policy;     \
-	bool       is_queue_default, is_queue_bytes_default, is_inflight_default, is_inflight_bytes_default;
+#define CLIENT_FIELDS                                                             \
+	CLIENT_LIMITS(FIELD_NUMBER)                                               \
+	DropPolicy drop_policy;                                                   \
+	bool       is_important;                                                  \
+	bool       is_queue_default, is_queue_bytes_default, is_inflight_default, \
+		is_inflight_bytes_default;
 
 typedef struct {
 	CLIENT_FIELDS

@@ -24,6 +24,8 @@ const VmqOption settings_rules_client_options[] = {
 	CLIENT_LIMITS(ROW)
 	{.key = "drop_policy", .type = VMQ_OPTION_ENUM, .choices = drop_policy_names, .reload = true,
 	 .help = "which message is dropped when the queue of such a client is full"},
+	{.key = "important", .type = VMQ_OPTION_BOOL, .fallback = "false", .reload = true,
+	 .help = "whether such a client counts for the verdict also while it is away"},
 	VMQ_OPTIONS_END,
 };
 
@@ -116,6 +118,7 @@ add_client_rule(const VmqConf *entry, Limits *limits, GError **error)
 	}
 	rule->limits = limits->of_others;
 	read_values(entry, false, &rule->limits);
+	rule->limits.is_important = vmq_conf_get_bool(entry, "important");
 	for (const ClientRule *earlier = limits->client_rules; earlier < rule; earlier++) {
 		if (covers(earlier->user, rule->user) &&
 		    covers(earlier->client_id, rule->client_id != NULL ? rule->client_id : "*")) {

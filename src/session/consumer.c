@@ -30,16 +30,29 @@ consumer_of(const Session *session)
 	return consumer_of_service(session->id);
 }
 
+bool
+consumer_is_important(const Session *session)
+{
+	return session->kind == SESSION_CLIENT && session_limits_fast(session)->is_important;
+}
+
+/* A client with a clean session has not asked the broker to keep anything for it. */
+static bool
+counts_now(const Session *session)
+{
+	return session_rules(session)->is_service || consumer_is_important(session) ||
+	       (session->outlet != NULL && (session->expiry_s != 0 || session->is_member));
+}
+
 void
 consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_failure)
 {
 	VmqConsumer consumer = consumer_of(session);
 	VmqLossKind kind = VMQ_LOSS_ROUTINE;
 
-	if (is_failure && session_rules(session)->is_service)
-		kind = VMQ_LOSS_OF_SERVICE;
-	else if (is_failure && session->outlet != NULL)
-		kind = VMQ_LOSS_OF_CLIENT;
+	if (is_failure && counts_now(session))
+		kind = session_rules(session)->is_service ? VMQ_LOSS_OF_SERVICE
+		                                          : VMQ_LOSS_OF_CLIENT;
 	vmq_losses_note(kind, &consumer, n, why);
 }
 
@@ -75,11 +88,27 @@ consumer_measure(const Session *session, uint32_t group)
 }
 
 /* A job is late for its group wherever it waits, so a member cannot excuse it by connecting again. */
+static void
+excuse_device(const Session *session, ConsumerWait *wait)
+{
+	int64_t connected_ms =
+		session->outlet != NULL ? vmq_now_ms() - session->client->connected_ms : 0;
+
+	wait->is_catching_up = wait->waited_ms > connected_ms + 1000; /* ages are whole seconds */
+	if (wait->group != 0)
+		return;
+	/* A device may sleep on its connection. It counts once it shows that it is awake. */
+	if (session->outlet != NULL &&
+	    session->outlet->get_silence_ms(session->conn) + 1000 > wait->waited_ms)
+		wait->waited_ms = 0;
+	wait->waited_ms = MIN(wait->waited_ms, connected_ms);
+}
+
 ConsumerWait
 consumer_sample_wait(Session *session, int64_t passed_ms)
 {
 	if ((session->window.n_in_flight == 0 && queue_is_empty(&session->queue)) ||
-	    (session->outlet == NULL && !session->is_member && !session_rules(session)->is_service))
+	    !(session->is_member || counts_now(session)))
 		return (ConsumerWait){0};
 
 	Unacknowledged oldest = consumer_measure(session, 0);
@@ -89,17 +118,11 @@ consumer_sample_wait(Session *session, int64_t passed_ms)
 
 	if (wait.is_service)
 		return wait;
-
-	int64_t connected_ms = session->outlet != NULL ? now_ms - session->client->connected_ms : 0;
-
 	wait.group = session->is_member ? oldest.group : 0;
-	wait.is_catching_up = wait.waited_ms > connected_ms + 1000; /* ages are whole seconds */
-	/* A device may sleep on its connection. It counts once it shows that it is awake. */
-	if (wait.group == 0 && session->outlet != NULL &&
-	    session->outlet->get_silence_ms(session->conn) + 1000 > wait.waited_ms)
-		wait.waited_ms = 0;
-	if (wait.group == 0)
-		wait.waited_ms = MIN(wait.waited_ms, connected_ms);
+	if (consumer_is_important(session))
+		wait.is_away = session->outlet == NULL;
+	else
+		excuse_device(session, &wait);
 	if (session->rare->wait_begins_ms != 0)
 		wait.waited_ms = MIN(wait.waited_ms, now_ms - session->rare->wait_begins_ms);
 	if (wait.waited_ms > 0 && session->outlet != NULL &&

@@ -3,7 +3,8 @@
  * consumer.h - a session as the verdict sees it: its name, how long its messages wait, and its losses
  *
  * Groups, exports and bridges are *services*, which are expected to take their messages at all
- * times. A client is expected to only while it is connected.
+ * times, and so is a client that limits.clients calls important. Any other client is expected to only while
+ * it is connected, and only if it has a persistent session or is a member of a group.
  *
  * Threads: the worker of the session.
  */
@@ -29,6 +30,7 @@ typedef struct {
 	int64_t  waited_ms; /* the part of the oldest message's age that counts for the verdict */
 	uint32_t group;     /* a client has that message as a member of this group; 0: of none */
 	bool     is_service;
+	bool     is_away;        /* an important client that is not connected */
 	bool     is_catching_up; /* the message is older than the client's connection */
 } ConsumerWait;
 

@@ -61,7 +61,7 @@ session_kick(Session *session, bool ends)
 {
 	if (session->outlet == NULL) {
 		if (ends)
-			session_end_on_request(session, "an operator ended its session");
+			session_end_by_operator(session);
 		return;
 	}
 	if (ends)

@@ -87,7 +87,8 @@ send_qos0(Session *session, const Delivery *delivery)
 		return;
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
-		drops_note(session, 1, delivery->msg, too_large, !session_rules(session)->has_user);
+		drops_note(session, 1, delivery->msg, too_large,
+		           !session_rules(session)->has_user || consumer_is_important(session));
 	else if (delivery->is_shared) {
 		shares_count(session, delivery->group);
 		member_update(session);
@@ -108,7 +109,8 @@ session_complete(Session *session, InFlight *flight)
 static void
 drop_too_large(Session *session, InFlight *flight)
 {
-	drops_note(session, 1, flight->delivery.msg, too_large, !session_rules(session)->has_user);
+	drops_note(session, 1, flight->delivery.msg, too_large,
+	           !session_rules(session)->has_user || consumer_is_important(session));
 	session_complete(session, flight);
 }
 

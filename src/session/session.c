@@ -197,23 +197,41 @@ session_forget(Session *session)
 }
 
 static void
-end_unasked(Session *session, const char *why)
+end_with_loss(Session *session, const char *why, bool is_failure)
 {
 	if (!session->is_member) /* whose jobs go to others */
 		consumer_note_loss(session,
 		                   queue_size(&session->queue).n + session->window.n_in_flight, why,
-		                   false);
+		                   is_failure);
 	session_end(session);
 }
 
-void
-session_end_on_request(Session *session, const char *why)
+static void
+end_unasked(Session *session, const char *why)
+{
+	end_with_loss(session, why, consumer_is_important(session));
+}
+
+static void
+end_on_request(Session *session, const char *why, bool is_failure)
 {
 	if (queue_is_empty(&session->queue) ||
 	    session->kind == SESSION_GROUP_QUEUE) /* it notes its own */
 		session_end(session);
 	else
-		end_unasked(session, why);
+		end_with_loss(session, why, is_failure);
+}
+
+void
+session_end_on_request(Session *session, const char *why)
+{
+	end_on_request(session, why, consumer_is_important(session));
+}
+
+void
+session_end_by_operator(Session *session)
+{
+	end_on_request(session, "an operator ended its session", false);
 }
 
 /* The most sessions that one call ends. More follow when memory is measured again. */

@@ -241,6 +241,8 @@ gpointer         session_pack_options(const SubscribeRequest *request);
 /* `is_failure`: a limit or a fault is the reason, not a choice of the publisher or the client. */
 void consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_failure);
 
+bool consumer_is_important(const Session *session); /* a client, by its entry of limits.clients */
+
 /* ---- queue_owner.c ---- */
 
 extern const QueueOps session_queue_ops;
@@ -265,6 +267,7 @@ void session_end(Session *session);
 /* Also notes a backlog as lost. To leave with only messages in flight is ordinary. `why` is static. */
 #define ENDED_BY_CLEAN_START "its client connected with Clean Start"
 void session_end_on_request(Session *session, const char *why);
+void session_end_by_operator(Session *session); /* the same, but that loss changes no verdict */
 
 /*
  * Removes everything but the subscriptions, and the session from the table, so that its client can

@@ -3,6 +3,7 @@
 """verdict.py - commands, metrics and alerts show one verdict, and dead nodes stay in sight"""
 import re
 
+from lib.backlogs import backend, leave
 from lib.cluster import await_map, await_whole
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
@@ -72,12 +73,34 @@ def a_group_whose_member_hangs_on_another_node_is_named_by_each_node():
         hold([worker], 4)
         await_output(nodes[3], "health", "node2 reports: the client hung holds a job of the group .share/g/", DEGRADED)
         await_output(nodes[3], "health", "node1 reports: the group .share/g/jobs/# is stuck or far behind", DEGRADED)
-        dashboard = Worker(nodes[2], "dashboard", filters=["news"])
+        dashboard = backend(nodes[2], "dashboard", filters=["news"])
         publish_jobs(nodes[1].client(timeout=60), [0], topic="news")
         await_output(nodes[3], "health", "(?s)node2 reports: the client hung.*node2 reports: the client dash", DEGRADED)
         finish([dashboard], 1)
         assert finish([worker], 500) == list(range(500))
         await_output(nodes[3], "health", "healthy", HEALTHY)
+
+
+@test
+@within(300)
+def an_important_client_that_is_away_is_reported_once_also_after_a_move_and_a_failover():
+    def await_one_report():
+        def is_once():
+            reasons = [line.get("reason", "") for line in ask(nodes[3], "health")]
+            return ["has been away since" in reason for reason in reasons if "billing" in reason] == [True]
+        wait_until(is_once, 90, lambda: ask(nodes[3], "health"))
+    limits = {"health_max_wait": "1s", "clients": [{"client_id": "billing", "important": True}]}
+    with Nodes(settings={"limits": limits}) as nodes:
+        leave(backend(nodes[1], "billing"))
+        publish_jobs(nodes[3].client(timeout=60), range(5))
+        await_one_report()
+        leave(backend(nodes[2], "billing", session_present=True))
+        await_output(nodes[3], "health", "node2 reports: the client billing has been away", DEGRADED)
+        await_one_report()
+        await_whole(nodes.nodes)
+        nodes.crash(nodes[2])
+        await_map(nodes[1], lambda map: map.is_served_by(nodes.without(nodes[2])))
+        await_one_report()
 
 
 @test

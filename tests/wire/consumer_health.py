@@ -4,6 +4,7 @@
 import os
 import re
 import socket
+import time
 
 from lib import packet as p
 from lib.backlogs import backend, leave
@@ -63,7 +64,7 @@ def await_age(broker, name, seconds):
 
 def problems_after_a_search(broker):
     """Those beside a client that hangs from now on, which proves that the node has looked."""
-    canary = Worker(broker, "canary", filters=["canary"])
+    canary = backend(broker, "canary", filters=["canary"])
     publish(broker, 1, topic="canary")
     await_problem(broker, "the client canary is stuck")
     others = [line["reason"] for line in ask(broker, "health") if "canary" not in line["reason"]]
@@ -269,7 +270,7 @@ def a_bridge_without_a_connection_is_named_although_nothing_waits_here(broker):
 @test
 @within(120)
 def a_device_that_sleeps_on_its_connection_counts_only_when_it_is_heard(broker):
-    device = broker.client("device", keep_alive=900)
+    device = broker.client("device", clean=False, keep_alive=900, properties={"session_expiry_interval": 900})
     device.subscribed("jobs/#", qos=1)
     publish(broker, 1)
     await_age(broker, "device", 3)
@@ -293,6 +294,74 @@ def a_backlog_that_ends_with_its_session_is_in_the_timeline(broker):
     wait_until(lambda: len(events(broker, "loss")) >= 2, 60)
     assert {line["subject"]: line["count"] for line in events(broker, "loss")} == {"slow": 7, "forgetful": 7}
     await_output(broker, "health", "healthy", HEALTHY)
+
+
+@test
+@within(120)
+@config(max_queued_messages=10, max_unsent_bytes="64KiB", health_window="1h")
+def a_stalled_client_with_a_clean_session_counts_only_if_it_is_important_or_a_member(broker):
+    def stall(name, filter, qos=1):
+        client = broker.client(name, properties={"receive_maximum": 1})
+        client.subscribed(filter, qos=qos)
+        return client
+    clients = [stall("phone", "jobs/#"), stall("viewer", "jobs/#", 0)]
+    publish(broker, 200, size=100000)
+    await_age(broker, "phone", 3)
+    assert problems_after_a_search(broker) == []
+    wait_until(lambda: {"phone", "viewer"} <= {line.get("subject") for line in events(broker, "loss")}, 60)
+    set_limits(broker, clients=[{"client_id": "phone", "important": True}])
+    await_problem(broker, "(?s)the client phone is stuck.*the queue of the client phone is nearly full")
+    clients[0].drop()
+    await_problem(broker, "the client phone were lately dropped: its session ended with its connection")
+    clients.append(stall("member", "$share/g/work"))
+    publish(broker, 1, topic="work")
+    await_problem(broker, "the client member holds a job")
+
+
+@test
+@within(120)
+@config(health_window="1h", clients=[{"client_id": "billing", "max_queued_messages": 10, "important": True},
+                                     {"client_id": "tablet"}, {"client_id": "*t", "important": True}])
+def an_important_client_counts_while_it_is_away(broker):
+    add_journal(broker)
+    before = time.time()
+    for name in "billing", "tablet":
+        leave(backend(broker, name))
+    away = "the client billing has been away since (%s|%s) UTC, and " % tuple(
+        time.strftime("%F %R", time.gmtime(when)) for when in (before, time.time()))
+    assert problems_after_a_search(broker) == []
+    publish(broker, 1)
+    await_problem(broker, away + "a message has waited.*\nremedy +the client is away", "VibemqMessagesLate")
+    broker.stop()
+    broker.start()
+    await_problem(broker, away + "a message has waited")
+    publish(broker, 10)
+    await_problem(broker, "(?s)billing were lately dropped: .*max_queued_messages.*" + away + "its queue is nearly")
+    assert "tablet" not in str(ask(broker, "health"))
+    finish([backend(broker, "billing", session_present=True)], 10)
+    await_recovery(broker)
+    set_limits(broker, health_window="1h")
+    ask(broker, "kick", client="billing")
+    publish(broker, 1)
+    await_problem(broker, "billing has been away")
+    ask(broker, "kick", client="billing", end_session=True)
+    await_output(broker, "health", "healthy", HEALTHY)
+
+
+@test
+@within(120)
+@config(max_connections=1, health_window="1h")
+def one_refused_connection_is_no_lack_of_room_but_many_are(broker):
+    def refuse(total):
+        broker.open().send(p.connect(5, "more"))
+        wait_until(lambda: ask(broker, "counters", counter="*refused_full*")[0]["value"] == total, 60)
+    only = broker.client("only")
+    refuse(1)
+    assert ask(broker, "health")[0]["health"] == "healthy"
+    for total in range(2, 11):
+        refuse(total)
+    await_problem(broker, r"refused connections \(max_connections", "VibemqNoRoom")
+    only.pinged()
 
 
 run(given)
