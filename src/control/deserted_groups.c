@@ -50,8 +50,8 @@ warn(const char *group, unsigned n_others, bool is_for_timeline)
 	char        others[64] = "";
 	const char *remedy =
 		limits_is_group_durable(core_limits(), group)
-			? "A durable group lasts if its members disconnect without "
-			  "unsubscribing"
+			? "Unless an operator has ended this durable group, let its members "
+			  "disconnect without unsubscribing"
 			: "To keep them, set durable_groups: true for it in "
 			  "limits.groups, and let members disconnect without unsubscribing";
 

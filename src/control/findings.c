@@ -34,7 +34,9 @@ static const struct {
 	[FINDING_SERVICE_LOSS] = {"messages_lost", LOSS_REMEDY
                                   "; durable_groups in limits.groups lets a group outlive its "
                                   "members"},
-	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY},
+	[FINDING_CLIENT_LOSS] = {"messages_lost", LOSS_REMEDY
+                                 "; if its session has ended, let it connect without Clean Start, "
+                                 "and with a longer Session Expiry Interval"},
 	[FINDING_DEAD_LETTERS] = {"dead_letters", "`vibemqctl dead-letters` shows why; mend that, "
                                                   "and run `vibemqctl dead-letters resend`"},
 	[FINDING_HELD_JOB] =
@@ -45,9 +47,9 @@ static const struct {
                                                 "`vibemqctl kick GROUP --end-session`"},
 	[FINDING_SERVICE_LATE] =
 		{"messages_late",
-                 "give a group more members, or max_deliveries if one job keeps failing; check the "
-                 "target of an export or "
-                 "bridge; `vibemqctl queues --by oldest` tells whether it catches up"},
+                 "check the target of an export or bridge; give a group more members, or "
+                 "max_deliveries if one job keeps failing; `vibemqctl queues --by oldest` tells "
+                 "whether it catches up"},
 	[FINDING_SERVICE_FULL] = {"queue_filling", FULL_REMEDY},
 	[FINDING_AWAY_LATE] = {"messages_late", AWAY_REMEDY},
 	[FINDING_AWAY_FULL] = {"queue_filling", AWAY_REMEDY},

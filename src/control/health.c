@@ -276,7 +276,7 @@ record_change(const VmqHealth *health)
 {
 	const Problem *all = (const Problem *) (void *) health->problems->data, *news = NULL;
 	VmqHealthLevel level = health->problems->len > 0 ? all->level : VMQ_HEALTHY;
-	VmqHealthLevel unplanned = VMQ_HEALTHY;
+	VmqHealthLevel unplanned = VMQ_HEALTHY; /* the worst of the problems that the text names */
 	g_autoptr(GString) causes = g_string_new(NULL);
 	g_autoptr(GString) text = g_string_new("the verdict is ");
 
@@ -285,8 +285,6 @@ record_change(const VmqHealth *health)
 		g_autofree char *key = g_strdup_printf("<%d %d %s>", all[i].level,
 		                                       all[i].is_planned, all[i].cause);
 
-		if (!all[i].is_planned)
-			unplanned = MAX(unplanned, all[i].level);
 		if (strstr(causes->str, key) != NULL)
 			continue;
 		g_string_append(causes, key);
@@ -294,11 +292,14 @@ record_change(const VmqHealth *health)
 			continue;
 		g_string_append_printf(text, "%s %s", news == NULL ? ":" : ";", all[i].reason);
 		news = news != NULL ? news : &all[i];
+		if (!all[i].is_planned)
+			unplanned = MAX(unplanned, all[i].level);
 	}
 	if (news == NULL && causes->len == strlen(watch.causes))
 		return;
 	if (news == NULL && level != VMQ_HEALTHY) {
 		news = all;
+		unplanned = news->is_planned ? VMQ_HEALTHY : news->level;
 		g_string_append_printf(text, ", with fewer problems: %s", news->reason);
 	}
 	if (health_events_write_verdict(unplanned, news != NULL ? news->cause : NULL, text->str)) {

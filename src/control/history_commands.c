@@ -420,7 +420,7 @@ is_shared(const Row *row, GHashTable *sharing)
 
 	if (g_str_equal(row->kind, "run"))
 		return g_str_equal(row->subject, "stop");
-	if (g_str_equal(row->kind, "loss")) /* without a count: a group has lost its last member */
+	if (g_str_equal(row->kind, "loss")) /* without a count: a group or a session has ended */
 		return row->count == 0;
 	if (!g_str_equal(row->kind, "health") || row->count > 0)
 		return g_str_equal(row->kind, "node") || g_str_equal(row->kind, "failover");

@@ -39,9 +39,8 @@ explain_absence(FindingKind kind, const Session *session, const char *who)
 	g_autofree char *since = g_date_time_format(left, "%F %R UTC");
 
 	return g_strdup_printf("%s has been away since %s, and %s", who, since,
-	                       kind == FINDING_AWAY_FULL
-	                               ? "its queue is nearly full"
-	                               : "a message has waited longer than limits.health_max_wait");
+	                       kind == FINDING_AWAY_FULL ? "its queue is nearly full"
+	                                                 : "messages wait for it");
 }
 
 static char *

@@ -2,13 +2,20 @@
 /* consumer.c - a session as the verdict sees it: its name, how long its messages wait, and its losses */
 #include "session/consumer.h"
 
+#include "core/losses.h"
 #include "core/tap.h"
+#include "journal/steady.h"
 #include "session/dead_queue.h"
 #include "session/session_priv.h"
 
+#include <internal/timeline.h>
+#include <vibemq/log.h>
 #include <vibemq/loop.h>
 
 #define BRIDGE_PREFIX "bridge."
+
+/* The shortest time between two warnings of consumer_note_end(). */
+#define END_INTERVAL_MS 60000
 
 VmqConsumer
 consumer_of_service(const char *queue)
@@ -54,6 +61,27 @@ consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_
 		kind = session_rules(session)->is_service ? VMQ_LOSS_OF_SERVICE
 		                                          : VMQ_LOSS_OF_CLIENT;
 	vmq_losses_note(kind, &consumer, n, why);
+}
+
+void
+consumer_note_end(const Session *session, const char *why)
+{
+	static VmqLogLimit limit;
+	unsigned           n_suppressed;
+
+	if (!consumer_is_important(session) || session_count_filters(session) == 0 ||
+	    core.is_stopping || !vmq_log_limit_allows(&limit, END_INTERVAL_MS, &n_suppressed))
+		return;
+
+	g_autofree char *who = consumer_describe(consumer_of(session));
+	g_autofree char *text = g_strdup_printf(
+		"%s is important, but %s, so it misses all messages until it subscribes again. To "
+		"keep them, let it connect without Clean Start, and with a longer Session Expiry "
+		"Interval",
+		who, why);
+
+	vmq_warn("session", "%s", text);
+	vmq_timeline_add(VMQ_EVENT_LOSS, VMQ_LOG_WARN, session->id, 0, "%s", text);
 }
 
 static uint32_t
@@ -119,9 +147,10 @@ consumer_sample_wait(Session *session, int64_t passed_ms)
 	if (wait.is_service)
 		return wait;
 	wait.group = session->is_member ? oldest.group : 0;
-	if (consumer_is_important(session))
-		wait.is_away = session->outlet == NULL;
-	else
+	wait.is_away = session->outlet == NULL && consumer_is_important(session);
+	if (wait.is_away) /* the ages of messages begin again when a session moves, but this time does not */
+		wait.waited_ms = MAX(wait.waited_ms, steady_now_ms() - (int64_t) session->left_ms);
+	else if (!consumer_is_important(session))
 		excuse_device(session, &wait);
 	if (session->rare->wait_begins_ms != 0)
 		wait.waited_ms = MIN(wait.waited_ms, now_ms - session->rare->wait_begins_ms);

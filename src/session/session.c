@@ -320,6 +320,7 @@ on_expiry(Timer *timer)
 	}
 	vmq_debug("session", "session of client=%s has expired", session->owner.client_id);
 	vmq_counter_add(core.counters.sessions_expired, 1);
+	consumer_note_end(session, "its session has expired");
 	end_unasked(session, "its session had expired");
 }
 
@@ -600,6 +601,7 @@ session_detach(Session *session, WillFate fate, uint64_t newest)
 		session_write_will(session);
 	}
 	if (session->expiry_s == 0) {
+		consumer_note_end(session, "its session has ended with its connection");
 		session_end_on_request(session, "its session ended with its connection");
 		return true;
 	}

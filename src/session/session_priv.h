@@ -241,6 +241,9 @@ gpointer         session_pack_options(const SubscribeRequest *request);
 /* `is_failure`: a limit or a fault is the reason, not a choice of the publisher or the client. */
 void consumer_note_loss(const Session *session, uint64_t n, const char *why, bool is_failure);
 
+/* The session ends although its client has asked for no new one. Warns if that client is important. */
+void consumer_note_end(const Session *session, const char *why);
+
 bool consumer_is_important(const Session *session); /* a client, by its entry of limits.clients */
 
 /* ---- queue_owner.c ---- */

@@ -52,7 +52,7 @@ def groups_adds_up_the_members_of_all_nodes(nodes):
     for node in nodes.nodes:
         node.await_idle()
     rows = [" ".join(row.split()) for row in vibemqctl(nodes.nodes[0], "groups").splitlines()]
-    assert {"$share/g/t prefer_local 2 2 4 0 0 s 0 0 0", "$share/other/u by_topic 2 2 0 0 0 s 0 0 0",
+    assert {"$share/g/t prefer_local 2 2 4 0 0 s 0 0 0 0", "$share/other/u by_topic 2 2 0 0 0 s 0 0 0 0",
             "node1 $share/g/t a yes 0 0 3 75", "node2 $share/g/t b yes 0 0 1 25"} <= set(rows), rows
     members[0].subscribed(*("$share/many/%d" % i for i in range(501)))
     for how, n in (({}, 1), ({"all": True}, 0)):

@@ -11,6 +11,7 @@ from lib.backlogs import backend, leave
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
+from lib.history import await_events
 from lib.pools import POOL, Mortal, Worker, count, finish, hold, of_group, publish_jobs
 from lib.tap import config, run, test, within
 from lib.verdicts import DEGRADED, HEALTHY, await_metrics, await_output, check_alerts
@@ -320,6 +321,29 @@ def a_stalled_client_with_a_clean_session_counts_only_if_it_is_important_or_a_me
 
 @test
 @within(120)
+@config(clients=[{"client_id": "billing", "important": True}])
+def the_timeline_tells_when_the_session_of_an_important_client_expires(broker):
+    for name in "tablet", "billing":
+        client = broker.client(name, properties={"session_expiry_interval": 1})
+        client.subscribed("t", qos=1)
+        client.drop()
+    await_events(broker, kind="loss", text="the client billing is important, but its session has expired")
+    assert "tablet" not in str(ask(broker, "timeline"))
+
+
+@test
+@config(health_max_wait="3s", clients=[{"client_id": "billing", "important": True}])
+def a_long_absence_of_an_important_client_counts_however_young_its_messages_are(broker):
+    leave(backend(broker, "billing"))
+
+    def is_reported():
+        ask(broker, "queue-purge", queue="billing")
+        publish(broker, 1)
+        return "billing has been away" in str(ask(broker, "health"))
+    wait_until(is_reported, 60)
+
+
+@test
 @config(health_window="1h", clients=[{"client_id": "billing", "max_queued_messages": 10, "important": True},
                                      {"client_id": "tablet"}, {"client_id": "*t", "important": True}])
 def an_important_client_counts_while_it_is_away(broker):
@@ -331,10 +355,10 @@ def an_important_client_counts_while_it_is_away(broker):
         time.strftime("%F %R", time.gmtime(when)) for when in (before, time.time()))
     assert problems_after_a_search(broker) == []
     publish(broker, 1)
-    await_problem(broker, away + "a message has waited.*\nremedy +the client is away", "VibemqMessagesLate")
+    await_problem(broker, away + "messages wait for it.*\nremedy +the client is away", "VibemqMessagesLate")
     broker.stop()
     broker.start()
-    await_problem(broker, away + "a message has waited")
+    await_problem(broker, away + "messages wait for it")
     publish(broker, 10)
     await_problem(broker, "(?s)billing were lately dropped: .*max_queued_messages.*" + away + "its queue is nearly")
     assert "tablet" not in str(ask(broker, "health"))

@@ -63,7 +63,7 @@ async function drops() {
 	return table([
 		{title: 'Reason', kind: 'main.plain', get: ([help]) => explain(help.replace(/^(QoS 0 )?[Mm]essages (dropped )?(because )?/, ''))},
 		{title: 'Messages', kind: 'number', get: ([, n]) => number(n)},
-	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No message was dropped.');
+	], [...reasons].filter(([, n]) => n).sort((a, b) => b[1] - a[1]), 'No message was dropped at a limit. Backlogs that ended with their session are on the page History.');
 }
 
 export function show(_, signal) {

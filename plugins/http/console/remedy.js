@@ -45,6 +45,7 @@ function find_page({kind, text, is_cut}) {
 /* ---- commands ---- */
 
 const on = (page, values, action) => [action ? `“${action}” on the page ` : 'the page ', page_link(page, values)];
+const own_client = (subject) => subject?.kind === 'client' ? find_page(subject) : ['clients', null];
 const own = (subject, kind) => subject?.kind === kind && {at: subject.text};
 
 /*
@@ -59,8 +60,8 @@ const COMMANDS = new Map(Object.entries({
 	'dead-letters': (subject) => on('letters', {of: subject?.queue}),
 	'dead-letters resend': (subject) => on('letters', {of: subject?.queue}, 'Send again'),
 	'dead-letters discard': (subject) => on('letters', {of: subject?.queue}, 'Discard'),
-	'kick ID': (subject, options) => ['end-session' in options ? 'ending its session on ' : 'disconnecting it on ',
-		on(...subject?.kind === 'client' ? find_page(subject) : ['clients'])],
+	'client ID': (subject) => on(...own_client(subject)),
+	'kick ID': (subject, options) => on(...own_client(subject), 'end-session' in options ? 'End session' : 'Disconnect'),
 	'kick GROUP': (subject) => on('groups', own(subject, 'group'), 'End group'),
 	'exports': (subject) => on('exports', own(subject, 'export')),
 	'bridges': (subject) => on('bridges', own(subject, 'bridge')),
