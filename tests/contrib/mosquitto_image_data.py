@@ -104,7 +104,7 @@ def remote_that_gets_all(port, box):
     with Daemon({"listeners": [{"address": "127.0.0.1:%d" % port}]}) as remote:
         reader = remote.client()
         reader.subscribed("#", qos=1)
-        yield
+        yield remote
         for payload in QUEUED:
             reader.taken("site/a", payload, timeout=40)
         box.client().published("up/a", b"last", 1)
@@ -203,8 +203,10 @@ def a_single_broker_brings_its_data_into_the_cluster_whichever_node_has_it(box):
 @within(120)
 def a_cluster_sends_the_messages_for_a_bridge_once(box):
     bridge, port = leave_bridge(box)
-    with three_nodes(*[box.root] * 3) as nodes, remote_that_gets_all(port, nodes[1]):
+    with three_nodes(*[box.root] * 3) as nodes, remote_that_gets_all(port, nodes[1]) as remote:
+        remote.freeze()     # the bridge can change its node while nodes join, and would repeat what is in flight
         start([node.configure(*PERSISTENCE, *bridge) for node in nodes])
+        remote.thaw()
 
 
 @test
