@@ -76,8 +76,8 @@ static struct {
 	unsigned skipped, postponed, sealed, moved_segments, unreadable, expired, backlogs;
 } seen;
 
-#define FOR_EACH_MEMBER(member_) \
-	for (Member *member_ = run.members; (member_) < run.members + N_MEMBERS; (member_)++)
+#define FOR_EACH_MEMBER(members_) \
+	for (Member *member = (members_); member < (members_) + N_MEMBERS; member++)
 
 static void
 expect(bool holds, const char *condition)
@@ -122,7 +122,7 @@ note_departure(const VmqMsg *msg)
 static bool
 has_reader(const TestJob *job)
 {
-	FOR_EACH_MEMBER (member)
+	FOR_EACH_MEMBER (run.members)
 		if (member->state != MEMBER_GONE && member->may_read & 1u << job->topic)
 			return true;
 	return false;
@@ -260,7 +260,7 @@ offer_room(const Member *member)
 static bool
 is_selective(void)
 {
-	FOR_EACH_MEMBER (member)
+	FOR_EACH_MEMBER (run.members)
 		if (member->state == MEMBER_CONNECTED && member->may_read != ALL_TOPICS)
 			return true;
 	return false;

@@ -4,6 +4,7 @@
 
 #include "fake/clock.h"
 #include "fake/commits.h"
+#include "journal/journal.h"
 #include "journal/steady.h"
 #include "queue/queue.h"
 #include "run/offload.h"

@@ -75,7 +75,7 @@ static void
 begin_epoch(void)
 {
 	EXPECT(access_begin_epoch());
-	FOR_EACH_MEMBER (member) {
+	FOR_EACH_MEMBER (run.members) {
 		member->known = member->may_read &
 		                (queue_has_segments(&run.queue) ? member->known : ALL_TOPICS);
 		run.has_untold_rights |= member->known != member->may_read;
@@ -86,8 +86,10 @@ begin_epoch(void)
 static void
 change_rights(void)
 {
-	unsigned some = (roll(ALL_TOPICS) & roll(ALL_TOPICS)) | 1u << roll(N_TOPICS);
+	unsigned some = roll(ALL_TOPICS);
 
+	some &= roll(ALL_TOPICS); /* about a quarter of the topics */
+	some |= 1u << roll(N_TOPICS);
 	run.members[roll(N_MEMBERS - 1)].may_read =
 		!run.is_narrow && roll(2) == 0 ? ALL_TOPICS : some;
 	begin_epoch();
@@ -193,7 +195,7 @@ unsubscribe_all(void)
 
 	if (last->may_read != ALL_TOPICS || roll(3) > 0)
 		return;
-	FOR_EACH_MEMBER (member) {
+	FOR_EACH_MEMBER (run.members) {
 		set_state(member, MEMBER_GONE);
 		acknowledge(member, UINT_MAX);
 	}
@@ -257,7 +259,7 @@ find_owner(const VmqMsg *msg)
 
 	KeyOwner owner = dispatch_find_owner(core.router, run.group, 0, &job);
 
-	FOR_EACH_MEMBER (member)
+	FOR_EACH_MEMBER (run.members)
 		if (job.n_takers > 0 && vmq_addr_equal(member->addr, owner.addr))
 			return member;
 	return NULL;
@@ -269,7 +271,7 @@ check_nobody_is_idle_for(const VmqMsg *msg, bool is_first)
 {
 	const Member *owner = group_strategy_is_keyed(get_strategy()) ? find_owner(msg) : NULL;
 
-	FOR_EACH_MEMBER (member) {
+	FOR_EACH_MEMBER (run.members) {
 		unsigned rights = is_first ? member->may_read : member->known;
 		bool     is_taker = group_strategy_is_keyed(get_strategy())
 		                            ? member == owner
@@ -376,7 +378,7 @@ finish_jobs(void)
 	set_state(&run.members[0], MEMBER_CONNECTED);
 	for (unsigned n_rounds = 0; !queue_is_empty(&run.queue); n_rounds++) {
 		EXPECT(n_rounds < 2 * run.n_jobs + 10);
-		FOR_EACH_MEMBER (member)
+		FOR_EACH_MEMBER (run.members)
 			acknowledge(member, UINT_MAX);
 		fake_clock_advance(GROUP_LINGER_MS);
 		come_to_rest();
@@ -387,7 +389,7 @@ finish_jobs(void)
 static void
 end_run(void)
 {
-	FOR_EACH_MEMBER (member) {
+	FOR_EACH_MEMBER (run.members) {
 		acknowledge(member, UINT_MAX);
 		set_state(member, MEMBER_GONE);
 		if (member->capacity != NULL)
