@@ -369,7 +369,67 @@ START_TEST(a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_mo
 }
 END_TEST
 
-UNIT_MAIN("stops", a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier,
+/* Node 0 has stopped, and keeps its disk. */
+static Sim *
+stop_one_of_three(unsigned seed)
+{
+	Sim *sim = start((SimConfig){.seed = seed, .n_nodes = 3});
+
+	sim_end(sim, NODE(0), SIM_STOP, FOREVER);
+	RUN(sim, 30 * SECONDS);
+	ck_assert_uint_eq(sim_get_map(sim)->n_members, 2);
+	return sim;
+}
+
+START_TEST(a_stopped_node_returns_although_a_second_one_has_died)
+{
+	for (unsigned seed = 0; seed < 8; seed++) {
+		g_autoptr(Sim) sim = stop_one_of_three(seed);
+		unsigned survivor = 1 + seed % 2;
+
+		sim_end(sim, NODE(3 - survivor), seed & 2 ? SIM_POWER : SIM_KILL, FOREVER);
+		RUN(sim, 10 * SECONDS);
+		ck_assert_uint_eq(find_serving(sim), NODE(survivor));
+		sim_start(sim, NODE(0));
+		RUN(sim, 20 * SECONDS);
+		ck_assert_uint_eq(find_serving(sim), NODE(0) | NODE(survivor));
+		ck_assert_uint_eq(count_voters(sim), 3);
+		ck_assert_uint_eq(sim_get_map(sim)->tiebreaker, 0);
+		sim_heal(sim);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
+START_TEST(a_new_node_is_no_tiebreaker)
+{
+	g_autoptr(Sim) sim = stop_one_of_three(0);
+	uint64_t version = sim_get_map(sim)->version;
+
+	sim_end(sim, NODE(2), SIM_POWER, FOREVER);
+	sim_start(sim, NODE(3));
+	RUN(sim, 30 * SECONDS);
+	ck_assert_uint_eq(sim_get_map(sim)->version, version);
+}
+END_TEST
+
+START_TEST(a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history)
+{
+	for (unsigned seed = 0; seed < 20; seed++) {
+		g_autoptr(Sim) sim = stop_one_of_three(seed);
+
+		sim_cut(sim, NODE(1), NODE(2), 40 * SECONDS);
+		sim_delay(sim, THREE, 40 * SECONDS);
+		sim_start(sim, NODE(0) | NODE(3));
+		RUN(sim, 40 * SECONDS);
+		SETTLE(sim);
+	}
+}
+END_TEST
+
+UNIT_MAIN("stops", a_stopped_node_returns_although_a_second_one_has_died, a_new_node_is_no_tiebreaker,
+          a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history,
+          a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier,
           a_cluster_of_one_that_is_stopped_while_it_joins_another_leaves_no_vote_behind,
           a_stop_does_not_wait_for_a_process_that_waits_for_its_name,
           nodes_that_have_each_other_go_on_without_the_only_disk,

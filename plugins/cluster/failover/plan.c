@@ -318,6 +318,7 @@ choose_voters(Plan *plan)
 		return;
 	for (unsigned i = 0; i < view.n_members; i++)
 		edit(plan)->members[i].votes = votes[i];
+	voters_update_tiebreaker(plan->draft, plan->in->map);
 }
 
 /* ---- journals ---- */

@@ -48,6 +48,7 @@ struct Builtin {
 	Map       *value;
 	Answered   answered[MAP_MAX_MEMBERS];
 	unsigned   n_answered, n_votes; /* members that have; voters that have done so themselves */
+	bool       has_tiebreaker_answered;
 };
 
 static void
@@ -58,6 +59,7 @@ set_state(Builtin *builtin, RoundState next)
 	builtin->state = next;
 	memset(builtin->answered, 0, sizeof(builtin->answered));
 	builtin->n_answered = builtin->n_votes = 0;
+	builtin->has_tiebreaker_answered = false;
 	if (next == ROUND_IDLE)
 		map_set(&builtin->value, NULL);
 }
@@ -171,7 +173,10 @@ count_answer(Builtin *builtin, const Vote *vote)
 	note_answer(builtin, map_find_disk(builtin->base, vote->disk), BY_ITSELF);
 	if (strlen(name) == vote->name.size)
 		note_answer(builtin, map_find_name(builtin->base, name), BY_ITS_NAME);
-	return builtin->n_votes > builtin->n_voters / 2 || !is_one_missing(builtin);
+	builtin->has_tiebreaker_answered |=
+		vote->disk != 0 && vote->disk == voters_get_tiebreaker(builtin->base);
+	return builtin->n_votes + builtin->has_tiebreaker_answered > builtin->n_voters / 2 ||
+	       !is_one_missing(builtin);
 }
 
 static bool

@@ -7,8 +7,9 @@
  * latest map that it knows; its owner passes chosen maps between the nodes. Version 1 is not chosen,
  * but founded (founding.h).
  *
- * A quorum is a majority of the voters, which are known by their disks. If most of these have lost
- * their memory, there is no majority any more. So *all* members are a quorum as well, each by itself
+ * A quorum is a majority of the voters, which are known by their disks. Two voters may have a
+ * tiebreaker (voters.h), which counts as a third one. If most voters have lost their memory, there is
+ * no majority any more. So *all* members are a quorum as well, each by itself
  * or through another process of its name. For that, every node answers, also if it does not vote. This
  * second quorum has everybody who can still remember anything; it misses a map only if all members
  * that knew it have lost their memory. One that has joined with that map may still know it: see

@@ -76,6 +76,7 @@ typedef struct {
 	uint64_t    version;    /* the first one is 1 */
 	uint64_t      call; /* the version of the last roll call (failover/standing.h); 0: none */
 	uint64_t      answerer;   /* the process that has answered it; 0: none */
+	uint64_t    tiebreaker; /* a disk that has left, but may still vote: see voters.h; 0: none */
 	uint64_t    founded_ms; /* since 1970 */
 	bool        was_shared; /* it has had several members, so it never joins another cluster */
 	unsigned    n_members, n_journals, n_overruled;

@@ -23,6 +23,7 @@ enum {
 	TOP_FULL_SIZE,
 	TOP_CALL = 140,
 	TOP_ANSWERER,
+	TOP_TIEBREAKER = 143,
 };
 
 enum {
@@ -250,6 +251,7 @@ map_seal(Map *draft, GError **error)
 	put_number(&out, TOP_SHARED, draft->was_shared);
 	put_number(&out, TOP_CALL, draft->call);
 	put_number(&out, TOP_ANSWERER, draft->answerer);
+	put_number(&out, TOP_TIEBREAKER, draft->tiebreaker);
 	for (unsigned i = 0; i < draft->n_members; i++)
 		put_member(&out, &draft->members[i]);
 	for (unsigned i = 0; i < draft->n_journals; i++)
@@ -286,7 +288,7 @@ is_known_option(Place place, unsigned tag)
 	if (place != IN_TOP)
 		return place == IN_MEMBER && tag == MEMBER_SEGMENTS_PROCESS;
 	return (tag >= TOP_ANCESTORS && tag <= TOP_FULL_SIZE) || tag == TOP_CALL ||
-	       tag == TOP_ANSWERER;
+	       tag == TOP_ANSWERER || tag == TOP_TIEBREAKER;
 }
 
 /* The next field with a known tag; false at the end. Others go to `unknown`. */
@@ -458,6 +460,8 @@ take_map(VmqBytes bytes, Map *map)
 			map->call = to_number(&in, value);
 		else if (tag == TOP_ANSWERER)
 			map->answerer = to_number(&in, value);
+		else if (tag == TOP_TIEBREAKER)
+			map->tiebreaker = to_number(&in, value);
 		else if (tag == TOP_MEMBER)
 			take_member(&in, value, map);
 		else if (tag == TOP_JOURNAL)

@@ -106,6 +106,26 @@ voters_count(const Map *map)
 	return n;
 }
 
+uint64_t
+voters_get_tiebreaker(const Map *map)
+{
+	const MapMember *member = map_find_disk(map, map->tiebreaker);
+
+	return voters_count(map) == 2 && (member == NULL || !member->votes) ? map->tiebreaker : 0;
+}
+
+void
+voters_update_tiebreaker(Map *draft, const Map *map)
+{
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const MapMember *was = &map->members[i], *is = map_find_disk(draft, was->disk);
+
+		if (was->votes && was->has_disk && is != NULL && is->is_leaving && !is->votes)
+			draft->tiebreaker = was->disk;
+	}
+	draft->tiebreaker = voters_get_tiebreaker(draft);
+}
+
 bool
 voters_can_spare(const Map *map, unsigned n_voters, uint64_t disk)
 {

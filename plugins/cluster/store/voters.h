@@ -7,6 +7,10 @@
  * take its place. A member that leaves does lower it, and then dead voters go first. Most of those who
  * are chosen are always alive; otherwise the voters stay as they are. They are spread over the zones.
  *
+ * When a stop leaves two voters, the disk that has left stays their *tiebreaker*: if it returns, it is a
+ * quorum with either of them. Nothing waits for it or counts on it, as it may be gone for good. Earlier
+ * versions need both voters, which is a majority of the three, too.
+ *
  * Any choice is safe, as each version of the map has voters of its own. Pure.
  */
 #pragma once
@@ -19,6 +23,12 @@
 bool voters_choose(const Map *map, const bool *is_alive, bool *votes);
 
 unsigned voters_count(const Map *map);
+
+/* 0: there is none. Earlier versions pass Map.tiebreaker on, whatever becomes of the voters. */
+uint64_t voters_get_tiebreaker(const Map *map);
+
+/* Completes the draft that follows `map`, when its voters are final. */
+void voters_update_tiebreaker(Map *draft, const Map *map);
 
 /* Whether the voters other than this disk are a majority. `n_voters` is from voters_count(). */
 bool voters_can_spare(const Map *map, unsigned n_voters, uint64_t disk);
