@@ -137,6 +137,8 @@
   # Messages and bytes per second from one connection. A faster client is slowed down. 0: no limit.
 #  max_publish_rate: 0
 #  max_publish_bytes_rate: 0
+  # Whether a slowed client gets PINGRESP when its PINGREQ may be too far behind. Set false for the library MQTT-C.
+#  unasked_pingresp: true
 
   # -- limits for messages on their way to clients
   # QoS 1 and 2 messages that were sent to a client and not acknowledged yet: 1 to 65535.
@@ -148,7 +150,7 @@
   # Messages queued for a client, whether it is connected or not, and their bytes. 0: no limit.
   # With the plugin persist, a persistent session, a group, a bridge or an export by default has any
   # number of messages, and 1GiB or a third of the disk. Setting these options replaces that default.
-  # For other queues in a cluster, it is 100000 messages until a client has been away for two minutes.
+  # For other queues, it is 100000 messages until a client has been away for two minutes.
 #  max_queued_messages: 1000
 #  max_queued_bytes: 16MiB
   # The same for all clients together: the largest queue loses messages. 0: no limit.

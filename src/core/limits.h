@@ -71,6 +71,8 @@ typedef enum { DROP_NEWEST, DROP_OLDEST, DROP_DISCONNECT } DropPolicy;
 	       "topic aliases of a connection, in each direction") \
 	NUMBER(uint32_t, max_topic_levels, INT, "128", 1, 65535, \
 	       "levels of a topic or topic filter") \
+	SWITCH(unasked_pingresp, "true", \
+	       "whether a slowed client gets PINGRESP when its PINGREQ may be too far behind") \
 	SWITCH(allow_control_characters, "false", \
 	       "whether topics and properties of messages may contain control characters") \
 	NUMBER(uint32_t, max_subscriptions, INT, "0", 0, 100000000, \

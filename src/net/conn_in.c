@@ -301,11 +301,8 @@ on_subscribe(Conn *conn, const MqttPacket *packet)
 static VmqReason
 on_pingreq(Conn *conn, const MqttPacket *packet)
 {
-	Buf answer = worker_take_buf(worker_here());
-
 	(void) packet;
-	mqtt_encode_pingresp(&answer); /* [MQTT-3.12.4-1] */
-	conn_send(conn, &answer);
+	conn_answer_ping(conn);
 	return VMQ_REASON_SUCCESS;
 }
 

@@ -14,6 +14,7 @@
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
+ *     conn_pings.c    PINGRESP, also for a slowed client
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -92,6 +93,13 @@ typedef struct Conn    Conn;
 typedef struct ConnRate ConnRate;
 typedef struct Subacks Subacks;
 
+/* For a slowed client. */
+typedef struct {
+	int64_t  look_ms;    /* when its unread packets are searched for PINGREQ next */
+	int64_t  unasked_ms; /* from then on it may get PINGRESP unasked */
+	unsigned n_answered; /* unread PINGREQs that have got their answer */
+} ConnPings;
+
 /* What most connections never need. */
 typedef struct {
 	Conn        *conn;
@@ -103,8 +111,9 @@ typedef struct {
 	Timer        rate_timer;  /* ends PAUSE_RATE */
 	Timer        slow_timer;  /* runs while the client is slowed or throttled again and again */
 	int64_t      slowed_ms;   /* when it was so last */
-	int64_t      gone_check_ms, pingresp_ms; /* when that timer does these next */
+	int64_t       gone_check_ms; /* when that timer looks whether the client has gone */
 	bool         is_gone;     /* it has, so its rates do not apply any more */
+	ConnPings     pings;
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	ConnRefusals *refusals;    /* NULL: none */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
@@ -329,6 +338,12 @@ void conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, c
 
 VmqReason conn_on_connect(Conn *conn, const MqttPacket *packet);
 VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
+
+/* ---- conn_pings.c ---- */
+
+void conn_answer_ping(Conn *conn); /* its PINGREQ has its turn */
+void conn_pings_begin(Conn *conn); /* it is slowed from now on */
+void conn_pings_look(Conn *conn);  /* several times a second while it is */
 
 /* ---- conn_rate.c ---- */
 

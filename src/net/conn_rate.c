@@ -5,9 +5,7 @@
  * Each PUBLISH takes its share of a second from two budgets. While one is used up, nothing is read
  * from the client, so TCP makes it wait, and the broker holds no more for it than for any other.
  *
- * A PINGREQ waits behind the messages, perhaps still in the client's own socket, and a client that
- * gets no answer gives the connection up with all that is in it. So a client that stays slowed or
- * throttled is sent PINGRESP before its PINGREQ has been read.
+ * conn_pings.c sees to it that a client which stays slowed or throttled gets PINGRESP.
  *
  * A client that has gone sends nothing more, and slowing it would only delay its will and keep its place.
  * The rest of its bytes, which may end with DISCONNECT, is then read in spite of its rates.
@@ -19,7 +17,6 @@
 #include "core/memory.h"
 #include "core/tap.h"
 #include "core/throttle.h"
-#include "mqtt/encode.h"
 
 #include <vibemq/log.h>
 
@@ -46,9 +43,6 @@
 /* The shortest pause, so that messages are read in batches; the longest, so that a new rate applies soon. */
 #define PAUSE_LEAST_MS 10
 #define PAUSE_MOST_MS  250
-
-/* Some clients wait for PINGRESP for a fixed time, which is shorter than their keep alive. */
-#define PINGRESP_MOST_MS 4000
 
 typedef struct {
 	uint32_t per_s;   /* 0: no limit */
@@ -79,16 +73,6 @@ check_gone(Conn *conn, ConnRare *rare)
 }
 
 static void
-send_pingresp(Conn *conn, ConnRare *rare)
-{
-	Buf packet = worker_take_buf(worker_here());
-
-	rare->pingresp_ms = vmq_now_ms() + MIN(conn->keep_alive_s * 500, PINGRESP_MOST_MS);
-	mqtt_encode_pingresp(&packet);
-	conn_send(conn, &packet);
-}
-
-static void
 on_slow_timer(Timer *timer)
 {
 	ConnRare *rare = container_of(timer, ConnRare, slow_timer);
@@ -101,9 +85,8 @@ on_slow_timer(Timer *timer)
 	worker_set_timer(worker_here(), timer, vmq_now_ms() + SLOW_CHECK_MS);
 	if (vmq_now_ms() >= rare->gone_check_ms)
 		check_gone(conn, rare);
-	else if (conn->state == CONN_ACTIVE && conn->keep_alive_s != 0 &&
-	         rare->slowed_ms >= rare->pingresp_ms)
-		send_pingresp(conn, rare);
+	else
+		conn_pings_look(conn);
 }
 
 void
@@ -118,7 +101,7 @@ conn_slow(Conn *conn, PauseReason reason)
 	if (rare->slow_timer.place != 0)
 		return;
 	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
-	rare->pingresp_ms = vmq_now_ms() + conn->keep_alive_s * INT64_C(500);
+	conn_pings_begin(conn);
 	rare->slow_timer.func = on_slow_timer;
 	worker_set_timer(worker_here(), &rare->slow_timer, vmq_now_ms() + SLOW_CHECK_MS);
 }

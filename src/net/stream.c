@@ -327,8 +327,8 @@ ask_owner_before_growing(VmqStream *stream)
 	return stream->state == STREAM_OPEN && stream->reading;
 }
 
-static void
-receive(VmqStream *stream)
+void
+stream_receive(VmqStream *stream)
 {
 	if (!ask_owner_before_growing(stream))
 		return;
@@ -440,7 +440,7 @@ on_work(TurnTask *task)
 	if (stream->state == STREAM_CONNECTING)
 		continue_connecting(stream);
 	else if ((stream->state == STREAM_OPEN || stream->state == STREAM_RESET) && stream->reading)
-		receive(stream);
+		stream_receive(stream);
 	worker_take_steps(worker_here(),
 	                  (unsigned) ((clock_monotonic_ns() - began_ns) / NS_PER_STEP));
 }
@@ -463,7 +463,7 @@ on_end_while_not_reading(VmqStream *stream)
 static void
 on_ration(void *stream)
 {
-	receive(stream);
+	stream_receive(stream);
 }
 
 void
@@ -494,7 +494,7 @@ on_ready(Watch *watch, uint32_t events)
 	if (wants && stream->is_rationed)
 		worker_run_rationed(worker_here(), on_ration, stream);
 	else if (wants)
-		receive(stream);
+		stream_receive(stream);
 	else if (events & (EPOLLHUP | EPOLLERR))
 		on_reset(stream, "connection reset");
 	else if (events & EPOLLRDHUP)

@@ -94,7 +94,14 @@ bool stream_was_refused(const VmqStream *stream);
 bool stream_is_at_end(VmqStream *stream);
 
 /* How many received bytes the owner has not consumed. */
-size_t stream_get_incomplete(const VmqStream *stream);
+size_t   stream_get_incomplete(const VmqStream *stream);
+VmqBytes stream_get_kept(const VmqStream *stream); /* these bytes */
+
+/*
+ * While the owner does not read: receives until so many bytes are kept, and offers them to on_bytes(), which
+ * must consume none. False: there are so many, and more are waiting.
+ */
+bool stream_read_ahead(VmqStream *stream, size_t bytes);
 
 /*
  * Sends all waiting bytes and ends the stream. When the other side has ended it, too, or after

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stream_priv.h - the data of a stream, for stream.c */
+/* stream_priv.h - the data of a stream, for stream.c and stream_ahead.c */
 #pragma once
 
 #include "net/output.h"
@@ -52,3 +52,6 @@ struct VmqStream {
 	char                  *address; /* of the other side */
 	StreamRare            *rare;    /* NULL: not needed yet */
 };
+
+/* Reads once, and offers the bytes to the owner. */
+void stream_receive(VmqStream *stream);

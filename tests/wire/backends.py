@@ -225,7 +225,9 @@ def a_slowed_client_hears_from_the_broker_and_outlives_its_keep_alive(broker):
             source.expect(p.PUBACK)
         return source
     source = with_enough_time(begin, 1, 4, 8)
-    for _ in range(5):      # each after half of the keep alive
+    source.expect(p.PINGRESP)
+    for _ in range(4):      # each after half of the keep alive, or a second
+        source.send(p.PINGREQ_BYTES)
         source.expect(p.PINGRESP)
     broker.reload(limits={"max_qos": 2})
     while source.receive().type != p.PUBACK:
