@@ -108,7 +108,7 @@ vmq_clients_get_room(unsigned stuck_timeout_ms)
 	for (unsigned rule = 0; rule <= limits->n_client_rules; rule++) {
 		const ClientLimits *own = limits_of_rule(limits, rule);
 
-		/* In a cluster, connected clients have another default: session_get_max_queued(). */
+		/* Connected clients have another default: session_get_max_queued(). */
 		if (own->max_queued_messages != 0 && !own->is_queue_default)
 			room.messages = MIN(room.messages, MAX(own->max_queued_messages / 2, 1));
 		if (own->max_queued_bytes != 0)

@@ -5,7 +5,6 @@
 #include "base/quote.h"
 #include "core/core.h"
 #include "core/crowd.h"
-#include "core/hooks.h"
 #include "core/memory.h"
 #include "core/reserve.h"
 #include "journal/steady.h"
@@ -31,8 +30,8 @@ is_bounded_by_disk(const Session *session)
 }
 
 /*
- * After a node or a link has failed, the messages of many seconds come at once, and a client needs time
- * to connect to another node. So in a cluster the default limit is higher for a client that is
+ * The messages of many seconds come at once in a publisher's burst, and after a node or a link has failed.
+ * A client also needs time to reconnect. So the default limit is higher for a client that is
  * connected, or has been so lately. A session that moves keeps what it had.
  */
 #define BACKLOG_MESSAGES 100000
@@ -43,11 +42,9 @@ get_max_in_memory(const Session *session)
 {
 	const ClientLimits *limits = session_limits_fast(session);
 
-	if (limits->is_queue_default && session_rules(session)->has_long_queue)
-		return BACKLOG_MESSAGES;
-	if (limits->is_queue_default && hooks_has_claim() &&
-	    (session->outlet != NULL || session->move != NULL ||
-	     steady_now_ms() - (int64_t) session->left_ms < BACKLOG_MS))
+	if (limits->is_queue_default &&
+	    (session_rules(session)->has_long_queue || session->outlet != NULL ||
+	     session->move != NULL || steady_now_ms() - (int64_t) session->left_ms < BACKLOG_MS))
 		return BACKLOG_MESSAGES;
 	return limits->max_queued_messages;
 }
