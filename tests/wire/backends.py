@@ -121,7 +121,7 @@ def patterns_match_as_in_a_shell_and_a_reload_applies_them_to_absent_clients(bro
         broker.reload(limits={"clients": [{"client_id": one, "max_queued_messages": i}
                                           for i, one in enumerate(patterns)]})
         for name in names:
-            first = next((i for i, one in enumerate(patterns) if fnmatch.fnmatchcase(name, one)), 1000)
+            first = next((i for i, one in enumerate(patterns) if fnmatch.fnmatchcase(name, one)), 100000)
             assert facts(broker, name)["queued_max"] == first, (name, patterns)
 
 

@@ -149,12 +149,12 @@ def the_oldest_messages_are_dropped_one_by_one_from_the_disk(broker):
 @test
 @within(120)
 @config(persist={})
-def without_set_limits_only_a_session_that_is_not_persistent_stops_at_1000_messages(broker):
+def without_set_limits_only_a_session_that_is_not_persistent_has_a_limit_of_messages(broker):
     leave(backend(broker))
     broker.client("passing", properties={"receive_maximum": 1}).subscribed("jobs/#", qos=1)
-    pile_up(broker, range(1100), size=0)
+    pile_up(broker, range(100100), size=0)
     broker.await_deliveries()
-    assert (queued(broker), queued(broker, "passing")) == (1100, 1000)
+    assert (queued(broker), queued(broker, "passing")) == (100100, 100000)
 
 
 @test
