@@ -302,7 +302,10 @@ static VmqReason
 on_pingreq(Conn *conn, const MqttPacket *packet)
 {
 	(void) packet;
-	conn_answer_ping(conn);
+	if (conn->rare->pings.n_answered > 0)
+		conn_change_rare(conn)->pings.n_answered--;
+	else
+		conn_send_pingresp(conn); /* [MQTT-3.12.4-1] */
 	return VMQ_REASON_SUCCESS;
 }
 

@@ -14,7 +14,6 @@
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
- *     conn_pings.c    PINGRESP, also for a slowed client
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
@@ -28,6 +27,7 @@
 #include "net/conn.h"
 #include "net/connect_request.h"
 #include "net/listener.h"
+#include "net/pings.h"
 #include "net/stream.h"
 #include "run/worker.h"
 #include "session/events.h"
@@ -93,13 +93,6 @@ typedef struct Conn    Conn;
 typedef struct ConnRate ConnRate;
 typedef struct Subacks Subacks;
 
-/* For a slowed client. */
-typedef struct {
-	int64_t  look_ms;    /* when its unread packets are searched for PINGREQ next */
-	int64_t  unasked_ms; /* from then on it may get PINGRESP unasked */
-	unsigned n_answered; /* unread PINGREQs that have got their answer */
-} ConnPings;
-
 /* What most connections never need. */
 typedef struct {
 	Conn        *conn;
@@ -113,7 +106,7 @@ typedef struct {
 	int64_t      slowed_ms;   /* when it was so last */
 	int64_t       gone_check_ms; /* when that timer looks whether the client has gone */
 	bool         is_gone;     /* it has, so its rates do not apply any more */
-	ConnPings     pings;
+	Pings         pings;
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	ConnRefusals *refusals;    /* NULL: none */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
@@ -339,12 +332,6 @@ void conn_answer_claim(VmqTicket ticket, VmqVerdict verdict, VmqReason reason, c
 VmqReason conn_on_connect(Conn *conn, const MqttPacket *packet);
 VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 
-/* ---- conn_pings.c ---- */
-
-void conn_answer_ping(Conn *conn); /* its PINGREQ has its turn */
-void conn_pings_begin(Conn *conn); /* it is slowed from now on */
-void conn_pings_look(Conn *conn);  /* several times a second while it is */
-
 /* ---- conn_rate.c ---- */
 
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
@@ -356,6 +343,8 @@ bool conn_admit_large(Conn *conn, uint8_t first_byte);
 
 /* As conn_pause() for PAUSE_RATE or PAUSE_THROTTLED, but the pause ends if the client has gone. */
 void conn_slow(Conn *conn, PauseReason reason);
+
+void conn_send_pingresp(Conn *conn);
 
 /* For a new connection: see vmq_taps_hold_clients(). */
 void conn_await_taps(Conn *conn);

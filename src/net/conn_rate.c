@@ -5,7 +5,7 @@
  * Each PUBLISH takes its share of a second from two budgets. While one is used up, nothing is read
  * from the client, so TCP makes it wait, and the broker holds no more for it than for any other.
  *
- * conn_pings.c sees to it that a client which stays slowed or throttled gets PINGRESP.
+ * A client that stays slowed or throttled gets PINGRESP meanwhile: see pings.h.
  *
  * A client that has gone sends nothing more, and slowing it would only delay its will and keep its place.
  * The rest of its bytes, which may end with DISCONNECT, is then read in spite of its rates.
@@ -17,6 +17,7 @@
 #include "core/memory.h"
 #include "core/tap.h"
 #include "core/throttle.h"
+#include "mqtt/encode.h"
 
 #include <vibemq/log.h>
 
@@ -72,6 +73,24 @@ check_gone(Conn *conn, ConnRare *rare)
 	}
 }
 
+void
+conn_send_pingresp(Conn *conn)
+{
+	Buf packet = worker_take_buf(worker_here());
+
+	mqtt_encode_pingresp(&packet);
+	conn_send(conn, &packet);
+}
+
+static void
+answer_pings(Conn *conn, ConnRare *rare)
+{
+	unsigned n = pings_look(&rare->pings, conn->stream, conn->keep_alive_s, rare->slowed_ms);
+
+	while (n-- > 0)
+		conn_send_pingresp(conn);
+}
+
 static void
 on_slow_timer(Timer *timer)
 {
@@ -85,8 +104,8 @@ on_slow_timer(Timer *timer)
 	worker_set_timer(worker_here(), timer, vmq_now_ms() + SLOW_CHECK_MS);
 	if (vmq_now_ms() >= rare->gone_check_ms)
 		check_gone(conn, rare);
-	else
-		conn_pings_look(conn);
+	else if (conn->state == CONN_ACTIVE)
+		answer_pings(conn, rare);
 }
 
 void
@@ -101,7 +120,7 @@ conn_slow(Conn *conn, PauseReason reason)
 	if (rare->slow_timer.place != 0)
 		return;
 	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
-	conn_pings_begin(conn);
+	pings_begin(&rare->pings, conn->keep_alive_s);
 	rare->slow_timer.func = on_slow_timer;
 	worker_set_timer(worker_here(), &rare->slow_timer, vmq_now_ms() + SLOW_CHECK_MS);
 }

@@ -97,7 +97,12 @@ def a_throttled_client_gets_pingresp_although_nothing_is_read(broker):
         source.send(p.connect(5, "source", keep_alive=4))
         source.publish("jobs/a", b"1".ljust(30000), 1)
         source.expect(p.CONNACK, 60)
-        assert sorted(source.receive(60).type for _ in range(3)) == [p.PUBACK, p.PINGRESP, p.PINGRESP]
+        source.expect(p.PUBACK, 60)
+        wait_until(lambda: ask(broker, "client", client="source")[0]["throttled"], 60)
+        source.publish("other", b"", 1)
+        for _ in range(2):
+            source.send(p.PINGREQ_BYTES)
+            source.expect(p.PINGRESP, 60)
     assert take_all(broker, 2) == [0, 1]
 
 
