@@ -245,4 +245,19 @@ def a_node_that_gets_a_map_delivers_what_it_has_kept_without_one(nodes):
     take(find_session(nodes[1], "c"), b"1", b"2")
 
 
+@test
+@within(180)
+@config(on_disk=True)
+def a_stopped_node_returns_and_serves_although_a_second_one_has_died(nodes):
+    leave_session(nodes[2], "reader", 2)
+    reader = find_session(nodes[2], "reader")
+    nodes[1].stop()
+    assert nodes[1].logged("has left the cluster"), nodes[1].brief_log()
+    nodes.crash(nodes[3])
+    nodes[1].start()
+    await_map(nodes[1], lambda map: map.replicas("node1") == {"node2"} and map.replicas("node2") == {"node1"})
+    publish(nodes[1], b"1")
+    take(reader, b"1")
+
+
 run(given=for_test)
