@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * http_rights.h - asks the HTTP service whether a client may publish or subscribe
+ *
+ * It has no cache and no queue: each question is sent at once. A question may take several requests, one
+ * after the other, so it needs one connection. login_rights.h has what the answer to a login has said.
+ *
+ * Threads: worker 0, unless a comment says otherwise.
+ */
+#pragma once
+
+#include "source.h"
+
+typedef struct HttpRights HttpRights; /* reference-counted; a reload makes a new one */
+typedef struct HttpAsk    HttpAsk;
+
+typedef struct {
+	const char *host;            /* of rights_url, for messages */
+	unsigned    cache_ms;        /* rights_cache; 0: answers are not remembered */
+	unsigned    cache_size;      /* rights_cache_size: answers for each client */
+	unsigned    timeout_ms;      /* of one request */
+	unsigned    max_connections; /* questions at the same time */
+} HttpRightsOptions;
+
+typedef struct {
+	const char   *client_id;
+	const char   *username; /* NULL: none */
+	const char   *address;  /* as vmq_client_get_address() has it */
+	const char   *topic;    /* as in VmqAccess */
+	VmqAccessKind kind;
+	uint8_t       qos;
+	bool          retain;
+} RightsQuestion;
+
+typedef enum {
+	RIGHTS_ALLOW,
+	RIGHTS_DENY,
+	RIGHTS_UNUSABLE, /* down, slow or not understood; this was counted and logged */
+} RightsAnswer;
+
+/* `why` is NULL with RIGHTS_ALLOW, and else a static string that names the service. */
+typedef void (*RightsAnswerFunc)(void *data, RightsAnswer answer, const char *why);
+
+/* Of a source of the kind CHECKED_BY_SERVICE, which keeps its reference. NULL: no rights_url. Any thread. */
+HttpRights *http_get_rights(const Source *source);
+
+const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */
+HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */
+void                     http_rights_unref(HttpRights *rights);
+
+/*
+ * Copies the question, and holds a reference. done(data, …) is called once, but never from within this
+ * function, and may ask again. The HttpAsk is freed after that.
+ */
+HttpAsk *http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswerFunc done,
+                         void *data);
+
+/* True: it is freed, and done() is not called. False: it goes on, as with request_cancel(). Not in done(). */
+bool http_rights_cancel(HttpAsk *ask);

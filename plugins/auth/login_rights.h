@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * login_rights.h - the rights in an HTTP service's answer to a login
+ *
+ * They are EMQX's "acl" and "is_superuser", and VerneMQ's "publish_acl" and "subscribe_acl". The first rule
+ * that names a topic decides. As in rights.h, a rule that denies also names each filter that overlaps it.
+ *
+ * They are the client_data of a client with CHECKED_BY_SERVICE, which is NULL if the answer had none.
+ * Like the rights of a token they end with the connection, and stored subscriptions are checked against
+ * those of the next one. Unlike those, they only narrow what the acl and the roles allow.
+ *
+ * Threads: any, since they do not change after reading.
+ */
+#pragma once
+
+#include "filter.h"
+#include "json.h"
+
+#include <vibemq/hooks.h>
+
+typedef struct LoginRights LoginRights;
+
+typedef enum {
+	LOGIN_ALLOWS,
+	LOGIN_DENIES,
+	LOGIN_DOES_NOT_NAME, /* there are rules: ask rights_url, or deny if there is none */
+	LOGIN_HAS_NO_RULES,  /* ask rights_url, or allow if there is none */
+} LoginDecision;
+
+/* It reads `kind`, `topic`, `qos`, `retain` and `is_delivery`. `rights` may be NULL. Allocates nothing. */
+LoginDecision login_rights_decide(const LoginRights *rights, const VmqAccess *access,
+                                  const FilterNames *names);
+
+/* Whether a rule allows to read some topic that the filter matches. `rights` may be NULL. */
+bool login_rights_allow_some(const LoginRights *rights, const char *filter,
+                             const FilterNames *names);
+
+/* Whether rights_url counts as allowing everything, without a question. `rights` may be NULL. */
+bool login_rights_is_superuser(const LoginRights *rights);
+
+/* False if the answer has a rule that the broker cannot apply. *rights is NULL if it has no rules. */
+bool login_rights_read(JsonObject *answer, LoginRights **rights);
+
+/* Takes `rights`, which may be NULL. */
+LoginRights *login_rights_make_superuser(LoginRights *rights);
+
+void login_rights_free(void *rights); /* a GDestroyNotify; accepts NULL */
