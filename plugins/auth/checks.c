@@ -104,6 +104,8 @@ pending_free(Pending *pending)
 	Check *check = &pending->check;
 
 	check->free_data(check->data);
+	if (check->client_data != NULL)
+		check->free_client_data(check->client_data);
 	wipe_free(check->password);
 	g_free(check->client_id);
 	g_free(check->username);
@@ -123,8 +125,66 @@ pending_end(Pending *pending)
 		pending_free(pending);
 }
 
+/* ---- a client that gets more than a ticket can carry ---- */
+
+typedef struct {
+	VmqAddr        conn;
+	int64_t        valid_ms;
+	void          *client_data;
+	GDestroyNotify free_client_data;
+} Permit;
+
+/* Only worker 0 sends these, and mail keeps its order. So each worker needs one at a time. */
+static _Thread_local Permit *permit;
+
 static void
-answer(const Pending *pending, VmqReason reason, const char *why)
+permit_free(void *data)
+{
+	Permit *old = data;
+
+	if (old != NULL && old->client_data != NULL)
+		old->free_client_data(old->client_data);
+	g_free(old);
+}
+
+/* Takes a Permit, or NULL. */
+static void
+set_permit(void *data)
+{
+	permit_free(permit);
+	permit = data;
+}
+
+static void
+send_permit(Pending *pending)
+{
+	Check    *check = &pending->check;
+	VmqTicket ticket = pending->ticket;
+	Permit   *given = g_new(Permit, 1);
+
+	*given = (Permit){ticket.conn, check->valid_ms, g_steal_pointer(&check->client_data),
+	                  check->free_client_data};
+	vmq_invoke(ticket.conn.worker, set_permit, given, permit_free);
+	vmq_ticket_answer(ticket, VMQ_PENDING, VMQ_REASON_SUCCESS, NULL, NULL);
+	vmq_invoke(ticket.conn.worker, set_permit, NULL, NULL);
+}
+
+VmqVerdict
+checks_use_permit(VmqConnect *connect, VmqTicket ticket)
+{
+	if (permit == NULL || !vmq_addr_equal(permit->conn, ticket.conn))
+		return VMQ_NEXT;
+	connect->valid_ms = permit->valid_ms;
+	connect->client_data = g_steal_pointer(&permit->client_data);
+	connect->free_client_data = permit->free_client_data;
+	set_permit(NULL);
+	return VMQ_ALLOW;
+}
+
+/* ---- the end of a check ---- */
+
+static void
+answer(Pending *pending, VmqReason reason, const char *why)
 {
 	const Check *check = &pending->check;
 
@@ -132,7 +192,10 @@ answer(const Pending *pending, VmqReason reason, const char *why)
 		denials_log_connection(check->client_id, check->username, check->address, why);
 	if (why != NULL && pending->on_verdict != NULL)
 		vmq_operators_note_refusal(check->username, check->address, why);
-	if (pending->on_verdict == NULL)
+	if (pending->on_verdict == NULL && why == NULL &&
+	    (check->valid_ms != 0 || check->client_data != NULL))
+		send_permit(pending);
+	else if (pending->on_verdict == NULL)
 		vmq_ticket_answer(pending->ticket, why != NULL ? VMQ_DENY : VMQ_ALLOW, reason, why,
 		                  NULL);
 	else if (pending->verdict_data != NULL)
@@ -215,47 +278,6 @@ check_finish(Check *check, VmqReason reason, const char *why)
 
 	answer(pending, reason, why);
 	leave_running(pending);
-}
-
-/* ---- a client that may stay for a limited time ---- */
-
-typedef struct {
-	VmqAddr conn;
-	int64_t valid_ms;
-} Permit;
-
-/* Only worker 0 sends these, and mail keeps its order. So each worker needs one at a time. */
-static _Thread_local Permit permit;
-
-/* Takes a Permit, or NULL. */
-static void
-set_permit(void *data)
-{
-	permit = data != NULL ? *(Permit *) data : (Permit){0};
-	g_free(data);
-}
-
-void
-check_allow_for(Check *check, int64_t valid_ms)
-{
-	Pending  *pending = (Pending *) check;
-	VmqTicket ticket = pending->ticket;
-	Permit   *given = g_new(Permit, 1);
-
-	*given = (Permit){ticket.conn, valid_ms};
-	vmq_invoke(ticket.conn.worker, set_permit, given, g_free);
-	vmq_ticket_answer(ticket, VMQ_PENDING, VMQ_REASON_SUCCESS, NULL, NULL);
-	vmq_invoke(ticket.conn.worker, set_permit, NULL, NULL);
-	leave_running(pending);
-}
-
-VmqVerdict
-checks_use_permit(VmqConnect *connect, VmqTicket ticket)
-{
-	if (permit.valid_ms == 0 || !vmq_addr_equal(permit.conn, ticket.conn))
-		return VMQ_NEXT;
-	connect->valid_ms = permit.valid_ms;
-	return VMQ_ALLOW;
 }
 
 /* ---- the queue ---- */

@@ -47,6 +47,14 @@ struct Check {
 
 	void          *data;
 	GDestroyNotify free_data;
+
+	/*
+	 * What a client that is let in gets in VmqConnect; is_approved() may set them, too. A ticket cannot
+	 * carry them, so on_connect is called again, and has to return what checks_use_permit() says.
+	 */
+	int64_t        valid_ms;
+	void          *client_data; /* it is freed if the client does not get it */
+	GDestroyNotify free_client_data;
 };
 
 /*
@@ -68,11 +76,5 @@ char *checks_get_network(const char *address);
 /* Lets the client in if `why` is NULL. Otherwise `why` is a static string for the log. */
 void check_finish(Check *check, VmqReason reason, const char *why);
 
-/*
- * Lets the client in, and has it disconnected after this time. A ticket cannot say so, so on_connect is
- * called again, and has to return what checks_use_permit() says.
- */
-void check_allow_for(Check *check, int64_t valid_ms);
-
-/* In on_connect: VMQ_ALLOW if this call is the one for check_allow_for(); else VMQ_NEXT. */
+/* In on_connect: VMQ_ALLOW if this call is the one for valid_ms or client_data; else VMQ_NEXT. */
 VmqVerdict checks_use_permit(VmqConnect *connect, VmqTicket ticket);

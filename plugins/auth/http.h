@@ -3,7 +3,9 @@
 #pragma once
 
 #include "checks.h"
+#include "requests.h"
 #include "source.h"
+#include "verdict.h"
 
 #include <vibemq/conf.h>
 
@@ -15,5 +17,11 @@ void http_start(void);
 /* Reads the section `http`; NULL with `error` if something is wrong. `limits` are for clients that wait. */
 Source *http_new(const VmqConf *conf, const CheckLimits *limits, GError **error);
 
-/* Logs a warning if others on the network can read the passwords. */
+/* Like request_target_read(), with the limits for each URL of the section. */
+bool http_read_target(RequestTarget *target, const VmqConf *conf, const char *key, GError **error);
+
+/* Counts an answer of VERDICT_UNCLEAR. Returns its cause for the log, to be freed. */
+char *http_note_failure(const Verdict *verdict, unsigned status, const char *error);
+
+/* Logs a warning if others on the network can read the passwords or change answers, or others read secrets. */
 void http_warn(const VmqConf *conf);

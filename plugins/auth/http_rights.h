@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "forms.h"
 #include "source.h"
 
 typedef struct HttpRights HttpRights; /* reference-counted; a reload makes a new one */
@@ -43,6 +44,9 @@ typedef void (*RightsAnswerFunc)(void *data, RightsAnswer answer, const char *wh
 
 /* Of a source of the kind CHECKED_BY_SERVICE, which keeps its reference. NULL: no rights_url. Any thread. */
 HttpRights *http_get_rights(const Source *source);
+
+/* Reads the section `http`, which has a rights_url; NULL with `error` if it is wrong. Any thread. */
+HttpRights *http_rights_new(const VmqConf *conf, Form *form, GError **error);
 
 const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */
 HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */

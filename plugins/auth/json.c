@@ -99,3 +99,22 @@ json_get_string(JsonObject *object, const char *key)
 	               ? json_node_get_string(node)
 	               : NULL;
 }
+
+char *
+json_spell(JsonNode *value)
+{
+	return json_node_get_value_type(value) == G_TYPE_STRING ? json_node_dup_string(value)
+	                                                        : json_to_string(value, FALSE);
+}
+
+bool
+json_is_empty(JsonNode *value)
+{
+	if (JSON_NODE_HOLDS_ARRAY(value))
+		return json_array_get_length(json_node_get_array(value)) == 0;
+	if (JSON_NODE_HOLDS_OBJECT(value))
+		return json_object_get_size(json_node_get_object(value)) == 0;
+	if (json_node_get_value_type(value) == G_TYPE_STRING)
+		return *json_node_get_string(value) == '\0';
+	return JSON_NODE_HOLDS_NULL(value);
+}

@@ -23,3 +23,9 @@ const char *json_get_string(JsonObject *object, const char *key);
 
 /* For a text that json_read_object() has accepted. Of two members with one name it keeps the last. */
 bool json_repeats_a_name(const char *text);
+
+/* A string as it is, and any other value as JSON has it. To be freed. */
+char *json_spell(JsonNode *value);
+
+/* Whether it is null, "", [] or {}. */
+bool json_is_empty(JsonNode *value);

@@ -18,14 +18,16 @@ libauth_la_SOURCES = \
 	plugins/auth/fair_queue.c plugins/auth/fair_queue.h \
 	plugins/auth/file.c plugins/auth/file.h \
 	plugins/auth/filter.c plugins/auth/filter.h \
+	plugins/auth/forms.c plugins/auth/forms.h \
 	plugins/auth/hash.c plugins/auth/hash.h \
 	plugins/auth/http.c plugins/auth/http.h \
-	plugins/auth/http_rights.h plugins/auth/login_rights.h \
+	plugins/auth/http_rights.c plugins/auth/http_rights.h \
 	plugins/auth/json.c plugins/auth/json.h \
 	plugins/auth/jwk.c plugins/auth/jwk.h \
 	plugins/auth/jwt.c plugins/auth/jwt.h \
 	plugins/auth/key_url.c plugins/auth/key_url.h \
 	plugins/auth/keys.c plugins/auth/keys.h \
+	plugins/auth/login_rights.c plugins/auth/login_rights.h \
 	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
 	plugins/auth/operators.c plugins/auth/operators.h \
@@ -125,7 +127,7 @@ tests_fuzz_fuzz_passwd_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_passwd_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
 check_PROGRAMS += tests/fuzz/fuzz-verdict
 tests_fuzz_fuzz_verdict_SOURCES = tests/fuzz/fuzz-verdict.c
-tests_fuzz_fuzz_verdict_LDADD = $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
+tests_fuzz_fuzz_verdict_LDADD = $(AUTH_FAKES) $(FUZZ_MAIN) libauth.la libtext.la $(AUTH_LIBS) $(YAML_LIBS)
 tests_fuzz_fuzz_verdict_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_verdict_CFLAGS = $(AUTH_CFLAGS) -I$(top_srcdir)/plugins/auth
 tests_fuzz_fuzz_scram_SOURCES = tests/fuzz/fuzz-scram.c

@@ -16,10 +16,9 @@
 
 /* Reference-counted: callbacks hold a reference, because the last request may free it. */
 struct Requests {
-	CURLM             *multi;
-	VmqTimer          *timer;
-	struct curl_slist *headers;
-	int64_t            turn_ms, spent_us; /* the latest turn, and what the sockets took of it */
+	CURLM    *multi;
+	VmqTimer *timer;
+	int64_t   turn_ms, spent_us; /* the latest turn, and what the sockets took of it */
 
 	Trust *trust;      /* NULL before the first request with https */
 	bool   is_loading; /* a thread of the pool has `trust`, and a reference */
@@ -36,6 +35,9 @@ struct Request {
 	bool        is_too_long;
 	bool        has_lookup; /* libcurl has begun to look up the name */
 	char        error[CURL_ERROR_SIZE];
+
+	char              *members; /* of RequestContent */
+	struct curl_slist *headers;
 };
 
 static void
@@ -45,6 +47,8 @@ request_free(Request *request)
 		curl_multi_remove_handle(request->requests->multi, request->easy);
 	curl_easy_cleanup(request->easy);
 	g_byte_array_unref(request->body);
+	wipe_free(request->members);
+	curl_slist_free_all(request->headers);
 	g_free(request);
 }
 
@@ -157,7 +161,6 @@ requests_new(void)
 
 	curl_global_init(CURL_GLOBAL_DEFAULT);
 	requests->timer = vmq_timer_new(on_timer, requests);
-	requests->headers = curl_slist_append(NULL, "Content-Type: application/json");
 	requests->multi = curl_multi_init();
 	curl_multi_setopt(requests->multi, CURLMOPT_SOCKETFUNCTION, on_socket_change);
 	curl_multi_setopt(requests->multi, CURLMOPT_SOCKETDATA, requests);
@@ -173,7 +176,6 @@ clear(void *data)
 
 	curl_multi_cleanup(requests->multi);
 	g_clear_pointer(&requests->trust, trust_free);
-	curl_slist_free_all(requests->headers);
 	vmq_timer_free(requests->timer);
 	curl_global_cleanup();
 }
@@ -251,9 +253,30 @@ on_lookup(G_GNUC_UNUSED void *resolver, G_GNUC_UNUSED void *reserved, void *data
 	return 0;
 }
 
+static void
+set_content(Request *request, const char *url, const RequestContent *content)
+{
+	request->members = content->members;
+	for (const char *const *line = content->headers; *line != NULL; line++)
+		request->headers = curl_slist_append(request->headers, *line);
+	curl_easy_setopt(request->easy, CURLOPT_HTTPHEADER, request->headers);
+	if (!content->is_query) {
+		curl_easy_setopt(request->easy, CURLOPT_POSTFIELDS, request->members);
+		return;
+	}
+
+	int   size = (int) strcspn(url, "#");
+	char *whole = g_strdup_printf("%.*s%c%s", size, url,
+	                              memchr(url, '?', (size_t) size) != NULL ? '&' : '?',
+	                              request->members);
+
+	curl_easy_setopt(request->easy, CURLOPT_URL, whole);
+	wipe_free(whole);
+}
+
 Request *
-requests_post(Requests *requests, const RequestTarget *target, const char *json, RequestFunc done,
-              void *data)
+requests_post(Requests *requests, const RequestTarget *target, const RequestContent *content,
+              RequestFunc done, void *data)
 {
 	Request *request = g_new0(Request, 1);
 	CURL    *easy = curl_easy_init();
@@ -271,10 +294,8 @@ requests_post(Requests *requests, const RequestTarget *target, const char *json,
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "vibemqd"); /* web firewalls ask for one */
-	if (json != NULL) {
-		curl_easy_setopt(easy, CURLOPT_HTTPHEADER, requests->headers);
-		curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
-	}
+	if (content != NULL)
+		set_content(request, target->url, content);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, request);
 	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long) target->timeout_ms);

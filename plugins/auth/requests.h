@@ -13,7 +13,6 @@
 typedef struct Requests Requests;
 typedef struct Request  Request;
 
-/* It must live as long as its requests. */
 typedef struct {
 	char    *url;
 	char    *host; /* for the log: the URL may contain a password */
@@ -39,16 +38,22 @@ bool request_target_is_private(const RequestTarget *target);
  */
 typedef void (*RequestFunc)(void *data, unsigned status, VmqBytes body, const char *error);
 
-/* All its requests must have the same target. */
+typedef struct {
+	char              *members;  /* the body of a POST, or the query of a GET */
+	bool               is_query; /* it is a GET */
+	const char *const *headers;  /* lines, which NULL ends */
+} RequestContent;
+
+/* The targets of all its requests must have the same `ca`. */
 Requests *requests_new(void);
 void      requests_free(Requests *requests); /* after its last request; accepts NULL */
 
 /*
- * Posts JSON, which must live as long as the request: until done(data, …) is called, but never from within this
- * function, or until request_cancel() answers true. If `json` is NULL, the method is GET.
+ * Takes the members of `content`, and copies its headers. If `content` is NULL, the method is GET. done(data, …) is
+ * called once, but never from within this function, unless request_cancel() answers true before.
  */
-Request *requests_post(Requests *requests, const RequestTarget *target, const char *json,
-                       RequestFunc done, void *data);
+Request *requests_post(Requests *requests, const RequestTarget *target,
+                       const RequestContent *content, RequestFunc done, void *data);
 
 /*
  * False: it goes on, because its name is still looked up. libcurl does this in a thread that nothing can end, so

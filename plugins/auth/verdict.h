@@ -19,7 +19,7 @@
  */
 #pragma once
 
-#include <vibemq/types.h>
+#include "login_rights.h"
 
 /* Of several statements in one body, the one that is last here counts. */
 typedef enum {
@@ -33,12 +33,36 @@ typedef struct {
 	VerdictKind kind;      /* never VERDICT_NONE */
 	const char *doubt;     /* with VERDICT_UNCLEAR: cause and remedy; a static string */
 	int64_t     expires_s; /* since the Unix epoch: the end of a yes; 0: none */
+
+	/* For a yes to a login. */
+	LoginRights *rights; /* the caller frees them; NULL: none */
+	bool         is_superuser;
 } Verdict;
 
-/* The operator's own yes. It replaces the documented forms. */
+/* If the broker is known for which the service was written, only the yes of that one counts. */
+typedef enum {
+	VERDICT_BY_ANY_FORM,
+	VERDICT_BY_RESULT_ALLOW,
+	VERDICT_BY_RESULT_OK,
+	VERDICT_BY_MEMBER_OK,
+	VERDICT_BY_TEXT_OK, /* any other text is a no */
+	VERDICT_BY_STATUS,  /* any body is a yes that is not a no of the forms above */
+} VerdictStyle;
+
+/* The operator's own yes replaces the style. */
 typedef struct {
-	char *member; /* such as "data.allow"; NULL: the whole body */
-	char *value;  /* NULL: there is no rule */
+	char        *member; /* such as "data.allow"; NULL: the whole body */
+	char        *value;  /* NULL: the operator has none */
+	VerdictStyle style;
 } VerdictRule;
 
-Verdict verdict_read(VmqBytes body, const VerdictRule *rule, int64_t now_s);
+/* What was asked. A yes that changes it is not understood. */
+typedef struct {
+	const char *topic;
+	uint8_t     qos;
+	bool        retain;
+} VerdictTopic;
+
+/* `about` is NULL for a login. */
+Verdict verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about,
+                     int64_t now_s);

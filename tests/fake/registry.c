@@ -44,6 +44,12 @@ vmq_status_set(G_GNUC_UNUSED const char *key, G_GNUC_UNUSED const char *value)
 {
 }
 
+bool
+vmq_client_is_clean_start(G_GNUC_UNUSED const VmqClient *client)
+{
+	return true;
+}
+
 uint16_t
 vmq_client_get_checked_by(G_GNUC_UNUSED const VmqClient *client)
 {

@@ -92,7 +92,7 @@ UNCLEAR = ["wrong password", "allow list is empty", "<html>Log in</html>", "0", 
            '{"ok":true,"message":"Invalid credentials"}', '{"result":"ok","data":{"allow":false}}',
            '{"result":"success","text":"Zugang verweigert"}', '{"isAuthenticated":false}', '{"ok":true,"active":0}']
 LIMITED = ['{"result":"ok","modifiers":{"mountpoint":"x"}}', '{"result":"ok","modifiers":{"client_id":"x"}}',
-           '{"result":"allow","publish_acl":[{"pattern":"a"}]}', '{"result":"allow","subscribe_acl":[]}',
+           '{"result":"allow","publish_acl":[{"pattern":"%m/a"}]}', '{"result":"allow","subscribe_acl":{}}',
            '{"result":"allow","allow":false}', "result=allow&allowed=0", '{"result":"allow","isBanned":true}',
            '{"result":"allow","Success":null}', '{"result":"allow","decision":"deny"}',
            '{"result":"allow","ACL":[1]}', '{"result":"allow","clientid_override":"x"}']
