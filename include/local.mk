@@ -14,6 +14,6 @@ EXTRA_DIST += include/internal/dead_letters.h include/internal/losses.h include/
 EXTRA_DIST += include/internal/json_tree.h include/internal/timeline.h
 EXTRA_DIST += include/internal/certificates.h include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
-EXTRA_DIST += include/internal/operators.h
+EXTRA_DIST += include/internal/operators.h include/internal/rights_service.h
 EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h
 EXTRA_DIST += include/internal/workers.h

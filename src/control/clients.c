@@ -325,7 +325,9 @@ put_publishing(VmqAnswer *answer, const SessionInfo *info)
 	if (conn.refusals == NULL)
 		return;
 	vmq_answer_text(answer, "refused_topic", conn.refusals->topic);
-	vmq_answer_text(answer, "refused_why", vmq_reason_name(conn.refusals->reason));
+	vmq_answer_text(answer, "refused_why",
+	                conn.refusals->why != NULL ? conn.refusals->why
+	                                           : vmq_reason_name(conn.refusals->reason));
 }
 
 static void

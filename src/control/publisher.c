@@ -6,6 +6,7 @@
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
+#include "net/conn.h"
 #include "route/router.h"
 #include "session/inspect.h"
 
@@ -44,6 +45,22 @@ publisher_refuse_absent(const char *client_id, const char *username, const char 
 	              true);
 }
 
+/* Sets *refusal with a denial. */
+static VmqRuling
+peek_ruling(const SessionInfo *info, const char *topic, const char **refusal)
+{
+	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH, .topic = topic};
+
+	if (info->client == NULL)
+		return hooks_get_service() != NULL ? VMQ_RULING_UNKNOWN : VMQ_RULING_ALLOW;
+
+	VmqRuling ruling = conn_peek_ruling(info->client, &access);
+
+	if (ruling == VMQ_RULING_DENY)
+		*refusal = access.why;
+	return ruling;
+}
+
 static void
 put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 {
@@ -51,6 +68,8 @@ put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 	                              ? refuse(info->client, topic, false)
 	                              : publisher_refuse_absent(info->owner.client_id,
 	                                                        info->owner.username, topic);
+	bool        is_unasked =
+		refusal == NULL && peek_ruling(info, topic, &refusal) == VMQ_RULING_UNKNOWN;
 
 	vmq_answer_line(answer, "publisher");
 	vmq_answer_text(answer, "client", info->owner.client_id);
@@ -61,6 +80,8 @@ put_publisher(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 	vmq_answer_text(answer, "topic", topic);
 	vmq_answer_switch(answer, "allowed", refusal == NULL);
 	vmq_answer_text(answer, "why", refusal);
+	if (is_unasked)
+		vmq_answer_switch(answer, "service_decides", true);
 	vmq_answer_text(answer, "hold_text", hold_explain());
 }
 
@@ -192,6 +213,8 @@ take_publisher(Publisher *publisher, JsonObject *line)
 	set_text(&publisher->node, line, "node");
 	set_text(&publisher->mount, line, "mount_point");
 	set_text(&publisher->refusal, line, "why");
+	publisher->is_unasked =
+		json_object_get_boolean_member_with_default(line, "service_decides", FALSE);
 	set_text(&publisher->hold, line, "hold_text");
 	g_hash_table_remove_all(publisher->groups);
 }

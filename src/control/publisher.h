@@ -22,6 +22,7 @@ typedef struct {
 	PublisherState state;
 	char          *node, *mount;
 	char          *refusal; /* why it may not publish there */
+	bool is_unasked;        /* the rights service decides, and has not said anything lately */
 	char          *hold;    /* why its node acknowledges nothing */
 	char          *trouble; /* a node could not be asked */
 	unsigned       n_found; /* sessions with this identifier; the other members are of one */

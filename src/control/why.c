@@ -16,6 +16,7 @@
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
+#include "net/conn.h"
 #include "route/dispatch.h"
 #include "route/router.h"
 #include "session/inspect.h"
@@ -97,6 +98,16 @@ get_argument(const Question *question, const char *name)
 
 /* ---- the publisher ---- */
 
+static void
+leave_to_service(Question *question, VmqAnswer *answer)
+{
+	put_check(
+		answer, "publisher", GRADE_MAYBE,
+		"the HTTP service decides whether it may publish to %s, and is asked when it does",
+		question->topic);
+	worsen(&question->arrival, GRADE_MAYBE, "delivered only if the HTTP service allows it");
+}
+
 /* Such as mosquitto_pub, which has gone when the operator asks. */
 static void
 check_unknown_publisher(Question *question, VmqAnswer *answer)
@@ -121,6 +132,8 @@ check_unknown_publisher(Question *question, VmqAnswer *answer)
 		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
 		          question->topic, refusal);
 		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
+	} else if (hooks_get_service() != NULL) {
+		leave_to_service(question, answer);
 	} else {
 		put_check(answer, "publisher", GRADE_GOOD,
 		          "not connected, but may publish to %s at a listener without rules or a "
@@ -142,6 +155,8 @@ check_publisher(Question *question, VmqAnswer *answer)
 		put_check(answer, "publisher", GRADE_BAD, "may not publish to %s: %s",
 		          question->topic, publisher->refusal);
 		worsen(&question->arrival, GRADE_BAD, "refused: the publisher may not send it");
+	} else if (publisher->is_unasked) {
+		leave_to_service(question, answer);
 	} else {
 		put_check(answer, "publisher", GRADE_GOOD, "%s%s%s, and may publish to %s",
 		          publisher->state == PUBLISHER_CONNECTED ? "connected" : "has a session",
@@ -323,15 +338,30 @@ check_filters(Question *question, VmqAnswer *answer, const Session *session)
 	return false;
 }
 
-static bool
-may_subscribe(const SessionInfo *info, const char *topic)
+static void
+check_access(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 {
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
 	                    .client = info->client,
 	                    .topic = topic,
 	                    .is_question = true};
 
-	return info->client == NULL || hooks_authorize(&access) != VMQ_DENY;
+	if (info->client == NULL)
+		return;
+	if (hooks_authorize(&access) == VMQ_DENY) {
+		put_check(answer, "access", GRADE_BAD,
+		          "the client is not allowed to subscribe to this topic");
+		return;
+	}
+
+	VmqRuling ruling = conn_peek_ruling(info->client, &access);
+
+	if (ruling == VMQ_RULING_DENY)
+		put_check(answer, "access", GRADE_BAD,
+		          "the client is not allowed to subscribe to this topic: %s", access.why);
+	else if (ruling == VMQ_RULING_UNKNOWN)
+		put_check(answer, "access", GRADE_MAYBE,
+		          "the HTTP service decides to which filters the client may subscribe");
 }
 
 static void
@@ -347,9 +377,7 @@ explain_no_match(const Question *question, VmqAnswer *answer, const SessionInfo 
 		          question->similar);
 	else
 		put_check(answer, "subscription", GRADE_BAD, "none of %u matches", info->n_filters);
-	if (!may_subscribe(info, question->topic))
-		put_check(answer, "access", GRADE_BAD,
-		          "the client is not allowed to subscribe to this topic");
+	check_access(answer, info, question->topic);
 }
 
 /* ---- the client ---- */
@@ -454,7 +482,17 @@ conclude(Question *question, VmqAnswer *answer, Session *session)
 		explain_no_match(question, answer, &info);
 		worsen(&result, GRADE_BAD, "of no interest to this client");
 	} else if (!rights_may_read(session, vmq_bytes(question->topic), true)) {
+		if (rights_is_withdrawn(session, vmq_bytes(question->topic)))
+			put_check(answer, "access", GRADE_BAD,
+			          "the HTTP service has denied the subscription, and is asked "
+			          "again when "
+			          "the client connects or subscribes, and after a reload");
 		worsen(&result, GRADE_BAD, "lost: the client is not allowed to read this topic");
+	} else if (rights_awaits_service(session)) {
+		put_check(answer, "access", GRADE_MAYBE,
+		          "the HTTP service has not confirmed all subscriptions of the client yet");
+		worsen(&result, GRADE_MAYBE, "queued until the HTTP service has answered");
+		worsen(&result, question->choice.grade, question->choice.text);
 	} else {
 		Outcome own = decide(question, answer, session, &info);
 

@@ -10,15 +10,27 @@ _Atomic uint16_t access_epoch;
 
 static _Atomic(GArray *) listeners; /* of RightsListener; NULL before the start is complete */
 
+static _Atomic uint16_t reloaded_in;
+
 bool
-access_begin_epoch(void)
+access_begin_epoch(bool is_reload)
 {
-	uint16_t epoch = access_get_epoch();
+	uint16_t next = access_get_epoch() % UINT16_MAX + 1;
 
 	if (atomic_load(&listeners) == NULL || !hooks_has_review())
 		return false;
-	atomic_store(&access_epoch, epoch == UINT16_MAX ? 1 : epoch + 1);
+	if (is_reload)
+		atomic_store(&reloaded_in, next);
+	atomic_store(&access_epoch, next);
 	return true;
+}
+
+bool
+access_has_reloaded_since(uint16_t epoch)
+{
+	uint16_t now = access_get_epoch();
+
+	return (uint16_t) (now - atomic_load(&reloaded_in)) < (uint16_t) (now - epoch);
 }
 
 GArray *

@@ -25,7 +25,10 @@ access_get_epoch(void)
 	return atomic_load_explicit(&access_epoch, memory_order_acquire);
 }
 
-bool access_begin_epoch(void); /* false: there is nothing to review yet. Control */
+bool access_begin_epoch(bool is_reload); /* false: there is nothing to review yet. Control */
+
+/* Whether a later epoch than this one began with a reload, and not just with a change of a user or role. */
+bool access_has_reloaded_since(uint16_t epoch);
 
 /* What a listener says about the names of its clients. */
 typedef struct {

@@ -237,6 +237,53 @@ hooks_authorize(VmqAccess *access)
 	return stage == HOOKS_CLOSED && !access->is_absent ? VMQ_DENY : VMQ_ALLOW;
 }
 
+_Atomic(const VmqRightsService *) hooks_service;
+
+void
+vmq_rights_service_set(const VmqRightsService *service)
+{
+	atomic_store(&hooks_service, service);
+}
+
+/* VMQ_ALLOW means that no later plugin is asked, so neither is the service of one. */
+static bool
+is_allowed_before(const void *state, VmqAccess access)
+{
+	access.is_question = true;
+	for (unsigned i = 0; i < n_open() && entries[i].state != state; i++) {
+		if (entries[i].hooks.on_authorize == NULL)
+			continue;
+		access.client_data =
+			(int) i == access.client->data_plugin ? access.client->data : NULL;
+
+		VmqVerdict verdict = entries[i].hooks.on_authorize(entries[i].state, &access);
+
+		if (verdict != VMQ_NEXT)
+			return verdict == VMQ_ALLOW;
+	}
+	return false;
+}
+
+VmqRuling
+hooks_look_up(VmqAsker *asker, VmqAccess *access)
+{
+	const VmqRightsService *service = hooks_get_service();
+	const VmqClient        *client = access->client;
+
+	if (service == NULL || client_is_inside(client))
+		return VMQ_RULING_ALLOW;
+	access->client_data =
+		client->data != NULL && entries[client->data_plugin].state == service->state
+			? client->data
+			: NULL;
+
+	VmqRuling ruling = service->look_up(service->state, asker, access);
+
+	return ruling == VMQ_RULING_ALLOW || is_allowed_before(service->state, *access)
+	               ? VMQ_RULING_ALLOW
+	               : ruling;
+}
+
 bool
 hooks_has_review(void)
 {

@@ -11,6 +11,8 @@
  */
 #pragma once
 
+#include <internal/rights_service.h>
+#include <stdatomic.h>
 #include <vibemq/hooks.h>
 
 void hooks_add(const char *plugin, const VmqHooks *hooks, void *state); /* NULL hooks: none */
@@ -26,6 +28,17 @@ VmqVerdict hooks_connect(VmqConnect *connect, VmqTicket ticket, int *asked);
 VmqVerdict hooks_auth(VmqConnect *connect, VmqTicket ticket, int asked);
 VmqVerdict hooks_authorize(VmqAccess *access);
 bool       hooks_has_authorize(void); /* whether a plugin has this hook */
+
+extern _Atomic(const VmqRightsService *) hooks_service;
+
+static inline const VmqRightsService *
+hooks_get_service(void) /* NULL: there is none */
+{
+	return atomic_load_explicit(&hooks_service, memory_order_acquire);
+}
+
+/* VmqRightsService.look_up; VMQ_RULING_ALLOW where no service has a say. */
+VmqRuling hooks_look_up(VmqAsker *asker, VmqAccess *access);
 
 /* Asks the plugins after number *asked, which has answered its ticket with VMQ_NEXT. */
 VmqVerdict hooks_connect_after(VmqConnect *connect, VmqTicket ticket, int *asked);

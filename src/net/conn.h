@@ -10,6 +10,7 @@
  */
 #pragma once
 
+#include <internal/rights_service.h>
 #include <vibemq/client.h>
 #include <vibemq/stream.h>
 
@@ -17,6 +18,7 @@
 typedef struct {
 	uint32_t  n;
 	VmqReason reason;
+	const char *why;        /* what the rights service has to do with it; NULL: nothing */
 	char      topic[128]; /* or its beginning */
 } ConnRefusals;
 
@@ -27,6 +29,9 @@ typedef struct {
 
 /* For the client of a session that is connected, on its worker. */
 ConnInfo conn_inspect(const VmqClient *client);
+
+/* The same: what the rights service has said about the topic and kind, if that is alike for each QoS and flag. */
+VmqRuling conn_peek_ruling(const VmqClient *client, VmqAccess *access);
 
 /*
  * For listeners_open(): takes over a stream that was accepted at `listener`, which is a Listener.

@@ -10,6 +10,7 @@
 #include "mqtt/topic.h"
 #include "net/mount.h"
 #include "net/prefixes.h"
+#include "session/rights.h"
 
 #include <vibemq/log.h>
 
@@ -55,14 +56,30 @@ find_next_qos(const Conn *conn, VmqBytes filter, VmqBytes rest)
 	return MIN(next.qos, conn->max_qos);
 }
 
+/* The shared subscription for which "$queue/..." stands; NULL: the filter means itself. */
+static char *
+find_queue(const Conn *conn, VmqBytes filter)
+{
+	return core_limits()->queue_prefix_shared ? prefixes_share_queue(&conn->client, filter)
+	                                          : NULL;
+}
+
+/* Of the next filter, with `ahead` 0. */
+static VmqRuling
+get_ruling(const Subscribing *work, size_t ahead)
+{
+	size_t i = buf_size(&work->reasons) + ahead;
+
+	return i < buf_size(&work->rulings) ? buf_bytes(&work->rulings).data[i] : VMQ_RULING_ALLOW;
+}
+
 /* `rest` has the filters after this one. `granted`, if not NULL, gets the filter unless it is refused. */
 static VmqReason
-subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t id,
-              const char **why, GPtrArray *granted)
+subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscribing *work,
+              GPtrArray *granted)
 {
-	g_autofree char *queue = core_limits()->queue_prefix_shared
-	                                 ? prefixes_share_queue(&conn->client, asked->filter)
-	                                 : NULL;
+	const char     **why = &work->why;
+	g_autofree char *queue = find_queue(conn, asked->filter);
 	VmqBytes         meant = queue != NULL ? vmq_bytes(queue) : asked->filter;
 	VmqReason        reason = check_availability(conn, meant);
 	g_autofree char *filter = mount_filter(conn->mount, meant);
@@ -88,6 +105,10 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t
 		                     "its topic filter has a control character "
 		                     "(limits.allow_control_characters)",
 		                     why);
+	if (get_ruling(work, 0) == VMQ_RULING_FAILED)
+		return refuse_filter(conn, VMQ_REASON_UNSPECIFIED, CONN_NO_RULING, why);
+	if (get_ruling(work, 0) != VMQ_RULING_ALLOW)
+		return VMQ_REASON_NOT_AUTHORIZED;
 	if (asked->no_local)
 		flags |= VMQ_GRANT_NO_LOCAL;
 	if (asked->retain_as_published)
@@ -100,8 +121,10 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, uint32_t
 		.qos = MIN(asked->qos, conn->max_qos), /* [MQTT-3.2.2-10] */
 		.flags = flags,
 		.retain_handling = asked->retain_handling,
-		.id = id,
-		.next_qos = find_next_qos(conn, asked->filter, rest),
+		.id = work->id,
+		.next_qos = get_ruling(work, 1) == VMQ_RULING_ALLOW
+	                            ? find_next_qos(conn, asked->filter, rest)
+	                            : 0,
 	};
 
 	reason = session_subscribe(conn->session, &request);
@@ -141,6 +164,43 @@ conn_check_subscribe(const Conn *conn, const MqttSubscribe *subscribe)
 /* The most filters of a SUBSCRIBE that one turn processes, which takes about a millisecond. */
 #define FILTERS_PER_TURN 400
 
+/* The service hears of the filter as on_authorize does: with the mount point, and without a group. */
+static VmqRuling
+decide_filter(Conn *conn, const MqttSubscription *asked, bool may_ask)
+{
+	g_autofree char *queue = find_queue(conn, asked->filter);
+	g_autofree char *filter =
+		mount_filter(conn->mount, queue != NULL ? vmq_bytes(queue) : asked->filter);
+	size_t    group_size;
+	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE, .qos = MIN(asked->qos, conn->max_qos)};
+
+	if (filter == NULL || !mqtt_filter_is_valid(vmq_bytes(filter)))
+		return VMQ_RULING_DENY;
+	access.topic = vmq_filter_strip_share(filter, &group_size);
+	return conn_decide(conn, &access, may_ask);
+}
+
+/* Returns true when all filters have their rulings. */
+static bool
+decide_some(Conn *conn, Subscribing *work, VmqBytes all)
+{
+	VmqBytes         rest = {all.data + all.size - work->n_unruled, work->n_unruled};
+	MqttSubscription asked;
+
+	for (unsigned i = 0;
+	     i < FILTERS_PER_TURN && mqtt_subscribe_next(&rest, conn->client.protocol, &asked);
+	     i++) {
+		VmqRuling ruling = decide_filter(conn, &asked, !work->has_failed);
+
+		if (ruling == VMQ_RULING_UNKNOWN)
+			return false;
+		work->has_failed |= ruling == VMQ_RULING_FAILED;
+		work->n_unruled = rest.size;
+		buf_append_u8(&work->rulings, (uint8_t) ruling);
+	}
+	return work->n_unruled == 0;
+}
+
 /*
  * Subscribes to filters at the beginning of `rest`, and removes them there. Returns true when none
  * is left; then SUBACK was sent, or waits (conn_subacks.c).
@@ -148,6 +208,15 @@ conn_check_subscribe(const Conn *conn, const MqttSubscribe *subscribe)
 bool
 conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 {
+	if (work->n_unruled > 0 && !decide_some(conn, work, *rest))
+		return false;
+	/* The only failure in a SUBACK of MQTT 3 reads as a denial, and the client would not ask again. */
+	if (work->has_failed && conn->client.protocol < MQTT_V5) {
+		vmq_counter_add(core.counters.subscribes_refused, 1);
+		conn_close_later(conn, VMQ_REASON_UNSPECIFIED, CONN_NO_RULING);
+		return false;
+	}
+
 	MqttSubscription asked;
 	g_autoptr(GPtrArray) granted =
 		hooks_has_subscribed() ? g_ptr_array_new_with_free_func(g_free) : NULL;
@@ -155,7 +224,7 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 	for (unsigned i = 0;
 	     i < FILTERS_PER_TURN && mqtt_subscribe_next(rest, conn->client.protocol, &asked);
 	     i++) {
-		VmqReason reason = subscribe_one(conn, &asked, *rest, work->id, &work->why, granted);
+		VmqReason reason = subscribe_one(conn, &asked, *rest, work, granted);
 
 		if (trace_is_on())
 			conn_trace_filter(conn, asked.filter, asked.qos, reason);
@@ -167,10 +236,13 @@ conn_subscribe_some(Conn *conn, Subscribing *work, VmqBytes *rest)
 			reason = (VmqReason) asked.qos;
 		buf_append_u8(&work->reasons, (uint8_t) reason);
 	}
+	if (work->epoch != access_get_epoch() && access_has_reloaded_since(work->epoch))
+		rights_doubt_consent(conn->session); /* its rulings are void */
 	if (granted != NULL && granted->len > 0)
 		subacks_await(conn, g_steal_pointer(&granted));
 	if (rest->size > 0)
 		return false;
+	buf_free(&work->rulings);
 	subacks_add(conn, work);
 	return true;
 }

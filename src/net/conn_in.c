@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "base/metrics.h"
+#include "core/access.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/publish.h"
@@ -89,6 +90,24 @@ refuse_control(const Conn *conn, VmqBytes topic, const char *part)
 }
 
 static VmqReason
+refuse_by_ruling(const Conn *conn, const VmqDraft *draft)
+{
+	bool        is_denied = conn->rare->ruling == VMQ_RULING_DENY;
+	const char *why = is_denied ? "the client may not publish there" : CONN_NO_RULING;
+
+	vmq_counter_add(core.counters.publishes_refused, 1);
+	if (trace_is_on())
+		trace(&(TraceEvent){
+			.client = conn->client.id,
+			.what = "refused",
+			.topic = draft->topic,
+			.qos = draft->qos,
+			.payload_size = draft->payload.size,
+			.detail = conn->rare->ruling_why != NULL ? conn->rare->ruling_why : why});
+	return is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_UNSPECIFIED;
+}
+
+static VmqReason
 receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publish)
 {
 	VmqBytes topic = draft->topic;
@@ -107,7 +126,9 @@ receive_publish(const Conn *conn, const VmqDraft *draft, const MqttPublish *publ
 	if (part != NULL)
 		return refuse_control(conn, topic, part);
 	if (!conn_has_too_many_levels(topic))
-		return session_recv_publish(conn->session, draft, publish->packet_id);
+		return G_LIKELY(conn->rare->ruling == VMQ_RULING_ALLOW)
+		               ? session_recv_publish(conn->session, draft, publish->packet_id)
+		               : refuse_by_ruling(conn, draft);
 	vmq_counter_add(core.counters.publishes_refused, 1);
 	vmq_info_limited(10000, "conn", "publish refused: client=%s at %s: limits.max_topic_levels",
 	                 conn->client.id, conn->client.address);
@@ -124,7 +145,9 @@ note_refusal(Conn *conn, VmqBytes topic, VmqReason reason)
 	const char   *text = (const char *) topic.data, *end;
 
 	g_utf8_validate_len(text, MIN(topic.size, sizeof(refusals->topic) - 1), &end);
-	*refusals = (ConnRefusals){.n = MIN(refusals->n, UINT32_MAX - 1) + 1, .reason = reason};
+	*refusals = (ConnRefusals){.n = MIN(refusals->n, UINT32_MAX - 1) + 1,
+	                           .reason = reason,
+	                           .why = conn->rare->ruling_why};
 	memcpy(refusals->topic, text, (size_t) (end - text));
 }
 
@@ -134,8 +157,12 @@ answer_publish(Conn *conn, const MqttPublish *publish, VmqReason reason, bool is
 	Promise     promise = {.packet_id = publish->packet_id};
 	const char *why = NULL;
 
-	if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
-		/* To a client of MQTT 3 an acknowledgement would mean success. */
+	/* To a client of MQTT 3 an acknowledgement would mean success. */
+	if (reason == VMQ_REASON_UNSPECIFIED && conn->rare->ruling == VMQ_RULING_FAILED) {
+		if (conn->client.protocol != MQTT_V5)
+			return reason;
+		why = CONN_NO_RULING;
+	} else if (reason == VMQ_REASON_QUOTA_EXCEEDED) {
 		if (conn->client.protocol != MQTT_V5)
 			return reason;
 		why = journal_is_full() ? "the disk is full"
@@ -256,6 +283,17 @@ wait_for_next_turn(Conn *conn)
 }
 
 static void
+subscribe_later(Conn *conn)
+{
+	if (!(conn->paused & PAUSE_RIGHTS)) {
+		wait_for_next_turn(conn);
+		return;
+	}
+	conn_change_rare(conn)->next_turn.run = on_next_turn; /* when it has its ruling */
+	conn_pause(conn, PAUSE_TURN);
+}
+
+static void
 on_next_turn(TurnTask *task)
 {
 	Conn        *conn = container_of(task, ConnRare, next_turn)->conn;
@@ -267,10 +305,10 @@ on_next_turn(TurnTask *task)
 
 		buf_consume(&work->filters, buf_size(&work->filters) - rest.size);
 		if (!is_done) {
-			wait_for_next_turn(conn);
+			subscribe_later(conn);
 			return;
 		}
-		buf_free(&work->filters);
+		subscribing_clear(work);
 		g_clear_pointer(&conn_change_rare(conn)->subscribing, g_free);
 	}
 	conn_resume(conn, PAUSE_TURN);
@@ -282,16 +320,18 @@ on_subscribe(Conn *conn, const MqttPacket *packet)
 	const MqttSubscribe *subscribe = &packet->subscribe;
 	VmqBytes             rest = subscribe->filters;
 	VmqReason            reason = conn_check_subscribe(conn, subscribe);
-	Subscribing          work = {.packet_id = subscribe->packet_id};
+	Subscribing work = {.packet_id = subscribe->packet_id, .epoch = access_get_epoch()};
 
 	if (vmq_reason_is_failure(reason))
 		return reason;
 	if (mqtt_has(&subscribe->properties, MQTT_PROP_SUBSCRIPTION_ID))
 		work.id = subscribe->properties.subscription_id;
+	if (hooks_get_service() != NULL)
+		work.n_unruled = rest.size;
 	if (!conn_subscribe_some(conn, &work, &rest)) {
 		buf_append_bytes(&work.filters, rest);
 		conn_change_rare(conn)->subscribing = g_memdup2(&work, sizeof(work));
-		wait_for_next_turn(conn);
+		subscribe_later(conn);
 	}
 	return VMQ_REASON_SUCCESS;
 }
@@ -357,6 +397,8 @@ static const Handler handlers[CONN_N_STATES][MQTT_N_TYPES] = {
 static const char *
 explain_failure(MqttType type, VmqReason reason)
 {
+	if (reason == VMQ_REASON_UNSPECIFIED && type == MQTT_PUBLISH)
+		return CONN_NO_RULING;
 	if (reason != VMQ_REASON_PROTOCOL_ERROR)
 		return vmq_reason_name(reason);
 	switch ((unsigned) type) {
@@ -491,6 +533,7 @@ process_packets(Conn *conn, VmqBytes bytes)
 	const Limits *limits = core_limits();
 	size_t        all = bytes.size;
 	uint64_t      first_step = publish_steps();
+	bool          has_rulings = hooks_get_service() != NULL || conn->rare->inquiry != NULL;
 
 	while (bytes.size > 0 && is_reading(conn)) {
 		bool     is_active = conn->state == CONN_ACTIVE;
@@ -523,6 +566,8 @@ process_packets(Conn *conn, VmqBytes bytes)
 			return all;
 		case MQTT_DECODED:
 			if (used >= CONN_LARGE_BYTES && !conn_admit_large(conn, bytes.data[0]))
+				return all - bytes.size;
+			if (G_UNLIKELY(has_rulings) && !conn_rights_admit(conn, &packet))
 				return all - bytes.size;
 			if (G_UNLIKELY(limits->has_publish_rate) && is_active &&
 			    packet.type == MQTT_PUBLISH && !conn_rate_admit(conn, used))

@@ -12,6 +12,7 @@
  *     conn.c          states, pauses, the timer, closing
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
+ *     conn_rights.c   packets that wait for the rights service
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
  *     conn_in.c       the packets that a client sends; new connections
@@ -20,12 +21,14 @@
 
 #include "core/client.h"
 #include "core/core.h"
+#include "core/hooks.h"
 #include "core/trace.h"
 #include "journal/journal.h"
 #include "mqtt/packet.h"
 #include "mqtt/utf8.h"
 #include "net/conn.h"
 #include "net/connect_request.h"
+#include "net/inquiry.h"
 #include "net/listener.h"
 #include "net/pings.h"
 #include "net/stream.h"
@@ -58,6 +61,7 @@ typedef enum {
 	PAUSE_HELD = 32,     /* so do many other answers */
 	PAUSE_RATE = 64,     /* it publishes faster than its limits allow */
 	PAUSE_SUBACK = 128,  /* its next packet has to wait for a SUBACK: see conn_subacks.c */
+	PAUSE_RIGHTS = 256,  /* or for the rights service: see conn_rights.c */
 } PauseReason;
 
 /*
@@ -80,10 +84,14 @@ typedef struct {
 	VmqClaim claim;
 } ClaimTicket;
 
-/* A SUBSCRIBE of very many filters, of which some are left for later turns. */
+/* A SUBSCRIBE that goes on in later turns: it has very many filters, or needs the rights service. */
 typedef struct {
 	Buf         filters; /* those that are left, as encoded in the packet */
 	Buf         reasons; /* results for the others, for SUBACK */
+	Buf         rulings; /* a VmqRuling for each filter, before the first one takes effect */
+	size_t      n_unruled;  /* bytes at the end of `filters` */
+	bool        has_failed; /* a question: the service is asked no more */
+	uint16_t    epoch;      /* in which it began */
 	uint32_t    id;      /* Subscription Identifier; 0: none */
 	uint16_t    packet_id;
 	const char *why; /* the limit that refused a filter; NULL: none */
@@ -112,6 +120,9 @@ typedef struct {
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
 	const char  *close_why;
+	Inquiry      *inquiry; /* NULL: there has been no rights service */
+	const char   *ruling_why;
+	uint8_t       ruling; /* VmqRuling on the PUBLISH that is being read */
 	uint16_t     n_aliases;
 } ConnRare;
 
@@ -140,11 +151,11 @@ struct Conn {
 	int64_t         expires_ms; /* VmqConnect.valid_ms; 0: never */
 	uint16_t        keep_alive_s;
 	int16_t         asked;  /* the plugin that answered last; it gets the client's next AUTH */
+	uint16_t        paused; /* PauseReason, any number of them */
 	uint8_t         state;  /* ConnState */
-	uint8_t         paused; /* PauseReason, any number of them */
 	uint8_t         close_reason;
-	uint8_t         max_qos;       /* CONNACK has told the client the values of this and the */
-	uint32_t        max_packet_in; /* next two lines, so a reload does not change them */
+	uint32_t        max_packet_in; /* CONNACK has told the client the values of this and the */
+	uint8_t         max_qos;       /* next two lines, so a reload does not change them */
 	bool may_retain : 1, may_use_wildcards : 1, may_share : 1, may_use_subscription_ids : 1;
 	bool wants_problem_info : 1; /* Reason Strings */
 	bool normal_end         : 1; /* the client sent DISCONNECT: its will is not published */
@@ -154,6 +165,29 @@ struct Conn {
 };
 
 ConnRare *conn_change_rare(Conn *conn);
+
+static inline Inquiry *
+conn_get_inquiry(Conn *conn)
+{
+	if (G_UNLIKELY(conn->rare->inquiry == NULL))
+		conn_change_rare(conn)->inquiry = inquiry_new(&conn->client, conn);
+	return conn->rare->inquiry;
+}
+
+static inline void
+conn_end_inquiry(Conn *conn)
+{
+	if (conn->rare->inquiry != NULL)
+		inquiry_free(g_steal_pointer(&conn_change_rare(conn)->inquiry));
+}
+
+static inline void
+subscribing_clear(Subscribing *work)
+{
+	buf_free(&work->filters);
+	buf_free(&work->reasons);
+	buf_free(&work->rulings);
+}
 
 /*
  * Closes the connection at the end of the turn, for callers that still use it or that its session
@@ -348,6 +382,17 @@ void conn_send_pingresp(Conn *conn);
 
 /* For a new connection: see vmq_taps_hold_clients(). */
 void conn_await_taps(Conn *conn);
+
+/* ---- conn_rights.c ---- */
+
+/* What a client is told if the service has given no useful answer. */
+#define CONN_NO_RULING "the HTTP service has not said whether this is allowed: try again"
+
+/* Whether the packet may be processed now; a PUBLISH then has ConnRare.ruling. If not, the client is paused. */
+bool conn_rights_admit(Conn *conn, const MqttPacket *packet);
+
+/* As inquiry_decide(). With VMQ_RULING_UNKNOWN the client is paused, and `subscribing` goes on after that. */
+VmqRuling conn_decide(Conn *conn, VmqAccess *access, bool may_ask);
 
 /* ---- conn_filters.c ---- */
 

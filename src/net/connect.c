@@ -226,6 +226,15 @@ on_evict(void *data)
 	conn_close(conn, VMQ_REASON_SESSION_TAKEN_OVER, "its client connected again");
 }
 
+static void
+on_review(void *data)
+{
+	Conn *conn = data;
+
+	if (conn->session != NULL) /* else it is being closed */
+		inquiry_review(conn_get_inquiry(conn), conn->session);
+}
+
 static const SessionOutlet outlet = {
 	.publish = conn_send_publish,
 	.pubrel = conn_send_pubrel,
@@ -234,6 +243,7 @@ static const SessionOutlet outlet = {
 	.is_held_up = is_held_up,
 	.get_silence_ms = get_silence_ms,
 	.close = on_close,
+	.review = on_review,
 	.evict = on_evict,
 };
 
@@ -603,6 +613,54 @@ mount_user(Conn *conn)
 	return true;
 }
 
+static VmqAccess
+describe_will(const Conn *conn)
+{
+	return (VmqAccess){.kind = VMQ_ACCESS_PUBLISH,
+	                   .client = &conn->client,
+	                   .topic = conn->request->will_topic,
+	                   .qos = conn->request->will_qos,
+	                   .retain = conn->request->will_retain};
+}
+
+static void
+go_to_session(Conn *conn)
+{
+	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
+	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {
+		claim_session(conn);
+		return;
+	}
+	conn_set_state(conn, CONN_MOVING);
+	conn->later.run = on_leave;
+	worker_at_turn_end(worker_here(), TURN_POST, &conn->later);
+}
+
+static void
+ask_service_about_will(void *data)
+{
+	Conn     *conn = data;
+	VmqAccess access = describe_will(conn);
+	VmqRuling ruling = inquiry_decide(conn_get_inquiry(conn), &access, ask_service_about_will);
+
+	if (ruling == VMQ_RULING_UNKNOWN) {
+		conn_set_state(conn, CONN_AWAITING_PLUGIN);
+		return;
+	}
+	conn_end_inquiry(conn);
+	if (ruling == VMQ_RULING_ALLOW) {
+		go_to_session(conn);
+		return;
+	}
+
+	bool             is_denied = ruling == VMQ_RULING_DENY;
+	g_autofree char *why = g_strconcat(is_denied ? "it may not publish its will"
+	                                             : "its will could not be checked",
+	                                   access.why != NULL ? ": " : NULL, access.why, NULL);
+
+	conn_deny(conn, is_denied ? VMQ_REASON_NOT_AUTHORIZED : VMQ_REASON_SERVER_UNAVAILABLE, why);
+}
+
 void
 conn_allow(Conn *conn, GBytes *reply)
 {
@@ -612,14 +670,9 @@ conn_allow(Conn *conn, GBytes *reply)
 	if (!mount_user(conn))
 		return;
 
-	const ConnectRequest *request = conn->request;
-	VmqAccess             access = {.kind = VMQ_ACCESS_PUBLISH,
-	                                .client = &conn->client,
-	                                .topic = request->will_topic,
-	                                .qos = request->will_qos,
-	                                .retain = request->will_retain};
+	VmqAccess access = describe_will(conn);
 
-	if (request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
+	if (conn->request->will != NULL && hooks_authorize(&access) == VMQ_DENY) {
 		if (!access.is_tolerated) {
 			conn_deny(conn, VMQ_REASON_NOT_AUTHORIZED, "it may not publish its will");
 			return;
@@ -627,12 +680,8 @@ conn_allow(Conn *conn, GBytes *reply)
 		vmq_counter_add(core.counters.publishes_refused, 1);
 		g_clear_pointer(&conn->request->will, will_free);
 	}
-	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
-	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {
-		claim_session(conn);
-		return;
-	}
-	conn_set_state(conn, CONN_MOVING);
-	conn->later.run = on_leave;
-	worker_at_turn_end(worker_here(), TURN_POST, &conn->later);
+	if (conn->request->will != NULL && hooks_get_service() != NULL)
+		ask_service_about_will(conn);
+	else
+		go_to_session(conn);
 }

@@ -20,6 +20,7 @@ libsession_la_SOURCES = \
 	src/session/waiting.c src/session/waiting.h src/session/will.c src/session/will.h src/session/window.c \
 	src/session/window.h src/session/withhold.c src/session/write.c
 libsession_la_SOURCES += src/session/release.c src/session/release.h
+libsession_la_SOURCES += src/session/consent.c src/session/consent.h
 libsession_la_LIBADD = libgroup.la $(GLIB_LIBS)
 
 dist_check_SCRIPTS += tests/cluster/rights.py tests/wire/mosquitto_acl.py tests/wire/revoked.py tests/wire/session_edges.py

@@ -60,6 +60,13 @@ get_digest(const VmqDraft *draft)
 	return (uint32_t) (sum % MQTT_MAX_REMAINING) + 1;
 }
 
+bool
+session_has_published(const Session *session, const VmqDraft *draft, uint16_t packet_id)
+{
+	return received_has(&session->received, packet_id) &&
+	       !received_is_other(&session->received, packet_id, get_digest(draft));
+}
+
 VmqReason
 session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id)
 {

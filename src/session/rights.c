@@ -138,9 +138,136 @@ revoke_user(Session *session)
 		                       "its user cannot log in any more");
 }
 
+/* ---- rounds of the rights service ---- */
+
+static Consent *
+need_consent(Session *session)
+{
+	if (session->rare->consent == NULL)
+		session_change_rare(session)->consent = g_new0(Consent, 1);
+	return session->rare->consent;
+}
+
+/* Also after a reload has removed the service, as only a round grants what that has withdrawn. */
+void
+rights_doubt_consent(Session *session)
+{
+	if (session->outlet == NULL || has_no_user(session) ||
+	    session_count_filters(session) == 0 ||
+	    (hooks_get_service() == NULL && session->rare->consent == NULL))
+		return;
+	consent_begin_round(need_consent(session));
+	session->hold |= HOLD_CONSENT;
+	member_update(session);
+	session->outlet->review(session->conn);
+}
+
+/* A session without its client collects messages again, as after a restart. */
+static void
+doubt_after_reload(Session *session)
+{
+	if (session->outlet == NULL && session->rare->consent != NULL)
+		g_clear_pointer(&session->rare->consent->withdrawn, g_hash_table_unref);
+	if (session->outlet != NULL && session->will != NULL && hooks_get_service() != NULL) {
+		need_consent(session)->doubts_will = true;
+		session->outlet->review(session->conn);
+	}
+	rights_doubt_consent(session);
+}
+
+static void
+end_round(Session *session)
+{
+	session->rare->consent->is_in_round = false;
+	session->hold &= (uint8_t) ~HOLD_CONSENT;
+	if (consent_is_narrow(session->rare->consent))
+		queue_recheck_all(&session->queue);
+	session_pump(session);
+}
+
+char *
+rights_next_doubt(Session *session, VmqAccess *access)
+{
+	const Consent   *consent = session->rare->consent;
+	SubscribeRequest subscription;
+	char            *topic = NULL;
+
+	rights_update(session);
+	while (consent->is_in_round &&
+	       !session_next_filter(session, consent->reached, &subscription))
+		end_round(session); /* a reload may begin the next one in there */
+	if (consent->is_in_round) {
+		*access = access_of(&subscription);
+		topic = g_strdup(access->topic);
+	} else if (consent->doubts_will && session->will != NULL) {
+		const VmqDraft *will = will_draft(session->will);
+
+		*access = (VmqAccess){
+			.kind = VMQ_ACCESS_PUBLISH, .qos = will->qos, .retain = will->retain};
+		topic = g_strndup((const char *) will->topic.data, will->topic.size);
+	}
+	access->topic = topic;
+	return topic;
+}
+
+void
+rights_settle_doubt(Session *session, bool is_granted)
+{
+	Consent         *consent = session->rare->consent;
+	SubscribeRequest subscription;
+
+	if (!consent->is_in_round) {
+		consent->doubts_will = false;
+		if (!is_granted)
+			drop_will(session);
+	} else if (session_next_filter(session, consent->reached, &subscription)) {
+		g_free(consent->reached);
+		consent->reached = g_strdup(subscription.filter);
+		if (consent_set_withdrawn(consent, subscription.filter, !is_granted))
+			rights_doubt(session);
+	}
+}
+
+void
+rights_subscribe(Session *session, const char *filter)
+{
+	if (session->rare->consent != NULL &&
+	    consent_set_withdrawn(session->rare->consent, filter, false))
+		rights_doubt(session);
+}
+
+/* Messages for the filter may wait, or be on their way. Until it is removed, its group must not give more. */
+static void
+leave_consent(Session *session, const char *filter)
+{
+	Consent *consent = session->rare->consent;
+
+	if (!consent_is_doubted(consent, filter) && !consent_is_withdrawn(consent, filter))
+		return;
+	consent->has_left = true;
+	if (consent_set_withdrawn(consent, filter, true))
+		rights_doubt(session);
+}
+
+bool
+rights_awaits_service(const Session *session)
+{
+	return (session->hold & HOLD_CONSENT) != 0;
+}
+
+bool
+rights_is_withdrawn(const Session *session, VmqBytes topic)
+{
+	return !consent_covers(session->rare->consent, session->filters, topic);
+}
+
+/* ---- epochs and connections ---- */
+
 static void
 enter(Session *session, uint16_t epoch)
 {
+	if (access_has_reloaded_since(session->rights.epoch))
+		doubt_after_reload(session);
 	session->rights.has_left_denied &= session->rights.epoch == epoch;
 	session->rights.epoch = epoch;
 	if (has_no_user(session)) {
@@ -188,12 +315,26 @@ rights_attach(Session *session, const char *was_at)
 	else if (!has_no_user(session) && is_user_gone(session)) /* during its password's check */
 		revoke_user(session);
 	rights->is_provisional = has_data;
+
+	Consent *consent = session->rare->consent;
+
+	if (consent != NULL)
+		consent->doubts_will = false; /* it has come with this connection */
+	if (consent != NULL && consent->has_left && queue_is_empty(&session->queue) &&
+	    session->window.n_in_flight == 0) {
+		consent->has_left = false;
+		rights_doubt(session);
+	}
+	rights_doubt_consent(session);
 }
 
 /* The connection was refused by its own source, but the user may log in with another one. */
 void
 rights_detach(Session *session)
 {
+	session->hold &= (uint8_t) ~HOLD_CONSENT;
+	if (session->rare->consent != NULL)
+		session->rare->consent->is_in_round = false;
 	if (session->rights.state == RIGHTS_REVOKED)
 		enter(session, access_get_epoch());
 }
@@ -202,7 +343,9 @@ rights_detach(Session *session)
 void
 rights_leave(Session *session, const char *filter)
 {
-	if (rights_update(session) == RIGHTS_WHOLE)
+	rights_update(session);
+	leave_consent(session, filter);
+	if (session->rights.state == RIGHTS_WHOLE)
 		return;
 
 	VmqAccess access = access_of(&(SubscribeRequest){.filter = filter});
@@ -223,8 +366,8 @@ rights_doubt(Session *session)
 
 /* ---- messages ---- */
 
-bool
-rights_may_read(Session *session, VmqBytes topic, bool is_question)
+static bool
+rules_let_read(Session *session, VmqBytes topic, bool is_question)
 {
 	if (access_get_epoch() == 0 || has_no_user(session))
 		return true;
@@ -235,6 +378,19 @@ rights_may_read(Session *session, VmqBytes topic, bool is_question)
 	VmqClient absent;
 
 	return access_may_read(get_client(session, &absent), session->client == NULL, topic, !is_question);
+}
+
+bool
+rights_may_read(Session *session, VmqBytes topic, bool is_question)
+{
+	return rules_let_read(session, topic, is_question) && !rights_is_withdrawn(session, topic);
+}
+
+bool
+rights_may_take(Session *session, VmqBytes topic)
+{
+	return rules_let_read(session, topic, false) &&
+	       (rights_awaits_service(session) || !rights_is_withdrawn(session, topic));
 }
 
 uint16_t
@@ -273,6 +429,8 @@ rights_find_reach(Session *session, const char *filter)
 
 	if (state == RIGHTS_WHOLE || has_no_user(session))
 		return REACH_ALL;
+	if (consent_is_withdrawn(session->rare->consent, filter))
+		return REACH_NONE;
 	if (state != RIGHTS_REVOKED && ask(session, &access))
 		return REACH_ALL;
 	return access.is_partial ? REACH_PART : REACH_NONE;
@@ -315,8 +473,10 @@ review_next_filter(Session *session)
 	SubscribeRequest subscription;
 
 	if (!session_next_filter(session, reviews.filter, &subscription)) {
-		end_review(session,
-		           session->rights.has_left_denied ? RIGHTS_PARTIAL : RIGHTS_WHOLE);
+		bool is_narrow = session->rights.has_left_denied ||
+		                 consent_is_narrow(session->rare->consent);
+
+		end_review(session, is_narrow ? RIGHTS_PARTIAL : RIGHTS_WHOLE);
 		return;
 	}
 
@@ -406,13 +566,19 @@ begin_walk(G_GNUC_UNUSED void *unused)
 }
 
 /* Before the first rights_renew() there is nothing to do: that reviews all sessions. */
-void
-vmq_review_sessions(void)
+static void
+review_all(bool is_reload)
 {
-	if (!access_begin_epoch())
+	if (!access_begin_epoch(is_reload))
 		return;
 	for (unsigned i = 0; i < vmq_workers(); i++)
 		vmq_invoke(i, begin_walk, NULL, NULL);
+}
+
+void
+vmq_review_sessions(void)
+{
+	review_all(false);
 }
 
 void
@@ -422,7 +588,7 @@ rights_renew(GArray *all)
 
 	if (old != NULL)
 		vmq_retire(old, (GDestroyNotify) g_array_unref);
-	vmq_review_sessions();
+	review_all(true);
 }
 
 void

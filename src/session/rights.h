@@ -16,7 +16,11 @@
  * a mistake in the rules loses only what is published or sent until it is corrected. But a session
  * takes no messages from others: it is no member of shared groups that it may not read.
  *
- * Nothing of this is in the journal, because the start begins an epoch, too.
+ * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
+ * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. During a round
+ * all messages are queued. Afterwards a withdrawn subscription makes the session PARTIAL.
+ *
+ * Nothing of this is in the journal, because the start begins an epoch, and each connection a round.
  *
  * Threads: the session's worker, but for rights_renew().
  */
@@ -44,6 +48,22 @@ uint16_t rights_get_applied(const Session *session);
  * leave; if not, the session has dealt with its message. `is_new`: the client cannot have it yet.
  */
 bool rights_may_release(Session *session, uint16_t applied, uint16_t packet_id, bool is_new);
+
+/* ---- the rights service ---- */
+
+/* Begins a round, if the client is connected and there is a service. */
+void rights_doubt_consent(Session *session);
+
+/*
+ * After SessionOutlet.review: the next subscription or will that the service has to be asked about. Returns the
+ * memory of access->topic, to be freed. NULL: nothing is left, and the session has gone on sending.
+ */
+char *rights_next_doubt(Session *session, VmqAccess *access);
+void  rights_settle_doubt(Session *session, bool is_granted); /* directly after that */
+
+/* For operators. */
+bool rights_awaits_service(const Session *session);
+bool rights_is_withdrawn(const Session *session, VmqBytes topic);
 
 /* Whether the client's user name, or that it has none, proves nothing. Its worker. */
 bool rights_is_unchecked(const VmqClient *client);

@@ -224,8 +224,9 @@ has_to_wait(const Session *session, uint8_t qos)
 void
 session_await_suback(Session *session, bool waits)
 {
-	if (session->hold != HOLD_CONNACK)
-		session->hold = waits ? HOLD_SUBACK : HOLD_NONE;
+	session->hold &= (uint8_t) ~HOLD_SUBACK;
+	if (waits && !(session->hold & HOLD_CONNACK))
+		session->hold |= HOLD_SUBACK;
 	session_pump(session);
 }
 
@@ -233,7 +234,7 @@ session_await_suback(Session *session, bool waits)
 static void
 limit_hold(Session *session, VmqMsg *msg)
 {
-	if (G_UNLIKELY(session->hold == HOLD_SUBACK) &&
+	if (G_UNLIKELY(session->hold & HOLD_SUBACK) &&
 	    (room_is_half_full(session) || !room_suffices(session, &(Delivery){.msg = msg})))
 		session_await_suback(session, false);
 }
@@ -274,7 +275,7 @@ deliver(Session *session, VmqMsg *msg, const VmqGrant *grant, bool is_written)
 	uint8_t qos = MIN(msg->qos, grant->qos);
 	bool    retain = msg->retain && grant->flags & VMQ_GRANT_RETAIN_AS_PUBLISHED;
 
-	if (!session_is_trusted(session) && !may_read(session, msg)) {
+	if (!session_is_trusted(session) && !rights_may_take(session, msg_topic(msg))) {
 		Delivery delivery = delivery_new(msg, grant, qos, retain);
 
 		delivery.is_written = is_written;
@@ -318,9 +319,11 @@ session_receive(Session *session, Delivery delivery)
 {
 	limit_hold(session, delivery.msg);
 
+	bool is_withheld =
+		session->outlet != NULL && !rights_may_take(session, msg_topic(delivery.msg));
 	bool may_send = session->outlet != NULL && !has_to_wait(session, delivery.qos);
 
-	if (session->outlet != NULL && !may_read(session, delivery.msg)) {
+	if (is_withheld) {
 		withhold_waiting(session, delivery);
 	} else if (delivery.qos == 0 && may_send) {
 		send_qos0(session, &delivery);
@@ -602,7 +605,7 @@ static _Thread_local JournalWait stall_watch = {.on_safe = on_journal};
 void
 session_pump(Session *session)
 {
-	if (session->outlet == NULL || session->hold != HOLD_NONE || session_is_revoked(session))
+	if (session->outlet == NULL || session_is_revoked(session) || session->hold != HOLD_NONE)
 		return;
 	for (InFlight *flight; !window_is_all_sent(&session->window) && has_room(session) &&
 	                       (flight = window_next_unsent(&session->window)) != NULL;)
@@ -624,7 +627,7 @@ session_resume(Session *session)
 {
 	uint32_t i = 0;
 
-	session->hold = HOLD_NONE;
+	session->hold &= HOLD_CONSENT;
 	session->was_in_stall |= journal_is_stalled();
 	if (journal_is_open() && stall_watch.next == NULL) {
 		was_stalled = journal_is_stalled();

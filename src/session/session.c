@@ -133,6 +133,7 @@ session_free(Session *session)
 	if (session->rare->session != NULL) {
 		worker_cancel(worker_here(), &session_change_rare(session)->forget);
 		events_free(session->rare->announcement);
+		consent_free(session->rare->consent);
 		g_free(session->rare->drops);
 		g_free(session->rare->meter);
 		g_bytes_unref(session->rare->former_members);
@@ -530,8 +531,8 @@ session_attach(Session *session, void *conn, const SessionOutlet *outlet, const 
 		session->promised = session->unit;
 	if (has_will)
 		session_write_will(session);
-	rights_attach(session, was_at);
 	session->hold = journal_is_safe(session->unit) ? HOLD_NONE : HOLD_CONNACK;
+	rights_attach(session, was_at);
 	window_rewind(&session->window);
 	received_rewind(&session->received);
 	failure_attach(session);

@@ -54,6 +54,9 @@ typedef struct {
 	 */
 	void (*close)(void *conn, VmqReason reason, const char *why);
 
+	/* The rights service has to be asked: see rights_next_doubt(). */
+	void (*review)(void *conn);
+
 	/* Disconnects with Session taken over, and detaches before it returns. */
 	void (*evict)(void *conn);
 } SessionOutlet;
@@ -248,7 +251,10 @@ typedef struct {
 	uint8_t     next_qos; /* of the next filter of its packet if that is the same, else 0 */
 } SubscribeRequest;
 
-/* Returns the granted QoS or a failure. After SUBACK, session_pump() sends retained messages. */
+/*
+ * Returns the granted QoS or a failure. After SUBACK, session_pump() sends retained messages. If there is a
+ * rights service, it must have agreed.
+ */
 VmqReason session_subscribe(Session *session, const SubscribeRequest *request);
 VmqReason session_unsubscribe(Session *session, const char *filter);
 
@@ -262,6 +268,9 @@ void session_drop_filter(Session *session, const char *filter);
  */
 VmqReason session_recv_publish(Session *session, const VmqDraft *draft, uint16_t packet_id);
 VmqReason session_recv_pubrel(Session *session, uint16_t packet_id);
+
+/* Whether a PUBLISH with QoS 2 is such a second one. Reads only the topic and payload. */
+bool session_has_published(const Session *session, const VmqDraft *draft, uint16_t packet_id);
 
 VmqReason session_recv_puback(Session *session, uint16_t packet_id);
 

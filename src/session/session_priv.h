@@ -18,6 +18,7 @@
 #include "run/agenda.h"
 #include "run/slots.h"
 #include "run/timer.h"
+#include "session/consent.h"
 #include "session/kind.h"
 #include "session/received.h"
 #include "session/retained_scan.h"
@@ -41,11 +42,12 @@ typedef enum {
 	MERGE_SUBSCRIBED, /* those that match its filters: it may lack some that the other one had */
 } SessionMerge;
 
-/* The packet that a connected client has to get before any message. */
+/* What has to come before any message for a connected client. There can be several at a time. */
 typedef enum {
-	HOLD_NONE,
-	HOLD_CONNACK, /* it waits for the journal */
-	HOLD_SUBACK,  /* it waits for other nodes */
+	HOLD_NONE = 0,
+	HOLD_CONNACK = 1, /* it waits for the journal */
+	HOLD_SUBACK = 2,  /* it waits for other nodes */
+	HOLD_CONSENT = 4, /* the end of a round of questions to the rights service */
 } SessionHold;
 
 /* What session_measure_rate() has found. */
@@ -102,6 +104,7 @@ typedef struct {
 	GBytes         *former_members;   /* of a group queue: see former_members.h */
 	GList     *late_will; /* in late_will.c; not NULL: the journal does not have the will yet */
 	Timer      will_delay;
+	Consent   *consent;         /* NULL: the rights service has never had to be asked again */
 	struct SessionDrops *drops; /* the last messages that it did not get; NULL: none yet */
 	struct Announcement *announcement; /* NULL: no event is due when its connection ends */
 	struct QueueMeter   *meter;        /* see waiting.h; NULL: nobody has asked for its rates */
@@ -469,8 +472,13 @@ void rights_attach(Session *session, const char *was_at);
 
 void rights_detach(Session *session); /* its connection has ended */
 
+void rights_subscribe(Session *session, const char *filter); /* the rights service has agreed */
+
 /* The session is about to unsubscribe from this filter, which it has. */
 void rights_leave(Session *session, const char *filter);
+
+/* As rights_may_read() for a message that arrives. If it has to wait for a round, that decides. */
+bool rights_may_take(Session *session, VmqBytes topic);
 
 /* How much the client may read of this shared subscription, which it has. */
 Reach rights_find_reach(Session *session, const char *filter);

@@ -11,6 +11,7 @@
 #include "mqtt/topic.h"
 #include "route/dispatch.h"
 #include "run/worker.h"
+#include "session/rights.h"
 #include "session/room.h"
 #include "session/shares.h"
 
@@ -323,6 +324,8 @@ session_add_filter(Session *session, const SubscribeRequest *request)
 {
 	route(session, request);
 	store_filter(session, request);
+	if (session->outlet != NULL)
+		rights_doubt_consent(session);
 }
 
 bool
@@ -393,6 +396,7 @@ session_subscribe(Session *session, const SubscribeRequest *request)
 		(request->retain_handling == 0 || (request->retain_handling == 1 && is_new));
 	bool is_first = session->scans == NULL;
 
+	rights_subscribe(session, request->filter);
 	/* Other workers are routing, and no message may find the QoS lowered in between. */
 	if (!is_new && !is_denied && is_raised_next(request, access)) {
 		if (needs_scan)
@@ -474,6 +478,8 @@ unsubscribe(Session *session, const char *filter, bool tells_group)
 		retained_scans_remove(session->scans, filter); /* [MQTT-3.10.4-2] */
 	session_find_retained(session);
 	session->n_no_local -= has_no_local(session, filter);
+	if (session->rare->consent != NULL)
+		consent_set_withdrawn(session->rare->consent, filter, false);
 	g_tree_remove(session->filters, filter);
 	return VMQ_REASON_SUCCESS;
 }

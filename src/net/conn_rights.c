@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * conn_rights.c - packets of an active client that wait for the rights service
+ *
+ * Such a packet has no effect until it has its ruling, and nothing behind it is read. A PUBLISH or
+ * UNSUBSCRIBE stays in the stream meanwhile. The filters of a SUBSCRIBE wait in conn_filters.c.
+ */
+#include "net/conn_priv.h"
+
+#include "base/container.h"
+#include "core/message.h"
+
+static void
+on_wake(void *data)
+{
+	Conn *conn = data;
+
+	conn_resume(conn, PAUSE_RIGHTS);
+	if (conn->rare->subscribing != NULL)
+		worker_at_turn_end(worker_here(), TURN_WORK, &conn_change_rare(conn)->next_turn);
+}
+
+VmqRuling
+conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
+{
+	Inquiry *inquiry = conn_get_inquiry(conn);
+
+	/* Each packet that a client has left behind would wait for a timeout, and its will for all. */
+	if (G_UNLIKELY(inquiry_has_just_failed(inquiry)) &&
+	    stream_ends_within(conn->stream, SIZE_MAX))
+		may_ask = false;
+
+	VmqRuling ruling = inquiry_decide(inquiry, access, may_ask ? on_wake : NULL);
+
+	if (ruling == VMQ_RULING_UNKNOWN)
+		conn_slow(conn, PAUSE_RIGHTS);
+	return ruling;
+}
+
+/* Without the mount point. Empty: the packet breaks the protocol. */
+static VmqBytes
+find_topic(const Conn *conn, const MqttPublish *publish)
+{
+	uint16_t alias = publish->properties.topic_alias;
+
+	if (publish->topic.size > 0 || !mqtt_has(&publish->properties, MQTT_PROP_TOPIC_ALIAS) ||
+	    alias == 0 || alias > conn->rare->n_aliases || conn->rare->aliases[alias - 1] == NULL)
+		return publish->topic;
+	return vmq_bytes(conn->rare->aliases[alias - 1]);
+}
+
+/* What the broker itself refuses is denied without a question. */
+static VmqRuling
+decide_publish(Conn *conn, const MqttPublish *publish, VmqAccess *access, VmqBytes topic)
+{
+	VmqBytes mounted = {(const uint8_t *) access->topic, strlen(access->topic)};
+
+	if (topic.size == 0 || mounted.size > MQTT_MAX_STRING || topic_is_sys(mounted))
+		return VMQ_RULING_DENY;
+	if (publish->qos == 2 &&
+	    session_has_published(conn->session,
+	                          &(VmqDraft){.topic = mounted, .payload = publish->payload},
+	                          publish->packet_id))
+		return VMQ_RULING_ALLOW; /* it only gets its PUBREC again */
+	return conn_decide(conn, access, true);
+}
+
+static bool
+admit_publish(Conn *conn, const MqttPublish *publish)
+{
+	/* The service needs a string. Only a long topic needs an allocation for it. */
+	VmqBytes         topic = find_topic(conn, publish);
+	size_t           at = conn->mount != NULL ? strlen(conn->mount) : 0;
+	char             on_stack[256];
+	g_autofree char *on_heap =
+		at + topic.size >= sizeof(on_stack) ? g_malloc(at + topic.size + 1) : NULL;
+	char     *name = on_heap != NULL ? on_heap : on_stack;
+	VmqAccess access = {.kind = VMQ_ACCESS_PUBLISH,
+	                    .topic = name,
+	                    .qos = publish->qos,
+	                    .retain = publish->retain};
+
+	if (at > 0)
+		memcpy(name, conn->mount, at);
+	if (topic.size > 0)
+		memcpy(name + at, topic.data, topic.size);
+	name[at + topic.size] = '\0';
+
+	VmqRuling ruling = decide_publish(conn, publish, &access, topic);
+	ConnRare *rare = conn_change_rare(conn);
+
+	conn_get_inquiry(
+		conn); /* so that the next PUBLISH comes here, too, whatever a reload does */
+	rare->ruling = (uint8_t) ruling;
+	rare->ruling_why = access.why;
+	return ruling != VMQ_RULING_UNKNOWN;
+}
+
+bool
+conn_rights_admit(Conn *conn, const MqttPacket *packet)
+{
+	if (conn->state != CONN_ACTIVE || client_is_inside(&conn->client))
+		return true;
+	if (packet->type == MQTT_PUBLISH)
+		return admit_publish(conn, &packet->publish);
+	/* What becomes of the messages for a filter depends on whether that is still granted. */
+	if (packet->type != MQTT_UNSUBSCRIBE ||
+	    !inquiry_await_review(conn_get_inquiry(conn), on_wake))
+		return true;
+	conn_slow(conn, PAUSE_RIGHTS);
+	return false;
+}
+
+VmqRuling
+conn_peek_ruling(const VmqClient *client, VmqAccess *access)
+{
+	const Inquiry *inquiry = container_of((VmqClient *) client, Conn, client)->rare->inquiry;
+	unsigned       seen = 0;
+
+	access->client = client;
+	for (unsigned i = 0; i < (access->kind == VMQ_ACCESS_PUBLISH ? 6 : 3); i++) {
+		access->qos = (uint8_t) (i % 3);
+		access->retain = i >= 3;
+		seen |= 1u << inquiry_peek(inquiry, access);
+	}
+	seen &= ~(1u << VMQ_RULING_UNKNOWN);
+	return seen == 1u << VMQ_RULING_ALLOW  ? VMQ_RULING_ALLOW
+	       : seen == 1u << VMQ_RULING_DENY ? VMQ_RULING_DENY
+	                                       : VMQ_RULING_UNKNOWN;
+}

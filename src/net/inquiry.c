@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inquiry.c - the questions of one connection to the rights service */
+#include "net/inquiry.h"
+
+#include "base/container.h"
+#include "core/hooks.h"
+#include "run/worker.h"
+#include "session/rights.h"
+
+#include <vibemq/log.h>
+
+/* A review that has failed goes on after a pause, which doubles each time. */
+#define PAUSE_LEAST_MS 250
+#define PAUSE_MOST_MS  4000
+
+#define JUST_MS 1000 /* see inquiry_has_just_failed() */
+
+/* Its answer is used once, and only for the same access. */
+typedef struct {
+	char         *topic; /* NULL: there is no question */
+	VmqAccessKind kind;
+	uint8_t       qos;
+	bool          retain;
+	VmqRuling     ruling;
+	const char   *why;
+} Question;
+
+struct Inquiry {
+	const VmqClient *client;
+	void            *conn;
+	InquiryWake      wake; /* NULL: the connection does not wait */
+
+	const VmqRightsService *service; /* of `asker` */
+	VmqAsker               *asker;   /* NULL: nothing was asked since the last reload */
+	uint16_t                epoch;   /* no reload has voided anything until this one */
+
+	Question  of_packet, of_review;
+	Question *on_its_way; /* NULL: none is */
+	int64_t   failed_ms;  /* 0: the last answer was a useful one */
+
+	Session *reviewed; /* NULL: its session doubts nothing */
+	TurnTask review;
+	Timer    pause;
+	unsigned pause_ms; /* 0: the review has not failed */
+};
+
+static void
+schedule_review(Inquiry *inquiry)
+{
+	if (inquiry->reviewed != NULL && inquiry->pause.place == 0)
+		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->review);
+}
+
+static void
+forget_all(Inquiry *inquiry)
+{
+	if (inquiry->asker != NULL)
+		inquiry->service->free(g_steal_pointer(&inquiry->asker));
+	g_clear_pointer(&inquiry->of_packet.topic, g_free);
+	g_clear_pointer(&inquiry->of_review.topic, g_free);
+	inquiry->on_its_way = NULL;
+}
+
+static void
+enter_epoch(Inquiry *inquiry)
+{
+	uint16_t epoch = access_get_epoch();
+
+	if (G_LIKELY(inquiry->epoch == epoch))
+		return;
+	if (access_has_reloaded_since(inquiry->epoch)) {
+		forget_all(inquiry);
+		schedule_review(inquiry);
+	}
+	inquiry->epoch = epoch;
+}
+
+/* ---- one question ---- */
+
+static void continue_review(Inquiry *inquiry);
+
+/* The connection may free the inquiry. */
+static void
+wake_connection(Inquiry *inquiry)
+{
+	InquiryWake wake = inquiry->wake;
+
+	inquiry->wake = NULL;
+	if (wake != NULL)
+		wake(inquiry->conn);
+}
+
+/* The review comes first, since it ends, and the client's packets may not. */
+static void
+on_ruling(void *data, VmqRuling ruling, const char *why)
+{
+	Inquiry *inquiry = data;
+
+	g_assert(ruling != VMQ_RULING_UNKNOWN && inquiry->on_its_way != NULL);
+	inquiry->on_its_way->ruling = ruling;
+	inquiry->on_its_way->why = why;
+	inquiry->on_its_way = NULL;
+	inquiry->failed_ms = ruling == VMQ_RULING_FAILED ? vmq_now_ms() : 0;
+	continue_review(inquiry);
+	wake_connection(inquiry);
+}
+
+static VmqRuling
+look_up(Inquiry *inquiry, Question *question, VmqAccess *access)
+{
+	enter_epoch(inquiry);
+	access->client = inquiry->client;
+	if (G_UNLIKELY(question->topic != NULL) && question != inquiry->on_its_way) {
+		g_autofree char *topic = g_steal_pointer(&question->topic);
+
+		if (question->kind == access->kind && question->qos == access->qos &&
+		    question->retain == access->retain && g_str_equal(topic, access->topic)) {
+			access->why = question->why;
+			return question->ruling;
+		}
+	}
+	return hooks_look_up(inquiry->asker, access);
+}
+
+/* If another question is on its way, its answer lets the caller try again. */
+static void
+ask(Inquiry *inquiry, Question *question, VmqAccess *access)
+{
+	const VmqRightsService *service = hooks_get_service();
+
+	if (inquiry->on_its_way != NULL)
+		return;
+	if (service == NULL) { /* a reload has just removed it */
+		worker_at_turn_end(worker_here(), TURN_WORK, &inquiry->review);
+		return;
+	}
+	*question = (Question){g_strdup(access->topic), access->kind,       access->qos,
+	                       access->retain,          VMQ_RULING_UNKNOWN, NULL};
+	inquiry->on_its_way = question;
+	inquiry->service = service;
+	service->ask(service->state, &inquiry->asker, access, on_ruling, inquiry);
+}
+
+static void
+note_denial(const Inquiry *inquiry, const VmqAccess *access)
+{
+	const VmqRightsService *service =
+		inquiry->service != NULL ? inquiry->service : hooks_get_service();
+
+	if (service != NULL)
+		service->note_denial(access);
+}
+
+/* A subscription that is only tolerated delivers messages, too. */
+static bool
+is_refused_anyway(VmqAccess access)
+{
+	return hooks_authorize(&access) == VMQ_DENY &&
+	       !(access.is_tolerated && access.kind == VMQ_ACCESS_SUBSCRIBE);
+}
+
+VmqRuling
+inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake)
+{
+	VmqRuling ruling = look_up(inquiry, &inquiry->of_packet, access);
+
+	if (G_LIKELY(ruling == VMQ_RULING_ALLOW))
+		return ruling;
+	if (is_refused_anyway(*access)) {
+		access->why = NULL;
+		return VMQ_RULING_DENY;
+	}
+	if (ruling == VMQ_RULING_DENY)
+		note_denial(inquiry, access);
+	if (ruling != VMQ_RULING_UNKNOWN)
+		return ruling;
+	if (wake == NULL)
+		return VMQ_RULING_FAILED;
+	inquiry->wake = wake;
+	ask(inquiry, &inquiry->of_packet, access);
+	return ruling;
+}
+
+VmqRuling
+inquiry_peek(const Inquiry *inquiry, VmqAccess *access)
+{
+	bool is_valid = inquiry != NULL && !access_has_reloaded_since(inquiry->epoch);
+
+	return hooks_look_up(is_valid ? inquiry->asker : NULL, access);
+}
+
+bool
+inquiry_has_just_failed(const Inquiry *inquiry)
+{
+	return inquiry->failed_ms != 0 && vmq_now_ms() - inquiry->failed_ms < JUST_MS;
+}
+
+/* ---- what the session doubts ---- */
+
+static void
+pause_review(Inquiry *inquiry, const char *why)
+{
+	inquiry->pause_ms = CLAMP(2 * inquiry->pause_ms, PAUSE_LEAST_MS, PAUSE_MOST_MS);
+	worker_set_timer(worker_here(), &inquiry->pause,
+	                 vmq_now_ms() + g_random_int_range((gint32) inquiry->pause_ms / 2,
+	                                                   (gint32) inquiry->pause_ms));
+	vmq_warn_limited(10000, "conn",
+	                 "messages for client=%s are queued until its subscriptions are confirmed, "
+	                 "which is tried again: %s",
+	                 inquiry->client->id, why);
+}
+
+/* False: the review has ended, or has to wait. */
+static bool
+review_next(Inquiry *inquiry)
+{
+	VmqAccess        access;
+	g_autofree char *topic = rights_next_doubt(inquiry->reviewed, &access);
+
+	if (topic == NULL) {
+		inquiry->reviewed = NULL;
+		return false;
+	}
+
+	VmqRuling ruling = look_up(inquiry, &inquiry->of_review, &access);
+
+	if (ruling == VMQ_RULING_UNKNOWN) {
+		ask(inquiry, &inquiry->of_review, &access);
+		return false;
+	}
+	if (ruling == VMQ_RULING_FAILED) {
+		pause_review(inquiry, access.why);
+		return false;
+	}
+	if (ruling == VMQ_RULING_DENY)
+		note_denial(inquiry, &access);
+	inquiry->pause_ms = 0;
+	rights_settle_doubt(inquiry->reviewed, ruling == VMQ_RULING_ALLOW);
+	return true;
+}
+
+static void
+continue_review(Inquiry *inquiry)
+{
+	while (inquiry->reviewed != NULL && inquiry->pause.place == 0 && review_next(inquiry)) {
+		worker_take_steps(worker_here(), ACCESS_STEPS);
+		if (worker_steps_left(worker_here()) == 0) {
+			schedule_review(inquiry);
+			return;
+		}
+	}
+}
+
+static void
+on_review(TurnTask *task)
+{
+	Inquiry *inquiry = container_of(task, Inquiry, review);
+
+	continue_review(inquiry);
+	if (inquiry->on_its_way == NULL)
+		wake_connection(inquiry);
+}
+
+static void
+on_pause_over(Timer *timer)
+{
+	schedule_review(container_of(timer, Inquiry, pause));
+}
+
+void
+inquiry_review(Inquiry *inquiry, Session *session)
+{
+	inquiry->reviewed = session;
+	inquiry->pause_ms = 0;
+	worker_stop_timer(worker_here(), &inquiry->pause);
+	schedule_review(inquiry);
+}
+
+bool
+inquiry_await_review(Inquiry *inquiry, InquiryWake wake)
+{
+	if (inquiry->reviewed == NULL || inquiry->pause_ms != 0)
+		return false;
+	inquiry->wake = wake;
+	return true;
+}
+
+Inquiry *
+inquiry_new(const VmqClient *client, void *conn)
+{
+	Inquiry inquiry = {.client = client,
+	                   .conn = conn,
+	                   .epoch = access_get_epoch(),
+	                   .review.run = on_review,
+	                   .pause.func = on_pause_over};
+
+	return g_memdup2(&inquiry, sizeof(inquiry));
+}
+
+void
+inquiry_free(Inquiry *inquiry)
+{
+	forget_all(inquiry);
+	worker_cancel(worker_here(), &inquiry->review);
+	worker_stop_timer(worker_here(), &inquiry->pause);
+	g_free(inquiry);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * inquiry.h - the questions of one connection to the rights service (<internal/rights_service.h>)
+ *
+ * They come from the client's next packet, and from the subscriptions that its session doubts
+ * (session/rights.h). Only one is on its way at a time. A reload voids all that the service has said, and
+ * the question that is on its way.
+ *
+ * Owner:   the connection.        Threads: it does not move to another worker with that.
+ */
+#pragma once
+
+#include "session/session.h"
+
+#include <internal/rights_service.h>
+
+typedef struct Inquiry Inquiry;
+
+/* Called once, when a function that has had to wait should be called again. */
+typedef void (*InquiryWake)(void *conn);
+
+Inquiry *inquiry_new(const VmqClient *client, void *conn);
+void     inquiry_free(Inquiry *inquiry);
+
+/*
+ * The ruling on a packet. VMQ_RULING_UNKNOWN: wake() follows. If `wake` is NULL, nothing is asked, and the
+ * result is VMQ_RULING_FAILED instead. What on_authorize refuses is denied without a question, and then
+ * access->why is NULL. After VMQ_RULING_ALLOW the caller still has to ask on_authorize.
+ */
+VmqRuling inquiry_decide(Inquiry *inquiry, VmqAccess *access, InquiryWake wake);
+
+/* What is known without a question, for an operator. `inquiry` may be NULL. */
+VmqRuling inquiry_peek(const Inquiry *inquiry, VmqAccess *access);
+
+bool inquiry_has_just_failed(const Inquiry *inquiry);
+
+/* Asks about all that the session doubts, and tries again and again while the service fails. */
+void inquiry_review(Inquiry *inquiry, Session *session);
+
+/* Whether such a review is going on, and has not failed. Then wake() follows. */
+bool inquiry_await_review(Inquiry *inquiry, InquiryWake wake);

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * consent.h - what the rights service has said about the subscriptions that a session had already
+ *
+ * A subscription is granted when it is made. A *round* asks about all of them again, in the order of their
+ * filters: those that it has not reached are *doubted*, and those that the service denies are *withdrawn*
+ * until a later round or SUBSCRIBE grants them. rights.h says what follows from that.
+ *
+ * Owner:   the session. With all fields 0, everything is granted.
+ */
+#pragma once
+
+#include <vibemq/types.h>
+
+typedef struct {
+	bool        is_in_round;
+	bool        doubts_will;
+	bool        has_left;  /* a filter that was not granted, whose messages may still wait */
+	char       *reached;   /* the last filter of the round that is settled; NULL: none */
+	GHashTable *withdrawn; /* of filters; NULL: none ever was */
+} Consent;
+
+void consent_free(Consent *consent); /* accepts NULL, like the questions below */
+
+void consent_begin_round(Consent *consent);
+
+/* Returns whether that is a change. */
+bool consent_set_withdrawn(Consent *consent, const char *filter, bool is_withdrawn);
+
+bool consent_is_doubted(const Consent *consent, const char *filter);
+bool consent_is_withdrawn(const Consent *consent, const char *filter);
+
+/* Whether the session may have messages that consent_covers() refuses. */
+bool consent_is_narrow(const Consent *consent);
+
+/* False if a message with this topic may be owed only to filters that are not granted. */
+bool consent_covers(const Consent *consent, GTree *filters, VmqBytes topic);
