@@ -256,14 +256,14 @@ conn_set_state(Conn *conn, ConnState next)
 void
 conn_pause(Conn *conn, PauseReason reason)
 {
-	conn->paused |= (uint8_t) reason;
+	conn->paused |= (uint16_t) reason;
 	vmq_stream_set_reading(conn->stream, false);
 }
 
 void
 conn_resume(Conn *conn, PauseReason reason)
 {
-	conn->paused &= (uint8_t) ~reason;
+	conn->paused &= (uint16_t) ~reason;
 	/* Packets were not read, so keep alive begins again, unless the client was the cause. */
 	if (reason != PAUSE_UNREAD)
 		conn->last_seen_ms = vmq_now_ms();
@@ -396,8 +396,7 @@ rare_free(ConnRare *rare)
 		g_free(rare->aliases[i]);
 	g_free(rare->aliases);
 	if (rare->subscribing != NULL) {
-		buf_free(&rare->subscribing->filters);
-		buf_free(&rare->subscribing->reasons);
+		subscribing_clear(rare->subscribing);
 		g_free(rare->subscribing);
 	}
 	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
@@ -508,6 +507,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 	}
 	journal_wait_stop(&conn->wait);
 	g_clear_pointer(&conn->subacks, subacks_free);
+	conn_end_inquiry(conn);
 	send_last_packet(conn, reason, why);
 	conn_log_end(conn, reason, why);
 	if (conn->state == CONN_ACTIVE && conn->client.connected_ms != 0)

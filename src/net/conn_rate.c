@@ -97,7 +97,7 @@ on_slow_timer(Timer *timer)
 	ConnRare *rare = container_of(timer, ConnRare, slow_timer);
 	Conn     *conn = rare->conn;
 
-	if (conn->paused & (PAUSE_RATE | PAUSE_THROTTLED))
+	if (conn->paused & (PAUSE_RATE | PAUSE_THROTTLED | PAUSE_RIGHTS))
 		rare->slowed_ms = vmq_now_ms();
 	if (vmq_now_ms() - rare->slowed_ms >= BURST_MS)
 		return;
