@@ -265,6 +265,13 @@ http_get_rights(const Source *source)
 	return ((const Http *) source)->rights;
 }
 
+Checks *
+http_get_checks(const Source *source)
+{
+	g_assert(source->connect == on_connect);
+	return ((const Http *) source)->checks;
+}
+
 /* ---- options ---- */
 
 const VmqOption http_options[] = {
@@ -323,6 +330,11 @@ const VmqOption http_options[] = {
          .min = 1,
          .max = 100000,
          .help = "answers about topics that are remembered for each client"},
+	{.key = "rights_rate",
+         .type = VMQ_OPTION_INT,
+         .fallback = "100",
+         .max = 1000000,
+         .help = "questions about topics a second for each client; further ones wait"},
 	{.key = "max_connections",
          .type = VMQ_OPTION_INT,
          .fallback = "32",

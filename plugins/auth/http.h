@@ -17,6 +17,8 @@ void http_start(void);
 /* Reads the section `http`; NULL with `error` if something is wrong. `limits` are for clients that wait. */
 Source *http_new(const VmqConf *conf, const CheckLimits *limits, GError **error);
 
+Checks *http_get_checks(const Source *source); /* its places, max_connections. Any thread */
+
 /* Like request_target_read(), with the limits for each URL of the section. */
 bool http_read_target(RequestTarget *target, const VmqConf *conf, const char *key, GError **error);
 

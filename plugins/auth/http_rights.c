@@ -135,6 +135,7 @@ http_rights_new(const VmqConf *conf, Form *form, GError **error)
 	rights->options = (HttpRightsOptions){
 		.host = rights->publish.host,
 		.cache_ms = (unsigned) vmq_conf_get_int(conf, "rights_cache"),
+		.rate = (unsigned) vmq_conf_get_int(conf, "rights_rate"),
 		.cache_size = (unsigned) vmq_conf_get_int(conf, "rights_cache_size"),
 		.timeout_ms = rights->publish.timeout_ms,
 		.max_connections = (unsigned) vmq_conf_get_int(conf, "max_connections")};

@@ -18,6 +18,7 @@ typedef struct HttpAsk    HttpAsk;
 typedef struct {
 	const char *host;            /* of rights_url, for messages */
 	unsigned    cache_ms;        /* rights_cache; 0: answers are not remembered */
+	unsigned    rate;            /* rights_rate; 0: no limit */
 	unsigned    cache_size;      /* rights_cache_size: answers for each client */
 	unsigned    timeout_ms;      /* of one request */
 	unsigned    max_connections; /* questions at the same time */
