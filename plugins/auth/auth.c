@@ -6,10 +6,12 @@
  * reads them. A reload replaces them as a whole.
  */
 #include "accounts.h"
+#include "asker.h"
 #include "denials.h"
 #include "exchange.h"
 #include "http.h"
 #include "key_url.h"
+#include "login_rights.h"
 #include "manage.h"
 #include "operators.h"
 #include "settings.h"
@@ -23,6 +25,7 @@
 typedef struct {
 	_Atomic(Settings *) settings;
 	VmqCounter          failed_reloads;
+	VmqRightsService    service;
 } Auth;
 
 static const Settings *
@@ -103,15 +106,31 @@ auth_on_connect(void *state, VmqConnect *connect, VmqTicket ticket)
 	return log_denial(decide(policy, connect, ticket), connect);
 }
 
+static FilterNames
+get_names(const VmqClient *client)
+{
+	return (FilterNames){.client_id = vmq_client_get_id(client),
+	                     .username = vmq_client_get_username(client)};
+}
+
+/* NULL: it has none. Other client_data are the Rights of a token. */
+static const LoginRights *
+get_login_rights(const VmqAccess *access)
+{
+	return access->client_data != NULL &&
+	                       vmq_client_get_checked_by(access->client) == CHECKED_BY_SERVICE
+	               ? access->client_data
+	               : NULL;
+}
+
 /* `acl` is that of the policy, perhaps with the roles of an account. */
 static VmqVerdict
 ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 {
-	const FilterNames names = {.client_id = vmq_client_get_id(access->client),
-	                           .username = vmq_client_get_username(access->client)};
-	const Rights *own = access->client_data; /* tokens.h */
+	const FilterNames names = get_names(access->client);
+	const Rights     *own = get_login_rights(access) == NULL ? access->client_data : NULL;
 	bool              had_token =
-		access->has_lost_data ||
+		(access->has_lost_data && (policy->service == NULL || policy->rights_at != 0)) ||
 		(access->is_absent && policy_may_have_token_rights(policy, names.username));
 
 	if (had_token && !acl_denies(acl, access->topic, &names))
@@ -127,7 +146,7 @@ ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 }
 
 static VmqVerdict
-authorize(const Policy *policy, VmqAccess *access)
+ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 {
 	const Account *account = policy->accounts_at != 0
 	                                 ? accounts_find(vmq_client_get_username(access->client))
@@ -155,6 +174,39 @@ authorize(const Policy *policy, VmqAccess *access)
 
 	acl.given = &rights.all;
 	return ask_acl(policy, &acl, access);
+}
+
+/* They only narrow `verdict`. */
+static VmqVerdict
+ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *access,
+                 VmqVerdict verdict)
+{
+	const FilterNames names = get_names(access->client);
+	LoginDecision     decision = login_rights_decide(rights, access, &names);
+
+	if (decision != LOGIN_DENIES && (decision != LOGIN_DOES_NOT_NAME || policy->has_rights_url))
+		return verdict;
+	access->why = decision == LOGIN_DENIES ? "the HTTP service has denied it at the login"
+	                                       : "the HTTP service has not granted it at the login";
+	access->is_tolerated = false;
+	access->is_partial =
+		(verdict != VMQ_DENY || access->is_partial) &&
+		access->kind == VMQ_ACCESS_SUBSCRIBE &&
+		(policy->has_rights_url || login_rights_allow_some(rights, access->topic, &names));
+	return VMQ_DENY;
+}
+
+static VmqVerdict
+authorize(const Policy *policy, VmqAccess *access)
+{
+	VmqVerdict verdict = ask_acl_and_roles(policy, access);
+
+	if (policy->service == NULL && access->client_data == NULL)
+		return verdict;
+	if (get_login_rights(access) != NULL)
+		verdict = ask_login_rights(policy, get_login_rights(access), access, verdict);
+	/* The acl does not have the last word here, so later plugins may deny, too. */
+	return verdict == VMQ_ALLOW && policy->has_rights_url ? VMQ_NEXT : verdict;
 }
 
 /* For a session whose client may return at any listener. It is asked again then. */
@@ -188,6 +240,51 @@ auth_on_authorize(void *state, VmqAccess *access)
 		denials_log_access(access);
 	return verdict;
 }
+
+/* ---- rights_url ---- */
+
+/* The service is asked about all clients of its policy, whichever source has let them in. */
+static VmqRuling
+look_up_ruling(void *state, VmqAsker *asker, VmqAccess *access)
+{
+	VmqRuling ruling = asker_look_up(asker, access);
+
+	if (ruling != VMQ_RULING_UNKNOWN)
+		return ruling;
+
+	const Policy      *policy = settings_get_policy(get_settings(state), access->client);
+	const LoginRights *rights = get_login_rights(access);
+	const FilterNames  names = get_names(access->client);
+
+	/* Without a policy, on_authorize denies everything. */
+	if (policy == NULL || !policy->has_rights_url || login_rights_is_superuser(rights) ||
+	    login_rights_decide(rights, access, &names) == LOGIN_ALLOWS)
+		return VMQ_RULING_ALLOW;
+	return VMQ_RULING_UNKNOWN;
+}
+
+static void
+ask_for_ruling(void *state, VmqAsker **asker, const VmqAccess *access, VmqRulingFunc done,
+               void *data)
+{
+	const Policy *policy = settings_get_policy(get_settings(state), access->client);
+
+	asker_ask(asker, policy != NULL && policy->has_rights_url ? policy->service : NULL, access,
+	          done, data);
+}
+
+static void
+offer_service(Auth *auth)
+{
+	const Settings *settings = get_settings(auth);
+	bool            has_rights_url = false;
+
+	for (unsigned i = 0; i < settings->all->len; i++)
+		has_rights_url |= ((const Policy *) settings->all->pdata[i])->has_rights_url;
+	vmq_rights_service_set(has_rights_url ? &auth->service : NULL);
+}
+
+/* ---- reviews and reloads ---- */
 
 static unsigned
 count_knowing(const Settings *settings, const char *username)
@@ -298,6 +395,7 @@ auth_on_reload(void *state, const VmqConf *conf)
 	key_url_start_all();
 	settings_close_removed(settings, atomic_load(&auth->settings));
 	vmq_retire(atomic_exchange(&auth->settings, settings), settings_free);
+	offer_service(auth);
 	tell_digests(settings);
 	warn_if_no_accounts(settings);
 	vmq_info("auth", "reloaded: users=%u, of which %u are in password files",
@@ -329,6 +427,10 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	checks_start();
 	verified_start();
 	http_start();
+	askers_start();
+	auth->service = (VmqRightsService){auth, look_up_ruling, ask_for_ruling, asker_free,
+	                                   denials_log_access};
+	offer_service(auth);
 	key_url_start_all();
 	auth->failed_reloads =
 		vmq_counter_register("vibemq_auth_reloads_failed_total",
@@ -341,6 +443,7 @@ auth_exit(void *state)
 {
 	Auth *auth = state;
 
+	vmq_rights_service_set(NULL);
 	operators_stop();
 	accounts_stop();
 	settings_free(atomic_load(&auth->settings));

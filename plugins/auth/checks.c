@@ -28,6 +28,9 @@ struct Checks {
 	unsigned   n_pending; /* checks that wait or run */
 	unsigned   n_running, max_running;
 	Pace       pace;
+	FairQueue *guests;     /* of Guest */
+	unsigned   n_guests;   /* among n_running */
+	bool       was_guests; /* the last place that was given */
 };
 
 /*
@@ -75,6 +78,7 @@ checks_new(unsigned max_running, const CheckLimits *limits)
 	checks->limits = *limits;
 	checks->max_running = max_running;
 	checks->waiting = fair_queue_new();
+	checks->guests = fair_queue_new();
 	return checks;
 }
 
@@ -84,6 +88,13 @@ clear_checks(void *data)
 	Checks *checks = data;
 
 	fair_queue_free(checks->waiting);
+	fair_queue_free(checks->guests);
+}
+
+Checks *
+checks_ref(Checks *checks)
+{
+	return g_atomic_rc_box_acquire(checks);
 }
 
 void
@@ -246,15 +257,58 @@ start_check(Pending *pending)
 	pending->check.start(&pending->check);
 }
 
+static bool
+is_guests_turn(const Checks *checks)
+{
+	unsigned n_others = checks->n_running - checks->n_guests;
+
+	if (fair_queue_is_empty(checks->guests) ||
+	    checks->n_guests >= MAX(checks->max_running - 1, 1))
+		return false;
+	return fair_queue_is_empty(checks->waiting) || checks->n_guests < n_others ||
+	       (checks->n_guests == n_others && !checks->was_guests);
+}
+
+/* The caller holds a reference. */
 static void
 start_checks(Checks *checks)
 {
-	Pending *next;
+	while (checks->n_running < checks->max_running) {
+		bool  is_guest = is_guests_turn(checks);
+		void *next = fair_queue_pop(is_guest ? checks->guests : checks->waiting);
 
-	while (checks->n_running < checks->max_running &&
-	       (next = fair_queue_pop(checks->waiting)) != NULL)
-		if (!skip_check(next) && !refuse_if_late(next, 0))
+		if (next == NULL)
+			return;
+		checks->was_guests = is_guest;
+		if (is_guest && ((Guest *) next)->start(next)) {
+			checks->n_running++;
+			checks->n_guests++;
+		} else if (!is_guest && !skip_check(next) && !refuse_if_late(next, 0)) {
 			start_check(next);
+		}
+	}
+}
+
+void
+checks_add_guest(Checks *checks, const char *key, Guest *guest)
+{
+	fair_queue_push(checks_ref(checks)->guests, key, UINT_MAX, &guest->item, guest);
+	start_checks(checks);
+	checks_free(checks);
+}
+
+void
+checks_remove_guest(Checks *checks, Guest *guest)
+{
+	fair_queue_remove(checks->guests, &guest->item);
+}
+
+void
+checks_end_guest(Checks *checks)
+{
+	checks->n_running--;
+	checks->n_guests--;
+	start_checks(checks);
 }
 
 /* Ends a check that was running. */

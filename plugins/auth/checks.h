@@ -10,6 +10,8 @@
  */
 #pragma once
 
+#include "fair_queue.h"
+
 #include <internal/operators.h>
 #include <vibemq/hooks.h>
 
@@ -24,6 +26,21 @@ Checks *checks_new(unsigned max_running, const CheckLimits *limits);
 void    checks_free(void *checks); /* a GDestroyNotify; lets checks end that were added before */
 
 const CheckLimits *checks_limits(const Checks *checks);
+Checks            *checks_ref(Checks *checks); /* any thread */
+
+/*
+ * Other work that needs one of the `max_running` places. Guests never have all of several places, and while
+ * both wait, a free one goes to whichever has fewer. So neither logins nor guests can starve the others.
+ */
+typedef struct Guest Guest;
+struct Guest {
+	FairItem item;
+	bool (*start)(Guest *guest); /* true: it has a place until checks_end_guest() */
+};
+
+void checks_add_guest(Checks *checks, const char *key, Guest *guest); /* the keys take turns */
+void checks_remove_guest(Checks *checks, Guest *guest);               /* if it still waits */
+void checks_end_guest(Checks *checks);
 
 /* Registers the counters. Call it before checks_add(), in init(). */
 void checks_start(void);

@@ -94,6 +94,12 @@ fair_queue_pop(FairQueue *queue)
 	return item->link.data;
 }
 
+bool
+fair_queue_is_empty(const FairQueue *queue)
+{
+	return queue->n_items == 0;
+}
+
 unsigned
 fair_queue_count_before(const FairQueue *queue, const char *key)
 {

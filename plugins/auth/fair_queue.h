@@ -30,5 +30,7 @@ bool fair_queue_push(FairQueue *queue, const char *key, unsigned max, FairItem *
 void *fair_queue_pop(FairQueue *queue); /* the owner of the item; NULL: the queue is empty */
 bool  fair_queue_remove(FairQueue *queue, FairItem *item); /* false: it was in no queue */
 
+bool fair_queue_is_empty(const FairQueue *queue);
+
 /* At most so many of the present items would be taken before a new one of this key. */
 unsigned fair_queue_count_before(const FairQueue *queue, const char *key);

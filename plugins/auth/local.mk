@@ -7,6 +7,7 @@ libauth_la_SOURCES = \
 	plugins/auth/accounts.c plugins/auth/accounts.h \
 	plugins/auth/acl.c plugins/auth/acl.h \
 	plugins/auth/acl_file.c plugins/auth/acl_file.h \
+	plugins/auth/answers.c plugins/auth/answers.h plugins/auth/asker.c plugins/auth/asker.h \
 	plugins/auth/approvals.c plugins/auth/approvals.h \
 	plugins/auth/argon2_hash.c plugins/auth/argon2_hash.h \
 	plugins/auth/base64.c plugins/auth/base64.h \
@@ -60,6 +61,9 @@ auth_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -Wl,-z,nodelete
 auth_la_LIBADD = libauth.la $(AUTH_LIBS)
 
 dist_examples_DATA += plugins/auth/acl.yaml
+
+dist_check_SCRIPTS += tests/wire/topic_service.py tests/cluster/topic_service.py
+EXTRA_DIST += tests/lib/deciding.py
 
 dist_check_SCRIPTS += tests/wire/token_keys.py tests/wire/token_key_url.py
 dist_check_SCRIPTS += tests/wire/accounts.py tests/wire/bans.py tests/cluster/accounts.py

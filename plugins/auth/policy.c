@@ -3,6 +3,7 @@
 
 #include "file.h"
 #include "http.h"
+#include "http_rights.h"
 #include "tokens.h"
 #include "users.h"
 
@@ -80,6 +81,10 @@ add_source(Policy *policy, const VmqConf *conf, Checks *passwords, GError **erro
 	if (has_jwt && vmq_conf_has(vmq_conf_get(conf, "jwt"), "acl_claim") &&
 	    policy->rights_at == 0)
 		policy->rights_at = policy->sources->len + 1;
+	if (has_http) {
+		policy->service = source;
+		policy->has_rights_url = http_get_rights(source) != NULL;
+	}
 	append(policy, source, has_jwt ? CHECKED_BY_TOKEN : CHECKED_BY_SERVICE);
 	return true;
 }
@@ -249,7 +254,7 @@ policy_warn(const Policy *policy, const VmqConf *conf, const char *where)
 		else if (tokens_warn(vmq_conf_get(source, "jwt")))
 			who = "every client without a token";
 	}
-	if (!policy->has_acl)
+	if (!policy->has_acl && !policy->has_rights_url)
 		vmq_warn("auth", "no acl is set: %s%s may publish and subscribe to every topic%s",
 		         who, where,
 		         policy->accounts_at != 0 ? ", unless its user was given roles" : "");

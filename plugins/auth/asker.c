@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "asker.h"
+
+#include "answers.h"
+#include "http.h"
+#include "http_rights.h"
+
+#include <vibemq/plugin.h>
+
+/* A connection that has been quiet may ask the questions of this time at once. */
+#define BURST_MS 10000
+
+/* A question that has not got a place by then fails. */
+#define MAX_WAIT_MS 30000
+
+/* Answers that have ended are freed at most this often. */
+#define EXPIRE_MS 1000
+
+/* Reference-counted: by its asker, by each call to another worker, and by worker 0 while it has `rights`. */
+typedef struct {
+	Guest          guest; /* the first member */
+	RightsQuestion text;
+	unsigned       worker;
+	VmqAsker      *asker; /* NULL: it was freed. That worker only */
+
+	/* Worker 0 only, until the question has ended. */
+	HttpRights  *rights; /* NULL: it has */
+	Checks      *checks;
+	HttpAsk     *ask; /* NULL: it has no place */
+	int64_t      added_ms;
+	RightsAnswer answer;
+	const char  *why;
+} Query;
+
+struct VmqAsker {
+	Answers  *answers;
+	VmqTimer *timer;   /* sends `query` if it `is_delayed`; else frees old answers */
+	int64_t   full_us; /* when it may ask a whole burst again */
+	bool      is_delayed;
+
+	Query        *query; /* NULL: none */
+	VmqRulingFunc done;
+	void         *data;
+};
+
+static struct {
+	VmqCounter asked, delayed, late;
+} counters;
+
+void
+askers_start(void)
+{
+	counters.asked =
+		vmq_counter_register("vibemq_auth_rights_questions_total",
+	                             "Questions about topics that were put to the HTTP service");
+	counters.delayed =
+		vmq_counter_register("vibemq_auth_rights_delayed_total",
+	                             "Questions about topics that waited for rights_rate");
+	counters.late = vmq_counter_register("vibemq_auth_rights_late_total",
+	                                     "Questions about topics that failed because they "
+	                                     "waited too long for max_connections");
+}
+
+static void
+clear_query(void *data)
+{
+	Query *query = data;
+
+	g_free((char *) query->text.client_id);
+	g_free((char *) query->text.username);
+	g_free((char *) query->text.address);
+	g_free((char *) query->text.topic);
+}
+
+static void
+query_unref(void *query)
+{
+	g_atomic_rc_box_release_full(query, clear_query);
+}
+
+/* ---- on worker 0 ---- */
+
+static void on_ended(void *data);
+
+static void
+end_query(Query *query, RightsAnswer answer, const char *why)
+{
+	if (g_steal_pointer(&query->ask) != NULL)
+		checks_end_guest(query->checks);
+	g_clear_pointer(&query->rights, http_rights_unref);
+	g_clear_pointer(&query->checks, checks_free);
+	query->answer = answer;
+	query->why = why;
+	vmq_invoke(query->worker, on_ended, query, query_unref);
+}
+
+static void
+on_answer(void *query, RightsAnswer answer, const char *why)
+{
+	end_query(query, answer, why);
+}
+
+static bool
+start_query(Guest *guest)
+{
+	Query *query = (Query *) guest;
+
+	if (vmq_now_ms() - query->added_ms < MAX_WAIT_MS) {
+		vmq_counter_add(counters.asked, 1);
+		query->ask = http_rights_ask(query->rights, &query->text, on_answer, query);
+		return true;
+	}
+	vmq_counter_add(counters.late, 1);
+	vmq_warn_limited(
+		10000, "auth",
+		"a question about client=%s fails, because it has waited %d s for the HTTP "
+		"service at %s: make the service faster, or raise max_connections",
+		query->text.client_id, MAX_WAIT_MS / 1000,
+		http_rights_get_options(query->rights)->host);
+	end_query(query, RIGHTS_UNUSABLE, "too many questions wait for the HTTP service");
+	return false;
+}
+
+static void
+on_new(void *data)
+{
+	Query *query = data;
+
+	query->added_ms = vmq_now_ms();
+	if (query->rights != NULL)
+		checks_add_guest(query->checks,
+		                 query->text.username != NULL ? query->text.username : "",
+		                 &query->guest);
+	else
+		end_query(query, RIGHTS_UNUSABLE, "a reload has removed the HTTP service");
+}
+
+static void
+on_abandoned(void *data)
+{
+	Query *query = data;
+
+	if (query->rights != NULL && (query->ask == NULL || http_rights_cancel(query->ask))) {
+		checks_remove_guest(query->checks, &query->guest);
+		end_query(query, RIGHTS_UNUSABLE, NULL);
+	}
+	query_unref(query);
+}
+
+/* ---- on the client's worker ---- */
+
+static void
+expire_answers(VmqAsker *asker)
+{
+	int64_t next_ms = answers_expire(asker->answers, vmq_now_ms());
+
+	if (next_ms != 0)
+		vmq_timer_set(asker->timer, (unsigned) MAX(next_ms - vmq_now_ms(), EXPIRE_MS));
+}
+
+static void
+on_ended(void *data)
+{
+	static const VmqRuling rulings[] = {[RIGHTS_ALLOW] = VMQ_RULING_ALLOW,
+	                                    [RIGHTS_DENY] = VMQ_RULING_DENY,
+	                                    [RIGHTS_UNUSABLE] = VMQ_RULING_FAILED};
+	Query                 *query = data;
+	VmqAsker              *asker = query->asker;
+	const RightsQuestion  *text = &query->text;
+
+	if (asker != NULL) {
+		if (query->answer != RIGHTS_UNUSABLE)
+			answers_add(asker->answers,
+			            &(VmqAccess){.kind = text->kind,
+			                         .topic = text->topic,
+			                         .qos = text->qos,
+			                         .retain = text->retain},
+			            query->why, vmq_now_ms());
+		expire_answers(asker);
+		query_unref(g_steal_pointer(&asker->query));
+		asker->done(asker->data, rulings[query->answer], query->why);
+	}
+	query_unref(query);
+}
+
+static void
+on_timer(void *data)
+{
+	VmqAsker *asker = data;
+
+	if (asker->is_delayed)
+		vmq_invoke(0, on_new, asker->query, NULL);
+	asker->is_delayed = false;
+	expire_answers(asker);
+}
+
+/* Takes one question from the connection's rate. Returns how long that has to wait. */
+static int64_t
+take_turn(VmqAsker *asker, unsigned per_s)
+{
+	if (per_s == 0)
+		return 0;
+	asker->full_us = MAX(asker->full_us, vmq_now_ms() * 1000) + G_USEC_PER_SEC / per_s;
+	return asker->full_us / 1000 - BURST_MS - vmq_now_ms();
+}
+
+static Query *
+query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
+{
+	Query *query = g_atomic_rc_box_new0(Query);
+
+	query->guest.start = start_query;
+	query->text =
+		(RightsQuestion){.client_id = g_strdup(vmq_client_get_id(access->client)),
+	                         .username = g_strdup(vmq_client_get_username(access->client)),
+	                         .address = g_strdup(vmq_client_get_address(access->client)),
+	                         .topic = g_strdup(access->topic),
+	                         .kind = access->kind,
+	                         .qos = access->qos,
+	                         .retain = access->retain};
+	query->worker = vmq_worker_here();
+	query->asker = asker;
+	if (source != NULL) {
+		query->rights = http_rights_ref(http_get_rights(source));
+		query->checks = checks_ref(http_get_checks(source));
+	}
+	return g_atomic_rc_box_acquire(query); /* for worker 0 */
+}
+
+void
+asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRulingFunc done,
+          void *data)
+{
+	HttpRightsOptions options = source != NULL
+	                                    ? *http_rights_get_options(http_get_rights(source))
+	                                    : (HttpRightsOptions){0};
+
+	if (*own == NULL) {
+		*own = g_new0(VmqAsker, 1);
+		(*own)->answers = answers_new(options.cache_ms, options.cache_size);
+		(*own)->timer = vmq_timer_new(on_timer, *own);
+	}
+
+	VmqAsker *asker = *own;
+	int64_t   wait_ms = take_turn(asker, options.rate);
+
+	g_assert(asker->query == NULL);
+	asker->query = query_new(asker, source, access);
+	asker->done = done;
+	asker->data = data;
+	asker->is_delayed = wait_ms > 0;
+	if (!asker->is_delayed) {
+		vmq_invoke(0, on_new, asker->query, NULL);
+		return;
+	}
+	vmq_timer_set(asker->timer, (unsigned) wait_ms);
+	vmq_counter_add(counters.delayed, 1);
+	vmq_warn_limited(
+		10000, "auth",
+		"slowed down: client=%s at %s causes more questions to the HTTP service than "
+		"rights_rate allows; if it needs so many topics, raise that or "
+		"rights_cache_size",
+		vmq_client_get_id(access->client), vmq_client_get_address(access->client));
+}
+
+VmqRuling
+asker_look_up(VmqAsker *asker, VmqAccess *access)
+{
+	const char *denial;
+
+	if (asker == NULL || !answers_find(asker->answers, access, &denial, vmq_now_ms()))
+		return VMQ_RULING_UNKNOWN;
+	if (denial == NULL)
+		return VMQ_RULING_ALLOW;
+	access->why = denial;
+	return VMQ_RULING_DENY;
+}
+
+void
+asker_free(VmqAsker *asker)
+{
+	if (asker->query != NULL) {
+		asker->query->asker = NULL;
+		vmq_invoke(0, on_abandoned, asker->query, query_unref);
+	}
+	vmq_timer_free(asker->timer);
+	answers_free(asker->answers);
+	g_free(asker);
+}

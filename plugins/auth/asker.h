@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * asker.h - asks the HTTP service about the topics of one connection, and remembers the answers
+ *
+ * A question waits for the connection's rights_rate on its own worker. Then it waits on worker 0 for one of
+ * the places that it shares with logins (checks.h), where the user names take turns.
+ *
+ * Threads: the client's worker.
+ */
+#pragma once
+
+#include "source.h"
+
+#include <internal/rights_service.h>
+
+/* Registers the counters. Call it in init(). */
+void askers_start(void);
+
+/* VMQ_RULING_UNKNOWN if no answer is remembered. */
+VmqRuling asker_look_up(VmqAsker *asker, VmqAccess *access);
+
+/* As in VmqRightsService. `source` has a rights_url; if it is NULL, the question fails. */
+void asker_ask(VmqAsker **asker, const Source *source, const VmqAccess *access, VmqRulingFunc done,
+               void *data);
+void asker_free(VmqAsker *asker);
