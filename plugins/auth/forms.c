@@ -8,206 +8,76 @@
 
 #define MAX_SECRET_FILE 16384u
 
-/* ---- the forms of the brokers ---- */
+/* The members of each AskKind, as "name=fact" with a fact of list_facts(). "name" is "name=name". */
+typedef const char *const Members[N_ASK_KINDS];
 
-/* Sets of AskKind. */
-enum {
-	LOGIN = 1 << ASK_LOGIN,
-	SUPERUSER = 1 << ASK_SUPERUSER,
-	PUBLISH = 1 << ASK_PUBLISH,
-	SUBSCRIBE = 1 << ASK_SUBSCRIBE,
-	READ = 1 << ASK_READ,
-	TOPICS = PUBLISH | SUBSCRIBE,
-};
+#define OWN_TOPIC       "client_id username address topic action qos retain"
+#define EMQX            "clientid=client_id username=user_text "
+#define EMQX_TOPIC      EMQX "peerhost=address topic action qos=qos_text retain=retain_text"
+#define EMQX4_TOPIC     EMQX "ipaddr=address topic access mountpoint=empty"
+#define VERNEMQ         "mountpoint=empty client_id username "
+#define VERNEMQ_LOGIN   VERNEMQ "password peer_addr=address peer_port=port "
+#define VERNEMQ_PUBLISH VERNEMQ "qos topic payload=empty retain" /* it holds for any payload */
 
-typedef enum {
-	VALUE_CONSTANT,
-	VALUE_CLIENT_ID,
-	VALUE_USERNAME,
-	VALUE_PASSWORD,
-	VALUE_HOST,
-	VALUE_PORT,
-	VALUE_CLEAN_START,
-	VALUE_TOPIC,
-	VALUE_QOS,
-	VALUE_RETAIN,
-	VALUE_TOPIC_LIST, /* one object with topic and qos, which `constant` continues */
-} Value;
+static Members own = {"client_id username password address", NULL, OWN_TOPIC, OWN_TOPIC};
+static Members emqx = {EMQX "password peerhost=address", NULL, EMQX_TOPIC, EMQX_TOPIC};
+static Members emqx4 = {EMQX "password", "clientid=client_id username", EMQX4_TOPIC, EMQX4_TOPIC};
+static Members go_auth = {EMQX "password", "username", EMQX "topic acc", EMQX "topic acc",
+                          EMQX "topic acc"};
+static Members vernemq = {VERNEMQ_LOGIN "clean_session=clean_start", NULL, VERNEMQ_PUBLISH,
+                          VERNEMQ "topics"};
+static Members vernemq_m5 = {VERNEMQ_LOGIN "clean_start properties", NULL,
+                             VERNEMQ_PUBLISH " properties", VERNEMQ "topics properties"};
 
-typedef struct {
-	const char *name;
-	unsigned    kinds; /* the questions that have it */
-	Value       value;
-	bool        is_json; /* JSON has it without quotes: a number, a truth value or a list */
-	const char *constant;
-} Member;
+static const char *const vernemq_hooks[N_ASK_KINDS] = {"register", NULL, "publish", "subscribe"};
 
-#define TEXT(name, kinds, value)                \
-	{                                       \
-		name, kinds, value, false, NULL \
-	}
-#define JSON(name, kinds, value)               \
-	{                                      \
-		name, kinds, value, true, NULL \
-	}
-#define FIXED_TEXT(name, kinds, text)                    \
-	{                                                \
-		name, kinds, VALUE_CONSTANT, false, text \
-	}
-#define FIXED_JSON(name, kinds, text)                   \
-	{                                               \
-		name, kinds, VALUE_CONSTANT, true, text \
-	}
-
-static const Member vibemq_members[] = {
-	TEXT("client_id", LOGIN | TOPICS, VALUE_CLIENT_ID),
-	TEXT("username", LOGIN | TOPICS, VALUE_USERNAME),
-	TEXT("password", LOGIN, VALUE_PASSWORD),
-	TEXT("address", LOGIN | TOPICS, VALUE_HOST),
-	TEXT("topic", TOPICS, VALUE_TOPIC),
-	FIXED_TEXT("action", PUBLISH, "publish"),
-	FIXED_TEXT("action", SUBSCRIBE, "subscribe"),
-	JSON("qos", TOPICS, VALUE_QOS),
-	JSON("retain", TOPICS, VALUE_RETAIN),
-	{0},
-};
-
-/* EMQX 5 fills a template, in which each value becomes a string. These are its placeholders. */
-static const Member emqx_members[] = {
-	TEXT("clientid", LOGIN | TOPICS, VALUE_CLIENT_ID),
-	TEXT("username", LOGIN | TOPICS, VALUE_USERNAME),
-	TEXT("password", LOGIN, VALUE_PASSWORD),
-	TEXT("peerhost", LOGIN | TOPICS, VALUE_HOST),
-	TEXT("topic", TOPICS, VALUE_TOPIC),
-	FIXED_TEXT("action", PUBLISH, "publish"),
-	FIXED_TEXT("action", SUBSCRIBE, "subscribe"),
-	TEXT("qos", TOPICS, VALUE_QOS),
-	TEXT("retain", TOPICS, VALUE_RETAIN),
-	{0},
-};
-
-static const Member emqx4_members[] = {
-	TEXT("clientid", LOGIN | SUPERUSER | TOPICS, VALUE_CLIENT_ID),
-	TEXT("username", LOGIN | SUPERUSER | TOPICS, VALUE_USERNAME),
-	TEXT("password", LOGIN, VALUE_PASSWORD),
-	TEXT("ipaddr", TOPICS, VALUE_HOST),
-	TEXT("topic", TOPICS, VALUE_TOPIC),
-	FIXED_TEXT("access", SUBSCRIBE, "1"),
-	FIXED_TEXT("access", PUBLISH, "2"),
-	FIXED_TEXT("mountpoint", TOPICS, ""),
-	{0},
-};
-
-static const Member go_auth_members[] = {
-	TEXT("clientid", LOGIN | TOPICS | READ, VALUE_CLIENT_ID),
-	TEXT("username", LOGIN | SUPERUSER | TOPICS | READ, VALUE_USERNAME),
-	TEXT("password", LOGIN, VALUE_PASSWORD),
-	TEXT("topic", TOPICS | READ, VALUE_TOPIC),
-	FIXED_JSON("acc", READ, "1"),
-	FIXED_JSON("acc", PUBLISH, "2"),
-	FIXED_JSON("acc", SUBSCRIBE, "4"),
-	{0},
-};
-
-/* An answer holds for all messages of a topic, so the payload is the base64 of nothing. */
-#define VERNEMQ_MEMBERS                                                                   \
-	TEXT("peer_addr", LOGIN, VALUE_HOST), JSON("peer_port", LOGIN, VALUE_PORT),       \
-		FIXED_TEXT("mountpoint", LOGIN | TOPICS, ""),                             \
-		TEXT("client_id", LOGIN | TOPICS, VALUE_CLIENT_ID),                       \
-		TEXT("username", LOGIN | TOPICS, VALUE_USERNAME),                         \
-		TEXT("password", LOGIN, VALUE_PASSWORD), JSON("qos", PUBLISH, VALUE_QOS), \
-		TEXT("topic", PUBLISH, VALUE_TOPIC), FIXED_TEXT("payload", PUBLISH, ""),  \
-		JSON("retain", PUBLISH, VALUE_RETAIN)
-
-static const Member vernemq_members[] = {
-	VERNEMQ_MEMBERS,
-	JSON("clean_session", LOGIN, VALUE_CLEAN_START),
-	{"topics", SUBSCRIBE, VALUE_TOPIC_LIST, true, ""},
-	{0},
-};
-
-static const Member vernemq_m5_members[] = {
-	VERNEMQ_MEMBERS,
-	JSON("clean_start", LOGIN, VALUE_CLEAN_START),
-	{"topics", SUBSCRIBE, VALUE_TOPIC_LIST, true,
-         ",\"no_local\":false,\"rap\":false,\"retain_handling\":\"send_retain\""},
-	FIXED_JSON("properties", LOGIN | TOPICS, "{}"),
-	{0},
-};
+typedef enum { ENCODING_JSON, ENCODING_FORM, ENCODING_QUERY } Encoding;
 
 typedef struct {
-	const Member *members;
-	VerdictStyle  style;
-	const char   *hook_suffix; /* NULL: there is no header vernemq-hook */
-	bool          has_null;    /* for a missing user name, which is else empty */
-	bool          prefers_form_encoding;
-	bool          allows_204; /* whatever the body is */
-	bool          reads_2xx;  /* like 200 */
-	bool          denies_4xx; /* like 403 */
+	const char *const *members;
+	VerdictStyle       style;
+	Encoding           encoding;
+	const char        *hook_suffix;           /* NULL: there is no header vernemq-hook */
+	bool               allows_204;            /* whatever the body is */
+	bool               reads_2xx, denies_4xx; /* like 200, and like 403 */
 } Dialect;
 
+const char *const form_encodings[] = {"json", "form", "query", NULL};
 const char *const form_names[] = {"vibemq",         "emqx",         "emqx4",
                                   "go-auth-status", "go-auth-text", "go-auth-json",
                                   "vernemq",        "vernemq-m5",   NULL};
 
 /* In the order of form_names. */
-static const Dialect dialects[] = {
-	{vibemq_members, .style = VERDICT_BY_ANY_FORM, .has_null = true},
-	{emqx_members, .style = VERDICT_BY_RESULT_ALLOW, .allows_204 = true},
-	{emqx4_members, .style = VERDICT_BY_STATUS, .prefers_form_encoding = true,
-         .denies_4xx = true},
-	{go_auth_members, .style = VERDICT_BY_STATUS, .reads_2xx = true, .denies_4xx = true},
-	{go_auth_members, .style = VERDICT_BY_TEXT_OK, .reads_2xx = true, .denies_4xx = true},
-	{go_auth_members, .style = VERDICT_BY_MEMBER_OK, .reads_2xx = true, .denies_4xx = true},
-	{vernemq_members, .style = VERDICT_BY_RESULT_OK, .hook_suffix = "", .has_null = true},
-	{vernemq_m5_members, .style = VERDICT_BY_RESULT_OK, .hook_suffix = "_m5", .has_null = true},
+static const Dialect dialects[G_N_ELEMENTS(form_names) - 1] = {
+	{own, .style = VERDICT_BY_ANY_FORM},
+	{emqx, .style = VERDICT_BY_RESULT_ALLOW, .allows_204 = true},
+	{emqx4, .style = VERDICT_BY_STATUS, .encoding = ENCODING_FORM, .denies_4xx = true},
+	{go_auth, .style = VERDICT_BY_STATUS, .reads_2xx = true, .denies_4xx = true},
+	{go_auth, .style = VERDICT_BY_TEXT_OK, .reads_2xx = true, .denies_4xx = true},
+	{go_auth, .style = VERDICT_BY_MEMBER_OK, .reads_2xx = true, .denies_4xx = true},
+	{vernemq, .style = VERDICT_BY_RESULT_OK, .hook_suffix = ""},
+	{vernemq_m5, .style = VERDICT_BY_RESULT_OK, .hook_suffix = "_m5"},
 };
 
-G_STATIC_ASSERT(G_N_ELEMENTS(dialects) + 1 == G_N_ELEMENTS(form_names));
-
-static const char *const vernemq_hooks[N_ASK_KINDS] = {[ASK_LOGIN] = "auth_on_register",
-                                                       [ASK_PUBLISH] = "auth_on_publish",
-                                                       [ASK_SUBSCRIBE] = "auth_on_subscribe"};
-
-typedef enum { ENCODING_JSON, ENCODING_FORM, ENCODING_QUERY } Encoding;
-
-const char *const form_encodings[] = {"json", "form", "query", NULL};
-
 struct Form {
-	const Dialect *dialect;
-	Encoding       encoding;
-	unsigned       kinds;
-	GArray        *members;              /* of Member */
-	GPtrArray     *headers[N_ASK_KINDS]; /* of lines, which NULL ends */
-	GPtrArray     *strings;              /* owns those of the two */
-	VerdictRule    rule;
-	bool           ignores_body, allows_204;
+	Dialect     dialect; /* with the operator's encoding and allow_204 */
+	VerdictRule rule;
+	bool        ignores_body;
+	JsonObject *members[N_ASK_KINDS]; /* each name to its fact, or to "=" and a constant */
+	GPtrArray  *headers[N_ASK_KINDS]; /* of lines, which NULL ends */
 };
 
 bool
 form_has(const Form *form, AskKind kind)
 {
-	return (form->kinds & 1u << kind) != 0;
+	return form->dialect.members[kind] != NULL;
 }
 
-/* ---- questions ---- */
-
-static void
-append_json_string(GString *out, const char *text)
-{
-	g_string_append_c(out, '"');
-	for (; *text != '\0'; text++) {
-		if ((unsigned char) *text < ' ' || *text == '"' || *text == '\\')
-			g_string_append_printf(out, *text < ' ' ? "\\u%04x" : "\\%c", *text);
-		else
-			g_string_append_c(out, *text);
-	}
-	g_string_append_c(out, '"');
-}
+/* ---- questions and answers ---- */
 
 /* Without the port, and as inet_pton() reads it. */
 static char *
-get_host(const char *address)
+strip_address(const char *address)
 {
 	if (*address != '[')
 		return g_strndup(address, strcspn(address, ":"));
@@ -217,161 +87,119 @@ get_host(const char *address)
 	return g_strndup(address, strcspn(address, "%]"));
 }
 
-static unsigned
-get_port(const char *address)
+static JsonObject *
+list_facts(const Question *question, bool has_port)
 {
-	const char *colon = strrchr(address, ':');
+	static const int acc[N_ASK_KINDS] = {
+		[ASK_READ] = 1, [ASK_PUBLISH] = 2, [ASK_SUBSCRIBE] = 4};
+	const VerdictTopic *about = &question->about;
+	const char         *port = has_port ? strrchr(question->address, ':') : NULL;
+	g_autofree char    *address = strip_address(question->address);
+	bool                is_publish = question->kind == ASK_PUBLISH;
+	const char          qos[] = {(char) ('0' + about->qos), '\0'};
+	const char *const   texts[][2] = {
+		  {"client_id", question->client_id},
+		  {"username", question->username},
+		  {"user_text", question->username != NULL ? question->username : ""},
+		  {"password", question->password},
+		  {"address", address},
+		  {"topic", about->topic},
+		  {"action", is_publish ? "publish" : "subscribe"},
+		  {"access", is_publish ? "2" : "1"},
+		  {"qos_text", qos},
+		  {"retain_text", about->retain ? "true" : "false"},
+		  {"empty", ""}};
+	JsonObject *facts = json_object_new(), *filter = json_object_new();
+	JsonArray  *topics = json_array_new();
 
-	return colon != NULL ? (unsigned) g_ascii_strtoull(colon + 1, NULL, 10) : 0;
+	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
+		json_object_set_string_member(facts, texts[i][0], texts[i][1]); /* NULL is null */
+	json_object_set_int_member(facts, "port",
+	                           port != NULL ? g_ascii_strtoll(port + 1, NULL, 10) : 0);
+	json_object_set_int_member(facts, "acc", acc[question->kind]);
+	json_object_set_int_member(facts, "qos", about->qos);
+	json_object_set_boolean_member(facts, "retain", about->retain);
+	json_object_set_boolean_member(facts, "clean_start", question->is_clean_start);
+	json_object_set_object_member(facts, "properties", json_object_new());
+	json_object_set_string_member(filter, "topic", about->topic);
+	json_object_set_int_member(filter, "qos", about->qos);
+	json_array_add_object_element(topics, filter);
+	json_object_set_array_member(facts, "topics", topics);
+	return facts;
 }
 
-static char *
-list_topic(const VerdictTopic *about, const char *more)
-{
-	GString *list = g_string_new("[{\"topic\":");
-
-	append_json_string(list, about->topic);
-	g_string_append_printf(list, ",\"qos\":%u%s}]", about->qos, more);
-	return g_string_free(list, FALSE);
-}
-
-/* NULL: the client has no user name. */
-static char *
-get_value(const Member *member, const Question *question, unsigned port)
-{
-	switch (member->value) {
-	case VALUE_CONSTANT:
-		return g_strdup(member->constant);
-	case VALUE_CLIENT_ID:
-		return g_strdup(question->client_id);
-	case VALUE_USERNAME:
-		return g_strdup(question->username);
-	case VALUE_PASSWORD:
-		return g_strdup(question->password);
-	case VALUE_HOST:
-		return get_host(question->address);
-	case VALUE_PORT:
-		return g_strdup_printf("%u", port);
-	case VALUE_CLEAN_START:
-		return g_strdup(question->is_clean_start ? "true" : "false");
-	case VALUE_TOPIC:
-		return g_strdup(question->about.topic);
-	case VALUE_QOS:
-		return g_strdup_printf("%u", question->about.qos);
-	case VALUE_RETAIN:
-		return g_strdup(question->about.retain ? "true" : "false");
-	case VALUE_TOPIC_LIST:
-		return list_topic(&question->about, member->constant);
-	}
-	g_assert_not_reached();
-}
-
+/* `text` stands in if there is no `fact`. */
 static void
-append_member(GString *out, const Form *form, const Member *member, const char *value)
+append_value(GString *out, JsonNode *fact, const char *text, Encoding encoding)
 {
-	if (form->encoding != ENCODING_JSON) {
-		g_string_append_uri_escaped(out, member->name, NULL, FALSE);
-		g_string_append_c(out, '=');
-		g_string_append_uri_escaped(out, value != NULL ? value : "", NULL, FALSE);
-		return;
-	}
-	append_json_string(out, member->name);
-	g_string_append_c(out, ':');
-	if (value == NULL)
-		g_string_append(out, form->dialect->has_null ? "null" : "\"\"");
-	else if (member->is_json)
-		g_string_append(out, value);
-	else
-		append_json_string(out, value);
-}
+	g_autoptr(JsonNode) value =
+		fact != NULL ? json_node_ref(fact) : json_node_init_string(json_node_alloc(), text);
+	char *spelled =
+		encoding == ENCODING_JSON ? json_to_string(value, FALSE) : json_spell(value);
 
-static char *
-write_members(const Form *form, const Question *question, unsigned port)
-{
-	bool     is_json = form->encoding == ENCODING_JSON;
-	GString *out = g_string_sized_new(500); /* growing would leave a password in freed memory */
-	unsigned n = 0;
-
-	g_assert(form_has(form, question->kind));
-	g_string_append(out, is_json ? "{" : "");
-	for (unsigned i = 0; i < form->members->len; i++) {
-		const Member *member = &g_array_index(form->members, Member, i);
-
-		if ((member->kinds & 1u << question->kind) == 0)
-			continue;
-
-		char *value = get_value(member, question, port);
-
-		if (n++ > 0)
-			g_string_append_c(out, is_json ? ',' : '&');
-		append_member(out, form, member, value);
-		wipe_free(value);
-	}
-	g_string_append(out, is_json ? "}" : "");
-	return g_string_free(out, FALSE);
+	if (encoding == ENCODING_JSON)
+		g_string_append(out, spelled);
+	else if (!JSON_NODE_HOLDS_NULL(value))
+		g_string_append_uri_escaped(out, spelled, NULL, FALSE);
+	wipe_free(spelled);
 }
 
 RequestContent
-form_write(const Form *form, const Question *question)
+form_write(const Form *form, const Question *question, bool has_port)
 {
-	return (RequestContent){
-		.members = write_members(form, question, get_port(question->address)),
-		.is_query = form->encoding == ENCODING_QUERY,
-		.headers = (const char *const *) form->headers[question->kind]->pdata};
-}
+	g_autoptr(JsonObject) facts = list_facts(question, has_port);
+	Encoding       encoding = form->dialect.encoding;
+	bool           is_json = encoding == ENCODING_JSON;
+	GString       *out = g_string_new(is_json ? "{" : "");
+	JsonObjectIter iter;
+	const char    *name;
+	JsonNode      *value;
 
-char *
-form_identify(const Form *form, const Question *question)
-{
-	return write_members(form, question, 0);
-}
+	json_object_iter_init_ordered(&iter, form->members[question->kind]);
+	for (unsigned n = 0; json_object_iter_next_ordered(&iter, &name, &value); n++) {
+		const char *fact = json_node_get_string(value);
 
-/* ---- answers ---- */
+		g_string_append(out, n == 0 ? "" : is_json ? "," : "&");
+		append_value(out, NULL, name, encoding);
+		g_string_append_c(out, is_json ? ':' : '=');
+		append_value(out, json_object_get_member(facts, fact), fact + 1, encoding);
+	}
+	g_string_append(out, is_json ? "}" : "");
+	g_string_replace(out, "\x1f", "\\u001f", 0); /* json-glib escapes the other controls */
+	return (RequestContent){.members = g_string_free(out, FALSE),
+	                        .is_query = encoding == ENCODING_QUERY,
+	                        .headers = (char **) form->headers[question->kind]->pdata};
+}
 
 Verdict
-form_read(const Form *form, const Question *question, unsigned status, VmqBytes body, int64_t now_s)
+form_read(const Form *form, const Question *question, unsigned status, VmqBytes body)
 {
-	const Dialect *dialect = form->dialect;
-	bool           is_overloaded = status == 408 || status == 429;
+	const Dialect *dialect = &form->dialect;
+	bool           is_busy = status == 408 || status == 429;
 
-	if (status == 204 && form->allows_204)
-		return (Verdict){.kind = VERDICT_YES};
 	if (status == 401 || status == 403 ||
-	    (dialect->denies_4xx && status / 100 == 4 && !is_overloaded))
+	    (dialect->denies_4xx && status / 100 == 4 && !is_busy))
 		return (Verdict){.kind = VERDICT_NO};
+	if (status == 204 && dialect->allows_204)
+		return (Verdict){.kind = VERDICT_YES};
 	if (status != 200 && !(dialect->reads_2xx && status / 100 == 2))
 		return (Verdict){.kind = VERDICT_UNCLEAR};
 	if (form->ignores_body)
 		return (Verdict){.kind = VERDICT_YES};
 	return verdict_read(body, &form->rule,
-	                    question->kind >= ASK_PUBLISH ? &question->about : NULL, now_s);
+	                    question->about.topic != NULL ? &question->about : NULL,
+	                    g_get_real_time() / G_USEC_PER_SEC);
 }
 
 /* ---- options ---- */
 
-#define NAMED_VALUE_OPTIONS                                                               \
-	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .help = "its name"}, \
-		{.key = "value", .type = VMQ_OPTION_STRING, .help = "its text"},          \
-	{                                                                                 \
-		.key = "value_file", .type = VMQ_OPTION_STRING,                           \
-		.help = "file with a secret, which follows `value`"                       \
-	}
-
-const VmqOption form_header_options[] = {NAMED_VALUE_OPTIONS, VMQ_OPTIONS_END};
-
 const VmqOption form_member_options[] = {
-	NAMED_VALUE_OPTIONS,
-	{.key = "rename", .type = VMQ_OPTION_STRING, .help = "the name that the service expects"},
-	{.key = "omit", .type = VMQ_OPTION_BOOL, .fallback = "false", .help = "it is not sent"},
+	{.key = "rename", .type = VMQ_OPTION_STRING, .help = "its new name; empty: it is not sent"},
+	{.key = "name", .type = VMQ_OPTION_STRING, .required = true, .help = "its name"},
+	{.key = "value", .type = VMQ_OPTION_STRING, .fallback = "", .help = "its text"},
+	{.key = "value_file", .type = VMQ_OPTION_STRING, .help = "a secret that follows the text"},
 	VMQ_OPTIONS_END,
 };
-
-static char *
-keep(Form *form, char *string)
-{
-	g_ptr_array_add(form->strings, string);
-	return string;
-}
 
 static unsigned
 find_choice(const char *const *choices, const char *word)
@@ -384,237 +212,171 @@ find_choice(const char *const *choices, const char *word)
 }
 
 static bool
-is_one_line(const char *text)
+fail(const VmqConf *conf, GError **error, const char *key, const char *why)
 {
-	for (const char *at = text; *at != '\0'; at++)
-		if (g_ascii_iscntrl(*at))
-			return false;
-	return g_utf8_validate(text, -1, NULL);
+	vmq_conf_set_error(conf, error, key, "%s", why);
+	return false;
 }
 
-/* Errors quote nothing of the value: it may be a secret. */
-static const char *
-read_value(Form *form, const VmqConf *item, GError **error)
+/* `prefix` and the value of a member or header. Errors quote nothing of it: it may be a secret. */
+static char *
+read_value(const VmqConf *item, const char *prefix, GError **error)
 {
 	const char *value = vmq_conf_get_string(item, "value");
 	const char *path = vmq_conf_get_string(item, "value_file");
-	g_autoptr(GError) fault = NULL;
+	g_autoptr(VmqText) text = NULL;
 
-	if (value != NULL && (!is_one_line(value) || strstr(value, "${") != NULL)) {
-		vmq_conf_set_error(item, error, "value",
-		                   "it must be one line, without placeholders such as ${username}");
-		return NULL;
-	}
-	if (path == NULL)
-		return keep(form, g_strdup(value != NULL ? value : ""));
-	if (!file_check(item, "value_file", "write the secret into it", error))
+	if (path != NULL &&
+	    (!file_check(item, "value_file", "write the secret into it", error) ||
+	     (text = vmq_text_load(path, VMQ_TEXT_PLAIN, MAX_SECRET_FILE, error)) == NULL))
 		return NULL;
 
-	g_autoptr(VmqText) text = vmq_text_load(path, VMQ_TEXT_PLAIN, MAX_SECRET_FILE, &fault);
-	VmqTextLine line;
+	g_autofree char *secret =
+		g_strdup(text != NULL ? (const char *) vmq_text_get(text).data : "");
+	char *whole = g_strconcat(prefix, value, g_strstrip(secret), NULL);
 
-	if (text != NULL && vmq_text_next(text, &line) && is_one_line(line.text)) {
-		value = keep(form, g_strconcat(value != NULL ? value : "", line.text, NULL));
-		if (!vmq_text_next(text, &line))
-			return value;
-	}
-	vmq_conf_set_error(item, error, "value_file", "%s",
-	                   fault != NULL ? fault->message
-	                                 : "the file must have one line of text: the secret");
+	if (g_utf8_validate(whole, -1, NULL) && strpbrk(whole, "\r\n") == NULL &&
+	    (path == NULL || *secret != '\0'))
+		return whole;
+	wipe_free(whole);
+	fail(item, error, NULL, "the value must be one line of text");
 	return NULL;
 }
 
-static bool
-has_value(const VmqConf *item)
-{
-	return vmq_conf_has(item, "value") || vmq_conf_has(item, "value_file");
-}
-
-/* The names of all items are those of the dialect, so that two members can swap theirs. */
+/* Renames the member in each question that has it, or gives it a constant value in all. */
 static bool
 change_member(Form *form, const VmqConf *item, GError **error)
 {
 	const char *name = vmq_conf_get_string(item, "name");
 	const char *rename = vmq_conf_get_string(item, "rename");
-	bool        omits = vmq_conf_get_bool(item, "omit"), is_known = false;
-	const char *value = NULL;
+	bool        is_known = rename == NULL;
 
-	if (has_value(item) + (rename != NULL) + omits != 1) {
-		vmq_conf_set_error(item, error, NULL,
-		                   "a member needs one of value, rename and omit");
-		return false;
-	}
-	if (has_value(item) && (value = read_value(form, item, error)) == NULL)
-		return false;
-	for (unsigned i = 0; form->dialect->members[i].name != NULL; i++) {
-		Member *member = &g_array_index(form->members, Member, i);
+	if ((rename != NULL) == (vmq_conf_has(item, "value") || vmq_conf_has(item, "value_file")))
+		return fail(item, error, NULL, "a member needs either rename or a value");
 
-		if (strcmp(form->dialect->members[i].name, name) != 0)
+	g_autofree char *constant = read_value(item, "=", error);
+
+	for (unsigned kind = 0; constant != NULL && kind < N_ASK_KINDS; kind++) {
+		JsonObject      *members = form->members[kind];
+		g_autofree char *fact = g_strdup(json_get_string(members, name));
+
+		if (rename == NULL)
+			json_object_set_string_member(members, name, constant);
+		if (rename == NULL || fact == NULL)
 			continue;
 		is_known = true;
-		if (omits)
-			member->kinds = 0;
-		else if (rename != NULL)
-			member->name = keep(form, g_strdup(rename));
-		else
-			*member = (Member) FIXED_TEXT(member->name, member->kinds, value);
+		json_object_remove_member(members, name);
+		if (json_object_has_member(members, rename))
+			return fail(item, error, "rename", "another member has this name");
+		if (*rename != '\0')
+			json_object_set_string_member(members, rename, fact);
 	}
-	if (!is_known && value != NULL)
-		g_array_append_vals(
-			form->members,
-			&(Member) FIXED_TEXT(keep(form, g_strdup(name)), form->kinds, value), 1);
-	else if (!is_known)
-		vmq_conf_set_error(item, error, "name",
-		                   "the form has no such member; vibemq-auth(7) lists them");
-	return is_known || value != NULL;
+	return constant != NULL &&
+	       (is_known ||
+	        fail(item, error, "name", "the form has no such member; see vibemq-auth(7)"));
 }
 
 static bool
-read_members(Form *form, const VmqConf *conf, GError **error)
-{
-	const VmqConf *list = vmq_conf_get(conf, "members");
-
-	for (const Member *member = form->dialect->members; member->name != NULL; member++) {
-		g_array_append_vals(form->members, member, 1);
-		form->kinds |= member->kinds;
-	}
-	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++)
-		if (!change_member(form, vmq_conf_at(list, i), error))
-			return false;
-
-	const Member *all = &g_array_index(form->members, Member, 0);
-
-	for (unsigned i = 0; i < form->members->len; i++) {
-		for (unsigned k = 0; k < i; k++) {
-			if ((all[i].kinds & all[k].kinds) == 0 ||
-			    strcmp(all[i].name, all[k].name) != 0)
-				continue;
-			vmq_conf_set_error(conf, error, "members",
-			                   "two members would have the name \"%s\"", all[i].name);
-			return false;
-		}
-	}
-	return true;
-}
-
-static const char *
-find_header_fault(const char *name, const char *value)
+add_header(Form *form, const VmqConf *item, GError **error)
 {
 	static const char *const ours[] = {"content-type", "content-length", "transfer-encoding",
 	                                   "vernemq-hook", NULL};
-	g_autofree char         *lower = g_ascii_strdown(name, -1);
+	g_autofree char         *name = g_ascii_strdown(vmq_conf_get_string(item, "name"), -1);
+	g_autofree char *prefix = g_strconcat(vmq_conf_get_string(item, "name"), ": ", NULL);
 
-	if (*name == '\0' || lower[strspn(lower, G_CSET_a_2_z G_CSET_DIGITS "-_.")] != '\0')
-		return "the name of a header may have letters, digits and - _ . only";
-	if (g_strv_contains(ours, lower))
-		return "the broker sets this header: choose it with the options form and encoding";
-	return value[strspn(value, " ")] == '\0' ? "a header needs a value or a value_file" : NULL;
-}
+	if (*name == '\0' || name[strspn(name, G_CSET_a_2_z G_CSET_DIGITS "-_.")] != '\0')
+		return fail(item, error, "name", "it may have letters, digits and - _ . only");
+	if (g_strv_contains(ours, name))
+		return fail(item, error, "name", "the options form and encoding set this header");
 
-static void
-add_header(Form *form, char *line)
-{
-	keep(form, line);
+	if (*vmq_conf_get_string(item, "value") == '\0' && !vmq_conf_has(item, "value_file"))
+		return fail(item, error, NULL, "a header needs a value");
+
+	char *line = read_value(item, prefix, error);
+
+	if (line == NULL)
+		return false;
 	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
-		g_ptr_array_add(form->headers[kind], line);
-}
-
-static bool
-read_headers(Form *form, const VmqConf *conf, GError **error)
-{
-	const VmqConf *list = vmq_conf_get(conf, "headers");
-	const char    *suffix = form->dialect->hook_suffix;
-
-	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++) {
-		const VmqConf *item = vmq_conf_at(list, i);
-		const char    *name = vmq_conf_get_string(item, "name");
-		const char    *value = read_value(form, item, error);
-		const char    *fault = value != NULL ? find_header_fault(name, value) : NULL;
-
-		if (fault != NULL)
-			vmq_conf_set_error(item, error, "name", "%s", fault);
-		if (value == NULL || fault != NULL)
-			return false;
-		add_header(form, g_strconcat(name, ": ", value, NULL));
-	}
-	if (form->encoding != ENCODING_QUERY)
-		add_header(form,
-		           g_strconcat("Content-Type: application/",
-		                       form->encoding == ENCODING_JSON ? "json"
-		                                                       : "x-www-form-urlencoded",
-		                       NULL));
-	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
-		if (suffix != NULL && vernemq_hooks[kind] != NULL)
-			g_ptr_array_add(form->headers[kind],
-			                keep(form, g_strconcat("vernemq-hook: ",
-			                                       vernemq_hooks[kind], suffix, NULL)));
-		g_ptr_array_add(form->headers[kind], NULL);
-	}
+		g_ptr_array_add(form->headers[kind], g_strdup(line));
+	wipe_free(line);
 	return true;
 }
 
-static bool
-check_options(const Form *form, const VmqConf *conf, GError **error)
+static void
+begin_question(Form *form, AskKind kind)
 {
+	static const char *const types[] = {"Content-Type: application/json",
+	                                    "Content-Type: application/x-www-form-urlencoded"};
+	const Dialect           *dialect = &form->dialect;
+	g_auto(GStrv) words =
+		g_strsplit(form_has(form, kind) ? dialect->members[kind] : "", " ", -1);
+
+	form->members[kind] = json_object_new();
+	for (char **word = words; *word != NULL; word++) {
+		g_auto(GStrv) pair = g_strsplit(*word, "=", 2);
+
+		json_object_set_string_member(form->members[kind], pair[0], pair[pair[1] != NULL]);
+	}
+	form->headers[kind] = g_ptr_array_new_null_terminated(1, wipe_free, TRUE);
+	if (dialect->encoding != ENCODING_QUERY)
+		g_ptr_array_add(form->headers[kind], g_strdup(types[dialect->encoding]));
+	if (dialect->hook_suffix != NULL)
+		g_ptr_array_add(form->headers[kind],
+		                g_strconcat("vernemq-hook: auth_on_", vernemq_hooks[kind],
+		                            dialect->hook_suffix, NULL));
+}
+
+static bool
+read_options(Form *form, const VmqConf *conf, GError **error)
+{
+	const VmqConf *members = vmq_conf_get(conf, "members"),
+		      *headers = vmq_conf_get(conf, "headers");
+
 	if (form->rule.value == NULL && form->rule.member != NULL)
-		vmq_conf_set_error(conf, error, "verdict_member",
-		                   "add verdict_value, the value that lets a client in");
-	else if (form->rule.value != NULL && form->ignores_body)
-		vmq_conf_set_error(conf, error, "ignore_body",
-		                   "verdict_value would not be looked at: remove one of the two");
-	else if (form->dialect->hook_suffix != NULL && form->encoding != ENCODING_JSON)
-		vmq_conf_set_error(conf, error, "encoding", "the forms of VerneMQ need json");
-	else
-		return true;
-	return false;
+		return fail(conf, error, "verdict_member",
+		            "add verdict_value, the value that lets a client in");
+	if (form->rule.value != NULL && form->ignores_body)
+		return fail(conf, error, "ignore_body",
+		            "verdict_value would not be looked at: remove one of the two");
+	for (unsigned i = 0; members != NULL && i < vmq_conf_length(members); i++)
+		if (!change_member(form, vmq_conf_at(members, i), error))
+			return false;
+	for (unsigned i = 0; headers != NULL && i < vmq_conf_length(headers); i++)
+		if (!add_header(form, vmq_conf_at(headers, i), error))
+			return false;
+	return true;
 }
 
 Form *
 form_new(const VmqConf *conf, GError **error)
 {
-	g_autoptr(Form) form = g_atomic_rc_box_new0(Form);
+	g_autoptr(Form) form = g_new0(Form, 1);
 
-	form->dialect = &dialects[find_choice(form_names, vmq_conf_get_string(conf, "form"))];
-	form->encoding = form->dialect->prefers_form_encoding ? ENCODING_FORM : ENCODING_JSON;
+	form->dialect = dialects[find_choice(form_names, vmq_conf_get_string(conf, "form"))];
 	if (vmq_conf_has(conf, "encoding"))
-		form->encoding = find_choice(form_encodings, vmq_conf_get_string(conf, "encoding"));
-	form->members = g_array_new(FALSE, FALSE, sizeof(Member));
-	form->strings = g_ptr_array_new_with_free_func(wipe_free);
-	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
-		form->headers[kind] = g_ptr_array_new();
-	form->rule = (VerdictRule){
-		.member = keep(form, g_strdup(vmq_conf_get_string(conf, "verdict_member"))),
-		.value = keep(form, g_strdup(vmq_conf_get_string(conf, "verdict_value"))),
-		.style = form->dialect->style};
+		form->dialect.encoding =
+			find_choice(form_encodings, vmq_conf_get_string(conf, "encoding"));
+	if (vmq_conf_has(conf, "allow_204"))
+		form->dialect.allows_204 = vmq_conf_get_bool(conf, "allow_204");
 	form->ignores_body = vmq_conf_get_bool(conf, "ignore_body");
-	form->allows_204 = vmq_conf_has(conf, "allow_204") ? vmq_conf_get_bool(conf, "allow_204")
-	                                                   : form->dialect->allows_204;
-	if (!check_options(form, conf, error) || !read_members(form, conf, error) ||
-	    !read_headers(form, conf, error))
-		return NULL;
-	return g_steal_pointer(&form);
-}
-
-Form *
-form_ref(Form *form)
-{
-	return g_atomic_rc_box_acquire(form);
-}
-
-static void
-clear(void *data)
-{
-	Form *form = data;
-
-	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
-		g_ptr_array_unref(form->headers[kind]);
-	g_array_unref(form->members);
-	g_ptr_array_unref(form->strings);
+	form->rule = (VerdictRule){g_strdup(vmq_conf_get_string(conf, "verdict_member")),
+	                           g_strdup(vmq_conf_get_string(conf, "verdict_value")),
+	                           form->dialect.style};
+	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
+		begin_question(form, kind);
+	return read_options(form, conf, error) ? g_steal_pointer(&form) : NULL;
 }
 
 void
-form_unref(Form *form)
+form_free(Form *form)
 {
-	if (form != NULL)
-		g_atomic_rc_box_release_full(form, clear);
+	if (form == NULL)
+		return;
+	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++) {
+		json_object_unref(form->members[kind]);
+		g_ptr_array_unref(form->headers[kind]);
+	}
+	g_free(form->rule.member);
+	g_free(form->rule.value);
+	g_free(form);
 }

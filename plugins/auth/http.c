@@ -2,7 +2,7 @@
 #include "http.h"
 
 #include "approvals.h"
-#include "file.h"
+#include "forms.h"
 #include "http_rights.h"
 #include "wall_clock.h"
 #include "wipe.h"
@@ -12,33 +12,35 @@
 #include <string.h>
 
 #define MAX_ANSWER 65536u
+#define NO_ANSWER  "no useful answer from the HTTP service"
 
-/* Reference-counted: the source holds one reference, and every check holds one. */
-typedef struct {
-	RequestTarget target;
-	RequestTarget superuser; /* its url is NULL if there is none */
-	Form         *form;
-	bool          has_rights_url;
-	VmqLogLimit   log_limit;
+/* Reference-counted: the source holds one reference, and every HttpAsk holds one. */
+typedef struct Service {
+	RequestTarget     targets[N_ASK_KINDS]; /* a url is NULL if that is not asked */
+	HttpRightsOptions options;
+	VmqLogLimit       log_limit;
 
 	/* Worker 0 only. */
+	Form      *form;
 	Requests  *requests; /* NULL before the first request */
 	Approvals *approvals, *superusers;
 } Service;
 
 typedef struct {
-	Source      source;
-	Service    *service;
-	Checks     *checks;
-	HttpRights *rights; /* NULL: there is no rights_url */
+	Source   source;
+	Service *service;
+	Checks  *checks;
 } Http;
 
-typedef struct {
-	Service *service;
-	Question question; /* its strings are those of the Check */
-	char    *identity; /* of the login, for the cache */
-	Request *request;
-} HttpCheck;
+/* A question about a topic, or the data of a Check. */
+struct HttpAsk {
+	Service         *service;
+	Question         question; /* owns its strings */
+	Request         *request;
+	char            *identity; /* of a login, for the cache */
+	RightsAnswerFunc done;
+	void            *data;
+};
 
 static VmqCounter failures;
 
@@ -49,116 +51,175 @@ http_start(void)
 	                                "Requests to which the HTTP service gave no useful answer");
 }
 
-char *
-http_note_failure(const Verdict *verdict, unsigned status, const char *error)
-{
-	vmq_counter_add(failures, 1);
-	if (verdict->doubt != NULL || status == 0)
-		return g_strdup(status != 0 ? verdict->doubt : error);
-	return g_strdup_printf("it answered with status %u%s", status,
-	                       status == 204 ? "; set allow_204 if that means yes" : "");
-}
+/* ---- questions, on worker 0 ---- */
 
-/* ---- one client, on worker 0 ---- */
-
-static void start(Check *check);
-
-static const RequestTarget *
-get_target(const HttpCheck *mine)
-{
-	return mine->question.kind == ASK_LOGIN ? &mine->service->target
-	                                        : &mine->service->superuser;
-}
-
-/* The body is never logged: it may repeat the password. */
 static void
-fail(Check *check, const Verdict *verdict, unsigned status, const char *error)
+send_question(HttpAsk *ask, AskKind kind, RequestFunc done, void *data)
 {
-	const HttpCheck *mine = check->data;
-	g_autofree char *why = http_note_failure(verdict, status, error);
+	Service       *service = ask->service;
+	RequestContent content;
 
-	vmq_log_limited(&mine->service->log_limit, 10000, VMQ_LOG_WARN, "auth",
-	                "the HTTP service at %s does not say whether a client %s, so the "
-	                "client is refused: %s",
-	                get_target(mine)->host,
-	                mine->question.kind == ASK_LOGIN ? "may connect" : "is a superuser", why);
-	check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE,
-	             "no useful answer from the HTTP service");
+	ask->question.kind = kind;
+	content = form_write(service->form, &ask->question, true);
+	if (service->requests == NULL)
+		service->requests = requests_new();
+	ask->request =
+		requests_post(service->requests, &service->targets[kind], &content, done, data);
 }
+
+/* Logs and counts what is not understood. The body is never logged: it may repeat the password. */
+static Verdict
+read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *error)
+{
+	static const char *const subjects[N_ASK_KINDS] = {
+		"may connect", "is a superuser", "may publish", "may subscribe", "may read"};
+	Service *service = ask->service;
+	AskKind  kind = ask->question.kind;
+	Verdict  verdict = form_read(service->form, &ask->question, status, body);
+
+	if (verdict.kind != VERDICT_UNCLEAR)
+		return verdict;
+
+	g_autofree char *answer =
+		g_strdup_printf("it answered with status %u%s", status,
+	                        status == 204 ? "; set allow_204 if that means yes" : "");
+	const char *why = status != 0 ? answer : error;
+
+	vmq_counter_add(failures, 1);
+	vmq_log_limited(&service->log_limit, 10000, VMQ_LOG_WARN, "auth",
+	                "the HTTP service at %s does not say whether a client %s, so %s: %s",
+	                service->targets[kind].host, subjects[kind],
+	                kind < ASK_PUBLISH ? "the client is refused" : "that is not allowed yet",
+	                verdict.doubt != NULL ? verdict.doubt : why);
+	return verdict;
+}
+
+static HttpAsk *
+ask_new(Service *service, const char *client_id, const char *username, const char *address)
+{
+	HttpAsk *ask = g_new0(HttpAsk, 1);
+
+	ask->service = http_rights_ref(service);
+	ask->question.client_id = g_strdup(client_id);
+	ask->question.username = g_strdup(username);
+	ask->question.address = g_strdup(address);
+	return ask;
+}
+
+static void
+ask_free(void *data)
+{
+	HttpAsk *ask = data;
+
+	g_free(ask->question.client_id);
+	g_free(ask->question.username);
+	g_free(ask->question.address);
+	g_free((char *) ask->question.about.topic);
+	wipe_free(ask->question.password);
+	wipe_free(ask->identity);
+	http_rights_unref(ask->service);
+	g_free(ask);
+}
+
+static void
+on_topic_answer(void *data, unsigned status, VmqBytes body, const char *error)
+{
+	HttpAsk    *ask = data;
+	VerdictKind kind = read_answer(ask, status, body, error).kind;
+
+	if (kind == VERDICT_YES && ask->question.kind == ASK_SUBSCRIBE &&
+	    form_has(ask->service->form, ASK_READ)) {
+		send_question(ask, ASK_READ, on_topic_answer, ask);
+		return;
+	}
+	if (kind == VERDICT_YES)
+		ask->done(ask->data, RIGHTS_ALLOW, NULL);
+	else if (kind == VERDICT_NO)
+		ask->done(ask->data, RIGHTS_DENY, "the HTTP service denies it");
+	else
+		ask->done(ask->data, RIGHTS_UNUSABLE, NO_ANSWER);
+	ask_free(ask);
+}
+
+HttpAsk *
+http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswerFunc done,
+                void *data)
+{
+	HttpAsk *ask = ask_new(rights, question->client_id, question->username, question->address);
+	bool     is_publish = question->kind == VMQ_ACCESS_PUBLISH;
+
+	ask->question.about = (VerdictTopic){g_strdup(question->topic), question->qos,
+	                                     is_publish && question->retain};
+	ask->done = done;
+	ask->data = data;
+	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
+	return ask;
+}
+
+bool
+http_rights_cancel(HttpAsk *ask)
+{
+	if (!request_cancel(ask->request))
+		return false;
+	ask_free(ask);
+	return true;
+}
+
+/* ---- logins ---- */
 
 /* The cache has no room for rules, and does not know when a yes ends. */
 static void
 let_in(Check *check, bool is_superuser)
 {
-	const HttpCheck *mine = check->data;
-	const Service   *service = mine->service;
+	const HttpAsk *ask = check->data;
 
 	if (check->client_data == NULL && check->valid_ms == 0)
-		approvals_add(is_superuser ? service->superusers : service->approvals,
-		              mine->identity, vmq_now_ms());
+		approvals_add(is_superuser ? ask->service->superusers : ask->service->approvals,
+		              ask->identity, vmq_now_ms());
 	if (is_superuser)
 		check->client_data = login_rights_make_superuser(check->client_data);
 	check_finish(check, VMQ_REASON_SUCCESS, NULL);
 }
 
 static void
-obey_yes(Check *check, const Verdict *verdict, int64_t now_s)
+on_login_answer(void *data, unsigned status, VmqBytes body, const char *error)
 {
-	HttpCheck *mine = check->data;
-	bool       is_superuser = verdict->is_superuser && mine->service->has_rights_url;
+	Check               *check = data;
+	HttpAsk             *ask = check->data;
+	const RequestTarget *targets = ask->service->targets;
+	int64_t              now_s = g_get_real_time() / G_USEC_PER_SEC;
+	Verdict              verdict = read_answer(ask, status, body, error);
 
-	check->client_data = verdict->rights;
-	if (verdict->expires_s != 0)
-		check->valid_ms = MIN(verdict->expires_s - now_s, (int64_t) INT32_MAX) * 1000;
-	if (verdict->expires_s != 0 && !wall_clock_is_set(now_s)) {
-		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
-	} else if (mine->service->superuser.url != NULL) {
-		mine->question.kind = ASK_SUPERUSER;
-		start(check);
-	} else {
-		let_in(check, is_superuser);
-	}
-}
-
-static void
-on_answer(void *data, unsigned status, VmqBytes body, const char *error)
-{
-	Check           *check = data;
-	const HttpCheck *mine = check->data;
-	int64_t          now_s = g_get_real_time() / G_USEC_PER_SEC;
-	Verdict verdict = form_read(mine->service->form, &mine->question, status, body, now_s);
-
-	if (verdict.kind == VERDICT_UNCLEAR) {
-		fail(check, &verdict, status, error);
-	} else if (mine->question.kind == ASK_SUPERUSER) {
-		bool is_superuser = verdict.kind == VERDICT_YES && verdict.rights == NULL;
-
+	if (ask->question.kind == ASK_LOGIN)
+		check->client_data = verdict.rights;
+	else
 		login_rights_free(verdict.rights);
-		let_in(check, is_superuser);
-	} else if (verdict.kind == VERDICT_NO) {
+	if (verdict.expires_s != 0 && check->valid_ms == 0)
+		check->valid_ms = CLAMP(verdict.expires_s - now_s, 1, (int64_t) INT32_MAX) * 1000;
+	if (verdict.kind == VERDICT_UNCLEAR)
+		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, NO_ANSWER);
+	else if (ask->question.kind == ASK_SUPERUSER)
+		let_in(check, verdict.kind == VERDICT_YES);
+	else if (verdict.kind == VERDICT_NO)
 		check_finish(check, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
 		             "the HTTP service says no");
-	} else {
-		obey_yes(check, &verdict, now_s);
-	}
+	else if (verdict.expires_s != 0 && !wall_clock_is_set(now_s))
+		check_finish(check, VMQ_REASON_SERVER_UNAVAILABLE, WALL_CLOCK_UNSET);
+	else if (targets[ASK_SUPERUSER].url != NULL)
+		send_question(ask, ASK_SUPERUSER, on_login_answer, check);
+	else
+		let_in(check, verdict.is_superuser && targets[ASK_PUBLISH].url != NULL);
 }
 
 static bool
 is_approved(Check *check)
 {
-	HttpCheck *mine = check->data;
+	HttpAsk *ask = check->data;
 
-	if (mine->identity == NULL) {
-		mine->question.client_id = check->client_id;
-		mine->question.username = check->username;
-		mine->question.password = check->password;
-		mine->question.address = check->address;
-		mine->identity = form_identify(mine->service->form, &mine->question);
-	}
-	if (approvals_have(mine->service->approvals, mine->identity, vmq_now_ms()))
-		return true;
-	if (!approvals_have(mine->service->superusers, mine->identity, vmq_now_ms()))
-		return false;
+	if (ask->identity == NULL)
+		ask->identity = form_write(ask->service->form, &ask->question, false).members;
+	if (!approvals_have(ask->service->superusers, ask->identity, vmq_now_ms()))
+		return approvals_have(ask->service->approvals, ask->identity, vmq_now_ms());
 	check->client_data = login_rights_make_superuser(NULL);
 	return true;
 }
@@ -166,23 +227,18 @@ is_approved(Check *check)
 static void
 start(Check *check)
 {
-	HttpCheck     *mine = check->data;
-	Service       *service = mine->service;
-	RequestContent content = form_write(service->form, &mine->question);
-
-	if (service->requests == NULL)
-		service->requests = requests_new();
-	mine->request =
-		requests_post(service->requests, get_target(mine), &content, on_answer, check);
+	send_question(check->data, ASK_LOGIN, on_login_answer, check);
 }
 
 static bool
 cancel(Check *check)
 {
-	const HttpCheck *mine = check->data;
+	const HttpAsk *ask = check->data;
 
-	return request_cancel(mine->request);
+	return request_cancel(ask->request);
 }
+
+/* ---- the source ---- */
 
 static void
 clear_service(void *data)
@@ -192,22 +248,42 @@ clear_service(void *data)
 	requests_free(service->requests);
 	approvals_free(service->approvals);
 	approvals_free(service->superusers);
-	request_target_clear(&service->target);
-	request_target_clear(&service->superuser);
-	form_unref(service->form);
+	for (unsigned kind = 0; kind < N_ASK_KINDS; kind++)
+		request_target_clear(&service->targets[kind]);
+	form_free(service->form);
 }
 
-static void
-http_check_free(void *data)
+HttpRights *
+http_rights_ref(HttpRights *rights)
 {
-	HttpCheck *mine = data;
-
-	wipe_free(mine->identity);
-	g_atomic_rc_box_release_full(mine->service, clear_service);
-	g_free(mine);
+	return g_atomic_rc_box_acquire(rights);
 }
 
-/* ---- the source ---- */
+void
+http_rights_unref(HttpRights *rights)
+{
+	g_atomic_rc_box_release_full(rights, clear_service);
+}
+
+HttpRights *
+http_get_rights(const Source *source)
+{
+	Service *service = ((const Http *) source)->service;
+
+	return service->targets[ASK_PUBLISH].url != NULL ? service : NULL;
+}
+
+Checks *
+http_get_checks(const Source *source)
+{
+	return ((const Http *) source)->checks;
+}
+
+const HttpRightsOptions *
+http_rights_get_options(const HttpRights *rights)
+{
+	return &rights->options;
+}
 
 static const char *
 find_password_fault(const VmqBytes *password)
@@ -232,17 +308,19 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	if (fault != NULL)
 		return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD, fault);
 
-	HttpCheck *mine = g_new0(HttpCheck, 1);
+	const VmqClient *client = connect->client;
+	HttpAsk         *ask = ask_new(http->service, vmq_client_get_id(client),
+	                               vmq_client_get_username(client), vmq_client_get_address(client));
 
-	mine->service = g_atomic_rc_box_acquire(http->service);
-	mine->question = (Question){.kind = ASK_LOGIN,
-	                            .is_clean_start = vmq_client_is_clean_start(connect->client)};
+	ask->question.password =
+		g_strndup((const char *) connect->password.data, connect->password.size);
+	ask->question.is_clean_start = vmq_client_is_clean_start(client);
 	return checks_add(http->checks,
 	                  &(Check){.is_approved = is_approved,
 	                           .start = start,
 	                           .cancel = cancel,
-	                           .data = mine,
-	                           .free_data = http_check_free,
+	                           .data = ask,
+	                           .free_data = ask_free,
 	                           .free_client_data = login_rights_free},
 	                  connect, ticket);
 }
@@ -253,23 +331,8 @@ on_free(Source *source)
 	Http *http = (Http *) source;
 
 	checks_free(http->checks);
-	g_atomic_rc_box_release_full(http->service, clear_service);
-	g_clear_pointer(&http->rights, http_rights_unref);
+	http_rights_unref(http->service);
 	g_free(http);
-}
-
-HttpRights *
-http_get_rights(const Source *source)
-{
-	g_assert(source->connect == on_connect);
-	return ((const Http *) source)->rights;
-}
-
-Checks *
-http_get_checks(const Source *source)
-{
-	g_assert(source->connect == on_connect);
-	return ((const Http *) source)->checks;
 }
 
 /* ---- options ---- */
@@ -279,15 +342,9 @@ const VmqOption http_options[] = {
          .type = VMQ_OPTION_STRING,
          .required = true,
          .help = "where the service is asked: https://auth.example.org/mqtt"},
-	{.key = "rights_url",
-         .type = VMQ_OPTION_STRING,
-         .help = "where it is asked whether a client may publish or subscribe to a topic"},
-	{.key = "subscribe_url",
-         .type = VMQ_OPTION_STRING,
-         .help = "where it is asked about subscriptions, if not at rights_url"},
-	{.key = "superuser_url",
-         .type = VMQ_OPTION_STRING,
-         .help = "where a service of go-auth or EMQX 4 is asked whether a user is a superuser"},
+	{.key = "rights_url", .type = VMQ_OPTION_STRING, .help = "where it is asked about topics"},
+	{.key = "subscribe_url", .type = VMQ_OPTION_STRING, .help = "the same for subscriptions"},
+	{.key = "superuser_url", .type = VMQ_OPTION_STRING, .help = "where it names superusers"},
 	{.key = "form",
          .type = VMQ_OPTION_ENUM,
          .fallback = "vibemq",
@@ -303,7 +360,7 @@ const VmqOption http_options[] = {
          .help = "members of the requests that are renamed, left out or added"},
 	{.key = "headers",
          .type = VMQ_OPTION_SECTIONS,
-         .section = form_header_options,
+         .section = form_member_options + 1,
          .help = "further headers of the requests"},
 	{.key = "ca",
          .type = VMQ_OPTION_STRING,
@@ -326,7 +383,7 @@ const VmqOption http_options[] = {
          .help = "how long an answer about a topic holds"},
 	{.key = "rights_cache_size",
          .type = VMQ_OPTION_INT,
-         .fallback = "256",
+         .fallback = "4096",
          .min = 1,
          .max = 100000,
          .help = "answers about topics that are remembered for each client"},
@@ -358,46 +415,26 @@ const VmqOption http_options[] = {
 	VMQ_OPTIONS_END,
 };
 
-bool
-http_read_target(RequestTarget *target, const VmqConf *conf, const char *key, GError **error)
-{
-	bool may_be_literal = strcmp(key, "url") == 0 && !vmq_conf_has(conf, "form");
-
-	target->timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
-	target->max_answer = MAX_ANSWER;
-	if (may_be_literal || strstr(vmq_conf_get_string(conf, key), "${") == NULL)
-		return request_target_read(target, conf, key, error);
-	vmq_conf_set_error(conf, error, key,
-	                   "placeholders are not replaced: for members in the query, remove them "
-	                   "and set \"encoding: query\"");
-	return false;
-}
+static const char *const url_keys[N_ASK_KINDS] = {"url", "superuser_url", "rights_url",
+                                                  "subscribe_url", "subscribe_url"};
 
 static bool
-read_urls(Http *http, const VmqConf *conf, GError **error)
+read_target(Service *service, const VmqConf *conf, AskKind kind, GError **error)
 {
-	Service    *service = http->service;
-	bool        asks_superuser = vmq_conf_has(conf, "superuser_url");
-	const char *extra = asks_superuser ? "superuser_url" : "subscribe_url";
+	bool        is_own = kind <= ASK_PUBLISH || vmq_conf_has(conf, url_keys[kind]);
+	const char *key = is_own ? url_keys[kind] : "rights_url";
 
-	service->has_rights_url = vmq_conf_has(conf, "rights_url");
-	if (!service->has_rights_url && vmq_conf_has(conf, extra)) {
-		vmq_conf_set_error(conf, error, extra,
-		                   "it has no effect without rights_url: add that");
-		return false;
-	}
-	if (asks_superuser && !form_has(service->form, ASK_SUPERUSER)) {
-		vmq_conf_set_error(conf, error, "superuser_url",
-		                   "only the forms of go-auth and emqx4 have this question");
-		return false;
-	}
-	if (!http_read_target(&service->target, conf, "url", error) ||
-	    (asks_superuser &&
-	     !http_read_target(&service->superuser, conf, "superuser_url", error)))
-		return false;
-	if (service->has_rights_url)
-		http->rights = http_rights_new(conf, service->form, error);
-	return http->rights != NULL || !service->has_rights_url;
+	service->targets[kind].timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
+	service->targets[kind].max_answer = MAX_ANSWER;
+	if (!vmq_conf_has(conf, key))
+		return true;
+	if (kind != ASK_LOGIN && !vmq_conf_has(conf, "rights_url"))
+		vmq_conf_set_error(conf, error, key, "it has no effect: add rights_url");
+	else if (kind == ASK_SUPERUSER && !form_has(service->form, kind))
+		vmq_conf_set_error(conf, error, key, "it needs a form of go-auth, or emqx4");
+	else
+		return request_target_read(&service->targets[kind], conf, key, error);
+	return false;
 }
 
 Source *
@@ -412,41 +449,34 @@ http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 	http->source = (Source){.connect = on_connect, .free = on_free};
 	http->service = service;
 	http->checks = checks_new((unsigned) vmq_conf_get_int(conf, "max_connections"), limits);
-	if (service->form != NULL && read_urls(http, conf, error))
-		return &http->source;
-	on_free(&http->source);
-	return NULL;
-}
-
-static void
-warn_if_unencrypted(const VmqConf *conf, const char *key, const char *what)
-{
-	RequestTarget target = {0};
-
-	if (vmq_conf_has(conf, key) && request_target_read(&target, conf, key, NULL) &&
-	    !request_target_is_private(&target))
-		vmq_warn("auth",
-		         "%s travel to %s unencrypted: use https in the %s of the HTTP service",
-		         what, target.host, key);
-	request_target_clear(&target);
-}
-
-static void
-warn_of_secrets(const VmqConf *list)
-{
-	for (unsigned i = 0; list != NULL && i < vmq_conf_length(list); i++)
-		if (vmq_conf_has(vmq_conf_at(list, i), "value_file"))
-			file_warn_if_public(
-				vmq_conf_get_string(vmq_conf_at(list, i), "value_file"));
+	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++) {
+		if (service->form == NULL || !read_target(service, conf, kind, error)) {
+			on_free(&http->source);
+			return NULL;
+		}
+	}
+	service->options = (HttpRightsOptions){
+		.host = service->targets[ASK_PUBLISH].host,
+		.cache_ms = (unsigned) vmq_conf_get_int(conf, "rights_cache"),
+		.rate = (unsigned) vmq_conf_get_int(conf, "rights_rate"),
+		.cache_size = (unsigned) vmq_conf_get_int(conf, "rights_cache_size"),
+	};
+	return &http->source;
 }
 
 void
 http_warn(const VmqConf *conf)
 {
-	warn_if_unencrypted(conf, "url", "passwords");
-	warn_if_unencrypted(conf, "rights_url", "questions about rights");
-	warn_if_unencrypted(conf, "subscribe_url", "questions about rights");
-	warn_if_unencrypted(conf, "superuser_url", "questions about rights");
-	warn_of_secrets(vmq_conf_get(conf, "headers"));
-	warn_of_secrets(vmq_conf_get(conf, "members"));
+	for (AskKind kind = 0; kind < ASK_READ; kind++) {
+		RequestTarget target = {0};
+		const char   *key = url_keys[kind];
+
+		if (vmq_conf_has(conf, key) && request_target_read(&target, conf, key, NULL) &&
+		    !request_target_is_private(&target))
+			vmq_warn("auth",
+			         "%s travel to %s unencrypted: use https in the %s of the HTTP "
+			         "service",
+			         kind == ASK_LOGIN ? "passwords" : "rights", target.host, key);
+		request_target_clear(&target);
+	}
 }

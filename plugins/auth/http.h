@@ -3,9 +3,7 @@
 #pragma once
 
 #include "checks.h"
-#include "requests.h"
 #include "source.h"
-#include "verdict.h"
 
 #include <vibemq/conf.h>
 
@@ -19,11 +17,5 @@ Source *http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 
 Checks *http_get_checks(const Source *source); /* its places, max_connections. Any thread */
 
-/* Like request_target_read(), with the limits for each URL of the section. */
-bool http_read_target(RequestTarget *target, const VmqConf *conf, const char *key, GError **error);
-
-/* Counts an answer of VERDICT_UNCLEAR. Returns its cause for the log, to be freed. */
-char *http_note_failure(const Verdict *verdict, unsigned status, const char *error);
-
-/* Logs a warning if others on the network can read the passwords or change answers, or others read secrets. */
+/* Logs a warning if others on the network can read the passwords, or change rights. */
 void http_warn(const VmqConf *conf);

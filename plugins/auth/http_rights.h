@@ -9,19 +9,16 @@
  */
 #pragma once
 
-#include "forms.h"
 #include "source.h"
 
-typedef struct HttpRights HttpRights; /* reference-counted; a reload makes a new one */
-typedef struct HttpAsk    HttpAsk;
+typedef struct Service HttpRights; /* reference-counted; a reload makes a new one */
+typedef struct HttpAsk HttpAsk;
 
 typedef struct {
 	const char *host;            /* of rights_url, for messages */
 	unsigned    cache_ms;        /* rights_cache; 0: answers are not remembered */
 	unsigned    rate;            /* rights_rate; 0: no limit */
 	unsigned    cache_size;      /* rights_cache_size: answers for each client */
-	unsigned    timeout_ms;      /* of one request */
-	unsigned    max_connections; /* questions at the same time */
 } HttpRightsOptions;
 
 typedef struct {
@@ -45,9 +42,6 @@ typedef void (*RightsAnswerFunc)(void *data, RightsAnswer answer, const char *wh
 
 /* Of a source of the kind CHECKED_BY_SERVICE, which keeps its reference. NULL: no rights_url. Any thread. */
 HttpRights *http_get_rights(const Source *source);
-
-/* Reads the section `http`, which has a rights_url; NULL with `error` if it is wrong. Any thread. */
-HttpRights *http_rights_new(const VmqConf *conf, Form *form, GError **error);
 
 const HttpRightsOptions *http_rights_get_options(const HttpRights *rights); /* any thread */
 HttpRights              *http_rights_ref(HttpRights *rights);               /* any thread */

@@ -21,8 +21,7 @@ libauth_la_SOURCES = \
 	plugins/auth/filter.c plugins/auth/filter.h \
 	plugins/auth/forms.c plugins/auth/forms.h \
 	plugins/auth/hash.c plugins/auth/hash.h \
-	plugins/auth/http.c plugins/auth/http.h \
-	plugins/auth/http_rights.c plugins/auth/http_rights.h \
+	plugins/auth/http.c plugins/auth/http.h plugins/auth/http_rights.h \
 	plugins/auth/json.c plugins/auth/json.h \
 	plugins/auth/jwk.c plugins/auth/jwk.h \
 	plugins/auth/jwt.c plugins/auth/jwt.h \

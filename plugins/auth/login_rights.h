@@ -38,8 +38,8 @@ bool login_rights_allow_some(const LoginRights *rights, const char *filter,
 /* Whether rights_url counts as allowing everything, without a question. `rights` may be NULL. */
 bool login_rights_is_superuser(const LoginRights *rights);
 
-/* False if the answer has a rule that the broker cannot apply. *rights is NULL if it has no rules. */
-bool login_rights_read(JsonObject *answer, LoginRights **rights);
+/* Adds the rules that a member of the answer has; *rights begins as NULL. False: one cannot be applied. */
+bool login_rights_read(LoginRights **rights, const char *name, JsonNode *value);
 
 /* Takes `rights`, which may be NULL. */
 LoginRights *login_rights_make_superuser(LoginRights *rights);

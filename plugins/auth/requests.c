@@ -257,7 +257,7 @@ static void
 set_content(Request *request, const char *url, const RequestContent *content)
 {
 	request->members = content->members;
-	for (const char *const *line = content->headers; *line != NULL; line++)
+	for (char **line = content->headers; *line != NULL; line++)
 		request->headers = curl_slist_append(request->headers, *line);
 	curl_easy_setopt(request->easy, CURLOPT_HTTPHEADER, request->headers);
 	if (!content->is_query) {

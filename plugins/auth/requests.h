@@ -39,9 +39,9 @@ bool request_target_is_private(const RequestTarget *target);
 typedef void (*RequestFunc)(void *data, unsigned status, VmqBytes body, const char *error);
 
 typedef struct {
-	char              *members;  /* the body of a POST, or the query of a GET */
-	bool               is_query; /* it is a GET */
-	const char *const *headers;  /* lines, which NULL ends */
+	char  *members;  /* the body of a POST, or the query of a GET */
+	bool   is_query; /* it is a GET */
+	char **headers;  /* lines, which NULL ends */
 } RequestContent;
 
 /* The targets of all its requests must have the same `ca`. */

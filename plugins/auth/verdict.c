@@ -9,10 +9,10 @@
 #define UNKNOWN_FORM                                                                              \
 	"its body has no form that the broker knows; say what a yes is with verdict_member and " \
 	"verdict_value, or set ignore_body if status 200 always is one"
+#define OTHER_FORM "its body is no answer of the broker that the option form names"
 #define RESTRICTED                                                                              \
 	"its body restricts the client in a way that the broker cannot apply, such as a mount " \
-	"point, \"modifiers\", or a rule that vibemq-auth(7) does not describe"
-#define OTHER_FORM "its body is no answer of the broker that the option form names"
+	"point, another topic or QoS, or a rule that vibemq-auth(7) does not describe"
 
 static Verdict
 unclear(const char *doubt)
@@ -126,10 +126,7 @@ read_member(const char *name, JsonNode *value, VerdictKind if_unknown)
 	return is_among(name, companions) ? VERDICT_NONE : if_unknown;
 }
 
-/*
- * `yes` is the result that can only be about the client. Any other yes may be about the request, so it
- * bears no unknown member.
- */
+/* The result `yes` is about the client. Another yes may be about the request, so it bears no unknown member. */
 static VerdictKind
 read_members(JsonObject *object, const char *yes)
 {
@@ -149,23 +146,6 @@ read_members(JsonObject *object, const char *yes)
 	return all == VERDICT_NONE ? VERDICT_UNCLEAR : all;
 }
 
-/* ---- the form of one broker ---- */
-
-static VerdictKind
-read_member_ok(JsonObject *object)
-{
-	VerdictKind    all = VERDICT_NONE;
-	JsonObjectIter iter;
-	const char    *name;
-	JsonNode      *value;
-
-	json_object_iter_init(&iter, object);
-	while (json_object_iter_next(&iter, &name, &value))
-		if (is(name, "ok"))
-			all = MAX(all, read_member(name, value, VERDICT_NONE));
-	return all == VERDICT_NONE ? VERDICT_UNCLEAR : all;
-}
-
 /* `object` is NULL if the text is neither an object nor a form. */
 static VerdictKind
 read_by_style(JsonObject *object, const char *text, VerdictStyle style)
@@ -173,16 +153,21 @@ read_by_style(JsonObject *object, const char *text, VerdictStyle style)
 	const char *yes = style == VERDICT_BY_RESULT_OK ? "ok" : "allow";
 	VerdictKind kind = object != NULL ? read_members(object, yes) : read_text(text);
 
-	if (style == VERDICT_BY_ANY_FORM)
+	if (style == VERDICT_BY_ANY_FORM || kind == VERDICT_NO)
 		return kind;
 	if (style == VERDICT_BY_STATUS)
-		return kind == VERDICT_NO ? VERDICT_NO : VERDICT_YES;
-	if (style == VERDICT_BY_MEMBER_OK)
-		return object != NULL ? read_member_ok(object) : VERDICT_UNCLEAR;
-	if (kind == VERDICT_YES &&
-	    (object == NULL || g_strcmp0(json_get_string(object, "result"), yes) != 0))
+		return VERDICT_YES;
+	if (object == NULL)
 		return VERDICT_UNCLEAR;
-	return kind;
+	if (style != VERDICT_BY_MEMBER_OK)
+		return is(json_get_string(object, "result"), yes) ? kind : VERDICT_UNCLEAR;
+
+	g_autoptr(GList) names = json_object_get_members(object);
+	const GList *ok = g_list_find_custom(names, "ok", (GCompareFunc) g_ascii_strcasecmp);
+
+	return ok != NULL
+	               ? read_member("ok", json_object_get_member(object, ok->data), VERDICT_NONE)
+	               : VERDICT_UNCLEAR;
 }
 
 /* ---- the operator's rule ---- */
@@ -236,91 +221,31 @@ is_restriction(const char *name, JsonNode *value)
 	return (is(name, "clientid_override") || is(name, "mountpoint")) && !json_is_empty(value);
 }
 
-/* What a member of VerneMQ's "modifiers" or of an item of "topics" does to the question. */
+/* What VerneMQ's "modifiers" or "topics", or a member of them, leave of a yes. JSON_OBJECT_DEPTH limits the recursion. */
 static VerdictKind
 read_change(const char *name, JsonNode *value, const VerdictTopic *about)
 {
 	g_autofree char *text = json_spell(value);
-	bool             is_same;
+	JsonArray       *list = JSON_NODE_HOLDS_ARRAY(value) ? json_node_get_array(value) : NULL;
+	bool is_same = is(name, "throttle") || (is(name, "mountpoint") && *text == '\0');
 
-	if (is(name, "qos") && json_node_get_value_type(value) == G_TYPE_INT64 &&
-	    json_node_get_int(value) >= 128)
-		return VERDICT_NO;
-	if (is(name, "topic"))
-		is_same = g_strcmp0(text_of(value), about->topic) == 0;
-	else if (is(name, "qos"))
-		is_same = text[0] == '0' + about->qos && text[1] == '\0';
-	else if (is(name, "retain"))
-		is_same = is(text, about->retain ? "true" : "false");
-	else if (is(name, "no_local") || is(name, "rap") || is(name, "retain_handling"))
-		is_same = is(text, "false") || is(text, "send_retain");
-	else /* the service has not seen the payload, so even an empty one replaces it */
-		is_same = is(name, "throttle") ||
-		          (json_is_empty(value) && !is(name, "payload") && !is(name, "topics"));
-	return is_same ? VERDICT_YES : VERDICT_UNCLEAR;
-}
+	if (is(name, "topics") && list != NULL && json_array_get_length(list) == 1)
+		return read_change("modifiers", json_array_get_element(list, 0), about);
+	if (is(name, "modifiers") && JSON_NODE_HOLDS_OBJECT(value) && !json_is_empty(value)) {
+		VerdictKind    all = VERDICT_YES, kind;
+		JsonObjectIter iter;
 
-/* `skipped` is a member that the caller reads; NULL: none. */
-static VerdictKind
-read_changes(JsonNode *changes, const char *skipped, const VerdictTopic *about)
-{
-	VerdictKind    all = VERDICT_YES;
-	JsonObjectIter iter;
-	const char    *name;
-	JsonNode      *value;
-
-	if (!JSON_NODE_HOLDS_OBJECT(changes))
-		return VERDICT_UNCLEAR;
-	json_object_iter_init(&iter, json_node_get_object(changes));
-	while (json_object_iter_next(&iter, &name, &value)) {
-		VerdictKind kind = g_strcmp0(name, skipped) == 0 ? VERDICT_YES
-		                                                 : read_change(name, value, about);
-
-		all = MAX(all, kind);
+		json_object_iter_init(&iter, json_node_get_object(value));
+		while (json_object_iter_next(&iter, &name, &value))
+			all = (kind = read_change(name, value, about)) > all ? kind : all;
+		return all;
 	}
-	return all;
-}
-
-/* One filter was asked about, so the list must have just that one. */
-static VerdictKind
-read_topics(JsonNode *list, const VerdictTopic *about)
-{
-	if (!JSON_NODE_HOLDS_ARRAY(list) || json_array_get_length(json_node_get_array(list)) != 1)
-		return VERDICT_UNCLEAR;
-
-	JsonNode *item = json_array_get_element(json_node_get_array(list), 0);
-
-	return json_is_empty(item) ? VERDICT_UNCLEAR : read_changes(item, NULL, about);
-}
-
-/* What one member of a yes about a topic leaves of it. */
-static VerdictKind
-read_rewrite(const char *name, JsonNode *value, const VerdictTopic *about)
-{
-	if (json_is_empty(value))
-		return VERDICT_YES;
-	if (is(name, "topics"))
-		return read_topics(value, about);
-	if (is(name, "topic"))
-		return read_change(name, value, about);
-	if (!is(name, "modifiers"))
-		return is_restriction(name, value) ? VERDICT_UNCLEAR : VERDICT_YES;
-	if (!JSON_NODE_HOLDS_OBJECT(value))
-		return VERDICT_UNCLEAR;
-
-	JsonNode   *topics = json_object_get_member(json_node_get_object(value), "topics");
-	VerdictKind of_topics = topics != NULL ? read_topics(topics, about) : VERDICT_YES;
-	VerdictKind of_others = read_changes(value, "topics", about);
-
-	return MAX(of_topics, of_others);
-}
-
-static bool
-is_true(JsonNode *value)
-{
-	g_autofree char *text = json_spell(value);
-
-	return is(text, "true") || is(text, "1");
+	if (is(name, "qos") && g_ascii_strtoll(text, NULL, 10) >= 128)
+		return VERDICT_NO;
+	is_same |= is(name, "topic") && g_strcmp0(text_of(value), about->topic) == 0;
+	is_same |= is(name, "qos") && text[0] == '0' + about->qos && text[1] == '\0';
+	is_same |= is(name, "retain") && is(text, about->retain ? "true" : "false");
+	return is_same ? VERDICT_YES : VERDICT_UNCLEAR;
 }
 
 /* Also from digits in a string, as a form has only strings. */
@@ -335,28 +260,33 @@ read_whole_number(JsonNode *value, gint64 *number)
 	return true;
 }
 
-/* A limit that would be ignored must not let the client in. */
+/* A limit that would be ignored must not let the client in. The caller frees what is left in *rights. */
 static Verdict
-limit_yes(JsonObject *object, const VerdictTopic *about, int64_t now_s)
+limit_yes(JsonObject *object, const VerdictTopic *about, int64_t now_s, LoginRights **rights)
 {
 	Verdict        verdict = {.kind = VERDICT_YES};
 	JsonObjectIter iter;
 	const char    *name;
 	JsonNode      *value;
 
-	json_object_iter_init(&iter, object);
-	while (json_object_iter_next(&iter, &name, &value)) {
-		VerdictKind left = about != NULL ? read_rewrite(name, value, about) : VERDICT_YES;
+	json_object_iter_init_ordered(&iter, object);
+	while (json_object_iter_next_ordered(&iter, &name, &value)) {
+		VerdictKind left = is_restriction(name, value) ? VERDICT_UNCLEAR : VERDICT_YES;
 		gint64      number;
 
+		if (about != NULL && !json_is_empty(value) &&
+		    (is(name, "modifiers") || is(name, "topics") || is(name, "topic")))
+			left = read_change(name, value, about);
 		if (left == VERDICT_NO)
 			return (Verdict){.kind = VERDICT_NO};
-		if (left == VERDICT_UNCLEAR)
-			return unclear("its body changes the topic, the QoS or the message, which "
-			               "the broker cannot do");
-		if (about == NULL && is_restriction(name, value))
+		if (left == VERDICT_UNCLEAR || !login_rights_read(rights, name, value) ||
+		    (about != NULL && *rights != NULL))
 			return unclear(RESTRICTED);
-		verdict.is_superuser |= strcmp(name, "is_superuser") == 0 && is_true(value);
+		if (strcmp(name, "is_superuser") == 0) {
+			g_autofree char *text = json_spell(value);
+
+			verdict.is_superuser = is(text, "true") || is(text, "1");
+		}
 		if (!is(name, "expire_at") || JSON_NODE_HOLDS_NULL(value))
 			continue;
 		if (!read_whole_number(value, &number) || verdict.expires_s != 0)
@@ -365,12 +295,8 @@ limit_yes(JsonObject *object, const VerdictTopic *about, int64_t now_s)
 		if (verdict.expires_s <= now_s)
 			return (Verdict){.kind = VERDICT_NO};
 	}
-	if (!login_rights_read(object, &verdict.rights))
-		return unclear(RESTRICTED);
-	if (about == NULL || verdict.rights == NULL)
-		return verdict;
-	login_rights_free(verdict.rights);
-	return unclear("its body has rules, which only the answer to a login may have");
+	verdict.rights = g_steal_pointer(rights);
+	return verdict;
 }
 
 /* ---- the whole answer ---- */
@@ -412,14 +338,12 @@ Verdict
 verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, int64_t now_s)
 {
 	VerdictStyle style = rule->value != NULL ? VERDICT_BY_ANY_FORM : rule->style;
+	bool         is_ok = body.size == 2 && memcmp(body.data, "ok", 2) == 0;
 
 	if (style == VERDICT_BY_TEXT_OK)
-		return (Verdict){.kind = body.size == 2 && memcmp(body.data, "ok", 2) == 0
-		                                 ? VERDICT_YES
-		                                 : VERDICT_NO};
+		return (Verdict){.kind = is_ok ? VERDICT_YES : VERDICT_NO};
 	if (body.size > 0 && !g_utf8_validate_len((const char *) body.data, body.size, NULL))
-		return style == VERDICT_BY_STATUS ? (Verdict){.kind = VERDICT_YES}
-		                                  : unclear("its body is not UTF-8");
+		return unclear("its body is not UTF-8");
 
 	g_autofree char *copy = g_strndup(body.size > 0 ? (const char *) body.data : "", body.size);
 	char            *text = g_str_has_prefix(copy, "\xEF\xBB\xBF") ? copy + 3 : copy;
@@ -444,12 +368,12 @@ verdict_read(VmqBytes body, const VerdictRule *rule, const VerdictTopic *about, 
 		                                              : OTHER_FORM);
 	if (kind != VERDICT_YES || object == NULL)
 		return (Verdict){.kind = kind};
-	if (style != VERDICT_BY_STATUS && style != VERDICT_BY_MEMBER_OK)
-		return limit_yes(object, about, now_s);
 
-	/* Other members are the application's own here, such as is_superuser in a user of Django. */
-	const char *mount = json_get_string(object, "mountpoint"); /* of EMQX 4 */
+	LoginRights *unused = NULL;
+	Verdict      verdict = limit_yes(object, about, now_s, &unused);
 
-	return mount != NULL && *mount != '\0' ? unclear(RESTRICTED)
-	                                       : (Verdict){.kind = VERDICT_YES};
+	login_rights_free(unused);
+	/* Other brokers than EMQX 5 do not read it: it may be the member of a user of Django. */
+	verdict.is_superuser &= rule->style <= VERDICT_BY_RESULT_ALLOW;
+	return verdict;
 }

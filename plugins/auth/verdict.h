@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * verdict.h - what the body of an HTTP service's answer says about a client
+ * verdict.h - what the body of an HTTP service's answer says about a client or a topic
  *
  * Services written for other brokers refuse with status 200. Only their documented forms are read:
  *
@@ -33,9 +33,7 @@ typedef struct {
 	VerdictKind kind;      /* never VERDICT_NONE */
 	const char *doubt;     /* with VERDICT_UNCLEAR: cause and remedy; a static string */
 	int64_t     expires_s; /* since the Unix epoch: the end of a yes; 0: none */
-
-	/* For a yes to a login. */
-	LoginRights *rights; /* the caller frees them; NULL: none */
+	LoginRights *rights;    /* of a yes to a login; the caller frees them; NULL: none */
 	bool         is_superuser;
 } Verdict;
 
