@@ -2,6 +2,8 @@
 dist_check_SCRIPTS += tests/contrib/examples.py
 EXTRA_DIST += \
 	.dockerignore \
+	contrib/auth-service/README.md \
+	contrib/auth-service/auth_service.py \
 	contrib/cluster/README.md \
 	contrib/cluster/compose.etcd.yaml \
 	contrib/cluster/compose.yaml \
@@ -80,6 +82,7 @@ EXTRA_DIST += \
 	tests/contrib/mosquitto/factory.conf \
 	tests/contrib/mosquitto/home.conf
 
+dist_check_SCRIPTS += tests/contrib/auth_service.py
 dist_check_SCRIPTS += tests/contrib/health.py
 dist_check_SCRIPTS += tests/contrib/homeassistant.py
 dist_check_SCRIPTS += tests/contrib/local_cluster.py
