@@ -206,7 +206,7 @@ find_choice(const char *const *choices, const char *word)
 {
 	unsigned i = 0;
 
-	while (strcmp(choices[i], word) != 0)
+	while (choices[i + 1] != NULL && strcmp(choices[i], word) != 0)
 		i++;
 	return i;
 }

@@ -44,4 +44,4 @@ bool login_rights_read(LoginRights **rights, const char *name, JsonNode *value);
 /* Takes `rights`, which may be NULL. */
 LoginRights *login_rights_make_superuser(LoginRights *rights);
 
-void login_rights_free(void *rights); /* a GDestroyNotify; accepts NULL */
+void login_rights_free(void *data); /* a GDestroyNotify; accepts NULL */

@@ -222,4 +222,27 @@ def a_session_gets_messages_while_it_is_away_and_only_those_that_its_next_login_
         reader.expect_quiet()
 
 
+@test
+def rules_for_one_qos_hold_for_stored_subscriptions_groups_wills_and_retained_messages():
+    acl = [rule("allow", "all", "a/#", qos=1), rule("deny", "all", "#")]
+    for options in {}, {"rights_url": "/rights"}:
+        with started(saying({"acl": acl}), **options) as broker:
+            reader = log_in(broker, **AWAY)
+            reader.subscribed("a/plain", "$share/g/a/job", qos=1)
+            reader.disconnect()
+            reader = log_in(broker, session_present=1, **AWAY)
+            broker.reload()
+            stranger = broker.open()
+            stranger.connect("s", username="ann", password="secret", will=p.Will("b", b"x", qos=1))
+            stranger.expect(p.CONNACK, reason=DENIED)
+            writer = log_in(broker, client_id="w", will=p.Will("a/plain", b"gone", qos=1))
+            writer.published("a/kept", b"x", 1, retain=True)
+            writer.published("a/job", b"x", 1)
+            reader.taken("a/job", b"x")
+            writer.drop()
+            reader.taken("a/plain", b"gone")
+            reader.subscribed("a/kept", qos=1)
+            reader.taken("a/kept", b"x")
+
+
 run()
