@@ -90,7 +90,7 @@ load_filter(Session *session, const ImageSession *stored, const char *filter, Re
 		.filter = filter, .qos = (uint8_t) record.qos, .id = (uint32_t) record.id};
 
 	/* A client that is connected already was not checked for this filter. */
-	if (session->client != NULL && !session_may_subscribe(session->client, filter)) {
+	if (session->client != NULL && !session_may_subscribe(session->client, request)) {
 		session->merge = MERGE_SUBSCRIBED;
 		session_write_state(session);
 		return;

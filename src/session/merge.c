@@ -105,7 +105,7 @@ session_leave_forbidden(Session *session, const VmqClient *client)
 
 	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
 	     node = g_tree_node_next(node))
-		if (!session_may_subscribe(client, g_tree_node_key(node)))
+		if (!session_may_subscribe(client, session_read_filter(node)))
 			g_ptr_array_add(forbidden, g_strdup(g_tree_node_key(node)));
 	if (forbidden->len == 0)
 		return;

@@ -427,7 +427,7 @@ void session_write_copy(Session *session); /* everything, for a round */
 void session_add_filter(Session *session, const SubscribeRequest *request);
 
 /* Whether the plugins accept the filter from the client. */
-bool session_may_subscribe(const VmqClient *client, const char *filter);
+bool session_may_subscribe(const VmqClient *client, SubscribeRequest request);
 
 /* Retained messages that match the filter will be sent. */
 void session_add_scan(Session *session, const SubscribeRequest *request);

@@ -329,12 +329,13 @@ session_add_filter(Session *session, const SubscribeRequest *request)
 }
 
 bool
-session_may_subscribe(const VmqClient *client, const char *filter)
+session_may_subscribe(const VmqClient *client, SubscribeRequest request)
 {
 	size_t    group_size;
 	VmqAccess access = {.kind = VMQ_ACCESS_SUBSCRIBE,
 	                    .client = client,
-	                    .topic = vmq_filter_strip_share(filter, &group_size)};
+	                    .topic = vmq_filter_strip_share(request.filter, &group_size),
+	                    .qos = request.qos};
 
 	return hooks_authorize(&access) != VMQ_DENY || access.is_tolerated;
 }
@@ -346,7 +347,7 @@ session_find_forbidden(const Session *session, const VmqClient *client)
 		return NULL;
 	for (GTreeNode *node = g_tree_node_first(session->filters); node != NULL;
 	     node = g_tree_node_next(node))
-		if (!session_may_subscribe(client, g_tree_node_key(node)))
+		if (!session_may_subscribe(client, session_read_filter(node)))
 			return g_tree_node_key(node);
 	return NULL;
 }
