@@ -350,7 +350,8 @@ check_access(VmqAnswer *answer, const SessionInfo *info, const char *topic)
 		return;
 	if (hooks_authorize(&access) == VMQ_DENY) {
 		put_check(answer, "access", GRADE_BAD,
-		          "the client is not allowed to subscribe to this topic");
+		          "the client is not allowed to subscribe to this topic%s%s",
+		          access.why != NULL ? ": " : "", access.why != NULL ? access.why : "");
 		return;
 	}
 

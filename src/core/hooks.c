@@ -270,7 +270,7 @@ hooks_look_up(VmqAsker *asker, VmqAccess *access)
 	const VmqRightsService *service = hooks_get_service();
 	const VmqClient        *client = access->client;
 
-	if (service == NULL || client_is_inside(client))
+	if (service == NULL)
 		return VMQ_RULING_ALLOW;
 	access->client_data =
 		client->data != NULL && entries[client->data_plugin].state == service->state
@@ -279,7 +279,8 @@ hooks_look_up(VmqAsker *asker, VmqAccess *access)
 
 	VmqRuling ruling = service->look_up(service->state, asker, access);
 
-	return ruling == VMQ_RULING_ALLOW || is_allowed_before(service->state, *access)
+	return ruling == VMQ_RULING_ALLOW || client_is_inside(client) ||
+	                       is_allowed_before(service->state, *access)
 	               ? VMQ_RULING_ALLOW
 	               : ruling;
 }

@@ -107,8 +107,11 @@ subscribe_one(Conn *conn, const MqttSubscription *asked, VmqBytes rest, Subscrib
 		                     why);
 	if (get_ruling(work, 0) == VMQ_RULING_FAILED)
 		return refuse_filter(conn, VMQ_REASON_UNSPECIFIED, CONN_NO_RULING, why);
-	if (get_ruling(work, 0) != VMQ_RULING_ALLOW)
+	if (get_ruling(work, 0) != VMQ_RULING_ALLOW) {
+		if (session_has_filter(conn->session, filter)) /* perhaps with another QoS */
+			rights_doubt_consent(conn->session);
 		return VMQ_REASON_NOT_AUTHORIZED;
+	}
 	if (asked->no_local)
 		flags |= VMQ_GRANT_NO_LOCAL;
 	if (asked->retain_as_published)

@@ -51,11 +51,9 @@ find_topic(const Conn *conn, const MqttPublish *publish)
 
 /* What the broker itself refuses is denied without a question. */
 static VmqRuling
-decide_publish(Conn *conn, const MqttPublish *publish, VmqAccess *access, VmqBytes topic)
+decide_publish(Conn *conn, const MqttPublish *publish, VmqAccess *access, VmqBytes mounted)
 {
-	VmqBytes mounted = {(const uint8_t *) access->topic, strlen(access->topic)};
-
-	if (topic.size == 0 || mounted.size > MQTT_MAX_STRING || topic_is_sys(mounted))
+	if (mounted.size > MQTT_MAX_STRING || topic_is_sys(mounted))
 		return VMQ_RULING_DENY;
 	if (publish->qos == 2 &&
 	    session_has_published(conn->session,
@@ -86,7 +84,9 @@ admit_publish(Conn *conn, const MqttPublish *publish)
 		memcpy(name + at, topic.data, topic.size);
 	name[at + topic.size] = '\0';
 
-	VmqRuling ruling = decide_publish(conn, publish, &access, topic);
+	VmqBytes  mounted = {(const uint8_t *) name, at + topic.size};
+	VmqRuling ruling =
+		topic.size > 0 ? decide_publish(conn, publish, &access, mounted) : VMQ_RULING_DENY;
 	ConnRare *rare = conn_change_rare(conn);
 
 	conn_get_inquiry(
@@ -99,13 +99,13 @@ admit_publish(Conn *conn, const MqttPublish *publish)
 bool
 conn_rights_admit(Conn *conn, const MqttPacket *packet)
 {
-	if (conn->state != CONN_ACTIVE || client_is_inside(&conn->client))
+	if ((packet->type != MQTT_PUBLISH && packet->type != MQTT_UNSUBSCRIBE) ||
+	    conn->state != CONN_ACTIVE)
 		return true;
 	if (packet->type == MQTT_PUBLISH)
 		return admit_publish(conn, &packet->publish);
 	/* What becomes of the messages for a filter depends on whether that is still granted. */
-	if (packet->type != MQTT_UNSUBSCRIBE ||
-	    !inquiry_await_review(conn_get_inquiry(conn), on_wake))
+	if (!inquiry_await_review(conn_get_inquiry(conn), on_wake))
 		return true;
 	conn_slow(conn, PAUSE_RIGHTS);
 	return false;

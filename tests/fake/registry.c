@@ -3,6 +3,9 @@
 #include "manage.h"
 #include "operators.h"
 
+#include <internal/rights_service.h>
+#include <vibemq/hash.h>
+#include <vibemq/loop.h>
 #include <vibemq/registry.h>
 
 const VmqEntry *
@@ -31,6 +34,24 @@ vmq_registry_add_kind(G_GNUC_UNUSED const VmqRegistryKind *kind, G_GNUC_UNUSED v
 void
 vmq_registry_remove_kind(G_GNUC_UNUSED const VmqRegistryKind *kind)
 {
+}
+
+void
+vmq_rights_service_set(const VmqRightsService *service)
+{
+	g_assert(service == NULL);
+}
+
+guint
+vmq_str_hash(G_GNUC_UNUSED gconstpointer string)
+{
+	g_assert_not_reached();
+}
+
+unsigned
+vmq_worker_here(void)
+{
+	g_assert_not_reached();
 }
 
 void

@@ -160,6 +160,19 @@ def a_subscription_that_an_acl_file_tolerates_needs_the_service_too(broker):
 
 
 @test
+@config(acl=roles(admin=["#"], ann=["a/#"]))
+def the_rights_of_a_login_spare_questions_and_only_narrow(broker):
+    broker.service.logins["ann"] = {"acl": [{"permission": permission, "action": "all", "topic": topic}
+                                            for permission, topic in (("deny", "a/x"), ("allow", "+/no"))]}
+    ann = login(broker, "ann")
+    for topic in "a/x", "b/no", "a/y/no":
+        refused(ann, topic)
+    for topic in "a/no", "a/y":
+        ann.published(topic, b"", 1)
+    assert broker.service.topics("ann") == ["a/y/no", "a/y"]
+
+
+@test
 def a_will_needs_the_service_at_connect_and_after_a_reload(broker):
     watching = watcher(broker)
     for topic, reason in ("no", NOT_AUTHORIZED), ("bad", UNAVAILABLE):
@@ -216,6 +229,16 @@ def a_message_waits_for_its_answer_although_its_client_has_gone(broker):
         broker.service.await_topics("ann", "slow")
         ann.drop()
     take(watching, "slow")
+
+
+@test
+@config(timeout="300ms")
+def what_a_client_has_left_behind_waits_for_only_one_timeout(broker):
+    watching, ann = watcher(broker), login(broker, "ann", will=p.Will("will", b"will"))
+    with broker.service.hanging("slow"):
+        ann.send(b"".join(p.publish(5, "slow/%d" % i, b"", 0, None) for i in range(1000)))
+        ann.drop()
+        take(watching, "will")
 
 
 @test
@@ -298,6 +321,21 @@ def a_reload_withdraws_a_right_and_another_one_restores_it(broker):
     take(ann, "b")
     broker.service.denied.clear()
     broker.reload()
+    publish(broker, "a")
+    take(ann, "a")
+
+
+@test
+@config(rights_cache="0s")
+def the_answer_to_a_repeated_subscribe_holds_for_the_subscription(broker):
+    ann = login(broker, "ann")
+    ann.subscribed("a", "b", qos=1)
+    broker.service.denied.add(("ann", "a"))
+    ann.expect(p.SUBACK, id=ann.subscribe("a", qos=1), reasons=[NOT_AUTHORIZED])
+    publish(broker, "a", "b")
+    take(ann, "b")
+    broker.service.denied.clear()
+    ann.subscribed("a", qos=1)
     publish(broker, "a")
     take(ann, "a")
 

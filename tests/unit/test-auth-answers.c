@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "answers.h"
+#include "unit.h"
+
+#include <vibemq/hash.h>
+
+guint
+vmq_str_hash(gconstpointer string)
+{
+	return g_str_hash(string);
+}
+
+static void
+add(Answers *answers, const char *topic, int64_t now_ms)
+{
+	answers_add(answers, &(VmqAccess){.topic = topic}, NULL, now_ms);
+}
+
+static bool
+has(Answers *answers, const char *topic, int64_t now_ms)
+{
+	const char *denial;
+
+	return answers_find(answers, &(VmqAccess){.topic = topic}, &denial, now_ms);
+}
+
+START_TEST(an_answer_holds_for_the_same_access_until_its_time_is_over)
+{
+	Answers        *answers = answers_new(1000, 10);
+	const char     *denial = NULL;
+	const VmqAccess others[] = {{.topic = "u"},
+	                            {.topic = "t", .qos = 1},
+	                            {.topic = "t", .retain = true},
+	                            {.topic = "t", .kind = VMQ_ACCESS_SUBSCRIBE}};
+
+	answers_add(answers, &(VmqAccess){.topic = "t"}, "no", 0);
+	for (unsigned i = 0; i < G_N_ELEMENTS(others); i++) {
+		ck_assert(answers_find(answers, &(VmqAccess){.topic = "t"}, &denial, 999));
+		ck_assert_str_eq(denial, "no");
+		ck_assert(!answers_find(answers, &others[i], &denial, 0));
+	}
+	ck_assert(!has(answers, "t", 1000));
+	add(answers, "t", 1000);
+	ck_assert_int_eq(answers_expire(answers, 1999), 2000);
+	ck_assert(has(answers, "t", 1999));
+	ck_assert_int_eq(answers_expire(answers, 2000), 0);
+	answers_free(answers);
+}
+END_TEST
+
+START_TEST(a_full_cache_replaces_its_oldest_answer_but_none_for_a_huge_topic)
+{
+	Answers         *answers = answers_new(1000, 2);
+	g_autofree char *huge = g_strnfill(60000, 'x');
+
+	add(answers, "a", 0);
+	add(answers, "b", 0);
+	add(answers, "c", 0);
+	add(answers, huge, 0);
+	ck_assert(!has(answers, "a", 0) && !has(answers, huge, 0));
+	ck_assert(has(answers, "b", 0) && has(answers, "c", 0));
+	answers_free(answers);
+}
+END_TEST
+
+START_TEST(a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)
+{
+	Answers         *greedy = answers_new(1000, 1000000), *modest = answers_new(1000, 10);
+	g_autofree char *topic = g_strnfill(60000, 'x');
+	unsigned         n_kept = 0;
+
+	add(modest, "before", 0);
+	for (unsigned i = 0; i < 1000; i++) {
+		topic[i] = 'y';
+		add(greedy, topic, 0);
+	}
+	add(modest, "after", 0);
+	ck_assert(has(modest, "before", 0) && has(modest, "after", 0));
+	for (unsigned i = 1000; i > 0 && has(greedy, topic, 0); topic[--i] = 'x')
+		n_kept++;
+	ck_assert_uint_gt(n_kept, 500);
+	ck_assert_uint_le(n_kept * 60000, ANSWERS_COMMON_BYTES + ANSWERS_OWN_BYTES);
+	answers_free(greedy);
+	answers_free(modest);
+}
+END_TEST
+
+UNIT_MAIN("auth-answers", an_answer_holds_for_the_same_access_until_its_time_is_over,
+          a_full_cache_replaces_its_oldest_answer_but_none_for_a_huge_topic,
+          a_cache_that_takes_all_common_memory_displaces_no_answer_of_others)
