@@ -20,6 +20,6 @@ void askers_start(void);
 VmqRuling asker_look_up(VmqAsker *asker, VmqAccess *access);
 
 /* As in VmqRightsService. `source` has a rights_url; if it is NULL, the question fails. */
-void asker_ask(VmqAsker **asker, const Source *source, const VmqAccess *access, VmqRulingFunc done,
+void asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRulingFunc done,
                void *data);
 void asker_free(VmqAsker *asker);

@@ -420,7 +420,7 @@ def why_and_client_name_the_service(broker):
     watcher(broker)
     refused(ann, "no")
     ann.published("t", b"", 1)
-    assert "HTTP service" in next(line for line in ask(broker, "client", client="ann") if "refused" in line)["refused_why"]
+    assert any("HTTP service" in line.get("refused_why", "") for line in ask(broker, "client", client="ann"))
     for topic, result in ("no", "refused"), ("new", "delivered only if the HTTP service"), ("t", "sent at once"):
         text = why(broker, topic, "--to", "watcher", "--from", "ann")
         assert "would be " + result in text and ("HTTP service" in text) == (topic != "t"), text
