@@ -68,9 +68,10 @@ find_queue(const Conn *conn, VmqBytes filter)
 static VmqRuling
 get_ruling(const Subscribing *work, size_t ahead)
 {
-	size_t i = buf_size(&work->reasons) + ahead;
+	VmqBytes rulings = buf_bytes(&work->rulings);
+	size_t   i = buf_size(&work->reasons) + ahead;
 
-	return i < buf_size(&work->rulings) ? buf_bytes(&work->rulings).data[i] : VMQ_RULING_ALLOW;
+	return rulings.data != NULL && i < rulings.size ? rulings.data[i] : VMQ_RULING_ALLOW;
 }
 
 /* `rest` has the filters after this one. `granted`, if not NULL, gets the filter unless it is refused. */
