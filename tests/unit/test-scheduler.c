@@ -74,7 +74,7 @@ leave(void)
 static void
 begin_epoch(void)
 {
-	EXPECT(access_begin_epoch());
+	EXPECT(access_begin_epoch(true));
 	FOR_EACH_MEMBER (run.members) {
 		member->known = member->may_read &
 		                (queue_has_segments(&run.queue) ? member->known : ALL_TOPICS);
@@ -439,7 +439,7 @@ START_TEST(each_job_goes_in_order_and_without_delay_to_a_member_that_may_read_it
 	                              .n_group_rules = 1,
 	                              .group_rules = {{.name = "g"}}});
 	access_swap_listeners(g_array_new(FALSE, FALSE, sizeof(RightsListener)));
-	ck_assert(access_begin_epoch());
+	ck_assert(access_begin_epoch(true));
 	deliver_to_group_queue = on_job_waits;
 	dispatch_start(core.router, &ops);
 	for (unsigned i = 0; i < N_SEEDS; i++)

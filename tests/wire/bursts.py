@@ -35,7 +35,7 @@ def let_three_looks_pass(broker):
 
 def read_the_rest(broker, talk, n):
     """No PINGRESP comes before, between or behind the acknowledgements."""
-    broker.reload(limits={"max_qos": 2})
+    broker.reload(limits={"unasked_pingresp": False})
     talk.subscribe("end")
     for _ in range(n):
         talk.expect(p.PUBACK)
