@@ -219,6 +219,8 @@ on_get_free_bytes(Disk *disk)
 
 	if (fstatvfs(posix->folder, &status) != 0 || status.f_blocks == 0)
 		return UINT64_MAX;
+	if (status.f_files != 0 && status.f_favail == 0) /* only new files could use the space */
+		return 0;
 	return (uint64_t) status.f_bavail * status.f_frsize;
 }
 

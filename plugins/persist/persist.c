@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <internal/segment.h>
 #include <internal/timeline.h>
 #include <vibemq/journal.h>
 #include <vibemq/plugin.h>
@@ -363,8 +364,8 @@ set_full(Store *store, bool is_full)
 		vmq_counter_add(store->counters.disk_full, 1);
 		vmq_error("persist",
 		          "%s: the disk is nearly full: messages and subscriptions that would have "
-		          "to be kept are refused. Free some space",
-		          store->path);
+		          "to be kept are refused. %s",
+		          store->path, vmq_shelf_explain_full(store->path));
 	} else {
 		vmq_info("persist", "%s: the disk has enough space again", store->path);
 	}
@@ -403,8 +404,8 @@ wait_for_space(Store *store, const GError *error)
 	if (!store->was_stuck)
 		vmq_error("persist",
 		          "%s; until there is some space, nothing is acknowledged that has to be "
-		          "kept. What was acknowledged is safe. Free some space",
-		          error->message);
+		          "kept. What was acknowledged is safe. %s",
+		          error->message, vmq_shelf_explain_full(store->path));
 	store->is_stuck = store->was_stuck = true;
 	set_full(store, true);
 }

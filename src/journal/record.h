@@ -67,7 +67,8 @@
 	NUMBER(skew_ms)     /* signed: how far the clock of `time_ms` had been set since START */ \
 	NUMBER(count)       /* of the deliveries in a segment */ \
 	NUMBER(size)        /* their bytes in memory */ \
-	NUMBER(offset)      /* of a block in a segment */
+	NUMBER(offset)      /* of a block in a segment */ \
+	NUMBER(own_id)      /* a Subscription Identifier plus 1 */
 
 /* A value without data is not the same as an empty one: a user name may be missing or empty. */
 #define RECORD_STRINGS(STRING) \
@@ -182,6 +183,7 @@
 	ADDED(14, RECEIVER, stamp) /* it is sorted as if its message had this later name */ \
 	ADDED(16, RECEIVER, id)    /* only in a copy: how often the job has come back (core/returns.h) */ \
 	ADDED(17, CLOCK, stamp)    /* steady_get_set_ms(): lower names of messages tell no age */ \
+	ADDED(18, SEGMENT, own_id) /* replaces those in the file; see write_segment() in queue/sealed.c */ \
 	ADDED(8, MESSAGE, id)      /* vmq_msg_get_sender() */
 /* clang-format on */
 

@@ -113,6 +113,17 @@ find_heaviest(CacheKind kind)
 	return NULL;
 }
 
+CacheEntry *
+cache_find_next(const CacheEntry *entry)
+{
+	if (entry->link.next != NULL)
+		return entry->link.next->data;
+	for (const GQueue *list = get_list(entry); list > here.ranks[entry->kind];)
+		if ((--list)->head != NULL)
+			return list->head->data;
+	return NULL;
+}
+
 /* ---- what is due ---- */
 
 static uint64_t
@@ -140,7 +151,7 @@ get_short_excess(uint64_t budget)
 	return get_excess(CACHE_SHORT, budget / 2 - MIN(shared, budget * 3 / 8));
 }
 
-/* A passing shortage is not worth a copy for each queue. */
+/* A passing shortage is not worth that each queue reads them back. */
 static uint64_t
 get_shared_excess(void)
 {

@@ -16,8 +16,8 @@ typedef enum {
 	CACHE_NONE,  /* it cannot be sealed, or is too short */
 	CACHE_LONG,  /* it is due at once */
 	CACHE_SHORT, /* the heaviest are due above half of the budget */
-	CACHE_SHARED, /* sealing writes much more than it frees, so these are due only above the whole budget */
-	CACHE_WRITING, /* it is being sealed */
+	CACHE_SHARED, /* each would read its broadcasts back alone, so these are due only above the whole budget */
+	CACHE_WRITING, /* it is being sealed, or waits for the seal of another queue */
 	N_CACHE_KINDS,
 } CacheKind;
 
@@ -30,6 +30,7 @@ typedef struct {
 
 void        cache_set(CacheEntry *entry, CacheKind kind, uint64_t weight);
 CacheEntry *cache_find_due(void); /* NULL: none of this worker */
+CacheEntry *cache_find_next(const CacheEntry *entry);     /* of its kind, from the heaviest down */
 bool        cache_is_in_backlog(const CacheEntry *entry); /* its growth adds to that */
 
 typedef enum {

@@ -62,4 +62,7 @@ struct QueueOps {
 
 	/* Applies the owner's subscriptions to a delivery of SEGMENTS_MERGED. False: none matches, and it is freed. */
 	bool (*fit)(Queue *queue, Delivery *delivery);
+
+	/* May replace the message, which other queues read from the same segment, with theirs. May be NULL. */
+	void (*share)(Queue *queue, Delivery *delivery);
 };

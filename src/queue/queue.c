@@ -8,6 +8,7 @@
 #include "queue/records.h"
 #include "queue/sealed.h"
 #include "queue/sealing.h"
+#include "queue/sharing.h"
 #include "queue/unsealing.h"
 
 #include <vibemq/loop.h>
@@ -137,6 +138,32 @@ queue_inspect_segments(const Queue *queue)
 	                       .merged = {sealed->n_merged, sealed->merged_bytes},
 	                       .first_bytes = first != NULL ? first->bytes : 0,
 	                       .obstacle = sealed->stuck != NULL ? sealed->stuck->why : NULL};
+}
+
+bool
+delivery_is_broadcast(const Delivery *delivery)
+{
+	return g_atomic_int_get(&delivery->msg->refs) >= SHARING_LEAST_REFS;
+}
+
+uint64_t
+queue_get_broadcast_bytes(const Queue *queue)
+{
+	return get_sealed(queue)->broadcast_bytes + sealing_get_broadcast_bytes(get_state(queue));
+}
+
+uint32_t
+queue_count_small_files(const Queue *queue)
+{
+	return get_sealed(queue)->n_small;
+}
+
+uint64_t
+queue_measure_broadcasts(Queue *queue, uint64_t *n_steps)
+{
+	*n_steps += get_sealed(queue)->segments.length;
+	return sealing_get_broadcast_share(get_state(queue)) +
+	       (queue_has_segments(queue) ? sealed_measure(queue->state) : 0);
 }
 
 /* The index in memory; UINT32_MAX: the place is in a segment. */

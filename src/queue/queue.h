@@ -51,6 +51,14 @@ typedef struct {
 
 QueueSegments queue_inspect_segments(const Queue *queue);
 
+/* A broadcast is a message that many queues wait for (sharing.h). */
+bool     delivery_is_broadcast(const Delivery *delivery);
+uint64_t queue_get_broadcast_bytes(const Queue *queue); /* in memory and in segments */
+uint32_t queue_count_small_files(const Queue *queue);   /* that no other queue has */
+
+/* Renews the last two, in one step for each segment. Returns the queue's share of its broadcasts. */
+uint64_t queue_measure_broadcasts(Queue *queue, uint64_t *n_steps);
+
 const Delivery *queue_peek(const Queue *queue, uint64_t place); /* NULL: none, or in a segment */
 const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i); /* NULL behind the last */
 

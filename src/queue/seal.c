@@ -26,6 +26,8 @@ seal_free(void *data)
 		delivery_clear(&g_array_index(seal->deliveries, Delivery, i));
 	g_array_unref(seal->deliveries);
 	g_clear_pointer(&seal->file, g_bytes_unref);
+	sharing_drop(&seal->segment.name);
+	g_free(seal->offsets);
 	g_free(seal->group);
 	g_free(seal);
 }
@@ -46,7 +48,6 @@ seal_add(Seal *seal, const Delivery *delivery)
 {
 	Segment *segment = &seal->segment;
 	VmqMsg  *msg = delivery->msg;
-	Delivery copy = delivery_copy(delivery);
 
 	if (segment->n == 0)
 		segment->oldest_ms = MAX(segment->oldest_ms - get_age_ms(delivery), 1);
@@ -60,7 +61,19 @@ seal_add(Seal *seal, const Delivery *delivery)
 	segment->has_qos0 |= delivery->qos == 0;
 	segment->n++;
 	segment->bytes += delivery_bytes(delivery);
-	g_array_append_val(seal->deliveries, copy);
+}
+
+static void
+copy_piece(Seal *seal, const Resident *resident, const Piece *piece)
+{
+	for (uint32_t i = piece->first; i < piece->end; i++) {
+		if (!is_sealable(seal, resident_at(resident, i)))
+			continue;
+
+		Delivery copy = delivery_copy(resident_at(resident, i));
+
+		g_array_append_val(seal->deliveries, copy);
+	}
 }
 
 Seal *
@@ -68,21 +81,41 @@ seal_new(const QueueState *state, uint64_t most_bytes)
 {
 	QueueOwner      owner = state_get_owner(state);
 	const Resident *resident = &state->resident;
-	Seal           *seal = g_new(Seal, 1);
-	int64_t         skew_ms = steady_skew_ms();
+	Piece           piece = sharing_plan(state, most_bytes, -steady_skew_ms());
+
+	if (piece.kind == PIECE_COMING)
+		return NULL;
+
+	Seal *seal = g_new(Seal, 1);
 
 	*seal = (Seal){.ops = state->queue->ops,
 	               .addr = owner.addr,
-	               .segment = {.name = segment_name_new(),
-	                           .oldest_ms = steady_now_ms() + skew_ms,
-	                           .shift_ms = -skew_ms,
-	                           .is_private = true},
+	               .kind = piece.kind,
+	               .segment = piece.range,
 	               .deliveries = g_array_new(FALSE, FALSE, sizeof(Delivery)),
 	               .group = owner.group != 0 ? g_strdup(owner.name) : NULL};
-	for (uint32_t i = 0; i < resident->n && seal->segment.bytes < most_bytes; i++)
+	seal->segment.oldest_ms = steady_now_ms() - piece.range.shift_ms;
+	seal->segment.is_private = true;
+	seal->segment.is_broadcast = piece.broadcast_bytes > piece.bytes / 2;
+	seal->segment.has_company = piece.kind != PIECE_OWN;
+	for (uint32_t i = piece.first; i < piece.end; i++)
 		if (is_sealable(seal, resident_at(resident, i)))
 			seal_add(seal, resident_at(resident, i));
+	copy_piece(seal, resident, &piece);
 	return seal;
+}
+
+uint64_t
+seal_add_filler(Seal *seal, const QueueState *other, uint64_t most_bytes, uint32_t *n_steps)
+{
+	Piece filler;
+
+	g_assert(seal->kind == PIECE_FILLER);
+	if (state_get_owner(other).group != 0 ||
+	    !sharing_add_filler(&seal->segment.name, other, most_bytes, n_steps, &filler))
+		return 0;
+	copy_piece(seal, &other->resident, &filler);
+	return filler.bytes;
 }
 
 void
@@ -92,6 +125,7 @@ seal_pack(void *data)
 	BlockWriter *writer = block_writer_new(&seal->segment.name);
 	Buf          ids = {0};
 
+	seal->offsets = g_new(uint32_t, seal->deliveries->len);
 	for (guint i = 0; i < seal->deliveries->len; i++) {
 		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
 		VmqGrant        grant = delivery_grant(delivery);
@@ -102,7 +136,7 @@ seal_pack(void *data)
 		if (message.time_ms != 0)
 			message.time_ms -= (uint64_t) seal->segment.shift_ms;
 		receiver.filter = record_string(seal->group);
-		block_writer_add(writer, message, receiver);
+		seal->offsets[i] = block_writer_add(writer, message, receiver);
 	}
 	buf_free(&ids);
 	seal->file = block_writer_finish(writer);
@@ -143,6 +177,7 @@ find_rest(Seal *seal, const Resident *resident, uint32_t *first)
 		rest.bytes += delivery_bytes(&copies[--rest.n_skipped]);
 		rest.n++;
 	}
+	rest.n_skipped += seal->segment.n_skipped;
 	return rest;
 }
 

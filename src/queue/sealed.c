@@ -6,13 +6,18 @@
 #include "core/durable.h"
 #include "journal/steady.h"
 #include "queue/records.h"
+#include "queue/sharing.h"
 #include "queue/totals.h"
 #include "run/worker.h"
 #include "segment/file.h"
 #include "segment/store.h"
 
+/* Files below this size can use up the inodes of a disk before its bytes. */
+#define SMALL_BYTES (UINT64_C(128) << 10)
+
 /* ---- records ---- */
 
+/* Version 0.3.0 does not know `own_id`. RECORD_MERGED makes it take the identifiers from the subscriptions. */
 static void
 write_segment(const QueueState *state, const Segment *segment)
 {
@@ -21,18 +26,20 @@ write_segment(const QueueState *state, const Segment *segment)
 
 	if (!owner.is_durable)
 		return;
-	journal_write(&(Record){.type = RECORD_SEGMENT,
-	                        .session = record_addr(owner.addr),
-	                        .key = {segment->name.bytes, sizeof(segment->name)},
-	                        .offset = segment->offset,
-	                        .id = segment->n_skipped,
-	                        .count = segment->n,
-	                        .size = segment->bytes,
-	                        .stamp = (uint64_t) segment->oldest_ms,
-	                        .message = (uint64_t) segment->expires_ms,
-	                        .time_ms = steady_ms != 0 ? (uint64_t) steady_ms : 1,
-	                        .qos = !segment->has_qos0,
-	                        .flags = segment->is_merged ? RECORD_MERGED : 0});
+	journal_write(
+		&(Record){.type = RECORD_SEGMENT,
+	                  .session = record_addr(owner.addr),
+	                  .key = {segment->name.bytes, sizeof(segment->name)},
+	                  .offset = segment->offset,
+	                  .id = segment->n_skipped,
+	                  .count = segment->n,
+	                  .size = segment->bytes,
+	                  .stamp = (uint64_t) segment->oldest_ms,
+	                  .message = (uint64_t) segment->expires_ms,
+	                  .time_ms = steady_ms != 0 ? (uint64_t) steady_ms : 1,
+	                  .qos = !segment->has_qos0,
+	                  .own_id = segment->is_merged ? 0 : segment->own_id,
+	                  .flags = segment->is_merged || segment->own_id != 0 ? RECORD_MERGED : 0});
 	*owner.unit = journal_unit();
 }
 
@@ -43,12 +50,13 @@ sealed_read_record(const ImageRecord *stored)
 	Segment segment = {.offset = (uint32_t) record.offset,
 	                   .n_skipped = (uint32_t) record.id,
 	                   .n = (uint32_t) record.count,
+	                   .own_id = (uint32_t) record.own_id,
 	                   .bytes = record.size,
 	                   .oldest_ms = (int64_t) record.stamp,
 	                   .expires_ms = (int64_t) record.message,
 	                   .shift_ms = (int64_t) (record.time_ms - record.stamp),
 	                   .has_qos0 = record.qos == 0,
-	                   .is_merged = record.flags & RECORD_MERGED};
+	                   .is_merged = record.flags & RECORD_MERGED && record.own_id == 0};
 
 	memcpy(&segment.name, record.key.data, sizeof(segment.name));
 	return segment;
@@ -67,8 +75,14 @@ sealed_make_delivery(const Segment *segment, Record message, const Record *recei
 	if (message.time_ms != 0)
 		message.time_ms = (message.time_ms + (uint64_t) segment->shift_ms) | 1;
 
+	Record   terms = *receiver;
+	uint32_t id = GUINT32_TO_LE(segment->own_id - 1);
+
+	if (segment->own_id != 0)
+		terms.ids = (VmqBytes){(const uint8_t *) &id, id != 0 ? sizeof(id) : 0};
+
 	g_autoptr(VmqMsg) msg = durable_make(0, &message);
-	Delivery delivery = delivery_read(msg, receiver, group);
+	Delivery delivery = delivery_read(msg, &terms, group);
 	int64_t  queued_ms = segment->oldest_ms + segment->shift_ms - steady_ahead_ms();
 
 	msg->last_group = router_last_group(core.router); /* as in durable_release() */
@@ -115,6 +129,10 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 		sealed->merged_bytes += (uint64_t) sign * segment->bytes;
 	}
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
+	sealed->n_small +=
+		(uint32_t) sign * (segment->bytes < SMALL_BYTES && !segment->has_company);
+	if (segment->is_broadcast)
+		sealed->broadcast_bytes += (uint64_t) sign * segment->bytes;
 }
 
 void
@@ -137,6 +155,7 @@ sealed_add(QueueState *state, const Segment *segment, bool is_written)
 	g_hash_table_add(sealed->names, &own->name);
 	g_queue_push_tail(&sealed->segments, own);
 	count(sealed, own, 1);
+	sharing_hold(&own->name);
 	segment_use(&own->name);
 	if (sealed->segments.length == 1)
 		watch_first(sealed);
@@ -149,8 +168,10 @@ sealed_free(QueueState *state)
 {
 	Sealed *sealed = g_steal_pointer(&state->sealed);
 
-	for (const GList *link = sealed->segments.head; link != NULL; link = link->next)
+	for (const GList *link = sealed->segments.head; link != NULL; link = link->next) {
 		count(sealed, link->data, -1);
+		sharing_drop(&((const Segment *) link->data)->name);
+	}
 	worker_stop_timer(worker_here(), &sealed->expiry);
 	g_hash_table_unref(sealed->names);
 	g_queue_clear_full(&sealed->segments, g_free);
@@ -174,6 +195,7 @@ shrink(QueueState *state, GList *link, const Segment *rest)
 		count(sealed, segment, 1);
 		return;
 	}
+	sharing_drop(&segment->name);
 	segment_release(&segment->name, segment->is_private);
 	g_hash_table_remove(sealed->names, &segment->name);
 	g_queue_delete_link(&sealed->segments, link);
@@ -225,6 +247,26 @@ sealed_leave(QueueState *state)
 	watch_first(state->sealed);
 	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next)
 		((Segment *) link->data)->is_private = false;
+}
+
+uint64_t
+sealed_measure(QueueState *state)
+{
+	uint64_t share = 0;
+
+	for (const GList *link = state->sealed->segments.head; link != NULL; link = link->next) {
+		Segment *segment = link->data;
+		unsigned n_holders = sharing_count_holders(&segment->name);
+
+		if (segment->has_company != (n_holders > 1)) {
+			count(state->sealed, segment, -1);
+			segment->has_company = n_holders > 1;
+			segment->is_broadcast |= segment->has_company;
+			count(state->sealed, segment, 1);
+		}
+		share += segment->is_broadcast ? segment->bytes / n_holders : 0;
+	}
+	return share;
 }
 
 bool

@@ -19,6 +19,7 @@ typedef struct {
 	uint32_t       offset;    /* of the next block */
 	uint32_t       n_skipped; /* deliveries from there on that were taken or dropped */
 	uint32_t       n;
+	uint32_t own_id; /* the Subscription Identifier of all, or 0, plus 1; 0: as in the file */
 	uint64_t       bytes; /* as delivery_bytes() */
 
 	/* Like the times in the file, these are readings of the wall clock that sealed it. */
@@ -29,6 +30,10 @@ typedef struct {
 	bool has_qos0;
 	bool is_private; /* see VmqSegmentOps */
 	bool is_merged;  /* see SEGMENTS_MERGED */
+
+	/* These are in no record; sealed_measure() renews them. */
+	bool is_broadcast; /* other queues have the file, or their own copies of most of it */
+	bool has_company;  /* other queues have the file */
 } Segment;
 
 /* Only sealed.c changes it. */
@@ -38,7 +43,9 @@ typedef struct Sealed {
 	GHashTable *names;    /* a set of Segment.name */
 	uint64_t    n, bytes;
 	uint64_t    n_merged, merged_bytes;
+	uint64_t    broadcast_bytes;
 	uint32_t    n_with_qos0; /* segments */
+	uint32_t    n_small;     /* likewise: small ones without company */
 	StuckQueue *stuck;       /* NULL: the first one can be read */
 	Timer       expiry;      /* of the first one */
 } Sealed;
@@ -65,6 +72,9 @@ void sealed_advance(QueueState *state, const Segment *rest);
 
 /* Drops up to `most` deliveries of the first or the last segment unread. */
 void sealed_drop(QueueState *state, bool is_oldest, uint32_t most, DropReason reason);
+
+/* Returns the queue's share of its `broadcast_bytes`, of which each file counts once for the node. */
+uint64_t sealed_measure(QueueState *state);
 
 /* Why the first segment cannot be read, or NULL. Returns whether that is news. */
 bool sealed_set_obstacle(QueueState *state, const char *why);

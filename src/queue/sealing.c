@@ -21,7 +21,7 @@
 
 #define SEGMENT_BYTES (4 * MEBIBYTE)
 
-/* A queue is shared if sealing would write so many times its weight. */
+/* A queue is shared if it has so many times its weight. */
 #define SHARED_FACTOR 8
 
 /* What a delivery takes in the queue and in the copies of the journal, without its message. */
@@ -33,6 +33,10 @@
 #define MAX_SEALS         256
 #define MAX_SEALING_BYTES (8 * MEBIBYTE)
 
+/* A file takes the fillers of other queues up to this size, from a search of so many deliveries. */
+#define FILLERS_BYTES (UINT64_C(64) << 10)
+#define FILLERS_STEPS 32768
+
 /* Publishers wait so long for a disk or a node that fails. That outlasts a failover. */
 #define PATIENCE_MS 30000
 #define PAUSE_MS    500
@@ -41,9 +45,11 @@
 typedef struct Sealing {
 	QueueState *state;
 	CacheEntry  entry;
-	const Seal *seal;       /* CACHE_WRITING */
-	GList       link;       /* in `unweighed`; data NULL: it is not */
+	const Seal *seal; /* CACHE_WRITING, unless it is in `waiting` */
+	GList       link;
+	GQueue     *list;       /* that has `link`: `unweighed`, `waiting`, or NULL */
 	uint64_t    weighed_at; /* the lowest Resident.bytes since it was weighed */
+	float       broadcast_part; /* of its bytes, when it was weighed */
 } Sealing;
 
 typedef enum {
@@ -56,6 +62,8 @@ static _Thread_local struct {
 	SealerState  state;
 	int64_t      retries_until_ms;
 	GQueue       unweighed;
+	GQueue       waiting;    /* for a file that another queue writes */
+	const void  *last_added; /* the address of a message */
 	unsigned     n_seals;
 	uint64_t     seal_bytes;
 	TurnTask     task;
@@ -101,12 +109,19 @@ sealing_is_running(const QueueState *state)
 static void
 unlist(Sealing *sealing)
 {
-	if (sealing->link.data != NULL)
-		g_queue_unlink(&sealer.unweighed, &sealing->link);
-	sealing->link.data = NULL;
+	if (sealing->list != NULL)
+		g_queue_unlink(g_steal_pointer(&sealing->list), &sealing->link);
 }
 
-/* A large message that others wait for, too, makes no queue long: it would be copied for each. */
+static void
+enlist(Sealing *sealing, GQueue *list)
+{
+	unlist(sealing);
+	sealing->list = list;
+	g_queue_push_tail_link(list, &sealing->link);
+}
+
+/* A large message that others wait for, too, makes no queue long: each would read it back. */
 static void
 weigh(Sealing *sealing)
 {
@@ -114,7 +129,7 @@ weigh(Sealing *sealing)
 	QueueOwner      owner = state_get_owner(sealing->state);
 	bool            is_burst = owner.is_consumed && sealing->state->sealed == NULL;
 	uint32_t  n = owner.may_seal && !owner.has_left && !owner.is_undecided ? resident->n : 0;
-	uint64_t  all_bytes = 0, weight = 0, large_weight = 0;
+	uint64_t        all_bytes = 0, weight = 0, large_weight = 0, broadcast_bytes = 0;
 	CacheKind kind = CACHE_SHORT;
 
 	g_assert(sealing->seal == NULL);
@@ -129,6 +144,8 @@ weigh(Sealing *sealing)
 		weight += DELIVERY_BYTES + bytes / refs;
 		if (refs > 1 && bytes >= (size_t) MSG_LARGE_BYTES)
 			large_weight += bytes / refs;
+		if (refs >= SHARING_LEAST_REFS)
+			broadcast_bytes += bytes;
 	}
 	if (all_bytes < QUEUE_SEAL_LEAST_BYTES)
 		kind = CACHE_NONE;
@@ -138,6 +155,7 @@ weigh(Sealing *sealing)
 		kind = CACHE_SHARED;
 	cache_set(&sealing->entry, kind, weight);
 	sealing->weighed_at = resident->bytes;
+	sealing->broadcast_part = (float) broadcast_bytes / (float) MAX(resident->bytes, 1);
 	unlist(sealing);
 	worker_take_steps(worker_here(), 1 + n / DELIVERIES_PER_STEP);
 }
@@ -153,13 +171,30 @@ sealing_review(QueueState *state)
 		    (!vmq_shelf_exists() && segments_get_mode() != VMQ_SEGMENTS_SEAL))
 			return;
 		sealing = state->sealing = g_new(Sealing, 1);
-		*sealing = (Sealing){.state = state};
+		*sealing = (Sealing){.state = state, .link.data = sealing};
 	}
-	if (sealing->link.data != NULL || sealing->seal != NULL)
+	if (sealing->list != NULL || sealing->seal != NULL)
 		return;
-	sealing->link.data = sealing;
-	g_queue_push_tail_link(&sealer.unweighed, &sealing->link);
+	enlist(sealing, &sealer.unweighed);
 	wake();
+}
+
+uint64_t
+sealing_get_broadcast_bytes(const QueueState *state)
+{
+	double part = state->sealing != NULL ? state->sealing->broadcast_part : 0;
+
+	return MIN((uint64_t) (part * (double) state->resident.bytes), state->resident.bytes);
+}
+
+uint64_t
+sealing_get_broadcast_share(const QueueState *state)
+{
+	const Sealing *sealing = state->sealing;
+	uint64_t       bytes = sealing_get_broadcast_bytes(state);
+	uint64_t       weight = sealing != NULL ? sealing->entry.weight : 0;
+
+	return MIN(bytes, weight - MIN(weight, state->resident.bytes - bytes));
 }
 
 void
@@ -213,9 +248,13 @@ void
 sealing_note_added(QueueState *state, const Delivery *delivery)
 {
 	Sealing *sealing = state->sealing;
-	size_t   bytes = DELIVERY_BYTES + delivery_bytes(delivery);
+	bool     is_repeated = delivery->msg == sealer.last_added &&
+	                   sharing_count_queues(delivery->msg) > 1; /* the first queue has paid */
+	size_t bytes = DELIVERY_BYTES + (is_repeated ? 0 : delivery_bytes(delivery));
 
-	if (sealing != NULL && sealing->seal != NULL) { /* its references would falsify a weight */
+	if (sealing != NULL &&
+	    sealing->entry.kind == CACHE_WRITING) { /* a seal would falsify a weight */
+		sealer.last_added = delivery->msg;
 		cache_set(&sealing->entry, CACHE_WRITING, sealing->entry.weight + bytes);
 		wake();
 	} else if (sealing == NULL || has_grown(sealing)) {
@@ -224,8 +263,10 @@ sealing_note_added(QueueState *state, const Delivery *delivery)
 		sealing->weighed_at = MIN(sealing->weighed_at, state->resident.bytes);
 	}
 	if (state->sealing != NULL && cache_is_in_backlog(&state->sealing->entry) &&
-	    state_get_owner(state).may_seal)
+	    state_get_owner(state).may_seal) {
+		sealer.last_added = delivery->msg;
 		throttle(delivery->msg, bytes);
+	}
 }
 
 /* ---- seals ---- */
@@ -259,6 +300,21 @@ note_failure(const QueueState *state, VmqSegmentResult result, const char *why)
 	pause_seals();
 }
 
+/* The seal still has a reference to each message. */
+static uint64_t
+weigh_seal(const Seal *seal)
+{
+	uint64_t weight = 0;
+
+	for (uint32_t i = 0; i < seal->segment.n; i++) {
+		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
+
+		weight += DELIVERY_BYTES +
+		          delivery_bytes(delivery) / sharing_count_queues(delivery->msg);
+	}
+	return weight;
+}
+
 /* The queue still waits for this seal. */
 static void
 finish(QueueState *state, Seal *seal, VmqSegmentResult result, const char *why)
@@ -269,15 +325,22 @@ finish(QueueState *state, Seal *seal, VmqSegmentResult result, const char *why)
 	if (result != VMQ_SEGMENT_OK) {
 		note_failure(state, result, why);
 	} else if (seal_replace(seal, state)) {
-		cache_note_freed(
-			MIN(sealing->entry.weight,
-		            seal->segment.bytes + (uint64_t) seal->segment.n * DELIVERY_BYTES));
+		cache_note_freed(MIN(sealing->entry.weight, weigh_seal(seal)));
 		seal->ops->on_change(state->queue);
 	}
 	if (state->resident.bytes < QUEUE_SEAL_LEAST_BYTES)
 		sealing_stop(state);
 	else
 		sealing_review(state);
+}
+
+static void
+on_listed_file(G_GNUC_UNUSED void *unused)
+{
+	while (sealer.waiting.length > 0) {
+		enlist(sealer.waiting.head->data, &sealer.unweighed);
+		wake();
+	}
 }
 
 static void
@@ -290,16 +353,22 @@ on_put(VmqSegmentResult result, G_GNUC_UNUSED GBytes *blocks, const char *why, v
 		return;
 	}
 
-	QueueState *state = state_find(seal->ops, seal->addr);
+	QueueState    *state = state_find(seal->ops, seal->addr);
+	VmqSegmentName name = seal->segment.name;
 
+	if (seal->kind != PIECE_OWN) {
+		sharing_finish(&name, result == VMQ_SEGMENT_OK ? seal->offsets : NULL);
+		for (unsigned i = 0; i < vmq_workers(); i++)
+			vmq_invoke(i, on_listed_file, NULL, NULL);
+	}
 	if (result == VMQ_SEGMENT_OK)
 		sealer.state = SEALER_WORKS;
 	if (state != NULL && state->sealing != NULL && state->sealing->seal == seal)
 		finish(state, seal, result, why);
-	segment_release(&seal->segment.name, true);
 	sealer.n_seals--;
 	sealer.seal_bytes -= seal->segment.bytes;
 	seal_free(seal);
+	segment_release(&name, true);
 	wake();
 }
 
@@ -319,18 +388,47 @@ on_packed(void *data)
 	segment_put(&seal->segment.name, file, on_put, seal, seal_free);
 }
 
+/* The queues that are due next wait for the same broadcasts, and would each need a file for their fillers. */
 static void
+add_fillers(Seal *seal, const Sealing *sealing, uint64_t most_bytes)
+{
+	uint64_t bytes = seal->segment.bytes;
+	uint32_t n_steps = FILLERS_STEPS;
+
+	for (CacheEntry *entry = cache_find_next(&sealing->entry);
+	     entry != NULL && bytes < FILLERS_BYTES && n_steps-- > 0;
+	     entry = cache_find_next(entry))
+		bytes += seal_add_filler(seal, container_of(entry, Sealing, entry)->state,
+		                         most_bytes, &n_steps);
+}
+
+/* Returns the number of deliveries that it has replaced at once, as their file exists. */
+static uint32_t
 begin(Sealing *sealing)
 {
-	uint64_t threshold = cache_get_threshold();
-	Seal    *seal = seal_new(sealing->state, MIN(SEGMENT_BYTES, threshold));
+	uint64_t threshold = cache_get_threshold(), most_bytes = MIN(SEGMENT_BYTES, threshold);
+	Seal    *seal = seal_new(sealing->state, most_bytes);
+	uint32_t n = seal != NULL ? seal->segment.n : 0;
 
-	g_assert(seal->segment.n > 0);
+	g_assert(seal == NULL || n > 0);
+	if (seal != NULL && seal->kind == PIECE_WRITTEN) {
+		finish(sealing->state, seal, VMQ_SEGMENT_OK, NULL);
+		seal_free(seal);
+		worker_take_steps(worker_here(), n);
+		return n;
+	}
+	if (seal != NULL && seal->kind == PIECE_FILLER)
+		add_fillers(seal, sealing, most_bytes);
 	cache_set(&sealing->entry, CACHE_WRITING, sealing->entry.weight);
+	if (seal == NULL) {
+		enlist(sealing, &sealer.waiting);
+		return 0;
+	}
 	sealing->seal = seal;
 	sealer.n_seals++;
 	sealer.seal_bytes += seal->segment.bytes;
 	vmq_offload(seal_pack, on_packed, seal);
+	return 0;
 }
 
 static bool
@@ -342,9 +440,9 @@ has_room_for_seal(void)
 	       sealer.seal_bytes < cache_get_threshold() / vmq_workers();
 }
 
-/* Returns false if there is nothing more to do now. */
+/* Returns false if there is nothing more to do now. `work` grows by about 1 for what a seal takes. */
 static bool
-seal_next(void)
+seal_next(unsigned *work)
 {
 	if (!has_room_for_seal())
 		return false;
@@ -352,7 +450,7 @@ seal_next(void)
 	CacheEntry *due = cache_find_due();
 
 	if (due == NULL) {
-		if (sealer.n_seals == 0)
+		if (sealer.n_seals == 0 && sealer.waiting.length == 0)
 			sealer.state = SEALER_WORKS;
 		return false;
 	}
@@ -367,7 +465,7 @@ seal_next(void)
 
 	weigh(sealing); /* deliveries may have left */
 	if (due->kind == kind && due->weight >= weight - weight / 4)
-		begin(sealing);
+		*work += begin(sealing) / DELIVERIES_PER_STEP;
 	return true;
 }
 
@@ -377,7 +475,7 @@ on_task(G_GNUC_UNUSED TurnTask *task)
 {
 	while (sealer.unweighed.length > 0)
 		weigh(sealer.unweighed.head->data);
-	for (unsigned n = 0; seal_next(); n++)
+	for (unsigned n = 0; seal_next(&n); n++)
 		if (n >= MAX_SEALS && worker_steps_left(worker_here()) == 0) {
 			wake();
 			break;

@@ -14,5 +14,9 @@ bool sealing_is_running(const QueueState *state);
 void sealing_review(QueueState *state);
 void sealing_stop_worker(void);
 
+/* Of what the queue has in memory, roughly; and its share of that. */
+uint64_t sealing_get_broadcast_bytes(const QueueState *state);
+uint64_t sealing_get_broadcast_share(const QueueState *state);
+
 void sealing_note_added(QueueState *state, const Delivery *delivery);
 void sealing_stop(QueueState *state); /* the queue is empty, or its owner leaves */

@@ -8,6 +8,7 @@
 #include "queue/cache.h"
 #include "queue/records.h"
 #include "queue/sealed.h"
+#include "queue/sharing.h"
 #include "run/worker.h"
 #include "segment/block.h"
 #include "segment/store.h"
@@ -214,6 +215,7 @@ push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 	uint64_t    enough = unsealing->taken_bytes + unsealing->taken_bytes / SLOW_START_PART +
 	                  SLOW_START_BYTES;
 	uint32_t group = state_get_owner(state).group;
+	bool shares = state->queue->ops->share != NULL && sharing_count_holders(&rest->name) > 1;
 	Record   message, receiver;
 
 	for (uint32_t i = 0; rest->n > 0 && block_next(block, &message, &receiver); i++) {
@@ -236,6 +238,8 @@ push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 		if (rest->is_merged && group == 0 &&
 		    !state->queue->ops->fit(state->queue, &delivery))
 			continue;
+		if (shares && bytes >= SLOW_START_BYTES) /* that bounds the smaller ones */
+			state->queue->ops->share(state->queue, &delivery);
 		delivery.is_ahead = true;
 		delivery_write(state->queue, &delivery);
 		resident_push(&state->resident, PART_AHEAD, &delivery);

@@ -87,7 +87,7 @@ block_writer_new(const VmqSegmentName *name)
 	return writer;
 }
 
-void
+uint32_t
 block_writer_add(BlockWriter *writer, Record message, Record receiver)
 {
 	if (buf_size(&writer->content) >= CONTENT_BYTES) {
@@ -97,6 +97,7 @@ block_writer_add(BlockWriter *writer, Record message, Record receiver)
 	message.message = receiver.message = receiver.session = 1;
 	record_encode(&writer->content, &message);
 	record_encode(&writer->content, &receiver);
+	return (uint32_t) buf_size(&writer->file);
 }
 
 GBytes *

@@ -40,9 +40,12 @@ SegmentText    segment_name_print(const VmqSegmentName *name); /* hexadecimal */
 
 typedef struct BlockWriter BlockWriter;
 
-/* block_writer_finish() frees the writer, and returns the file. It needs at least one delivery. */
+/*
+ * block_writer_add() returns the offset of the delivery's block. block_writer_finish() frees the writer, and
+ * returns the file. It needs at least one delivery.
+ */
 BlockWriter *block_writer_new(const VmqSegmentName *name);
-void         block_writer_add(BlockWriter *writer, Record message, Record receiver);
+uint32_t     block_writer_add(BlockWriter *writer, Record message, Record receiver);
 GBytes      *block_writer_finish(BlockWriter *writer);
 
 /* Sets `size` to that of the block which begins with these bytes, BLOCK_HEADER_SIZE or more. */

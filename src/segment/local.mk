@@ -2,7 +2,8 @@
 noinst_LTLIBRARIES += libsegment.la
 libsegment_la_SOURCES = src/segment/block.c src/segment/block.h src/segment/file.c src/segment/file.h \
 	src/segment/cursor.c src/segment/cursor.h \
-	src/segment/shelf.c src/segment/shelf.h src/segment/store.c src/segment/store.h
+	src/segment/shelf.c src/segment/shelf.h \
+	src/segment/space.c src/segment/space.h src/segment/store.c src/segment/store.h
 libsegment_la_CFLAGS = $(AM_CFLAGS) $(ZSTD_CFLAGS)
 libsegment_la_LIBADD = $(ZSTD_LIBS) $(GLIB_LIBS)
 

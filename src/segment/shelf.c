@@ -3,9 +3,9 @@
 #include "segment/shelf.h"
 
 #include "segment/file.h"
+#include "segment/space.h"
 
 #include <stdatomic.h>
-#include <sys/statvfs.h>
 
 #include <internal/segment.h>
 #include <vibemq/log.h>
@@ -53,10 +53,6 @@ typedef enum {
 } JobKind;
 
 typedef struct {
-	uint64_t all, free;
-} Space;
-
-typedef struct {
 	GList          link; /* in get_list(); `data` is NULL when the job has been answered */
 	JobKind        kind;
 	VmqSegmentName name;
@@ -84,13 +80,14 @@ static struct {
 	VmqSerial   *writer, *reader;
 	uint64_t     n_puts, last_read;
 	VmqTimer    *timer;
-	uint64_t     free_bytes;
+	Space        space;
 	uint64_t     file_bytes;   /* also of files whose removal has not ended */
 	uint64_t     needed_bytes; /* of entries that are not spent */
 	uint64_t     coming_bytes; /* of puts that have not ended */
 	uint64_t     going_bytes;  /* of removals, likewise */
+	uint64_t     n_files, n_needed, n_coming; /* the files with these bytes */
 
-	_Atomic bool     exists, is_tight;
+	_Atomic bool     exists, is_tight, lacks_inodes;
 	_Atomic uint64_t disk_bytes, leave_bytes, used_bytes;
 	_Atomic unsigned n_unbegun; /* jobs of the writer */
 } shelf;
@@ -116,21 +113,16 @@ static struct {
 
 /* ---- the budget ---- */
 
-static Space
-measure(void)
+static uint64_t
+get_file_limit(void)
 {
-	struct statvfs status;
-
-	if (statvfs(shelf.parent, &status) != 0)
-		return (Space){0};
-	return (Space){(uint64_t) status.f_blocks * status.f_frsize,
-	               (uint64_t) status.f_bavail * status.f_frsize};
+	return space_count_files(&shelf.space, shelf.n_files);
 }
 
 static uint64_t
 get_limit(void)
 {
-	uint64_t room = shelf.free_bytes + shelf.file_bytes, leave = shelf.leave_bytes;
+	uint64_t room = shelf.space.free + shelf.file_bytes, leave = shelf.leave_bytes;
 
 	return MIN(shelf.max_bytes != 0 ? shelf.max_bytes : room / 2, room - MIN(room, leave));
 }
@@ -140,13 +132,16 @@ vmq_shelf_get_room(void)
 {
 	uint64_t limit = get_limit();
 
+	if (shelf.n_files + shelf.n_coming >= get_file_limit())
+		return 0;
 	return limit - MIN(limit, shelf.file_bytes + shelf.coming_bytes);
 }
 
 bool
 vmq_shelf_has_spare_room(uint64_t n_bytes)
 {
-	return vmq_shelf_get_room() >= n_bytes + get_limit() / 5;
+	return vmq_shelf_get_room() >= n_bytes + get_limit() / 5 &&
+	       shelf.n_files + shelf.n_coming < get_file_limit() / 5 * 4;
 }
 
 static void
@@ -167,6 +162,23 @@ are_segments_to_blame(void)
 }
 
 static void
+review_inodes(void)
+{
+	uint64_t limit = get_file_limit();
+	bool     lacks = shelf.n_needed > limit / 10 * 9 &&
+	             shelf.n_needed > shelf.space.n_inodes / BLAME_DIVISOR;
+
+	if (lacks && !shelf.lacks_inodes)
+		vmq_warn_limited(
+			LOG_MS, "persist",
+			"%s: long queues take %" G_GUINT64_FORMAT " of the %" G_GUINT64_FORMAT
+			" inodes that they may, so those with the most small segments lose "
+			"messages: " SPACE_INODES_REMEDY,
+			shelf.folder, shelf.n_needed, limit);
+	shelf.lacks_inodes = lacks;
+}
+
+static void
 review_budget(void)
 {
 	uint64_t limit = get_limit();
@@ -184,6 +196,7 @@ review_budget(void)
 		                 shelf.folder, shelf.needed_bytes / 1024, limit / 1024);
 	shelf.is_tight = is_tight;
 	shelf.used_bytes = shelf.needed_bytes;
+	review_inodes();
 }
 
 static void
@@ -191,7 +204,7 @@ note_space(Space space)
 {
 	if (space.all != 0) {
 		shelf.disk_bytes = space.all;
-		shelf.free_bytes = space.free;
+		shelf.space = space;
 	}
 	if (shelf.file_bytes > 0 || vmq_shelf_get_room() < LITTLE_ROOM)
 		vmq_timer_set(shelf.timer, MEASURE_MS);
@@ -222,6 +235,12 @@ shelf_is_tight(void)
 	return shelf.is_tight;
 }
 
+bool
+shelf_lacks_inodes(void)
+{
+	return shelf.lacks_inodes;
+}
+
 /* ---- what it has ---- */
 
 static uint64_t
@@ -246,6 +265,7 @@ forget(Entry *entry)
 	uint64_t size = entry->size;
 
 	shelf.needed_bytes -= entry->is_spent ? 0 : size;
+	shelf.n_needed -= !entry->is_spent;
 	g_hash_table_remove(shelf.entries, entry);
 	return size;
 }
@@ -258,6 +278,8 @@ add_entry(const VmqSegmentName *name, uint64_t size, void *unused)
 	(void) unused;
 	if (g_hash_table_size(shelf.entries) == 0)
 		vmq_timer_set(scrub.timer, SCRUB_FIRST_MS);
+	shelf.n_files += find(name) == NULL;
+	shelf.n_needed++;
 	shelf.file_bytes += entry.size - forget(find(name));
 	shelf.needed_bytes += entry.size;
 	g_hash_table_add(shelf.entries, g_memdup2(&entry, sizeof(entry)));
@@ -272,6 +294,7 @@ shelf_set_spent(const VmqSegmentName *name, bool is_spent)
 		return;
 	entry->is_spent = is_spent;
 	shelf.needed_bytes += is_spent ? -entry->size : entry->size;
+	shelf.n_needed += is_spent ? -UINT64_C(1) : 1;
 	review_budget();
 }
 
@@ -324,7 +347,7 @@ finish_batch(void)
 		return;
 	segment_files_finish(shelf.folder, batch.files, batch.n);
 
-	Space space = measure();
+	Space space = space_measure(shelf.parent);
 
 	for (unsigned i = 0; i < batch.n; i++) {
 		Job *job = batch.jobs[i];
@@ -334,6 +357,7 @@ finish_batch(void)
 		job->space = space;
 		batch.bytes -= job->size;
 		job->space.free += batch.bytes; /* the later ones still count as coming */
+		job->space.n_free_inodes += batch.n - 1 - i;
 		vmq_invoke(0, on_done, job, on_done);
 	}
 	batch.n = 0;
@@ -343,7 +367,7 @@ static void
 work_on_put(void *data)
 {
 	Job  *job = data;
-	Space space = measure();
+	Space space = space_measure(shelf.parent);
 
 	for (unsigned i = 0; i < batch.n; i++)
 		if (segment_name_equal(&batch.files[i].name, &job->name))
@@ -355,6 +379,10 @@ work_on_put(void *data)
 	if (space.all != 0 && space.free < job->size + shelf.leave_bytes)
 		file->why = g_strdup_printf(
 			"%s: the journal needs the rest of the disk; free some space",
+			shelf.folder);
+	else if (space_count_files(&space, 0) == 0)
+		file->why = g_strdup_printf(
+			"%s: the journal needs the last inodes of the disk; " SPACE_INODES_REMEDY,
 			shelf.folder);
 	else
 		segment_file_begin(shelf.folder, file, job->bytes);
@@ -380,7 +408,7 @@ work_on_change(void *data)
 		                                  job->kind == JOB_REMOVE ? NULL : shelf.aside,
 		                                  &job->why);
 	}
-	job->space = measure();
+	job->space = space_measure(shelf.parent);
 }
 
 static void
@@ -438,8 +466,10 @@ account_read(const Job *job)
 	if (job->result == VMQ_SEGMENT_OK || entry == NULL || entry->n_puts > job->n_puts)
 		return;
 	vmq_counter_add(counters.errors, 1);
-	if (job->result == VMQ_SEGMENT_MISSING)
+	if (job->result == VMQ_SEGMENT_MISSING) {
 		shelf.file_bytes -= forget(entry);
+		shelf.n_files--;
+	}
 	review_budget();
 }
 
@@ -448,8 +478,10 @@ account_change(const Job *job)
 {
 	if (job->kind == JOB_PUT) {
 		shelf.coming_bytes -= job->size;
+		shelf.n_coming -= job->size != 0;
 	} else {
 		shelf.file_bytes -= job->size;
+		shelf.n_files -= job->size != 0;
 		shelf.going_bytes -= job->size;
 	}
 
@@ -544,6 +576,7 @@ vmq_shelf_put(const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, voi
 		job.size = size;
 		job.bytes = g_bytes_ref(file);
 		shelf.coming_bytes += size;
+		shelf.n_coming++;
 	}
 	add_job(&job);
 }
@@ -679,7 +712,7 @@ vmq_shelf_open(VmqHost *host, const char *path, VmqShelfKind kind, uint64_t max_
 	scrub.timer = vmq_timer_new(on_scrub_timer, NULL);
 	if (!segment_file_list(shelf.folder, true, add_entry, NULL, error))
 		return false;
-	note_space(measure());
+	note_space(space_measure(shelf.parent));
 	review_budget();
 	return true;
 }

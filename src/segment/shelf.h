@@ -12,9 +12,10 @@
 
 VmqShelfKind shelf_get_kind(void);
 
-/* As segments_get_disk_bytes() and segments_are_tight(). Any thread. */
+/* As the functions of store.h. Any thread. */
 uint64_t shelf_get_disk_bytes(void);
 bool     shelf_is_tight(void);
+bool     shelf_lacks_inodes(void);
 uint64_t shelf_get_used_bytes(void);
 
 /* Whether a segment awaits its removal. Does nothing if the shelf does not have it. */

@@ -88,6 +88,12 @@ segments_are_tight(void)
 	return shelf_is_tight();
 }
 
+bool
+segments_lack_inodes(void)
+{
+	return shelf_lacks_inodes();
+}
+
 /* ---- uses ---- */
 
 static void

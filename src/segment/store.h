@@ -19,6 +19,9 @@ uint64_t segments_get_disk_bytes(void);
 /* Whether nine tenths of the shelf are used, not counting what awaits removal. */
 bool segments_are_tight(void);
 
+/* The same for the files that the inodes of its disk allow. */
+bool segments_lack_inodes(void);
+
 uint64_t segments_get_used_bytes(void); /* of the shelf, likewise */
 
 /*

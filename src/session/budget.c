@@ -22,6 +22,9 @@
 #define MATTER_DIVISOR 16
 #define MAIN_DIVISOR   4
 
+/* A disk has this node's broadcasts, and copies of the same ones from other nodes: so many in all, at most. */
+#define BROADCAST_COPIES 3
+
 typedef struct {
 	atomic_bool      is_wanted; /* by the next tour */
 	_Atomic uint64_t debt;      /* since the last one */
@@ -33,9 +36,14 @@ typedef struct {
 	uint64_t unpaid;  /* less than a message, or than a segment */
 } Account;
 
+/* What one queue has of a budget. Only the disk tells broadcasts apart. */
+typedef struct {
+	uint64_t own, broadcast;
+} Load;
+
 /* One budget in a tour. */
 typedef struct {
-	GArray  *weights; /* of uint64_t; NULL: this tour is not about it */
+	GArray  *loads; /* NULL: this tour is not about it */
 	uint64_t debt, level, due;
 } Bill;
 
@@ -43,10 +51,18 @@ typedef struct {
 	Bill     bills[N_BUDGETS];
 	uint64_t n_steps;
 	uint64_t reclaimed;
+	uint64_t broadcast_bytes; /* for the disk, with each file counted once */
 	bool     is_cutting;
 } Tour;
 
 static Account accounts[N_BUDGETS];
+
+/* What one byte of a queue's broadcasts counts for, as the last tour of the disk has found. */
+static struct {
+	_Atomic float
+		weight; /* beside other queues: the largest load of broadcasts weighs as all do */
+	_Atomic float price; /* in debts: the loads of all queues add up to what is stored */
+} broadcasts = {1, 0};
 
 static struct {
 	atomic_bool is_on; /* one is under way, or the pause after it */
@@ -64,6 +80,9 @@ budget_get_limit(Budget budget)
 		                            ? "limits.memory_limit"
 		                            : RESERVE_NAME,
 		                    core.counters.dropped_memory};
+	if (budget == BUDGET_INODES)
+		return (DropReason){"the inodes of the disk of the plugin persist",
+		                    core.counters.dropped_all_queues_full};
 	if (budget == BUDGET_DISK && !segments_are_tight())
 		return (DropReason){"limits.queue_memory, as no segment can be written",
 		                    core.counters.dropped_all_queues_full};
@@ -74,6 +93,12 @@ budget_get_limit(Budget budget)
 }
 
 /* ---- who pays ---- */
+
+static bool
+is_of_disk(Budget budget)
+{
+	return budget == BUDGET_DISK || budget == BUDGET_INODES;
+}
 
 static bool
 uses_disk(const Session *session)
@@ -90,16 +115,50 @@ is_disk_used_up(void)
 	        queue_get_totals().bytes >= segments_get_used_bytes() / MAIN_DIVISOR);
 }
 
+static Load
+get_load(const Session *session, Budget budget)
+{
+	const Queue *queue = &session->queue;
+
+	if (budget == BUDGET_MEMORY)
+		return (Load){queue_size_in_memory(queue).bytes};
+	if (budget == BUDGET_MESSAGES)
+		return (Load){queue_size(queue).n};
+	if (budget == BUDGET_INODES)
+		return (Load){queue_count_small_files(queue)};
+	if (budget == BUDGET_DISK && !uses_disk(session))
+		return (Load){0};
+
+	uint64_t broadcast = budget == BUDGET_DISK ? queue_get_broadcast_bytes(queue) : 0;
+
+	return (Load){queue_size(queue).bytes - broadcast, broadcast};
+}
+
+static uint64_t
+get_weight(Load load)
+{
+	return load.own + (uint64_t) ((double) load.broadcast * broadcasts.weight);
+}
+
+static uint64_t
+get_price(Load load)
+{
+	return load.own + (uint64_t) ((double) load.broadcast * broadcasts.price);
+}
+
 static uint64_t
 weigh(const Session *session, Budget budget)
 {
-	if (budget == BUDGET_MEMORY)
-		return queue_size_in_memory(&session->queue).bytes;
-	if (budget == BUDGET_MESSAGES)
-		return queue_size(&session->queue).n;
-	if (budget == BUDGET_DISK && !uses_disk(session))
-		return 0;
-	return queue_size(&session->queue).bytes;
+	return get_weight(get_load(session, budget));
+}
+
+/* The price of a part of the load, which has `all` in the same unit. */
+static uint64_t
+get_price_of_part(Load load, uint64_t part, uint64_t all)
+{
+	if (load.broadcast == 0)
+		return part;
+	return (uint64_t) ((double) get_price(load) * (double) part / (double) MAX(all, 1));
 }
 
 static bool
@@ -146,6 +205,8 @@ is_used_up(const Session *session, Budget budget, size_t size)
 		return memory_is_exhausted();
 	if (budget == BUDGET_DISK)
 		return is_disk_used_up() && uses_disk(session);
+	if (budget == BUDGET_INODES)
+		return segments_lack_inodes() && uses_disk(session);
 
 	uint64_t most = get_total_limit(budget);
 
@@ -173,11 +234,15 @@ is_largest(const Session *session, Budget budget)
 {
 	uint64_t largest = accounts[budget].largest, weight = weigh(session, budget);
 	uint64_t all = budget == BUDGET_MESSAGES ? queue_get_totals().n : queue_get_totals().bytes;
-	bool     has_half = weight > 0 && 2 * weight >= all; /* that needs no tour */
+	Load     load = get_load(session, budget);
+	bool     has_half =
+		weight > 0 && 2 * (load.own + load.broadcast) >= all; /* that needs no tour */
 
+	if (budget == BUDGET_INODES && weight == 0)
+		return false;
 	return (has_half ||
 	        (is_recent(&accounts[budget], VALID_MS) && weight >= largest - largest / 8)) &&
-	       (session->outlet == NULL || session->n_dropped > 0 || budget == BUDGET_DISK ||
+	       (session->outlet == NULL || session->n_dropped > 0 || is_of_disk(budget) ||
 	        (budget == BUDGET_MEMORY && weight > MEMORY_SHORT_BYTES));
 }
 
@@ -189,52 +254,61 @@ tour_free(void *data)
 	Tour *tour = data;
 
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
-		g_clear_pointer(&tour->bills[budget].weights, g_array_unref);
+		g_clear_pointer(&tour->bills[budget].loads, g_array_unref);
 	g_free(tour);
 }
 
 static void
 weigh_for(Tour *tour, Session *session)
 {
+	if ((tour->bills[BUDGET_DISK].loads != NULL || tour->bills[BUDGET_INODES].loads != NULL) &&
+	    uses_disk(session))
+		tour->broadcast_bytes += queue_measure_broadcasts(&session->queue, &tour->n_steps);
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
-		uint64_t weight = weigh(session, budget);
+		Load load = get_load(session, budget);
 
-		if (tour->bills[budget].weights != NULL && weight > 0)
-			g_array_append_val(tour->bills[budget].weights, weight);
+		if (tour->bills[budget].loads != NULL && load.own + load.broadcast > 0)
+			g_array_append_val(tour->bills[budget].loads, load);
 	}
-	if (tour->bills[BUDGET_MEMORY].weights != NULL && queue_can_seal(&session->queue)) {
+	if (tour->bills[BUDGET_MEMORY].loads != NULL && queue_can_seal(&session->queue)) {
 		queue_seal_if_due(&session->queue);
 		tour->n_steps += queue_size_in_memory(&session->queue).n;
 	}
 }
 
-/* The weight of what the session would lose next, roughly. Its own weight is not 0. */
+/* The price of what the session would lose next, roughly. Its own weight is not 0. */
 static uint64_t
-weigh_piece(const Session *session, Budget budget)
+get_price_of_piece(const Session *session, Budget budget)
 {
-	if (budget == BUDGET_DISK && queue_has_segments(&session->queue))
-		return queue_inspect_segments(&session->queue).first_bytes;
-	return weigh(session, budget) / (budget == BUDGET_MEMORY
-	                                         ? queue_size_in_memory(&session->queue).n
-	                                         : weigh(session, BUDGET_MESSAGES));
+	const Queue *queue = &session->queue;
+	Load         load = get_load(session, budget);
+
+	if (budget == BUDGET_INODES)
+		return 1;
+	if (budget == BUDGET_DISK && queue_has_segments(queue))
+		return get_price_of_part(load, queue_inspect_segments(queue).first_bytes,
+		                         queue_size(queue).bytes);
+	return get_price(load) /
+	       (budget == BUDGET_MEMORY ? queue_size_in_memory(queue) : queue_size(queue)).n;
 }
 
 static void
 cut(Session *session, Budget budget, Bill *bill)
 {
-	bool     is_oldest = drops_take_oldest(session);
-	uint64_t weight;
+	bool is_oldest = drops_take_oldest(session);
 
-	while ((weight = weigh(session, budget)) > bill->level && !is_spared(session, budget) &&
-	       bill->due >= weigh_piece(session, budget)) {
+	while (weigh(session, budget) > bill->level && !is_spared(session, budget) &&
+	       bill->due >= MAX(get_price_of_piece(session, budget), 1)) {
 		QueueVictim victim = is_oldest ? QUEUE_OLDEST : QUEUE_NEWEST;
+		uint64_t    price = get_price(get_load(session, budget));
 
-		if (budget == BUDGET_DISK && queue_has_segments(&session->queue))
+		if (is_of_disk(budget) && queue_has_segments(&session->queue))
 			victim = is_oldest ? QUEUE_OLDEST_SEGMENT : QUEUE_NEWEST_SEGMENT;
 		else if (budget == BUDGET_MEMORY && queue_has_segments(&session->queue))
 			victim = QUEUE_NEWEST_IN_MEMORY;
 		drops_evict(session, victim, budget_get_limit(budget));
-		bill->due -= MIN(bill->due, weight - weigh(session, budget));
+		bill->due -=
+			MIN(bill->due, price - MIN(price, get_price(get_load(session, budget))));
 	}
 }
 
@@ -271,28 +345,33 @@ visit(void *data)
 	vmq_invoke(next % vmq_workers(), next < vmq_workers() ? visit : on_visited, tour, tour_free);
 }
 
+/* The price of what the loads weigh above the level. */
 static uint64_t
-sum_above(const GArray *weights, uint64_t level)
+sum_above(const GArray *loads, uint64_t level)
 {
 	uint64_t sum = 0;
 
-	for (guint i = 0; i < weights->len; i++)
-		sum += MAX(g_array_index(weights, uint64_t, i), level) - level;
+	for (guint i = 0; i < loads->len; i++) {
+		Load     load = g_array_index(loads, Load, i);
+		uint64_t weight = get_weight(load);
+
+		sum += get_price_of_part(load, MAX(weight, level) - level, weight);
+	}
 	return sum;
 }
 
 /* The highest level above which the queues have `due`. If that is 0, the weight of the largest. */
 static uint64_t
-find_level(const GArray *weights, uint64_t due)
+find_level(const GArray *loads, uint64_t due)
 {
 	uint64_t low = 0, high = 0;
 
-	for (guint i = 0; i < weights->len; i++)
-		high = MAX(high, g_array_index(weights, uint64_t, i));
+	for (guint i = 0; i < loads->len; i++)
+		high = MAX(high, get_weight(g_array_index(loads, Load, i)));
 	while (due > 0 && low < high) {
 		uint64_t middle = high - (high - low) / 2;
 
-		if (sum_above(weights, middle) >= due)
+		if (sum_above(loads, middle) >= due)
 			low = middle;
 		else
 			high = middle - 1;
@@ -301,12 +380,31 @@ find_level(const GArray *weights, uint64_t due)
 }
 
 static void
+rate_broadcasts(const GArray *loads, uint64_t stored)
+{
+	uint64_t own = 0, all = 0, largest = 0, used = segments_get_used_bytes();
+
+	for (guint i = 0; i < loads->len; i++) {
+		Load load = g_array_index(loads, Load, i);
+
+		own += load.own;
+		all += load.broadcast;
+		largest = MAX(largest, load.broadcast);
+	}
+
+	uint64_t with_copies = CLAMP(used - MIN(used, own), stored, BROADCAST_COPIES * stored);
+
+	broadcasts.weight = largest > 0 ? (float) MAX(with_copies, largest) / (float) largest : 1;
+	broadcasts.price = (float) stored / (float) MAX(all, 1);
+}
+
+static void
 reckon(Budget budget, Bill *bill, uint64_t reclaimed)
 {
 	Account *account = &accounts[budget];
-	uint64_t sum = sum_above(bill->weights, 0);
+	uint64_t sum = sum_above(bill->loads, 0);
 
-	if (!is_recent(account, budget == BUDGET_DISK ? DISK_VALID_MS : VALID_MS))
+	if (!is_recent(account, is_of_disk(budget) ? DISK_VALID_MS : VALID_MS))
 		account->ceiling = account->unpaid = 0;
 
 	/* The weights may include debts that were made during this tour. The next one collects these. */
@@ -317,7 +415,7 @@ reckon(Budget budget, Bill *bill, uint64_t reclaimed)
 	if (reclaimed > 0)
 		account->ceiling = sum - MIN(sum, reclaimed);
 	bill->due = MIN(debt + reclaimed, sum - MIN(sum, account->ceiling));
-	bill->level = find_level(bill->weights, bill->due);
+	bill->level = find_level(bill->loads, bill->due);
 	account->largest = bill->level;
 	account->weighed_ms = vmq_now_ms();
 }
@@ -333,8 +431,10 @@ on_visited(void *data)
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		Bill *bill = &tour->bills[budget];
 
-		if (bill->weights == NULL)
+		if (bill->loads == NULL)
 			continue;
+		if (!tour->is_cutting && budget == BUDGET_DISK)
+			rate_broadcasts(bill->loads, tour->broadcast_bytes);
 		if (!tour->is_cutting)
 			reckon(budget, bill, budget == BUDGET_MEMORY ? tour->reclaimed : 0);
 		accounts[budget].unpaid = bill->due;
@@ -360,8 +460,9 @@ begin_tour(void *unused)
 	(void) unused;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
 		if (atomic_exchange(&accounts[budget].is_wanted, false))
-			tour->bills[budget] = (Bill){g_array_new(FALSE, FALSE, sizeof(uint64_t)),
-			                             .debt = atomic_exchange(&accounts[budget].debt, 0)};
+			tour->bills[budget] =
+				(Bill){g_array_new(FALSE, FALSE, sizeof(Load)),
+			               .debt = atomic_exchange(&accounts[budget].debt, 0)};
 	tour->reclaimed = tours.reclaimed;
 	tours.reclaimed = 0;
 	if (!memory_is_exhausted()) /* the debt is forgiven */
@@ -395,7 +496,7 @@ is_all_free(size_t size)
 {
 	return reserve_level == RESERVE_FREE && !memory_is_pressed() &&
 	       !queue_is_total_exceeded(core_limits(), size) && !segments_are_tight() &&
-	       !cache_has_failed();
+	       !segments_lack_inodes() && !cache_has_failed();
 }
 
 Budget
@@ -427,16 +528,34 @@ is_burden(const Session *session)
 	        reserve_level == RESERVE_OVER);
 }
 
-void
-budget_charge(const Session *session, size_t size)
+/* A message comes to all queues of a worker in a row. The first one pays for it, and the others for their share. */
+static uint64_t
+get_debt(const Delivery *delivery, Budget budget)
 {
+	static _Thread_local const void *last;
+	bool is_repeated = delivery->msg == last && delivery_is_broadcast(delivery);
+
+	if (budget != BUDGET_DISK)
+		return budget == BUDGET_MESSAGES || budget == BUDGET_INODES
+		               ? 1
+		               : delivery_bytes(delivery);
+	last = delivery->msg;
+	return is_repeated ? get_price((Load){0, delivery_bytes(delivery)})
+	                   : delivery_bytes(delivery);
+}
+
+void
+budget_charge(const Session *session, const Delivery *delivery)
+{
+	size_t size = delivery_bytes(delivery);
+
 	if (G_LIKELY(is_all_free(size)))
 		return;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		if (!is_used_up(session, budget, size) ||
 		    (budget == BUDGET_MEMORY && is_spared(session, budget)))
 			continue;
-		accounts[budget].debt += budget == BUDGET_MESSAGES ? 1 : size;
+		accounts[budget].debt += get_debt(delivery, budget);
 		want_tour(budget);
 	}
 	if (memory_is_pressed() && goes_to_disk(session))

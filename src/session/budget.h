@@ -7,21 +7,31 @@
  * level. It cuts no more than the debt, and only as far as the queues together have grown. So a message that is soon
  * delivered costs nothing, and neither does a session that arrives or a limit that is lowered.
  *
+ * On the disk, all broadcasts (queue/sharing.h) together compete like one queue, as only all their queues together
+ * can free them. Inodes are a budget of their own, in which the queue with the most small segments is the largest.
+ *
  * Threads: the worker of the session.
  */
 #pragma once
 
 #include "session/drops.h"
 
-typedef enum { BUDGET_MEMORY, BUDGET_MESSAGES, BUDGET_BYTES, BUDGET_DISK, BUDGET_NONE } Budget;
+typedef enum {
+	BUDGET_MEMORY,
+	BUDGET_MESSAGES,
+	BUDGET_BYTES,
+	BUDGET_DISK,
+	BUDGET_INODES,
+	BUDGET_NONE
+} Budget;
 
 /* The budget that the session would have to pay for if it queued `size` more bytes. */
 Budget budget_find_exceeded(const Session *session, size_t size);
 
 DropReason budget_get_limit(Budget budget);
 
-/* The session is about to queue `size` more bytes, and has not paid for them. */
-void budget_charge(const Session *session, size_t size);
+/* The session is about to queue the delivery, and has not paid for it. */
+void budget_charge(const Session *session, const Delivery *delivery);
 
 /* Memory is needed: the queues of all workers are sealed if they can be. */
 void budget_seal_all(void);

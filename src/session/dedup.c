@@ -93,6 +93,12 @@ follows_written_use(const Session *session, const VmqMsg *msg)
 	const Delivery *delivery =
 		other != NULL ? queue_peek_in_memory(&other->queue, before.index) : NULL;
 
+	const InFlight *flight;
+
+	for (uint32_t i = 0; other != NULL && (delivery == NULL || delivery->msg != msg) &&
+	                     other->window.n <= FREE_DELIVERIES &&
+	                     (flight = window_next(&other->window, &i)) != NULL;)
+		delivery = &flight->delivery;
 	return delivery != NULL && delivery->msg == msg && delivery->is_written;
 }
 
@@ -147,6 +153,25 @@ dedup_resolve(Dedup *dedup, const ImageDelivery *stored)
 	     (is_lent && msg == content && loans_are_written())))
 		durable_copy(msg); /* then its content is not written again */
 	return msg;
+}
+
+void
+dedup_share(const Session *session, Delivery *delivery)
+{
+	if (delivery->is_shared || !intern_accepts(delivery->msg) ||
+	    session->window.n > FREE_DELIVERIES ||
+	    queue_size_in_memory(&session->queue).n >
+	            FREE_DELIVERIES + msg_bytes(delivery->msg) / BYTES_PER_DELIVERY)
+		return;
+
+	Dedup dedup = {.session = session, .occurrences = g_hash_table_new(NULL, NULL)};
+	g_autoptr(VmqMsg) content = delivery->msg;
+
+	delivery->msg = find_or_add(&dedup, content, true);
+	delivery->is_placed = true;
+	if (delivery->qos > 0 && follows_written_use(session, delivery->msg))
+		durable_copy(delivery->msg);
+	dedup_end(&dedup);
 }
 
 void

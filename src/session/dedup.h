@@ -26,5 +26,8 @@ void  dedup_end(Dedup *dedup);
  */
 VmqMsg *dedup_resolve(Dedup *dedup, const ImageDelivery *stored);
 
+/* The session is about to queue this delivery, whose message was just made from a segment. */
+void dedup_share(const Session *session, Delivery *delivery);
+
 /* About `n_queues` queues of this node wait for the message. Sessions that arrive later may share it. */
 void dedup_offer(VmqMsg *msg, unsigned n_queues);

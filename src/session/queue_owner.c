@@ -6,6 +6,7 @@
 #include "route/router.h"
 #include "run/worker.h"
 #include "session/dead_queue.h"
+#include "session/dedup.h"
 #include "session/drops.h"
 
 static Session *
@@ -94,4 +95,10 @@ fit(Queue *queue, Delivery *delivery)
 	return session_fit_delivery(get_session(queue), delivery);
 }
 
-const QueueOps session_queue_ops = {describe, find, on_change, on_lost, fit};
+static void
+share(Queue *queue, Delivery *delivery)
+{
+	dedup_share(get_session(queue), delivery);
+}
+
+const QueueOps session_queue_ops = {describe, find, on_change, on_lost, fit, share};

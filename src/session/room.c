@@ -296,7 +296,7 @@ make_way(Session *session, const Delivery *delivery)
 	Budget budget = budget_find_exceeded(session, size);
 
 	if (G_LIKELY(budget == BUDGET_NONE)) {
-		budget_charge(session, size);
+		budget_charge(session, delivery);
 		return limit;
 	}
 	limit = budget_get_limit(budget);
