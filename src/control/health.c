@@ -15,6 +15,8 @@
 #include "journal/journal.h"
 #include "net/certificates.h"
 #include "queue/stuck.h"
+#include "segment/space.h"
+#include "segment/store.h"
 
 #include <internal/control.h>
 #include <vibemq/loop.h>
@@ -186,9 +188,15 @@ check_resources(VmqHealth *health)
 	CertificateInfo owner;
 
 	if (journal_is_open() && (vmq_journal_is_full() || journal_is_stalled()))
-		vmq_health_report(health, VMQ_DEGRADED, "disk_full", "free some space",
+		vmq_health_report(health, VMQ_DEGRADED, "disk_full",
+		                  space_is_out_of_inodes() ? "free some inodes by removing files"
+		                                           : "free some space",
 		                  "the disk of the journal is full, so messages and sessions that "
 		                  "need it are refused");
+	else if (segments_lack_inodes())
+		vmq_health_report(health, VMQ_DEGRADED, "disk_full", SPACE_INODES_REMEDY,
+		                  "segments take nearly all inodes of the disk, so the queues with "
+		                  "the most small segments lose messages");
 	check_memory(health);
 	for (unsigned i = 0; certificates_get(i, &owner); i++)
 		if (owner.expires_s < 0)
