@@ -151,11 +151,11 @@ get_short_excess(uint64_t budget)
 	return get_excess(CACHE_SHORT, budget / 2 - MIN(shared, budget * 3 / 8));
 }
 
-/* A passing shortage is not worth that each queue reads them back. */
+/* A passing shortage is not worth that each of their queues reads them back. */
 static uint64_t
 get_shared_excess(void)
 {
-	return get_excess(CACHE_SHARED, get_usual_budget());
+	return get_excess(CACHE_SHARED, get_usual_budget() / 2);
 }
 
 CacheEntry *

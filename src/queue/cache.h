@@ -16,7 +16,7 @@ typedef enum {
 	CACHE_NONE,  /* it cannot be sealed, or is too short */
 	CACHE_LONG,  /* it is due at once */
 	CACHE_SHORT, /* the heaviest are due above half of the budget */
-	CACHE_SHARED, /* each would read its broadcasts back alone, so these are due only above the whole budget */
+	CACHE_SHARED, /* likewise, above another half: sealing one frees little until the others follow */
 	CACHE_WRITING, /* it is being sealed, or waits for the seal of another queue */
 	N_CACHE_KINDS,
 } CacheKind;

@@ -15,6 +15,8 @@ libqueue_la_SOURCES = src/queue/delivery.h src/queue/owner.h src/queue/state.h \
 	src/queue/unsealing.c src/queue/unsealing.h
 libqueue_la_LIBADD = libcore.la $(GLIB_LIBS)
 
+dist_check_SCRIPTS += tests/wire/shared_segments.py
+
 if HAVE_CHECK
 check_PROGRAMS += tests/unit/test-queue tests/unit/test-queue_model
 tests_unit_test_queue_SOURCES = tests/unit/test-queue.c

@@ -4,6 +4,7 @@
 
 #include "base/container.h"
 #include "core/durable.h"
+#include "journal/pool.h"
 #include "journal/steady.h"
 #include "queue/records.h"
 #include "queue/sharing.h"
@@ -93,6 +94,39 @@ sealed_make_delivery(const Segment *segment, Record message, const Record *recei
 
 /* ---- the list ---- */
 
+typedef struct {
+	GList   link; /* in Sealed.segments */
+	Segment segment;
+} Item;
+
+/* On the heap, each item would take a bit of a hole that a large message has left, and spoil it for the next. */
+static _Thread_local struct {
+	Pool    *pool; /* NULL: there are none */
+	uint64_t n;
+} items;
+
+static Segment *
+append(Sealed *sealed, const Segment *segment)
+{
+	if (items.n++ == 0)
+		items.pool = pool_new();
+
+	Item *item = pool_allocate(items.pool, sizeof(Item));
+
+	*item = (Item){{.data = &item->segment}, *segment};
+	g_queue_push_tail_link(&sealed->segments, &item->link);
+	return &item->segment;
+}
+
+static void
+remove_link(Sealed *sealed, GList *link)
+{
+	g_queue_unlink(&sealed->segments, link);
+	pool_release(items.pool, container_of(link, Item, link), sizeof(Item));
+	if (--items.n == 0)
+		g_clear_pointer(&items.pool, pool_free);
+}
+
 static void
 on_expiry(Timer *timer)
 {
@@ -150,10 +184,9 @@ sealed_add(QueueState *state, const Segment *segment, bool is_written)
 	if (g_hash_table_contains(sealed->names, &segment->name))
 		return;
 
-	Segment *own = g_memdup2(segment, sizeof(*segment));
+	Segment *own = append(sealed, segment);
 
 	g_hash_table_add(sealed->names, &own->name);
-	g_queue_push_tail(&sealed->segments, own);
 	count(sealed, own, 1);
 	sharing_hold(&own->name);
 	segment_use(&own->name);
@@ -168,13 +201,12 @@ sealed_free(QueueState *state)
 {
 	Sealed *sealed = g_steal_pointer(&state->sealed);
 
-	for (const GList *link = sealed->segments.head; link != NULL; link = link->next) {
+	for (GList *link; (link = sealed->segments.head) != NULL; remove_link(sealed, link)) {
 		count(sealed, link->data, -1);
 		sharing_drop(&((const Segment *) link->data)->name);
 	}
 	worker_stop_timer(worker_here(), &sealed->expiry);
 	g_hash_table_unref(sealed->names);
-	g_queue_clear_full(&sealed->segments, g_free);
 	g_clear_pointer(&sealed->stuck, stuck_remove);
 	g_free(sealed);
 }
@@ -198,8 +230,7 @@ shrink(QueueState *state, GList *link, const Segment *rest)
 	sharing_drop(&segment->name);
 	segment_release(&segment->name, segment->is_private);
 	g_hash_table_remove(sealed->names, &segment->name);
-	g_queue_delete_link(&sealed->segments, link);
-	g_free(segment);
+	remove_link(sealed, link);
 	if (sealed->segments.length == 0)
 		sealed_free(state);
 	else if (is_first)

@@ -47,7 +47,7 @@ typedef struct Unsealing {
 	uint64_t    portion_bytes;
 	uint64_t    portion_unit; /* with which the portion before has ended */
 	bool        is_wanted;    /* the next block */
-	bool        has_buffer;   /* it counts in `n_buffers` */
+	unsigned    n_buffers;    /* its part of all */
 	TurnTask    task;
 	Timer       pause;
 } Unsealing;
@@ -83,22 +83,22 @@ on_pause(Timer *timer)
 
 /* ---- memory ---- */
 
-/* Reads that are under way, and their blocks, on all workers. */
+/* Reads that are under way, and their blocks, on all workers. A large message counts for several. */
 static _Atomic unsigned n_buffers;
 
 static void
-count_buffer(Unsealing *unsealing, bool has_buffer)
+count_buffers(Unsealing *unsealing, unsigned n)
 {
-	if (has_buffer != unsealing->has_buffer)
-		n_buffers += has_buffer ? 1 : -1u;
-	unsealing->has_buffer = has_buffer;
+	if (n != unsealing->n_buffers)
+		n_buffers += n - unsealing->n_buffers;
+	unsealing->n_buffers = n;
 }
 
 static void
 drop_buffer(Unsealing *unsealing)
 {
 	g_clear_pointer(&unsealing->blocks, g_bytes_unref);
-	count_buffer(unsealing, false);
+	count_buffers(unsealing, 0);
 }
 
 /* Reading ahead gets only half of the buffers, as a client that hangs keeps its own. */
@@ -107,7 +107,7 @@ may_have_buffer(const Unsealing *unsealing)
 {
 	uint64_t half = cache_get_threshold() / 2 / VMQ_SEGMENT_READ_BYTES + 1;
 
-	return n_buffers - unsealing->has_buffer < (unsealing->is_wanted ? 2 * half : half);
+	return n_buffers - unsealing->n_buffers < (unsealing->is_wanted ? 2 * half : half);
 }
 
 /* ---- failures ---- */
@@ -180,7 +180,8 @@ on_read(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 	unsealing->position = read->position;
 	if (is_next(state, &read->position))
 		take_answer(unsealing, result, blocks, why);
-	count_buffer(unsealing, unsealing->blocks != NULL);
+	if (unsealing->blocks == NULL)
+		count_buffers(unsealing, 0);
 	go_on(unsealing);
 	if (result != VMQ_SEGMENT_OK)
 		state->finish_change(state->queue);
@@ -201,7 +202,8 @@ read_next(Unsealing *unsealing, const Segment *first)
 	               state_get_owner(unsealing->state).addr,
 	               {first->name, first->offset}};
 	unsealing->read = read;
-	count_buffer(unsealing, true);
+	count_buffers(unsealing,
+	              (unsigned) MAX(first->bytes / first->n / VMQ_SEGMENT_READ_BYTES, 1));
 	segment_read(&first->name, first->offset, on_read, read, g_free);
 }
 
@@ -215,7 +217,8 @@ push_deliveries(Unsealing *unsealing, Block *block, Segment *rest)
 	uint64_t    enough = unsealing->taken_bytes + unsealing->taken_bytes / SLOW_START_PART +
 	                  SLOW_START_BYTES;
 	uint32_t group = state_get_owner(state).group;
-	bool shares = state->queue->ops->share != NULL && sharing_count_holders(&rest->name) > 1;
+	bool     shares = state->queue->ops->share != NULL &&
+	              (rest->is_broadcast || sharing_count_holders(&rest->name) > 1);
 	Record   message, receiver;
 
 	for (uint32_t i = 0; rest->n > 0 && block_next(block, &message, &receiver); i++) {
@@ -303,7 +306,7 @@ on_task(TurnTask *task)
 	const Segment *first = sealed_get_first(state);
 
 	g_assert(first != NULL && unsealing->read == NULL);
-	if (!(unsealing->is_wanted && unsealing->has_buffer) && !may_have_buffer(unsealing)) {
+	if (!(unsealing->is_wanted && unsealing->n_buffers > 0) && !may_have_buffer(unsealing)) {
 		drop_buffer(unsealing);
 		if (unsealing->is_wanted)
 			pause_for(unsealing, g_random_int_range(1, MEMORY_PAUSE_MS));
