@@ -1,5 +1,6 @@
 # tests/sim: whole brokers in lock step. The simulator of the failover agent is in plugins/cluster/store/local.mk.
 dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queues.py
+dist_check_SCRIPTS += tests/sim/firmware.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
 	tests/sim/story.py tests/sim/world.py
 
@@ -21,3 +22,9 @@ tests_sim_no_throttle_la_SOURCES = tests/sim/no_throttle.c
 tests_sim_no_throttle_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
 tests_sim_no_throttle_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
 tests_sim_no_throttle_la_LIBADD = $(GLIB_LIBS)
+
+check_LTLIBRARIES += tests/sim/no_sharing.la
+tests_sim_no_sharing_la_SOURCES = tests/sim/no_sharing.c
+tests_sim_no_sharing_la_CFLAGS = $(tests_sim_lockstep_la_CFLAGS)
+tests_sim_no_sharing_la_LDFLAGS = $(tests_sim_lockstep_la_LDFLAGS)
+tests_sim_no_sharing_la_LIBADD = $(GLIB_LIBS)
