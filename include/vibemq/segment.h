@@ -2,8 +2,8 @@
 /*
  * segment.h - where the middle of a long queue is kept
  *
- * A segment is an immutable file with a random name, and with some MiB of the messages of one queue. The
- * journal has only its name. Every copy that passes its checksums is right, wherever it is found.
+ * A segment is an immutable file with a random name, and with some MiB of the messages of one or more
+ * queues. The journal has only its name. Every copy that passes its checksums is right, wherever it is found.
  *
  * The *shelf* is the place for segments on this node's disk. A plugin that connects nodes can put
  * itself between the queues and the shelf, and then keeps copies on the shelves of several nodes.
