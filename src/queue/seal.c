@@ -76,12 +76,20 @@ copy_piece(Seal *seal, const Resident *resident, const Piece *piece)
 	}
 }
 
+static Tail
+get_tail(const QueueState *state)
+{
+	return (Tail){&state->resident, state->sealed != NULL ? state->sealed->names : NULL,
+	              state_get_owner(state).group != 0};
+}
+
 Seal *
 seal_new(const QueueState *state, uint64_t most_bytes)
 {
 	QueueOwner      owner = state_get_owner(state);
 	const Resident *resident = &state->resident;
-	Piece           piece = sharing_plan(state, most_bytes, -steady_skew_ms());
+	Tail            tail = get_tail(state);
+	Piece           piece = sharing_plan(&tail, most_bytes, -steady_skew_ms());
 
 	if (piece.kind == PIECE_COMING)
 		return NULL;
@@ -91,11 +99,12 @@ seal_new(const QueueState *state, uint64_t most_bytes)
 	*seal = (Seal){.ops = state->queue->ops,
 	               .addr = owner.addr,
 	               .kind = piece.kind,
-	               .segment = piece.range,
+	               .segment = {piece.place.name, piece.place.offset, piece.place.n_skipped,
+	                           .own_id = piece.place.own_id, .shift_ms = piece.place.shift_ms,
+	                           .is_private = true},
 	               .deliveries = g_array_new(FALSE, FALSE, sizeof(Delivery)),
 	               .group = owner.group != 0 ? g_strdup(owner.name) : NULL};
-	seal->segment.oldest_ms = steady_now_ms() - piece.range.shift_ms;
-	seal->segment.is_private = true;
+	seal->segment.oldest_ms = steady_now_ms() - piece.place.shift_ms;
 	seal->segment.is_broadcast = piece.broadcast_bytes > piece.bytes / 2;
 	seal->segment.has_company = piece.kind != PIECE_OWN;
 	for (uint32_t i = piece.first; i < piece.end; i++)
@@ -108,11 +117,12 @@ seal_new(const QueueState *state, uint64_t most_bytes)
 uint64_t
 seal_add_filler(Seal *seal, const QueueState *other, uint64_t most_bytes, uint32_t *n_steps)
 {
+	Tail  tail = get_tail(other);
 	Piece filler;
 
 	g_assert(seal->kind == PIECE_FILLER);
-	if (state_get_owner(other).group != 0 ||
-	    !sharing_add_filler(&seal->segment.name, other, most_bytes, n_steps, &filler))
+	if (tail.is_of_group ||
+	    !sharing_add_filler(&seal->segment.name, &tail, most_bytes, n_steps, &filler))
 		return 0;
 	copy_piece(seal, &other->resident, &filler);
 	return filler.bytes;

@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "queue/sealed.h"
 #include "queue/sharing.h"
 
 typedef struct {
@@ -21,14 +22,6 @@ typedef struct {
 	char           *group; /* NULL: the queue is a client's */
 	GBytes         *file;
 } Seal;
-
-/* A member must be able to give the messages of its groups back at once. */
-static inline bool
-seal_accepts(const Delivery *delivery, bool is_of_group)
-{
-	return !delivery->is_ahead && !delivery->is_undecided &&
-	       (!delivery->is_shared || is_of_group);
-}
 
 /* For the piece that sharing_plan() chooses. NULL: that is PIECE_COMING. */
 Seal *seal_new(const QueueState *state, uint64_t most_bytes);

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "core/durable.h"
 #include "queue/cache.h"
-#include "queue/seal.h"
+#include "queue/owner.h"
 #include "run/lock.h"
 #include "segment/block.h"
 #include "segment/file.h"
@@ -156,9 +156,9 @@ list_file(File *file, unsigned n_queues, int64_t shift_ms)
 
 /* The index of the first sealable delivery from `i` on, or the number of all. */
 static uint32_t
-skip(const QueueState *state, uint32_t i)
+skip(const Tail *tail, uint32_t i)
 {
-	while (i < state->resident.n && !seal_accepts(resident_at(&state->resident, i), false))
+	while (i < tail->resident->n && !seal_accepts(resident_at(tail->resident, i), false))
 		i++;
 	return i;
 }
@@ -176,12 +176,12 @@ digest_ids(const Delivery *delivery)
 }
 
 static void
-list_piece(Listing *listing, const QueueState *state, const Piece *piece)
+list_piece(Listing *listing, const Tail *tail, const Piece *piece)
 {
 	Row *rows = g_new(Row, piece->end - piece->first), *row = rows;
 
-	for (uint32_t i = piece->first; i < piece->end; i = skip(state, i + 1), row++) {
-		const Delivery *delivery = resident_at(&state->resident, i);
+	for (uint32_t i = piece->first; i < piece->end; i = skip(tail, i + 1), row++) {
+		const Delivery *delivery = resident_at(tail->resident, i);
 
 		*row = (Row){.name = durable_name(delivery->msg),
 		             .ids = digest_ids(delivery),
@@ -218,14 +218,14 @@ typedef struct {
 } Range;
 
 static Range
-compare(const QueueState *state, uint32_t i, const Row *row)
+compare(const Tail *tail, uint32_t i, const Row *row)
 {
-	uint64_t ids = digest_ids(resident_at(&state->resident, i));
+	uint64_t ids = digest_ids(resident_at(tail->resident, i));
 	Range    range = {row, i,
 	                  .own_id = ids != row->ids && ids < UINT32_MAX ? (uint32_t) ids + 1 : 0};
 
-	for (; range.end < state->resident.n && !range.ends_piece; row++) {
-		const Delivery *delivery = resident_at(&state->resident, range.end);
+	for (; range.end < tail->resident->n && !range.ends_piece; row++) {
+		const Delivery *delivery = resident_at(tail->resident, range.end);
 
 		if (delivery->msg->name != row->name || delivery->qos != row->qos ||
 		    delivery->retain != row->retain ||
@@ -233,24 +233,24 @@ compare(const QueueState *state, uint32_t i, const Row *row)
 			break;
 		range.bytes += delivery_bytes(delivery);
 		range.ends_piece = row->ends_piece;
-		range.end = skip(state, range.end + 1);
+		range.end = skip(tail, range.end + 1);
 	}
 	return range;
 }
 
 /* The longest one from `i` on, in a file that the queue does not have yet. */
 static Range
-find_range(const QueueState *state, uint32_t i)
+find_range(const Tail *tail, uint32_t i)
 {
-	const Row *row = find_row(resident_at(&state->resident, i)->msg);
+	const Row *row = find_row(resident_at(tail->resident, i)->msg);
 	Range      best = {.end = i};
 
 	for (unsigned n = 0; row != NULL && n < MAX_CANDIDATES; row = row->older, n++) {
-		if (state->sealed != NULL &&
-		    g_hash_table_contains(state->sealed->names, &row->listing->file->name))
+		if (tail->names != NULL &&
+		    g_hash_table_contains(tail->names, &row->listing->file->name))
 			continue;
 
-		Range range = compare(state, i, row);
+		Range range = compare(tail, i, row);
 
 		if (range.bytes > best.bytes)
 			best = range;
@@ -269,20 +269,20 @@ is_worth_a_cut(uint64_t bytes, uint64_t bytes_of_all)
  * `next` is set to the first index that may.
  */
 static bool
-begins_piece(const QueueState *state, uint32_t i, bool is_behind_broadcasts, uint32_t *next)
+begins_piece(const Tail *tail, uint32_t i, bool is_behind_broadcasts, uint32_t *next)
 {
 	uint64_t bytes = 0, bytes_of_all = 0;
 
 	if (is_behind_broadcasts) {
-		Range range = find_range(state, i);
+		Range range = find_range(tail, i);
 
 		*next = range.end;
 		return range.row != NULL &&
 		       is_worth_a_cut(range.bytes, range.bytes * range.row->listing->n_queues);
 	}
-	for (*next = i; *next < state->resident.n && !is_worth_a_cut(bytes, bytes_of_all);
-	     *next = skip(state, *next + 1)) {
-		const Delivery *delivery = resident_at(&state->resident, *next);
+	for (*next = i; *next < tail->resident->n && !is_worth_a_cut(bytes, bytes_of_all);
+	     *next = skip(tail, *next + 1)) {
+		const Delivery *delivery = resident_at(tail->resident, *next);
 		uint64_t        n_queues = count_queues(delivery->msg);
 
 		if (n_queues == 1)
@@ -294,21 +294,21 @@ begins_piece(const QueueState *state, uint32_t i, bool is_behind_broadcasts, uin
 }
 
 static Piece
-plan_file(const QueueState *state, uint32_t first, uint64_t most_bytes)
+plan_file(const Tail *tail, uint32_t first, uint64_t most_bytes)
 {
 	Piece    piece = {PIECE_BROADCAST, first, first};
 	uint32_t next = first + 1;
 
-	for (; piece.end < state->resident.n && piece.bytes < most_bytes;
-	     piece.end = skip(state, piece.end + 1)) {
-		const Delivery *delivery = resident_at(&state->resident, piece.end);
+	for (; piece.end < tail->resident->n && piece.bytes < most_bytes;
+	     piece.end = skip(tail, piece.end + 1)) {
+		const Delivery *delivery = resident_at(tail->resident, piece.end);
 		bool            is_broadcast = count_queues(delivery->msg) > 1;
 		bool            has_only_broadcasts = piece.kind == PIECE_BROADCAST;
 
 		if (!is_broadcast && has_only_broadcasts && piece.bytes >= QUEUE_SEAL_LEAST_BYTES)
 			break;
 		if (is_broadcast && piece.end >= next &&
-		    begins_piece(state, piece.end, has_only_broadcasts, &next)) {
+		    begins_piece(tail, piece.end, has_only_broadcasts, &next)) {
 			if (!has_only_broadcasts && piece.bytes < FILLER_BYTES)
 				piece.kind = PIECE_FILLER;
 			break;
@@ -369,43 +369,43 @@ plan_join(uint32_t first, const Range *range)
 
 /* Each job of a group has the group's name in its record, so no other queue could read the file. */
 static Piece
-plan_jobs(const QueueState *state, uint64_t most_bytes)
+plan_jobs(const Tail *tail, uint64_t most_bytes)
 {
 	Piece piece = {PIECE_OWN};
 
-	for (; piece.end < state->resident.n && piece.bytes < most_bytes; piece.end++)
-		if (seal_accepts(resident_at(&state->resident, piece.end), true))
-			piece.bytes += delivery_bytes(resident_at(&state->resident, piece.end));
+	for (; piece.end < tail->resident->n && piece.bytes < most_bytes; piece.end++)
+		if (seal_accepts(resident_at(tail->resident, piece.end), true))
+			piece.bytes += delivery_bytes(resident_at(tail->resident, piece.end));
 	return piece;
 }
 
 /* ---- these take the lock ---- */
 
 Piece
-sharing_plan(const QueueState *state, uint64_t most_bytes, int64_t shift_ms)
+sharing_plan(const Tail *tail, uint64_t most_bytes, int64_t shift_ms)
 {
-	bool     is_of_group = state_get_owner(state).group != 0;
-	uint32_t first = is_of_group ? 0 : skip(state, 0);
+	uint32_t first = tail->is_of_group ? 0 : skip(tail, 0);
 	Piece    piece;
 
 	lock_take(&table.lock);
 
-	Range range = is_of_group ? (Range){0} : find_range(state, first);
+	Range range = tail->is_of_group ? (Range){0} : find_range(tail, first);
 
 	if (is_worth_joining(&range)) {
 		piece = plan_join(first, &range);
 	} else {
-		piece = is_of_group ? plan_jobs(state, most_bytes)
-		                    : plan_file(state, first, most_bytes);
-		piece.range = (Segment){.name = segment_name_new(), .shift_ms = shift_ms};
+		piece = tail->is_of_group ? plan_jobs(tail, most_bytes)
+		                          : plan_file(tail, first, most_bytes);
+		piece.place.name = segment_name_new();
+		piece.place.shift_ms = shift_ms;
 
-		File    *file = hold(&piece.range.name);
-		unsigned n_queues = count_queues(resident_at(&state->resident, first)->msg);
+		File    *file = hold(&piece.place.name);
+		unsigned n_queues = count_queues(resident_at(tail->resident, first)->msg);
 
 		if (piece.kind != PIECE_OWN) {
 			list_file(file, piece.kind == PIECE_BROADCAST ? MAX(n_queues, 2) : 1,
 			          shift_ms);
-			list_piece(file->listing, state, &piece);
+			list_piece(file->listing, tail, &piece);
 		}
 	}
 	lock_release(&table.lock);
@@ -413,29 +413,29 @@ sharing_plan(const QueueState *state, uint64_t most_bytes, int64_t shift_ms)
 }
 
 bool
-sharing_add_filler(const VmqSegmentName *name, const QueueState *state, uint64_t most_bytes,
+sharing_add_filler(const VmqSegmentName *name, const Tail *tail, uint64_t most_bytes,
                    uint32_t *n_steps, Piece *filler)
 {
-	*filler = (Piece){PIECE_BROADCAST, .end = skip(state, 0)};
+	*filler = (Piece){PIECE_BROADCAST, .end = skip(tail, 0)};
 	lock_take(&table.lock);
 
 	Listing *listing = find_file(name)->listing;
 
-	while (filler->kind == PIECE_BROADCAST && filler->end<state->resident.n && * n_steps> 0) {
+	while (filler->kind == PIECE_BROADCAST && filler->end<tail->resident->n && * n_steps> 0) {
 		uint32_t first = filler->end;
-		Range    range = find_range(state, first);
+		Range    range = find_range(tail, first);
 
 		if (is_worth_joining(&range))
 			filler->end = range.end;
 		else
-			*filler = plan_file(state, first, most_bytes);
+			*filler = plan_file(tail, first, most_bytes);
 		*n_steps -= MIN(*n_steps, filler->end - first);
 	}
 
 	bool is_added = listing != NULL && filler->kind == PIECE_FILLER;
 
 	if (is_added)
-		list_piece(listing, state, filler);
+		list_piece(listing, tail, filler);
 	lock_release(&table.lock);
 	return is_added;
 }

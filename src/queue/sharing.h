@@ -13,7 +13,9 @@
  */
 #pragma once
 
-#include "queue/sealed.h"
+#include "queue/resident.h"
+
+#include <vibemq/segment.h>
 
 /* From so many references on, a message is a broadcast. */
 #define SHARING_LEAST_REFS 4
@@ -30,6 +32,21 @@ unsigned sharing_count_holders(const VmqSegmentName *name);
 
 /* ---- pieces ---- */
 
+/* A member must be able to give the messages of its groups back at once. */
+static inline bool
+seal_accepts(const Delivery *delivery, bool is_of_group)
+{
+	return !delivery->is_ahead && !delivery->is_undecided &&
+	       (!delivery->is_shared || is_of_group);
+}
+
+/* What this file needs to know of a queue. */
+typedef struct {
+	const Resident *resident;
+	GHashTable     *names; /* of its segments; NULL: it has none */
+	bool            is_of_group;
+} Tail;
+
 typedef enum {
 	PIECE_OWN,    /* it needs a file */
 	PIECE_FILLER, /* likewise, but a broadcast has cut it so short that others fit beside it */
@@ -42,20 +59,26 @@ typedef struct {
 	PieceKind kind;
 	uint32_t  first, end; /* it has the sealable deliveries between these indexes in memory */
 	uint64_t  bytes, broadcast_bytes;
-	Segment   range; /* if it is in a file: name, offset, n_skipped, shift_ms and own_id */
+
+	/* Its place in the file, as in Segment. */
+	struct {
+		VmqSegmentName name;
+		uint32_t       offset, n_skipped, own_id;
+		int64_t        shift_ms;
+	} place;
 } Piece;
 
 /*
  * Chooses the next piece of a queue that has a sealable delivery; its last delivery may exceed `most_bytes`. Unless
- * it is PIECE_COMING, the caller then holds its file, whose name is in `range`. A new one has this `shift_ms`.
+ * it is PIECE_COMING, the caller then holds its file, whose name is in `place`. A new one has this `shift_ms`.
  */
-Piece sharing_plan(const QueueState *state, uint64_t most_bytes, int64_t shift_ms);
+Piece sharing_plan(const Tail *tail, uint64_t most_bytes, int64_t shift_ms);
 
 /*
  * Adds the queue's first filler that is in no file yet to the file of another filler, behind what that has.
  * Each delivery that it looks at takes one of `n_steps`. Returns false if it finds none.
  */
-bool sharing_add_filler(const VmqSegmentName *name, const QueueState *state, uint64_t most_bytes,
+bool sharing_add_filler(const VmqSegmentName *name, const Tail *tail, uint64_t most_bytes,
                         uint32_t *n_steps, Piece *filler);
 
 /* A listed file is safe, with each delivery in the block at this offset; NULL: it has failed. */
