@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """clients.py - simulated clients of MQTT 5.0, which reconnect, resend, and tell the ledger what they see"""
+import collections
 import itertools
 import math
 
 from lib import packet as p
-from sim.ledger import Subscription
+from sim.ledger import Ledger, Subscription
 from sim.network import CLIENT_PORT, CLIENTS, End
 
 CONNECT_TIMEOUT = 4000
@@ -207,3 +208,41 @@ class SlowClient(Client):
     def on_publish(self, packet):
         connection, self.busy_until = self.connection, max(self.busy_until, self.world.now) + WORK
         self.world.at(self.busy_until, lambda: self.connection is connection and Client.on_publish(self, packet))
+
+
+class QuietClient:
+    """A publisher at the node `source` and a connected, persistent subscriber at `target`, with their own topic.
+
+    It has its own ledger, so it adds nothing to that of a story. The constructor returns when it has subscribed.
+    Only with QoS 2 does each delivery wait for the journal.
+    """
+
+    def __init__(self, world, source, target, name="quiet", interval=500, size=100, qos=2):
+        self.world, self.topic, self.interval, self.size = world, name + "/readings", interval, size
+        self.ledger, self.is_over = Ledger(), False
+        self.unsent, self.due = collections.deque(), {}     # when a message should have been sent
+        self.publisher = Client(world, self.ledger, name + "-publisher", qos, False, home=source)
+        self.subscriber = reader = Client(world, self.ledger, name + "-subscriber", qos, False, home=target)
+        reader.on_online = lambda: reader.subscribe(self.topic)
+        assert world.run_until(lambda: self.publisher.is_online and reader.subscriptions and not reader.asked,
+                               60000, 50), name + " cannot subscribe"
+        self.act()
+
+    def act(self):
+        if not self.is_over:
+            self.unsent.append(self.world.now)
+        while self.unsent and self.publisher.is_online and len(self.publisher.in_flight) < WINDOW:
+            self.publisher.publish(self.topic, self.size)
+            self.due[self.ledger.messages[-1]] = self.unsent.popleft()
+        if self.unsent or not self.is_over:
+            self.world.after(self.interval, self.act)
+
+    def stop(self):
+        self.is_over = True
+
+    def longest_delay(self, since=0):
+        """Of the messages that were due at `since` or later. One that has not arrived counts until now."""
+        assert not self.ledger.faults, self.ledger.faults
+        now, arrived = self.world.now, self.ledger.received[self.subscriber.reader()]
+        return max([arrived.get(message, now) - due for message, due in self.due.items() if due >= since] +
+                   [now - due for due in self.unsent if due >= since])

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define MAX_THREADS 64
@@ -21,6 +22,13 @@
 #define LOCK_ODDS   4
 #define MAX_SPINS   1000
 #define HANG_MS     10
+#define MAX_FDS     4096
+
+/* A slow sync notices so soon that the story has changed the disk. */
+#define DISK_LOOK_MS 100
+
+/* Files that are synced at the same time take turns, with so much each. */
+#define DISK_TURN_BYTES INT64_C(65536)
 
 typedef struct {
 	pthread_t id;
@@ -40,6 +48,9 @@ static unsigned n_threads = 1;
 static Thread  *running = threads;
 static int      max_stall_ms;
 static unsigned n_spins; /* since a thread has waited */
+
+static int64_t unsynced_bytes[MAX_FDS];
+static int64_t disk_busy_until_us;
 
 static _Thread_local unsigned n_locks;
 static _Thread_local bool     has_read; /* from a socket, since it has slept */
@@ -276,18 +287,62 @@ REPLACED(int, ppoll, struct pollfd *fds, nfds_t n_fds, const struct timespec *ti
 REPLACED(ssize_t, pwrite, int fd, const void *bytes, size_t size, long offset)
 {
 	hang("LOCKSTEP_DISK_HANGS");
+	unsynced_bytes[fd % MAX_FDS] += (int64_t) size;
 	return real_pwrite()(fd, bytes, size, offset);
 }
 
 REPLACED(ssize_t, pwrite64, int fd, const void *bytes, size_t size, int64_t offset)
 {
 	hang("LOCKSTEP_DISK_HANGS");
+	unsynced_bytes[fd % MAX_FDS] += (int64_t) size;
 	return real_pwrite64()(fd, bytes, size, offset);
 }
 
-/* The disk takes some time, and loses nothing that was written. */
-REPLACED(int, fdatasync, G_GNUC_UNUSED int fd)
+typedef struct {
+	int64_t sync_ms;
+	int64_t bytes_per_ms; /* 0: no limit */
+} DiskSpeed;
+
+/* Node.set_disk() writes this file. */
+static DiskSpeed
+get_disk_speed(void)
 {
+	const char      *path = g_getenv("LOCKSTEP_DISK_SPEED");
+	g_autofree char *text = NULL;
+	DiskSpeed        speed = {0};
+	char            *rest;
+
+	if (path != NULL && access(path, F_OK) == 0 &&
+	    g_file_get_contents(path, &text, NULL, NULL)) {
+		speed.sync_ms = g_ascii_strtoll(text, &rest, 10);
+		speed.bytes_per_ms = g_ascii_strtoll(rest, NULL, 10);
+	}
+	return speed;
+}
+
+static void
+await_slow_disk(int64_t n_bytes)
+{
+	int64_t   began_ms = lockstep_now_ms();
+	DiskSpeed speed = get_disk_speed();
+
+	for (; lockstep_now_ms() < began_ms + speed.sync_ms; speed = get_disk_speed())
+		await_event(NULL, MIN(began_ms + speed.sync_ms, lockstep_now_ms() + DISK_LOOK_MS));
+	for (; n_bytes > 0 && speed.bytes_per_ms > 0; n_bytes -= DISK_TURN_BYTES) {
+		disk_busy_until_us = MAX(disk_busy_until_us, lockstep_now_ms() * 1000) +
+		                     MIN(n_bytes, DISK_TURN_BYTES) * 1000 / speed.bytes_per_ms;
+		await_event(NULL, disk_busy_until_us / 1000);
+		speed = get_disk_speed();
+	}
+}
+
+/* The disk takes some time, and loses nothing that was written. */
+REPLACED(int, fdatasync, int fd)
+{
+	int64_t n_bytes = unsynced_bytes[fd % MAX_FDS];
+
+	unsynced_bytes[fd % MAX_FDS] = 0;
+	await_slow_disk(n_bytes);
 	await_event(NULL, lockstep_now_ms() + g_random_int_range(0, MAX_SYNC_MS + 1));
 	stall_sometimes();
 	return 0;
@@ -302,11 +357,17 @@ is_of_segments(int fd)
 	return path != NULL && strstr(path, "/segments") != NULL;
 }
 
-/* Only segments are slow, since a slow journal would hold publishers back by itself. */
+/*
+ * A file that gets this call was written as a whole. The variable slows only segments, since a slow
+ * journal would hold publishers back by itself.
+ */
 REPLACED(int, fsync, int fd)
 {
 	const char *most = g_getenv("LOCKSTEP_SEGMENT_SYNC_MS");
+	struct stat status;
 
+	unsynced_bytes[fd % MAX_FDS] =
+		fstat(fd, &status) == 0 && S_ISREG(status.st_mode) ? status.st_size : 0;
 	if (most != NULL && is_of_segments(fd))
 		await_event(NULL, lockstep_now_ms() +
 		                          g_random_int_range(

@@ -122,6 +122,7 @@ class Node:
             file.write(yaml(self.settings))
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         environment = dict(self.world.environment, LOCKSTEP_DISK_HANGS=self.path + ".disk",
+                           LOCKSTEP_DISK_SPEED=self.path + ".speed",
                            LOCKSTEP_WORKER_HANGS=self.path + ".worker", LOCKSTEP_TURN_HANGS=self.path + ".turn")
         with theirs:
             self.pid = os.posix_spawn(
@@ -150,6 +151,12 @@ class Node:
         os.mkdir(self.path + "." + part)
         yield
         os.rmdir(self.path + "." + part)
+
+    def set_disk(self, sync=0, mb_per_s=0):
+        """From now on, each sync takes `sync` longer, and all files together are written at this rate (0: any)."""
+        self.world.note("%s: a sync takes %d ms, at %s MB/s", self.name, sync, mb_per_s or "any")
+        with open(self.path + ".speed", "w", encoding="ascii") as file:
+            file.write("%d %d" % (sync, mb_per_s * 1000))
 
     def wake(self, time=0):
         time = max(time, self.world.now)
