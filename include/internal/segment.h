@@ -4,6 +4,9 @@
 
 #include <vibemq/segment.h>
 
+/* The folder of `persist`, in which the shelf is; NULL: there is none. */
+VMQ_EXPORT const char *vmq_shelf_get_parent(void);
+
 /* In whole blocks of the disk; 0: the shelf does not have it. */
 VMQ_EXPORT uint64_t vmq_shelf_get_size(const VmqSegmentName *name);
 

@@ -723,6 +723,12 @@ vmq_shelf_exists(void)
 	return shelf.exists;
 }
 
+const char *
+vmq_shelf_get_parent(void)
+{
+	return shelf.parent;
+}
+
 VmqShelfKind
 shelf_get_kind(void)
 {
