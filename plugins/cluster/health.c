@@ -199,6 +199,19 @@ check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 }
 
 static void
+check_disks(const Agent *agent, const Map *map, VmqHealth *health)
+{
+	for (unsigned i = 0; i < map->n_members; i++)
+		if (agent_does_disk_stay_slow(agent, &map->members[i]))
+			vmq_health_report(
+				health, VMQ_DEGRADED, "disk_slow",
+				"check that disk, or stop that node; meanwhile replicas and "
+				"segments go to other disks if they can",
+				"the disk of %s is much slower than the others",
+				map->members[i].name);
+}
+
+static void
 check(void *state, VmqHealth *health)
 {
 	const Cluster *cluster = state;
@@ -220,6 +233,7 @@ check(void *state, VmqHealth *health)
 		                  "upgrade it, and give it the options of the others",
 		                  "%s has no cluster map, so nothing fails over",
 		                  member_get_old_node(cluster->member));
+	check_disks(agent, agent_get_map(agent), health);
 	check_journals(cluster, agent, agent_get_map(agent), health);
 	check_segments(cluster, agent, health);
 }

@@ -90,6 +90,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/failover/absent.c plugins/cluster/failover/absent.h \
 	plugins/cluster/failover/adoption.c plugins/cluster/failover/adoption.h \
 	plugins/cluster/failover/backlogs.c plugins/cluster/failover/backlogs.h \
+	plugins/cluster/failover/disk_watch.c plugins/cluster/failover/disk_watch.h \
 	plugins/cluster/failover/channel.c plugins/cluster/failover/channel.h \
 	plugins/cluster/failover/contacts.c plugins/cluster/failover/contacts.h \
 	plugins/cluster/failover/drain.c plugins/cluster/failover/drain.h \

@@ -84,6 +84,7 @@ post(Event event)
 {
 	event.at_ms = world.now_ms + (world.is_rough && world_draw(3) == 0 ? world_draw(900) : 0);
 	event.at_ms += event.kind == EVENT_MESSAGE ? world.delay_ms : 0;
+	event.at_ms += event.kind == EVENT_STORE ? find_process(event.process)->store_ms : 0;
 	g_array_append_val(events, event);
 }
 
@@ -181,8 +182,22 @@ has_spare_room(void *data, G_GNUC_UNUSED uint64_t n_bytes)
 	return !((const Node *) data)->is_nearly_full;
 }
 
-static const DepotOps ops = {on_send, on_find,    on_load,     on_store, on_remove,     on_sync,
-                             on_wake, on_damaged, on_repaired, get_size, has_spare_room};
+static bool
+is_disk_slow(G_GNUC_UNUSED void *data, const MapMember *member)
+{
+	return world.nodes[member->disk - 1].says_slow;
+}
+
+static void
+on_late(G_GNUC_UNUSED void *data, const char *node)
+{
+	expect(node != NULL, "a late node has no name");
+	world.n_late++;
+}
+
+static const DepotOps ops = {on_send,        on_find,      on_load,    on_store,    on_remove,
+                             on_sync,        on_wake,      on_damaged, on_repaired, get_size,
+                             has_spare_room, is_disk_slow, on_late};
 
 /* ---- journals ---- */
 
@@ -361,7 +376,7 @@ enter(Node *node)
 	node_remove(node);
 
 	Map        *map = edit();
-	MapMember  *member = map_add_member(map, name, name);
+	MapMember  *member = map_add_member(map, name, node->zone != NULL ? node->zone : name);
 	MapJournal *own = NULL;
 
 	member->disk = node->disk;

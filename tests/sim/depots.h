@@ -33,6 +33,9 @@ typedef struct {
 	Copy     shelf[N_SEGMENTS];
 	bool     uses[N_SEGMENTS]; /* as its depot was told */
 	bool     is_stopping, is_full, is_nearly_full, is_awake;
+	int64_t     store_ms; /* how long its disk takes for a file */
+	bool        says_slow;
+	const char *zone;             /* from its next start on; NULL: its name */
 	unsigned cut;              /* a bit for each node that it does not reach */
 	int64_t  learns_ms;        /* no new map before */
 	GBytes  *watched[N_NODES]; /* see BREAK_SECOND_ROUND */
@@ -58,7 +61,7 @@ typedef struct {
 	bool     is_old;     /* messages lack the fields that version 0.2.0 does not know */
 	size_t   file_bytes; /* of each segment */
 	unsigned n_open;     /* puts and reads */
-	unsigned n_messages, n_stores, n_removals, n_reads, n_moves;
+	unsigned n_messages, n_stores, n_removals, n_reads, n_moves, n_late;
 	size_t   largest_message, most_on_link; /* bytes */
 
 	const char *fault; /* NULL: all promises were kept */

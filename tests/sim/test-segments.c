@@ -44,13 +44,18 @@ disturb(Node *node)
 		node->learns_ms = world.now_ms + world_draw(20 * SECONDS);
 	else
 		node_start(node);
+	if (world_draw(4) == 0) {
+		node->store_ms = world_draw(15 * SECONDS);
+		node->says_slow = world_draw(2) == 0;
+	}
 }
 
 static void
 heal(Node *node)
 {
 	node->cut = 0;
-	node->is_full = false;
+	node->is_full = node->says_slow = false;
+	node->store_ms = 0;
 }
 
 static void
@@ -420,7 +425,132 @@ START_TEST(damage_that_the_scrub_finds_is_repaired_on_a_nearly_full_disk)
 }
 END_TEST
 
-UNIT_MAIN("segments", copies_share_a_window_and_do_not_wait_for_each_piece,
+/* Returns the longest time that a put has taken. Each must have made two copies. */
+static int64_t
+seal_one_by_one(Node *node, unsigned n)
+{
+	int64_t longest_ms = 0;
+
+	for (; n > 0; n--) {
+		int64_t began_ms = world.now_ms;
+
+		node_seal(node);
+		while (world.n_open > 0)
+			world_run(STEP_MS);
+		ck_assert_int_eq(world.segments[world.n_segments - 1].result, VMQ_SEGMENT_OK);
+		ck_assert_uint_ge(world_count_copies(world.n_segments - 1), 2);
+		longest_ms = MAX(longest_ms, world.now_ms - began_ms);
+	}
+	return longest_ms;
+}
+
+static unsigned
+count_shelved(const Node *node)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < world.n_segments; i++)
+		n += node->shelf[i] != COPY_NONE;
+	return n;
+}
+
+/* The node does not say that it is slow, as one of an earlier version. */
+START_TEST(a_late_copy_goes_to_another_node_and_the_late_one_is_avoided_until_it_has_caught_up)
+{
+	for (unsigned slow = 1; slow <= 3; slow++) {
+		world_begin(1, 3);
+		NODE(slow)->store_ms = 60 * SECONDS;
+		for (unsigned i = 0; i < 20; i++) {
+			ck_assert_int_le(seal_one_by_one(NODE(3), 1), SECONDS + 3 * STEP_MS);
+			world_run(2 * SECONDS);
+		}
+		ck_assert_uint_eq(world.n_late, 1);
+		NODE(slow)->store_ms = 0;
+		world_run(70 * SECONDS);
+		ck_assert_uint_eq(world.n_stores, 41);
+		seal_one_by_one(NODE(3), 20);
+		ck_assert_uint_gt(count_shelved(NODE(slow)), 5);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_disk_that_is_said_to_be_slow_gets_no_copy_unless_it_is_needed)
+{
+	world_begin(1, 3);
+	NODE(3)->store_ms = 3 * SECONDS;
+	NODE(3)->says_slow = true;
+	ck_assert_int_le(seal_one_by_one(NODE(1), 10), 2 * STEP_MS);
+	ck_assert_int_le(seal_one_by_one(NODE(3), 10), 2 * STEP_MS);
+	world_run(10 * SECONDS);
+	ck_assert_uint_eq(world.n_stores, 40);
+	NODE(2)->is_full = true;
+	seal_one_by_one(NODE(1), 1);
+	NODE(2)->is_full = false;
+	NODE(2)->is_stopping = true;
+	seal_one_by_one(NODE(1), 1);
+	end();
+}
+END_TEST
+
+START_TEST(a_late_copy_is_deleted_although_it_lands_after_the_end_of_its_segment)
+{
+	world_begin(1, 3);
+	NODE(3)->store_ms = 20 * SECONDS;
+	seal_one_by_one(NODE(3), 1);
+	segment_drop(0);
+	world_run(SECONDS);
+	ck_assert_uint_eq(count_files(0), 0);
+	world_run(30 * SECONDS);
+	ck_assert_uint_eq(world.n_stores, 3);
+	ck_assert_uint_eq(count_files(0), 0);
+	end();
+}
+END_TEST
+
+START_TEST(disks_that_are_all_slow_get_no_extra_copies)
+{
+	world_begin(1, 4);
+	for (unsigned i = 1; i <= 4; i++)
+		NODE(i)->store_ms = i * 2 * SECONDS;
+	seal_one_by_one(NODE(1), 20);
+	ck_assert_uint_eq(world.n_late, 0);
+	ck_assert_uint_eq(world.n_stores, 40);
+	end();
+}
+END_TEST
+
+START_TEST(a_slow_disk_does_not_cost_a_segment_its_second_zone)
+{
+	for (unsigned n_nodes = 3; n_nodes <= 4; n_nodes++) {
+		world_begin(1, 0);
+		for (unsigned i = 1; i <= n_nodes; i++) {
+			NODE(i)->zone = i <= 2 ? "here" : "there";
+			node_start(NODE(i));
+		}
+		world_run(SECONDS);
+		NODE(3)->store_ms = 5 * SECONDS;
+		for (unsigned i = 0; i < 20; i++) {
+			NODE(3)->says_slow = i >= 10;
+
+			int64_t took_ms = seal_one_by_one(NODE(1), 1);
+
+			ck_assert(n_nodes == 3 || took_ms < 2 * SECONDS);
+			ck_assert_int_eq(NODE(n_nodes)->shelf[i], COPY_GOOD);
+		}
+		ck_assert_uint_eq(count_shelved(NODE(2)), 0);
+		end();
+	}
+}
+END_TEST
+
+UNIT_MAIN("segments",
+          a_late_copy_goes_to_another_node_and_the_late_one_is_avoided_until_it_has_caught_up,
+          a_disk_that_is_said_to_be_slow_gets_no_copy_unless_it_is_needed,
+          a_late_copy_is_deleted_although_it_lands_after_the_end_of_its_segment,
+          disks_that_are_all_slow_get_no_extra_copies,
+          a_slow_disk_does_not_cost_a_segment_its_second_zone,
+          copies_share_a_window_and_do_not_wait_for_each_piece,
           small_segments_are_repaired_many_at_a_time,
           a_put_is_not_refused_for_room_while_a_node_restarts,
           a_node_leaves_two_good_copies_behind_whichever_one_was_damaged,

@@ -125,6 +125,9 @@ typedef struct {
 
 	/* Whether a dead member, or this one when it leaves, must stay for its segments. May be NULL. */
 	bool (*needs_member)(void *data, const MapMember *member);
+
+	/* Begins a probe (speed.h), which ends with agent_disk_probed(). May be NULL. */
+	void (*probe_disk)(void *data);
 } AgentOps;
 
 typedef struct {
@@ -195,6 +198,8 @@ void agent_set_takes_over(Agent *agent, bool takes_over);
 /* ---- the disk and the journals; calls for a journal that is closed by now are ignored ---- */
 
 void agent_set_disk_hung(Agent *agent, bool is_hung);
+void agent_set_disk_awaited(Agent *agent, bool is_awaited); /* some work has waited for long */
+void agent_disk_probed(Agent *agent, int64_t took_ms, int64_t now_ms); /* 0: it has failed */
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
 void agent_sync_failed(Agent *agent, uint64_t journal); /* the rest of the stream is ignored */
@@ -294,6 +299,10 @@ AgentRestore agent_restore_store(Agent *agent, bool force);
 typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGuess;
 
 AgentGuess agent_guess(const Agent *agent, const MapMember *member); /* one of the saved map */
+
+/* Whether a member of the saved map should get no copies; and whether the operator should know that. */
+bool agent_is_disk_slow(const Agent *agent, const MapMember *member);
+bool agent_does_disk_stay_slow(const Agent *agent, const MapMember *member);
 
 /* Whether the options and the saved map, which must exist, let this node's journal fail over. */
 bool agent_should_list_replica(const Agent *agent);

@@ -4,6 +4,7 @@
 
 #include "failover/agent.h"
 #include "failover/plan.h"
+#include "failover/speed.h"
 #include "failover/standing.h"
 #include "store/builtin.h"
 
@@ -55,7 +56,8 @@ struct Agent {
 	bool     are_seeds_resolved, must_found;
 
 	Standing    standing;
-	bool        is_disk_hung;
+	Speed       speed;
+	bool        is_disk_hung, is_disk_awaited;
 	bool        has_segments;
 	GHashTable *failovers; /* that are under way, by journal: see agent_log.c */
 
@@ -108,6 +110,11 @@ const Holding *agent_find_compared(const Agent *agent);
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
 const char *agent_name_disk(const Map *map, uint64_t disk);
 void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
+
+/* agent_speed.c: slow disks */
+void agent_tend_speed(Agent *agent);
+void agent_put_speed(const Agent *agent, Hello *hello);
+void agent_log_speed(const Agent *agent, const Contact *contact, uint64_t old_flags);
 
 /* agent_status.c: the phase and the hold */
 void agent_update_status(Agent *agent);

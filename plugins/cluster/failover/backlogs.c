@@ -11,13 +11,14 @@
 struct Backlogs {
 	Cluster         *cluster;
 	Contacts *const *contacts;
+	DiskWatch       *disk_watch;
 	const Agent     *agent;
 	Depot           *depot;
 	VmqTimer        *timer;
 	GHashTable      *calls; /* a set of those that the broker has not answered */
 	bool             is_starting;
 	const char      *old_node; /* because of which nothing is sealed; interned */
-	VmqCounter       n_short, n_away, n_repaired;
+	VmqCounter       n_short, n_away, n_repaired, n_late;
 };
 
 typedef struct {
@@ -56,9 +57,17 @@ on_load(void *data, uint64_t ticket, const VmqSegmentName *name, uint64_t offset
 }
 
 static void
+on_stored(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
+{
+	disk_watch_end(((const Call *) data)->backlogs->disk_watch, DISK_SEGMENTS);
+	on_answer(result, blocks, why, data);
+}
+
+static void
 on_store(void *data, uint64_t ticket, const VmqSegmentName *name, GBytes *file)
 {
-	vmq_shelf_put(name, file, on_answer, add_call(data, ticket));
+	disk_watch_begin(((const Backlogs *) data)->disk_watch, DISK_SEGMENTS);
+	vmq_shelf_put(name, file, on_stored, add_call(data, ticket));
 }
 
 static void
@@ -143,9 +152,25 @@ has_spare_room(G_GNUC_UNUSED void *data, uint64_t n_bytes)
 	return vmq_shelf_has_spare_room(n_bytes);
 }
 
-static const DepotOps depot_ops = {on_send,     on_find,  on_load,       on_store,
-                                   on_remove,   on_sync,  on_wake,       on_damaged,
-                                   on_repaired, get_size, has_spare_room};
+static bool
+is_disk_slow(void *data, const MapMember *member)
+{
+	return agent_is_disk_slow(((const Backlogs *) data)->agent, member);
+}
+
+static void
+on_late(void *data, const char *node)
+{
+	vmq_counter_add(((const Backlogs *) data)->n_late, 1);
+	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
+	                 "the copy of a segment on %s is late, so another node gets one: if this "
+	                 "repeats, check the disk and the network of %s",
+	                 node, node);
+}
+
+static const DepotOps depot_ops = {on_send,        on_find,      on_load,    on_store,    on_remove,
+                                   on_sync,        on_wake,      on_damaged, on_repaired, get_size,
+                                   has_spare_room, is_disk_slow, on_late};
 
 /* ---- what the queues ask for. Without a depot they have only the shelf. ---- */
 
@@ -274,12 +299,14 @@ backlogs_get_depot(const Backlogs *backlogs)
 }
 
 Backlogs *
-backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *const *contacts)
+backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *const *contacts,
+             DiskWatch *disk_watch)
 {
 	Backlogs *backlogs = g_new0(Backlogs, 1);
 
 	backlogs->cluster = cluster;
 	backlogs->contacts = contacts;
+	backlogs->disk_watch = disk_watch;
 	backlogs->depot = depot_new(process, n_copies, &depot_ops, backlogs);
 	backlogs->timer = vmq_timer_new(on_timer, backlogs);
 	backlogs->calls = g_hash_table_new_full(NULL, NULL, g_free, NULL);
@@ -290,6 +317,9 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 	backlogs->n_repaired = vmq_counter_register(
 		"vibemq_cluster_segments_repaired_total",
 		"Segments that this node has copied to another because copies were missing");
+	backlogs->n_late = vmq_counter_register(
+		"vibemq_cluster_segments_late_total",
+		"Copies of new segments that went to another node because the first was late");
 	vmq_segments_take_over(cluster->host, &segment_ops, backlogs->depot);
 	return backlogs;
 }

@@ -8,13 +8,14 @@
 
 #include "failover/agent.h"
 #include "failover/contacts.h"
+#include "failover/disk_watch.h"
 #include "segments/depot.h"
 
 typedef struct Backlogs Backlogs;
 
 /* In init(). `*contacts` is NULL while there are none. */
 Backlogs *backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies,
-                       Contacts *const *contacts);
+                       Contacts *const *contacts, DiskWatch *disk_watch);
 void      backlogs_free(Backlogs *backlogs);
 Depot    *backlogs_get_depot(const Backlogs *backlogs);
 

@@ -5,6 +5,7 @@
 #include "failover/absent.h"
 #include "failover/adoption.h"
 #include "failover/backlogs.h"
+#include "failover/disk_watch.h"
 #include "failover/identity.h"
 #include "failover/own_journal.h"
 #include "failover/roll.h"
@@ -29,6 +30,7 @@ struct Member {
 	uint64_t       version; /* of the journal that the broker has read */
 	Introductions *introductions;
 	Backlogs      *backlogs;
+	DiskWatch     *disk_watch;
 
 	/* NULL until the broker has read its journal. */
 	Keeper     *keeper;
@@ -179,6 +181,7 @@ on_timer(void *data)
 	if (may_lack_nodes(member->agent))
 		seeds_hurry(member->cluster->seeds);
 	agent_set_disk_hung(member->agent, vmq_disk_is_hung());
+	disk_watch_tick(member->disk_watch, member->agent);
 	backlogs_tick(member->backlogs, member->agent, member->old_node);
 	agent_tick(member->agent, vmq_now_ms());
 	if (is_deposed(member))
@@ -271,6 +274,7 @@ on_saved(void *data)
 {
 	Member *member = data;
 
+	disk_watch_end(member->disk_watch, DISK_SAVES);
 	if (is_deposed(member))
 		return;
 	agent_saved(member->agent, vmq_now_ms());
@@ -283,8 +287,10 @@ on_save(void *data, GBytes *state)
 {
 	Member *member = data;
 
-	if (own_journal_get_state(member->own) != OWN_SAVING)
-		keeper_save(member->keeper, state, on_saved, member);
+	if (own_journal_get_state(member->own) == OWN_SAVING)
+		return;
+	disk_watch_begin(member->disk_watch, DISK_SAVES);
+	keeper_save(member->keeper, state, on_saved, member);
 }
 
 static void
@@ -316,6 +322,7 @@ on_synced(void *data, uint64_t journal, bool has_failed)
 {
 	Member *member = data;
 
+	disk_watch_end(member->disk_watch, DISK_REPLICAS);
 	if (is_deposed(member))
 		return;
 	if (has_failed)
@@ -327,7 +334,16 @@ on_synced(void *data, uint64_t journal, bool has_failed)
 static void
 on_sync(void *data, uint64_t journal)
 {
-	keeper_sync(((const Member *) data)->keeper, journal, on_synced, data);
+	Member *member = data;
+
+	disk_watch_begin(member->disk_watch, DISK_REPLICAS);
+	keeper_sync(member->keeper, journal, on_synced, member);
+}
+
+static void
+on_probe_disk(void *data)
+{
+	disk_watch_probe(((const Member *) data)->disk_watch);
 }
 
 static ReplicaExtent
@@ -481,6 +497,7 @@ static const AgentOps agent_ops = {
 	.log = on_log,
 	.on_failover = on_failover,
 	.needs_member = needs_member,
+	.probe_disk = on_probe_disk,
 };
 
 /* ---- the broker's journal ---- */
@@ -490,6 +507,7 @@ on_take(void *data, VmqBytes units, uint64_t end)
 {
 	Member *member = data;
 
+	disk_watch_note_commit(member->disk_watch, end);
 	own_journal_take(member->own, units, end);
 	tend(member);
 }
@@ -690,8 +708,9 @@ member_new(Cluster *cluster, const MemberConfig *config)
 	member->config = *config;
 	member->process = identity_draw();
 	member->introductions = introductions_new(cluster);
-	member->backlogs =
-		backlogs_new(cluster, member->process, 1 + config->n_replicas, &member->contacts);
+	member->disk_watch = disk_watch_new(cluster->host);
+	member->backlogs = backlogs_new(cluster, member->process, 1 + config->n_replicas,
+	                                &member->contacts, member->disk_watch);
 	member->status.get_survives = config->get_survives;
 	member->status.survives_gauge =
 		vmq_counter_register("vibemq_cluster_survives",
@@ -714,6 +733,7 @@ member_free(Member *member)
 	adoption_free(member->adoption);
 	own_journal_free(member->own);
 	agent_free(member->agent);
+	disk_watch_free(member->disk_watch);
 	introductions_free(member->introductions);
 	vmq_timer_free(member->timer);
 	g_free(member);

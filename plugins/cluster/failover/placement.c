@@ -186,14 +186,18 @@ get_score(const Viewpoint *self, const Map *map, const MapJournal *entry, const 
           bool keeps_copies)
 {
 	const Contact *contact = find_answering(self, map, writer, member->disk);
+	bool           is_listed = map_copies_has(&entry->in_sync, member->disk);
+	bool           is_slow = (contact->hello.flags & HELLO_DISK_IS_SLOW) != 0;
 	uint64_t       score = 1;
 
 	score = score << 1 | may_list(self, map, n_voters, member->disk);
 	score = score << 1 | (keeps_copies || (contact->hello.flags & HELLO_STOPPING) == 0);
 	score = score << 1 | (!self->takes_over || can_do_without(self, map, n_voters, member->disk));
-	score = score << 1 | is_new_zone(self, map, chosen, member->zone);
+	score = score << 1 |
+	        (is_new_zone(self, map, chosen, member->zone) && (is_listed || !is_slow));
 	score = score << 1 | member->has_disk;
-	score = score << 1 | map_copies_has(&entry->in_sync, member->disk);
+	score = score << 1 | !is_slow;
+	score = score << 1 | is_listed;
 	score = score << 1 | (writer != NULL && writer_has_feed(writer, member->disk));
 	score = score << 16 | (MAP_MAX_JOURNALS - MIN(n_copies, MAP_MAX_JOURNALS));
 	return score << 16 | ((member->disk ^ entry->id) & UINT16_MAX);

@@ -6,6 +6,9 @@
  * that works stays where it is, unless its member stops, or there is a better place by these two. A disk
  * that stops without an heir remains a member, and keeps its replicas.
  *
+ * A replica leaves a slow disk (speed.h) if there is a place that is as good by those two, and none goes
+ * there while there is any other.
+ *
  * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
  * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
  * same, but the writer goes on alone when it is silent, and nobody fails over. A writer that stops need

@@ -279,7 +279,7 @@ roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out)
 	                      own->cluster.was_shared,
 	                      own->version,
 	                      own->saved_version,
-	                      own->flags};
+	                      own->flags | (uint64_t) own->probe_ms << 32};
 
 	wire_put(out, WIRE_HELLO, 1);
 	wire_put_numbers(out, numbers, G_N_ELEMENTS(numbers));
@@ -309,7 +309,8 @@ roster_take_hello(Roster *roster, uint64_t process, Reader *in)
 	hello.cluster.was_shared = wire_take(in) != 0;
 	hello.version = wire_take(in);
 	hello.saved_version = wire_take(in);
-	hello.flags = wire_take(in);
+	hello.flags = reader_take_le(in, 4);
+	hello.probe_ms = (uint32_t) reader_take_le(in, 4);
 
 	Reader heard = take_processes(in);
 	Reader ended = take_processes(in);

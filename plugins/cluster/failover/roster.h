@@ -24,13 +24,19 @@ typedef enum {
 	HELLO_STORE_IS_BEHIND = 4, /* it knows a later map than the store has */
 	HELLO_GIVES_WAY = 8,       /* its active journal should fail over: see plan.h */
 	HELLO_HAS_RIVAL = 16,      /* it cannot join, as it hears a member with its name */
+	HELLO_ASKS_FOR_PROBE = 32, /* these three: see speed.h */
+	HELLO_DISK_IS_SLOW = 64,
+	HELLO_DISK_STAYS_SLOW = 128,
 } HelloFlags;
+
+#define HELLO_NOT_PROBED UINT32_MAX
 
 typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
 	uint64_t        version, saved_version; /* of the map */
 	uint64_t        flags;
+	uint32_t probe_ms; /* see speed.h; or HELLO_NOT_PROBED; 0: it cannot probe its disk */
 } Hello;
 
 typedef struct Contact {

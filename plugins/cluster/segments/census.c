@@ -135,6 +135,7 @@ look_at(Census *census, Fellow *fellow)
 	}
 	fellow->is_heard = process != 0;
 	fellow->is_stopping = is_stopping;
+	fellow->is_slow = census->ops->is_disk_slow(census->data, fellow->member);
 	if (is_stopping && fellow != census->self && fellow->names.n > 0) {
 		g_free(census->awaited);
 		census->awaited = g_strdup(fellow->member->name);

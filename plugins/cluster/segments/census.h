@@ -21,11 +21,13 @@ typedef enum {
 	CENSUS_ENDED = 16, /* only in news: no journal can have the name, so delete the copy */
 } CensusBits;
 
-/* A member that knows segments. Only the census changes it, but requests count `pulled_bytes`. */
+/* A member that knows segments. Only the census changes it, but for `pulled_bytes` and `late_until_ms`. */
 typedef struct {
 	uint64_t         disk, process;
 	const MapMember *member; /* NULL only for this node, while it is none */
 	bool             is_heard, is_stopping;
+	bool             is_slow;       /* by its own word */
+	int64_t          late_until_ms; /* by this node's puts: see errands.h */
 	bool             is_known; /* this process has told all its names */
 	Names            names;    /* to CensusBits */
 	uint64_t         pulled_bytes[2]; /* on their way from it: of blocks, and of whole files */

@@ -11,7 +11,14 @@
 /* News of the copies may come later than the end of a put. The segment must not seem to lack them. */
 #define SETTLE_MS 500
 
-#define MAX_REQUESTS 4 /* of one errand at a time */
+#define MAX_COPIES 4 /* that one errand makes */
+
+/* A copy is late after this time, and after so many times as long as the first one has taken. */
+#define LATE_MS     1000
+#define LATE_FACTOR 8
+
+/* A late member is avoided until it has answered, and for so much longer. */
+#define AVOID_MS 10000
 
 typedef struct {
 	ErrandKind     kind;
@@ -24,8 +31,9 @@ typedef struct {
 
 	GArray          *asked;       /* disks; NULL until the errand is under way */
 	uint64_t         n_upheavals; /* of the census, when the first one was asked */
-	Request         *requests;
-	unsigned         n_requests, n_done;
+	Request         *requests; /* a put has a second one for each copy, behind all first ones */
+	unsigned         n_requests, n_wanted, n_done;
+	int64_t late_ms; /* the age at which a request of a put is late; 0: not known yet */
 	int64_t          settled_ms;
 	VmqSegmentResult failure; /* the one that leaves most hope */
 	char            *why;
@@ -43,14 +51,43 @@ was_asked(const Errand *errand, const Fellow *fellow)
 }
 
 static bool
-is_new_zone(const Census *census, const Errand *errand, const char *zone)
+is_avoided(const Census *census, const Fellow *fellow)
+{
+	return fellow->is_slow || census->now_ms < fellow->late_until_ms;
+}
+
+/* NULL: it has left the map. */
+static Fellow *
+find_asked(const Census *census, const Request *request)
+{
+	return request->disk == census->self->disk
+	               ? census->self
+	               : g_hash_table_lookup(census->by_disk, &request->disk);
+}
+
+/* Whether it is making, or has made, another copy than the one that this request is for. */
+static bool
+makes_other_copy(const Errand *errand, const Request *request, const Fellow *fellow)
+{
+	for (unsigned i = 0; i < errand->n_requests; i++) {
+		const Request *other = &errand->requests[i];
+
+		if (other != request && other->state != REQUEST_NONE && other->disk == fellow->disk)
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_new_zone(const Census *census, const Errand *errand, const Request *request, const char *zone)
 {
 	for (guint i = 0; i < census->fellows->len; i++) {
 		const Fellow *other = census->fellows->pdata[i];
 
 		if (fellow_is_up(other) && fellow_has_disk(other) && !other->is_stopping &&
 		    strcmp(other->member->zone, zone) == 0 &&
-		    (was_asked(errand, other) || fellow_has_copy(other, &errand->name)))
+		    (makes_other_copy(errand, request, other) ||
+		     fellow_has_copy(other, &errand->name)))
 			return false;
 	}
 	return true;
@@ -58,16 +95,18 @@ is_new_zone(const Census *census, const Errand *errand, const char *zone)
 
 /* Higher is better; 0: not this one. Each criterion counts only if those before it are equal. */
 static uint64_t
-get_score(const Census *census, const Errand *errand, const Fellow *fellow)
+get_score(const Census *census, const Errand *errand, const Request *request, const Fellow *fellow)
 {
 	bool     has_copy = fellow_has_copy(fellow, &errand->name);
 	bool     is_self = fellow == census->self;
+	bool     is_quick = !is_avoided(census, fellow);
 	uint64_t score = 1;
 
 	if (!fellow_is_up(fellow) || !fellow_has_disk(fellow) || was_asked(errand, fellow))
 		return 0;
 	if (errand->kind == ERRAND_READ) {
 		score = score << 1 | has_copy;
+		score = score << 1 | is_quick;
 		score = score << 1 | is_self;
 	} else if ((is_self ? errand->kind != ERRAND_PUT : fellow->is_stopping) ||
 	           (errand->kind == ERRAND_COPY && has_copy)) {
@@ -75,33 +114,37 @@ get_score(const Census *census, const Errand *errand, const Fellow *fellow)
 	} else {
 		score = score << 1 | !fellow->is_stopping;
 		score = score << 1 | has_copy;
-		score = score << 1 | is_self;
+		score = score << 1 | (is_self && is_quick);
 		score = score << 1 |
 		        ((names_get(&fellow->names, &errand->name) & CENSUS_DAMAGED) != 0);
-		score = score << 1 | is_new_zone(census, errand, fellow->member->zone);
+		score = score << 1 | is_new_zone(census, errand, request, fellow->member->zone);
+		score = score << 1 | is_quick;
 	}
 	return score << 32 | fellow_rank(fellow, &errand->name);
 }
 
-static void
-ask_next(Census *census, Errand *errand, Request *request)
+/* NULL: all have been asked. */
+static const Fellow *
+find_best(const Census *census, const Errand *errand, const Request *request)
 {
 	const Fellow *best = NULL;
 	uint64_t      best_score = 0;
 
-	if (errand->asked->len == 0)
-		errand->n_upheavals = census->n_upheavals;
 	for (guint i = 0; i < census->fellows->len; i++) {
-		uint64_t score = get_score(census, errand, census->fellows->pdata[i]);
+		uint64_t score = get_score(census, errand, request, census->fellows->pdata[i]);
 
 		if (score > best_score) {
 			best = census->fellows->pdata[i];
 			best_score = score;
 		}
 	}
-	if (best == NULL)
-		return;
-	g_array_append_val(errand->asked, best->disk);
+	return best;
+}
+
+static void
+ask(Census *census, Errand *errand, Request *request, const Fellow *fellow)
+{
+	g_array_append_val(errand->asked, fellow->disk);
 
 	Memo memo = {errand->kind == ERRAND_READ ? MEMO_PULL : MEMO_KEEP, .offset = errand->offset,
 	             .size = errand->size, .name = errand->name};
@@ -110,7 +153,41 @@ ask_next(Census *census, Errand *errand, Request *request)
 	if (errand->kind >= ERRAND_COPY &&
 	    (!census->self->is_stopping || request != errand->requests))
 		memo.offset = MEMO_IF_SPARE_ROOM;
-	request_begin(request, census, best, memo);
+	request_begin(request, census, fellow, memo);
+}
+
+static void
+ask_next(Census *census, Errand *errand, Request *request)
+{
+	const Fellow *best = find_best(census, errand, request);
+
+	if (errand->asked->len == 0)
+		errand->n_upheavals = census->n_upheavals;
+	if (best != NULL)
+		ask(census, errand, request, best);
+}
+
+/* For an open request of a put. Speed is never a reason to have the copies in fewer zones. */
+static void
+ask_another_if_late(Census *census, Errand *errand, const Request *first, Request *second)
+{
+	Fellow *asked = find_asked(census, first);
+
+	if (asked == NULL || asked->member == NULL)
+		return;
+	if (errand->late_ms != 0 && census->now_ms - first->began_ms >= errand->late_ms)
+		asked->late_until_ms = census->now_ms + AVOID_MS;
+	if (second->state != REQUEST_NONE || !is_avoided(census, asked))
+		return;
+
+	const Fellow *best = find_best(census, errand, first);
+
+	if (best == NULL || is_avoided(census, best) || best->is_stopping ||
+	    is_new_zone(census, errand, first, best->member->zone) <
+	            is_new_zone(census, errand, first, asked->member->zone))
+		return;
+	census->ops->on_late(census->data, asked->member->name);
+	ask(census, errand, second, best);
 }
 
 /* ---- the result ---- */
@@ -224,6 +301,33 @@ forget(Errands *all, Errand *errand)
 	g_free(errand);
 }
 
+static unsigned
+count_wanted(const Errands *all)
+{
+	return MIN(all->n_copies, MAX_COPIES);
+}
+
+static void
+free_requests(const Errands *all, Request *requests, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		request_clear(&requests[i], all->census);
+	g_free(requests);
+}
+
+/* The first requests of a put may still be open. */
+static void
+end_requests(Errands *all, Errand *errand)
+{
+	if (errand->kind != ERRAND_PUT || errand->requests == NULL) {
+		free_requests(all, errand->requests, errand->n_requests);
+		return;
+	}
+	for (unsigned i = errand->n_wanted; i < errand->n_requests; i++)
+		request_clear(&errand->requests[i], all->census);
+	g_queue_push_tail(&all->overtaken, errand->requests);
+}
+
 static void
 finish(Errands *all, Errand *errand, VmqSegmentResult result)
 {
@@ -235,9 +339,7 @@ finish(Errands *all, Errand *errand, VmqSegmentResult result)
 	else if (errand->kind != ERRAND_READ)
 		finish_copy(all, errand, result, why);
 	errand->done(result, errand->kind == ERRAND_READ ? errand->bytes : NULL, why, errand->data);
-	for (unsigned i = 0; i < errand->n_requests; i++)
-		request_clear(&errand->requests[i], all->census);
-	g_clear_pointer(&errand->requests, g_free);
+	end_requests(all, errand);
 	g_clear_pointer(&errand->bytes, g_bytes_unref);
 	g_clear_pointer(&errand->asked, g_array_unref);
 	g_clear_pointer(&errand->why, g_free);
@@ -248,39 +350,99 @@ finish(Errands *all, Errand *errand, VmqSegmentResult result)
 		forget(all, errand);
 }
 
-/* Returns whether it goes on. Each request is made again, to the next member, until it succeeds. */
+static void
+begin(const Errands *all, Errand *errand)
+{
+	bool wants_all = errand->kind == ERRAND_PUT || errand->kind == ERRAND_HAND_OVER;
+
+	errand->asked = g_array_new(false, false, sizeof(uint64_t));
+	errand->n_wanted = wants_all ? count_wanted(all) : 1;
+	errand->n_requests = errand->n_wanted * (errand->kind == ERRAND_PUT ? 2 : 1);
+	errand->requests = g_new0(Request, errand->n_requests);
+}
+
+/* A request that has ended is a success afterwards. */
+static void
+run_request(Census *census, Errand *errand, Request *request)
+{
+	request_run(request, census);
+	if (request->state != REQUEST_ENDED)
+		return;
+	if (request->result != VMQ_SEGMENT_OK) {
+		note_failure(errand, request->result, g_steal_pointer(&request->why));
+		request_clear(request, census);
+	} else if (errand->late_ms == 0) {
+		errand->late_ms = MAX(LATE_MS, LATE_FACTOR * (census->now_ms - request->began_ms));
+	}
+}
+
+/* Returns whether this copy, or the read, is done. It is asked for again until that is so. */
+static bool
+run_wanted(Census *census, Errand *errand, unsigned i)
+{
+	Request  none = {REQUEST_NONE}, *first = &errand->requests[i];
+	Request *second = errand->kind == ERRAND_PUT ? first + errand->n_wanted : &none;
+
+	run_request(census, errand, first);
+	run_request(census, errand, second);
+	if (first->state == REQUEST_ENDED || second->state == REQUEST_ENDED)
+		return true;
+	if (first->state == REQUEST_NONE && second->state == REQUEST_NONE)
+		ask_next(census, errand, first);
+	else if (first->state == REQUEST_OPEN && errand->kind == ERRAND_PUT)
+		ask_another_if_late(census, errand, first, second);
+	return false;
+}
+
+/* Returns whether it goes on. */
 static bool
 run_errand(Errands *all, Errand *errand)
 {
-	bool is_open = false;
+	bool is_open = false, has_all = true;
 
-	if (errand->asked == NULL) {
-		bool wants_all = errand->kind == ERRAND_PUT || errand->kind == ERRAND_HAND_OVER;
-
-		errand->asked = g_array_new(false, false, sizeof(uint64_t));
-		errand->n_requests = wants_all ? MIN(all->n_copies, MAX_REQUESTS) : 1;
-		errand->requests = g_new0(Request, errand->n_requests);
-	}
+	if (errand->asked == NULL)
+		begin(all, errand);
+	for (unsigned i = 0; i < errand->n_wanted; i++)
+		has_all &= run_wanted(all->census, errand, i);
 	errand->n_done = 0;
 	for (unsigned i = 0; i < errand->n_requests; i++) {
-		Request *request = &errand->requests[i];
-
-		request_run(request, all->census);
-		if (request->state == REQUEST_ENDED && request->result != VMQ_SEGMENT_OK) {
-			note_failure(errand, request->result, g_steal_pointer(&request->why));
-			request_clear(request, all->census);
-		}
-		if (request->state == REQUEST_NONE)
-			ask_next(all->census, errand, request);
-		is_open |= request->state == REQUEST_OPEN;
-		errand->n_done += request->state == REQUEST_ENDED;
+		is_open |= errand->requests[i].state == REQUEST_OPEN;
+		errand->n_done += errand->requests[i].state == REQUEST_ENDED;
 	}
-	if (is_open)
+	if (is_open && !has_all)
 		return true;
 	if (errand->kind == ERRAND_READ && errand->n_done > 0)
 		errand->bytes = request_steal_bytes(&errand->requests[0]);
 	finish(all, errand, judge(all, errand));
 	return false;
+}
+
+/* Without this, a disk that never catches up would get some more files after each AVOID_MS. */
+static void
+run_overtaken(Errands *all)
+{
+	Census *census = all->census;
+
+	for (guint n = all->overtaken.length; n > 0; n--) {
+		Request *requests = g_queue_pop_head(&all->overtaken);
+		bool     is_open = false;
+
+		for (Request *one = requests; one < requests + count_wanted(all); one++) {
+			request_run(one, census);
+			if (one->state != REQUEST_OPEN)
+				continue;
+
+			Fellow *asked = find_asked(census, one);
+
+			is_open = true;
+			if (asked != NULL)
+				asked->late_until_ms = census->now_ms + AVOID_MS;
+		}
+		if (is_open)
+			g_queue_push_tail(&all->overtaken, requests);
+		else
+			free_requests(all, requests, count_wanted(all));
+	}
 }
 
 /* ---- events ---- */
@@ -300,6 +462,7 @@ errands_run(Errands *all)
 			n_free -= run_errand(all, errand);
 		}
 	}
+	run_overtaken(all);
 	for (const Errand *put;
 	     (put = g_queue_peek_head(&all->settling)) != NULL &&
 	     (all->census->now_ms >= put->settled_ms || all->census->has_all_changed);)
@@ -351,6 +514,8 @@ errands_clear(Errands *all)
 			finish(all, errand, VMQ_SEGMENT_AWAY);
 		}
 	}
+	while (all->overtaken.length > 0)
+		free_requests(all, g_queue_pop_head(&all->overtaken), count_wanted(all));
 	g_queue_clear_full(&all->settling, g_free);
 	names_clear(&all->handed_over);
 }

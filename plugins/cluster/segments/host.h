@@ -39,4 +39,10 @@ typedef struct {
 	/* See <internal/segment.h>. */
 	uint64_t (*get_size)(void *data, const VmqSegmentName *name);
 	bool (*has_spare_room)(void *data, uint64_t n_bytes);
+
+	/* Whether the member says that its disk is slow (failover/speed.h). It may be this node. */
+	bool (*is_disk_slow)(void *data, const MapMember *member);
+
+	/* For the log and a counter: another member is asked for the copy that this one still owes. */
+	void (*on_late)(void *data, const char *node);
 } DepotOps;

@@ -54,6 +54,7 @@ request_begin(Request *request, Census *census, const Fellow *fellow, Memo memo)
 	                     fellow->process,
 	                     fellow->disk,
 	                     memo,
+	                     .began_ms = census->now_ms,
 	                     .heard_ms = census->now_ms,
 	                     .bytes = g_byte_array_new(),
 	                     .size = memo.size};

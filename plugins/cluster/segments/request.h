@@ -15,7 +15,7 @@ typedef struct {
 	RequestState     state;
 	uint64_t         process, disk;
 	Memo             memo;
-	int64_t          repeat_ms, heard_ms;
+	int64_t          began_ms, repeat_ms, heard_ms;
 	VmqSegmentResult result;
 	GByteArray      *bytes; /* that were pulled */
 	uint64_t         size;  /* that was kept, or is pulled; 0: not known */

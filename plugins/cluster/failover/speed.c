@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* speed.c - finds out whether this node's disk is much slower than those of the other members */
+#include "failover/speed.h"
+
+/* A probe that takes less is quick, whatever the others take. */
+#define QUICK_MS 100
+
+/* A disk is slow if its probe takes so long, and so many times as long as those of most others. */
+#define SLOW_MS     300
+#define SLOW_FACTOR 8
+
+/* A slow disk has to come so near to the others again. */
+#define QUICK_FACTOR 4
+
+/* After its own probe, a node waits so long for those of the others. */
+#define COMPARE_MS 1000
+
+/* Between two probes. An answer that is older than the longest pause is renewed. */
+#define LEAST_PAUSE_MS 1000
+#define MOST_PAUSE_MS  10000
+
+/* The pause is so many times as long as the probe, so that probes take little of a weak disk. */
+#define PAUSE_FACTOR 8
+
+/* A disk that is still slow after this time has not just stalled. */
+#define LASTING_MS 3000
+
+/* A disk must be quick for as long as it was slow, up to this time. That doubles with each relapse. */
+#define PROBATION_MS  5000
+#define MAX_DOUBLINGS 6
+
+/* A disk that is slow again within this time has a relapse. */
+#define RELAPSE_MS 600000
+
+static const Contact *
+find_with_disk(const Roster *roster, const Map *map, const MapMember *member)
+{
+	return member->has_disk && member->process != roster->own_process
+	               ? roster_find_member(roster, map, member->disk)
+	               : NULL;
+}
+
+static int
+compare_times(const void *a, const void *b)
+{
+	return (*(const uint32_t *) a > *(const uint32_t *) b) -
+	       (*(const uint32_t *) a < *(const uint32_t *) b);
+}
+
+/* The time within which most others have ended their probes; 0: no other member can probe. */
+static int64_t
+get_others_ms(const Roster *roster, const Map *map)
+{
+	g_autofree uint32_t *times = g_new(uint32_t, map->n_members + 1);
+	unsigned             n = 0;
+
+	for (unsigned i = 0; i < map->n_members; i++) {
+		const Contact *contact = find_with_disk(roster, map, &map->members[i]);
+
+		if (contact != NULL && contact->hello.probe_ms != 0)
+			times[n++] = contact->hello.probe_ms;
+	}
+	qsort(times, n, sizeof(*times), compare_times);
+	return n > 0 ? times[n / 2] : 0;
+}
+
+static bool
+does_one_ask(const Roster *roster, const Map *map)
+{
+	for (unsigned i = 0; i < roster->contacts->len; i++) {
+		const Contact *contact = roster->contacts->pdata[i];
+
+		if ((contact->hello.flags & HELLO_ASKS_FOR_PROBE) != 0 &&
+		    contact->hello.cluster.id == map->cluster && roster_is_heard(roster, contact))
+			return true;
+	}
+	return false;
+}
+
+static bool
+asks(const Speed *speed)
+{
+	return speed->step != SPEED_RESTING && speed->took_ms >= QUICK_MS;
+}
+
+static void
+set_step(Speed *speed, SpeedStep next, int64_t next_ms)
+{
+	g_assert(next == SPEED_RESTING ? speed->step != next : next == speed->step + 1);
+	speed->step = next;
+	speed->next_ms = next_ms;
+}
+
+static void
+note_slow(Speed *speed, int64_t others_ms, int64_t now_ms)
+{
+	speed->others_ms = others_ms;
+	speed->recovered_ms = 0;
+	if (speed->verdict != SPEED_NORMAL)
+		return;
+
+	bool is_relapse = speed->changed_ms != 0 && now_ms - speed->changed_ms < RELAPSE_MS;
+
+	speed->n_relapses = is_relapse ? MIN(speed->n_relapses + 1, MAX_DOUBLINGS) : 0;
+	speed->verdict = SPEED_SLOW;
+	speed->changed_ms = now_ms;
+}
+
+static void
+note_quick(Speed *speed, int64_t now_ms)
+{
+	if (speed->verdict == SPEED_NORMAL)
+		return;
+	if (speed->recovered_ms == 0)
+		speed->recovered_ms = now_ms;
+
+	int64_t probation_ms = MIN(speed->recovered_ms - speed->changed_ms, PROBATION_MS);
+
+	if (now_ms - speed->recovered_ms < probation_ms << speed->n_relapses)
+		return;
+	speed->verdict = SPEED_NORMAL;
+	speed->changed_ms = now_ms;
+}
+
+/* A disk that has not been slow for long is probed often, as that may have been a short stall. */
+static void
+rest(Speed *speed, bool is_quick, int64_t now_ms)
+{
+	if (is_quick)
+		note_quick(speed, now_ms);
+	else
+		speed->recovered_ms = 0;
+
+	int64_t pause_ms = PAUSE_FACTOR * speed->took_ms;
+
+	if (speed->verdict != SPEED_NORMAL && !is_quick)
+		pause_ms = (now_ms - speed->changed_ms) / 4;
+	set_step(speed, SPEED_RESTING, now_ms + CLAMP(pause_ms, LEAST_PAUSE_MS, MOST_PAUSE_MS));
+}
+
+static void
+judge(Speed *speed, int64_t others_ms, int64_t now_ms)
+{
+	if (others_ms != 0 && speed->took_ms >= MAX(SLOW_MS, SLOW_FACTOR * others_ms)) {
+		note_slow(speed, others_ms, now_ms);
+		if (speed->began_ms + speed->took_ms - speed->changed_ms >= LASTING_MS)
+			speed->verdict = SPEED_LASTING;
+	}
+	if (speed->step == SPEED_COMPARING && now_ms >= speed->next_ms)
+		rest(speed, others_ms == 0 || speed->took_ms < QUICK_FACTOR * others_ms, now_ms);
+	else if (speed->step == SPEED_PROBING && !speed->is_probing && asks(speed))
+		set_step(speed, SPEED_COMPARING, now_ms + COMPARE_MS);
+	else if (speed->step == SPEED_PROBING && !speed->is_probing)
+		rest(speed, true, now_ms);
+}
+
+static bool
+has_answer(const Speed *speed)
+{
+	return speed->asked_ms != 0 && !speed->is_probing && speed->ended_ms >= speed->asked_ms;
+}
+
+bool
+speed_update(Speed *speed, const Roster *roster, const Map *map, bool is_waiting)
+{
+	int64_t now_ms = roster->now_ms;
+
+	if (!does_one_ask(roster, map))
+		speed->asked_ms = 0;
+	else if (speed->asked_ms == 0)
+		speed->asked_ms = now_ms;
+	if (speed->is_probing)
+		speed->took_ms = now_ms - speed->began_ms;
+	if (speed->step != SPEED_RESTING)
+		judge(speed, get_others_ms(roster, map), now_ms);
+
+	bool is_due =
+		speed->step == SPEED_RESTING && now_ms >= speed->next_ms &&
+		(speed->verdict != SPEED_NORMAL || (is_waiting && get_others_ms(roster, map) != 0));
+	bool owes_answer = speed->asked_ms != 0 && speed->step == SPEED_RESTING &&
+	                   (!has_answer(speed) || now_ms - speed->ended_ms >= MOST_PAUSE_MS);
+
+	if (is_due)
+		set_step(speed, SPEED_PROBING, 0);
+	if (speed->is_probing || (!is_due && !owes_answer))
+		return false;
+	speed->is_probing = true;
+	speed->began_ms = now_ms;
+	speed->took_ms = 0;
+	return true;
+}
+
+void
+speed_note_probe(Speed *speed, int64_t took_ms, int64_t now_ms)
+{
+	g_assert(speed->is_probing);
+	speed->is_probing = false;
+	speed->took_ms = took_ms;
+	speed->ended_ms = now_ms;
+}
+
+uint64_t
+speed_get_flags(const Speed *speed)
+{
+	return (asks(speed) ? HELLO_ASKS_FOR_PROBE : 0) |
+	       (speed->verdict >= SPEED_SLOW ? HELLO_DISK_IS_SLOW : 0) |
+	       (speed->verdict == SPEED_LASTING ? HELLO_DISK_STAYS_SLOW : 0);
+}
+
+uint32_t
+speed_get_answer(const Speed *speed)
+{
+	if (!has_answer(speed))
+		return HELLO_NOT_PROBED;
+	return (uint32_t) MIN(speed->took_ms, HELLO_NOT_PROBED);
+}
