@@ -313,6 +313,12 @@ bool agent_awaits_repair(const Agent *agent);
 /* Why the store cannot be used; NULL: nothing is known against it. */
 const char *agent_get_store_problem(const Agent *agent);
 
+/*
+ * The latest known version that has the same members and writers as the saved map, which must exist.
+ * Links wait for this version, so they do not wait for a slow disk when only replicas or votes have moved.
+ */
+uint64_t agent_get_peers_version(const Agent *agent);
+
 const Map *agent_get_map(const Agent *agent); /* the saved one; NULL: none yet */
 AgentPhase agent_get_phase(const Agent *agent);
 uint64_t   agent_get_disk(const Agent *agent);

@@ -37,6 +37,7 @@ struct Agent {
 	int64_t  save_takes_ms; /* a moving average */
 	Map     *saving;
 	Map     *map; /* the saved one, on which the agent acts */
+	uint64_t alike_version; /* see agent_get_peers_version(); it may be below that of `map` */
 	GQueue   outbox;
 
 	Store   *store;
@@ -77,6 +78,7 @@ bool agent_restore(Agent *agent, GBytes *state, GError **error);
 void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
 void agent_post_swap(Agent *agent, const Map *next);
 void agent_flush(Agent *agent);
+void agent_compare_maps(Agent *agent); /* after `latest` or `map` has changed */
 
 /* An operator's word is about a member that is away, not about one that answers again or joins later. */
 void agent_forget_removals(Agent *agent);

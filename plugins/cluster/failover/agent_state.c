@@ -198,6 +198,37 @@ agent_forget_removals(Agent *agent)
 	forget_removed(agent, agent->forced);
 }
 
+static bool
+have_same_peers(const Map *a, const Map *b)
+{
+	bool are_same = a->n_members == b->n_members && a->n_journals == b->n_journals;
+
+	for (unsigned i = 0; are_same && i < a->n_members; i++)
+		are_same = a->members[i].disk == b->members[i].disk &&
+		           a->members[i].process == b->members[i].process &&
+		           a->members[i].is_leaving == b->members[i].is_leaving;
+	for (unsigned i = 0; are_same && i < a->n_journals; i++)
+		are_same = a->journals[i].id == b->journals[i].id &&
+		           a->journals[i].state == b->journals[i].state &&
+		           a->journals[i].writer == b->journals[i].writer;
+	return are_same;
+}
+
+void
+agent_compare_maps(Agent *agent)
+{
+	if (agent->map == NULL || agent->map->cluster != agent->latest->cluster)
+		agent->alike_version = 0;
+	else if (have_same_peers(agent->map, agent->latest))
+		agent->alike_version = agent->latest->version;
+}
+
+uint64_t
+agent_get_peers_version(const Agent *agent)
+{
+	return MAX(agent->alike_version, agent->map->version);
+}
+
 void
 agent_saved(Agent *agent, int64_t now_ms)
 {
@@ -209,6 +240,7 @@ agent_saved(Agent *agent, int64_t now_ms)
 	agent->n_saved = agent->n_saving;
 	agent->save_takes_ms = (agent->save_takes_ms + now_ms - agent->saving_ms) / 2;
 	map_set(&agent->map, agent->saving);
+	agent_compare_maps(agent);
 	if (agent->map != old) {
 		roster_update(&agent->roster, agent->map);
 		agent_forget_removals(agent);

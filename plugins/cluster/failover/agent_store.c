@@ -143,6 +143,7 @@ learn(Agent *agent, const Map *map)
 		agent->carried.id = 0;
 	roster_note_writers(&agent->roster, agent->latest, map);
 	map_set(&agent->latest, map);
+	agent_compare_maps(agent);
 	agent->n_changes++;
 	agent->n_swaps = 0;
 	agent->swap_ms = agent->roster.now_ms;

@@ -82,6 +82,7 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 
 	g_autoptr(GArray) entries = g_array_new(FALSE, TRUE, sizeof(DirectoryEntry));
 	const GArray    *told = cluster->directory;
+	uint64_t         version = agent_get_peers_version(agent);
 	const MapMember *own = map_find_disk(map, agent_get_disk(agent));
 
 	if (own != NULL)
@@ -90,11 +91,11 @@ roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts)
 	for (unsigned i = 0; i < map->n_journals; i++)
 		describe(&g_array_index(entries, DirectoryEntry, i), &map->journals[i], cluster, agent,
 		         contacts);
-	if (told != NULL && cluster->directory_version == map->version && told->len == entries->len &&
+	if (told != NULL && cluster->directory_version == version && told->len == entries->len &&
 	    (told->len == 0 ||
 	     memcmp(told->data, entries->data, told->len * sizeof(DirectoryEntry)) == 0))
 		return false;
-	directory_set(cluster, map->version, entries);
+	directory_set(cluster, version, entries);
 	return true;
 }
 
