@@ -115,6 +115,7 @@ void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 
 /* agent_speed.c: slow disks */
 void agent_tend_speed(Agent *agent);
+bool agent_needs_slow_voter(const Agent *agent); /* for a majority of those that are heard */
 void agent_put_speed(const Agent *agent, Hello *hello);
 void agent_log_speed(const Agent *agent, const Contact *contact, uint64_t old_flags);
 

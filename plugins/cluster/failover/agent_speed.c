@@ -105,3 +105,18 @@ agent_does_disk_stay_slow(const Agent *agent, const MapMember *member)
 {
 	return (get_flags(agent, member) & HELLO_DISK_STAYS_SLOW) != 0;
 }
+
+bool
+agent_needs_slow_voter(const Agent *agent)
+{
+	unsigned n_voters = 0, n_heard = 0, n_slow = 0;
+
+	for (unsigned i = 0; agent->map != NULL && i < agent->map->n_members; i++) {
+		const MapMember *member = &agent->map->members[i];
+
+		n_voters += member->votes;
+		n_heard += member->votes && agent_guess(agent, member) == AGENT_MEMBER_UP;
+		n_slow += member->votes && agent_is_disk_slow(agent, member);
+	}
+	return n_heard > n_voters / 2 && n_heard - n_slow <= n_voters / 2;
+}

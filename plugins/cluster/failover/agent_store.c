@@ -7,6 +7,9 @@
 #define RETRY_MS  200
 #define DOUBLINGS 4
 
+/* The same if a slow disk has to vote. Its answer to a ballot is void when the next one has begun. */
+#define SLOW_DOUBLINGS 9
+
 /* So many saves may lie between two steps of a ballot. */
 #define SAVES_PER_STEP 4
 
@@ -289,12 +292,19 @@ on_answer(void *data, uint64_t known, const Map *map, const GError *error)
 		agent_flush(agent);
 }
 
+static unsigned
+count_doublings(const Agent *agent)
+{
+	return agent_needs_slow_voter(agent) ? SLOW_DOUBLINGS : DOUBLINGS;
+}
+
 /* A ballot is under way. On slow disks it outlasts RETRY_MS, and proposers would keep ending each other's. */
 static void
 on_vote_changed(void *data)
 {
 	Agent  *agent = data;
-	int64_t step_ms = MIN(SAVES_PER_STEP * agent->save_takes_ms, RETRY_MS << (DOUBLINGS - 1));
+	int64_t step_ms = MIN(SAVES_PER_STEP * agent->save_takes_ms,
+	                      RETRY_MS << (count_doublings(agent) - 1));
 
 	agent->n_changes++;
 	agent->swap_ms = MAX(agent->swap_ms, agent->roster.now_ms + step_ms);
@@ -367,7 +377,7 @@ static bool
 seal(Agent *agent, Map *draft)
 {
 	g_autoptr(GError) error = NULL;
-	unsigned pause_ms = RETRY_MS << MIN(agent->n_swaps, DOUBLINGS);
+	unsigned pause_ms = RETRY_MS << MIN(agent->n_swaps, count_doublings(agent));
 
 	agent->swap_ms = agent->roster.now_ms + pause_ms + (int64_t) (draw_id(agent) % pause_ms);
 	if (agent->n_swaps++ == 0)
