@@ -14,13 +14,14 @@ from lib.daemon import BUILD, Daemon
 from lib.dead_nodes import Nodes, await_known, connect, find_session, leave_session, publish, take
 from lib.etcd import Etcd
 from lib.tap import run, test, within
+from lib.verdicts import DEGRADED, HEALTHY, await_output
 from lib.wait import wait_until
 
 
-def start_with_hanging_disk(daemon):
+def start_with_hanging_disk(daemon, hang_timeout="3s"):
     """The disk hangs while the returned file exists."""
     switch = pathlib.Path(daemon.dir, "hang")
-    daemon.settings["plugins"][-1]["hang_timeout"] = "3s"
+    daemon.settings["plugins"][-1]["hang_timeout"] = hang_timeout
     with mock.patch.dict(os.environ, VMQ_HANG_WHILE=str(switch),
                          ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
                          LD_PRELOAD=os.path.join(BUILD, "tests", "fake", ".libs", "hanging_disk.so")):
@@ -72,6 +73,26 @@ def a_node_whose_disk_hangs_fails_over_and_joins_again(stack):
     connect(nodes[2], "new")
     switch.unlink()
     await_whole(nodes.nodes)
+
+
+@test
+@within(300)
+def a_slow_disk_is_named_by_all_nodes_until_it_has_recovered(stack):
+    nodes = stack.enter_context(Nodes(on_disk=True))
+    nodes[3].stop()
+    switch = start_with_hanging_disk(nodes[3], hang_timeout="0s")
+    await_whole(nodes.nodes)
+    client = nodes[3].client("")
+    switch.touch()
+    client.publish("other", b"to be written", retain=True)
+    for node in nodes.nodes:
+        await_output(node, "health", "disk_slow.*\n?.*the disk of node3 is much slower", DEGRADED)
+        assert node.logged("the disk of (node3|this node) is slow")
+        wait_until(lambda: node.answer("counters", counter="vibemq_cluster_slow_disks")[0]["value"] == 1, 60, node.log)
+    switch.unlink()
+    for node in nodes.nodes:
+        await_output(node, "health", "healthy", HEALTHY)
+        assert node.logged("the disk of (node3|this node) is no longer slow")
 
 
 @test
