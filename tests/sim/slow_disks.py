@@ -83,6 +83,9 @@ class Stream(Story):
     def slow_disks(self):
         return [self.count(node, "cluster_slow_disks") for node in self.world.nodes]
 
+    def late_copies(self):
+        return sum(self.count(node, "cluster_segments_late_total") for node in self.world.nodes)
+
     def written(self, node):
         return self.count(node, "persist_segment_written_bytes_total")
 
@@ -110,18 +113,18 @@ def check_avoidance(story, **disk):
     onset, settled = story.quiet.longest_delay(began), world.now
     figure("%s: the quiet client has waited %d ms" % (disk, onset))
     assert onset <= ONSET, onset
-    copies, written = story.copies(), story.written(sick)
+    copies, written, n_late = story.copies(), story.written(sick), story.late_copies()
     assert not any(sick.name in names for names in copies.values()), copies
 
     # The sick node has to say that it has no such session, while it still saves the new maps.
     newcomer = story.add_client("newcomer", 1, False, home=story.healthy[0])
     assert world.run_until(lambda: newcomer.is_online, USUAL, 10)
-    assert story.offer(12000) >= 0.98
+    assert story.offer(15000) >= 0.98
     assert story.quiet.longest_delay(settled) <= USUAL
     assert story.copies() == copies and story.written(sick) - written <= BUDGET // 2
     assert story.slow_disks() == [1] * len(world.nodes)
     assert [node for node in world.nodes if story.count(node, "cluster_disk_slow")] == [sick]
-    assert not any(story.count(node, "cluster_segments_late_total") > 1 for node in world.nodes)
+    assert story.late_copies() == n_late
     return copies
 
 
@@ -157,6 +160,26 @@ def replicas_leave_a_slow_disk_for_another_one_of_its_zone():
             assert sorted(zones[name] for name in (origin, *names)) == ["x", "y", "z"], (origin, names)
 
 
+class LateSegments(Stream):
+    """Only the segments of the third node are slow, so it finds nothing wrong with its disk."""
+
+    def add_node(self):
+        if len(self.world.nodes) == 2:
+            self.world.environment["LOCKSTEP_SEGMENT_SYNC_MS"] = "10000"
+        return super().add_node()
+
+
+@test
+@within(600)
+def a_late_copy_of_a_segment_goes_to_another_node():
+    with World(SEED) as world:
+        story = LateSegments(world)
+        assert story.offer(20000) >= 0.98
+        assert story.late_copies() > 0 and not any(story.slow_disks())
+        assert story.quiet.longest_delay() <= USUAL
+        story.finish()
+
+
 @test
 @within(600)
 def none_of_equally_slow_disks_is_avoided():
@@ -166,7 +189,7 @@ def none_of_equally_slow_disks_is_avoided():
             for node in world.nodes:
                 node.set_disk(**disk)
             assert not world.run_until(lambda: any(story.slow_disks()), 12000, 1000), disk
-        assert not any(story.count(node, "cluster_segments_late_total") for node in world.nodes)
+        assert story.late_copies() == 0
         story.finish()
 
 

@@ -5,7 +5,7 @@
  * The time that real work takes depends on how much of it a node has. So work that waits only makes
  * the node *probe* its disk: it writes and syncs a file of a fixed size. If that takes long, the node
  * *asks* the others to do the same at that moment, and they tell their times in their hellos. Disks that
- * are all slow, or all busy, are thus not slow in this sense. Healthy disks are never probed.
+ * are all slow, or all busy, are thus not slow in this sense. While no work waits, nothing is probed.
  *
  * Each node judges only its own disk, and tells the verdict in its hellos. The others put replicas
  * (placement.h) and segments (segments/errands.h) elsewhere if they can.
