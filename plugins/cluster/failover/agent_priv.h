@@ -113,12 +113,10 @@ void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_
 const char *agent_name_disk(const Map *map, uint64_t disk);
 void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 
-/* agent_speed.c: slow disks */
+/* agent_status.c: the phase, the hold and slow disks */
+void agent_update_status(Agent *agent);
+bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
 void agent_tend_speed(Agent *agent);
 bool agent_needs_slow_voter(const Agent *agent); /* for a majority of those that are heard */
 void agent_put_speed(const Agent *agent, Hello *hello);
 void agent_log_speed(const Agent *agent, const Contact *contact, uint64_t old_flags);
-
-/* agent_status.c: the phase and the hold */
-void agent_update_status(Agent *agent);
-bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);

@@ -17,7 +17,6 @@ libagent_la_SOURCES = \
 	plugins/cluster/failover/agent_compare.c plugins/cluster/failover/agent_log.c \
 	plugins/cluster/failover/standing.c plugins/cluster/failover/standing.h \
 	plugins/cluster/failover/agent_journals.c plugins/cluster/failover/agent_priv.h \
-	plugins/cluster/failover/agent_speed.c \
 	plugins/cluster/failover/speed.c plugins/cluster/failover/speed.h \
 	plugins/cluster/failover/agent_state.c \
 	plugins/cluster/failover/agent_status.c \
