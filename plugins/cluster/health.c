@@ -202,7 +202,7 @@ static void
 check_disks(const Agent *agent, const Map *map, VmqHealth *health)
 {
 	for (unsigned i = 0; i < map->n_members; i++)
-		if (agent_does_disk_stay_slow(agent, &map->members[i]))
+		if (agent_get_speed(agent, map->members[i].disk) == SPEED_LASTING)
 			vmq_health_report(
 				health, VMQ_DEGRADED, "disk_slow",
 				"check that disk, or stop that node; meanwhile replicas and "

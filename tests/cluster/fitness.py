@@ -87,12 +87,12 @@ def a_slow_disk_is_named_by_all_nodes_until_it_has_recovered(stack):
     client.publish("other", b"to be written", retain=True)
     for node in nodes.nodes:
         await_output(node, "health", "disk_slow.*\n?.*the disk of node3 is much slower", DEGRADED)
-        assert node.logged("the disk of (node3|this node) is slow")
-        wait_until(lambda: node.answer("counters", counter="vibemq_cluster_slow_disks")[0]["value"] == 1, 60, node.log)
+        wait_until(lambda: node.logged("the disk of node3 is much slower"), 60, node.log)
+    assert nodes[3].answer("counters", counter="vibemq_cluster_disk_slow")[0]["value"] == 1
     switch.unlink()
     for node in nodes.nodes:
         await_output(node, "health", "healthy", HEALTHY)
-        assert node.logged("the disk of (node3|this node) is no longer slow")
+    assert nodes[3].answer("counters", counter="vibemq_cluster_disk_slow")[0]["value"] == 0
 
 
 @test

@@ -81,7 +81,8 @@ class Stream(Story):
         return line["value"]
 
     def slow_disks(self):
-        return [self.count(node, "cluster_slow_disks") for node in self.world.nodes]
+        """How many each node names in its verdict."""
+        return [sum(line.get("cause") == "disk_slow" for line in node.ask("health")) for node in self.world.nodes]
 
     def late_copies(self):
         return sum(self.count(node, "cluster_segments_late_total") for node in self.world.nodes)

@@ -119,7 +119,6 @@ agent_tick(Agent *agent, int64_t now_ms)
 	} else if (agent_find_compared(agent) != NULL) {
 		agent_follow_map(agent);
 	}
-	agent_tend_speed(agent);
 	agent_tend_journals(agent);
 	agent_update_status(agent);
 	agent_ask_store(agent);

@@ -30,6 +30,7 @@
  */
 #pragma once
 
+#include "failover/speed.h"
 #include "replication/replica.h"
 #include "store/store.h"
 
@@ -126,7 +127,7 @@ typedef struct {
 	/* Whether a dead member, or this one when it leaves, must stay for its segments. May be NULL. */
 	bool (*needs_member)(void *data, const MapMember *member);
 
-	/* Begins a probe (speed.h), which ends with agent_disk_probed(). May be NULL. */
+	/* Begins a probe of the disk (speed.h). Only agent_tend_disk() calls it. */
 	void (*probe_disk)(void *data);
 } AgentOps;
 
@@ -198,11 +199,15 @@ void agent_set_takes_over(Agent *agent, bool takes_over);
 /* ---- the disk and the journals; calls for a journal that is closed by now are ignored ---- */
 
 void agent_set_disk_hung(Agent *agent, bool is_hung);
-void agent_set_disk_awaited(Agent *agent, bool is_awaited); /* some work has waited for long */
-void agent_disk_probed(Agent *agent, int64_t took_ms, int64_t now_ms); /* 0: it has failed */
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
 void agent_sync_failed(Agent *agent, uint64_t journal); /* the rest of the stream is ignored */
+
+#define AGENT_WAIT_MS  200
+#define AGENT_NO_PROBE (-1)
+
+/* Before a tick: whether work has waited AGENT_WAIT_MS for the disk; the time of a probe that has ended. */
+void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t now_ms);
 
 /*
  * The next units, and the position behind them. They become one message, so the host divides what is
@@ -300,9 +305,7 @@ typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGu
 
 AgentGuess agent_guess(const Agent *agent, const MapMember *member); /* one of the saved map */
 
-/* Whether a member of the saved map should get no copies; and whether the operator should know that. */
-bool agent_is_disk_slow(const Agent *agent, const MapMember *member);
-bool agent_does_disk_stay_slow(const Agent *agent, const MapMember *member);
+SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk); /* its own, or of the saved map */
 
 /* Whether the options and the saved map, which must exist, let this node's journal fail over. */
 bool agent_should_list_replica(const Agent *agent);

@@ -4,7 +4,6 @@
 
 #include "failover/agent.h"
 #include "failover/plan.h"
-#include "failover/speed.h"
 #include "failover/standing.h"
 #include "store/builtin.h"
 
@@ -58,7 +57,7 @@ struct Agent {
 
 	Standing    standing;
 	Speed       speed;
-	bool        is_disk_hung, is_disk_awaited;
+	bool        is_disk_hung;
 	bool        has_segments;
 	GHashTable *failovers; /* that are under way, by journal: see agent_log.c */
 
@@ -116,7 +115,4 @@ void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 /* agent_status.c: the phase, the hold and slow disks */
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
-void agent_tend_speed(Agent *agent);
 bool agent_needs_slow_voter(const Agent *agent); /* for a majority of those that are heard */
-void agent_put_speed(const Agent *agent, Hello *hello);
-void agent_log_speed(const Agent *agent, const Contact *contact, uint64_t old_flags);

@@ -77,7 +77,8 @@ agent_greet(Agent *agent, uint64_t process)
 		(agent->hold == HOLD_NAME_IN_USE && hears_rival(agent) ? HELLO_HAS_RIVAL : 0) |
 		(agent_has_orphan(agent) ? HELLO_HAS_ORPHAN : 0) |
 		(agent->is_store_behind ? HELLO_STORE_IS_BEHIND : 0);
-	agent_put_speed(agent, &hello);
+	hello.flags |= speed_get_flags(&agent->speed);
+	hello.probe_ms = agent->self.has_disk ? speed_get_answer(&agent->speed) : 0;
 	g_byte_array_set_size(agent->out, 0);
 	roster_put_hello(&agent->roster, &hello, agent->out);
 	agent_put_extents(agent, agent->out);
@@ -87,15 +88,12 @@ agent_greet(Agent *agent, uint64_t process)
 bool
 agent_take_hello(Agent *agent, uint64_t process, Reader *in)
 {
-	const Contact  *known = roster_find(&agent->roster, process);
-	bool            was_heard = roster_is_heard(&agent->roster, known);
-	uint64_t        old_flags = known != NULL ? known->hello.flags : 0;
+	bool was_heard = roster_is_heard(&agent->roster, roster_find(&agent->roster, process));
 	const Contact  *contact = roster_take_hello(&agent->roster, process, in);
 	FoundingCluster own = founding_describe(agent->latest);
 
 	if (contact == NULL)
 		return false;
-	agent_log_speed(agent, contact, old_flags);
 
 	FoundingCluster other = contact->hello.cluster;
 

@@ -155,7 +155,7 @@ has_spare_room(G_GNUC_UNUSED void *data, uint64_t n_bytes)
 static bool
 is_disk_slow(void *data, const MapMember *member)
 {
-	return agent_is_disk_slow(((const Backlogs *) data)->agent, member);
+	return agent_get_speed(((const Backlogs *) data)->agent, member->disk) != SPEED_NORMAL;
 }
 
 static void

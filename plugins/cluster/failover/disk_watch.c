@@ -9,17 +9,12 @@
 #include <internal/segment.h>
 #include <vibemq/journal.h>
 
-/* Work that has got no further for so long is a reason for a probe. */
-#define WAIT_MS 200
-
 /* With `sync: 1s`, the journal is written so much later. */
 #define LAG_MS 1000
 
 /* Enough to tell a disk that writes few bytes a second, and not only one whose syncs are slow. */
 #define PROBE_BYTES ((size_t) 384 * 1024)
 #define PROBE_FILE  "disk-probe"
-
-#define NO_RESULT (-1)
 
 typedef struct {
 	unsigned n_open;
@@ -32,8 +27,8 @@ struct DiskWatch {
 	uint64_t        commit_end; /* of the one commit that is watched */
 	char           *path;
 	VmqSerial      *thread;  /* NULL until the first probe */
-	_Atomic int64_t took_ms; /* of a probe that the agent has not been told of; or NO_RESULT */
-	VmqCounter      is_slow, n_slow;
+	_Atomic int64_t took_ms; /* until the agent is told; then AGENT_NO_PROBE */
+	VmqCounter      is_slow;
 };
 
 void
@@ -98,37 +93,22 @@ disk_watch_probe(DiskWatch *watch)
 	vmq_serial_add(watch->thread, run_probe, NULL, watch);
 }
 
-static void
-set_gauges(const DiskWatch *watch, const Agent *agent)
-{
-	const Map *map = agent_get_map(agent);
-	int64_t    n_slow = 0, is_slow = 0;
-
-	for (unsigned i = 0; map != NULL && i < map->n_members; i++) {
-		if (!agent_does_disk_stay_slow(agent, &map->members[i]))
-			continue;
-		n_slow++;
-		is_slow |= map->members[i].disk == agent_get_disk(agent);
-	}
-	vmq_counter_add(watch->is_slow, is_slow - vmq_counter_read(watch->is_slow));
-	vmq_counter_add(watch->n_slow, n_slow - vmq_counter_read(watch->n_slow));
-}
-
 void
 disk_watch_tick(DiskWatch *watch, Agent *agent)
 {
-	int64_t took_ms = atomic_exchange(&watch->took_ms, NO_RESULT);
-	bool    is_awaited = false;
+	bool is_awaited = false;
 
-	if (took_ms != NO_RESULT)
-		agent_disk_probed(agent, took_ms, vmq_now_ms());
 	if (watch->requests[DISK_JOURNAL].n_open > 0 &&
 	    vmq_journal_is_on_disk(watch->host, watch->commit_end))
 		disk_watch_end(watch, DISK_JOURNAL);
 	for (const Requests *one = watch->requests; one < watch->requests + N_DISK_WORKS; one++)
-		is_awaited |= one->n_open > 0 && vmq_now_ms() - one->moved_ms >= WAIT_MS;
-	agent_set_disk_awaited(agent, is_awaited);
-	set_gauges(watch, agent);
+		is_awaited |= one->n_open > 0 && vmq_now_ms() - one->moved_ms >= AGENT_WAIT_MS;
+	agent_tend_disk(agent, is_awaited, atomic_exchange(&watch->took_ms, AGENT_NO_PROBE),
+	                vmq_now_ms());
+
+	bool is_slow = agent_get_speed(agent, agent_get_disk(agent)) == SPEED_LASTING;
+
+	vmq_counter_add(watch->is_slow, is_slow - vmq_counter_read(watch->is_slow));
 }
 
 DiskWatch *
@@ -137,13 +117,10 @@ disk_watch_new(VmqHost *host)
 	DiskWatch *watch = g_new0(DiskWatch, 1);
 
 	watch->host = host;
-	watch->took_ms = NO_RESULT;
+	watch->took_ms = AGENT_NO_PROBE;
 	watch->is_slow = vmq_counter_register(
 		"vibemq_cluster_disk_slow",
 		"1 if the disk of this node is much slower than those of the others");
-	watch->n_slow =
-		vmq_counter_register("vibemq_cluster_slow_disks",
-	                             "Members whose disks are avoided because they are slow");
 	return watch;
 }
 

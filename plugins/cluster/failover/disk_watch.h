@@ -12,7 +12,7 @@
 
 typedef struct DiskWatch DiskWatch;
 
-typedef enum { DISK_SAVES, DISK_REPLICAS, DISK_SEGMENTS, DISK_JOURNAL, N_DISK_WORKS } DiskWork;
+typedef enum { DISK_REPLICAS, DISK_SEGMENTS, DISK_JOURNAL, N_DISK_WORKS } DiskWork;
 
 DiskWatch *disk_watch_new(VmqHost *host);     /* in init() */
 void       disk_watch_free(DiskWatch *watch); /* waits for a probe */

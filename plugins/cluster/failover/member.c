@@ -274,7 +274,6 @@ on_saved(void *data)
 {
 	Member *member = data;
 
-	disk_watch_end(member->disk_watch, DISK_SAVES);
 	if (is_deposed(member))
 		return;
 	agent_saved(member->agent, vmq_now_ms());
@@ -287,10 +286,8 @@ on_save(void *data, GBytes *state)
 {
 	Member *member = data;
 
-	if (own_journal_get_state(member->own) == OWN_SAVING)
-		return;
-	disk_watch_begin(member->disk_watch, DISK_SAVES);
-	keeper_save(member->keeper, state, on_saved, member);
+	if (own_journal_get_state(member->own) != OWN_SAVING)
+		keeper_save(member->keeper, state, on_saved, member);
 }
 
 static void

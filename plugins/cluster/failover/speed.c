@@ -32,49 +32,28 @@
 /* A disk that is slow again within this time has a relapse. */
 #define RELAPSE_MS 600000
 
-static const Contact *
-find_with_disk(const Roster *roster, const Map *map, const MapMember *member)
-{
-	return member->has_disk && member->process != roster->own_process
-	               ? roster_find_member(roster, map, member->disk)
-	               : NULL;
-}
+/* The other members that are heard, and can probe their disks. */
+typedef struct {
+	unsigned n, n_asking;
+	unsigned n_quicker, n_much_quicker; /* than this disk, by QUICK_FACTOR and by SLOW_FACTOR */
+} Others;
 
-static int
-compare_times(const void *a, const void *b)
+static Others
+count_others(const Roster *roster, const Map *map, int64_t own_ms)
 {
-	return (*(const uint32_t *) a > *(const uint32_t *) b) -
-	       (*(const uint32_t *) a < *(const uint32_t *) b);
-}
-
-/* The time within which most others have ended their probes; 0: no other member can probe. */
-static int64_t
-get_others_ms(const Roster *roster, const Map *map)
-{
-	g_autofree uint32_t *times = g_new(uint32_t, map->n_members + 1);
-	unsigned             n = 0;
+	Others others = {0};
 
 	for (unsigned i = 0; i < map->n_members; i++) {
-		const Contact *contact = find_with_disk(roster, map, &map->members[i]);
+		const Contact *contact = roster_find_member(roster, map, map->members[i].disk);
 
-		if (contact != NULL && contact->hello.probe_ms != 0)
-			times[n++] = contact->hello.probe_ms;
+		if (contact == NULL || contact->hello.probe_ms == 0)
+			continue;
+		others.n++;
+		others.n_asking += (contact->hello.flags & HELLO_ASKS_FOR_PROBE) != 0;
+		others.n_quicker += contact->hello.probe_ms <= own_ms / QUICK_FACTOR;
+		others.n_much_quicker += contact->hello.probe_ms <= own_ms / SLOW_FACTOR;
 	}
-	qsort(times, n, sizeof(*times), compare_times);
-	return n > 0 ? times[n / 2] : 0;
-}
-
-static bool
-does_one_ask(const Roster *roster, const Map *map)
-{
-	for (unsigned i = 0; i < roster->contacts->len; i++) {
-		const Contact *contact = roster->contacts->pdata[i];
-
-		if ((contact->hello.flags & HELLO_ASKS_FOR_PROBE) != 0 &&
-		    contact->hello.cluster.id == map->cluster && roster_is_heard(roster, contact))
-			return true;
-	}
-	return false;
+	return others;
 }
 
 static bool
@@ -92,18 +71,18 @@ set_step(Speed *speed, SpeedStep next, int64_t next_ms)
 }
 
 static void
-note_slow(Speed *speed, int64_t others_ms, int64_t now_ms)
+note_slow(Speed *speed, int64_t now_ms)
 {
-	speed->others_ms = others_ms;
-	speed->recovered_ms = 0;
-	if (speed->verdict != SPEED_NORMAL)
-		return;
-
 	bool is_relapse = speed->changed_ms != 0 && now_ms - speed->changed_ms < RELAPSE_MS;
 
-	speed->n_relapses = is_relapse ? MIN(speed->n_relapses + 1, MAX_DOUBLINGS) : 0;
-	speed->verdict = SPEED_SLOW;
-	speed->changed_ms = now_ms;
+	speed->recovered_ms = 0;
+	if (speed->verdict == SPEED_NORMAL) {
+		speed->n_relapses = is_relapse ? MIN(speed->n_relapses + 1, MAX_DOUBLINGS) : 0;
+		speed->verdict = SPEED_SLOW;
+		speed->changed_ms = now_ms;
+	} else if (speed->began_ms + speed->took_ms - speed->changed_ms >= LASTING_MS) {
+		speed->verdict = SPEED_LASTING;
+	}
 }
 
 static void
@@ -139,15 +118,12 @@ rest(Speed *speed, bool is_quick, int64_t now_ms)
 }
 
 static void
-judge(Speed *speed, int64_t others_ms, int64_t now_ms)
+judge(Speed *speed, Others others, int64_t now_ms)
 {
-	if (others_ms != 0 && speed->took_ms >= MAX(SLOW_MS, SLOW_FACTOR * others_ms)) {
-		note_slow(speed, others_ms, now_ms);
-		if (speed->began_ms + speed->took_ms - speed->changed_ms >= LASTING_MS)
-			speed->verdict = SPEED_LASTING;
-	}
+	if (speed->took_ms >= SLOW_MS && 2 * others.n_much_quicker > others.n)
+		note_slow(speed, now_ms);
 	if (speed->step == SPEED_COMPARING && now_ms >= speed->next_ms)
-		rest(speed, others_ms == 0 || speed->took_ms < QUICK_FACTOR * others_ms, now_ms);
+		rest(speed, 2 * others.n_quicker <= others.n, now_ms);
 	else if (speed->step == SPEED_PROBING && !speed->is_probing && asks(speed))
 		set_step(speed, SPEED_COMPARING, now_ms + COMPARE_MS);
 	else if (speed->step == SPEED_PROBING && !speed->is_probing)
@@ -165,18 +141,20 @@ speed_update(Speed *speed, const Roster *roster, const Map *map, bool is_waiting
 {
 	int64_t now_ms = roster->now_ms;
 
-	if (!does_one_ask(roster, map))
+	if (speed->is_probing)
+		speed->took_ms = now_ms - speed->began_ms;
+
+	Others others = count_others(roster, map, speed->took_ms);
+
+	if (others.n_asking == 0)
 		speed->asked_ms = 0;
 	else if (speed->asked_ms == 0)
 		speed->asked_ms = now_ms;
-	if (speed->is_probing)
-		speed->took_ms = now_ms - speed->began_ms;
 	if (speed->step != SPEED_RESTING)
-		judge(speed, get_others_ms(roster, map), now_ms);
+		judge(speed, others, now_ms);
 
-	bool is_due =
-		speed->step == SPEED_RESTING && now_ms >= speed->next_ms &&
-		(speed->verdict != SPEED_NORMAL || (is_waiting && get_others_ms(roster, map) != 0));
+	bool is_due = speed->step == SPEED_RESTING && now_ms >= speed->next_ms &&
+	              (speed->verdict != SPEED_NORMAL || (is_waiting && others.n > 0));
 	bool owes_answer = speed->asked_ms != 0 && speed->step == SPEED_RESTING &&
 	                   (!has_answer(speed) || now_ms - speed->ended_ms >= MOST_PAUSE_MS);
 
@@ -210,7 +188,5 @@ speed_get_flags(const Speed *speed)
 uint32_t
 speed_get_answer(const Speed *speed)
 {
-	if (!has_answer(speed))
-		return HELLO_NOT_PROBED;
-	return (uint32_t) MIN(speed->took_ms, HELLO_NOT_PROBED);
+	return has_answer(speed) ? (uint32_t) speed->took_ms : HELLO_NOT_PROBED;
 }

@@ -40,7 +40,6 @@ typedef struct {
 	int64_t took_ms; /* so far; 0 at its end: it has failed */
 
 	int64_t asked_ms;   /* since when another node asks; 0: none does */
-	int64_t others_ms;  /* what most others took when the disk was found slow */
 	int64_t changed_ms; /* when the verdict last became or ceased to be SPEED_NORMAL */
 	int64_t recovered_ms; /* since when all probes of a slow disk were quick; 0: the last was not */
 	unsigned n_relapses;
