@@ -38,7 +38,7 @@
  *    that reads less than it writes.
  * 4. Units of all versions from 1 on stay readable. Version 2 added NOTE, PROGRESS and RECORD_SINK.
  *    Version 3 added SEGMENT. Only units with such a record have it, and a cluster makes segments only
- *    when all members read them.
+ *    when all members read them. Version 4 added RECORD_QUEUE, and only units with that have it.
  *
  * Threads: any.    Memory: a decoded record points into the bytes that it was read from.
  */
@@ -47,9 +47,10 @@
 #include "base/buf.h"
 
 #define RECORD_VERSION      2 /* of the units that are written */
-#define RECORD_VERSION_READ 3 /* the highest one that can be read */
+#define RECORD_VERSION_READ 4 /* the highest one that can be read */
 
 #define RECORD_VERSION_OF_SEGMENT 3
+#define RECORD_VERSION_OF_QUEUE   4
 
 /* clang-format off */
 #define RECORD_NUMBERS(NUMBER) \
@@ -205,6 +206,7 @@ typedef enum {
 	RECORD_DECIDED = 4096,   /* RECEIVER: a session that is arriving has taken the message */
 	RECORD_LONGEST = 8192,   /* WILL: `interval_s` + 1, see VmqDraft.has_longest_expiry */
 	RECORD_AHEAD = 16384,    /* RECEIVER: before the segments and the other deliveries that wait */
+	RECORD_QUEUE = 32768,    /* SESSION: the sink is a queue of <internal/sink_queue.h> */
 	RECORD_WORKER = 1 << 16, /* MESSAGE: times the worker that published it */
 } RecordFlags;
 
@@ -232,8 +234,10 @@ static inline void
 record_add_to_unit(Buf *unit, const Record *record)
 {
 	record_encode(unit, record);
-	if (record->type == RECORD_SEGMENT)
+	if (record->type == RECORD_SEGMENT && unit->data[unit->start] < RECORD_VERSION_OF_SEGMENT)
 		unit->data[unit->start] = RECORD_VERSION_OF_SEGMENT;
+	if (record->type == RECORD_SESSION && record->flags & RECORD_QUEUE)
+		unit->data[unit->start] = RECORD_VERSION_OF_QUEUE;
 }
 
 /* Reads a record from the start of `rest`, and removes it there. False if it is malformed. */

@@ -34,6 +34,7 @@ typedef struct {
 	bool is_arriving;  /* from another node */
 	bool is_undecided; /* that move was interrupted by a restart, and has not gone on yet */
 	bool has_left;     /* for another node, which has the segments now */
+	bool never_moves;  /* so even a process that only passes segments on has to read these */
 } QueueOwner;
 
 typedef struct {

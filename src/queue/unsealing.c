@@ -191,7 +191,8 @@ static void
 read_next(Unsealing *unsealing, const Segment *first)
 {
 	drop_buffer(unsealing);
-	if (segments_get_mode() == VMQ_SEGMENTS_PASS || !journal_is_open()) {
+	if (!journal_is_open() || (segments_get_mode() == VMQ_SEGMENTS_PASS &&
+	                           !state_get_owner(unsealing->state).never_moves)) {
 		pause_for(unsealing, RETRY_MS);
 		return;
 	}

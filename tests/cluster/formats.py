@@ -20,13 +20,13 @@ def greet(node, name, words):
 @test
 def a_node_names_its_formats_and_accepts_those_that_agree(nodes):
     for i, words in enumerate(["", " reads=2 writes=2", " reads=3 writes=2", " reads=4 writes=3"]):
-        assert b" reads=3 writes=2" in greet(nodes[1], "other%d" % i, words)
+        assert b" reads=4 writes=2" in greet(nodes[1], "other%d" % i, words)
     assert not nodes[1].logged("another format"), nodes[1].log()
 
 
 @test
 def a_node_that_writes_a_later_format_is_reported(nodes):
-    greet(nodes[1], "later", " reads=4 writes=4")
+    greet(nodes[1], "later", " reads=5 writes=5")
     assert nodes[1].logged("node later has another format of the journal"), nodes[1].log()
 
 

@@ -19,7 +19,7 @@ static const char *const types[] = {
 static const char *const flags[] = {"retain",  "shared",        "no_local", "retain_as_published",
                                     "scan",    "copy",          "first",    "lost_data",
                                     "sink",    "left",          "moved",    "merged",
-                                    "decided", "longest_expiry", "ahead"};
+                                    "decided", "longest_expiry", "ahead", "queue"};
 
 /* Not a flag, but in the same number. */
 #define WORKER "worker"

@@ -168,6 +168,9 @@ print_sizes(const Journal *journal)
 		if (session->is_sink) {
 			n_sinks++;
 			n_for_plugins += session->waiting.length + session->in_flight.length;
+			for (const GList *link = session->segments.head; link != NULL;
+			     link = link->next)
+				n_for_plugins += image_read(link->data).count;
 			continue;
 		}
 		n_waiting += session->waiting.length;
