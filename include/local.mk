@@ -15,5 +15,5 @@ EXTRA_DIST += include/internal/json_tree.h include/internal/timeline.h
 EXTRA_DIST += include/internal/certificates.h include/internal/replicas.h
 EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/internal/text.h
 EXTRA_DIST += include/internal/operators.h include/internal/rights_service.h
-EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h
+EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h
 EXTRA_DIST += include/internal/workers.h

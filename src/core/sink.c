@@ -25,11 +25,11 @@ typedef struct {
 	char             *name;    /* in the journal; NULL: that does not keep the sink */
 	GBytes           *note;    /* NULL: none */
 	const VmqMsg     *accepted; /* last, while a message is being delivered */
+	void (*write_queue)(void *sink); /* see sink_keep_queue(); NULL: it is no queue */
 } PluginSink;
 
-/* Whether the journal already says that the sink gets the message. */
-static bool
-is_written(const VmqMsg *msg, const VmqGrant *grant)
+bool
+sink_is_written(const VmqMsg *msg, const VmqGrant *grant)
 {
 	return grant != NULL && grant->flags & MATCH_DURABLE && MIN(msg->qos, grant->qos) > 0;
 }
@@ -40,7 +40,7 @@ on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 	PluginSink *self = data;
 	VmqAddr     addr = self->addr;
 
-	if (!journal_is_open() || !is_written(msg, grant)) {
+	if (!journal_is_open() || !sink_is_written(msg, grant)) {
 		self->ops->deliver(self->sink, msg, grant);
 		return;
 	}
@@ -381,6 +381,8 @@ sinks_end_restore(void)
 static void
 write_state(const PluginSink *self, RecordFlags flags)
 {
+	if (self->write_queue != NULL)
+		flags |= RECORD_QUEUE;
 	put(self, (Record){.type = RECORD_SESSION,
 	                   .flags = RECORD_SINK | flags,
 	                   .client_id = record_string(self->name)});
@@ -400,6 +402,27 @@ vmq_sink_keep(VmqAddr addr, const char *name)
 	write_state(self, 0);
 	if (core.node_id != NULL && journal_is_open()) /* such sinks relay to other nodes */
 		router_keep_members(core.router);
+}
+
+void
+sink_keep_queue(VmqAddr addr, const char *name, void (*write)(void *sink))
+{
+	find(addr)->write_queue = write;
+	vmq_sink_keep(addr, name);
+}
+
+bool
+sink_is_queue(const ImageSession *stored)
+{
+	return stored->is_sink && image_read(stored->settings).flags & RECORD_QUEUE;
+}
+
+void *
+sink_get_data(VmqAddr addr, const VmqSinkOps *ops)
+{
+	const PluginSink *self = find(addr);
+
+	return self != NULL && self->ops == ops ? self->sink : NULL;
 }
 
 /* The messages that a sink keeps can be for one member of a shared group, see VmqDraft.group. */
@@ -445,7 +468,7 @@ vmq_sink_accept(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 	if (self == NULL)
 		return;
 	self->accepted = msg;
-	if (!is_written(msg, grant))
+	if (!sink_is_written(msg, grant))
 		write_accepted(self, msg);
 }
 
@@ -517,6 +540,10 @@ sink_write_copy(const Slot *slot)
 
 	write_state(self, RECORD_COPY);
 	write_note(self);
+	if (self->write_queue != NULL) {
+		self->write_queue(self->sink);
+		return;
+	}
 	g_hash_table_iter_init(&iter, self->filters);
 	while (g_hash_table_iter_next(&iter, &filter, NULL))
 		write_filter(self, filter);
@@ -534,17 +561,17 @@ sink_write_copy(const Slot *slot)
 
 /* ---- restoring ---- */
 
-static VmqMsg *
-make_for_group(VmqMsg *msg, const Record *receiver)
+VmqMsg *
+sink_copy_for_group(const VmqMsg *msg, const char *group)
 {
-	g_autofree char *group = record_dup(receiver->filter);
 	VmqDraft         draft = {.topic = msg_topic(msg),
 	                          .payload = msg_payload(msg),
 	                          .properties = msg_properties(msg),
 	                          .expiry_s = VMQ_NO_EXPIRY,
 	                          .qos = msg->qos,
 	                          .retain = msg->retain,
-	                          .group = group};
+	                          .group = group,
+	                          .publisher = msg->publisher};
 	VmqMsg          *copy = vmq_msg_new_copy(&draft, msg);
 
 	copy->name = msg->name;
@@ -564,11 +591,11 @@ add_messages(const GQueue *deliveries, GPtrArray *messages, GArray *numbers)
 
 		VmqMsg *msg = delivery->message->object;
 		Record  receiver = image_read(delivery->record);
+		g_autofree char *group =
+			receiver.flags & RECORD_SHARED ? record_dup(receiver.filter) : NULL;
 
 		g_ptr_array_add(messages,
-		                receiver.flags & RECORD_SHARED && receiver.filter.data != NULL
-		                        ? make_for_group(msg, &receiver)
-		                        : vmq_msg_ref(msg));
+		                group != NULL ? sink_copy_for_group(msg, group) : vmq_msg_ref(msg));
 		g_array_append_val(numbers, number);
 	}
 }
@@ -624,6 +651,8 @@ sinks_restore(const Image *image)
 	while (g_hash_table_iter_next(&iter, &session, NULL)) {
 		const ImageSession *stored = session;
 
+		if (sink_is_queue(stored))
+			continue;
 		if (stored->is_sink)
 			restore_sink(stored);
 		else if (stored->move != NULL || stored->note != NULL)

@@ -10,6 +10,8 @@
 #include "journal/journal.h"
 #include "run/slots.h"
 
+#include <vibemq/sink.h>
+
 /* Tells the plugins of the sinks that an image has. durable_restore() has made its messages. */
 void sinks_restore(const Image *image);
 
@@ -23,3 +25,17 @@ void sinks_end_restore(void);
 bool    sink_is_kept(const Slot *slot);
 VmqMsg *sink_message(const Slot *slot, unsigned i);
 void    sink_write_copy(const Slot *slot);
+
+/* ---- for session/sink_queue.c, which restores its sinks itself ---- */
+
+/* As vmq_sink_keep(). In a round, `write` writes the messages of the sink. */
+void sink_keep_queue(VmqAddr addr, const char *name, void (*write)(void *sink));
+bool sink_is_queue(const ImageSession *stored);
+
+void *sink_get_data(VmqAddr addr, const VmqSinkOps *ops); /* NULL: there is no such sink */
+
+/* Whether the journal already says that a sink gets the message. `grant` may be NULL. */
+bool sink_is_written(const VmqMsg *msg, const VmqGrant *grant);
+
+/* The same message, with the same name in the journal, as a job for one member of a shared group. */
+VmqMsg *sink_copy_for_group(const VmqMsg *msg, const char *group);

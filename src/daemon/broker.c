@@ -47,6 +47,7 @@
 #include "session/rights.h"
 #include "session/round.h"
 #include "session/session.h"
+#include "session/sink_queue.h"
 
 #include <errno.h>
 #include <gio/gio.h>
@@ -555,6 +556,7 @@ open_to_clients(void)
 	segments_start();
 	hooks_started();
 	sinks_end_restore();
+	sink_queues_end_restore();
 	for (unsigned i = 1; i < vmq_workers(); i++)
 		vmq_invoke(i, restore_timers, NULL, NULL);
 	restore_timers(NULL);
@@ -712,6 +714,7 @@ tear_down(void)
 		journal_close();
 		round_stop();
 		sinks_end_restore();
+		sink_queues_end_restore();
 		shelf_close();
 		plugins_exit();
 		offload_stop(); /* a finished job may have started another */

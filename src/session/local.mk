@@ -12,6 +12,7 @@ libsession_la_SOURCES = \
 	src/session/movers.h src/session/own_limits.c src/session/queue_owner.c src/session/receive.c \
 	src/session/received.c src/session/received.h src/session/restore.c src/session/restore.h \
 	src/session/retained_scan.c src/session/retained_scan.h src/session/rights.c src/session/rights.h \
+	src/session/sink_queue.c src/session/sink_queue.h \
 	src/session/room.c src/session/room.h src/session/round.c src/session/round.h src/session/send.c \
 	src/session/session.c src/session/session.h src/session/session_priv.h src/session/shares.c \
 	src/session/shares.h src/session/snapshot.c src/session/snapshot.h src/session/stored.c \

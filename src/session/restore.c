@@ -7,6 +7,7 @@
 #include "core/durable.h"
 #include "journal/steady.h"
 #include "run/worker.h"
+#include "session/sink_queue.h"
 
 /* ---- sessions ---- */
 
@@ -108,8 +109,10 @@ void
 sessions_restore_messages(const Image *image)
 {
 	restore_each(image, restore_messages);
-	if (vmq_worker_here() == 0)
-		choose_members(&image->ownerless);
+	if (vmq_worker_here() != 0)
+		return;
+	choose_members(&image->ownerless);
+	sink_queues_restore(image);
 }
 
 void
