@@ -217,8 +217,7 @@ backlogs_do_without_member(const Cluster *cluster)
 	if (!cluster->move_sessions)
 		return;
 	vmq_segments_take_over(cluster->host, &segment_ops, NULL);
-	if (cluster->stand_in == NULL)
-		vmq_segments_set_mode(cluster->host, VMQ_SEGMENTS_READ);
+	vmq_segments_set_mode(cluster->host, VMQ_SEGMENTS_READ);
 }
 
 /* ---- the member ---- */

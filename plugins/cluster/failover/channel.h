@@ -28,6 +28,10 @@ typedef enum {
 	CHANNEL_UNITS,    /* a position up to which all has come, and the next bytes of units */
 	CHANNEL_EMPTY,    /* see drain.h */
 	CHANNEL_SESSIONS, /* how many it has restored */
+	CHANNEL_READ,     /* an offset, and the name of a segment; one at a time */
+
+	/* The answer: a VmqSegmentResult, and the blocks or else the reason. */
+	CHANNEL_BLOCKS,
 } ChannelType;
 
 typedef struct Channel Channel;

@@ -543,7 +543,8 @@ begin(Member *member, GError **error)
 	member->own = own_journal_new(cluster, member->keeper, member->agent, identity.found,
 	                              identity.is_marked);
 	member->stand_ins =
-		stand_ins_new(cluster, member->keeper, member->agent, config->ack_timeout_ms);
+		stand_ins_new(cluster, member->keeper, member->agent,
+	                      backlogs_get_depot(member->backlogs), config->ack_timeout_ms);
 	member->absent = absent_new(cluster, member->keeper, member->agent);
 	member->contacts = contacts_new(cluster, member->process, config->ack_timeout_ms,
 	                                &contacts_events, member);

@@ -15,6 +15,7 @@
 
 #include <internal/replicas.h>
 #include <vibemq/log.h>
+#include <vibemq/segment.h>
 
 #define READ_BYTES  ((size_t) 256 * 1024)
 #define PIECE_BYTES ((size_t) 1024 * 1024)
@@ -31,7 +32,15 @@ struct StandIn {
 	uint64_t end; /* of the units that the node was sent */
 
 	VmqTimer *trim_timer;
+	GQueue    reads; /* the node has been asked for the first one */
 };
+
+typedef struct {
+	VmqSegmentName name;
+	uint64_t       offset;
+	VmqSegmentDone done;
+	void          *data;
+} Read;
 
 /* ---- the journal ---- */
 
@@ -95,6 +104,58 @@ on_take(void *data, VmqBytes units, uint64_t end)
 
 static const VmqFollowerOps follower_ops = {.take = on_take, .fetch = on_fetch};
 
+/* ---- segments: sessions take theirs along, but the node reads those of spools ---- */
+
+static void
+ask_for_blocks(StandIn *stand_in)
+{
+	const Read *read = g_queue_peek_head(&stand_in->reads);
+
+	if (read != NULL)
+		channel_send(stand_in->channel, CHANNEL_READ, read->offset,
+		             (VmqBytes){read->name.bytes, sizeof(read->name)});
+}
+
+static void
+take_blocks(StandIn *stand_in, VmqSegmentResult result, VmqBytes bytes)
+{
+	g_autofree Read *read = g_queue_pop_head(&stand_in->reads);
+	bool             is_ok = result == VMQ_SEGMENT_OK;
+	g_autoptr(GBytes) blocks = is_ok ? g_bytes_new(bytes.data, bytes.size) : NULL;
+	g_autofree char *why =
+		!is_ok && bytes.size > 0 ? g_strndup((const char *) bytes.data, bytes.size) : NULL;
+
+	ask_for_blocks(stand_in);
+	if (read != NULL)
+		read->done(result, blocks, why, read->data);
+}
+
+static void
+on_read(void *plugin, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data)
+{
+	StandIn *stand_in = plugin;
+
+	g_queue_push_tail(&stand_in->reads,
+	                  g_memdup2(&(Read){*name, offset, done, data}, sizeof(Read)));
+	if (stand_in->reads.length == 1)
+		ask_for_blocks(stand_in);
+}
+
+/* No segment is deleted while a journal drains, so nobody needs to know which ones it uses. */
+static void
+on_used(G_GNUC_UNUSED void *plugin, G_GNUC_UNUSED const VmqSegmentName *name)
+{
+}
+
+static void
+on_unused(G_GNUC_UNUSED void *plugin, G_GNUC_UNUSED const VmqSegmentName *name,
+          G_GNUC_UNUSED bool is_private)
+{
+}
+
+static const VmqSegmentOps segment_ops = {
+	.read = on_read, .on_used = on_used, .on_unused = on_unused};
+
 /* ---- the node ---- */
 
 static void
@@ -113,6 +174,8 @@ on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 		vmq_journal_follow_slowest(number);
 	} else if (type == CHANNEL_SNAPSHOT) {
 		vmq_journal_follow_round(cluster->host);
+	} else if (type == CHANNEL_BLOCKS) {
+		take_blocks(data, (VmqSegmentResult) number, bytes);
 	}
 }
 
@@ -194,6 +257,7 @@ stand_in_new(Cluster *cluster, const char *address, GError **error)
 	cluster_add_capability(cluster, CLUSTER_CAP_STAND_IN);
 	channel_send(stand_in->channel, CHANNEL_ADDRESS, 0, vmq_bytes(address));
 	vmq_journal_follow(cluster->host, &follower_ops, stand_in);
+	vmq_segments_take_over(cluster->host, &segment_ops, stand_in);
 	return stand_in;
 }
 
@@ -210,6 +274,8 @@ stand_in_free(StandIn *stand_in)
 {
 	if (stand_in == NULL)
 		return;
+	while (stand_in->reads.length > 0)
+		take_blocks(stand_in, VMQ_SEGMENT_AWAY, (VmqBytes){0});
 	channel_free(stand_in->channel);
 	vmq_timer_free(stand_in->trim_timer);
 	g_free(stand_in);

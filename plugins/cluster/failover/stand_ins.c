@@ -71,6 +71,7 @@ struct StandIns {
 	GPtrArray *processes;
 	int64_t    patience_ms, ticked_ms;
 	VmqCounter n_running;
+	Depot     *depot;
 
 	GHashTable *arrivals; /* a set, by journal */
 };
@@ -233,6 +234,36 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
+/* The process may end before the depot answers. */
+typedef struct {
+	StandIns *all;
+	uint64_t  journal;
+	pid_t     pid;
+} SegmentReader;
+
+static void
+on_blocks(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
+{
+	g_autofree SegmentReader *reader = data;
+	const Process            *process = find(reader->all, reader->journal);
+
+	if (process != NULL && process->pid == reader->pid)
+		channel_send(process->channel, CHANNEL_BLOCKS, result,
+		             result == VMQ_SEGMENT_OK ? wire_view(blocks)
+		                                      : vmq_bytes(why != NULL ? why : ""));
+}
+
+static void
+read_segment(const Process *process, const uint8_t *bytes, uint64_t offset)
+{
+	SegmentReader  reader = {process->all, process->tap.journal, process->pid};
+	VmqSegmentName name;
+
+	memcpy(name.bytes, bytes, sizeof(name.bytes));
+	depot_read(process->all->depot, &name, offset, on_blocks,
+	           g_memdup2(&reader, sizeof(reader)));
+}
+
 static void
 on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 {
@@ -244,6 +275,8 @@ on_message(void *data, ChannelType type, uint64_t number, VmqBytes bytes)
 		process->address = g_strndup((const char *) bytes.data, bytes.size);
 	} else if (type == CHANNEL_SESSIONS) {
 		agent_note_sessions(process->all->agent, process->tap.journal, number);
+	} else if (type == CHANNEL_READ && bytes.size == sizeof(VmqSegmentName)) {
+		read_segment(process, bytes.data, number);
 	} else if (type == CHANNEL_EMPTY) {
 		process->is_empty = true;
 		agent_drained(process->all->agent, process->tap.journal);
@@ -519,12 +552,13 @@ free_process(void *data)
 }
 
 StandIns *
-stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, int64_t ack_timeout_ms)
+stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Depot *depot, int64_t ack_timeout_ms)
 {
 	StandIns *all = g_new(StandIns, 1);
 
 	*all = (StandIns){cluster, keeper, agent, g_ptr_array_new_with_free_func(free_process),
 	                  STILL_FOR * ack_timeout_ms, .n_running = cluster->counters.stand_ins};
+	all->depot = depot;
 	all->arrivals = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	keeper_set_filter(keeper, vmq_replica_read_needed);
 	return all;

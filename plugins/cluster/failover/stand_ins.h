@@ -13,12 +13,14 @@
 #include "failover/agent.h"
 #include "relay/shared.h"
 #include "replication/keeper.h"
+#include "segments/depot.h"
 
 typedef struct StandIns StandIns;
 
-StandIns *stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, int64_t ack_timeout_ms);
+StandIns *stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Depot *depot,
+                        int64_t ack_timeout_ms);
 
-/* Kills the processes. The keeper must not call back afterwards. Accepts NULL. */
+/* Kills the processes. The keeper and the depot must not call back afterwards. Accepts NULL. */
 void stand_ins_free(StandIns *all);
 
 /* For AgentOps. Journals that have no stand-in are ignored. */
