@@ -608,10 +608,22 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	if (!protect(cluster, conf, error) ||
 	    !(is_stand_in ? stand_in(cluster, error) : join(cluster, conf, error)))
 		return false;
-	if (cluster->member == NULL)
+	if (cluster->member == NULL && !is_stand_in)
 		backlogs_do_without_member(cluster);
 	vmq_set_node_id(cluster->host, is_stand_in ? cluster->key : cluster->node_id);
 	return true;
+}
+
+/* Whoever has set only a limit for memory has limited the whole spool. */
+static void
+read_spool_limits(Cluster *cluster, const VmqConf *conf)
+{
+	cluster->max_spool_messages = (unsigned) vmq_conf_get_int(conf, "max_spool_messages");
+	cluster->max_spool_bytes = (size_t) vmq_conf_get_int(conf, "max_spool_bytes");
+	if (vmq_conf_has(conf, "max_spool_disk_bytes") ||
+	    (!vmq_conf_has(conf, "max_spool_messages") && !vmq_conf_has(conf, "max_spool_bytes")))
+		cluster->max_spool_disk_bytes =
+			(uint64_t) vmq_conf_get_int(conf, "max_spool_disk_bytes");
 }
 
 static void *
@@ -644,8 +656,7 @@ cluster_init(VmqHost *host, const VmqConf *conf, GError **error)
 	cluster->max_unsent_bytes = (size_t) vmq_conf_get_int(conf, "max_unsent_bytes");
 	cluster->stuck_timeout_ms = (unsigned) vmq_conf_get_int(conf, "stuck_timeout");
 	cluster->catch_up_timeout_ms = (unsigned) vmq_conf_get_int(conf, "catch_up_timeout");
-	cluster->max_spool_messages = (unsigned) vmq_conf_get_int(conf, "max_spool_messages");
-	cluster->max_spool_bytes = (size_t) vmq_conf_get_int(conf, "max_spool_bytes");
+	read_spool_limits(cluster, conf);
 	cluster->max_filter_bytes = (size_t) vmq_conf_get_int(conf, "max_filter_bytes");
 	cluster->gossip_interval_ms = vmq_conf_get_int(conf, "gossip_interval");
 	cluster->dead_grace_ms = vmq_conf_get_int(conf, "dead_node_grace_period");
@@ -704,6 +715,8 @@ on_started(void *data)
 
 	if (cluster->takeover == NULL)
 		return;
+	FOR_EACH_PEER (peer, cluster)
+		outbox_restore_overflow(peer->outbox);
 	cluster_set_stage(cluster, CLUSTER_RESTORED);
 	if (cluster->stand_in != NULL)
 		stand_in_note_start(cluster->stand_in);

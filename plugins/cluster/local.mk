@@ -65,6 +65,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/relay/profile.c plugins/cluster/relay/profile.h \
 	plugins/cluster/relay/push.c plugins/cluster/relay/push.h \
 	plugins/cluster/relay/shared.h \
+	plugins/cluster/relay/overflow.c plugins/cluster/relay/overflow.h \
 	plugins/cluster/relay/spool.c plugins/cluster/relay/spool.h \
 	plugins/cluster/relay/taking.c plugins/cluster/relay/taking.h \
 	plugins/cluster/ownership/peer_claims.c plugins/cluster/ownership/peer_claims.h \

@@ -121,6 +121,12 @@ link_get_node_id(const Link *link)
 }
 
 bool
+link_reads_records(G_GNUC_UNUSED const Link *link, G_GNUC_UNUSED unsigned format)
+{
+	return true;
+}
+
+bool
 link_can(const Link *link, const char *cap)
 {
 	return g_hash_table_contains(link->caps, cap);

@@ -296,7 +296,8 @@ find_part(VmqMsg *msg, uint64_t number, bool is_sent, void *is_found)
 static bool
 sends_sessions(const Peer *peer)
 {
-	bool is_found = moves_go_to(peer->cluster->moves, peer->key);
+	bool is_found = moves_go_to(peer->cluster->moves, peer->key) ||
+	                spool_has_overflow(peer_get_spool(peer));
 
 	if (!is_found && peer_is_listed(peer))
 		spool_foreach(peer_get_spool(peer), false, find_part, &is_found);
@@ -505,12 +506,14 @@ bool
 peers_keep_forgotten_session(const Cluster *cluster)
 {
 	FOR_EACH_PEER (peer, cluster) {
-		const Spool *spool = peer_get_spool(peer);
+		const Spool  *spool = peer_get_spool(peer);
+		const VmqMsg *msg;
+		uint64_t      number;
 
-		for (unsigned i = 0; peer_is_listed(peer) && i < spool_get_length(spool); i++) {
-			uint64_t      number;
-			const VmqMsg *msg = spool_get_message(spool, i, &number);
-			MoveMessage   message;
+		for (unsigned i = 0;
+		     peer_is_listed(peer) && (msg = spool_get_message(spool, i, &number)) != NULL;
+		     i++) {
+			MoveMessage message;
 
 			if (move_message_is(vmq_msg_get_topic(msg)) &&
 			    move_message_read(vmq_msg_get_payload(msg), &message) &&

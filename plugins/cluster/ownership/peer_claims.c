@@ -159,10 +159,12 @@ has_room(void *peer)
 	return link_get_unsent(peer_get_dialled(peer)) < ROOM_BYTES;
 }
 
+/* A peer with a full disk takes no messages, so those on disk here are not even sent. */
 static bool
 has_messages(void *peer, uint64_t *end)
 {
-	return spool_has_sent(peer_get_spool(peer), end);
+	return spool_has_sent(peer_get_spool(peer), end) ||
+	       (peer_is_full(peer) && spool_has_overflow(peer_get_spool(peer)));
 }
 
 static const ClaimsPeerOps ops = {

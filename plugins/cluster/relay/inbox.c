@@ -141,7 +141,10 @@ can_ack_wait(const Inbox *inbox)
 	       inbox->n_unacknowledged < inbox->cluster->max_spool_messages / LAZY_SPOOL_DIVISOR;
 }
 
-/* While memory is short, the peers together may replace half of what sealing frees. So the shortage ends. */
+/*
+ * While memory is short, the peers together may replace half of what sealing frees. So the shortage ends. They also
+ * wait while this node lags in passing their messages on: a peer may have far more on its disk than fits here.
+ */
 static void
 update_backlog(Inbox *inbox, uint64_t added)
 {
@@ -150,7 +153,7 @@ update_backlog(Inbox *inbox, uint64_t added)
 	uint64_t   share = (sealing.sent - inbox->sealed) / 2 / MAX(n_peers, 1);
 
 	inbox->sealed = sealing.sent;
-	if (sealing.unsent < sealing.threshold)
+	if (sealing.unsent < sealing.threshold && !outboxes_lag_passing(inbox->cluster))
 		inbox->backlog = 0;
 	else
 		inbox->backlog = inbox->backlog - MIN(inbox->backlog, share) + added;

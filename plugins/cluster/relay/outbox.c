@@ -4,6 +4,7 @@
 
 #include "link/move_message.h"
 #include "relay/flow.h"
+#include "relay/overflow.h"
 #include "relay/peer_names.h"
 
 #include <internal/losses.h>
@@ -19,6 +20,9 @@
 
 /* The part of a spool for limit_guess(). */
 #define GUESS_PART 4
+
+/* See outboxes_lag_passing(). */
+#define PASSING_BYTES ((size_t) 4 << 20)
 
 #define LOG_INTERVAL_MS 10000
 
@@ -48,11 +52,14 @@ struct Outbox {
 	uint64_t n_dropped;    /* since the log last said that it takes messages again */
 	int64_t  drop_ms;      /* when the last one was */
 
+	VmqTimer *overflow_timer;
+
 	OutboxState  state;
 	Link        *link;
 	uint64_t     process;
 	FramePortion portion;        /* what is left of it */
 	int64_t      progress_ms;    /* when the peer was last known to keep up with the spool */
+	int64_t confirmed_ms; /* when it last acknowledged a message, or had none to acknowledge */
 	VmqThrottle *throttle;       /* by the bytes that the link has not sent */
 	Flow        *flow;
 	GByteArray  *frame;          /* the last one that was made */
@@ -115,7 +122,7 @@ ask_for_portion(Outbox *outbox)
 static void
 pause_if_large(Outbox *outbox)
 {
-	size_t unsent = spool_get_unsent(outbox->spool);
+	uint64_t unsent = spool_get_unsent(outbox->spool);
 	bool   is_large = unsent >= SMALL_BYTES ||
 	                (unsent > 0 && spool_get_length(outbox->spool) >= SMALL_MESSAGES);
 
@@ -376,15 +383,34 @@ make_room(Outbox *outbox, const VmqMsg *msg)
 			return;
 }
 
+static bool
+is_taking(const Outbox *outbox)
+{
+	return outbox_can_send(outbox) &&
+	       vmq_now_ms() - outbox->progress_ms < outbox->cluster->stuck_timeout_ms;
+}
+
 /* `grant` is that of spool_add(). */
 static void
 send_later(Outbox *outbox, VmqMsg *msg, const VmqGrant *grant)
 {
 	VmqAddr publisher = vmq_msg_get_publisher(msg);
 
-	make_room(outbox, msg);
-	count_drops(outbox, spool_add(outbox->spool, msg, grant),
-	            "too many wait for its link (max_spool_messages, max_spool_bytes)");
+	if (spool_get_length(outbox->spool) == 0)
+		outbox->confirmed_ms = vmq_now_ms();
+	if (!outbox->is_kept ||
+	    !overflow_take(outbox->peer, outbox->spool, msg, grant, outbox->overflow_timer)) {
+		make_room(outbox, msg);
+		count_drops(
+			outbox, spool_add(outbox->spool, msg, grant),
+			spool_has_overflow(outbox->spool)
+				? "too many wait for it, also on disk (max_spool_disk_bytes, or "
+				  "max_segment_bytes of persist)"
+				: "too many wait for its link (max_spool_messages, "
+				  "max_spool_bytes)");
+	}
+	if (!is_taking(outbox) && !spool_has_marks(outbox->spool))
+		spool_forgive(outbox->spool);
 	limit_guess(outbox);
 	flow_count(outbox->flow, msg);
 	if (outbox->link != NULL)
@@ -406,9 +432,12 @@ void
 outbox_resume(Outbox *outbox, uint64_t number)
 {
 	uint64_t process = link_get_process(outbox->link);
+	bool     reads_queues = link_reads_records(outbox->link, VMQ_SINK_QUEUE_FORMAT);
 
-	if (process == 0 || process != outbox->process) {
+	if (process == 0 || process != outbox->process ||
+	    reads_queues != outbox->peer->reads_queues) {
 		outbox->process = process;
+		outbox->peer->reads_queues = reads_queues;
 		outbox_write_note(outbox, false);
 	}
 	set_state(outbox, OUTBOX_FREE);
@@ -428,6 +457,8 @@ outbox_take_ack(Outbox *outbox, const Link *accepted, const Frame *ack)
 		return;
 	trailer_decode(ack->trailer, &trailer);
 	outbox->progress_ms = vmq_now_ms();
+	if (ack->number >= spool_oldest_number(outbox->spool))
+		outbox->confirmed_ms = vmq_now_ms();
 	spool_acknowledge(outbox->spool, ack->number);
 	flow_take_ack(outbox->flow, trailer.number);
 	outbox_send_spool(outbox);
@@ -453,6 +484,18 @@ bool
 peer_is_full(const Peer *peer)
 {
 	return peer->outbox->is_full;
+}
+
+/* A spool that stands still does not count, so two nodes that pass messages to each other cannot wait for ever. */
+bool
+outboxes_lag_passing(const Cluster *cluster)
+{
+	FOR_EACH_PEER (peer, cluster)
+		if (spool_get_passed(peer->outbox->spool) >
+		            MIN(PASSING_BYTES, cluster->max_spool_bytes / 4) &&
+		    vmq_now_ms() - peer->outbox->confirmed_ms < cluster->stuck_timeout_ms)
+			return true;
+	return false;
 }
 
 void
@@ -619,7 +662,7 @@ peer_get_spool(const Peer *peer)
 /* All numbers are little endian. */
 typedef struct {
 	uint64_t sent_process, received_process, received_number, has_journal, first_number,
-		journal;
+		journal, reads_queues;
 } Note;
 
 void
@@ -630,7 +673,8 @@ outbox_write_note(const Outbox *outbox, bool is_optional)
 	             .received_number = GUINT64_TO_LE(outbox->received->number),
 	             .has_journal = GUINT64_TO_LE(outbox->peer->rules->survives),
 	             .first_number = GUINT64_TO_LE(outbox->first_number),
-	             .journal = GUINT64_TO_LE(outbox->peer->entry.journal)};
+	             .journal = GUINT64_TO_LE(outbox->peer->entry.journal),
+	             .reads_queues = GUINT64_TO_LE(outbox->peer->reads_queues)};
 
 	if (outbox->is_kept)
 		vmq_sink_note(outbox->sink, (VmqBytes){(const uint8_t *) &note, sizeof(note)},
@@ -646,6 +690,7 @@ outbox_read_note(Outbox *outbox, VmqBytes bytes)
 	if (bytes.size > 0) /* else this node crashed before it had talked to the peer */
 		memcpy(&note, bytes.data, MIN(bytes.size, sizeof(note)));
 	outbox->process = GUINT64_FROM_LE(note.sent_process);
+	peer->reads_queues = note.reads_queues != 0;
 	outbox->first_number =
 		cluster_number_after(GUINT64_FROM_LE(note.first_number), outbox->first_number);
 	/* Without a map, the key of a journal means nothing. */
@@ -667,10 +712,36 @@ get_unsent_bytes(void *data)
 
 	if (outbox->link != NULL) {
 		backlog.sent = link_get_sent(outbox->link);
-		backlog.unsent = link_get_unsent(outbox->link) +
-		                 (is_window_full(outbox) ? 0 : spool_get_unsent(outbox->spool));
+		backlog.unsent = link_get_unsent(outbox->link);
+		if (!is_window_full(outbox) && !spool_has_overflow(outbox->spool))
+			backlog.unsent += spool_get_unsent(outbox->spool);
 	}
 	return backlog;
+}
+
+static void
+on_overflow_timer(void *data)
+{
+	Outbox *outbox = data;
+
+	if (!spool_has_overflow(outbox->spool))
+		spool_set_queue(outbox->spool, NULL);
+	outbox_send_spool(outbox);
+}
+
+void
+outbox_restore_overflow(Outbox *outbox)
+{
+	if (outbox->is_kept)
+		overflow_restore(outbox->peer, outbox->spool, outbox->overflow_timer);
+}
+
+void
+outbox_drop_overflow(Outbox *outbox)
+{
+	count_drops(outbox, vmq_sink_queue_get_length(spool_get_queue(outbox->spool)),
+	            "it has left the cluster without those that waited on disk");
+	spool_set_queue(outbox->spool, NULL);
 }
 
 Outbox *
@@ -685,6 +756,7 @@ outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
 	outbox->frame = g_byte_array_new();
 	outbox->spool = spool_new(cluster->max_spool_messages, cluster->max_spool_bytes);
 	spool_number_from(outbox->spool, cluster->next_number);
+	outbox->overflow_timer = vmq_timer_new(on_overflow_timer, outbox);
 	outbox->throttle = vmq_throttle_new(get_unsent_bytes, outbox, cluster->stuck_timeout_ms);
 	outbox->flow = flow_new(peer, outbox->spool);
 	return outbox;
@@ -699,6 +771,7 @@ outbox_free(Outbox *outbox)
 	outbox->cluster->next_number =
 		MAX(outbox->cluster->next_number, spool_next_number(outbox->spool));
 	spool_free(outbox->spool);
+	vmq_timer_free(outbox->overflow_timer);
 	g_byte_array_unref(outbox->frame);
 	g_free(outbox);
 }

@@ -53,6 +53,10 @@ PeerPosition outbox_read_note(Outbox *outbox, VmqBytes bytes);
 /* The sink wants all messages only because its filters may be old. That ends before the spool is full. */
 void outbox_set_guessing(Outbox *outbox, bool is_guessing);
 
+/* For the messages on disk: in on_started; and when the peer has gone, which counts them as lost. */
+void outbox_restore_overflow(Outbox *outbox);
+void outbox_drop_overflow(Outbox *outbox);
+
 /* A peer whose journal is full gets no sessions, and discards messages. */
 void outbox_set_full(Outbox *outbox, bool is_full);
 bool peer_is_full(const Peer *peer);
@@ -77,6 +81,9 @@ void outbox_send(Outbox *outbox, VmqMsg *msg); /* now, or when the link allows i
 void outbox_send_spool(Outbox *outbox);        /* until the link has enough */
 void outbox_on_drained(Outbox *outbox);
 bool outbox_repeat(Outbox *outbox, const VmqMsg *retained); /* now; false: it is too large */
+
+/* Whether messages for sessions that have left come faster than their new node takes them. */
+bool outboxes_lag_passing(const Cluster *cluster);
 
 void outbox_take_ack(Outbox *outbox, const Link *accepted, const Frame *ack);
 bool outbox_take_portion(Outbox *outbox, FramePortion portion); /* false: none was asked for */

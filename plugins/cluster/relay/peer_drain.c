@@ -35,6 +35,8 @@ peers_end_delivering(Cluster *cluster)
 static bool
 has_only_marks(const Spool *spool)
 {
+	if (spool_has_overflow(spool))
+		return false;
 	for (unsigned i = 0; i < spool_get_length(spool); i++) {
 		uint64_t      number;
 		const VmqMsg *msg = spool_get_message(spool, i, &number);

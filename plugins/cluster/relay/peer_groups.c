@@ -324,10 +324,12 @@ peer_drop_messages(Peer *peer, bool only_sent)
 	Search search = {peer, false, found};
 
 	spool_foreach(peer_get_spool(peer), only_sent, find_for_groups, &search);
-	if (only_sent)
+	if (only_sent) {
 		spool_drop_sent(peer_get_spool(peer));
-	else
+	} else {
+		outbox_drop_overflow(peer->outbox);
 		spool_clear(peer_get_spool(peer));
+	}
 	choose_others(peer, found);
 }
 

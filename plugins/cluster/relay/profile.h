@@ -45,6 +45,7 @@ struct Peer {
 	Farewell         farewell;
 	bool             said_goodbye; /* over its last link */
 	bool             is_restored;  /* the journal had its sink when this node was started */
+	bool             reads_queues; /* its last process knew VMQ_SINK_QUEUE_FORMAT */
 	int64_t          last_link_ms; /* when a link was last there */
 
 	/* Each part calls only those before it. */

@@ -121,6 +121,7 @@ struct Cluster {
 	size_t      max_unsent_bytes;   /* in memory, for one connected peer */
 	unsigned    max_spool_messages; /* for one peer */
 	size_t      max_spool_bytes;
+	uint64_t    max_spool_disk_bytes; /* 0: spools stay in memory */
 	size_t      max_filter_bytes; /* of all peers together */
 	size_t      filter_bytes;     /* the memory in use for them */
 	size_t      group_bytes;      /* and for their shared groups, which have the same limit */

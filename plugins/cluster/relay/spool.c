@@ -8,6 +8,9 @@
 
 #define FIRST_ROOM 16
 
+/* So much of the queue is in memory, until the peer acknowledges it. */
+#define FETCHED_BYTES ((size_t) 4 << 20)
+
 typedef struct {
 	VmqMsg  *msg;
 	uint64_t number;
@@ -15,15 +18,17 @@ typedef struct {
 	bool     is_recorded; /* the journal has its number */
 	bool     is_skipped;  /* it was not sent, but would have been */
 	bool     is_move;     /* the limits do not count it: see move_message_must_arrive() */
+	bool     is_fetched;  /* likewise; it comes from the queue */
 } Entry;
 
 struct Spool {
 	Entry   *ring;
 	unsigned room; /* a power of 2 */
 	unsigned head, n;
-	unsigned n_sent, n_restored; /* the first ones */
+	unsigned n_sent; /* the first ones */
 	unsigned n_expendable;
 	size_t   bytes, unsent_bytes;
+	uint64_t restored_end; /* lower numbers are from before the start of this process */
 	uint64_t next_number;
 	uint64_t first_number;      /* since this process was started */
 	uint64_t n_acknowledged;    /* ever */
@@ -37,6 +42,16 @@ struct Spool {
 	unsigned   n_moves;
 	size_t     move_bytes;
 	SpoolLoad *load;
+	unsigned   n_marks;
+	uint64_t   passed_bytes; /* see spool_get_passed(); those in the queue count, too */
+
+	VmqSinkQueue *queue;        /* NULL: none */
+	uint64_t      queue_floor;  /* it has no lower number */
+	uint64_t      recorded_end; /* the journal has the numbers of all entries below this */
+	uint64_t      resumed;      /* the peer has the messages up to this number */
+	unsigned      n_fetched;
+	size_t        fetched_bytes;
+	uint64_t      debt; /* in bytes: see spool_get_size() */
 };
 
 static size_t
@@ -72,21 +87,51 @@ is_kept(const Spool *spool)
 	return !vmq_addr_is_none(spool->sink);
 }
 
-static void
-count_move(Spool *spool, const Entry *entry, int step)
-{
-	if (!entry->is_move)
-		return;
-	spool->n_moves += (unsigned) step;
-	spool->move_bytes += step > 0 ? size_of(entry->msg) : -size_of(entry->msg);
-	g_atomic_int_set(&spool->load->n_here, (gint) (spool->move_bytes / 1024));
-}
-
 /* Nobody was promised that it arrives. */
 static bool
 is_expendable(const Entry *entry)
 {
 	return vmq_msg_get_qos(entry->msg) == 0 && !entry->is_move;
+}
+
+static bool
+is_of_type(const VmqMsg *msg, MoveType type)
+{
+	VmqBytes payload = vmq_msg_get_payload(msg);
+
+	return move_message_is(vmq_msg_get_topic(msg)) && payload.size > 0 &&
+	       payload.data[0] == type;
+}
+
+/* `step` is 1 or -1. */
+static void
+count(Spool *spool, const Entry *entry, int step)
+{
+	size_t bytes = step > 0 ? size_of(entry->msg) : -size_of(entry->msg);
+
+	spool->bytes += bytes;
+	if (entry->is_move) {
+		spool->n_moves += (unsigned) step;
+		spool->move_bytes += bytes;
+		g_atomic_int_set(&spool->load->n_here, (gint) (spool->move_bytes / 1024));
+	}
+	if (is_of_type(entry->msg, MOVE_MARK))
+		spool->n_marks += (unsigned) step;
+	if (step < 0 && is_of_type(entry->msg, MOVE_MESSAGE))
+		spool->passed_bytes -= MIN(spool->passed_bytes, size_of(entry->msg));
+	if (is_expendable(entry))
+		spool->n_expendable += (unsigned) step;
+	if (entry->is_fetched) {
+		spool->n_fetched += (unsigned) step;
+		spool->fetched_bytes += bytes;
+	}
+}
+
+static SpoolSize
+get_limited_size(const Spool *spool)
+{
+	return (SpoolSize){spool->n - spool->n_moves - spool->n_fetched,
+	                   spool->bytes - spool->move_bytes - spool->fetched_bytes};
 }
 
 /* The caller closes the gap in the ring. Returns whether the message had still to be sent. */
@@ -96,10 +141,7 @@ release(Spool *spool, unsigned i)
 	Entry entry = *entry_at(spool, i);
 	bool  is_unsent = spool->n_sent <= i;
 
-	spool->n_restored -= i < spool->n_restored;
-	spool->n_expendable -= is_expendable(&entry);
-	spool->bytes -= size_of(entry.msg);
-	count_move(spool, &entry, -1);
+	count(spool, &entry, -1);
 	if (is_unsent)
 		spool->unsent_bytes -= size_of(entry.msg);
 	else
@@ -153,9 +195,9 @@ limit(Spool *spool)
 {
 	unsigned n_dropped = 0, oldest = 0;
 
-	while (spool->n - spool->n_moves > spool->max_messages ||
-	       spool->bytes - spool->move_bytes > spool->max_bytes) {
-		while (entry_at(spool, oldest)->is_move)
+	while (get_limited_size(spool).n > spool->max_messages ||
+	       get_limited_size(spool).bytes > spool->max_bytes) {
+		while (entry_at(spool, oldest)->is_move || entry_at(spool, oldest)->is_fetched)
 			oldest++;
 
 		uint64_t number = entry_at(spool, oldest)->number;
@@ -184,9 +226,7 @@ append(Spool *spool, VmqMsg *msg, uint64_t number)
 	*entry = (Entry){.msg = vmq_msg_ref(msg),
 	                 .number = number,
 	                 .is_move = move_message_must_arrive(msg)};
-	count_move(spool, entry, 1);
-	spool->n_expendable += is_expendable(entry);
-	spool->bytes += size_of(msg);
+	count(spool, entry, 1);
 	spool->unsent_bytes += size_of(msg);
 	spool->next_number = number + 1;
 	return entry;
@@ -211,33 +251,45 @@ record_number(Spool *spool, Entry *entry)
 
 /*
  * After a restart, messages without a number follow all others. But those that were published before a mark must
- * stay before it (marks.h), so the journal gets their numbers now.
+ * stay before it (marks.h), and likewise before the queue. So the journal gets the numbers of the first `n` now.
  */
 static void
-record_earlier(Spool *spool)
+record_earlier(Spool *spool, unsigned n)
 {
-	for (unsigned i = spool->n - 1; i-- > 0;) {
+	for (unsigned i = n; i-- > 0 && entry_at(spool, i)->number >= spool->recorded_end;) {
 		Entry *entry = entry_at(spool, i);
 
-		if (move_message_is(vmq_msg_get_topic(entry->msg)))
-			return; /* it has done this for those before it */
 		if (!entry->is_recorded)
 			vmq_sink_number(spool->sink, entry->msg, entry->number);
 		entry->is_recorded = true;
 	}
+	spool->recorded_end = spool->next_number;
 }
 
 static void
 record_place(Spool *spool, Entry *last)
 {
 	if (needs_record(spool, last->msg) && move_message_is(vmq_msg_get_topic(last->msg)))
-		record_earlier(spool);
+		record_earlier(spool, spool->n - 1);
 	record_number(spool, last);
+}
+
+static void
+note_added(Spool *spool, const VmqMsg *msg)
+{
+	if (spool_get_length(spool) == 0) /* the queue may have lost some */
+		spool->passed_bytes = 0;
+	if (is_of_type(msg, MOVE_MESSAGE))
+		spool->passed_bytes += size_of(msg);
+	if (spool->queue != NULL && !move_message_must_arrive(msg))
+		spool->debt += size_of(msg);
 }
 
 static void
 append_new(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
 {
+	note_added(spool, msg);
+
 	Entry *entry = append(spool, msg, spool->next_number);
 
 	if (is_kept(spool))
@@ -262,7 +314,7 @@ spool_has_room(const Spool *spool, const VmqMsg *msg)
 bool
 spool_can_pass(const Spool *spool, const VmqMsg *msg)
 {
-	return spool->n_sent == spool->n && !needs_record(spool, msg);
+	return spool->n_sent == spool->n && !spool_has_overflow(spool) && !needs_record(spool, msg);
 }
 
 static void
@@ -287,10 +339,104 @@ spool_next_number(const Spool *spool)
 	return spool->next_number;
 }
 
+/* No message from entry `i` on, or in the queue, has a lower number. */
+static uint64_t
+get_floor(const Spool *spool, unsigned i)
+{
+	uint64_t number = i < spool->n ? entry_at(spool, i)->number : spool->next_number;
+
+	return spool_has_overflow(spool) ? MIN(number, spool->queue_floor) : number;
+}
+
 uint64_t
 spool_oldest_number(const Spool *spool)
 {
-	return spool->n > 0 ? entry_at(spool, 0)->number : spool->next_number;
+	return get_floor(spool, 0);
+}
+
+/* ---- the queue on disk ---- */
+
+void
+spool_set_queue(Spool *spool, VmqSinkQueue *queue)
+{
+	vmq_sink_queue_free(spool->queue);
+	spool->queue = queue;
+	spool->queue_floor = 1;
+	if (spool_has_overflow(spool))
+		spool->restored_end = MAX(spool->restored_end, spool->first_number);
+}
+
+const VmqSinkQueue *
+spool_get_queue(const Spool *spool)
+{
+	return spool->queue;
+}
+
+bool
+spool_has_overflow(const Spool *spool)
+{
+	return vmq_sink_queue_get_length(spool->queue) > 0;
+}
+
+void
+spool_add_to_queue(Spool *spool, VmqMsg *msg, const VmqGrant *grant)
+{
+	if (!spool_has_overflow(spool)) {
+		spool->queue_floor = spool->next_number;
+		spool->debt = get_limited_size(spool).bytes;
+	}
+	record_earlier(spool, spool->n);
+	note_added(spool, msg);
+	vmq_sink_queue_add(spool->queue, msg, grant, spool->next_number++);
+}
+
+/* Both the ring and `fetched` are sorted by number. No entry with a higher number has been sent. */
+static void
+merge(Spool *spool, const GArray *fetched)
+{
+	unsigned n_old = spool->n, n_new = fetched->len;
+
+	while (spool->n + n_new > spool->room)
+		grow(spool);
+	spool->n += n_new;
+	while (n_new > 0) {
+		const Entry *last = &g_array_index(fetched, Entry, n_new - 1);
+		Entry       *place = entry_at(spool, n_old + n_new - 1);
+
+		if (n_old > spool->n_sent && entry_at(spool, n_old - 1)->number > last->number) {
+			*place = *entry_at(spool, --n_old);
+		} else {
+			*place = *last;
+			n_new--;
+		}
+	}
+}
+
+/* Moves the first messages of the queue into the ring, in one unit of the journal. */
+static void
+fetch(Spool *spool)
+{
+	g_autoptr(GArray) fetched = NULL;
+	Entry entry = {.is_recorded = true, .is_fetched = true};
+
+	while (spool->fetched_bytes < FETCHED_BYTES && spool_has_overflow(spool) &&
+	       (entry.msg = vmq_sink_queue_take(spool->queue, &entry.number)) != NULL) {
+		spool->queue_floor = entry.number + 1;
+		if (entry.number <= spool->resumed) { /* it was sent just before a crash */
+			vmq_msg_unref(entry.msg);
+			continue;
+		}
+		vmq_sink_accept(spool->sink, entry.msg, NULL);
+		vmq_sink_number(spool->sink, entry.msg, entry.number);
+		entry.mark = needs_record(spool, entry.msg) ? vmq_journal_mark() : 0;
+		count(spool, &entry, 1);
+		spool->unsent_bytes += size_of(entry.msg);
+		if (fetched == NULL)
+			fetched = g_array_new(FALSE, FALSE, sizeof(Entry));
+		g_array_append_val(fetched, entry);
+	}
+	if (fetched != NULL)
+		merge(spool, fetched);
 }
 
 /* ---- sending ---- */
@@ -298,12 +444,13 @@ spool_oldest_number(const Spool *spool)
 VmqMsg *
 spool_send(Spool *spool, uint64_t *number)
 {
+	fetch(spool);
 	if (spool->n_sent == spool->n)
 		return NULL;
 
 	const Entry *entry = entry_at(spool, spool->n_sent);
 
-	if (!vmq_journal_is_safe(entry->mark))
+	if (entry->number > get_floor(spool, spool->n_sent) || !vmq_journal_is_safe(entry->mark))
 		return NULL;
 	count_as_sent(spool);
 	*number = entry->number;
@@ -315,7 +462,7 @@ spool_has_sent(const Spool *spool, uint64_t *end)
 {
 	if (*end == 0)
 		*end = spool->next_number;
-	return spool->n_sent == spool->n || entry_at(spool, spool->n_sent)->number >= *end;
+	return get_floor(spool, spool->n_sent) >= *end;
 }
 
 static void
@@ -340,6 +487,8 @@ static void
 acknowledge(Spool *spool, uint64_t number)
 {
 	while (spool->n > 0 && entry_at(spool, 0)->number <= number) {
+		if (spool->n_marks == 0)
+			spool->debt -= MIN(spool->debt, size_of(entry_at(spool, 0)->msg) / 2);
 		drop_first(spool);
 		spool->n_acknowledged++;
 	}
@@ -353,7 +502,7 @@ last_sent(const Spool *spool)
 {
 	if (spool->n_sent > 0)
 		return entry_at(spool, spool->n_sent - 1)->number;
-	return (spool->n > 0 ? entry_at(spool, 0)->number : spool->next_number) - 1;
+	return spool_oldest_number(spool) - 1;
 }
 
 void
@@ -372,8 +521,11 @@ spool_resume(Spool *spool, uint64_t number)
 	                          ? MIN(spool->last_dropped_sent - number, spool->n_dropped_sent)
 	                          : 0;
 
-	if (is_known)
+	if (is_known) {
 		acknowledge(spool, number);
+		spool->resumed = number;
+	}
+	spool_forgive(spool);
 	spool->last_dropped_sent = spool->n_dropped_sent = 0;
 	spool->n_sent = 0;
 	spool->unsent_bytes = spool->bytes;
@@ -433,19 +585,19 @@ spool_restore(Spool *spool, VmqMsg *msg, uint64_t number)
 	} else {
 		record_place(spool, append(spool, msg, spool->next_number));
 	}
-	spool->n_restored = spool->n;
+	spool->restored_end = spool->next_number;
 }
 
 bool
 spool_sends_restored(const Spool *spool)
 {
-	return spool->n_sent < spool->n_restored;
+	return get_floor(spool, spool->n_sent) < spool->restored_end;
 }
 
 bool
 spool_has_restored(const Spool *spool)
 {
-	return spool->n_restored > 0;
+	return spool_oldest_number(spool) < spool->restored_end;
 }
 
 VmqMsg *
@@ -481,7 +633,25 @@ spool_get_load(const Spool *spool)
 SpoolSize
 spool_get_size(const Spool *spool)
 {
-	return (SpoolSize){spool->n - spool->n_moves, spool->bytes - spool->move_bytes};
+	return spool_has_overflow(spool) ? (SpoolSize){0, spool->debt} : get_limited_size(spool);
+}
+
+void
+spool_forgive(Spool *spool)
+{
+	spool->debt = 0;
+}
+
+bool
+spool_has_marks(const Spool *spool)
+{
+	return spool->n_marks > 0;
+}
+
+uint64_t
+spool_get_passed(const Spool *spool)
+{
+	return spool_get_length(spool) > 0 ? spool->passed_bytes : 0;
 }
 
 size_t
@@ -493,13 +663,13 @@ spool_get_in_flight(const Spool *spool)
 unsigned
 spool_get_length(const Spool *spool)
 {
-	return spool->n;
+	return (unsigned) MIN(spool->n + vmq_sink_queue_get_length(spool->queue), UINT_MAX);
 }
 
-size_t
+uint64_t
 spool_get_unsent(const Spool *spool)
 {
-	return spool->unsent_bytes;
+	return spool->unsent_bytes + vmq_sink_queue_get_bytes(spool->queue);
 }
 
 uint64_t
@@ -531,6 +701,7 @@ spool_free(Spool *spool)
 	/* What the journal has stays there. */
 	spool->sink = VMQ_ADDR_NONE;
 	spool_clear(spool);
+	vmq_sink_queue_free(spool->queue);
 	g_atomic_rc_box_release(spool->load);
 	g_free(spool->ring);
 	g_free(spool);

@@ -12,11 +12,15 @@
  * same number as before, because the peer may have got it already. So it is not sent before the
  * journal has its number.
  *
+ * A long spool can have messages in a queue on disk (overflow.h). They have their numbers already. Those in memory
+ * that have higher numbers wait for them, so the order is the same. The limits count only what is in memory.
+ *
  * Owner:   a peer, or early.c.        Threads: control.
  * Memory:  holds a reference to each message.
  */
 #pragma once
 
+#include <internal/sink_queue.h>
 #include <vibemq/sink.h>
 
 /* The memory that a message takes besides its topic, properties and payload. */
@@ -47,6 +51,13 @@ void spool_restore(Spool *spool, VmqMsg *msg, uint64_t number);
  * is that of deliver(); NULL: the message comes from another spool.
  */
 unsigned spool_add(Spool *spool, VmqMsg *msg, const VmqGrant *grant);
+
+/* Frees its queue, and takes over this one, which is empty, restored or NULL. */
+void spool_set_queue(Spool *spool, VmqSinkQueue *queue);
+void spool_add_to_queue(Spool *spool, VmqMsg *msg, const VmqGrant *grant); /* as spool_add() */
+
+const VmqSinkQueue *spool_get_queue(const Spool *spool);
+bool                spool_has_overflow(const Spool *spool); /* that queue has messages */
 
 /* Whether spool_add() is sure to drop no message that has still to be sent. */
 bool spool_has_room(const Spool *spool, const VmqMsg *msg);
@@ -105,7 +116,7 @@ void spool_clear(Spool *spool);
 bool spool_has_restored(const Spool *spool);
 bool spool_sends_restored(const Spool *spool); /* the next one to be sent is one of these */
 
-/* For VmqSinkOps.get_message. */
+/* For VmqSinkOps.get_message. Like spool_foreach(), it knows only the messages in memory. */
 VmqMsg *spool_get_message(const Spool *spool, unsigned i, uint64_t *number);
 
 /* Calls `func` for each message that has been sent, or for all. It must not change the spool. */
@@ -122,14 +133,22 @@ typedef struct {
 
 SpoolLoad *spool_get_load(const Spool *spool); /* a new reference */
 
-/* What counts towards the limits. */
 typedef struct {
 	uint64_t n, bytes;
 } SpoolSize;
 
+/*
+ * The load that publishers are throttled by: what counts towards the limits. An overflow may take minutes to send.
+ * Meanwhile the load is only what was added beyond half of what the peer has taken, since spool_forgive(). While
+ * a mark waits, it is all that was added: the new node of that move holds it in memory (marks.h).
+ */
 SpoolSize spool_get_size(const Spool *spool);
+void      spool_forgive(Spool *spool);
+
+bool     spool_has_marks(const Spool *spool);
+uint64_t spool_get_passed(const Spool *spool); /* bytes for sessions that have moved to the peer */
 
 size_t   spool_get_in_flight(const Spool *spool);    /* bytes that were sent */
-unsigned spool_get_length(const Spool *spool);       /* messages */
-size_t   spool_get_unsent(const Spool *spool);       /* bytes that must be sent; 0: no message */
+unsigned spool_get_length(const Spool *spool);       /* messages, also on disk */
+uint64_t spool_get_unsent(const Spool *spool);       /* bytes that must be sent; 0: no message */
 uint64_t spool_get_acknowledged(const Spool *spool); /* messages, ever */
