@@ -3,6 +3,7 @@
 #include "relay/flow.h"
 
 #include "link/move_message.h"
+#include "relay/overflow.h"
 
 #include <internal/sink.h>
 
@@ -16,6 +17,9 @@
 #define THRESHOLD_MS 4000
 #define SPOOL_MS     32000
 #define LEAST_MESSAGES 50000 /* in the second time, whatever the spool is */
+
+/* A peer that is absent for longer is not about to fail over. */
+#define FAILOVER_MS 15000
 
 #define MESSAGE_BYTES 300 /* in memory, beside topic and payload */
 
@@ -60,9 +64,13 @@ is_silent(const Flow *flow)
 	return vmq_now_ms() - flow->heard_ms >= flow->cluster->stuck_timeout_ms;
 }
 
+/* A disk here does not help against a stand-in, which has none, nor behind a mark, where messages are held. */
 static bool
 has_fixed_rate(const Flow *flow)
 {
+	if (!flow->peer->entry.is_draining && vmq_now_ms() - flow->heard_ms >= FAILOVER_MS &&
+	    !spool_has_marks(flow->spool) && overflow_has_room(flow->peer, flow->spool))
+		return false;
 	return (!flow->is_linked || flow->peer->entry.is_draining || is_silent(flow)) &&
 	       peer_is_listed(flow->peer);
 }
