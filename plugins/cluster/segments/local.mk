@@ -29,4 +29,4 @@ tests_fuzz_fuzz_memo_LDADD = $(FUZZ_MAIN) libdepot.la libagent.la $(GLIB_LIBS)
 tests_fuzz_fuzz_memo_LDFLAGS = $(FUZZ_LINKING)
 tests_fuzz_fuzz_memo_CFLAGS = $(FUZZ_ENGINE_CFLAGS)
 
-dist_check_SCRIPTS += tests/cluster/backlogs.py
+dist_check_SCRIPTS += tests/cluster/backlogs.py tests/cluster/overflows.py
