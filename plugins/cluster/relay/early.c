@@ -11,6 +11,7 @@
 
 #define CHECK_INTERVAL_MS 50
 #define LOG_INTERVAL_MS   60000
+#define MEMORY_DIVISOR    4
 
 /* The note of the sink from EARLY_FOR_GROUPS on. */
 #define NOTE_FOR_GROUPS "groups"
@@ -56,6 +57,11 @@ set_state(Early *early, EarlyState next)
 static void
 keep(Early *early, VmqMsg *msg, const VmqGrant *grant)
 {
+	/* Beside a spool on disk, nothing else keeps these messages from filling the memory. */
+	FOR_EACH_PEER (peer, early->cluster)
+		if (spool_has_overflow(peer_get_spool(peer)) && vmq_memory_get_limit() != 0)
+			spool_lower_limit(early->spool, vmq_memory_get_limit() / MEMORY_DIVISOR);
+
 	unsigned n_dropped = spool_add(early->spool, msg, grant);
 
 	missed_count(early->cluster->missed);

@@ -694,6 +694,12 @@ spool_new(unsigned max_messages, size_t max_bytes)
 }
 
 void
+spool_lower_limit(Spool *spool, uint64_t max_bytes)
+{
+	spool->max_bytes = (size_t) MIN(spool->max_bytes, max_bytes);
+}
+
+void
 spool_free(Spool *spool)
 {
 	if (spool == NULL)

@@ -30,6 +30,7 @@ typedef struct Spool Spool;
 
 Spool *spool_new(unsigned max_messages, size_t max_bytes);
 void   spool_free(Spool *spool); /* accepts NULL */
+void   spool_lower_limit(Spool *spool, uint64_t max_bytes);
 
 /*
  * Numbers go on with this one or a higher one. For a peer that was forgotten and comes back: it may
