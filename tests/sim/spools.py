@@ -112,6 +112,21 @@ def messages_are_missed_if_the_spool_stays_in_memory():
 
 @test
 @within(600)
+def promises_hold_while_the_link_of_two_nodes_is_cut():
+    with World(SEED) as world:
+        story = Outages(world, 2)
+        with story.outage(story.far):
+            world.network.cuts = {(story.near.host, story.far.host), (story.far.host, story.near.host)}
+            story.flood()
+            assert story.segments()
+            world.network.cuts = set()
+        story.flood()
+        faults = story.end()
+    assert not faults, faults
+
+
+@test
+@within(600)
 def promises_hold_if_sessions_move_behind_a_spool_on_disk():
     with World(SEED) as world:
         story = Outages(world, 3, takeover=False)
