@@ -53,36 +53,70 @@ consent_is_withdrawn(const Consent *consent, const char *filter)
 bool
 consent_is_narrow(const Consent *consent)
 {
-	return consent != NULL &&
-	       (consent->has_left ||
-	        (consent->withdrawn != NULL && g_hash_table_size(consent->withdrawn) > 0));
+	return consent != NULL && consent->withdrawn != NULL &&
+	       g_hash_table_size(consent->withdrawn) > 0;
+}
+
+typedef struct {
+	GTree      *filters;
+	VmqBytes    topic;
+	ConsentFunc is_granted;
+	void       *data;
+} Search;
+
+/* Returns `node` if its filter has this prefix. */
+static GTreeNode *
+if_begins(GTreeNode *node, const char *prefix)
+{
+	return node != NULL && g_str_has_prefix(g_tree_node_key(node), prefix) ? node : NULL;
 }
 
 static bool
-matches(const char *filter, VmqBytes topic)
+grants(const Search *search, const char *filter)
 {
 	size_t group_size;
 
-	worker_take_steps(worker_here(), 1);
-	return vmq_filter_matches(vmq_filter_strip_share(filter, &group_size), topic);
+	return g_tree_lookup_node(search->filters, filter) != NULL &&
+	       vmq_filter_matches(vmq_filter_strip_share(filter, &group_size), search->topic) &&
+	       search->is_granted(search->data, filter);
 }
 
-static gboolean
-is_match(gpointer filter, G_GNUC_UNUSED gpointer value, gpointer topic)
+/* Among the filters that begin with `start`, which matches the levels of the topic before `rest`. NULL: all. */
+static bool
+search_below(const Search *search, GString *start, const char *rest)
 {
-	return matches(filter, *(const VmqBytes *) topic);
+	size_t at = start->len, size = rest != NULL ? strcspn(rest, "/") : 0;
+
+	if (if_begins(g_tree_lower_bound(search->filters, start->str), start->str) == NULL)
+		return false;
+	if (grants(search, g_string_append_c(start, '#')->str))
+		return true;
+	for (unsigned i = 0; rest != NULL && i < 2; i++) {
+		const char *next = rest[size] != '\0' ? rest + size + 1 : NULL;
+
+		g_string_truncate(start, at);
+		g_string_append_len(start, i == 0 ? rest : "+", i == 0 ? (gssize) size : 1);
+		if ((next == NULL && grants(search, start->str)) ||
+		    search_below(search, g_string_append_c(start, '/'), next))
+			return true;
+	}
+	return false;
 }
 
 bool
-consent_covers(const Consent *consent, GTree *filters, VmqBytes topic)
+consent_covers(GTree *filters, VmqBytes topic, ConsentFunc is_granted, void *data)
 {
-	if (!consent_is_narrow(consent) ||
-	    (!consent->has_left && g_hash_table_find(consent->withdrawn, is_match, &topic) == NULL))
-		return true;
-	for (GTreeNode *node = filters != NULL ? g_tree_node_first(filters) : NULL; node != NULL;
-	     node = g_tree_node_next(node))
-		if (matches(g_tree_node_key(node), topic) &&
-		    !consent_is_withdrawn(consent, g_tree_node_key(node)))
+	const Search     search = {filters, topic, is_granted, data};
+	g_autofree char *name = g_strndup((const char *) topic.data, topic.size);
+	g_autoptr(GString) start = g_string_new(NULL);
+
+	if (filters == NULL || search_below(&search, start, name))
+		return filters != NULL;
+	for (GTreeNode *node = g_tree_lower_bound(filters, "$share/");
+	     if_begins(node, "$share/") != NULL; node = g_tree_node_next(node)) {
+		worker_take_steps(worker_here(), 1);
+		if (grants(&search, g_tree_node_key(node)))
 			return true;
+	}
 	return false;
 }

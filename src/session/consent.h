@@ -15,7 +15,6 @@
 typedef struct {
 	bool        is_in_round;
 	bool        doubts_will;
-	bool        has_left;  /* a filter that was not granted, whose messages may still wait */
 	char       *reached;   /* the last filter of the round that is settled; NULL: none */
 	GHashTable *withdrawn; /* of filters; NULL: none ever was */
 } Consent;
@@ -30,8 +29,8 @@ bool consent_set_withdrawn(Consent *consent, const char *filter, bool is_withdra
 bool consent_is_doubted(const Consent *consent, const char *filter);
 bool consent_is_withdrawn(const Consent *consent, const char *filter);
 
-/* Whether the session may have messages that consent_covers() refuses. */
-bool consent_is_narrow(const Consent *consent);
+bool consent_is_narrow(const Consent *consent); /* whether any is withdrawn */
 
-/* False if a message with this topic may be owed only to filters that are not granted. */
-bool consent_covers(const Consent *consent, GTree *filters, VmqBytes topic);
+/* Whether is_granted() accepts one of the `filters` that match the topic. Only shared ones are searched one by one. */
+typedef bool (*ConsentFunc)(void *data, const char *filter);
+bool consent_covers(GTree *filters, VmqBytes topic, ConsentFunc is_granted, void *data);

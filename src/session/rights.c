@@ -180,8 +180,7 @@ end_round(Session *session)
 {
 	session->rare->consent->is_in_round = false;
 	session->hold &= (uint8_t) ~HOLD_CONSENT;
-	if (consent_is_narrow(session->rare->consent))
-		queue_recheck_all(&session->queue);
+	queue_recheck_all(&session->queue);
 	session_pump(session);
 }
 
@@ -244,7 +243,7 @@ leave_consent(Session *session, const char *filter)
 
 	if (!consent_is_doubted(consent, filter) && !consent_is_withdrawn(consent, filter))
 		return;
-	consent->has_left = true;
+	session->rights.has_left_denied = true;
 	if (consent_set_withdrawn(consent, filter, true))
 		rights_doubt(session);
 }
@@ -253,12 +252,6 @@ bool
 rights_awaits_service(const Session *session)
 {
 	return (session->hold & HOLD_CONSENT) != 0;
-}
-
-bool
-rights_is_withdrawn(const Session *session, VmqBytes topic)
-{
-	return !consent_covers(session->rare->consent, session->filters, topic);
 }
 
 /* ---- epochs and connections ---- */
@@ -316,15 +309,10 @@ rights_attach(Session *session, const char *was_at)
 		revoke_user(session);
 	rights->is_provisional = has_data;
 
-	Consent *consent = session->rare->consent;
-
-	if (consent != NULL)
-		consent->doubts_will = false; /* it has come with this connection */
-	if (consent != NULL && consent->has_left && queue_is_empty(&session->queue) &&
-	    session->window.n_in_flight == 0) {
-		consent->has_left = false;
-		rights_doubt(session);
-	}
+	if (session->rare->consent != NULL) /* its will has come with this connection */
+		session->rare->consent->doubts_will = false;
+	if (hooks_get_service() != NULL) /* also without a filter, and so without a round */
+		queue_recheck_all(&session->queue);
 	rights_doubt_consent(session);
 }
 
@@ -380,17 +368,41 @@ rules_let_read(Session *session, VmqBytes topic, bool is_question)
 	return access_may_read(get_client(session, &absent), session->client == NULL, topic, !is_question);
 }
 
+static bool
+is_granted(void *session, const char *filter)
+{
+	return rights_find_reach(session, filter) != REACH_NONE;
+}
+
+/* A service decides on filters, so nothing says whether the client may read a message without one. */
+static bool
+is_covered(Session *session, VmqBytes topic)
+{
+	const VmqClient *client = session->client;
+
+	if (client == NULL || hooks_get_service() == NULL)
+		return true;
+	return has_no_user(session) || client_is_inside(client) ||
+	       consent_covers(session->filters, topic, is_granted, session);
+}
+
+bool
+rights_is_withdrawn(Session *session, VmqBytes topic)
+{
+	return rules_let_read(session, topic, true) && !is_covered(session, topic);
+}
+
 bool
 rights_may_read(Session *session, VmqBytes topic, bool is_question)
 {
-	return rules_let_read(session, topic, is_question) && !rights_is_withdrawn(session, topic);
+	return rules_let_read(session, topic, is_question) && is_covered(session, topic);
 }
 
 bool
 rights_may_take(Session *session, VmqBytes topic)
 {
 	return rules_let_read(session, topic, false) &&
-	       (rights_awaits_service(session) || !rights_is_withdrawn(session, topic));
+	       (rights_awaits_service(session) || is_covered(session, topic));
 }
 
 uint16_t

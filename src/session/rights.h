@@ -18,7 +18,8 @@
  *
  * A rights service (<internal/rights_service.h>) is asked about the subscriptions of a connected client only:
  * in a round (consent.h) when it connects, after a reload, and when a move brings more of them. During a round
- * all messages are queued. Afterwards a withdrawn subscription makes the session PARTIAL.
+ * all messages are queued. Afterwards a withdrawn subscription makes the session PARTIAL. With a service, a
+ * message that is checked needs a granted subscription that matches it, so one that was left leaves nothing behind.
  *
  * Nothing of this is in the journal, because the start begins an epoch, and each connection a round.
  *
@@ -63,7 +64,7 @@ void  rights_settle_doubt(Session *session, bool is_granted); /* directly after 
 
 /* For operators. */
 bool rights_awaits_service(const Session *session);
-bool rights_is_withdrawn(const Session *session, VmqBytes topic);
+bool rights_is_withdrawn(Session *session, VmqBytes topic);
 
 /* Whether the client's user name, or that it has none, proves nothing. Its worker. */
 bool rights_is_unchecked(const VmqClient *client);

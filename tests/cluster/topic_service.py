@@ -61,6 +61,17 @@ def a_session_that_moves_is_asked_about_at_its_new_node(nodes):
 
 
 @test
+def a_move_frees_no_message_of_a_filter_that_was_left(nodes):
+    leave_messages(nodes)
+    nodes.service.is_down = True
+    ann = connect(nodes[1], 1)
+    ann.unsubscribed("a/#")
+    ann.disconnect()
+    nodes.service.is_down = False
+    take(connect(nodes[2], 1), "b/1")
+
+
+@test
 def a_session_is_asked_about_after_a_failover(nodes):
     cluster.await_whole(nodes.nodes)
     leave_messages(nodes)

@@ -9,7 +9,7 @@ from lib.control import ask, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.deciding import Deciding
 from lib.tap import config, run, test, versions
-from lib.users import login, resume, roles, take, write, write_users
+from lib.users import LASTING, login, resume, roles, take, write, write_users
 from lib.wait import wait_until
 
 UNSPECIFIED, NOT_AUTHORIZED, UNAVAILABLE = 0x80, 0x87, 0x88
@@ -307,6 +307,43 @@ def to_unsubscribe_frees_no_message_that_the_service_has_not_confirmed(broker):
     ann.disconnect()
     broker.service.is_down = False
     take(resume(broker, "ann", 1), "b")
+
+
+@test
+def what_waits_for_a_filter_that_was_left_is_not_sent_after_a_restart(broker):
+    leave_messages(broker, ["a/#", "b"], "b", "b", "a/1")
+    broker.service.denied.add(("ann", "a/#"))
+    ann = login(broker, "ann", clean=False, session_present=1, properties={**LASTING, "receive_maximum": 1})
+    ann.expect_publish("b", b"b", qos=1)
+    ann.unsubscribed("a/#")
+    ann.drop()
+    broker.stop()
+    broker.start()
+    ann = resume(broker, "ann", 1)
+    assert [ann.expect(p.PUBLISH).topic for _ in range(2)] == ["b", "b"]
+    ann.expect_quiet()
+
+
+@test
+def a_message_in_flight_is_not_repeated_without_a_filter_but_qos_2_completes(broker):
+    ann, admin = resume(broker, "ann", 0), login(broker, "admin")
+    ann.subscribed("a", qos=2)
+    for qos in 1, 2:
+        admin.published("a", b"", qos)
+        id = ann.expect(p.PUBLISH).id
+    ann.unsubscribed("a")
+    ann.drop()
+    ann = resume(broker, "ann", 1)
+    ann.expect_ack(p.PUBREL, id)
+    ann.expect_quiet()
+
+
+@test
+def each_kind_of_filter_keeps_its_queue(broker):
+    topics = ["a", "a/b/c", "b//", "/c", "d/x/e/f", "d/x/y", "$x/y", "j/1"]
+    leave_messages(broker, ["a/#", "b/+/+", "+/c", "d/+/e/#", "d/x/e", "d/x/y", "$x/+", "$share/g/j/+"], *topics)
+    ann = resume(broker, "ann", 1)
+    assert sorted(ann.expect(p.PUBLISH).topic for _ in topics) == sorted(topics)
 
 
 @test
