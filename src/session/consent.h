@@ -6,7 +6,7 @@
  * filters: those that it has not reached are *doubted*, and those that the service denies are *withdrawn*
  * until a later round or SUBSCRIBE grants them. rights.h says what follows from that.
  *
- * Owner:   the session. With all fields 0, everything is granted.
+ * Owner:   the session, while its client is connected. With all fields 0, everything is granted.
  */
 #pragma once
 

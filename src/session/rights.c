@@ -162,12 +162,9 @@ rights_doubt_consent(Session *session)
 	session->outlet->review(session->conn);
 }
 
-/* A session without its client collects messages again, as after a restart. */
 static void
 doubt_after_reload(Session *session)
 {
-	if (session->outlet == NULL && session->rare->consent != NULL)
-		g_clear_pointer(&session->rare->consent->withdrawn, g_hash_table_unref);
 	if (session->outlet != NULL && session->will != NULL && hooks_get_service() != NULL) {
 		need_consent(session)->doubts_will = true;
 		session->outlet->review(session->conn);
@@ -309,8 +306,6 @@ rights_attach(Session *session, const char *was_at)
 		revoke_user(session);
 	rights->is_provisional = has_data;
 
-	if (session->rare->consent != NULL) /* its will has come with this connection */
-		session->rare->consent->doubts_will = false;
 	if (hooks_get_service() != NULL) /* also without a filter, and so without a round */
 		queue_recheck_all(&session->queue);
 	rights_doubt_consent(session);
@@ -321,8 +316,10 @@ void
 rights_detach(Session *session)
 {
 	session->hold &= (uint8_t) ~HOLD_CONSENT;
+	if (consent_is_narrow(session->rare->consent)) /* it collects for all filters again */
+		rights_doubt(session);
 	if (session->rare->consent != NULL)
-		session->rare->consent->is_in_round = false;
+		g_clear_pointer(&session_change_rare(session)->consent, consent_free);
 	if (session->rights.state == RIGHTS_REVOKED)
 		enter(session, access_get_epoch());
 }

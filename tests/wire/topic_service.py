@@ -347,6 +347,18 @@ def each_kind_of_filter_keeps_its_queue(broker):
 
 
 @test
+def a_right_that_is_restored_while_the_client_is_away_loses_nothing(broker):
+    leave_messages(broker, ["a", "b"], "a", "b")
+    broker.service.denied.add(("ann", "a"))
+    ann = resume(broker, "ann", 1)
+    take(ann, "b")
+    ann.disconnect()
+    broker.service.denied.clear()
+    publish(broker, "a")
+    take(resume(broker, "ann", 1), "a")
+
+
+@test
 def a_reload_withdraws_a_right_and_another_one_restores_it(broker):
     ann = login(broker, "ann")
     ann.subscribed("a", "b", qos=1)
