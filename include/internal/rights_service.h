@@ -45,3 +45,6 @@ typedef struct {
 
 /* In init() or on_reload. The table must stay valid until exit(). NULL: there is no service. */
 VMQ_EXPORT void vmq_rights_service_set(const VmqRightsService *service);
+
+/* In on_connect, with VMQ_ALLOW: the client_data only take rights away, so they do not cause has_lost_data. */
+VMQ_EXPORT void vmq_client_set_narrowed(VmqConnect *connect);

@@ -61,6 +61,8 @@ ask_sources(const Policy *policy, VmqConnect *connect, VmqTicket ticket)
 		    policy_has_user(policy, i, connect->username))
 			return source_deny(connect, VMQ_REASON_BAD_USER_NAME_OR_PASSWORD,
 			                   "an earlier source has the user of the token");
+		if (source == policy->service && connect->client_data != NULL)
+			vmq_client_set_narrowed(connect);
 		if (verdict != VMQ_NEXT)
 			return verdict;
 		if (refusing == NULL && source->refuse != NULL)
@@ -130,7 +132,7 @@ ask_acl(const Policy *policy, const Acl *acl, VmqAccess *access)
 	const FilterNames names = get_names(access->client);
 	const Rights     *own = get_login_rights(access) == NULL ? access->client_data : NULL;
 	bool              had_token =
-		(access->has_lost_data && (policy->service == NULL || policy->rights_at != 0)) ||
+		access->has_lost_data ||
 		(access->is_absent && policy_may_have_token_rights(policy, names.username));
 
 	if (had_token && !acl_denies(acl, access->topic, &names))

@@ -2,6 +2,8 @@
 /* client.c - a client as plugins see it */
 #include "core/client.h"
 
+#include <internal/rights_service.h>
+
 const char *
 vmq_client_get_id(const VmqClient *client)
 {
@@ -48,4 +50,10 @@ bool
 vmq_client_is_clean_start(const VmqClient *client)
 {
 	return client->clean_start;
+}
+
+void
+vmq_client_set_narrowed(VmqConnect *connect)
+{
+	((VmqClient *) connect->client)->is_narrowed = true;
 }

@@ -24,7 +24,15 @@ struct VmqClient {
 	GDestroyNotify free_data;
 	int            data_plugin;
 	bool           has_lost_data; /* the client has gone, and its data was freed */
+	bool           is_narrowed;   /* see vmq_client_set_narrowed() */
 };
+
+/* Whether a plugin may have granted it something by data that end with the connection. */
+static inline bool
+client_has_own_grants(const VmqClient *client)
+{
+	return (client->data != NULL && !client->is_narrowed) || client->has_lost_data;
+}
 
 /* In place of a listener's address: the client is a plugin, vmq_stream_connect_inside(). */
 #define CLIENT_INSIDE "inside"

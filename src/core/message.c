@@ -152,8 +152,7 @@ msg_freeze(const VmqDraft *draft, int64_t now_ms)
 		.properties_size = (uint32_t) draft->properties.size,
 		.payload_size = (uint32_t) draft->payload.size,
 		.source_size = (uint32_t) source_size & INT32_MAX >> 11,
-		.source_had_data = source_size > 0 &&
-	                           (draft->client->data != NULL || draft->client->has_lost_data),
+		.source_had_data = source_size > 0 && client_has_own_grants(draft->client),
 		.stamp = draft->stamp,
 		.publisher = draft->publisher,
 	};

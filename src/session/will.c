@@ -54,7 +54,7 @@ void
 will_set_client(Will *will, const VmqClient *client)
 {
 	will->client.listener = client->listener;
-	will->client.has_lost_data = client->data != NULL || client->has_lost_data;
+	will->client.has_lost_data = client_has_own_grants(client);
 	if (will->draft.retain && will->draft.stamp == 0)
 		will->draft.stamp = clock_stamp_new();
 }

@@ -91,3 +91,8 @@ void
 operators_stop(void)
 {
 }
+
+void
+vmq_client_set_narrowed(G_GNUC_UNUSED VmqConnect *connect)
+{
+}

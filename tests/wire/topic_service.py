@@ -59,6 +59,10 @@ def leave_messages(broker, filters, *topics):
     broker.service.questions.clear()
 
 
+def rule(permission, topic):
+    return {"permission": permission, "action": "all", "topic": topic}
+
+
 def why(broker, *words):
     return vibemqctl(broker, "why", *words)
 
@@ -170,6 +174,23 @@ def the_rights_of_a_login_spare_questions_and_only_narrow(broker):
     for topic in "a/no", "a/y":
         ann.published(topic, b"", 1)
     assert broker.service.topics("ann") == ["a/y/no", "a/y"]
+
+
+@test
+@config(acl=roles(admin=["#"], ann=["#"]))
+def a_login_with_rules_is_no_token_for_its_retained_message_and_will(broker):
+    broker.auth["sources"].insert(1, {"jwt": {"secret": write(broker, "key", "k" * 40), "acl_claim": "acl"}})
+    broker.reload()
+    broker.service.logins["ann"] = {"acl": [rule("allow", "#")]}
+    ann = resume(broker, "ann", 0, will=p.Will("will", b"", properties={"will_delay_interval": 600}))
+    ann.published("kept", b"x", 1, retain=True)
+    ann.drop()
+    write(broker, "acl", roles(admin=["#"], ann=["other"]))
+    broker.reload()
+    watching = watcher(broker)
+    login(broker, "ann").pinged()       # the end of the session makes the will due
+    publish(broker, "last")
+    take(watching, "last")
 
 
 @test
