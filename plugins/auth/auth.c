@@ -194,6 +194,7 @@ ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *acc
 	access->is_partial =
 		(verdict != VMQ_DENY || access->is_partial) &&
 		access->kind == VMQ_ACCESS_SUBSCRIBE &&
+		!login_rights_deny_exactly(rights, access->topic) &&
 		(policy->has_rights_url || login_rights_allow_some(rights, access->topic, &names));
 	return VMQ_DENY;
 }

@@ -68,6 +68,19 @@ login_rights_allow_some(const LoginRights *rights, const char *filter, const Fil
 }
 
 bool
+login_rights_deny_exactly(const LoginRights *rights, const char *filter)
+{
+	for (unsigned i = 0; i < rights->rules->len; i++) {
+		const Rule *rule = &g_array_index(rights->rules, Rule, i);
+
+		if (rule->denies && rule->is_exact && (rule->kinds & SUBSCRIBE) &&
+		    strcmp(rule->filter, filter) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool
 login_rights_is_superuser(const LoginRights *rights)
 {
 	return rights != NULL && rights->is_superuser;

@@ -377,7 +377,7 @@ is_covered(Session *session, VmqBytes topic)
 {
 	const VmqClient *client = session->client;
 
-	if (client == NULL || hooks_get_service() == NULL)
+	if (client == NULL || (hooks_get_service() == NULL && !client->is_narrowed))
 		return true;
 	return has_no_user(session) || client_is_inside(client) ||
 	       consent_covers(session->filters, topic, is_granted, session);

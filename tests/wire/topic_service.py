@@ -380,6 +380,23 @@ def a_right_that_is_restored_while_the_client_is_away_loses_nothing(broker):
 
 
 @test
+def a_stored_filter_that_the_next_login_denies_exactly_delivers_nothing(broker):
+    http = broker.auth["sources"][1]["http"]
+    for has_service in True, False:
+        broker.service.logins["ann"] = {"acl": [rule("allow", "#")]}
+        login(broker, "ann").disconnect()
+        leave_messages(broker, ["#", "b"], "a", "b")
+        broker.service.logins["ann"]["acl"].insert(0, rule("deny", "eq #"))
+        ann = resume(broker, "ann", 1)
+        take(ann, "b")
+        publish(broker, "a", "b")
+        take(ann, "b")
+        if has_service:
+            del http["rights_url"]
+            broker.reload()
+
+
+@test
 def a_reload_withdraws_a_right_and_another_one_restores_it(broker):
     ann = login(broker, "ann")
     ann.subscribed("a", "b", qos=1)
