@@ -214,6 +214,7 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
 		(RightsQuestion){.client_id = g_strdup(vmq_client_get_id(access->client)),
 	                         .username = g_strdup(vmq_client_get_username(access->client)),
 	                         .address = g_strdup(vmq_client_get_address(access->client)),
+	                         .mount = vmq_client_get_mount(access->client),
 	                         .topic = g_strdup(access->topic),
 	                         .kind = access->kind,
 	                         .qos = access->qos,

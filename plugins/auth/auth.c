@@ -178,13 +178,29 @@ ask_acl_and_roles(const Policy *policy, VmqAccess *access)
 	return ask_acl(policy, &acl, access);
 }
 
+/* A login's rules are about topics as the client writes them. A service that hears others may deny those, too. */
+static VmqAccess
+unmount(const Policy *policy, VmqAccess access, FilterNames *names)
+{
+	const char *mount = vmq_client_get_mount(access.client);
+
+	*names = get_names(access.client);
+	if (*mount == '\0' || !g_str_has_prefix(access.topic, mount))
+		return access;
+	if (policy->service == NULL || !http_hides_mount(policy->service))
+		names->mounted = access.topic;
+	access.topic += strlen(mount);
+	return access;
+}
+
 /* They only narrow `verdict`. */
 static VmqVerdict
 ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *access,
                  VmqVerdict verdict)
 {
-	const FilterNames names = get_names(access->client);
-	LoginDecision     decision = login_rights_decide(rights, access, &names);
+	FilterNames     names;
+	const VmqAccess own = unmount(policy, *access, &names);
+	LoginDecision   decision = login_rights_decide(rights, &own, &names);
 
 	if (decision != LOGIN_DENIES && (decision != LOGIN_DOES_NOT_NAME || policy->has_rights_url))
 		return verdict;
@@ -194,8 +210,8 @@ ask_login_rights(const Policy *policy, const LoginRights *rights, VmqAccess *acc
 	access->is_partial =
 		(verdict != VMQ_DENY || access->is_partial) &&
 		access->kind == VMQ_ACCESS_SUBSCRIBE &&
-		!login_rights_deny_exactly(rights, access->topic) &&
-		(policy->has_rights_url || login_rights_allow_some(rights, access->topic, &names));
+		!login_rights_deny_exactly(rights, own.topic, &names) &&
+		(policy->has_rights_url || login_rights_allow_some(rights, own.topic, &names));
 	return VMQ_DENY;
 }
 
@@ -257,13 +273,16 @@ look_up_ruling(void *state, VmqAsker *asker, VmqAccess *access)
 
 	const Policy      *policy = settings_get_policy(get_settings(state), access->client);
 	const LoginRights *rights = get_login_rights(access);
-	const FilterNames  names = get_names(access->client);
 
 	/* Without a policy, on_authorize denies everything. */
-	if (policy == NULL || !policy->has_rights_url || login_rights_is_superuser(rights) ||
-	    login_rights_decide(rights, access, &names) == LOGIN_ALLOWS)
+	if (policy == NULL || !policy->has_rights_url || login_rights_is_superuser(rights))
 		return VMQ_RULING_ALLOW;
-	return VMQ_RULING_UNKNOWN;
+
+	FilterNames     names;
+	const VmqAccess own = unmount(policy, *access, &names);
+
+	return login_rights_decide(rights, &own, &names) == LOGIN_ALLOWS ? VMQ_RULING_ALLOW
+	                                                                 : VMQ_RULING_UNKNOWN;
 }
 
 static void

@@ -17,6 +17,9 @@
 typedef struct {
 	const char *client_id;
 	const char *username; /* NULL: the client has none */
+
+	/* For login_rights.h: the topic with the mount point, which denials name, too. NULL: they do not. */
+	const char *mounted;
 } FilterNames;
 
 /*

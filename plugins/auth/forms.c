@@ -13,9 +13,10 @@ typedef const char *const Members[N_ASK_KINDS];
 
 #define OWN_TOPIC       "client_id username address topic action qos retain"
 #define EMQX            "clientid=client_id username=user_text "
-#define EMQX_TOPIC      EMQX "peerhost=address topic action qos=qos_text retain=retain_text"
-#define EMQX4_TOPIC     EMQX "ipaddr=address topic access mountpoint=empty"
-#define VERNEMQ         "mountpoint=empty client_id username "
+#define EMQX_TOPIC \
+	EMQX "peerhost=address topic action qos=qos_text retain=retain_text mountpoint=any_mount"
+#define EMQX4_TOPIC     EMQX "ipaddr=address topic access mountpoint=mount"
+#define VERNEMQ         "mountpoint=tenant client_id username "
 #define VERNEMQ_LOGIN   VERNEMQ "password peer_addr=address peer_port=port "
 #define VERNEMQ_PUBLISH VERNEMQ "qos topic payload=empty retain" /* it holds for any payload */
 
@@ -73,6 +74,13 @@ form_has(const Form *form, AskKind kind)
 	return form->dialect.members[kind] != NULL;
 }
 
+/* mosquitto gives its plugins the whole topic. */
+bool
+form_hides_mount(const Form *form)
+{
+	return form->dialect.members != own && form->dialect.members != go_auth;
+}
+
 /* ---- questions and answers ---- */
 
 /* Without the port, and as inet_pton() reads it. */
@@ -95,6 +103,8 @@ list_facts(const Question *question, bool has_port)
 	const VerdictTopic *about = &question->about;
 	const char         *port = has_port ? strrchr(question->address, ':') : NULL;
 	g_autofree char    *address = strip_address(question->address);
+	const char         *mount = question->mount != NULL ? question->mount : "";
+	g_autofree char    *tenant = g_strndup(mount, strlen(mount) - g_str_has_suffix(mount, "/"));
 	bool                is_publish = question->kind == ASK_PUBLISH;
 	const char          qos[] = {(char) ('0' + about->qos), '\0'};
 	const char *const   texts[][2] = {
@@ -108,6 +118,9 @@ list_facts(const Question *question, bool has_port)
 		  {"access", is_publish ? "2" : "1"},
 		  {"qos_text", qos},
 		  {"retain_text", about->retain ? "true" : "false"},
+		  {"mount", mount},
+		  {"any_mount", mount}, /* left out if it is empty */
+		  {"tenant", tenant},
 		  {"empty", ""}};
 	JsonObject *facts = json_object_new(), *filter = json_object_new();
 	JsonArray  *topics = json_array_new();
@@ -156,10 +169,12 @@ form_write(const Form *form, const Question *question, bool has_port)
 	JsonNode      *value;
 
 	json_object_iter_init_ordered(&iter, form->members[question->kind]);
-	for (unsigned n = 0; json_object_iter_next_ordered(&iter, &name, &value); n++) {
+	for (unsigned n = 0; json_object_iter_next_ordered(&iter, &name, &value);) {
 		const char *fact = json_node_get_string(value);
 
-		g_string_append(out, n == 0 ? "" : is_json ? "," : "&");
+		if (strcmp(fact, "any_mount") == 0 && *json_get_string(facts, fact) == '\0')
+			continue;
+		g_string_append(out, n++ == 0 ? "" : is_json ? "," : "&");
 		append_value(out, NULL, name, encoding);
 		g_string_append_c(out, is_json ? ':' : '=');
 		append_value(out, json_object_get_member(facts, fact), fact + 1, encoding);

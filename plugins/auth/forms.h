@@ -29,6 +29,7 @@ typedef struct {
 	char        *client_id, *username, *address, *password;
 	bool         is_clean_start;
 	VerdictTopic about; /* its topic is NULL for a login and a superuser */
+	char        *mount; /* NULL or empty: none */
 } Question;
 
 extern const char *const form_names[], *const form_encodings[];
@@ -40,6 +41,9 @@ extern const VmqOption form_member_options[];
 Form *form_new(const VmqConf *conf, GError **error);
 void  form_free(Form *form); /* accepts NULL */
 bool  form_has(const Form *form, AskKind kind);
+
+/* Whether the service expects topics without the mount point. Any thread. */
+bool form_hides_mount(const Form *form);
 
 /* For requests_post(). Without the port, a client's next login has the same members. */
 RequestContent form_write(const Form *form, const Question *question, bool has_port);

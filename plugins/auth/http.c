@@ -7,6 +7,7 @@
 #include "wall_clock.h"
 #include "wipe.h"
 
+#include <internal/rights_service.h>
 #include <vibemq/plugin.h>
 
 #include <string.h>
@@ -114,6 +115,7 @@ ask_free(void *data)
 	g_free(ask->question.client_id);
 	g_free(ask->question.username);
 	g_free(ask->question.address);
+	g_free(ask->question.mount);
 	g_free((char *) ask->question.about.topic);
 	wipe_free(ask->question.password);
 	wipe_free(ask->identity);
@@ -147,8 +149,13 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 {
 	HttpAsk *ask = ask_new(rights, question->client_id, question->username, question->address);
 	bool     is_publish = question->kind == VMQ_ACCESS_PUBLISH;
+	size_t   hidden =
+                form_hides_mount(rights->form) && g_str_has_prefix(question->topic, question->mount)
+			  ? strlen(question->mount)
+			  : 0;
 
-	ask->question.about = (VerdictTopic){g_strdup(question->topic), question->qos,
+	ask->question.mount = g_strdup(question->mount);
+	ask->question.about = (VerdictTopic){g_strdup(question->topic + hidden), question->qos,
 	                                     is_publish && question->retain};
 	ask->done = done;
 	ask->data = data;
@@ -279,6 +286,12 @@ http_get_checks(const Source *source)
 	return ((const Http *) source)->checks;
 }
 
+bool
+http_hides_mount(const Source *source)
+{
+	return form_hides_mount(((const Http *) source)->service->form);
+}
+
 const HttpRightsOptions *
 http_rights_get_options(const HttpRights *rights)
 {
@@ -311,7 +324,10 @@ on_connect(Source *source, VmqConnect *connect, VmqTicket ticket)
 	const VmqClient *client = connect->client;
 	HttpAsk         *ask = ask_new(http->service, vmq_client_get_id(client),
 	                               vmq_client_get_username(client), vmq_client_get_address(client));
+	GString         *mount = g_string_new(vmq_client_get_mount(client));
 
+	g_string_replace(mount, "%u", ask->question.username, 0);
+	ask->question.mount = g_string_free(mount, FALSE);
 	ask->question.password =
 		g_strndup((const char *) connect->password.data, connect->password.size);
 	ask->question.is_clean_start = vmq_client_is_clean_start(client);

@@ -17,5 +17,7 @@ Source *http_new(const VmqConf *conf, const CheckLimits *limits, GError **error)
 
 Checks *http_get_checks(const Source *source); /* its places, max_connections. Any thread */
 
+bool http_hides_mount(const Source *source); /* see form_hides_mount(). Any thread */
+
 /* Logs a warning if others on the network can read the passwords, or change rights. */
 void http_warn(const VmqConf *conf);

@@ -25,6 +25,7 @@ typedef struct {
 	const char   *client_id;
 	const char   *username; /* NULL: none */
 	const char   *address;  /* as vmq_client_get_address() has it */
+	const char   *mount;    /* as vmq_client_get_mount() has it */
 	const char   *topic;    /* as in VmqAccess */
 	VmqAccessKind kind;
 	uint8_t       qos;

@@ -25,6 +25,10 @@ struct LoginRights {
 static bool
 names_topic(const Rule *rule, const VmqAccess *access, const FilterNames *names)
 {
+	if (rule->denies && names->mounted != NULL &&
+	    (rule->is_exact ? strcmp(rule->filter, names->mounted) == 0
+	                    : filter_overlaps(rule->filter, names->mounted, names)))
+		return true;
 	if (rule->is_exact && (rule->denies || !access->is_delivery))
 		return strcmp(rule->filter, access->topic) == 0;
 	return rule->denies ? filter_overlaps(rule->filter, access->topic, names)
@@ -68,13 +72,13 @@ login_rights_allow_some(const LoginRights *rights, const char *filter, const Fil
 }
 
 bool
-login_rights_deny_exactly(const LoginRights *rights, const char *filter)
+login_rights_deny_exactly(const LoginRights *rights, const char *filter, const FilterNames *names)
 {
 	for (unsigned i = 0; i < rights->rules->len; i++) {
 		const Rule *rule = &g_array_index(rights->rules, Rule, i);
 
 		if (rule->denies && rule->is_exact && (rule->kinds & SUBSCRIBE) &&
-		    strcmp(rule->filter, filter) == 0)
+		    names_topic(rule, &(VmqAccess){.topic = filter}, names))
 			return true;
 	}
 	return false;

@@ -36,7 +36,8 @@ bool login_rights_allow_some(const LoginRights *rights, const char *filter,
                              const FilterNames *names);
 
 /* After a denial: whether a rule with "eq" denies the filter itself, and not just some of its topics. */
-bool login_rights_deny_exactly(const LoginRights *rights, const char *filter);
+bool login_rights_deny_exactly(const LoginRights *rights, const char *filter,
+                               const FilterNames *names);
 
 /* Whether rights_url counts as allowing everything, without a question. `rights` may be NULL. */
 bool login_rights_is_superuser(const LoginRights *rights);

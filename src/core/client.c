@@ -57,3 +57,9 @@ vmq_client_set_narrowed(VmqConnect *connect)
 {
 	((VmqClient *) connect->client)->is_narrowed = true;
 }
+
+const char *
+vmq_client_get_mount(const VmqClient *client)
+{
+	return client->mount != NULL ? client->mount : "";
+}

@@ -18,6 +18,7 @@ struct VmqClient {
 	int64_t     connected_ms;       /* when it was let in */
 	uint64_t    n_received, n_sent; /* PUBLISH packets */
 	const char *listener;           /* its address as configured, interned; NULL: not known */
+	const char *mount;              /* see vmq_client_get_mount() */
 
 	/* VmqConnect.client_data, and the number of the plugin that has set it (hooks.h). */
 	void          *data;

@@ -318,6 +318,7 @@ conn_on_connect(Conn *conn, const MqttPacket *packet)
 	conn->client.protocol = connect->level;
 	conn->client.clean_start = connect->clean_start;
 	conn->mount = options->mount; /* of the same settings as the other options */
+	conn->client.mount = conn->mount;
 	conn->is_bridge = connect->is_bridge;
 	if ((options->protocol_levels & 1u << connect->level) == 0) {
 		conn_deny(conn, VMQ_REASON_UNSUPPORTED_PROTOCOL_VERSION,

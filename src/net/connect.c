@@ -609,7 +609,7 @@ mount_user(Conn *conn)
 		conn_deny(conn, VMQ_REASON_TOPIC_NAME_INVALID, "its will topic is too long");
 		return false;
 	}
-	conn->mount = own;
+	conn->mount = conn->client.mount = own;
 	return true;
 }
 

@@ -71,6 +71,12 @@ vmq_client_is_clean_start(G_GNUC_UNUSED const VmqClient *client)
 	return true;
 }
 
+const char *
+vmq_client_get_mount(G_GNUC_UNUSED const VmqClient *client)
+{
+	return "";
+}
+
 uint16_t
 vmq_client_get_checked_by(G_GNUC_UNUSED const VmqClient *client)
 {

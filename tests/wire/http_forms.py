@@ -16,12 +16,14 @@ AWAY = {"clean": False, "properties": {"session_expiry_interval": 600}}
 
 
 @contextlib.contextmanager
-def started(answer, acl=None, **options):
+def started(answer, acl=None, mount_point=None, **options):
     """A broker with `service`. Options that begin with / are paths of that service."""
     with ForeignService(answer) as service:
         http = {name: service.url + value if name.endswith("url") else value
                 for name, value in dict({"url": "/login", "timeout": "20s"}, **options).items()}
         broker = Daemon({"plugins": [{"name": "auth", "sources": [{"http": http}]}]})
+        if mount_point is not None:
+            broker.settings["listeners"] = [{"address": "127.0.0.1:0", "mount_point": mount_point}]
         if acl is not None:
             broker.settings["plugins"][0]["acl"] = write(broker.dir, "acl.yaml", acl)
         with broker:
@@ -243,6 +245,22 @@ def rules_for_one_qos_hold_for_stored_subscriptions_groups_wills_and_retained_me
             reader.taken("a/plain", b"gone")
             reader.subscribed("a/kept", qos=1)
             reader.taken("a/kept", b"x")
+
+
+@test
+def each_form_has_the_mount_point_where_its_broker_has_it():
+    for form, topic, mount_point in (("emqx", "t", "m/ann/"), ("emqx4", "t", "m/ann/"), ("vernemq", "t", "m/ann"),
+                                     ("go-auth-status", "m/ann/t", None)):
+        asked = []
+
+        def answer(path, members, headers):
+            asked.append(members)
+            return 200, {"result": "ok" if form == "vernemq" else "allow"}
+
+        with started(answer, mount_point="m/%u/", form=form, rights_url="/rights") as broker:
+            assert may_publish(log_in(broker), "t")
+        assert (asked[1]["topic"], asked[1].get("mountpoint")) == (topic, mount_point), asked
+        assert form != "vernemq" or asked[0]["mountpoint"] == mount_point, asked
 
 
 run()

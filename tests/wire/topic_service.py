@@ -194,6 +194,20 @@ def a_login_with_rules_is_no_token_for_its_retained_message_and_will(broker):
 
 
 @test
+@config(settings={"listeners": [{"address": "127.0.0.1:0", "mount_point": "m/%u/"}]})
+def the_rules_of_a_login_hold_behind_a_mount_point(broker):
+    broker.service.logins["ann"] = {"acl": [rule("deny", "no/key"), rule("deny", "m/ann/no/whole"),
+                                            rule("allow", "no/#"), rule("deny", "#")]}
+    ann = login(broker, "ann")
+    for topic in "no/key", "no/whole", "other":
+        refused(ann, topic)
+    ann.expect(p.SUBACK, id=ann.subscribe("no/+", "no/x", qos=1), reasons=[NOT_AUTHORIZED, 1])
+    login(broker, "ann", "other").published("no/x", b"no/x", 1)
+    take(ann, "no/x")
+    assert broker.service.questions == []
+
+
+@test
 def a_will_needs_the_service_at_connect_and_after_a_reload(broker):
     watching = watcher(broker)
     for topic, reason in ("no", NOT_AUTHORIZED), ("bad", UNAVAILABLE):
