@@ -109,7 +109,7 @@ typedef struct {
 	char        *for_event;   /* conn_events_describe() of its DISCONNECT; NULL: none came */
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
-	Timer        rate_timer;  /* ends PAUSE_RATE */
+	Timer         rate_timer;  /* ends PAUSE_RATE, or the wait for a former connection */
 	Timer        slow_timer;  /* runs while the client is slowed or throttled again and again */
 	int64_t      slowed_ms;   /* when it was so last */
 	int64_t       gone_check_ms; /* when that timer looks whether the client has gone */
@@ -122,6 +122,7 @@ typedef struct {
 	const char  *close_why;
 	Inquiry      *inquiry; /* NULL: there has been no rights service */
 	const char   *ruling_why;
+	int64_t former_due_ms; /* until when it waits for a former connection; 0: it has not */
 	uint8_t       ruling; /* VmqRuling on the PUBLISH that is being read */
 	uint16_t     n_aliases;
 } ConnRare;

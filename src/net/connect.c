@@ -521,6 +521,67 @@ vmq_ticket_take_over(VmqTicket ticket, unsigned flags)
 	vmq_invoke(ticket.conn.worker, on_take_over, takeover, g_free);
 }
 
+/* ---- a former connection that waits for the rights service ---- */
+
+/* How long a new connection waits for it at most, and how often it looks. */
+#define FORMER_MOST_MS  3000
+#define FORMER_CHECK_MS 5
+
+/* Whether its client has closed it, and nothing but the service keeps the broker from reading the rest. */
+static bool
+is_former_ending(const Conn *conn)
+{
+	SessionOwner     owner = get_owner(conn);
+	const VmqClient *client = hooks_get_service() != NULL ? session_find_client(&owner) : NULL;
+	const Conn      *former =
+                client != NULL ? container_of((VmqClient *) client, Conn, client) : NULL;
+
+	return former != NULL && !(former->paused & ~(PAUSE_RIGHTS | PAUSE_TURN)) &&
+	       stream_ends_within(former->stream, SIZE_MAX);
+}
+
+static void follow_former(Conn *conn);
+
+static void
+on_former_timer(Timer *timer)
+{
+	follow_former(container_of(timer, ConnRare, rate_timer)->conn);
+}
+
+/* A takeover would discard the last messages of that connection, and its DISCONNECT. */
+static bool
+await_former(Conn *conn)
+{
+	if (!is_former_ending(conn))
+		return false;
+
+	ConnRare *rare = conn_change_rare(conn);
+
+	if (rare->former_due_ms == 0)
+		rare->former_due_ms = vmq_now_ms() + FORMER_MOST_MS;
+	if (vmq_now_ms() >= rare->former_due_ms)
+		return false;
+	conn_set_state(conn, CONN_CLAIMING);
+	worker_stop_timer(worker_here(), &conn->timer);
+	rare->rate_timer.func = on_former_timer;
+	worker_set_timer(worker_here(), &rare->rate_timer, vmq_now_ms() + FORMER_CHECK_MS);
+	return true;
+}
+
+/* On the worker of the client. */
+static void
+follow_former(Conn *conn)
+{
+	/*
+	 * After a stall of this node, the client may have given up and connected to another one.
+	 * A claim would end that connection.
+	 */
+	if (hooks_has_claim() && stream_is_at_end(conn->stream))
+		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
+	else if (!await_former(conn))
+		claim_session(conn);
+}
+
 /* ---- the move to the worker of the client ---- */
 
 typedef struct {
@@ -536,14 +597,7 @@ on_arrival(Mail *mail)
 	g_free(mail);
 	conn_list_add(conn);
 	stream_arrive(conn->stream);
-	/*
-	 * After a stall of this node, the client may have given up and connected to another one.
-	 * A claim would end that connection.
-	 */
-	if (hooks_has_claim() && stream_is_at_end(conn->stream))
-		conn_close(conn, VMQ_REASON_SUCCESS, "end of stream");
-	else
-		claim_session(conn);
+	follow_former(conn);
 }
 
 /* The broker is stopping, and the other worker has ended. */
@@ -628,7 +682,7 @@ go_to_session(Conn *conn)
 {
 	/* A claim always waits for on_arrival(), which knows whether more has followed CONNECT. */
 	if (session_worker_for(conn->client.id) == vmq_worker_here() && !hooks_has_claim()) {
-		claim_session(conn);
+		follow_former(conn);
 		return;
 	}
 	conn_set_state(conn, CONN_MOVING);

@@ -30,6 +30,14 @@ session_inspect(const Session *session)
 	};
 }
 
+const VmqClient *
+session_find_client(const SessionOwner *owner)
+{
+	const Session *session = session_find(owner);
+
+	return session != NULL ? session->client : NULL;
+}
+
 #define RATE_LEAST_MS 500
 
 uint32_t

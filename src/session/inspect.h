@@ -26,6 +26,8 @@ typedef struct {
 	bool is_reading;   /* it takes what it is sent */
 } SessionInfo;
 
+const VmqClient *session_find_client(const SessionOwner *owner); /* NULL: it is not connected */
+
 SessionInfo session_inspect(const Session *session);
 
 /*

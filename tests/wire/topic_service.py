@@ -267,6 +267,31 @@ def a_message_waits_for_its_answer_although_its_client_has_gone(broker):
 
 
 @test
+def a_new_connection_waits_for_what_the_former_one_has_left(broker):
+    watching, ann = watcher(broker), login(broker, "ann", will=p.Will("will", b"will"))
+    with broker.service.hanging("slow"):
+        ann.send(p.publish(5, "slow", b"slow", 0, None) + p.disconnect(5, None, None))
+        broker.service.await_topics("ann", "will", "slow")
+        ann.socket.close()
+        again = broker.open()
+        again.connect("ann", username="ann", password="x")
+        again.publish("next", b"next", 0)
+        broker.await_idle()
+    again.expect(p.CONNACK, reason=0)
+    take(watching, "slow", "next")
+
+
+@test
+def a_new_connection_does_not_wait_for_ever(broker):
+    ann = login(broker, "ann")
+    with broker.service.hanging("slow"):
+        ann.publish("slow", b"", 0)
+        broker.service.await_topics("ann", "slow")
+        ann.socket.close()
+        login(broker, "ann").pinged()
+
+
+@test
 @config(timeout="300ms")
 def what_a_client_has_left_behind_waits_for_only_one_timeout(broker):
     watching, ann = watcher(broker), login(broker, "ann", will=p.Will("will", b"will"))
