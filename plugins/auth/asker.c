@@ -5,9 +5,10 @@
 #include "http.h"
 #include "http_rights.h"
 
+#include <vibemq/hash.h>
 #include <vibemq/plugin.h>
 
-/* A connection that has been quiet may ask the questions of this time at once. */
+/* A client that has been quiet may ask the questions of this time at once. */
 #define BURST_MS 10000
 
 /* A question that has not got a place by then fails. */
@@ -194,13 +195,32 @@ on_timer(void *data)
 	expire_answers(asker);
 }
 
-/* Takes one question from the connection's rate. Returns how long that has to wait. */
+/* What clients have used of their rate, for their next connection. A place keeps the client that has used more. */
+static _Thread_local struct {
+	guint   hash; /* of the client identifier and the user name */
+	int64_t full_us;
+} budgets[256];
+
+/* Takes one question from the client's rate. Returns how long that has to wait. */
 static int64_t
-take_turn(VmqAsker *asker, unsigned per_s)
+take_turn(VmqAsker *asker, const VmqClient *client, unsigned per_s)
 {
+	const char *username = vmq_client_get_username(client);
+	guint       hash = vmq_str_hash(vmq_client_get_id(client)) * 31 +
+	             (username != NULL ? vmq_str_hash(username) : 0);
+	unsigned i = hash % G_N_ELEMENTS(budgets);
+
 	if (per_s == 0)
 		return 0;
+	if (budgets[i].hash ==
+	    hash) /* without the questions that were given up while they waited */
+		asker->full_us = MAX(asker->full_us,
+		                     MIN(budgets[i].full_us, (vmq_now_ms() + BURST_MS) * 1000));
 	asker->full_us = MAX(asker->full_us, vmq_now_ms() * 1000) + G_USEC_PER_SEC / per_s;
+	if (asker->full_us > budgets[i].full_us) {
+		budgets[i].hash = hash;
+		budgets[i].full_us = asker->full_us;
+	}
 	return asker->full_us / 1000 - BURST_MS - vmq_now_ms();
 }
 
@@ -243,7 +263,7 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRuli
 	}
 
 	VmqAsker *asker = *own;
-	int64_t   wait_ms = take_turn(asker, options.rate);
+	int64_t   wait_ms = take_turn(asker, access->client, options.rate);
 
 	g_assert(asker->query == NULL);
 	asker->query = query_new(asker, source, access);

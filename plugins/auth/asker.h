@@ -2,7 +2,7 @@
 /*
  * asker.h - asks the HTTP service about the topics of one connection, and remembers the answers
  *
- * A question waits for the connection's rights_rate on its own worker. Then it waits on worker 0 for one of
+ * A question waits for the client's rights_rate on its own worker. Then it waits on worker 0 for one of
  * the places that it shares with logins (checks.h), where the user names take turns.
  *
  * Threads: the client's worker.

@@ -523,6 +523,21 @@ def invented_topics_are_slowed_and_displace_no_answer_of_others(broker):
 
 
 @test
+@config(rights_rate=2)
+def a_new_connection_gets_no_new_burst(broker):
+    for n in range(10):
+        ann = login(broker, "ann")
+        for i in range(15):
+            ann.publish("%d/%d" % (n, i), b"", 0)
+        id = ann.publish("last", b"", 1)
+        wait_until(lambda: len(broker.service.topics("ann")) >= 16 * (n + 1) or broker.logged("slowed down: client=ann"))
+        if broker.logged("slowed down: client=ann"):
+            return
+        ann.expect(p.PUBACK, id=id)
+    assert False, "160 questions were not slowed"
+
+
+@test
 @config(max_connections=3)
 def questions_leave_a_place_for_logins_and_users_take_turns(broker):
     many, bob = [login(broker, "ann", str(i)) for i in range(8)], login(broker, "bob")
