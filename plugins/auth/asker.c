@@ -238,7 +238,8 @@ query_new(VmqAsker *asker, const Source *source, const VmqAccess *access)
 	                         .topic = g_strdup(access->topic),
 	                         .kind = access->kind,
 	                         .qos = access->qos,
-	                         .retain = access->retain};
+	                         .retain = access->retain,
+	                         .is_review = access->is_review};
 	query->worker = vmq_worker_here();
 	query->asker = asker;
 	if (source != NULL) {

@@ -306,6 +306,26 @@ offer_service(Auth *auth)
 	vmq_rights_service_set(has_rights_url ? &auth->service : NULL);
 }
 
+static void
+check_health(void *state, VmqHealth *health)
+{
+	const Settings *settings = get_settings(state);
+
+	for (unsigned i = 0; i < settings->all->len; i++) {
+		const Policy *policy = settings->all->pdata[i];
+		const char   *host =
+                        policy->has_rights_url ? http_find_outage(policy->service) : NULL;
+
+		if (host != NULL)
+			vmq_health_report(
+				health, VMQ_DEGRADED, "auth_service",
+				"repair the service; the broker's log says how it fails",
+				"the HTTP service at %s keeps failing, so logins or new topics are "
+				"refused, and messages for clients may be held",
+				host);
+	}
+}
+
 /* ---- reviews and reloads ---- */
 
 static unsigned
@@ -453,6 +473,7 @@ auth_init(VmqHost *host, const VmqConf *conf, GError **error)
 	auth->service = (VmqRightsService){auth, look_up_ruling, ask_for_ruling, asker_free,
 	                                   denials_log_access};
 	offer_service(auth);
+	vmq_health_add_check(host, check_health, auth);
 	key_url_start_all();
 	auth->failed_reloads =
 		vmq_counter_register("vibemq_auth_reloads_failed_total",

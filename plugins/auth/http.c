@@ -4,10 +4,12 @@
 #include "approvals.h"
 #include "forms.h"
 #include "http_rights.h"
+#include "outage.h"
 #include "wall_clock.h"
 #include "wipe.h"
 
 #include <internal/rights_service.h>
+#include <vibemq/hash.h>
 #include <vibemq/plugin.h>
 
 #include <string.h>
@@ -25,6 +27,7 @@ typedef struct Service {
 	Form      *form;
 	Requests  *requests; /* NULL before the first request */
 	Approvals *approvals, *superusers;
+	Outage     outages[N_ASK_KINDS];
 } Service;
 
 typedef struct {
@@ -39,6 +42,7 @@ struct HttpAsk {
 	Question         question; /* owns its strings */
 	Request         *request;
 	char            *identity; /* of a login, for the cache */
+	bool             is_review;
 	RightsAnswerFunc done;
 	void            *data;
 };
@@ -68,6 +72,19 @@ send_question(HttpAsk *ask, AskKind kind, RequestFunc done, void *data)
 		requests_post(service->requests, &service->targets[kind], &content, done, data);
 }
 
+/* A user can take any client identifier, so for topics that does not make it another sender. */
+static void
+note_failure(const HttpAsk *ask)
+{
+	const Question *question = &ask->question;
+	guint           sender = vmq_str_hash(question->username != NULL ? question->username : "");
+
+	if (question->kind == ASK_LOGIN)
+		sender = sender * 31 + vmq_str_hash(question->client_id);
+	outage_note(&ask->service->outages[question->kind], sender,
+	            ask->is_review || !request_was_sent(ask->request), vmq_now_ms());
+}
+
 /* Logs and counts what is not understood. The body is never logged: it may repeat the password. */
 static Verdict
 read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *error)
@@ -78,8 +95,11 @@ read_answer(const HttpAsk *ask, unsigned status, VmqBytes body, const char *erro
 	AskKind  kind = ask->question.kind;
 	Verdict  verdict = form_read(service->form, &ask->question, status, body);
 
-	if (verdict.kind != VERDICT_UNCLEAR)
+	if (verdict.kind != VERDICT_UNCLEAR) {
+		service->outages[kind] = (Outage){0};
 		return verdict;
+	}
+	note_failure(ask);
 
 	g_autofree char *answer =
 		g_strdup_printf("it answered with status %u%s", status,
@@ -157,6 +177,7 @@ http_rights_ask(HttpRights *rights, const RightsQuestion *question, RightsAnswer
 	ask->question.mount = g_strdup(question->mount);
 	ask->question.about = (VerdictTopic){g_strdup(question->topic + hidden), question->qos,
 	                                     is_publish && question->retain};
+	ask->is_review = question->is_review;
 	ask->done = done;
 	ask->data = data;
 	send_question(ask, is_publish ? ASK_PUBLISH : ASK_SUBSCRIBE, on_topic_answer, ask);
@@ -284,6 +305,17 @@ Checks *
 http_get_checks(const Source *source)
 {
 	return ((const Http *) source)->checks;
+}
+
+const char *
+http_find_outage(const Source *source)
+{
+	const Service *service = ((const Http *) source)->service;
+
+	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
+		if (outage_is_lasting(&service->outages[kind], vmq_now_ms()))
+			return service->targets[kind].host;
+	return NULL;
 }
 
 bool

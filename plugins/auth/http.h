@@ -19,5 +19,8 @@ Checks *http_get_checks(const Source *source); /* its places, max_connections. A
 
 bool http_hides_mount(const Source *source); /* see form_hides_mount(). Any thread */
 
+/* The host at which some kind of request keeps failing; NULL: there is none. Worker 0. */
+const char *http_find_outage(const Source *source);
+
 /* Logs a warning if others on the network can read the passwords, or change rights. */
 void http_warn(const VmqConf *conf);

@@ -30,6 +30,7 @@ typedef struct {
 	VmqAccessKind kind;
 	uint8_t       qos;
 	bool          retain;
+	bool          is_review; /* the service has granted it before */
 } RightsQuestion;
 
 typedef enum {

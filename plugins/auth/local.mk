@@ -28,6 +28,7 @@ libauth_la_SOURCES = \
 	plugins/auth/key_url.c plugins/auth/key_url.h \
 	plugins/auth/keys.c plugins/auth/keys.h \
 	plugins/auth/login_rights.c plugins/auth/login_rights.h \
+	plugins/auth/outage.c plugins/auth/outage.h \
 	plugins/auth/manage.c plugins/auth/manage.h \
 	plugins/auth/mosquitto.c plugins/auth/mosquitto.h \
 	plugins/auth/operators.c plugins/auth/operators.h \

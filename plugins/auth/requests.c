@@ -64,6 +64,15 @@ request_cancel(Request *request)
 	return true;
 }
 
+bool
+request_was_sent(Request *request)
+{
+	long size = 0;
+
+	curl_easy_getinfo(request->easy, CURLINFO_REQUEST_SIZE, &size);
+	return size > 0;
+}
+
 static void
 finish(Request *request, CURLcode code)
 {

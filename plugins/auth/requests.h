@@ -60,3 +60,5 @@ Request *requests_post(Requests *requests, const RequestTarget *target,
  * there would be no limit to their number if each cancelled request made room for another one.
  */
 bool request_cancel(Request *request);
+
+bool request_was_sent(Request *request); /* in done(): false if the server was not reached */

@@ -14,6 +14,7 @@
 #include "net/recent.h"
 #include "net/subnet.h"
 #include "session/consumer.h"
+#include "session/rights.h"
 
 #include <vibemq/conf.h>
 #include <vibemq/log.h>
@@ -344,6 +345,9 @@ put_details(VmqAnswer *answer, const Session *session)
 	if (info.client != NULL) {
 		vmq_answer_number(answer, "in_flight_max", session_get_max_in_flight(session));
 		vmq_answer_switch(answer, "reads", info.is_reading);
+		if (rights_awaits_service(session))
+			vmq_answer_text(answer, "held",
+			                "until the HTTP service has confirmed its subscriptions");
 		put_publishing(answer, &info);
 	}
 	vmq_answer_number(answer, "queued_max", session_get_max_queued(session));

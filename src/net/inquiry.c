@@ -138,6 +138,7 @@ ask(Inquiry *inquiry, Question *question, VmqAccess *access)
 	                       access->retain,          VMQ_RULING_UNKNOWN, NULL};
 	inquiry->on_its_way = question;
 	inquiry->service = service;
+	access->is_review = question == &inquiry->of_review;
 	service->ask(service->state, &inquiry->asker, access, on_ruling, inquiry);
 }
 

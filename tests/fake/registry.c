@@ -61,6 +61,20 @@ vmq_review_sessions(void)
 }
 
 void
+vmq_health_add_check(G_GNUC_UNUSED VmqHost *host, G_GNUC_UNUSED VmqHealthCheck check,
+                     G_GNUC_UNUSED void *state)
+{
+}
+
+void
+vmq_health_report(G_GNUC_UNUSED VmqHealth *health, G_GNUC_UNUSED VmqHealthLevel level,
+                  G_GNUC_UNUSED const char *cause, G_GNUC_UNUSED const char *remedy,
+                  G_GNUC_UNUSED const char *format, ...)
+{
+	g_assert_not_reached();
+}
+
+void
 vmq_status_set(G_GNUC_UNUSED const char *key, G_GNUC_UNUSED const char *value)
 {
 }

@@ -3,6 +3,7 @@
 """topic_service.py - an HTTP service decides on topics: what waits for it, and what its answers mean"""
 import contextlib
 import os
+import time
 
 from lib import packet as p, tiny
 from lib.control import ask, vibemqctl, with_control
@@ -554,6 +555,39 @@ def questions_leave_a_place_for_logins_and_users_take_turns(broker):
 
 
 # -- operators
+
+def verdict(broker):
+    return ask(broker, "health")[0]
+
+
+@test
+def a_service_that_keeps_failing_changes_the_verdict_and_client_says_what_waits(broker):
+    ann = login(broker, "ann")
+    ann.subscribed("a", qos=1)
+    broker.service.is_down = True
+    broker.reload()
+    wait_until(lambda: verdict(broker)["health"] == "degraded", 30)
+    line = verdict(broker)
+    assert line["cause"] == "auth_service" and "HTTP service at 127.0.0.1" in line["reason"] and line["remedy"], line
+    assert "HTTP service" in ask(broker, "client", client="ann")[0]["held"]
+    broker.service.is_down = False
+    login(broker, "bob").subscribed("t")
+    assert verdict(broker)["health"] == "healthy"
+
+
+@test
+def the_odd_topics_of_one_user_do_not_change_the_verdict(broker):
+    clients = [login(broker, "ann", name) for name in "ab"]
+    refused(clients[0], "bad", UNSPECIFIED)
+    end = time.monotonic() + 3.1        # for as long as an outage has to last
+    while time.monotonic() < end:
+        for client in clients:
+            refused(client, "bad", UNSPECIFIED)
+        assert verdict(broker)["health"] == "healthy"
+        time.sleep(0.2)
+    refused(login(broker, "bob"), "bad", UNSPECIFIED)
+    assert verdict(broker)["health"] == "degraded"
+
 
 @test
 def why_and_client_name_the_service(broker):

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "outage.h"
+
+/* An outage counts from so many failures on, if they span this time. */
+#define LEAST_FAILURES 3
+#define LEAST_MS       3000
+
+/* Without another failure it is over after this time. */
+#define QUIET_MS 90000
+
+void
+outage_note(Outage *outage, guint sender, bool is_harmless, int64_t now_ms)
+{
+	if (outage->n == 0 || now_ms - outage->last_ms > QUIET_MS)
+		*outage = (Outage){.first_ms = now_ms, .sender = sender};
+	outage->n = MIN(outage->n + 1, LEAST_FAILURES);
+	outage->last_ms = now_ms;
+	outage->is_general |= is_harmless || sender != outage->sender;
+}
+
+bool
+outage_is_lasting(const Outage *outage, int64_t now_ms)
+{
+	return outage->is_general && outage->n == LEAST_FAILURES &&
+	       outage->last_ms - outage->first_ms >= LEAST_MS &&
+	       now_ms - outage->last_ms <= QUIET_MS;
+}
