@@ -2,6 +2,9 @@
 /* replica.c - the copy that this node has of one journal */
 #include "replication/replica.h"
 
+/* A backlog is synced and confirmed in steps of this size, so that a disk which makes progress is not silent. */
+#define STEP_BYTES (UINT64_C(1) << 20)
+
 typedef enum { STREAM_NONE, STREAM_BUILDING, STREAM_WHOLE } StreamState;
 
 /* How far a stream had come at some moment. */
@@ -16,7 +19,7 @@ struct Replica {
 	bool               has_copy, is_witnessed;
 	StreamState        state;
 	uint64_t           writer, stream, received;
-	Progress           syncing; /* stream 0: no sync is under way */
+	GQueue             syncs; /* of Progress: those under way, the oldest first */
 	Progress           synced;
 	bool               has_told_gap;
 	int64_t            fed_ms;
@@ -53,11 +56,15 @@ send_receipt(Replica *replica, const MapJournal *entry, bool has_gap)
 static void
 sync_more(Replica *replica)
 {
-	if (replica->state == STREAM_NONE || replica_is_syncing(replica) ||
-	    replica->synced.position == replica->received)
+	const Progress *last = g_queue_peek_tail(&replica->syncs);
+	Progress        next = {replica->stream, replica->received, replica->state == STREAM_WHOLE};
+	uint64_t        asked = last != NULL && last->stream == next.stream ? last->position
+	                                                                    : replica->synced.position;
+
+	if (replica->state == STREAM_NONE ||
+	    next.position - asked < (last != NULL ? STEP_BYTES : 1))
 		return;
-	replica->syncing =
-		(Progress){replica->stream, replica->received, replica->state == STREAM_WHOLE};
+	g_queue_push_tail(&replica->syncs, g_memdup2(&next, sizeof(next)));
 	replica->host->disk->sync(replica->host->disk_data, replica->journal);
 }
 
@@ -119,12 +126,11 @@ replica_receive(Replica *replica, const MapJournal *entry, uint64_t process, con
 void
 replica_synced(Replica *replica, const MapJournal *entry)
 {
-	Progress done = replica->syncing;
+	g_autofree Progress *done = g_queue_pop_head(&replica->syncs);
 
-	g_assert(replica_is_syncing(replica));
-	replica->syncing = (Progress){0};
-	if (done.stream == replica->stream) {
-		replica->synced = done;
+	g_assert(done != NULL);
+	if (done->stream == replica->stream) {
+		replica->synced = *done;
 		send_receipt(replica, entry, false);
 	}
 	sync_more(replica);
@@ -142,10 +148,11 @@ replica_end_stream(Replica *replica)
 void
 replica_fail(Replica *replica)
 {
-	g_assert(replica_is_syncing(replica));
-	if (replica->syncing.stream == replica->stream)
+	g_autofree Progress *failed = g_queue_pop_head(&replica->syncs);
+
+	g_assert(failed != NULL);
+	if (failed->stream == replica->stream)
 		set_state(replica, STREAM_NONE);
-	replica->syncing = (Progress){0};
 	sync_more(replica);
 }
 
@@ -175,6 +182,8 @@ replica_new(uint64_t journal, bool has_copy, uint64_t epoch, const ReplicaHost *
 void
 replica_free(Replica *replica)
 {
+	if (replica != NULL)
+		g_queue_clear_full(&replica->syncs, g_free);
 	g_free(replica);
 }
 
@@ -193,7 +202,7 @@ replica_has_copy(const Replica *replica)
 bool
 replica_is_syncing(const Replica *replica)
 {
-	return replica->syncing.stream != 0;
+	return replica->syncs.length > 0;
 }
 
 uint64_t

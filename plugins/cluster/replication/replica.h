@@ -54,7 +54,7 @@ typedef struct {
 	/* Syncs the new copy, and then makes it the journal's copy in one step. */
 	void (*replace)(void *data, uint64_t journal);
 
-	/* Calls agent_synced() when all of the above is on the disk, or agent_sync_failed(). */
+	/* Calls agent_synced() when all of the above is on the disk, or agent_sync_failed(). Several may be under way. */
 	void (*sync)(void *data, uint64_t journal);
 } ReplicaDiskOps;
 
