@@ -4,9 +4,14 @@
 
 #include <vibemq/sink.h>
 
-/*
- * A throttle stops a publisher only after a message, so many publishers of large messages can overrun it. While
- * its backlog has `n_bytes`, or 8 MiB if that is more, the node therefore reads no large message with QoS 1 or 2
- * from any client. Only for a backlog that falls by itself.
- */
-VMQ_EXPORT void vmq_throttle_set_ceiling(VmqThrottle *throttle, uint64_t n_bytes);
+/* How a backlog is kept short although a crowd publishes. Only for one that falls by itself. */
+typedef enum {
+	VMQ_BOUND_NONE, /* as at first: each publisher is stopped only after a message */
+	VMQ_BOUND_BYTES, /* from two thresholds on, but at least 8 MiB, large messages of all clients wait */
+	VMQ_BOUND_TIME, /* they do, and busy publishers are throttled, as soon as the backlog delays others */
+} VmqBound;
+
+VMQ_EXPORT void vmq_throttle_set_bound(VmqThrottle *throttle, VmqBound bound);
+
+/* Whether large messages wait because of this backlog. */
+VMQ_EXPORT bool vmq_throttle_closes_gate(const VmqThrottle *throttle);

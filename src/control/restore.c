@@ -6,7 +6,6 @@
 #include "control/commands.h"
 #include "control/confirm.h"
 #include "core/core.h"
-#include "core/durable.h"
 #include "core/memory.h"
 #include "core/publish.h"
 #include "core/retained.h"
@@ -291,7 +290,7 @@ awaits_segment(GBytes *batch)
 static VmqAnswerState
 run_write(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *position)
 {
-	uint64_t most = durable_get_max_unsafe_bytes();
+	uint64_t most = memory_get_max_unsafe_bytes();
 
 	(void) unused;
 	if (*position == 0 && vmq_worker_here() == 0) {

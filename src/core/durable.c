@@ -5,9 +5,11 @@
 #include "base/clock.h"
 #include "core/client.h"
 #include "core/core.h"
+#include "core/memory.h"
 #include "core/registry.h"
 #include "core/retained.h"
 #include "core/returns.h"
+#include "core/throttle.h"
 #include "journal/follow.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
@@ -270,17 +272,7 @@ write_later(VmqMsg *msg)
 
 /* ---- back-pressure ---- */
 
-#define UNSAFE_MEMORY_DIVISOR 16
-
 static VmqThrottle *throttles[WORKER_MAX]; /* of each worker; NULL: it was never needed */
-
-uint64_t
-durable_get_max_unsafe_bytes(void)
-{
-	uint64_t most = core_limits()->max_journal_bytes, memory = vmq_memory_get_limit();
-
-	return memory != 0 ? MIN(most, memory / UNSAFE_MEMORY_DIVISOR + 1) : most;
-}
 
 /* Nobody is throttled for a journal that is stalled: see durable_is_overrun(). */
 static VmqBacklog
@@ -289,7 +281,7 @@ measure(void *unused)
 	(void) unused;
 	return (VmqBacklog){.sent = commit_safe_bytes(),
 	                    .unsent = journal_is_stalled() ? 0 : commit_unsafe_bytes(),
-	                    .threshold = durable_get_max_unsafe_bytes()};
+	                    .threshold = memory_get_max_unsafe_bytes()};
 }
 
 bool
@@ -310,6 +302,7 @@ throttle(const VmqMsg *msg)
 		return;
 	if (throttles[here] == NULL)
 		throttles[here] = vmq_throttle_new(measure, NULL, 0);
+	throttle_set_budget(throttles[here], commit_get_budget());
 	if (vmq_throttle_added(throttles[here], msg->publisher, msg_bytes(msg)))
 		vmq_info_limited(
 			10000, "journal",

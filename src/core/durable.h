@@ -93,9 +93,6 @@ void durable_copy_retained(VmqMsg *msg);
 void durable_restore(Image *image);
 void durable_release(Image *image);
 
-/* What may wait in memory for the disk: limits.max_journal_bytes, or a part of the memory limit. */
-uint64_t durable_get_max_unsafe_bytes(void);
-
 /* Frees what this file uses, when no worker runs any more. */
 void durable_reset(void);
 

@@ -13,6 +13,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/access.c src/core/access.h
+libcore_la_SOURCES += src/core/fair_queue.c src/core/fair_queue.h src/core/gate.c src/core/gate.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
 libcore_la_SOURCES += src/core/intern.c src/core/intern.h
@@ -68,6 +69,10 @@ tests_unit_test_registry_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_sink_SOURCES = tests/unit/test-sink.c
 tests_unit_test_sink_LDADD = $(SESSION_TEST_LIBS)
 tests_unit_test_sink_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-gate
+tests_unit_test_gate_SOURCES = tests/unit/test-gate.c
+tests_unit_test_gate_LDADD = $(FAKE_CLOCK) $(SESSION_TEST_LIBS)
+tests_unit_test_gate_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_sys_SOURCES = tests/unit/test-sys.c
 tests_unit_test_sys_LDADD = $(FAKE_CLOCK) $(SESSION_TEST_LIBS)
 tests_unit_test_sys_CFLAGS = $(UNIT_CFLAGS)
@@ -75,5 +80,6 @@ tests_unit_test_throttle_SOURCES = tests/unit/test-throttle.c
 tests_unit_test_throttle_LDADD = $(FAKE_CLOCK) $(FAKE_OUTLET) $(SESSION_TEST_LIBS)
 tests_unit_test_throttle_CFLAGS = $(UNIT_CFLAGS)
 endif
+dist_check_SCRIPTS += tests/wire/large_messages.py
 dist_check_SCRIPTS += tests/cluster/presence.py
 dist_check_SCRIPTS += tests/cluster/broadcasts.py tests/cluster/reserve.py

@@ -361,3 +361,13 @@ vmq_memory_get_limit(void)
 {
 	return MAX(core_limits()->memory_limit, core_limits()->node_memory_limit);
 }
+
+#define UNSAFE_MEMORY_DIVISOR 16
+
+uint64_t
+memory_get_max_unsafe_bytes(void)
+{
+	uint64_t most = core_limits()->max_journal_bytes, memory = vmq_memory_get_limit();
+
+	return memory != 0 ? MIN(most, memory / UNSAFE_MEMORY_DIVISOR + 1) : most;
+}

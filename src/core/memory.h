@@ -75,3 +75,6 @@ memory_allocated(size_t bytes)
 
 uint64_t memory_now(void);  /* the resident set in bytes, with that of child processes */
 uint64_t memory_most(void); /* its maximum */
+
+/* What may wait in memory for the disk: limits.max_journal_bytes, or a part of the memory limit. Any worker. */
+uint64_t memory_get_max_unsafe_bytes(void);

@@ -5,9 +5,9 @@
 #include "base/container.h"
 #include "base/hash.h"
 #include "core/core.h"
+#include "core/gate.h"
+#include "run/delay_budget.h"
 #include "run/worker.h"
-
-#include <stdatomic.h>
 
 #include <internal/sink.h>
 #include <vibemq/loop.h>
@@ -30,13 +30,19 @@
 /* The most bytes that may already have been read from publishers when they are throttled. */
 #define ALREADY_READ_BYTES (64 * 1024 * 1024)
 
-#define LEAST_CEILING (UINT64_C(8) << 20)
+/* What is sent waits for the commit that its receiver has begun, and then for its own. */
+#define FIRST_BUDGET ((DelayBudget){.least_ms = 200, .n_bases = 3, DELAY_BUDGET_FIRST_BYTES})
+
+/* With a budget, a publisher is quiet if it stays below this rate, and adds less than a burst at once. */
+#define QUIET_BYTES_PER_MS      256
+#define QUIET_BURST(threshold_) MIN((threshold_) / 8, UINT64_C(64) << 10)
 
 /* A publisher that has added messages to a backlog above the threshold. */
 typedef struct {
 	VmqAddr  publisher;
 	uint64_t owed; /* bytes that it has added beyond its shares */
 	GList    link; /* in `throttled`; data NULL: it is not throttled */
+	bool     is_large; /* its last message was */
 } Account;
 
 struct VmqThrottle {
@@ -44,14 +50,21 @@ struct VmqThrottle {
 	void          *data;
 	GHashTable    *accounts;    /* a set of Account, by their first member */
 	GQueue         throttled;   /* of Account, the longest throttled first */
-	Timer          timer;       /* set while a publisher is throttled or the sink is stuck */
+	Timer          timer;       /* set while something has to be watched: see on_timer() */
 	uint64_t       round_sent;  /* VmqBacklog.sent when shares were given last */
 	uint64_t       last_sent;   /* VmqBacklog.sent when the timer ran last */
 	int64_t        progress_ms; /* when last_sent changed last */
 	unsigned       stuck_timeout_ms;
 	bool           is_stuck;
-	uint64_t       ceiling;    /* 0: none */
-	bool           is_overrun; /* only while a publisher is throttled, so that the timer runs */
+
+	VmqBound    bound;
+	GateStage   stage;
+	uint64_t    large;     /* the bytes of large messages in the backlog, */
+	uint64_t    told_sent; /* at this VmqBacklog.sent */
+	DelayBudget delays;    /* VMQ_BOUND_TIME */
+	uint64_t    budget;    /* 0: none */
+	uint64_t    burst;   /* what a quiet publisher may owe; 0: it is treated like the others */
+	int64_t     paid_ms; /* when pay_for_time() ran last */
 };
 
 void (*throttle_client)(VmqAddr publisher, bool is_throttled);
@@ -62,31 +75,6 @@ bool
 throttle_holds_commands(void)
 {
 	return n_holding_commands > 0;
-}
-
-static atomic_int n_overrun; /* throttles */
-
-bool
-throttle_is_any_overrun(void)
-{
-	return atomic_load_explicit(&n_overrun, memory_order_relaxed) > 0;
-}
-
-static void
-check_ceiling(VmqThrottle *throttle, uint64_t unsent)
-{
-	bool is_overrun = throttle->ceiling != 0 && unsent >= throttle->ceiling &&
-	                  throttle->throttled.length > 0;
-
-	if (is_overrun != throttle->is_overrun)
-		n_overrun += is_overrun ? 1 : -1;
-	throttle->is_overrun = is_overrun;
-}
-
-void
-vmq_throttle_set_ceiling(VmqThrottle *throttle, uint64_t n_bytes)
-{
-	throttle->ceiling = MAX(n_bytes, LEAST_CEILING);
 }
 
 static void
@@ -155,6 +143,91 @@ release_all(VmqThrottle *throttle)
 	g_hash_table_remove_all(throttle->accounts);
 }
 
+/* ---- the budget, and the gate ---- */
+
+static void
+set_timer(VmqThrottle *throttle, unsigned in_ms)
+{
+	worker_set_timer(worker_here(), &throttle->timer, vmq_now_ms() + in_ms);
+}
+
+static void
+watch(VmqThrottle *throttle)
+{
+	if (throttle->timer.place != 0)
+		return;
+	throttle->paid_ms = vmq_now_ms();
+	set_timer(throttle, CHECK_MS);
+}
+
+/* Large messages do not wait for a backlog that has none of them, and only they count against a budget. */
+static void
+tell_gate(VmqThrottle *throttle, const VmqBacklog *backlog, size_t added)
+{
+	uint64_t sent = backlog->sent - MIN(backlog->sent, throttle->told_sent);
+	uint64_t older = backlog->unsent - MIN(backlog->unsent, added);
+
+	if (sent > 0) /* they are taken to be spread evenly */
+		throttle->large = (uint64_t) ((double) throttle->large * (double) older /
+		                              (double) (older + sent));
+	throttle->large = MIN(throttle->large, older) + (added >= GATE_LARGE_BYTES ? added : 0);
+	throttle->told_sent = backlog->sent;
+
+	uint64_t used = throttle->large > 0 ? backlog->unsent : 0;
+	uint64_t limit = gate_get_limit(backlog->threshold, 0);
+	uint64_t feeders_limit = gate_get_limit(backlog->threshold, throttle->budget);
+
+	gate_set_room(&throttle->stage, (int64_t) (limit - used),
+	              (int64_t) (feeders_limit - throttle->large));
+	if (used > feeders_limit / 4)
+		watch(throttle);
+}
+
+/* After `added` more bytes. Returns the backlog, with the threshold for busy publishers. */
+static VmqBacklog
+look(VmqThrottle *throttle, size_t added)
+{
+	VmqBacklog backlog = throttle->get_backlog(throttle->data);
+
+	if (throttle->bound == VMQ_BOUND_TIME) {
+		delay_budget_note(&throttle->delays, backlog.sent, backlog.unsent, vmq_now_ms());
+		if (added > 0 && backlog.unsent > 0)
+			delay_budget_begin(&throttle->delays, backlog.sent + backlog.unsent,
+			                   vmq_now_ms());
+		throttle->budget = delay_budget_get(&throttle->delays);
+	}
+	if (throttle->bound != VMQ_BOUND_NONE)
+		tell_gate(throttle, &backlog, added);
+	throttle->burst = throttle->budget != 0 && backlog.unsent < backlog.threshold / 2 * 3
+	                          ? QUIET_BURST(backlog.threshold)
+	                          : 0;
+	if (throttle->budget != 0)
+		backlog.threshold = MIN(backlog.threshold, throttle->budget);
+	return backlog;
+}
+
+void
+throttle_set_budget(VmqThrottle *throttle, uint64_t n_bytes)
+{
+	throttle->budget = n_bytes;
+}
+
+void
+vmq_throttle_set_bound(VmqThrottle *throttle, VmqBound bound)
+{
+	if (bound == throttle->bound)
+		return;
+	throttle->bound = bound;
+	throttle->delays = FIRST_BUDGET;
+	throttle->budget = 0;
+}
+
+bool
+vmq_throttle_closes_gate(const VmqThrottle *throttle)
+{
+	return throttle->large > 0 && throttle->stage.feeders_room <= 0;
+}
+
 /* ---- shares ---- */
 
 /* Above the threshold, all shares together must stay below what the sink sends. */
@@ -198,6 +271,33 @@ give_shares(VmqThrottle *throttle, const VmqBacklog *backlog)
 	}
 }
 
+/*
+ * Time pays for a quiet rate. Publishers of small messages that have exceeded it get it once for all of them.
+ * Those of large messages need not share it, as the gate limits their sum.
+ */
+static void
+pay_for_time(VmqThrottle *throttle, int64_t ms)
+{
+	uint64_t       part = QUIET_BYTES_PER_MS * (uint64_t) ms;
+	unsigned       n_sharing = 0;
+	GHashTableIter iter;
+	gpointer       data;
+
+	for (const GList *link = throttle->throttled.head; link != NULL; link = link->next)
+		n_sharing += !((const Account *) link->data)->is_large;
+	g_hash_table_iter_init(&iter, throttle->accounts);
+	while (g_hash_table_iter_next(&iter, &data, NULL)) {
+		Account *account = data;
+		bool     shares = account->link.data != NULL && !account->is_large;
+
+		account->owed -= MIN(account->owed, shares ? part / MAX(n_sharing, 1) : part);
+		if (account->owed <= throttle->burst / 2)
+			release(throttle, account);
+		if (account->owed == 0)
+			g_hash_table_iter_remove(&iter);
+	}
+}
+
 static void
 on_progress(VmqThrottle *throttle, const VmqBacklog *backlog)
 {
@@ -205,21 +305,18 @@ on_progress(VmqThrottle *throttle, const VmqBacklog *backlog)
 		give_shares(throttle, backlog);
 	if (backlog->unsent <= LOW_MARK(backlog->threshold))
 		release_longest(throttle, RELEASES);
-	check_ceiling(throttle, backlog->unsent);
-}
-
-static void
-set_timer(VmqThrottle *throttle, unsigned in_ms)
-{
-	worker_set_timer(worker_here(), &throttle->timer, vmq_now_ms() + in_ms);
 }
 
 static void
 on_timer(Timer *timer)
 {
 	VmqThrottle *throttle = container_of(timer, VmqThrottle, timer);
-	VmqBacklog   backlog = throttle->get_backlog(throttle->data);
+	int64_t      paid_ms = throttle->paid_ms;
+	VmqBacklog   backlog = look(throttle, 0);
 
+	if (throttle->burst != 0)
+		pay_for_time(throttle, vmq_now_ms() - paid_ms);
+	throttle->paid_ms = vmq_now_ms();
 	if (backlog.sent != throttle->last_sent || backlog.unsent == 0) {
 		throttle->last_sent = backlog.sent;
 		throttle->progress_ms = vmq_now_ms();
@@ -232,7 +329,8 @@ on_timer(Timer *timer)
 	on_progress(throttle, &backlog);
 	if (throttle->is_stuck)
 		set_timer(throttle, throttle->stuck_timeout_ms);
-	else if (throttle->throttled.length > 0)
+	else if (throttle->throttled.length > 0 ||
+	         (throttle->burst != 0 && g_hash_table_size(throttle->accounts) > 0))
 		set_timer(throttle, CHECK_MS);
 }
 
@@ -256,9 +354,11 @@ is_same_addr(gconstpointer a, gconstpointer b)
 bool
 vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 {
-	VmqBacklog backlog = throttle->get_backlog(throttle->data);
+	VmqBacklog backlog = look(throttle, size);
 	bool       is_high = backlog.unsent >= backlog.threshold || throttle->throttled.length > 0;
 
+	if (size >= GATE_LARGE_BYTES && !vmq_addr_is_none(publisher))
+		gate_note_feeder(&throttle->stage, publisher);
 	if (!is_high || throttle->is_stuck || vmq_addr_is_none(publisher))
 		return false;
 
@@ -270,18 +370,22 @@ vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 		g_hash_table_add(throttle->accounts, account);
 	}
 	account->owed += size;
-	if (account->owed < share_at(throttle, &backlog) || account->link.data != NULL)
+	account->is_large = size >= GATE_LARGE_BYTES;
+	if (throttle->burst != 0)
+		watch(throttle);
+	if (account->owed < MAX(share_at(throttle, &backlog), throttle->burst) ||
+	    account->link.data != NULL)
 		return false;
 	if (throttle->throttled.length == 0) {
 		worker_count_throttling(worker_here(), 1);
 		throttle->last_sent = backlog.sent;
 		throttle->progress_ms = vmq_now_ms();
-		set_timer(throttle, CHECK_MS);
+		if (throttle->burst == 0)
+			set_timer(throttle, CHECK_MS);
 	}
 	account->link.data = account;
 	vmq_counter_add(core.counters.publishers_throttled, 1);
 	g_queue_push_tail_link(&throttle->throttled, &account->link);
-	check_ceiling(throttle, backlog.unsent);
 	set_throttled(publisher, true);
 	return true;
 }
@@ -302,7 +406,7 @@ vmq_throttle_may_exceed(const VmqThrottle *throttle, VmqAddr publisher, uint64_t
 void
 vmq_throttle_update(VmqThrottle *throttle)
 {
-	VmqBacklog backlog = throttle->get_backlog(throttle->data);
+	VmqBacklog backlog = look(throttle, 0);
 
 	throttle->is_stuck = false;
 	on_progress(throttle, &backlog);
@@ -321,7 +425,7 @@ vmq_throttle_release(VmqThrottle *throttle)
 	throttle->is_stuck = false;
 	throttle->round_sent = 0;
 	release_all(throttle);
-	check_ceiling(throttle, 0);
+	gate_remove_stage(&throttle->stage);
 }
 
 VmqThrottle *
@@ -344,6 +448,7 @@ vmq_throttle_free(VmqThrottle *throttle)
 		return;
 	if (worker_self != NULL) /* otherwise the workers have ended, and all clients are gone */
 		vmq_throttle_release(throttle);
+	gate_remove_stage(&throttle->stage);
 	g_hash_table_unref(throttle->accounts);
 	g_free(throttle);
 }

@@ -2,7 +2,7 @@
 /* throttle.h - how the throttles of <vibemq/sink.h> stop reading from a publisher */
 #pragma once
 
-#include <vibemq/types.h>
+#include <vibemq/sink.h>
 
 /*
  * Stops or resumes reading from a client. Called on its worker; broker.c sets it to a function of
@@ -15,4 +15,8 @@ extern void (*throttle_client)(VmqAddr publisher, bool is_throttled);
 
 bool throttle_holds_commands(void); /* control */
 
-bool throttle_is_any_overrun(void); /* see vmq_throttle_set_ceiling(); any worker */
+/*
+ * A *budget* is the backlog that delays nobody much (run/delay_budget.h). It lowers the threshold, but only for
+ * busy publishers. A throttle with VMQ_BOUND_TIME finds its own; this is for a backlog that several share. 0: none.
+ */
+void throttle_set_budget(VmqThrottle *throttle, uint64_t n_bytes);

@@ -27,6 +27,7 @@ static struct {
 	_Atomic unsigned      reader; /* another number for each follow_begin(); 0: nobody reads */
 	unsigned              n_readers;
 	_Atomic bool          needs_round, is_waited_for;
+	_Atomic bool          is_round_routine; /* the last round has begun only to free space */
 	_Atomic uint64_t      end;  /* of what the plugin was given, or soon will be */
 	_Atomic uint64_t      safe; /* of that, what the follower has */
 	_Atomic uint64_t      pace; /* vmq_journal_follow_pace() */
@@ -115,9 +116,24 @@ bool
 follow_takes_round(bool has_own_rounds)
 {
 	uint64_t most = 2 * follow.in_round + (has_own_rounds ? LATE_ROUND_BYTES : ROUND_BYTES);
+	bool     is_needed = atomic_exchange(&follow.needs_round, false);
 
-	return atomic_exchange(&follow.needs_round, false) ||
-	       (follow.reader != 0 && follow.since_round >= most);
+	follow.is_round_routine = !is_needed;
+	return is_needed || (follow.reader != 0 && follow.since_round >= most);
+}
+
+bool
+follow_is_round_routine(void)
+{
+	return follow.is_round_routine && !follow.needs_round;
+}
+
+bool
+follow_has_reached(uint64_t position)
+{
+	uint64_t slowest = follow.slowest;
+
+	return follow.reader == 0 || slowest == 0 || MAX(slowest, follow.safe) >= position;
 }
 
 bool
@@ -159,7 +175,7 @@ follow_stop(void)
 {
 	follow.ops = NULL;
 	follow.reader = 0;
-	follow.needs_round = follow.is_waited_for = false;
+	follow.needs_round = follow.is_waited_for = follow.is_round_routine = false;
 	follow.end = follow.safe = follow.pace = follow.slowest = 0;
 	follow.since_round = follow.in_round = 0;
 	follow.found = (VmqJournalExtent){0};

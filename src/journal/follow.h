@@ -32,5 +32,11 @@ bool follow_takes_round(bool has_own_rounds);
  */
 bool follow_is_slow(void);
 
+/* False: a start or a new copy waits for the present round, or for the next one. Any worker. */
+bool follow_is_round_routine(void);
+
+/* Whether the followers that answer have got so far, as far as that is known. Any worker. */
+bool follow_has_reached(uint64_t position);
+
 /* commit_skip_disk(), and the plugin can ask for it. Control. */
 void follow_skip_disk(void);

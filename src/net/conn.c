@@ -504,6 +504,7 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->slow_timer);
+		g_clear_pointer(&conn_change_rare(conn)->gate, gate_ticket_free);
 	}
 	journal_wait_stop(&conn->wait);
 	g_clear_pointer(&conn->subacks, subacks_free);

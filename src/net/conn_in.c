@@ -210,6 +210,8 @@ on_publish(Conn *conn, const MqttPacket *packet)
 	publish_set_resent(publish->dup);
 	reason = receive_publish(conn, &draft, publish);
 	publish_set_resent(false);
+	if (G_UNLIKELY(conn->rare->gate != NULL))
+		gate_finish(conn->rare->gate, journal_bytes() != n_written);
 	if (G_UNLIKELY(vmq_reason_is_failure(reason)))
 		note_refusal(conn, topic, reason);
 	buf_free(&scratch);
@@ -558,16 +560,16 @@ process_packets(Conn *conn, VmqBytes bytes)
 		switch (mqtt_decode(bytes, conn->client.protocol, max_size, &packet, &used,
 		                    &reason)) {
 		case MQTT_NEED_MORE:
-			if (bytes.size >= CONN_LARGE_BYTES)
-				conn_admit_large(conn, bytes.data[0]);
+			if (bytes.size >= GATE_LARGE_BYTES)
+				conn_admit_large(conn, bytes, bytes.size + used);
 			return all - bytes.size;
 		case MQTT_BAD:
 			reject_packet(conn, bytes, &packet, reason);
 			return all;
 		case MQTT_DECODED:
-			if (used >= CONN_LARGE_BYTES && !conn_admit_large(conn, bytes.data[0]))
-				return all - bytes.size;
 			if (G_UNLIKELY(has_rulings) && !conn_rights_admit(conn, &packet))
+				return all - bytes.size;
+			if (used >= GATE_LARGE_BYTES && !conn_admit_large(conn, bytes, used))
 				return all - bytes.size;
 			if (G_UNLIKELY(limits->has_publish_rate) && is_active &&
 			    packet.type == MQTT_PUBLISH && !conn_rate_admit(conn, used))

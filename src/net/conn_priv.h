@@ -15,12 +15,14 @@
  *     conn_rights.c   packets that wait for the rights service
  *     conn_filters.c  the topic filters of SUBSCRIBE and UNSUBSCRIBE
  *     conn_rate.c     the limits for the rate of publishing
+ *     conn_gate.c     large messages that wait for room
  *     conn_in.c       the packets that a client sends; new connections
  */
 #pragma once
 
 #include "core/client.h"
 #include "core/core.h"
+#include "core/gate.h"
 #include "core/hooks.h"
 #include "core/trace.h"
 #include "journal/journal.h"
@@ -59,7 +61,7 @@ typedef enum {
 	PAUSE_UNREAD = 8,    /* it does not read its answers; it resumes when it has read all */
 	PAUSE_JOURNAL = 16,  /* CONNACK waits until the journal is safe */
 	PAUSE_HELD = 32,     /* so do many other answers */
-	PAUSE_RATE = 64,     /* it publishes faster than its limits allow */
+	PAUSE_RATE = 64,     /* it publishes faster than its limits allow, or waits at the gate */
 	PAUSE_SUBACK = 128,  /* its next packet has to wait for a SUBACK: see conn_subacks.c */
 	PAUSE_RIGHTS = 256,  /* or for the rights service: see conn_rights.c */
 } PauseReason;
@@ -116,6 +118,7 @@ typedef struct {
 	bool         is_gone;     /* it has, so its rates do not apply any more */
 	Pings         pings;
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
+	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
 	Subscribing *subscribing; /* NULL: no filters are left for later turns */
 	char       **aliases;     /* topics by the client's aliases, from 1 on; NULL: none */
@@ -372,10 +375,6 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
 bool conn_rate_admit(Conn *conn, size_t size);
 
-/* For a packet of which so much has come. False: it has to wait; see vmq_throttle_set_ceiling(). */
-#define CONN_LARGE_BYTES 4096
-bool conn_admit_large(Conn *conn, uint8_t first_byte);
-
 /* As conn_pause() for PAUSE_RATE or PAUSE_THROTTLED, but the pause ends if the client has gone. */
 void conn_slow(Conn *conn, PauseReason reason);
 
@@ -394,6 +393,11 @@ bool conn_rights_admit(Conn *conn, const MqttPacket *packet);
 
 /* As inquiry_decide(). With VMQ_RULING_UNKNOWN the client is paused, and `subscribing` goes on after that. */
 VmqRuling conn_decide(Conn *conn, VmqAccess *access, bool may_ask);
+
+/* ---- conn_gate.c ---- */
+
+/* `bytes` begin with a packet of this size, at least GATE_LARGE_BYTES, or are a part of it. False: it is paused. */
+bool conn_admit_large(Conn *conn, VmqBytes bytes, size_t size);
 
 /* ---- conn_filters.c ---- */
 

@@ -13,21 +13,14 @@
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "core/backlog.h"
 #include "core/memory.h"
 #include "core/tap.h"
-#include "core/throttle.h"
 #include "mqtt/encode.h"
 
 #include <vibemq/log.h>
 
 #define HOLD_CHECK_MS 20
 #define SLOW_CHECK_MS 250
-
-/* For clients that wait for an overrun throttle: the longest pause, and what one turn and the way to control may have. */
-#define OVERRUN_CHECK_MS 100
-#define RESUMED_AT_ONCE  4
-#define RESUMED_BYTES    (UINT64_C(1) << 20)
 
 /* Most pauses are over by then. So a client that closes after each burst is still slowed. */
 #define GONE_CHECK_MS 2000
@@ -204,46 +197,6 @@ conn_rate_admit(Conn *conn, size_t size)
 	budget_take(&rate->messages, 1);
 	budget_take(&rate->bytes, size);
 	return true;
-}
-
-/* Those that have waited go on in portions, as a throttle may hear of their messages only in a later turn. */
-static void
-on_overrun_timer(Timer *timer)
-{
-	static _Thread_local int64_t  resumed_ms;
-	static _Thread_local unsigned n_resumed;
-
-	if (resumed_ms != vmq_now_ms())
-		n_resumed = 0;
-	if (throttle_is_any_overrun() || n_resumed >= RESUMED_AT_ONCE ||
-	    backlog_bytes(0) >= RESUMED_BYTES) {
-		worker_set_timer(worker_here(), timer,
-		                 vmq_now_ms() + g_random_int_range(1, OVERRUN_CHECK_MS));
-		return;
-	}
-	resumed_ms = vmq_now_ms();
-	n_resumed++;
-	conn_resume(container_of(timer, ConnRare, rate_timer)->conn, PAUSE_RATE);
-}
-
-bool
-conn_admit_large(Conn *conn, uint8_t first_byte)
-{
-	if (G_LIKELY(!throttle_is_any_overrun()) || conn->state != CONN_ACTIVE ||
-	    first_byte >> 4 != MQTT_PUBLISH || (first_byte >> 1 & 3) == 0 ||
-	    !stream_is_open(conn->stream))
-		return true;
-
-	Timer *timer = &conn_change_rare(conn)->rate_timer;
-
-	vmq_counter_add(core.counters.publishers_throttled, 1);
-	vmq_info_limited(10000, "conn",
-	                 "large messages of all clients are read later, because many publishers "
-	                 "are faster than a disk, a worker or another node");
-	conn_slow(conn, PAUSE_RATE);
-	timer->func = on_overrun_timer;
-	worker_set_timer(worker_here(), timer, vmq_now_ms() + HOLD_CHECK_MS);
-	return false;
 }
 
 static void

@@ -224,7 +224,7 @@ throttle(const VmqMsg *msg, size_t bytes)
 {
 	if (sealer.throttle == NULL)
 		sealer.throttle = vmq_throttle_new(get_backlog, NULL, 0);
-	vmq_throttle_set_ceiling(sealer.throttle, 2 * cache_get_threshold());
+	vmq_throttle_set_bound(sealer.throttle, VMQ_BOUND_BYTES);
 	if (!vmq_throttle_added(sealer.throttle, vmq_msg_get_publisher(msg), bytes))
 		return;
 	vmq_counter_add(core.counters.queue_memory_throttled, 1);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "run/delay_budget.h"
 #include "run/worker.h"
 
 #include <pthread.h>
@@ -14,6 +15,9 @@
 #include <vibemq/log.h>
 
 #define SPACE_RETRY_MS 1000
+
+/* For one commit. A unit may wait for two, and a message with QoS 2 for several units. */
+#define FIRST_BUDGET ((DelayBudget){.least_ms = 150, .n_bases = 2, DELAY_BUDGET_FIRST_BYTES})
 
 /* Units with HASTE_NORMAL and HASTE_SOON are written after these times, or at so many bytes. */
 #define NORMAL_MS  50
@@ -54,12 +58,15 @@ static uint64_t        told_end, disk_end; /* n_safe has reached the lower one *
 static uint64_t        flush_end;          /* up to here the disk gets units without a delay */
 static int64_t         spared_ms;          /* until then HASTE_SPARING causes no commit */
 static uint64_t        told[WORKER_MAX]; /* how many of its units each worker knows to be safe */
+static uint64_t        taken_end;        /* of the units that the thread has taken */
+static DelayBudget     delays;
 
 static CommitOps        ops;
 static VmqCounter       times; /* a histogram */
 static pthread_t        thread;
 static _Atomic bool     skips_disk;
 static _Atomic uint64_t n_appended, n_safe; /* bytes, counted since the start */
+static _Atomic uint64_t unsafe_budget;      /* commit_get_budget() */
 
 /* Only the thread uses these. */
 static uint64_t on_disk[WORKER_MAX]; /* how many units of each worker */
@@ -81,6 +88,24 @@ is_crowded(void)
 	       pending.bytes - pending.thinned_bytes > get_sparing_room();
 }
 
+/* Units that wait to spare the disk are no sign that it is slow. With the lock held. */
+static void
+update_budget(void)
+{
+	uint64_t sparing =
+		pending.sparing_bytes - MIN(pending.sparing_bytes, pending.thinned_bytes);
+
+	atomic_store_explicit(&unsafe_budget,
+	                      ops.interval_ms == 0 ? delay_budget_get(&delays) + sparing : 0,
+	                      memory_order_relaxed);
+}
+
+uint64_t
+commit_get_budget(void)
+{
+	return atomic_load_explicit(&unsafe_budget, memory_order_relaxed);
+}
+
 void
 commit_append_with(Buf *unit, Haste haste)
 {
@@ -95,6 +120,7 @@ commit_append_with(Buf *unit, Haste haste)
 	if (haste == HASTE_SPARING) {
 		pending.sparing_bytes += size;
 		due_ms = MAX(due_ms, spared_ms);
+		update_budget();
 	} else if (pending.bytes - pending.sparing_bytes >= LAZY_BYTES) {
 		due_ms = 0;
 	}
@@ -193,6 +219,9 @@ tell_workers(void)
 			news[i] = told[i] = last->n[i];
 	if (last != NULL)
 		told_end = last->end;
+	delay_budget_note(&delays, MIN(told_end, disk_end), commit_unsafe_bytes(),
+	                  clock_monotonic_ms());
+	update_budget();
 	if (MIN(told_end, disk_end) > commit_safe_bytes())
 		atomic_store_explicit(&n_safe, MIN(told_end, disk_end), memory_order_release);
 	pthread_mutex_unlock(&lock);
@@ -420,6 +449,9 @@ take(Pending *taken, int64_t not_before_ms, int64_t work_ms)
 	is_woken = false;
 	if (is_stopping || clock_monotonic_ms() >= get_due_ms(not_before_ms)) {
 		*taken = pending;
+		taken_end += pending.bytes;
+		if (pending.bytes > 0)
+			delay_budget_begin(&delays, taken_end, clock_monotonic_ms());
 		pending.units = empty;
 		pending.bytes = pending.sparing_bytes = pending.thinned_bytes = 0;
 		pending.n_lazy = 0;
@@ -549,6 +581,8 @@ commit_start(const CommitOps *wanted)
 	times = metrics_register_histogram("vibemq_journal_commit_seconds",
 	                                   "The time to write a part of the journal to the disk");
 	pending = (Pending){.units = g_array_new(FALSE, FALSE, sizeof(Buf))};
+	delays = FIRST_BUDGET;
+	update_budget();
 	if (pthread_create(&thread, NULL, run_thread, NULL) != 0)
 		g_error("pthread_create failed");
 }
@@ -569,6 +603,7 @@ commit_stop(void)
 	memset(told, 0, sizeof(told));
 	copied = COMMIT_NO_COPY;
 	spared_ms = paid_ms = 0;
+	unsafe_budget = taken_end = 0;
 	n_appended = n_safe = told_end = disk_end = flush_end = wanted_room = 0;
 	memset(on_disk, 0, sizeof(on_disk));
 	skips_disk = has_given_up = false;

@@ -123,3 +123,9 @@ void commit_wake(void);
 /* The bytes of all workers that are safe or were thinned out, and the others that were appended. */
 uint64_t commit_safe_bytes(void);
 uint64_t commit_unsafe_bytes(void);
+
+/*
+ * The unsafe bytes that the disk and the copy take in a short time (delay_budget.h). 0: there is no such
+ * bound, because nobody waits for the disk.
+ */
+uint64_t commit_get_budget(void);

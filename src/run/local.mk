@@ -1,7 +1,7 @@
 # src/run: threads, event loops and timers; does not know MQTT; only here are threads and locks used
 noinst_LTLIBRARIES += librun.la
 librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/brlock.c src/run/brlock.h src/run/lock.h \
-	src/run/commit.c src/run/commit.h \
+	src/run/commit.c src/run/commit.h src/run/delay_budget.c src/run/delay_budget.h \
 	src/run/loop.c src/run/mailbox.c src/run/mailbox.h src/run/offload.c src/run/offload.h \
 	src/run/slots.c src/run/slots.h src/run/tally.c src/run/tally.h \
 	src/run/timer.c src/run/timer.h src/run/worker.c src/run/worker.h
@@ -22,6 +22,10 @@ tests_unit_test_brlock_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_commit_SOURCES = tests/unit/test-commit.c tests/unit/turn.h
 tests_unit_test_commit_LDADD = $(RUN_TEST_LIBS)
 tests_unit_test_commit_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-delay_budget
+tests_unit_test_delay_budget_SOURCES = tests/unit/test-delay_budget.c
+tests_unit_test_delay_budget_LDADD = $(RUN_TEST_LIBS)
+tests_unit_test_delay_budget_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_loop_SOURCES = tests/unit/test-loop.c tests/unit/turn.h
 tests_unit_test_loop_LDADD = $(FAKE_CLOCK) $(RUN_TEST_LIBS)
 tests_unit_test_loop_CFLAGS = $(UNIT_CFLAGS)

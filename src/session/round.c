@@ -5,12 +5,15 @@
 #include "session/session_priv.h"
 
 #include "core/durable.h"
+#include "core/memory.h"
 #include "core/registry.h"
 #include "core/retained.h"
 #include "core/sink.h"
 #include "journal/follow.h"
 #include "run/commit.h"
 #include "run/worker.h"
+
+#include <stdatomic.h>
 
 #include <vibemq/log.h>
 
@@ -40,7 +43,7 @@ static _Thread_local struct {
 } part;
 
 static struct {
-	unsigned        n_left; /* parts that are not done */
+	atomic_uint     n_left; /* parts that are not done */
 	Pace            pace;
 	TurnTask        report_retained;
 	RetainedCursor *cursor;
@@ -54,17 +57,27 @@ has_written_enough(uint64_t first)
 	return journal_bytes() - first >= BYTES_PER_TURN;
 }
 
+/* Clients wait behind what a round writes. So it takes half of the budget, unless they wait for its end. 0: none. */
+static uint64_t
+get_budget(void)
+{
+	return follow_is_round_routine() ? commit_get_budget() / 2 : 0;
+}
+
 /* Each part counts only its own bytes, so that busy publishers cannot hold it up for ever. */
 static bool
 has_used_its_share(const Pace *pace)
 {
-	return pace->n_bytes > durable_get_max_unsafe_bytes() / (vmq_workers() + 1);
+	uint64_t share = memory_get_max_unsafe_bytes() / (vmq_workers() + 1);
+	uint64_t budget = get_budget();
+
+	return pace->n_bytes > (budget != 0 ? MIN(share, budget / MAX(whole.n_left, 1)) : share);
 }
 
 static void
-pause_pace(Pace *pace)
+pause_pace(Pace *pace, int64_t ms)
 {
-	worker_set_timer(worker_here(), &pace->pause, worker_now_ms(worker_here()) + PAUSE_MS);
+	worker_set_timer(worker_here(), &pace->pause, worker_now_ms(worker_here()) + ms);
 }
 
 /* The turn in which the task has written is over, so its unit is appended. */
@@ -76,8 +89,9 @@ on_pause(Timer *timer)
 	if (has_used_its_share(pace)) {
 		if (pace->end == 0)
 			pace->end = commit_flush();
-		if (!commit_is_on_disk(pace->end)) {
-			pause_pace(pace);
+		if (!commit_is_on_disk(pace->end) ||
+		    (get_budget() != 0 && !follow_has_reached(pace->end))) {
+			pause_pace(pace, PAUSE_MS);
 			return;
 		}
 		pace->n_bytes = 0;
@@ -109,7 +123,7 @@ go_on_later(Pace *pace, uint64_t n_bytes)
 {
 	pace->n_bytes += n_bytes;
 	if (follow_is_slow() || has_used_its_share(pace))
-		pause_pace(pace);
+		pause_pace(pace, PAUSE_MS);
 	else
 		worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
 }

@@ -136,6 +136,12 @@ commit_unsafe_bytes(void)
 }
 
 uint64_t
+commit_get_budget(void)
+{
+	return 0;
+}
+
+uint64_t
 commit_get_wanted_room(void)
 {
 	return 0;

@@ -4,7 +4,7 @@
 #include "core_fixture.h"
 #include "unit.h"
 
-#include <vibemq/sink.h>
+#include <internal/sink.h>
 
 #define N        12
 #define KIB      1024u
@@ -275,6 +275,26 @@ START_TEST(a_throttled_publisher_may_be_on_another_worker_or_be_gone)
 }
 END_TEST
 
+START_TEST(a_bound_in_time_throttles_early_but_no_quiet_publisher)
+{
+	setup();
+	backlog.threshold = MOST;
+	vmq_throttle_set_bound(throttle, VMQ_BOUND_TIME);
+	for (unsigned i = 0; i < 1000; i++)
+		publish(0, KIB);
+	expect("t.");
+	for (unsigned i = 0; i < STUCK_MS / 10 - 1; i++) {
+		publish(1, 2 * KIB);
+		pass(10);
+	}
+	expect("..");
+	leave(backlog.unsent);
+	pass(10);
+	expect("r.");
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("throttle", a_small_backlog_throttles_no_publisher,
           a_publisher_that_adds_more_than_its_share_is_throttled,
           a_publisher_is_released_when_its_shares_cover_what_it_added,
@@ -282,5 +302,6 @@ UNIT_MAIN("throttle", a_small_backlog_throttles_no_publisher,
           a_stuck_receiver_throttles_nobody_after_a_timeout,
           the_exception_for_throttled_publishers_has_a_limit,
           a_receiver_that_is_gone_releases_all_publishers,
+          a_bound_in_time_throttles_early_but_no_quiet_publisher,
           a_publisher_is_resumed_when_no_receiver_throttles_it,
           a_throttled_publisher_may_be_on_another_worker_or_be_gone)

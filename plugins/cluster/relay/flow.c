@@ -37,6 +37,7 @@ struct Flow {
 	uint64_t       weight;   /* the least bytes that a message counts as */
 	uint64_t       backlog;
 	bool           is_linked;
+	bool           is_behind; /* since an outage, the load has not been below the threshold */
 	int64_t  heard_ms;  /* when the peer last acknowledged, or had nothing to acknowledge */
 	uint64_t excess;    /* bytes beyond the fixed rate, */
 	int64_t  excess_ms; /* at this time */
@@ -53,7 +54,6 @@ choose_threshold(Flow *flow)
 
 	if (memory != 0)
 		threshold = MIN(threshold, MAX(memory / MAX(n_peers, 1), LEAST_BYTES));
-	vmq_throttle_set_ceiling(flow->throttle, 2 * threshold);
 	flow->measured.threshold = threshold;
 	flow->weight = threshold / MAX(cluster->max_spool_messages / 2, 1) + 1;
 }
@@ -116,6 +116,11 @@ measure(void *data)
 
 	uint64_t unsent = MAX(load, is_fixed ? flow->excess : 0);
 
+	/* What has piled up in an outage says nothing about how fast the peer is. */
+	flow->is_behind =
+		is_fixed || !flow->is_linked || (flow->is_behind && load >= last->threshold);
+	vmq_throttle_set_bound(flow->throttle, flow->is_behind ? VMQ_BOUND_BYTES : VMQ_BOUND_TIME);
+
 	/* If nothing counts, all get their shares at once: else they would go on a few at a time. */
 	last->sent += unsent == 0 ? last->threshold : last->unsent - MIN(last->unsent, unsent);
 	last->unsent = unsent;
@@ -157,7 +162,9 @@ flow_count(Flow *flow, const VmqMsg *msg)
 	} else if (is_silent(flow)) {
 		return;
 	}
-	if (vmq_throttle_added(flow->throttle, vmq_msg_get_publisher(msg), MAX(size, flow->weight)))
+	if (vmq_throttle_added(flow->throttle, vmq_msg_get_publisher(msg),
+	                       MAX(size, flow->weight)) ||
+	    vmq_throttle_closes_gate(flow->throttle))
 		log_throttling(flow);
 }
 
