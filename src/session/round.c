@@ -122,7 +122,9 @@ static void
 go_on_later(Pace *pace, uint64_t n_bytes)
 {
 	pace->n_bytes += n_bytes;
-	if (follow_is_slow() || has_used_its_share(pace))
+	if (follow_is_slow()) /* a large message must not make the round faster */
+		pause_pace(pace, PAUSE_MS * (int64_t) MAX(n_bytes / BYTES_PER_TURN, 1));
+	else if (has_used_its_share(pace))
 		pause_pace(pace, PAUSE_MS);
 	else
 		worker_at_turn_end(worker_here(), TURN_WORK, &pace->task);
