@@ -106,11 +106,24 @@ uses_disk(const Session *session)
 	return queue_has_segments(&session->queue) || queue_can_seal(&session->queue);
 }
 
+static bool
+is_recent(const Account *account, int64_t valid_ms)
+{
+	return account->weighed_ms != 0 && vmq_now_ms() - account->weighed_ms < valid_ms;
+}
+
+/* While queues with small segments are cut, a write that fails for lack of inodes soon succeeds. */
+static bool
+are_inodes_being_freed(void)
+{
+	return is_recent(&accounts[BUDGET_INODES], VALID_MS) && accounts[BUDGET_INODES].largest > 0;
+}
+
 /* Copies of other nodes may fill the shelf. Then this node's segments go to disks that have room. */
 static bool
 is_disk_used_up(void)
 {
-	return (cache_has_failed() && cache_overflows()) ||
+	return (cache_has_failed() && cache_overflows() && !are_inodes_being_freed()) ||
 	       (segments_are_tight() &&
 	        queue_get_totals().bytes >= segments_get_used_bytes() / MAIN_DIVISOR);
 }
@@ -220,12 +233,6 @@ is_memory_scarce(void)
 {
 	return (memory_is_pressed() && do_queues_use(MAIN_DIVISOR)) ||
 	       (reserve_level == RESERVE_OVER && do_queues_use(MATTER_DIVISOR));
-}
-
-static bool
-is_recent(const Account *account, int64_t valid_ms)
-{
-	return account->weighed_ms != 0 && vmq_now_ms() - account->weighed_ms < valid_ms;
 }
 
 /* A connected client gets the benefit of the doubt: if its queue stays, the next tour cuts it. */
