@@ -70,7 +70,7 @@ def what_may_be_skipped_is_skipped(broker):
 
 @test
 def a_unit_of_a_later_version_is_refused_before_anything_is_written(broker):
-    append(broker.folder, b"\4" + LATER_RECORD)
+    append(broker.folder, b"\5" + LATER_RECORD)
     expect_refusal(broker)
 
 
