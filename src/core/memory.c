@@ -35,6 +35,10 @@
  * that memory at any moment, and a trim does not reach the ends of the threads' heaps.
  */
 #define RETURN_DIVISOR 4
+#define LARGE_BLOCK_BYTES (2 * 1024 * 1024)
+
+/* In a failover, copies of messages count as large blocks, too. That costs page faults. */
+#define FAILOVER_BLOCK_BYTES (128 * 1024)
 
 /* Connections in each LOOK_MS while memory is short. A handshake of TLS takes 40 KiB. */
 #define SHORT_ADMISSIONS 50
@@ -47,6 +51,7 @@ static VmqTimer    *timer;
 static int64_t      next_trim_ms, next_early_trim_ms;
 static bool         is_trimming;
 static uint64_t     most_seen;
+static int          block_bytes; /* see return_blocks_from(); 0: glibc decides */
 static MemoryRelief relieve;
 
 bool
@@ -209,18 +214,22 @@ low_mark(uint64_t limit)
 /* ---- returning memory to the kernel ---- */
 
 /* glibc otherwise learns to keep blocks of up to 32 MiB, and twice that at the end of each thread's heap. */
+static void
+return_blocks_from(int bytes)
+{
+#ifdef HAVE_MALLOC_TRIM
+	if (bytes != block_bytes) {
+		mallopt(M_MMAP_THRESHOLD, bytes);
+		mallopt(M_TRIM_THRESHOLD, 2 * bytes);
+	}
+#endif
+	block_bytes = bytes;
+}
+
 void
 memory_return_large_blocks(void)
 {
-#ifdef HAVE_MALLOC_TRIM
-	static bool is_done;
-
-	if (!is_done) {
-		mallopt(M_MMAP_THRESHOLD, 2 * 1024 * 1024);
-		mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);
-	}
-	is_done = true;
-#endif
+	return_blocks_from(FAILOVER_BLOCK_BYTES);
 }
 
 static bool may_relieve; /* it was allowed when the present trim began */
@@ -308,8 +317,10 @@ on_look(void *unused)
 		return;
 	}
 	set_short(bytes >= (memory_is_short() ? low_mark(limit) : limit), bytes, limit);
-	if (children_bytes > 0 || (hooks_has_claim() && bytes >= limit / RETURN_DIVISOR))
+	if (children_bytes > 0)
 		memory_return_large_blocks();
+	else if (block_bytes != 0 || (hooks_has_claim() && bytes >= limit / RETURN_DIVISOR))
+		return_blocks_from(LARGE_BLOCK_BYTES);
 	if (memory_is_tight() || memory_is_pressed() || children_bytes > 0)
 		trim();
 	vmq_timer_set(timer, LOOK_MS);

@@ -28,7 +28,7 @@
 typedef void (*MemoryRelief)(uint64_t bytes);
 void memory_set_relief(MemoryRelief relieve); /* NULL: none */
 
-/* From now on the kernel gets large blocks back as soon as they are freed. */
+/* For a failover: the kernel gets large blocks back as soon as they are freed. */
 void memory_return_large_blocks(void);
 
 /* Begins to measure if there is a limit. Call it again after core_set_limits(). */
