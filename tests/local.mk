@@ -69,6 +69,7 @@ dist_check_SCRIPTS += tests/cluster/claims.py
 dist_check_SCRIPTS += tests/cluster/clocks.py
 EXTRA_DIST += tests/lib/clock.py
 dist_check_SCRIPTS += tests/cluster/unheard.py
+dist_check_SCRIPTS += tests/cluster/stand_in_memory.py
 dist_check_SCRIPTS += tests/cluster/commands.py
 dist_check_SCRIPTS += tests/cluster/copies.py
 dist_check_SCRIPTS += tests/cluster/crashes.py

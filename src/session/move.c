@@ -10,6 +10,7 @@
 #include "session/loan.h"
 #include "session/movers.h"
 
+#include <internal/long_queues.h>
 #include <vibemq/log.h>
 
 /* The records of a session are passed in parts of about this size, without the names of its client. */
@@ -83,6 +84,33 @@ vmq_keepers_foreach(VmqSessionFunc func, void *data)
 	each_session.func = func;
 	each_session.data = data;
 	sessions_foreach(name_group_queue);
+}
+
+static _Thread_local struct {
+	const Session *session;
+	uint64_t       bytes;
+} longest;
+
+static void
+compare_queue(Session *session)
+{
+	uint64_t bytes = queue_size_in_memory(&session->queue).bytes;
+
+	if (session->move == NULL && session->n_pins == 0 && session->outlet == NULL &&
+	    bytes >= longest.bytes) {
+		longest.session = session;
+		longest.bytes = bytes;
+	}
+}
+
+void
+vmq_sessions_name_longest(uint64_t least_bytes, VmqSessionFunc func, void *data)
+{
+	longest.session = NULL;
+	longest.bytes = least_bytes;
+	sessions_foreach(compare_queue);
+	if (longest.session != NULL)
+		func(longest.session->owner.client_id, longest.session->owner.mount, data);
 }
 
 /* ---- the old node ---- */

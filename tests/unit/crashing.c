@@ -547,7 +547,7 @@ move_session(Broker *node, unsigned to)
 	    moves_count_leaving(node->cluster.moves) > 1)
 		return;
 	host_run_on(node, 0);
-	moves_hand_over(node->cluster.moves, &node->peers[to], CLIENT, NULL);
+	moves_hand_over(node->cluster.moves, &node->peers[to], CLIENT, NULL, false);
 }
 
 static void

@@ -5,8 +5,11 @@
 #include "migration/peer_moves.h"
 #include "ownership/takeover.h"
 #include "relay/groups.h"
+#include "relay/inbox.h"
 #include "relay/peer.h"
 
+#include <internal/long_queues.h>
+#include <vibemq/broker.h>
 #include <vibemq/log.h>
 #include <vibemq/move.h>
 
@@ -15,6 +18,10 @@
 
 /* The same with a map, where they share their marks. */
 #define MAX_LEAVING_IN_BATCHES 4000
+
+/* In a stand-in, a queue is long from this part of limits.memory_limit on. It looks whenever half as much has come. */
+#define LONG_DIVISOR     64
+#define LEAST_LONG_BYTES (UINT64_C(2) << 20)
 
 #define INTERVAL_MS 2
 
@@ -50,6 +57,7 @@ struct Handover {
 	uint64_t
 		last_leaving; /* likewise. A later claim can only take a session that they have found. */
 	const char *obstacle;   /* interned; NULL: there is none */
+	uint64_t    looked_at;  /* inboxes_count_bytes() at the last look for long queues */
 
 	VmqTimer *timer;
 };
@@ -113,6 +121,19 @@ find_sessions(void *data)
 }
 
 static void
+ask_workers(Cluster *cluster, VmqInvokeFunc find)
+{
+	for (unsigned i = 0; i < vmq_workers(); i++) {
+		Found *found = g_new0(Found, 1);
+
+		found->cluster = cluster;
+		found->sessions = g_array_new(FALSE, FALSE, sizeof(Left));
+		g_array_set_clear_func(found->sessions, left_clear);
+		vmq_invoke(i, find, found, found_free);
+	}
+}
+
+static void
 look_for_sessions(Handover *handover)
 {
 	handover->n_asked = vmq_workers();
@@ -120,14 +141,7 @@ look_for_sessions(Handover *handover)
 	handover->n_arrivals = moves_count_arrivals(handover->cluster->moves);
 	handover->last_leaving = moves_get_last_leaving(handover->cluster->moves);
 	g_array_set_size(handover->sessions, 0);
-	for (unsigned i = 0; i < vmq_workers(); i++) {
-		Found *found = g_new0(Found, 1);
-
-		found->cluster = handover->cluster;
-		found->sessions = g_array_new(FALSE, FALSE, sizeof(Left));
-		g_array_set_clear_func(found->sessions, left_clear);
-		vmq_invoke(i, find_sessions, found, found_free);
-	}
+	ask_workers(handover->cluster, find_sessions);
 }
 
 /* ---- giving them away ---- */
@@ -177,7 +191,7 @@ give_some(Handover *handover, const GPtrArray *heirs)
 
 		if (!claims_has_client(claims, left->client_id, left->mount))
 			moves_hand_over(moves, heirs->pdata[handover->n_given++ % heirs->len],
-			                left->client_id, left->mount);
+			                left->client_id, left->mount, false);
 		else
 			handover->is_last = false;
 		g_array_set_size(sessions, sessions->len - 1);
@@ -252,6 +266,63 @@ find_absent(const Cluster *cluster)
 	return NULL;
 }
 
+static uint64_t
+get_long_bytes(void)
+{
+	return MAX(vmq_memory_get_limit() / LONG_DIVISOR, LEAST_LONG_BYTES);
+}
+
+/* Its ordinary turn comes, too, and then finds no session. */
+static void
+on_long_found(void *data)
+{
+	Found      *found = data;
+	Cluster    *cluster = found->cluster;
+	Handover   *handover = cluster->handover;
+	const Left *left = &g_array_index(found->sessions, Left, 0);
+
+	if (handover != NULL && !handover->has_ended && find_absent(cluster) == NULL &&
+	    !claims_has_client(takeover_get_claims(cluster->takeover), left->client_id,
+	                       left->mount)) {
+		g_autoptr(GPtrArray) heirs = find_heirs(cluster);
+
+		if (heirs->len > 0)
+			moves_hand_over(cluster->moves,
+			                heirs->pdata[handover->n_given % heirs->len],
+			                left->client_id, left->mount, true);
+	}
+	found_free(found);
+}
+
+static void
+find_long_queue(void *data)
+{
+	Found *found = data;
+
+	vmq_sessions_name_longest(get_long_bytes(), on_session, found->sessions);
+	if (found->sessions->len > 0)
+		vmq_invoke(0, on_long_found, found, found_free);
+	else
+		found_free(found);
+}
+
+/*
+ * A stand-in cannot seal. A session that waits for its turn would collect all that the peers have kept for it,
+ * and then leave in one step. Once it has left, flow control covers its messages.
+ */
+static void
+look_for_long_queues(Handover *handover)
+{
+	uint64_t bytes = inboxes_count_bytes(handover->cluster);
+
+	handover->looked_at = MIN(handover->looked_at, bytes); /* a peer may have gone */
+	if (handover->cluster->stand_in == NULL || vmq_memory_get_limit() == 0 ||
+	    bytes - handover->looked_at < get_long_bytes() / 2)
+		return;
+	handover->looked_at = bytes;
+	ask_workers(handover->cluster, find_long_queue);
+}
+
 static const char *
 phrase(const char *missing, const Peer *peer)
 {
@@ -278,6 +349,7 @@ drain(Handover *handover)
 		return vmq_journal_is_full() ? "room on the disk of this node"
 		                             : "a node that takes sessions";
 	give_some(handover, heirs);
+	look_for_long_queues(handover);
 	if (handover->sessions->len > 0 ||
 	    moves_are_leaving(cluster->moves, handover->last_leaving))
 		return "sessions that are moving to other nodes";

@@ -96,6 +96,7 @@ struct Move {
 	VmqStamp          stamp;                        /* as in ClaimsLookup */
 	bool              is_repeated;                  /* see claims.h */
 	bool              is_rest;  /* nobody has claimed its client: see moves_hand_over() */
+	bool              is_urgent; /* likewise; it does not wait until other sessions have left */
 	bool              is_again; /* it began before this node was started again */
 	char             *name;     /* on the old node: for the journal */
 	int64_t           timeout_ms;                   /* how long a client that connects waits */

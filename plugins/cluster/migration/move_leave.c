@@ -176,8 +176,9 @@ has_room(void *data, size_t bytes)
 	SpoolLoad *load = move->load;
 
 	if (move->must_stay || move->is_cancelled ||
-	    g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) >=
-	            get_max_waiting_kib(bytes) ||
+	    (!move->is_urgent &&
+	     g_atomic_int_get(&load->n_here) + g_atomic_int_get(&load->n_coming) >=
+	             get_max_waiting_kib(bytes)) ||
 	    !move_decide_right(move, RIGHT_USED))
 		return false;
 	if (move->lend == NULL || move->lend(move))

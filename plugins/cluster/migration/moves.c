@@ -286,11 +286,13 @@ moves_add_leaving(Moves *moves, const void *peer, const char *client_id, const c
 }
 
 void
-moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount)
+moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount,
+                bool is_urgent)
 {
 	Move *move = moves_add_leaving(moves, peer, client_id, mount, 0);
 
 	move->is_rest = true;
+	move->is_urgent = is_urgent;
 	move->may_leave_incomplete = !moves->cluster->has_map;
 	vmq_invoke(move->worker, move_leave, move, move_free);
 }
@@ -340,7 +342,7 @@ send_rest(Moves *moves, const void *peer, const MoveMessage *done)
 	g_autofree char *mount = moves_dup(done->mount);
 
 	if (client_id != NULL)
-		moves_hand_over(moves, peer, client_id, mount);
+		moves_hand_over(moves, peer, client_id, mount, false);
 }
 
 static void

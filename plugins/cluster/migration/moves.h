@@ -82,7 +82,8 @@ Moves *moves_new(Cluster *cluster, const MovesOps *ops);
 void   moves_free(Moves *moves); /* accepts NULL */
 
 /* Gives the session of a client that is not connected to a peer that has not asked for it. */
-void moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount);
+void moves_hand_over(Moves *moves, const void *peer, const char *client_id, const char *mount,
+                     bool is_urgent);
 
 /* Each claim of a peer counts as one while it is being looked up. */
 unsigned moves_count_leaving(const Moves *moves);

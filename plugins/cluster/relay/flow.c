@@ -3,6 +3,7 @@
 #include "relay/flow.h"
 
 #include "link/move_message.h"
+#include "relay/dialler.h"
 #include "relay/overflow.h"
 
 #include <internal/sink.h>
@@ -12,6 +13,10 @@
 #define SPOOL_DIVISOR  4
 #define LEAST_BYTES    (UINT64_C(2) << 20)  /* whatever the memory limit is */
 #define TINY_BYTES     (UINT64_C(64) << 10) /* whatever the spool is */
+
+/* The windows of all peers towards a stand-in are together at most this part of limits.memory_limit. */
+#define STAND_IN_DIVISOR     64
+#define STAND_IN_LEAST_BYTES (UINT64_C(512) << 10)
 
 /* The fixed rate is a threshold in the first time, but no more than a spool in the second. */
 #define THRESHOLD_MS 4000
@@ -177,11 +182,26 @@ flow_take_ack(Flow *flow, uint64_t backlog)
 	vmq_throttle_update(flow->throttle);
 }
 
+/* A stand-in cannot seal, and has what it takes for a session four times while that leaves. Here it waits once. */
+static uint64_t
+get_window(const Flow *flow)
+{
+	const Link *link = flow->peer->entry.is_draining ? peer_get_dialled(flow->peer) : NULL;
+	uint64_t    window = 2 * MAX(flow->measured.threshold, LEAST_BYTES);
+
+	if (link == NULL || !link_can(link, CLUSTER_CAP_STAND_IN))
+		return window;
+
+	uint64_t memory = vmq_memory_get_limit() / STAND_IN_DIVISOR;
+	uint64_t share = memory / MAX(g_hash_table_size(flow->cluster->peers), 1);
+
+	return memory != 0 ? MIN(window, MAX(share, STAND_IN_LEAST_BYTES)) : window;
+}
+
 bool
 flow_has_room(const Flow *flow)
 {
-	return spool_get_in_flight(flow->spool) + flow->backlog <
-	       2 * MAX(flow->measured.threshold, LEAST_BYTES);
+	return spool_get_in_flight(flow->spool) + flow->backlog < get_window(flow);
 }
 
 void

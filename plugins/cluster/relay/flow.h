@@ -4,8 +4,9 @@
  *
  * The peer's *load* is its spool, plus its *backlog*: the bytes that it has acknowledged while it was short of
  * memory, and has not made up for by sealing (PROTOCOL.md, 7.5). Publishers are throttled when the load
- * reaches a threshold. The window is twice as large, so moves and marks seldom wait in the spool. While the
- * peer answers, busy publishers wait earlier if their load would delay others (VMQ_BOUND_TIME).
+ * reaches a threshold. The window is twice as large, so moves and marks seldom wait in the spool; only that
+ * of a stand-in is small. While the peer answers, busy publishers wait earlier if their load would delay
+ * others (VMQ_BOUND_TIME).
  *
  *	the peer                                        publishers go on
  *	acknowledges, or says that it is busy           as fast as the load falls, however slow that is

@@ -81,6 +81,7 @@ struct Inbox {
 	/* Flow control (flow.h), in bytes of published messages. */
 	uint64_t chosen_bytes, later_bytes; /* not acknowledged: up to `ack_number`, and after it */
 	uint64_t backlog;
+	uint64_t all_bytes; /* that have been chosen */
 	uint64_t sealed; /* VmqBacklog.sent when that was updated */
 
 	uint64_t  taken_number; /* of the last message that sessions take; 0: of another process, */
@@ -124,6 +125,7 @@ choose_ack(Inbox *inbox)
 		inbox->ack = ACK_CHOSEN;
 	inbox->n_unacknowledged = 0;
 	inbox->chosen_bytes += inbox->later_bytes;
+	inbox->all_bytes += inbox->later_bytes;
 	inbox->later_bytes = 0;
 }
 
@@ -260,6 +262,16 @@ inbox_is_settled(const Inbox *inbox, bool only_owed)
 		return false;
 	return only_owed ? inbox->owed_number == 0
 	                 : inbox->ack == ACK_NONE && inbox->n_unacknowledged == 0;
+}
+
+uint64_t
+inboxes_count_bytes(const Cluster *cluster)
+{
+	uint64_t bytes = 0;
+
+	FOR_EACH_PEER (peer, cluster)
+		bytes += peer->inbox->all_bytes + peer->inbox->later_bytes;
+	return bytes;
 }
 
 /* A session has come with a message, and needs to know when that cannot come again. */

@@ -31,3 +31,6 @@ void inbox_when_received(Inbox *inbox, uint64_t number, VmqInvokeFunc func, void
 
 /* Sets all that a Publish says, but for the origin and the group. */
 void inbox_read_draft(const Frame *frame, const Trailer *trailer, VmqDraft *draft);
+
+/* Of all messages that the present peers have sent. */
+uint64_t inboxes_count_bytes(const Cluster *cluster);
