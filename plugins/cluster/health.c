@@ -212,6 +212,20 @@ check_disks(const Agent *agent, const Map *map, VmqHealth *health)
 }
 
 static void
+check_spools(const Cluster *cluster, VmqHealth *health)
+{
+	FOR_EACH_PEER (peer, cluster)
+		if (peer_has_links(peer) && spool_has_overflow(peer_get_spool(peer)))
+			vmq_health_report(
+				health, VMQ_DEGRADED, "spool_on_disk",
+				"wait; `vibemqctl peers` shows how many messages are left",
+				"%s is still taking messages that have waited on the disk of %s, "
+			        "and "
+				"later messages and persistent clients there wait behind them",
+				peer->name, cluster->node_id);
+}
+
+static void
 check(void *state, VmqHealth *health)
 {
 	const Cluster *cluster = state;
@@ -234,6 +248,7 @@ check(void *state, VmqHealth *health)
 		                  "%s has no cluster map, so nothing fails over",
 		                  member_get_old_node(cluster->member));
 	check_disks(agent, agent_get_map(agent), health);
+	check_spools(cluster, health);
 	check_journals(cluster, agent, agent_get_map(agent), health);
 	check_segments(cluster, agent, health);
 }

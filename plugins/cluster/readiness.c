@@ -44,7 +44,7 @@ find_missing(const Readiness *readiness)
 		if (step == PEER_JOIN_LINKS && !readiness->is_join_over)
 			return phrase("links with", peer);
 		if (step == PEER_JOIN_RETAINED)
-			return phrase("the retained messages of", peer);
+			return phrase("the spool and the retained messages of", peer);
 		if (entries_are_awaited(cluster->entries, peer) && !readiness->is_join_over)
 			return phrase("the users and bans of", peer);
 	}
@@ -83,9 +83,12 @@ on_join_timeout(void *data)
 		         "no other node answered within join_timeout: this node serves its clients "
 		         "alone until one does. If a cluster is running, look for \"was refused\" "
 		         "in the log of a seed");
-	else if (missing != NULL)
-		vmq_warn("cluster", "join_timeout is over: not waiting any longer for %s", missing);
 	readiness->is_join_over = true;
+	if (g_hash_table_size(readiness->cluster->peers) > 0 && missing != NULL)
+		vmq_warn("cluster", "join_timeout is over: %s for %s",
+		         find_missing(readiness) == missing ? "still waiting"
+		                                            : "not waiting any longer",
+		         missing);
 	readiness_update(readiness);
 }
 

@@ -112,6 +112,28 @@ def messages_are_missed_if_the_spool_stays_in_memory():
 
 @test
 @within(600)
+def the_verdict_names_a_spool_on_disk_until_its_node_has_taken_it():
+    with World(SEED) as world:
+        story = Outages(world, 2)
+
+        def is_named():
+            return any(line.get("cause") == "spool_on_disk" for line in story.near.ask("health"))
+
+        with story.outage(story.far):
+            story.far.kill()
+            story.flood()
+            assert not is_named()
+            story.far.set_disk(mb_per_s=0.3)
+            story.far.start()
+            assert world.run_until(is_named, 60000, 500)
+            story.far.set_disk()
+            assert world.run_until(lambda: not is_named(), 60000, 500)
+        faults = story.end()
+    assert not faults, faults
+
+
+@test
+@within(600)
 def promises_hold_while_the_link_of_two_nodes_is_cut():
     with World(SEED) as world:
         story = Outages(world, 2)

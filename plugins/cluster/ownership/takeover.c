@@ -48,8 +48,8 @@ refuse_for_now(const Takeover *takeover, VmqTicket ticket, const char *client_id
 	vmq_counter_add(takeover->unavailable, 1);
 	vmq_warn_limited(LOG_INTERVAL_MS, "cluster",
 	                 "client=%s is refused: its session cannot come from peer %s now. The "
-	                 "session is kept, and the client can try again; look for a node that "
-	                 "is silent, or whose disk is full",
+	                 "session is kept, and the client can try again; ask each node with "
+	                 "`vibemqctl health`: one may be silent, full or behind",
 	                 client_id, node);
 	vmq_ticket_answer(ticket, VMQ_DENY, VMQ_REASON_SERVER_BUSY,
 	                  "its session cannot come from another node now", NULL);
