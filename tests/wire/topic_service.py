@@ -531,7 +531,8 @@ def a_new_connection_gets_no_new_burst(broker):
         for i in range(15):
             ann.publish("%d/%d" % (n, i), b"", 0)
         id = ann.publish("last", b"", 1)
-        wait_until(lambda: len(broker.service.topics("ann")) >= 16 * (n + 1) or broker.logged("slowed down: client=ann"))
+        wait_until(lambda: len(broker.service.topics("ann")) >= 16 * (n + 1) or
+                   broker.logged("slowed down: client=ann"))
         if broker.logged("slowed down: client=ann"):
             return
         ann.expect(p.PUBACK, id=id)
