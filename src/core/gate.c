@@ -4,7 +4,7 @@
 
 #include "base/container.h"
 #include "core/core.h"
-#include "core/fair_queue.h"
+#include "core/gate_queue.h"
 #include "core/memory.h"
 #include "journal/journal.h"
 #include "run/commit.h"
@@ -52,7 +52,7 @@ typedef enum {
 } TicketState;
 
 struct GateTicket {
-	FairEntry     entry;
+	GateEntry     entry;
 	GList         link;  /* in `called` */
 	Timer         timer; /* ends `reading_bytes` */
 	VmqInvokeFunc on_turn;
@@ -70,7 +70,7 @@ struct GateTicket {
 static Lock lock = LOCK_INIT; /* protects `gate` and `unseen_bytes` */
 
 static struct {
-	FairQueue queue;
+	GateQueue queue;
 	GQueue    called[WORKER_MAX]; /* of GateTicket */
 	GQueue    stages;
 	int64_t   reading;     /* bytes */
@@ -157,7 +157,7 @@ set_state(GateTicket *ticket, TicketState next)
 static GateTicket *
 choose_next(bool is_open)
 {
-	FairEntry *entry = fair_queue_peek(&gate.queue, is_open ? UINT32_MAX : TRICKLE_BYTES);
+	GateEntry *entry = gate_queue_peek(&gate.queue, is_open ? UINT32_MAX : TRICKLE_BYTES);
 
 	if (entry == NULL || (!is_open && get_trickled_ms(entry->size) > vmq_now_ms() + TRICKLE_MS))
 		return NULL;
@@ -186,7 +186,7 @@ call_and_unlock(void)
 		gate.reading += ticket->reading_bytes;
 		if (ticket->is_whole)
 			take_room(ticket, size);
-		fair_queue_remove(&gate.queue, &ticket->entry,
+		gate_queue_remove(&gate.queue, &ticket->entry,
 		                  ticket->is_whole ? size : ticket->reading_bytes);
 		set_state(ticket, TICKET_CALLED);
 		g_queue_push_tail_link(&gate.called[ticket->worker], &ticket->link);
@@ -296,9 +296,9 @@ wait_and_unlock(GateTicket *ticket, uint32_t size, bool is_full)
 	bool is_new = ticket->state == TICKET_IDLE;
 
 	if (is_new)
-		fair_queue_add(&gate.queue, &ticket->entry, size);
+		gate_queue_add(&gate.queue, &ticket->entry, size);
 	else
-		fair_queue_put_back(&gate.queue, &ticket->entry);
+		gate_queue_put_back(&gate.queue, &ticket->entry);
 	set_state(ticket, TICKET_WAITING);
 	set_paused(ticket, true);
 	call_and_unlock();
@@ -359,7 +359,7 @@ gate_finish(GateTicket *ticket, bool is_in_journal)
 	if (ticket->is_paused || ticket->state == TICKET_READING) {
 		lock_take(&lock);
 		if (ticket->state == TICKET_WAITING) {
-			fair_queue_remove(&gate.queue, &ticket->entry, 0);
+			gate_queue_remove(&gate.queue, &ticket->entry, 0);
 		} else if (ticket->state == TICKET_CALLED) {
 			g_queue_unlink(&gate.called[ticket->worker], &ticket->link);
 			unseen_bytes -= ticket->is_whole ? ticket->entry.size : 0;

@@ -5,7 +5,7 @@
  * A throttle stops a publisher only after a message, so a crowd with one large message each would overrun it.
  * Therefore each large message passes the gate. The gate is open while the journal and each *stage* have room. A
  * stage is the backlog of a throttle, such as the spool for another node. Otherwise the client waits in a fair queue
- * (fair_queue.h), and the rest of its packet stays unread.
+ * (gate_queue.h), and the rest of its packet stays unread.
  *
  * Only whole packets take room, so a client that sends slowly or never holds up nobody. One whose turn has come
  * reads the rest of its packet, and passes the gate with it at its former place:

@@ -13,7 +13,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/access.c src/core/access.h
-libcore_la_SOURCES += src/core/fair_queue.c src/core/fair_queue.h src/core/gate.c src/core/gate.h
+libcore_la_SOURCES += src/core/gate_queue.c src/core/gate_queue.h src/core/gate.c src/core/gate.h
 libcore_la_SOURCES += src/core/bulk.c src/core/bulk.h
 libcore_la_SOURCES += src/core/traffic.c src/core/traffic.h
 libcore_la_SOURCES += src/core/intern.c src/core/intern.h

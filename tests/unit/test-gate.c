@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "core/fair_queue.h"
 #include "core/gate.h"
+#include "core/gate_queue.h"
 #include "core_fixture.h"
 #include "fake/clock.h"
 #include "unit.h"
@@ -11,28 +11,28 @@
 
 /* ---- the order ---- */
 
-static FairQueue queue;
-static FairEntry entries[N + 1], *const last = &entries[N];
+static GateQueue queue;
+static GateEntry entries[N + 1], *const last = &entries[N];
 
 static void
 queue_crowd(void)
 {
 	for (unsigned i = 0; i <= N; i++)
 		if (entries[i].place != NULL)
-			fair_queue_remove(&queue, &entries[i], 0);
+			gate_queue_remove(&queue, &entries[i], 0);
 	memset(entries, 0, sizeof(entries));
 	for (unsigned i = 0; i < N; i++)
-		fair_queue_add(&queue, &entries[i], PICTURE);
+		gate_queue_add(&queue, &entries[i], PICTURE);
 }
 
 /* Whoever is served has another message at once. */
-static FairEntry *
+static GateEntry *
 serve(void)
 {
-	FairEntry *entry = fair_queue_peek(&queue, UINT32_MAX);
+	GateEntry *entry = gate_queue_peek(&queue, UINT32_MAX);
 
-	fair_queue_remove(&queue, entry, entry->size);
-	fair_queue_add(&queue, entry, entry->size);
+	gate_queue_remove(&queue, entry, entry->size);
+	gate_queue_add(&queue, entry, entry->size);
 	return entry;
 }
 
@@ -41,7 +41,7 @@ START_TEST(a_crowd_takes_turns_and_a_newcomer_goes_first)
 	queue_crowd();
 	for (unsigned i = 0; i < 20 * N + N / 2; i++)
 		ck_assert_ptr_eq(serve(), &entries[i % N]);
-	fair_queue_add(&queue, last, PICTURE);
+	gate_queue_add(&queue, last, PICTURE);
 	ck_assert_ptr_eq(serve(), last);
 	ck_assert_ptr_ne(serve(), last);
 }
@@ -54,7 +54,7 @@ START_TEST(small_messages_get_as_many_bytes_as_a_crowd_of_large_ones)
 	queue_crowd();
 	for (unsigned i = 0; i < N; i++)
 		serve();
-	fair_queue_add(&queue, last, REPORT);
+	gate_queue_add(&queue, last, REPORT);
 	while (n_pictures < N)
 		++*(serve() == last ? &n_reports : &n_pictures);
 	ck_assert_uint_ge(n_reports, N * PICTURE / REPORT);
@@ -68,14 +68,14 @@ START_TEST(newcomers_cannot_keep_a_busy_client_waiting_for_ever)
 	for (unsigned i = 0; i < N; i++)
 		serve();
 
-	FairEntry *next = last;
+	GateEntry *next = last;
 
 	for (unsigned i = 0; next == last; i++) {
 		ck_assert_uint_lt(i, 10 * N);
-		*last = (FairEntry){0};
-		fair_queue_add(&queue, last, PICTURE);
-		next = fair_queue_peek(&queue, UINT32_MAX);
-		fair_queue_remove(&queue, next, PICTURE);
+		*last = (GateEntry){0};
+		gate_queue_add(&queue, last, PICTURE);
+		next = gate_queue_peek(&queue, UINT32_MAX);
+		gate_queue_remove(&queue, next, PICTURE);
 	}
 }
 END_TEST

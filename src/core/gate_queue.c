@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fair_queue.c - the order in which waiting messages get their turn */
-#include "core/fair_queue.h"
+/* gate_queue.c - the order in which waiting messages get their turn */
+#include "core/gate_queue.h"
 
 /*
  * A clock goes on with each turn, so that new clients cannot keep the others waiting for ever. It does that so
@@ -8,14 +8,14 @@
  */
 #define CLOCK_DIVISOR 4
 
-static FairClass *
-get_class(FairQueue *queue, uint32_t size)
+static GateClass *
+get_class(GateQueue *queue, uint32_t size)
 {
 	return &queue->classes[g_bit_storage(size) - 1];
 }
 
 static bool
-is_empty(const FairClass *class)
+is_empty(const GateClass *class)
 {
 	return class->entries == NULL || g_sequence_is_empty(class->entries);
 }
@@ -23,7 +23,7 @@ is_empty(const FairClass *class)
 static gint
 compare(gconstpointer one, gconstpointer other, G_GNUC_UNUSED gpointer unused)
 {
-	const FairEntry *a = one, *b = other;
+	const GateEntry *a = one, *b = other;
 
 	if (a->start != b->start)
 		return a->start < b->start ? -1 : 1;
@@ -31,9 +31,9 @@ compare(gconstpointer one, gconstpointer other, G_GNUC_UNUSED gpointer unused)
 }
 
 void
-fair_queue_put_back(FairQueue *queue, FairEntry *entry)
+gate_queue_put_back(GateQueue *queue, GateEntry *entry)
 {
-	FairClass *class = get_class(queue, entry->size);
+	GateClass *class = get_class(queue, entry->size);
 
 	g_assert(entry->place == NULL);
 	if (class->entries == NULL)
@@ -45,31 +45,31 @@ fair_queue_put_back(FairQueue *queue, FairEntry *entry)
 }
 
 void
-fair_queue_add(FairQueue *queue, FairEntry *entry, uint32_t size)
+gate_queue_add(GateQueue *queue, GateEntry *entry, uint32_t size)
 {
-	const FairClass *class = get_class(queue, size);
+	const GateClass *class = get_class(queue, size);
 	int64_t earliest = class->clock - size;
 	bool    is_known = entry->size != 0 && get_class(queue, entry->size) == class;
 
 	entry->start = is_known ? MAX(entry->start + entry->size, earliest) : earliest;
 	entry->size = size;
 	entry->serial = ++queue->last_serial;
-	fair_queue_put_back(queue, entry);
+	gate_queue_put_back(queue, entry);
 }
 
-FairEntry *
-fair_queue_peek(const FairQueue *queue, uint32_t limit)
+GateEntry *
+gate_queue_peek(const GateQueue *queue, uint32_t limit)
 {
-	FairEntry *best = NULL;
+	GateEntry *best = NULL;
 	uint64_t   best_end = UINT64_MAX;
 
-	for (unsigned i = 0; i < FAIR_QUEUE_CLASSES && UINT64_C(2) << i <= limit; i++) {
-		const FairClass *class = &queue->classes[i];
+	for (unsigned i = 0; i < GATE_QUEUE_CLASSES && UINT64_C(2) << i <= limit; i++) {
+		const GateClass *class = &queue->classes[i];
 
 		if (is_empty(class))
 			continue;
 
-		FairEntry *first = g_sequence_get(g_sequence_get_begin_iter(class->entries));
+		GateEntry *first = g_sequence_get(g_sequence_get_begin_iter(class->entries));
 
 		if (class->served + first->size < best_end) {
 			best = first;
@@ -80,9 +80,9 @@ fair_queue_peek(const FairQueue *queue, uint32_t limit)
 }
 
 void
-fair_queue_remove(FairQueue *queue, FairEntry *entry, uint32_t n_bytes)
+gate_queue_remove(GateQueue *queue, GateEntry *entry, uint32_t n_bytes)
 {
-	FairClass *class = get_class(queue, entry->size);
+	GateClass *class = get_class(queue, entry->size);
 
 	if (n_bytes > 0) {
 		queue->served = MAX(queue->served, class->served);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fair_queue.h - the order in which waiting messages get their turn
+ * gate_queue.h - the order in which waiting messages get their turn
  *
  * Sizes between two powers of two are a *class*, and all classes get equally many bytes. So a report does not
  * wait behind a thousand pictures, although its client may send more than each camera is able to.
@@ -14,7 +14,7 @@
 
 #include <vibemq/types.h>
 
-#define FAIR_QUEUE_CLASSES 32
+#define GATE_QUEUE_CLASSES 32
 
 /* Of one client. It begins with all fields 0. */
 typedef struct {
@@ -22,28 +22,28 @@ typedef struct {
 	int64_t        start; /* of its latest message, by the clock of its class */
 	uint64_t       serial;
 	uint32_t       size; /* of that message; 0: there was none */
-} FairEntry;
+} GateEntry;
 
 typedef struct {
 	GSequence *entries; /* NULL: there never were any */
 	int64_t    clock;
 	uint64_t   served; /* bytes; an idle class does not stay behind the others */
-} FairClass;
+} GateClass;
 
 /* It begins with all fields 0, and lasts as long as the process. */
 typedef struct {
-	FairClass classes[FAIR_QUEUE_CLASSES];
+	GateClass classes[GATE_QUEUE_CLASSES];
 	uint64_t  served; /* of the class that had the last turn */
 	uint64_t  last_serial;
 	unsigned  length;
-} FairQueue;
+} GateQueue;
 
-void fair_queue_add(FairQueue *queue, FairEntry *entry, uint32_t size);
-void fair_queue_put_back(FairQueue *queue,
-                         FairEntry *entry); /* the same message, at its former place */
+void gate_queue_add(GateQueue *queue, GateEntry *entry, uint32_t size);
+void gate_queue_put_back(GateQueue *queue,
+                         GateEntry *entry); /* the same message, at its former place */
 
 /* Who is next among the classes that have only sizes below `limit`; NULL: nobody. */
-FairEntry *fair_queue_peek(const FairQueue *queue, uint32_t limit);
+GateEntry *gate_queue_peek(const GateQueue *queue, uint32_t limit);
 
 /* Removes an entry that has had its turn for so many bytes; 0: it leaves without one. */
-void fair_queue_remove(FairQueue *queue, FairEntry *entry, uint32_t n_bytes);
+void gate_queue_remove(GateQueue *queue, GateEntry *entry, uint32_t n_bytes);
