@@ -230,16 +230,20 @@ def queues_with_many_small_segments_pay_for_the_inodes_and_leave_some_to_the_jou
 def a_journal_whose_inodes_other_files_have_taken_says_so(fleet):
     with few_inodes(fleet, 100) as disk:
         leave(backend(fleet.broker))
+        for i in range(os.statvfs(disk).f_favail - 8):      # segments leave 12 to the journal
+            (disk / ("early%d" % i)).touch()
+        source = fleet.broker.client(timeout=60)
+        source.published("jobs/first", NOISE[:BUDGET * 3 // 4], 1)
+        wait_until(lambda: fleet.broker.logged("no room for a segment.*inodes"), 60, fleet.broker.log)
         with contextlib.suppress(OSError):
             for i in range(100):
                 (disk / str(i)).touch()
-        source = fleet.broker.client(timeout=60)
         assert any(source.expect(p.PUBACK, 60, id=source.publish("jobs/%d" % i, NOISE[:50000], 1, retain=True)).reason
                    for i in range(1000))
         wait_until(lambda: fleet.broker.logged("nearly full.*no free inodes"), 60, fleet.broker.log)
         verdict = get_verdict(fleet.broker)
         assert verdict["cause"] == "disk_full" and "inodes" in verdict["remedy"], verdict
-        assert fleet.broker.logged("no room for a segment.*inodes") and not fleet.broker.logged("ree some space")
+        assert not fleet.broker.logged("ree some space")
 
 
 run(given=for_test)
