@@ -57,11 +57,16 @@ has_written_enough(uint64_t first)
 	return journal_bytes() - first >= BYTES_PER_TURN;
 }
 
-/* Clients wait behind what a round writes. So it takes half of the budget, unless they wait for its end. 0: none. */
+/*
+ * Clients wait behind what a round writes. So it takes half of the budget, unless they wait for its end, or may
+ * soon need the room that it frees. 0: no budget.
+ */
 static uint64_t
 get_budget(void)
 {
-	return follow_is_round_routine() ? commit_get_budget() / 2 : 0;
+	return follow_is_round_routine() && journal_has_room(memory_get_max_unsafe_bytes(), true)
+	               ? commit_get_budget() / 2
+	               : 0;
 }
 
 /* Each part counts only its own bytes, so that busy publishers cannot hold it up for ever. */
