@@ -46,7 +46,7 @@ def a_line_is_found_across_literals_but_not_in_a_comment():
 
 @test
 def each_source_file_that_the_guides_for_developers_name_exists():
-    pages = ["ARCHITECTURE.md", "HACKING.md", *TOP.glob("docs/internals-*.md")]
+    pages = ["ARCHITECTURE.md", "HACKING.md", *TOP.glob("docs/internals/*.md")]
     named = {(str(page), path) for page in pages
              for path in re.findall(r"(?<![\w/.*<-])(?:[a-z]+/)+[\w-]+\.(?:c|h|py|sh)\b", read(page))}
     assert named
@@ -57,7 +57,7 @@ def each_source_file_that_the_guides_for_developers_name_exists():
 
 @test
 def each_link_leads_to_a_file():
-    pages = [*TOP.glob("*.md"), *TOP.glob("docs/*.md")]
+    pages = [*TOP.glob("*.md"), *TOP.glob("docs/**/*.md")]
     links = [(page, target) for page in pages for target in re.findall(r"\]\(([^):#]+)[#)]", read(page))]
     assert links
     broken = ["%s: %s" % (page.name, target) for page, target in links if not (page.parent / target).exists()]
@@ -66,9 +66,9 @@ def each_link_leads_to_a_file():
 
 @test
 def each_page_is_installed_and_in_an_index():
-    missing = [(page.name, indexes) for page in TOP.glob("docs/*.md")
+    missing = [(page.name, indexes) for page in TOP.glob("docs/**/*.md")
                for indexes in (["README.md", "ARCHITECTURE.md", "NEWS"], ["docs/local.mk"])
-               if not any("docs/" + page.name in read(index) for index in indexes)]
+               if not any(str(page.relative_to(TOP)) in read(index) for index in indexes)]
     assert not missing, missing
 
 

@@ -3,7 +3,7 @@
  * sweep.h - deletes this node's copies of segments that no journal names
  *
  * A name can move between journals while they are asked, so the writer of each is asked twice: to watch some
- * names, and, when all do, which of them it has not used since. docs/internals-backlogs.md has the reasons. Pure.
+ * names, and, when all do, which of them it has not used since. docs/internals/backlogs.md has the reasons. Pure.
  */
 #pragma once
 
