@@ -467,9 +467,12 @@ def messages_in_flight_when_a_link_breaks_arrive_once_and_in_order(nodes):
 @test
 @within(60)
 @config(behind_proxy=(2,), max_spool_messages=4000, stuck_timeout="20s",
-        settings={"limits": {"max_queued_messages": 0}})
+        settings={"limits": {"max_queued_messages": 0, "max_handover_bytes": "256KiB"}})
 def publishers_are_throttled_when_a_peer_acknowledges_too_little(nodes):
-    """Otherwise the spool would drop messages that are still in the network, and they would be lost with the link."""
+    """Otherwise the spool would drop messages that are still in the network, and they would be lost with the link.
+
+    The thread of the links throttles, so another one must not be able to read a whole spool ahead of it.
+    """
     publisher, subscriber = subscribed_across(nodes, "t")
     link = nodes.proxies[2].await_connection()
     link.stop()
@@ -479,7 +482,6 @@ def publishers_are_throttled_when_a_peer_acknowledges_too_little(nodes):
         for i in numbers:
             publisher.publish("t", b"%04d" % i + bytes(size - 4), 1)
 
-    # In steps: the thread of the links throttles, so it must not be far behind the one that reads.
     while (in_flight := nodes[1].answer("peers")[0]["unacknowledged"]) >= written:
         write(range(written, written + 100))
         written += 100
