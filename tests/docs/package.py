@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""package.py - the links of the documents also resolve in the Debian package vibemqd
+"""package.py - the Debian package vibemqd has the manual without the internals, and its links resolve
 
 The package is not built: its documentation is laid out here as debhelper does it, by the lists in contrib/debian.
 """
@@ -30,6 +30,11 @@ def put(source, folder):
         shutil.copyfile(path, copy)
 
 
+def installed_pages():
+    """What make install puts into its folder docs."""
+    return re.findall(r"^dist_manual_DATA \+= (\S+)$", read("docs/local.mk"), re.M)
+
+
 def lay_out(root):
     for kind, folder in (("docs", DOC), ("examples", DOC + "/examples")):
         for (source,) in entries(kind):
@@ -37,8 +42,11 @@ def lay_out(root):
     for source, *folder in entries("install"):
         if source.startswith("usr/share/man/"):
             (root / "usr/share/man").mkdir(exist_ok=True)
+        elif source == "usr/share/doc/vibemq/docs":
+            for page in installed_pages():
+                put(TOP / page, root / folder[0] / "docs")
         elif folder and folder[0].startswith(DOC):
-            put(TOP / source.removeprefix("usr/share/doc/vibemq/"), root / folder[0])
+            put(TOP / source, root / folder[0])
     for target, link in entries("links"):
         (root / link).parent.mkdir(parents=True, exist_ok=True)
         (root / link).symlink_to(root / target)
@@ -51,6 +59,20 @@ def compress(root):
         for path in (pathlib.Path(folder, name) for name in names):
             if not any(part in str(path.relative_to(root)) for part in ("/examples/", *spared)):
                 path.rename(path.with_name(path.name + ".gz"))
+
+
+@test
+def the_package_has_each_guide_and_no_page_for_developers():
+    with tempfile.TemporaryDirectory() as folder:
+        lay_out(pathlib.Path(folder))
+        shipped = {path.read_bytes() for path in pathlib.Path(folder, DOC).rglob("*.md")}
+    guides, internals = (list(TOP.glob(pattern)) for pattern in ("docs/*.md", "docs/internals/*.md"))
+    assert guides and internals
+    missing = [page for page in guides if page.read_bytes() not in shipped]
+    assert not missing, "docs/local.mk does not install these: %s" % missing
+    internals += [TOP / name for name in ("ARCHITECTURE.md", "HACKING.md", "plugins/cluster/PROTOCOL.md")]
+    unwanted = [page for page in internals if page.read_bytes() in shipped]
+    assert not unwanted, "these belong only in the source: %s" % unwanted
 
 
 @test

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""pages.py - the log lines, source files and pages that the documents name exist"""
+"""pages.py - the log lines, source files, pages and headings that the documents name exist"""
 import os
 import pathlib
 import re
@@ -55,17 +55,49 @@ def each_source_file_that_the_guides_for_developers_name_exists():
     assert not gone, gone
 
 
+def prose_of(text):
+    return re.sub(r"(?ms)^```.*?^```", "", text)
+
+
+def anchors_of(text):
+    """As GitHub makes them of the headings."""
+    headings = re.findall(r"^#+ (.*)", prose_of(text), re.M)
+    names = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
+    return [name + ("-%d" % names[:i].count(name) if name in names[:i] else "") for i, name in enumerate(names)]
+
+
+def links():
+    """The page, the file that it links to, and the anchor, which may be empty."""
+    pages = [page for pattern in ("*.md", "docs/**/*.md", "contrib/**/*.md", "plugins/**/*.md", "tests/**/*.md")
+             for page in TOP.glob(pattern)]
+    return [(str(page.relative_to(TOP)), page.parent / (path or page.name), anchor) for page in pages
+            for path, anchor in re.findall(r"\]\(([^):#]*)(?:#([^)]*))?\)", prose_of(read(page)))]
+
+
 @test
 def each_link_leads_to_a_file():
-    pages = [*TOP.glob("*.md"), *TOP.glob("docs/**/*.md")]
-    links = [(page, target) for page in pages for target in re.findall(r"\]\(([^):#]+)[#)]", read(page))]
-    assert links
-    broken = ["%s: %s" % (page.name, target) for page, target in links if not (page.parent / target).exists()]
+    assert links()
+    broken = ["%s: %s" % (page, target) for page, target, _ in links() if not target.exists()]
     assert not broken, broken
 
 
 @test
-def each_page_is_installed_and_in_an_index():
+def each_link_with_an_anchor_leads_to_a_heading():
+    anchored = [(page, target, anchor) for page, target, anchor in links() if anchor and target.is_file()]
+    assert anchored
+    broken = ["%s: %s#%s" % (page, target.name, anchor) for page, target, anchor in anchored
+              if anchor not in anchors_of(read(target))]
+    assert not broken, broken
+
+
+@test
+def an_anchor_has_no_punctuation_and_a_comment_in_a_listing_is_no_heading():
+    text = "# 5. Kill `a` node?\n```sh\n# comment\n```\n## Set-up\n### Set-up\n"
+    assert anchors_of(text) == ["5-kill-a-node", "set-up", "set-up-1"]
+
+
+@test
+def each_page_is_in_the_tarball_and_in_an_index():
     missing = [(page.name, indexes) for page in TOP.glob("docs/**/*.md")
                for indexes in (["README.md", "ARCHITECTURE.md", "NEWS"], ["docs/local.mk"])
                if not any(str(page.relative_to(TOP)) in read(index) for index in indexes)]
