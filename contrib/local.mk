@@ -61,6 +61,7 @@ EXTRA_DIST += \
 	contrib/homeassistant/acl.yaml \
 	contrib/homeassistant/homeassistant.yaml \
 	contrib/local-cluster/run \
+	contrib/mosquitto2vibemq/OPTIONS.md \
 	contrib/mosquitto2vibemq/README.md \
 	contrib/mosquitto2vibemq/mosquitto2vibemq \
 	contrib/mosquitto2vibemq/mosquittodb2vibemq \

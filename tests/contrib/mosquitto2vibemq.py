@@ -382,9 +382,9 @@ def a_missing_file_is_an_error(folder):
 def the_table_in_the_manual_lists_all_translated_options_and_no_unknown_ones(_):
     sys.path.insert(0, os.path.dirname(PROGRAM))
     from translator import bridges, broker, conversion, listeners
-    with open(os.path.join(TOP, "docs/switching.md"), encoding="utf-8") as file:
-        table = file.read().partition("### The options of mosquitto")[2].partition("\n##")[0]
-    theirs = re.sub(r"^\|[^|]*\||→ `[^`]*`", "", table, flags=re.M)       # without the first column, and our names
+    with open(os.path.join(TOP, "contrib/mosquitto2vibemq/OPTIONS.md"), encoding="utf-8") as file:
+        table = file.read().partition("\n##")[2]
+    theirs = re.sub(r"\|[^|\n]*\|$", "", table, flags=re.M)       # without the last column, which has our names
     rows = set(re.findall(r"`([^`]+)`", theirs))
     others = {*broker.HARMLESS, *broker.ALWAYS_OFF, *listeners.IMPOSSIBLE, *bridges.HARMLESS, *bridges.IMPOSSIBLE}
     assert conversion.OPTIONS - others <= rows, conversion.OPTIONS - others - rows
