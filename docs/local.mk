@@ -25,6 +25,7 @@ EXTRA_DIST += docs/internals/backlogs.md
 EXTRA_DIST += docs/internals/bridge.md
 EXTRA_DIST += docs/internals/cluster-bounds.md
 EXTRA_DIST += docs/internals/cluster.md
+EXTRA_DIST += docs/internals/exports.md
 EXTRA_DIST += docs/internals/failover.md
 EXTRA_DIST += docs/internals/journal.md
 EXTRA_DIST += docs/internals/moves.md
