@@ -6,7 +6,7 @@
  * doubt. In doubt a message is repeated; once it has failed five times and is older than `retry_for`,
  * later messages may pass it, and it is given up if the target takes another and then fails on it again.
  * Messages that were refused keep no other from its first attempt.
- * "Dead letters" in docs/exports.md has the exceptions.
+ * docs/internals/exports.md has the exceptions.
  *
  * It has neither a clock nor a connection. Threads: one at a time.
  */

@@ -27,14 +27,15 @@ def is_written(line, strings):
 
 
 @test
-def each_log_line_of_the_troubleshooting_page_is_in_the_source():
+def each_log_line_that_the_manual_explains_is_in_the_source():
     strings = [string for folder in ("src", "plugins") for path in (TOP / folder).rglob("*.c")
                for string in strings_of(read(path))]
     rows = re.findall(r"^\| (`.*?`) \|", read("docs/troubleshooting.md").partition("## Log lines")[2], re.M)
     lines = re.findall(r"`([^`]+)`", " ".join(rows))
+    lines += [line.replace("...", "…") for line in re.findall(r"^\.It Qq (.*)", read("man/vibemq-cluster.7"), re.M)]
     assert lines
     gone = [line for line in lines if not is_written(line, strings)]
-    assert not gone, "docs/troubleshooting.md quotes what the broker does not log: %s" % gone
+    assert not gone, "the manual quotes what the broker does not log: %s" % gone
 
 
 @test
