@@ -4,6 +4,7 @@
 #include <vibemq/broker.h>
 #include <vibemq/group.h>
 
+#include "base/clock.h"
 #include "core/core.h"
 #include "core/deliver.h"
 #include "core/publish.h"
@@ -187,12 +188,19 @@ vmq_retained_newest(void)
 bool
 vmq_stop_is_requested(void)
 {
-	sigset_t pending;
+	/* Callers may ask for each message, so the kernel is asked only once in a millisecond. */
+	static _Thread_local int64_t asked_ms = -1;
+	static _Thread_local bool    is_pending;
+	int64_t                      now_ms = clock_monotonic_ms();
+	sigset_t                     pending;
 
 	if (atomic_load(&core.is_stopping))
 		return true;
-	return sigpending(&pending) == 0 &&
-	       (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+	if (now_ms != asked_ms)
+		is_pending = sigpending(&pending) == 0 && (sigismember(&pending, SIGTERM) == 1 ||
+		                                           sigismember(&pending, SIGINT) == 1);
+	asked_ms = now_ms;
+	return is_pending;
 }
 
 bool
