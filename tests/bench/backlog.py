@@ -29,9 +29,10 @@ SETTINGS = {"workers": 1, "limits": LIMITS, "log": {"connections": False}}
 PATIENCE_S = 300
 PROBE_PAUSE_S, USUAL_S = 0.005, 5
 
+QUEUES = "backlog -S 100 -T 10 -n 1000 -w 500"
 SHORT = (("100 pairs", Vibemqd, "pairs -q 1 -w 16 -d 2 --warmup 0.5"),
-         ("100 queues of 1,000", Vibemqd, "backlog -S 100 -T 10 -n 1000 -w 500"),
-         ("100 queues of 1,000, persist", Durable, "backlog -S 100 -T 10 -n 1000 -w 500"))
+         ("100 queues of 1,000", Vibemqd, QUEUES),
+         ("100 queues of 1,000, persist", Durable, QUEUES))
 
 
 def row(what, measured, goal="", is_met=None):
@@ -235,4 +236,5 @@ def main():
             row(*line)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -9,6 +9,7 @@ import subprocess
 import time
 from unittest import mock
 
+import backlog
 import moves
 from brokers import Durable, Nodes, Replicated, Vibemqd, find_flashmq, our_version
 from lib.cluster import await_whole
@@ -23,16 +24,17 @@ from scenarios import CLUSTER, DURABLE, SINGLE
 
 SCENARIOS = {one.key: one for one in (*SINGLE, *DURABLE, *CLUSTER)}
 SECONDS, WARMUP_S = 3, 1
+FILLING_S = 6           # new journals first fill their files with zeros: about 100 MB each at full speed
 LIGHT_RATE = 1000       # of the scenario r2
 
 
-def load(broker, key, *words, seconds=SECONDS):
+def load(broker, key, *words, seconds=SECONDS, warmup_s=WARMUP_S):
     """The first figure of the scenario. Subscribers connect to the node after that of their publisher."""
     scenario, addresses = SCENARIOS[key], broker.addresses
     report = json.loads(subprocess.check_output([
         os.path.join(BUILD, "vibemq-bench"), *scenario.arguments, "--json", "--pub-address", ",".join(addresses),
         "--sub-address", ",".join(addresses[1:] + addresses[:1]), *words,
-        *(("--duration", str(seconds), "--warmup", str(WARMUP_S)) if scenario.lasts else ())]))
+        *(("--duration", str(seconds), "--warmup", str(warmup_s)) if scenario.lasts else ())]))
     assert not any(map(report.get, FAULTS)), report
     return value_of(report, scenario.figures[0])
 
@@ -52,22 +54,40 @@ def measure_single(build):
     return {"single moves on 12 nodes: ms of CPU time for each": moves.single(build).cpu_ms}
 
 
-def measure_light(_):
+def written_bytes(pid):
+    with open("/proc/%d/io" % pid, encoding="ascii") as file:
+        return int(dict(line.split(":") for line in file)["write_bytes"])
+
+
+def cost_with_disks(key, warmup_s):
+    """The first figure of the scenario; and for each second of it the syncs, bytes on disks and µs of CPU time."""
     with counted_syncs() as count, Replicated() as broker, concurrent.futures.ThreadPoolExecutor() as pool:
-        def read_later():
-            time.sleep(SECONDS)
-            return time.monotonic() * LIGHT_RATE, count(), sum(map(cpu_time_ns, broker.pids))
-        running = pool.submit(load, broker, "r2", "--persistent", seconds=2 * SECONDS)
-        n, syncs, ns = (now - then for then, now in zip(read_later(), read_later()))
-        running.result()
-    return {"QoS 1 at 1,000 a second, three nodes with disks: syncs for each": syncs / n,
-            "the same: µs of CPU time for each": ns / 1000 / n}
+        def read_after(seconds):
+            time.sleep(seconds)
+            return (time.monotonic(), count(), sum(map(written_bytes, broker.pids)),
+                    sum(map(cpu_time_ns, broker.pids)) / 1000)
+        running = pool.submit(load, broker, key, "--persistent", seconds=SECONDS + 2, warmup_s=warmup_s)
+        seconds, *costs = (now - then for then, now in zip(read_after(warmup_s + 1.5), read_after(SECONDS)))
+        return running.result(), *(cost / seconds for cost in costs)
+
+
+def measure_light(_):
+    _, syncs, _, cpu_us = cost_with_disks("r2", WARMUP_S)
+    return {"QoS 1 at 1,000 a second, three nodes with disks: syncs for each": syncs / LIGHT_RATE,
+            "the same: µs of CPU time for each": cpu_us / LIGHT_RATE}
 
 
 def measure_full(_):
-    safe, plain = (rate(broker, "r", "--persistent") for broker in (Replicated(), Nodes(3)))
+    safe, syncs, written, cpu_us = cost_with_disks("r", FILLING_S)
+    plain = rate(Nodes(3), "r", "--persistent")
     return {"QoS 1 at full speed, three nodes with disks: per second": safe,
+            "the same: syncs for 1,000": 1000 * syncs / safe, "the same: bytes on disks for each": written / safe,
+            "the same: µs of CPU time for each": cpu_us / safe,
             "the same without disks and replicas": plain, "the first as % of the second": 100 * safe / plain}
+
+
+def measure_short(build):
+    return {"100 queues of 1,000 with persist, in and out: per second": backlog.rate(Durable, build, backlog.QUEUES)}
 
 
 def measure_exports(_):
@@ -93,7 +113,7 @@ def measure_others(_):
 
 
 ROWS = {"burst": measure_burst, "single": measure_single, "light": measure_light, "full": measure_full,
-        "exports": measure_exports, "fanout": measure_fanout, "others": measure_others}
+        "short": measure_short, "exports": measure_exports, "fanout": measure_fanout, "others": measure_others}
 
 
 def measure(row, build):
