@@ -389,7 +389,7 @@ durable_retain(VmqMsg *msg, bool is_kept)
 	journal_set_haste(HASTE_NORMAL);
 }
 
-Record
+StepRecord
 durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids)
 {
 	uint64_t flags = 0;
@@ -408,7 +408,7 @@ durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *
 
 		buf_append(ids, &id, sizeof(id));
 	}
-	return (Record){.type = RECORD_RECEIVER, .qos = qos, .flags = flags, .ids = buf_bytes(ids)};
+	return (StepRecord){RECORD_RECEIVER, .qos = qos, .flags = flags, .ids = buf_bytes(ids)};
 }
 
 void
@@ -423,17 +423,23 @@ durable_receive_after(VmqAddr session, VmqMsg *msg, const VmqGrant *grant, uint8
 {
 	g_autofree char *filter =
 		grant->group != 0 ? router_name_group(core.router, grant->group) : NULL;
-	Buf    ids = {0};
-	Record record = durable_describe_receiver(grant, qos, retain, &ids);
+	Buf        ids = {0};
+	StepRecord step = durable_describe_receiver(grant, qos, retain, &ids);
+	bool       may_have_returned = filter != NULL && journal_is_copying();
 
 	journal_set_haste(durable_get_delivery_haste(msg));
-	record.session = record_addr(session);
-	record.message = durable_write(msg);
-	record.stamp = after > record.message ? after : 0;
-	if (filter != NULL && journal_is_copying())
-		record.id = returns_get(msg, grant->group).n;
-	record.filter = record_string(filter);
-	journal_write(&record);
+	step.session = record_addr(session);
+	step.message = durable_write(msg);
+	step.filter = record_string(filter);
+	if (after > step.message || may_have_returned) {
+		Record record = record_from_step(&step);
+
+		record.stamp = after > step.message ? after : 0;
+		record.id = may_have_returned ? returns_get(msg, grant->group).n : 0;
+		journal_write(&record);
+	} else {
+		journal_write_step(&step);
+	}
 	journal_set_haste(HASTE_NORMAL);
 	buf_free(&ids);
 }
@@ -503,11 +509,11 @@ durable_drop(VmqAddr session, VmqMsg *msg, uint32_t group)
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
 	journal_set_haste(durable_get_delivery_haste(msg));
-	journal_write(&(Record){.type = RECORD_DROPPED,
-	                        .session = record_addr(session),
-	                        .message = msg->name,
-	                        .flags = group != 0 ? RECORD_SHARED : 0,
-	                        .filter = record_string(filter)});
+	journal_write_step(&(StepRecord){.type = RECORD_DROPPED,
+	                                 .session = record_addr(session),
+	                                 .message = msg->name,
+	                                 .flags = group != 0 ? RECORD_SHARED : 0,
+	                                 .filter = record_string(filter)});
 	journal_set_haste(HASTE_NORMAL);
 }
 

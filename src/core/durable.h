@@ -22,7 +22,7 @@ uint64_t durable_name(VmqMsg *msg);
  * Any thread.
  */
 Record durable_describe(const VmqMsg *msg);
-Record durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids);
+StepRecord durable_describe_receiver(const VmqGrant *grant, uint8_t qos, bool retain, Buf *ids);
 
 VmqMsg *durable_make(uint64_t name, const Record *record); /* from a MESSAGE with a steady time */
 

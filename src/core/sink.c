@@ -432,13 +432,16 @@ put_for(const PluginSink *self, RecordType type, VmqMsg *msg, uint64_t number)
 	const char *group = msg_group(msg);
 	bool        is_shared = group != NULL && *group != '\0';
 
-	put(self,
-	    (Record){.type = type,
-	             .message = msg->name,
-	             .packet_id = number,
-	             .qos = msg->qos,
-	             .flags = (is_shared ? RECORD_SHARED : 0) | (msg->retain ? RECORD_RETAIN : 0),
-	             .filter = record_string(is_shared ? group : NULL)});
+	if (self->name != NULL && journal_is_open())
+		journal_write_step(
+			&(StepRecord){.type = type,
+		                      .session = record_addr(self->addr),
+		                      .message = msg->name,
+		                      .packet_id = number,
+		                      .qos = msg->qos,
+		                      .flags = (is_shared ? RECORD_SHARED : 0) |
+		                               (msg->retain ? RECORD_RETAIN : 0),
+		                      .filter = record_string(is_shared ? group : NULL)});
 }
 
 static void

@@ -107,24 +107,40 @@ journal_is_copying(void)
 	return mine.copy != NULL;
 }
 
-static void
-write_record(const Record *record)
+/* Where the next record goes; NULL: nowhere. */
+static inline Buf *
+open_unit(void)
 {
-	size_t before = buf_size(&mine.unit);
-
-	if (mine.copy != NULL) {
-		record_add_to_unit(mine.copy, record);
-		return;
-	}
-	if (!journal_open_)
-		return;
-	if (before == 0) {
+	if (mine.copy != NULL || !journal_open_)
+		return mine.copy;
+	if (buf_size(&mine.unit) == 0) {
 		buf_append_u8(&mine.unit, RECORD_VERSION);
 		mine.append.run = append;
 		worker_at_turn_end(worker_here(), TURN_LOG, &mine.append);
 	}
-	record_add_to_unit(&mine.unit, record);
 	mine.unit_haste = MAX(mine.unit_haste, mine.haste);
+	return &mine.unit;
+}
+
+static void
+write_record(const Record *record)
+{
+	size_t before = buf_size(&mine.unit);
+	Buf   *unit = open_unit();
+
+	if (unit != NULL)
+		record_add_to_unit(unit, record);
+	mine.bytes += buf_size(&mine.unit) - before;
+}
+
+void
+journal_write_step(const StepRecord *step)
+{
+	size_t before = buf_size(&mine.unit);
+	Buf   *unit = open_unit();
+
+	if (unit != NULL)
+		record_encode_step(unit, step);
 	mine.bytes += buf_size(&mine.unit) - before;
 }
 

@@ -33,6 +33,7 @@ journal_is_open(void)
 
 /* `time_ms` of MESSAGE, SESSION and SEGMENT is a steady time: see steady.h. */
 void journal_write(const Record *record);
+void journal_write_step(const StepRecord *step);
 
 /*
  * For the records that this worker writes from now on. Only those of QoS 0 messages have less than

@@ -38,10 +38,16 @@ static const uint8_t addition_head[] = {RECORD_NOTE, 0};
 
 #define NUMBER_MAX_BYTES 10
 
-/* Returns the end. */
+/* Returns the end. Addresses and names of messages are long, so four bytes are made at once. */
 static inline uint8_t *
 put_number(uint8_t *at, uint64_t value)
 {
+	for (; value >> 28 != 0; value >>= 28, at += 4) {
+		uint32_t halves = (uint32_t) ((value & 0x3FFF) | (value & 0xFFFC000) << 2);
+		uint32_t bytes = (halves & 0x007F007F) | (halves & 0x3F803F80) << 1;
+
+		memcpy(at, &(uint32_t){GUINT32_TO_LE(bytes | 0x80808080)}, 4);
+	}
 	for (; value >= 0x80; value >>= 7)
 		*at++ = (uint8_t) (value | 0x80);
 	*at++ = (uint8_t) value;
@@ -71,10 +77,14 @@ read_number(VmqBytes *rest, uint64_t *value)
 	return false;
 }
 
-static void
+static inline void
 append_string(Buf *out, VmqBytes string)
 {
-	append_number(out, string.data != NULL ? (uint64_t) string.size + 1 : 0);
+	if (string.data == NULL) {
+		buf_append_u8(out, 0);
+		return;
+	}
+	append_number(out, (uint64_t) string.size + 1);
 	buf_append_bytes(out, string);
 }
 
@@ -216,6 +226,34 @@ record_encode(Buf *out, const Record *record)
 	}
 	if (has_added_fields(record))
 		append_added_fields(out, record);
+}
+
+#define STEP_NUMBERS(X) X(session) X(message) X(packet_id) X(qos) X(flags)
+#define STEP_STRINGS(X) X(filter) X(ids)
+
+void
+record_encode_step(Buf *out, const StepRecord *step)
+{
+	g_assert(step->type >= RECORD_RECEIVER && step->type <= RECORD_RELEASED);
+
+	uint32_t fields = fields_of[step->type];
+	uint8_t *first = buf_reserve(out, 1 + (size_t) N_NUMBERS * NUMBER_MAX_BYTES), *at = first;
+
+#define PUT_NUMBER(name_) at = fields & HAS(name_) ? put_number(at, step->name_) : at;
+#define PUT_STRING(name_)        \
+	if (fields & HAS(name_)) \
+		append_string(out, step->name_);
+	*at++ = (uint8_t) step->type;
+	STEP_NUMBERS(PUT_NUMBER)
+	buf_added(out, (size_t) (at - first));
+	STEP_STRINGS(PUT_STRING)
+}
+
+Record
+record_from_step(const StepRecord *step)
+{
+#define COPY_FIELD(name_) .name_ = step->name_,
+	return (Record){.type = step->type, STEP_NUMBERS(COPY_FIELD) STEP_STRINGS(COPY_FIELD)};
 }
 
 /* ---- reading ---- */

@@ -229,7 +229,21 @@ typedef struct {
 /* The type must not be RECORD_UNKNOWN. */
 void record_encode(Buf *out, const Record *record);
 
-/* The same for a unit, which begins with its version: raises that if the record needs it. */
+/*
+ * All that the records from RECEIVER to RELEASED have without added fields. Each delivery has several of them, and
+ * a whole Record would take longer to clear than to encode.
+ */
+typedef struct {
+	RecordType type;
+	uint64_t   session, message, packet_id, qos, flags;
+	VmqBytes   filter, ids;
+} StepRecord;
+
+/* Writes the same bytes as record_encode(). */
+void   record_encode_step(Buf *out, const StepRecord *step);
+Record record_from_step(const StepRecord *step);
+
+/* As record_encode() for a unit, which begins with its version: raises that if the record needs it. */
 static inline void
 record_add_to_unit(Buf *unit, const Record *record)
 {

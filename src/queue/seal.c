@@ -140,8 +140,9 @@ seal_pack(void *data)
 		const Delivery *delivery = &g_array_index(seal->deliveries, Delivery, i);
 		VmqGrant        grant = delivery_grant(delivery);
 		Record          message = durable_describe(delivery->msg);
-		Record          receiver =
+		StepRecord      step =
 			durable_describe_receiver(&grant, delivery->qos, delivery->retain, &ids);
+		Record receiver = record_from_step(&step);
 
 		if (message.time_ms != 0)
 			message.time_ms -= (uint64_t) seal->segment.shift_ms;

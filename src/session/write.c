@@ -15,6 +15,15 @@ put(Session *session, Record record)
 		session->unit = journal_unit();
 }
 
+/* Of a durable session. */
+static void
+put_step(Session *session, StepRecord *step)
+{
+	step->session = record_addr(session->addr);
+	journal_write_step(step);
+	session->unit = journal_unit();
+}
+
 static bool
 is_kept(const Session *session)
 {
@@ -125,7 +134,10 @@ session_write_id(Session *session, RecordType type, uint16_t packet_id)
 	uint32_t digest =
 		type == RECORD_INCOMING ? received_get_digest(&session->received, packet_id) : 0;
 
-	put(session, (Record){.type = type, .packet_id = packet_id, .id = digest});
+	if (digest != 0)
+		put(session, (Record){.type = type, .packet_id = packet_id, .id = digest});
+	else
+		put_step(session, &(StepRecord){type, .packet_id = packet_id});
 }
 
 /* ---- subscriptions ---- */
@@ -189,11 +201,11 @@ write_sent(Session *session, InFlight *flight)
 	g_autofree char *filter = group != 0 ? router_name_group(core.router, group) : NULL;
 
 	journal_set_haste(durable_get_delivery_haste(flight->delivery.msg));
-	put(session, (Record){.type = RECORD_SENT,
-	                      .message = flight->delivery.msg->name,
-	                      .flags = group != 0 ? RECORD_SHARED : 0,
-	                      .filter = record_string(filter),
-	                      .packet_id = flight->packet_id});
+	put_step(session, &(StepRecord){.type = RECORD_SENT,
+	                                .message = flight->delivery.msg->name,
+	                                .flags = group != 0 ? RECORD_SHARED : 0,
+	                                .filter = record_string(filter),
+	                                .packet_id = flight->packet_id});
 	journal_set_haste(HASTE_NORMAL);
 }
 

@@ -134,7 +134,44 @@ START_TEST(malformed_additions_are_refused)
 }
 END_TEST
 
-UNIT_MAIN("record", a_record_without_added_fields_is_written_as_in_version_2,
+START_TEST(numbers_of_each_length_have_seven_bits_in_a_byte)
+{
+	for (unsigned n_bits = 1; n_bits <= 64; n_bits++) {
+		uint64_t value = UINT64_C(0xD3A59C6E1B47F285) >> (64 - n_bits);
+		uint8_t  expected[11] = {RECORD_SESSION_END};
+		unsigned n = (n_bits + 6) / 7;
+
+		for (unsigned i = 0; i < n; i++)
+			expected[1 + i] =
+				(uint8_t) ((value >> 7 * i & 0x7F) | (i + 1 < n ? 0x80 : 0));
+		assert_encoding(&(Record){.type = RECORD_SESSION_END, .session = value},
+		                (VmqBytes){expected, 1 + n});
+	}
+}
+END_TEST
+
+START_TEST(a_step_is_written_as_the_whole_record_would_be)
+{
+	const VmqBytes strings[] = {{0}, vmq_bytes(""), vmq_bytes("$share/g/t")};
+
+	for (RecordType type = RECORD_RECEIVER; type <= RECORD_RELEASED; type++)
+		for (unsigned i = 0; i < 9; i++) {
+			StepRecord step = {type, UINT64_C(1) << 40, UINT64_MAX - i, 300,
+			                   2,    RECORD_AHEAD,      strings[i % 3], strings[i / 3]};
+			Record     record = record_from_step(&step);
+			Buf        out = {0};
+
+			record_encode_step(&out, &step);
+			assert_encoding(&record, buf_bytes(&out));
+			ck_assert_uint_eq(decode_one(buf_bytes(&out)).session, step.session);
+			buf_free(&out);
+		}
+}
+END_TEST
+
+UNIT_MAIN("record", numbers_of_each_length_have_seven_bits_in_a_byte,
+          a_step_is_written_as_the_whole_record_would_be,
+          a_record_without_added_fields_is_written_as_in_version_2,
           added_fields_follow_in_a_note_for_session_0, an_added_type_is_a_note_for_session_0,
           an_unknown_field_stays_with_its_record_when_that_changes,
           unknown_types_are_skipped_with_their_fields, a_replica_gives_unknown_fields_back,
