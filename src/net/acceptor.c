@@ -153,6 +153,7 @@ listen_at(int fd, const Address *address, bool ipv6_only, bool shares_port)
 	if (shares_port)
 		acceptor_share_port(fd, true);
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+	tcp_set_no_delay(fd);
 	/* Always set, because the system has a default of its own (net.ipv6.bindv6only). */
 	if (address->storage.ss_family == AF_INET6)
 		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof(only));

@@ -214,12 +214,12 @@ unref_msg(void *msg)
 }
 
 /* Whether the packet is the same for all clients of this protocol version. Most are. */
-static bool
+static inline bool
 is_common(const Conn *conn, const Delivery *delivery)
 {
 	const VmqMsg *msg = delivery->msg;
 
-	if (msg_bytes(msg) >= MIN_REFERENCE_BYTES || conn->mount != NULL)
+	if (msg->properties_size + msg->payload_size >= MIN_REFERENCE_BYTES || conn->mount != NULL)
 		return false;
 	return conn->client.protocol != MQTT_V5 ||
 	       (delivery->n_ids == 0 && msg->expires_ms == 0 && conn->alias_maximum_out == 0 &&
@@ -227,7 +227,7 @@ is_common(const Conn *conn, const Delivery *delivery)
 }
 
 /* Copies parts of the message, which is stored in its encoded form. */
-static void
+static inline void
 send_common(const Conn *conn, const Delivery *delivery, uint16_t packet_id, bool dup, Buf *out)
 {
 	const VmqMsg *msg = delivery->msg;
@@ -341,17 +341,27 @@ warn_of_control(const Conn *conn, VmqBytes topic)
  * for a new one. So the journal has to know the identifier first. An export reads with QoS 1, because
  * its identifier is in the message, and it keeps the order among all QoS.
  */
-static bool
+static inline bool
 needs_journal(const Conn *conn, const Delivery *delivery)
 {
 	return delivery->qos == 2 || ((delivery->msg->qos == 2 || buf_size(&conn->held) > 0) &&
 	                              tap_owns(msg_topic(delivery->msg)));
 }
 
-OutletResult
-conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool dup)
+static inline void
+count_sent(Conn *conn, const VmqMsg *msg)
 {
-	Conn        *conn = data;
+	/* The client reads slowly, so the packet stays in memory for a while. */
+	if (vmq_stream_get_unsent(conn->stream) > MEMORY_SHORT_BYTES)
+		memory_allocated(msg_bytes(msg));
+	conn->client.n_sent++;
+	metrics_add(core.counters.publishes_out, 1);
+	metrics_add(core.counters.payload_out, msg->payload_size);
+}
+
+static G_GNUC_NO_INLINE OutletResult
+send_any(Conn *conn, const Delivery *delivery, uint16_t packet_id, bool dup)
+{
 	OutletResult result = OUTLET_SENT;
 	bool         waits = needs_journal(conn, delivery) && conn->session != NULL;
 	Promise      promise = {.packet_id = packet_id, .is_new = !dup};
@@ -374,17 +384,25 @@ conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool
 	if (buf_size(&held) > 0)
 		conn_hold(conn, buf_bytes(&held), promise);
 	buf_free(&held);
-	/* The client reads slowly, so the packet stays in memory for a while. */
-	if (vmq_stream_get_unsent(conn->stream) > MEMORY_SHORT_BYTES)
-		memory_allocated(msg_bytes(delivery->msg));
 	if (result == OUTLET_SENT && trace_is_on())
 		conn_trace_publish(conn, delivery, packet_id, dup);
-	if (result == OUTLET_SENT) {
-		conn->client.n_sent++;
-		metrics_add(core.counters.publishes_out, 1);
-		metrics_add(core.counters.payload_out, delivery->msg->payload_size);
-	}
+	if (result == OUTLET_SENT)
+		count_sent(conn, delivery->msg);
 	return result;
+}
+
+/* Most deliveries need nothing but a copy, and should not pay for the rest of send_any(). */
+OutletResult
+conn_send_publish(void *data, const Delivery *delivery, uint16_t packet_id, bool dup)
+{
+	Conn *conn = data;
+
+	if (needs_journal(conn, delivery) || delivery->retain || delivery->msg->is_timed ||
+	    trace_is_on() || !is_common(conn, delivery))
+		return send_any(conn, delivery, packet_id, dup);
+	send_common(conn, delivery, packet_id, dup, stream_out(conn->stream));
+	count_sent(conn, delivery->msg);
+	return OUTLET_SENT;
 }
 
 void

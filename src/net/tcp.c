@@ -77,14 +77,18 @@ static const TransportOps tcp_ops = {
 	.close = tcp_close,
 };
 
+/* A stream sends its output once a turn, so Nagle's algorithm would only add latency. */
+void
+tcp_set_no_delay(int fd)
+{
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+}
+
 Transport *
 tcp_new(int fd)
 {
 	Transport *tcp = g_new(Transport, 1);
-	int        one = 1;
 
-	/* A stream sends its output once a turn, so Nagle's algorithm would only add latency. */
-	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	*tcp = (Transport){.ops = &tcp_ops, .fd = fd};
 	return tcp;
 }
@@ -103,6 +107,7 @@ tcp_connect(const Address *address)
 
 	if (fd < 0)
 		return NULL;
+	tcp_set_no_delay(fd);
 	setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
 	if (connect(fd, (const struct sockaddr *) &address->storage, address->size) == 0 ||
 	    errno == EINPROGRESS) {

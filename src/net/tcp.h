@@ -8,6 +8,9 @@
 /* Over a connected, non-blocking socket, which it takes over. */
 Transport *tcp_new(int fd);
 
+/* Connections inherit this from the socket that listens, which saves each a system call. */
+void tcp_set_no_delay(int fd);
+
 /* Begins to connect; handshake() returns the result. NULL, with errno set: it failed at once. */
 Transport *tcp_connect(const Address *address);
 

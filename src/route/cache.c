@@ -133,7 +133,7 @@ grow(Router *router)
 static Entry *
 find_entry(uint64_t hash)
 {
-	Entry   *set = &cache.entries[hash % cache.n_entries & ~(SET_SIZE - 1u)];
+	Entry   *set = &cache.entries[hash & (cache.n_entries - SET_SIZE)];
 	unsigned i = 0;
 
 	while (i < SET_SIZE && set[i].hash != hash)

@@ -67,23 +67,27 @@ is_jammed(const Session *session)
 
 static const char too_large[] = "larger than the client accepts";
 
-static void
+static G_GNUC_NO_INLINE void
+drop_unread(Session *session, VmqMsg *msg)
+{
+	bool is_short = memory_is_short();
+
+	vmq_counter_add(is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
+	drops_note(session, 1, msg,
+	           is_short ? "limits.memory_limit was reached"
+	                    : "QoS 0, and the client did not read",
+	           true);
+	vmq_warn_limited(10000, "session",
+	                 "QoS 0 messages dropped: client=%s at %s does not read (limits.%s)",
+	                 session->owner.client_id, session->client->address,
+	                 is_short ? "memory_limit" : "max_unsent_bytes");
+}
+
+static inline void
 send_qos0(Session *session, const Delivery *delivery)
 {
 	if (!session->outlet->has_room(session->conn)) {
-		bool is_short = memory_is_short();
-
-		vmq_counter_add(
-			is_short ? core.counters.dropped_memory : core.counters.dropped_unsent, 1);
-		drops_note(session, 1, delivery->msg,
-		           is_short ? "limits.memory_limit was reached"
-		                    : "QoS 0, and the client did not read",
-		           true);
-		vmq_warn_limited(
-			10000, "session",
-			"QoS 0 messages dropped: client=%s at %s does not read (limits.%s)",
-			session->owner.client_id, session->client->address,
-			is_short ? "memory_limit" : "max_unsent_bytes");
+		drop_unread(session, delivery->msg);
 		return;
 	}
 	if (session->outlet->publish(session->conn, delivery, 0, false) == OUTLET_TOO_LARGE)
@@ -400,12 +404,25 @@ session_may_take(Session *session, VmqMsg *msg, const VmqGrant *grant)
 	return verdict == VMQ_MOVE_TAKE;
 }
 
+/* Whether session_give() would do nothing but send_qos0(), and nothing of the grant goes into the packet. */
+static inline bool
+is_plain_qos0(const Session *session, const VmqMsg *msg, const VmqGrant *grant)
+{
+	return MIN(msg->qos, grant->qos) == 0 && !msg->retain && grant->n_ids == 0 &&
+	       grant->group == 0 && session->outlet != NULL && session->move == NULL &&
+	       session->n_no_local == 0 && session->hold == HOLD_NONE && session->scans == NULL &&
+	       session_is_trusted(session) && queue_is_empty(&session->queue) &&
+	       window_is_all_sent(&session->window);
+}
+
 static void
 on_deliver(void *data, VmqMsg *msg, const VmqGrant *grant)
 {
 	Session *session = data;
 
-	if (G_LIKELY(session->move == NULL) || session_may_take(session, msg, grant))
+	if (is_plain_qos0(session, msg, grant))
+		send_qos0(session, &(Delivery){.msg = msg});
+	else if (G_LIKELY(session->move == NULL) || session_may_take(session, msg, grant))
 		session_give(session, msg, grant);
 }
 
