@@ -162,7 +162,7 @@
   # Whether QoS 0 messages are queued for clients that are not connected.
 #  queue_qos0: false
   # Whether a shared group keeps messages while none of its members is connected, even if their sessions have
-  # ended. It ends when its last member unsubscribes.
+  # ended. It ends when its last member unsubscribes; in a cluster, each node decides that for itself.
 #  durable_groups: false
   # Another window, queue, drop_policy or rate for some clients. The first entry that matches applies.
   # An important client counts for the verdict also while it is away.
