@@ -13,5 +13,8 @@ typedef enum {
 
 VMQ_EXPORT void vmq_throttle_set_bound(VmqThrottle *throttle, VmqBound bound);
 
+/* With VMQ_BOUND_TIME, busy publishers already wait at this backlog; 0: only at the threshold. */
+VMQ_EXPORT uint64_t vmq_throttle_get_budget(const VmqThrottle *throttle);
+
 /* Whether large messages wait because of this backlog. */
 VMQ_EXPORT bool vmq_throttle_closes_gate(const VmqThrottle *throttle);

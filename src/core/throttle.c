@@ -222,6 +222,12 @@ vmq_throttle_set_bound(VmqThrottle *throttle, VmqBound bound)
 	throttle->budget = 0;
 }
 
+uint64_t
+vmq_throttle_get_budget(const VmqThrottle *throttle)
+{
+	return throttle->budget;
+}
+
 bool
 vmq_throttle_closes_gate(const VmqThrottle *throttle)
 {

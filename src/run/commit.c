@@ -20,9 +20,10 @@
 #define FIRST_BUDGET ((DelayBudget){.least_ms = 150, .n_bases = 2, DELAY_BUDGET_FIRST_BYTES})
 
 /* Units with HASTE_NORMAL and HASTE_SOON are written after these times, or at so many bytes. */
-#define NORMAL_MS  50
-#define LAZY_MS    1000
-#define LAZY_BYTES (UINT64_C(32) * 1024)
+#define NORMAL_MS    50
+#define NORMAL_BYTES (UINT64_C(1024) * 1024)
+#define LAZY_MS      1000
+#define LAZY_BYTES   (UINT64_C(32) * 1024)
 
 /* Those with HASTE_SPARING get one such block in LAZY_MS, and are written after this time at last. */
 #define SPARING_BLOCK_BYTES 4096
@@ -106,6 +107,14 @@ commit_get_budget(void)
 	return atomic_load_explicit(&unsafe_budget, memory_order_relaxed);
 }
 
+/* Publishers must not come to wait for a budget that is filled with what nobody hurries. */
+static uint64_t
+get_most_waiting(Haste haste)
+{
+	return haste == HASTE_NORMAL ? MIN(delay_budget_get(&delays) / 2, NORMAL_BYTES)
+	                             : LAZY_BYTES;
+}
+
 void
 commit_append_with(Buf *unit, Haste haste)
 {
@@ -121,7 +130,7 @@ commit_append_with(Buf *unit, Haste haste)
 		pending.sparing_bytes += size;
 		due_ms = MAX(due_ms, spared_ms);
 		update_budget();
-	} else if (pending.bytes - pending.sparing_bytes >= LAZY_BYTES) {
+	} else if (pending.bytes - pending.sparing_bytes >= get_most_waiting(haste)) {
 		due_ms = 0;
 	}
 	if (is_lazy && pending.n_lazy == pending.units->len)

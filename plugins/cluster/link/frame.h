@@ -221,6 +221,7 @@ typedef enum {
 typedef enum {
 	TRAILER_REPEATED = 1, /* a retained message that was published earlier */
 	TRAILER_WILL = 2,     /* as VmqDraft.is_will */
+	TRAILER_ASKS = 4,     /* for an acknowledgement: see CLUSTER_CAP_ASKS */
 } TrailerFlags;
 
 typedef struct {

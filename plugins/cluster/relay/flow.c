@@ -28,6 +28,9 @@
 
 #define MESSAGE_BYTES 300 /* in memory, beside topic and payload */
 
+/* An acknowledgement is asked for after at most so many bytes. */
+#define ASK_BYTES (UINT64_C(1) << 20)
+
 /* Above any real backlog; sums with it do not overflow. */
 #define MAX_BACKLOG (UINT64_C(1) << 40)
 
@@ -41,6 +44,7 @@ struct Flow {
 	VmqBacklog     measured; /* what the throttle was told last */
 	uint64_t       weight;   /* the least bytes that a message counts as */
 	uint64_t       backlog;
+	uint64_t       unasked; /* bytes that were sent since flow_asks_for_ack() last said so */
 	bool           is_linked;
 	bool           is_behind; /* since an outage, the load has not been below the threshold */
 	int64_t  heard_ms;  /* when the peer last acknowledged, or had nothing to acknowledge */
@@ -149,11 +153,17 @@ log_throttling(const Flow *flow)
 			flow->peer->name);
 }
 
+static size_t
+size_of(const VmqMsg *msg)
+{
+	return vmq_msg_get_topic(msg).size + vmq_msg_get_properties(msg).size +
+	       vmq_msg_get_payload(msg).size + MESSAGE_BYTES;
+}
+
 void
 flow_count(Flow *flow, const VmqMsg *msg)
 {
-	size_t size = vmq_msg_get_topic(msg).size + vmq_msg_get_properties(msg).size +
-	              vmq_msg_get_payload(msg).size + MESSAGE_BYTES;
+	size_t size = size_of(msg);
 
 	if (spool_get_length(flow->spool) == 1 && flow->backlog == 0)
 		flow->heard_ms = vmq_now_ms();
@@ -202,6 +212,19 @@ bool
 flow_has_room(const Flow *flow)
 {
 	return spool_get_in_flight(flow->spool) + flow->backlog < get_window(flow);
+}
+
+bool
+flow_asks_for_ack(Flow *flow, const VmqMsg *msg)
+{
+	uint64_t budget = vmq_throttle_get_budget(flow->throttle);
+	uint64_t most = MIN(flow->measured.threshold, get_window(flow));
+
+	flow->unasked += MAX(size_of(msg), flow->weight);
+	if (flow->unasked < MIN((budget != 0 ? MIN(most, budget) : most) / 2, ASK_BYTES))
+		return false;
+	flow->unasked = 0;
+	return true;
 }
 
 void

@@ -35,3 +35,6 @@ void flow_count(Flow *flow, const VmqMsg *msg);
 void flow_take_ack(Flow *flow, uint64_t backlog);
 
 bool flow_has_room(const Flow *flow); /* in the window */
+
+/* For each numbered message that is sent. The answer comes long before publishers or the window would wait for it. */
+bool flow_asks_for_ack(Flow *flow, const VmqMsg *msg);

@@ -13,7 +13,7 @@
 #include <internal/tap.h>
 #include <vibemq/presence.h>
 
-/* Messages are acknowledged after this many, this size, or this time. */
+/* Messages are acknowledged after this many, this size, or this time. See also is_ack_due(). */
 #define ACK_MESSAGES 256
 #define ACK_BYTES    ((size_t) 256 << 10)
 #define ACK_DELAY_MS 50
@@ -73,6 +73,8 @@ struct Inbox {
 	AckState  ack;
 	uint64_t  ack_number, ack_mark;
 	unsigned  n_unacknowledged; /* that came after `ack_number` was chosen */
+	bool      peer_asks;        /* CLUSTER_CAP_ASKS */
+	bool      is_asked;         /* by one of these messages */
 	int64_t   lazy_until_ms;    /* these need no acknowledgement before then */
 	uint64_t  owed_number;      /* see inbox_is_settled(); 0: it is acknowledged */
 	VmqTimer *ack_timer;
@@ -124,14 +126,18 @@ choose_ack(Inbox *inbox)
 	if (inbox->ack == ACK_NONE)
 		inbox->ack = ACK_CHOSEN;
 	inbox->n_unacknowledged = 0;
+	inbox->is_asked = false;
 	inbox->chosen_bytes += inbox->later_bytes;
 	inbox->all_bytes += inbox->later_bytes;
 	inbox->later_bytes = 0;
 }
 
+/* Moves and jobs of shared groups have windows of their own, for which the peer does not ask. */
 static bool
 is_ack_due(const Inbox *inbox)
 {
+	if (inbox->is_asked || (inbox->peer_asks && inbox->owed_number == 0))
+		return inbox->is_asked;
 	return inbox->n_unacknowledged >= ACK_MESSAGES || inbox->later_bytes >= ACK_BYTES;
 }
 
@@ -339,6 +345,7 @@ note_published(Inbox *inbox, const Frame *frame, const Trailer *trailer)
 
 	inbox->later_bytes += SPOOL_OVERHEAD_BYTES + frame->topic.size + trailer->properties.size +
 	                      frame->payload.size;
+	inbox->is_asked |= (trailer->flags & TRAILER_ASKS) != 0;
 	note_received(inbox, trailer->number, frame->qos, true, trailer->group.size > 0);
 	if (vmq_tap_is_of_qos0(frame->topic, trailer->properties))
 		inbox->lazy_until_ms = lazy_until_ms;
@@ -604,6 +611,7 @@ inbox_read_link(Inbox *inbox, Link *link)
 		outbox_write_note(inbox->peer->outbox, false);
 	}
 	link_set_reading(link, true);
+	inbox->peer_asks = link_can(link, CLUSTER_CAP_ASKS);
 	if (link_can(link, "ack")) {
 		inbox->ack = ACK_FIRST;
 		inbox_repeat_ack(inbox);

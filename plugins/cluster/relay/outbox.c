@@ -312,7 +312,9 @@ make_frame(Outbox *outbox, const VmqMsg *msg, uint64_t flags, uint64_t number)
 static bool
 send_message(Outbox *outbox, const VmqMsg *msg, uint64_t number)
 {
-	if (!make_frame(outbox, msg, 0, number))
+	bool asks = number != 0 && flow_asks_for_ack(outbox->flow, msg);
+
+	if (!make_frame(outbox, msg, asks ? TRAILER_ASKS : 0, number))
 		return false;
 	link_send(outbox->link, outbox->frame);
 	vmq_counter_add(outbox->cluster->counters.frames_out, 1);

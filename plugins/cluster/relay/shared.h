@@ -48,10 +48,13 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room events " CLUSTER_CAP_SPREAD
+	"registry echo presence room events " CLUSTER_CAP_ASKS " " CLUSTER_CAP_SPREAD
 
 /* It has the score that spreads exports and bridges over the nodes (choice.c). */
 #define CLUSTER_CAP_SPREAD "spread"
+
+/* It says when it needs an acknowledgement, each of which costs its peer a commit (flow_asks_for_ack()). */
+#define CLUSTER_CAP_ASKS "asks"
 
 /* With a journal: this node and the sessions of its clients survive a restart. */
 #define CLUSTER_CAP_JOURNAL "journal"
