@@ -18,3 +18,4 @@ EXTRA_DIST += include/internal/membership.h include/internal/stream.h include/in
 EXTRA_DIST += include/internal/operators.h include/internal/rights_service.h
 EXTRA_DIST += include/internal/control.h include/internal/sealing.h include/internal/sink.h include/internal/sink_queue.h
 EXTRA_DIST += include/internal/workers.h
+EXTRA_DIST += include/internal/slices.h

@@ -611,6 +611,7 @@ enable(Cluster *cluster, const VmqConf *conf, GError **error)
 	if (cluster->member == NULL && !is_stand_in)
 		backlogs_do_without_member(cluster);
 	vmq_set_node_id(cluster->host, is_stand_in ? cluster->key : cluster->node_id);
+	vmq_retained_set_origin(cluster->key);
 	return true;
 }
 

@@ -10,6 +10,7 @@ libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/
 	src/core/reserve.c src/core/reserve.h src/core/returns.c src/core/returns.h \
 	src/core/memory.c src/core/memory.h src/core/message.c src/core/message.h src/core/publish.c \
 	src/core/publish.h src/core/registry.c src/core/registry.h \
+	src/core/retained_sums.c src/core/retained_sums.h \
 	src/core/retained.c src/core/retained.h src/core/sink.c src/core/sink.h src/core/start.c \
 	src/core/sys.c src/core/sys.h src/core/throttle.c src/core/throttle.h src/core/trace.c src/core/trace.h
 libcore_la_SOURCES += src/core/access.c src/core/access.h

@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "base/container.h"
-#include "base/hash.h"
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/reserve.h"
@@ -26,7 +25,9 @@ struct Retained {
 	unsigned  n;            /* messages, without tombstones */
 	atomic_uint max_messages; /* and as many tombstones; 0: no limit */
 	uint64_t  newest;       /* the number of the message that was stored last */
-	uint64_t  sums[VMQ_RETAINED_PARTS];
+
+	const char  *origin; /* retained_set_origin(), interned; NULL: core.node_id */
+	RetainedSums sums;
 
 	GQueue      tombstones;   /* their links, in the order in which they were stored */
 	GHashTable *tombstone_of; /* message -> its Tombstone */
@@ -66,6 +67,7 @@ retained_free(Retained *store)
 	g_hash_table_unref(store->tombstone_of);
 	retained_cursor_free(store->sweep_cursor);
 	brlock_free(store->lock);
+	g_free(store->sums.slices);
 	g_free(store);
 }
 
@@ -88,11 +90,17 @@ is_tombstone(const VmqMsg *msg)
 }
 
 static const char *
-origin_of(const VmqMsg *msg)
+own_origin(const Retained *store)
+{
+	return store->origin != NULL ? store->origin : core.node_id;
+}
+
+static const char *
+origin_of(const Retained *store, const VmqMsg *msg)
 {
 	const char *origin = msg_origin(msg);
 
-	return origin != NULL ? origin : core.node_id;
+	return origin != NULL ? origin : own_origin(store);
 }
 
 /*
@@ -100,11 +108,11 @@ origin_of(const VmqMsg *msg)
  * nodes decide, so that all nodes choose the same message.
  */
 static int
-compare(const VmqMsg *a, const VmqMsg *b)
+compare(const Retained *store, const VmqMsg *a, const VmqMsg *b)
 {
 	if (a->stamp != b->stamp)
 		return a->stamp > b->stamp ? 1 : -1;
-	return g_strcmp0(origin_of(a), origin_of(b));
+	return g_strcmp0(origin_of(store, a), origin_of(store, b));
 }
 
 static bool
@@ -146,50 +154,6 @@ static uint64_t
 number_of(const VmqMsg *msg)
 {
 	return atomic_load_explicit(&msg->retained_as, memory_order_relaxed);
-}
-
-/* ---- checksums of parts ---- */
-
-/* The key of hash_bytes() is random. This one is the same on all nodes. */
-static const uint64_t common_key[2] = {UINT64_C(0x243f6a8885a308d3), UINT64_C(0x13198a2e03707345)};
-
-static uint64_t
-hash_topic(VmqBytes topic)
-{
-	return hash_bytes_with(common_key, topic);
-}
-
-unsigned
-retained_part(VmqBytes topic)
-{
-	return (unsigned) (hash_topic(topic) % VMQ_RETAINED_PARTS);
-}
-
-/*
- * Topic, stamp and origin identify a message. `sign` is 1 when it is stored, and -1 when it is
- * removed.
- */
-static void
-count_in_sums(Retained *store, const VmqMsg *msg, int sign)
-{
-	const char *origin = origin_of(msg);
-	VmqBytes    name = {(const uint8_t *) origin, origin != NULL ? strlen(origin) : 0};
-	uint64_t    topic = hash_topic(msg_topic(msg));
-	uint64_t    words[] = {GUINT64_TO_LE(topic), GUINT64_TO_LE(msg->stamp),
-	                       GUINT64_TO_LE(hash_bytes_with(common_key, name))};
-	uint64_t hash = hash_bytes_with(common_key, (VmqBytes){(uint8_t *) words, sizeof(words)});
-
-	store->sums[topic % VMQ_RETAINED_PARTS] += (uint64_t) sign * hash;
-}
-
-void
-retained_sums(Retained *store, uint64_t sums[VMQ_RETAINED_PARTS])
-{
-	unsigned worker = vmq_worker_here();
-
-	brlock_read(store->lock, worker);
-	memcpy(sums, store->sums, sizeof(store->sums));
-	brlock_read_done(store->lock, worker);
 }
 
 /* ---- storing and removing, with the lock held for writing ---- */
@@ -235,8 +199,7 @@ store_msg(Retained *store, TreeNode *node, VmqMsg *msg)
 	node->value = vmq_msg_ref(msg);
 	set_number(msg, ++store->newest);
 	reserve_count_retained(1, msg->payload_size);
-	if (!topic_is_sys(msg_topic(msg)))
-		count_in_sums(store, msg, 1);
+	retained_sums_count(&store->sums, msg, origin_of(store, msg), 1);
 	if (is_tombstone(msg)) {
 		add_tombstone(store, msg);
 	} else if (!topic_is_sys(msg_topic(msg))) {
@@ -254,8 +217,7 @@ remove_msg(Retained *store, TreeNode *node)
 		return NULL;
 	set_number(msg, 0);
 	reserve_count_retained(-1, msg->payload_size);
-	if (!topic_is_sys(msg_topic(msg)))
-		count_in_sums(store, msg, -1);
+	retained_sums_count(&store->sums, msg, origin_of(store, msg), -1);
 	if (is_tombstone(msg)) {
 		remove_tombstone(store, msg);
 	} else if (!topic_is_sys(msg_topic(msg))) {
@@ -289,9 +251,10 @@ typedef enum { MSG_NEW, MSG_STAMPED, MSG_RESTORED, MSG_WILL } MsgKind;
 
 /* See retained_set_will(). */
 static bool
-may_be_of_client(const VmqMsg *present, const VmqMsg *will, uint64_t newest)
+may_be_of_client(const Retained *store, const VmqMsg *present, const VmqMsg *will, uint64_t newest)
 {
-	return present->stamp > will->stamp && g_strcmp0(origin_of(present), core.node_id) != 0 &&
+	return present->stamp > will->stamp &&
+	       g_strcmp0(origin_of(store, present), own_origin(store)) != 0 &&
 	       (number_of(present) > newest || present->repeat != VMQ_REPEAT_NO);
 }
 
@@ -307,10 +270,11 @@ replace(Retained *store, VmqMsg *msg, MsgKind kind, uint64_t newest, const TreeP
 	if (kind == MSG_WILL && core.node_id == NULL)
 		msg->stamp = clock_stamp_new();
 	if (present != NULL &&
-	    (kind == MSG_NEW || (kind == MSG_WILL && !may_be_of_client(present, msg, newest))))
+	    (kind == MSG_NEW ||
+	     (kind == MSG_WILL && !may_be_of_client(store, present, msg, newest))))
 		msg->stamp = MAX(msg->stamp, present->stamp + 1);
 
-	int order = present != NULL ? compare(msg, present) : 1;
+	int order = present != NULL ? compare(store, msg, present) : 1;
 
 	if (order <= 0)
 		return RETAINED_STALE;
@@ -730,4 +694,56 @@ retained_count(Retained *store)
 
 	brlock_read_done(store->lock, worker);
 	return n;
+}
+
+/* ---- checksums ---- */
+
+void
+retained_set_origin(Retained *store, const char *origin)
+{
+	RetainedCursor *all = retained_cursor_new(NULL, RETAINED_ALL);
+	Place           place = {store->root, 0};
+
+	brlock_write(store->lock);
+	store->origin = g_intern_string(origin);
+	g_free(store->sums.slices);
+	store->sums = (RetainedSums){
+		.slices = g_malloc0_n(VMQ_RETAINED_PARTS, sizeof(*store->sums.slices))};
+	while (go_to_child(all, &place, NULL) || leave_branch(all, &place)) {
+		const VmqMsg *msg = place.node->value;
+
+		if (msg != NULL)
+			retained_sums_count(&store->sums, msg, origin_of(store, msg), 1);
+	}
+	brlock_write_done(store->lock);
+	retained_cursor_free(all);
+}
+
+static void
+copy_sums(Retained *store, uint64_t *to, const uint64_t *from, size_t n)
+{
+	unsigned worker = vmq_worker_here();
+
+	brlock_read(store->lock, worker);
+	memcpy(to, from, n * sizeof(*to));
+	brlock_read_done(store->lock, worker);
+}
+
+void
+retained_sums(Retained *store, uint64_t sums[VMQ_RETAINED_PARTS])
+{
+	copy_sums(store, sums, store->sums.parts, VMQ_RETAINED_PARTS);
+}
+
+void
+retained_slice_sums(Retained *store, unsigned part, uint64_t sums[VMQ_PART_SLICES])
+{
+	g_assert(part < VMQ_RETAINED_PARTS && store->sums.slices != NULL);
+	copy_sums(store, sums, store->sums.slices[part], VMQ_PART_SLICES);
+}
+
+void
+retained_slice_totals(Retained *store, uint64_t totals[VMQ_RETAINED_PARTS])
+{
+	copy_sums(store, totals, store->sums.totals, VMQ_RETAINED_PARTS);
 }

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "core/message.h"
+#include "core/retained_sums.h"
 
 #include <vibemq/broker.h>
 
@@ -112,5 +113,9 @@ unsigned retained_count(Retained *store); /* messages without tombstones and $SY
  * For comparing two nodes: topics are divided into VMQ_RETAINED_PARTS parts, in the same way on all
  * nodes, and each part has a checksum of its messages and tombstones. $SYS is left out.
  */
-unsigned retained_part(VmqBytes topic);
-void     retained_sums(Retained *store, uint64_t sums[VMQ_RETAINED_PARTS]);
+void retained_sums(Retained *store, uint64_t sums[VMQ_RETAINED_PARTS]);
+
+/* See <internal/slices.h>. The origin also decides between messages with equal stamps. */
+void retained_set_origin(Retained *store, const char *origin);
+void retained_slice_sums(Retained *store, unsigned part, uint64_t sums[VMQ_PART_SLICES]);
+void retained_slice_totals(Retained *store, uint64_t totals[VMQ_RETAINED_PARTS]);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* plugin_api.c - functions of <vibemq/broker.h> and <vibemq/group.h> that call the core */
 #include <internal/membership.h>
+#include <internal/slices.h>
 #include <vibemq/broker.h>
 #include <vibemq/group.h>
 
@@ -221,6 +222,30 @@ vmq_retained_sums(VmqHost *host, uint64_t sums[VMQ_RETAINED_PARTS])
 {
 	(void) host;
 	retained_sums(core.retained, sums);
+}
+
+void
+vmq_retained_set_origin(const char *origin)
+{
+	retained_set_origin(core.retained, origin);
+}
+
+unsigned
+vmq_retained_slice(VmqBytes topic)
+{
+	return retained_slice(topic);
+}
+
+void
+vmq_retained_slice_sums(unsigned part, uint64_t sums[VMQ_PART_SLICES])
+{
+	retained_slice_sums(core.retained, part, sums);
+}
+
+void
+vmq_retained_slice_totals(uint64_t totals[VMQ_RETAINED_PARTS])
+{
+	retained_slice_totals(core.retained, totals);
 }
 
 void

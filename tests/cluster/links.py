@@ -7,6 +7,7 @@ import contextlib
 import os
 import re
 import socket
+import struct
 import threading
 import time
 
@@ -734,6 +735,27 @@ def only_retained_messages_that_differ_are_sent_until_both_nodes_have_the_same(n
     wait_until(is_settled, 20, "the same messages on both nodes")
     disconnect(nodes)
     assert reconnect_and_compare(nodes) == [0, 0]
+
+
+SUMS, SLICES = 212, 226     # types of frames
+
+
+@test
+def a_node_tells_the_slices_of_the_parts_that_it_is_asked_for(nodes):
+    retain(nodes[1], ["kept/%d" % i for i in range(1000)], b"x")
+    stranger = FakePeer(nodes[1], "stranger", CAPS + " sums slices")
+
+    def next_of(kind):
+        return next(body[1:] for body in iter(stranger.receive_body, None) if body[0] == kind)
+
+    def ask(parts):
+        stranger.send(wire.varint(SLICES) + wire.bbytes(bytes(parts)))
+        return wire.P(next_of(SLICES)).bbytes()
+
+    totals = struct.unpack("<256Q", next_of(SUMS))
+    slices = struct.iter_unpack("<256Q", ask(range(255, -1, -1)))
+    assert any(totals) and tuple(sum(part) % 2 ** 64 for part in slices) == totals[::-1]
+    assert ask([0] * 257) == ask([]) == b""
 
 
 @test

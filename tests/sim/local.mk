@@ -3,6 +3,7 @@ dist_check_SCRIPTS += tests/sim/deliveries.py tests/sim/moves.py tests/sim/queue
 dist_check_SCRIPTS += tests/sim/firmware.py
 dist_check_SCRIPTS += tests/sim/slow_disks.py
 dist_check_SCRIPTS += tests/sim/spools.py
+dist_check_SCRIPTS += tests/sim/steady.py
 EXTRA_DIST += tests/sim/README.md tests/sim/clients.py tests/sim/ledger.py tests/sim/network.py \
 	tests/sim/story.py tests/sim/world.py
 

@@ -76,6 +76,7 @@ class Stream(End):
         except ConnectionResetError:
             got = b""
         if got:
+            self.network.n_bytes += len(got) * (self.far_host != CLIENTS)
             self.send(self.other.on_bytes, got)
             if len(got) > 2048:     # the process may wait for room
                 self.node.wake()
@@ -131,6 +132,7 @@ class Port:
         with contextlib.suppress(ConnectionResetError):
             if got := self.socket.recv(1 << 17):
                 _, port, *_, host = ADDRESS.unpack_from(got)
+                network.n_bytes += len(got) - ADDRESS.size
                 if (own, host) not in network.cuts:
                     network.world.after(network.delay(own, host), network.offer, host, port,
                                         pack_address(own, self.number) + got[ADDRESS.size:])
@@ -145,6 +147,7 @@ class Network:
         self.ports, self.free_ports = {}, itertools.count(30000)
         self.sockets = {}                       # the open ones, with a number that orders them
         self.ready, self.by_fd = select.epoll(), {}
+        self.n_bytes = 0                        # that nodes have sent each other
 
     def delay(self, source, target):
         most = 0 if source == target else self.delays.get((source, target), 1)

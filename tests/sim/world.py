@@ -116,10 +116,18 @@ class Node:
         self.state = new
         self.wake()
 
-    def start(self):
-        self.change("down", "up")
+    def write_settings(self):
         with open(self.path + ".yaml", "w", encoding="utf-8") as file:
             file.write(yaml(self.settings))
+
+    def reload(self, **limits):
+        self.settings["limits"].update(limits)
+        self.write_settings()
+        self.ask("reload")
+
+    def start(self):
+        self.change("down", "up")
+        self.write_settings()
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         environment = dict(self.world.environment, LOCKSTEP_DISK_HANGS=self.path + ".disk",
                            LOCKSTEP_DISK_SPEED=self.path + ".speed",

@@ -639,7 +639,60 @@ START_TEST(each_difference_changes_the_checksum_of_its_part)
 }
 END_TEST
 
+#define KEY "node2~1a2b3c4d"
+
+typedef struct {
+	uint64_t parts[VMQ_RETAINED_PARTS], totals[VMQ_RETAINED_PARTS], slices[VMQ_PART_SLICES];
+} Sums;
+
+/* Of a node that has two messages of node2. One was stored before it knew its own origin. */
+static Sums
+sums_at(const char *own, const char *origin)
+{
+	Sums sums;
+
+	setup(0);
+	set_from("a", "x", 10, origin);
+	retained_set_origin(store, own);
+	set_from("b", "old", 11, origin);
+	set_from("b", "", 12, origin);
+	retained_sums(store, sums.parts);
+	retained_slice_totals(store, sums.totals);
+	retained_slice_sums(store, retained_part(vmq_bytes("a")), sums.slices);
+	teardown();
+	return sums;
+}
+
+START_TEST(own_messages_have_the_checksums_that_peers_have_for_them)
+{
+	Sums     own = sums_at(KEY, NULL), peer = sums_at("node1~00000001", KEY);
+	Sums     without_map = sums_at("node3", "node2"), other = sums_at("node3", "node4");
+	unsigned slice = retained_slice(vmq_bytes("a"));
+
+	ck_assert_mem_eq(&own, &peer, sizeof(own));
+	ck_assert_mem_eq(own.totals, without_map.totals, sizeof(own.totals));
+	ck_assert_mem_eq(own.slices, without_map.slices, sizeof(own.slices));
+	for (unsigned i = 0; i < VMQ_PART_SLICES; i++)
+		ck_assert((own.slices[i] != other.slices[i]) == (i == slice % VMQ_PART_SLICES));
+	ck_assert(own.totals[slice / VMQ_PART_SLICES] == own.slices[slice % VMQ_PART_SLICES]);
+}
+END_TEST
+
+/* "node2" sorts before "node20", but its key sorts after the key of that node. */
+START_TEST(if_two_stamps_are_equal_a_node_decides_as_its_peers_do)
+{
+	setup(0);
+	retained_set_origin(store, KEY);
+	set("a", "own", 10);
+	ck_assert_int_eq(set_from("a", "other", 10, "node20~00000001"), RETAINED_STALE);
+	ck_assert_int_eq(set_from("a", "own", 10, KEY), RETAINED_STALE);
+	teardown();
+}
+END_TEST
+
 UNIT_MAIN("retained", nodes_with_the_same_messages_have_equal_checksums,
+          own_messages_have_the_checksums_that_peers_have_for_them,
+          if_two_stamps_are_equal_a_node_decides_as_its_peers_do,
           each_difference_changes_the_checksum_of_its_part,
           the_message_with_the_highest_stamp_is_kept_in_any_order,
           if_two_stamps_are_equal_the_names_of_the_nodes_decide,

@@ -203,6 +203,7 @@ take_message(Reader *in, Frame *frame)
 		break;
 	case FRAME_AGENT:
 	case FRAME_PRESENCE:
+	case FRAME_SLICES:
 		frame->payload = take_bytes(in);
 		break;
 	case FRAME_RETAINED_SUMS:

@@ -50,6 +50,7 @@ typedef enum {
 	FRAME_VERSION,    /* what follows may need the version `number` of the cluster map */
 	FRAME_PRESENCE,   /* connections that have published, in `payload` (peer_presence.h) */
 	FRAME_ROOM,       /* what the sender's members of a shared group can take (credit.h) */
+	FRAME_SLICES, /* in `payload`: parts of the retained messages, or their checksums (push.h) */
 	FRAME_N_TYPES,
 } FrameType;
 
@@ -268,6 +269,7 @@ void frame_put_version(GByteArray *out, uint64_t version);
 void frame_put_agent(GByteArray *out, VmqBytes message);
 void frame_put_presence(GByteArray *out, VmqBytes connections);
 void frame_put_retained_sums(GByteArray *out, const uint64_t sums[VMQ_RETAINED_PARTS]);
+void frame_put_slices(GByteArray *out, VmqBytes bytes);
 void frame_put_claims(GByteArray *out, uint64_t series, const FrameClaim *claims, unsigned n);
 void frame_put_claim_answers(GByteArray *out, uint64_t series, uint64_t number,
                              const FrameClaimAnswer *answers, unsigned n);

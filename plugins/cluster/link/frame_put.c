@@ -290,6 +290,15 @@ frame_put_retained_sums(GByteArray *out, const uint64_t sums[VMQ_RETAINED_PARTS]
 	end(out, start, at);
 }
 
+void
+frame_put_slices(GByteArray *out, VmqBytes bytes)
+{
+	guint    start;
+	uint8_t *at = begin(out, FRAME_SLICES, NUMBER_BYTES + bytes.size, &start);
+
+	end(out, start, put_bytes(at, bytes));
+}
+
 /* The most bytes of a claim or answer besides its strings. */
 #define CLAIM_BYTES (4 * NUMBER_BYTES + 8 + 1)
 

@@ -4,6 +4,7 @@
 
 #include "link/protection.h"
 #include "relay/interest.h"
+#include "relay/push.h"
 
 /* Newer links wait this long until the oldest ends, and then this long for its answer to a Ping. */
 #define OLDEST_TIMEOUT_MS 1000
@@ -182,7 +183,7 @@ accepted_send_sums_over(Accepted *accepted, Link *link)
 	/* A stand-in has left out the retained messages that its node has, and wants none back. */
 	if (!link_can(link, "sums") || accepted->cluster->stand_in != NULL)
 		return;
-	vmq_retained_sums(accepted->cluster->host, sums);
+	push_get_sums(accepted->cluster, link, sums);
 	frame_put_retained_sums(frame, sums);
 	link_send(link, frame);
 }

@@ -168,6 +168,9 @@ on_dialled_frame(Link *link, const Frame *frame, void *data)
 	case FRAME_RETAINED_SUMS:
 		push_start(peer->push, frame);
 		break;
+	case FRAME_SLICES:
+		push_take_slices(peer->push, frame->payload);
+		break;
 	case FRAME_PUBLISH: /* VibeMQ does not send it over this link, but the protocol allows it */
 		inbox_receive(peer->inbox, link, frame);
 		break;
@@ -238,6 +241,8 @@ on_accepted_frame(Link *link, const Frame *frame, void *data)
 		peer_take_groups(peer, frame);
 	} else if (frame->type == FRAME_PUSHED) {
 		inbox_note_pushed(peer->inbox);
+	} else if (frame->type == FRAME_SLICES) {
+		push_answer_slices(peer->cluster, link, frame->payload);
 	} else if (frame->type == FRAME_GOODBYE) {
 		/*
 		 * Over one of several links it ends only that link: the node may have been started

@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* push.h - sends a peer the retained messages that it lacks, whenever its outbox has nothing to send */
+/*
+ * push.h - sends a peer the retained messages that it lacks, whenever its outbox has nothing to send
+ *
+ * The peer tells the checksums of 256 parts. A message that is under way makes its part differ, too. So
+ * this node asks for the checksums of the slices of these parts, and sends only the slices that differ in
+ * each answer. A peer without CLUSTER_CAP_SLICES is sent whole parts.
+ */
 #pragma once
 
 #include "relay/profile.h"
@@ -9,8 +15,15 @@ typedef struct Push Push;
 Push *push_new(Peer *peer);
 void  push_free(Push *push);
 
+/* The checksums of this node's parts, in the form that is compared over this link. */
+void push_get_sums(const Cluster *cluster, const Link *link, uint64_t sums[VMQ_RETAINED_PARTS]);
+
+/* A SLICES frame has come: the peer's question over a link that it has dialled, or its answer. */
+void push_answer_slices(const Cluster *cluster, Link *link, VmqBytes parts);
+void push_take_slices(Push *push, VmqBytes sums);
+
 /*
- * `sums` is a RETAINED_SUMS frame of the peer: only those parts are sent whose checksums differ. NULL
+ * `sums` is a RETAINED_SUMS frame of the peer: only what differs is sent. NULL
  * sends all. Ignored while a push is under way, as the peer sends its checksums again later.
  */
 void push_start(Push *push, const Frame *sums);

@@ -22,6 +22,7 @@
 
 #include <string.h>
 
+#include <internal/slices.h>
 #include <vibemq/journal.h>
 #include <vibemq/plugin.h>
 
@@ -48,7 +49,11 @@ typedef struct Udp        Udp;
 /* The capabilities of this version (PROTOCOL.md, 7.2). */
 #define CLUSTER_CAPS                                                                            \
 	"1 bigframe props subs2 retsync pushed ack sums claims groups commands parts portions " \
-	"registry echo presence room events " CLUSTER_CAP_ASKS " " CLUSTER_CAP_SPREAD
+	"registry echo presence room events " CLUSTER_CAP_SPREAD " " CLUSTER_CAP_SLICES \
+	" " CLUSTER_CAP_ASKS
+
+/* It compares retained messages by slices (push.h). */
+#define CLUSTER_CAP_SLICES "slices"
 
 /* It has the score that spreads exports and bridges over the nodes (choice.c). */
 #define CLUSTER_CAP_SPREAD "spread"
