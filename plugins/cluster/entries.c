@@ -18,10 +18,16 @@
 #define SOON_MS     250
 #define INTERVAL_MS 60000
 
+/* A part that was equal must differ for so long before it is sent: a change may be under way. */
+#define GRACE_MS (SOON_MS / 2)
+#define NEVER    INT64_MAX
+
 #define SUMS_BYTES (VMQ_REGISTRY_PARTS * sizeof(uint64_t))
 
 /* What is known of one peer. */
 typedef struct {
+	int64_t grace_ends_ms[VMQ_REGISTRY_PARTS]; /* NEVER: it was equal; 0: a link is new */
+
 	bool is_due[VMQ_REGISTRY_PARTS]; /* it has to be sent these parts */
 	bool wants_end;                  /* and then FRAME_REGISTRY_END */
 	bool has_sent_all;
@@ -164,6 +170,16 @@ compare(Peer *peer, void *data)
 	pump(peer, data);
 }
 
+/* A peer that starts is ready after the first answer, so that must be complete. */
+static void
+on_links_changed(Peer *peer, void *data)
+{
+	Exchange *exchange = get_exchange(data, peer);
+
+	memset(exchange->grace_ends_ms, 0, sizeof(exchange->grace_ends_ms));
+	compare(peer, data);
+}
+
 static void
 on_compare(void *data)
 {
@@ -245,6 +261,15 @@ on_end(Entries *entries, Peer *peer, VmqBytes sums)
 	entries->cluster->on_peer_changed(entries->cluster);
 }
 
+static bool
+must_send(Entries *entries, int64_t *grace_ends_ms, bool is_different)
+{
+	*grace_ends_ms = is_different ? MIN(*grace_ends_ms, vmq_now_ms() + GRACE_MS) : NEVER;
+	if (is_different && vmq_now_ms() < *grace_ends_ms)
+		compare_soon(entries);
+	return vmq_now_ms() >= *grace_ends_ms;
+}
+
 static void
 on_sums(Entries *entries, Peer *peer, const FrameRegistry *sums)
 {
@@ -252,7 +277,8 @@ on_sums(Entries *entries, Peer *peer, const FrameRegistry *sums)
 	Link     *link = get_link(peer);
 
 	for (unsigned i = 0; i < VMQ_REGISTRY_PARTS; i++)
-		exchange->is_due[i] = differs(sums->bytes, i);
+		exchange->is_due[i] =
+			must_send(entries, &exchange->grace_ends_ms[i], differs(sums->bytes, i));
 	exchange->wants_end = true;
 	/* Without a link, this node asks when it has one. */
 	if (link != NULL && sums->step == FRAME_REGISTRY_ASK)
@@ -354,7 +380,7 @@ entries_new(Cluster *cluster)
 	entries->pump = vmq_timer_new(on_pump, entries);
 	vmq_timer_set(entries->compare, INTERVAL_MS);
 	vmq_registry_set_carrier(&carrier, entries);
-	observers_add(cluster->observers, PEER_EVENT_LINKS_CHANGED, compare, entries);
+	observers_add(cluster->observers, PEER_EVENT_LINKS_CHANGED, on_links_changed, entries);
 	observers_add(cluster->observers, PEER_EVENT_FREED, on_freed, entries);
 	observers_handle_frames(cluster->observers, FRAME_REGISTRY, PEER_ENCRYPTED_LINK, on_frame,
 	                        entries);
