@@ -4,7 +4,6 @@
 
 #include "link/protection.h"
 #include "relay/interest.h"
-#include "relay/push.h"
 
 /* Newer links wait this long until the oldest ends, and then this long for its answer to a Ping. */
 #define OLDEST_TIMEOUT_MS 1000
@@ -175,6 +174,15 @@ accepted_close_refused(Accepted *accepted)
 /* ---- what the peer is told ---- */
 
 void
+accepted_get_sums(const Cluster *cluster, const Link *link, uint64_t sums[VMQ_RETAINED_PARTS])
+{
+	if (link_can(link, CLUSTER_CAP_SLICES))
+		vmq_retained_slice_totals(sums);
+	else
+		vmq_retained_sums(cluster->host, sums);
+}
+
+void
 accepted_send_sums_over(Accepted *accepted, Link *link)
 {
 	g_autoptr(GByteArray) frame = g_byte_array_new();
@@ -183,7 +191,7 @@ accepted_send_sums_over(Accepted *accepted, Link *link)
 	/* A stand-in has left out the retained messages that its node has, and wants none back. */
 	if (!link_can(link, "sums") || accepted->cluster->stand_in != NULL)
 		return;
-	push_get_sums(accepted->cluster, link, sums);
+	accepted_get_sums(accepted->cluster, link, sums);
 	frame_put_retained_sums(frame, sums);
 	link_send(link, frame);
 }

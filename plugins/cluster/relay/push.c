@@ -3,6 +3,7 @@
 #include "relay/push.h"
 
 #include "link/move_message.h"
+#include "relay/accepted.h"
 #include "relay/dialler.h"
 #include "relay/outbox.h"
 
@@ -50,15 +51,6 @@ set_state(Push *push, PushState next)
 
 /* ---- comparing ---- */
 
-void
-push_get_sums(const Cluster *cluster, const Link *link, uint64_t sums[VMQ_RETAINED_PARTS])
-{
-	if (link_can(link, CLUSTER_CAP_SLICES))
-		vmq_retained_slice_totals(sums);
-	else
-		vmq_retained_sums(cluster->host, sums);
-}
-
 static bool
 part_differs(const Push *push, unsigned part)
 {
@@ -89,7 +81,7 @@ push_start(Push *push, const Frame *sums)
 	if (push->state != PUSH_IDLE)
 		return;
 	set_state(push, push->cluster->is_draining ? PUSH_LAST : PUSH_RUNNING);
-	push_get_sums(push->cluster, link, own_sums);
+	accepted_get_sums(push->cluster, link, own_sums);
 	for (unsigned i = 0; i < VMQ_RETAINED_PARTS; i++) {
 		uint64_t sum = sums != NULL ? frame_get_sum(sums, i) : 0;
 		bool     differs = sums == NULL || sum != own_sums[i];

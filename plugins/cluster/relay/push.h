@@ -15,9 +15,6 @@ typedef struct Push Push;
 Push *push_new(Peer *peer);
 void  push_free(Push *push);
 
-/* The checksums of this node's parts, in the form that is compared over this link. */
-void push_get_sums(const Cluster *cluster, const Link *link, uint64_t sums[VMQ_RETAINED_PARTS]);
-
 /* A SLICES frame has come: the peer's question over a link that it has dialled, or its answer. */
 void push_answer_slices(const Cluster *cluster, Link *link, VmqBytes parts);
 void push_take_slices(Push *push, VmqBytes sums);
