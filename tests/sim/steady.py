@@ -4,9 +4,8 @@ import collections
 import itertools
 import os
 
-from lib import packet as p
 from lib.tap import figure, run, test, within
-from sim.clients import Connection
+from sim.device import Device
 from sim.world import World
 
 SEED = int(os.environ.get("VMQ_SEED", "1"))
@@ -14,55 +13,9 @@ SEED = int(os.environ.get("VMQ_SEED", "1"))
 ROUND = 61000       # each node compares its retained messages and its registry once in this time
 DELAY = 40          # of a link, so that changes are under way during each comparison
 INTERVAL = 500      # between two operations
-PAYLOAD = bytes(100)
 REPEATED = "vibemq_cluster_retained_sent_total"
+COMMITS = "vibemq_persist_commits_total"
 WRITTEN = "vibemq_persist_written_bytes_total"
-
-
-class Device:
-    """A client that sends what it is told, and completes the exchanges of QoS 1 and 2."""
-
-    def __init__(self, node, name, is_clean=True):
-        self.world, self.name, self.is_clean = node.world, name, is_clean
-        self.properties = {"session_expiry_interval": 0 if is_clean else 86400}
-        self.ids, self.n_open, self.received = itertools.cycle(range(1, 65536)), 1, []
-        self.connection = Connection(self, node.host)
-
-    def retry(self):
-        raise AssertionError(self.name + " was disconnected")
-
-    def wait(self):
-        assert self.world.run_until(lambda: self.n_open == 0, 60000, 20), self.name + " gets no answer"
-        return self
-
-    def leave(self):
-        self.connection.write(p.disconnect(5))
-        self.connection = None
-
-    def publish(self, topic, qos, payload=PAYLOAD, **how):
-        self.n_open += qos > 0
-        self.connection.write(p.publish(5, topic, payload, qos, next(self.ids) if qos else None, **how))
-
-    def subscribe(self, filter):
-        self.n_open += 1
-        self.connection.write(p.subscribe(5, next(self.ids), (filter, 2)))
-        return self
-
-    def unsubscribe(self, filter):
-        self.n_open += 1
-        self.connection.write(p.unsubscribe(5, next(self.ids), filter))
-
-    def on_packet(self, packet):
-        if packet.type == p.PUBLISH:
-            self.received.append(packet)
-            if packet.qos:
-                self.connection.write(p.ack(p.PUBREC if packet.qos == 2 else p.PUBACK, 5, packet.id))
-            return
-        assert (packet.reasons[0] if packet.type in (p.SUBACK, p.UNSUBACK) else packet.reason) < 0x80, packet
-        if packet.type in (p.PUBREC, p.PUBREL):
-            self.connection.write(p.ack(p.PUBREL if packet.type == p.PUBREC else p.PUBCOMP, 5, packet.id))
-        else:
-            self.n_open -= 1
 
 
 class Site:
@@ -308,6 +261,47 @@ def refused_messages_are_repaired_in_one_round_while_others_change():
         site.repeat(site.change, 100)
         assert len(site.retained_at(narrow, "missed/#")) == 20
         assert 20 <= site.count(REPEATED) < 200, site.count(REPEATED)
+
+
+# ---- acknowledgements between nodes
+
+def flood(n_messages, **options):
+    """One node relays 100 messages in each ms to a session at another. Returns the ms, and that node's commits."""
+    with World(SEED) as world:
+        site = Site(world, 0, **options)
+        publisher, receiving = site.devices[0], site.nodes[1]
+        Device(receiving, "absent", False).wait().subscribe("flood").wait().leave()
+        site.settle()
+
+        def count(counter):
+            return receiving.ask("counters", counter=counter)[0]["value"]
+
+        began, commits = world.now, count(COMMITS)
+        for n in range(n_messages):
+            publisher.publish("flood", 1, b"x")
+            if n % 100 == 99:
+                world.run(1)
+        publisher.wait()
+        took = world.now - began
+        site.settle()
+        assert receiving.ask("client", client="absent")[0]["queued"] == n_messages
+        return took, count(COMMITS) - commits
+
+
+@test
+@within(600)
+def a_node_does_not_commit_for_every_few_hundred_messages_of_a_peer():
+    _, commits = flood(20000)
+    figure("%d commits" % commits)
+    assert commits < 20000 / 500, commits
+
+
+@test
+@within(600)
+def a_node_with_a_small_spool_does_not_wait_for_the_timer_of_its_peer():
+    took, _ = flood(10000, max_spool_messages=400)      # publishers wait at 200 messages, and the timer has 50 ms
+    figure("%d ms" % took)
+    assert took < 10000 / 200 * 50 / 3, took
 
 
 run()
