@@ -55,8 +55,9 @@ def measure_single(build):
 
 
 def written_bytes(pid):
+    """Links use send(), which this does not count."""
     with open("/proc/%d/io" % pid, encoding="ascii") as file:
-        return int(dict(line.split(":") for line in file)["write_bytes"])
+        return int(dict(line.split(":") for line in file)["wchar"])
 
 
 def cost_with_disks(key, warmup_s):
