@@ -36,7 +36,7 @@ RUN apt-get update \
  && install -d -o vibemq -g vibemq -m 1777 /run/vibemq # for any `docker run --user`
 
 COPY --from=build /out/ /
-COPY contrib/docker/health contrib/docker/drain /usr/lib/vibemq/
+COPY contrib/docker/health contrib/docker/drain contrib/docker/rebalance /usr/lib/vibemq/
 
 # The health check reads this file. The variable overrides the option status_file.
 ENV VIBEMQ__STATUS_FILE=/run/vibemq/status
