@@ -134,6 +134,8 @@ spec:
     metadata:
       labels:
         app: vibemq
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: status,temporary
     spec:
       serviceAccountName: vibemq
       automountServiceAccountToken: true
@@ -168,6 +170,8 @@ spec:
           image: vibemq:latest
           imagePullPolicy: IfNotPresent
           # Where the pod has no label with its zone, its machine counts as the zone.
+          # To move clients to added pods, which publishes their wills, put this before "ZONE=":
+          #     case $HOSTNAME in *-0) /usr/lib/vibemq/rebalance 20 & esac;
           command: [sh, -c, 'ZONE=${ZONE:-$MACHINE} exec vibemqd -c /etc/vibemq/vibemqd.yaml']
           env:
             - name: POD_IP
@@ -211,6 +215,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
+            terminationGracePeriodSeconds: 5 # a broker that hangs hands nothing over
           lifecycle:
             preStop:
               exec:
@@ -297,6 +302,8 @@ metadata:
     app: vibemq
 spec:
   maxUnavailable: 1
+  # With this, pods that are not ready never block a drain, although they may have all copies of some sessions:
+  # unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app: vibemq
@@ -320,7 +327,8 @@ spec:
         name: cpu
         target:
           type: Utilization
-          averageUtilization: 70
+          # 70 % of a core, as even a light load takes much of the request. Stay below a CPU limit, if you set one.
+          averageUtilization: 140
   behavior:
     # Clients of a removed pod have to reconnect. So remove only one pod per minute, and only when the
     # load has been low for five minutes.

@@ -5,6 +5,7 @@
 """
 import base64
 import contextlib
+import glob
 import http.client
 import json
 import os
@@ -34,6 +35,7 @@ EVERYTHING = {
     "service": {"type": "LoadBalancer", "spec": {"externalTrafficPolicy": "Local"}},
     "console": {"ingress": {"enabled": True, "host": "mq.example.org", "tlsSecretName": "web", "className": "nginx"}},
     "config": {"watch_interval": "100ms", "limits": {"max_queued_messages": 10000000}},
+    "rebalance": {"enabled": True}, "podDisruptionBudget": {"unhealthyPodEvictionPolicy": "AlwaysAllow"},
     "podLabels": {"team": "blue"}, "tolerations": [{"operator": "Exists"}], "image": {"pullSecrets": ["registry"]}}
 MONITORED = {"metrics": {"serviceMonitor": {"enabled": True}, "alerts": {"enabled": True}}}
 MACHINES = {"m1": {"topology.kubernetes.io/zone": "east"}, "m2": {"topology.kubernetes.io/zone": "west"}, "m3": {}}
@@ -88,6 +90,8 @@ def wrong_values_are_refused_by_name(server):
                           ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
                           ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
                           ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
+                          ({"rebalance": {"rate": 0}}, "rate"),
+                          ({"podDisruptionBudget": {"unhealthyPodEvictionPolicy": "Always"}}, "AlwaysAllow"),
                           ({"mqtt": {"enabled": False}}, "no client could connect"),
                           ({"console": {"ingress": {"enabled": True}}}, "needs console.ingress.host"),
                           ({**MONITORED, "console": {"access": "loopback"}}, "need console.access: token")):
@@ -105,7 +109,7 @@ def the_manifest_is_accepted_and_agrees_with_the_chart(server):
         if one["kind"] == "ConfigMap":
             return yaml.safe_load(one["data"]["vibemqd.yaml"])
         if one["kind"] == "StatefulSet":
-            one["spec"]["template"]["metadata"].pop("annotations", None)
+            one["spec"]["template"]["metadata"]["annotations"].pop("checksum/config", None)
         return {key: value for key, value in one.items() if key != "metadata"}
 
     server.kubectl("-n", server.add_namespace("manifest"), "apply", "-f", MANIFEST)
@@ -157,6 +161,78 @@ def generated_secrets_survive_an_upgrade_and_the_cluster_secret_a_new_installati
 
 def render(server, values, *words):
     return by_name(server.helm("template", "vibemq", CHART, *words, values=values))
+
+
+def pod_of(objects):
+    return objects["StatefulSet", "vibemq"]["spec"]["template"]
+
+
+def target_of(objects):
+    metric, = objects["HorizontalPodAutoscaler", "vibemq"]["spec"]["metrics"]
+    return metric["resource"]["target"]["averageUtilization"]
+
+
+@test
+def the_default_target_of_the_autoscaler_follows_the_request_and_stays_below_a_limit(server):
+    for request, limit, given, target in (("500m", None, 0, 140), ("100m", None, 0, 700), (0.25, "4", 0, 280),
+                                          ("500m", "500m", 0, 70), ("0.2", 0.6, 0, 210), (2, None, 0, 70),
+                                          ("1500m", 4, 0, 70), ("500m", None, 70, 70), (2, 2, 300, 300)):
+        values = {"autoscaling": {"enabled": True, "targetCPUUtilization": given},
+                  "resources": {"requests": {"cpu": request}, "limits": limit and {"cpu": limit}}}
+        assert target_of(render(server, values)) == target, values
+
+
+@test
+def only_the_first_pod_rebalances_and_only_if_that_is_enabled(server):
+    def started(values, host):
+        command = pod_of(render(server, values))["spec"]["containers"][0]["command"]
+        command[2] = command[2].replace("/usr/lib/vibemq/", "echo ").replace("exec vibemqd", "exec echo vibemqd")
+        lines = subprocess.check_output(command, env={"PATH": os.defpath, "HOSTNAME": host}, text=True).splitlines()
+        lines.remove("vibemqd -c /etc/vibemq/vibemqd.yaml")
+        return lines
+
+    enabled = {"rebalance": {"enabled": True, "rate": 7}}
+    assert started({}, "vibemq-0") == []
+    assert started(enabled, "vibemq-0") == ["rebalance 7"]
+    assert started(enabled, "vibemq-10") == started(enabled, "a-0-vibemq-1") == []
+    assert pod_of(render(server, enabled)) == pod_of(render(server, {**enabled, "replicaCount": 4}))
+
+
+@test
+def only_the_empty_folders_of_the_chart_are_safe_to_evict_unless_the_user_names_others(server):
+    key = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+    pod = pod_of(render(server, {"extraVolumes": [{"name": "mine", "emptyDir": {}}], "podAnnotations": {"a": "b"}}))
+    folders = {volume["name"] for volume in pod["spec"]["volumes"] if "emptyDir" in volume}
+    annotations = pod["metadata"]["annotations"]
+    assert set(annotations[key].split(",")) == folders - {"mine"} and annotations["a"] == "b", annotations
+    text = server.helm("template", "vibemq", CHART, values={"podAnnotations": {key: "mine"}})
+    assert text.count(key) == 1 and pod_of(by_name(text))["metadata"]["annotations"][key] == "mine"
+
+
+@test
+def a_hung_broker_gets_less_time_than_one_that_stops_and_unready_pods_are_evicted_only_on_request(server):
+    namespace = server.add_namespace("evictions")
+    for policy in (None, "AlwaysAllow", "IfHealthyBudget"):
+        install(server, namespace, {"podDisruptionBudget": {"unhealthyPodEvictionPolicy": policy}} if policy else {})
+        assert server.get(namespace, "pdb", "vibemq")["spec"].get("unhealthyPodEvictionPolicy") == policy
+    pod = server.get(namespace, "statefulset", "vibemq")["spec"]["template"]["spec"]
+    probe = pod["containers"][0]["livenessProbe"]
+    assert probe["terminationGracePeriodSeconds"] <= probe["periodSeconds"] < pod["terminationGracePeriodSeconds"], pod
+
+
+@test
+def the_values_of_released_charts_keep_their_meaning(server):
+    """They take the place of the defaults, as with `helm upgrade --reuse-values`."""
+    chart = shutil.copytree(CHART, server.authority.path("reused"))
+    enabled = {"autoscaling": {"enabled": True}, "rebalance": {"enabled": True}}
+    released = glob.glob(os.path.join(TOP, "tests/released/*/values.yaml"))
+    assert released
+    for path in released:
+        shutil.copy(path, chart)
+        assert by_name(server.helm("template", "vibemq", chart)).keys() == render(server, {}).keys(), path
+        assert "vibemq/rebalance" not in server.helm("template", "vibemq", chart), path
+        objects = by_name(server.helm("template", "vibemq", chart, values=enabled))
+        assert target_of(objects) == 70 and pod_of(objects) == pod_of(render(server, enabled)), path
 
 
 @test

@@ -98,6 +98,18 @@ before the pod starts.
 {{- toYaml $context -}}
 {{- end }}
 
+{{/* A quantity of CPU, such as 500m or 1.5, in thousandths of a core. */}}
+{{- define "vibemq.millicores" -}}
+{{ mulf (toString . | trimSuffix "m") (toString . | hasSuffix "m" | ternary 1 1000) | ceil | int }}
+{{- end }}
+
+{{/* The autoscaler's default target, in percent of the request. values.yaml has the rule. */}}
+{{- define "vibemq.cpuTarget" -}}
+{{- $request := include "vibemq.millicores" .Values.resources.requests.cpu | int | max 1 -}}
+{{- $limit := include "vibemq.millicores" ((.Values.resources.limits).cpu | default 1) -}}
+{{ div (mul 70 (max $request (min $limit 1000))) $request }}
+{{- end }}
+
 {{- define "vibemq.coordinator" -}}
 {{ .Values.cluster.options.coordinator | default "kubernetes" }}
 {{- end }}

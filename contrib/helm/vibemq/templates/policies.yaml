@@ -42,6 +42,9 @@ metadata:
   {{- include "vibemq.metadata" (list . "") | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
+  {{- with .Values.podDisruptionBudget.unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "vibemq.selector" . | nindent 6 }}
@@ -65,7 +68,7 @@ spec:
         name: cpu
         target:
           type: Utilization
-          averageUtilization: {{ .Values.autoscaling.targetCPUUtilization }}
+          averageUtilization: {{ .Values.autoscaling.targetCPUUtilization | default (include "vibemq.cpuTarget" .) }}
   behavior:
     # The clients of a removed pod have to reconnect, so pods are removed slowly.
     scaleDown:

@@ -1,5 +1,7 @@
 {{- $ports := include "vibemq.ports" . | fromYaml -}}
-# The pods find each other by this name, before they are ready.
+# The pods find each other by this name, before they are ready. While DNS caches old answers, new pods may be ready
+# before they have met. Meanwhile the others do not know a new user, `vibemqctl restore` fails, and clients with a
+# persistent session may have to wait for their CONNACK.
 apiVersion: v1
 kind: Service
 metadata:

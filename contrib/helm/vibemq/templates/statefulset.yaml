@@ -29,9 +29,8 @@ spec:
         {{- end }}
       annotations:
         checksum/config: {{ include "vibemq.config" . | sha256sum | quote }}
-        {{- with $v.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "status,temporary" }}
+        {{- mergeOverwrite $evictable ($v.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ quote $name }}
       automountServiceAccountToken: {{ eq (include "vibemq.coordinator" .) "kubernetes" }}
@@ -75,8 +74,12 @@ spec:
         - name: vibemqd
           image: {{ printf "%s:%s" $v.image.repository $v.image.tag | quote }}
           imagePullPolicy: {{ $v.image.pullPolicy }}
+          {{- $beside := "" }}
+          {{- if ($v.rebalance).enabled }}
+          {{- $beside = printf "case $HOSTNAME in *-0) /usr/lib/vibemq/rebalance %d & esac; " (int ($v.rebalance.rate | default 20)) }}
+          {{- end }}
           # Where the pod has no label with its zone, its machine counts as the zone.
-          command: [sh, -c, 'ZONE=${ZONE:-$MACHINE} exec vibemqd -c /etc/vibemq/vibemqd.yaml']
+          command: [sh, -c, '{{ $beside }}ZONE=${ZONE:-$MACHINE} exec vibemqd -c /etc/vibemq/vibemqd.yaml']
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
@@ -114,6 +117,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
+            terminationGracePeriodSeconds: 5 # a broker that hangs hands nothing over
           {{- if $v.drain.seconds }}
           lifecycle:
             preStop:
