@@ -45,7 +45,8 @@ services:
       - secret:/run/secrets/vibemq:ro
       - journal1:/var/lib/vibemq
 
-  # This service can be scaled. Each replica has its own port of the host; clients use node2-proxy.
+  # This service can be scaled: it has no node_id, so each replica goes by its host name. Each has its own
+  # port of the host; clients use node2-proxy.
   node2:
     <<: *node
     # So it stops first, and the nodes with volumes get its sessions.
