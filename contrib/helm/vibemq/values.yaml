@@ -13,8 +13,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of pods, unless the autoscaler is enabled. A removed pod's volume stays. After `kubectl scale` to
-# another number, `helm upgrade` of Helm 4 fails unless it has --force-conflicts.
+# The number of pods, unless the autoscaler is enabled. A removed pod's volume stays.
 replicaCount: 3
 
 cluster:
@@ -136,7 +135,8 @@ autoscaling:
 
 # When the cluster has grown, clients of the full pods are disconnected until the new ones have their share.
 # That publishes their wills. The first pod does this when more pods than before have been ready for 30 s, where
-# an absence of less than three minutes does not count. It misses growth during its own restart.
+# an absence of less than three minutes does not count. It misses growth during its own restart, and may also
+# rebalance when all pods have started at once.
 rebalance:
   enabled: false
   # The most clients in a second.
