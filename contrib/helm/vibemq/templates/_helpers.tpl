@@ -107,7 +107,7 @@ before the pod starts.
 {{- define "vibemq.cpuTarget" -}}
 {{- $request := include "vibemq.millicores" .Values.resources.requests.cpu | int | max 1 -}}
 {{- $limit := include "vibemq.millicores" ((.Values.resources.limits).cpu | default 1) -}}
-{{ div (mul 70 (max $request (min $limit 1000))) $request }}
+{{ div (mul 70 (max $request (min $limit 1000))) $request | min 140 }}
 {{- end }}
 
 {{- define "vibemq.coordinator" -}}
