@@ -327,8 +327,8 @@ spec:
         name: cpu
         target:
           type: Utilization
-          # 70 % of a core, as even a light load takes much of the request. Stay below a CPU limit, if you set one.
-          averageUtilization: 140
+          # 90 % of a core, as even a light load takes all of the request. Stay below a CPU limit, if you set one.
+          averageUtilization: 180
   behavior:
     # Clients of a removed pod have to reconnect. So remove only one pod per minute, and only when the
     # load has been low for five minutes.

@@ -174,7 +174,7 @@ def target_of(objects):
 
 @test
 def the_default_target_of_the_autoscaler_follows_the_request_and_stays_below_a_limit(server):
-    for request, limit, given, target in (("500m", None, 0, 140), ("100m", None, 0, 140), (0.7, "4", 0, 100),
+    for request, limit, given, target in (("500m", None, 0, 180), ("100m", None, 0, 180), (0.9, "4", 0, 100),
                                           ("500m", "500m", 0, 70), ("0.4", 0.6, 0, 105), (2, None, 0, 70),
                                           ("1500m", 4, 0, 70), ("500m", None, 70, 70), (2, 2, 300, 300)):
         values = {"autoscaling": {"enabled": True, "targetCPUUtilization": given},

@@ -129,9 +129,9 @@ autoscaling:
   enabled: false
   minReplicas: 3
   maxReplicas: 10
-  # In percent of the CPU that is requested; it may exceed 100. 0 stands for 140, which is 70 % of a core with the
-  # request above. So that a busy pod can reach it, it is lower with a larger request or a small CPU limit: 70 % of
-  # the limit or of one core, whichever is less, but at least 70 % of the request.
+  # In percent of the CPU that is requested; it may exceed 100. 0 stands for 180, which is 90 % of a core with the
+  # request above. So that a busy pod can reach it, 0 never means more than 90 % of a core or 70 % of a CPU limit,
+  # unless that is below 70 % of the request.
   targetCPUUtilization: 0
 
 # When the cluster has grown, clients of the full pods are disconnected until the new ones have their share.

@@ -106,8 +106,8 @@ before the pod starts.
 {{/* The autoscaler's default target, in percent of the request. values.yaml has the rule. */}}
 {{- define "vibemq.cpuTarget" -}}
 {{- $request := include "vibemq.millicores" .Values.resources.requests.cpu | int | max 1 -}}
-{{- $limit := include "vibemq.millicores" ((.Values.resources.limits).cpu | default 1) -}}
-{{ div (mul 70 (max $request (min $limit 1000))) $request | min 140 }}
+{{- $limit := include "vibemq.millicores" ((.Values.resources.limits).cpu | default 2) -}}
+{{ div (min 90000 (mul 70 $limit)) $request | max 70 | min 180 }}
 {{- end }}
 
 {{- define "vibemq.coordinator" -}}
