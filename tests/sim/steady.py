@@ -293,7 +293,7 @@ def flood(n_messages, **options):
 def a_node_does_not_commit_for_every_few_hundred_messages_of_a_peer():
     _, commits = flood(20000)
     figure("%d commits" % commits)
-    assert commits < 20000 / 500, commits
+    assert commits < 20000 / 700, commits
 
 
 @test
