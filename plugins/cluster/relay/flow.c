@@ -46,6 +46,7 @@ struct Flow {
 	uint64_t       backlog;
 	uint64_t       unasked; /* bytes that were sent since flow_asks_for_ack() last said so */
 	bool           is_linked;
+	bool           can_ask;   /* else a small budget would always wait for the peer's timer */
 	bool           is_behind; /* since an outage, the load has not been below the threshold */
 	int64_t  heard_ms;  /* when the peer last acknowledged, or had nothing to acknowledge */
 	uint64_t excess;    /* bytes beyond the fixed rate, */
@@ -128,7 +129,8 @@ measure(void *data)
 	/* What has piled up in an outage says nothing about how fast the peer is. */
 	flow->is_behind =
 		is_fixed || !flow->is_linked || (flow->is_behind && load >= last->threshold);
-	vmq_throttle_set_bound(flow->throttle, flow->is_behind ? VMQ_BOUND_BYTES : VMQ_BOUND_TIME);
+	vmq_throttle_set_bound(flow->throttle, flow->is_behind || !flow->can_ask ? VMQ_BOUND_BYTES
+	                                                                         : VMQ_BOUND_TIME);
 
 	/* If nothing counts, all get their shares at once: else they would go on a few at a time. */
 	last->sent += unsent == 0 ? last->threshold : last->unsent - MIN(last->unsent, unsent);
@@ -228,10 +230,11 @@ flow_asks_for_ack(Flow *flow, const VmqMsg *msg)
 }
 
 void
-flow_set_linked(Flow *flow, bool is_linked)
+flow_set_link(Flow *flow, const Link *link)
 {
-	flow->is_linked = is_linked;
-	if (is_linked) /* it may be another process; the same one soon repeats its backlog */
+	flow->is_linked = link != NULL;
+	flow->can_ask = link != NULL && link_can(link, CLUSTER_CAP_ASKS);
+	if (link != NULL) /* it may be another process; the same one soon repeats its backlog */
 		flow_take_ack(flow, 0);
 }
 

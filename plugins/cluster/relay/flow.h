@@ -28,7 +28,7 @@ typedef struct Flow Flow;
 Flow *flow_new(const Peer *peer, const Spool *spool);
 void  flow_free(Flow *flow);
 
-void flow_set_linked(Flow *flow, bool is_linked);
+void flow_set_link(Flow *flow, const Link *link); /* NULL: none */
 
 /* Both after the spool has changed. */
 void flow_count(Flow *flow, const VmqMsg *msg);

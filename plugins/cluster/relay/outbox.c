@@ -85,7 +85,7 @@ void
 outbox_set_link(Outbox *outbox, Link *link)
 {
 	outbox->link = link;
-	flow_set_linked(outbox->flow, link != NULL);
+	flow_set_link(outbox->flow, link);
 	set_state(outbox, link != NULL ? OUTBOX_LINKED : OUTBOX_UNLINKED);
 	if (link == NULL)
 		vmq_throttle_release(outbox->throttle);
