@@ -9,7 +9,7 @@ import sys
 from lib import cluster
 from lib.cluster import Node
 from lib.control import Operator, ask, with_control
-from lib.daemon import Daemon
+from lib.daemon import Daemon, shadow
 from lib.exports import Hook
 from lib.issuer import encode, try_token
 from lib.partner import Partner
@@ -17,7 +17,7 @@ from lib.tap import run, test, within
 from lib.users import write
 from lib.wait import wait_until
 
-STACK_BYTES = 512 << 10
+STACK_BYTES = (512 << 10) * shadow()    # the thread sanitizer keeps its own state in the stack of each thread
 DEEP = "[" * 12000      # so many fit into a token
 # json-glib takes the quote behind these escapes for a part of them, so to it the brackets are in no string.
 TEXTS = ["[" * 1000 + "]" * 1000, '{"a":' * 1000 + "1" + "}" * 1000,     # the most that is parsed
