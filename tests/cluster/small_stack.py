@@ -98,7 +98,9 @@ def topics_and_filters_have_all_the_levels_that_fit(_):
         reader.subscribed("$share/g/b/" + topic, qos=1)
         nodes[1].client("writer").published(topic, b"deep", 1, retain=True)
         reader.taken(topic, b"deep")
-        assert cluster.all_retained(nodes[0], "a/#") == {topic: b"deep"}
+        late = nodes[0].client("late")
+        late.subscribed("a/#", qos=1)
+        assert late.taken(topic, b"deep").retain
         for command in "retained", "topics", "subscriptions":
             assert ask(nodes[0], command)[0]["type"] != "error", command
 
