@@ -24,7 +24,7 @@ typedef struct {
 	GStrv             outline; /* what the journal has in place of those; never NULL */
 	char             *name;    /* in the journal; NULL: that does not keep the sink */
 	GBytes           *note;    /* NULL: none */
-	const VmqMsg     *accepted; /* last, while a message is being delivered */
+	const VmqMsg     *accepted; /* the delivery that is under way has kept its record */
 	void (*write_queue)(void *sink); /* see sink_keep_queue(); NULL: it is no queue */
 } PluginSink;
 
@@ -470,8 +470,9 @@ vmq_sink_accept(VmqAddr addr, VmqMsg *msg, const VmqGrant *grant)
 
 	if (self == NULL)
 		return;
-	self->accepted = msg;
-	if (!sink_is_written(msg, grant))
+	if (sink_is_written(msg, grant))
+		self->accepted = msg;
+	else
 		write_accepted(self, msg);
 }
 
