@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "core_fixture.h"
+#include "journal/image.h"
+#include "journal/journal.h"
 #include "route/router.h"
 #include "unit.h"
 
@@ -120,7 +122,76 @@ START_TEST(plugins_are_told_when_local_interest_begins_and_ends)
 }
 END_TEST
 
+/* Publishes with QoS 1 to a sink that the journal keeps. Returns what a restart would give it. */
+static unsigned
+count_kept(const VmqSinkOps *kept_ops)
+{
+	Buf     unit = {0};
+	Image  *image = image_new();
+	VmqAddr addr;
+
+	fixture_start(1);
+	addr = vmq_sink_open(kept_ops, &addr);
+	journal_open_ = true;
+	journal_copy_to(&unit);
+	journal_write(&(Record){.type = RECORD_START, .flags = RECORD_FIRST});
+	vmq_sink_keep(addr, "test/kept");
+	vmq_subscribe(addr, "a", &(VmqGrant){.qos = 1});
+	ck_assert_int_eq(fixture_publish("a", "x", 1), VMQ_REASON_SUCCESS);
+	journal_copy_to(NULL);
+	journal_open_ = false;
+	ck_assert(image_apply(image, buf_bytes(&unit)));
+
+	uint64_t            key = record_addr(addr);
+	const ImageSession *stored = g_hash_table_lookup(image->by_addr, &key);
+	unsigned            n = stored->waiting.length + stored->in_flight.length;
+
+	image_free(image);
+	buf_free(&unit);
+	vmq_sink_close(addr);
+	fixture_stop();
+	return n;
+}
+
+static VmqMsg *
+get_no_message(G_GNUC_UNUSED void *sink, G_GNUC_UNUSED unsigned i, G_GNUC_UNUSED uint64_t *number)
+{
+	return NULL;
+}
+
+/* As a spool that puts the message on disk, and has room for it in memory at once. */
+static void
+accept_from_elsewhere(void *sink, VmqMsg *msg, G_GNUC_UNUSED const VmqGrant *grant)
+{
+	vmq_sink_accept(*(VmqAddr *) sink, msg, NULL);
+	vmq_sink_number(*(VmqAddr *) sink, msg, 1);
+}
+
+START_TEST(a_message_that_is_accepted_without_its_grant_is_kept_once)
+{
+	ck_assert_uint_eq(count_kept(&(VmqSinkOps){accept_from_elsewhere, get_no_message}), 1);
+}
+END_TEST
+
+static void
+accept_with_another(void *sink, VmqMsg *msg, const VmqGrant *grant)
+{
+	VmqDraft draft = draft_of("a", "y", 1);
+	g_autoptr(VmqMsg) other = vmq_msg_new(&draft);
+
+	vmq_sink_accept(*(VmqAddr *) sink, msg, grant);
+	vmq_sink_accept(*(VmqAddr *) sink, other, NULL);
+}
+
+START_TEST(a_delivered_message_stays_if_another_one_is_accepted_after_it)
+{
+	ck_assert_uint_eq(count_kept(&(VmqSinkOps){accept_with_another, get_no_message}), 2);
+}
+END_TEST
+
 UNIT_MAIN("sink", a_sink_gets_messages_until_it_unsubscribes,
           closing_a_sink_removes_its_subscriptions, the_address_of_a_closed_sink_has_no_effect,
           a_closed_sink_cannot_ask_for_retained_messages,
-          plugins_are_told_when_local_interest_begins_and_ends)
+          plugins_are_told_when_local_interest_begins_and_ends,
+          a_message_that_is_accepted_without_its_grant_is_kept_once,
+          a_delivered_message_stays_if_another_one_is_accepted_after_it)
