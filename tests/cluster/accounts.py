@@ -7,7 +7,7 @@ import subprocess
 from lib.accounts import ADMINISTRATIVE, BAD_PASSWORD, BANNED, LET_IN, NOT_AUTHORIZED, add, change, try_login, users
 from lib.control import ask, start_vibemqctl, vibemqctl
 from lib.pair import Secured
-from lib.tap import run, test
+from lib.tap import PATIENCE, run, test
 from lib.users import login, roles, write, write_users
 from lib.wait import wait_until
 
@@ -132,7 +132,7 @@ def nothing_is_sent_over_links_that_are_not_encrypted(cluster):
 def the_status_says_when_password_or_acl_files_differ(cluster):
     def get_warnings():
         with start_vibemqctl(cluster[1], "status", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-            return process.communicate(timeout=200)[1]
+            return process.communicate(timeout=200 * PATIENCE)[1]
 
     assert "different" not in get_warnings()
     write_users(cluster[2], "ann", "bob")

@@ -7,7 +7,7 @@ import http.client
 from lib.cluster import await_whole, drain
 from lib.control import Operator, ask, vibemqctl, with_control
 from lib.pair import Secured
-from lib.tap import config, run, test, within
+from lib.tap import PATIENCE, config, run, test, within
 from lib.users import login, write
 from lib.wait import wait_until
 from lib.web import TOKEN
@@ -57,7 +57,7 @@ def a_request_that_all_nodes_refuse_is_a_bad_one_over_http_and_in_the_log(cluste
     node = cluster.nodes[0]
 
     def post(command):
-        connection = http.client.HTTPConnection(node.logged(r"http://([\d.]+:\d+)").group(1), timeout=60)
+        connection = http.client.HTTPConnection(node.logged(r"http://([\d.]+:\d+)").group(1), timeout=60 * PATIENCE)
         with contextlib.closing(connection):
             connection.request("POST", "/api/" + command, headers={"Authorization": "Bearer " + TOKEN})
             return connection.getresponse().status

@@ -6,14 +6,15 @@ import subprocess
 
 from lib import tiny
 from lib.daemon import BUILD, Daemon
+from lib.tap import PATIENCE
 
 PROGRAM = os.path.join(BUILD, "vibemq-journal")
 
 
 def run_program(command, folder, lines="", status=0):
     """Returns what vibemq-journal has printed: with status 0 on its standard output, else the messages."""
-    done = subprocess.run([PROGRAM, command, folder], input=lines, capture_output=True, text=True, timeout=60,
-                          check=False)
+    done = subprocess.run([PROGRAM, command, folder], input=lines, capture_output=True, text=True,
+                          timeout=60 * PATIENCE, check=False)
     assert done.returncode == status, (command, done)
     return done.stderr if status else done.stdout
 

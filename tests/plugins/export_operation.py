@@ -9,7 +9,7 @@ from lib import packet as p, tiny
 from lib.cluster import free_port
 from lib.control import ask, vibemqctl
 from lib.exports import Exporter, Hook, write_file
-from lib.tap import run, test, within
+from lib.tap import PATIENCE, run, test, within
 from lib.wait import wait_until
 
 
@@ -200,7 +200,7 @@ def a_mistake_is_named_with_its_place_and_without_the_password(hook):
         broker = Exporter(**options)
         done = subprocess.run([broker.binary, "-c", broker.write_settings()],
                               env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir),
-                              capture_output=True, text=True, timeout=60)
+                              capture_output=True, text=True, timeout=60 * PATIENCE)
         broker.close()
         assert done.returncode != 0 and "vibemqd.yaml:" in done.stderr, done.stderr
         assert words in done.stderr and "hunter2" not in done.stderr, done.stderr

@@ -12,7 +12,7 @@ import subprocess
 
 from lib import daemon
 from lib.daemon import Daemon
-from lib.tap import config, run, test
+from lib.tap import PATIENCE, config, run, test
 from lib.tiny import await_said, path, plugins, said, section
 from lib.wait import wait_until
 
@@ -35,7 +35,7 @@ class Refused(Daemon):
     def refuses(self, *words):
         """Started or only checked, it logs this text, and its exit status is that of a wrong configuration."""
         checked = subprocess.run([os.path.join(daemon.BUILD, "vibemqd"), "--check-config", "-c", self.write_settings()],
-                                 capture_output=True, text=True, timeout=60, check=False)
+                                 capture_output=True, text=True, timeout=60 * PATIENCE, check=False)
         assert checked.returncode == EX_CONFIG, checked
         for said_so in (checked.stderr, self.ends(EX_CONFIG)):
             for word in words:

@@ -13,7 +13,7 @@ import yaml
 from lib import cluster
 from lib.daemon import Daemon, shadow
 from lib.secure import Authority
-from lib.tap import run
+from lib.tap import PATIENCE, run
 from lib.wait import wait_until
 from released.releases import SOURCE, for_releases, path, unpack
 
@@ -107,7 +107,7 @@ def the_configurations_that_came_with_it_are_valid(authority, release):
         done = subprocess.run([Daemon.binary, "--check-config", *(["--user", "root"] if os.getuid() == 0 else []),
                                "-c", write(authority.path("etc/vibemqd.yaml"), text)],
                               env=dict(os.environ, VMQ_PLUGIN_DIR=Daemon.plugin_dir, STATE_DIRECTORY=authority.dir),
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=60 * PATIENCE, check=False)
         assert done.returncode == 0, (text, done.stderr)
 
 

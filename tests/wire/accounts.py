@@ -10,7 +10,7 @@ from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.daemon import Daemon
 from lib.layers import certified, conversation, tls
 from lib.secure import Authority
-from lib.tap import run, test
+from lib.tap import PATIENCE, run, test
 from lib.users import HASH, Guarded, login, roles, write_users
 from lib.wait import wait_until
 
@@ -22,7 +22,7 @@ def for_test(_):
 def type_password(broker, text, *words):
     with start_vibemqctl(broker, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                          stderr=subprocess.STDOUT) as process:
-        output = process.communicate(text, timeout=200)[0]
+        output = process.communicate(text, timeout=200 * PATIENCE)[0]
     return process.returncode, output
 
 

@@ -8,7 +8,7 @@ import tempfile
 from lib import foreign_services as foreign, packet as p
 from lib.daemon import Daemon
 from lib.foreign_services import ForeignService
-from lib.tap import run, test
+from lib.tap import PATIENCE, run, test
 
 ODD = "a\"b\\c&topic=open/x %41\u00fc"      # it must stay text in JSON and in forms
 DENIED = 0x87
@@ -165,7 +165,8 @@ def wrong_options_are_refused_without_showing_a_secret():
             source = {"http": dict(options, url="http://localhost/")}
             broker.settings["plugins"] = [{"name": "auth", "sources": [source]}]
             done = subprocess.run([broker.binary, "-c", broker.write_settings()], capture_output=True, text=True,
-                                  env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir), timeout=60, check=False)
+                                  env=dict(os.environ, VMQ_PLUGIN_DIR=broker.plugin_dir), timeout=60 * PATIENCE,
+                                  check=False)
             assert done.returncode == 78 and complaint in done.stderr and "hush" not in done.stderr, (options, done)
     finally:
         broker.close()

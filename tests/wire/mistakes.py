@@ -13,7 +13,7 @@ import tempfile
 
 from lib import tiny
 from lib.daemon import BUILD, Daemon, share_plugin
-from lib.tap import run, skip, test
+from lib.tap import PATIENCE, run, skip, test
 from lib.wait import wait_until
 
 EX_CONFIG = 78
@@ -54,8 +54,8 @@ class Broker:
     def run(self, text, *arguments):
         """Returns the exit status and the last line of output."""
         self.write("v.yaml", text.replace("HERE", self.folder.name))
-        done = subprocess.run([os.path.join(BUILD, "vibemqd"), "-c", self.config, *arguments], text=True, timeout=60,
-                              env=dict(os.environ, VMQ_PLUGIN_DIR=self.plugin_dir), check=False,
+        done = subprocess.run([os.path.join(BUILD, "vibemqd"), "-c", self.config, *arguments], text=True,
+                              env=dict(os.environ, VMQ_PLUGIN_DIR=self.plugin_dir), timeout=60 * PATIENCE, check=False,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.output = done.stdout.replace(self.folder.name + "/", "")
         return done.returncode, self.output.splitlines()[-1]
