@@ -46,7 +46,7 @@ typedef void (*VmqInvokeFunc)(void *data);
  * order in which they were made. If the broker ends before that, drop(data) is called instead,
  * unless `drop` is NULL.
  *
- * Threads: any.
+ * Threads: any. While the broker ends, only calls from control are sure not to run during exit().
  */
 VMQ_EXPORT void     vmq_invoke(unsigned worker, VmqInvokeFunc func, void *data, VmqInvokeFunc drop);
 VMQ_EXPORT unsigned vmq_workers(void);       /* the number of workers */

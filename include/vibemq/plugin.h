@@ -10,7 +10,7 @@
  * plugin has returned.
  *
  * exit() frees the state. By then no hook is running or will be called, and all calls that were
- * given to vmq_invoke() and vmq_offload() are done, except a job that begins while the broker ends
+ * given to vmq_invoke() and vmq_offload() are done, except some that begin while the broker ends
  * (loop.h). Plugins are ended in the reverse order of their start. A plugin is not unloaded while
  * the broker runs.
  *

@@ -39,6 +39,7 @@
 #include "plugin/plugin.h"
 #include "route/cache.h"
 #include "route/router.h"
+#include "run/barrier.h"
 #include "run/offload.h"
 #include "run/worker.h"
 #include "segment/shelf.h"
@@ -711,6 +712,7 @@ tear_down(void)
 		vmq_retire(NULL, on_hooks_idle);
 		while (!broker.hooks_are_idle)
 			workers_run();
+		barrier_await_workers(); /* timers and calls of those turns may have made more */
 		journal_close();
 		round_stop();
 		sinks_end_restore();

@@ -1,6 +1,7 @@
 # src/run: threads, event loops and timers; does not know MQTT; only here are threads and locks used
 noinst_LTLIBRARIES += librun.la
-librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/brlock.c src/run/brlock.h src/run/lock.h \
+librun_la_SOURCES = src/run/agenda.c src/run/agenda.h src/run/barrier.c src/run/barrier.h \
+	src/run/brlock.c src/run/brlock.h src/run/lock.h \
 	src/run/commit.c src/run/commit.h src/run/delay_budget.c src/run/delay_budget.h \
 	src/run/loop.c src/run/mailbox.c src/run/mailbox.h src/run/offload.c src/run/offload.h \
 	src/run/slots.c src/run/slots.h src/run/tally.c src/run/tally.h \

@@ -36,11 +36,31 @@ on_last_turn(void *state)
 	tiny_say(state, "finished", "everything");
 }
 
+static void on_answer(void *state);
+
+/* Slow enough that it is under way whenever control looks. */
+static void
+on_question(void *state)
+{
+	vmq_invoke(0, on_answer, state, NULL);
+	g_usleep(20000);
+	tiny_say(state, "answered", "again");
+}
+
+static void
+on_answer(void *state)
+{
+	vmq_invoke(vmq_workers() - 1, on_question, state, NULL);
+}
+
+/* With a word, control keeps asking another worker for as long as it has turns. */
 static void
 on_stopping(void *state)
 {
 	for (unsigned i = 1; i < vmq_workers(); i++)
 		vmq_invoke(i, on_last_turn, state, NULL);
+	if (((Tiny *) state)->word != NULL)
+		on_answer(state);
 }
 
 static void *

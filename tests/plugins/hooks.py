@@ -444,6 +444,14 @@ def no_hook_runs_during_exit(broker):
 
 
 @test
+@config(**plugins(section("busy", "a", word="ask")))
+def calls_that_control_makes_while_the_broker_ends_return_before_exit(broker):
+    broker.stop()
+    log = broker.log()
+    assert log.rindex(" answered worker") < log.index("a exit worker"), log[-2000:]
+
+
+@test
 @config(**pair("on_reload", word="old"))
 def on_reload_gets_the_section_of_its_instance(broker):
     for i, plugin in enumerate(broker.settings["plugins"]):
