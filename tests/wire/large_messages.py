@@ -18,6 +18,7 @@ from lib.tap import run, test, within
 from lib.wait import wait_until
 
 PICTURE = 1000000
+BEYOND_ONE_READ = 300000    # a broker that has read everything sees that no PINGREQ waits, and sends no PINGRESP
 
 
 def picture(topic="jobs/a"):
@@ -65,11 +66,11 @@ def a_client_that_waits_keeps_its_connection_through_tls_and_websocket(broker):
     talk.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
     talk.connected("camera", keep_alive=1)
     with closed_gate(broker):
-        talk.send(p.publish(5, "jobs/a", b"1".ljust(150000), 1, 1))
+        talk.send(p.publish(5, "jobs/a", b"1".ljust(BEYOND_ONE_READ), 1, 1))
         await_waiting(broker, "camera")
         for _ in range(4):      # longer than its keep alive allows
             talk.expect(p.PINGRESP, 60)
-        assert counter(broker, "message_payload_bytes") < PICTURE + 150000
+        assert counter(broker, "message_payload_bytes") < PICTURE + BEYOND_ONE_READ
     while (packet := talk.receive(60)).type == p.PINGRESP:
         pass
     assert (packet.type, packet.reason) == (p.PUBACK, 0)
