@@ -3,6 +3,7 @@
 """balancer.py - the haproxy of docs/proxies.md, with other addresses, in front of three nodes"""
 import contextlib
 import csv
+import errno
 import os
 import re
 import shutil
@@ -61,6 +62,12 @@ def await_state(nodes, node, state):
     wait_until(lambda: look() == state, 60, look)
 
 
+def is_refusing(node):
+    """Its port closes a moment after a drain has begun. That resets a connection which the kernel has just accepted."""
+    with socket.socket() as probe:
+        return probe.connect_ex((cluster.address(node.i), PROXIED_PORT)) == errno.ECONNREFUSED
+
+
 def connect(nodes, name, version=5):
     """Returns the client and its node."""
     client = Conversation((cluster.address(10), CLIENT_PORT), version).connected(name, timeout=60)
@@ -76,6 +83,7 @@ def haproxy_leaves_a_drain_to_the_node_and_frees_the_clients_of_a_dead_one():
         at = {node.i: [client for client, where in clients if where is node] for node in nodes.nodes}
         assert all(at.values()), at
         ask(nodes[2], "drain", rate="1")
+        wait_until(lambda: is_refusing(nodes[2]), 60)
         assert all(connect(nodes, "new%d" % i)[1] is not nodes[2] for i in range(3))
         nodes[3].freeze()
         await_state(nodes, nodes[2], "NOLB")
