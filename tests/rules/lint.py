@@ -20,6 +20,10 @@ UNLINTED = "tests/rules/unlinted.txt"
 FOLDERS = (".ci", "contrib", "docs", "etc", "include", "man", "plugins", "src", "tests")
 PACKAGES = "contrib/docker/mosquitto:contrib/mosquitto2vibemq"      # where scripts find theirs
 ANALYZER_STEPS = 20000      # for each function; clang's default takes ten times as long
+# A Node.js that is not Debian's finds Debian's modules only through NODE_PATH.
+ESLINT = ("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix", "--no-eslintrc",
+          "--config=tests/rules/eslintrc.json")
+TSC = ("tsc", "--allowJs", "--checkJs", "--noEmit", "--target", "es2022", "tests/rules/console.d.ts")
 
 
 def all_files():
@@ -38,9 +42,11 @@ def read_unlinted():
 
 @functools.cache
 def language(path):
-    """"c", "python", "shell", "manual" or None."""
+    """"c", "python", "shell", "javascript", "manual" or None."""
     if path.endswith((".c", ".h")):
         return "c"
+    if path.endswith(".js"):
+        return "javascript"
     if re.fullmatch(r"man/.*\.\d", path):
         return "manual"
     with open(os.path.join(TOP, path), "rb") as file:
@@ -86,7 +92,8 @@ def clang_tidy(path, headers):
 
 def checks(new, manuals):
     """Yields the name, the command and the working folder of each check."""
-    c, python, shell = ([path for path in new if language(path) == one] for one in ("c", "python", "shell"))
+    c, python, shell, javascript = ([path for path in new if language(path) == one]
+                                    for one in ("c", "python", "shell", "javascript"))
     headers = [path for path in c if path.endswith(".h")]
     for path in c:
         if path.endswith(".c") or path[:-1] + "c" not in c:     # other headers are checked with their source
@@ -97,6 +104,10 @@ def checks(new, manuals):
         if not path.startswith("tests/"):
             yield "mypy accepts " + path, ["env", "MYPYPATH=" + PACKAGES, "mypy", "--strict", "--cache-dir",
                                            os.path.join(BUILD, "mypy"), path], TOP
+    if javascript:
+        yield "eslint accepts %d files" % len(javascript), [*ESLINT, *javascript], TOP
+    if typed := [path for path in javascript if not path.startswith("tests/")]:
+        yield "tsc accepts %d files" % len(typed), [*TSC, *typed], TOP
     for path in shell:
         yield "shellcheck accepts " + path, ["shellcheck", path], TOP
     for path in manuals:

@@ -9,11 +9,11 @@ const LOGIN_PATIENCE_MS = 120000; /* it may wait for its turn */
 
 /* What the broker has said about the token, and the commands that it has. */
 export const me = {
-	name : '',
-	user : null,
-	has_token : false,
-	rights : [],
-	commands : new Set()
+	name: '',
+	user: null,
+	has_token: false,
+	rights: [],
+	commands: new Set()
 };
 
 export const may = (right) => me.rights.includes(right);
@@ -27,8 +27,7 @@ export const set_token = (token) => token === null ? localStorage.removeItem(STO
 /* A proof of an earlier login lets this browser pass strangers who guess passwords. It stays after signing out. */
 const get_proofs = () => localStorage.getItem(PROOFS)?.split(',') ?? [];
 
-export function add_proof(proof)
-{
+export function add_proof(proof) {
 	if (/^[0-9a-f]{64}$/.test(proof))
 		localStorage.setItem(PROOFS, [...new Set([proof, ...get_proofs()])].slice(0, MAX_PROOFS).join(','));
 }
@@ -45,12 +44,14 @@ const as_bytes = (text) => String.fromCharCode(...new TextEncoder().encode(text)
 /* fetch() refuses a relative path if the address of the page has a user and a password. */
 const BASE = new URL(document.baseURI).username ? location.origin + location.pathname : '';
 
+/** @type {(ms: number) => AbortSignal} The cast is for TypeScript 4.8, which does not know this function. */
+const timeout = (ms) => /** @type {any} */ (AbortSignal).timeout(ms);
+
 /* The field Authorization is left to the browser, which may need it for a proxy. Only nodes before 0.4.0 ask for it. */
-async function request(path, options)
-{
+async function request(path, options) {
 	const bearer = 'Bearer ' + as_bytes(localStorage.getItem(STORED) ?? '');
 	const send_in = (field) => fetch(BASE + path,
-		{signal: AbortSignal.timeout(PATIENCE_MS), ...options, headers: {...options?.headers, [field]: bearer}});
+		{signal: timeout(PATIENCE_MS), ...options, headers: {...options?.headers, [field]: bearer}});
 	const response = await send_in('Vibemq-Authorization');
 	return response.status === 401 && wants_token(response) && has_token() ? send_in('Authorization') : response;
 }
@@ -58,21 +59,16 @@ async function request(path, options)
 const wants_token = (response) => response.headers.get('WWW-Authenticate') === 'Bearer';
 
 /* For login, logout and password. An error may also come from a proxy, or from a node that is too old for them. */
-export async function post(path, values)
-{
+export async function post(path, values) {
 	const response = await request(path, {
-		method : 'POST',
-		body : JSON.stringify(values),
-		signal : AbortSignal.timeout(path === 'logout' ? PATIENCE_MS : LOGIN_PATIENCE_MS),
-		headers : {'Content-Type' : 'application/json', 'Vibemq-Proof' : get_proofs().join(',')}
+		method: 'POST',
+		body: JSON.stringify(values),
+		signal: timeout(path === 'logout' ? PATIENCE_MS : LOGIN_PATIENCE_MS),
+		headers: {'Content-Type': 'application/json', 'Vibemq-Proof': get_proofs().join(',')}
 	});
-	const                  answer =
-		await          response.json().catch(() => ({
-							     error : `the answer has the status ${
-                                                            response.status}, and is not understood`
-                                            }));
-        if (!response.ok || answer.error)
-                throw new Error(sentence(answer.error ?? response.statusText));
+	const answer = await response.json().catch(() => ({error: `the answer has the status ${response.status}, and is not understood`}));
+	if (!response.ok || answer.error)
+		throw new Error(sentence(answer.error ?? response.statusText));
 	return answer;
 }
 
@@ -85,8 +81,7 @@ export function change_password(values) {
 	return answer;
 }
 
-async function send(path, options)
-{
+async function send(path, options) {
 	const token = localStorage.getItem(STORED), response = await request(path, options);
 	if (wants_token(response)) {
 		await renewal;

@@ -13,9 +13,11 @@ export function toast(level, text) {
 		setTimeout(() => element.remove(), TOAST_MS);
 }
 
-/*
+/**
  * run(values) makes the change, and returns the answer, or null if there is nothing to change. done(answer) returns a
  * text about it. The dialog stays open if run() throws.
+ * @param {{title: string, text?: any, fields?: any, action: string, is_harmful?: boolean, run: Function, done: Function,
+ *	then?: Function}} dialog
  */
 export function ask_first({title, text, fields, action, is_harmful, run, done, then}) {
 	async function submit(values) {

@@ -82,7 +82,8 @@ function timeline(answer, {until}, choose) {
 }
 
 export function show({since, kind, text}, signal) {
-	const view = {since: Object.hasOwn(SPANS, since) ? since : '24h', kind, text}, top = h('div.loads'), list = h('div.card.list.events');
+	const view = {since: Object.hasOwn(SPANS, since) ? since : '24h', kind, text, until: undefined};
+	const top = h('div.loads'), list = h('div.card.list.events');
 	function choose(changes) {
 		Object.assign(view, {until: null}, changes);
 		if (!signal.aborted)

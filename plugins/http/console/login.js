@@ -5,14 +5,12 @@ import {ask_first} from './dialogs.js';
 import {h} from './dom.js';
 import {field, form, note} from './parts.js';
 
-export function use_token(token)
-{
+export function use_token(token) {
 	set_token(token);
 	location.reload();
 }
 
-async function log_in(values, element)
-{
+async function log_in(values, element) {
 	const submit = element.querySelector('button');
 	submit.textContent = 'Signing in…';
 	try {
@@ -41,17 +39,12 @@ export const ask_for_password = () => ask_first({title: 'Change your password', 
 
 export const login_card = (problem) => h(
 	'div.card.stack.login', h('h1', 'vibemq'), problem && note('bad', problem),
-	!isSecureContext &&
-		note('warn',
-                     'This connection is not encrypted, so others on the network can read what you enter.'),
+	!isSecureContext && note('warn', 'This connection is not encrypted, so others on the network can read what you enter.'),
 	form('stack.by-password', log_in,
-             field('User', 'user', {required : true, autocomplete : 'username'}),
-             field('Password', 'password',
-                   {type : 'password', required : true, autocomplete : 'current-password'}),
-             h('button.primary', 'Sign in')),
-	form('stack.by-token', ({token}) => use_token(token.trim()), field('Or a token', 'token', {
-		     type : 'password',
-		     required : true,
-		     hint : 'A line of a file that the option token_file or tokens of the plugin http names.'
-	     }),
-             h('button', 'Use the token')));
+		field('User', 'user', {required: true, autocomplete: 'username'}),
+		field('Password', 'password', {type: 'password', required: true, autocomplete: 'current-password'}),
+		h('button.primary', 'Sign in')),
+	form('stack.by-token', ({token}) => use_token(token.trim()),
+		field('Or a token', 'token', {type: 'password', required: true,
+			hint: 'A line of a file that the option token_file or tokens of the plugin http names.'}),
+		h('button', 'Use the token')));

@@ -100,8 +100,7 @@ function show_page() {
 
 /* ---- the token ---- */
 
-function show_login(problem)
-{
+function show_login(problem) {
 	signed_in.abort();
 	page.abort();
 	$('dialog')?.close();
@@ -113,23 +112,19 @@ function show_login(problem)
 		set_token(null);
 }
 
-function on_unauthorized()
-{
+function on_unauthorized() {
 	if (!signed_in.signal.aborted)
-		show_login(has_login() ? 'Your login has ended.'
-		                       : has_token() && 'This token is not valid.');
+		show_login(has_login() ? 'Your login has ended.' : has_token() && 'This token is not valid.');
 }
 
-async function sign_out()
-{
+async function sign_out() {
 	signed_in.abort();
 	try {
 		if (me.user)
 			await post('logout', {});
 		use_token(null);
 	} catch (error) {
-		show_login(`This browser is signed out, but the broker has not confirmed it. ${
-			error.message}`);
+		show_login(`This browser is signed out, but the broker has not confirmed it. ${error.message}`);
 	}
 }
 
@@ -158,12 +153,10 @@ async function start() {
 	}
 	failures.delete(start);
 	patch($('#account'),
-	      h('div', me.has_token && h('b.name', {title: me.user ?? me.name}, me.user ?? me.name),
-	        h('small.soft', may('change') ? 'may change' : 'may only read',
-	          may('payloads') ? '' : ', no payloads')),
-	      h('p', me.user && button('Password', ask_for_password, 'small'),
-	        me.has_token ? button('Sign out', sign_out, 'small')
-	                     : has('user-console') && button('Sign in', () => show_login(), 'small')));
+		h('div', me.has_token && h('b.name', {title: me.user ?? me.name}, me.user ?? me.name),
+			h('small.soft', may('change') ? 'may change' : 'may only read', may('payloads') ? '' : ', no payloads')),
+		h('p', me.user && button('Password', ask_for_password, 'small'),
+			me.has_token ? button('Sign out', sign_out, 'small') : has('user-console') && button('Sign in', () => show_login(), 'small')));
 	$('aside').hidden = false;
 	addEventListener('hashchange', show_page, {signal: signed_in.signal});
 	poll(signed_in.signal, 5000, async () => nodes = (await ask('status')).of('status').sort(by('node')));

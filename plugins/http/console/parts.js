@@ -45,7 +45,12 @@ const PLAIN = {autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false'}
 export const select = (attributes, choices, value) =>
 	h('select', attributes, Object.entries(choices).map(([key, text]) => h('option', {value: key, selected: key === value}, text)));
 
-/* An input with its label. With `choices` it is a list, and with `rows` it has several lines. */
+/**
+ * An input with its label. With `choices` it is a list, and with `rows` it has several lines.
+ * @param {string} label
+ * @param {string} name
+ * @param {{hint?: string, choices?: Record<string, string>, rows?: number, [attribute: string]: any}} options
+ */
 export function field(label, name, {hint, choices, rows, value, ...attributes} = {}) {
 	const input = choices ? select({name, ...attributes}, choices, value) :
 		rows ? h('textarea', {name, rows, ...PLAIN, ...attributes}, value) : h('input', {name, value, ...PLAIN, ...attributes});

@@ -10,6 +10,7 @@ import {explain} from './remedy.js';
 const ORDERS = {size: 'Largest', messages: 'Longest', oldest: 'Oldest', full: 'Fullest'};
 
 /* Only a queue of dead letters has an owner, `of`. */
+/** @param {{queue?: string, of?: string}} line */
 export const queue_title = ({queue, of}) => of ? 'Dead letters of ' + of : queue;
 
 export const queue_link = ({queue, mount_point, of}) => of ? h('a.name', {href: link('letters', {of})}, queue_title({of})) :

@@ -52,6 +52,7 @@ const own = (subject, kind) => subject?.kind === kind && {at: subject.text};
  * The commands that a page can do, by their words. Each gets the subject, if there is one, and the values of its
  * options. "health" is not among them, as a remedy means that of one node.
  */
+/** @type {Map<string, (subject: any, options: Record<string, string>) => any>} */
 const COMMANDS = new Map(Object.entries({
 	'timeline': (subject, {kind}) => on('history', {kind, text: subject?.word}),
 	'queues': (subject, {by}) => subject?.queue ? on('queue', {queue: subject.queue, mount_point: subject.mount_point}) : on('queues', {by}),

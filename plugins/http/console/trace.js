@@ -37,7 +37,7 @@ export function show(values, signal) {
 			.map((line, i, all) => ({at_ms: all[i - 1]?.at_ms ?? Date.now(), ...line})).sort((a, b) => a.at_ms - b.at_ms).slice(-KEPT);
 		for (const line of lines.filter((line) => line.type === 'error'))
 			problems.add(describe(line));
-		timer ??= setTimeout(draw, DRAW_MS);
+		timer = timer ?? setTimeout(draw, DRAW_MS);
 	}
 	async function run(values) {
 		const own = running = new AbortController();

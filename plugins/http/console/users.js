@@ -23,74 +23,46 @@ function chosen_roles(values) {
 
 function ask_to_add(then) {
 	ask_first({
-		title : 'Add a user',
-		action : 'Add',
+		title: 'Add a user',
+		action: 'Add',
 		then,
-		fields : [ field('Name', 'user', {required : true}), password(), roles(), all_topics(false) ],
-		run : (values) =>
-			change('user-add', {user : values.user, password : values.password, roles : chosen_roles(values)}),
-		done : (_, {user}) => `${user} can connect now.`
+		fields: [field('Name', 'user', {required: true}), password(), roles(), all_topics(false)],
+		run: (values) =>
+			change('user-add', {user: values.user, password: values.password, roles: chosen_roles(values)}),
+		done: (_, {user}) => `${user} can connect now.`
 	});
 }
 
 const RIGHTS = {
-	read : 'Read: sign in and look',
-	change : 'Change: also kick, ban, publish and manage users',
-	payloads : 'Payloads: also see the values of messages'
+	read: 'Read: sign in and look',
+	change: 'Change: also kick, ban, publish and manage users',
+	payloads: 'Payloads: also see the values of messages'
 };
 
-function ask_for_rights(user, had, then)
-{
+function ask_for_rights(user, had, then) {
 	ask_first({
-		title : `What may ${user} do in the console?`,
-		text : 'Saving signs this user out everywhere.',
-		action : 'Save',
+		title: `What may ${user} do in the console?`,
+		text: 'Saving signs this user out everywhere.',
+		action: 'Save',
 		then,
-		fields : Object.entries(RIGHTS).map(
-			([ right, label ]) => field(
-				label, right,
-				{type : 'checkbox', checked : had?.split(',').includes(right)})),
-		run : (values) =>
-			change('user-console', {user, rights : Object.keys(values).join(',')}),
-		done : () => `The rights of ${user} were saved.`
+		fields: Object.entries(RIGHTS).map(([right, label]) => field(label, right, {type: 'checkbox', checked: had?.split(',').includes(right)})),
+		run: (values) => change('user-console', {user, rights: Object.keys(values).join(',')}),
+		done: () => `The rights of ${user} were saved.`
 	});
 }
 
-const actions = ({user, roles : had, console : rights, every_topic}, then) =>
-	[button('Password', () => ask_first({
-				    title : `A new password for ${user}`,
-				    action : 'Change',
-				    then,
-				    fields : password(),
-				    run : (values) => change('user-passwd', {user, ...values}),
-				    done : () => `${user} has a new password.`
-			    }),
-		'small'),
-	 button('Roles',
-		() => ask_first({
-			title : `The roles of ${user}`,
-			action : 'Save',
-			then,
-			fields : [ roles(had), every_topic && all_topics(true) ],
-			run : (values) =>
-				tidy(values.roles) === tidy(had) && (!every_topic || values.all_topics)
-					? null
-					: change('user-roles', {user, roles : tidy(values.roles)}),
-			done : (answer) =>
-				`The roles of ${user} ${answer ? 'were saved' : 'are unchanged'}.`
-		}),
-		'small'),
-	 button('Console', () => ask_for_rights(user, rights, then), 'small'),
-	 button('Remove', () => ask_first({
-				  title : `Remove ${user}?`,
-				  text : 'Its clients are disconnected.',
-				  action : 'Remove',
-				  is_harmful : true,
-				  then,
-				  run : () => change('user-remove', {user}),
-				  done : () => `${user} was removed.`
-			  }),
-		'small')];
+const actions = ({user, roles: had, console: rights, every_topic}, then) => [
+	button('Password', () => ask_first({title: `A new password for ${user}`, action: 'Change', then, fields: password(),
+		run: (values) => change('user-passwd', {user, ...values}),
+		done: () => `${user} has a new password.`}), 'small'),
+	button('Roles', () => ask_first({title: `The roles of ${user}`, action: 'Save', then, fields: [roles(had), every_topic && all_topics(true)],
+		run: (values) => tidy(values.roles) === tidy(had) && (!every_topic || values.all_topics) ? null :
+			change('user-roles', {user, roles: tidy(values.roles)}),
+		done: (answer) => `The roles of ${user} ${answer ? 'were saved' : 'are unchanged'}.`}), 'small'),
+	button('Console', () => ask_for_rights(user, rights, then), 'small'),
+	button('Remove', () => ask_first({title: `Remove ${user}?`, text: 'Its clients are disconnected.', action: 'Remove', is_harmful: true, then,
+		run: () => change('user-remove', {user}),
+		done: () => `${user} was removed.`}), 'small')];
 
 export function show(_, signal) {
 	if (!has('user-list'))
@@ -101,47 +73,14 @@ export function show(_, signal) {
 		const answer = await ask('user-list', {user: text && `*${text}*`, after: paging.after, limit: paging.count + 1});
 		const page = paging.cut(answer.of('user'), (line) => line.user);
 		patch(trouble, errors(answer));
-		   patch(list,
-		         table(
-				 [
-                                      {
-						 title : 'User',
-						 kind : 'main',
-						 get : (line) => h('span.name', line.user)
-                                      },
-                                      {
-						 title : 'Roles',
-						 kind : 'text.bare',
-						 get : (line) =>
-                                                      line.every_topic
-								 ? pill('warn', 'may use every topic')
-								 : line.roles &&
-                                                                        line.roles.split(',').map(
-										   (role) => pill(
-											   'accent',
-											   role))
-                                      },
-                                      {
-						 title : 'Console',
-						 kind : 'text',
-						 get : (line) => line.console?.split(',').map(
-							 (right) => pill('idle', right))
-                                      },
-                                      {
-						 title : 'Changed',
-						 kind : 'soft',
-						 get : (line) =>
-							 ago(Date.now() / 1000 - line.changed_s)
-                                      },
-                                      {
-						 title : '',
-						 kind : 'actions',
-						 get : (line) => may('change') && actions(line, update)
-                                      },
-				 ],
-				 page.rows,
-                              text ? `No name contains “${text}”.` : 'No user has been added yet.'),
-                      paging.buttons(page, null, update));
+		patch(list, table([
+			{title: 'User', kind: 'main', get: (line) => h('span.name', line.user)},
+			{title: 'Roles', kind: 'text.bare', get: (line) => line.every_topic ? pill('warn', 'may use every topic') :
+				line.roles && line.roles.split(',').map((role) => pill('accent', role))},
+			{title: 'Console', kind: 'text', get: (line) => line.console?.split(',').map((right) => pill('idle', right))},
+			{title: 'Changed', kind: 'soft', get: (line) => ago(Date.now() / 1000 - line.changed_s)},
+			{title: '', kind: 'actions', get: (line) => may('change') && actions(line, update)},
+		], page.rows, text ? `No name contains “${text}”.` : 'No user has been added yet.'), paging.buttons(page, null, update));
 	});
 	function on_search(typed) {
 		text = typed;
