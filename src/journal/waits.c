@@ -6,6 +6,11 @@
 
 #include <vibemq/journal.h>
 
+/* GCC 14 does not see that journal_wake_waits() takes its local marks out of the ring again. */
+#if __GNUC__ >= 12
+#	pragma GCC diagnostic ignored "-Wdangling-pointer"
+#endif
+
 static _Thread_local JournalWait first; /* a ring of those that wait, without this one */
 static _Thread_local void (*complete_unit)(void); /* NULL: none */
 
