@@ -1,4 +1,4 @@
-# A release for each tag such as v0.4.0. HACKING.md names the variables and the secret.
+# A release for each tag such as v0.5.0. HACKING.md names the variables and the secret.
 name: release
 
 on:
@@ -12,7 +12,20 @@ env:
   VIBEMQ_REGISTRY: ${{ vars.VIBEMQ_REGISTRY }}
 
 jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev publish --check
+
+  test:
+    needs: check
+    uses: ./.github/workflows/test.yml
+
+  # Each architecture also starts its images, and passes a message through them.
   build:
+    needs: check
     strategy:
       matrix:
         include:
@@ -30,7 +43,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -1,10 +1,11 @@
-# The tests of each change; .ci/run does the same.
+# The tests of each change, and of a release.
 name: test
 
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -21,6 +22,9 @@ jobs:
       VMQ_THIRD: ${{ github.sha }} # without git in the container, the checkout has no history
     steps:
       - uses: actions/checkout@v4
-      - run: ./dev test
-      - run: ./dev test rest
-        if: ${{ !cancelled() }}
+      - run: bash .ci/run
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: logs
+          path: build-test/logs

@@ -23,11 +23,12 @@ def release(folder, arch):
     return made
 
 
-def publish(folder, *releases, registry="registry.example.org/team"):
+def publish(folder, *releases, registry="registry.example.org/team", has_buildx=True):
     """Returns the message of a failure, and the commands that were run."""
     calls = pathlib.Path(folder, "calls")
     calls.write_text("")
-    for name, more in (("docker", ""), ("gh", 'shift 8; mkdir "%s/page" && cp "$@" "%s/page"' % (folder, folder))):
+    for name, more in (("docker", "" if has_buildx else '[ "$1" != buildx ]'),
+                       ("gh", 'shift 8; mkdir "%s/page" && cp "$@" "%s/page"' % (folder, folder))):
         pathlib.Path(folder, name).write_text('#!/bin/sh\necho %s "$@" >>%s\n%s\n' % (name, calls, more))
         pathlib.Path(folder, name).chmod(0o755)
     done = subprocess.run([TOP / "dev", "publish", *releases], capture_output=True, text=True, check=False,
@@ -42,12 +43,32 @@ def each_tag_gets_both_architectures_and_the_page_gets_all_files(folder):
     assert error == ""
     for exact, moving in ((VERSION, "latest"), (VERSION + "-mosquitto", "mosquitto")):
         for tag in (exact, moving):
-            assert "docker manifest create --amend {0}:{1} {0}:{2}-amd64 {0}:{2}-arm64".format(
+            assert "docker buildx imagetools create --tag {0}:{1} {0}:{2}-amd64 {0}:{2}-arm64".format(
                 IMAGE, tag, exact) in calls, calls
-            assert "docker manifest push --purge %s:%s" % (IMAGE, tag) in calls
+    assert not any(call.startswith("docker manifest") for call in calls)
     assert calls[-1].startswith("gh release create v%s " % VERSION)
     checked = subprocess.check_output(["sha256sum", "-c", "SHA256SUMS"], cwd=folder + "/page")
     assert len(checked.splitlines()) == len(os.listdir(folder + "/page")) - 1 == 8
+
+
+@test
+def a_docker_without_buildx_joins_the_architectures_itself(folder):
+    error, calls = publish(folder, release(folder, "amd64"), release(folder, "arm64"), has_buildx=False)
+    assert error == ""
+    for exact, moving in ((VERSION, "latest"), (VERSION + "-mosquitto", "mosquitto")):
+        for tag in (exact, moving):
+            assert "docker manifest create --amend {0}:{1} {0}:{2}-amd64 {0}:{2}-arm64".format(
+                IMAGE, tag, exact) in calls, calls
+            assert "docker manifest push --purge %s:%s" % (IMAGE, tag) in calls
+
+
+@test
+def the_registry_can_be_checked_before_anything_is_built(folder):
+    for good in "registry.example.org/a/b_c/", "localhost:5000", "[::1]:5000/team", "my_team":
+        assert publish(folder, "--check", registry=good) == ("", []), good
+    for bad in "", "https://registry.example.org", "registry.example.org/Team", "example.org/team ", "a/b:latest":
+        error, calls = publish(folder, "--check", registry=bad)
+        assert "VIBEMQ_REGISTRY" in error and calls == [], bad
 
 
 @test
