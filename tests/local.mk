@@ -1,6 +1,6 @@
 # tests: tests of the whole daemon, and modules that tests share. One file on each line avoids merge conflicts.
 EXTRA_DIST += tests/bench/fanout.py
-EXTRA_DIST += tests/cross/root.sh
+EXTRA_DIST += tests/cross/root.sh tests/cross/container.sh
 EXTRA_DIST += tests/interop/chitchat-peer/Cargo.lock
 EXTRA_DIST += tests/interop/chitchat-peer/Cargo.toml
 EXTRA_DIST += tests/interop/chitchat-peer/src/main.rs
@@ -19,7 +19,7 @@ EXTRA_DIST += tests/lib/dns.py
 EXTRA_DIST += tests/lib/fake_peer.py
 EXTRA_DIST += tests/lib/faults.py
 EXTRA_DIST += tests/lib/idle.py
-EXTRA_DIST += tests/lib/layers.py
+EXTRA_DIST += tests/lib/layers.py tests/lib/machine.py
 EXTRA_DIST += tests/lib/mosquitto.py
 EXTRA_DIST += tests/lib/journal.py
 EXTRA_DIST += tests/lib/managed.py
@@ -52,7 +52,7 @@ EXTRA_DIST += tests/model/scripts/qos-0-keeps-its-order.script
 EXTRA_DIST += tests/model/scripts/shared-member-comes-and-goes.script
 EXTRA_DIST += tests/model/scripts/two-full-queues.script
 EXTRA_DIST += tests/model/shrink.py
-EXTRA_DIST += tests/rules/lint.py
+EXTRA_DIST += tests/rules/lint.py tests/rules/eslintrc.json tests/rules/console.d.ts
 EXTRA_DIST += tests/rules/circles.txt tests/rules/unlinted.txt
 EXTRA_DIST += tests/runner/choice.py
 EXTRA_DIST += tests/runner/jobs.py

@@ -1,4 +1,4 @@
-# All tests in all builds. A flaky test fails.
+# All tests in all builds, where a flaky test fails; the two commands on Debian 13; the images; the fuzz targets.
 name: nightly
 
 on:
@@ -16,6 +16,55 @@ jobs:
     container:
       image: debian:12
       options: --privileged --init --tmpfs /dev/shm:exec,size=4g
+    env:
+      VMQ_CI: 1
     steps:
       - uses: actions/checkout@v4
       - run: ./dev test all
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: logs-all
+          path: build-test/logs
+
+  container:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev container
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: logs-container
+          path: build-container/logs
+
+  compose:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo ./dev compose 2>&1 | tee compose.log
+        shell: bash # with pipefail
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: logs-compose
+          path: compose.log
+
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container: debian:12
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./dev fuzz
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with:
+          name: inputs-fuzz
+          path: |
+            build-fuzz/crash-*
+            build-fuzz/leak-*
+            build-fuzz/oom-*
+            build-fuzz/timeout-*

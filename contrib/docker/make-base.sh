@@ -1,13 +1,14 @@
 #!/bin/sh
 # make-base.sh - builds the base image of the Dockerfile where Docker cannot download it
 #
-# usage: make-base.sh [MIRROR]
+# usage: make-base.sh [MIRROR [IMAGE]]
 #
 # The image gets the name that the Dockerfile asks for, so that Docker does not look for it in a registry.
+# IMAGE names another release of Debian, such as debian:trixie-slim.
 # This needs debootstrap, which has to run as root.
 set -eu
 
-image=$(sed -n 's/^FROM \([^ ]*\).*/\1/p' "$(dirname "$0")/Dockerfile" | head -n 1)
+image=${2:-$(sed -n 's/^FROM \([^ ]*\).*/\1/p' "$(dirname "$0")/Dockerfile" | head -n 1)}
 suite=${image#debian:}
 suite=${suite%-slim}
 mirror=${1:-http://deb.debian.org/debian}

@@ -19,6 +19,7 @@ from brokers import Durable, Floor
 from confine import SCHED_DEADLINE, confine
 from lib.cluster import Cluster
 from lib.daemon import BUILD, Daemon
+from lib.machine import NO_SCHEDULER
 from lib.secure import Authority
 from lib.tap import PATIENCE, figure, run, skip, test, within
 from lib.wait import TooLate, with_enough_time
@@ -249,7 +250,7 @@ def workers_can_be_limited_to_a_share_of_a_core():
         try:
             confine(pid, 0.05)
         except PermissionError:
-            skip("not allowed to choose a scheduler")
+            skip(NO_SCHEDULER)
         threads = os.listdir("/proc/%d/task" % pid)
         assert len(threads) >= 2 and all(os.sched_getscheduler(int(t)) & 7 == SCHED_DEADLINE for t in threads), threads
         run_small(daemon, "pairs", "-P", "10", "-q", "1")

@@ -117,7 +117,7 @@ class Client:
 
     def make(self, clean):
         how = {"protocol": mqtt.MQTTv5} if self.version == 5 else {"clean_session": clean}
-        library = mqtt.Client(self.name, transport="tcp" if self.url.scheme == "tcp" else "websockets", **how)
+        library = mqtt.Client(client_id=self.name, transport="tcp" if self.url.scheme == "tcp" else "websockets", **how)
         if self.url.path:
             library.ws_set_options(self.url.path)
         if self.url.scheme == "wss":

@@ -3,11 +3,11 @@
 
 Addresses are soon used again where replicas are started and stopped, while a dead node is remembered for a day.
 """
-import os
 import socket
 
 from lib.cluster import Node, address, await_interest, await_mesh, for_test, free_port, peer_address
-from lib.tap import config, run, skip, test
+from lib.machine import need_ipv6
+from lib.tap import config, run, test
 from lib.wait import wait_until
 
 
@@ -41,8 +41,7 @@ def a_node_with_the_address_of_a_dead_one_is_not_mistaken_for_it(nodes):
 @test
 @config(n=1)
 def a_node_at_the_ipv6_wildcard_meets_those_of_ipv4(nodes):
-    if not os.path.exists("/proc/net/if_inet6"):
-        skip("no IPv6 here")
+    need_ipv6()
     gossip, peer = free_port(socket.SOCK_DGRAM), free_port(socket.SOCK_STREAM)
     both = add(nodes, 2, gossip_addr="[::]:%d" % gossip, gossip_advertise_addr="%s:%d" % (address(2), gossip),
                peer_addr="[::]:%d" % peer, peer_advertise_addr="%s:%d" % (address(2), peer))

@@ -12,6 +12,7 @@ import subprocess
 from lib import cluster, dns, packet as p
 from lib.daemon import BUILD, die_with_parent
 from lib.dead_nodes import Nodes, find_session, leave_session, publish, take
+from lib.machine import need_namespaces
 from lib.tap import config, run, skip, test, within
 from lib.wait import wait_until
 
@@ -67,7 +68,8 @@ def can_cut_off(node):
 
 
 def for_test(one):
-    if not dns.is_in_namespace() or not is_root():
+    need_namespaces()
+    if not is_root():
         skip("only root can run a node as another user in a network namespace")
     nodes = Nodes(**{"on_disk": True, "takeover_after": "6s", "first": {"takeover_after": "6s"}, **one.config})
     reach_build_tree(nodes[1])

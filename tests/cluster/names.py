@@ -8,6 +8,7 @@ import subprocess
 
 from lib import dns
 from lib.cluster import Node, address, await_mesh, GOSSIP_PORT
+from lib.machine import NO_NAMESPACES
 from lib.tap import run, skip, test
 from lib.wait import wait_until
 
@@ -27,7 +28,7 @@ class Names:
 
     def __enter__(self):
         if not dns.is_in_namespace():
-            skip("no namespace can be made here: it takes root, or user namespaces")
+            skip(NO_NAMESPACES)
         self.dns.__enter__()
         return self
 

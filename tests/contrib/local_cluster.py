@@ -12,6 +12,7 @@ import tempfile
 import urllib.request
 
 from lib.daemon import BUILD, TROUBLE
+from lib.machine import has_namespaces, need_namespaces, unshare
 from lib.tap import PATIENCE, run, test, within
 from lib.wait import wait_until
 
@@ -21,6 +22,7 @@ SCRIPT = os.path.join(os.environ["VMQ_TOP_SRCDIR"], "contrib", "local-cluster", 
 @contextlib.contextmanager
 def a_checkout(_):
     """A folder whose ./dev builds nothing."""
+    need_namespaces()
     with tempfile.TemporaryDirectory(prefix="vibemq-") as top:
         os.mkdir(os.path.join(top, "build"))
         for name in ("vibemqd", "vibemqctl", ".libs"):
@@ -98,8 +100,8 @@ def a_port_that_is_in_use_is_named(top):
     assert "not running" in shell(top, "./dev cluster kill 1", 1)
 
 
-if "VMQ_OWN_NETWORK" not in os.environ and "--list" not in sys.argv:
+if "VMQ_OWN_NETWORK" not in os.environ and "--list" not in sys.argv and has_namespaces():
     os.environ["VMQ_OWN_NETWORK"] = "1"
-    os.execvp("unshare", ["unshare", "--net", *["--map-root-user"] * (os.geteuid() != 0), "sh", "-c",
-                          'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv])
+    os.execvp("unshare", [*unshare("--net"), "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
+                          sys.executable, *sys.argv])
 run(given=a_checkout)

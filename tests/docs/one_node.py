@@ -21,6 +21,7 @@ from lib.daemon import BUILD
 from lib.dns import in_namespace, is_in_namespace
 from lib.exports import Server
 from lib.guide import PACKAGE, PASSWORD, TOP, Reader
+from lib.machine import NO_NAMESPACES
 from lib.tap import diagnose, run, skip, test, within
 
 LAN = "192.0.2.1"       # an address of the namespace that does not count as loopback
@@ -144,8 +145,10 @@ class MosquittoMachine(Machine):
 
 @contextlib.contextmanager
 def fresh(kind):
-    if os.geteuid() != 0 or not is_in_namespace():
-        skip("needs root, and namespaces")
+    if os.geteuid() != 0:
+        skip("needs root")
+    if not is_in_namespace():
+        skip(NO_NAMESPACES)
     with contextlib.ExitStack() as stack:
         def mount(target, *how):
             os.makedirs(target, exist_ok=True)

@@ -6,11 +6,16 @@ import pathlib
 import subprocess
 
 from lib.daemon import Daemon, die_with_parent
+from lib.machine import need_namespaces
+from lib.tap import skip
 
 
 @contextlib.contextmanager
 def mounted(broker, folder, size):
     """The broker sees a new file system there. Yields the path at which the test sees it."""
+    if os.geteuid() != 0:
+        skip("only root can mount a small disk")
+    need_namespaces()
     os.makedirs(folder, exist_ok=True)
     command = "mount -t tmpfs -o size=%s,mode=755 none %s && echo mounted && exec cat" % (size, folder)
     with subprocess.Popen(["unshare", "--mount", "sh", "-c", command], stdin=subprocess.PIPE, stdout=subprocess.PIPE,

@@ -16,6 +16,8 @@ import sys
 import tempfile
 import threading
 
+from lib.machine import has_namespaces, unshare
+
 MARK = "VMQ_IN_NAMESPACE"
 A, AAAA = 1, 28
 NOERROR, NXDOMAIN = 0, 3
@@ -28,13 +30,9 @@ def is_in_namespace():
 
 def in_namespace():
     """Returns outside of a namespace only if none can be created."""
-    if is_in_namespace():
+    if is_in_namespace() or not has_namespaces():
         return
-    how = ["unshare", "--mount", "--net"] + ([] if os.geteuid() == 0 else ["--map-root-user"])
-    try:
-        subprocess.run(how + ["true"], check=True, stderr=subprocess.DEVNULL)
-    except (OSError, subprocess.CalledProcessError):
-        return
+    how = unshare("--mount", "--net")
     os.environ[MARK] = "1"
     os.execvp(how[0], how + [sys.executable] + sys.argv)
 

@@ -14,6 +14,8 @@ import tempfile
 
 from lib.tap import skip
 
+CA_USAGE = "keyUsage=critical,keyCertSign,cRLSign"      # Python 3.13 trusts no authority without it
+
 
 class Authority:
     """Certificates in a temporary folder, all signed by ca.pem. Another authority may have signed that one."""
@@ -24,10 +26,10 @@ class Authority:
         self.dir = tempfile.mkdtemp(prefix="vibemq-ca-")
         if above:
             self.run("req", "-new", *self.new_key("ca"), "-subj", "/CN=authority below", "-out", self.path("request"))
-            above.sign(self.path("request"), self.path("ca.pem"), "basicConstraints=CA:TRUE")
+            above.sign(self.path("request"), self.path("ca.pem"), "basicConstraints=critical,CA:TRUE\n" + CA_USAGE)
         else:
             self.run("req", "-x509", *self.new_key("ca"), "-subj", "/CN=test authority", "-days", "2",
-                     "-out", self.path("ca.pem"))
+                     "-addext", CA_USAGE, "-out", self.path("ca.pem"))
 
     def __enter__(self):
         return self

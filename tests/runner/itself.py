@@ -10,13 +10,14 @@ import signal
 import subprocess
 import sys
 import tempfile
+from unittest import mock
 
-from lib import idle
+from lib import idle, machine
 from lib.daemon import BUILD
 from lib.tap import run, test, within
 from lib.wait import wait_until
 from runner import choice
-from runner.jobs import Program
+from runner.jobs import Program, Step
 from runner.results import Report
 from runner.schedule import Schedule
 
@@ -60,6 +61,40 @@ def a_listed_skip_is_allowed_only_where_the_list_says(folder):
     lines = ("1..2", "ok 1 - a", "ok 2 - b # SKIP a sanitizer must be loaded first")
     assert printing(folder, *lines, kind="asan")[:2] == (True, "1 passed, 0 failed, 1 skipped")
     assert not printing(folder, *lines)[0]
+
+
+@test
+def what_the_machine_cannot_run_is_named_in_the_summary_and_fails_only_in_ci(folder):
+    for reason in machine.NO_IPV6, machine.NO_NAMESPACES:
+        lines = ("1..2", "ok 1 - a", "ok 2 - b # SKIP " + reason)
+        with mock.patch.dict(os.environ, VMQ_CI=""):
+            is_green, _, printed = printing(folder, *lines)
+            assert is_green and "\nskipped 1: %s\n" % reason in printed, printed
+        with mock.patch.dict(os.environ, VMQ_CI="1"):
+            assert printing(folder, *lines)[:2] == (False, "1 passed, 1 failed, 0 skipped")
+
+
+def building(folder, script):
+    """Runs a step. Returns what the runner has printed to a file, which the script can read as `output`."""
+    output = pathlib.Path(folder, "output")
+    with output.open("w") as file, contextlib.redirect_stdout(file):
+        report, schedule = Report(os.path.join(folder, "logs")), Schedule()
+        schedule.add(Step(report, "release", "build", ["sh", "-c", script], folder, os.environ, lambda _: None))
+        schedule.run(report.say_progress, 0)
+        report.finish()
+    return output.read_text()
+
+
+@test
+def progress_reaches_a_file_while_a_step_runs(folder):
+    printed = building(folder, "echo '  CC   one.o'; until grep -q one.o output; do sleep 0.1; done")
+    assert "0 tests so far, 0 failures; 1 programs are left; now build CC one.o\n" in printed, printed
+
+
+@test
+def the_summary_has_an_error_of_the_compiler_that_much_output_has_followed(folder):
+    printed = building(folder, "echo 'one.c:35:9: error: the cause'; seq 1000; exit 2")
+    assert "one.c:35:9: error: the cause" in printed.partition("s of CPU time")[2], printed
 
 
 @test

@@ -3,6 +3,7 @@
 import functools
 import math
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -13,6 +14,7 @@ from runner.results import REPETITIONS, Result, read_tap
 from runner.schedule import Process, Rank
 
 IN_NAMESPACE = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+ERROR = re.compile(r"\berror: |undefined reference")
 
 
 @functools.cache
@@ -38,10 +40,16 @@ class Step:
     def spare_seconds(self):
         return 0
 
+    def activity(self):
+        last_line = self.processes[0].output().strip().rpartition("\n")[2]
+        return " ".join([self.name, *last_line.split()])[:80]
+
     def results(self):
+        """make goes on after an error, so the first errors may be far from the end of its output."""
         process, = self.processes
-        tail = "".join(process.output().splitlines(True)[-60:])
-        return [Result(self.name, "failed" if process.status else "passed", "", tail)]
+        lines = process.output().splitlines()
+        text = "\n".join(lines[-60:] + list(filter(ERROR.search, lines))[:10])
+        return [Result(self.name, "failed" if process.status else "passed", "", text)]
 
     def finish(self):
         results = self.results()
@@ -80,6 +88,9 @@ class Program(Step):
         each = sum(process.seconds for process in self.processes) / claimed
         return (total - claimed) * each / max(sum(process.status is None for process in self.processes), 1)
 
+    def activity(self):
+        return self.name
+
     def results(self):
         shutil.rmtree(self.claims)
         return read_tap([(process.output(), process.status) for process in self.processes])
@@ -98,6 +109,9 @@ class Repetition:
         log = "%s.repeated/%s-%d.log" % (self.program.report.log_path(self.program), number, len(self.processes))
         self.processes.append(Process(command + ["--only=" + number], folder, environment, log))
         return self.processes[-1]
+
+    def activity(self):
+        return "repeating a test of " + self.program.name
 
     def has_passed(self, process):
         results = read_tap([(process.output(), process.status)])

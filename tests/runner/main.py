@@ -144,7 +144,7 @@ def main():
                                                      "--continue" in sys.argv))
     run.next_part()
     try:
-        run.schedule.run()
+        run.schedule.run(run.report.say_progress)
     except KeyboardInterrupt:
         run.report.write_times()
         return 130

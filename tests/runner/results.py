@@ -7,6 +7,7 @@ import re
 import shutil
 import time
 
+from lib import machine
 from lib.faults import REPORT
 
 # outcome: "passed", "failed" or "skipped"; reason: of a skip; text: what the test has printed
@@ -21,8 +22,9 @@ ALLOWED_SKIPS = (
     # The crate chitchat and a cargo for it are not in Debian 12. Traffic that was recorded from it is tested anyway.
     (r"cargo is not installed|cargo \S+ or later is needed|crates cannot be fetched", lambda kind: True),
     # ./dev test does not make itself root. CI is root.
-    (r"only root |needs root|it takes root|needs a mount namespace|not allowed to choose a scheduler",
-     lambda kind: os.geteuid() != 0),
+    (r"only root |needs root|needs a mount namespace", lambda kind: os.geteuid() != 0 and not is_ci()),
+    # A user's machine may lack what CI must have.
+    ("|".join(machine.REASONS), lambda kind: not is_ci()),
     # A sanitizer has clocks of its own, and must be the first library. The release build runs these tests.
     (r"a sanitizer must be loaded first", lambda kind: kind in ("asan", "tsan")),
     # Its shadow memory exceeds any limit on the address space. The release build runs these tests, too.
@@ -36,6 +38,10 @@ ALLOWED_SKIPS = (
 MOST_PRINTED = 16000    # characters of a failure; its log has the rest
 MOST_REPEATED, REPEATED_LINES = 4, 60   # failures whose last lines end the output; lines of all of them
 RESULT = re.compile(r"(not ok|ok) (\d+)(?: -)? ?(.*?)(?: *# *(SKIP|TODO|REPEATABLE)\S* *(.*))?$", re.I)
+
+
+def is_ci():
+    return bool(os.environ.get("VMQ_CI"))
 
 
 def is_final(result):
@@ -79,8 +85,10 @@ def judge_skip(result, kind):
     if result.outcome != "skipped" or any(re.search(pattern, result.reason) and where(kind)
                                           for pattern, where in ALLOWED_SKIPS):
         return result
-    return result._replace(outcome="failed", text="It was skipped: %s\nInstall what it needs in ./dev, or give the "
-                           "reason in ALLOWED_SKIPS of tests/runner/results.py." % result.reason)
+    remedy = "Install what it needs in ./dev, or give the reason in ALLOWED_SKIPS of tests/runner/results.py."
+    if is_ci():
+        remedy += "\nWith VMQ_CI, the tests need root, namespaces and IPv6."
+    return result._replace(outcome="failed", text="It was skipped: %s\n%s" % (result.reason, remedy))
 
 
 def title(job, result):
@@ -129,6 +137,11 @@ class Report:
 
     def say(self, text):
         print("%6s %s" % (self.clock(), text), flush=True)
+
+    def say_progress(self, running, n_waiting):
+        total = sum(self.counts.values(), collections.Counter())
+        self.say("%d tests so far, %d failures; %d programs are left; now %s" % (
+            total.total(), total["failed"], len(running) + n_waiting, running[0].activity()))
 
     def add(self, job, results):
         """Returns the failures that must be repeated. They count when add_repeated() is called."""

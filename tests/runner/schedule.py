@@ -18,6 +18,7 @@ FEWEST, MOST = 2 * CORES, 40 * CORES    # processes; the fewest run however busy
 RUNNABLE = 2.5 * CORES                  # threads; with more of them nothing is gained, and tests are late
 SPARE_KIB = 1 << 20
 TICK_S = 0.04
+PROGRESS_S = 20
 LIMIT_S = 45 * 60                       # for a process that hangs; tests have shorter timeouts of their own
 
 
@@ -103,7 +104,9 @@ class Schedule:
                 for following in job.finish():
                     self.add(following)
 
-    def run(self):
+    def run(self, on_progress=None, every_s=PROGRESS_S):
+        """`on_progress` gets the running jobs, the oldest first, and the number of those that wait."""
+        shown = time.monotonic()
         try:
             while self.waiting or self.running:
                 job = self.has_room() and self.next_job()
@@ -111,6 +114,9 @@ class Schedule:
                     self.running[job.start()] = job
                 time.sleep(TICK_S)
                 self.reap()
+                if on_progress and self.running and time.monotonic() - shown >= every_s:
+                    shown = time.monotonic()
+                    on_progress(list(dict.fromkeys(self.running.values())), len(self.waiting))
         finally:
             for process in self.running:
                 process.end()

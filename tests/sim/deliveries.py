@@ -2,6 +2,7 @@
 """deliveries.py - simulated clusters of whole brokers keep their promises to clients; see README.md"""
 import os
 
+from lib.machine import NO_FIXED_ADDRESSES
 from lib.tap import figure, run, skip, test, within
 from sim.clients import Client, SlowClient
 from sim.ledger import TRANSIT, Ledger, Outage, Subscription
@@ -61,7 +62,7 @@ def messages_are_missed_if_suback_does_not_wait():
 @patiently
 def a_seed_replays_its_story():
     if not fix_addresses():
-        skip("the system does not allow fixed addresses")
+        skip(NO_FIXED_ADDRESSES)
     first, second = (play(SEED, ["restart"]).world.notes for _ in range(2))
     for one, other in zip(first, second, strict=True):
         assert one == other, (one, other)

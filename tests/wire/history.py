@@ -13,7 +13,7 @@ from lib.clock import set_clock, with_clock
 from lib.control import ask, start_vibemqctl, vibemqctl, with_control
 from lib.disks import fill, mounted
 from lib.history import await_events, await_saved, events, file_of, history_line, write_history
-from lib.tap import run, skip, test
+from lib.tap import run, test
 from lib.users import LASTING, PASSWORD
 from lib.wait import wait_until
 from lib.web import Broker, call
@@ -170,8 +170,6 @@ def damage_costs_only_its_lines_and_never_the_start(broker):
 
 @test
 def a_full_disk_keeps_the_old_file_and_prevents_no_start(broker):
-    if os.geteuid() != 0:
-        skip("only root can mount a small disk")
     broker.stop()
     with mounted(broker, broker.folder, "16m") as disk:
         broker.start().stop()

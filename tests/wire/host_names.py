@@ -11,6 +11,7 @@ import subprocess
 from lib import dns
 from lib.control import ask, with_control
 from lib.daemon import Daemon
+from lib.machine import NO_NAMESPACES
 from lib.mqtt import Conversation
 from lib.tap import run, skip, test
 from lib.wait import wait_until
@@ -27,7 +28,7 @@ def ip(*words):
 @contextlib.contextmanager
 def own_network(_):
     if not dns.is_in_namespace():
-        skip("no network namespace can be created")
+        skip(NO_NAMESPACES)
     dns.prepare()
     dns.bind_over("/etc/hosts", HOSTS)
     try:

@@ -5,6 +5,7 @@ import os
 
 from lib import dns
 from lib.daemon import Daemon
+from lib.machine import NO_NAMESPACES
 from lib.tap import config, run, skip, test
 from lib.wait import wait_until
 
@@ -16,7 +17,7 @@ os.environ["RES_OPTIONS"] = "timeout:30 attempts:1"      # a lookup takes longer
 def started(one):
     """A broker with one worker, and its name server as an attribute."""
     if not dns.is_in_namespace():
-        skip("no namespace can be made here: it takes root, or user namespaces")
+        skip(NO_NAMESPACES)
     http = {"url": "http://%s/" % NAME, "timeout": one.config.get("timeout", "100ms"), "max_connections": 1}
     auth = {"name": "auth", "sources": [{"http": http}], "allow_anonymous": True, "max_pending": 1}
     settings = {"workers": 1, "plugins": [auth], "log": {"level": "debug"}}

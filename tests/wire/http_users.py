@@ -10,6 +10,7 @@ import time
 
 from lib import packet as p
 from lib.daemon import Daemon
+from lib.machine import need_namespaces
 from lib.secure import Authority
 from lib.service import Service
 from lib.tap import config, run, skip, test, versions
@@ -241,6 +242,7 @@ def the_certificate_of_the_service_is_checked(broker):
 
 def trust_in_the_system(broker, authority):
     """Starts the broker again, in a mount namespace where the system has only this authority."""
+    need_namespaces()
     folder = authority.path("system")
     os.mkdir(folder)
     shutil.copy(authority.path("ca.pem"), os.path.join(folder, "ca-certificates.crt"))

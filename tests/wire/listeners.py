@@ -6,8 +6,9 @@ import socket
 
 from lib import daemon, packet as p
 from lib.cluster import free_port
+from lib.machine import need_ipv6
 from lib.mqtt import Conversation
-from lib.tap import config, covers, run, skip, test, versions
+from lib.tap import config, covers, run, test, versions
 from lib.wait import wait_until
 
 LOCAL = {"address": "127.0.0.1:0"}
@@ -373,8 +374,7 @@ def a_reload_changes_a_listener_only_for_new_connections(broker):
 
 
 def ipv6_daemon(listeners, **settings):
-    if not socket.has_ipv6 or not os.path.exists("/proc/net/if_inet6"):
-        skip("this machine has no IPv6")
+    need_ipv6()
     return daemon.Daemon(dict(settings, listeners=listeners, log={"level": "debug"}))
 
 

@@ -10,8 +10,9 @@ import subprocess
 
 from lib import packet as p
 from lib.daemon import Daemon, die_with_parent
+from lib.machine import need_namespaces, unshare
 from lib.mqtt import Closed
-from lib.tap import run, skip, test
+from lib.tap import run, test
 from lib.wait import wait_until
 
 BLOCK = 4096
@@ -163,12 +164,10 @@ def small_disk(broker, size="2m"):
     """The broker is started again, with a file system for its journal, which nobody else sees. Yields a function that
     changes its size."""
     names = [] if os.geteuid() == 0 else ["--user"]
-    make = ["unshare", "--mount"] + (["--map-root-user"] if names else [])
-    if subprocess.run(make + ["true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
-        skip("needs a mount namespace")
+    need_namespaces()
     broker.stop()
     command = "mount -t tmpfs -o size=%s none %s && echo mounted && exec cat" % (size, broker.folder)
-    with subprocess.Popen(make + ["sh", "-c", command], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    with subprocess.Popen(unshare("--mount") + ["sh", "-c", command], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           preexec_fn=die_with_parent) as owner:
         assert owner.stdout.readline() == b"mounted\n"
         enter = ["nsenter", "--mount", "--target=%d" % owner.pid] + (names and names + ["--preserve-credentials"])

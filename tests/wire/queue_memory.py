@@ -210,8 +210,6 @@ def without_room_for_a_segment_the_largest_queue_pays_and_nobody_waits(broker):
 
 @contextlib.contextmanager
 def small_disk(broker, size, other_bytes=0):
-    if os.geteuid() != 0:
-        skip("needs root")
     broker.stop()
     with mounted(broker, broker.folder, size) as disk:
         (disk / "other").write_bytes(bytes(other_bytes))

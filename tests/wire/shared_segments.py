@@ -10,7 +10,7 @@ from lib.backlogs import backend, leave
 from lib.control import ask
 from lib.disks import mounted
 from lib.shelves import await_empty_shelf, counter, dump, files, with_shelf
-from lib.tap import config, figure, run, skip, test, within
+from lib.tap import config, figure, run, test, within
 from lib.wait import wait_until
 
 BUDGET = 256 << 10
@@ -190,8 +190,6 @@ def broadcasts_that_use_up_the_room_pay_although_a_backend_has_the_longest_queue
 
 @contextlib.contextmanager
 def few_inodes(fleet, n):
-    if os.geteuid() != 0:
-        skip("needs root")
     fleet.broker.stop()
     with mounted(fleet.broker, fleet.broker.folder, "256m,nr_inodes=%d" % n) as disk:
         fleet.broker.start()

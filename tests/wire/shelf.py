@@ -17,7 +17,7 @@ from lib.disks import fill, mounted
 from lib.journal import run_program
 from lib.shelves import (await_empty_shelf, broker_with_shelf, counter, dump, files, list_segments, make_backlog,
                          take_all)
-from lib.tap import run, skip, test, within
+from lib.tap import run, test, within
 from lib.wait import wait_until
 
 # ---- crashes
@@ -201,8 +201,6 @@ def a_queue_whose_segment_exceeds_the_budget_stays_in_memory(broker):
 @test
 @within(180)
 def a_backlog_is_delivered_from_a_disk_that_another_program_has_filled(broker):
-    if os.geteuid() != 0:
-        skip("needs root")
     broker.stop()
     with mounted(broker, broker.folder, "128m") as disk:
         broker.start()
