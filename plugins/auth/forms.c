@@ -332,7 +332,7 @@ begin_question(Form *form, AskKind kind)
 
 		json_object_set_string_member(form->members[kind], pair[0], pair[pair[1] != NULL]);
 	}
-	form->headers[kind] = g_ptr_array_new_null_terminated(1, wipe_free, TRUE);
+	form->headers[kind] = g_ptr_array_new_with_free_func(wipe_free);
 	if (dialect->encoding != ENCODING_QUERY)
 		g_ptr_array_add(form->headers[kind], g_strdup(types[dialect->encoding]));
 	if (dialect->hook_suffix != NULL)
@@ -379,7 +379,11 @@ form_new(const VmqConf *conf, GError **error)
 	                           form->dialect.style};
 	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
 		begin_question(form, kind);
-	return read_options(form, conf, error) ? g_steal_pointer(&form) : NULL;
+	if (!read_options(form, conf, error))
+		return NULL;
+	for (AskKind kind = 0; kind < N_ASK_KINDS; kind++)
+		g_ptr_array_add(form->headers[kind], NULL);
+	return g_steal_pointer(&form);
 }
 
 void

@@ -5,10 +5,10 @@
 #include "trust.h"
 #include "wipe.h"
 
+#include <internal/libcurl.h>
 #include <vibemq/loop.h>
 #include <vibemq/text.h>
 
-#include <curl/curl.h>
 #include <string.h>
 
 /* Handshakes of TLS take no more of one turn than this: the cluster's heartbeats share the worker. */
@@ -299,7 +299,7 @@ requests_post(Requests *requests, const RequestTarget *target, const RequestCont
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, request);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, request->error);
 	curl_easy_setopt(easy, CURLOPT_URL, target->url);
-	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+	libcurl_allow_only_http(easy);
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "vibemqd"); /* web firewalls ask for one */
@@ -311,8 +311,10 @@ requests_post(Requests *requests, const RequestTarget *target, const RequestCont
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
 	curl_easy_setopt(easy, CURLOPT_RESOLVER_START_DATA, request);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
 	/* When a request ends, libcurl must not wait for the thread that looks up the name. */
 	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+#endif
 	begin(request, target);
 	return request;
 }

@@ -24,7 +24,7 @@ health_find_down(const Cluster *cluster)
 {
 	const Agent *agent = get_agent(cluster);
 	const Map   *map = agent != NULL ? agent_get_map(agent) : NULL;
-	GPtrArray   *names = g_ptr_array_new_null_terminated(1, NULL, TRUE);
+	GPtrArray   *names = g_ptr_array_new();
 
 	for (unsigned i = 0; map != NULL && i < map->n_members; i++)
 		if (agent_guess(agent, &map->members[i]) != AGENT_MEMBER_UP &&
@@ -42,6 +42,16 @@ health_find_down(const Cluster *cluster)
 			g_ptr_array_add(names, peer->name);
 	g_ptr_array_sort(names, compare_names);
 	return names;
+}
+
+static char *
+join_names(const GPtrArray *names)
+{
+	GString *text = g_string_new(NULL);
+
+	for (unsigned i = 0; i < names->len; i++)
+		g_string_append_printf(text, "%s%s", i > 0 ? ", " : "", (char *) names->pdata[i]);
+	return g_string_free(text, FALSE);
 }
 
 /* Whether a member is neither heard nor taken for dead, as all are for a node that has just started. */
@@ -100,7 +110,7 @@ check_nodes(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 	bool      is_apart = hold == HOLD_FENCED || hold == HOLD_CUT || hold == HOLD_ISOLATED;
 	bool      is_unsure = is_one_silent(agent);
 	g_autoptr(GPtrArray) down = health_find_down(cluster);
-	g_autofree char *names = g_strjoinv(", ", (char **) down->pdata);
+	g_autofree char *names = join_names(down);
 	g_autofree char *remedy = g_strdup_printf(
 		"start or reconnect %s%s", names,
 		cluster->has_map && !is_unsure ? "; if it runs, ask it with `vibemqctl health`; "

@@ -2,6 +2,8 @@
 /* web.c - POST requests to the target of an export */
 #include "web.h"
 
+#include <internal/libcurl.h>
+
 #define MAX_ANSWER_BYTES  4096
 #define MAX_RETRY_AFTER_S 300
 #define MIN_SECRET_SIZE   6
@@ -99,7 +101,7 @@ request_new(Attempt *attempt)
 	request->max_answer = MAX_ANSWER_BYTES;
 	request->headers = curl_slist_append(NULL, "Expect:");
 	curl_easy_setopt(easy, CURLOPT_URL, settings->target);
-	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+	libcurl_allow_only_http(easy);
 	curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* not one of the environment */
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);

@@ -451,7 +451,7 @@ merge_rows(GArray *rows)
 		if (first == NULL || row->at_ms - first->at_ms > SAME_EVENT_MS ||
 		    g_ptr_array_find(first->nodes, row->node, NULL)) {
 			first = row;
-			row->nodes = g_ptr_array_new_null_terminated(1, NULL, TRUE);
+			row->nodes = g_ptr_array_new();
 			if (may_merge)
 				g_hash_table_insert(latest, (char *) row->text, row);
 			g_ptr_array_add(merged, row);
@@ -493,6 +493,7 @@ run_timeline(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *a
 		const Row *row = rows->pdata[i];
 
 		g_ptr_array_sort(row->nodes, compare_names);
+		g_ptr_array_add(row->nodes, NULL);
 
 		g_autofree char *nodes = g_strjoinv(", ", (char **) row->nodes->pdata);
 

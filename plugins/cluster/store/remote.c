@@ -4,8 +4,8 @@
 #include "store/remote_priv.h"
 #include "store/wire.h"
 
-#include <curl/curl.h>
 #include <internal/json_tree.h>
+#include <internal/libcurl.h>
 
 /* Room for any value that these servers take, so that one which is too large is named as that. */
 #define MAX_ANSWER_BYTES (4 * 1024 * 1024)
@@ -344,7 +344,7 @@ make_curl(const RemoteConfig *config)
 	CURL *curl = curl_easy_init();
 
 	g_assert(curl != NULL);
-	curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+	libcurl_allow_only_http(curl);
 	curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* not even that of the environment */
 	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(curl, CURLOPT_USERAGENT, "vibemqd");
@@ -357,8 +357,10 @@ make_curl(const RemoteConfig *config)
 		/* libcurl is built with a folder of authorities, and would trust them as well. */
 		curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
 		curl_easy_setopt(curl, CURLOPT_CAINFO, config->ca_file);
+#if CURL_AT_LEAST_VERSION(7, 87, 0) /* earlier versions have no such cache */
 		/* Each new connection reads the file, which may have been renewed. */
 		curl_easy_setopt(curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+#endif
 	}
 	return curl;
 }
