@@ -5,6 +5,7 @@
 #include "http.h"
 #include "http_rights.h"
 
+#include <internal/bucket.h>
 #include <vibemq/hash.h>
 #include <vibemq/plugin.h>
 
@@ -34,10 +35,10 @@ typedef struct {
 } Query;
 
 struct VmqAsker {
-	Answers  *answers;
-	VmqTimer *timer;   /* sends `query` if it `is_delayed`; else frees old answers */
-	int64_t   full_us; /* when it may ask a whole burst again */
-	bool      is_delayed;
+	Answers    *answers;
+	VmqTimer   *timer;  /* sends `query` if it `is_delayed`; else frees old answers */
+	TokenBucket bucket; /* for rights_rate, in microseconds */
+	bool        is_delayed;
 
 	Query        *query; /* NULL: none */
 	VmqRulingFunc done;
@@ -197,31 +198,35 @@ on_timer(void *data)
 
 /* What clients have used of their rate, for their next connection. A place keeps the client that has used more. */
 static _Thread_local struct {
-	guint   hash; /* of the client identifier and the user name */
-	int64_t full_us;
+	guint       hash; /* of the client identifier and the user name */
+	TokenBucket bucket;
 } budgets[256];
 
 /* Takes one question from the client's rate. Returns how long that has to wait. */
 static int64_t
-take_turn(VmqAsker *asker, const VmqClient *client, unsigned per_s)
+charge_question(VmqAsker *asker, const VmqClient *client, unsigned per_s)
 {
 	const char *username = vmq_client_get_username(client);
 	guint       hash = vmq_str_hash(vmq_client_get_id(client)) * 31 +
 	             (username != NULL ? vmq_str_hash(username) : 0);
 	unsigned i = hash % G_N_ELEMENTS(budgets);
+	int64_t  now_us = vmq_now_ms() * 1000;
+	int64_t  kept_us = bucket_get_deficit(&budgets[i].bucket, now_us);
+	int64_t  own_us = bucket_get_deficit(&asker->bucket, now_us);
 
 	if (per_s == 0)
 		return 0;
-	if (budgets[i].hash ==
-	    hash) /* without the questions that were given up while they waited */
-		asker->full_us = MAX(asker->full_us,
-		                     MIN(budgets[i].full_us, (vmq_now_ms() + BURST_MS) * 1000));
-	asker->full_us = MAX(asker->full_us, vmq_now_ms() * 1000) + G_USEC_PER_SEC / per_s;
-	if (asker->full_us > budgets[i].full_us) {
+	/* A former connection counts with a burst at most, as it gave up the questions beyond. */
+	if (budgets[i].hash == hash)
+		bucket_charge(&asker->bucket, now_us,
+		              MAX(MIN(kept_us, BURST_MS * INT64_C(1000)) - own_us, 0));
+	bucket_charge(&asker->bucket, now_us, G_USEC_PER_SEC / per_s);
+	own_us = bucket_get_deficit(&asker->bucket, now_us);
+	if (own_us > kept_us) {
 		budgets[i].hash = hash;
-		budgets[i].full_us = asker->full_us;
+		budgets[i].bucket = asker->bucket;
 	}
-	return asker->full_us / 1000 - BURST_MS - vmq_now_ms();
+	return own_us / 1000 - BURST_MS;
 }
 
 static Query *
@@ -264,7 +269,7 @@ asker_ask(VmqAsker **own, const Source *source, const VmqAccess *access, VmqRuli
 	}
 
 	VmqAsker *asker = *own;
-	int64_t   wait_ms = take_turn(asker, access->client, options.rate);
+	int64_t   wait_ms = charge_question(asker, access->client, options.rate);
 
 	g_assert(asker->query == NULL);
 	asker->query = query_new(asker, source, access);

@@ -3,7 +3,7 @@
  * deserted_groups.c - warns in the log and the timeline when a shared group loses its last member
  *
  * Some programs make a new group at each start. So that they do not hide a real pool, only groups of a similar
- * size and age share an allowance of warnings. Of the groups beyond it, the log names the largest in each minute.
+ * size and age share a token bucket for warnings. Of the groups beyond it, the log names the largest in each minute.
  */
 #include "control/deserted_groups.h"
 
@@ -11,12 +11,13 @@
 #include "core/losses.h"
 #include "route/desertion.h"
 
+#include <internal/bucket.h>
 #include <internal/timeline.h>
 #include <vibemq/loop.h>
 
-/* An allowance is a burst of warnings, and then one in each interval. */
-#define BURST       8
+/* Each bucket allows a burst of warnings, and then one in each interval. */
 #define INTERVAL_MS INT64_C(1800000)
+#define BURST_MS    (8 * INTERVAL_MS)
 
 /* The first class of groups has had a member for less than a second, and each further one four times as long. */
 #define N_CLASSES 12
@@ -32,17 +33,9 @@ static struct {
 	VmqTimer  *timer;   /* runs while there is a `largest`; NULL: stopped */
 	Desertion *largest; /* of those that have had no warning; NULL: none */
 	unsigned   n_others;
-	int64_t    refilled_ms[N_CLASSES], summary_refilled_ms; /* when the burst is whole again */
-} deserted;
 
-static bool
-take_allowance(int64_t *refilled_ms)
-{
-	if (*refilled_ms > vmq_now_ms() + (BURST - 1) * INTERVAL_MS)
-		return false;
-	*refilled_ms = MAX(*refilled_ms, vmq_now_ms()) + INTERVAL_MS;
-	return true;
-}
+	TokenBucket buckets[N_CLASSES], summary_bucket;
+} deserted;
 
 static void
 warn(const char *group, unsigned n_others, bool is_for_timeline)
@@ -77,7 +70,8 @@ on_summary(G_GNUC_UNUSED void *unused)
 {
 	g_autofree Desertion *largest = g_steal_pointer(&deserted.largest);
 
-	warn(largest->group, deserted.n_others, take_allowance(&deserted.summary_refilled_ms));
+	warn(largest->group, deserted.n_others,
+	     bucket_take(&deserted.summary_bucket, vmq_now_ms(), INTERVAL_MS, BURST_MS));
 	deserted.n_others = 0;
 }
 
@@ -91,7 +85,7 @@ take(void *data)
 		rank++;
 	if (deserted.timer == NULL)
 		return;
-	if (take_allowance(&deserted.refilled_ms[rank])) {
+	if (bucket_take(&deserted.buckets[rank], vmq_now_ms(), INTERVAL_MS, BURST_MS)) {
 		warn(one->group, 0, true);
 		return;
 	}

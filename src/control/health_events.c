@@ -5,6 +5,7 @@
 #include "control/history_copies.h"
 #include "core/timeline.h"
 
+#include <internal/bucket.h>
 #include <vibemq/loop.h>
 
 /* After a burst of events, each source may add one in EVENT_MS: 144 in a day. */
@@ -13,29 +14,16 @@
 #define VERDICT_BURST 40
 
 typedef struct {
-	int64_t refilled_ms; /* when it has a whole burst again */
-} Allowance;
-
-typedef struct {
 	uint64_t id, n; /* of an event */
 } Written;
 
-/* Without allowance a sum goes on growing, and so do its events. */
+/* While its bucket is empty, a sum goes on growing, and so do its events. */
 static struct {
-	Losses    sum;
-	Written   written[LOSSES_NAMED + 1];
-	int64_t   since_ms;
-	Allowance allowance;
+	Losses      sum;
+	Written     written[LOSSES_NAMED + 1];
+	int64_t     since_ms;
+	TokenBucket bucket;
 } sums[VMQ_N_LOSS_KINDS];
-
-static bool
-take_allowance(Allowance *allowance, unsigned burst, unsigned n_events)
-{
-	if (allowance->refilled_ms > vmq_now_ms() + (burst - 1) * EVENT_MS)
-		return false;
-	allowance->refilled_ms = MAX(allowance->refilled_ms, vmq_now_ms()) + n_events * EVENT_MS;
-	return true;
-}
 
 void
 health_events_add_losses(VmqLossKind kind, const Losses *losses)
@@ -87,8 +75,9 @@ health_events_write_losses(void)
 		}
 		write_loss(kind, LOSSES_NAMED, "", "further queues", sum->n_other,
 		           "they are too many to be named");
-		if (take_allowance(&sums[kind].allowance, LOSS_BURST,
-		                   sum->n_named + (sum->n_other > 0))) {
+		if (bucket_has(&sums[kind].bucket, vmq_now_ms(), EVENT_MS, LOSS_BURST * EVENT_MS)) {
+			bucket_charge(&sums[kind].bucket, vmq_now_ms(),
+			              (sum->n_named + (sum->n_other > 0)) * EVENT_MS);
 			*sum = (Losses){0};
 			memset(sums[kind].written, 0, sizeof(sums[kind].written));
 		}
@@ -100,9 +89,9 @@ bool
 health_events_write_verdict(VmqHealthLevel level, const char *cause, const char *text)
 {
 	static const VmqLogLevel levels[] = {VMQ_LOG_INFO, VMQ_LOG_WARN, VMQ_LOG_ERROR};
-	static Allowance         allowance;
+	static TokenBucket       bucket;
 
-	if (!take_allowance(&allowance, VERDICT_BURST, 1))
+	if (!bucket_take(&bucket, vmq_now_ms(), EVENT_MS, VERDICT_BURST * EVENT_MS))
 		return false;
 	vmq_timeline_add(VMQ_EVENT_HEALTH, levels[level], cause, 0, "%s", text);
 	history_copies_send();

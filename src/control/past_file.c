@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <glib/gstdio.h>
+#include <internal/bucket.h>
 #include <stdatomic.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
@@ -27,7 +28,7 @@ static struct {
 	VmqCounter  writes;
 	unsigned    news; /* that are not written */
 	int64_t     written_ms;
-	int64_t     earned_ms; /* when all spent writes will be earned again */
+	TokenBucket bucket; /* of early writes */
 	atomic_bool is_writing;
 } file;
 
@@ -65,14 +66,10 @@ past_file_open(const char *folder, int64_t now_ms)
 static bool
 spend_early_write(int64_t now_ms)
 {
-	int64_t earned_ms = MAX(file.earned_ms, now_ms) + PERIOD_MS;
-
-	for (unsigned i = 0; i < VMQ_N_EVENT_KINDS; i++) {
-		if (file.news & 1u << i && earned_ms - now_ms <= early_writes[i] * PERIOD_MS) {
-			file.earned_ms = earned_ms;
+	for (unsigned i = 0; i < VMQ_N_EVENT_KINDS; i++)
+		if (file.news & 1u << i &&
+		    bucket_take(&file.bucket, now_ms, PERIOD_MS, early_writes[i] * PERIOD_MS))
 			return true;
-		}
-	}
 	return false;
 }
 

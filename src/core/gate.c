@@ -11,6 +11,7 @@
 #include "run/lock.h"
 #include "run/worker.h"
 
+#include <internal/bucket.h>
 #include <vibemq/log.h>
 
 #define TICK_MS 5 /* while clients wait, their worker looks for room so often */
@@ -75,7 +76,8 @@ static struct {
 	GQueue    stages;
 	int64_t   reading;     /* bytes */
 	uint64_t  journal_end; /* what has passed is before this position */
-	int64_t   trickled_ms; /* what has trickled has had its time by then */
+
+	TokenBucket trickle; /* limits what passes a closed gate */
 } gate;
 
 static int64_t         unseen_bytes;    /* that have passed, but are in no backlog yet */
@@ -131,9 +133,9 @@ take_room(const GateTicket *ticket, uint32_t size)
 }
 
 static int64_t
-get_trickled_ms(uint32_t size)
+get_trickle_cost_ms(uint32_t size)
 {
-	return MAX(gate.trickled_ms, vmq_now_ms()) + (int64_t) size * TRICKLE_MS / TRICKLE_BYTES;
+	return (int64_t) size * TRICKLE_MS / TRICKLE_BYTES;
 }
 
 /* ---- turns ---- */
@@ -159,7 +161,10 @@ choose_next(bool is_open)
 {
 	GateEntry *entry = gate_queue_peek(&gate.queue, is_open ? UINT32_MAX : TRICKLE_BYTES);
 
-	if (entry == NULL || (!is_open && get_trickled_ms(entry->size) > vmq_now_ms() + TRICKLE_MS))
+	if (entry == NULL)
+		return NULL;
+	if (!is_open &&
+	    !bucket_has(&gate.trickle, vmq_now_ms(), get_trickle_cost_ms(entry->size), TRICKLE_MS))
 		return NULL;
 
 	GateTicket *ticket = container_of(entry, GateTicket, entry);
@@ -181,7 +186,7 @@ call_and_unlock(void)
 		uint32_t size = ticket->entry.size;
 
 		if (ticket->is_whole && unseen_bytes >= room)
-			gate.trickled_ms = get_trickled_ms(size);
+			bucket_charge(&gate.trickle, vmq_now_ms(), get_trickle_cost_ms(size));
 		ticket->reading_bytes = ticket->is_whole ? 0 : MIN(size, READER_BYTES);
 		gate.reading += ticket->reading_bytes;
 		if (ticket->is_whole)

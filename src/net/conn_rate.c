@@ -17,6 +17,7 @@
 #include "core/tap.h"
 #include "mqtt/encode.h"
 
+#include <internal/bucket.h>
 #include <vibemq/log.h>
 
 #define HOLD_CHECK_MS 20
@@ -39,8 +40,8 @@
 #define PAUSE_MOST_MS  250
 
 typedef struct {
-	uint32_t per_s;   /* 0: no limit */
-	int64_t  full_ns; /* when the budget will be whole again */
+	uint32_t    per_s;  /* 0: no limit */
+	TokenBucket bucket; /* in nanoseconds */
 } Budget;
 
 struct ConnRate {
@@ -132,7 +133,10 @@ budget_wait_ms(Budget *budget, uint32_t per_s)
 {
 	if (budget->per_s != per_s)
 		*budget = (Budget){.per_s = per_s};
-	return MAX(budget->full_ns / NS_PER_MS - BURST_MS + 1 - vmq_now_ms(), 0);
+
+	int64_t deficit_ns = bucket_get_deficit(&budget->bucket, vmq_now_ms() * NS_PER_MS);
+
+	return MAX(deficit_ns / NS_PER_MS - BURST_MS + 1, 0);
 }
 
 /* A message that is larger than the budget passes, and the next one waits longer. */
@@ -140,8 +144,8 @@ static void
 budget_take(Budget *budget, size_t amount)
 {
 	if (budget->per_s != 0)
-		budget->full_ns = MAX(budget->full_ns, vmq_now_ms() * NS_PER_MS) +
-		                  ((int64_t) amount * NS_PER_S + budget->per_s - 1) / budget->per_s;
+		bucket_charge(&budget->bucket, vmq_now_ms() * NS_PER_MS,
+		              ((int64_t) amount * NS_PER_S + budget->per_s - 1) / budget->per_s);
 }
 
 static void
