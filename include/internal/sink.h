@@ -4,6 +4,12 @@
 
 #include <vibemq/sink.h>
 
+/*
+ * Sets the name that operators see as `paused_by` of a throttled client; the default is "plugin".
+ * Call it before the throttle is used. The name is copied.
+ */
+VMQ_EXPORT void vmq_throttle_set_name(VmqThrottle *throttle, const char *name);
+
 /* How a backlog is kept short although a crowd publishes. Only for one that falls by itself. */
 typedef enum {
 	VMQ_BOUND_NONE, /* as at first: each publisher is stopped only after a message */

@@ -322,6 +322,7 @@ put_publishing(VmqAnswer *answer, const SessionInfo *info)
 	ConnInfo conn = conn_inspect(info->client);
 
 	vmq_answer_switch(answer, "throttled", info->is_throttled || conn.is_slowed);
+	vmq_answer_text(answer, "paused_by", conn.paused_by);
 	vmq_answer_number(answer, "refused", conn.refusals != NULL ? conn.refusals->n : 0);
 	if (conn.refusals == NULL)
 		return;

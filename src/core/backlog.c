@@ -74,8 +74,10 @@ backlog_added(unsigned to, VmqAddr publisher, size_t size, uint64_t batch_bytes)
 
 	if (publisher.worker != here)
 		return;
-	if (backlog->throttle == NULL)
+	if (backlog->throttle == NULL) {
 		backlog->throttle = vmq_throttle_new(measure, backlog, 0);
+		vmq_throttle_set_name(backlog->throttle, "worker");
+	}
 	vmq_throttle_set_bound(backlog->throttle, VMQ_BOUND_BYTES);
 	backlog->batch_bytes = batch_bytes;
 	if (!vmq_throttle_added(backlog->throttle, publisher, size))

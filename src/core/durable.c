@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 
 #include <internal/replicas.h>
+#include <internal/sink.h>
 #include <internal/tap.h>
 #include <vibemq/broker.h>
 #include <vibemq/journal.h>
@@ -300,8 +301,10 @@ throttle(const VmqMsg *msg)
 
 	if (msg->publisher.worker != here)
 		return;
-	if (throttles[here] == NULL)
+	if (throttles[here] == NULL) {
 		throttles[here] = vmq_throttle_new(measure, NULL, 0);
+		vmq_throttle_set_name(throttles[here], "journal");
+	}
 	throttle_set_budget(throttles[here], commit_get_budget());
 	if (vmq_throttle_added(throttles[here], msg->publisher, msg_bytes(msg)))
 		vmq_info_limited(

@@ -37,6 +37,8 @@
 #define QUIET_BYTES_PER_MS      256
 #define QUIET_BURST(threshold_) MIN((threshold_) / 8, UINT64_C(64) << 10)
 
+#define DEFAULT_NAME "plugin"
+
 /* A publisher that has added messages to a backlog above the threshold. */
 typedef struct {
 	VmqAddr  publisher;
@@ -48,6 +50,7 @@ typedef struct {
 struct VmqThrottle {
 	VmqBacklogFunc get_backlog;
 	void          *data;
+	const char    *name;        /* never freed */
 	GHashTable    *accounts;    /* a set of Account, by their first member */
 	GQueue         throttled;   /* of Account, the longest throttled first */
 	Timer          timer;       /* set while something has to be watched: see on_timer() */
@@ -77,40 +80,110 @@ throttle_holds_commands(void)
 	return n_holding_commands > 0;
 }
 
-static void
-apply(VmqAddr publisher, bool is_throttled)
+/* Addresses have no padding. g_int64_hash() may use only half of their bytes. */
+G_STATIC_ASSERT(sizeof(VmqAddr) == sizeof(gint64));
+
+static guint
+hash_addr(gconstpointer addr)
 {
-	if (vmq_addr_equal(publisher, THROTTLE_COMMANDS))
-		n_holding_commands += is_throttled ? 1 : -1;
-	else
-		throttle_client(publisher, is_throttled);
+	return (guint) hash_bytes((VmqBytes){addr, sizeof(VmqAddr)});
+}
+
+static gboolean
+is_same_addr(gconstpointer a, gconstpointer b)
+{
+	return memcmp(a, b, sizeof(VmqAddr)) == 0;
+}
+
+/*
+ * For each worker, maps the address of a throttled publisher to a GQueue with the names of its
+ * throttles, the oldest first. NULL: no publisher of that worker is throttled.
+ */
+static GHashTable *names_by_publisher[WORKER_MAX];
+
+static GQueue *
+find_names(VmqAddr publisher)
+{
+	GHashTable *table = names_by_publisher[publisher.worker];
+
+	return table != NULL ? g_hash_table_lookup(table, &publisher) : NULL;
 }
 
 static void
-on_throttled(void *data)
+add_name(VmqAddr publisher, const char *name)
 {
-	g_autofree VmqAddr *publisher = data;
+	GHashTable **table = &names_by_publisher[publisher.worker];
+	GQueue      *names = find_names(publisher);
 
-	apply(*publisher, true);
+	if (*table == NULL)
+		*table = g_hash_table_new_full(hash_addr, is_same_addr, g_free,
+		                               (GDestroyNotify) g_queue_free);
+	if (names == NULL) {
+		names = g_queue_new();
+		g_hash_table_insert(*table, g_memdup2(&publisher, sizeof(publisher)), names);
+	}
+	g_queue_push_tail(names, (void *) name);
 }
 
 static void
-on_released(void *data)
+remove_name(VmqAddr publisher, const char *name)
 {
-	g_autofree VmqAddr *publisher = data;
+	GHashTable **table = &names_by_publisher[publisher.worker];
+	GQueue      *names = find_names(publisher);
 
-	apply(*publisher, false);
+	g_queue_remove(names, name);
+	if (g_queue_is_empty(names))
+		g_hash_table_remove(*table, &publisher);
+	if (g_hash_table_size(*table) == 0)
+		g_clear_pointer(table, g_hash_table_unref);
+}
+
+const char *
+throttle_find_name(VmqAddr publisher)
+{
+	GQueue *names = find_names(publisher);
+
+	/* A plugin's VmqHeld stops publishers without a throttle. */
+	return names != NULL ? g_queue_peek_head(names) : DEFAULT_NAME;
+}
+
+typedef struct {
+	VmqAddr     publisher;
+	const char *name;
+	bool        is_throttled;
+} Change;
+
+static void
+apply(const Change *change)
+{
+	if (vmq_addr_equal(change->publisher, THROTTLE_COMMANDS)) {
+		n_holding_commands += change->is_throttled ? 1 : -1;
+	} else if (change->is_throttled) {
+		add_name(change->publisher, change->name);
+		throttle_client(change->publisher, true);
+	} else {
+		throttle_client(change->publisher, false);
+		remove_name(change->publisher, change->name);
+	}
+}
+
+static void
+on_change(void *change)
+{
+	apply(change);
+	g_free(change);
 }
 
 /* On this worker at once, as the client could otherwise still be read from in this turn. */
 static void
-set_throttled(VmqAddr publisher, bool is_throttled)
+set_throttled(const VmqThrottle *throttle, VmqAddr publisher, bool is_throttled)
 {
+	Change change = {publisher, throttle->name, is_throttled};
+
 	if (publisher.worker == vmq_worker_here())
-		apply(publisher, is_throttled);
+		apply(&change);
 	else
-		vmq_invoke(publisher.worker, is_throttled ? on_throttled : on_released,
-		           g_memdup2(&publisher, sizeof(publisher)), g_free);
+		vmq_invoke(publisher.worker, on_change, g_memdup2(&change, sizeof(change)), g_free);
 }
 
 static void
@@ -122,7 +195,7 @@ release(VmqThrottle *throttle, Account *account)
 	g_queue_unlink(&throttle->throttled, &account->link);
 	if (throttle->throttled.length == 0)
 		worker_count_throttling(worker_here(), -1);
-	set_throttled(account->publisher, false);
+	set_throttled(throttle, account->publisher, false);
 }
 
 static void
@@ -342,21 +415,6 @@ on_timer(Timer *timer)
 
 /* ---- functions for sinks ---- */
 
-/* Addresses have no padding. g_int64_hash() may use only half of their bytes. */
-G_STATIC_ASSERT(sizeof(VmqAddr) == sizeof(gint64));
-
-static guint
-hash_addr(gconstpointer addr)
-{
-	return (guint) hash_bytes((VmqBytes){addr, sizeof(VmqAddr)});
-}
-
-static gboolean
-is_same_addr(gconstpointer a, gconstpointer b)
-{
-	return memcmp(a, b, sizeof(VmqAddr)) == 0;
-}
-
 bool
 vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 {
@@ -392,7 +450,7 @@ vmq_throttle_added(VmqThrottle *throttle, VmqAddr publisher, size_t size)
 	account->link.data = account;
 	vmq_counter_add(core.counters.publishers_throttled, 1);
 	g_queue_push_tail_link(&throttle->throttled, &account->link);
-	set_throttled(publisher, true);
+	set_throttled(throttle, publisher, true);
 	return true;
 }
 
@@ -441,10 +499,18 @@ vmq_throttle_new(VmqBacklogFunc get_backlog, void *data, unsigned stuck_timeout_
 
 	throttle->get_backlog = get_backlog;
 	throttle->data = data;
+	throttle->name = DEFAULT_NAME;
 	throttle->stuck_timeout_ms = stuck_timeout_ms;
 	throttle->accounts = g_hash_table_new_full(hash_addr, is_same_addr, g_free, NULL);
 	throttle->timer.func = on_timer;
 	return throttle;
+}
+
+void
+vmq_throttle_set_name(VmqThrottle *throttle, const char *name)
+{
+	g_assert(vmq_throttle_is_idle(throttle));
+	throttle->name = g_intern_string(name);
 }
 
 void

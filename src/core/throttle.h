@@ -10,6 +10,12 @@
  */
 extern void (*throttle_client)(VmqAddr publisher, bool is_throttled);
 
+/*
+ * Returns the name of the throttle that has stopped this publisher for the longest time. Call it on
+ * the publisher's worker. During throttle_client(), the throttle that calls is included.
+ */
+const char *throttle_find_name(VmqAddr publisher);
+
 /* The publisher of the messages of all commands. No sink has this address. */
 #define THROTTLE_COMMANDS ((VmqAddr){.generation = 1, .slot = UINT32_MAX})
 

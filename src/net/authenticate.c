@@ -231,9 +231,7 @@ on_ticket_answer(void *data)
 			ask_next_plugins(conn);
 		}
 	} else if (conn == NULL) {
-		conn = subacks_answer(late->ticket);
-		if (conn != NULL && conn->paused & PAUSE_SUBACK)
-			conn_resume(conn, PAUSE_SUBACK);
+		subacks_answer(late->ticket);
 		conn_answer_claim(late->ticket, answer->verdict, answer->reason, answer->why);
 	} else if (conn->exchange->serial == late->ticket.serial) {
 		if (late->answer.verdict == VMQ_NEXT && !conn->exchange->is_settled)

@@ -8,6 +8,7 @@
 #include "core/hooks.h"
 #include "core/memory.h"
 #include "core/retained.h"
+#include "core/throttle.h"
 #include "mqtt/reason.h"
 #include "net/address.h"
 #include "net/admission.h"
@@ -253,22 +254,52 @@ conn_set_state(Conn *conn, ConnState next)
 		                                             next != CONN_CLAIMING);
 }
 
+static void
+on_resume(void *conn, PauseReason reason)
+{
+	conn_resume(conn, reason);
+}
+
+static void
+on_ping(void *conn)
+{
+	conn_send_pingresp(conn);
+}
+
+static const char *
+get_throttle_name(void *conn)
+{
+	return throttle_find_name(session_addr(((Conn *) conn)->session));
+}
+
 void
 conn_pause(Conn *conn, PauseReason reason)
 {
-	conn->paused |= (uint16_t) reason;
-	vmq_stream_set_reading(conn->stream, false);
+	static const PauseOps ops = {on_resume, on_ping, get_throttle_name};
+
+	if (conn->state == CONN_CLOSING)
+		return;
+	if (conn->rare->watch == NULL && pause_needs_watch(reason))
+		conn_change_rare(conn)->watch = pause_watch_new(&conn->paused, conn->stream,
+		                                                conn->keep_alive_s, &ops, conn);
+	pause_begin(&conn->paused, conn->stream, conn->rare->watch, reason);
 }
 
 void
 conn_resume(Conn *conn, PauseReason reason)
 {
-	conn->paused &= (uint16_t) ~reason;
-	/* Packets were not read, so keep alive begins again, unless the client was the cause. */
-	if (reason != PAUSE_UNREAD)
+	if (pause_end(&conn->paused, conn->stream, conn->rare->watch, reason))
 		conn->last_seen_ms = vmq_now_ms();
-	if (conn->paused == 0)
-		vmq_stream_set_reading(conn->stream, true);
+}
+
+ConnInfo
+conn_inspect(const VmqClient *client)
+{
+	const Conn *conn = container_of((VmqClient *) client, Conn, client);
+
+	return (ConnInfo){.is_slowed = pause_is_slowed(conn->rare->watch),
+	                  .paused_by = pause_get_cause(conn->paused, conn->rare->watch),
+	                  .refusals = conn->rare->refusals};
 }
 
 /* ---- the timer ---- */
@@ -281,16 +312,15 @@ static int64_t
 next_due_ms(const Conn *conn)
 {
 	int64_t now_ms = vmq_now_ms(), due_ms = INT64_MAX;
-	bool    is_paused_by_us = (conn->paused & ~PAUSE_UNREAD) != 0; /* keep alive does not run */
 
 	if (conn->keep_alive_s != 0) /* one and a half times the interval [MQTT-3.1.2-22] */
-		due_ms = (is_paused_by_us ? now_ms : conn->last_seen_ms) +
+		due_ms = (pause_stops_keep_alive(conn->paused) ? now_ms : conn->last_seen_ms) +
 		         conn->keep_alive_s * 1500LL;
 	if (conn->exchange != NULL)
 		due_ms = MIN(due_ms, conn->exchange->due_ms);
 	if (conn->expires_ms != 0)
 		due_ms = MIN(due_ms, conn->expires_ms);
-	if (conn->paused & PAUSE_MEMORY)
+	if (pause_has(conn->paused, PAUSE_MEMORY))
 		due_ms = MIN(due_ms, now_ms + MEMORY_CHECK_MS);
 	return due_ms;
 }
@@ -323,7 +353,7 @@ on_timer(Timer *timer)
 {
 	Conn *conn = container_of(timer, Conn, timer);
 
-	if ((conn->paused & PAUSE_MEMORY) && !memory_is_short())
+	if (pause_has(conn->paused, PAUSE_MEMORY) && !memory_is_short())
 		conn_resume(conn, PAUSE_MEMORY);
 	if (conn->state != CONN_ACTIVE) {
 		vmq_counter_add(core.counters.connect_timeouts, 1);
@@ -402,6 +432,7 @@ rare_free(ConnRare *rare)
 	g_clear_pointer(&rare->auth_reply, g_bytes_unref);
 	g_free(rare->auth_method);
 	g_free(rare->for_event);
+	pause_watch_free(rare->watch);
 	g_free(rare->rate);
 	g_free(rare->refusals);
 	g_free(rare);
@@ -503,7 +534,9 @@ conn_close(Conn *conn, VmqReason reason, const char *why)
 		worker_cancel(worker_here(), &conn_change_rare(conn)->close_later);
 		worker_cancel(worker_here(), &conn_change_rare(conn)->next_turn);
 		worker_stop_timer(worker_here(), &conn_change_rare(conn)->rate_timer);
-		worker_stop_timer(worker_here(), &conn_change_rare(conn)->slow_timer);
+		worker_stop_timer(worker_here(), &conn_change_rare(conn)->taps_timer);
+		worker_stop_timer(worker_here(), &conn_change_rare(conn)->former_timer);
+		pause_watch_stop(conn->rare->watch);
 		g_clear_pointer(&conn_change_rare(conn)->gate, gate_ticket_free);
 	}
 	journal_wait_stop(&conn->wait);

@@ -8,7 +8,7 @@
 static void
 on_turn(void *conn)
 {
-	conn_resume(conn, PAUSE_RATE);
+	conn_resume(conn, PAUSE_GATE);
 }
 
 bool
@@ -25,6 +25,6 @@ conn_admit_large(Conn *conn, VmqBytes bytes, size_t size)
 	}
 	if (gate_ask(conn->rare->gate, (uint32_t) size, bytes.size >= size))
 		return true;
-	conn_slow(conn, PAUSE_RATE);
+	conn_pause(conn, PAUSE_GATE);
 	return false;
 }

@@ -8,6 +8,7 @@
 #include "core/core.h"
 #include "core/memory.h"
 #include "core/publish.h"
+#include "core/tap.h"
 #include "mqtt/decode.h"
 #include "mqtt/encode.h"
 #include "mqtt/topic.h"
@@ -287,7 +288,7 @@ wait_for_next_turn(Conn *conn)
 static void
 subscribe_later(Conn *conn)
 {
-	if (!(conn->paused & PAUSE_RIGHTS)) {
+	if (!pause_has(conn->paused, PAUSE_RIGHTS)) {
 		wait_for_next_turn(conn);
 		return;
 	}
@@ -344,9 +345,7 @@ static VmqReason
 on_pingreq(Conn *conn, const MqttPacket *packet)
 {
 	(void) packet;
-	if (conn->rare->pings.n_answered > 0)
-		conn_change_rare(conn)->pings.n_answered--;
-	else
+	if (!pause_take_answered_ping(conn->rare->watch))
 		conn_send_pingresp(conn); /* [MQTT-3.12.4-1] */
 	return VMQ_REASON_SUCCESS;
 }
@@ -523,7 +522,7 @@ reject_packet(Conn *conn, VmqBytes bytes, const MqttPacket *packet, VmqReason re
 static bool
 is_reading(const Conn *conn)
 {
-	return conn->paused == 0 &&
+	return !pause_has_any(conn->paused) &&
 	       (conn->state == CONN_AWAITING_CONNECT || conn->state == CONN_AWAITING_AUTH ||
 	        conn->state == CONN_ACTIVE);
 }
@@ -690,6 +689,32 @@ on_address(void *data)
 	conn->client.address = g_strdup(address);
 }
 
+/* How often a connection with PAUSE_TAPS checks whether it may go on. */
+#define TAPS_CHECK_MS 20
+
+static void
+on_taps_timer(Timer *timer)
+{
+	if (taps_hold_clients())
+		worker_set_timer(worker_here(), timer, vmq_now_ms() + TAPS_CHECK_MS);
+	else
+		conn_resume(container_of(timer, ConnRare, taps_timer)->conn, PAUSE_TAPS);
+}
+
+/* See vmq_taps_hold_clients(). */
+static void
+await_taps(Conn *conn)
+{
+	if (!taps_hold_clients() || client_is_inside(&conn->client))
+		return;
+
+	Timer *timer = &conn_change_rare(conn)->taps_timer;
+
+	conn_pause(conn, PAUSE_TAPS);
+	timer->func = on_taps_timer;
+	on_taps_timer(timer);
+}
+
 void
 conn_accept(VmqStream *stream, void *listener)
 {
@@ -713,5 +738,5 @@ conn_accept(VmqStream *stream, void *listener)
 	stream_count_sent(stream, &core.counters.bytes_out);
 	/* Packets that follow CONNECT are kept until the client is connected: this limits them. */
 	stream_set_max_read(stream, core_limits()->max_connect_size);
-	conn_await_taps(conn);
+	await_taps(conn);
 }

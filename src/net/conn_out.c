@@ -44,6 +44,15 @@ conn_send(Conn *conn, Buf *packet)
 	return put(conn, packet, NULL);
 }
 
+void
+conn_send_pingresp(Conn *conn)
+{
+	Buf packet = worker_take_buf(worker_here());
+
+	mqtt_encode_pingresp(&packet);
+	conn_send(conn, &packet);
+}
+
 bool
 conn_send_connack(Conn *conn, Buf *packet, bool is_new)
 {

@@ -2,14 +2,16 @@
 /*
  * conn_priv.h - the data of a connection, for the files that implement conn.h
  *
- * Each of these files calls only those above it:
+ * Each of these files calls only those above it, except that the four with a bar call each other:
+ * closing sends a last packet, and a packet that cannot be sent closes the connection.
  *
  *     conn_trace.c    what operators who watch are told
  *     conn_log.c      the log lines about a connection
  *     conn_events.c   what client events say about it
- *     conn_out.c      the packets that a client is sent
- *     conn_subacks.c  SUBACKs that wait for other nodes
- *     conn.c          states, pauses, the timer, closing
+ *   | conn_held.c     packets that wait for the journal
+ *   | conn_out.c      the packets that a client is sent
+ *   | conn_subacks.c  SUBACKs that wait for other nodes
+ *   | conn.c          states, the timer, closing; the owner of the pauses (pause.h)
  *     connect.c       from a plugin's consent to CONNACK
  *     authenticate.c  CONNECT and AUTH, and the plugins' answers
  *     conn_rights.c   packets that wait for the rights service
@@ -32,7 +34,7 @@
 #include "net/connect_request.h"
 #include "net/inquiry.h"
 #include "net/listener.h"
-#include "net/pings.h"
+#include "net/pause.h"
 #include "net/stream.h"
 #include "run/worker.h"
 #include "session/events.h"
@@ -52,19 +54,6 @@ typedef enum {
 	CONN_CLOSING,
 	CONN_N_STATES,
 } ConnState;
-
-/* Why nothing is read from an active client. There can be several reasons at a time. */
-typedef enum {
-	PAUSE_THROTTLED = 1, /* a receiver of its messages is slow; its session resumes it */
-	PAUSE_TURN = 2,      /* it has caused much work; it resumes after others were served */
-	PAUSE_MEMORY = 4,    /* memory is short, and it is sending a large packet */
-	PAUSE_UNREAD = 8,    /* it does not read its answers; it resumes when it has read all */
-	PAUSE_JOURNAL = 16,  /* CONNACK waits until the journal is safe */
-	PAUSE_HELD = 32,     /* so do many other answers */
-	PAUSE_RATE = 64,     /* it publishes faster than its limits allow, or waits at the gate */
-	PAUSE_SUBACK = 128,  /* its next packet has to wait for a SUBACK: see conn_subacks.c */
-	PAUSE_RIGHTS = 256,  /* or for the rights service: see conn_rights.c */
-} PauseReason;
 
 /*
  * An authentication that has not ended. It begins with CONNECT, or when an active client sends
@@ -111,12 +100,10 @@ typedef struct {
 	char        *for_event;   /* conn_events_describe() of its DISCONNECT; NULL: none came */
 	TurnTask     close_later; /* with close_reason and close_why */
 	TurnTask     next_turn;   /* ends PAUSE_TURN */
-	Timer         rate_timer;  /* ends PAUSE_RATE, or the wait for a former connection */
-	Timer        slow_timer;  /* runs while the client is slowed or throttled again and again */
-	int64_t      slowed_ms;   /* when it was so last */
-	int64_t       gone_check_ms; /* when that timer looks whether the client has gone */
-	bool         is_gone;     /* it has, so its rates do not apply any more */
-	Pings         pings;
+	Timer        rate_timer;  /* ends PAUSE_RATE */
+	Timer        taps_timer;  /* ends PAUSE_TAPS */
+	Timer        former_timer; /* ends the wait for a former connection */
+	PauseWatch  *watch;       /* NULL: the client has never been slowed */
 	ConnRate    *rate;        /* NULL: it has not published under a limit for its rate */
 	GateTicket   *gate;        /* NULL: no large message of it has needed one */
 	ConnRefusals *refusals;    /* NULL: none */
@@ -155,7 +142,7 @@ struct Conn {
 	int64_t         expires_ms; /* VmqConnect.valid_ms; 0: never */
 	uint16_t        keep_alive_s;
 	int16_t         asked;  /* the plugin that answered last; it gets the client's next AUTH */
-	uint16_t        paused; /* PauseReason, any number of them */
+	PauseSet        paused;
 	uint8_t         state;  /* ConnState */
 	uint8_t         close_reason;
 	uint32_t        max_packet_in; /* CONNACK has told the client the values of this and the */
@@ -240,6 +227,7 @@ void conn_trace_closed(const Conn *conn, const char *why);
  * False if it exceeds the client's Maximum Packet Size; then it is not sent [MQTT-3.1.2-24].
  */
 bool conn_send(Conn *conn, Buf *packet);
+void conn_send_pingresp(Conn *conn);
 
 /* What a packet tells the client about the journal: see conn_held.c. */
 typedef struct {
@@ -295,8 +283,8 @@ void subacks_add(Conn *conn, Subscribing *done);
 bool subacks_let_pass(const Subacks *batch, MqttType type); /* whether this packet may be read */
 void subacks_free(Subacks *batch);                          /* accepts NULL */
 
-/* Returns the connection if this was the last answer that it waited for. Ignores other tickets. */
-Conn *subacks_answer(VmqTicket ticket);
+/* After the last answer, sends the SUBACKs and ends PAUSE_SUBACK. Ignores other tickets. */
+void subacks_answer(VmqTicket ticket);
 
 /* ---- conn_events.c ---- */
 
@@ -317,7 +305,7 @@ Conn *conn_new(VmqStream *stream, Listener *listener);
 
 void conn_set_state(Conn *conn, ConnState next);
 
-/* Reads nothing from an active client until all reasons for it have ended. */
+/* pause_begin() and pause_end() for a connection. One that is closing is not paused. */
 void conn_pause(Conn *conn, PauseReason reason);
 void conn_resume(Conn *conn, PauseReason reason);
 
@@ -374,14 +362,6 @@ VmqReason conn_on_auth(Conn *conn, const MqttPacket *packet);
 
 /* Whether an active client's PUBLISH of `size` bytes may be processed now. If not, the client is paused. */
 bool conn_rate_admit(Conn *conn, size_t size);
-
-/* As conn_pause() for PAUSE_RATE or PAUSE_THROTTLED, but the pause ends if the client has gone. */
-void conn_slow(Conn *conn, PauseReason reason);
-
-void conn_send_pingresp(Conn *conn);
-
-/* For a new connection: see vmq_taps_hold_clients(). */
-void conn_await_taps(Conn *conn);
 
 /* ---- conn_rights.c ---- */
 

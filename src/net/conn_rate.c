@@ -5,29 +5,14 @@
  * Each PUBLISH takes its share of a second from two budgets. While one is used up, nothing is read
  * from the client, so TCP makes it wait, and the broker holds no more for it than for any other.
  *
- * A client that stays slowed or throttled gets PINGRESP meanwhile: see pings.h.
- *
- * A client that has gone sends nothing more, and slowing it would only delay its will and keep its place.
- * The rest of its bytes, which may end with DISCONNECT, is then read in spite of its rates.
+ * The rates do not apply to a client that has gone: see pause.h.
  */
 #include "net/conn_priv.h"
 
 #include "base/container.h"
-#include "core/memory.h"
-#include "core/tap.h"
-#include "mqtt/encode.h"
 
 #include <internal/bucket.h>
 #include <vibemq/log.h>
-
-#define HOLD_CHECK_MS 20
-#define SLOW_CHECK_MS 250
-
-/* Most pauses are over by then. So a client that closes after each burst is still slowed. */
-#define GONE_CHECK_MS 2000
-
-/* A throttle has room for about one more read. More could push the messages of others out of a spool. */
-#define UNTHROTTLED_BYTES (64 * 1024)
 
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S  (1000 * NS_PER_MS)
@@ -48,84 +33,6 @@ struct ConnRate {
 	Budget  messages, bytes;
 	int64_t caught_up_ms; /* without another pause, the client counts as slowed until then */
 };
-
-static bool
-is_exempt(const Conn *conn)
-{
-	return conn->rare->is_gone && !memory_is_short();
-}
-
-static void
-check_gone(Conn *conn, ConnRare *rare)
-{
-	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
-	rare->is_gone = stream_ends_within(conn->stream, SIZE_MAX);
-	if (is_exempt(conn)) {
-		conn_resume(conn, PAUSE_RATE);
-		if (stream_ends_within(conn->stream, UNTHROTTLED_BYTES))
-			conn_resume(conn, PAUSE_THROTTLED);
-	}
-}
-
-void
-conn_send_pingresp(Conn *conn)
-{
-	Buf packet = worker_take_buf(worker_here());
-
-	mqtt_encode_pingresp(&packet);
-	conn_send(conn, &packet);
-}
-
-static void
-answer_pings(Conn *conn, ConnRare *rare)
-{
-	unsigned n = pings_look(&rare->pings, conn->stream, conn->keep_alive_s, rare->slowed_ms);
-
-	while (n-- > 0)
-		conn_send_pingresp(conn);
-}
-
-static void
-on_slow_timer(Timer *timer)
-{
-	ConnRare *rare = container_of(timer, ConnRare, slow_timer);
-	Conn     *conn = rare->conn;
-
-	if (conn->paused & (PAUSE_RATE | PAUSE_THROTTLED | PAUSE_RIGHTS))
-		rare->slowed_ms = vmq_now_ms();
-	if (vmq_now_ms() - rare->slowed_ms >= BURST_MS)
-		return;
-	worker_set_timer(worker_here(), timer, vmq_now_ms() + SLOW_CHECK_MS);
-	if (vmq_now_ms() >= rare->gone_check_ms)
-		check_gone(conn, rare);
-	else if (conn->state == CONN_ACTIVE)
-		answer_pings(conn, rare);
-}
-
-void
-conn_slow(Conn *conn, PauseReason reason)
-{
-	ConnRare *rare = conn_change_rare(conn);
-
-	if (conn->state == CONN_CLOSING)
-		return;
-	conn_pause(conn, reason);
-	rare->slowed_ms = vmq_now_ms();
-	if (rare->slow_timer.place != 0)
-		return;
-	rare->gone_check_ms = vmq_now_ms() + GONE_CHECK_MS;
-	pings_begin(&rare->pings, conn->keep_alive_s);
-	rare->slow_timer.func = on_slow_timer;
-	worker_set_timer(worker_here(), &rare->slow_timer, vmq_now_ms() + SLOW_CHECK_MS);
-}
-
-ConnInfo
-conn_inspect(const VmqClient *client)
-{
-	const ConnRare *rare = container_of((VmqClient *) client, Conn, client)->rare;
-
-	return (ConnInfo){.is_slowed = rare->slow_timer.place != 0, .refusals = rare->refusals};
-}
 
 /* How long the next message has to wait. A new rate, after a reload, begins with a whole budget. */
 static int64_t
@@ -170,7 +77,7 @@ slow_down(Conn *conn, int64_t wait_ms, const char *limit)
 		                 "its messages are read later",
 		                 conn->client.id, conn->client.address, limit);
 	}
-	conn_slow(conn, PAUSE_RATE);
+	conn_pause(conn, PAUSE_RATE);
 	timer->func = on_pause_over;
 	worker_set_timer(worker_here(), timer,
 	                 vmq_now_ms() + CLAMP(wait_ms, PAUSE_LEAST_MS, PAUSE_MOST_MS));
@@ -182,7 +89,7 @@ conn_rate_admit(Conn *conn, size_t size)
 	const ClientLimits *limits = session_limits(conn->session);
 
 	if ((limits->max_publish_rate == 0 && limits->max_publish_bytes_rate == 0) ||
-	    client_is_inside(&conn->client) || is_exempt(conn))
+	    client_is_inside(&conn->client) || pause_is_exempt(conn->rare->watch))
 		return true;
 	if (conn->rare->rate == NULL)
 		conn_change_rare(conn)->rate = g_new0(ConnRate, 1);
@@ -201,26 +108,4 @@ conn_rate_admit(Conn *conn, size_t size)
 	budget_take(&rate->messages, 1);
 	budget_take(&rate->bytes, size);
 	return true;
-}
-
-static void
-on_hold_timer(Timer *timer)
-{
-	if (taps_hold_clients())
-		worker_set_timer(worker_here(), timer, vmq_now_ms() + HOLD_CHECK_MS);
-	else
-		conn_resume(container_of(timer, ConnRare, rate_timer)->conn, PAUSE_RATE);
-}
-
-void
-conn_await_taps(Conn *conn)
-{
-	if (!taps_hold_clients() || client_is_inside(&conn->client))
-		return;
-
-	Timer *timer = &conn_change_rare(conn)->rate_timer;
-
-	conn_pause(conn, PAUSE_RATE);
-	timer->func = on_hold_timer;
-	on_hold_timer(timer);
 }

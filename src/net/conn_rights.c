@@ -33,7 +33,7 @@ conn_decide(Conn *conn, VmqAccess *access, bool may_ask)
 	VmqRuling ruling = inquiry_decide(inquiry, access, may_ask ? on_wake : NULL);
 
 	if (ruling == VMQ_RULING_UNKNOWN)
-		conn_slow(conn, PAUSE_RIGHTS);
+		conn_pause(conn, PAUSE_RIGHTS);
 	return ruling;
 }
 
@@ -107,7 +107,7 @@ conn_rights_admit(Conn *conn, const MqttPacket *packet)
 	/* What becomes of the messages for a filter depends on whether that is still granted. */
 	if (!inquiry_await_review(conn_get_inquiry(conn), on_wake))
 		return true;
-	conn_slow(conn, PAUSE_RIGHTS);
+	conn_pause(conn, PAUSE_RIGHTS);
 	return false;
 }
 

@@ -67,12 +67,27 @@ question_free(void *data)
 }
 
 static void
+on_own_answer(void *data)
+{
+	g_autofree VmqTicket *ticket = data;
+
+	subacks_answer(*ticket);
+}
+
+/* Answers a ticket that no plugin has taken. The connection's worker gets the answer as mail. */
+static void
+answer_later(VmqTicket ticket)
+{
+	vmq_invoke(ticket.conn.worker, on_own_answer, g_memdup2(&ticket, sizeof(ticket)), g_free);
+}
+
+static void
 ask_plugins(void *data)
 {
 	const Question *question = data;
 
 	if (!hooks_subscribed((const char *const *) question->filters->pdata, question->ticket))
-		vmq_ticket_answer(question->ticket, VMQ_ALLOW, VMQ_REASON_SUCCESS, NULL, NULL);
+		answer_later(question->ticket);
 	question_free(data);
 }
 
@@ -81,8 +96,7 @@ on_move_timer(Timer *timer)
 {
 	Subacks *batch = container_of(timer, Subacks, move_timer);
 
-	vmq_ticket_answer((VmqTicket){batch->addr, ++batch->n_asked}, VMQ_ALLOW, VMQ_REASON_SUCCESS,
-	                  NULL, NULL);
+	answer_later((VmqTicket){batch->addr, ++batch->n_asked});
 }
 
 void
@@ -127,21 +141,22 @@ subacks_let_pass(const Subacks *batch, MqttType type)
 	return type == MQTT_PUBACK || type == MQTT_PUBREC || type == MQTT_PUBCOMP;
 }
 
-Conn *
+void
 subacks_answer(VmqTicket ticket)
 {
 	const Slot *slot = slots_find(worker_slots(worker_here()), ticket.conn);
 	Conn       *conn = slot != NULL && slot->kind == &subacks_kind ? slot->owner : NULL;
 
 	if (conn == NULL || ++conn->subacks->n_answered < conn->subacks->n_asked)
-		return NULL;
+		return;
 	if (session_is_moving(conn->session) && vmq_now_ms() < conn->subacks->move_due_ms) {
 		worker_set_timer(worker_here(), &conn->subacks->move_timer, vmq_now_ms() + MOVE_POLL_MS);
-		return NULL;
+		return;
 	}
 	for (guint i = 0; i < conn->subacks->waiting->len; i++)
 		send_suback(conn, &g_array_index(conn->subacks->waiting, Subscribing, i));
 	g_clear_pointer(&conn->subacks, subacks_free);
 	session_await_suback(conn->session, false);
-	return conn;
+	if (pause_has(conn->paused, PAUSE_SUBACK))
+		conn_resume(conn, PAUSE_SUBACK);
 }

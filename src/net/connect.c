@@ -143,9 +143,9 @@ on_safe(JournalWait *wait)
 
 	if (!conn_release_held(conn))
 		return;
-	if (conn->paused & PAUSE_HELD)
+	if (pause_has(conn->paused, PAUSE_HELD))
 		conn_resume(conn, PAUSE_HELD);
-	if (conn->paused & PAUSE_JOURNAL) {
+	if (pause_has(conn->paused, PAUSE_JOURNAL)) {
 		conn_resume(conn, PAUSE_JOURNAL);
 		session_resume(conn->session);
 	} else {
@@ -158,7 +158,7 @@ is_held_up(void *data)
 {
 	const Conn *conn = data;
 
-	return (conn->paused & ~PAUSE_UNREAD) != 0 || buf_bytes(&conn->held).size > 0;
+	return pause_stops_keep_alive(conn->paused) || buf_bytes(&conn->held).size > 0;
 }
 
 static int64_t
@@ -173,7 +173,7 @@ static void
 on_set_throttled(void *conn, bool is_throttled)
 {
 	if (is_throttled)
-		conn_slow(conn, PAUSE_THROTTLED);
+		conn_pause(conn, PAUSE_THROTTLED);
 	else
 		conn_resume(conn, PAUSE_THROTTLED);
 }
@@ -536,7 +536,7 @@ is_former_ending(const Conn *conn)
 	const Conn      *former =
                 client != NULL ? container_of((VmqClient *) client, Conn, client) : NULL;
 
-	return former != NULL && !(former->paused & ~(PAUSE_RIGHTS | PAUSE_TURN)) &&
+	return former != NULL && pause_is_worth_awaiting(former->paused) &&
 	       stream_ends_within(former->stream, SIZE_MAX);
 }
 
@@ -545,7 +545,7 @@ static void follow_former(Conn *conn);
 static void
 on_former_timer(Timer *timer)
 {
-	follow_former(container_of(timer, ConnRare, rate_timer)->conn);
+	follow_former(container_of(timer, ConnRare, former_timer)->conn);
 }
 
 /* A takeover would discard the last messages of that connection, and its DISCONNECT. */
@@ -563,8 +563,8 @@ await_former(Conn *conn)
 		return false;
 	conn_set_state(conn, CONN_CLAIMING);
 	worker_stop_timer(worker_here(), &conn->timer);
-	rare->rate_timer.func = on_former_timer;
-	worker_set_timer(worker_here(), &rare->rate_timer, vmq_now_ms() + FORMER_CHECK_MS);
+	rare->former_timer.func = on_former_timer;
+	worker_set_timer(worker_here(), &rare->former_timer, vmq_now_ms() + FORMER_CHECK_MS);
 	return true;
 }
 

@@ -15,6 +15,7 @@ libnet_la_SOURCES = src/net/acceptor.c src/net/acceptor.h src/net/address.c src/
 	src/net/bans.c src/net/bans.h src/net/recent.c src/net/recent.h src/net/subnet.c src/net/subnet.h \
 	src/net/unix_socket.c src/net/unix_socket.h src/net/websocket.c src/net/websocket.h
 libnet_la_SOURCES += src/net/conn_rights.c src/net/inquiry.c src/net/inquiry.h
+libnet_la_SOURCES += src/net/pause.c src/net/pause.h
 libnet_la_LIBADD = libsession.la $(GLIB_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS)
 
 dist_check_SCRIPTS += tests/wire/behind_proxies.py tests/wire/tls_devices.py tests/wire/tls_files.py \
@@ -43,6 +44,10 @@ tests_unit_test_connect_request_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_exactly_once_SOURCES = tests/unit/test-exactly-once.c
 tests_unit_test_exactly_once_LDADD = $(FAKE_CLOCK) $(FAKE_COMMITS) $(FAKE_LISTENER) $(FAKE_MACHINE) $(NET_TEST_LIBS)
 tests_unit_test_exactly_once_CFLAGS = $(UNIT_CFLAGS)
+check_PROGRAMS += tests/unit/test-pause
+tests_unit_test_pause_SOURCES = tests/unit/test-pause.c
+tests_unit_test_pause_LDADD = $(FAKE_CLOCK) $(NET_TEST_LIBS)
+tests_unit_test_pause_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_stream_SOURCES = tests/unit/test-stream.c tests/unit/turn.h
 tests_unit_test_stream_LDADD = $(NET_TEST_LIBS)
 tests_unit_test_stream_CFLAGS = $(UNIT_CFLAGS)
@@ -73,6 +78,7 @@ tests_fuzz_fuzz_registry_LDFLAGS = $(FUZZ_LINKING)
 EXTRA_DIST += tests/fuzz/corpus/registry.tar.xz
 corpus/unpacked: tests/fuzz/corpus/registry.tar.xz
 dist_check_SCRIPTS += tests/cluster/subacks.py
+dist_check_SCRIPTS += tests/cluster/paused_by.py tests/wire/paused_by.py
 dist_check_SCRIPTS += tests/wire/tenants.py tests/wire/chosen_names.py
 dist_check_SCRIPTS += tests/cluster/client_events.py tests/wire/client_events.py
 EXTRA_DIST += tests/lib/client_events.py

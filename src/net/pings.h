@@ -8,7 +8,7 @@
  * If the client has sent more than that, a PINGREQ may be out of sight, perhaps still in the client's own
  * socket. Then limits.unasked_pingresp decides whether it gets PINGRESP anyway.
  *
- * Owner: a connection.        Threads: its worker.
+ * Owner: a PauseWatch.        Threads: its worker.
  */
 #pragma once
 

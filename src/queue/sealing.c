@@ -222,8 +222,10 @@ get_backlog(G_GNUC_UNUSED void *data)
 static void
 throttle(const VmqMsg *msg, size_t bytes)
 {
-	if (sealer.throttle == NULL)
+	if (sealer.throttle == NULL) {
 		sealer.throttle = vmq_throttle_new(get_backlog, NULL, 0);
+		vmq_throttle_set_name(sealer.throttle, "queue_memory");
+	}
 	vmq_throttle_set_bound(sealer.throttle, VMQ_BOUND_BYTES);
 	if (!vmq_throttle_added(sealer.throttle, vmq_msg_get_publisher(msg), bytes))
 		return;

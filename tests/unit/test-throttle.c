@@ -227,6 +227,25 @@ START_TEST(a_publisher_is_resumed_when_no_receiver_throttles_it)
 }
 END_TEST
 
+START_TEST(the_oldest_throttle_that_still_stops_a_publisher_is_named)
+{
+	VmqThrottle *other;
+
+	setup();
+	other = vmq_throttle_new(look, NULL, 0);
+	vmq_throttle_set_name(throttle, "link");
+	publish(0, MIB);
+	ck_assert(vmq_throttle_added(other, session_addr(publishers[0]), MIB));
+	ck_assert_str_eq(throttle_find_name(session_addr(publishers[0])), "link");
+	vmq_throttle_release(throttle);
+	publish(0, MIB);
+	ck_assert_str_eq(throttle_find_name(session_addr(publishers[0])), "plugin");
+	vmq_throttle_free(other);
+	ck_assert_str_eq(throttle_find_name(session_addr(publishers[0])), "link");
+	teardown();
+}
+END_TEST
+
 /* ---- a publisher on another worker ---- */
 
 static VmqAddr there;
@@ -304,4 +323,5 @@ UNIT_MAIN("throttle", a_small_backlog_throttles_no_publisher,
           a_receiver_that_is_gone_releases_all_publishers,
           a_bound_in_time_throttles_early_but_no_quiet_publisher,
           a_publisher_is_resumed_when_no_receiver_throttles_it,
+          the_oldest_throttle_that_still_stops_a_publisher_is_named,
           a_throttled_publisher_may_be_on_another_worker_or_be_gone)

@@ -245,6 +245,7 @@ flow_new(const Peer *peer, const Spool *spool)
 
 	*flow = (Flow){peer, peer->cluster, spool, .excess_ms = vmq_now_ms()};
 	flow->throttle = vmq_throttle_new(measure, flow, 0);
+	vmq_throttle_set_name(flow->throttle, "peer");
 	choose_threshold(flow);
 	return flow;
 }

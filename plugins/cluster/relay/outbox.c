@@ -9,6 +9,7 @@
 
 #include <internal/losses.h>
 #include <internal/membership.h>
+#include <internal/sink.h>
 #include <vibemq/presence.h>
 
 /* When this much waits for the link, the clients that publish most to it are throttled. */
@@ -760,6 +761,7 @@ outbox_new(Peer *peer, const PeerPosition *received, OutboxGroupFunc to_group)
 	spool_number_from(outbox->spool, cluster->next_number);
 	outbox->overflow_timer = vmq_timer_new(on_overflow_timer, outbox);
 	outbox->throttle = vmq_throttle_new(get_unsent_bytes, outbox, cluster->stuck_timeout_ms);
+	vmq_throttle_set_name(outbox->throttle, "link");
 	outbox->flow = flow_new(peer, outbox->spool);
 	return outbox;
 }
