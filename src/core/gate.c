@@ -16,17 +16,24 @@
 
 #define TICK_MS 5 /* while clients wait, their worker looks for room so often */
 
-/* For how long these hold: the room of a stage, the way of a client's last message, and who has fed a stage. */
-#define STAGE_MS       1000
-#define KNOWN_MS  1000
+/* The gate ignores a backlog that has not reported its free room for this time. */
+#define STAGE_MS 1000
+
+/* For this time after a large message, the client's next one is expected to have the same receivers. */
+#define KNOWN_MS 1000
+
+/* A client counts as a publisher to a backlog for this time after it has added a large message. */
 #define FEEDER_MS 60000
+
 #define SLOT_OF(addr_) (((addr_).slot * vmq_workers() + (addr_).worker) % GATE_FEEDER_SLOTS)
 
-/* However low a threshold is, it does not make large messages wait before these: without a budget, and with one. */
-#define LEAST_LIMIT        (UINT64_C(8) << 20)
+/* A backlog without a budget does not close the gate below this size, however low its threshold is. */
+#define LEAST_LIMIT (UINT64_C(8) << 20)
+
+/* A threshold caps the budget in gate_get_limit(), but not below this size. */
 #define LEAST_BUDGET_LIMIT (UINT64_C(2) << 20)
 
-/* The most that may have passed without the journal and the stages knowing it. */
+/* The gate closes when so many bytes have passed it that no backlog has counted yet. */
 #define MOST_UNSEEN_BYTES (INT64_C(32) << 20)
 
 /* A packet up to this size is read without asking: one read takes as much anyway. */
@@ -55,7 +62,7 @@ typedef enum {
 struct GateTicket {
 	GateEntry     entry;
 	GList         link;  /* in `called` */
-	Timer         timer; /* ends `reading_bytes` */
+	Timer         timer; /* gives `reading_bytes` back after READER_MS */
 	VmqInvokeFunc on_turn;
 	void         *data;
 	TicketState   state;     /* changed with the lock held while `is_paused` */
@@ -64,7 +71,7 @@ struct GateTicket {
 	uint32_t      reading_bytes; /* its part of gate.reading */
 	bool          is_whole;
 	unsigned      slot;           /* in GateStage.fed_ms */
-	bool          feeds_journal;  /* its last message did */
+	bool          feeds_journal;  /* the client's last large message went to the journal */
 	int64_t       known_until_ms; /* its next message probably goes the way of the last one */
 };
 
@@ -75,13 +82,13 @@ static struct {
 	GQueue    called[WORKER_MAX]; /* of GateTicket */
 	GQueue    stages;
 	int64_t   reading;     /* bytes */
-	uint64_t  journal_end; /* what has passed is before this position */
+	uint64_t  journal_end; /* the journal's position after all messages that have passed */
 
 	TokenBucket trickle; /* limits what passes a closed gate */
 } gate;
 
 static int64_t         unseen_bytes;    /* that have passed, but are in no backlog yet */
-static _Atomic int64_t stages_until_ms; /* the latest of all stages */
+static _Atomic int64_t stages_until_ms; /* when the last report of any backlog expires */
 
 static _Thread_local struct {
 	size_t   passed; /* bytes in this turn */
@@ -100,8 +107,11 @@ gate_get_limit(uint64_t threshold, uint64_t budget)
 }
 
 /*
- * For a client whose way is known; NULL: for any. One message at a time may pass however full the journal is, or
- * the traffic of other nodes could shut clients out.
+ * Returns how many bytes may pass, which is the least room of the journal and all backlogs. With a
+ * ticket, only the budgets of that client's recent receivers count; with NULL, all do.
+ *
+ * However full the journal is, it has room for one message when all that passed before is safe.
+ * Otherwise the traffic of other nodes could shut clients out.
  */
 static int64_t
 get_room(const GateTicket *known)
@@ -211,7 +221,10 @@ on_tick(Timer *timer)
 	call_and_unlock();
 }
 
-/* On control, behind the messages of that turn. So the journal and the spools have them. */
+/*
+ * Runs on worker 0 after the messages that a worker has let pass in one turn. The journal and the
+ * spools have counted these messages by now, so the gate stops counting them.
+ */
 static void
 on_seen(void *n_bytes)
 {
@@ -227,7 +240,7 @@ on_report(G_GNUC_UNUSED TurnTask *task)
 	here.passed = 0;
 }
 
-/* Its bytes are in unseen_bytes. */
+/* Lets a message pass for which take_room() was called, and plans on_seen() for its bytes. */
 static void
 let_pass(GateTicket *ticket, uint32_t size)
 {
@@ -237,7 +250,10 @@ let_pass(GateTicket *ticket, uint32_t size)
 	worker_at_turn_end(worker_here(), TURN_FREE, &here.report);
 }
 
-/* While clients wait, the first read from any other client is small. */
+/*
+ * Counts a client of this worker as waiting, or no longer. While any waits, the worker looks for room
+ * every TICK_MS, and reads in small pieces, so that other large packets stay mostly unread, too.
+ */
 static void
 set_paused(GateTicket *ticket, bool is_paused)
 {

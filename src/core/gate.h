@@ -2,10 +2,10 @@
 /*
  * gate.h - admits the large messages of all clients against one budget of bytes
  *
- * A throttle stops a publisher only after a message, so a crowd with one large message each would overrun it.
- * Therefore each large message passes the gate. The gate is open while the journal and each *stage* have room. A
- * stage is the backlog of a throttle, such as the spool for another node. Otherwise the client waits in a fair queue
- * (gate_queue.h), and the rest of its packet stays unread.
+ * A throttle stops a publisher only after a message, so many clients with one large message each
+ * would overrun it. Therefore each large message has to pass the gate. The gate is open while the
+ * journal and the backlogs of throttles, such as the spool for another node, all have room.
+ * Otherwise the client waits in a fair queue (gate_queue.h), and the rest of its packet stays unread.
  *
  * Only whole packets take room, so a client that sends slowly or never holds up nobody. One whose turn has come
  * reads the rest of its packet, and passes the gate with it at its former place:
@@ -15,10 +15,11 @@
  * A client skips the wait if the gate is open and nobody waits, and READING if its packet is whole. Messages of
  * moderate size also trickle through a closed gate.
  *
- * Nobody knows where a message goes before it is read. But one that closely follows another of its client probably
- * goes the same way. It does not wait for a short backlog that this client does not *feed*, as for a slow node.
+ * The receivers of a message are unknown until it is read. But a message that closely follows another
+ * of the same client probably has the same ones. So it does not wait for the budget of a backlog to
+ * which this client has not published lately, such as that of a slow node.
  *
- * Threads: the worker of the ticket or stage.
+ * Threads: the worker that owns the ticket or the backlog.
  */
 #pragma once
 
@@ -26,14 +27,15 @@
 
 #include <stdatomic.h>
 
-#define GATE_LARGE_BYTES 4096
+#define GATE_LARGE_BYTES  4096
 #define GATE_FEEDER_SLOTS 256
 
 /* ---- for clients ---- */
 
 typedef struct GateTicket GateTicket;
 
-bool gate_is_needed(bool may_feed_journal); /* false: nothing could close it now */
+/* Returns false if no backlog limits large messages now, and the journal cannot get this one. */
+bool gate_is_needed(bool may_feed_journal);
 
 /* on_turn(data) is called when the client has to ask again. */
 GateTicket *gate_ticket_new(VmqAddr publisher, VmqInvokeFunc on_turn, void *data);
@@ -47,22 +49,29 @@ void gate_finish(GateTicket *ticket, bool is_in_journal);
 
 /* ---- for backlogs ---- */
 
-/* The backlog from which large messages wait. It is above the budget (0: none), which a few busy publishers keep to. */
+/*
+ * Returns the size of a backlog, in bytes, at which the gate closes. The limit is above the backlog's
+ * budget (0: it has none), so the gate stays open if throttling a few busy publishers is enough.
+ */
 uint64_t gate_get_limit(uint64_t threshold, uint64_t budget);
 
-/* It begins with all fields 0. */
+/* What the gate knows of one backlog. Its owner initialises it with zeros. */
 typedef struct {
-	GList           link; /* data NULL: the gate does not know it */
-	_Atomic int64_t room, feeders_room, until_ms;
-	_Atomic int64_t fed_ms
-		[GATE_FEEDER_SLOTS]; /* by a hash of the publisher: it feeds the stage until then */
+	GList           link;                         /* its data is NULL until gate_set_room() */
+	_Atomic int64_t room, feeders_room, until_ms; /* the last report, and when that expires */
+
+	/* Until when a client counts as a publisher to this backlog, by a hash of its address. */
+	_Atomic int64_t fed_ms[GATE_FEEDER_SLOTS];
 } GateStage;
 
 /*
- * The bytes that it can take from anybody, and from clients that feed it or may do so; 0 or less: none. This holds
- * for a second, so an idle stage limits nothing.
+ * Reports how many more bytes a backlog can take; with 0 or less it is full. `room` limits all
+ * clients. `feeders_room` also limits the backlog's publishers, and clients whose receivers are
+ * unknown. A report expires after a second, so an idle backlog limits nobody.
  */
 void gate_set_room(GateStage *stage, int64_t room, int64_t feeders_room);
-void gate_note_feeder(GateStage *stage,
-                      VmqAddr    publisher); /* it has got a large message of this client */
+
+/* Records that the backlog has got a large message from this client. */
+void gate_note_feeder(GateStage *stage, VmqAddr publisher);
+
 void gate_remove_stage(GateStage *stage);
