@@ -3,7 +3,7 @@ noinst_LTLIBRARIES += libcore.la
 libcore_la_SOURCES = src/core/backlog.c src/core/backlog.h src/core/batch.c src/core/batch.h \
 	src/core/client.c src/core/client.h src/core/client_workers.h \
 	src/core/core.c src/core/core.h src/core/counters.c \
-	src/core/counters.h src/core/crowd.c src/core/crowd.h \
+	src/core/counters.h src/core/slow_consumers.c src/core/slow_consumers.h \
 	src/core/deliver.c src/core/deliver.h src/core/durable.c src/core/durable.h \
 	src/core/hold.c src/core/hold.h src/core/losses.c src/core/losses.h src/core/presence.c src/core/presence.h \
 	src/core/hooks.c src/core/hooks.h src/core/limits.h \

@@ -2,7 +2,7 @@
 /* drops.c - messages that a client does not get: their number, the last ones, and the log */
 #include "session/drops.h"
 
-#include "core/crowd.h"
+#include "core/slow_consumers.h"
 #include "core/trace.h"
 #include "session/inspect.h"
 
@@ -93,7 +93,7 @@ log_full(Session *session, uint32_t n, bool is_oldest, DropReason limit)
 	unsigned           n_suppressed;
 
 	session->n_dropped += n;
-	crowd_update(session->addr, false);
+	slow_consumers_update(session->addr, false);
 	/* If the line is suppressed now, one of the next drops of this client is logged. */
 	if (session->is_full_logged ||
 	    !vmq_log_limit_allows(&log_limit, DROPS_INTERVAL_MS, &n_suppressed))

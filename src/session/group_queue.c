@@ -15,10 +15,10 @@
 #include "session/session_priv.h"
 
 #include "base/container.h"
-#include "core/crowd.h"
 #include "core/deliver.h"
 #include "core/durable.h"
 #include "core/hooks.h"
+#include "core/slow_consumers.h"
 #include "group/former_members.h"
 #include "run/worker.h"
 #include "session/room.h"
@@ -237,7 +237,7 @@ group_queue_stop(Session *session)
 		return;
 	dispatch_set_queue(core.router, session_get_group(session), VMQ_ADDR_NONE);
 	g_clear_pointer(&session_change_rare(session)->scheduler, scheduler_free);
-	crowd_update(session->addr, false);
+	slow_consumers_update(session->addr, false);
 	worker_stop_timer(worker_here(), &self->linger);
 	worker_cancel(worker_here(), &self->give);
 	g_clear_pointer(&session_change_rare(session)->group_queue, g_free);

@@ -4,9 +4,9 @@
 
 #include "base/quote.h"
 #include "core/core.h"
-#include "core/crowd.h"
 #include "core/memory.h"
 #include "core/reserve.h"
+#include "core/slow_consumers.h"
 #include "journal/steady.h"
 #include "route/dispatch.h"
 #include "segment/store.h"
@@ -250,9 +250,9 @@ has_ample_room(const Session *session)
 	       (most.bytes == 0 || used.bytes + AMPLE_BYTES < most.bytes);
 }
 
-/* See crowd.h. */
+/* See slow_consumers.h. */
 static bool
-is_crowded(const Session *session)
+is_slow_consumer(const Session *session)
 {
 	if (session->n_dropped > 0 || !room_is_half_full(session) || has_ample_room(session))
 		return false;
@@ -353,8 +353,8 @@ warn_at_half(const Session *session, const Delivery *pushed)
 void
 room_note_push(Session *session, const Delivery *delivery)
 {
-	if (msg_origin(delivery->msg) != NULL && is_crowded(session))
-		crowd_join(session->addr);
+	if (msg_origin(delivery->msg) != NULL && is_slow_consumer(session))
+		slow_consumers_add(session->addr);
 	if (queue_has_segments(&session->queue) && session_rules(session)->warns_at_half)
 		warn_at_half(session, delivery);
 }
@@ -362,7 +362,7 @@ room_note_push(Session *session, const Delivery *delivery)
 void
 room_note_progress(Session *session)
 {
-	crowd_update(session->addr, is_crowded(session));
+	slow_consumers_update(session->addr, is_slow_consumer(session));
 	drops_log_if_over(session);
 	if (G_UNLIKELY(reserve_level >= RESERVE_FULL))
 		reserve_open_queue(session->addr);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* crowd.c - connected clients whose queue fills with messages of other nodes */
-#include "core/crowd.h"
+/* slow_consumers.c - connected clients whose queue fills with messages of other nodes */
+#include "core/slow_consumers.h"
 
 #include "core/core.h"
 #include "run/worker.h"
@@ -20,9 +20,9 @@ typedef struct {
 	GHashTable     *by_slot; /* number of the slot -> Member; NULL: there is none */
 	GQueue          by_time; /* of Member, in the order of read_ms */
 	_Atomic int64_t read_ms; /* of the last one, for other workers; 0: there is none */
-} Crowd;
+} SlowConsumers;
 
-static Crowd crowds[WORKER_MAX];
+static SlowConsumers by_worker[WORKER_MAX];
 
 static gpointer
 key_of(VmqAddr session)
@@ -32,64 +32,64 @@ key_of(VmqAddr session)
 
 /* The member may be a session that has ended, and had the same slot. */
 static Member *
-find(const Crowd *crowd, VmqAddr session)
+find(const SlowConsumers *slow, VmqAddr session)
 {
-	return crowd->by_slot != NULL ? g_hash_table_lookup(crowd->by_slot, key_of(session)) : NULL;
+	return slow->by_slot != NULL ? g_hash_table_lookup(slow->by_slot, key_of(session)) : NULL;
 }
 
 static void
-wait_for(Crowd *crowd, Member *member)
+wait_for(SlowConsumers *slow, Member *member)
 {
 	member->read_ms = vmq_now_ms();
-	g_queue_push_tail_link(&crowd->by_time, &member->link);
-	atomic_store(&crowd->read_ms, member->read_ms);
+	g_queue_push_tail_link(&slow->by_time, &member->link);
+	atomic_store(&slow->read_ms, member->read_ms);
 }
 
 static void
-leave(Crowd *crowd, Member *member)
+leave(SlowConsumers *slow, Member *member)
 {
-	g_queue_unlink(&crowd->by_time, &member->link);
-	g_hash_table_remove(crowd->by_slot, key_of(member->session));
+	g_queue_unlink(&slow->by_time, &member->link);
+	g_hash_table_remove(slow->by_slot, key_of(member->session));
 
-	const Member *last = g_queue_peek_tail(&crowd->by_time);
+	const Member *last = g_queue_peek_tail(&slow->by_time);
 
-	atomic_store(&crowd->read_ms, last != NULL ? last->read_ms : 0);
+	atomic_store(&slow->read_ms, last != NULL ? last->read_ms : 0);
 	if (last == NULL)
-		g_clear_pointer(&crowd->by_slot, g_hash_table_unref);
+		g_clear_pointer(&slow->by_slot, g_hash_table_unref);
 }
 
 void
-crowd_join(VmqAddr session)
+slow_consumers_add(VmqAddr session)
 {
-	Crowd  *crowd = &crowds[session.worker];
-	Member *member = find(crowd, session);
+	SlowConsumers *slow = &by_worker[session.worker];
+	Member        *member = find(slow, session);
 
 	if (member != NULL && vmq_addr_equal(member->session, session))
 		return; /* more messages for a client that takes none are no reason to wait longer */
 	if (member != NULL)
-		leave(crowd, member);
-	if (crowd->by_slot == NULL)
-		crowd->by_slot = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+		leave(slow, member);
+	if (slow->by_slot == NULL)
+		slow->by_slot = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	member = g_new0(Member, 1);
 	member->session = session;
 	member->link.data = member;
-	g_hash_table_insert(crowd->by_slot, key_of(session), member);
-	wait_for(crowd, member);
+	g_hash_table_insert(slow->by_slot, key_of(session), member);
+	wait_for(slow, member);
 }
 
 void
-crowd_update(VmqAddr session, bool is_crowded)
+slow_consumers_update(VmqAddr session, bool is_slow)
 {
-	Crowd  *crowd = &crowds[session.worker];
-	Member *member = find(crowd, session);
+	SlowConsumers *slow = &by_worker[session.worker];
+	Member        *member = find(slow, session);
 
 	if (member == NULL)
 		return;
-	if (is_crowded && vmq_addr_equal(member->session, session)) {
-		g_queue_unlink(&crowd->by_time, &member->link);
-		wait_for(crowd, member);
+	if (is_slow && vmq_addr_equal(member->session, session)) {
+		g_queue_unlink(&slow->by_time, &member->link);
+		wait_for(slow, member);
 	} else {
-		leave(crowd, member);
+		leave(slow, member);
 	}
 }
 
@@ -100,7 +100,7 @@ vmq_clients_get_room(unsigned stuck_timeout_ms)
 	VmqRoom       room = {UINT64_MAX, UINT64_MAX};
 
 	for (unsigned i = 0; i < vmq_workers(); i++) {
-		int64_t read_ms = atomic_load(&crowds[i].read_ms);
+		int64_t read_ms = atomic_load(&by_worker[i].read_ms);
 
 		if (read_ms != 0 && vmq_now_ms() - read_ms < stuck_timeout_ms)
 			return (VmqRoom){0};
