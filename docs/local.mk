@@ -21,6 +21,7 @@ dist_manual_DATA += docs/upgrading-to-0.1.md
 dist_manual_DATA += docs/users-and-tls.md
 
 # For those who change the code; not installed.
+EXTRA_DIST += docs/internals/back-pressure.md
 EXTRA_DIST += docs/internals/backlogs.md
 EXTRA_DIST += docs/internals/bridge.md
 EXTRA_DIST += docs/internals/cluster-bounds.md
