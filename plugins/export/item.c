@@ -184,7 +184,7 @@ append_key(GString *out, VmqBytes key)
 {
 	if (out->str[out->len - 1] != '{')
 		g_string_append_c(out, ',');
-	text_append_quoted(out, key);
+	json_quote(out, key, 0);
 	g_string_append_c(out, ':');
 }
 
@@ -192,7 +192,7 @@ static void
 append_member(GString *out, const char *key, VmqBytes text)
 {
 	append_key(out, vmq_bytes(key));
-	text_append_quoted(out, text);
+	json_quote(out, text, 0);
 }
 
 static void
@@ -216,7 +216,7 @@ append_properties(GString *out, VmqBytes properties)
 		if (one.id != MQTT_PROP_USER)
 			continue;
 		append_key(out, one.name);
-		text_append_quoted(out, one.value);
+		json_quote(out, one.value, 0);
 	}
 	g_string_append_c(out, '}');
 	for (VmqBytes rest = properties; mqtt_property_next(&rest, &one);) {

@@ -112,20 +112,3 @@ value_get_text(VmqBytes value, GString *scratch)
 	json_unquote(g_string_truncate(scratch, 0), value);
 	return text_of(scratch);
 }
-
-void
-text_append_quoted(GString *out, VmqBytes text)
-{
-	g_string_append_c(out, '"');
-	for (size_t i = 0; i < text.size; i++) {
-		uint8_t byte = text.data[i];
-
-		if (byte == '"' || byte == '\\')
-			g_string_append_c(out, '\\');
-		if (byte < ' ')
-			g_string_append_printf(out, "\\u%04x", byte);
-		else
-			g_string_append_c(out, (char) byte);
-	}
-	g_string_append_c(out, '"');
-}

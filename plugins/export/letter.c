@@ -38,9 +38,9 @@ letter_publish(VmqHost *host, const Settings *settings, Item *item)
 	                  .qos = 1};
 	Buf      properties = {0};
 
-	text_append_quoted(event, vmq_bytes(settings->name));
+	json_quote(event, vmq_bytes(settings->name), 0);
 	g_string_append(event, ",\"reason\":");
-	text_append_quoted(event, vmq_bytes(item->refusal));
+	json_quote(event, vmq_bytes(item->refusal), 0);
 	g_string_append(event, ",\"message\":");
 	item_append_event(item, &settings->time, event);
 	g_string_append_c(event, '}');

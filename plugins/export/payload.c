@@ -108,8 +108,7 @@ repair(Payload *payload, VmqBytes text)
 			g_string_append(out, "null");
 			n_nan++;
 		} else {
-			text_append_quoted(out,
-			                   (VmqBytes){token.data + quote, token.size - 2 * quote});
+			json_quote(out, (VmqBytes){token.data + quote, token.size - 2 * quote}, 0);
 			n_guessed++;
 			n_valid += quote > 0;
 		}

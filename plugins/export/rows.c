@@ -190,7 +190,7 @@ append_pick(Writer *writer, const Column *column, const Item *item)
 	if (value.data != NULL && column->form > FORM_JSON)
 		return append_converted(writer, column->form, value);
 	if (value.data != NULL && column->form == FORM_JSON && payload_as_json(value).size == 0) {
-		text_append_quoted(g_string_truncate(writer->scratch, 0), value);
+		json_quote(g_string_truncate(writer->scratch, 0), value, 0);
 		value = text_of(writer->scratch);
 	}
 	append_text(writer->out, value);

@@ -152,16 +152,7 @@ strict_quote(GString *out, const char *text)
 {
 	g_autofree char *valid = g_utf8_make_valid(text, -1);
 
-	g_string_append_c(out, '"');
-	for (const char *at = valid; *at != '\0'; at++) {
-		if (*at == '"' || *at == '\\')
-			g_string_append_c(out, '\\');
-		if (g_ascii_iscntrl(*at))
-			g_string_append_printf(out, "\\u%04x", (unsigned) *at);
-		else
-			g_string_append_c(out, *at);
-	}
-	g_string_append_c(out, '"');
+	json_quote(out, vmq_bytes(valid), JSON_ESCAPE_DEL);
 }
 
 void

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* json.c - checks JSON (RFC 8259) token by token, without allocating */
+/* json.c - checks JSON (RFC 8259) token by token, without allocating, and quotes strings */
 #include "base/json.h"
 
 static bool
@@ -242,4 +242,24 @@ json_fault_describe(JsonFault fault)
 	};
 
 	return texts[fault];
+}
+
+void
+json_quote(GString *out, VmqBytes text, JsonEscapes escapes)
+{
+	g_string_append_c(out, '"');
+	for (size_t i = 0; i < text.size; i++) {
+		uint8_t byte = text.data[i];
+
+		if (byte == '"' || byte == '\\')
+			g_string_append_c(out, '\\');
+		if (byte < ' ' || (byte == 0x7f && escapes & JSON_ESCAPE_DEL))
+			g_string_append_printf(out, "\\u%04x", byte);
+		else if (byte == 0xc2 && escapes & JSON_ESCAPE_C1 && i + 1 < text.size &&
+		         text.data[i + 1] < 0xa0)
+			g_string_append_printf(out, "\\u%04x", text.data[++i]);
+		else
+			g_string_append_c(out, (char) byte);
+	}
+	g_string_append_c(out, '"');
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * json.h - checks JSON (RFC 8259) token by token, without allocating
+ * json.h - checks JSON (RFC 8259) token by token, without allocating, and quotes strings
  *
  * json-glib accepts comments and any depth, drops one of two objects, reads 010 as 8, and cuts a string
  * at \u0000. So text from outside passes a JsonCursor, which also refuses \u0000 and half a surrogate
@@ -71,3 +71,15 @@ const char *json_fault_describe(JsonFault fault);
 
 /* Appends the content of a name or string that was read without JSON_ALLOW_ESCAPES. */
 void json_unquote(GString *out, VmqBytes token);
+
+/* Control characters that JSON allows in a string, but that a terminal may act on. */
+typedef enum {
+	JSON_ESCAPE_DEL = 1 << 0, /* U+007F */
+	JSON_ESCAPE_C1 = 1 << 1,  /* U+0080 to U+009F */
+} JsonEscapes;
+
+/*
+ * Appends `text`, which must be UTF-8, as a JSON string with its quotes. The characters below
+ * U+0020, and those that `escapes` selects, are written as \u00xx.
+ */
+void json_quote(GString *out, VmqBytes text, JsonEscapes escapes);

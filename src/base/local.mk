@@ -2,7 +2,7 @@
 noinst_LTLIBRARIES += libbase.la
 libbase_la_SOURCES = src/base/buf.c src/base/buf.h src/base/clock.c src/base/clock.h \
 	src/base/container.h src/base/control_group.c src/base/control_group.h \
-	src/base/hash.c src/base/hash.h \
+	src/base/hash.c src/base/hash.h src/base/json.c \
 	src/base/log.c src/base/log.h src/base/metrics.c src/base/metrics.h \
 	src/base/options.h src/base/quote.c src/base/quote.h src/base/real_time.h src/base/text.c src/base/text.h \
 	src/base/denial.c
@@ -31,7 +31,7 @@ if HAVE_CHECK
 BASE_TEST_LIBS = libbase.la $(UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-buf tests/unit/test-clock \
 	tests/unit/test-control_group \
-	tests/unit/test-hash tests/unit/test-log tests/unit/test-metrics tests/unit/test-text
+	tests/unit/test-hash tests/unit/test-json tests/unit/test-log tests/unit/test-metrics tests/unit/test-text
 tests_unit_test_buf_SOURCES = tests/unit/test-buf.c
 tests_unit_test_buf_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_buf_CFLAGS = $(UNIT_CFLAGS)
@@ -44,6 +44,9 @@ tests_unit_test_control_group_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_hash_SOURCES = tests/unit/test-hash.c
 tests_unit_test_hash_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_hash_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_test_json_SOURCES = tests/unit/test-json.c
+tests_unit_test_json_LDADD = $(BASE_TEST_LIBS)
+tests_unit_test_json_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_test_log_SOURCES = tests/unit/test-log.c
 tests_unit_test_log_LDADD = $(BASE_TEST_LIBS)
 tests_unit_test_log_CFLAGS = $(UNIT_CFLAGS)

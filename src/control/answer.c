@@ -2,6 +2,8 @@
 /* answer.c - the lines of a part of an answer, as JSON */
 #include "control/answer.h"
 
+#include "base/json.h"
+
 #include <stdarg.h>
 
 /* A part should not be much larger than this. */
@@ -51,37 +53,17 @@ vmq_answer_is_full(const VmqAnswer *answer)
 
 /* ---- JSON ---- */
 
-static void
-put_escaped(GString *out, const char *text, size_t size)
-{
-	g_string_append_c(out, '"');
-	for (size_t i = 0; i < size; i++) {
-		unsigned char c = (unsigned char) text[i];
-
-		if (c == '"' || c == '\\')
-			g_string_append_c(out, '\\');
-		if (c < ' ' || c == 0x7f)
-			g_string_append_printf(out, "\\u%04x", c);
-		else if (c == 0xC2 && i + 1 < size && (unsigned char) text[i + 1] < 0xA0)
-			g_string_append_printf(out, "\\u%04x", (unsigned char) text[++i]);
-		else
-			g_string_append_c(out, (char) c);
-	}
-	g_string_append_c(out, '"');
-}
-
 /* What is not UTF-8 is replaced, so that each line is valid JSON. */
 static void
-put_text(GString *out, const char *text, size_t size)
+put_text(GString *out, VmqBytes text)
 {
 	g_autofree char *valid = NULL;
 
-	if (g_utf8_validate_len(text, size, NULL)) {
-		put_escaped(out, text, size);
-		return;
+	if (!g_utf8_validate_len((const char *) text.data, text.size, NULL)) {
+		valid = g_utf8_make_valid((const char *) text.data, (gssize) text.size);
+		text = vmq_bytes(valid);
 	}
-	valid = g_utf8_make_valid(text, (gssize) size);
-	put_escaped(out, valid, strlen(valid));
+	json_quote(out, text, JSON_ESCAPE_DEL | JSON_ESCAPE_C1);
 }
 
 /* Keys are words of ours, which need no escapes. */
@@ -105,7 +87,7 @@ void
 vmq_answer_bytes(VmqAnswer *answer, const char *key, VmqBytes value)
 {
 	put_key(answer, key);
-	put_text(answer->text, (const char *) value.data, value.size);
+	put_text(answer->text, value);
 }
 
 void

@@ -2,30 +2,13 @@
 /* conn_events.c - describes a connection for client events, with the members that EMQX has */
 #include "net/conn_priv.h"
 
+#include "base/json.h"
 #include "net/address.h"
 #include "net/stream_priv.h"
 
 #include <netinet/in.h>
 
 /* ---- JSON ---- */
-
-/* `text` is UTF-8. */
-static void
-append_string(GString *json, VmqBytes text)
-{
-	g_string_append_c(json, '"');
-	for (size_t i = 0; i < text.size; i++) {
-		uint8_t c = text.data[i];
-
-		if (c < ' ')
-			g_string_append_printf(json, "\\u%04x", (unsigned) c);
-		else if (c == '"' || c == '\\')
-			g_string_append_printf(json, "\\%c", c);
-		else
-			g_string_append_c(json, (char) c);
-	}
-	g_string_append_c(json, '"');
-}
 
 static void
 append_member(GString *json, const char *key, const char *text)
@@ -34,7 +17,7 @@ append_member(GString *json, const char *key, const char *text)
 
 	g_string_append_printf(json, ",\"%s\":", key);
 	if (valid != NULL)
-		append_string(json, vmq_bytes(valid));
+		json_quote(json, vmq_bytes(valid), 0);
 	else
 		g_string_append(json, "null");
 }
@@ -51,9 +34,9 @@ conn_events_describe(const MqttProperties *properties)
 			continue;
 		if (json->len > empty)
 			g_string_append_c(json, ',');
-		append_string(json, one.name);
+		json_quote(json, one.name, 0);
 		g_string_append_c(json, ':');
-		append_string(json, one.value);
+		json_quote(json, one.value, 0);
 	}
 	g_string_append_c(json, '}');
 	for (VmqBytes rest = properties->raw; mqtt_property_next(&rest, &one);) {
@@ -64,7 +47,7 @@ conn_events_describe(const MqttProperties *properties)
 
 		g_string_append_printf(json, ",\"%s\":", key);
 		if (mqtt_property_form(one.id) == MQTT_FORM_STRING)
-			append_string(json, one.value);
+			json_quote(json, one.value, 0);
 		else
 			g_string_append_printf(json, "%u", one.number);
 	}
