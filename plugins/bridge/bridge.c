@@ -216,7 +216,7 @@ static void
 on_ready(void *state)
 {
 	static const StartupKind kind = {.noun = "bridge",
-	                                 .request = "{\"command\":\"bridges\"}",
+	                                 .command = "bridges",
 	                                 .wait = "the subscriptions of its bridges",
 	                                 .get_name = get_name,
 	                                 .get_queueing = get_queueing};
@@ -263,7 +263,7 @@ bridge_init(VmqHost *host, const VmqConf *conf, GError **error)
 	bridge->settings = settings;
 	bridge->remotes = g_ptr_array_new_with_free_func((GDestroyNotify) remote_free);
 	watch_topics(bridge); /* wills may be published before the bridges start */
-	bridge->status = (StatusSource){.host = host, .remotes = bridge->remotes};
+	bridge->status = (StatusSource){.remotes = bridge->remotes};
 	bridge->start_timeouts =
 		vmq_counter_register("vibemq_bridge_start_timeouts_total",
 	                             "Starts that no longer waited for a bridge to subscribe");

@@ -15,7 +15,7 @@ take_answer(Overflow *overflow, const QueueFigures *figures)
 }
 
 void
-overflow_check(Overflow *overflow, VmqHost *host, const char *name)
+overflow_check(Overflow *overflow, const char *name)
 {
 	if (overflow->inquiry != NULL) {
 		if (!inquiry_is_answered(overflow->inquiry))
@@ -23,7 +23,7 @@ overflow_check(Overflow *overflow, VmqHost *host, const char *name)
 		take_answer(overflow, inquiry_find(overflow->inquiry, name));
 		inquiry_free(overflow->inquiry);
 	}
-	overflow->inquiry = inquiry_new(host, LOCAL_ID_PREFIX, name);
+	overflow->inquiry = inquiry_new(LOCAL_ID_PREFIX, name);
 }
 
 void

@@ -19,7 +19,7 @@ typedef struct {
 } Overflow;
 
 /* Now and then, with the name of the bridge. The caller clears `has_dropped`. */
-void overflow_check(Overflow *overflow, VmqHost *host, const char *name);
+void overflow_check(Overflow *overflow, const char *name);
 
 /* The connection has ended. The next one has a comparison of its own. */
 void overflow_end(Overflow *overflow);

@@ -31,7 +31,7 @@ run_bridges(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 
 	(void) request;
 	if (*position == 0)
-		*position = (uintptr_t) inquiry_new(source->host, LOCAL_ID_PREFIX, "*");
+		*position = (uintptr_t) inquiry_new(LOCAL_ID_PREFIX, "*");
 
 	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
 

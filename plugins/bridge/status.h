@@ -9,7 +9,6 @@
 #include <vibemq/control.h>
 
 typedef struct {
-	VmqHost         *host;
 	const GPtrArray *remotes;
 	bool             has_joined; /* until then, the cluster may still choose this node */
 } StatusSource;

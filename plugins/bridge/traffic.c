@@ -281,7 +281,7 @@ traffic_check(Traffic *traffic, int64_t now_ms)
 		return "the disk has room again, and a new connection brings what has waited";
 	if (!gate_awaits_room(traffic->gates[SIDE_REMOTE]) && sync_is_done(traffic->sync))
 		notes_drop_ahead(traffic->notes, traffic->overtaken);
-	overflow_check(&traffic->overflow, traffic->host, traffic->settings->name);
+	overflow_check(&traffic->overflow, traffic->settings->name);
 	if (traffic->overflow.has_dropped && sync_repeat(traffic->sync, now_ms))
 		traffic->overflow.has_dropped = false;
 	return gate_check(traffic->gates[SIDE_LOCAL], now_ms);

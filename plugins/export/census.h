@@ -11,5 +11,5 @@
 typedef struct Census Census;
 
 /* Asks all nodes once, and logs when they have answered. `engines` must outlive it. */
-Census *census_new(VmqHost *host, const GPtrArray *engines);
+Census *census_new(const GPtrArray *engines);
 void    census_free(Census *census);

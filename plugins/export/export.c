@@ -158,7 +158,7 @@ static void
 on_ready(void *state)
 {
 	static const StartupKind kind = {.noun = "export",
-	                                 .request = "{\"command\":\"exports\"}",
+	                                 .command = "exports",
 	                                 .wait = "the queues of its exports",
 	                                 .get_name = engine_get_name,
 	                                 .get_queueing = engine_get_queueing,

@@ -90,10 +90,10 @@ on_timer(void *data)
 	Status *status = data;
 
 	if (status->search == NULL) {
-		status->search = inquiry_new(status->host, VMQ_TAP_PREFIX, "*");
+		status->search = inquiry_new(VMQ_TAP_PREFIX, "*");
 		g_clear_pointer(&status->census, census_free);
 		if (status->has_joined && status->engines->len > 0)
-			status->census = census_new(status->host, status->engines);
+			status->census = census_new(status->engines);
 	} else if (inquiry_is_answered(status->search)) {
 		find_orphans(status, status->search, NULL);
 		find_stranded(status, status->search);
@@ -117,7 +117,7 @@ run_exports(void *state, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 
 	(void) request;
 	if (*position == 0)
-		*position = (uintptr_t) inquiry_new(status->host, VMQ_TAP_PREFIX, "*");
+		*position = (uintptr_t) inquiry_new(VMQ_TAP_PREFIX, "*");
 
 	const Inquiry *inquiry = (Inquiry *) (uintptr_t) *position;
 
@@ -167,7 +167,7 @@ static const VmqCommand commands[] = {
 void
 status_init(Status *status, VmqHost *host, const GPtrArray *engines)
 {
-	*status = (Status){.host = host, .engines = engines};
+	*status = (Status){.engines = engines};
 	vmq_commands_add(host, commands, status);
 	vmq_health_add_check(host, check_health, status);
 }

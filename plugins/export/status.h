@@ -12,7 +12,6 @@
 #include <vibemq/loop.h>
 
 typedef struct {
-	VmqHost         *host;
 	const GPtrArray *engines;
 	bool             has_joined; /* on_ready was called */
 	VmqTimer        *timer;

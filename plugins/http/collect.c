@@ -2,74 +2,50 @@
 /* collect.c - what this node answers to a few commands */
 #include "collect.h"
 
-#include <internal/json_tree.h>
+#include <internal/survey.h>
 
 struct Collect {
-	VmqHost           *host;
 	const char *const *commands; /* those that are left */
 	CollectFunc        func;
 	void              *data;
-	VmqAsk            *ask;
-	GString           *lines;
+	Survey            *survey;
+	JsonArray         *lines;
 };
 
-static JsonArray *
-parse(const GString *lines)
+static void
+on_line(JsonObject *line, void *data)
 {
-	g_auto(GStrv) texts = g_strsplit(lines->str, "\n", -1);
-	JsonArray *array = json_array_new();
+	const Collect *collect = data;
 
-	for (char **text = texts; *text != NULL; text++) {
-		JsonNode *node = json_tree_read(vmq_bytes(*text), NULL);
-
-		if (node != NULL)
-			json_array_add_element(array, node);
-	}
-	return array;
+	json_array_add_object_element(collect->lines, json_object_ref(line));
 }
 
-static void ask_next(Collect *collect);
-
 static void
-on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
+ask_next(void *data)
 {
 	Collect *collect = data;
 
-	g_string_append_len(collect->lines, (const char *) lines.data, (gssize) lines.size);
-	if (!is_last) {
-		vmq_ask_next(ask);
-		return;
-	}
-	g_clear_pointer(&collect->ask, vmq_ask_free);
-	ask_next(collect);
-}
-
-static void
-ask_next(Collect *collect)
-{
+	g_clear_pointer(&collect->survey, survey_free);
 	if (*collect->commands == NULL) {
-		g_autoptr(JsonArray) lines = parse(collect->lines);
+		/* func() may free `collect` while it still uses the lines. */
+		g_autoptr(JsonArray) lines = g_steal_pointer(&collect->lines);
 
 		collect->func(lines, collect->data);
 		return;
 	}
-
-	g_autofree char *request = g_strdup_printf("{\"command\":\"%s\"}", *collect->commands++);
-
-	collect->ask = vmq_ask_new(collect->host, vmq_bytes(request), VMQ_ASK_ONLY_HERE, on_lines,
-	                           collect);
+	collect->survey = survey_new(VMQ_ASK_ONLY_HERE, *collect->commands++, NULL);
+	survey_set_callbacks(collect->survey, on_line, ask_next, collect);
 }
 
 Collect *
-collect_new(VmqHost *host, const char *const *commands, CollectFunc func, void *data)
+collect_new(const char *const *commands, CollectFunc func, void *data)
 {
 	Collect *collect = g_new0(Collect, 1);
 
-	collect->host = host;
 	collect->commands = commands;
 	collect->func = func;
 	collect->data = data;
-	collect->lines = g_string_new(NULL);
+	collect->lines = json_array_new();
 	ask_next(collect);
 	return collect;
 }
@@ -79,7 +55,7 @@ collect_free(Collect *collect)
 {
 	if (collect == NULL)
 		return;
-	vmq_ask_free(collect->ask);
-	g_string_free(collect->lines, TRUE);
+	survey_free(collect->survey);
+	g_clear_pointer(&collect->lines, json_array_unref);
 	g_free(collect);
 }

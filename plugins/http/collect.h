@@ -16,5 +16,5 @@ typedef struct Collect Collect;
 typedef void (*CollectFunc)(JsonArray *lines, void *data);
 
 /* Runs each of the `commands`, which end with NULL. The plugins may have only some of them. */
-Collect *collect_new(VmqHost *host, const char *const *commands, CollectFunc func, void *data);
+Collect *collect_new(const char *const *commands, CollectFunc func, void *data);
 void     collect_free(Collect *collect); /* accepts NULL */

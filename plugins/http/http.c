@@ -61,13 +61,13 @@ free_report(void *data)
 }
 
 static void
-begin_report(const Http *http, Exchange *exchange, const char *const *commands, CollectFunc func)
+begin_report(Exchange *exchange, const char *const *commands, CollectFunc func)
 {
 	Report *report = g_new0(Report, 1);
 
 	report->exchange = exchange;
 	exchange_set_work(exchange, report, NULL, free_report);
-	report->collect = collect_new(http->host, commands, func, report);
+	report->collect = collect_new(commands, func, report);
 }
 
 static void
@@ -152,7 +152,7 @@ answer_ready(const Asked *asked)
 {
 	static const char *const commands[] = {"status", NULL};
 
-	begin_report(asked->http, asked->exchange, commands,
+	begin_report(asked->exchange, commands,
 	             vmq_http_equals(asked->rest, "?draining=404") ? on_ready_for_haproxy
 	                                                           : on_ready);
 }
@@ -160,7 +160,7 @@ answer_ready(const Asked *asked)
 static void
 answer_metrics(const Asked *asked)
 {
-	begin_report(asked->http, asked->exchange, metrics_commands, on_metrics);
+	begin_report(asked->exchange, metrics_commands, on_metrics);
 }
 
 static void

@@ -20,7 +20,7 @@ http_la_SOURCES += plugins/http/arguments.c plugins/http/arguments.h \
 	plugins/http/v1.c plugins/http/v1.h
 http_la_CFLAGS = $(AM_CFLAGS) $(CRYPTO_CFLAGS) $(JSON_CFLAGS) -I$(top_srcdir)/plugins/http
 http_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-http_la_LIBADD = libjson.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
+http_la_LIBADD = libjson.la libsurvey.la $(GLIB_LIBS) $(CRYPTO_LIBS) $(JSON_LIBS)
 
 dist_check_SCRIPTS += tests/plugins/http_guessing.py tests/plugins/http_proxies.py tests/plugins/http_rights.py
 dist_check_SCRIPTS += tests/cluster/http_api.py tests/plugins/http_api.py

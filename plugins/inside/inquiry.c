@@ -2,27 +2,23 @@
 /* inquiry.c - asks this broker about the sessions of bridges or exports */
 #include "inquiry.h"
 
-#include <internal/json_tree.h>
+#include <internal/survey.h>
 
 /* What the command calls the mount point of a plugin's sessions. */
 #define INSIDE "$inside"
 
 struct Inquiry {
-	VmqAsk     *ask;     /* NULL: it has been answered */
+	Survey     *survey;
 	GHashTable *figures; /* name -> QueueFigures */
 	size_t      prefix_size;
 };
 
 static void
-read_line(Inquiry *inquiry, const char *text)
+on_line(JsonObject *line, void *data)
 {
-	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
-	JsonObject *line =
-		node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+	Inquiry *inquiry = data;
 
-	if (line == NULL ||
-	    !g_str_equal(json_object_get_string_member_with_default(line, "mount_point", ""),
-	                 INSIDE))
+	if (!g_str_equal(survey_get_text(line, "mount_point"), INSIDE))
 		return;
 
 	QueueFigures figures = {
@@ -37,43 +33,16 @@ read_line(Inquiry *inquiry, const char *text)
 		g_memdup2(&figures, sizeof(figures)));
 }
 
-static void
-on_lines(VmqAsk *ask, VmqBytes bytes, bool is_last, void *data)
-{
-	Inquiry         *inquiry = data;
-	g_autofree char *text =
-		g_strndup(bytes.size > 0 ? (const char *) bytes.data : "", bytes.size);
-	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-
-	for (char **line = lines; *line != NULL; line++)
-		read_line(inquiry, *line);
-	if (is_last)
-		g_clear_pointer(&inquiry->ask, vmq_ask_free);
-	else
-		vmq_ask_next(ask);
-}
-
-static char *
-make_request(const char *prefix, const char *name)
-{
-	g_autofree char *id = g_strconcat(prefix, name, NULL);
-	g_autoptr(JsonObject) request = json_object_new();
-	g_autoptr(JsonNode) node = json_node_init_object(json_node_alloc(), request);
-
-	json_object_set_string_member(request, "command", "clients");
-	json_object_set_string_member(request, "client", id);
-	return json_to_string(node, false);
-}
-
 Inquiry *
-inquiry_new(VmqHost *host, const char *prefix, const char *name)
+inquiry_new(const char *prefix, const char *name)
 {
 	Inquiry         *inquiry = g_new0(Inquiry, 1);
-	g_autofree char *request = make_request(prefix, name);
+	g_autofree char *id = g_strconcat(prefix, name, NULL);
 
 	inquiry->prefix_size = strlen(prefix);
 	inquiry->figures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-	inquiry->ask = vmq_ask_new(host, vmq_bytes(request), VMQ_ASK_ONLY_HERE, on_lines, inquiry);
+	inquiry->survey = survey_new(VMQ_ASK_ONLY_HERE, "clients", "client", id, NULL);
+	survey_set_callbacks(inquiry->survey, on_line, NULL, inquiry);
 	return inquiry;
 }
 
@@ -82,7 +51,7 @@ inquiry_free(Inquiry *inquiry)
 {
 	if (inquiry == NULL)
 		return;
-	vmq_ask_free(inquiry->ask);
+	survey_free(inquiry->survey);
 	g_hash_table_unref(inquiry->figures);
 	g_free(inquiry);
 }
@@ -90,7 +59,7 @@ inquiry_free(Inquiry *inquiry)
 bool
 inquiry_is_answered(const Inquiry *inquiry)
 {
-	return inquiry->ask == NULL;
+	return survey_get_lines(inquiry->survey) != NULL;
 }
 
 const QueueFigures *

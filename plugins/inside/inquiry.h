@@ -19,7 +19,7 @@ typedef struct {
 } QueueFigures;
 
 /* A client identifier is `prefix` and a name. The name "*" stands for all. */
-Inquiry *inquiry_new(VmqHost *host, const char *prefix, const char *name);
+Inquiry *inquiry_new(const char *prefix, const char *name);
 void     inquiry_free(Inquiry *inquiry); /* at any time; accepts NULL */
 
 bool inquiry_is_answered(const Inquiry *inquiry);

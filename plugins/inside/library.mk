@@ -4,6 +4,6 @@ noinst_LTLIBRARIES += libinside.la
 libinside_la_SOURCES = plugins/inside/inquiry.c plugins/inside/inquiry.h \
 	plugins/inside/startup.c plugins/inside/startup.h \
 	src/base/buf.c src/mqtt/decode.c src/mqtt/encode.c src/mqtt/packet.c src/mqtt/property.c src/mqtt/reason.c \
-	src/base/quote.c src/mqtt/topic.c src/mqtt/utf8.c
+	src/mqtt/topic.c src/mqtt/utf8.c
 libinside_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
-libinside_la_LIBADD = $(GLIB_LIBS) $(JSON_LIBS)
+libinside_la_LIBADD = libsurvey.la $(GLIB_LIBS) $(JSON_LIBS)

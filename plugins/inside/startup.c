@@ -2,7 +2,7 @@
 /* startup.c - keeps a node from being ready until messages are queued for the clients of a plugin */
 #include "startup.h"
 
-#include <internal/json_tree.h>
+#include <internal/survey.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
@@ -22,21 +22,16 @@ struct Startup {
 	const GPtrArray *clients;
 	VmqCounter       timeouts;
 	VmqTimer        *timer;
-	VmqAsk          *ask;      /* NULL: it has been answered */
+	Survey          *survey;
 	GHashTable      *queueing; /* the names of the clients that some node has reported so */
 	int64_t          began_ms, asked_ms, claimed_ms;
 };
 
 /* An older node has no member "queueing", but a backlog if it has the session. */
 static void
-read_line(Startup *startup, const char *text)
+on_line(JsonObject *line, void *data)
 {
-	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
-
-	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
-		return;
-
-	JsonObject *line = json_node_get_object(node);
+	Startup    *startup = data;
 	const char *name =
 		json_object_get_string_member_with_default(line, startup->kind->noun, NULL);
 
@@ -48,29 +43,14 @@ read_line(Startup *startup, const char *text)
 }
 
 static void
-on_lines(VmqAsk *ask, VmqBytes bytes, bool is_last, void *data)
-{
-	Startup         *startup = data;
-	g_autofree char *text =
-		g_strndup(bytes.size > 0 ? (const char *) bytes.data : "", bytes.size);
-	g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-
-	for (char **line = lines; *line != NULL; line++)
-		read_line(startup, *line);
-	if (is_last)
-		g_clear_pointer(&startup->ask, vmq_ask_free);
-	else
-		vmq_ask_next(ask);
-}
-
-static void
 ask_nodes(Startup *startup)
 {
-	if (startup->ask != NULL && vmq_now_ms() - startup->asked_ms < ASK_AGAIN_MS)
+	if (startup->survey != NULL && survey_get_lines(startup->survey) == NULL &&
+	    vmq_now_ms() - startup->asked_ms < ASK_AGAIN_MS)
 		return;
-	vmq_ask_free(startup->ask);
-	startup->ask =
-		vmq_ask_new(startup->host, vmq_bytes(startup->kind->request), 0, on_lines, startup);
+	survey_free(startup->survey);
+	startup->survey = survey_new(0, startup->kind->command, NULL);
+	survey_set_callbacks(startup->survey, on_line, NULL, startup);
 	startup->asked_ms = vmq_now_ms();
 }
 
@@ -114,7 +94,7 @@ check(void *data)
 		         startup->kind->get_name(missing), startup->kind->noun,
 		         startup->kind->noun);
 	}
-	g_clear_pointer(&startup->ask, vmq_ask_free);
+	g_clear_pointer(&startup->survey, survey_free);
 	if (startup->kind->on_over != NULL)
 		startup->kind->on_over();
 	vmq_set_waiting(startup->host, NULL);
@@ -141,7 +121,7 @@ startup_free(Startup *startup)
 {
 	if (startup == NULL)
 		return;
-	vmq_ask_free(startup->ask);
+	survey_free(startup->survey);
 	vmq_timer_free(startup->timer);
 	g_hash_table_unref(startup->queueing);
 	g_free(startup);

@@ -22,7 +22,7 @@ typedef enum {
 
 typedef struct {
 	const char *noun;    /* "bridge": for the log, and the member of a line that has the name */
-	const char *request; /* for the plugin's command */
+	const char *command; /* the plugin's command that lists its clients */
 	const char *wait;    /* for vmq_set_waiting() */
 	const char *(*get_name)(const void *client);
 	Queueing (*get_queueing)(const void *client);

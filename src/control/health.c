@@ -6,7 +6,6 @@
 #include "control/findings.h"
 #include "control/health_events.h"
 #include "control/queue.h"
-#include "control/survey.h"
 #include "control/sweep.h"
 #include "core/core.h"
 #include "core/hold.h"
@@ -19,6 +18,7 @@
 #include "segment/store.h"
 
 #include <internal/control.h>
+#include <internal/survey.h>
 #include <vibemq/loop.h>
 
 /* The node examines itself so often, or ten times within a short health_max_wait or health_window. */

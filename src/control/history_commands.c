@@ -11,8 +11,8 @@
 #include "control/health.h"
 #include "control/history.h"
 #include "control/paging.h"
-#include "control/survey.h"
 
+#include <internal/survey.h>
 #include <vibemq/conf.h>
 
 #define DEFAULT_COUNT "100"
@@ -166,7 +166,7 @@ begin_query(const VmqRequest *request, int64_t asked_ms, Survey *survey)
 	query->missing = g_hash_table_new(NULL, NULL);
 	query->skews = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	query->rows = g_array_new(FALSE, FALSE, sizeof(Row));
-	survey_set_reader(survey, on_line, query);
+	survey_set_callbacks(survey, on_line, NULL, query);
 	return (uintptr_t) query;
 }
 

@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "control/history.h"
-#include "control/survey.h"
 #include "core/core.h"
 
+#include <internal/survey.h>
 #include <vibemq/loop.h>
 
 #define COPIED_KINDS (1u << VMQ_EVENT_LOSS | 1u << VMQ_EVENT_HEALTH)
@@ -67,7 +67,7 @@ send_batch(void)
 
 	copies.survey = survey_new(VMQ_ASK_INTERNAL, "timeline-copy", "origin", core.node_id,
 	                           "events", text->str, NULL);
-	survey_set_reader(copies.survey, on_answer, NULL);
+	survey_set_callbacks(copies.survey, on_answer, NULL, NULL);
 	vmq_timer_set(copies.timer, POLL_MS);
 }
 

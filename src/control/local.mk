@@ -25,6 +25,11 @@ libcontrol_la_SOURCES += src/control/letters.c src/control/letters.h src/control
 libcontrol_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
 libcontrol_la_LIBADD = libnet.la $(GLIB_LIBS) $(JSON_LIBS)
 
+# For plugins that use <internal/survey.h>.
+noinst_LTLIBRARIES += libsurvey.la
+libsurvey_la_SOURCES = src/control/survey.c src/base/quote.c
+libsurvey_la_CFLAGS = $(AM_CFLAGS) $(JSON_CFLAGS)
+
 dist_check_SCRIPTS += tests/cluster/why.py tests/wire/browse.py tests/wire/why.py
 dist_check_SCRIPTS += tests/cluster/small_stack.py
 dist_check_SCRIPTS += tests/wire/queue_commands.py tests/cluster/queue_commands.py tests/plugins/dead_letters.py

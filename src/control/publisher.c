@@ -2,7 +2,6 @@
 /* publisher.c - the first half of the way of a message: may this client publish it, and where? */
 #include "control/publisher.h"
 
-#include "base/quote.h"
 #include "core/core.h"
 #include "core/hold.h"
 #include "core/hooks.h"
@@ -10,7 +9,7 @@
 #include "route/router.h"
 #include "session/inspect.h"
 
-#include <internal/json_tree.h>
+#include <internal/survey.h>
 #include <vibemq/hash.h>
 
 /* ---- the command ---- */
@@ -181,7 +180,7 @@ const VmqCommand publisher_commands[] = {
 /* ---- asking all nodes ---- */
 
 struct PublisherAsk {
-	VmqAsk   *ask; /* NULL: all have answered */
+	Survey   *survey;
 	Publisher publisher;
 };
 
@@ -220,14 +219,9 @@ take_publisher(Publisher *publisher, JsonObject *line)
 }
 
 static void
-take_line(Publisher *publisher, const char *text)
+on_line(JsonObject *line, void *data)
 {
-	g_autoptr(JsonNode) node = json_tree_read(vmq_bytes(text), NULL);
-
-	if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
-		return;
-
-	JsonObject *line = json_node_get_object(node);
+	Publisher  *publisher = data;
 	const char *name = get_text(line, "node"), *error = get_text(line, "error");
 
 	if (g_strcmp0(get_text(line, "type"), "publisher") == 0)
@@ -238,45 +232,21 @@ take_line(Publisher *publisher, const char *text)
 		publisher->trouble = g_strdup_printf("%s: %s", name != NULL ? name : "-", error);
 }
 
-static void
-on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
-{
-	PublisherAsk    *asking = data;
-	g_autofree char *all =
-		g_strndup(lines.size > 0 ? (const char *) lines.data : "", lines.size);
-	g_auto(GStrv) texts = g_strsplit(all, "\n", -1);
-
-	for (char **text = texts; *text != NULL; text++)
-		take_line(&asking->publisher, *text);
-	if (is_last)
-		g_clear_pointer(&asking->ask, vmq_ask_free);
-	else
-		vmq_ask_next(ask);
-}
-
 PublisherAsk *
 publisher_ask(const char *client_id, const char *topic)
 {
 	PublisherAsk *asking = g_new0(PublisherAsk, 1);
-	g_autoptr(JsonObject) request = json_object_new();
-	g_autoptr(JsonNode) node = json_node_new(JSON_NODE_OBJECT);
-
-	json_object_set_string_member(request, "command", "may-publish");
-	json_object_set_string_member(request, "client", client_id);
-	json_object_set_string_member(request, "topic", topic);
-	json_node_set_object(node, request);
-
-	g_autofree char *text = quote_mend_json(json_to_string(node, FALSE));
 
 	asking->publisher.groups = g_hash_table_new_full(vmq_str_hash, g_str_equal, g_free, NULL);
-	asking->ask = vmq_ask_new(NULL, vmq_bytes(text), 0, on_lines, asking);
+	asking->survey = survey_new(0, "may-publish", "client", client_id, "topic", topic, NULL);
+	survey_set_callbacks(asking->survey, on_line, NULL, &asking->publisher);
 	return asking;
 }
 
 const Publisher *
 publisher_get(const PublisherAsk *asking)
 {
-	return asking->ask == NULL ? &asking->publisher : NULL;
+	return survey_get_lines(asking->survey) != NULL ? &asking->publisher : NULL;
 }
 
 void
@@ -284,7 +254,7 @@ publisher_ask_free(PublisherAsk *asking)
 {
 	if (asking == NULL)
 		return;
-	vmq_ask_free(asking->ask);
+	survey_free(asking->survey);
 	g_free(asking->publisher.node);
 	g_free(asking->publisher.mount);
 	g_free(asking->publisher.refusal);

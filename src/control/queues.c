@@ -12,11 +12,11 @@
 #include "control/commands.h"
 #include "control/paging.h"
 #include "control/queue.h"
-#include "control/survey.h"
 #include "core/client.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
+#include <internal/survey.h>
 #include <vibemq/loop.h>
 
 /* The most sessions that are looked at for one part. A long name counts once for each LOOK_BYTES. */

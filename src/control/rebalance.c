@@ -11,7 +11,6 @@
 #include "control/answer.h"
 #include "control/balance.h"
 #include "control/health.h"
-#include "control/survey.h"
 #include "core/client_workers.h"
 #include "core/core.h"
 #include "core/hold.h"
@@ -19,6 +18,7 @@
 #include "net/conn.h"
 #include "net/listener.h"
 
+#include <internal/survey.h>
 #include <vibemq/loop.h>
 
 #define PER_SECOND  50

@@ -9,8 +9,9 @@
  */
 #pragma once
 
-#include "control/survey.h"
 #include "session/dead_letters.h"
+
+#include <internal/survey.h>
 
 void resend_start(void);
 void resend_stop(void);

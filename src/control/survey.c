@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survey.c - a command asks the nodes for something small, and gets all their lines at once */
-#include "control/survey.h"
+/* survey.c - runs a command on the nodes, and parses the JSON lines of their answers */
+#include <internal/survey.h>
 
 #include "base/quote.h"
 
@@ -9,8 +9,9 @@
 struct Survey {
 	VmqAsk    *ask; /* NULL: all have answered */
 	GPtrArray *lines;
-	SurveyReader read;
-	void        *data;
+	void (*on_line)(JsonObject *line, void *data);
+	void (*on_end)(void *data);
+	void *data;
 };
 
 static void
@@ -26,8 +27,8 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 
 		if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node))
 			continue;
-		if (survey->read != NULL)
-			survey->read(json_node_get_object(node), survey->data);
+		if (survey->on_line != NULL)
+			survey->on_line(json_node_get_object(node), survey->data);
 		else
 			g_ptr_array_add(survey->lines, json_node_dup_object(node));
 	}
@@ -35,6 +36,8 @@ on_lines(VmqAsk *ask, VmqBytes lines, bool is_last, void *data)
 		g_clear_pointer(&survey->ask, vmq_ask_free);
 	else
 		vmq_ask_next(ask);
+	if (is_last && survey->on_end != NULL)
+		survey->on_end(survey->data);
 }
 
 Survey *
@@ -60,9 +63,11 @@ survey_new(unsigned flags, const char *command, ...)
 }
 
 void
-survey_set_reader(Survey *survey, SurveyReader read, void *data)
+survey_set_callbacks(Survey *survey, void (*on_line)(JsonObject *line, void *data),
+                     void (*on_end)(void *data), void *data)
 {
-	survey->read = read;
+	survey->on_line = on_line;
+	survey->on_end = on_end;
 	survey->data = data;
 }
 

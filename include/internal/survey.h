@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * survey.h - runs a command on the nodes of the cluster, and parses the JSON lines of their answers
+ *
+ * The answers arrive later. The caller polls survey_get_lines(), or sets callbacks. A node that
+ * cannot answer contributes a line of the type "error".
+ *
+ * Plugins link their own copy (libsurvey.la).
+ *
+ * Threads: control.
+ */
+#pragma once
+
+#include <json-glib/json-glib.h>
+#include <vibemq/control.h>
+
+typedef struct Survey Survey;
+
+/*
+ * Starts the command. `flags` are VmqAskFlags. The further parameters are strings: the name and the
+ * value of each argument of the command, and then NULL.
+ */
+Survey *survey_new(unsigned flags, const char *command, ...) G_GNUC_NULL_TERMINATED;
+void    survey_free(Survey *survey); /* Cancels the command if it still runs. Accepts NULL. */
+
+/* Returns the lines as an array of JsonObject, or NULL until every node has answered or failed. */
+GPtrArray *survey_get_lines(const Survey *survey);
+
+/*
+ * Makes the survey pass each line to on_line() as it arrives, instead of keeping it. on_end() is
+ * called after the last line, unless it is NULL. Of the two, only on_end() may free the survey.
+ */
+void survey_set_callbacks(Survey *survey, void (*on_line)(JsonObject *line, void *data),
+                          void (*on_end)(void *data), void *data);
+
+/* These functions return the member `key` of a line, or "" and 0 if the line lacks it. */
+const char *survey_get_text(JsonObject *line, const char *key);
+int64_t     survey_get_number(JsonObject *line, const char *key);
