@@ -48,7 +48,7 @@ typedef enum {
 	SEND_TAKEN,   /* the target has them */
 	SEND_AGAIN,   /* send them at once; they are fewer now, or changed */
 	SEND_REFUSED, /* one of them is bad, or they are too many: send each half */
-	SEND_DOUBTED, /* the same, or the fault is the target's */
+	SEND_UNCLEAR, /* the same, or the fault is the target's */
 	SEND_FAILED,  /* they are not to blame: try later */
 } SendResult;
 

@@ -3,7 +3,7 @@
  * plan.c - decides which messages of an export are sent next, and which are given up
  *
  * Messages that keep their order share a lane, which has one batch running at a time, and pauses on its
- * own. A lane's portion halves with each refusal until the bad message is alone, and doubles with each
+ * own. A lane's batch size halves with each refusal until the bad message is alone, and doubles with each
  * success. All lanes pause when the target is away. Each hundred failures without a success only defer the
  * failing lanes: a message that has not been tried may be the one that shows that the target works.
  */
@@ -15,7 +15,7 @@
 #define ITEM_BYTES       64 /* what a message weighs besides its topic and payload */
 #define FIRST_PAUSE_MS   100u
 #define LONGEST_PAUSE_MS 10000u
-#define DOUBT_PAUSE_MS   1000u /* the longest while a message in doubt holds up its lane */
+#define UNCLEAR_PAUSE_MS 1000u /* the longest pause while an unclear error holds up a lane */
 #define LEAST_FAILURES   5
 #define FAILURES_AT_ONCE 100
 
@@ -47,7 +47,7 @@ typedef struct {
 	GList    *last_aside; /* NULL: none is */
 	bool      is_refused; /* its last failure was definite */
 	size_t    bytes;
-	unsigned  key, portion, pause_ms;
+	unsigned  key, batch_size, pause_ms;
 	unsigned  n_failures; /* since its last success */
 	uint64_t  failed_at;  /* `n_begun` at the first of these */
 	int64_t   due_ms;
@@ -73,7 +73,7 @@ typedef struct {
 
 struct Plan {
 	const Settings *settings;
-	unsigned        max_running, max_portion;
+	unsigned        max_running, max_batch_size;
 	GQueue          entries, ready, waiting, deferred;
 	GHashTable     *lanes;
 	unsigned        n_running, n_stuck; /* stuck lanes have LEAST_FAILURES */
@@ -84,7 +84,8 @@ struct Plan {
 	TargetState     target;
 	unsigned        pause_ms;
 	int64_t resume_ms, repeat_ms; /* the ends of pauses: of all lanes, of failing ones */
-	int64_t hurry_ms; /* a doubt has lately proved right: until then, repetitions do not pause */
+	/* Retries do not pause until then, as an unclear error was just traced to a message. */
+	int64_t         hurry_ms;
 	size_t  max_bytes;
 	int64_t too_long_ms; /* how long the last batch took that was too much */
 };
@@ -103,7 +104,7 @@ plan_new(const Settings *settings, bool is_halted)
 
 	plan->settings = settings;
 	plan->max_running = has_lanes ? settings->n_connections : 1;
-	plan->max_portion = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
+	plan->max_batch_size = has_lanes && !settings->sends_arrays ? 1 : settings->batch_size;
 	plan->lanes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
 	plan->max_bytes = MAX_BATCH_BYTES;
 	plan->refusals.n = is_halted ? settings->max_refusals + 1 : 0;
@@ -171,7 +172,7 @@ weigh(const Item *item)
 static bool
 has_gathered(const Lane *lane)
 {
-	return lane->entries.length >= lane->portion || lane->bytes >= GATHER_BYTES;
+	return lane->entries.length >= lane->batch_size || lane->bytes >= GATHER_BYTES;
 }
 
 static GList *
@@ -180,7 +181,10 @@ skip_aside(const Lane *lane)
 	return lane->last_aside != NULL ? lane->last_aside->next : lane->entries.head;
 }
 
-/* A doubt may be an outage, so its lane waits for the sake of the order. A refusal holds up nothing. */
+/*
+ * An unclear error may be an outage, so its lane waits to keep the order.
+ * A refusal holds up nothing.
+ */
 static bool
 has_untried(const Lane *lane)
 {
@@ -211,14 +215,14 @@ need_lane(Plan *plan, const Item *item)
 
 	if (plan->max_running > 1)
 		key = item_hash_key(item, plan->settings->is_keyed_by_topic);
-	if (plan->max_portion > 1)
+	if (plan->max_batch_size > 1)
 		key %= plan->max_running;
 
 	Lane *lane = g_hash_table_lookup(plan->lanes, GUINT_TO_POINTER(key));
 
 	if (lane == NULL) {
 		lane = g_new(Lane, 1);
-		*lane = (Lane){.link.data = lane, .key = key, .portion = plan->max_portion};
+		*lane = (Lane){.link.data = lane, .key = key, .batch_size = plan->max_batch_size};
 		g_hash_table_insert(plan->lanes, GUINT_TO_POINTER(key), lane);
 	}
 	return lane;
@@ -296,7 +300,7 @@ fill(Plan *plan, Lane *lane, int64_t now_ms)
 {
 	GList       *link = choose_first(plan, lane, now_ms);
 	const Entry *first = link->data;
-	unsigned     most = first->failed_at != 0 ? 1 : MIN(lane->portion, lane->entries.length);
+	unsigned     most = first->failed_at != 0 ? 1 : MIN(lane->batch_size, lane->entries.length);
 	Running     *running = g_malloc(sizeof(Running) + most * sizeof(Item *));
 
 	g_assert(lane->state == LANE_READY);
@@ -534,7 +538,7 @@ judge(Plan *plan, const Running *running, int64_t now_ms)
 		return OUTCOME_GIVES_UP;
 	}
 	if (!entry->is_aside)
-		lane->pause_ms = MIN(lane->pause_ms, DOUBT_PAUSE_MS / 2);
+		lane->pause_ms = MIN(lane->pause_ms, UNCLEAR_PAUSE_MS / 2);
 	entry->failed_at = get_suspected_at(lane, entry);
 	plan->target = is_definite ? TARGET_REFUSES : TARGET_FAILS;
 	if (!has_untried(lane) && ++plan->n_failures % FAILURES_AT_ONCE == 0)
@@ -551,7 +555,7 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 	const Running *running = (const Running *) batch;
 	Lane          *lane = running->lane;
 	unsigned       n_open = lane != NULL ? remove_settled(plan, running) : 0;
-	bool           is_bad = batch->result == SEND_REFUSED || batch->result == SEND_DOUBTED;
+	bool           is_bad = batch->result == SEND_REFUSED || batch->result == SEND_UNCLEAR;
 	Outcome        outcome = OUTCOME_GOES_ON;
 
 	plan->n_running--;
@@ -571,9 +575,9 @@ plan_end(Plan *plan, const Batch *batch, int64_t now_ms)
 		lane->passing_ms = 0;
 	lane->is_refused &= is_bad;
 	if (is_bad)
-		lane->portion = MAX(batch->n / 2, 1);
+		lane->batch_size = MAX(batch->n / 2, 1);
 	else if (batch->result == SEND_TAKEN)
-		lane->portion = CLAMP(2 * batch->n, lane->portion, plan->max_portion);
+		lane->batch_size = CLAMP(2 * batch->n, lane->batch_size, plan->max_batch_size);
 	if (is_bad && batch->n == 1 && n_open == 1)
 		outcome = judge(plan, running, now_ms);
 	if (outcome == OUTCOME_PAUSES && lane->entries.length > 0) {

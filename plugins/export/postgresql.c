@@ -366,9 +366,9 @@ blame(Database *db, Attempt *attempt, const Rows *rows, const PGresult *result)
 	/* A device with a wrong clock or topic must not stop the others for want of a partition. */
 	if (g_str_equal(code, "23514") &&
 	    (attempt->settings->time.name != NULL || db->is_keyed_by_more))
-		return SEND_DOUBTED;
+		return SEND_UNCLEAR;
 	/* A trigger can raise any code. */
-	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_DOUBTED;
+	return g_regex_match_simple(OF_THE_SERVER, code, 0, 0) ? SEND_FAILED : SEND_UNCLEAR;
 }
 
 /* If no row fits, the table may be at fault, so max_refusals has to see them. */

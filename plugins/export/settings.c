@@ -250,16 +250,16 @@ read_secret(Settings *settings, const VmqConf *conf, const char *key, char **to,
 		return true;
 
 	g_autoptr(GError) cause = NULL;
-	g_autofree char *doubt = NULL;
+	g_autofree char *warning = NULL;
 	g_autoptr(VmqText) text = vmq_text_load(vmq_conf_get_string(conf, key), VMQ_TEXT_PLAIN,
 	                                        MAX_SECRET_BYTES, &cause);
 
 	if (text == NULL)
 		return fail(conf, error, key, cause->message);
-	*to = g_strdup(vmq_text_get_secret(text, &doubt));
+	*to = g_strdup(vmq_text_get_secret(text, &warning));
 	attempt_hide(settings, *to);
-	if (doubt != NULL)
-		vmq_warn_limited(1000, "export", "%s: %s", settings->name, doubt);
+	if (warning != NULL)
+		vmq_warn_limited(1000, "export", "%s: %s", settings->name, warning);
 	return **to != '\0' ||
 	       fail(conf, error, key, "the file is empty; write the secret into it");
 }

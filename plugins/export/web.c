@@ -266,7 +266,7 @@ blame(long status)
 		return SEND_REFUSED;
 	if (status < 400 || status > 500 || status == 401 || status == 408 || status == 429)
 		return SEND_FAILED;
-	return SEND_DOUBTED;
+	return SEND_UNCLEAR;
 }
 
 /* A proxy may also just cut a request that is too large or too slow for it. */

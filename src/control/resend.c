@@ -14,17 +14,17 @@
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 
-#define PORTION_LETTERS 1000
-#define PORTION_BYTES   (1 << 20)
-#define ROOM_DIVISOR    8 /* other nodes may be sending, and the last portion may be under way */
+#define MAX_BATCH_LETTERS 1000
+#define MAX_BATCH_BYTES   (1 << 20)
+#define ROOM_DIVISOR      8 /* other nodes may be sending, and the last batch may be under way */
 
 #define LONGEST_PAUSE_MS 1000
 #define LOG_MS           60000
 
-/* The queue's worker has it while it sends a portion. */
+/* The queue's worker has it while it sends a batch. */
 typedef struct {
 	VmqAddr  queue;
-	int64_t  n, bytes, first_bytes; /* the room for this portion */
+	int64_t  n, bytes, first_bytes; /* the room for this batch */
 	int64_t  sent_ms;
 	uint64_t n_due, unit;
 	char     owner[];
@@ -156,13 +156,13 @@ send_letter(const char *owner, const VmqMsg *kept)
 }
 
 static void
-send_portion(Resend *resend, Session *session)
+send_batch(Resend *resend, Session *session)
 {
 	const Delivery *first;
 
 	for (int64_t n = 0, bytes = 0;
-	     n < MIN(resend->n, PORTION_LETTERS) && bytes < PORTION_BYTES && resend->n_due > 0 &&
-	     (first = queue_peek(&session->queue, 0)) != NULL;
+	     n < MIN(resend->n, MAX_BATCH_LETTERS) && bytes < MAX_BATCH_BYTES &&
+	     resend->n_due > 0 && (first = queue_peek(&session->queue, 0)) != NULL;
 	     n++) {
 		bytes += (int64_t) delivery_bytes(first);
 		if (bytes > (n == 0 ? resend->first_bytes : resend->bytes) ||
@@ -179,7 +179,7 @@ send_portion(Resend *resend, Session *session)
 		queue_fetch(&session->queue);
 }
 
-static void on_portion(void *data);
+static void on_batch(void *data);
 
 static void
 visit(void *data)
@@ -189,14 +189,14 @@ visit(void *data)
 
 	resend->n_due = session != NULL ? dead_letters_get_due(session) : 0;
 	if (resend->n_due > 0 && journal_is_safe(resend->unit))
-		send_portion(resend, session);
+		send_batch(resend, session);
 	if (resend->n_due > 0 && vmq_now_ms() - resend->sent_ms > LOG_MS)
 		vmq_warn_limited(
 			LOG_MS, "control",
 			"dead letters of client=%s wait to be sent again until it runs, its "
 			"queue is less than half full, and the disk has room",
 			resend->owner);
-	vmq_invoke(0, on_portion, resend, g_free);
+	vmq_invoke(0, on_batch, resend, g_free);
 }
 
 /* ---- control ---- */
@@ -224,7 +224,7 @@ on_timer(G_GNUC_UNUSED void *unused)
 
 /* The pause grows with the time in which nothing could be sent. */
 static void
-on_portion(void *data)
+on_batch(void *data)
 {
 	g_autofree Resend *resend = data;
 

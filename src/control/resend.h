@@ -2,7 +2,7 @@
 /*
  * resend.h - gives the dead letters that are due back to their export or group, in the background
  *
- * A node sends one portion at a time. Before each it asks the destination, which may be on another
+ * A node sends one batch at a time. Before each it asks the destination, which may be on another
  * node, for its room. A letter leaves its queue in the unit of the journal that routes it.
  *
  * Threads: control, unless a function says otherwise.

@@ -145,7 +145,7 @@ START_TEST(a_long_outage_makes_no_dead_letter)
 	for (unsigned i = 0; i < 4 * N_KINDS; i++) {
 		setup(i % N_KINDS, MOST, i < 2 * N_KINDS ? 1 : 200, i);
 		run_for(30);
-		sim.outage = i % 2 ? SEND_DOUBTED : SEND_FAILED;
+		sim.outage = i % 2 ? SEND_UNCLEAR : SEND_FAILED;
 		run_for(60 * MINUTE_MS);
 		ck_assert(plan_get_target(sim.plan) == TARGET_FAILS);
 		finish(MINUTE_MS, 0);
@@ -159,7 +159,7 @@ START_TEST(a_run_of_bad_messages_within_the_window_is_passed)
 	for (unsigned i = 0; i < 2 * N_KINDS; i++) {
 		setup(i % N_KINDS, 1000, 1, i);
 		for (unsigned k = 10; k < 400; k++)
-			sim.answers[k] = i % 2 ? SEND_DOUBTED : SEND_REFUSED;
+			sim.answers[k] = i % 2 ? SEND_UNCLEAR : SEND_REFUSED;
 		finish(i % 2 ? 5 * MINUTE_MS : MINUTE_MS / 2, 390);
 		ck_assert_uint_eq(sim.n_late, 0);
 	}
@@ -170,7 +170,7 @@ START_TEST(a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other)
 {
 	setup(KIND_WEBHOOK, 1000, 10, 1);
 	for (unsigned i = 0; i < sim.n; i += 10)
-		sim.answers[i] = SEND_DOUBTED;
+		sim.answers[i] = SEND_UNCLEAR;
 	run_for(2000);
 	ck_assert_uint_eq(sim.n_taken, 900);
 	run_for(25000);
@@ -189,7 +189,7 @@ START_TEST(keys_that_always_fail_do_not_fill_the_window_for_good)
 		setup(i % N_KINDS, MOST, n_keys, i);
 		for (unsigned k = 0; k < MOST - 100; k++) {
 			if (k % n_keys != 0)
-				sim.answers[k] = i % 2 ? SEND_DOUBTED : SEND_REFUSED;
+				sim.answers[k] = i % 2 ? SEND_UNCLEAR : SEND_REFUSED;
 			n_bad += k % n_keys != 0;
 		}
 		finish(2 * MINUTE_MS, n_bad);
@@ -197,11 +197,11 @@ START_TEST(keys_that_always_fail_do_not_fill_the_window_for_good)
 }
 END_TEST
 
-START_TEST(scattered_doubts_do_not_each_cost_pauses)
+START_TEST(scattered_unclear_errors_do_not_each_cost_pauses)
 {
 	setup(KIND_DATABASE, MOST, 1, 1);
 	for (unsigned i = 0; i < MOST; i += 20)
-		sim.answers[i] = SEND_DOUBTED;
+		sim.answers[i] = SEND_UNCLEAR;
 	finish(20000, MOST / 20);
 }
 END_TEST
@@ -272,7 +272,7 @@ START_TEST(batches_shrink_until_they_fit_and_grow_again)
 }
 END_TEST
 
-/* Each key ends with good messages, without which a doubt would remain. */
+/* Each key ends with good messages, without which an error would remain unclear. */
 START_TEST(exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order)
 {
 	for (unsigned seed = 0; seed < 90; seed++) {
@@ -283,7 +283,7 @@ START_TEST(exactly_the_bad_messages_are_given_up_and_the_others_keep_their_order
 		for (unsigned i = 0; i < sim.n - 100; i++) {
 			if (g_random_int() % 10 >= seed % 5)
 				continue;
-			sim.answers[i] = g_random_boolean() ? SEND_DOUBTED : SEND_REFUSED;
+			sim.answers[i] = g_random_boolean() ? SEND_UNCLEAR : SEND_REFUSED;
 			n_bad++;
 		}
 		finish(60 * MINUTE_MS, n_bad);
@@ -294,7 +294,7 @@ END_TEST
 
 UNIT_MAIN("export-plan", a_target_that_refuses_all_costs_max_refusals_and_few_requests,
           keys_that_always_fail_do_not_fill_the_window_for_good,
-          scattered_doubts_do_not_each_cost_pauses, a_long_outage_makes_no_dead_letter,
+          scattered_unclear_errors_do_not_each_cost_pauses, a_long_outage_makes_no_dead_letter,
           a_run_of_bad_messages_within_the_window_is_passed,
           a_key_that_fails_for_a_while_keeps_its_messages_and_stops_no_other,
           a_long_run_of_refusals_of_one_client_stops_no_other, a_slow_answer_stops_only_its_key,
