@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * audit.h - the lines in the log that say who has asked for a change, and how it has ended
+ * audit.h - logs who has asked for a command that changes something, and how the command has ended
  *
- * A command that runs has the line "asked" first, so that a crash cannot hide it. The last line says
- * "done", "refused" (by all nodes), "failed in part" or "cancelled". Unless the command was
- * refused, that line is also an event of the timeline.
+ * The line "asked" is logged before the command runs, so that a crash cannot hide the request. A
+ * second line says "done", "refused" (by all nodes), "failed in part" or "cancelled". Unless the
+ * command was refused, the second line is also added to the node's timeline of events.
  *
- * Owner:   the VmqAsk.        Threads: control.
+ * Owner:   the VmqAsk.        Threads: the control thread.
  */
 #pragma once
 
@@ -15,13 +15,21 @@
 typedef struct Audit Audit;
 
 /*
- * `who` is written as it is. Passwords, payloads and other values of unknown kinds are left out.
- * Without `has_right`, the lines are limited, as whoever may only read could fill the log.
- * NULL: the request only checks whether a change is possible.
+ * Creates the audit record of a request. `who` names the operator, and is logged without escaping.
+ * The values of arguments are logged only if they are known not to be secret.
+ *
+ * `has_right` says whether the operator may make changes. If not, the log lines are rate-limited,
+ * so that a read-only user cannot fill the log.
+ *
+ * Returns NULL for a dry run (an internal command with the argument "check"), which is not logged.
  */
 Audit *audit_new(const char *who, const VmqRequest *request, bool has_right);
 
-/* These accept NULL. */
+/* Logs the line "asked". This function and the next two do nothing if `audit` is NULL. */
 void audit_begin(const Audit *audit);
-void audit_take(Audit *audit, VmqBytes lines, bool is_last); /* a part of one node's answer */
-void audit_end(Audit *audit, bool is_complete);              /* frees it */
+
+/* Reads a part of one node's answer, to learn whether the command has succeeded on that node. */
+void audit_take(Audit *audit, VmqBytes lines, bool is_last);
+
+/* Logs the outcome, which is "cancelled" unless `is_complete`, and frees the audit record. */
+void audit_end(Audit *audit, bool is_complete);

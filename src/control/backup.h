@@ -2,17 +2,21 @@
 /*
  * backup.h - the commands with which vibemqctl reads a backup from a node
  *
- * backup-watch	Answers "watching", and then nothing until it is cancelled. Meanwhile the node lists
- *		the sessions that move (session/movers.h).
- * backup-read	Answers with lines of the type "data", which together are entries of
- *		journal/backup.h in base64. The argument `what` is one of:
+ * "backup-watch" answers with the line "watching", and then runs until it is cancelled. Meanwhile
+ * the node records which sessions move between nodes (session/movers.h), so that the backup misses
+ * none of them.
  *
- *	settings	users, roles and bans
- *	retained	retained messages
- *	sessions	the sessions that have not moved, and a line "mover" for each other one
- *	movers		those of `keys`: each as a session if it is at rest here, else as a line
- *	keys		no data, but a line "session" with the key of each session, and a line
- *			"retained" with the counts that tell whether clients have retained anything
+ * "backup-read" answers with lines of the type "data". Together they hold backup entries
+ * (journal/backup.h) in base64. The argument `what` selects the content:
+ *
+ *   settings   The users, roles and bans.
+ *   retained   The retained messages.
+ *   sessions   The sessions that have not moved since "backup-watch" began. Each other session
+ *              is only named, in a line of the type "mover".
+ *   movers     The sessions that the argument `keys` names. One that is still moving, or has
+ *              left this node, is again only named in a line "mover".
+ *   keys       No entries, but a summary of what the node holds: a line "session" with the key
+ *              of each session, and a line "retained" with counts of the retained messages.
  *
  * Threads: each worker.
  */

@@ -2,5 +2,8 @@
 /* banning.h - the commands ban, unban and bans */
 #pragma once
 
-/* Adds the commands, and puts bans in force. Control, before the registry is restored. */
+/*
+ * Registers the commands and starts enforcing bans. Call it on the control thread, before the
+ * stored bans are loaded from the journal.
+ */
 void banning_start(void);

@@ -7,11 +7,14 @@
 extern const VmqArgument compose_arguments[];
 
 typedef struct {
-	VmqDraft    draft; /* points into the other members */
+	VmqDraft    draft; /* The message to publish. It points into the members below. */
 	char       *topic;
 	GByteArray *payload, *properties;
 } Composed;
 
-/* NULL: a client could not publish such a message either, and `answer` has the error. */
+/*
+ * Builds the message. If the arguments do not describe a message that a client could publish,
+ * writes an error to `answer` and returns NULL.
+ */
 Composed *compose_new(const VmqRequest *request, VmqAnswer *answer);
 void      compose_free(void *composed);

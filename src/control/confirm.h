@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * confirm.h - a command succeeds only when a PUBACK could be sent
+ * confirm.h - makes a command's change as durable as an acknowledged message before it is reported
  *
- * ask.c applies this rule. A durable command begins only while the node acknowledges, and no part of
- * the answer of a changing command leaves before what it has written is safe in the journal.
+ * ask.c waits at two points. A command with VMQ_COMMAND_DURABLE starts only while the node is able
+ * to acknowledge messages. And the answer of a command that changes something is held back until
+ * the journal has safely stored the change.
  *
- * Both functions return VMQ_ANSWER_LATER while they wait, and VMQ_ANSWER_DONE afterwards. `wait` is
- * all zeros at first. If they give up, an error with an outcome replaces the lines of the answer.
+ * The caller zeroes `wait`, and then calls the function again as long as it returns
+ * VMQ_ANSWER_LATER. VMQ_ANSWER_DONE ends the wait. If the wait has failed, the answer is replaced
+ * by an error whose member "outcome" tells the fate of the change: "unchanged" or "unknown".
  */
 #pragma once
 
 #include <vibemq/registry.h>
 
-/* Many HTTP clients give up after 30 s, and would not learn the outcome. */
+/* A wait fails after this time. Many HTTP clients give up after 30 s, and would miss the error. */
 #define CONFIRM_PATIENCE_MS 25000
 
-/* Waits until this node acknowledges. Control. */
+/* Waits until this node is able to acknowledge messages. Call it on the control thread. */
 VmqAnswerState confirm_await_service(VmqSaving *wait, VmqAnswer *answer);
 
-/* Waits until all that this worker has written before the first call is safe. */
+/* Waits until the journal has safely stored all that this thread wrote before the first call. */
 VmqAnswerState confirm_await_journal(VmqSaving *wait, VmqAnswer *answer);

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * deserted_groups.h - warns in the log and the timeline when a shared group loses its last member
+ * deserted_groups.h - warns when a shared subscription group loses its last member
  *
- * route/desertion.h says when that is. The verdict does not change, as the group may have ended on purpose.
+ * route/desertion.h detects the loss. The warning goes to the log and to the timeline of events.
+ * The node still counts as healthy, because the members may have unsubscribed on purpose.
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
 void deserted_groups_start(void);
-void deserted_groups_stop(void); /* also without a start */
+
+/* Stops the warnings. It may be called without deserted_groups_start(). */
+void deserted_groups_stop(void);

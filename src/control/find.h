@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* find.h - the command find: clients, searched and sorted, a page at a time */
+/* find.h - the command "find", which searches and sorts clients, and lists a page of them */
 #pragma once
 
 #include <vibemq/control.h>

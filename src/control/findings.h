@@ -1,39 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * findings.h - what the verdict remembers about messages: late consumers, losses and refusals
+ * findings.h - remembers recent problems with messages, for the node's health status (health.h)
  *
- * A finding outlasts its cause for a while, so that the verdict does not flap. Its text has no
- * figures that change, because it is a label of a metric, and equal texts of several nodes are merged.
+ * A *finding* is one such problem: a consumer is late, messages were lost, or the node has refused
+ * something at one of its limits. A finding is kept for a while after its cause has ended, so that
+ * the health status does not flap.
  *
- * Threads: control.
+ * The text of a finding must not contain numbers that change. It is the label of a metric, and the
+ * findings of several nodes are merged if their texts are equal.
+ *
+ * Threads: the control thread.
  */
 #pragma once
 
 #include <vibemq/control.h>
 
-/* The most urgent comes first. */
+/* The most urgent kind comes first. SERVICE means a shared group, an export or a bridge. */
 typedef enum {
 	FINDING_REFUSAL,
 	FINDING_SERVICE_LOSS,
 	FINDING_CLIENT_LOSS,
 	FINDING_DEAD_LETTERS,
-	FINDING_HELD_JOB, /* these and the following are found by sweep.h */
+
+	/*
+	 * A member of a shared group has held a message for too long. This kind and those below are
+	 * found by the periodic scan of all sessions (sweep.h).
+	 */
+	FINDING_HELD_JOB,
+
 	FINDING_NO_MEMBER,
 	FINDING_SERVICE_LATE,
 	FINDING_SERVICE_FULL,
-	FINDING_AWAY_LATE, /* an important client that is not connected */
+
+	/* Messages have waited too long for an offline client that is configured as important. */
+	FINDING_AWAY_LATE,
+
 	FINDING_AWAY_FULL,
 	FINDING_CLIENT_LATE,
 	FINDING_CLIENT_FULL,
 	N_FINDING_KINDS,
 } FindingKind;
 
-#define FINDINGS_SHOWN 5 /* of each kind */
+#define FINDINGS_SHOWN 5 /* At most this many findings of each kind are reported. */
 
-void findings_add(FindingKind kind, char *reason); /* takes the text */
+/* Adds a finding, or renews the one with the same text. Takes ownership of `reason`. */
+void findings_add(FindingKind kind, char *reason);
+
 void findings_end_sweep(void);
 
-/* Reads the latest losses and refusals, and forgets what is over. */
+/* Turns the losses and refusals since the last call into findings, and removes expired ones. */
 void findings_update(void);
 
 typedef void (*FindingFunc)(void *data, const char *cause, const char *reason, const char *remedy);

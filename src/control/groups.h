@@ -10,7 +10,8 @@ extern const VmqCommand groups_commands[];
 bool groups_have(const char *name);
 
 /*
- * This worker's part of ending a group: absent members lose their subscription, and the queue ends.
- * The answer has an error if a member is connected. *position is 0 at first.
+ * Removes a shared group from the calling worker thread: offline members lose their subscription,
+ * and the group's queue is deleted. If any member is connected, it writes an error to `answer`
+ * instead. Set *position to 0, and call it again as long as it returns VMQ_ANSWER_MORE.
  */
 VmqAnswerState groups_end(const char *name, VmqAnswer *answer, uint64_t *position);

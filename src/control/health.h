@@ -1,28 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * health.h - the one verdict of a node: healthy, degraded or not serving
+ * health.h - computes a node's health status, its *verdict*: healthy, degraded or not serving
  *
- * The broker and its plugins report problems (<vibemq/control.h>), and the first of the worst ones is
- * the verdict. Commands, metrics and the console only show it. The command "health" also asks the
- * other nodes for theirs.
+ * The broker and its plugins report problems with vmq_health_report(). The most severe problem
+ * decides the verdict; among equally severe ones, the first does. Commands, metrics and the web
+ * console all show this one result. The command "health" also collects the problems of the other
+ * nodes.
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
 #include <vibemq/control.h>
 
-/* `get_state` returns the state of "status". */
+/*
+ * Registers the health commands. get_state() returns the state of the node as the command "status"
+ * shows it, such as "ready" or "draining".
+ */
 void health_start(const char *(*get_state)(void) );
 void health_stop(void);
 
-/* When a stop begins, so that the last losses still reach the other nodes. */
+/*
+ * Writes the latest message losses to the timeline of events now. The broker calls this when it
+ * begins to shut down, while the events can still be copied to the other nodes.
+ */
 void health_record_losses(void);
 
-/* From now on the node searches for late consumers, and records losses and verdicts. */
+/*
+ * Starts the periodic health check. It searches for late consumers, and records message losses and
+ * changes of the verdict in the timeline of events.
+ */
 void health_watch(void);
 
 bool health_is_ready(void);
 
-/* For "status", if all nodes are asked: a line "down" for each one that cannot answer. */
+/*
+ * Adds a line "down" to the answer of "status" for each node that is down and so cannot answer for
+ * itself. Adds nothing if the request is for a single node.
+ */
 void health_put_down(const VmqRequest *request, VmqAnswer *answer);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * health_events.h - writes losses and changes of the verdict into the timeline, without flooding it
+ * health_events.h - records message losses and changes of the health status in the timeline
  *
- * Threads: control.
+ * The timeline (core/timeline.h) holds a limited number of events, so both are rate-limited.
+ *
+ * Threads: the control thread.
  */
 #pragma once
 
@@ -11,10 +13,13 @@
 #include <vibemq/control.h>
 
 void health_events_add_losses(VmqLossKind kind, const Losses *losses);
-void health_events_write_losses(void); /* also sends new events to the other nodes */
+
+/* Writes the losses that were added to the timeline, and sends new events to the other nodes. */
+void health_events_write_losses(void);
 
 /*
- * Records and logs a change. `level` is that of the worst problem in `text` that was not planned.
- * False: there were too many changes; tell the verdict again later.
+ * Writes a change of the health status, described by `text`, to the timeline and the log. `level`
+ * sets the severity of the entry; the caller leaves planned problems, such as a drain, out of it.
+ * Returns false if the rate limit has prevented the entry, so that the caller can try again later.
  */
 bool health_events_write_verdict(VmqHealthLevel level, const char *cause, const char *text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history_commands.h - the commands "timeline" and "charts", which merge what all nodes remember */
+/* history_commands.h - the commands "timeline" and "charts", which merge all nodes' histories */
 #pragma once
 
 #include <vibemq/control.h>

@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * history_copies.h - sends losses and verdicts to the other nodes, so that they outlive this one
+ * history_copies.h - copies events about message losses and health to the other nodes
  *
- * Nothing is sent while nothing happens. Events that no node has confirmed are sent again with the next
- * one, and when a link to another node has changed. Nodes of 0.3.0 answer that they lack the command.
+ * The copies let operators see these events after this node has died. They are sent with the
+ * internal command "timeline-copy", which nodes of version 0.3.0 answer with an error.
  *
- * Owner:   socket.c.        Threads: control.
+ * There are no periodic retries. Events that no node has confirmed are sent again with the next new
+ * event, or when a link to another node has changed.
+ *
+ * Owner:   socket.c.        Threads: the control thread.
  */
 #pragma once
 
-void history_copies_start(void); /* also adds the command that takes the events of other nodes */
+/* Prepares for sending, and registers the command that receives the events of other nodes. */
+void history_copies_start(void);
+
 void history_copies_stop(void);
 
-void history_copies_send(void); /* if there is a reason to */
+/* Schedules the unconfirmed events to be sent, if there has been a new event since the last try. */
+void history_copies_send(void);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letters.h - the commands about dead letters */
+/* letters.h - the commands that count, show, resend and discard dead letters */
 #pragma once
 
 #include <vibemq/control.h>

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * live.h - the command traffic: last values and rates of topics, one page of one branch at a time
+ * live.h - the command "traffic", which shows the last payload and the message rate of topics
  *
- * Threads: control.
+ * Each request returns one page of one branch of the topic tree.
+ *
+ * Threads: the control thread.
  */
 #pragma once
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * paging.h - one page of a sorted list, chosen from items that come in any order
+ * paging.h - selects one page of a sorted list from items that arrive in any order
  *
- * Each item has a *key*, whose bytes decide the order. A page keeps the first --count items whose
- * keys follow --after, so its memory does not depend on the length of the list. Keys are the same
- * on all workers and nodes. Whoever asks merges their pages by key, and asks for the next page
- * with the last key that it has used.
+ * Each item has a sort *key*, which is compared byte by byte. A Paging keeps only the first --count
+ * items whose keys follow --after, so its memory does not depend on the length of the list.
+ *
+ * All worker threads and nodes build their keys in the same way. The program that sent the command
+ * merges their pages by key, and passes the last key that it has used as --after for the next page.
  *
  * Owner:   a command that is running.        Threads: one at a time.
  */
@@ -22,27 +23,41 @@
 
 typedef struct Paging Paging;
 
-/* Items are freed with g_free(). NULL: an argument is wrong, and `answer` has the error. */
+/*
+ * Creates an empty page from the PAGING_ARGUMENTS of the request. If one of them is invalid, writes
+ * an error to `answer` and returns NULL.
+ */
 Paging *paging_new(const VmqRequest *request, VmqAnswer *answer);
-void    paging_free(Paging *paging); /* accepts NULL */
+
+/* Frees the page, and its items with g_free(). Accepts NULL. */
+void paging_free(Paging *paging);
 
 /*
- * These add a part to the key of the next item. Texts are in alphabetical order, with "a2" before
- * "A10"; high numbers come first.
+ * These functions append a field to the sort key of the next item. Texts sort in natural order and
+ * ignore case, so "a2" comes before "A10". Numbers sort in descending order.
  */
 void paging_key_text(Paging *paging, VmqBytes text);
 void paging_key_number(Paging *paging, uint64_t number);
 
-/* Ends the key, and counts the item. If it belongs to the page, paging_add() must follow. */
+/*
+ * Completes the key of the next item, and counts the item in the total. Returns whether the item
+ * belongs on the page. If so, the caller must create it and pass it to paging_add().
+ */
 bool paging_wants(Paging *paging);
 void paging_add(Paging *paging, void *item);
 
-/* The items in their order; NULL at the end. paging_put_key() is for the last one returned. */
+/*
+ * paging_next() returns the next item of the page in sort order, or NULL after the last one.
+ * paging_put_key() adds the key of that item to the current line of the answer.
+ */
 void *paging_next(Paging *paging);
 void  paging_put_key(const Paging *paging, VmqAnswer *answer);
 
-/* Begins the line that says how many items there are, and how many follow this page. */
+/* Adds a line "page" that says how many items there are, and how many follow this page. */
 void paging_put_total(const Paging *paging, VmqAnswer *answer);
 
-/* Whether `text` has `part`, in upper or lower case. NULL is in every text, and has no part. */
+/*
+ * Returns whether `text` contains `part`, ignoring case. A `part` of NULL matches everything.
+ * Otherwise a `text` of NULL matches nothing.
+ */
 bool paging_matches(const char *text, const char *part);

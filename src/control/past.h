@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * past.h - what a node remembers, as a value and as the text of the file "history"
+ * past.h - converts a node's history (events and per-minute statistics) to and from text
  *
- * A line is g_str_hash() of its fields in 8 hex digits, a tab, and the fields with tabs between
- * them. So damage costs only the lines that it hits. Unknown lines and further fields are ignored.
+ * The text is stored in the file "history". Each line has a checksum and then its fields, all
+ * separated by tabs. The checksum is g_str_hash() of the fields in 8 hex digits, so a damaged line
+ * can be skipped without losing the others. Unknown lines and extra fields are ignored.
  *
  *     saved   MS  running|stopped
  *     event   MS  KIND  LEVEL  COUNT  SUBJECT  TEXT  ID
  *     copy    MS  KIND  LEVEL  COUNT  SUBJECT  TEXT  ID  NODE
  *     minute  NUMBER  FIGURE...
  *
- * A copy is an event of another node. 0.3.0 knows neither copies nor ids.
- * Times count from 1970. Threads: one at a time.
+ * A line "copy" holds an event of another node. Version 0.3.0 knows neither these lines nor the
+ * field ID. MS counts milliseconds since 1970, and NUMBER counts minutes since then.
+ *
+ * Threads: one at a time.
  */
 #pragma once
 
@@ -20,16 +23,19 @@
 #define MINUTE_MS    INT64_C(60000)
 #define PAST_MINUTES (7 * 24 * 60)
 
-/* No time or figure is larger, so that sums cannot overflow. */
+/* The parser rejects numbers above this limit, so that their sums cannot overflow. */
 #define PAST_MAX_NUMBER (INT64_C(1) << 47)
 
 typedef enum {
 	FIGURE_MEASURED_MS,
-	FIGURE_CLIENT_MS, /* the time that all clients together were connected */
+	FIGURE_CLIENT_MS, /* The connected time, summed over all clients. */
 	FIGURE_RECEIVED,
 	FIGURE_SENT,
 	FIGURE_DROPPED,
-	FIGURE_WAITING, /* the highest value; all others are sums */
+
+	/* The peak number of queued and in-flight messages. All other figures are sums. */
+	FIGURE_WAITING,
+
 	N_FIGURES,
 } Figure;
 
@@ -37,18 +43,18 @@ typedef struct {
 	int64_t number, figures[N_FIGURES];
 } Minute;
 
-/* Adds the figures of a further span of time. */
+/* Adds the N_FIGURES values of `added` to `figures`. For FIGURE_WAITING it keeps the maximum. */
 void figures_add(int64_t *figures, const int64_t *added);
 
 typedef struct {
-	GPtrArray *events;    /* of TimelineEvent, the oldest first */
-	GArray    *minutes;   /* likewise */
-	int64_t    offset_ms; /* the wall clock minus the monotonic one */
+	GPtrArray *events;    /* The elements are TimelineEvent, oldest first. */
+	GArray    *minutes;   /* The elements are Minute, oldest first. */
+	int64_t    offset_ms; /* The wall clock minus the monotonic clock. */
 	int64_t    saved_ms;
 	bool       is_running;
-	unsigned   n_damaged; /* lines that past_parse() has left out */
+	unsigned   n_damaged; /* The number of damaged lines that past_parse() has skipped. */
 } Past;
 
-Past    *past_parse(VmqBytes text); /* never fails */
+Past    *past_parse(VmqBytes text); /* Never fails, as it skips damaged lines. */
 GString *past_print(const Past *past);
 void     past_free(Past *past);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * publisher.h - the first half of the way of a message: may this client publish it, and where?
+ * publisher.h - finds out whether a given client may publish to a topic
  *
- * The command may-publish answers that for the sessions of each worker. The command why needs the
- * answer at the receiver, which may be on another node, so it asks all nodes first.
+ * The command "may-publish" answers this on the node that has the client's session. The command
+ * "why", which explains why a subscriber does not get a message, needs that answer on the
+ * subscriber's node. It therefore runs "may-publish" on all nodes, with publisher_ask().
  */
 #pragma once
 
@@ -12,33 +13,58 @@
 extern const VmqCommand publisher_commands[];
 
 typedef enum {
-	PUBLISHER_UNKNOWN, /* no node has such a client: `node` and `groups` say nothing */
+	/* No node has a session of this client, so `node` and `groups` are empty. */
+	PUBLISHER_UNKNOWN,
+
 	PUBLISHER_AWAY,
 	PUBLISHER_CONNECTED,
 } PublisherState;
 
-/* What the nodes have said. Texts that do not apply are NULL. */
+/* What the nodes have answered about the publishing client. Strings that do not apply are NULL. */
 typedef struct {
 	PublisherState state;
 	char          *node, *mount;
-	char          *refusal; /* why it may not publish there */
-	bool is_unasked;        /* the rights service decides, and has not said anything lately */
-	char          *hold;    /* why its node acknowledges nothing */
-	char          *trouble; /* a node could not be asked */
-	unsigned       n_found; /* sessions with this identifier; the other members are of one */
-	GHashTable
-		*groups; /* shared groups that want the topic and have a member connected there */
+	char          *refusal; /* Why the client may not publish to the topic. */
+
+	/* True if an external authorization service decides, and its answer is not cached. */
+	bool is_unasked;
+
+	char *hold; /* Why the client's node currently acknowledges no messages. */
+
+	/* The name and the error of the first node that failed to answer. */
+	char *trouble;
+
+	/*
+	 * The number of sessions with this client identifier. The other members describe only one
+	 * of them, a connected one if possible.
+	 */
+	unsigned n_found;
+
+	/* The shared groups that match the topic and have a connected member on `node`. */
+	GHashTable *groups;
 } Publisher;
 
-/* A question to all nodes. Threads: control; any worker may read what it has found out. */
+/*
+ * A run of "may-publish" on all nodes. The control thread creates and frees it, and any worker
+ * thread may read its result.
+ */
 typedef struct PublisherAsk PublisherAsk;
 
-PublisherAsk    *publisher_ask(const char *client_id, const char *topic);
-const Publisher *publisher_get(const PublisherAsk *asking); /* NULL: not all have answered yet */
-void             publisher_ask_free(PublisherAsk *asking);  /* accepts NULL */
+PublisherAsk *publisher_ask(const char *client_id, const char *topic);
 
-/* Why a client that is not connected may not publish to `topic`; NULL: it may. Any worker. */
+/* Returns the result, or NULL until all nodes have answered. */
+const Publisher *publisher_get(const PublisherAsk *asking);
+
+void publisher_ask_free(PublisherAsk *asking); /* accepts NULL */
+
+/*
+ * Returns why an offline client may not publish to `topic`, or NULL if it may. Any worker thread
+ * may call it.
+ */
 const char *publisher_refuse_absent(const char *client_id, const char *username, const char *topic);
 
-/* What a listener puts before the topics of this session; NULL: nothing. */
+/*
+ * Returns the prefix that the mount point `mount` adds to a client's topics, or NULL if it adds
+ * none, as for the broker's own bridges and exports.
+ */
 const char *publisher_get_prefix(const char *mount);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * publishing.h - the commands publish and bulk-publish
+ * publishing.h - the commands "publish" and "bulk-publish"
  *
- * A line "published" is like a PUBACK: ask.c holds it back until the journal has the message. These
- * commands are throttled like one client, so that they cannot overrun the link to another node.
+ * The answer "published" gives the same guarantee as a PUBACK: ask.c holds it back until the
+ * journal has stored the message. The commands are throttled like one publishing client, so that
+ * they cannot overload the link to another node.
  */
 #pragma once
 

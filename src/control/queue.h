@@ -9,11 +9,19 @@
 
 extern const VmqCommand queue_commands[];
 
-/* Begins a line with the name and the kind of a session's queue. */
+/*
+ * Begins an answer line of the given type, and adds the name and the kind of the session's queue.
+ */
 void queue_put_name(VmqAnswer *answer, const char *type, const Session *session);
 
-/* For reasons: a queue of dead letters is named by its owner. The result points into `name`. */
+/*
+ * Returns how a health message names the queue `name`: as "queue NAME", or for a dead-letter queue
+ * as "dead letters of" its export or group. The result points into `name`.
+ */
 VmqConsumer queue_name_to_consumer(const char *name);
 
-/* Whether a group, a bridge or an export could have this name. A client can have any. */
+/*
+ * Returns whether `name` has the prefix of a shared group, a bridge, an export or a dead-letter
+ * queue, such as "$share/". An ordinary client may still have such an identifier.
+ */
 bool queue_name_is_special(const char *name);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resend.h - gives the dead letters that are due back to their export or group, in the background
+ * resend.h - sends dead letters back to the export or shared group that gave them up, their *owner*
  *
- * A node sends one batch at a time. Before each it asks the destination, which may be on another
- * node, for its room. A letter leaves its queue in the unit of the journal that routes it.
+ * The command "dead-letters resend" starts this, and it continues in the background. A node sends
+ * one batch at a time. Before each batch it asks the owner, which may be on another node, how much
+ * room its queue has. Removing a dead letter and queueing it for the owner are one atomic write to
+ * the journal, so a crash cannot separate them.
  *
- * Threads: control, unless a function says otherwise.
+ * Threads: the control thread, unless a function says otherwise.
  */
 #pragma once
 
@@ -16,7 +18,15 @@
 void resend_start(void);
 void resend_stop(void);
 
-Survey     *resend_ask_for_room(const char *owner);
-JsonObject *resend_find_room(const Survey *answered); /* NULL: no such export or group runs */
+Survey *resend_ask_for_room(const char *owner);
 
-void resend_all(Session *queue); /* the letters that it has now; on its worker */
+/*
+ * Returns the answer line that tells how many messages and bytes the owner can take, from a
+ * finished survey of resend_ask_for_room(). Returns NULL if no such export or group is running.
+ */
+JsonObject *resend_find_room(const Survey *answered);
+
+/*
+ * Starts to resend all that the dead-letter queue holds now. Call it on the queue's worker thread.
+ */
+void resend_all(Session *queue);

@@ -2,14 +2,17 @@
 /*
  * restore.h - the commands with which vibemqctl loads a backup into a node
  *
- * restore-look		Answers what the node can take, and a stamp that is later than all it knows.
- * restore-write	Loads a *batch*: whole entries of journal/backup.h, as `data` in base64. A
- *			batch that is too large for a request comes in pieces, with its `size`, a
- *			random `batch` name and the `offset` of each. Answers a line "skipped" for
- *			each part of a session that is left out.
- * restore-sync		Answers when all that was loaded is safe in the journal.
+ * "restore-look" reports whether the node has listeners and a journal, and its limits for retained
+ * messages and settings. It also returns a timestamp that is later than any the node has seen.
  *
- * Threads: control, and the commands on each worker.
+ * "restore-write" loads a *batch* of whole backup entries (journal/backup.h), which the argument
+ * `data` holds in base64. A batch that is too large for one request is sent in pieces. Each piece
+ * has the total `size`, a random name for the `batch`, and its own `offset`. The answer has a line
+ * "skipped" for each part of a session that was not loaded.
+ *
+ * "restore-sync" answers when the journal has safely stored all that was loaded.
+ *
+ * Threads: the control thread, and the commands on each worker.
  */
 #pragma once
 
@@ -17,5 +20,5 @@
 
 extern const VmqCommand restore_commands[];
 
-/* Drops a batch of which pieces are missing. */
+/* Frees the pieces of a batch that has not arrived completely. */
 void restore_stop(void);

@@ -4,5 +4,9 @@
 
 #include <stdbool.h>
 
-/* Whether they match if one ignores case, a slash in front or at the end, and a slip in a level. */
+/*
+ * Returns whether the topic matches the filter if case is ignored and one mistake is forgiven: the
+ * topic has an extra leading slash, it lacks a leading or trailing slash, or up to two characters
+ * of one level are mistyped.
+ */
 bool similar_matches(const char *filter, const char *topic);

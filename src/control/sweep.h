@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sweep.h - searches all sessions for consumers that are late or nearly full, for findings.h
+ * sweep.h - scans all sessions for consumers whose messages wait too long or nearly fill the queue
  *
- * A sweep visits one worker after the other, in short steps. While no message waits, it wakes none.
+ * The scan runs on one worker thread after the other, in short steps, and reports its results to
+ * findings.h. It is skipped while no message is queued or in flight, so that idle threads stay
+ * asleep.
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
-void sweep_begin(void); /* unless one is running */
+void sweep_begin(void); /* Starts a scan, unless one is already running. */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* topics.h - the command topics: the tree of retained messages, one page of one branch at a time */
+/* topics.h - the command "topics", which lists a page of one branch of the retained topics */
 #pragma once
 
 #include "control/paging.h"
 #include "control/value.h"
 
-/* Also those of the command traffic, which has the same tree for messages that are not retained. */
+/* The arguments of the command "topics". The command "traffic" (live.h) takes the same ones. */
 /* clang-format off */
 #define TOPICS_ARGUMENTS \
 	{.name = "branch", .value = "TOPIC", .is_first = true, \
@@ -15,7 +15,10 @@
 	PAGING_ARGUMENTS
 /* clang-format on */
 
-/* Checks TOPICS_ARGUMENTS. NULL: one is wrong, and `answer` has the error. */
+/*
+ * Checks the TOPICS_ARGUMENTS of the request, and creates an empty page for its results. If an
+ * argument is invalid, writes an error to `answer` and returns NULL.
+ */
 Paging *topics_paging_new(const VmqRequest *request, VmqAnswer *answer);
 
 extern const VmqCommand topics_commands[];

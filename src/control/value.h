@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* value.h - a payload as a member of a line */
+/* value.h - adds the payload of a message to a JSON line of a command's answer */
 #pragma once
 
 #include <vibemq/control.h>
 
-/* How much of a payload is shown in a list of topics, and elsewhere. */
+/* A list of topics shows only a preview of each payload. Other answers show up to the maximum. */
 #define VALUE_PREVIEW_BYTES 200
 #define VALUE_MAX_BYTES     (64 * 1024)
 
@@ -13,9 +13,9 @@
 /* clang-format on */
 
 /*
- * Does nothing unless the request has VALUE_ARGUMENT. `start` is the beginning of a payload that
- * has `size` bytes, of which at most `most` are shown: as "value" if they are text, and otherwise
- * as "value_base64".
+ * Adds up to `most` bytes of a payload to the current line: as "value" if they are UTF-8, and
+ * otherwise as "value_base64". `start` holds the beginning of the payload, and `size` is its full
+ * size. Does nothing unless the request asks for payloads with VALUE_ARGUMENT.
  */
 void value_put(const VmqRequest *request, VmqAnswer *answer, VmqBytes start, size_t size,
                size_t most);
