@@ -1,16 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * complaint.h - finds the lines of which InfluxDB 3 complains
+ * complaint.h - reads an error response of InfluxDB 3 to find the lines that it has rejected
  *
- * `faults` has a NULL for each line that was sent. The functions put a reason there for each bad line, and
- * return how many they have found; 0: the answer is not understood.
+ * The caller passes `faults` with one NULL element for each line of the request. Both functions
+ * store an error message there for each rejected line. They return the number of these lines, or 0
+ * if they do not understand the response.
  */
 #pragma once
 
 #include <glib.h>
 
-/* /api/v3/write_lp lists their numbers, and has stored the other lines. */
+/*
+ * Reads a response of the endpoint /api/v3/write_lp, which lists the numbers of the rejected lines.
+ * InfluxDB has stored the valid lines in this case.
+ */
 unsigned complaint_read_list(const GString *answer, GPtrArray *faults);
 
-/* Its other routes store nothing, and name a field of the wrong type. Our names decide our types. */
+/*
+ * Reads a response of the other write endpoints, which store nothing and only name a field that has
+ * the wrong type. All of the `lines` with that field count as rejected, because the export always
+ * writes the same type under one field name.
+ */
 unsigned complaint_find_field(const GString *answer, const char *lines, GPtrArray *faults);

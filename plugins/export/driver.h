@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * driver.h - what the engine knows of a kind of target
+ * driver.h - the interface between an export and the driver for its kind of target
  *
- * Threads: check() runs on control. The others run on a thread of the export, and may block.
+ * The *target* is the system that receives the messages: PostgreSQL, InfluxDB, a webhook or Kafka.
+ * An *item* (item.h) is one message. It is *open* until it has been delivered or finally refused.
+ * An *attempt* is one try to send a batch of items.
+ *
+ * Threads: Driver.check() runs on the control thread. The other functions of a driver run on the
+ * export's own thread, and may block.
  */
 #pragma once
 
@@ -14,42 +19,69 @@
 
 typedef struct Driver Driver;
 
-/* An entry of `to`. It never changes after check(). Texts are NULL if they are not set. */
+/*
+ * The configuration of one export, from an entry of the list `to` in the configuration file. It
+ * never changes after Driver.check(). Strings are NULL if their option is not set.
+ */
 typedef struct {
 	const Driver *driver;
 	char         *name, *target, *dead_letter_topic;
-	char         *destination; /* the table, the measurement or Kafka's topic */
+	char         *destination; /* The SQL table, InfluxDB measurement or Kafka topic. */
 	char        **topics, **excluded;
-	char        **extras; /* `headers` or `properties` */
-	GArray       *picks;  /* of Pick */
-	bool          has_time_in_key;
-	Pick          time; /* `time_member`; without it, the name is NULL */
-	char         *username, *password, *token, *secret;
-	char         *ca_file, *cert, *key;
-	unsigned      max_refusals, retry_for_ms, dead_letter_expiry_s;
-	bool          sends_arrays, signs_twice;
-	GPtrArray    *hidden; /* secrets, which no message may show */
-	unsigned      batch_size, timeout_ms, n_connections;
-	bool          has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
+
+	/* The entries of the option `headers` (HTTP) or `properties` (Kafka). */
+	char **extras;
+
+	GArray *picks; /* A Pick (item.h) for each configured column or tag. */
+	bool    has_time_in_key;
+
+	/*
+	 * Where payloads have their timestamp. If the option `time_member` is not set, time.name is
+	 * NULL.
+	 */
+	Pick time;
+
+	char      *username, *password, *token, *secret;
+	char      *ca_file, *cert, *key;
+	unsigned   max_refusals, retry_for_ms, dead_letter_expiry_s;
+	bool       sends_arrays, signs_twice;
+	GPtrArray *hidden; /* The secrets that are replaced by "***" in error messages. */
+	unsigned   batch_size, timeout_ms, n_connections;
+	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
 } Settings;
 
 typedef struct {
 	const Settings    *settings;
 	const atomic_bool *is_cancelled;
 	int64_t            due_us;
-	char              *error;          /* one line of UTF-8 without secrets */
-	unsigned           retry_after_ms; /* what the target has asked for */
-	size_t             own_size;       /* the rest of `error` quotes the target */
-	bool               was_too_much;   /* too slow or too large: the next batch is smaller */
+
+	/* Why the attempt has failed, as one line of UTF-8 without secrets. */
+	char *error;
+
+	/* The delay that the target has requested (Retry-After). */
+	unsigned retry_after_ms;
+
+	/* The first `own_size` bytes of `error` are our own text. The rest quotes the target. */
+	size_t own_size;
+
+	/* True if the batch timed out or was too large, so that the next should be smaller. */
+	bool was_too_much;
 } Attempt;
 
-/* What is to be done with the items that are still open. */
+/* The result of an attempt. It applies to the items of the batch that are still open. */
 typedef enum {
-	SEND_TAKEN,   /* the target has them */
-	SEND_AGAIN,   /* send them at once; they are fewer now, or changed */
-	SEND_REFUSED, /* one of them is bad, or they are too many: send each half */
-	SEND_UNCLEAR, /* the same, or the fault is the target's */
-	SEND_FAILED,  /* they are not to blame: try later */
+	SEND_TAKEN, /* The target has accepted the items. */
+
+	/* Retry at once: only a part of the batch was handled, or the table has changed. */
+	SEND_AGAIN,
+
+	/* The target rejects an item, or the size of the batch. Retry each half separately. */
+	SEND_REFUSED,
+
+	/* The fault may lie with an item or with the target. Retry each half separately. */
+	SEND_UNCLEAR,
+
+	SEND_FAILED, /* The target or the network has failed. Retry after a pause. */
 } SendResult;
 
 typedef struct {
@@ -63,59 +95,87 @@ typedef enum {
 	TARGET_UNTRIED,
 	TARGET_WORKS,
 	TARGET_FAILS,
-	TARGET_REFUSES, /* so much that it is no longer believed */
+
+	/* The target is presumed broken, after more than `max_refusals` refusals in a row. */
+	TARGET_REFUSES,
 } TargetState;
 
 struct Driver {
-	const char        *name;    /* the option with the address */
-	const char *const *options; /* those that not all drivers have */
-	unsigned           batch_size;
-	const char        *missing; /* the library that this build lacks; NULL: it has the driver */
+	/* The driver's name, which is also the option that holds the target's address. */
+	const char *name;
+
+	/* The names of the driver-specific options that this driver accepts. */
+	const char *const *options;
+
+	unsigned batch_size;
+
+	/* The name of the library that this build lacks for the driver, or NULL if it is usable. */
+	const char *missing;
 
 	bool (*check)(Settings *settings, const VmqConf *conf, GError **error);
 
-	/* *state is NULL at first. All items are open. With none, it tests the target if it can. */
+	/*
+	 * Sends `n` open items, and waits for the result. If `n` is 0, it only tests whether the
+	 * target works, as far as it can. The driver keeps its connection in *state, which is NULL
+	 * at first and is freed by close().
+	 */
 	SendResult (*send)(void **state, Attempt *attempt, Item **items, unsigned n);
 	void (*close)(void *state);
 
 	/*
-	 * A driver that has these runs several batches at a time, and send() only gets the tests. start()
-	 * is false if the batch has its result already. await() returns one that has got it, or NULL after
-	 * at most `most_ms`, or when the descriptor `bell` can be read.
+	 * These optional functions let a driver run several batches at a time. If it has them,
+	 * send() is called only to test the target.
+	 *
+	 * start() begins to send a batch. It returns false if the batch has already finished.
+	 * await() returns a finished batch. It returns NULL after at most `most_ms`, or when the
+	 * file descriptor `bell` becomes readable.
 	 */
 	bool (*start)(void **state, Batch *batch);
 	Batch *(*await)(void *state, int bell, int most_ms);
 
-	unsigned retry_for_ms; /* the default */
+	unsigned retry_for_ms; /* The driver's default for the option `retry_for`. */
 };
 
 extern const Driver postgresql_driver, influx_driver, webhook_driver, kafka_driver;
 
-/* Other targets refuse these options also in a build without the two drivers. */
+/*
+ * The options of the two optional drivers. They are defined here so that a build without these
+ * drivers still recognises them, and rejects them for other targets.
+ */
 #define POSTGRESQL_OPTIONS ((const char *const[]){"table", "columns", "time_in_key", NULL})
 #define KAFKA_OPTIONS \
 	((const char *const[]){"kafka_topic", "partition_by", "format", "tls", "properties", NULL})
 
-/* A driver that waits asks attempt_is_over() so often. If it is, there is an error. */
+/*
+ * attempt_is_over() returns whether the attempt has timed out or was cancelled, and if so sets its
+ * error. A driver that waits must call it every ATTEMPT_POLL_MS.
+ */
 #define ATTEMPT_POLL_MS 100
 bool attempt_is_over(Attempt *attempt);
 
-/* The target has answered something, so its time begins again. */
+/* Restarts the timeout of the attempt. A driver calls it whenever the target makes progress. */
 void attempt_extend(Attempt *attempt);
 
-/* Sets the error, and returns SEND_FAILED. */
+/* Sets the error of the attempt, and returns SEND_FAILED. */
 SendResult attempt_fail(Attempt *attempt, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
-/* Appends the target's answer to the error. It may repeat the request. */
+/*
+ * Appends the target's response to the attempt's error. The response may quote payloads, so
+ * attempt_censor() must run before the error is logged.
+ */
 void attempt_quote(Attempt *attempt, const char *answer);
 
-/* Removes the words from that answer which the items, the URL or a secret have. */
+/*
+ * Censors the target's response within the attempt's error: the words that also occur in the items,
+ * the target's URL or a secret are replaced by "*" (censor.h).
+ */
 void attempt_censor(Attempt *attempt, Item **items, unsigned n);
 
-/* Makes the error the reason of a dead letter. */
+/* Marks the item as refused, so that it becomes a dead letter with the attempt's error. */
 void attempt_refuse(Attempt *attempt, Item *item);
 
-/* Returns `why` with the identifier and the topic, for the log. */
+/* Returns a new string for the log: `why`, followed by the item's identifier and topic. */
 char *item_name(const Item *item, const char *why);
 
-void attempt_hide(Settings *settings, const char *secret); /* accepts NULL */
+/* Adds a secret to those that error messages must not show. Ignores a NULL or empty secret. */
+void attempt_hide(Settings *settings, const char *secret);

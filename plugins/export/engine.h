@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * engine.h - one export: takes its messages from the feed to the sender, and acknowledges them
+ * engine.h - runs one export: passes messages from its queue (feed.h) to its thread (sender.h)
  *
- * It has only the messages that its session has in flight. One is acknowledged when the target has it,
- * or when it is kept as a dead letter.
+ * The queue is an MQTT session in the broker, and the engine holds only the messages that are in
+ * flight. It acknowledges a message when the target has accepted it, or when the message has been
+ * stored as a dead letter.
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
@@ -19,17 +20,25 @@ typedef struct {
 	VmqHost   *host;
 	VmqCounter counters[N_COUNTS];
 	GPtrArray *engines;
-	GPtrArray *ending; /* see sender_end() */
+	GPtrArray *ending; /* The senders whose threads are still shutting down. */
 } Shared;
 
 typedef struct Engine Engine;
 
-/* These take a reference to the settings. A reload keeps the name. */
+/*
+ * engine_new() starts an export, and engine_reload() gives it new settings, which must have the
+ * same name. Both acquire their own reference to the settings.
+ */
 Engine *engine_new(const Shared *shared, Settings *settings);
 void    engine_reload(Engine *engine, Settings *settings);
-void    engine_free(void *data); /* its queue stays */
 
-/* Begins at once if the cluster has chosen this node meanwhile. */
+/* Stops the export. Its queue and the messages in it remain in the broker. */
+void engine_free(void *data);
+
+/*
+ * An export runs on one node, which the cluster chooses. This function checks that choice now, and
+ * starts or stops reading the queue accordingly.
+ */
 void engine_choose_again(Engine *engine);
 
 const char *engine_get_name(const void *engine);
@@ -37,6 +46,9 @@ Queueing    engine_get_queueing(const void *engine);
 
 void engine_check_health(const Engine *engine, VmqHealth *health);
 
-/* The members of its line before the size of the queue, and those behind it. */
+/*
+ * These functions add members to the export's line in the answer of the command "exports". The
+ * first adds its name, kind and state. The second adds its lag, counters and last errors.
+ */
 void engine_describe(const Engine *engine, VmqAnswer *answer);
 void engine_describe_work(const Engine *engine, VmqAnswer *answer);

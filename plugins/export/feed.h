@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * feed.h - the client that reads the queue of an export
+ * feed.h - the internal MQTT client that reads the queue of an export
  *
- * It is connected to this broker while the cluster chooses this node, and its session moves with it.
- * What it has not acknowledged comes again with the next connection, here or at another node.
+ * The cluster chooses one node to run each export. Only the feed of that node is connected, and the
+ * session that holds the queue moves there. Messages that the feed has not acknowledged are
+ * delivered again on the next connection, on this node or another.
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
@@ -15,21 +16,38 @@
 typedef struct Feed Feed;
 
 typedef struct {
-	void (*on_item)(void *data, Item *item); /* takes it */
-	void (*on_read)(void *data);             /* no further item has come yet */
+	/* Called for each message. The callee takes ownership of the item. */
+	void (*on_item)(void *data, Item *item);
 
-	/* Its items can no longer be acknowledged. `why` is NULL if nothing has failed. */
+	/* Called when all messages that have arrived so far have been passed to on_item(). */
+	void (*on_read)(void *data);
+
+	/*
+	 * Called when the connection has ended, so that the items received on it can no longer be
+	 * acknowledged. `why` is the error, or NULL after an orderly end.
+	 */
 	void (*on_lost)(void *data, const char *why);
 } FeedEvents;
 
-/* At most `window` items are not acknowledged. */
+/*
+ * Creates the feed of the export `name`. `window` is its Receive Maximum: the most items that may
+ * be unacknowledged at a time.
+ */
 Feed *feed_new(const char *name, uint16_t window, const FeedEvents *events, void *data);
-void  feed_free(Feed *feed); /* the session stays */
 
-/* Its items can no longer be acknowledged, and come again; on_lost is not called. */
+/* Disconnects and frees the feed. Its session remains in the broker. */
+void feed_free(Feed *feed);
+
+/*
+ * Reconnects with a new Receive Maximum, without calling on_lost(). The caller must drop its
+ * unacknowledged items, which are delivered again.
+ */
 void feed_resize(Feed *feed, uint16_t window);
 
-/* Connects at once if this node is chosen. */
+/*
+ * Connects if the cluster has chosen this node for the export, and disconnects if it has not. The
+ * feed also does this periodically.
+ */
 void feed_check(Feed *feed);
 
 void     feed_acknowledge(Feed *feed, const Item *item);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * item.h - a message on its way from the queue to the target
+ * item.h - an *item* is a message on its way from an export's queue to the target system
  *
  * Threads: one at a time.
  */
@@ -11,63 +11,105 @@
 
 #include <internal/tap.h>
 
-/* The values that an item's row or line lacks. */
+/* Counts the values of a message that the target cannot store, such as text for a number column. */
 typedef struct {
-	unsigned    n;
-	const char *what; /* the column or the reason of one of them; static or interned */
+	unsigned n;
+
+	/* The column or the reason for the last such value. The string is static or interned. */
+	const char *what;
 } Unfit;
 
-/* A driver changes FATE_OPEN into one of the others, and then the message leaves the queue. */
+/*
+ * An item is *open* until the target has accepted it (FATE_TAKEN) or it is given up as a dead
+ * letter (FATE_REFUSED). In both cases the message then leaves the export's queue.
+ */
 typedef enum { FATE_OPEN, FATE_TAKEN, FATE_REFUSED } Fate;
 
 typedef struct {
-	Fate     fate;
-	char    *refusal;  /* with FATE_REFUSED: why the target will never take it */
-	char    *censored; /* the same for the log; NULL: `refusal` quotes nothing */
+	Fate  fate;
+	char *refusal; /* Why the item was refused; set with FATE_REFUSED. */
+
+	/* A copy of `refusal` without payload data, or NULL if `refusal` is safe to log. */
+	char *censored;
+
 	uint16_t packet_id;
 	uint8_t  qos;
 	bool     retain;
-	bool     is_resent; /* it has been a dead letter */
+	bool     is_resent; /* True for a dead letter that an operator has sent again. */
 	char     id[VMQ_TAP_ID_SIZE + 1];
-	uint64_t label_ns, label_clock; /* its arrival, and how the clock was set then */
-	uint64_t time_ns;    /* its arrival, by the clock as it was set at the last attempt */
-	int64_t  arrived_ms; /* the same by the monotonic clock, once the sender has it */
-	bool     lacks_time; /* at `time_member` */
+
+	/*
+	 * The wall-clock time at which the broker received the message, and a value that tells how
+	 * the clock was set then (<internal/tap.h>), so that a later jump can be corrected.
+	 */
+	uint64_t label_ns, label_clock;
+
+	/* The arrival time, corrected before each attempt for jumps of the wall clock. */
+	uint64_t time_ns;
+
+	int64_t arrived_ms; /* The arrival time on the monotonic clock. sender.c sets it. */
+
+	/* True if the payload has no usable timestamp where the option `time_member` points. */
+	bool lacks_time;
+
 	Unfit    unfit;
 	VmqBytes topic, payload, properties, client_id, username, address, node;
-	uint8_t  bytes[]; /* of all those */
+	uint8_t  bytes[]; /* The storage into which the VmqBytes members point. */
 } Item;
 
-/* A column, a tag, or `time_member`. */
+/* Says which part of a message supplies an SQL column, an InfluxDB tag or the timestamp. */
 typedef struct {
 	char       *name;
-	const char *type;  /* in SQL; interned */
-	unsigned    level; /* of the topic, from 1 on; 0: `path` leads to a value of the payload */
-	char       *path;  /* NULL: the whole payload */
+	const char *type; /* The SQL type of the column, as an interned string. */
+
+	/* The topic level with the value, counted from 1. If it is 0, `path` applies. */
+	unsigned level;
+
+	/* The path of the value in a JSON payload, or NULL for the whole payload. */
+	char *path;
 } Pick;
 
-/* Reads a copy of <vibemq/tap.h>. Anything else gives an item that is refused already. */
+/*
+ * Creates an item from a PUBLISH of the export's queue, whose first User Properties describe the
+ * original message (<vibemq/tap.h>). If these are missing, the new item has FATE_REFUSED.
+ */
 Item *item_new(const MqttPublish *publish);
 void  item_free(void *data);
 
 void item_refuse(Item *item, const char *why);
 
-/* Messages with the same key keep their order. Those of the broker itself have no client. */
+/*
+ * These functions return the item's ordering key, and a hash for it. Messages with the same key are
+ * exported in order. The key is the publisher's client identifier. It is the topic if `by_topic` is
+ * set, or if the broker itself has published the message.
+ */
 VmqBytes item_get_key(const Item *item, bool by_topic);
 unsigned item_hash_key(const Item *item, bool by_topic);
 
-/* Reads the payload for a row or a line, whose unfit values are then counted anew. */
+/*
+ * item_read_payload() parses the payload, and restarts the count in item->unfit, so that a retry
+ * counts no value twice. item_note_unfit() adds one value to that count.
+ */
 Payload item_read_payload(Item *item);
 void    item_note_unfit(Item *item, const char *what);
 
-/* The text that `pick` names; data NULL: there is none. */
+/*
+ * Returns the topic level or payload value that `pick` selects, as text that may point into
+ * `scratch`. If the message has no such value, `data` of the result is NULL.
+ */
 VmqBytes item_pick(const Item *item, const Payload *payload, const Pick *pick, GString *scratch);
 
-/* A time in its payload; 0: it is none, or is too far ahead of the arrival. */
+/*
+ * Parses `text`, a timestamp from the item's payload, into nanoseconds since 1970. Returns 0 if it
+ * is invalid, or more than a day later than the item's arrival.
+ */
 uint64_t item_read_time_ns(const Item *item, VmqBytes text);
 
-/* The time for the target: that which `time` names, or else that of the arrival. Sets `lacks_time`. */
+/*
+ * Returns the timestamp to export: the one in the payload that `time` selects, or else the arrival
+ * time. Sets item->lacks_time if `time` is configured but the payload has no usable timestamp.
+ */
 uint64_t item_get_time_ns(Item *item, const Pick *time);
 
-/* Appends the object that webhooks and Kafka get. */
+/* Appends the message and its metadata as the JSON object that is sent to webhooks and Kafka. */
 void item_append_event(Item *item, const Pick *time, GString *out);

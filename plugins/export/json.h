@@ -1,28 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * json.h - checks payloads for JSON (RFC 8259), and finds values in them
+ * json.h - checks whether a payload is JSON (RFC 8259), and finds values in it
  *
- * json-glib would allocate for each value, round numbers, and accept text that targets refuse. Here a
- * value is the bytes of its text. All functions that read one need a result of payload_as_json(), or a part
- * of it that they have returned. A value of size 0 is a missing one.
+ * json-glib is not used, because it allocates for each value, rounds numbers, and accepts text that
+ * databases refuse. Here a *value* is a slice of the JSON text, and a slice of size 0 means that
+ * the value is missing. The value_*() functions rely on valid JSON, so their input must come from
+ * payload_as_json() or value_find().
  */
 #pragma once
 
 #include "base/json.h"
 
 /*
- * The value without spaces around it and a final NUL. Missing also if PostgreSQL could not store it: with
- * \u0000, half a surrogate pair, or a number that has over 1,000 characters or over three digits of exponent.
+ * Returns the payload without surrounding white space and a final NUL, or an empty slice if it is
+ * not valid JSON. JSON that PostgreSQL cannot store also counts as invalid: \u0000, half a
+ * surrogate pair, or a number with over 1,000 characters or over three digits in its exponent.
  */
 VmqBytes payload_as_json(VmqBytes payload);
 
 /*
- * Follows names of members and indexes of arrays, with dots between them; NULL is the value itself. Where
- * that leads nowhere, a dot is part of a name. Of equal names the last counts; null is missing.
+ * Returns the value at `path`, which has member names and array indexes separated by dots, as in
+ * "sensors.0.temp". A NULL path selects `value` itself. If nothing is found, a dot is also tried as
+ * a part of a name. If an object has a name twice, the last one counts. A JSON null is returned as
+ * a missing value.
  */
 VmqBytes value_find(VmqBytes value, const char *path, GString *scratch);
 
-/* The content of a string, perhaps in `scratch`; any other value as it is. */
+/*
+ * Returns the content of a JSON string without quotes and escapes, which may point into `scratch`.
+ * Any other kind of value is returned unchanged.
+ */
 VmqBytes value_get_text(VmqBytes value, GString *scratch);
 
 /* Appends UTF-8 as a string of JSON. */
@@ -34,7 +41,7 @@ value_has_children(VmqBytes value)
 	return value.size > 0 && (value.data[0] == '{' || value.data[0] == '[');
 }
 
-/* UTF-8 without NUL. */
+/* Returns whether the text is valid UTF-8 and contains no NUL. */
 static inline bool
 text_is_valid(VmqBytes text)
 {

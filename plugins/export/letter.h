@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * letter.h - a refused item as a dead letter, which is kept for the operator and published to clients
+ * letter.h - turns a message that the target has refused into a dead letter
  *
- * Threads: control.
+ * A dead letter is stored in a queue, where an operator can inspect and resend it. It is also
+ * published to the export's `dead_letter_topic`.
+ *
+ * Threads: the control thread.
  */
 #pragma once
 
@@ -10,12 +13,19 @@
 
 #include <vibemq/broker.h>
 
-/* False: there is no room now, and the item has to stay. */
+/*
+ * Stores the item in the export's dead-letter queue. Returns false if the broker has no room for it
+ * now; the caller must then keep the item and try again.
+ */
 bool letter_keep(const Settings *settings, const Item *item);
 
 void letter_publish(VmqHost *host, const Settings *settings, Item *item);
 
-/* Whether the item is what letter_publish() makes with these settings. */
+/*
+ * Returns whether the item is itself a dead letter that letter_publish() has published for this
+ * export. Publishing such an item again could cause an endless loop.
+ */
 bool letter_is_of(const Settings *settings, const Item *item);
 
-uint64_t letters_count(const Settings *settings); /* those that wait on this node */
+/* Returns how many dead letters of the export are stored on this node. */
+uint64_t letters_count(const Settings *settings);

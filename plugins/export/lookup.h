@@ -1,28 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lookup.h - asks PostgreSQL about a whole batch, in one round trip
+ * lookup.h - asks PostgreSQL which rows of a batch are duplicates, and which values are invalid
  *
- * The lookups return how many they have found, or -1 if the attempt has an error.
+ * lookup_stored() and lookup_rejected() each need one round trip for the whole batch. They return
+ * the number of rows or values that they have found, or -1 after setting the attempt's error.
  */
 #pragma once
 
 #include "pq.h"
 
 typedef enum {
-	LOOKUP_ANYWHERE, /* this reads every partition */
+	LOOKUP_ANYWHERE, /* Search the whole table, which reads every partition. */
 	LOOKUP_AT_THEIR_TIMES,
-	LOOKUP_AT_OTHER_TIMES, /* those that any other time_member, or none, would give them */
+
+	/*
+	 * Search at the timestamps that the items would have got with another setting of the option
+	 * `time_member`: their arrival times, and the other times in their payloads.
+	 */
+	LOOKUP_AT_OTHER_TIMES,
 } LookupScope;
 
-/* Items that the table has already get FATE_TAKEN. */
+/* Finds the items whose identifiers are already in the table, and marks them with FATE_TAKEN. */
 int lookup_stored(PGconn *conn, Attempt *attempt, const char *table, const Rows *rows,
                   LookupScope scope);
 
-/* Adds the values to `rejected` that their type or the database's encoding cannot hold. */
+/*
+ * Finds the values that do not fit the type of their column or the encoding of the database, and
+ * marks them in rows->rejected.
+ */
 int lookup_rejected(PGconn *conn, Attempt *attempt, const Rows *rows);
 
 /*
- * SQL for the end of the COPY's transaction, which fails like a unique index if a row with NULL in its key is
- * there twice. Empty if there is no such row. It needs READ COMMITTED to see what another writer has added.
+ * A unique index does not detect duplicates that have NULL in a key column. This function returns
+ * SQL that raises unique_violation for such duplicates, or "" if no row has NULL in its key.
+ *
+ * Run the SQL after the COPY, in the same transaction. The isolation level must be READ COMMITTED,
+ * so that it sees the rows of concurrent writers.
  */
 char *lookup_make_null_check(const char *table, const Rows *rows);

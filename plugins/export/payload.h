@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* payload.h - reads what devices send: JSON, almost JSON, plain text, and times */
+/* payload.h - parses what devices send: JSON, slightly malformed JSON, plain text, timestamps */
 #pragma once
 
 #include "json.h"
@@ -9,29 +9,50 @@
 typedef enum {
 	PAYLOAD_BINARY,
 	PAYLOAD_TEXT,
-	PAYLOAD_GUESSED, /* in `json`, what JSON does not allow was quoted or left out */
-	PAYLOAD_CLEANED, /* `json` lacks padding, or has null for NaN */
-	PAYLOAD_JSON,    /* `json` lacks at most spaces, a byte order mark and a final NUL */
+
+	/*
+	 * The payload was malformed JSON, and was repaired by guessing, as by quoting bare words.
+	 */
+	PAYLOAD_GUESSED,
+
+	/* The payload became JSON by removing padding, decoding UTF-16, or writing null for NaN. */
+	PAYLOAD_CLEANED,
+
+	PAYLOAD_JSON, /* The payload is valid JSON, apart from a byte order mark or a final NUL. */
 } PayloadKind;
 
 typedef struct {
 	PayloadKind kind;
-	VmqBytes    text;    /* of PAYLOAD_TEXT, without padding; otherwise data is NULL */
-	VmqBytes    json;    /* of the kinds after it; a result of payload_as_json() */
-	unsigned    n_unfit; /* values that `json` lacks; an unreadable object counts as one */
-	char       *decoded, *repaired;
+
+	/* For PAYLOAD_TEXT, the text without padding. For other kinds, text.data is NULL. */
+	VmqBytes text;
+
+	/* For the three kinds of JSON, the valid text that payload_as_json() has returned. */
+	VmqBytes json;
+
+	/*
+	 * The number of values lost in the repair, such as NaN. An object beyond repair counts as
+	 * 1.
+	 */
+	unsigned n_unfit;
+
+	char *decoded, *repaired;
 } Payload;
 
-/* The result may point into `bytes`. It takes linear time, and valid JSON allocates nothing. */
+/*
+ * Classifies a payload, and repairs malformed JSON if it can. The result may point into `bytes`.
+ * The function takes linear time, and allocates nothing for valid JSON.
+ */
 Payload payload_read(VmqBytes bytes);
 void    payload_clear(Payload *payload);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Payload, payload_clear)
 
-/* Whether it is a spelling of NaN or infinity. */
+/* Returns whether the text spells NaN or infinity, such as "nan" or "-Inf". */
 bool text_is_nan(VmqBytes text);
 
 /*
- * Reads seconds, ms, µs or ns since 1970, or ISO 8601. The result depends on no clock or zone of this
- * node. 0: it is no time, or lies before September 2001 or over a day after the arrival.
+ * Parses a timestamp into nanoseconds since 1970. The text is a Unix time in s, ms, µs or ns, or an
+ * ISO 8601 time, which is UTC unless it names a zone. Returns 0 if the text is invalid, or if the
+ * time is before September 2001 or more than a day after `arrival_ns`.
  */
 uint64_t text_to_time_ns(VmqBytes text, uint64_t arrival_ns);

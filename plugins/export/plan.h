@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * plan.h - decides which messages of an export are sent next, and which are given up
+ * plan.h - decides which messages an export sends next, and which become dead letters
  *
- * A definite refusal makes a dead letter at once, but after `max_refusals` in a row it only counts as a
- * doubt. In doubt a message is repeated; once it has failed five times and is older than `retry_for`,
- * later messages may pass it, and it is given up if the target takes another and then fails on it again.
- * Messages that were refused keep no other from its first attempt.
- * docs/internals/exports.md has the exceptions.
+ * When a message fails, the plan has to tell a bad message from a broken target:
  *
- * It has neither a clock nor a connection. Threads: one at a time.
+ * - If the target clearly refuses the message (SEND_REFUSED), it becomes a dead letter at once.
+ *   After `max_refusals` refusals in a row, the target is presumed broken. Refused messages then
+ *   stay in the plan, and later messages may overtake them.
+ * - After an unclear error (SEND_UNCLEAR), the message is retried. Once it has failed five times
+ *   and is older than the option `retry_for`, later messages may overtake it.
+ *
+ * A message that may be overtaken becomes a dead letter if the target accepts another message and
+ * then fails on this one again. docs/internals/exports.md has the exceptions.
+ *
+ * The plan does no I/O, and its caller passes in the time.
+ *
+ * Threads: one at a time.
  */
 #pragma once
 
@@ -18,32 +25,50 @@ typedef struct Plan Plan;
 
 typedef enum {
 	OUTCOME_GOES_ON,
-	OUTCOME_GIVES_UP, /* the caller refuses the batch's only item */
+	OUTCOME_GIVES_UP, /* The batch has one item, which the caller must make a dead letter. */
 	OUTCOME_PAUSES,
 } Outcome;
 
-/* `is_halted`: `max_refusals` has been reached already. */
+/* Creates an empty plan. With `is_halted`, it starts as if `max_refusals` had been exceeded. */
 Plan *plan_new(const Settings *settings, bool is_halted);
 
-/* No batch may be running. Its items go to `rest`, in the order in which they were added. */
+/*
+ * Frees the plan, and appends its remaining items to `rest` in the order in which they were added.
+ * No batch may be running.
+ */
 void plan_free(Plan *plan, GPtrArray *rest);
 
-/* Takes an open item. `age_ms` counts from its arrival at the cluster. */
+/* Takes ownership of an item to be sent. `age_ms` is the time since the cluster received it. */
 void plan_add(Plan *plan, Item *item, int64_t age_ms, int64_t now_ms);
 
-/* NULL: nothing is to be sent now. A batch without items tests a target that is not known to work. */
+/*
+ * Returns the next batch to send, or NULL if none is due. A batch without items asks the driver to
+ * test a target that is not known to work.
+ */
 Batch *plan_begin(Plan *plan, int64_t now_ms);
 
-/* Reads the result. Items that are no longer open, or are given up, then belong to the caller. */
+/*
+ * Records the result of a finished batch, and returns how the export continues. Items that were
+ * delivered, refused or given up now belong to the caller. The others stay in the plan for a retry.
+ */
 Outcome plan_end(Plan *plan, const Batch *batch, int64_t now_ms);
 void    batch_free(Batch *batch);
 
-/* When plan_begin() may have more, unless something is added or ends before; INT64_MAX: never. */
+/*
+ * Returns the time at which plan_begin() should be called next, or INT64_MAX if nothing is
+ * scheduled. plan_add() and plan_end() can change this time.
+ */
 int64_t plan_get_due_ms(const Plan *plan);
 
-/* After OUTCOME_PAUSES: the target answers, but takes none of these messages. It might take others. */
+/*
+ * Returns whether the target responds, but keeps failing on the messages in the plan. The caller
+ * can then add later messages, to learn whether the target accepts those. Call it after
+ * OUTCOME_PAUSES.
+ */
 bool plan_is_blocked(const Plan *plan, int64_t now_ms);
 
 unsigned    plan_count_running(const Plan *plan);
 TargetState plan_get_target(const Plan *plan);
-const Item *plan_get_oldest(const Plan *plan); /* NULL: it is empty */
+
+/* Returns the item that has been in the plan longest, or NULL if the plan is empty. */
+const Item *plan_get_oldest(const Plan *plan);

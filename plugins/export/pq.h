@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pq.h - calls of libpq that block, but no longer than their attempt may take */
+/* pq.h - blocking calls of libpq that return when their Attempt times out or is cancelled */
 #pragma once
 
 #include "driver.h"
@@ -9,20 +9,24 @@
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PGresult, PQclear)
 
-/* NULL: the attempt has an error. */
+/* Connects to the export's database. On failure, sets the attempt's error and returns NULL. */
 PGconn *pq_connect(Attempt *attempt);
 
 /*
- * Runs statements as one transaction; a COPY among them gets `rows`. Returns the last result, which may be
- * NULL. Unless pq_is_ok(), the attempt has an error.
+ * Runs the statements of `sql` as one transaction. If one is a COPY, `rows` is its data. Returns
+ * the last result, which may be NULL. If pq_is_ok() is false for it, the attempt's error is set.
  */
 PGresult *pq_run(PGconn *conn, Attempt *attempt, const char *sql, const Rows *rows);
 bool      pq_is_ok(const PGresult *result);
 
-/* The same, for statements whose rows are not needed. */
+/* Runs statements like pq_run(), but only returns whether they have succeeded. */
 bool pq_do(PGconn *conn, Attempt *attempt, const char *sql);
 
-/* Watches the other connections of this export, and ends those that stay silent within a transaction. */
+/*
+ * Terminates the other database sessions of this export that make no progress inside a transaction.
+ * Such a session may belong to a frozen node, and hold a lock that this node needs. The function
+ * blocks while it observes them.
+ */
 void pq_end_frozen(PGconn *conn, const Attempt *failed);
 
 void pq_append_name(GString *sql, const char *name);

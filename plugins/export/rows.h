@@ -13,7 +13,10 @@ typedef enum {
 	SOURCE_QOS,
 	SOURCE_RETAIN,
 	SOURCE_PAYLOAD,
-	SOURCE_RAW, /* the payload, unless the column before it has taken that */
+
+	/* The raw payload, for messages that the SOURCE_PAYLOAD column cannot store in full. */
+	SOURCE_RAW,
+
 	SOURCE_PICK,
 } Source;
 
@@ -31,22 +34,35 @@ typedef enum {
 typedef struct {
 	const char *name;
 	Source      source;
-	Form        form; /* of its type in the table */
+	Form        form; /* How values are written, which follows from the column's SQL type. */
 	const Pick *pick;
-	const char *type; /* in SQL; it and the name are interned */
-	bool is_nullable_key; /* with NULL in it, the table's key does not recognise a repetition */
+	const char *type; /* The SQL type. `type` and `name` are interned strings. */
+
+	/*
+	 * True if the column is in the table's unique key and may be NULL. The key does not detect
+	 * a duplicate row that has NULL there.
+	 */
+	bool is_nullable_key;
 } Column;
 
 typedef struct {
 	const Settings *settings;
-	const GArray   *columns; /* in the order of their sources */
+	const GArray   *columns; /* The elements are Column, sorted by their `source`. */
 	Item          **items;
 	unsigned        n;
-	bool           *rejected; /* for each item and column: the server cannot read that value */
-	const Column  **losses;   /* set for each item: the column in which it would lose a value */
+
+	/* rejected[item * columns->len + column] is true if the server cannot parse that value. */
+	bool *rejected;
+
+	/* For each item, rows_append() stores the column whose value would be lost, or NULL. */
+	const Column **losses;
 } Rows;
 
-/* Appends some of the rows, except those with a loss: an unfit value that no other column keeps. */
+/*
+ * Appends the rows of `n` items, from the index `first` on. A row is left out if it would lose
+ * data: a value does not fit its column, and no other column stores the whole payload. rows->losses
+ * tells which rows these are.
+ */
 void rows_append(GString *out, const Rows *rows, unsigned first, unsigned n);
 
 void rows_append_hex(GString *out, VmqBytes bytes);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sender.h - the thread of an export, which gives the batches of its plan to its driver
+ * sender.h - the thread of an export, which takes batches from plan.h and sends them with a driver
  *
- * Threads: control.
+ * Threads: these functions and the report callback run on the control thread.
  */
 #pragma once
 
@@ -10,30 +10,48 @@
 
 typedef struct Sender Sender;
 
-/* What has happened since the last report. */
+/* The sender's thread reports to the control thread what has happened since its last report. */
 typedef struct {
-	GPtrArray  *settled;   /* items that are no longer open; the receiver may take them out */
-	Settings   *settings;  /* to which the next three apply */
-	char       *error;     /* NULL: no attempt has failed */
-	TargetState target;    /* TARGET_UNTRIED: as before */
-	bool        is_blocked; /* see plan_is_blocked() */
-	int64_t     oldest_ms;  /* `arrived_ms` of its first open item; INT64_MAX: there is none */
+	/* The items that were delivered or finally refused. The callback may steal them. */
+	GPtrArray *settled;
+
+	/* The settings with which the thread worked. A reload may have replaced them since. */
+	Settings *settings;
+
+	char *error; /* Why sending has failed, or NULL if it has not. */
+
+	/* The state of the target. TARGET_UNTRIED means that nothing new is known. */
+	TargetState target;
+
+	/* True if the target responds, but keeps failing on the messages that the sender has. */
+	bool is_blocked;
+
+	/* The arrival time of the oldest item still to be sent, or INT64_MAX if there is none. */
+	int64_t oldest_ms;
 } Report;
 
 typedef void (*SenderReport)(void *data, const Report *report);
 
-/* `is_halted`: the previous sender has reached `max_refusals`, so this one believes no refusal yet. */
+/*
+ * Starts the thread. `is_halted` says that the export's previous sender has exceeded
+ * `max_refusals`. Refused messages then become dead letters only after the target has accepted a
+ * message again.
+ */
 Sender *sender_new(Settings *settings, bool is_halted, SenderReport on_report, void *data);
 
-/* Takes the items out of the array. */
+/* Passes the items to the thread, which takes ownership of them. The array is empty afterwards. */
 void sender_add(Sender *sender, GPtrArray *items);
 
-/* When its batches have ended, it connects again and begins anew. `interrupts`: they fail soon. */
+/*
+ * Gives the sender new settings. It waits for its running batches, and then reconnects and sends
+ * the remaining items. With `interrupts`, the running batches are cancelled.
+ */
 void sender_reload(Sender *sender, Settings *settings, bool interrupts);
 
 /*
- * Drops the items without a report, and closes the driver. That takes a while, so the sender
- * stays in `ending` until then. The owner of that array calls senders_await() before it exits.
+ * sender_end() tells the thread to drop its items without a report, close the driver and exit. It
+ * does not wait: the sender stays in the array `ending` until its thread has finished.
+ * senders_await() waits for all senders in that array, and must be called before the plugin ends.
  */
 void sender_end(Sender *sender, GPtrArray *ending);
 void senders_await(GPtrArray *ending);

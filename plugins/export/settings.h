@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* settings.h - reads an entry of `to`, and the files that it names */
+/* settings.h - reads the configuration of one export, and the files that its options name */
 #pragma once
 
 #include "driver.h"
 
 extern const VmqOption export_options[];
 
-/* NULL with `error`. g_atomic_rc_box_acquire() takes another reference. */
+/*
+ * Returns the settings, or NULL after setting `error`. They are reference-counted:
+ * g_atomic_rc_box_acquire() adds a reference, and settings_unref() drops one.
+ */
 Settings *settings_new(const VmqConf *conf, GError **error);
 void      settings_unref(void *settings);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * status.h - the command "exports", the check of health, and the search for queues without an export
+ * status.h - the command "exports", the health check of exports, and warnings about unread queues
  *
- * Threads: control.
+ * Threads: the control thread.
  */
 #pragma once
 
@@ -13,14 +13,22 @@
 
 typedef struct {
 	const GPtrArray *engines;
-	bool             has_joined; /* on_ready was called */
+	bool             has_joined; /* True once the plugin's hook on_ready has been called. */
 	VmqTimer        *timer;
 	Census          *census;
-	Inquiry         *search;       /* NULL: none is running */
-	char            *orphan;       /* a removed export whose queue has messages; NULL: none */
-	bool             has_stranded; /* the last search has found messages for another node */
+	Inquiry         *search; /* The running query for this node's export queues, or NULL. */
+
+	/* The name of an export that is no longer configured but still has messages, or NULL. */
+	char *orphan;
+
+	/* True if the last search found messages here for an export that another node runs. */
+	bool has_stranded;
 } Status;
 
 void status_init(Status *status, VmqHost *host, const GPtrArray *engines);
-void status_search(Status *status); /* now, and then from time to time */
-void status_clear(Status *status);  /* may be called again */
+
+/* Searches for queues that no export reads, immediately and then every minute. */
+void status_search(Status *status);
+
+/* Stops searching and frees the members. It may be called more than once. */
+void status_clear(Status *status);

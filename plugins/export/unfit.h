@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unfit.h - counts and logs the values and times that a target has not got as they were sent */
+/* unfit.h - counts and logs values that the target could not store, and unusable timestamps */
 #pragma once
 
 #include "item.h"
 
 void unfit_register_counters(void);
 
-/* Once for each item that the target has taken, so that repetitions do not count. Any thread. */
+/*
+ * Adds the item's unstored values and missing timestamp to the metrics, and logs a rate-limited
+ * warning. Call it once, after the target has accepted the item, so that retries do not count. Any
+ * thread may call it.
+ */
 void unfit_report(const Item *item, const char *export_name);

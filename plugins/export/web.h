@@ -7,11 +7,14 @@
 #include <curl/curl.h>
 
 typedef struct {
-	Attempt           *attempt;
-	Batch             *batch;         /* for the driver */
-	GString           *body, *answer; /* of the answer, only the beginning is kept */
+	Attempt *attempt;
+	Batch   *batch; /* The driver may note here which batch the request carries. */
+
+	/* The bodies of the request and the response. The response is cut at `max_answer` bytes. */
+	GString *body, *answer;
+
 	size_t             max_answer;
-	long               status; /* 0: there is no answer */
+	long               status; /* The HTTP status, or 0 if no response has arrived. */
 	CURLcode           code;
 	CURL              *easy;
 	struct curl_slist *headers;
@@ -23,22 +26,32 @@ typedef struct Web Web;
 bool web_check(Settings *settings, const VmqConf *conf, GError **error);
 
 Web *web_new(void);
-void web_free(void *state); /* no request may be running */
+void web_free(void *state); /* Frees a Web. None of its requests may be running. */
 
-/* A request with an empty body, which the caller fills. */
+/* Creates a request with an empty body, which the caller fills. */
 Request *request_new(Attempt *attempt);
 void     request_free(Request *request);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Request, request_free)
 
-/* Adds "name: value", unless the option `headers` has that name. */
+/* Adds the header "name: value", unless the user has set that header in the option `headers`. */
 void request_add_header(Request *request, const char *name, const char *value);
 
-/* `scheme` comes before the token. web_run() also waits for the end, and is for the only request. */
+/*
+ * web_post() starts the request. web_run() also waits until it has finished, and may be used only
+ * while no other request runs. `scheme`, such as "Bearer ", is put before the configured token in
+ * the Authorization header.
+ */
 void web_post(Web *web, Request *request, const char *scheme);
 void web_run(Web *web, Request *request, const char *scheme);
 
-/* Returns a request that has ended, or NULL after at most `most_ms` or when `bell` can be read. */
+/*
+ * Waits for a request to finish, and returns it. Returns NULL after at most `most_ms`, or when the
+ * file descriptor `bell` becomes readable.
+ */
 Request *web_await(Web *web, int bell, int most_ms);
 
-/* Makes the answer the attempt's error, and says whom its status blames. */
+/*
+ * Sets the attempt's error from a failed request. The result says whether the HTTP status points to
+ * the messages (SEND_REFUSED), to the target (SEND_FAILED), or to either (SEND_UNCLEAR).
+ */
 SendResult request_fail(const Request *request);
