@@ -106,7 +106,7 @@ seal_new(const QueueState *state, uint64_t most_bytes)
 	               .group = owner.group != 0 ? g_strdup(owner.name) : NULL};
 	seal->segment.oldest_ms = steady_now_ms() - piece.place.shift_ms;
 	seal->segment.is_broadcast = piece.broadcast_bytes > piece.bytes / 2;
-	seal->segment.has_company = piece.kind != PIECE_OWN;
+	seal->segment.is_shared = piece.kind != PIECE_OWN;
 	for (uint32_t i = piece.first; i < piece.end; i++)
 		if (is_sealable(seal, resident_at(resident, i)))
 			seal_add(seal, resident_at(resident, i));

@@ -163,8 +163,7 @@ count(Sealed *sealed, const Segment *segment, int64_t sign)
 		sealed->merged_bytes += (uint64_t) sign * segment->bytes;
 	}
 	sealed->n_with_qos0 += (uint32_t) sign * segment->has_qos0;
-	sealed->n_small +=
-		(uint32_t) sign * (segment->bytes < SMALL_BYTES && !segment->has_company);
+	sealed->n_small += (uint32_t) sign * (segment->bytes < SMALL_BYTES && !segment->is_shared);
 	if (segment->is_broadcast)
 		sealed->broadcast_bytes += (uint64_t) sign * segment->bytes;
 }
@@ -289,10 +288,10 @@ sealed_measure(QueueState *state)
 		Segment *segment = link->data;
 		unsigned n_holders = sharing_count_holders(&segment->name);
 
-		if (segment->has_company != (n_holders > 1)) {
+		if (segment->is_shared != (n_holders > 1)) {
 			count(state->sealed, segment, -1);
-			segment->has_company = n_holders > 1;
-			segment->is_broadcast |= segment->has_company;
+			segment->is_shared = n_holders > 1;
+			segment->is_broadcast |= segment->is_shared;
 			count(state->sealed, segment, 1);
 		}
 		share += segment->is_broadcast ? segment->bytes / n_holders : 0;

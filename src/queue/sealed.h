@@ -33,7 +33,7 @@ typedef struct {
 
 	/* These are in no record; sealed_measure() renews them. */
 	bool is_broadcast; /* other queues have the file, or their own copies of most of it */
-	bool has_company;  /* other queues have the file */
+	bool is_shared;    /* other queues have the file */
 } Segment;
 
 /* Only sealed.c changes it. */
@@ -45,7 +45,7 @@ typedef struct Sealed {
 	uint64_t    n_merged, merged_bytes;
 	uint64_t    broadcast_bytes;
 	uint32_t    n_with_qos0; /* segments */
-	uint32_t    n_small;     /* likewise: small ones without company */
+	uint32_t    n_small;     /* likewise: small ones that are not shared */
 	StuckQueue *stuck;       /* NULL: the first one can be read */
 	Timer       expiry;      /* of the first one */
 } Sealed;

@@ -10,11 +10,11 @@
 
 #define N_BUDGETS BUDGET_NONE
 
-/* What a tour has found is valid for so long. A debt of the disk needs longer to amount to a segment. */
+/* What an eviction pass has found is valid for so long. The excess on the disk needs longer to amount to a segment. */
 #define VALID_MS      2000
 #define DISK_VALID_MS 600000
 
-/* The pause after a tour grows with its work. */
+/* The pause after a pass grows with its work. */
 #define LEAST_PAUSE_MS 10
 #define STEPS_PER_MS   500
 
@@ -26,8 +26,8 @@
 #define BROADCAST_COPIES 3
 
 typedef struct {
-	atomic_bool      is_wanted; /* by the next tour */
-	_Atomic uint64_t debt;      /* since the last one */
+	atomic_bool      is_wanted; /* by the next pass */
+	_Atomic uint64_t excess;    /* since the last one */
 	_Atomic uint64_t largest;
 	_Atomic int64_t  weighed_ms; /* 0: never */
 
@@ -41,10 +41,10 @@ typedef struct {
 	uint64_t own, broadcast;
 } Load;
 
-/* One budget in a tour. */
+/* One budget in a pass. */
 typedef struct {
-	GArray  *loads; /* NULL: this tour is not about it */
-	uint64_t debt, level, due;
+	GArray  *loads; /* NULL: this pass is not about it */
+	uint64_t excess, level, due;
 } Bill;
 
 typedef struct {
@@ -53,22 +53,22 @@ typedef struct {
 	uint64_t reclaimed;
 	uint64_t broadcast_bytes; /* for the disk, with each file counted once */
 	bool     is_cutting;
-} Tour;
+} EvictionPass;
 
 static Account accounts[N_BUDGETS];
 
-/* What one byte of a queue's broadcasts counts for, as the last tour of the disk has found. */
+/* What one byte of a queue's broadcasts counts for, as the last pass of the disk has found. */
 static struct {
 	_Atomic float
 		weight; /* beside other queues: the largest load of broadcasts weighs as all do */
-	_Atomic float price; /* in debts: the loads of all queues add up to what is stored */
+	_Atomic float price; /* in the excess: the loads of all queues add up to what is stored */
 } broadcasts = {1, 0};
 
 static struct {
 	atomic_bool is_on; /* one is under way, or the pause after it */
 	Timer       pause;
 	uint64_t    reclaimed; /* see budget_reclaim() */
-} tours;
+} passes;
 
 DropReason
 budget_get_limit(Budget budget)
@@ -235,7 +235,7 @@ is_memory_scarce(void)
 	       (reserve_level == RESERVE_OVER && do_queues_use(MATTER_DIVISOR));
 }
 
-/* A connected client gets the benefit of the doubt: if its queue stays, the next tour cuts it. */
+/* A connected client gets the benefit of the doubt: if its queue stays, the next pass cuts it. */
 static bool
 is_largest(const Session *session, Budget budget)
 {
@@ -243,7 +243,7 @@ is_largest(const Session *session, Budget budget)
 	uint64_t all = budget == BUDGET_MESSAGES ? queue_get_totals().n : queue_get_totals().bytes;
 	Load     load = get_load(session, budget);
 	bool     has_half =
-		weight > 0 && 2 * (load.own + load.broadcast) >= all; /* that needs no tour */
+		weight > 0 && 2 * (load.own + load.broadcast) >= all; /* that needs no pass */
 
 	if (budget == BUDGET_INODES && weight == 0)
 		return false;
@@ -253,33 +253,33 @@ is_largest(const Session *session, Budget budget)
 	        (budget == BUDGET_MEMORY && weight > MEMORY_SHORT_BYTES));
 }
 
-/* ---- a tour ---- */
+/* ---- an eviction pass ---- */
 
 static void
-tour_free(void *data)
+pass_free(void *data)
 {
-	Tour *tour = data;
+	EvictionPass *pass = data;
 
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
-		g_clear_pointer(&tour->bills[budget].loads, g_array_unref);
-	g_free(tour);
+		g_clear_pointer(&pass->bills[budget].loads, g_array_unref);
+	g_free(pass);
 }
 
 static void
-weigh_for(Tour *tour, Session *session)
+weigh_for(EvictionPass *pass, Session *session)
 {
-	if ((tour->bills[BUDGET_DISK].loads != NULL || tour->bills[BUDGET_INODES].loads != NULL) &&
+	if ((pass->bills[BUDGET_DISK].loads != NULL || pass->bills[BUDGET_INODES].loads != NULL) &&
 	    uses_disk(session))
-		tour->broadcast_bytes += queue_measure_broadcasts(&session->queue, &tour->n_steps);
+		pass->broadcast_bytes += queue_measure_broadcasts(&session->queue, &pass->n_steps);
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
 		Load load = get_load(session, budget);
 
-		if (tour->bills[budget].loads != NULL && load.own + load.broadcast > 0)
-			g_array_append_val(tour->bills[budget].loads, load);
+		if (pass->bills[budget].loads != NULL && load.own + load.broadcast > 0)
+			g_array_append_val(pass->bills[budget].loads, load);
 	}
-	if (tour->bills[BUDGET_MEMORY].loads != NULL && queue_can_seal(&session->queue)) {
+	if (pass->bills[BUDGET_MEMORY].loads != NULL && queue_can_seal(&session->queue)) {
 		queue_seal_if_due(&session->queue);
-		tour->n_steps += queue_size_in_memory(&session->queue).n;
+		pass->n_steps += queue_size_in_memory(&session->queue).n;
 	}
 }
 
@@ -320,13 +320,13 @@ cut(Session *session, Budget budget, Bill *bill)
 }
 
 static void
-cut_for(Tour *tour, Session *session)
+cut_for(EvictionPass *pass, Session *session)
 {
 	uint32_t n_dropped = session->n_dropped;
 
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
-		if (tour->bills[budget].due > 0)
-			cut(session, budget, &tour->bills[budget]);
+		if (pass->bills[budget].due > 0)
+			cut(session, budget, &pass->bills[budget]);
 	if (session->n_dropped != n_dropped)
 		drops_disconnect(session);
 }
@@ -336,20 +336,21 @@ static void on_visited(void *data);
 static void
 visit(void *data)
 {
-	Tour        *tour = data;
+	EvictionPass *pass = data;
 	Session     *session;
 	unsigned     next = vmq_worker_here() + 1;
 
-	tour->n_steps += worker_slots(worker_here())->n_slots;
+	pass->n_steps += worker_slots(worker_here())->n_slots;
 	for (uint64_t i = 0; (session = sessions_next_with_groups(&i)) != NULL;) {
 		if (queue_is_empty(&session->queue))
 			continue;
-		if (tour->is_cutting)
-			cut_for(tour, session);
+		if (pass->is_cutting)
+			cut_for(pass, session);
 		else
-			weigh_for(tour, session);
+			weigh_for(pass, session);
 	}
-	vmq_invoke(next % vmq_workers(), next < vmq_workers() ? visit : on_visited, tour, tour_free);
+	vmq_invoke(next % vmq_workers(), next < vmq_workers() ? visit : on_visited, pass,
+	           pass_free);
 }
 
 /* The price of what the loads weigh above the level. */
@@ -406,7 +407,7 @@ rate_broadcasts(const GArray *loads, uint64_t stored)
 }
 
 static void
-reckon(Budget budget, Bill *bill, uint64_t reclaimed)
+plan_eviction(Budget budget, Bill *bill, uint64_t reclaimed)
 {
 	Account *account = &accounts[budget];
 	uint64_t sum = sum_above(bill->loads, 0);
@@ -414,14 +415,14 @@ reckon(Budget budget, Bill *bill, uint64_t reclaimed)
 	if (!is_recent(account, is_of_disk(budget) ? DISK_VALID_MS : VALID_MS))
 		account->ceiling = account->unpaid = 0;
 
-	/* The weights may include debts that were made during this tour. The next one collects these. */
-	uint64_t debt = bill->debt + account->unpaid, all_debt = debt + account->debt;
+	/* The weights may include excess that arose during this pass. The next one evicts that. */
+	uint64_t excess = bill->excess + account->unpaid, all_excess = excess + account->excess;
 
 	account->ceiling = MAX(account->ceiling, get_total_limit(budget));
-	account->ceiling = MAX(account->ceiling, sum - MIN(sum, all_debt));
+	account->ceiling = MAX(account->ceiling, sum - MIN(sum, all_excess));
 	if (reclaimed > 0)
 		account->ceiling = sum - MIN(sum, reclaimed);
-	bill->due = MIN(debt + reclaimed, sum - MIN(sum, account->ceiling));
+	bill->due = MIN(excess + reclaimed, sum - MIN(sum, account->ceiling));
 	bill->level = find_level(bill->loads, bill->due);
 	account->largest = bill->level;
 	account->weighed_ms = vmq_now_ms();
@@ -432,68 +433,68 @@ static void on_pause(Timer *timer);
 static void
 on_visited(void *data)
 {
-	Tour *tour = data;
+	EvictionPass *pass = data;
 	bool  is_due = false;
 
 	for (Budget budget = 0; budget < N_BUDGETS; budget++) {
-		Bill *bill = &tour->bills[budget];
+		Bill *bill = &pass->bills[budget];
 
 		if (bill->loads == NULL)
 			continue;
-		if (!tour->is_cutting && budget == BUDGET_DISK)
-			rate_broadcasts(bill->loads, tour->broadcast_bytes);
-		if (!tour->is_cutting)
-			reckon(budget, bill, budget == BUDGET_MEMORY ? tour->reclaimed : 0);
+		if (!pass->is_cutting && budget == BUDGET_DISK)
+			rate_broadcasts(bill->loads, pass->broadcast_bytes);
+		if (!pass->is_cutting)
+			plan_eviction(budget, bill, budget == BUDGET_MEMORY ? pass->reclaimed : 0);
 		accounts[budget].unpaid = bill->due;
 		is_due |= bill->due > 0;
 	}
-	if (is_due && !tour->is_cutting) {
-		tour->is_cutting = true;
-		vmq_invoke(0, visit, tour, tour_free);
+	if (is_due && !pass->is_cutting) {
+		pass->is_cutting = true;
+		vmq_invoke(0, visit, pass, pass_free);
 		return;
 	}
-	tours.pause.func = on_pause;
-	worker_set_timer(worker_here(), &tours.pause,
+	passes.pause.func = on_pause;
+	worker_set_timer(worker_here(), &passes.pause,
 	                 vmq_now_ms() + LEAST_PAUSE_MS +
-	                         (int64_t) MIN(tour->n_steps / STEPS_PER_MS, VALID_MS / 2));
-	tour_free(tour);
+	                         (int64_t) MIN(pass->n_steps / STEPS_PER_MS, VALID_MS / 2));
+	pass_free(pass);
 }
 
 static void
-begin_tour(void *unused)
+begin_pass(void *unused)
 {
-	Tour *tour = g_new0(Tour, 1);
+	EvictionPass *pass = g_new0(EvictionPass, 1);
 
 	(void) unused;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
 		if (atomic_exchange(&accounts[budget].is_wanted, false))
-			tour->bills[budget] =
+			pass->bills[budget] =
 				(Bill){g_array_new(FALSE, FALSE, sizeof(Load)),
-			               .debt = atomic_exchange(&accounts[budget].debt, 0)};
-	tour->reclaimed = tours.reclaimed;
-	tours.reclaimed = 0;
-	if (!memory_is_exhausted()) /* the debt is forgiven */
-		tour->bills[BUDGET_MEMORY].debt = accounts[BUDGET_MEMORY].unpaid = 0;
-	visit(tour);
+			               .excess = atomic_exchange(&accounts[budget].excess, 0)};
+	pass->reclaimed = passes.reclaimed;
+	passes.reclaimed = 0;
+	if (!memory_is_exhausted()) /* the excess no longer matters */
+		pass->bills[BUDGET_MEMORY].excess = accounts[BUDGET_MEMORY].unpaid = 0;
+	visit(pass);
 }
 
 static void
-want_tour(Budget budget)
+want_pass(Budget budget)
 {
 	if (!accounts[budget].is_wanted)
 		accounts[budget].is_wanted = true;
-	if (!tours.is_on && !atomic_exchange(&tours.is_on, true))
-		vmq_invoke(0, begin_tour, NULL, NULL);
+	if (!passes.is_on && !atomic_exchange(&passes.is_on, true))
+		vmq_invoke(0, begin_pass, NULL, NULL);
 }
 
 static void
 on_pause(Timer *timer)
 {
 	(void) timer;
-	tours.is_on = false;
+	passes.is_on = false;
 	for (Budget budget = 0; budget < N_BUDGETS; budget++)
 		if (accounts[budget].is_wanted)
-			want_tour(budget);
+			want_pass(budget);
 }
 
 /* ---- new messages ---- */
@@ -515,7 +516,7 @@ budget_find_exceeded(const Session *session, size_t size)
 		if (!is_used_up(session, budget, size) &&
 		    !(budget == BUDGET_MEMORY && is_memory_scarce()))
 			continue;
-		want_tour(budget);
+		want_pass(budget);
 		if (is_largest(session, budget) && !is_spared(session, budget))
 			return budget;
 	}
@@ -537,7 +538,7 @@ is_burden(const Session *session)
 
 /* A message comes to all queues of a worker in a row. The first one pays for it, and the others for their share. */
 static uint64_t
-get_debt(const Delivery *delivery, Budget budget)
+get_excess(const Delivery *delivery, Budget budget)
 {
 	static _Thread_local const void *last;
 	bool is_repeated = delivery->msg == last && delivery_is_broadcast(delivery);
@@ -562,11 +563,11 @@ budget_charge(const Session *session, const Delivery *delivery)
 		if (!is_used_up(session, budget, size) ||
 		    (budget == BUDGET_MEMORY && is_spared(session, budget)))
 			continue;
-		accounts[budget].debt += get_debt(delivery, budget);
-		want_tour(budget);
+		accounts[budget].excess += get_excess(delivery, budget);
+		want_pass(budget);
 	}
 	if (memory_is_pressed() && goes_to_disk(session))
-		want_tour(BUDGET_MEMORY);
+		want_pass(BUDGET_MEMORY);
 	if (is_burden(session))
 		reserve_close_queue(session->addr);
 }
@@ -574,7 +575,7 @@ budget_charge(const Session *session, const Delivery *delivery)
 void
 budget_seal_all(void)
 {
-	want_tour(BUDGET_MEMORY);
+	want_pass(BUDGET_MEMORY);
 }
 
 bool
@@ -582,7 +583,7 @@ budget_reclaim(uint64_t bytes)
 {
 	if (!do_queues_use(MATTER_DIVISOR) || queue_get_totals().memory_bytes < bytes)
 		return false;
-	tours.reclaimed = bytes;
-	want_tour(BUDGET_MEMORY);
+	passes.reclaimed = bytes;
+	want_pass(BUDGET_MEMORY);
 	return true;
 }
