@@ -193,7 +193,7 @@ check_journals(const Cluster *cluster, const Agent *agent, const Map *map, VmqHe
 static void
 check_segments(const Cluster *cluster, const Agent *agent, VmqHealth *health)
 {
-	DepotStatus status = member_get_segments(cluster->member);
+	ReplicatorStatus status = member_get_segments(cluster->member);
 
 	if (status.n_away > 0)
 		vmq_health_report(health, VMQ_DEGRADED, "segments_away", NULL,

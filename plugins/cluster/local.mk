@@ -83,7 +83,7 @@ libcluster_la_SOURCES = \
 	plugins/cluster/migration/moves_restart.c \
 	plugins/cluster/migration/passes.c plugins/cluster/migration/passes.h \
 	plugins/cluster/migration/borrower.c plugins/cluster/migration/borrower.h \
-	plugins/cluster/migration/likeness.c plugins/cluster/migration/likeness.h \
+	plugins/cluster/migration/digest.c plugins/cluster/migration/digest.h \
 	plugins/cluster/migration/lender.c plugins/cluster/migration/lender.h \
 	plugins/cluster/migration/peer_moves.c plugins/cluster/migration/peer_moves.h \
 	plugins/cluster/replication/keeper.c plugins/cluster/replication/keeper.h \
@@ -120,7 +120,7 @@ plugin_LTLIBRARIES += cluster.la
 cluster_la_SOURCES = plugins/cluster/cluster.c
 cluster_la_CFLAGS = $(CLUSTER_CFLAGS)
 cluster_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version
-cluster_la_LIBADD = libcluster.la libengines.la libdepot.la libagent.la libremote.la $(GLIB_LIBS)
+cluster_la_LIBADD = libcluster.la libengines.la libreplicator.la libagent.la libremote.la $(GLIB_LIBS)
 
 if HAVE_CHECK
 ENGINE_TEST_CFLAGS = $(UNIT_CFLAGS) -I$(top_srcdir)/plugins/cluster

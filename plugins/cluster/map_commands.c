@@ -132,7 +132,7 @@ find_weak_member(const Cluster *cluster, const Agent *agent, const Map *map)
 static char *
 find_weak_segments(const Cluster *cluster)
 {
-	DepotStatus status = member_get_segments(cluster->member);
+	ReplicatorStatus status = member_get_segments(cluster->member);
 
 	if (status.untold != NULL)
 		return g_strdup_printf("%s has not told yet which segments it has", status.untold);

@@ -46,10 +46,10 @@ member_get_old_node(G_GNUC_UNUSED const Member *member)
 	return NULL;
 }
 
-DepotStatus
+ReplicatorStatus
 member_get_segments(G_GNUC_UNUSED const Member *member)
 {
-	return (DepotStatus){0};
+	return (ReplicatorStatus){0};
 }
 
 bool

@@ -30,13 +30,13 @@ FUZZ_CORPORA = \
 	tests/fuzz/corpus/line.tar.xz \
 	tests/fuzz/corpus/login.tar.xz \
 	tests/fuzz/corpus/map.tar.xz \
-	tests/fuzz/corpus/memo.tar.xz \
 	tests/fuzz/corpus/mqtt.tar.xz \
 	tests/fuzz/corpus/passwd.tar.xz \
 	tests/fuzz/corpus/proxy.tar.xz \
 	tests/fuzz/corpus/recall.tar.xz \
 	tests/fuzz/corpus/record.tar.xz \
 	tests/fuzz/corpus/scram.tar.xz \
+	tests/fuzz/corpus/segment_message.tar.xz \
 	tests/fuzz/corpus/text.tar.xz \
 	tests/fuzz/corpus/toml.tar.xz \
 	tests/fuzz/corpus/topic.tar.xz \

@@ -4,8 +4,8 @@
  *
  * VMQ_SEED is the first seed, and VMQ_RUNS the number of runs with random faults.
  */
-#include "depots.h"
-#include "segments/memo.h"
+#include "replicators.h"
+#include "segments/message.h"
 #include "unit.h"
 
 #include <stdio.h>
@@ -246,7 +246,7 @@ START_TEST(dead_nodes_with_all_copies_stay_members_until_they_are_removed)
 	node_crash(NODE(3));
 	world_run(200 * SECONDS);
 	ck_assert_uint_eq(world.map->n_members, 3);
-	ck_assert_uint_eq(depot_get_status(survivor->depot).n_away, 1);
+	ck_assert_uint_eq(replicator_get_status(survivor->repl).n_away, 1);
 	node_remove(holder);
 	ck_assert_int_eq(read_first(), VMQ_SEGMENT_AWAY);
 	ck_assert_ptr_nonnull(strstr(world.segments[0].why, "start or reconnect node3"));
@@ -264,7 +264,7 @@ START_TEST(rolling_restarts_copy_each_segment_once)
 
 		node->is_stopping = true;
 		world_run(30 * SECONDS);
-		ck_assert_ptr_null(node->depot);
+		ck_assert_ptr_null(node->repl);
 		node_start(node);
 		world_run(5 * SECONDS);
 	}
@@ -303,7 +303,7 @@ START_TEST(repair_sends_small_pieces_at_a_bounded_rate)
 		ck_assert_uint_le(world.n_stores - before, 2); /* one from each survivor */
 	}
 	ck_assert_uint_eq(world.n_stores, 36);
-	ck_assert_uint_eq(depot_get_status(NODE(1)->depot).n_single, 0);
+	ck_assert_uint_eq(replicator_get_status(NODE(1)->repl).n_single, 0);
 	ck_assert_uint_lt(world.largest_message, VMQ_SEGMENT_READ_BYTES + 200);
 	end();
 }
@@ -313,16 +313,16 @@ START_TEST(a_node_that_joins_learns_more_names_than_one_message_has)
 {
 	world_begin(1, 2);
 	world.is_rough = true;
-	for (unsigned i = 0; i < 2 * MEMO_MAX_NAMES; i++)
-		depot_use(NODE(1)->depot, &(VmqSegmentName){{(uint8_t) i, (uint8_t) (i >> 8)}});
+	for (unsigned i = 0; i < 2 * SEGMENT_MAX_NAMES; i++)
+		replicator_use(NODE(1)->repl, &(VmqSegmentName){{(uint8_t) i, (uint8_t) (i >> 8)}});
 	node_start(NODE(3));
 	world_run(20 * SECONDS);
-	ck_assert_ptr_null(depot_get_status(NODE(3)->depot).untold);
+	ck_assert_ptr_null(replicator_get_status(NODE(3)->repl).untold);
 	node_crash(NODE(2));
 	world_run(STEP_MS);
-	ck_assert(depot_get_status(NODE(3)->depot).is_counting);
+	ck_assert(replicator_get_status(NODE(3)->repl).is_counting);
 	world_run(SECONDS);
-	ck_assert_uint_eq(depot_get_status(NODE(3)->depot).n_away, 2 * MEMO_MAX_NAMES);
+	ck_assert_uint_eq(replicator_get_status(NODE(3)->repl).n_away, 2 * SEGMENT_MAX_NAMES);
 	end();
 }
 END_TEST
@@ -340,7 +340,7 @@ START_TEST(copies_share_a_window_and_do_not_wait_for_each_piece)
 		world_run(2 * world.delay_ms * (i == 0 ? 3 : 11));
 		ck_assert_uint_eq(world.n_open, 0);
 		ck_assert_uint_eq(world.n_stores, 2 * (uint64_t) world.n_segments);
-		ck_assert_uint_lt(world.most_on_link, 9 * MEMO_PIECE_BYTES);
+		ck_assert_uint_lt(world.most_on_link, 9 * SEGMENT_PIECE_BYTES);
 		end();
 	}
 }
@@ -382,7 +382,7 @@ START_TEST(a_node_leaves_two_good_copies_behind_whichever_one_was_damaged)
 		if (damaged > 0)
 			(damaged == 1 ? NODE(3) : find_other(COPY_GOOD))->shelf[0] = COPY_DAMAGED;
 		NODE(3)->is_stopping = true;
-		while (NODE(3)->depot != NULL && world.now_ms < 10 * SECONDS)
+		while (NODE(3)->repl != NULL && world.now_ms < 10 * SECONDS)
 			world_run(STEP_MS);
 		ck_assert_uint_eq(world.map->n_members, 2);
 		for (unsigned i = 0; i < 20; i++)
@@ -396,19 +396,19 @@ START_TEST(a_node_that_cannot_hand_over_remains_a_member_until_the_copies_are_ma
 {
 	begin_with_backlog(1, 40);
 
-	Node *heir = find_other(COPY_NONE);
+	Node *successor = find_other(COPY_NONE);
 
-	heir->is_nearly_full = NODE(3)->is_stopping = true;
+	successor->is_nearly_full = NODE(3)->is_stopping = true;
 	world_run(10 * SECONDS);
-	ck_assert_ptr_nonnull(NODE(3)->depot);
-	ck_assert_uint_eq(depot_get_status(NODE(3)->depot).n_owed, 1);
+	ck_assert_ptr_nonnull(NODE(3)->repl);
+	ck_assert_uint_eq(replicator_get_status(NODE(3)->repl).n_owed, 1);
 	node_crash(NODE(3));
 	world_run(100 * SECONDS);
 	ck_assert_uint_eq(world.map->n_members, 3);
-	heir->is_nearly_full = false;
+	successor->is_nearly_full = false;
 	world_run(10 * SECONDS);
 	ck_assert_uint_eq(world.map->n_members, 2);
-	ck_assert_int_eq(heir->shelf[0], COPY_GOOD);
+	ck_assert_int_eq(successor->shelf[0], COPY_GOOD);
 	end();
 }
 END_TEST

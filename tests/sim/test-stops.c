@@ -60,7 +60,7 @@ grow_and_stop(unsigned seed, unsigned n, unsigned stay)
 	return sim;
 }
 
-START_TEST(copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir)
+START_TEST(copies_leave_nodes_that_stop_before_these_know_whether_they_have_a_successor)
 {
 	for (unsigned other = 1; other < 4; other++) {
 		g_autoptr(Sim) sim = grow_and_stop(other, 4, NODE(0) | NODE(other));
@@ -168,7 +168,7 @@ START_TEST(a_journal_drains_only_when_the_node_that_stays_could_take_it_over)
 }
 END_TEST
 
-START_TEST(a_pause_of_the_heir_does_not_end_a_hand_over)
+START_TEST(a_pause_of_the_successor_does_not_end_a_hand_over)
 {
 	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 3});
 
@@ -193,7 +193,7 @@ START_TEST(copies_stay_on_disks_that_stop_if_no_other_disk_stays)
 }
 END_TEST
 
-START_TEST(the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent)
+START_TEST(the_last_disks_keep_a_vote_if_the_successor_stops_or_falls_silent)
 {
 	for (unsigned round = 0; round < 20; round++) {
 		g_autoptr(Sim) sim =
@@ -216,11 +216,11 @@ START_TEST(planned_changes_of_nodes_with_and_without_disks_lose_nothing)
 	for (unsigned round = 0; round < unit_rounds(100); round++) {
 		g_autoptr(GRand) rand = g_rand_new_with_seed(unit_seed() + round);
 		unsigned n = (unsigned) g_rand_int_range(rand, 1, 6), all = NODE(n + 1) - 1;
-		unsigned heir = (unsigned) g_rand_int_range(rand, 0, (int) n + 1);
+		unsigned successor = (unsigned) g_rand_int_range(rand, 0, (int) n + 1);
 		unsigned diskless = g_rand_int(rand) & all;
-		unsigned go = g_rand_int(rand) & all & ~NODE(heir);
+		unsigned go = g_rand_int(rand) & all & ~NODE(successor);
 
-		if ((diskless & NODE(heir)) != 0)
+		if ((diskless & NODE(successor)) != 0)
 			go &= diskless;
 
 		g_autoptr(Sim) sim =
@@ -266,7 +266,7 @@ START_TEST(the_only_disk_has_all_that_the_last_node_without_one_acknowledges)
 }
 END_TEST
 
-START_TEST(a_node_that_stops_waits_for_an_heir_that_is_still_joining)
+START_TEST(a_node_that_stops_waits_for_a_successor_that_is_still_joining)
 {
 	g_autoptr(Sim) sim = start((SimConfig){.n_nodes = 1, .diskless = NODE(0)});
 
@@ -427,7 +427,8 @@ START_TEST(a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history)
 }
 END_TEST
 
-UNIT_MAIN("stops", a_stopped_node_returns_although_a_second_one_has_died, a_new_node_is_no_tiebreaker,
+UNIT_MAIN("stops", a_stopped_node_returns_although_a_second_one_has_died,
+          a_new_node_is_no_tiebreaker,
           a_tiebreaker_that_reaches_both_sides_of_a_cut_leaves_one_history,
           a_full_stop_leaves_all_journals_on_the_only_disk_if_that_is_told_a_moment_earlier,
           a_cluster_of_one_that_is_stopped_while_it_joins_another_leaves_no_vote_behind,
@@ -435,14 +436,14 @@ UNIT_MAIN("stops", a_stopped_node_returns_although_a_second_one_has_died, a_new_
           nodes_that_have_each_other_go_on_without_the_only_disk,
           planned_changes_of_nodes_with_and_without_disks_lose_nothing,
           the_only_disk_has_all_that_the_last_node_without_one_acknowledges,
-          a_node_that_stops_waits_for_an_heir_that_is_still_joining,
+          a_node_that_stops_waits_for_a_successor_that_is_still_joining,
           a_node_that_is_stopped_while_it_joins_leaves_no_vote_behind,
           the_third_vote_stays_until_the_two_that_remain_list_no_replicas,
           a_journal_drains_only_when_the_node_that_stays_could_take_it_over,
-          a_pause_of_the_heir_does_not_end_a_hand_over,
+          a_pause_of_the_successor_does_not_end_a_hand_over,
           copies_stay_on_disks_that_stop_if_no_other_disk_stays,
-          the_last_disks_keep_a_vote_if_the_heir_stops_or_falls_silent,
-          copies_leave_nodes_that_stop_before_these_know_whether_they_have_an_heir,
+          the_last_disks_keep_a_vote_if_the_successor_stops_or_falls_silent,
+          copies_leave_nodes_that_stop_before_these_know_whether_they_have_a_successor,
           the_first_node_that_leaves_moves_the_votes_of_all_that_stop,
           two_nodes_that_stay_go_on_however_far_the_others_get_with_their_sessions,
           a_single_node_that_stays_finishes_the_stops_that_are_cut_short,

@@ -89,7 +89,7 @@ tear_down(void)
 static void
 restart(void)
 {
-	keeper_bequeath(keeper);
+	keeper_hand_over(keeper);
 	keeper_free(keeper);
 	keeper = keeper_new(NULL, NULL);
 	ck_assert_ptr_nonnull(keeper);

@@ -195,7 +195,7 @@ lend(const Adoption *adoption, uint64_t process, const RecallMessage *ask)
 }
 
 static void
-end_loan(Adoption *adoption, uint64_t process, const RecallMessage *end)
+end_recall(Adoption *adoption, uint64_t process, const RecallMessage *end)
 {
 	Orphan *orphan = find_orphan(adoption, end->bytes);
 
@@ -361,7 +361,7 @@ adoption_receive(Adoption *adoption, uint64_t process, VmqBytes bytes)
 	else if (message.type == RECALL_PART)
 		take_part(adoption, process, &message);
 	else if (message.type == RECALL_END)
-		end_loan(adoption, process, &message);
+		end_recall(adoption, process, &message);
 	return true;
 }
 

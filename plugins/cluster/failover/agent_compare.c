@@ -91,7 +91,8 @@ has_waited_enough(const Roster *roster, Comparison *comparison)
 }
 
 static void
-choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const MapMember *best)
+choose_successor(Agent *agent, const MapJournal *entry, Comparison *comparison,
+                 const MapMember *best)
 {
 	const Contact *contact = roster_find_member(&agent->roster, agent->map, best->disk);
 
@@ -104,7 +105,7 @@ choose_heir(Agent *agent, const MapJournal *entry, Comparison *comparison, const
 		          "it, and give it a name and a folder of its own",
 		          best->name, entry->origin);
 	comparison->awaited = comparison->further = best->disk;
-	comparison->heir = contact->process == best->process ? best->process : 0;
+	comparison->successor = contact->process == best->process ? best->process : 0;
 }
 
 /* Replicas are synced before they are confirmed, so only the node's own journal can lag. */
@@ -127,7 +128,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 		return true;
 
 	/* A proposal to hand the journal over may succeed without an answer, so it stands. */
-	if (comparison->heir != 0)
+	if (comparison->successor != 0)
 		return false;
 	if (comparison->version == 0)
 		*comparison = (Comparison){agent->map->version, .looked_ms = roster->now_ms};
@@ -153,7 +154,7 @@ agent_compare(Agent *agent, const MapJournal *entry, Holding *holding)
 			comparison->awaited = member->disk;
 	}
 	if (best != NULL)
-		choose_heir(agent, entry, comparison, best);
+		choose_successor(agent, entry, comparison, best);
 	else
 		comparison->further = 0;
 	return comparison->awaited == 0;

@@ -52,14 +52,15 @@ agent_has_quorum(const Agent *agent)
 }
 
 static void
-look_for_heir(Agent *agent)
+look_for_successor(Agent *agent)
 {
-	PlacementHeir heir = placement_find_heir(&agent->self, agent->map, agent->self.has_disk);
+	Successor successor =
+		placement_find_successor(&agent->self, agent->map, agent->self.has_disk);
 
-	if (heir == HEIR_NONE && !placement_seeks_refuge(&agent->self, agent->map))
+	if (successor == SUCCESSOR_NONE && !placement_seeks_refuge(&agent->self, agent->map))
 		set_phase(agent, AGENT_STOPPED,
 		          "keeps its sessions and remains a member, as no other one can take them");
-	else if (heir == HEIR_HEARD && agent->phase == AGENT_STOPPING)
+	else if (successor == SUCCESSOR_HEARD && agent->phase == AGENT_STOPPING)
 		set_phase(agent, AGENT_LEAVING,
 		          "hands over its vote, its replicas and its sessions");
 }
@@ -81,7 +82,7 @@ continue_stop(Agent *agent)
 		set_phase(agent, AGENT_STOPPED,
 		          "keeps its sessions and remains a member, as the whole cluster stops");
 	} else if (agent->roster.now_ms >= agent->leave_ms || agent->map->n_members == 1) {
-		look_for_heir(agent);
+		look_for_successor(agent);
 	}
 }
 
@@ -216,7 +217,7 @@ find_hold(Agent *agent)
 		return agent->builtin != NULL ? HOLD_FOUNDING : HOLD_MAP;
 	if (agent->standing.state == STANDING_ISOLATED)
 		return HOLD_ISOLATED;
-	if (own == NULL && compared != NULL && compared->comparison.heir == 0) {
+	if (own == NULL && compared != NULL && compared->comparison.successor == 0) {
 		agent->obstacle = compared->comparison.awaited;
 		return HOLD_REPLICA;
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backlogs.c - gives the depot the shelf, the queues of the broker, and the agent's links */
+/* backlogs.c - gives the replicator the shelf, the queues of the broker, and the agent's links */
 #include "failover/backlogs.h"
 
 #include "migration/peer_moves.h"
@@ -13,7 +13,7 @@ struct Backlogs {
 	Contacts *const *contacts;
 	DiskWatch       *disk_watch;
 	const Agent     *agent;
-	Depot           *depot;
+	Replicator      *repl;
 	VmqTimer        *timer;
 	GHashTable      *calls; /* a set of those that the broker has not answered */
 	bool             is_starting;
@@ -26,7 +26,7 @@ typedef struct {
 	uint64_t  ticket;
 } Call;
 
-/* ---- what the depot asks for ---- */
+/* ---- what the replicator asks for ---- */
 
 static Call *
 add_call(Backlogs *backlogs, uint64_t ticket)
@@ -43,14 +43,14 @@ on_answer(VmqSegmentResult result, GBytes *blocks, const char *why, void *data)
 {
 	const Call *call = data;
 
-	depot_answer(call->backlogs->depot, call->ticket, result, blocks, why);
+	replicator_answer(call->backlogs->repl, call->ticket, result, blocks, why);
 	g_hash_table_remove(call->backlogs->calls, call);
 }
 
 static void
 on_load(void *data, uint64_t ticket, const VmqSegmentName *name, uint64_t offset)
 {
-	if (offset == DEPOT_WHOLE)
+	if (offset == WHOLE_FILE)
 		vmq_shelf_get(name, on_answer, add_call(data, ticket));
 	else
 		vmq_shelf_read(name, offset, on_answer, add_call(data, ticket));
@@ -168,42 +168,42 @@ on_late(void *data, const char *node)
 	                 node, node);
 }
 
-static const DepotOps depot_ops = {on_send,        on_find,      on_load,    on_store,    on_remove,
-                                   on_sync,        on_wake,      on_damaged, on_repaired, get_size,
-                                   has_spare_room, is_disk_slow, on_late};
+static const ReplicatorOps replicator_ops = {
+	on_send,    on_find,     on_load,  on_store,       on_remove,    on_sync, on_wake,
+	on_damaged, on_repaired, get_size, has_spare_room, is_disk_slow, on_late};
 
-/* ---- what the queues ask for. Without a depot they have only the shelf. ---- */
+/* ---- what the queues ask for. Without a replicator they have only the shelf. ---- */
 
 static void
-on_put(void *depot, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
+on_put(void *repl, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done, void *data)
 {
-	if (depot != NULL)
-		depot_put(depot, name, file, done, data);
+	if (repl != NULL)
+		replicator_put(repl, name, file, done, data);
 	else
 		vmq_shelf_put(name, file, done, data);
 }
 
 static void
-on_read(void *depot, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data)
+on_read(void *repl, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done, void *data)
 {
-	if (depot != NULL)
-		depot_read(depot, name, offset, done, data);
+	if (repl != NULL)
+		replicator_read(repl, name, offset, done, data);
 	else
 		vmq_shelf_read(name, offset, done, data);
 }
 
 static void
-on_used(void *depot, const VmqSegmentName *name)
+on_used(void *repl, const VmqSegmentName *name)
 {
-	if (depot != NULL)
-		depot_use(depot, name);
+	if (repl != NULL)
+		replicator_use(repl, name);
 }
 
 static void
-on_unused(void *depot, const VmqSegmentName *name, bool is_private)
+on_unused(void *repl, const VmqSegmentName *name, bool is_private)
 {
-	if (depot != NULL)
-		depot_unuse(depot, name, is_private);
+	if (repl != NULL)
+		replicator_unuse(repl, name, is_private);
 	else if (is_private)
 		vmq_shelf_remove(name);
 }
@@ -243,29 +243,29 @@ choose_mode(Backlogs *backlogs, const Map *map, const char *old_node)
 }
 
 static void
-on_shelved(const VmqSegmentName *name, void *depot)
+on_local_copy(const VmqSegmentName *name, void *repl)
 {
-	depot_add_copy(depot, name);
+	replicator_add_copy(repl, name);
 }
 
 static void
-on_scrubbed(const VmqSegmentName *name, VmqSegmentResult result, const char *why, void *depot)
+on_scrubbed(const VmqSegmentName *name, VmqSegmentResult result, const char *why, void *repl)
 {
-	depot_note_scrub(depot, name, result, why);
+	replicator_note_scrub(repl, name, result, why);
 }
 
 static void
-on_restored(void *depot)
+on_restored(void *repl)
 {
-	vmq_shelf_foreach(on_shelved, depot);
-	vmq_shelf_watch_scrub(on_scrubbed, depot);
-	depot_start(depot);
+	vmq_shelf_foreach(on_local_copy, repl);
+	vmq_shelf_watch_scrub(on_scrubbed, repl);
+	replicator_start(repl);
 }
 
 static void
 on_timer(void *data)
 {
-	depot_run(((const Backlogs *) data)->depot, vmq_now_ms());
+	replicator_run(((const Backlogs *) data)->repl, vmq_now_ms());
 }
 
 void
@@ -279,22 +279,22 @@ backlogs_tick(Backlogs *backlogs, Agent *agent, const char *old_node)
 	choose_mode(backlogs, map, old_node);
 	if (!backlogs->is_starting && backlogs->cluster->stage >= CLUSTER_RESTORED) {
 		backlogs->is_starting = true;
-		vmq_segments_sync(backlogs->cluster->host, on_restored, backlogs->depot);
+		vmq_segments_sync(backlogs->cluster->host, on_restored, backlogs->repl);
 	}
-	depot_look(backlogs->depot, map, agent_get_disk(agent), vmq_now_ms());
-	depot_run(backlogs->depot, vmq_now_ms());
+	replicator_look(backlogs->repl, map, agent_get_disk(agent), vmq_now_ms());
+	replicator_run(backlogs->repl, vmq_now_ms());
 
-	DepotStatus status = depot_get_status(backlogs->depot);
+	ReplicatorStatus status = replicator_get_status(backlogs->repl);
 
 	agent_set_has_segments(agent, status.has_segments);
 	vmq_counter_add(backlogs->n_short, status.n_short - vmq_counter_read(backlogs->n_short));
 	vmq_counter_add(backlogs->n_away, status.n_away - vmq_counter_read(backlogs->n_away));
 }
 
-Depot *
-backlogs_get_depot(const Backlogs *backlogs)
+Replicator *
+backlogs_get_replicator(const Backlogs *backlogs)
 {
-	return backlogs->depot;
+	return backlogs->repl;
 }
 
 Backlogs *
@@ -306,7 +306,7 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 	backlogs->cluster = cluster;
 	backlogs->contacts = contacts;
 	backlogs->disk_watch = disk_watch;
-	backlogs->depot = depot_new(process, n_copies, &depot_ops, backlogs);
+	backlogs->repl = replicator_new(process, n_copies, &replicator_ops, backlogs);
 	backlogs->timer = vmq_timer_new(on_timer, backlogs);
 	backlogs->calls = g_hash_table_new_full(NULL, NULL, g_free, NULL);
 	backlogs->n_short = vmq_counter_register("vibemq_cluster_segments_short",
@@ -319,7 +319,7 @@ backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies, Contacts *co
 	backlogs->n_late = vmq_counter_register(
 		"vibemq_cluster_segments_late_total",
 		"Copies of new segments that went to another node because the first was late");
-	vmq_segments_take_over(cluster->host, &segment_ops, backlogs->depot);
+	vmq_segments_take_over(cluster->host, &segment_ops, backlogs->repl);
 	return backlogs;
 }
 
@@ -327,7 +327,7 @@ void
 backlogs_free(Backlogs *backlogs)
 {
 	vmq_shelf_watch_scrub(NULL, NULL);
-	depot_free(backlogs->depot);
+	replicator_free(backlogs->repl);
 	vmq_timer_free(backlogs->timer);
 	g_hash_table_unref(backlogs->calls);
 	g_free(backlogs);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backlogs.h - gives the depot (segments/depot.h) the shelf, the queues of the broker, and the agent's links
+ * backlogs.h - gives the replicator (segments/replicator.h) the shelf, the queues of the broker, and the agent's links
  *
  * Owner:   the member.        Threads: control.
  */
@@ -9,7 +9,7 @@
 #include "failover/agent.h"
 #include "failover/contacts.h"
 #include "failover/disk_watch.h"
-#include "segments/depot.h"
+#include "segments/replicator.h"
 
 typedef struct Backlogs Backlogs;
 
@@ -17,7 +17,7 @@ typedef struct Backlogs Backlogs;
 Backlogs *backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies,
                        Contacts *const *contacts, DiskWatch *disk_watch);
 void      backlogs_free(Backlogs *backlogs);
-Depot    *backlogs_get_depot(const Backlogs *backlogs);
+Replicator *backlogs_get_replicator(const Backlogs *backlogs);
 
 /* Before each agent_tick(), and when the agent has saved a map. `old_node` has no map, or is NULL. */
 void backlogs_tick(Backlogs *backlogs, Agent *agent, const char *old_node);

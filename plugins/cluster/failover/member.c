@@ -235,7 +235,8 @@ on_message(void *data, uint64_t process, VmqBytes message)
 	Member *member = data;
 
 	if (message.size > 0 && message.data[0] == WIRE_SEGMENT)
-		return depot_receive(backlogs_get_depot(member->backlogs), process, message);
+		return replicator_receive(backlogs_get_replicator(member->backlogs), process,
+		                          message);
 
 	bool is_valid = is_deposed(member) ||
 	                (adoption_receive(member->adoption, process, message) &&
@@ -474,7 +475,8 @@ on_log(void *data, AgentLevel level, const char *text)
 static bool
 needs_member(void *data, const MapMember *other)
 {
-	return depot_needs_member(backlogs_get_depot(((const Member *) data)->backlogs), other);
+	return replicator_needs_member(backlogs_get_replicator(((const Member *) data)->backlogs),
+	                               other);
 }
 
 static const AgentOps agent_ops = {
@@ -544,7 +546,7 @@ begin(Member *member, GError **error)
 	                              identity.is_marked);
 	member->stand_ins =
 		stand_ins_new(cluster, member->keeper, member->agent,
-	                      backlogs_get_depot(member->backlogs), config->ack_timeout_ms);
+	                      backlogs_get_replicator(member->backlogs), config->ack_timeout_ms);
 	member->absent = absent_new(cluster, member->keeper, member->agent);
 	member->contacts = contacts_new(cluster, member->process, config->ack_timeout_ms,
 	                                &contacts_events, member);
@@ -604,10 +606,10 @@ member_has_replica(const Member *member, uint64_t journal)
 	return member->keeper != NULL && keeper_has_replica(member->keeper, journal);
 }
 
-DepotStatus
+ReplicatorStatus
 member_get_segments(const Member *member)
 {
-	return depot_get_status(backlogs_get_depot(member->backlogs));
+	return replicator_get_status(backlogs_get_replicator(member->backlogs));
 }
 
 const char *

@@ -16,7 +16,7 @@
 
 #include "failover/agent.h"
 #include "failover/introductions.h"
-#include "segments/depot.h"
+#include "segments/replicator.h"
 
 typedef struct {
 	const char *zone; /* NULL: the name */
@@ -36,7 +36,7 @@ void    member_free(Member *member); /* accepts NULL */
 Agent         *member_get_agent(const Member *member); /* NULL: it has not begun, or has ended */
 Introductions *member_get_introductions(const Member *member);
 bool           member_has_replica(const Member *member, uint64_t journal);
-DepotStatus    member_get_segments(const Member *member);
+ReplicatorStatus member_get_segments(const Member *member);
 
 /* A node without a map, because of which nothing fails over; NULL: there is none. */
 const char *member_get_old_node(const Member *member);
@@ -49,7 +49,7 @@ bool member_accept(Member *member, Link *link, VmqBytes hello);
 
 void member_reload(Member *member, bool has_new_secret);
 
-/* The clients are closed. Calls on_stopped() when it has left the map, or stays for lack of heirs. */
+/* The clients are closed. Calls on_stopped() when it has left the map, or stays for lack of successors. */
 void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);

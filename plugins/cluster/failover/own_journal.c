@@ -325,7 +325,7 @@ restart(const OwnJournal *own)
 	/* The program would not know any more that it was told to stop. */
 	if (vmq_stop_is_requested())
 		_exit(EXIT_SUCCESS);
-	keeper_bequeath(own->keeper);
+	keeper_hand_over(own->keeper);
 	program_restart();
 	vmq_error("cluster", "the program cannot be started again: %s", g_strerror(errno));
 	_exit(EXIT_FAILURE);

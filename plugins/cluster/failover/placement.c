@@ -69,14 +69,14 @@ is_one_joining(const Roster *roster, const Map *map)
 	return false;
 }
 
-PlacementHeir
-placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk)
+Successor
+placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk)
 {
 	const Roster *roster = self->roster;
-	PlacementHeir best = HEIR_NONE;
+	Successor     best = SUCCESSOR_NONE;
 
 	if (!self->is_stopping && (self->has_disk || !needs_disk))
-		return HEIR_HEARD;
+		return SUCCESSOR_HEARD;
 	for (unsigned i = 0; i < map->n_members; i++) {
 		const MapMember *member = &map->members[i];
 		const Contact   *heard = roster_find_disk(roster, map->cluster, member->disk);
@@ -88,11 +88,11 @@ placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk)
 		    (last != NULL && (last->hello.flags & HELLO_STOPPING) != 0))
 			continue;
 		if (heard != NULL)
-			return HEIR_HEARD;
+			return SUCCESSOR_HEARD;
 		if (!roster_is_member_dead(roster, map, member))
-			best = HEIR_AWAITED;
+			best = SUCCESSOR_AWAITED;
 	}
-	return is_one_joining(roster, map) ? HEIR_AWAITED : best;
+	return is_one_joining(roster, map) ? SUCCESSOR_AWAITED : best;
 }
 
 /* The member, if it is this node or is heard, and stops. */
@@ -241,7 +241,7 @@ placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
 {
 	g_autofree MapLoad *loads = map_count_loads(map);
 	unsigned            n_voters = count_voters(map);
-	bool                do_disks_remain = placement_find_heir(self, map, true) != HEIR_HEARD;
+	bool do_disks_remain = placement_find_successor(self, map, true) != SUCCESSOR_HEARD;
 	MapCopies           chosen = {0};
 
 	while (chosen.n < self->n_replicas) {

@@ -4,7 +4,7 @@
  *
  * Replicas go to live members that do not stop: first to another zone, then to a node with a disk. One
  * that works stays where it is, unless its member stops, or there is a better place by these two. A disk
- * that stops without an heir remains a member, and keeps its replicas.
+ * that stops without a successor remains a member, and keeps its replicas.
  *
  * A replica leaves a slow disk (speed.h) if there is a place that is as good by those two, and none goes
  * there while there is any other.
@@ -41,13 +41,13 @@ typedef struct {
 bool placement_may_fail_over(const Viewpoint *self, const Map *map);
 
 typedef enum {
-	HEIR_NONE,
-	HEIR_AWAITED, /* it is silent but not dead, or still has to join */
-	HEIR_HEARD
-} PlacementHeir;
+	SUCCESSOR_NONE,
+	SUCCESSOR_AWAITED, /* it is silent but not dead, or still has to join */
+	SUCCESSOR_HEARD
+} Successor;
 
 /* The best node that stays, and could take over from one that stops. It may be this node. */
-PlacementHeir placement_find_heir(const Viewpoint *self, const Map *map, bool needs_disk);
+Successor placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk);
 
 /* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,

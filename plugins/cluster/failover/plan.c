@@ -222,7 +222,7 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * The heir of a member that leaves is also that of others that stop. While it stays, their votes move in the
+ * The successor of a member that leaves is also that of others that stop. While it stays, their votes move in the
  * same version, as their time may be over before each has had a version of its own. None that stops gets a vote.
  */
 static void
@@ -238,13 +238,14 @@ foresee_leaving(const Plan *plan, Map *view)
 			does_disk_leave |= member->has_disk;
 		}
 	}
-	does_one_leave &= placement_find_heir(plan->self, plan->map, false) == HEIR_HEARD;
-	does_disk_leave &= placement_find_heir(plan->self, plan->map, true) == HEIR_HEARD;
+	does_one_leave &= placement_find_successor(plan->self, plan->map, false) == SUCCESSOR_HEARD;
+	does_disk_leave &= placement_find_successor(plan->self, plan->map, true) == SUCCESSOR_HEARD;
 	for (unsigned i = 0; i < view->n_members; i++) {
 		MapMember *member = &view->members[i];
-		bool       has_heir = member->has_disk ? does_disk_leave : does_one_leave;
+		bool       has_successor = member->has_disk ? does_disk_leave : does_one_leave;
 
-		member->is_leaving |= (has_heir || !member->votes) && is_stopping(plan, member);
+		member->is_leaving |=
+			(has_successor || !member->votes) && is_stopping(plan, member);
 	}
 }
 
@@ -361,13 +362,13 @@ plan_as_writer(Plan *plan, const MapJournal *entry, const Holding *holding)
 static void
 hand_over(Plan *plan, const MapJournal *entry, const Comparison *comparison)
 {
-	if (comparison->heir == 0)
+	if (comparison->successor == 0)
 		return;
 
 	MapJournal *next = edit_journal(plan, entry);
 
 	next->state = MAP_DRAINING;
-	next->writer = comparison->heir;
+	next->writer = comparison->successor;
 	next->writer_disk = comparison->further;
 }
 

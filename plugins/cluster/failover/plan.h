@@ -35,7 +35,7 @@ typedef struct {
 	uint64_t version; /* of the map that has named it; 0: there is no comparison */
 	uint64_t awaited; /* a listed disk that has not answered, or reaches further */
 	uint64_t further; /* the same, if it reaches further; else 0 */
-	uint64_t heir;    /* the process of that disk, if it is to take over; 0: not yet */
+	uint64_t successor; /* the process of that disk, if it is to take over; 0: not yet */
 	int64_t  waited_ms, looked_ms;
 } Comparison;
 

@@ -8,7 +8,7 @@
  * are all slow, or all busy, are thus not slow in this sense. While no work waits, nothing is probed.
  *
  * Each node judges only its own disk, and tells the verdict in its hellos. The others put replicas
- * (placement.h) and segments (segments/errands.h) elsewhere if they can.
+ * (placement.h) and segments (segments/jobs.h) elsewhere if they can.
  *
  * Pure.        Owner: the agent.
  */

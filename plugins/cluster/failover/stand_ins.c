@@ -71,7 +71,7 @@ struct StandIns {
 	GPtrArray *processes;
 	int64_t    patience_ms, ticked_ms;
 	VmqCounter n_running;
-	Depot     *depot;
+	Replicator *repl;
 
 	GHashTable *arrivals; /* a set, by journal */
 };
@@ -234,7 +234,7 @@ take_units(Process *process, VmqBytes units, uint64_t end)
 	sync_more(process);
 }
 
-/* The process may end before the depot answers. */
+/* The process may end before the replicator answers. */
 typedef struct {
 	StandIns *all;
 	uint64_t  journal;
@@ -260,8 +260,8 @@ read_segment(const Process *process, const uint8_t *bytes, uint64_t offset)
 	VmqSegmentName name;
 
 	memcpy(name.bytes, bytes, sizeof(name.bytes));
-	depot_read(process->all->depot, &name, offset, on_blocks,
-	           g_memdup2(&reader, sizeof(reader)));
+	replicator_read(process->all->repl, &name, offset, on_blocks,
+	                g_memdup2(&reader, sizeof(reader)));
 }
 
 static void
@@ -552,13 +552,14 @@ free_process(void *data)
 }
 
 StandIns *
-stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Depot *depot, int64_t ack_timeout_ms)
+stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Replicator *repl,
+              int64_t ack_timeout_ms)
 {
 	StandIns *all = g_new(StandIns, 1);
 
 	*all = (StandIns){cluster, keeper, agent, g_ptr_array_new_with_free_func(free_process),
 	                  STILL_FOR * ack_timeout_ms, .n_running = cluster->counters.stand_ins};
-	all->depot = depot;
+	all->repl = repl;
 	all->arrivals = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 	keeper_set_filter(keeper, vmq_replica_read_needed);
 	return all;

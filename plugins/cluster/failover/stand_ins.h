@@ -13,14 +13,14 @@
 #include "failover/agent.h"
 #include "relay/shared.h"
 #include "replication/keeper.h"
-#include "segments/depot.h"
+#include "segments/replicator.h"
 
 typedef struct StandIns StandIns;
 
-StandIns *stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Depot *depot,
+StandIns *stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Replicator *repl,
                         int64_t ack_timeout_ms);
 
-/* Kills the processes. The keeper and the depot must not call back afterwards. Accepts NULL. */
+/* Kills the processes. The keeper and the replicator must not call back afterwards. Accepts NULL. */
 void stand_ins_free(StandIns *all);
 
 /* For AgentOps. Journals that have no stand-in are ignored. */

@@ -2,7 +2,7 @@
 /* borrower.c - holds the loans of one peer */
 #include "migration/borrower.h"
 
-#include "migration/likeness.h"
+#include "migration/digest.h"
 
 #include <vibemq/journal.h>
 #include <vibemq/loop.h>
@@ -83,7 +83,7 @@ borrower_consider(Borrower *borrower, const MoveMessage *offer)
 		if (borrower->unsafe_bytes >= MAX_UNSAFE_BYTES)
 			return OFFER_PENDING;
 
-		g_autoptr(VmqMsg) msg = likeness_find(offer->records, (uint32_t) offer->claim);
+		g_autoptr(VmqMsg) msg = digest_find(offer->records, (uint32_t) offer->claim);
 
 		if (msg == NULL || offer->number == 0)
 			return OFFER_UNKNOWN;

@@ -2,7 +2,7 @@
 /* lender.c - sends a message that several sessions wait for to a peer only once */
 #include "migration/lender.h"
 
-#include "migration/likeness.h"
+#include "migration/digest.h"
 
 /* An offer is repeated after this time. So many are open at once. */
 #define OFFER_MS   50
@@ -35,7 +35,7 @@ typedef struct {
 	VmqMsg    *msg;
 	GPtrArray *loans; /* at most one for each peer */
 	int64_t    used_ms;
-	Likeness   likeness; /* of size 0 until control needs it */
+	MsgDigest  digest; /* of size 0 until control needs it */
 } Lent;
 
 static struct {
@@ -94,7 +94,7 @@ use_loan(VmqMsg *msg, const char *peer)
 		return;
 	loan = g_new(Loan, 1);
 	*loan = (Loan){((uint64_t) g_random_int() << 31 ^ g_random_int()) + 1, peer, LOAN_OFFERED, 0};
-	if (vmq_msg_get_payload(msg).size < LIKENESS_LEAST_BYTES)
+	if (vmq_msg_get_payload(msg).size < DIGEST_LEAST_BYTES)
 		loan->state = LOAN_WANTED;
 	g_ptr_array_add(lent->loans, loan);
 	g_hash_table_add(lender.loans, loan);
@@ -223,14 +223,14 @@ offer(const Peer *peer, Lent *lent, Loan *loan)
 {
 	if (vmq_now_ms() - loan->offered_ms < OFFER_MS)
 		return;
-	if (lent->likeness.size_le == 0)
-		lent->likeness = likeness_of(lent->msg);
+	if (lent->digest.size_le == 0)
+		lent->digest = digest_of(lent->msg);
 	loan->offered_ms = vmq_now_ms();
 	lender.tell(peer, &(MoveMessage){.type = MOVE_OFFER,
 	                                 .number = loan->number,
 	                                 .claim = vmq_msg_get_expiry_s(lent->msg),
-	                                 .records = {(const uint8_t *) &lent->likeness,
-	                                             sizeof(lent->likeness)}});
+	                                 .records = {(const uint8_t *) &lent->digest,
+	                                             sizeof(lent->digest)}});
 }
 
 void

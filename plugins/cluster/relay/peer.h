@@ -86,9 +86,9 @@ bool peer_takes_backlog(const Peer *peer);
 /* Ends cluster->is_delivering, during which only such messages leave the spools. */
 void peers_end_delivering(Cluster *cluster);
 
-/* Gives an heir some of the messages for peers that have no map and no link. */
+/* Gives a successor some of the messages for peers that have no map and no link. */
 void peers_forward(Cluster *cluster);
-bool peer_take_forward(const Peer *sender, VmqBytes payload); /* the heir's PeerForwardFunc */
+bool peer_take_forward(const Peer *sender, VmqBytes payload); /* the successor's PeerForwardFunc */
 
 /*
  * Whether neither end has messages that the other has not acknowledged. A listed peer may

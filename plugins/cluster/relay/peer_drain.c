@@ -3,7 +3,7 @@
  * peer_drain.c - a journal that drains settles with its peers
  *
  * A node without a map knows only names, so a stand-in never has a link with it. While there is none, each message
- * goes to an heir, wrapped in MOVE_FORWARD, and the heir puts it into its own spool for that node. Each of these
+ * goes to a successor, wrapped in MOVE_FORWARD, and the successor puts it into its own spool for that node. Each of these
  * steps is one unit of its journal.
  */
 #include "link/move_message.h"
@@ -83,7 +83,7 @@ is_better(const Peer *peer, const Peer *best)
 
 /* Always the same one if possible, so that the messages keep their order. */
 static Peer *
-find_heir(const Cluster *cluster)
+find_successor(const Cluster *cluster)
 {
 	Peer *best = NULL;
 
@@ -103,7 +103,7 @@ wrap(const Peer *peer, const VmqMsg *msg)
 	Trailer      trailer;
 
 	outbox_describe(peer->cluster, msg, &publish, &trailer);
-	/* The node returns a message for a group to its origin if it has no member. That is the heir. */
+	/* The node returns a message for a group to its origin if it has no member. That is the successor. */
 	if (trailer.group.size > 0 && vmq_msg_get_origin(msg) == NULL)
 		publish.origin = "";
 	frame_put_publish(frame, &publish, &trailer);
@@ -114,7 +114,7 @@ wrap(const Peer *peer, const VmqMsg *msg)
 		.records = {frame->data + FRAME_HEAD_BYTES, frame->len - FRAME_HEAD_BYTES}});
 }
 
-/* The moves of this journal mean nothing to the heir. Sessions that were on their way have been taken back. */
+/* The moves of this journal mean nothing to the successor. Sessions that were on their way have been taken back. */
 static bool
 is_needed(const VmqMsg *msg)
 {
@@ -122,13 +122,13 @@ is_needed(const VmqMsg *msg)
 }
 
 static void
-forward(Peer *peer, Peer *heir)
+forward(Peer *peer, Peer *successor)
 {
 	const VmqMsg *msg;
 	uint64_t      number;
 
 	vmq_info_limited(10000, "cluster", "%s keeps the messages of %s for %s, which has no map",
-	                 heir->name, peer->cluster->node_id, peer->name);
+	                 successor->name, peer->cluster->node_id, peer->name);
 	spool_resume(peer_get_spool(peer), 0);
 	for (unsigned n = 0;
 	     n < MESSAGES_PER_TURN && (msg = spool_send(peer_get_spool(peer), &number)) != NULL;
@@ -136,7 +136,7 @@ forward(Peer *peer, Peer *heir)
 		g_autoptr(VmqMsg) wrapped = is_needed(msg) ? wrap(peer, msg) : NULL;
 
 		if (wrapped != NULL)
-			outbox_send(heir->outbox, wrapped);
+			outbox_send(successor->outbox, wrapped);
 		spool_acknowledge(peer_get_spool(peer), number);
 	}
 }
@@ -144,15 +144,15 @@ forward(Peer *peer, Peer *heir)
 void
 peers_forward(Cluster *cluster)
 {
-	Peer *heir = find_heir(cluster);
+	Peer *successor = find_successor(cluster);
 
 	FOR_EACH_PEER (peer, cluster)
-		if (heir != NULL && !peer->rules->follows_map && peer_get_dialled(peer) == NULL &&
-		    spool_get_length(peer_get_spool(peer)) > 0)
-			forward(peer, heir);
+		if (successor != NULL && !peer->rules->follows_map &&
+		    peer_get_dialled(peer) == NULL && spool_get_length(peer_get_spool(peer)) > 0)
+			forward(peer, successor);
 }
 
-/* ---- the heir ---- */
+/* ---- the successor ---- */
 
 /* NULL: it is malformed. */
 static VmqMsg *

@@ -593,7 +593,7 @@ write_pending(Keeper *keeper)
 
 /* The lanes are idle. Returns false if something is missing. */
 static bool
-bequeath_replicas(Keeper *keeper, GError **error)
+hand_over_replicas(Keeper *keeper, GError **error)
 {
 	GHashTableIter iter;
 	gpointer       value;
@@ -620,14 +620,15 @@ bequeath_replicas(Keeper *keeper, GError **error)
 
 /* The state comes last: without it the next program has a new disk, and needs no replica. */
 void
-keeper_bequeath(Keeper *keeper)
+keeper_hand_over(Keeper *keeper)
 {
 	g_autoptr(GError) error = NULL;
 
 	write_pending(keeper);
 	if (keeper->store == NULL &&
-	    (!bequeath_replicas(keeper, &error) ||
-	     (keeper->state != NULL && !keeper_bequeath_state(keeper->state, keeper->own, &error))))
+	    (!hand_over_replicas(keeper, &error) ||
+	     (keeper->state != NULL &&
+	      !keeper_hand_over_state(keeper->state, keeper->own, &error))))
 		vmq_error("cluster",
 		          "cannot keep the replicas over the restart: %s; this node joins as one "
 		          "that has lost its memory",

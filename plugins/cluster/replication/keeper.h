@@ -89,4 +89,4 @@ void keeper_wait(const Keeper *keeper);
  * The program is about to replace itself (execve()). Without a disk this passes the state and the
  * replicas on to its keeper_new(). Blocks until all requests have taken effect.
  */
-void keeper_bequeath(Keeper *keeper);
+void keeper_hand_over(Keeper *keeper);

@@ -240,7 +240,7 @@ keeper_create_bequest(KeeperKind kind, uint64_t journal)
 }
 
 bool
-keeper_bequeath_state(GBytes *bytes, uint64_t own, GError **error)
+keeper_hand_over_state(GBytes *bytes, uint64_t own, GError **error)
 {
 	size_t      size;
 	const void *state = g_bytes_get_data(bytes, &size);

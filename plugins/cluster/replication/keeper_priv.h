@@ -26,5 +26,5 @@ typedef enum { KEEPER_STATE, KEEPER_OWN, KEEPER_REPLICA, KEEPER_N_KINDS } Keeper
 typedef void (*KeeperInheritFunc)(KeeperKind kind, uint64_t journal, VmqBytes content, void *data);
 
 int  keeper_create_bequest(KeeperKind kind, uint64_t journal); /* -1: see errno */
-bool keeper_bequeath_state(GBytes *bytes, uint64_t own, GError **error);
+bool keeper_hand_over_state(GBytes *bytes, uint64_t own, GError **error);
 bool keeper_inherit(KeeperInheritFunc func, void *data, GError **error); /* closes the files */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * host.h - what the engine for segments (depot.h) needs from the plugin, or from the simulator
+ * host.h - what the engine for segments (replicator.h) needs from the plugin, or from the simulator
  *
- * None of these functions calls the depot.
+ * None of these functions calls the replicator.
  */
 #pragma once
 
@@ -10,7 +10,7 @@
 
 #include <vibemq/segment.h>
 
-#define DEPOT_WHOLE UINT64_MAX /* in place of an offset: the whole file */
+#define WHOLE_FILE UINT64_MAX /* in place of an offset: the whole file */
 
 typedef struct {
 	/* The message may be lost, late or repeated. */
@@ -19,18 +19,18 @@ typedef struct {
 	/* The process that has the disk of a member, which may be this one; 0: none is heard. */
 	uint64_t (*find)(void *data, const MapMember *member, bool *is_stopping);
 
-	/* The shelf. The first two are answered with depot_answer(). */
+	/* The shelf. The first two are answered with replicator_answer(). */
 	void (*load)(void *data, uint64_t ticket, const VmqSegmentName *name, uint64_t offset);
 	void (*store)(void *data, uint64_t ticket, const VmqSegmentName *name, GBytes *file);
 	void (*remove)(void *data, const VmqSegmentName *name);
 
 	/*
-	 * Answered with depot_answer(). OK: depot_use() was called for each name that any copy of this
+	 * Answered with replicator_answer(). OK: replicator_use() was called for each name that any copy of this
 	 * node's journal had at the time of this call, or that was on its way from there to another.
 	 */
 	void (*sync)(void *data, uint64_t ticket);
 
-	void (*wake)(void *data); /* call depot_run() soon */
+	void (*wake)(void *data); /* call replicator_run() soon */
 
 	/* For the log and for counters. */
 	void (*on_damaged)(void *data, const char *why);
@@ -45,4 +45,4 @@ typedef struct {
 
 	/* For the log and a counter: another member is asked for the copy that this one still owes. */
 	void (*on_late)(void *data, const char *node);
-} DepotOps;
+} ReplicatorOps;

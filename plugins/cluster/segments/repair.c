@@ -21,7 +21,7 @@ typedef struct {
 	unsigned      n_up, n_staying; /* good copies */
 	unsigned      n_free;          /* members that could take one */
 	unsigned      own_bits, all_bits, stopping_bits; /* CensusBits */
-	const Fellow *source;                            /* the holder with the highest rank */
+	const SegmentPeer *source;                            /* the holder with the highest rank */
 } Copies;
 
 static Copies
@@ -29,22 +29,23 @@ find_copies(const Census *census, const VmqSegmentName *name)
 {
 	Copies copies = {0};
 
-	for (guint i = 0; i < census->fellows->len; i++) {
-		const Fellow *fellow = census->fellows->pdata[i];
-		unsigned      bits = fellow_is_up(fellow) ? names_get(&fellow->names, name) : 0;
+	for (guint i = 0; i < census->peers->len; i++) {
+		const SegmentPeer *peer = census->peers->pdata[i];
+		unsigned bits = segment_peer_is_up(peer) ? names_get(&peer->names, name) : 0;
 
 		copies.all_bits |= bits;
-		copies.own_bits |= fellow == census->self ? bits : 0;
-		copies.stopping_bits |= fellow->is_stopping ? bits : 0;
+		copies.own_bits |= peer == census->self ? bits : 0;
+		copies.stopping_bits |= peer->is_stopping ? bits : 0;
 		if ((bits & (CENSUS_HAS | CENSUS_DAMAGED)) != CENSUS_HAS) {
-			copies.n_free +=
-				fellow_is_up(fellow) && fellow_has_disk(fellow) && !fellow->is_stopping;
+			copies.n_free += segment_peer_is_up(peer) && segment_peer_has_disk(peer) &&
+			                 !peer->is_stopping;
 			continue;
 		}
 		copies.n_up++;
-		copies.n_staying += !fellow->is_stopping;
-		if (copies.source == NULL || fellow_rank(fellow, name) > fellow_rank(copies.source, name))
-			copies.source = fellow;
+		copies.n_staying += !peer->is_stopping;
+		if (copies.source == NULL ||
+		    segment_peer_rank(peer, name) > segment_peer_rank(copies.source, name))
+			copies.source = peer;
 	}
 	return copies;
 }
@@ -58,8 +59,8 @@ judge_at_stop(const Repair *repair, const VmqSegmentName *name, const Copies *co
 	if (copies->n_staying == 0)
 		return FOUND_OWED | FOUND_LAST |
 		       (copies->n_free > 0 ? FOUND_DUE | FOUND_URGENT : 0);
-	if (names_get(&repair->errands->handed_over, name) == 0 ||
-	    (copies->n_staying < repair->errands->n_copies && copies->n_free > 0))
+	if (names_get(&repair->jobs->handed_over, name) == 0 ||
+	    (copies->n_staying < repair->jobs->n_copies && copies->n_free > 0))
 		return FOUND_OWED | FOUND_DUE;
 	return 0;
 }
@@ -67,13 +68,13 @@ judge_at_stop(const Repair *repair, const VmqSegmentName *name, const Copies *co
 static void
 judge(Repair *repair, const VmqSegmentName *name)
 {
-	const Fellow *self = repair->census->self;
+	const SegmentPeer *self = repair->census->self;
 	Copies        copies = find_copies(repair->census, name);
 	unsigned      found = 0;
 
 	if ((copies.all_bits & (CENSUS_USES | CENSUS_PUTS)) == CENSUS_USES) {
 		found = copies.n_up == 0 ? FOUND_NONE : copies.n_up == 1 ? FOUND_SINGLE : 0;
-		if (copies.n_up > 0 && copies.n_up < repair->errands->n_copies && copies.n_free > 0)
+		if (copies.n_up > 0 && copies.n_up < repair->jobs->n_copies && copies.n_free > 0)
 			found |= FOUND_SHORT;
 	}
 	if (self->is_stopping && (copies.own_bits & CENSUS_HAS))
@@ -99,11 +100,11 @@ count(Repair *repair)
 	for (unsigned most = census->changed.n + NAMES_PER_RUN;
 	     repair->n_stale > 0 && census->changed.n < most; repair->n_stale--) {
 		names_add_bucket(&census->changed, &repair->findings, repair->bucket, NAMES_ANY);
-		for (guint i = 0; i < census->fellows->len; i++) {
-			const Fellow *fellow = census->fellows->pdata[i];
+		for (guint i = 0; i < census->peers->len; i++) {
+			const SegmentPeer *peer = census->peers->pdata[i];
 
-			names_add_bucket(&census->changed, &fellow->names, repair->bucket,
-			                 fellow == census->self ? NAMES_ANY : CENSUS_USES);
+			names_add_bucket(&census->changed, &peer->names, repair->bucket,
+			                 peer == census->self ? NAMES_ANY : CENSUS_USES);
 		}
 		repair->bucket = (repair->bucket + 1) % NAMES_BUCKETS;
 	}
@@ -155,12 +156,12 @@ copy_next(Repair *repair, Finding work)
 {
 	const VmqSegmentName *name = &repair->cursor.name;
 	bool                  is_stopping = repair->census->self->is_stopping;
-	ErrandKind kind = is_stopping && work == FOUND_DUE ? ERRAND_HAND_OVER : ERRAND_COPY;
+	SegmentJobKind        kind = is_stopping && work == FOUND_DUE ? JOB_HAND_OVER : JOB_COPY;
 
 	if (!names_next(&repair->findings, work, &repair->cursor)) {
 		pause_for(repair, PAUSE_MS);
-	} else if (names_get(&repair->errands->copying, name) == 0) {
-		uint64_t size = errands_copy(repair->errands, kind, name, on_copied, repair);
+	} else if (names_get(&repair->jobs->copying, name) == 0) {
+		uint64_t size = jobs_copy(repair->jobs, kind, name, on_copied, repair);
 
 		pause_for(repair, -PAUSE_MS);
 		repair->copy_us += is_stopping ? 0 : (int64_t) (size * 1000 / BYTES_PER_MS);
@@ -171,21 +172,21 @@ void
 repair_run(Repair *repair)
 {
 	const Census  *census = repair->census;
-	const Errands *errands = repair->errands;
+	const SegmentJobs *jobs = repair->jobs;
 
 	count(repair);
 	if (repair_is_counting(repair))
 		return;
-	if (repair->n_upheavals != census->n_upheavals)
+	if (repair->n_membership_changes != census->n_membership_changes)
 		repair->copy_us =
 			(census->now_ms + (census->self->is_stopping ? 0 : CALM_MS)) * 1000;
-	repair->n_upheavals = census->n_upheavals;
+	repair->n_membership_changes = census->n_membership_changes;
 
 	Finding work = choose_work(repair);
 
 	while (names_count(&repair->findings, work) > 0 &&
-	       census->now_ms * 1000 >= repair->copy_us && errands->copying.n < MAX_COPIES &&
-	       errands->copying_bytes < MAX_COPYING_BYTES)
+	       census->now_ms * 1000 >= repair->copy_us && jobs->copying.n < MAX_COPIES &&
+	       jobs->copying_bytes < MAX_COPYING_BYTES)
 		copy_next(repair, work);
 }
 

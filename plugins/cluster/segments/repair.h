@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "segments/errands.h"
+#include "segments/jobs.h"
 
 typedef enum {
 	/* A segment that is used, by its good copies on members that answer. */
@@ -26,15 +26,15 @@ typedef enum {
 
 typedef struct {
 	Census   *census;
-	Errands  *errands;
+	SegmentJobs *jobs;
 	Names     findings;
 	unsigned  bucket, n_stale; /* so many buckets of these, from this one on, await a recount */
 	NameEntry cursor;          /* in these: the last one that was copied */
-	uint64_t  n_upheavals;     /* of the census, at the last run */
+	uint64_t  n_membership_changes; /* of the census, at the last run */
 	int64_t   copy_us;         /* no copy begins before this time */
 } Repair;
 
-void repair_clear(Repair *repair); /* after errands_clear() */
+void repair_clear(Repair *repair); /* after jobs_clear() */
 void repair_run(Repair *repair);
 
 /* Whether the findings still lack a change of the members. */

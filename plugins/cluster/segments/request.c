@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* request.c - a MEMO_PULL or MEMO_KEEP, from the side of the node that asks */
+/* request.c - a SEGMENT_PULL or SEGMENT_KEEP, from the side of the node that asks */
 #include "segments/request.h"
 
 #define MAX_WHY_BYTES 1024
 
 /* For each member. Reads and copies have a window each, so that neither holds up the other. */
-#define WINDOW_BYTES (8 * MEMO_PIECE_BYTES)
+#define WINDOW_BYTES (8 * SEGMENT_PIECE_BYTES)
 
 /* Only so much is allocated on the word of another node. */
 #define MAX_RESERVED_BYTES (UINT64_C(16) << 20)
@@ -14,9 +14,9 @@
 static uint64_t *
 find_window(const Request *request, const Census *census)
 {
-	Fellow *fellow = g_hash_table_lookup(census->by_disk, &request->disk);
+	SegmentPeer *peer = g_hash_table_lookup(census->by_disk, &request->disk);
 
-	return fellow != NULL ? &fellow->pulled_bytes[request->memo.offset == DEPOT_WHOLE] : NULL;
+	return peer != NULL ? &peer->pulled_bytes[request->msg.offset == WHOLE_FILE] : NULL;
 }
 
 static void
@@ -30,7 +30,7 @@ set_window_bytes(Request *request, const Census *census, uint64_t n_bytes)
 }
 
 static void
-end(Request *request, const Fellow *fellow, VmqSegmentResult result, VmqBytes why)
+end(Request *request, const SegmentPeer *peer, VmqSegmentResult result, VmqBytes why)
 {
 	g_assert(request->state == REQUEST_OPEN);
 	request->state = REQUEST_ENDED;
@@ -40,25 +40,25 @@ end(Request *request, const Fellow *fellow, VmqSegmentResult result, VmqBytes wh
 	if (!wire_is_name(why, MAX_WHY_BYTES))
 		why = vmq_bytes("see its log");
 	request->why = g_strdup_printf("node %s: %.*s",
-	                               fellow != NULL && fellow->member != NULL ? fellow->member->name
-	                                                                        : "(gone)",
+	                               peer != NULL && peer->member != NULL ? peer->member->name
+	                                                                    : "(gone)",
 	                               (int) why.size, (const char *) why.data);
 }
 
 void
-request_begin(Request *request, Census *census, const Fellow *fellow, Memo memo)
+request_begin(Request *request, Census *census, const SegmentPeer *peer, SegmentMessage msg)
 {
 	g_assert(request->state == REQUEST_NONE);
-	memo.id = ++census->last_id;
+	msg.id = ++census->last_id;
 	*request = (Request){REQUEST_OPEN,
-	                     fellow->process,
-	                     fellow->disk,
-	                     memo,
+	                     peer->process,
+	                     peer->disk,
+	                     msg,
 	                     .began_ms = census->now_ms,
 	                     .heard_ms = census->now_ms,
 	                     .bytes = g_byte_array_new(),
-	                     .size = memo.size};
-	g_hash_table_insert(census->requests, &request->memo.id, request);
+	                     .size = msg.size};
+	g_hash_table_insert(census->requests, &request->msg.id, request);
 	request_run(request, census);
 }
 
@@ -66,7 +66,7 @@ void
 request_clear(Request *request, const Census *census)
 {
 	set_window_bytes(request, census, 0);
-	g_hash_table_remove(census->requests, &request->memo.id);
+	g_hash_table_remove(census->requests, &request->msg.id);
 	g_clear_pointer(&request->bytes, g_byte_array_unref);
 	g_free(request->why);
 	*request = (Request){REQUEST_NONE};
@@ -76,14 +76,14 @@ static void
 ask_for_piece(Request *request, Census *census)
 {
 	uint64_t position = request->bytes->len + request->window_bytes;
-	uint64_t rest = request->size > position ? request->size - position : MEMO_PIECE_BYTES;
+	uint64_t rest = request->size > position ? request->size - position : SEGMENT_PIECE_BYTES;
 
 	/* The pauses grow, as repetitions make a slow link slower. */
 	request->repeat_ms =
-		census->now_ms + MAX(MEMO_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
-	request->memo.position = position;
-	set_window_bytes(request, census, request->window_bytes + MIN(rest, MEMO_PIECE_BYTES));
-	census_send(census, request->process, request->memo);
+		census->now_ms + MAX(SEGMENT_REPEAT_MS, (census->now_ms - request->heard_ms) / 2);
+	request->msg.position = position;
+	set_window_bytes(request, census, request->window_bytes + MIN(rest, SEGMENT_PIECE_BYTES));
+	census_send(census, request->process, request->msg);
 }
 
 /* It asks ahead only while pieces come: a node that is still reading the file answers only one pull. */
@@ -100,7 +100,7 @@ run_pull(Request *request, Census *census)
 	}
 
 	bool is_flowing =
-		request->bytes->len > 0 && census->now_ms - request->heard_ms < MEMO_REPEAT_MS;
+		request->bytes->len > 0 && census->now_ms - request->heard_ms < SEGMENT_REPEAT_MS;
 
 	while ((window != NULL ? *window : request->window_bytes) < WINDOW_BYTES &&
 	       (request->window_bytes == 0 ||
@@ -114,24 +114,24 @@ request_run(Request *request, Census *census)
 	if (request->state != REQUEST_OPEN)
 		return;
 
-	const Fellow *fellow = census_find(census, request->process);
+	const SegmentPeer *peer = census_find(census, request->process);
 
-	if (fellow == NULL || !fellow->is_heard ||
-	    census->now_ms - request->heard_ms >= MEMO_TIMEOUT_MS) {
-		end(request, fellow, VMQ_SEGMENT_AWAY,
+	if (peer == NULL || !peer->is_heard ||
+	    census->now_ms - request->heard_ms >= SEGMENT_TIMEOUT_MS) {
+		end(request, peer, VMQ_SEGMENT_AWAY,
 		    vmq_bytes("it does not answer; start or reconnect it, or check its disk"));
-	} else if (request->memo.kind == MEMO_PULL) {
+	} else if (request->msg.kind == SEGMENT_PULL) {
 		run_pull(request, census);
 	} else if (census->now_ms >= request->repeat_ms) {
-		request->repeat_ms = census->now_ms + MEMO_REPEAT_MS;
-		census_send(census, request->process, request->memo);
+		request->repeat_ms = census->now_ms + SEGMENT_REPEAT_MS;
+		census_send(census, request->process, request->msg);
 	}
 }
 
 static void
-take_piece(Request *request, const Census *census, const Memo *piece)
+take_piece(Request *request, const Census *census, const SegmentMessage *piece)
 {
-	uint64_t ahead = request->window_bytes - MIN(request->window_bytes, MEMO_PIECE_BYTES);
+	uint64_t ahead = request->window_bytes - MIN(request->window_bytes, SEGMENT_PIECE_BYTES);
 
 	if (piece->position == 0) {
 		g_byte_array_set_size(request->bytes, (guint) MIN(piece->size, MAX_RESERVED_BYTES));
@@ -139,31 +139,31 @@ take_piece(Request *request, const Census *census, const Memo *piece)
 	}
 	g_byte_array_append(request->bytes, piece->bytes.data, (guint) piece->bytes.size);
 	request->size = piece->size;
-	request->repeat_ms = census->now_ms + MEMO_REPEAT_MS;
+	request->repeat_ms = census->now_ms + SEGMENT_REPEAT_MS;
 	set_window_bytes(request, census, ahead);
 }
 
 void
-request_take(const Census *census, const Fellow *from, const Memo *memo)
+request_take(const Census *census, const SegmentPeer *from, const SegmentMessage *msg)
 {
-	Request *request = g_hash_table_lookup(census->requests, &memo->id);
+	Request *request = g_hash_table_lookup(census->requests, &msg->id);
 
 	if (request == NULL)
 		return;
 
-	bool fits = request->memo.kind == MEMO_PULL
-	                    ? memo->kind == MEMO_PIECE
-	                    : memo->kind == MEMO_KEEPING || memo->kind == MEMO_KEPT;
+	bool fits = request->msg.kind == SEGMENT_PULL
+	                    ? msg->kind == SEGMENT_PIECE
+	                    : msg->kind == SEGMENT_KEEPING || msg->kind == SEGMENT_KEPT;
 
 	if (request->state != REQUEST_OPEN || !fits || from->process != request->process)
 		return;
 	request->heard_ms = census->now_ms;
-	if (memo->result != VMQ_SEGMENT_OK || memo->kind == MEMO_KEPT) {
-		request->size = MIN(memo->size, INT32_MAX);
-		end(request, from, (VmqSegmentResult) memo->result, memo->bytes);
-	} else if (memo->kind == MEMO_PIECE && memo->position == request->bytes->len) {
-		take_piece(request, census, memo);
-		if (request->bytes->len == memo->size)
+	if (msg->result != VMQ_SEGMENT_OK || msg->kind == SEGMENT_KEPT) {
+		request->size = MIN(msg->size, INT32_MAX);
+		end(request, from, (VmqSegmentResult) msg->result, msg->bytes);
+	} else if (msg->kind == SEGMENT_PIECE && msg->position == request->bytes->len) {
+		take_piece(request, census, msg);
+		if (request->bytes->len == msg->size)
 			end(request, from, VMQ_SEGMENT_OK, (VmqBytes){0});
 	}
 }

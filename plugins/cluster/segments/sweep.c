@@ -8,19 +8,20 @@
 typedef struct {
 	uint64_t    process, id;
 	Names       unused;
-	uint64_t    asked_id, ticket; /* the request that waits for DepotOps.sync; ticket 0: none */
+	uint64_t    asked_id,
+		ticket; /* the request that waits for ReplicatorOps.sync; ticket 0: none */
 	int64_t     until_ms;
 } Watch;
 
 static void
-send_names(Census *census, uint64_t process, Memo memo, const Names *names)
+send_names(Census *census, uint64_t process, SegmentMessage msg, const Names *names)
 {
 	g_autoptr(GByteArray) list = g_byte_array_new();
 
 	for (NameEntry one = {0}; names_next(names, NAMES_ANY, &one);)
 		g_byte_array_append(list, one.name.bytes, sizeof(one.name));
-	memo.bytes = wire_view_array(list);
-	census_send(census, process, memo);
+	msg.bytes = wire_view_array(list);
+	census_send(census, process, msg);
 }
 
 /* ---- the writer of a journal ---- */
@@ -44,32 +45,32 @@ find_watch(const Sweep *sweep, uint64_t process, uint64_t id)
 	return NULL;
 }
 
-/* It outlasts the sweep, so a late MEMO_WATCH cannot begin it again while its answers count. */
+/* It outlasts the sweep, so a late SEGMENT_WATCH cannot begin it again while its answers count. */
 static Watch *
-add_watch(Sweep *sweep, uint64_t process, const Memo *memo)
+add_watch(Sweep *sweep, uint64_t process, const SegmentMessage *msg)
 {
 	const Census *census = sweep->census;
 	Watch        *watch = g_new(Watch, 1);
 
-	*watch = (Watch){process, memo->id, .until_ms = census->now_ms + 3 * MEMO_TIMEOUT_MS};
-	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
-		if (!(names_get(&census->self->names, memo->bytes.data + at) & CENSUS_USES))
-			names_put(&watch->unused, memo->bytes.data + at, NAMES_ANY);
+	*watch = (Watch){process, msg->id, .until_ms = census->now_ms + 3 * SEGMENT_TIMEOUT_MS};
+	for (size_t at = 0; at < msg->bytes.size; at += sizeof(VmqSegmentName))
+		if (!(names_get(&census->self->names, msg->bytes.data + at) & CENSUS_USES))
+			names_put(&watch->unused, msg->bytes.data + at, NAMES_ANY);
 	g_ptr_array_add(sweep->watches, watch);
 	return watch;
 }
 
 static void
-take_question(Sweep *sweep, uint64_t process, const Memo *memo)
+take_question(Sweep *sweep, uint64_t process, const SegmentMessage *msg)
 {
 	Census *census = sweep->census;
-	Watch  *watch = find_watch(sweep, process, memo->own_token);
+	Watch  *watch = find_watch(sweep, process, msg->own_token);
 
-	if (watch == NULL && memo->kind == MEMO_WATCH)
-		watch = add_watch(sweep, process, memo);
+	if (watch == NULL && msg->kind == SEGMENT_WATCH)
+		watch = add_watch(sweep, process, msg);
 	if (watch == NULL || watch->ticket != 0)
 		return;
-	watch->asked_id = memo->id;
+	watch->asked_id = msg->id;
 	watch->ticket = ++census->last_id;
 	census->ops->sync(census->data, watch->ticket);
 }
@@ -85,7 +86,8 @@ sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced)
 		watch->ticket = 0;
 		if (is_synced)
 			send_names(sweep->census, watch->process,
-			           (Memo){MEMO_UNUSED, watch->asked_id}, &watch->unused);
+			           (SegmentMessage){SEGMENT_UNUSED, watch->asked_id},
+			           &watch->unused);
 	}
 }
 
@@ -107,7 +109,7 @@ set_state(Sweep *sweep, SweepState next)
 	sweep->state = next;
 	sweep->id = ++census->last_id;
 	sweep->repeat_ms = 0;
-	sweep->until_ms = census->now_ms + (next == SWEEP_IDLE ? PAUSE_MS : MEMO_TIMEOUT_MS);
+	sweep->until_ms = census->now_ms + (next == SWEEP_IDLE ? PAUSE_MS : SEGMENT_TIMEOUT_MS);
 	g_array_set_size(sweep->awaited, 0);
 	if (next == SWEEP_IDLE)
 		names_clear(&sweep->names);
@@ -122,12 +124,12 @@ sweep_hears_all_journals(const Census *census)
 
 	for (unsigned i = 0; i < census->map->n_journals; i++) {
 		const MapJournal *journal = &census->map->journals[i];
-		const Fellow     *writer =
-                        journal->writer_disk == census->self->disk
-				    ? census->self
-				    : g_hash_table_lookup(census->by_disk, &journal->writer_disk);
+		const SegmentPeer *writer =
+			journal->writer_disk == census->self->disk
+				? census->self
+				: g_hash_table_lookup(census->by_disk, &journal->writer_disk);
 
-		if (journal->state != MAP_ACTIVE || writer == NULL || !fellow_is_up(writer) ||
+		if (journal->state != MAP_ACTIVE || writer == NULL || !segment_peer_is_up(writer) ||
 		    writer->process != journal->writer)
 			return false;
 		has_own |= writer == census->self;
@@ -139,7 +141,7 @@ static void
 begin(Sweep *sweep)
 {
 	const Census *census = sweep->census;
-	unsigned      n = MIN(names_count(sweep->findings, FOUND_UNUSED), MEMO_MAX_NAMES);
+	unsigned      n = MIN(names_count(sweep->findings, FOUND_UNUSED), SEGMENT_MAX_NAMES);
 
 	for (NameEntry one = {0}; n > 0 && names_next(sweep->findings, FOUND_UNUSED, &one); n--)
 		names_put(&sweep->names, &one.name, NAMES_ANY);
@@ -149,13 +151,13 @@ begin(Sweep *sweep)
 }
 
 static void
-take_unused(Sweep *sweep, uint64_t process, const Memo *memo)
+take_unused(Sweep *sweep, uint64_t process, const SegmentMessage *msg)
 {
 	Names common = {0};
 
-	for (size_t at = 0; at < memo->bytes.size; at += sizeof(VmqSegmentName))
-		if (names_get(&sweep->names, memo->bytes.data + at) != 0)
-			names_put(&common, memo->bytes.data + at, NAMES_ANY);
+	for (size_t at = 0; at < msg->bytes.size; at += sizeof(VmqSegmentName))
+		if (names_get(&sweep->names, msg->bytes.data + at) != 0)
+			names_put(&common, msg->bytes.data + at, NAMES_ANY);
 	names_clear(&sweep->names);
 	sweep->names = common;
 	for (guint i = sweep->awaited->len; i-- > 0;)
@@ -164,18 +166,19 @@ take_unused(Sweep *sweep, uint64_t process, const Memo *memo)
 }
 
 void
-sweep_take(Sweep *sweep, const Fellow *from, const Memo *memo)
+sweep_take(Sweep *sweep, const SegmentPeer *from, const SegmentMessage *msg)
 {
-	if (memo->kind == MEMO_WATCH || memo->kind == MEMO_REPORT)
-		take_question(sweep, from->process, memo);
-	else if (memo->kind == MEMO_UNUSED && memo->id == sweep->id && memo->version == sweep->version)
-		take_unused(sweep, from->process, memo);
+	if (msg->kind == SEGMENT_WATCH || msg->kind == SEGMENT_REPORT)
+		take_question(sweep, from->process, msg);
+	else if (msg->kind == SEGMENT_UNUSED && msg->id == sweep->id &&
+	         msg->version == sweep->version)
+		take_unused(sweep, from->process, msg);
 }
 
 static void
 finish(Sweep *sweep)
 {
-	bool is_busy = sweep->names.n > MEMO_MAX_NAMES / 2;
+	bool is_busy = sweep->names.n > SEGMENT_MAX_NAMES / 2;
 
 	for (NameEntry one = {0}; names_next(&sweep->names, NAMES_ANY, &one);)
 		census_remove_copy(sweep->census, &one.name);
@@ -187,16 +190,17 @@ finish(Sweep *sweep)
 static void
 ask(Sweep *sweep)
 {
-	sweep->repeat_ms = sweep->census->now_ms + MEMO_REPEAT_MS;
+	sweep->repeat_ms = sweep->census->now_ms + SEGMENT_REPEAT_MS;
 	for (guint i = 0; i < sweep->awaited->len; i++) {
 		uint64_t process = g_array_index(sweep->awaited, uint64_t, i);
-		Memo     memo = {sweep->state == SWEEP_WATCHING ? MEMO_WATCH : MEMO_REPORT, sweep->id,
-		                 .own_token = sweep->watch_id};
+		SegmentMessage msg = {sweep->state == SWEEP_WATCHING ? SEGMENT_WATCH
+		                                                     : SEGMENT_REPORT,
+		                      sweep->id, .own_token = sweep->watch_id};
 
-		if (memo.kind == MEMO_WATCH)
-			send_names(sweep->census, process, memo, &sweep->names);
+		if (msg.kind == SEGMENT_WATCH)
+			send_names(sweep->census, process, msg, &sweep->names);
 		else
-			census_send(sweep->census, process, memo);
+			census_send(sweep->census, process, msg);
 	}
 }
 

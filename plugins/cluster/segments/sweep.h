@@ -27,7 +27,7 @@ typedef struct {
 void sweep_init(Sweep *sweep, const Repair *repair);
 void sweep_clear(Sweep *sweep);
 void sweep_note_use(Sweep *sweep, const VmqSegmentName *name);
-void sweep_take(Sweep *sweep, const Fellow *from, const Memo *memo);
+void sweep_take(Sweep *sweep, const SegmentPeer *from, const SegmentMessage *msg);
 void sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced);
 void sweep_run(Sweep *sweep);
 

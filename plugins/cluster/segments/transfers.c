@@ -10,20 +10,20 @@
 
 /* Requests beyond these limits wait until they are repeated. */
 #define MAX_FETCHES 2048
-#define MAX_LOANS   512
+#define MAX_UPLOADS 512
 
 typedef struct {
 	uint64_t process, ticket;
-	Memo     pull;
+	SegmentMessage pull;
 	GBytes  *bytes; /* NULL: the shelf is reading */
 	int64_t  asked_ms;
-} Loan;
+} Upload;
 
 typedef enum { FETCH_WAITS, FETCH_CHECKS, FETCH_PULLS, FETCH_STORES } FetchState;
 
 typedef struct {
 	uint64_t   process;
-	Memo       keep;
+	SegmentMessage keep;
 	FetchState state;
 	Request    pull;
 	uint64_t   ticket; /* of the check or the store */
@@ -36,91 +36,93 @@ view_text(const char *text)
 	return vmq_bytes(text != NULL ? text : "");
 }
 
-/* ---- loans ---- */
+/* ---- uploads ---- */
 
 static void
-end_loan(Transfers *all, Loan *loan)
+end_upload(Transfers *all, Upload *upload)
 {
-	g_queue_remove(&all->loans, loan);
-	g_bytes_unref(loan->bytes);
-	g_free(loan);
+	g_queue_remove(&all->uploads, upload);
+	g_bytes_unref(upload->bytes);
+	g_free(upload);
 }
 
 /* Returns whether it was the last one. */
 static bool
-send_piece(Transfers *all, uint64_t process, const Memo *pull, GBytes *whole)
+send_piece(Transfers *all, uint64_t process, const SegmentMessage *pull, GBytes *whole)
 {
 	VmqBytes bytes = wire_view(whole);
 	size_t   position = (size_t) MIN(pull->position, bytes.size);
-	size_t   size = MIN(bytes.size - position, MEMO_PIECE_BYTES);
+	size_t   size = MIN(bytes.size - position, SEGMENT_PIECE_BYTES);
 
 	census_send(all->census, process,
-	            (Memo){MEMO_PIECE, pull->id, .position = position, .size = bytes.size,
-	                   .bytes = {size > 0 ? bytes.data + position : NULL, size}});
+	            (SegmentMessage){SEGMENT_PIECE, pull->id, .position = position,
+	                             .size = bytes.size,
+	                             .bytes = {size > 0 ? bytes.data + position : NULL, size}});
 	return position + size == bytes.size;
 }
 
 static void
-serve_loan(Transfers *all, Loan *loan)
+serve_upload(Transfers *all, Upload *upload)
 {
-	loan->asked_ms = all->census->now_ms;
-	if (loan->bytes != NULL && send_piece(all, loan->process, &loan->pull, loan->bytes))
-		end_loan(all, loan);
+	upload->asked_ms = all->census->now_ms;
+	if (upload->bytes != NULL && send_piece(all, upload->process, &upload->pull, upload->bytes))
+		end_upload(all, upload);
 }
 
-static Loan *
-find_or_begin_loan(Transfers *all, uint64_t process, const Memo *pull)
+static Upload *
+find_or_begin_upload(Transfers *all, uint64_t process, const SegmentMessage *pull)
 {
 	Census *census = all->census;
-	Loan   *loan;
+	Upload *upload;
 
-	for (const GList *link = all->loans.head; link != NULL; link = link->next) {
-		loan = link->data;
-		if (loan->process == process && loan->pull.id == pull->id)
-			return loan;
+	for (const GList *link = all->uploads.head; link != NULL; link = link->next) {
+		upload = link->data;
+		if (upload->process == process && upload->pull.id == pull->id)
+			return upload;
 	}
-	if (all->loans.length >= MAX_LOANS)
+	if (all->uploads.length >= MAX_UPLOADS)
 		return NULL;
-	loan = g_new(Loan, 1);
-	*loan = (Loan){process, ++census->last_id, {.id = pull->id, .name = pull->name}};
-	g_queue_push_tail(&all->loans, loan);
-	census->ops->load(census->data, loan->ticket, &pull->name, pull->offset);
-	return loan;
+	upload = g_new(Upload, 1);
+	*upload = (Upload){process, ++census->last_id, {.id = pull->id, .name = pull->name}};
+	g_queue_push_tail(&all->uploads, upload);
+	census->ops->load(census->data, upload->ticket, &pull->name, pull->offset);
+	return upload;
 }
 
 static void
-take_pull(Transfers *all, uint64_t process, const Memo *pull)
+take_pull(Transfers *all, uint64_t process, const SegmentMessage *pull)
 {
 	GBytes *offer = g_hash_table_lookup(all->offers, &pull->name);
 
-	if (offer != NULL && pull->offset == DEPOT_WHOLE) {
+	if (offer != NULL && pull->offset == WHOLE_FILE) {
 		send_piece(all, process, pull, offer);
 		return;
 	}
 
-	Loan *loan = find_or_begin_loan(all, process, pull);
+	Upload *upload = find_or_begin_upload(all, process, pull);
 
-	if (loan == NULL)
+	if (upload == NULL)
 		return;
-	loan->pull.position = pull->position;
-	serve_loan(all, loan);
+	upload->pull.position = pull->position;
+	serve_upload(all, upload);
 }
 
 static void
-on_loaded(Transfers *all, Loan *loan, VmqSegmentResult result, GBytes *bytes, const char *why)
+on_loaded(Transfers *all, Upload *upload, VmqSegmentResult result, GBytes *bytes, const char *why)
 {
 	Census *census = all->census;
 
 	if (result == VMQ_SEGMENT_OK) {
-		loan->bytes = g_bytes_ref(bytes);
-		serve_loan(all, loan);
+		upload->bytes = g_bytes_ref(bytes);
+		serve_upload(all, upload);
 		return;
 	}
 	if (result != VMQ_SEGMENT_AWAY)
-		census_note_read(census, &loan->pull.name, result, why);
-	census_send(census, loan->process,
-	            (Memo){MEMO_PIECE, loan->pull.id, .result = result, .bytes = view_text(why)});
-	end_loan(all, loan);
+		census_note_read(census, &upload->pull.name, result, why);
+	census_send(census, upload->process,
+	            (SegmentMessage){SEGMENT_PIECE, upload->pull.id, .result = result,
+	                             .bytes = view_text(why)});
+	end_upload(all, upload);
 }
 
 /* ---- fetches ---- */
@@ -146,13 +148,13 @@ static void
 end_fetch(Transfers *all, Fetch *fetch, VmqSegmentResult result, const char *why)
 {
 	census_send(all->census, fetch->process,
-	            (Memo){MEMO_KEPT, fetch->keep.id, .result = result, .size = fetch->size,
-	                   .bytes = view_text(why)});
+	            (SegmentMessage){SEGMENT_KEPT, fetch->keep.id, .result = result,
+	                             .size = fetch->size, .bytes = view_text(why)});
 	free_fetch(all, fetch);
 }
 
 static void
-take_keep(Transfers *all, uint64_t process, const Memo *keep)
+take_keep(Transfers *all, uint64_t process, const SegmentMessage *keep)
 {
 	Fetch fetch = {process,
 	               {.id = keep->id,
@@ -167,7 +169,8 @@ take_keep(Transfers *all, uint64_t process, const Memo *keep)
 		const Fetch *other = link->data;
 
 		if (other->process == process && other->keep.id == keep->id) {
-			census_send(all->census, process, (Memo){MEMO_KEEPING, keep->id});
+			census_send(all->census, process,
+			            (SegmentMessage){SEGMENT_KEEPING, keep->id});
 			return;
 		}
 	}
@@ -185,9 +188,9 @@ store(Census *census, Fetch *fetch, GBytes *file)
 }
 
 static bool
-lacks_spare_room(const Census *census, const Memo *keep)
+lacks_spare_room(const Census *census, const SegmentMessage *keep)
 {
-	return keep->offset == MEMO_IF_SPARE_ROOM &&
+	return keep->offset == SEGMENT_IF_SPARE_ROOM &&
 	       !(names_get(&census->self->names, &keep->name) & CENSUS_HAS) &&
 	       !census->ops->has_spare_room(census->data, keep->size);
 }
@@ -196,7 +199,7 @@ static void
 pull_file(Transfers *all, Fetch *fetch)
 {
 	Census       *census = all->census;
-	const Fellow *from = census_find(census, fetch->process);
+	const SegmentPeer *from = census_find(census, fetch->process);
 
 	if (from == NULL || (census->self->is_stopping && from != census->self)) {
 		end_fetch(all, fetch, VMQ_SEGMENT_AWAY, "it stops");
@@ -210,8 +213,8 @@ pull_file(Transfers *all, Fetch *fetch)
 	}
 	if (fetch->pull.state == REQUEST_NONE)
 		request_begin(&fetch->pull, census, from,
-		              (Memo){MEMO_PULL, .offset = DEPOT_WHOLE, .size = fetch->keep.size,
-		                     .name = fetch->keep.name});
+		              (SegmentMessage){SEGMENT_PULL, .offset = WHOLE_FILE,
+		                               .size = fetch->keep.size, .name = fetch->keep.name});
 	request_run(&fetch->pull, census);
 	if (fetch->pull.state == REQUEST_OPEN)
 		return;
@@ -234,10 +237,10 @@ begin_fetch(Transfers *all, Fetch *fetch)
 	if (names_get(&all->fetching, &fetch->keep.name) != 0)
 		return;
 	names_put(&all->fetching, &fetch->keep.name, NAMES_ANY);
-	if (fellow_has_copy(census->self, &fetch->keep.name) && !census->self->is_stopping) {
+	if (segment_peer_has_copy(census->self, &fetch->keep.name) && !census->self->is_stopping) {
 		set_state(fetch, FETCH_CHECKS);
 		fetch->ticket = ++census->last_id;
-		census->ops->load(census->data, fetch->ticket, &fetch->keep.name, DEPOT_WHOLE);
+		census->ops->load(census->data, fetch->ticket, &fetch->keep.name, WHOLE_FILE);
 	} else if (offer != NULL && fetch->process == census->self->process) {
 		store(census, fetch, offer);
 	} else {
@@ -249,7 +252,7 @@ static void
 on_checked(Transfers *all, Fetch *fetch, VmqSegmentResult result, const char *why)
 {
 	census_note_read(all->census, &fetch->keep.name, result, why);
-	if (result == VMQ_SEGMENT_OK && fellow_has_copy(all->census->self, &fetch->keep.name))
+	if (result == VMQ_SEGMENT_OK && segment_peer_has_copy(all->census->self, &fetch->keep.name))
 		end_fetch(all, fetch, VMQ_SEGMENT_OK, NULL);
 	else
 		set_state(fetch, FETCH_PULLS);
@@ -267,20 +270,20 @@ on_stored(Transfers *all, Fetch *fetch, VmqSegmentResult result, const char *why
 /* ---- events ---- */
 
 void
-transfers_take(Transfers *all, const Fellow *from, const Memo *memo)
+transfers_take(Transfers *all, const SegmentPeer *from, const SegmentMessage *msg)
 {
-	if (memo->kind == MEMO_PULL)
-		take_pull(all, from->process, memo);
-	else if (memo->kind == MEMO_KEEP)
-		take_keep(all, from->process, memo);
+	if (msg->kind == SEGMENT_PULL)
+		take_pull(all, from->process, msg);
+	else if (msg->kind == SEGMENT_KEEP)
+		take_keep(all, from->process, msg);
 }
 
 void
 transfers_answer(Transfers *all, uint64_t ticket, VmqSegmentResult result, GBytes *bytes,
                  const char *why)
 {
-	for (const GList *link = all->loans.head; link != NULL; link = link->next) {
-		if (((const Loan *) link->data)->ticket == ticket) {
+	for (const GList *link = all->uploads.head; link != NULL; link = link->next) {
+		if (((const Upload *) link->data)->ticket == ticket) {
 			on_loaded(all, link->data, result, bytes, why);
 			return;
 		}
@@ -313,12 +316,13 @@ transfers_run(Transfers *all)
 		if (fetch->state == FETCH_PULLS)
 			pull_file(all, fetch);
 	}
-	for (const GList *link = all->loans.head; link != NULL;) {
-		Loan *loan = link->data;
+	for (const GList *link = all->uploads.head; link != NULL;) {
+		Upload *upload = link->data;
 
 		link = link->next;
-		if (loan->bytes != NULL && all->census->now_ms - loan->asked_ms >= 4 * MEMO_REPEAT_MS)
-			end_loan(all, loan);
+		if (upload->bytes != NULL &&
+		    all->census->now_ms - upload->asked_ms >= 4 * SEGMENT_REPEAT_MS)
+			end_upload(all, upload);
 	}
 }
 
@@ -332,8 +336,8 @@ transfers_init(Transfers *all, Census *census)
 void
 transfers_clear(Transfers *all)
 {
-	while (all->loans.length > 0)
-		end_loan(all, g_queue_peek_head(&all->loans));
+	while (all->uploads.length > 0)
+		end_upload(all, g_queue_peek_head(&all->uploads));
 	while (all->fetches.length > 0)
 		free_fetch(all, g_queue_peek_head(&all->fetches));
 	g_hash_table_unref(all->offers);

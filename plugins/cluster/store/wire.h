@@ -15,8 +15,8 @@ typedef enum {
 	WIRE_VOTE,      /* store/builtin.h */
 	WIRE_PART,      /* replication/stream.h */
 	WIRE_RECEIPT,
-	WIRE_RECALL, /* failover/recall.h */
-	WIRE_SEGMENT, /* segments/memo.h */
+	WIRE_RECALL,  /* failover/recall.h */
+	WIRE_SEGMENT, /* segments/message.h */
 } WireType;
 
 #define WIRE_CHECKSUM_BYTES 8

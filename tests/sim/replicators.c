@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* depots.c - a simulated cluster of depots */
-#include "depots.h"
+/* replicators.c - a simulated cluster of replicators */
+#include "replicators.h"
 
-#include "segments/memo.h"
+#include "segments/message.h"
 
 #define EACH_NODE(node) for (Node * (node) = world.nodes; (node) < world.nodes + N_NODES; (node)++)
 
@@ -53,9 +53,9 @@ file_of(unsigned segment)
 static Node *
 find_process(uint64_t process)
 {
-	EACH_NODE (node)
-		if (node->depot != NULL && node->process == process)
-			return node;
+	EACH_NODE(node)
+	if (node->repl != NULL && node->process == process)
+		return node;
 	return NULL;
 }
 
@@ -71,9 +71,9 @@ world_count_copies(unsigned segment)
 {
 	unsigned n = 0;
 
-	EACH_NODE (node)
-		n += node->shelf[segment] == COPY_GOOD && (map_find_disk(world.map, node->disk) != NULL ||
-		                                           map_is_lost(world.map, node->disk));
+	EACH_NODE(node)
+	n += node->shelf[segment] == COPY_GOOD &&
+	     (map_find_disk(world.map, node->disk) != NULL || map_is_lost(world.map, node->disk));
 	return n;
 }
 
@@ -117,7 +117,7 @@ on_find(void *data, const MapMember *member, bool *is_stopping)
 {
 	const Node *other = &world.nodes[member->disk - 1];
 
-	if (other->depot == NULL || !reaches(data, other))
+	if (other->repl == NULL || !reaches(data, other))
 		return 0;
 	*is_stopping = other->is_stopping;
 	return other->process;
@@ -195,13 +195,13 @@ on_late(G_GNUC_UNUSED void *data, const char *node)
 	world.n_late++;
 }
 
-static const DepotOps ops = {on_send,        on_find,      on_load,    on_store,    on_remove,
-                             on_sync,        on_wake,      on_damaged, on_repaired, get_size,
-                             has_spare_room, is_disk_slow, on_late};
+static const ReplicatorOps ops = {on_send,        on_find,      on_load,    on_store,    on_remove,
+                                  on_sync,        on_wake,      on_damaged, on_repaired, get_size,
+                                  has_spare_room, is_disk_slow, on_late};
 
 /* ---- journals ---- */
 
-/* The depot hears late of names that arrive, as they do so on other threads. */
+/* The replicator hears late of names that arrive, as they do so on other threads. */
 static void
 tell_uses(Node *node)
 {
@@ -210,7 +210,7 @@ tell_uses(Node *node)
 
 		if (world.segments[i].journal == node->journal && !node->uses[i]) {
 			node->uses[i] = true;
-			depot_use(node->depot, &name);
+			replicator_use(node->repl, &name);
 		}
 	}
 }
@@ -237,7 +237,7 @@ rename_journal(unsigned segment, Node *writer, uint64_t next)
 	if (!is_own)
 		return;
 	writer->uses[segment] = false;
-	depot_unuse(writer->depot, &name, one->is_private);
+	replicator_unuse(writer->repl, &name, one->is_private);
 }
 
 void
@@ -303,7 +303,7 @@ node_seal(Node *node)
 	world.segments[segment] = (Segment){node->journal, .is_private = true};
 	tell_uses(node);
 	world.n_open++;
-	depot_put(node->depot, &name, file, on_put, &world.segments[segment]);
+	replicator_put(node->repl, &name, file, on_put, &world.segments[segment]);
 }
 
 static void
@@ -329,7 +329,7 @@ segment_read(unsigned segment)
 	if (node == NULL || node->journal != one->journal || !one->is_put)
 		return;
 	world.n_open++;
-	depot_read(node->depot, &name, 0, on_read, one);
+	replicator_read(node->repl, &name, 0, on_read, one);
 }
 
 /* ---- the map ---- */
@@ -383,7 +383,8 @@ enter(Node *node)
 	member->process = member->segments_process = node->process;
 	member->has_disk = member->has_segments = true;
 	for (unsigned i = 0; i < map->n_journals; i++)
-		if (map->journals[i].writer_disk == node->disk && map->journals[i].state == MAP_ACTIVE)
+		if (map->journals[i].writer_disk == node->disk &&
+		    map->journals[i].state == MAP_ACTIVE)
 			own = &map->journals[i];
 	if (own == NULL)
 		own = map_add_journal(map, ++last_id, name);
@@ -455,7 +456,8 @@ plan(Node *node)
 
 		if ((is_self ? !node->is_stopping : reaches(node, find_process(member->process))) ||
 		    writes(member->disk) ||
-		    (world.broken != BREAK_PASSING_ON && depot_needs_member(node->depot, member)))
+		    (world.broken != BREAK_PASSING_ON &&
+		     replicator_needs_member(node->repl, member)))
 			continue;
 		remove_member(member->disk);
 		if (is_self)
@@ -475,10 +477,10 @@ plan(Node *node)
 void
 node_start(Node *node)
 {
-	if (node->depot != NULL)
+	if (node->repl != NULL)
 		return;
 	node->process = ++last_id;
-	node->depot = depot_new(node->process, 2, &ops, node);
+	node->repl = replicator_new(node->process, 2, &ops, node);
 	node->is_stopping = false;
 	memset(node->uses, 0, sizeof(node->uses));
 	enter(node);
@@ -486,28 +488,28 @@ node_start(Node *node)
 		VmqSegmentName name = name_of(i);
 
 		if (node->shelf[i] != COPY_NONE)
-			depot_add_copy(node->depot, &name);
+			replicator_add_copy(node->repl, &name);
 	}
 	tell_uses(node);
-	depot_start(node->depot);
-	depot_look(node->depot, node->map, node->disk, world.now_ms);
+	replicator_start(node->repl);
+	replicator_look(node->repl, node->map, node->disk, world.now_ms);
 }
 
 void
 node_crash(Node *node)
 {
-	g_clear_pointer(&node->depot, depot_free);
+	g_clear_pointer(&node->repl, replicator_free);
 	node->journal = 0;
 }
 
 void
 node_scrub(const Node *node)
 {
-	for (unsigned i = 0; node->depot != NULL && i < world.n_segments; i++) {
+	for (unsigned i = 0; node->repl != NULL && i < world.n_segments; i++) {
 		VmqSegmentName name = name_of(i);
 
 		if (node->shelf[i] == COPY_DAMAGED)
-			depot_note_scrub(node->depot, &name, VMQ_SEGMENT_DAMAGED, "it is cut");
+			replicator_note_scrub(node->repl, &name, VMQ_SEGMENT_DAMAGED, "it is cut");
 	}
 }
 
@@ -526,8 +528,8 @@ tick(Node *node)
 	}
 	if (!world.is_rough || world_draw(20) == 0)
 		tell_uses(node);
-	depot_look(node->depot, node->map, node->disk, world.now_ms);
-	depot_run(node->depot, world.now_ms);
+	replicator_look(node->repl, node->map, node->disk, world.now_ms);
+	replicator_run(node->repl, world.now_ms);
 	if (node->map == world.map)
 		plan(node);
 }
@@ -535,28 +537,29 @@ tick(Node *node)
 static void
 receive(Node *node, uint64_t process, GBytes *message)
 {
-	const Node *from = find_process(process);
-	GBytes    **first = &node->watched[from != NULL ? from - world.nodes : 0];
-	Memo        memo;
+	const Node    *from = find_process(process);
+	GBytes       **first = &node->watched[from != NULL ? from - world.nodes : 0];
+	SegmentMessage msg;
 
-	expect(memo_unpack(wire_view(message), &memo), "a message is malformed");
-	if (world.is_old && memo.kind == MEMO_KEEP)
-		memo.size = memo.offset = 0;
+	expect(segment_message_unpack(wire_view(message), &msg), "a message is malformed");
+	if (world.is_old && msg.kind == SEGMENT_KEEP)
+		msg.size = msg.offset = 0;
 	if (world.broken == BREAK_VERSIONS)
-		memo.version = node->map->version;
-	if (world.broken == BREAK_SECOND_ROUND && memo.kind == MEMO_WATCH) {
+		msg.version = node->map->version;
+	if (world.broken == BREAK_SECOND_ROUND && msg.kind == SEGMENT_WATCH) {
 		g_bytes_unref(*first);
-		*first = g_bytes_new(memo.bytes.data, memo.bytes.size);
-	} else if (world.broken == BREAK_SECOND_ROUND && memo.kind == MEMO_REPORT) {
+		*first = g_bytes_new(msg.bytes.data, msg.bytes.size);
+	} else if (world.broken == BREAK_SECOND_ROUND && msg.kind == SEGMENT_REPORT) {
 		post((Event){EVENT_MESSAGE, process, node->process,
-		             .bytes = memo_pack(&(Memo){MEMO_UNUSED, memo.id, node->map->version,
-		                                        .bytes = wire_view(*first)})});
+		             .bytes = segment_message_pack(
+				     &(SegmentMessage){SEGMENT_UNUSED, msg.id, node->map->version,
+		                                       .bytes = wire_view(*first)})});
 		return;
 	}
 
-	g_autoptr(GBytes) changed = memo_pack(&memo);
+	g_autoptr(GBytes) changed = segment_message_pack(&msg);
 
-	depot_receive(node->depot, process, wire_view(changed));
+	replicator_receive(node->repl, process, wire_view(changed));
 }
 
 static void
@@ -582,17 +585,18 @@ happen(Node *node, const Event *event)
 	} else if (world.broken != BREAK_SYNC) {
 		tell_uses(node);
 	}
-	depot_answer(node->depot, event->number, result, file,
-	             result != VMQ_SEGMENT_OK ? "the shelf says no" : NULL);
+	replicator_answer(node->repl, event->number, result, file,
+	                  result != VMQ_SEGMENT_OK ? "the shelf says no" : NULL);
 }
 
 void
 world_run(int64_t for_ms)
 {
-	for (int64_t end_ms = world.now_ms + for_ms; world.now_ms < end_ms; world.now_ms += STEP_MS) {
-		EACH_NODE (node)
-			if (node->depot != NULL)
-				tick(node);
+	for (int64_t end_ms = world.now_ms + for_ms; world.now_ms < end_ms;
+	     world.now_ms += STEP_MS) {
+		EACH_NODE(node)
+		if (node->repl != NULL)
+			tick(node);
 		for (guint i = 0; i < events->len;) {
 			Event event = g_array_index(events, Event, i);
 			Node *node = find_process(event.process);
@@ -606,7 +610,7 @@ world_run(int64_t for_ms)
 				happen(node, &event);
 			while (node != NULL && node->is_awake) {
 				node->is_awake = false;
-				depot_run(node->depot, world.now_ms);
+				replicator_run(node->repl, world.now_ms);
 			}
 			g_bytes_unref(event.bytes);
 		}
@@ -630,9 +634,10 @@ world_begin(unsigned seed, unsigned n_nodes)
 void
 world_end(void)
 {
-	EACH_NODE (node)
-		node_crash(node);
-	EACH_NODE (node) {
+	EACH_NODE(node)
+	node_crash(node);
+	EACH_NODE(node)
+	{
 		map_unref(node->map);
 		for (unsigned i = 0; i < N_NODES; i++)
 			g_bytes_unref(node->watched[i]);

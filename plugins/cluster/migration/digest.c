@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* likeness.c - recognises a large message that another node has, too */
-#include "migration/likeness.h"
+/* digest.c - recognises a large message that another node has, too */
+#include "migration/digest.h"
 
 #include <openssl/evp.h>
 #include <string.h>
@@ -15,10 +15,10 @@
 /* Intervals are rounded up at each hop. */
 #define EXPIRY_SLACK_S 2
 
-G_STATIC_ASSERT(sizeof(Likeness) == 68);
+G_STATIC_ASSERT(sizeof(MsgDigest) == 68);
 
 static void
-digest(const VmqMsg *msg, bool is_whole, uint8_t *out)
+hash(const VmqMsg *msg, bool is_whole, uint8_t *out)
 {
 	EVP_MD_CTX *context = EVP_MD_CTX_new();
 	VmqBytes    payload = vmq_msg_get_payload(msg);
@@ -41,24 +41,24 @@ digest(const VmqMsg *msg, bool is_whole, uint8_t *out)
 	EVP_MD_CTX_free(context);
 }
 
-Likeness
-likeness_of(const VmqMsg *msg)
+MsgDigest
+digest_of(const VmqMsg *msg)
 {
-	Likeness likeness = {.size_le = GUINT32_TO_LE((uint32_t) vmq_msg_get_payload(msg).size)};
+	MsgDigest digest = {.size_le = GUINT32_TO_LE((uint32_t) vmq_msg_get_payload(msg).size)};
 
-	digest(msg, false, likeness.ends);
-	digest(msg, true, likeness.whole);
-	return likeness;
+	hash(msg, false, digest.ends);
+	hash(msg, true, digest.whole);
+	return digest;
 }
 
 VmqMsg *
-likeness_find(VmqBytes likeness, uint32_t expiry_s)
+digest_find(VmqBytes digest, uint32_t expiry_s)
 {
-	Likeness wanted, found;
+	MsgDigest wanted, found;
 
-	if (likeness.size != sizeof(wanted))
+	if (digest.size != sizeof(wanted))
 		return NULL;
-	memcpy(&wanted, likeness.data, sizeof(wanted));
+	memcpy(&wanted, digest.data, sizeof(wanted));
 
 	g_autoptr(GPtrArray) all = vmq_loan_find_by_size(GUINT32_FROM_LE(wanted.size_le));
 
@@ -66,12 +66,12 @@ likeness_find(VmqBytes likeness, uint32_t expiry_s)
 		VmqMsg *msg = all->pdata[i];
 		int64_t later_s = (int64_t) vmq_msg_get_expiry_s(msg) - expiry_s;
 
-		digest(msg, false, found.ends);
+		hash(msg, false, found.ends);
 		if (memcmp(found.ends, wanted.ends, sizeof(found.ends)) != 0 ||
 		    ABS(later_s) > EXPIRY_SLACK_S)
 			continue;
 		n_read++;
-		digest(msg, true, found.whole);
+		hash(msg, true, found.whole);
 		if (memcmp(found.whole, wanted.whole, sizeof(found.whole)) == 0)
 			return vmq_msg_ref(msg);
 	}

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * depots.h - a simulated cluster of depots (segments/depot.h)
+ * replicators.h - a simulated cluster of replicators (segments/replicator.h)
  *
  * Messages are lost, late and repeated. The map is chosen in one place, and nodes learn it late. A journal is
  * a set of names. After each step the simulator checks the promises, and notes the first that is broken.
  */
 #pragma once
 
-#include "segments/depot.h"
+#include "segments/replicator.h"
 
 #define N_NODES    5
 #define N_SEGMENTS 48
@@ -26,19 +26,19 @@ typedef enum {
 typedef enum { COPY_NONE, COPY_GOOD, COPY_DAMAGED } Copy;
 
 typedef struct {
-	Depot   *depot; /* NULL: it is down */
-	uint64_t disk, process;
-	uint64_t journal; /* 0: it has none yet */
-	Map     *map;
-	Copy     shelf[N_SEGMENTS];
-	bool     uses[N_SEGMENTS]; /* as its depot was told */
-	bool     is_stopping, is_full, is_nearly_full, is_awake;
+	Replicator *repl; /* NULL: it is down */
+	uint64_t    disk, process;
+	uint64_t    journal; /* 0: it has none yet */
+	Map        *map;
+	Copy        shelf[N_SEGMENTS];
+	bool        uses[N_SEGMENTS]; /* as its replicator was told */
+	bool        is_stopping, is_full, is_nearly_full, is_awake;
 	int64_t     store_ms; /* how long its disk takes for a file */
 	bool        says_slow;
 	const char *zone;             /* from its next start on; NULL: its name */
-	unsigned cut;              /* a bit for each node that it does not reach */
-	int64_t  learns_ms;        /* no new map before */
-	GBytes  *watched[N_NODES]; /* see BREAK_SECOND_ROUND */
+	unsigned    cut;              /* a bit for each node that it does not reach */
+	int64_t     learns_ms;        /* no new map before */
+	GBytes     *watched[N_NODES]; /* see BREAK_SECOND_ROUND */
 } Node;
 
 typedef struct {
