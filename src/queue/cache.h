@@ -1,42 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cache.h - the memory of queues that can go to disk: its budget, and which queue goes next
+ * cache.h - the memory budget of queues, and the choice of the queue that goes to disk next
  *
- * The *weight* of a queue is the memory that sealing it would free, with its share of the messages that others
- * wait for, too. The budget is limits.queue_memory. The weight that is due for the disk is the *backlog*, by
- * which publishers are throttled (<internal/sealing.h>).
+ * To *seal* a queue is to move its messages from memory into a file. The *weight* of a queue is the
+ * memory that this would free; a message in several queues is divided among them. The *budget* for
+ * all weights is limits.queue_memory. A queue is *due* if it should be sealed now. The *backlog* is
+ * the weight that is due or being written. Publishers are throttled when it is too large
+ * (<internal/sealing.h>).
  *
- * Threads: the worker of the entry. Other workers see its changes after cache_publish().
+ * Threads: the queue's worker thread. Other threads see its changes after cache_publish().
  */
 #pragma once
 
 #include <vibemq/types.h>
 
 typedef enum {
-	CACHE_NONE,  /* it cannot be sealed, or is too short */
-	CACHE_LONG,  /* it is due at once */
-	CACHE_SHORT, /* the heaviest are due above half of the budget */
-	CACHE_SHARED, /* likewise, above another half: sealing one frees little until the others follow */
-	CACHE_WRITING, /* it is being sealed, or waits for the seal of another queue */
+	CACHE_NONE, /* The queue cannot be sealed, or is too short for that. */
+	CACHE_LONG, /* The queue is so long that it is due whatever the budget is. */
+
+	/* The queue is short. When such queues exceed half of the budget, the heaviest are due. */
+	CACHE_SHORT,
+
+	/*
+	 * The queue mostly has messages that others have, too, so sealing it alone frees little.
+	 * Such queues are due only when they exceed half of the budget by themselves.
+	 */
+	CACHE_SHARED,
+
+	CACHE_WRITING, /* The queue is being sealed, or waits for a file that another one writes. */
 	N_CACHE_KINDS,
 } CacheKind;
 
-/* It begins with all fields 0, and must end as CACHE_NONE. */
+/* A CacheEntry stands for one queue. It starts zeroed, and must be CACHE_NONE when freed. */
 typedef struct {
 	GList     link;
 	CacheKind kind;
 	uint64_t  weight;
 } CacheEntry;
 
-void        cache_set(CacheEntry *entry, CacheKind kind, uint64_t weight);
-CacheEntry *cache_find_due(void); /* NULL: none of this worker */
-CacheEntry *cache_find_next(const CacheEntry *entry);     /* of its kind, from the heaviest down */
-bool        cache_is_in_backlog(const CacheEntry *entry); /* its growth adds to that */
+void cache_set(CacheEntry *entry, CacheKind kind, uint64_t weight);
+
+/* Returns the entry that this thread should seal next, or NULL if none is due. */
+CacheEntry *cache_find_due(void);
+
+/* Returns the next entry of the same kind, roughly from heavy to light, or NULL after the last. */
+CacheEntry *cache_find_next(const CacheEntry *entry);
+
+/* Returns whether more messages for this queue would increase the backlog. */
+bool cache_is_in_backlog(const CacheEntry *entry);
 
 typedef enum {
 	CACHE_DRAINS,
-	CACHE_SUSPENDED, /* the node seals nothing now, so nobody waits for that */
-	CACHE_FAILED,    /* likewise, and the budget is a quota */
+	CACHE_SUSPENDED, /* Sealing is paused, so there is no backlog, and no publisher waits. */
+
+	/* Writing has failed. No publisher waits, and queues lose messages beyond the budget. */
+	CACHE_FAILED,
 } CacheFlow;
 
 void cache_publish(CacheFlow flow);
@@ -44,8 +62,14 @@ void cache_note_freed(uint64_t weight);
 
 /* ---- for the whole node ---- */
 
-uint64_t cache_get_bytes(void);     /* the sum of the weights */
-uint64_t cache_get_threshold(void); /* of the backlog */
-bool     cache_has_backlog(void);
-bool     cache_has_failed(void);
-bool     cache_overflows(void); /* its budget */
+/* Returns the sum of the weights of all queues. */
+uint64_t cache_get_bytes(void);
+
+/* Returns the size of the backlog from which publishers are throttled. */
+uint64_t cache_get_threshold(void);
+
+bool cache_has_backlog(void);
+bool cache_has_failed(void);
+
+/* Returns whether the weights of all queues together exceed the budget. */
+bool cache_overflows(void);

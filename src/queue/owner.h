@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * owner.h - what a queue needs from the session in which it is embedded
+ * owner.h - what a queue needs from its *owner*, the session in which it is embedded
  *
- * Threads: the worker of the owner. No callback may change the queue.
+ * A *delivery* is one message for one receiver. To *seal* a queue is to move deliveries from memory
+ * into a *segment*, an immutable file. The *journal* is the broker's write-ahead log of sessions
+ * and messages. In a cluster, a session can *move* to another node.
+ *
+ * Threads: the worker thread of the queue's owner. No callback may change the queue.
  */
 #pragma once
 
@@ -11,30 +15,44 @@
 
 #include <vibemq/metrics.h>
 
-/* A queue with less in memory is not sealed. */
+/* A queue with fewer bytes than this in memory is not sealed. */
 #define QUEUE_SEAL_LEAST_BYTES UINT64_C(4096)
 
 typedef struct QueueOps QueueOps;
 
-/* The owner sets `ops`, and must not move in memory. */
+/* The owner embeds a Queue, and sets `ops`. The address of the Queue must not change. */
 typedef struct {
-	struct QueueState *state; /* private to src/queue; NULL while the queue is empty */
-	const QueueOps    *ops;
+	/* This is private to src/queue, and NULL while the queue is empty. */
+	struct QueueState *state;
+
+	const QueueOps *ops;
 } Queue;
 
 typedef struct {
 	VmqAddr     addr;
 	const char *name;
-	uint32_t    group; /* the shared group whose queue this is; 0: it is a client's */
-	uint64_t   *unit;  /* is set to the journal's unit when the queue writes a record */
 
-	bool is_durable;   /* the journal has the queue */
-	bool may_seal;     /* the queue outlives connections, so it may have segments */
-	bool is_consumed;  /* somebody may be taking deliveries */
-	bool is_arriving;  /* from another node */
-	bool is_undecided; /* that move was interrupted by a restart, and has not gone on yet */
-	bool has_left;     /* for another node, which has the segments now */
-	bool never_moves;  /* so even a process that only passes segments on has to read these */
+	/* This is the number of the shared subscription group, or 0 for a client's queue. */
+	uint32_t group;
+
+	/*
+	 * After each write to the journal, the queue stores journal_unit() here: the number of the
+	 * batch of records. The owner can then wait until that batch is committed.
+	 */
+	uint64_t *unit;
+
+	bool is_durable;   /* The queue is recorded in the journal. */
+	bool may_seal;     /* The queue outlives connections, so it may have segments. */
+	bool is_consumed;  /* A client or a group may be taking deliveries at present. */
+	bool is_arriving;  /* The session is moving here from another node. */
+	bool is_undecided; /* A restart has interrupted the move, and it has not resumed yet. */
+	bool has_left;     /* The session has moved to another node, with its segments. */
+
+	/*
+	 * The queue cannot move to another node. So its segments are read even in the mode
+	 * VMQ_SEGMENTS_PASS, in which other queues only keep the names of theirs.
+	 */
+	bool never_moves;
 } QueueOwner;
 
 typedef struct {
@@ -45,25 +63,49 @@ typedef struct {
 #define DROP_EXPIRED ((DropReason){"it had expired", core.counters.dropped_expired})
 
 typedef struct {
-	DropReason    reason;
-	uint64_t      n;
-	uint64_t      place; /* of the first one; QUEUE_NOWHERE: see queue_refuse() */
-	const VmqMsg *msg;   /* NULL: there are several, or it was in a segment */
+	DropReason reason;
+	uint64_t   n;
+
+	/*
+	 * This is the position in the queue of the first lost delivery, or QUEUE_NOWHERE if it was
+	 * not queued.
+	 */
+	uint64_t place;
+
+	/* This is the lost message, or NULL if several were lost or it was in a segment. */
+	const VmqMsg *msg;
 } QueueLoss;
 
 #define QUEUE_NOWHERE UINT64_MAX
 
 struct QueueOps {
 	QueueOwner (*describe)(const Queue *queue);
-	Queue *(*find)(VmqAddr addr); /* when a read or a write ends; NULL: the owner has gone */
 
-	/* After a change of the segments, and after queue_drop(). Another delivery may be the next now. */
+	/*
+	 * Returns the queue of the owner at `addr`, or NULL if that is gone. Disk reads and writes
+	 * use it when they complete, as they may outlive the queue.
+	 */
+	Queue *(*find)(VmqAddr addr);
+
+	/*
+	 * Is called after the segments have changed, and after queue_drop(). The owner should try
+	 * to send again, as another delivery may be first now.
+	 */
 	void (*on_change)(Queue *queue);
-	void (*on_lost)(Queue *queue, const QueueLoss *loss); /* the counter has it already */
 
-	/* Applies the owner's subscriptions to a delivery of SEGMENTS_MERGED. False: none matches, and it is freed. */
+	/* Reports lost deliveries. The queue has added them to the reason's counter already. */
+	void (*on_lost)(Queue *queue, const QueueLoss *loss);
+
+	/*
+	 * Matches a delivery against the owner's subscriptions, and adjusts its QoS and
+	 * identifiers. It is called for segments that were merged in from another session. If no
+	 * subscription matches, it frees the delivery and returns false.
+	 */
 	bool (*fit)(Queue *queue, Delivery *delivery);
 
-	/* May replace the message, which other queues read from the same segment, with theirs. May be NULL. */
+	/*
+	 * Saves memory when several queues read one segment: it may replace the delivery's message
+	 * with an equal one that another queue has loaded. This callback may be NULL.
+	 */
 	void (*share)(Queue *queue, Delivery *delivery);
 };

@@ -1,20 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * queue.h - deliveries that wait for a client, or for a member of a shared group
+ * queue.h - deliveries that wait for a client, or for a member of a shared subscription group
  *
- *	taken <- front <- ahead <- segment, segment, ... <- tail <- added
+ * A *delivery* is one message for one receiver. The queue's *owner* is the session that contains
+ * it. The *journal* is the broker's write-ahead log of sessions and messages. A queue has four
+ * parts:
  *
- * The segments are files, and the other three parts are in memory (resident.h). When its memory is needed
- * (cache.h), the tail is *sealed* as one more segment. When the first segment is needed, its next block is read,
- * and is then *ahead* of the segments (unsealing.h). A *place* counts deliveries from 0, through all parts.
- * The *front* has jobs that members have returned, and deliveries that overtake while the journal is stalled.
+ *   taken <- front <- ahead <- segment, segment, ... <- tail <- added
  *
- * Each function here does all that has to follow its change: the journal's records, the totals, and sealing. Each
- * lost delivery is counted, and reported to the owner (owner.h), except those that the owner gives up: with
- * fit(), queue_end() or queue_free(). Limits are the owner's business.
+ * The *segments* are immutable files, and the other parts are in memory (resident.h). When memory
+ * is needed (cache.h), the tail is *sealed*: written as one more segment. When the first segment is
+ * needed, its next block is read into the part *ahead* (unsealing.h). The *front* has messages that
+ * members of a group have returned, and those that overtake others while the journal's disk is
+ * full. A *place* is the position of a delivery, counted from 0 through all parts.
  *
- * Owner:   one session.        Threads: its worker.
- * Memory:  a Delivery that is passed by value changes its owner. A pointer to one is valid until the next change.
+ * Each function that changes the queue also updates the journal and the node's totals, and starts
+ * sealing if that is due. Each lost delivery is counted and reported to the owner (owner.h), unless
+ * the owner discards it itself, with QueueOps.fit, queue_end() or queue_free(). The queue enforces
+ * no limits; the owner does.
+ *
+ * Threads: the worker thread of the queue's owner.
+ * Memory: passing a Delivery by value transfers its ownership. A pointer to one is valid until the
+ * queue changes.
  */
 #pragma once
 
@@ -30,74 +37,123 @@ queue_is_empty(const Queue *queue)
 }
 
 typedef struct {
-	uint64_t n, bytes; /* as delivery_bytes() */
+	uint64_t n, bytes; /* `bytes` is the sum of delivery_bytes() for the `n` deliveries. */
 } QueueSize;
 
 QueueSize queue_size(const Queue *queue);
 QueueSize queue_size_in_memory(const Queue *queue);
-uint32_t  queue_count_qos(const Queue *queue, uint8_t qos); /* in memory */
-bool      queue_has_qos0(const Queue *queue);               /* anywhere */
-bool      queue_has_segments(const Queue *queue);
-int64_t   queue_get_oldest_s(const Queue *queue); /* the age of its first delivery */
 
-/* Also of one in flight. `since_s` is when its session got it, as Delivery.queued_s. */
+/* Counts the deliveries with this QoS that are in memory. */
+uint32_t queue_count_qos(const Queue *queue, uint8_t qos);
+
+/* Returns whether the queue has a delivery with QoS 0, in memory or in a segment. */
+bool queue_has_qos0(const Queue *queue);
+
+bool queue_has_segments(const Queue *queue);
+
+/* Returns the age of the first delivery in seconds, or 0 if the queue is empty. */
+int64_t queue_get_oldest_s(const Queue *queue);
+
+/*
+ * Returns how many seconds a queued or in-flight delivery has waited. `since_s` is the time at
+ * which its session got it, as vmq_now_ms() / 1000, or 0 if that is unknown.
+ */
 int64_t delivery_get_age_s(const Delivery *delivery, uint32_t since_s);
 
 typedef struct {
-	QueueSize   all, merged; /* see SEGMENTS_MERGED */
-	uint64_t    first_bytes; /* of the oldest segment */
-	const char *obstacle;    /* why that cannot be read, for an operator; NULL: it can */
+	/* These are the sizes of all segments, and of those that were added as SEGMENTS_MERGED. */
+	QueueSize all, merged;
+
+	uint64_t first_bytes; /* This many bytes are left in the oldest segment. */
+
+	/* This tells an operator why the oldest segment cannot be read. It is normally NULL. */
+	const char *obstacle;
 } QueueSegments;
 
 QueueSegments queue_inspect_segments(const Queue *queue);
 
 /* A broadcast is a message that many queues wait for (sharing.h). */
-bool     delivery_is_broadcast(const Delivery *delivery);
-uint64_t queue_get_broadcast_bytes(const Queue *queue); /* in memory and in segments */
-uint32_t queue_count_small_files(const Queue *queue);   /* that no other queue has */
+bool delivery_is_broadcast(const Delivery *delivery);
 
-/* Renews the last two, in one step for each segment. Returns the queue's share of its broadcasts. */
+/* Estimates the bytes of the queue's broadcasts, in memory and in segments. */
+uint64_t queue_get_broadcast_bytes(const Queue *queue);
+
+/* Counts the queue's small segments that no other queue shares. These can use up the inodes. */
+uint32_t queue_count_small_files(const Queue *queue);
+
+/*
+ * Checks again which segments are shared, which updates the results of the two functions above.
+ * Returns the queue's share of its broadcasts' bytes, where each is divided among its queues. Adds
+ * the number of segments to `*n_steps`, the caller's measure of work.
+ */
 uint64_t queue_measure_broadcasts(Queue *queue, uint64_t *n_steps);
 
-const Delivery *queue_peek(const Queue *queue, uint64_t place); /* NULL: none, or in a segment */
-const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i); /* NULL behind the last */
+/* Returns the delivery at `place`, or NULL if there is none or it is in a segment. */
+const Delivery *queue_peek(const Queue *queue, uint64_t place);
+
+/* Returns delivery number `i` of those in memory, or NULL if there are not that many. */
+const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i);
 
 /* ---- adding and taking ---- */
 
 typedef enum {
-	QUEUE_BACK,     /* of the tail; with `is_ahead`, of that part */
-	QUEUE_RESTORED, /* the same during the start, when nothing can be sealed */
-	QUEUE_RETURNED, /* before all others but those that were returned earlier */
+	QUEUE_BACK, /* Appends to the tail, or to the part ahead if the delivery has `is_ahead`. */
+
+	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
+	QUEUE_RESTORED,
+
+	QUEUE_RETURNED, /* Appends to the front, so only deliveries returned earlier precede it. */
 } QueueEntrance;
 
 void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
-void
-queue_close_front(Queue *queue); /* what is returned from now on comes before all that it has */
-
-/* Begins to read the next block, if there are segments; on_change() follows. */
-void queue_fetch(Queue *queue);
-void queue_stop_fetching(Queue *queue); /* frees what was read ahead */
 
 /*
- * Takes the first delivery, which is in memory. The journal keeps it for the owner, who writes that it was sent,
- * or drops it. `is_unchecked` is set if the owner has to check its rights first: after a segment, or a recheck.
+ * Merges the front into the rest of the queue, so that deliveries that are returned from now on
+ * precede even those that were returned earlier.
+ */
+void queue_close_front(Queue *queue);
+
+/* Starts to read the next block, if there are segments. QueueOps.on_change reports its arrival. */
+void queue_fetch(Queue *queue);
+
+/* Stops reading segments, and frees the read-ahead buffer. */
+void queue_stop_fetching(Queue *queue);
+
+/*
+ * Takes the first delivery, which must be in memory. It stays in the journal until the owner
+ * records it as sent or dropped. Sets `*is_unchecked` if the owner must check the access rights
+ * before sending, which is so after a read from a segment, or after queue_recheck_all().
  */
 void queue_take(Queue *queue, Delivery *delivery, bool *is_unchecked);
-void queue_recheck_all(Queue *queue); /* the owner's rights may have changed */
 
-/* Takes a delivery in memory that goes elsewhere. The journal forgets it. */
+/* Marks all deliveries in memory as unchecked. Call it when access rights may have changed. */
+void queue_recheck_all(Queue *queue);
+
+/*
+ * Removes the delivery at `place`, which must be in memory, from the queue and the journal. This
+ * does not count as a loss, as the caller passes it on.
+ */
 Delivery queue_remove(Queue *queue, uint64_t place);
 
 /*
- * The same for all in memory that pass `test`, or all if that is NULL. `test` may change the marks of a delivery,
- * but not the queue. Afterwards `take` gets them in their order, and may change the queue but not end its owner.
+ * Removes, like queue_remove(), each delivery in memory for which `test` returns true, or all if
+ * `test` is NULL. `test` may change a delivery's flags, but not the queue. Afterwards `take` gets
+ * the removed deliveries in order. It may change the queue, but must not end the owner.
  */
 void queue_extract(Queue *queue, bool (*test)(void *data, Delivery *delivery),
                    void (*take)(void *data, Delivery delivery), void *data);
 
-/* Moves the deliveries with at most this QoS to the front. The queue must have deliveries, and no segments. */
+/*
+ * Moves the deliveries with at most this QoS to the front. The queue must have deliveries, and no
+ * segments.
+ */
 void queue_put_first(Queue *queue, uint8_t qos);
-void queue_set_passed(Queue *queue, uint32_t i, bool is_passed); /* as queue_peek_in_memory() */
+
+/*
+ * Sets `is_passed` of delivery number `i` in memory. The flag marks a retained message that a newer
+ * one has overtaken (session/successors.c).
+ */
+void queue_set_passed(Queue *queue, uint32_t i, bool is_passed);
 
 /* ---- losses ---- */
 
@@ -110,36 +166,67 @@ typedef enum {
 	QUEUE_EVERYTHING,
 } QueueVictim;
 
-/* Returns what is lost, which may be nothing. One delivery of a segment counts with the average of its bytes. */
+/*
+ * Drops what `victim` selects, and returns the size of the loss, which may be 0. A single delivery
+ * in a segment is not read, so it counts with the average size in that segment.
+ */
 QueueSize queue_drop(Queue *queue, QueueVictim victim, DropReason reason);
-void      queue_drop_at(Queue *queue, uint64_t place, DropReason reason);   /* in memory */
-void      queue_refuse(Queue *queue, Delivery delivery, DropReason reason); /* it is not queued */
+
+/* Drops the delivery at `place`, which must be in memory, and reports the loss. */
+void queue_drop_at(Queue *queue, uint64_t place, DropReason reason);
+
+/* Frees a delivery that is not in the queue, and reports it as a loss of this queue. */
+void queue_refuse(Queue *queue, Delivery delivery, DropReason reason);
 
 /* ---- segments ---- */
 
 bool queue_can_seal(const Queue *queue);
-bool queue_is_sealing(const Queue *queue); /* a segment is being written, or waits for that */
-void queue_seal_if_due(Queue *queue);      /* after the start, and when memory is needed */
+
+/* Returns whether a segment of this queue is being written, or is due to be written. */
+bool queue_is_sealing(const Queue *queue);
+
+/*
+ * Has the queue measured again, and sealed if it is due. Call it after the broker's start, and when
+ * memory is short.
+ */
+void queue_seal_if_due(Queue *queue);
 
 typedef enum {
-	SEGMENTS_RESTORED, /* this journal has them */
+	SEGMENTS_RESTORED, /* The segments come from this node's journal, at the start. */
 	SEGMENTS_MOVED,
-	SEGMENTS_MERGED, /* they have moved, and were made for another queue of the same name */
+
+	/*
+	 * The segments come from another session of the same name, which is merged into this one.
+	 * Their deliveries must pass QueueOps.fit when they are read.
+	 */
+	SEGMENTS_MERGED,
 } SegmentsOrigin;
 
-/* Appends those of a stored session, except the ones that the queue has. */
+/* Appends the segments of a stored session, except those that the queue has already. */
 void queue_add_segments(Queue *queue, const ImageSession *stored, SegmentsOrigin origin);
 
-/* ---- the owner's life ---- */
+/* ---- when the owner is stored, moves or ends ---- */
 
-void queue_write_segments(Queue *queue); /* it has become durable */
-void queue_write_all(Queue *queue);      /* again, for a compaction or a move */
+/* Records the queue's segments in the journal. Call it when the session becomes persistent. */
+void queue_write_segments(Queue *queue);
 
-/* Another node has the deliveries now. The names of the segments stay until queue_end(). */
+/* Writes the queue to the journal again, for a compaction or a move to another node. */
+void queue_write_all(Queue *queue);
+
+/*
+ * Discards the deliveries in memory after the session has moved to another node. The queue keeps
+ * its references to the segments until queue_end(), so that the files survive the move.
+ */
 void queue_leave(Queue *queue);
 
-/* Empties the queue, and releases its segments. The owner then writes the end of the session. */
+/*
+ * Empties the queue, and releases its segments. The owner must then record the end of the session
+ * in the journal.
+ */
 void queue_end(Queue *queue);
-void queue_free(Queue *queue); /* the journal and the segments stay as they are */
 
-void queues_stop_worker(void); /* all its queues have been freed */
+/* Frees the queue's memory. The journal and the segment files stay as they are. */
+void queue_free(Queue *queue);
+
+/* Frees the state that this thread's queues share. Call it after all of them have been freed. */
+void queues_stop_worker(void);

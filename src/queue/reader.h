@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * reader.h - reads the deliveries that a queue had at one moment, and leaves them there
+ * reader.h - iterates over a snapshot of a queue, without taking anything from the queue
  *
- * It keeps each segment until it has read it, so the queue may go on, move or end meanwhile.
+ * A *delivery* is one message for one receiver. A *segment* is an immutable file that holds a part
+ * of a long message queue. The reader holds a reference to each segment until it has read it, so
+ * the queue may change, move to another node or end meanwhile.
  *
- * Threads: the worker of the queue's owner; queue_reader_free() on any.
+ * Threads: the queue's worker thread; queue_reader_free() on any thread.
  */
 #pragma once
 
@@ -13,14 +15,19 @@
 typedef struct QueueReader QueueReader;
 
 typedef enum {
-	READ_FROM_MEMORY, /* after these two the caller clears the delivery */
+	READ_FROM_MEMORY, /* With either READ_FROM_* result, the caller must clear the delivery. */
 	READ_FROM_SEGMENT,
-	READ_WAITS, /* for a segment: ask again in a later turn */
+	READ_WAITS, /* A segment is being loaded. Call again in a later turn of the event loop. */
 	READ_ENDED,
 	READ_FAILED,
 } ReadResult;
 
-QueueReader *queue_reader_new(const Queue *queue, uint64_t most); /* of the first deliveries */
-ReadResult   queue_reader_next(QueueReader *reader, Delivery *delivery);
-const char  *queue_reader_get_failure(const QueueReader *reader); /* for an operator */
-void         queue_reader_free(QueueReader *reader);
+/* Takes a snapshot of the first `most` deliveries of the queue. */
+QueueReader *queue_reader_new(const Queue *queue, uint64_t most);
+
+ReadResult queue_reader_next(QueueReader *reader, Delivery *delivery);
+
+/* Returns the error message for an operator after READ_FAILED, or else NULL. */
+const char *queue_reader_get_failure(const QueueReader *reader);
+
+void queue_reader_free(QueueReader *reader);

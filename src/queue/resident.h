@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resident.h - the deliveries of a queue that are in memory: three rings, which queue.h draws
+ * resident.h - the deliveries of a queue that are in memory
  *
- * An index counts through all three. The first `n_unchecked` deliveries are those of queue_recheck_all(). If the
- * order changes while any is unchecked, all are.
+ * A *delivery* is one message for one receiver. They are in three ring buffers, in the order of
+ * sending (queue.h). PART_FRONT has deliveries that were put before all others, PART_AHEAD those
+ * that precede the queue's files on disk, and PART_TAIL the newest ones. An index counts through
+ * all three.
  *
- * Owner:   the queue. With all fields 0 it is empty, and an empty one has no memory.
+ * The access rights of the first `n_unchecked` deliveries must be checked again before they are
+ * sent. If the order changes while any delivery is unchecked, all become unchecked.
+ *
+ * Owner: the queue. A zeroed Resident is empty, and an empty one has no memory allocated.
  */
 #pragma once
 
@@ -13,11 +18,14 @@
 
 typedef enum { PART_FRONT, PART_AHEAD, PART_TAIL, N_PARTS } Part;
 
-/* Removals in the middle leave one gap, which follows them, so that a pass through the ring takes linear time. */
+/*
+ * A Ring is a ring buffer with one gap, as in a text editor's gap buffer. The gap moves to each
+ * removal in the middle, so that removing many items in one pass takes linear time.
+ */
 typedef struct {
-	Delivery *items; /* `room` of them, a power of two */
+	Delivery *items; /* The array has `room` slots, which is a power of two. */
 	uint32_t  head, n, room;
-	uint32_t  gap_at, gap; /* `gap` items before the index `gap_at` are unused */
+	uint32_t  gap_at, gap; /* There are `gap` unused slots before the index `gap_at`. */
 } Ring;
 
 typedef struct {
@@ -33,14 +41,23 @@ resident_count_before_tail(const Resident *resident)
 }
 
 Delivery *resident_at(const Resident *resident, uint32_t i);
-void      resident_push(Resident *resident, Part part, const Delivery *delivery); /* takes it */
-void      resident_remove(Resident *resident, uint32_t i, Delivery *delivery);
 
-/* Removes the first `most` that pass the test, which all do if it is NULL. Returns them as an array of Delivery. */
+/* Appends the delivery to one part, and takes over its reference to the message. */
+void resident_push(Resident *resident, Part part, const Delivery *delivery);
+
+void resident_remove(Resident *resident, uint32_t i, Delivery *delivery);
+
+/*
+ * Removes the first `most` deliveries for which `test` returns true, and returns them as an array
+ * of Delivery. If `test` is NULL, every delivery matches.
+ */
 GArray *resident_extract(Resident *resident, bool (*test)(void *data, Delivery *delivery),
                          void *data, uint32_t most);
 
 void resident_put_first(Resident *resident, uint8_t qos);
 
-/* Empties PART_FRONT into the beginnings of the other two, by `is_ahead`: the journal has only these two. */
+/*
+ * Moves each delivery of PART_FRONT to the start of PART_AHEAD if it has `is_ahead`, or else of
+ * PART_TAIL. These two are the only parts that the journal (the write-ahead log) can record.
+ */
 void resident_dissolve_front(Resident *resident);

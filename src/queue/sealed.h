@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sealed.h - the list of a queue's segments; each change is written into the journal
+ * sealed.h - the list of a queue's segments
  *
- * Threads: the worker of the owner.
+ * A *segment* is an immutable file that holds a part of a long message queue. Its compressed blocks
+ * contain *deliveries*, each of which is one message for one receiver. Several queues may share a
+ * file. Each change of the list is written to the *journal*, the broker's write-ahead log. The
+ * queue's *owner* is the session that contains it.
+ *
+ * Threads: the worker thread of the queue's owner.
  */
 #pragma once
 
@@ -13,41 +18,60 @@
 
 #include <vibemq/segment.h>
 
-/* One segment of a queue, without what has been taken from it. */
+/* A Segment describes the deliveries in one file that the queue has not consumed yet. */
 typedef struct {
 	VmqSegmentName name;
-	uint32_t       offset;    /* of the next block */
-	uint32_t       n_skipped; /* deliveries from there on that were taken or dropped */
-	uint32_t       n;
-	uint32_t own_id; /* the Subscription Identifier of all, or 0, plus 1; 0: as in the file */
-	uint64_t       bytes; /* as delivery_bytes() */
+	uint32_t       offset; /* The next block to read begins at this offset in the file. */
 
-	/* Like the times in the file, these are readings of the wall clock that sealed it. */
-	int64_t oldest_ms;  /* when the journal got its first message */
-	int64_t expires_ms; /* when all have expired; 0: never */
-	int64_t shift_ms;   /* makes them steady times of this process (journal/steady.h) */
+	/* This many deliveries from `offset` on are skipped, as when they were taken or dropped. */
+	uint32_t n_skipped;
+
+	uint32_t n;
+
+	/*
+	 * A shared file may contain another queue's Subscription Identifiers. If this is 0, those
+	 * in the file apply. Otherwise each delivery gets the identifier `own_id - 1`, where 0
+	 * means none.
+	 */
+	uint32_t own_id;
+
+	uint64_t bytes; /* This is the sum of delivery_bytes() for the `n` deliveries left. */
+
+	/* The next two times, like those in the file, are by the wall clock of its writer. */
+	int64_t oldest_ms;  /* The first message arrived at this time. */
+	int64_t expires_ms; /* All messages have expired at this time; 0 means never. */
+
+	/* Adding this converts those times to this process's clock (journal/steady.h). */
+	int64_t shift_ms;
 
 	bool has_qos0;
-	bool is_private; /* see VmqSegmentOps */
-	bool is_merged;  /* see SEGMENTS_MERGED */
 
-	/* These are in no record; sealed_measure() renews them. */
-	bool is_broadcast; /* other queues have the file, or their own copies of most of it */
-	bool is_shared;    /* other queues have the file */
+	/* No other node's journal has ever named the file, so it can be deleted right after use. */
+	bool is_private;
+
+	/*
+	 * The segment comes from another session of the same name, which was merged into this one.
+	 * Its deliveries are matched against the subscriptions again when they are read.
+	 */
+	bool is_merged;
+
+	/* The next two flags are not in the journal. sealed_measure() updates them. */
+	bool is_broadcast; /* Other queues have this file, or copies of most of its messages. */
+	bool is_shared;    /* Other queues have this file. */
 } Segment;
 
-/* Only sealed.c changes it. */
+/* This is the list of segments, with its totals. Only sealed.c changes it. */
 typedef struct Sealed {
 	QueueState *state;
-	GQueue      segments; /* the oldest first; never empty */
-	GHashTable *names;    /* a set of Segment.name */
+	GQueue      segments; /* The oldest Segment comes first. The list is never empty. */
+	GHashTable *names;    /* This is the set of the segments' names. */
 	uint64_t    n, bytes;
 	uint64_t    n_merged, merged_bytes;
 	uint64_t    broadcast_bytes;
-	uint32_t    n_with_qos0; /* segments */
-	uint32_t    n_small;     /* likewise: small ones that are not shared */
-	StuckQueue *stuck;       /* NULL: the first one can be read */
-	Timer       expiry;      /* of the first one */
+	uint32_t    n_with_qos0; /* This many segments contain messages with QoS 0. */
+	uint32_t    n_small;     /* This many segments are small and not shared. */
+	StuckQueue *stuck;       /* This is NULL unless reading the first segment has failed. */
+	Timer       expiry;      /* This timer drops the first segment when it has expired. */
 } Sealed;
 
 static inline const Segment *
@@ -58,29 +82,53 @@ sealed_get_first(const QueueState *state)
 
 Segment sealed_read_record(const ImageRecord *stored);
 
-/* Appends a copy, unless the queue has this name. `is_written`: the journal has it. */
+/*
+ * Appends a copy of `segment`, unless the queue has one of that name. Also records it in the
+ * journal, unless `is_written` says that it is there already.
+ */
 void sealed_add(QueueState *state, const Segment *segment, bool is_written);
 
-/* A delivery from block_next(). `group` is that of QueueOwner. */
+/*
+ * Builds a delivery from the two records that block_next() has read from the segment. `group` is
+ * the number of the shared subscription group that owns the queue, or 0.
+ */
 Delivery sealed_make_delivery(const Segment *segment, Record message, const Record *receiver,
                               uint32_t group);
 
 /* ---- for a queue that has segments ---- */
 
-/* This is what is left of the first segment. It ends if that is nothing. */
+/* Replaces the first segment with `rest`, its unread part. Releases it if nothing is left. */
 void sealed_advance(QueueState *state, const Segment *rest);
 
-/* Drops up to `most` deliveries of the first or the last segment unread. */
+/*
+ * Drops up to `most` deliveries without reading them, and reports the loss. They come from the
+ * start of the first segment if `is_oldest`, or else from the end of the last one.
+ */
 void sealed_drop(QueueState *state, bool is_oldest, uint32_t most, DropReason reason);
 
-/* Returns the queue's share of its `broadcast_bytes`, of which each file counts once for the node. */
+/*
+ * Updates `is_shared` and `is_broadcast` of each segment. Returns the queue's share of the
+ * broadcast segments: the bytes of each, divided by the number of queues that have its file.
+ */
 uint64_t sealed_measure(QueueState *state);
 
-/* Why the first segment cannot be read, or NULL. Returns whether that is news. */
+/*
+ * Records why the first segment cannot be read; NULL means that it can. Returns whether the reason
+ * has changed, so that the caller logs it only once.
+ */
 bool sealed_set_obstacle(QueueState *state, const char *why);
 
-/* For queue_write_segments(), queue_leave(), queue_end() and queue_free(). */
+/* Writes a journal record for each segment. */
 void sealed_write_all(const QueueState *state);
+
+/*
+ * Notes that the queue has moved to another node: its segments stop expiring here, and are no
+ * longer private.
+ */
 void sealed_leave(QueueState *state);
+
+/* Removes all segments, also from the journal, and releases their files. */
 void sealed_end(QueueState *state);
+
+/* Frees the list in memory. The journal and the files stay as they are. */
 void sealed_free(QueueState *state);

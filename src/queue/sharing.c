@@ -1,5 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sharing.c - lets many queues name one segment, so that a broadcast is on disk once */
+/*
+ * sharing.c - lets many queues share one segment, so that a broadcast is on disk only once
+ *
+ * A *broadcast* is a message that many queues wait for. Queues are *sealed* (written to segment
+ * files) in *pieces*, which are runs of deliveries. A file is *listed* while the table below
+ * records its messages. Another queue can then *join* it: refer to a range of it instead of writing
+ * a copy. A *filler* is a short piece of a queue's own messages before a run of broadcasts.
+ * sharing.h has the details.
+ */
 #include "queue/sharing.h"
 
 #include "base/hash.h"
@@ -10,54 +18,66 @@
 #include "segment/block.h"
 #include "segment/file.h"
 
-/* A run is worth a cut if the copies of all its queues would take so much. */
+/* A run of broadcasts gets its own piece if a copy for each queue would add up to this size. */
 #define WORTH_A_CUT_BYTES (UINT64_C(1) << 20)
 
 #define FILLER_BYTES (UINT64_C(16) << 10)
 
-/* Of the files that have a message, only the latest ones are tried. */
+/* A search for a file to join tries at most this many of the newest files with the message. */
 #define MAX_CANDIDATES 32
 
-/* The table has one row for so many bytes of cache_get_threshold(), and so takes an eighth of the budget. */
+/*
+ * The table may have one row for this many bytes of cache_get_threshold(). That limits it to about
+ * an eighth of the memory budget for queues.
+ */
 #define BYTES_PER_ROW 128
 
-/* One delivery in a listed file. */
+/* A Row describes one delivery in a listed file. */
 typedef struct Row {
-	uint64_t        name;          /* of its message; first, as the key of `rows` */
-	uint64_t        ids;           /* as digest_ids() */
-	struct Row     *older, *newer; /* with the same message */
+	/* This is the message's ID. It comes first, as it is the key of `table.rows`. */
+	uint64_t name;
+
+	uint64_t        ids; /* These are the Subscription Identifiers, from digest_ids(). */
+	struct Row     *older, *newer; /* These link the rows that have the same message. */
 	struct Listing *listing;
-	uint32_t        offset; /* of its block */
+	uint32_t        offset; /* The delivery's block begins at this offset in the file. */
 	uint8_t         qos;
 	bool            retain, ends_piece;
 } Row;
 
 typedef struct Listing {
-	GList        link; /* in `listings` */
+	GList        link; /* This is the entry in `table.listings`. */
 	struct File *file;
-	GPtrArray   *pieces; /* of arrays of Row, in the order of the file */
+	GPtrArray   *pieces; /* Each element is the array of Row for one piece, in file order. */
 	uint32_t     n_rows;
-	unsigned     n_queues; /* that waited for its first message; 1: it has fillers */
-	int64_t      shift_ms;
-	bool         is_safe;
+
+	/* This many queues waited for the file's first message. It is 1 for a file of fillers. */
+	unsigned n_queues;
+
+	int64_t shift_ms;
+	bool    is_safe;
 } Listing;
 
 typedef struct File {
-	VmqSegmentName name; /* first, as the key of `files` */
+	VmqSegmentName name; /* The name comes first, as it is the key of `table.files`. */
 	unsigned       n_holders;
-	Listing       *listing; /* NULL: it cannot be joined */
+	Listing       *listing; /* This is NULL if the file is not listed, and cannot be joined. */
 } File;
 
 /* The hash tables exist while there are files. */
 static struct {
 	Lock        lock;
 	GHashTable *files;
-	GHashTable *rows;     /* the newest of each message */
-	GQueue      listings; /* the oldest first */
+	GHashTable *rows;     /* This maps a message's ID to its newest Row. */
+	GQueue      listings; /* The oldest Listing comes first, and is evicted first. */
 	uint64_t    n_rows;
 } table = {.lock = LOCK_INIT};
 
-/* Sessions arrive one by one, so the first of them has only a loan beside it (session/loan.h). */
+/*
+ * An interned message, which is kept for sessions to share, counts as a broadcast even with few
+ * references. Sessions that move here from another node arrive one by one, so the first of them
+ * would otherwise not share its file with the rest (session/loan.h).
+ */
 unsigned
 sharing_count_queues(const VmqMsg *msg)
 {
@@ -66,7 +86,7 @@ sharing_count_queues(const VmqMsg *msg)
 	return refs >= SHARING_LEAST_REFS || msg->is_interned ? refs : 1;
 }
 
-/* ---- the table, with the lock ---- */
+/* ---- the table; the caller holds the lock ---- */
 
 static File *
 find_file(const VmqSegmentName *name)
@@ -152,9 +172,9 @@ list_file(File *file, unsigned n_queues, int64_t shift_ms)
 	g_queue_push_tail_link(&table.listings, &listing->link);
 }
 
-/* ---- a queue beside the table, with the lock ---- */
+/* ---- comparing a queue with the table; the caller holds the lock ---- */
 
-/* The index of the first sealable delivery from `i` on, or the number of all. */
+/* Returns the index of the first sealable delivery from `i` on, or else the end index. */
 static uint32_t
 skip(const Tail *tail, uint32_t i)
 {
@@ -163,7 +183,10 @@ skip(const Tail *tail, uint32_t i)
 	return i;
 }
 
-/* Up to one Subscription Identifier is itself, and several are a higher number. */
+/*
+ * Returns the Subscription Identifier, or 0 if there is none. For several, returns their hash with
+ * the top bit set.
+ */
 static uint64_t
 digest_ids(const Delivery *delivery)
 {
@@ -199,7 +222,10 @@ list_piece(Listing *listing, const Tail *tail, const Piece *piece)
 	g_ptr_array_add(listing->pieces, rows);
 }
 
-/* The references to a message get fewer while its queues join a file. */
+/*
+ * Estimates how many queues share a message. Each queue that joins a file drops its reference, so
+ * the count from when the file was listed is used if it is higher.
+ */
 static unsigned
 count_queues(const VmqMsg *msg)
 {
@@ -208,10 +234,10 @@ count_queues(const VmqMsg *msg)
 	return MAX(sharing_count_queues(msg), row != NULL ? row->listing->n_queues : 1);
 }
 
-/* The deliveries that a queue has in common with a file. */
+/* A Range is a run of deliveries that a queue has in common with a file. */
 typedef struct {
-	const Row *row; /* the first; NULL: there are none */
-	uint32_t   end; /* as in Piece */
+	const Row *row; /* This is the first matching row, or NULL if nothing matches. */
+	uint32_t   end; /* This is the index in the queue just after the run. */
 	uint32_t   own_id;
 	uint64_t   bytes;
 	bool       ends_piece;
@@ -238,7 +264,10 @@ compare(const Tail *tail, uint32_t i, const Row *row)
 	return range;
 }
 
-/* The longest one from `i` on, in a file that the queue does not have yet. */
+/*
+ * Returns the longest range that begins at index `i`, among the files that the queue does not refer
+ * to yet.
+ */
 static Range
 find_range(const Tail *tail, uint32_t i)
 {
@@ -265,8 +294,10 @@ is_worth_a_cut(uint64_t bytes, uint64_t bytes_of_all)
 }
 
 /*
- * Whether the broadcast at `i` should begin the next piece. Behind broadcasts it needs a file to join. If not,
- * `next` is set to the first index that may.
+ * Returns whether the current piece should end, so that the broadcast at `i` begins a new one. That
+ * takes a long enough run of broadcasts from `i` on. If the current piece has only broadcasts, too
+ * (`is_behind_broadcasts`), the run must also be in a file that can be joined. After false, `*next`
+ * is the next index that is worth testing.
  */
 static bool
 begins_piece(const Tail *tail, uint32_t i, bool is_behind_broadcasts, uint32_t *next)
@@ -324,7 +355,7 @@ plan_file(const Tail *tail, uint32_t first, uint64_t most_bytes)
 	return piece;
 }
 
-/* The deliveries of its block that come before a row. */
+/* Returns how many deliveries precede this row in its block. A reader has to skip them. */
 static uint32_t
 count_skipped(const Row *row)
 {
@@ -341,7 +372,10 @@ count_skipped(const Row *row)
 		}
 }
 
-/* A short range costs more than its copy, unless it is all that a piece has left. */
+/*
+ * Referring to a short range costs more than writing it again. So a range is joined only if it is
+ * long enough, or reaches the end of its piece in the file.
+ */
 static bool
 is_worth_joining(const Range *range)
 {
@@ -367,7 +401,10 @@ plan_join(uint32_t first, const Range *range)
 	                .own_id = range->own_id}};
 }
 
-/* Each job of a group has the group's name in its record, so no other queue could read the file. */
+/*
+ * Chooses a piece of a shared subscription group's queue. Such a file is never shared, because each
+ * of its records contains the group's name.
+ */
 static Piece
 plan_jobs(const Tail *tail, uint64_t most_bytes)
 {

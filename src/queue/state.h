@@ -1,18 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* state.h - the inside of a queue that is not empty; only src/queue includes this */
+/*
+ * state.h - the private state of a queue that is not empty; only src/queue includes this
+ *
+ * A long queue moves messages from memory into files, its *segments*. Writing them is called
+ * *sealing*, and reading them back *unsealing*. The queue's *owner* is the session that contains
+ * it.
+ */
 #pragma once
 
 #include "queue/owner.h"
 #include "queue/resident.h"
 
 typedef struct QueueState {
-	Queue            *queue;
-	Resident          resident;
-	struct Sealed    *sealed;    /* NULL: it has no segments */
-	struct Sealing   *sealing;   /* NULL: it has not been long */
-	struct Unsealing *unsealing; /* NULL: no segment is being read */
+	Queue         *queue;
+	Resident       resident;
+	struct Sealed *sealed; /* This is the list of segments, or NULL if there are none. */
 
-	/* The last step of a change that a timer or a read has caused. It frees an empty state. */
+	/* This is NULL until the queue has enough in memory to be sealed. */
+	struct Sealing *sealing;
+
+	struct Unsealing *unsealing; /* This is NULL unless a segment is being read. */
+
+	/*
+	 * Timers and read callbacks call this after they have changed the queue. It frees this
+	 * state if the queue is now empty, and notifies the owner.
+	 */
 	void (*finish_change)(Queue *queue);
 } QueueState;
 
@@ -22,7 +34,7 @@ state_get_owner(const QueueState *state)
 	return state->queue->ops->describe(state->queue);
 }
 
-/* NULL: the owner has gone, or its queue is empty. */
+/* Returns the queue state of the owner at `addr`, or NULL if it is gone or its queue is empty. */
 static inline QueueState *
 state_find(const QueueOps *ops, VmqAddr addr)
 {
@@ -31,7 +43,7 @@ state_find(const QueueOps *ops, VmqAddr addr)
 	return queue != NULL ? queue->state : NULL;
 }
 
-/* Every loss passes here. */
+/* Counts lost messages in their metric, and tells the owner. All losses are reported this way. */
 static inline void
 queue_report_loss(Queue *queue, QueueLoss loss)
 {

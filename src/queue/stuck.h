@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stuck.h - the queues of all workers whose next segment cannot be read, for the node's verdict
+ * stuck.h - lists the queues that cannot read their next file from disk, for the health check
  *
- * Threads: control has the list, and learns of a change a turn later.
+ * Threads: the control (main) thread owns the list. Worker threads send it their changes, so it
+ * sees them slightly later.
  */
 #pragma once
 
@@ -13,9 +14,15 @@ typedef struct {
 	char *name, *why;
 } StuckQueue;
 
-/* Both on the worker of the queue, which may read the texts in between. */
+/*
+ * These add a queue to the list, and remove and free its entry. The queue's worker thread calls
+ * both, and may read `name` and `why` until it removes the entry.
+ */
 StuckQueue *stuck_add(const char *name, const char *why);
 void        stuck_remove(StuckQueue *queue);
 
-/* The one that has been stuck for longest, or NULL, and how many there are. Control. */
+/*
+ * Returns the queue that has been stuck for longest, or NULL, and sets `n` to the number of stuck
+ * queues. Only the control thread may call it.
+ */
 const StuckQueue *stuck_find(unsigned *n);

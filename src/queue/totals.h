@@ -16,13 +16,16 @@
  */
 bool queue_is_total_exceeded(const Limits *limits, size_t bytes);
 
-/* The first two include what is in segments. */
+/* `n` and `bytes` count all queued messages, also on disk; `memory_bytes` only those in memory. */
 typedef struct {
 	uint64_t n, bytes, memory_bytes;
 } QueueTotals;
 
 QueueTotals queue_get_totals(void);
 
-/* For src/queue: a change in memory, and in segments. */
+/*
+ * Queues report each change of their size here: totals_add() for messages in memory, and
+ * totals_add_sealed() for those on disk. Only src/queue calls these.
+ */
 void totals_add(int64_t n, int64_t bytes);
 void totals_add_sealed(int64_t n, int64_t bytes);

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * block.h - the format of a segment
+ * block.h - the file format of a segment
  *
- * A segment is a sequence of blocks. Each can be checked and read alone. Numbers are big endian.
+ * A *segment* is an immutable file that holds a part of a long message queue. Each entry is a
+ * *delivery*: one message for one receiver. The file is a sequence of blocks, each of which can be
+ * checked and read alone. Numbers are big endian. A block is:
  *
- *	"VMQS", the version in one byte, the size of the frame in four, and a Zstandard frame
+ *   "VMQS", the version in one byte, the size of the frame in four, and a Zstandard frame
  *
  * The frame has a checksum and the size of its content, which is:
  *
- *	the name of the segment, the offset of the block in four bytes, 1 if it is the last block or
- *	else 0, and for each delivery a MESSAGE and a RECEIVER (journal/record.h)
+ *   the name of the segment, the offset of the block in four bytes, 1 if it is the last block or
+ *   else 0, and for each delivery a MESSAGE and a RECEIVER record (journal/record.h)
  *
- * Nothing in the records is local to a node: `session` and `message` are 1, and `time_ms` is a reading
- * of the wall clock.
+ * Any node must be able to read the records. So their node-local IDs, `session` and `message`, are
+ * always 1, and `time_ms` is a reading of the wall clock.
  *
  * Threads: any.
  */
@@ -23,8 +25,9 @@
 #include <vibemq/segment.h>
 
 /*
- * No checksum covers the version. So all blocks of a file have the same one, and later versions must be small
- * even numbers, which no flipped bit makes of a 1. Anything else is damage.
+ * No checksum covers the version byte, yet a reader must tell damage from a newer format. So future
+ * versions must be even numbers up to BLOCK_LAST_VERSION: no single flipped bit turns 1 into one of
+ * these. Any other value counts as damage, as do different versions within one file.
  */
 #define BLOCK_VERSION      1
 #define BLOCK_LAST_VERSION 14
@@ -36,25 +39,28 @@ typedef struct {
 } SegmentText;
 
 VmqSegmentName segment_name_new(void);
-SegmentText    segment_name_print(const VmqSegmentName *name); /* hexadecimal */
+
+/* Returns the name in hexadecimal. */
+SegmentText segment_name_print(const VmqSegmentName *name);
 
 typedef struct BlockWriter BlockWriter;
 
 /*
- * block_writer_add() returns the offset of the delivery's block. block_writer_finish() frees the writer, and
- * returns the file. It needs at least one delivery.
+ * A BlockWriter builds a segment in memory. block_writer_add() appends a delivery, and returns the
+ * offset of its block. block_writer_finish() frees the writer, and returns the content of the file.
+ * It needs at least one delivery.
  */
 BlockWriter *block_writer_new(const VmqSegmentName *name);
 uint32_t     block_writer_add(BlockWriter *writer, Record message, Record receiver);
 GBytes      *block_writer_finish(BlockWriter *writer);
 
-/* Sets `size` to that of the block which begins with these bytes, BLOCK_HEADER_SIZE or more. */
+/* Reads a block's size from its header. `start` must have at least BLOCK_HEADER_SIZE bytes. */
 VmqSegmentResult block_measure(VmqBytes start, size_t *size);
 
 typedef struct {
 	uint8_t *content;
-	VmqBytes rest; /* the deliveries that block_next() has not given yet */
-	size_t   size; /* in the file */
+	VmqBytes rest; /* These are the deliveries that block_next() has not returned yet. */
+	size_t   size; /* The block takes this many bytes in the file. */
 	bool     is_last;
 } Block;
 
@@ -63,5 +69,8 @@ VmqSegmentResult block_open(Block *block, const VmqSegmentName *name, uint64_t o
                             VmqBytes bytes);
 void             block_clear(Block *block);
 
-/* The records point into the block. False at its end; `rest` is not empty if it is malformed there. */
+/*
+ * Reads the next delivery; the records point into the block. Returns false if there is none. If
+ * `rest` is not empty then, the block is malformed.
+ */
 bool block_next(Block *block, Record *message, Record *receiver);

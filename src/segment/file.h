@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file.h - segments as files in a folder: NAME.seg, and NAME.new until it is whole and synced
+ * file.h - reads and writes segments as files in a folder
  *
- * A function that fails sets `why` to a text with the path, which the caller frees.
+ * A *segment* is an immutable file that holds a part of a long message queue. It consists of blocks
+ * with checksums (block.h). It is written as NAME.new, and renamed to NAME.seg when it is complete
+ * and synced.
+ *
+ * A function that fails sets `why` to an error message with the path, which the caller frees.
  *
  * Threads: any that may block.
  */
@@ -10,32 +14,39 @@
 
 #include <vibemq/segment.h>
 
-/* For hash tables whose keys begin with a VmqSegmentName. */
+/* These are the functions for a GHashTable whose keys begin with a VmqSegmentName. */
 guint    segment_name_hash(gconstpointer name);
 gboolean segment_name_equal(gconstpointer a, gconstpointer b);
 
-/* Whether `text` is what segment_name_print() gives, and then `suffix`. */
+/* Parses a hexadecimal segment name followed by `suffix`. Returns false for any other text. */
 bool segment_name_parse(const char *text, const char *suffix, VmqSegmentName *name);
 
 char *segment_file_path(const char *folder, const VmqSegmentName *name);
 
-/* A folder that does not exist is empty. `tidies`: files that were not finished are removed. */
+/*
+ * segment_file_list() calls `func` for each segment in the folder. A missing folder counts as
+ * empty. If `tidies` is set, unfinished files are removed.
+ */
 typedef void (*SegmentFileFunc)(const VmqSegmentName *name, uint64_t size, void *data);
 bool segment_file_list(const char *folder, bool tidies, SegmentFileFunc func, void *data,
                        GError **error);
 
-/* As vmq_shelf_put(), vmq_shelf_read() and vmq_shelf_get(). The first one creates the folder. */
+/* Checks, writes and syncs a whole segment. Creates the folder if it is missing. */
 VmqSegmentResult segment_file_write(const char *folder, const VmqSegmentName *name, GBytes *file,
                                     char **why);
+
+/* Reads and checks the block at `offset`, and further ones within VMQ_SEGMENT_READ_BYTES. */
 VmqSegmentResult segment_file_read(const char *folder, const VmqSegmentName *name, uint64_t offset,
                                    GBytes **blocks, char **why);
+
+/* Reads and checks a whole segment. */
 VmqSegmentResult segment_file_get(const char *folder, const VmqSegmentName *name, GBytes **file,
                                   char **why);
 
 /*
- * segment_file_write() in two steps, so that many files reach the disk together: their data is written in
- * parallel, and they share one commit of the file system and one sync of the folder. The caller sets `name`,
- * and passes each file that it has begun to segment_files_finish(), also after a failure.
+ * The next two functions split segment_file_write() into two steps, so that many files share one
+ * commit of the file system and one sync of the folder. The caller sets `name`, and passes each
+ * file that it has begun to segment_files_finish(), even after a failure.
  */
 typedef struct {
 	VmqSegmentName   name;

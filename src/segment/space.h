@@ -10,15 +10,20 @@
 
 typedef struct {
 	uint64_t all, free;
-	uint64_t n_inodes, n_free_inodes; /* 0 inodes: the file system has no such limit */
+	uint64_t n_inodes, n_free_inodes; /* `n_inodes` is 0 if inodes are unlimited. */
 } Space;
 
-Space space_measure(const char *path); /* all 0 if that fails */
+/* Measures the file system that contains `path`. On failure, all fields are 0. */
+Space space_measure(const char *path);
 
-/* How many more files segments may take, if `n_files` were removed. They leave some inodes to the journal. */
+/*
+ * Returns how many files the disk has inodes for, if `n_files` existing ones were removed first.
+ * This limits the files of long queues (segments), so it leaves a reserve for the journal.
+ */
 uint64_t space_count_files(const Space *space, uint64_t n_files);
 
-bool space_is_out_of_inodes(void); /* at the last measurement */
+/* Returns whether the last successful space_measure() found no free inode. */
+bool space_is_out_of_inodes(void);
 
 #define SPACE_INODES_REMEDY \
 	"remove other files, end abandoned sessions, or use a file system with more inodes"

@@ -10,7 +10,10 @@
 
 #define N_BUDGETS BUDGET_NONE
 
-/* What an eviction pass has found is valid for so long. The excess on the disk needs longer to amount to a segment. */
+/*
+ * What an eviction pass has found is valid for so long. The excess on the disk needs longer to
+ * amount to a segment.
+ */
 #define VALID_MS      2000
 #define DISK_VALID_MS 600000
 

@@ -2,13 +2,15 @@
 /*
  * budget.h - what all queues of a node share: memory, the disk, and the two limits with _total
  *
- * When a budget is used up, the largest queue pays. It takes no more messages. A smaller queue still does, which
- * is the *excess*. An *eviction pass* then visits each worker twice: it weighs the queues, and cuts the largest ones down to one
- * level. It cuts no more than the excess, and only as far as the queues together have grown. So a message that is soon
- * delivered costs nothing, and neither does a session that arrives or a limit that is lowered.
+ * When a budget is used up, the largest queue pays. It takes no more messages. A smaller queue
+ * still does, which is the *excess*. An *eviction pass* then visits each worker twice: it weighs
+ * the queues, and cuts the largest ones down to one level. It cuts no more than the excess, and
+ * only as far as the queues together have grown. So a message that is soon delivered costs nothing,
+ * and neither does a session that arrives or a limit that is lowered.
  *
- * On the disk, all broadcasts (queue/sharing.h) together compete like one queue, as only all their queues together
- * can free them. Inodes are a budget of their own, in which the queue with the most small segments is the largest.
+ * On the disk, all broadcasts (queue/sharing.h) together compete like one queue, as only all their
+ * queues together can free them. Inodes are a budget of their own, in which the queue with the most
+ * small segments is the largest.
  *
  * Threads: the worker of the session.
  */
