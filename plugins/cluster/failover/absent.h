@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * absent.h - new clients need not wait for a journal that cannot fail over
+ * absent.h - admits new clients while the sessions of a dead node cannot fail over
  *
- * With two nodes, or without `takeover`, the journal of a dead node waits for its return. If this node
- * has followed it to the end, its replica says which clients have a session there. Others are let in.
- * If the node is only cut off, a new client can get a session on both sides; these are merged.
+ * With two nodes, or without the option `takeover`, a dead node's *journal* (its write-ahead log of
+ * sessions) waits for that node's return. If this node has a complete replica of it, it reads from
+ * that which clients have a session there. Only those must wait, and all others may connect. If the
+ * other node is merely unreachable, a new client can get a session on both sides; these are merged
+ * later.
  *
- * Owner:   the member.        Threads: control.
- * Memory:  the identifiers of those clients, and the whole journal while they are looked for.
+ * Owner: the Member (member.h). Threads: the control (main) thread.
+ * Memory: the identifiers of those clients, and the whole journal while it is searched.
  */
 #pragma once
 
@@ -18,7 +20,12 @@
 typedef struct Absent Absent;
 
 Absent *absent_new(Cluster *cluster, Keeper *keeper, Agent *agent);
-void    absent_free(Absent *absent); /* accepts NULL; after the keeper */
 
-/* Now and then, when the directory is up to date. */
+/* Accepts NULL. Free the Keeper first, as a pending read of a replica would call back. */
+void absent_free(Absent *absent);
+
+/*
+ * Looks for such a journal, and starts to read its replica. Call it periodically, after
+ * roll_publish() has updated the list of journals.
+ */
 void absent_tend(Absent *absent);

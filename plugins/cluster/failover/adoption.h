@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * adoption.h - journals that stand-ins have written before there was a map
+ * adoption.h - takes over journals that were left by failovers before the cluster had a map
  *
- * They are in folders beside this node's own journal. When all nodes have a map, each one becomes a
- * replica here, enters the map as a journal that drains, and is then removed.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. A *stand-in* is a child process that
+ * loads a dead node's journal and hands its sessions to the live nodes. Before there was a map,
+ * stand-ins kept those journals in folders beside this node's own. When all nodes have a map, each
+ * such journal is *adopted*: it becomes a replica here, enters the map to have its sessions handed
+ * out, and its folder is removed.
  *
- * But the node of that name may start with an older state of the same journal, and clients would get messages
- * from both. So a node whose journal was written without a map first *recalls* a later one from the others,
- * and starts with that. If this fails, the journal is adopted after all, and the sessions are merged.
+ * The dead node may return with an older state of the same journal, and clients would then get
+ * messages from both. So a node whose journal was written without a map first *recalls* it: it asks
+ * the others for a later state, and starts with that. If this fails, the journal is adopted after
+ * all, and the sessions are merged.
  *
- * Owner:   the member.        Threads: control.
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -21,18 +26,23 @@
 
 typedef struct Adoption Adoption;
 
-/* Reads the folders, and blocks meanwhile. */
+/* Reads the journals in those folders. It blocks until that is done. */
 Adoption *adoption_new(Cluster *cluster, Keeper *keeper, Agent *agent, Contacts *contacts);
-void      adoption_free(Adoption *adoption); /* after the keeper; accepts NULL */
 
-/* This node's journal, which has this version, was written without a map. */
+/* Accepts NULL. Free the Keeper first, as a pending write of a replica would call back. */
+void adoption_free(Adoption *adoption);
+
+/* Starts the recall of this node's journal. `version` is that of the state on this node's disk. */
 void adoption_recall(Adoption *adoption, const Introductions *introductions, uint64_t version);
 
-/* Before own_journal_tend(). False while the answers to the recall are awaited: join_timeout at most. */
+/*
+ * Returns false while the broker's start must wait for the recall. It stops waiting after
+ * join_timeout without progress. Call own_journal_tend() only after true.
+ */
 bool adoption_lets_start(Adoption *adoption, OwnJournal *own);
 
-/* Ignores all messages but WIRE_RECALL. False: it is malformed. */
+/* Handles a WIRE_RECALL message, and ignores all others. Returns false if it is malformed. */
 bool adoption_receive(Adoption *adoption, uint64_t process, VmqBytes message);
 
-/* Now and then. `may_adopt`: no node is without a map. */
+/* Advances recalls and adoptions. Call it regularly; set `may_adopt` if all nodes have a map. */
 void adoption_tend(Adoption *adoption, bool may_adopt);

@@ -1,32 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent.h - a node's part in failover by agreement; the one interface to the engines below it
+ * agent.h - makes this node's decisions about membership, replication and failover
  *
- * A wrong guess about who is dead costs time, never data. Timeouts (roster.h) decide only when a node
- * tries something (plan.h). Whether it may is decided by the cluster map (store/map.h). For that:
+ * These terms are used throughout this folder:
  *
- *  - A node acts only on a map that is on its disk. So it is fenced before it reads a journal.
- *  - It writes a journal only while the map names its *process*, so a restart needs a new epoch. One
- *    case needs no store: the saved map lists only this disk, and no proposal to add a copy is open.
- *  - It opens a copy that it has found at its start only if no listed one reaches further: the folder
- *    may be an old one (agent_compare.c).
- *  - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
+ *   journal    a broker's write-ahead log of sessions and messages. One process, its *writer*,
+ *              appends to it, and streams it to *replicas* on other nodes.
+ *   unit       a group of journal records that is committed atomically
+ *   position   a count of the bytes that have been appended to a journal
+ *   map        the agreed list of the *members* (nodes) and the journals (store/map.h). The
+ *              *saved* map is the version that this node has on its disk.
+ *   store      where the map is changed, by compare-and-swap: etcd, Kubernetes, or the built-in
+ *              store, in which some members vote
+ *   listed     in a journal's in-sync set in the map. Only a listed copy may take over.
+ *   epoch      a number that rises with each change of a journal's entry in the map
+ *   active     said of a journal that takes new sessions. After a stop or a failover it
+ *              *drains*: it gives its sessions away. Then it *retires* from the map.
+ *   process    the random ID of one run of a node
+ *   disk       the random ID of a node's stored state, which survives restarts
+ *   heard      said of a node whose heartbeats arrive
+ *   segment    a file with a part of a long queue, which is replicated separately
+ *   host       the code that does the agent's I/O: member.c, or the simulator in tests/sim
  *
- * A node is *fit* while its disk answers and it reaches the members that serve. An unfit one is not
- * ready, changes no member or journal in the map, and is dead for the others.
+ * A wrong guess about who is dead costs time, never data. Timeouts (roster.h) decide only when a
+ * node proposes a change (plan.h); the map decides whether it may act. These rules ensure that:
  *
- * The *host* is whoever gives the agent links, a disk and journals: the plugin, or the simulator in
- * tests/sim, which is also an example. The host must keep these promises:
+ * - A node acts only on the saved map. So it rejects a journal's former writer, even after a
+ *   restart, before it reads that journal.
+ * - It writes a journal only while the map names its process, so a restart needs a new epoch. The
+ *   exception is a journal for which the saved map lists only this disk, while no proposal to add a
+ *   copy is open.
+ * - It opens a copy that it has found at its start only if no listed copy has more, since the
+ *   folder may be an old one (agent_compare.c).
+ * - It acknowledges only what all listed copies have (replication/writer.h and replica.h).
  *
- *  - `process` is new at each start. `disk` is new whenever the saved state or any copy is missing or
- *    damaged; the rest of that folder is then set aside. A listed disk without a copy says that
- *    nothing of that journal was ever acknowledged.
- *  - Whatever depends on a unit (acknowledgements to clients and nodes, deliveries with QoS 2, wills)
- *    waits until the unit is safe on this node *and* its position is released.
- *  - A message reaches only the process for which it is meant. It may be lost, late or repeated.
- *  - No function of AgentOps calls the agent, except for those that only ask (agent_get_*()).
+ * A node whose disk hangs, or which cannot reach the serving members, is not ready for clients,
+ * changes no member or journal in the map, and counts as dead for the others.
  *
- * Pure: time, randomness and bytes come from outside.        Threads: one.
+ * The host must keep these promises:
+ *
+ * - `process` is new at each start. `disk` is new whenever the saved state or any copy is missing
+ *   or damaged; the rest of that folder is then set aside. So if a listed disk has no copy, nothing
+ *   of that journal was ever acknowledged.
+ * - Whatever depends on a unit (acknowledgements to clients and nodes, deliveries with QoS 2,
+ *   wills) waits until the unit is committed here *and* AgentOps.release has passed its position.
+ * - A message reaches only the process for which it is meant. It may be lost, late or repeated.
+ * - No function of AgentOps calls the agent, except for agent_get_*().
+ *
+ * The agent gets time, randomness and all I/O from the host. Threads: one.
  */
 #pragma once
 
@@ -34,30 +55,36 @@
 #include "replication/replica.h"
 #include "store/store.h"
 
-#define AGENT_TICK_MS      100 /* the longest time between two calls of agent_tick() */
+#define AGENT_TICK_MS      100 /* The host must call agent_tick() at least this often. */
 #define AGENT_MAX_REPLICAS 3
 
 typedef struct Agent Agent;
 
 typedef enum {
-	AGENT_JOINING, /* it has no active journal: at the start, and after a failover of its own */
-	AGENT_SERVING, /* it writes one */
-	AGENT_STOPPING, /* for ack_timeout it listens who else stops */
-	AGENT_LEAVING,  /* it hands over its vote, its replicas and its sessions */
-	AGENT_STOPPED,  /* the process may end. If nobody could take over, it is still a member. */
+	AGENT_JOINING,  /* The node has no active journal: it starts, or was taken for dead. */
+	AGENT_SERVING,  /* The node writes an active journal. */
+	AGENT_STOPPING, /* The node waits up to ack_timeout to learn which others stop, too. */
+	AGENT_LEAVING,  /* The node hands its vote, its replicas and its sessions to others. */
+	AGENT_STOPPED,  /* The process may end. If nobody could take over, it remains a member. */
 } AgentPhase;
 
-/* Why acknowledgements wait, or clients are refused. */
+/* A *hold* is the reason why acknowledgements wait, or clients are refused. */
 typedef enum {
 	HOLD_NONE,
-	HOLD_FOUNDING,    /* it knows no cluster, and may not found one yet */
-	HOLD_NAME_IN_USE, /* another process of its name, or with its folder, still answers */
-	HOLD_DISK,        /* its state is not saved yet */
-	HOLD_REPLICA,     /* a listed copy is being compared, renewed or replaced */
-	HOLD_MAP,         /* the map has to change, and the store does not answer */
-	HOLD_FENCED, /* that has lasted for takeover_after: close persistent clients, without wills */
-	HOLD_CUT,    /* it has no journal, because it does not reach a member that others do */
-	HOLD_ISOLATED, /* it reaches the store, but not the members that serve (standing.h) */
+	HOLD_FOUNDING,    /* The node knows no cluster, and may not create one yet. */
+	HOLD_NAME_IN_USE, /* Another process with this node's name or folder may be alive. */
+	HOLD_DISK,        /* Saving the agent's state takes long. */
+	HOLD_REPLICA,     /* A listed copy is being compared, sent anew or replaced. */
+	HOLD_MAP,         /* The map has to change, and the store does not answer. */
+
+	/*
+	 * HOLD_MAP has lasted for takeover_after, so another node may have taken over. The host
+	 * must close the connections of persistent sessions, without publishing their wills.
+	 */
+	HOLD_FENCED,
+
+	HOLD_CUT, /* The node gets no journal, as it cannot reach a member that others reach. */
+	HOLD_ISOLATED, /* The node reaches the store, but not the serving members (standing.h). */
 	HOLD_DISK_HUNG,
 	HOLD_STOPPING,
 } AgentHold;
@@ -71,129 +98,193 @@ typedef enum { AGENT_ERROR_NAME, AGENT_ERROR_OTHER_NODE, AGENT_ERROR_OTHER_STORE
 
 typedef struct {
 	/*
-	 * Returns false if there is no link, or if `is_bulk` and the link has enough to send: then call
-	 * agent_continue() later. Other messages are small or rare, and should not wait behind bulk.
+	 * Sends a message to another node. Returns false if there is no link, or if `is_bulk` is
+	 * set and the link is congested; the host calls agent_continue() when it has room again.
+	 * Messages that are not bulk are small or rare, and should not wait behind bulk ones.
 	 */
 	bool (*send)(void *data, uint64_t process, VmqBytes message, bool is_bulk);
 
 	/*
-	 * Replaces the node's state in one step, and calls agent_saved() when it is synced; also without
-	 * a disk. There is one save at a time. The host takes a reference.
+	 * Atomically replaces the agent's stored state, and calls agent_saved() when that is
+	 * synced. A host without a disk must call it, too. Only one save runs at a time. The host
+	 * takes its own reference to `state`.
 	 */
 	void (*save)(void *data, GBytes *state);
 
 	uint64_t (*random)(void *data);
-	uint64_t (*draw_journal)(void *data); /* the identity of a new one; NULL: random() */
+
+	/* Returns the ID for a new journal. If this is NULL, random() is used. */
+	uint64_t (*draw_journal)(void *data);
 
 	/*
-	 * This node writes the journal from now on: from its copy, or empty. A new copy that is not
-	 * complete is deleted. Positions begin at 0, and all units go to agent_append(). The host
-	 * writes a first one at once, for which all answers about the older content wait. If the entry
-	 * is draining, drain() follows.
+	 * Makes this node the writer of a journal. The host loads it from the local copy if
+	 * `has_copy`, or else starts it empty, and deletes any partly received copy. It passes all
+	 * new units to agent_append(), with positions from 0. It writes one unit at once, and
+	 * answers nothing about the older content until that is released. If the journal is
+	 * draining, drain() is called next.
 	 */
 	void (*open)(void *data, const MapJournal *entry, bool has_copy);
 
-	/* It takes no new sessions. Publish due wills, give all away, and call agent_drained(). */
+	/*
+	 * Tells the host to empty a journal: take no new sessions, publish the wills that are due,
+	 * move everything to other nodes, and then call agent_drained().
+	 */
 	void (*drain)(void *data, uint64_t journal);
 
-	/* Another node writes it, or it has retired. What was written remains as this node's copy. */
+	/*
+	 * Tells the host to stop writing a journal, as another node has taken it over or it has
+	 * retired. What was written remains as this node's copy.
+	 */
 	void (*close)(void *data, uint64_t journal);
 
-	/* Write all that is still needed again, in units that agent_append() has not had yet. */
+	/*
+	 * Asks the host to write the journal's whole current state again, as new units for
+	 * agent_append(). A new replica starts from such a snapshot.
+	 */
 	void (*snapshot)(void *data, uint64_t journal);
 
-	/* All replicas have the journal up to here. It never goes back while the journal is open. */
+	/*
+	 * Reports that all listed replicas have the journal up to `position`, so the host may
+	 * acknowledge that much. The position never decreases while the journal is open.
+	 */
 	void (*release)(void *data, uint64_t journal, uint64_t position);
 
-	/* Deletes the copy; or moves it away for the operator, as it may have what was declared lost. */
+	/*
+	 * Deletes this node's copy of a journal. With `sets_aside`, the host keeps it elsewhere for
+	 * the operator instead, as it may contain messages that were declared lost.
+	 */
 	void (*discard)(void *data, uint64_t journal, bool sets_aside);
 
 	ReplicaDiskOps copies;
 
-	/* That of this node's copy, not of a new one. The journal is not open. May be NULL. */
+	/*
+	 * Returns how far this node's copy of a closed journal reaches. A new copy that is still
+	 * being received does not count. This callback may be NULL.
+	 */
 	ReplicaExtent (*get_extent)(void *data, uint64_t journal);
 
-	/* A later map is known, which agent_get_map() returns when it is saved. May be NULL. */
+	/* Reports a newer map, before it is saved and takes effect. This callback may be NULL. */
 	void (*on_learned)(void *data, const Map *map);
 
-	/* The saved map, the phase or the hold has changed. May be NULL. */
+	/* Reports a change of the saved map, the phase or the hold. This callback may be NULL. */
 	void (*on_changed)(void *data);
 
 	void (*log)(void *data, AgentLevel level, const char *text);
 
-	/* A step of the failover of `node`, in the same words on all nodes. May be NULL. */
+	/*
+	 * Reports a step in the failover of `node`, for the history of events. All nodes use the
+	 * same text for it. This callback may be NULL.
+	 */
 	void (*on_failover)(void *data, AgentLevel level, const char *node, const char *text);
 
-	/* Whether a dead member, or this one when it leaves, must stay for its segments. May be NULL. */
+	/*
+	 * Returns whether a dead member, or this one while it leaves, must stay in the map because
+	 * its segments are still needed. This callback may be NULL.
+	 */
 	bool (*needs_member)(void *data, const MapMember *member);
 
-	/* Begins a probe of the disk (speed.h). Only agent_tend_disk() calls it. */
+	/* Starts a *probe*, a timed test write (speed.h). Only agent_tend_disk() calls it. */
 	void (*probe_disk)(void *data);
 } AgentOps;
 
 typedef struct {
 	const char *name;
-	const char *zone; /* NULL: the name */
+	const char *zone; /* This is the failure zone. If it is NULL, `name` is used. */
 	bool        has_disk;
-	bool        disk_lags; /* after a crash it may lack acknowledged units of the node's own journal */
-	bool        takes_over;
-	bool        may_be_renamed; /* the state may be that of another name */
-	unsigned    n_replicas;
-	int64_t     ack_timeout_ms; /* at least 4 * AGENT_TICK_MS */
-	int64_t     takeover_after_ms, join_timeout_ms;
-	uint64_t    max_backlog; /* bytes for each journal; 0: no limit */
-	Store      *store; /* NULL: the built-in one. It must not answer after agent_free(). */
+
+	/* The node syncs its own journal late, so a crash may lose acknowledged units there. */
+	bool disk_lags;
+
+	bool takes_over;
+
+	/* A `state` that was saved under another node name is accepted. */
+	bool may_be_renamed;
+
+	unsigned n_replicas;
+	int64_t  ack_timeout_ms; /* This must be at least 4 * AGENT_TICK_MS. */
+	int64_t  takeover_after_ms, join_timeout_ms;
+
+	/* A replica that lags by more than this many bytes starts anew. 0 means no limit. */
+	uint64_t max_backlog;
+
+	/*
+	 * This is the external store, or NULL for the built-in one. It must not call back after
+	 * agent_free().
+	 */
+	Store *store;
 
 	uint64_t process;
-	uint64_t wall_ms; /* since 1970 */
-	GBytes  *state;   /* what was saved last; NULL: this is a new disk */
-	const uint64_t
-		*copies; /* the journals of which the disk has a whole copy, or the original */
+	uint64_t wall_ms; /* This is the current time, in milliseconds since 1970. */
+	GBytes  *state;   /* This is what AgentOps.save stored last, or NULL for a new disk. */
+
+	/* The disk has the original or a complete copy of the journals with these IDs. */
+	const uint64_t *copies;
+
 	unsigned n_copies;
 
-	/* Only for a new disk: its identity, and one for a journal that it has from before (or 0). */
+	/*
+	 * These are used only if `state` is NULL: the ID for the new disk, and the ID of a journal
+	 * that is on it already, or 0.
+	 */
 	uint64_t disk, old_journal;
 } AgentSetup;
 
 /*
- * Fails if the state is damaged or of a later version (MAP_ERROR), or does not fit the setup,
- * or if the name or the zone cannot be in a map (AGENT_ERROR). Calls nothing in `ops` yet.
+ * Creates the agent, without calling anything in `ops` yet. Fails with MAP_ERROR if the state is
+ * damaged or from a newer version. Fails with AGENT_ERROR if the state belongs to another node or
+ * store, or if the name or the zone is invalid.
  */
 Agent *agent_new(const AgentSetup *setup, const AgentOps *ops, void *data, int64_t now_ms,
                  GError **error);
-void   agent_free(Agent *agent); /* accepts NULL; like a crash, this is safe at any time */
+
+/* Accepts NULL. It is safe at any time, since for the cluster it is the same as a crash. */
+void agent_free(Agent *agent);
 
 void agent_tick(Agent *agent, int64_t now_ms);
 
 /* ---- links ---- */
 
-/* `has_ended`: its port refuses connections, or has another process. That only shortens a wait. */
+/*
+ * These report that the link to another process is up or down, or has room again. Set `has_ended`
+ * if its port refuses connections or another process answers there; it is then declared dead
+ * sooner.
+ */
 void agent_link_up(Agent *agent, uint64_t process, int64_t now_ms);
 void agent_link_down(Agent *agent, uint64_t process, bool has_ended, int64_t now_ms);
 void agent_continue(Agent *agent, uint64_t process);
 
-/* False: the message is malformed, and has changed nothing. */
+/* Handles a message from another agent. Returns false, and changes nothing, if it is malformed. */
 bool agent_receive(Agent *agent, uint64_t process, VmqBytes message, int64_t now_ms);
 
 typedef struct {
 	const char *address;
-	uint64_t    process; /* that answers there; 0: none */
-	bool        is_old;  /* a node without an agent answers there, which knows no cluster */
-	bool is_twin; /* another node answers there, and advertises the address of this one */
+	uint64_t    process; /* This process answers at the address; 0 if none does. */
+	bool        is_old;  /* The node at the address runs without an agent and a map. */
+	bool        is_twin; /* The node at the address wrongly advertises this node's address. */
 } AgentSeed;
 
-/* The addresses of the seeds, without this node's. Until the first call they are not resolved. */
+/*
+ * Sets the *seeds*, the configured addresses of other nodes through which this one finds its
+ * cluster. Until the first call, the agent assumes that their host names have not been resolved.
+ */
 void agent_set_seeds(Agent *agent, bool are_resolved, const AgentSeed *seeds, unsigned n);
 
-/* The process that has the disk of a member, as far as this node knows; 0: it is no member. */
+/* Returns the last known process of the member with this disk, or 0 if there is no such member. */
 uint64_t agent_find_process(const Agent *agent, uint64_t disk);
 
-/* The same for a member of the saved map, but 0 unless it is this node or is heard. */
+/*
+ * Returns the process of a member of the saved map if it is heard or is this node, and else 0. Sets
+ * `*is_stopping` to whether it is shutting down.
+ */
 uint64_t agent_find_heard(const Agent *agent, const MapMember *member, bool *is_stopping);
 
-void agent_set_has_segments(Agent *agent, bool has_segments); /* see MapMember */
+/*
+ * Tells the agent whether the cluster has segments. It records that in the map, which keeps out
+ * nodes that are too old to read them.
+ */
+void agent_set_has_segments(Agent *agent, bool has_segments);
 
-/* Changes AgentSetup.takes_over. */
+/* Turns automatic failover on or off, like AgentSetup.takes_over. */
 void agent_set_takes_over(Agent *agent, bool takes_over);
 
 /* ---- the disk and the journals; calls for a journal that is closed by now are ignored ---- */
@@ -201,64 +292,90 @@ void agent_set_takes_over(Agent *agent, bool takes_over);
 void agent_set_disk_hung(Agent *agent, bool is_hung);
 void agent_saved(Agent *agent, int64_t now_ms);
 void agent_synced(Agent *agent, uint64_t journal, int64_t now_ms);
-void agent_sync_failed(Agent *agent, uint64_t journal); /* the rest of the stream is ignored */
+
+/*
+ * Reports that a local replica could not be synced. It takes no more units until its writer sends
+ * it anew.
+ */
+void agent_sync_failed(Agent *agent, uint64_t journal);
 
 #define AGENT_WAIT_MS  200
 #define AGENT_NO_PROBE (-1)
 
-/* Before a tick: whether work has waited AGENT_WAIT_MS for the disk; the time of a probe that has ended. */
+/*
+ * Feeds the detection of slow disks; call it before each agent_tick(). `is_awaited` says that some
+ * write has waited for AGENT_WAIT_MS. `probe_ms` is the duration of a probe that has just ended, or
+ * AGENT_NO_PROBE.
+ */
 void agent_tend_disk(Agent *agent, bool is_awaited, int64_t probe_ms, int64_t now_ms);
 
 /*
- * The next units, and the position behind them. They become one message, so the host divides what is
- * too large for its links; a copy then has to ignore a last unit that is not whole.
+ * Sends the next units of a journal to its replicas; `end` is the position after them. Each call
+ * becomes one message, so the host must split what is too large for its links. It may split within
+ * a unit, so whoever reads a copy must ignore an incomplete last unit.
  */
 void agent_append(Agent *agent, uint64_t journal, VmqBytes units, uint64_t end, int64_t now_ms);
 
-/* The host begins again from this node's copy of the journal, so all others are renewed. */
+/* Sends all replicas anew. The host calls it after reloading the journal from its local copy. */
 void agent_renew(Agent *agent, uint64_t journal);
 
-/* How many bytes the replicas lack for which a snapshot should wait. */
+/*
+ * Returns by how many bytes the slowest responding replica lags, so that the host can pace a
+ * snapshot. While any replica is getting a new copy, only such replicas count.
+ */
 uint64_t agent_get_lag(const Agent *agent, uint64_t journal);
 
-/* The replicas that have a journal of this node, and answer. */
+/* Counts the replicas of a journal written here that have a complete copy and respond. */
 unsigned agent_count_replicas(const Agent *agent, uint64_t journal);
 
-/* How many copies the latest map lists of a journal; 0: this node's is not among them. */
+/* Returns how many copies of a journal the latest map lists, or 0 if this node's is not listed. */
 unsigned agent_count_listed(const Agent *agent, uint64_t journal);
 
-/* The host reads its replica, which needs a new stream afterwards. False: that had no whole one. */
+/*
+ * Freezes the local replica of a journal, so that the host can read it. Its writer has to send it
+ * anew afterwards. Returns false, and does nothing, unless the replica was complete and following
+ * its writer.
+ */
 bool agent_end_stream(Agent *agent, uint64_t journal);
 
 /*
- * The host has a copy of a journal that is in no map. It is proposed as one that this node drains,
- * until a map has it, perhaps from another node. One at a time. False: the map has it already.
+ * Adopts a journal of which the host has a copy, but which is not in the map. The agent proposes to
+ * add it, for this node to drain, until the map has it; another node may be first. Only one
+ * adoption may run at a time. Returns false if the journal is known already.
  */
 bool agent_adopt(Agent *agent, uint64_t journal, const char *origin);
 bool agent_is_adopting(const Agent *agent);
-bool agent_has_adopted(const Agent *agent); /* the last one was opened here */
 
-/* The host has read a journal that it drains. For the log. */
+/* Returns whether this node has become the writer of the journal of the last agent_adopt(). */
+bool agent_has_adopted(const Agent *agent);
+
+/* Logs how many sessions the host has found in a journal that it is about to drain. */
 void agent_note_sessions(const Agent *agent, uint64_t journal, uint64_t n_sessions);
 
-/* All that the journal had is safe in others, and it will never get anything again. */
+/*
+ * Reports that a draining journal can retire: all its content is committed in other journals, and
+ * it will never get more.
+ */
 void agent_drained(Agent *agent, uint64_t journal);
 
 /* ---- operators ---- */
 
 /*
- * Whether it has proposed itself as a new member, and does not serve as one yet. The others may come to need
- * its vote, so a stop begins only afterwards, and the host should not end meanwhile.
+ * Returns whether this node has proposed itself as a new member, and does not serve yet. The others
+ * may come to need its vote, so agent_stop() is postponed, and the host should not exit meanwhile.
  */
 bool agent_has_applied(const Agent *agent);
 
-/* Leads to AGENT_STOPPED, unless the store is away. The host means to end within `within_ms`. */
+/*
+ * Begins an orderly stop, which ends in AGENT_STOPPED unless the store is unreachable. `within_ms`
+ * is the time that the host allows for it.
+ */
 void agent_stop(Agent *agent, int64_t within_ms, int64_t now_ms);
 
 /*
- * While the stop of the whole cluster is prepared, this process proposes no change of members or
- * journals, and stops without a handover. So votes and copies stay where they are. False: it joins
- * or stops, and has to finish that.
+ * Prepares a stop of the whole cluster, or cancels that. While it is prepared, this node proposes
+ * no change of members or journals, and stops without a handover, so votes and copies stay where
+ * they are. Returns false if the node is joining or stopping, which it has to finish.
  */
 bool agent_prepare_stop(Agent *agent, bool is_prepared);
 bool agent_is_stop_prepared(const Agent *agent);
@@ -267,67 +384,99 @@ bool agent_is_stop_prepared(const Agent *agent);
 	"the stop of the whole cluster is prepared, so nothing fails over: stop all nodes, or " \
 	"run `vibemqctl cluster freeze --cancel`"
 
-/* Whether it hears most voters, or can use the external store. It must have a map. */
+/*
+ * Returns whether this node hears a majority of the voters, or can use the external store. The
+ * agent must have a map.
+ */
 bool agent_has_quorum(const Agent *agent);
 
-/* Whether it hands over to nodes that stay, which would lack a journal or a majority if it ended now. */
+/*
+ * Returns whether this node is leaving, and the remaining nodes would lose a journal or their
+ * majority if it exited now.
+ */
 bool agent_is_indispensable(const Agent *agent);
 
-/* Founds a cluster without waiting for the seeds. False: it, or a node that it hears, knows one. */
+/*
+ * Founds a new cluster without waiting for the seeds. Returns false if this node, or one that it
+ * hears, knows a cluster already.
+ */
 bool agent_found(Agent *agent);
 
 typedef enum {
-	AGENT_REMOVING, /* it is proposed until the member has left the map */
+	AGENT_REMOVING, /* The agent proposes the removal until the member has left the map. */
 	AGENT_NO_SUCH_MEMBER,
 	AGENT_MEMBER_ANSWERS,
-	AGENT_HAS_LAST_COPY, /* needs `force`: acknowledged messages may be lost */
-	AGENT_NO_MAJORITY,   /* needs `force`: the cluster splits if the others still run */
+	AGENT_HAS_LAST_COPY, /* This needs `force`, as acknowledged messages may be lost. */
+	AGENT_NO_MAJORITY, /* This needs `force`, as the cluster splits if the others still run. */
 } AgentRemoval;
 
-/* The member is gone for good. Without a majority, name all that are gone at the same node. */
+/*
+ * Removes a member that is gone for good. If the majority is lost, all dead members must be removed
+ * through the same node.
+ */
 AgentRemoval agent_remove(Agent *agent, const char *name, bool force);
 
 /* What agent_remove() would return. Changes nothing. */
 AgentRemoval agent_check_removal(const Agent *agent, const char *name, bool force);
 
 typedef enum {
-	AGENT_RESTORING, /* it has worked when agent_get_store_problem() is NULL */
+	/* The restore has begun. It has succeeded when agent_get_store_problem() returns NULL. */
+	AGENT_RESTORING,
+
 	AGENT_STORE_IS_BUILTIN,
 	AGENT_STORE_IS_SOUND,
 	AGENT_LATER_MAP_IS_KNOWN,
-	AGENT_MEMBER_IS_SILENT, /* needs `force`: it may know a later map */
+	AGENT_MEMBER_IS_SILENT, /* This needs `force`, as a silent member may know a newer map. */
 } AgentRestore;
 
-/* Puts this node's map, which must exist, back into a store that has lost it or has an older one. */
+/*
+ * Writes this node's map back into an external store that has lost it or has an older one. The
+ * agent must have a map.
+ */
 AgentRestore agent_restore_store(Agent *agent, bool force);
 
 typedef enum { AGENT_MEMBER_UP, AGENT_MEMBER_SILENT, AGENT_MEMBER_DEAD } AgentGuess;
 
-AgentGuess agent_guess(const Agent *agent, const MapMember *member); /* one of the saved map */
+/* Returns whether a member of the saved map seems up, silent or dead, by its heartbeats. */
+AgentGuess agent_guess(const Agent *agent, const MapMember *member);
 
-SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk); /* its own, or of the saved map */
+/* Returns whether a disk is slow. It may be this node's, or that of a member of the saved map. */
+SpeedVerdict agent_get_speed(const Agent *agent, uint64_t disk);
 
-/* Whether the options and the saved map, which must exist, let this node's journal fail over. */
+/*
+ * Returns whether the options and the saved map allow this node's journal to fail over, so that it
+ * should have a listed replica. The agent must have a map.
+ */
 bool agent_should_list_replica(const Agent *agent);
 
-/* Whether a journal depends on the disk of one other member, and is due to get another replica. */
+/*
+ * Returns whether some journal has only one live copy left, on another member, and is expected to
+ * get a new replica.
+ */
 bool agent_awaits_repair(const Agent *agent);
 
-/* Why the store cannot be used; NULL: nothing is known against it. */
+/* Returns why the store cannot be used, or NULL if no problem is known. */
 const char *agent_get_store_problem(const Agent *agent);
 
 /*
- * The latest known version that has the same members and writers as the saved map, which must exist.
- * Links wait for this version, so they do not wait for a slow disk when only replicas or votes have moved.
+ * Returns the newest known version of the map that has the same members and writers as the saved
+ * map, which must exist. A link between nodes pauses until the receiver has the sender's version.
+ * Using this one spares it the wait for a slow save when only replicas or votes have changed.
  */
 uint64_t agent_get_peers_version(const Agent *agent);
 
-const Map *agent_get_map(const Agent *agent); /* the saved one; NULL: none yet */
+/* Returns the saved map, or NULL if there is none yet. */
+const Map *agent_get_map(const Agent *agent);
+
 AgentPhase agent_get_phase(const Agent *agent);
 uint64_t   agent_get_disk(const Agent *agent);
 AgentHold  agent_get_hold(const Agent *agent);
-uint64_t   agent_get_journal(const Agent *agent); /* the active one that it writes; 0: none */
 
-/* One word for a metric; and a sentence with the next step, which the caller frees. */
+/* Returns the ID of the active journal that this node writes, or 0. */
+uint64_t agent_get_journal(const Agent *agent);
+
+/* Returns a one-word name of the hold, for a metric. */
 const char *agent_get_hold_name(AgentHold hold);
-char       *agent_get_hold_text(const Agent *agent);
+
+/* Returns a sentence that explains the current hold to an operator. The caller frees it. */
+char *agent_get_hold_text(const Agent *agent);

@@ -1,5 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* agent_priv.h - what the files of the agent share */
+/*
+ * agent_priv.h - the state and the functions that the agent's source files share
+ *
+ * The *agent* (agent.h) makes this node's failover decisions. The *cluster map* (store/map.h) is
+ * the agreed list of the member nodes, and of the writer and the replicas of each *journal*, a
+ * broker's write-ahead log. The *store* keeps the map: it is etcd, Kubernetes, or the built-in one,
+ * in which members vote. A *swap* is a proposal to replace the map by compare-and-swap. A *hello*
+ * is the heartbeat message between nodes, and a node is *heard* while its hellos arrive. A
+ * `process` is the random ID of one run of a node, and a `disk` the ID of its stored state. agent.h
+ * defines the other terms.
+ */
 #pragma once
 
 #include "failover/agent.h"
@@ -11,46 +21,74 @@ struct Agent {
 	const AgentOps *ops;
 	void           *data;
 	Viewpoint       self;
-	Roster          roster; /* it also has the time */
+	Roster          roster; /* This tracks the other nodes, and has the current time. */
 	WriterConfig    writer_config;
 	ReplicaHost     replica_host;
 	GPtrArray      *holdings;
-	GHashTable     *by_journal; /* the same */
-	GByteArray     *out; /* the message that is being sent */
+	GHashTable     *by_journal; /* This indexes `holdings` by the journal's ID. */
+	GByteArray     *out;        /* This is the buffer for the message that is being sent. */
 	int64_t         started_ms, greeted_ms;
 	uint64_t        started_wall_ms;
 	bool            may_be_renamed, disk_lags;
-	bool            is_settled; /* it has had ack_timeout to hear the others */
 
-	/* What is saved, with the name, the disk, and the vote in the built-in store. */
-	Map       *latest;
-	uint64_t   adding_in; /* the last version for which it has proposed to list another copy */
-	MapJournal carried;   /* its journal while that is in no map of this cluster; id 0: none */
+	/* The agent has run for ack_timeout, long enough to hear all live nodes. */
+	bool is_settled;
 
-	MapJournal adopted; /* see agent_adopt(); it is not saved. id 0: none */
-	bool       has_adopted;
+	/*
+	 * This is the newest known map. It is saved to disk together with the next two fields, the
+	 * node's name and disk ID, and its vote in the built-in store.
+	 */
+	Map *latest;
 
-	/* Changes of that are counted, and the outbox waits for them. */
+	/*
+	 * This is the last version of the map for which this node proposed to add an in-sync
+	 * replica.
+	 */
+	uint64_t adding_in;
+
+	/* This is the node's own journal until it enters this cluster's map; else its ID is 0. */
+	MapJournal carried;
+
+	/* agent_adopt() is adding this journal to the map, unless its ID is 0. It is not saved. */
+	MapJournal adopted;
+
+	bool has_adopted;
+
+	/*
+	 * These count the changes of the saved fields: all so far, up to the running save, and up
+	 * to the last finished one. Votes and swaps wait in `outbox` until the changes before them
+	 * are saved.
+	 */
 	uint64_t n_changes, n_saving, n_saved;
 	int64_t  saving_ms;
-	int64_t  save_takes_ms; /* a moving average */
+	int64_t  save_takes_ms; /* This is a moving average of the duration of a save. */
 	Map     *saving;
-	Map     *map; /* the saved one, on which the agent acts */
-	uint64_t alike_version; /* see agent_get_peers_version(); it may be below that of `map` */
-	GQueue   outbox;
+	Map     *map; /* This is the newest map that is on disk. The agent acts only on it. */
+
+	/*
+	 * This is the last version that was seen to have the same members and writers as `map`. It
+	 * may be older than `map`; agent_get_peers_version() returns the higher one.
+	 */
+	uint64_t alike_version;
+
+	GQueue outbox;
 
 	Store   *store;
 	Builtin *builtin;
-	char    *store_problem; /* NULL: none */
-	int64_t  read_ms, swap_ms; /* when the store is asked next */
+	char    *store_problem;    /* This says why the store cannot be used, or is NULL. */
+	int64_t  read_ms, swap_ms; /* The next read and the next swap are due at these times. */
 	bool     is_store_behind, is_store_empty;
-	unsigned n_swaps;          /* since the last new map */
-	int64_t  asking_ms;        /* when the first of these was made */
+	unsigned n_swaps;   /* This many swaps were tried since the last new map. */
+	int64_t  asking_ms; /* The first of those swaps was tried at this time. */
 	uint64_t fresh_id;
-	GArray  *removed, *forced; /* see PlanInput */
-	uint64_t foreign;          /* the last other cluster that was reported */
 
-	GArray  *seeds; /* of AgentSeed, with addresses of its own */
+	/* An operator removes these disks; those in `forced` with `--force`. */
+	GArray *removed, *forced;
+
+	/* This is the last foreign cluster that was logged, to avoid repeating that. */
+	uint64_t foreign;
+
+	GArray  *seeds; /* This is an array of AgentSeed, which owns the address strings. */
 	int64_t  join_timeout_ms;
 	Founding founding, logged_founding;
 	bool     are_seeds_resolved, must_found;
@@ -59,39 +97,66 @@ struct Agent {
 	Speed       speed;
 	bool        is_disk_hung;
 	bool        has_segments;
-	GHashTable *failovers; /* that are under way, by journal: see agent_log.c */
+	GHashTable *failovers; /* These are the failovers in progress, by journal, for the log. */
 
-	bool       gives_way;   /* see plan.h */
-	bool       has_applied; /* see agent.h */
-	bool       is_stop_prepared; /* see agent.h */
+	/*
+	 * This node asks the others to take its journal over, as it cannot reach some writer
+	 * (plan.h).
+	 */
+	bool gives_way;
+
+	/* This node has proposed itself as a member, and does not serve yet. */
+	bool has_applied;
+
+	/* The whole cluster is about to stop, so nothing fails over. */
+	bool is_stop_prepared;
+
 	AgentPhase phase;
 	AgentHold  hold, logged_hold;
-	int64_t    stop_within_ms; /* of agent_stop(); 0: that was not called */
-	int64_t    leave_ms;   /* until then a node that stops only listens for others that do */
-	int64_t    flowing_ms; /* when the hold was last HOLD_NONE */
-	uint64_t   obstacle;   /* the disk for which acknowledgements wait */
+
+	/* agent_stop() has allowed this much time; 0 before that call. */
+	int64_t stop_within_ms;
+
+	/* Until this time, a stopping node only waits to learn which others stop, too. */
+	int64_t leave_ms;
+
+	int64_t flowing_ms; /* `hold` was last HOLD_NONE at this time. */
+
+	/* Acknowledgements wait for the replica on this disk; 0 if for none. */
+	uint64_t obstacle;
 };
 
-/* agent_state.c: saving, and what waits for it */
+/* ---- agent_state.c: saving the state, and the votes and swaps that wait for it ---- */
+
 bool agent_restore(Agent *agent, GBytes *state, GError **error);
 void agent_post(Agent *agent, uint64_t process, VmqBytes vote);
 void agent_post_swap(Agent *agent, const Map *next);
 void agent_flush(Agent *agent);
-void agent_compare_maps(Agent *agent); /* after `latest` or `map` has changed */
 
-/* An operator's word is about a member that is away, not about one that answers again or joins later. */
+/* Updates `alike_version`. Call it after `latest` or `map` has changed. */
+void agent_compare_maps(Agent *agent);
+
+/*
+ * Forgets the requested removals of members that have left the map or answer again. The operator
+ * meant a dead node, so the request must not hit one that has returned.
+ */
 void agent_forget_removals(Agent *agent);
 void agent_clear_outbox(Agent *agent);
 
-/* agent_store.c: learning and proposing maps */
+/* ---- agent_store.c: learning and proposing maps ---- */
+
 void agent_open_store(Agent *agent, Store *store);
 void agent_ask_store(Agent *agent);
-void agent_greet(Agent *agent, uint64_t process); /* 0: all */
+
+/* Sends a hello to one process, or to all if `process` is 0. */
+void agent_greet(Agent *agent, uint64_t process);
+
 bool agent_take_hello(Agent *agent, uint64_t process, Reader *in);
 bool agent_take_map(Agent *agent, Reader *in);
 void agent_send_to_all(Agent *agent, VmqBytes message);
 
-/* agent_journals.c: writers and replicas */
+/* ---- agent_journals.c: writers and replicas ---- */
+
 void agent_init_journals(Agent *agent, const AgentSetup *setup);
 void agent_follow_map(Agent *agent);
 void agent_tend_journals(Agent *agent);
@@ -99,20 +164,31 @@ bool agent_take_part(Agent *agent, uint64_t process, Reader *in);
 bool agent_take_receipt(Agent *agent, uint64_t process, Reader *in);
 bool agent_has_orphan(const Agent *agent);
 
-/* agent_compare.c: a disk may have gone back in time */
+/* ---- agent_compare.c: detecting an outdated copy of a journal ---- */
+
 void agent_put_extents(const Agent *agent, GByteArray *out);
-bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding); /* true: open it */
+
+/*
+ * Compares the local copy of a journal with the other in-sync copies. Returns true if it may be
+ * opened, and false while an answer is missing or another copy has more.
+ */
+bool agent_compare(Agent *agent, const MapJournal *entry, Holding *holding);
+
 void agent_answer_writers(Agent *agent, const Map *old);
 
-/* A journal that is being compared; NULL: none. */
+/* Returns a journal for which agent_compare() has not finished, or NULL. */
 const Holding *agent_find_compared(const Agent *agent);
 
-/* agent_log.c */
+/* ---- agent_log.c: logging changes of the map ---- */
+
 void agent_log(const Agent *agent, AgentLevel level, const char *format, ...) G_GNUC_PRINTF(3, 4);
 const char *agent_name_disk(const Map *map, uint64_t disk);
-void agent_log_changes(const Agent *agent, const Map *old, const Map *map);
+void        agent_log_changes(const Agent *agent, const Map *old, const Map *map);
 
-/* agent_status.c: the phase, the hold and slow disks */
+/* ---- agent_status.c: the node's phase, why clients wait, and slow disks ---- */
+
 void agent_update_status(Agent *agent);
 bool agent_hears_most_voters(const Agent *agent, uint64_t saved_version);
-bool agent_needs_slow_voter(const Agent *agent); /* for a majority of those that are heard */
+
+/* Returns whether the voters that are heard are a majority only with one whose disk is slow. */
+bool agent_needs_slow_voter(const Agent *agent);

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backlogs.h - gives the replicator (segments/replicator.h) the shelf, the queues of the broker, and the agent's links
+ * backlogs.h - connects the segment replicator (segments/replicator.h) to the rest of the node
  *
- * Owner:   the member.        Threads: control.
+ * A *segment* is an immutable file that holds a part of a long message queue. This module passes
+ * the queues' requests to the replicator, and gives that the local disk and the links to other
+ * nodes. The *agent* (agent.h) makes this node's failover decisions. The *cluster map*
+ * (store/map.h) is the agreed list of the member nodes, and of the writer and the replicas of each
+ * *journal*, a broker's write-ahead log.
+ *
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -13,14 +19,24 @@
 
 typedef struct Backlogs Backlogs;
 
-/* In init(). `*contacts` is NULL while there are none. */
-Backlogs *backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies,
-                       Contacts *const *contacts, DiskWatch *disk_watch);
-void      backlogs_free(Backlogs *backlogs);
+/*
+ * Takes the broker's segments over; call it in the plugin's init(). `contacts` points to the
+ * caller's variable for the links, which may be NULL while there are none.
+ */
+Backlogs   *backlogs_new(Cluster *cluster, uint64_t process, unsigned n_copies,
+                         Contacts *const *contacts, DiskWatch *disk_watch);
+void        backlogs_free(Backlogs *backlogs);
 Replicator *backlogs_get_replicator(const Backlogs *backlogs);
 
-/* Before each agent_tick(), and when the agent has saved a map. `old_node` has no map, or is NULL. */
+/*
+ * Updates and runs the replicator. Call it before each agent_tick(), and when the agent has saved a
+ * map. `old_node` names a node that runs without a map, or is NULL. While there is one, queues
+ * write no new segments.
+ */
 void backlogs_tick(Backlogs *backlogs, Agent *agent, const char *old_node);
 
-/* In init(), for a stand-in, or a node without a map. */
+/*
+ * Replaces backlogs_new() on a node that runs without a map. If sessions can move between nodes,
+ * queues then only read local segments, and write no new ones.
+ */
 void backlogs_do_without_member(const Cluster *cluster);

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * channel.h - what a node and one of its stand-ins tell each other, over a pair of sockets
+ * channel.h - the messages between a node and one of its stand-ins, over a socket pair
  *
- * The stand-in has one end as its standard input, and the journal as descriptor CHANNEL_COPY_FD. Its
- * environment has the name of the dead node in STAND_IN_FOR, and "JOURNAL DISK HAS_DISK HAS_COPY
- * FED_MS", in hexadecimal, in CHANNEL_SETUP. The last is vmq_now_ms() when the replica got its last
- * units from another node; it is 0 or missing if that is not known.
+ * The *journal* is the broker's write-ahead log of sessions and messages. A *stand-in* is a child
+ * process that loads a dead node's journal and hands its sessions to the live nodes.
  *
- * Threads: control.
+ * Each message on the channel has a type, a `number` and `bytes`.
+ *
+ * The stand-in gets its socket as standard input, and the replica of the journal as the descriptor
+ * CHANNEL_COPY_FD. Its environment has the dead node's name in STAND_IN_FOR, and the hexadecimal
+ * numbers "JOURNAL DISK HAS_DISK HAS_COPY FED_MS" in CHANNEL_SETUP. FED_MS is the vmq_now_ms() at
+ * which the replica last got data from another node; it is 0 or missing if that is unknown.
+ *
+ * Threads: the control (main) thread.
  */
 #pragma once
 
@@ -17,26 +22,46 @@
 #define CHANNEL_SETUP   "VMQ_STAND_IN_SETUP"
 
 typedef enum {
-	/* To the stand-in. */
-	CHANNEL_DIRECTORY = 1, /* the version of the map, and channel_pack_directory() */
-	CHANNEL_RELEASE,       /* all copies have the journal up to this position */
-	CHANNEL_PACE,          /* see vmq_journal_follow_pace() */
+	/* The node sends the following types to the stand-in. */
+
+	/*
+	 * `bytes` lists the cluster's journals, from channel_pack_directory(). `number` is the
+	 * version of the cluster map that they come from.
+	 */
+	CHANNEL_DIRECTORY = 1,
+
+	CHANNEL_RELEASE, /* All copies have the journal up to the position `number`. */
+
+	/* The slowest copy is at the position `number`. A snapshot must not run far ahead. */
+	CHANNEL_PACE,
+
 	CHANNEL_SNAPSHOT,
 
-	/* From it. */
-	CHANNEL_ADDRESS,  /* where it accepts links */
-	CHANNEL_UNITS,    /* a position up to which all has come, and the next bytes of units */
-	CHANNEL_EMPTY,    /* see drain.h */
-	CHANNEL_SESSIONS, /* how many it has restored */
-	CHANNEL_READ,     /* an offset, and the name of a segment; one at a time */
+	/* The stand-in sends the following types to the node. */
+	CHANNEL_ADDRESS, /* `bytes` is the address at which the stand-in accepts links. */
 
-	/* The answer: a VmqSegmentResult, and the blocks or else the reason. */
+	/* `bytes` continues the journal, which is now complete up to the position `number`. */
+	CHANNEL_UNITS,
+
+	CHANNEL_EMPTY,    /* The stand-in has handed everything over (drain.h). */
+	CHANNEL_SESSIONS, /* The stand-in has restored `number` sessions. */
+
+	/*
+	 * This asks for data of the segment (a file of a long queue) that `bytes` names, from the
+	 * offset `number` on. Only one read may be open.
+	 */
+	CHANNEL_READ,
+
+	/*
+	 * The node answers CHANNEL_READ with this. `number` is a VmqSegmentResult, and `bytes` has
+	 * the data or the error message.
+	 */
 	CHANNEL_BLOCKS,
 } ChannelType;
 
 typedef struct Channel Channel;
 
-/* Either may free the channel. */
+/* Both callbacks may free the channel. */
 typedef struct {
 	void (*on_message)(void *data, ChannelType type, uint64_t number, VmqBytes bytes);
 	void (*on_closed)(void *data);
@@ -46,6 +71,6 @@ Channel *channel_new(int fd, const ChannelEvents *events, void *data); /* takes 
 void     channel_free(Channel *channel);                               /* accepts NULL */
 void     channel_send(Channel *channel, ChannelType type, uint64_t number, VmqBytes bytes);
 
-/* Arrays of DirectoryEntry. */
+/* These encode and decode an array of DirectoryEntry, for CHANNEL_DIRECTORY. */
 GBytes *channel_pack_directory(const GArray *entries);
 GArray *channel_unpack_directory(VmqBytes packed);

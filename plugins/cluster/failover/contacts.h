@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * contacts.h - the links over which the agents of the nodes talk
+ * contacts.h - the TCP links over which the nodes' failover agents (agent.h) talk
  *
- * They are links of their own, so that votes, hellos and replicas never wait behind messages, and exist
- * before a node has a journal. One link between two processes is enough, whoever has dialled it. Agents
- * greet each other all the time, so a link that is silent is replaced.
+ * These links are separate from those for MQTT messages, so that votes, heartbeats and replication
+ * never wait behind such messages, and work before a node serves clients. One link between two
+ * nodes is enough, whichever has dialled it. Agents send heartbeats all the time, so a silent link
+ * is replaced. A `process` is the random ID of one run of a node.
  *
- * Owner:   the member.        Threads: control.
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -14,14 +15,23 @@
 
 typedef struct Contacts Contacts;
 
-/* None comes from within contacts_send(). */
+/* None of these callbacks is called from within contacts_send(). */
 typedef struct {
 	void (*on_up)(void *data, uint64_t process);
-	void (*on_down)(void *data, uint64_t process, bool has_ended); /* also after a failed dial */
-	void (*on_drained)(void *data, uint64_t process);
-	bool (*on_message)(void *data, uint64_t process, VmqBytes message); /* false: malformed */
 
-	/* Whether to go on dialling a process that does not answer. */
+	/*
+	 * Reports that the last link to a process has closed, or that a dial has failed.
+	 * `has_ended` says that its port refuses connections, or that another process answers
+	 * there.
+	 */
+	void (*on_down)(void *data, uint64_t process, bool has_ended);
+
+	void (*on_drained)(void *data, uint64_t process);
+
+	/* Handles a received message. Returns false if it is malformed. */
+	bool (*on_message)(void *data, uint64_t process, VmqBytes message);
+
+	/* Returns whether to go on dialling a process that does not answer. */
 	bool (*is_needed)(void *data, uint64_t process);
 } ContactsEvents;
 
@@ -29,19 +39,25 @@ Contacts *contacts_new(Cluster *cluster, uint64_t process, int64_t ack_timeout_m
                        const ContactsEvents *events, void *data);
 void      contacts_free(Contacts *all); /* accepts NULL */
 
-/* Gossip tells of a process. `address` is its peer_addr. */
+/* Adds a process that gossip has discovered, and dials it at `address` if it is new. */
 void contacts_meet(Contacts *all, uint64_t process, const char *name, const char *address);
 
-/* In on_hello: takes over a link that has the capability CLUSTER_CAP_AGENT. */
+/*
+ * Takes over an incoming link from another agent, which announces CLUSTER_CAP_AGENT in its
+ * handshake. Call it from the link's on_hello callback.
+ */
 void contacts_accept(Contacts *all, Link *link);
 
-/* See AgentOps.send. */
+/*
+ * Sends a message. Returns false if there is no link, or too much waits on it; the limit is lower
+ * with `is_bulk`. on_drained reports when the link has room again.
+ */
 bool contacts_send(Contacts *all, uint64_t process, VmqBytes message, bool is_bulk);
 
-/* Its peer_addr; NULL: there is no link. */
+/* Returns the address at which a process accepts links, or NULL if there is no link to it. */
 const char *contacts_get_address(const Contacts *all, uint64_t process);
 
 void contacts_tick(Contacts *all);
 
-/* The secret has changed: closes the links that it does not allow any more. */
+/* Closes the links whose key is no longer valid. Call it when the cluster's secret has changed. */
 void contacts_renew(Contacts *all);

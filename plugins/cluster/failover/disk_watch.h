@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * disk_watch.h - tells the agent when work waits for this node's disk, and probes that disk (speed.h)
+ * disk_watch.h - measures this node's disk, for the detection of slow disks (speed.h)
  *
- * Owner:   the member.        Threads: control.
+ * The *agent* (agent.h) makes this node's failover decisions. This module tells it when writes have
+ * to wait. At the agent's request it runs a *probe*, a timed test write.
+ *
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -14,15 +17,27 @@ typedef struct DiskWatch DiskWatch;
 
 typedef enum { DISK_REPLICAS, DISK_SEGMENTS, DISK_JOURNAL, N_DISK_WORKS } DiskWork;
 
-DiskWatch *disk_watch_new(VmqHost *host);     /* in init() */
-void       disk_watch_free(DiskWatch *watch); /* waits for a probe */
+/* Creates the watch, and registers its metric. Call it in the plugin's init(). */
+DiskWatch *disk_watch_new(VmqHost *host);
 
-/* Around each request to the disk, except for DISK_JOURNAL. */
+/* Frees the watch. It blocks until a running probe has ended. */
+void disk_watch_free(DiskWatch *watch);
+
+/*
+ * Call these when a write to the disk begins and ends. For DISK_JOURNAL, call
+ * disk_watch_note_commit() instead.
+ */
 void disk_watch_begin(DiskWatch *watch, DiskWork work);
 void disk_watch_end(DiskWatch *watch, DiskWork work);
 
-/* The broker is about to write its journal up to this position. */
+/*
+ * Notes that the broker is about to write its journal (write-ahead log) up to the position `end`.
+ * The watch finds out by itself when that is on disk.
+ */
 void disk_watch_note_commit(DiskWatch *watch, uint64_t end);
 
-void disk_watch_probe(DiskWatch *watch);              /* see AgentOps */
-void disk_watch_tick(DiskWatch *watch, Agent *agent); /* before each agent_tick() */
+/* Starts a probe on a background thread. This implements AgentOps.probe_disk. */
+void disk_watch_probe(DiskWatch *watch);
+
+/* Reports waiting writes and a finished probe to the agent. Call it before each agent_tick(). */
+void disk_watch_tick(DiskWatch *watch, Agent *agent);

@@ -1,23 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * drain.h - empties the journal of this process, so that it can leave the cluster map
+ * drain.h - moves everything in this process's journal to other nodes
  *
- * A node that stops and a stand-in do the same. The journal is empty when all sessions and the messages
- * of shared groups have moved, no session can come any more, all peers are settled (peer.h),
- * and a journal that remains has all retained messages. From then on it takes no message.
- * What a node without a map cannot get from here is left to such a journal, too (peers_forward()).
- * There is no time limit; the log says what it waits for.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. A journal must be empty before it leaves
+ * the map. A stopping node drains its own journal, and a *stand-in* (a child process) drains that
+ * of a dead node. A journal is empty, and takes no more messages, when:
  *
- * A stand-in first delivers what the dead node had kept for peers that answer or can fail over, for
- * catch_up_timeout at most. Meanwhile the sessions that it gives away wait in its spools, as their clients
- * would overtake their own messages. Claims must not wait instead: marks would overtake them.
+ * - all sessions and the messages of shared subscriptions have moved, and no session can arrive;
+ * - the messages to and from other nodes are acknowledged (peer_is_settled());
+ * - a remaining node has all retained messages, users and bans;
+ * - a remaining node has the messages for unreachable nodes that have no map (peers_forward()).
  *
- * Owner:   the cluster.        Threads: control.
+ * There is no time limit; the log says what the drain waits for.
+ *
+ * A stand-in first delivers the messages that the dead node had queued for nodes that answer or can
+ * fail over, for catch_up_timeout at most. Meanwhile it holds back the sessions that it gives away,
+ * or their clients could publish new messages that overtake their old ones. It must not hold back
+ * the requests for those sessions instead, as later steps of a move would overtake them (claims and
+ * marks in docs/internals/moves.md).
+ *
+ * Owner: the Cluster. Threads: the control (main) thread.
  */
 #pragma once
 
 #include "relay/shared.h"
 
-/* Sets cluster->drain. It begins when the cluster has started; on_empty(data) is called once. */
+/*
+ * Creates cluster->drain, which begins to work once the cluster plugin has started. It calls
+ * on_empty(data) once, when the journal is empty.
+ */
 void drain_begin(Cluster *cluster, VmqInvokeFunc on_empty, void *data);
 void drain_free(Drain *drain); /* accepts NULL */

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * identity.h - decides at the start whether this node's disk is still the one that the map knows
+ * identity.h - decides at the start whether this node's disk may keep its ID
  *
- * The map says of a disk that it has all acknowledged units of some journals. If one of its copies is
- * missing or damaged, that is no longer true, and the node must join as a new disk. Its own journal is
- * kept then: it counts if no other node has a better one.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. It names disks by random IDs, and relies
+ * on each to have all acknowledged data of certain journals. If one of those copies is missing or
+ * damaged, the node must join with a new disk ID. It keeps its own journal even then, which is used
+ * if no other node has a better copy.
  *
- * Threads: control, in VmqFollowerOps.fetch.
+ * Threads: the control (main) thread, while the broker waits to restore its journal.
  */
 #pragma once
 
@@ -14,15 +16,22 @@
 #include "replication/keeper.h"
 
 typedef struct {
-	uint64_t found;     /* the journal that the broker has read from its disk; 0: none */
-	bool     is_marked; /* it was written with a map, and says which one it is */
+	uint64_t found; /* This is the ID of the journal that the broker has found on disk, or 0. */
+	bool     is_marked; /* That journal contains its ID, as it was written with a map. */
 } Identity;
 
-uint64_t identity_draw(void); /* random, and not that of a named journal */
+/* Returns a random ID, outside the range reserved for journals that are known by a node's name. */
+uint64_t identity_draw(void);
 
-/* The named journal that a node has written without a map. All nodes compute the same. */
+/*
+ * Returns the ID for a journal that the node `name` wrote without a map. It is a hash of the name,
+ * so all nodes compute the same ID.
+ */
 uint64_t identity_of_old_journal(const char *name);
 
-/* Completes `setup`, and makes the agent. It fails where agent_new() does, and changes nothing then. */
+/*
+ * Examines the disk, fills in `identity` and the disk's fields of `setup`, and creates the agent.
+ * Returns NULL if agent_new() fails. A saved state that it refuses is left unchanged.
+ */
 Agent *identity_make_agent(VmqHost *host, Keeper *keeper, AgentSetup *setup, const AgentOps *ops,
                            void *data, Identity *identity, GError **error);

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * introductions.h - what the agent learns from gossip: which processes there are, and who the seeds are
+ * introductions.h - tells the failover agent (agent.h) which nodes gossip has discovered
  *
- * Owner:   the member.        Threads: control.
+ * The *seeds* are the configured addresses through which a node finds its cluster. The agent must
+ * know who answers there before it may found a new cluster. A *process* is the random ID of one run
+ * of a node. Nodes of old versions, or with other options, run without the *cluster map*
+ * (store/map.h), and take no part in failover.
+ *
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -14,26 +19,32 @@ typedef struct Introductions Introductions;
 Introductions *introductions_new(Cluster *cluster);
 void           introductions_free(Introductions *introductions); /* accepts NULL */
 
-/* For SeedsFunc. `unknown` is seeds_get_unknown(). */
+/*
+ * Sets the seeds after a DNS lookup. `unknown` is the NULL-terminated list of the host names that
+ * have never resolved.
+ */
 void introductions_set_seeds(Introductions *introductions, const NodeAddress *seeds, unsigned n,
                              char *const *unknown);
 
-/* A datagram has come. A seed may be another address of a node, also of this one. */
+/*
+ * Notes that a gossip datagram came from the address `from`, and that its node advertises `sender`.
+ * This reveals which node is behind a seed. `is_own` says that it is this node itself.
+ */
 void introductions_note_sender(Introductions *introductions, const NodeAddress *from,
                                const NodeAddress *sender, bool is_own);
 
-/* Until the agent knows a cluster. */
+/* Tells the agent who answers at each seed. Call it periodically until the agent has a map. */
 void introductions_tell_seeds(const Introductions *introductions, Agent *agent);
 
-/* One node, or all that are alive. */
+/* These make `contacts` connect to the agent of one node, or to those of all live nodes. */
 void introductions_meet(const Node *node, Contacts *contacts);
 void introductions_meet_all(const Introductions *introductions, Contacts *contacts);
 
 /*
- * Appends the processes (uint64_t) of the other nodes with a map. Returns false if there may be more, as
- * a seed has not answered.
+ * Appends the processes (uint64_t) of the other nodes that use a map. Returns false if the list may
+ * be incomplete, because a seed has not answered.
  */
 bool introductions_list(const Introductions *introductions, GArray *processes);
 
-/* A node without a map that has given a sign of life lately; NULL: there is none. */
+/* Returns the name of a recently seen node that runs without a map, or NULL. */
 const char *introductions_find_old(const Introductions *introductions);

@@ -1,17 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lost.h - the map remembers dead members on which nothing depends any more, for operators
+ * lost.h - remembers dead nodes after their failover, so that operators see what is missing
  *
- * Such a node is *lost* until it is back, removed or replaced. It is replaced when the map has
- * Map.full_size members again: the most that were alive together. That number falls with the members
- * only while none is lost, so a node that restarts replaces nobody. Pure.
+ * The *cluster map* (store/map.h) lists the member nodes, each by the ID of its disk. A dead member
+ * is dropped when nothing depends on it any more. The map then records it as *lost*, until it
+ * returns, an operator removes it, or it is replaced.
+ *
+ * It counts as replaced when the map has Map.full_size members again: the most that were alive at
+ * once. A member that leaves lowers that number only while no node is lost. So a node that merely
+ * restarts is not mistaken for a replacement.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
 #include "failover/placement.h"
 
-/* Whether a lost node is among the disks that an operator removes. */
+/* Returns whether `removed`, the disks that an operator removes, includes that of a lost node. */
 bool lost_has_removal(const Map *map, const GArray *removed);
 
-/* Completes the draft that follows `map`, when its members are final. */
+/*
+ * Updates the lost nodes and `full_size` in `draft`, the proposed next version of `map`. Call it
+ * after all changes of the draft's members.
+ */
 void lost_update(Map *draft, const Map *map, const Viewpoint *self, const GArray *removed);

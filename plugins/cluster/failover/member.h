@@ -1,16 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * member.h - this node as a member of the cluster map: gives the agent links, a disk and journals
+ * member.h - runs this node as a member of the cluster map
  *
- *	contacts.h	the links between agents		introductions.h	what gossip tells
- *	keeper.h	the state and the replicas		identity.h	whether they are whole
- *	own_journal.h	the journal of this broker		stand_ins.h	those of dead nodes
- *	absent.h	those that cannot fail over		adoption.h	those from before the map
- *	backlogs.h	the segments of long queues
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. The *agent* (agent.h) makes this node's
+ * failover decisions. The Member does its I/O, and passes its decisions on to the broker and the
+ * message links (relay/directory.h). It owns these parts:
  *
- * It tells the peers (directory.h) and the broker what the agent has decided.
+ *   contacts.h        the links between agents
+ *   introductions.h   the nodes that gossip has discovered
+ *   keeper.h          the agent's saved state and the replicas on this node
+ *   identity.h        the check at the start that these are intact
+ *   own_journal.h     the journal of this broker
+ *   stand_ins.h       the *stand-ins*: child processes that hand out the sessions of dead nodes
+ *   absent.h          journals of dead nodes that cannot fail over
+ *   adoption.h        journals from before the cluster had a map
+ *   backlogs.h        the *segments*: files with parts of long queues
  *
- * Owner:   the cluster.        Threads: control.
+ * Owner: the Cluster. Threads: the control (main) thread.
  */
 #pragma once
 
@@ -19,43 +26,70 @@
 #include "segments/replicator.h"
 
 typedef struct {
-	const char *zone; /* NULL: the name */
+	const char *zone; /* This is the failure zone. If it is NULL, the node's name is used. */
 	bool        takes_over;
-	bool        is_name_chosen; /* else it is the host's, which may change with each container */
-	unsigned    n_replicas;
-	int64_t     ack_timeout_ms, takeover_after_ms, stop_overtime_ms;
-	uint64_t    max_backlog;
-	Store      *store; /* NULL: the built-in one. It is closed before member_free(). */
-	bool (*get_survives)(const Cluster *cluster); /* for the metric */
+
+	/*
+	 * The node's name is configured. Otherwise it is the host name, which may change with each
+	 * container.
+	 */
+	bool is_name_chosen;
+
+	unsigned n_replicas;
+	int64_t  ack_timeout_ms, takeover_after_ms, stop_overtime_ms;
+	uint64_t max_backlog;
+
+	/*
+	 * This is the external store of the map, or NULL for the built-in one. The caller closes it
+	 * before member_free().
+	 */
+	Store *store;
+
+	/* Returns whether the cluster would survive the loss of any one node, for a metric. */
+	bool (*get_survives)(const Cluster *cluster);
 } MemberConfig;
 
-/* In init(), when there is gossip. It begins when the broker has read its journal. */
+/*
+ * Creates the member. Call it in the plugin's init(), after gossip is set up. The agent starts
+ * later, when the broker has read its journal.
+ */
 Member *member_new(Cluster *cluster, const MemberConfig *config);
 void    member_free(Member *member); /* accepts NULL */
 
-Agent         *member_get_agent(const Member *member); /* NULL: it has not begun, or has ended */
-Introductions *member_get_introductions(const Member *member);
-bool           member_has_replica(const Member *member, uint64_t journal);
+/* Returns the agent, or NULL before it has started and after another node has taken over. */
+Agent *member_get_agent(const Member *member);
+
+Introductions   *member_get_introductions(const Member *member);
+bool             member_has_replica(const Member *member, uint64_t journal);
 ReplicatorStatus member_get_segments(const Member *member);
 
-/* A node without a map, because of which nothing fails over; NULL: there is none. */
+/* Returns the name of a node that runs without a map, or NULL. Such a node disables failover. */
 const char *member_get_old_node(const Member *member);
 
-/* Gossip has news of this node, or has had a round (NULL). */
+/* Call this when gossip has news about `node`, and with NULL after each gossip round. */
 void member_note_gossip(Member *member, const Node *node);
 
-/* In on_hello: takes over a link for the agent or for a stand-in. False: nobody wants it now. */
+/*
+ * Takes over an incoming link that is meant for the agent or a stand-in. Call it from the link's
+ * on_hello callback. Returns false, and leaves the link to the caller, if neither can take it now.
+ */
 bool member_accept(Member *member, Link *link, VmqBytes hello);
 
 void member_reload(Member *member, bool has_new_secret);
 
-/* The clients are closed. Calls on_stopped() when it has left the map, or stays for lack of successors. */
+/*
+ * Begins to leave the cluster; call it after the clients are disconnected. Calls on_stopped() when
+ * the node has left the map, or stays in it because no other node can take its sessions.
+ */
 void member_stop(Member *member, void (*on_stopped)(Cluster *cluster));
 
 bool member_has_left(const Member *member);
 
-/* Whether the replicas are going to get what is written now. */
+/* Returns whether replication works, so that what is written now can be acknowledged. */
 bool member_is_flowing(const Member *member);
 
-/* The segments that keep this node from leaving the cluster; 0 if it does not try to. */
+/*
+ * Counts the segments that need copies elsewhere before this node can leave. Returns 0 unless the
+ * node is leaving.
+ */
 unsigned member_count_owed_segments(const Member *member);

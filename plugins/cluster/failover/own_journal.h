@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * own_journal.h - the journal of this process's broker, as the agent opens and closes it
+ * own_journal.h - starts and ends this broker's own journal, as the agent decides
  *
- * The broker can restore one journal, once. So it waits until the map says which one is this node's
- * active journal, and a node that has lost it starts its program again.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. The *agent* (agent.h) makes this node's
+ * failover decisions. The *keeper* (replication/keeper.h) stores this node's replicas.
  *
- * The journal that was *found* on the disk may be another one, which drains elsewhere. As long as the
- * agent counts it as a copy, it becomes a replica before its place is used.
+ * The broker can restore only one journal, once. So it waits until the map says which journal this
+ * node writes. If another node takes that over, this one has to restart its program.
  *
- * Owner:   the member.        Threads: control.
+ * The journal that was *found* on the disk at the start may be a different one, which has failed
+ * over meanwhile. While it still counts as a copy, it is turned into a replica before the new
+ * journal overwrites it.
+ *
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -19,49 +24,75 @@
 typedef struct OwnJournal OwnJournal;
 
 typedef enum {
-	OWN_NONE,     /* the broker waits */
-	OWN_OPENED,   /* it waits until the map has the journal, and its place is free */
-	OWN_RUNNING,  /* from the restore on */
-	OWN_RETIRED,  /* it was drained, and has left the map */
-	OWN_DEPOSED,  /* another node has taken it over */
-	OWN_SAVING,   /* without a disk, it becomes a replica before the program starts again */
+	OWN_NONE, /* The broker waits for the agent to assign it a journal. */
+
+	/*
+	 * A journal is assigned. The broker waits until it is in the map, and any other found
+	 * journal is out of the way.
+	 */
+	OWN_OPENED,
+
+	OWN_RUNNING, /* The broker restores or writes the journal. */
+	OWN_RETIRED, /* The journal has given all its sessions away, and has left the map. */
+	OWN_DEPOSED, /* Another node has taken the journal over. */
+
+	/*
+	 * After OWN_DEPOSED, a node without a disk turns the journal into a replica, which survives
+	 * the restart of the program.
+	 */
+	OWN_SAVING,
 } OwnState;
 
-/* `found` is the journal that the broker has read from its disk; 0: none. */
+/* `found` is the ID of the found journal, or 0. `is_marked` says that it was written with a map. */
 OwnJournal *own_journal_new(Cluster *cluster, Keeper *keeper, Agent *agent, uint64_t found,
                             bool is_marked);
 void        own_journal_free(OwnJournal *own); /* accepts NULL */
 
 OwnState own_journal_get_state(const OwnJournal *own);
-uint64_t own_journal_get_id(const OwnJournal *own); /* 0: none */
 
-/* For AgentOps, and only for the journal with that id. */
+/* Returns the ID of the assigned journal, or 0 if there is none. */
+uint64_t own_journal_get_id(const OwnJournal *own);
+
+/* These five implement the AgentOps of the same names, for this node's own journal only. */
 void own_journal_open(OwnJournal *own, const MapJournal *entry);
 void own_journal_drain(OwnJournal *own);
 void own_journal_close(OwnJournal *own);
 void own_journal_snapshot(OwnJournal *own);
 void own_journal_release(OwnJournal *own, uint64_t position);
 
-/* The keeper is about to be asked for this journal. If it is the one that was found, it gets it. */
+/*
+ * If `journal` is the found one, turns it into a replica in the keeper. Call it before the keeper
+ * is asked for any journal. `is_for_stream` says that its new writer is about to send a fresh copy.
+ */
 void own_journal_vacate(OwnJournal *own, uint64_t journal, bool is_for_stream);
 
-/* AgentOps.get_extent, for any journal. */
+/* Returns how far this node's copy of a journal reaches, be it the found one or a replica. */
 ReplicaExtent own_journal_get_extent(const OwnJournal *own, uint64_t journal);
 
-/* AgentOps.discard, for any journal. */
+/*
+ * Deletes this node's copy of a journal, be it the found one or a replica. With `sets_aside`, or if
+ * it was written without a map, it is kept elsewhere for the operator.
+ */
 void own_journal_discard(OwnJournal *own, uint64_t journal, bool sets_aside);
 
-/* VmqFollowerOps.take. */
+/* Passes on newly written journal records for replication. `end` is the position after them. */
 void own_journal_take(OwnJournal *own, VmqBytes units, uint64_t end);
 
 /*
- * In OWN_OPENED, when the map has the journal: the broker starts with this later state of the one that was
- * found. Returns false, and leaves the copy to the caller, if the map has given this node another one.
+ * Starts the broker from `copy`, a newer state of the found journal (adoption.h). Call it in
+ * OWN_OPENED, when the assigned journal is in the map. Returns false, and leaves the copy to the
+ * caller, if the assigned journal is not the found one.
  */
 bool own_journal_start_from(OwnJournal *own, VmqJournalCopy *copy);
 
-/* After each event of the agent. */
+/*
+ * Starts the broker as soon as it may, and tells it how far the replicas are. Call it after each
+ * event that the agent has handled.
+ */
 void own_journal_tend(OwnJournal *own);
 
-/* It was deposed, and the agent is not called any more. Starts the program again, soon. */
+/*
+ * Restarts the program after OWN_DEPOSED, at once or after OWN_SAVING. The agent must not be called
+ * any more.
+ */
 void own_journal_begin_anew(OwnJournal *own);

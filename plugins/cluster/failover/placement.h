@@ -1,24 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * placement.h - which disks should have a journal, and which of them the map should list
+ * placement.h - chooses the nodes that get replicas of a journal
  *
- * Replicas go to live members that do not stop: first to another zone, then to a node with a disk. One
- * that works stays where it is, unless its member stops, or there is a better place by these two. A disk
- * that stops without a successor remains a member, and keeps its replicas.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. A copy of a journal is *listed* if it is
+ * in the map's in-sync set, so that acknowledgements wait for it. Only a listed copy can take over.
+ * The *store* keeps the map: it is etcd, Kubernetes, or the built-in one, in which members vote. A
+ * *successor* is a node that stays, and can take over from one that stops.
  *
- * A replica leaves a slow disk (speed.h) if there is a place that is as good by those two, and none goes
- * there while there is any other.
+ * Replicas go to live members that are not stopping. Another zone is preferred, and then a node
+ * with a disk. A working replica moves only if its member stops, or another member is better by
+ * these two criteria. A node with a disk that stops without a successor remains a member, and keeps
+ * its replicas.
  *
- * A replica is *listed* only if `takeover` is on, and the store could decide without its node and
- * without the writer's. Otherwise, as with two nodes and the built-in store, it gets its copy all the
- * same, but the writer goes on alone when it is silent, and nobody fails over. A writer that stops need
- * not go on alone, and one without a disk should not, so for these the second condition is enough. The
- * latter lists a replica that it could not drop only if it has no other.
+ * A replica leaves a slow disk (speed.h) if another member is as good by those criteria. A slow
+ * disk gets a new replica only as a last resort.
  *
- * A silent replica is dropped in the step that lists its successor, so nothing is acknowledged with
- * one copy. The last one is dropped only if no other node can take its place, not even a slow one.
+ * A replica is listed only if the option `takeover` is on, and the store could still change the map
+ * both after the writer's death, to fail over, and after the replica's, to drop it. Otherwise, as
+ * with two nodes and the built-in store, the replica still gets its copy, but the writer does not
+ * wait for it when it is silent, and nothing fails over. Two kinds of writers may list a replica
+ * that they could not drop: one that stops, and one without a disk that has no other replica.
  *
- * Pure.
+ * A silent replica is dropped in the same change that lists its replacement, so nothing is
+ * acknowledged with only one copy. The last replica is dropped only if no other node can take its
+ * place, not even a slow one.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
@@ -30,35 +38,50 @@ typedef struct {
 	const char   *name, *zone;
 	uint64_t      disk, process;
 	bool          has_disk;
-	bool          is_builtin; /* the store */
+	bool          is_builtin; /* The cluster uses the built-in store. */
 	bool          takes_over;
 	bool          is_stopping;
 	unsigned      n_replicas;
 	const Roster *roster;
 } Viewpoint;
 
-/* Whether `takeover` is on, and the store could decide without this node. */
+/* Returns whether `takeover` is on, and the store could change the map if this node died. */
 bool placement_may_fail_over(const Viewpoint *self, const Map *map);
 
 typedef enum {
 	SUCCESSOR_NONE,
-	SUCCESSOR_AWAITED, /* it is silent but not dead, or still has to join */
+	SUCCESSOR_AWAITED, /* A possible successor is silent but not dead, or is still joining. */
 	SUCCESSOR_HEARD
 } Successor;
 
-/* The best node that stays, and could take over from one that stops. It may be this node. */
+/*
+ * Returns whether there is a successor, and whether it answers. This node counts, too, unless it
+ * stops. With `needs_disk`, members without a disk do not count.
+ */
 Successor placement_find_successor(const Viewpoint *self, const Map *map, bool needs_disk);
 
-/* The replicas that a journal of this node should have. `writer` is NULL for a new journal. */
+/*
+ * Returns the disks that should have replicas of a journal that this node writes. `writer` is NULL
+ * for a new journal.
+ */
 MapCopies placement_choose(const Viewpoint *self, const Map *map, const MapJournal *entry,
                            const Writer *writer);
 
-/* The in-sync set to propose on the way to `wanted`. A new journal lists them at once. */
+/*
+ * Returns the in-sync set to propose next, as a step towards the replicas in `wanted`. A replica is
+ * listed when it has caught up, or at once if the journal is new (`writer` is NULL).
+ */
 MapCopies placement_list(const Viewpoint *self, const Map *map, const MapJournal *entry,
                          const Writer *writer, const MapCopies *wanted);
 
-/* How many live copies come before this node when the writer is dead; -1: it may not take over. */
+/*
+ * Returns this node's place in the line to take over from a dead writer: the number of live listed
+ * copies before its own. Returns -1 if its copy is not listed.
+ */
 int placement_get_turn(const Viewpoint *self, const Map *map, const MapJournal *entry);
 
-/* Whether a journal is only in memory and its writer stops, while a disk that stops could still take it. */
+/*
+ * Returns whether a stopping node's journal exists only in memory, while another stopping node has
+ * a disk for it. A stop of the whole cluster waits for that copy.
+ */
 bool placement_seeks_refuge(const Viewpoint *self, const Map *map);

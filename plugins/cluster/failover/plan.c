@@ -222,8 +222,9 @@ is_stopping(const Plan *plan, const MapMember *member)
 }
 
 /*
- * The successor of a member that leaves is also that of others that stop. While it stays, their votes move in the
- * same version, as their time may be over before each has had a version of its own. None that stops gets a vote.
+ * The successor of a member that leaves is also that of others that stop. While it stays, their
+ * votes move in the same version, as their time may be over before each has had a version of its
+ * own. None that stops gets a vote.
  */
 static void
 foresee_leaving(const Plan *plan, Map *view)

@@ -1,56 +1,78 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * plan.h - who proposes what
+ * plan.h - computes the change of the cluster map that this node should propose
  *
- * There is no leader. Each node compares the map with what it knows, and proposes the difference.
+ * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log. A copy of a journal is *listed* if it is
+ * in the map's in-sync set, so that acknowledgements wait for it. A journal is *active* while it
+ * takes new sessions; later it *drains*, which gives them to other nodes. Each change of a
+ * journal's entry raises its *epoch*. A `process` is the random ID of one run of a node, and a
+ * `disk` the ID of its stored state.
  *
- *	who			proposes
- *	a new process		itself as the member of its name, once the last one is dead
- *	a member		a journal of its own, with its replicas, if it has no active one
- *	the writer		the in-sync set (placement.h); to drain when it leaves; to retire when empty
- *	the writer's disk	its new process as the writer, after a restart
- *	a new writer		a listed copy as the writer, if that reaches further than the one that it
- *				has found on its disk. The journal drains from then on.
- *	a listed copy		itself as the writer, if that is dead. The journal drains from then on.
- *	an unlisted copy	itself as the writer, if no listed disk is a member any more; a new
- *				epoch, if it is fed no more, so that it may be deleted
- *	a member that leaves	its own removal, when nothing depends on it
- *	any member		the voters; to forget dead members on which nothing depends; to end a
- *				journal of which no member has a copy
+ * There is no leader. Each node compares the map with what it knows, and proposes the difference:
  *
- * Sessions can move only while all writers reach each other. If two do not for takeover_after, although
- * others hear both, the one with the higher disk *gives way*: its journal fails over to a copy that
- * is witnessed (replica.h).
- * A member gets a new journal only while it hears all writers that others hear.
+ * - A new process enters itself as the member of its name, once the previous one is dead.
+ * - A member without an active journal adds one, with its replicas.
+ * - A writer updates the in-sync set (placement.h), lets its journal drain when it leaves, and
+ *   removes the journal when it is empty.
+ * - A restarted writer enters its new process as the writer.
+ * - A new writer passes the journal to a listed copy that has more than the copy on its own disk.
+ *   The journal then drains.
+ * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
+ *   drains.
+ * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more. If
+ *   its copy is no longer updated, it raises the epoch, which allows it to delete the copy.
+ * - A leaving member removes itself when nothing depends on it.
+ * - Any member chooses the voters, removes dead members on which nothing depends, and removes a
+ *   journal of which no member has a copy.
  *
- * Each change of a journal's entry raises its epoch. Pure.
+ * Sessions can move only while all writers reach each other. If two do not for takeover_after,
+ * although others reach both, the one with the higher disk ID *gives way*: its journal fails over
+ * to a node that has received its copy since its own start (replica_is_witnessed()). A member gets
+ * a new journal only while it reaches all writers that others reach.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
 #include "failover/placement.h"
 #include "replication/replica.h"
 
-/* The map names this process as the writer, but it has not opened the journal: see agent_compare.c. */
+/*
+ * Before a new writer opens a copy that it has found on its disk, it asks whether another listed
+ * copy has more (agent_compare.c). A Comparison is the state of that check.
+ */
 typedef struct {
-	uint64_t version; /* of the map that has named it; 0: there is no comparison */
-	uint64_t awaited; /* a listed disk that has not answered, or reaches further */
-	uint64_t further; /* the same, if it reaches further; else 0 */
-	uint64_t successor; /* the process of that disk, if it is to take over; 0: not yet */
+	uint64_t version; /* The check began with this version of the map; 0 if none is running. */
+	uint64_t awaited; /* The check waits for this disk, which has not answered or has more. */
+	uint64_t further; /* This disk has more of the journal; 0 if none is known to. */
+	uint64_t successor; /* This process, which has that disk, is to take over; 0 if none yet. */
 	int64_t  waited_ms, looked_ms;
 } Comparison;
 
-/* A journal of which this node has something. */
+/* A Holding is this node's state for a journal that it writes or has a copy of. */
 typedef struct {
-	uint64_t  journal;
-	Replica  *replica;
-	Writer   *writer; /* NULL: this node does not write it */
-	MapState  state;  /* what the host was told, while it is written */
-	MapCopies wanted;
+	uint64_t journal;
+	Replica *replica;
+	Writer  *writer; /* This is NULL unless this node writes the journal. */
+
+	/* While this node writes the journal, this says whether AgentOps.drain has been called. */
+	MapState state;
+
+	MapCopies  wanted;
 	Comparison comparison;
-	bool      is_empty; /* the host has drained it */
-	bool    is_only; /* it is active, and no other copy can be listed: nobody else drains it */
-	int64_t useful_ms; /* when the copy was last listed, fed, or without a live writer */
-	bool    is_stray;  /* that was long ago */
+	bool       is_empty; /* The journal has finished draining. */
+
+	/*
+	 * The journal is active, and no other copy is listed or proposed. So no other node can have
+	 * drained it, and this copy must be set aside rather than deleted.
+	 */
+	bool is_only;
+
+	/* The copy was last useful at this time: it was listed, got data, or had no live writer. */
+	int64_t useful_ms;
+
+	bool is_stray; /* The copy has not been useful for so long that it should be deleted. */
 } Holding;
 
 typedef enum { PLAN_STAY, PLAN_STOP, PLAN_LEAVE } PlanGoal;
@@ -58,33 +80,53 @@ typedef enum { PLAN_STAY, PLAN_STOP, PLAN_LEAVE } PlanGoal;
 typedef struct {
 	const Viewpoint *self;
 	const Map       *map;
-	GHashTable      *holdings; /* journal -> Holding */
+	GHashTable      *holdings; /* This maps a journal's ID to its Holding. */
 	PlanGoal         goal;
-	bool             is_settled; /* there was time to hear the others */
-	bool     needs_version;      /* to end the doubt about a proposal, even without a change */
-	uint64_t fresh_id;           /* for a new journal */
-	const MapJournal *carried;   /* a journal that is not in the map yet, or NULL */
-	const MapJournal *adopted;   /* one that is to enter it as draining, or NULL */
-	const GArray     *removed;   /* disks of members that an operator removes */
-	const GArray     *forced;    /* those of them for which data may be lost */
+	bool             is_settled; /* The node has run long enough to hear from all live nodes. */
 
-	bool has_segments;                                           /* see MapMember */
-	bool (*needs_member)(void *data, const MapMember *member); /* see AgentOps */
+	/*
+	 * Propose a new version even without a change. That settles whether an earlier, unanswered
+	 * proposal has succeeded.
+	 */
+	bool needs_version;
+
+	uint64_t fresh_id; /* A new journal gets this ID. */
+
+	/* This is the node's existing journal if it has yet to enter the map, or NULL. */
+	const MapJournal *carried;
+
+	/* This journal of another node should enter the map to drain (adoption.h), if not NULL. */
+	const MapJournal *adopted;
+
+	/* These are the disks of the members that an operator removes. */
+	const GArray *removed;
+
+	const GArray *forced; /* These disks are removed even if that loses data. */
+
+	/* The map should say that the cluster has segments (files of long queues). */
+	bool has_segments;
+
+	/* Returns whether a member must stay because its segments are needed. It may be NULL. */
+	bool (*needs_member)(void *data, const MapMember *member);
+
 	void *data;
 } PlanInput;
 
-/* A draft of the next map; NULL: there is nothing to change. */
+/* Returns a draft of the next map, or NULL if there is nothing to change. */
 Map *plan_next(const PlanInput *input);
 
-/* The draft of version 1. `input->map` is empty. */
+/* Returns the draft of a new cluster's first map. `input->map` must have no members. */
 Map *plan_first(const PlanInput *input);
 
-/* The member that has this node's name or disk and is another, live process; NULL: none. */
+/* Returns the member that has this node's name or disk but is another live process, or NULL. */
 const MapMember *plan_find_rival(const Viewpoint *self, const Map *map);
 
-/* A writer with a lower disk that others have heard for `for_ms`, and this node has not; or NULL. */
+/*
+ * Returns a writer that only other nodes have been able to reach for at least `for_ms`, or NULL.
+ * Only writers whose disk ID is less than `below_disk` count.
+ */
 const MapMember *plan_find_apart(const Viewpoint *self, const Map *map, int64_t for_ms,
                                  uint64_t below_disk);
 
-/* A journal that no listed disk of a member would have without this one; NULL: none. */
+/* Returns a journal whose last listed copy among the members is on `disk`, or NULL. */
 const MapJournal *plan_find_dependent(const Map *map, uint64_t disk);

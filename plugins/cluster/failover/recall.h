@@ -1,24 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* recall.h - the messages with which a node gets its journal back from a stand-in; see adoption.h */
+/*
+ * recall.h - the messages with which a returning node fetches a newer state of its journal
+ *
+ * The *journal* is the broker's write-ahead log of sessions and messages. Another node may have
+ * continued it in a failover, before the cluster had a map. adoption.h describes the procedure.
+ */
 #pragma once
 
 #include "store/wire.h"
 
 typedef enum {
-	RECALL_ASK = 1, /* for the part at `offset` of a journal that is later than `version` */
-	RECALL_PART,    /* the answer; version 0: there is none */
-	RECALL_END,     /* the journals up to `version` are not needed any more */
+	/*
+	 * This asks for the sender's journal from `offset` on, if the receiver has a state newer
+	 * than `version`.
+	 */
+	RECALL_ASK = 1,
+
+	RECALL_PART, /* This answers with a part of it, or with `version` 0 if there is none. */
+	RECALL_END,  /* The receiver may delete its state, unless that is newer than `version`. */
 } RecallType;
 
 typedef struct {
 	uint64_t type, version, offset, size;
-	VmqBytes bytes; /* PART: units. Else the name of the sender */
+
+	/* This is journal data in a RECALL_PART, and otherwise the sender's name. */
+	VmqBytes bytes;
 } RecallMessage;
 
 void recall_encode(GByteArray *out, const RecallMessage *message);
 
 /*
- * `message` points into `bytes`. Its type is 0 if they are not WIRE_RECALL, and may be one of a later
- * version. False: they are malformed.
+ * Decodes a message, which then points into `bytes`. Returns false if it is malformed. `type` is 0
+ * if the bytes are no WIRE_RECALL message, and may be an unknown one from a newer node.
  */
 bool recall_decode(VmqBytes bytes, RecallMessage *message);

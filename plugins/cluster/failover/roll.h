@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * roll.h - tells the rest of the node what the agent knows: the journals, and why clients wait
+ * roll.h - publishes the failover agent's state (agent.h) to the rest of the node
  *
- * Threads: control.
+ * That state is the list of the cluster's *journals* (the brokers' write-ahead logs) with the nodes
+ * that write them, and the reason why clients have to wait, if any.
+ *
+ * Threads: the control (main) thread.
  */
 #pragma once
 
@@ -10,20 +13,31 @@
 #include "failover/contacts.h"
 #include "replication/keeper.h"
 
-/* What was told last. All zeros at first, but for the gauge and its source. */
+/*
+ * A RollStatus remembers what was published last. The caller sets the first two fields, and zeroes
+ * the rest.
+ */
 typedef struct {
 	VmqCounter survives_gauge;
 	bool (*get_survives)(const Cluster *cluster);
 
 	AgentHold hold;
-	uint64_t  stranded; /* a journal whose listed copies are all down */
-	int64_t    has_copy, n_copies, survives; /* as the counters have them */
-	int64_t repair_ms; /* until then a node that starts waits for repairs; 0: it has not begun to */
+
+	/* All in-sync copies of this journal are down; 0 if there is no such journal. */
+	uint64_t stranded;
+
+	int64_t has_copy, n_copies, survives; /* These are the current values of three gauges. */
+
+	/*
+	 * A starting node delays its readiness until this time at most, while the replicas of a
+	 * dead node are replaced. It is 0 before that wait begins.
+	 */
+	int64_t repair_ms;
 } RollStatus;
 
-/* Sets the directory of the cluster if it has changed, and returns whether it has. */
+/* Updates cluster->directory, the list of journals, and returns whether it has changed. */
 bool roll_publish(Cluster *cluster, const Agent *agent, const Contacts *contacts);
 
-/* For the readiness, the status, and the metrics. */
+/* Updates the node's readiness, status and metrics from the agent's state. */
 void roll_tell_status(Cluster *cluster, const Agent *agent, const Keeper *keeper, RollStatus *told,
                       unsigned n_replicas);

@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * roster.h - the other processes, and guesses about which of them are dead
+ * roster.h - the failure detector: tracks the other nodes, and guesses which are dead
  *
- * Processes greet each other a few times in ack_timeout. A hello also names those that its sender
- * hears, so one broken link makes nobody dead. All this only decides when a node tries something.
+ * A `process` is the random ID of one run of a node, and a `disk` the ID of its stored state. The
+ * *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
+ * replicas of each *journal*, a broker's write-ahead log.
  *
- *	heard	its own hello has come within ack_timeout
- *	slow	its hellos have lately paused for longer than that, as on an overloaded machine
- *	dead	nobody has heard it for takeover_after; or for ack_timeout, if its port refuses
- *		connections. A node that hears fewer than half of the members waits twice as long, so
- *		that with an external store the larger side of a cut comes first.
+ * Processes send each other a heartbeat, the *hello*, several times per ack_timeout. A hello also
+ * names the processes that its sender hears, so one broken link makes nobody dead. The guesses only
+ * decide when a node proposes a change of the map. A process is:
  *
- * Pure.        Owner: the agent.        Threads: one.
+ *   heard   if its own hello has arrived within ack_timeout
+ *   slow    if its hellos have recently paused for longer, as on an overloaded machine
+ *   dead    if nobody has heard it for takeover_after, or for ack_timeout if its port refuses
+ *           connections. A node that hears fewer than half of the members waits twice
+ *           takeover_after, so that the larger side of a network partition acts first.
+ *
+ * This module does no I/O and reads no clock.
+ *
+ * Owner: the agent. Threads: one.
  */
 #pragma once
 
@@ -20,11 +27,24 @@
 
 typedef enum {
 	HELLO_STOPPING = 1,
-	HELLO_HAS_ORPHAN = 2,      /* a copy of a journal whose listed disks are all gone */
-	HELLO_STORE_IS_BEHIND = 4, /* it knows a later map than the store has */
-	HELLO_GIVES_WAY = 8,       /* its active journal should fail over: see plan.h */
-	HELLO_HAS_RIVAL = 16,      /* it cannot join, as it hears a member with its name */
-	HELLO_ASKS_FOR_PROBE = 32, /* these three: see speed.h */
+
+	/* The sender has a copy of a journal whose in-sync disks have all left the cluster. */
+	HELLO_HAS_ORPHAN = 2,
+
+	/* The sender knows a newer map than the external store (etcd or Kubernetes) has. */
+	HELLO_STORE_IS_BEHIND = 4,
+
+	/* The sender cannot reach some writer, and asks that its own journal fail over (plan.h). */
+	HELLO_GIVES_WAY = 8,
+
+	HELLO_HAS_RIVAL = 16, /* The sender cannot join, as it hears a member with its name. */
+
+	/*
+	 * The sender asks the others to time a test write, to compare their disks with its own. The
+	 * next two flags tell its conclusion (speed.h).
+	 */
+	HELLO_ASKS_FOR_PROBE = 32,
+
 	HELLO_DISK_IS_SLOW = 64,
 	HELLO_DISK_STAYS_SLOW = 128,
 } HelloFlags;
@@ -34,85 +54,126 @@ typedef enum {
 typedef struct {
 	uint64_t        disk;
 	FoundingCluster cluster;
-	uint64_t        version, saved_version; /* of the map */
-	uint64_t        flags;
-	uint32_t probe_ms; /* see speed.h; or HELLO_NOT_PROBED; 0: it cannot probe its disk */
+
+	/* These are the newest map versions that the sender knows, and that it has on disk. */
+	uint64_t version, saved_version;
+
+	uint64_t flags;
+
+	/*
+	 * The sender's test write took this long. It is HELLO_NOT_PROBED if there is no current
+	 * result, and 0 if the sender cannot test its disk.
+	 */
+	uint32_t probe_ms;
 } Hello;
 
 typedef struct Contact {
 	uint64_t process;
-	Hello    hello; /* the last one; all 0 before the first */
-	GBytes  *extents; /* what follows the lists of that hello (agent_compare.c); may be NULL */
-	bool     is_linked;
-	bool     has_ended, is_said_to_have_ended;
-	int64_t  heard_ms;
-	int64_t  resumed_ms; /* when it was last heard again after a pause; 0: never */
-	int64_t  sign_ms;    /* when anybody last heard it, or it was new here, or a new writer */
-	int64_t  vouched_ms; /* when another one last said that it hears it; 0: never */
-	int64_t  apart_ms;   /* since when only others have heard it; 0: that is not so */
-	int64_t shunned_ms; /* until then it gets no new replica, as it did not take the last one */
 
-	bool            is_in_map;    /* only within roster_update() */
-	struct Contact *next_of_disk; /* a later one in `contacts` */
+	/* This is the last hello from the process, or all zeros before the first. */
+	Hello hello;
+
+	/*
+	 * This part of the last hello says how much the process has of each journal
+	 * (agent_compare.c). It may be NULL.
+	 */
+	GBytes *extents;
+
+	bool    is_linked;
+	bool    has_ended, is_said_to_have_ended;
+	int64_t heard_ms;
+	int64_t resumed_ms; /* Its hellos last resumed after a pause at this time; 0 if never. */
+
+	/*
+	 * This is the time of its last sign of life: any node heard it, it was added to the roster,
+	 * or it became a journal's writer.
+	 */
+	int64_t sign_ms;
+
+	int64_t vouched_ms; /* Another node last reported hearing it at this time; 0 if never. */
+	int64_t apart_ms;   /* Since this time only other nodes have heard it; otherwise 0. */
+
+	/* It gets no new replica until this time, because it failed to confirm the last one. */
+	int64_t shunned_ms;
+
+	bool            is_in_map;    /* This is a temporary mark of roster_update(). */
+	struct Contact *next_of_disk; /* This is the next contact with the same disk ID. */
 } Contact;
 
 /* Only the roster changes these fields, but for `shunned_ms`. */
 typedef struct {
-	int64_t    ack_timeout_ms, takeover_after_ms;
-	int64_t    now_ms;
-	uint64_t   own_process;
-	bool       is_minority;
-	GPtrArray *contacts;
+	int64_t     ack_timeout_ms, takeover_after_ms;
+	int64_t     now_ms;
+	uint64_t    own_process;
+	bool        is_minority;
+	GPtrArray  *contacts;
 	GHashTable *by_process;
-	GHashTable *by_disk; /* the first of those whose hellos have it */
+	GHashTable *by_disk; /* This maps a disk ID to the first Contact that has reported it. */
 } Roster;
 
 void roster_init(Roster *roster, uint64_t own_process, int64_t ack_timeout_ms,
                  int64_t takeover_after_ms, int64_t now_ms);
 void roster_clear(Roster *roster);
 
-/* Time in which this process has stood still does not count against the others. */
+/*
+ * Sets the current time. If this process was frozen, that pause does not count as silence of the
+ * others.
+ */
 void roster_set_time(Roster *roster, int64_t now_ms);
 
-/* The silence of the others counts from now on. */
+/* Restarts the timeouts after which the other processes count as dead. */
 void roster_forgive(Roster *roster);
 
-/* Begins to watch the processes of the map, which may be NULL, and forgets others that are dead. */
+/* Tracks the members of `map`, which may be NULL, and forgets dead processes outside it. */
 void roster_update(Roster *roster, const Map *map);
 
 /*
- * To become a writer is a sign of life. Otherwise two nodes that reach the store, but not each other, would
- * take a journal from each other as fast as the store answers. `old` may be NULL.
+ * Counts it as a sign of life if a process has become a writer between the maps `old`, which may be
+ * NULL, and `map`. Otherwise two nodes that can change the map, but not reach each other, would
+ * take a journal from each other without a pause.
  */
 void roster_note_writers(Roster *roster, const Map *old, const Map *map);
 
 void roster_set_link(Roster *roster, uint64_t process, bool is_up, bool has_ended);
 
-/* The second one begins behind the WireType, and returns NULL if the hello is malformed. */
-void           roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out);
+/* Appends this node's encoded hello to `out`. */
+void roster_put_hello(const Roster *roster, const Hello *own, GByteArray *out);
+
+/*
+ * Reads a hello, whose type byte the caller has consumed, and updates the roster. Returns the
+ * sender's contact, or NULL if the hello is malformed.
+ */
 const Contact *roster_take_hello(Roster *roster, uint64_t process, Reader *in);
 
 bool roster_is_heard(const Roster *roster, const Contact *contact); /* accepts NULL */
 bool roster_is_slow(const Roster *roster, const Contact *contact);  /* accepts NULL */
 
-/* NULL: there is none. The second one finds only a process that is heard. */
+/* Returns the contact of a process, or NULL. */
 Contact *roster_find(const Roster *roster, uint64_t process);
+
+/* Returns the process that has this disk in this cluster and is heard, or NULL. */
 Contact *roster_find_disk(const Roster *roster, uint64_t cluster, uint64_t disk);
 
-/* The same as roster_find_disk(), but of two processes with one folder the one that the map names. */
+/*
+ * Works like roster_find_disk(). If two processes have the same disk ID, as after a data folder was
+ * copied, it prefers the one that the map names.
+ */
 Contact *roster_find_member(const Roster *roster, const Map *map, uint64_t disk);
 
-/* Whether a process has the disk of a member which is another process, and is heard or this one. */
+/*
+ * Returns whether `process` duplicates a live member: the map gives `disk` to a different process,
+ * which is heard or is this node.
+ */
 bool roster_is_double(const Roster *roster, const Map *map, uint64_t process, uint64_t disk);
 
-/* The process with this disk that was heard last, however long ago; NULL: none. */
+/* Returns the process with this disk that was heard last, however long ago, or NULL. */
 Contact *roster_find_last(const Roster *roster, uint64_t disk);
 
-/* Whether others have heard a process for `for_ms` at least, while this node has not. */
+/* Returns whether, for at least `for_ms`, other nodes have heard a process and this one has not. */
 bool roster_is_apart(const Roster *roster, uint64_t process, int64_t for_ms);
 
-/* Whether a process has been dead for `for_ms`. */
+/* Returns whether a process has been dead for at least `for_ms`. */
 bool roster_is_dead(const Roster *roster, uint64_t process, int64_t for_ms);
 
-/* Whether a member is dead, and no new process has its disk. */
+/* Returns whether a member's process is dead, and no restarted process with its disk is heard. */
 bool roster_is_member_dead(const Roster *roster, const Map *map, const MapMember *member);

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * speed.h - finds out whether this node's disk is much slower than those of the other members
+ * speed.h - finds out whether this node's disk is much slower than those of the other nodes
  *
- * The time that real work takes depends on how much of it a node has. So work that waits only makes
- * the node *probe* its disk: it writes and syncs a file of a fixed size. If that takes long, the node
- * *asks* the others to do the same at that moment, and they tell their times in their hellos. Disks that
- * are all slow, or all busy, are thus not slow in this sense. While no work waits, nothing is probed.
+ * The time that real writes take depends on a node's load. So a write that waits only makes the
+ * node *probe* its disk: it writes and syncs a file of a fixed size. If that takes long, the node
+ * asks the others to probe theirs at that moment, and they report their times in their *hellos*
+ * (heartbeats). If all disks are equally slow or busy, none counts as slow. A healthy idle cluster
+ * does not probe.
  *
- * Each node judges only its own disk, and tells the verdict in its hellos. The others put replicas
- * (placement.h) and segments (segments/jobs.h) elsewhere if they can.
+ * Each node judges only its own disk, and reports the verdict in its hellos. The others then put
+ * replicas (placement.h) and the files of long queues (segments/jobs.h) elsewhere if they can.
  *
- * Pure.        Owner: the agent.
+ * This module does no I/O and reads no clock.
+ *
+ * Owner: the agent.
  */
 #pragma once
 
@@ -18,39 +21,47 @@
 
 typedef enum {
 	SPEED_NORMAL,
-	SPEED_SLOW,    /* the disk is avoided */
-	SPEED_LASTING, /* and that was no short stall, so the operator is told */
+	SPEED_SLOW,    /* The disk is slow, so copies go to other nodes if possible. */
+	SPEED_LASTING, /* The disk has stayed slow for seconds, so the operator is told, too. */
 } SpeedVerdict;
 
 typedef enum {
 	SPEED_RESTING,
-	SPEED_PROBING,   /* for a verdict of its own */
-	SPEED_COMPARING, /* that probe has taken long, and the times of the others may still come */
+	SPEED_PROBING, /* The node probes its disk to judge it, not just to answer another node. */
+	SPEED_COMPARING, /* The probe took long, and the node waits for the others' times. */
 } SpeedStep;
 
-/* All zeros at first. */
+/* This is the state of the detection. It starts with all fields 0. */
 typedef struct {
 	SpeedVerdict verdict;
 	SpeedStep    step;
-	int64_t      next_ms; /* the earliest end of SPEED_RESTING, or the end of SPEED_COMPARING */
 
-	/* The latest probe. */
+	/* SPEED_COMPARING ends at this time, and SPEED_RESTING not before it. */
+	int64_t next_ms;
+
+	/* The next four fields describe the latest probe. */
 	bool    is_probing;
 	int64_t began_ms, ended_ms;
-	int64_t took_ms; /* so far; 0 at its end: it has failed */
+	int64_t took_ms; /* This is its duration so far. After its end, 0 means that it failed. */
 
-	int64_t asked_ms;   /* since when another node asks; 0: none does */
-	int64_t changed_ms; /* when the verdict last became or ceased to be SPEED_NORMAL */
-	int64_t recovered_ms; /* since when all probes of a slow disk were quick; 0: the last was not */
+	int64_t asked_ms;   /* Another node has been asking for a probe since this time; else 0. */
+	int64_t changed_ms; /* The verdict last changed to or from SPEED_NORMAL at this time. */
+
+	/* All probes of a slow disk have been quick since this time; 0 if the last was slow. */
+	int64_t recovered_ms;
+
 	unsigned n_relapses;
 } Speed;
 
-/* At each tick. `is_waiting`: some work waits for the disk. Returns whether a probe is to begin. */
+/*
+ * Advances the detection; call it periodically. `is_waiting` says that some write waits for the
+ * disk. Returns whether the caller should start a probe.
+ */
 bool speed_update(Speed *speed, const Roster *roster, const Map *map, bool is_waiting);
 
 /* The probe has ended. `took_ms` is 0 if it has failed. */
 void speed_note_probe(Speed *speed, int64_t took_ms, int64_t now_ms);
 
-/* For the Hello. */
+/* These return the HelloFlags and the `probe_ms` for this node's next hello. */
 uint64_t speed_get_flags(const Speed *speed);
 uint32_t speed_get_answer(const Speed *speed);

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stand_ins.h - the processes that drain the journals which this node has taken over
+ * stand_ins.h - starts and supervises the stand-ins of this node
  *
- * Each one (stand_in.h) starts from this node's replica. What it writes becomes a new replica here, and
- * goes to the agent for the others. It is released when all of these have it. If the process ends
- * before its journal is empty, or stands still, another one begins from the replica.
+ * The *journal* is the broker's write-ahead log of sessions and messages. A *stand-in* is a child
+ * process that loads a dead node's journal and hands its sessions to the live nodes. The *agent*
+ * (agent.h) makes this node's failover decisions. The *keeper* (replication/keeper.h) stores this
+ * node's replicas.
  *
- * Owner:   the member.        Threads: control.
+ * A stand-in (stand_in.h) starts from this node's replica. What it writes becomes a new replica
+ * here, and the agent sends it to the other replicas. The stand-in may acknowledge a write when all
+ * of them have it. If it exits or freezes before its journal is empty, a new one is started from
+ * the replica.
+ *
+ * Owner: the Member (member.h). Threads: the control (main) thread.
  */
 #pragma once
 
@@ -20,26 +26,45 @@ typedef struct StandIns StandIns;
 StandIns *stand_ins_new(Cluster *cluster, Keeper *keeper, Agent *agent, Replicator *repl,
                         int64_t ack_timeout_ms);
 
-/* Kills the processes. The keeper and the replicator must not call back afterwards. Accepts NULL. */
+/* Kills the stand-ins. The keeper and the replicator must not call back later. Accepts NULL. */
 void stand_ins_free(StandIns *all);
 
-/* For AgentOps. Journals that have no stand-in are ignored. */
+/*
+ * These implement the AgentOps of the same names for journals that this node has taken over.
+ * stand_ins_open() schedules a stand-in; the other three ignore a journal that has none.
+ */
 void stand_ins_open(StandIns *all, const MapJournal *entry);
 void stand_ins_close(StandIns *all, uint64_t journal);
 void stand_ins_snapshot(StandIns *all, uint64_t journal);
 void stand_ins_release(StandIns *all, uint64_t journal, uint64_t position);
 
-/* A replica here has got units from its writer, or is gone. A stand-in is told their age. */
+/*
+ * These note that a local replica has received data from its writer, or was deleted. A later
+ * stand-in is told when the last data arrived, so that it knows the age of the replica.
+ */
 void stand_ins_note_units(StandIns *all, uint64_t journal);
 void stand_ins_note_discard(StandIns *all, uint64_t journal);
 
-/* After each event of the agent: starts processes, and tells them how far the replicas are. */
+/*
+ * Starts the stand-ins that are due, and tells the running ones how far their replicas are. Call it
+ * after each event that the agent has handled.
+ */
 void stand_ins_tend(StandIns *all);
-void stand_ins_tick(StandIns *all); /* with agent_tick() */
 
-void stand_ins_tell_directory(StandIns *all); /* cluster->directory has changed */
-void stand_ins_reload(const StandIns *all);   /* they read the configuration again */
-void stand_ins_kill(StandIns *all);           /* for good, and waits for their end */
+/* Replaces stand-ins that have frozen. Call it with each agent_tick(). */
+void stand_ins_tick(StandIns *all);
 
-/* In on_hello: takes over a link that is meant for this journal. False: no process has it now. */
+/* Sends cluster->directory, the list of journals, to all stand-ins. Call it after each change. */
+void stand_ins_tell_directory(StandIns *all);
+
+/* Makes all stand-ins reload the configuration. */
+void stand_ins_reload(const StandIns *all);
+
+/* Kills all stand-ins, and waits for their exit. They are not restarted. */
+void stand_ins_kill(StandIns *all);
+
+/*
+ * Forwards an incoming link to the stand-in for `journal`, and takes the link over. Call it from
+ * the link's on_hello callback. Returns false if no such stand-in is ready.
+ */
 bool stand_ins_accept(StandIns *all, uint64_t journal, Link *link, VmqBytes hello);

@@ -1,45 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * standing.h - tells a node that is cut off from the last survivor
+ * standing.h - decides whether a node that reaches too few others is isolated, or the last survivor
  *
- * Both hear too few members, and an external store accepts the proposals of both. So such a node
- * proposes nothing but a *roll call* in the map, which any node that may act answers. If a call stays
- * open, the others are dead or as lonely, and a caller answers it itself. Compare-and-swap lets only
- * one do that.
+ * The *cluster map* (store/map.h) lists the member nodes. An external *store*, such as etcd, would
+ * let either kind of node change it, but only a survivor should. So such a node first writes
+ * nothing but a *roll call* into the map. Any node that reaches enough members, or is a known
+ * survivor, answers it there. If the call stays unanswered, the others are dead or equally
+ * isolated, and a caller answers it itself. Compare-and-swap lets only one caller do that.
  *
  * The built-in store needs no roll call, as a minority cannot change its map.
  *
- * Pure.        Owner: the agent.
+ * This module does no I/O and reads no clock.
+ *
+ * Owner: the agent.
  */
 #pragma once
 
 #include "failover/placement.h"
 
 typedef enum {
-	STANDING_MAJORITY, /* it hears most members; or half of them, and has joined */
+	/* The node reaches most members. Exactly half is enough once it has joined. */
+	STANDING_MAJORITY,
+
 	STANDING_ASKING,
-	STANDING_ISOLATED, /* a node that it does not hear has answered; it keeps asking */
-	STANDING_SURVIVOR, /* it has answered itself, or hears the node that has */
+	STANDING_ISOLATED, /* An unreachable node has answered, so this one keeps calling. */
+	STANDING_SURVIVOR, /* The node has answered the call itself, or reaches the one that has. */
 } StandingState;
 
-/* All zeros at first. */
+/* This is the node's state in roll calls. It starts with all fields 0. */
 typedef struct {
 	StandingState state;
-	uint64_t      call;     /* the one whose answer it awaits; 0: none */
-	uint64_t      answerer; /* of its last call */
-	int64_t       call_ms;  /* when it may call next */
-	int64_t       open_ms;  /* since when the others could have answered */
-	unsigned      n_reads;  /* answers of the store since then */
+
+	/* The node awaits the answer to the call made in this map version, or 0. */
+	uint64_t call;
+
+	uint64_t answerer; /* This process has answered the node's last call. */
+	int64_t  call_ms;  /* The node may call again at this time. */
+	int64_t  open_ms;  /* The others have had the chance to answer since this time. */
+	unsigned n_reads;  /* The store was read successfully this often since `open_ms`. */
 } Standing;
 
-/* With the saved map, at each tick. */
+/* Updates the state from the map that this node has saved. Call it at each tick of the agent. */
 void standing_update(Standing *standing, const Viewpoint *self, const Map *map, bool has_joined);
 
-/* A request to the store has ended. While this node misses the store, so may the others. */
+/*
+ * Reports whether a request to the store has succeeded. A failure restarts the wait for an answer,
+ * as the others may be unable to reach the store, too.
+ */
 void standing_note_store(Standing *standing, bool has_answered, int64_t now_ms);
 
-/* Whether the node may propose what plan.h says. */
+/* Returns whether the node may propose ordinary changes of the map (plan.h), such as a failover. */
 bool standing_may_act(const Standing *standing);
 
-/* A draft of the next map, with a call or an answer; NULL: neither is due. */
+/* Returns a draft of the next map with a roll call or an answer, or NULL if neither is due. */
 Map *standing_plan(Standing *standing, const Viewpoint *self, const Map *map);

@@ -1,33 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tap.h - passes the units of a journal to the agent, and translates its positions back
+ * tap.h - passes a journal's new data to the agent for replication, and translates positions
  *
- * The broker counts the bytes of units from the start of its process. The agent counts what it was
- * given, in parts that fit into frames, for as long as this node writes the journal.
+ * The *journal* is the broker's write-ahead log of sessions and messages. A *unit* is a group of
+ * journal records that is committed atomically. A position is *released* when all in-sync replicas
+ * have the journal up to there.
  *
- * Owner:   whoever writes the journal.        Threads: control.
+ * Positions are byte counts, of two kinds. The broker counts from the start of its process. The
+ * agent (agent.h) counts from when this node became the journal's writer. During a failover, that
+ * can span several broker processes (stand_ins.h).
+ *
+ * Owner: whoever writes the journal. Threads: the control (main) thread.
  */
 #pragma once
 
 #include "failover/agent.h"
 
-/* All zeros but for the first two members: nothing has come yet. */
+/* The owner sets `agent` and `journal`, and zeroes the rest. */
 typedef struct {
 	Agent   *agent;
 	uint64_t journal;
-	uint64_t given;         /* the position of the agent */
-	GQueue   ends;          /* of batches that are not released */
-	uint64_t end, released; /* positions of the broker */
+	uint64_t given; /* This is the agent's position: the bytes passed to it so far. */
+	GQueue   ends;  /* This has both end positions of each append that is not released yet. */
+
+	/* The journal is appended, and released, up to these positions of the broker. */
+	uint64_t end, released;
 } Tap;
 
-/* Forgets the positions of the broker: its process has ended. */
+/* Forgets the broker's positions. Call it when the broker's process has ended. */
 void tap_clear(Tap *tap);
 
-/* Whole units, as VmqFollowerOps.take gets them. */
+/*
+ * Passes whole units to the agent, split into parts that fit into network frames. `end` is the
+ * broker's position after them.
+ */
 void tap_append(Tap *tap, VmqBytes units, uint64_t end);
 
-/* For AgentOps.release. Updates `released`. */
+/* Takes a position that the agent has released, and updates `released` accordingly. */
 void tap_release(Tap *tap, uint64_t position);
 
-/* For vmq_journal_follow_pace(). */
+/*
+ * Returns the broker's position that the slowest replica has reached. The broker uses it to keep a
+ * snapshot from running far ahead.
+ */
 uint64_t tap_get_pace(const Tap *tap);

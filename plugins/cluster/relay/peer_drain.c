@@ -2,9 +2,9 @@
 /*
  * peer_drain.c - a journal that drains settles with its peers
  *
- * A node without a map knows only names, so a stand-in never has a link with it. While there is none, each message
- * goes to a successor, wrapped in MOVE_FORWARD, and the successor puts it into its own spool for that node. Each of these
- * steps is one unit of its journal.
+ * A node without a map knows only names, so a stand-in never has a link with it. While there is
+ * none, each message goes to a successor, wrapped in MOVE_FORWARD, and the successor puts it into
+ * its own spool for that node. Each of these steps is one unit of its journal.
  */
 #include "link/move_message.h"
 #include "relay/peer.h"
@@ -103,7 +103,10 @@ wrap(const Peer *peer, const VmqMsg *msg)
 	Trailer      trailer;
 
 	outbox_describe(peer->cluster, msg, &publish, &trailer);
-	/* The node returns a message for a group to its origin if it has no member. That is the successor. */
+	/*
+	 * The node returns a message for a group to its origin if it has no member. That is the
+	 * successor.
+	 */
 	if (trailer.group.size > 0 && vmq_msg_get_origin(msg) == NULL)
 		publish.origin = "";
 	frame_put_publish(frame, &publish, &trailer);
@@ -114,7 +117,10 @@ wrap(const Peer *peer, const VmqMsg *msg)
 		.records = {frame->data + FRAME_HEAD_BYTES, frame->len - FRAME_HEAD_BYTES}});
 }
 
-/* The moves of this journal mean nothing to the successor. Sessions that were on their way have been taken back. */
+/*
+ * The moves of this journal mean nothing to the successor. Sessions that were on their way have
+ * been taken back.
+ */
 static bool
 is_needed(const VmqMsg *msg)
 {

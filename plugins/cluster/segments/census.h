@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * census.h - which member has, and which uses, each segment
+ * census.h - tracks which node has a copy of each segment, and which node uses it
  *
- * Each node tells every other member all its names once, and from then on the changes. What a node knows
- * of others may be out of date, so it never decides that a segment is missing, or is not used.
+ * A *segment* is an immutable file that holds a part of a long message queue. A node *uses* it
+ * while its journal (write-ahead log) names it. The *cluster map* (store/map.h) lists the
+ * *members*, the nodes of the cluster.
  *
- * Pure.        Owner: the replicator, whose other parts also get the time and the host from here.
+ * Each node sends every other member its full list of segments once, and from then on the changes.
+ * These reports are called *news*. They may be out of date, so the census alone never decides that
+ * a segment is lost or unused.
+ *
+ * This module does no I/O and reads no clock.
+ *
+ * Owner: the replicator, whose other parts also get the time and the I/O callbacks from here.
  */
 #pragma once
 
@@ -15,28 +22,59 @@
 
 typedef enum {
 	CENSUS_HAS = 1,
-	CENSUS_DAMAGED = 2, /* with HAS: the copy does not count, but other blocks of it may be good */
+
+	/*
+	 * The node's copy is damaged, and does not count. CENSUS_HAS stays set, as some of its
+	 * blocks may be readable.
+	 */
+	CENSUS_DAMAGED = 2,
+
 	CENSUS_USES = 4,
-	CENSUS_PUTS = 8,   /* the first copies are being made */
-	CENSUS_ENDED = 16, /* only in news: no journal can have the name, so delete the copy */
+	CENSUS_PUTS = 8, /* The node is making the first copies of this new segment. */
+
+	/* No journal can name the segment any more, so delete it. This flag occurs only in news. */
+	CENSUS_ENDED = 16,
 } CensusBits;
 
-/* A member that knows segments. Only the census changes it, but for `pulled_bytes` and `late_until_ms`. */
+/*
+ * A SegmentPeer is this node, or another member whose version supports segments. Only census.c
+ * changes it, except for `pulled_bytes` and `late_until_ms`.
+ */
 typedef struct {
-	uint64_t         disk, process;
-	const MapMember *member; /* NULL only for this node, while it is none */
-	bool             is_heard, is_stopping;
-	bool             is_slow;       /* by its own word */
-	int64_t          late_until_ms; /* by this node's puts: see jobs.h */
-	bool             is_known; /* this process has told all its names */
-	Names            names;    /* to CensusBits */
-	uint64_t         pulled_bytes[2]; /* on their way from it: of blocks, and of whole files */
+	uint64_t disk, process;
 
-	/* A node draws a higher token whenever it has forgotten the names of the other one. */
-	uint64_t    own_token, its_token;
-	uint64_t    taken_id;
-	Names       untold; /* of their bits, only CENSUS_ENDED has a meaning */
-	GByteArray *news;   /* that it has not confirmed; NULL: none */
+	/* This is the peer's entry in the map. Only this node has NULL, while it is no member. */
+	const MapMember *member;
+
+	bool is_heard, is_stopping;
+	bool is_slow; /* The peer reports that its disk is slow. */
+
+	/* The peer was late in storing a copy, and is asked last until this time (jobs.h). */
+	int64_t late_until_ms;
+
+	bool  is_known; /* The peer's current process has sent its full list. */
+	Names names;    /* This maps the peer's segments to their CensusBits. */
+
+	/*
+	 * This many bytes are requested from the peer, and have not arrived: [0] for reads of
+	 * blocks, and [1] for whole files.
+	 */
+	uint64_t pulled_bytes[2];
+
+	/*
+	 * These are generation numbers of the exchange. A node raises its token when it has
+	 * forgotten the other's list, which makes the other send the full list again.
+	 */
+	uint64_t own_token, its_token;
+	uint64_t taken_id;
+
+	/*
+	 * These segments have yet to be reported to the peer. Only CENSUS_ENDED is taken from here;
+	 * the other flags are looked up when the report is sent.
+	 */
+	Names untold;
+
+	GByteArray *news; /* This report is sent but not yet confirmed; NULL if there is none. */
 	uint64_t    news_id;
 	int64_t     repeat_ms;
 	bool        is_greeted;
@@ -44,53 +82,87 @@ typedef struct {
 
 typedef struct {
 	const ReplicatorOps *ops;
-	void           *data;
-	int64_t         now_ms;
-	uint64_t        last_id; /* of requests, tickets and tokens */
-	Map            *map;
-	SegmentPeer         *self;
-	GPtrArray           *peers; /* with `self` */
-	GHashTable     *by_disk;
-	GQueue          loopback;    /* GBytes: what this node has sent to itself */
-	GHashTable     *requests;    /* id -> Request */
-	Names           changed;     /* since the repair has last looked */
-	bool                 has_all_changed; /* likewise: a peer has come, gone or begun to stop */
-	uint64_t        n_membership_changes; /* changes of the map, or of the state of a peer */
-	char           *awaited;     /* a node that has stopped and may soon be back; NULL: none */
-	int64_t         awaited_until_ms;
+	void                *data;
+	int64_t              now_ms;
+
+	/* This counter yields the IDs of requests, I/O tickets and tokens. */
+	uint64_t last_id;
+
+	Map         *map;
+	SegmentPeer *self;
+	GPtrArray   *peers; /* This has every SegmentPeer, including `self`. */
+	GHashTable  *by_disk;
+
+	/* These are the messages (GBytes) that this node sent to itself. */
+	GQueue loopback;
+
+	GHashTable *requests; /* This maps a request's ID to the Request. */
+
+	/* The copies of these segments must be counted again (repair.h). */
+	Names changed;
+
+	/* All segments must be counted again, as a peer has come, gone or begun to stop. */
+	bool has_all_changed;
+
+	/* This counts the changes of the map and of the peers' states. */
+	uint64_t n_membership_changes;
+
+	/* This names a node that has stopped and may soon be back, or is NULL. */
+	char *awaited;
+
+	int64_t awaited_until_ms;
 } Census;
 
-/* For hash tables. */
+/* These are the functions for a GHashTable whose keys are segment names. */
 guint    census_hash_name(gconstpointer name);
 gboolean census_are_names_equal(gconstpointer a, gconstpointer b);
 
 void census_init(Census *census, uint64_t process, const ReplicatorOps *ops, void *data);
 void census_clear(Census *census);
-void census_start(Census *census); /* this node knows all its own names */
+
+/* Declares this node's own list of segments complete, after the broker's start. */
+void census_start(Census *census);
+
 void census_look(Census *census, const Map *map, uint64_t own_disk);
 void census_take(Census *census, SegmentPeer *from, const SegmentMessage *msg);
 void census_run(Census *census);
 
-/* The bits of this node. */
+/* Sets and clears this node's CensusBits for a segment, and queues the change for all peers. */
 void census_change(Census *census, const VmqSegmentName *name, unsigned set, unsigned clear);
 void census_remove_copy(Census *census, const VmqSegmentName *name);
 
-/* The result of a read of this node's copy. Pass on a success only if the whole file was read. */
+/*
+ * Marks this node's copy as damaged or as good, from the result of a read. Report a success only if
+ * the whole file was read.
+ */
 void census_note_read(Census *census, const VmqSegmentName *name, VmqSegmentResult result,
                       const char *why);
 
-/* Whether a member with a disk answers and stays, but has not told its names yet. */
+/*
+ * Returns whether some member with a disk answers and is not stopping, but has not sent its full
+ * list yet.
+ */
 bool census_has_newcomer(const Census *census);
 
-SegmentPeer *census_find(const Census *census, uint64_t process); /* NULL: none */
-void         census_send(Census *census, uint64_t process, SegmentMessage msg);
+/* Returns the peer with this process ID, or NULL. */
+SegmentPeer *census_find(const Census *census, uint64_t process);
 
-/* A node that does not answer and may have the segment, or any (NULL). NULL: there is none. */
+void census_send(Census *census, uint64_t process, SegmentMessage msg);
+
+/*
+ * Returns the name of an unreachable node that may have segments, or NULL if there is none. If
+ * `name` is not NULL, it prefers a node that is known to have that segment.
+ */
 const char *census_find_absent(const Census *census, const VmqSegmentName *name);
 
-bool     segment_peer_is_up(const SegmentPeer *peer);
-bool     segment_peer_has_disk(const SegmentPeer *peer);
-bool     segment_peer_has_copy(const SegmentPeer    *peer,
-                               const VmqSegmentName *name); /* an undamaged one */
-uint32_t segment_peer_rank(const SegmentPeer    *peer,
-                           const VmqSegmentName *name); /* the same on all nodes */
+bool segment_peer_is_up(const SegmentPeer *peer);
+bool segment_peer_has_disk(const SegmentPeer *peer);
+
+/* Returns whether the peer has an undamaged copy of the segment. */
+bool segment_peer_has_copy(const SegmentPeer *peer, const VmqSegmentName *name);
+
+/*
+ * Returns a hash of the peer and the segment, by which all nodes put the peers in the same order
+ * (rendezvous hashing).
+ */
+uint32_t segment_peer_rank(const SegmentPeer *peer, const VmqSegmentName *name);

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * jobs.h - asks one member after the other, until a segment is read, or has enough copies
+ * jobs.h - asks one node after another, until a segment is read or has enough copies
  *
- * A member is *avoided* while it says that its disk is slow, and while it is *late*: it owes the copy of a
- * put for much longer than another member took for the same file. Among members that are as good by their
- * zones, an avoided one is asked last. A put that waits for one asks another beside it, and ends as soon
- * as it has all its copies. The late one may still come; it is a surplus copy like any other.
+ * A *segment* is an immutable file that holds a part of a long message queue. A *job* is one such
+ * read or write, and a *put* is the job that makes the first copies of a new segment.
  *
- * Callbacks come only from jobs_run() and jobs_clear(). Pure.
+ * A node is *avoided* while it reports a slow disk, or is *late*: it takes much longer to store a
+ * put's file than another node did. Copies are spread over zones first; among equally good nodes,
+ * an avoided one is asked last. A put that waits for an avoided node also asks another one, and
+ * ends as soon as it has enough copies. If the late copy still arrives, it is simply an extra one.
+ *
+ * Callbacks are called only from jobs_run() and jobs_clear(). This module does no I/O and reads no
+ * clock.
  */
 #pragma once
 
@@ -16,31 +20,60 @@
 typedef enum {
 	JOB_READ,
 	JOB_PUT,
-	JOB_COPY,      /* one more member that stays gets this node's copy */
-	JOB_HAND_OVER, /* members that stay check their copies, and get all that are missing */
+	JOB_COPY, /* Copies a local segment to one more node that is not stopping. */
+
+	/*
+	 * Prepares this node's stop: the remaining nodes check their copies, and get missing ones.
+	 */
+	JOB_HAND_OVER,
+
 	N_JOB_KINDS,
 } SegmentJobKind;
 
 typedef struct {
 	Census    *census;
 	Transfers *transfers;
-	unsigned   n_copies;            /* that a segment should have */
-	GQueue     queues[N_JOB_KINDS]; /* the first few of each are under way */
-	GQueue     settling;            /* puts that have ended, and still have CENSUS_PUTS */
-	GQueue     overtaken; /* the first requests of each put that has ended, while one is open */
-	Names      copying, handed_over; /* by jobs_copy(): under way; with success */
-	uint64_t   copying_bytes;
+	unsigned   n_copies; /* Each segment should have this many copies. */
+
+	/* Each kind of job has a queue, of which a limited number at the head are running. */
+	GQueue queues[N_JOB_KINDS];
+
+	/*
+	 * These puts have just ended. They keep CENSUS_PUTS for a moment, so that no repair starts
+	 * before the other nodes have reported their new copies.
+	 */
+	GQueue settling;
+
+	/*
+	 * These are the arrays of Request of finished puts. Each is kept until its late nodes have
+	 * answered or timed out, so that those stay avoided.
+	 */
+	GQueue overtaken;
+
+	/* jobs_copy() is working on the first set of segments, and has handed over the second. */
+	Names copying, handed_over;
+
+	uint64_t copying_bytes;
 } SegmentJobs;
 
-void jobs_clear(SegmentJobs *all); /* they fail */
+/* Fails all jobs with VMQ_SEGMENT_AWAY, and frees them. */
+void jobs_clear(SegmentJobs *all);
 
-/* See VmqSegmentOps. */
+/* Reads blocks of a segment from `offset` on, from any node that has a good copy. */
 void jobs_read(SegmentJobs *all, const VmqSegmentName *name, uint64_t offset, VmqSegmentDone done,
                void *data);
+
+/*
+ * Stores a new segment on up to `n_copies` nodes. It fails if the segment gets fewer copies than
+ * this node's journal (write-ahead log) has.
+ */
 void jobs_put(SegmentJobs *all, const VmqSegmentName *name, GBytes *file, VmqSegmentDone done,
               void *data);
 
-/* JOB_COPY or JOB_HAND_OVER, for a name that is not in `copying`. Returns the size of the file. */
+/*
+ * Starts a JOB_COPY or JOB_HAND_OVER, and returns the size of the file. The segment must not be in
+ * `copying` already.
+ */
 uint64_t jobs_copy(SegmentJobs *all, SegmentJobKind kind, const VmqSegmentName *name,
                    VmqSegmentDone done, void *data);
 

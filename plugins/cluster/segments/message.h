@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message.h - the messages about segments; PROTOCOL.md, 7.13, says which kind has which fields */
+/*
+ * message.h - the messages that nodes exchange to replicate segments
+ *
+ * A *segment* is an immutable file that holds a part of a long message queue. All kinds of messages
+ * have the same fields. PROTOCOL.md, 7.13, says which kind uses which.
+ */
 #pragma once
 
 #include "store/wire.h"
@@ -7,35 +12,56 @@
 #include <vibemq/segment.h>
 
 #define SEGMENT_MAX_NAMES 4096
-#define SEGMENT_NEWS_SIZE (sizeof(VmqSegmentName) + 1) /* of one name with its CensusBits */
+
+/* This is the size of one entry in a SEGMENT_NEWS: a name, and a byte of CensusBits. */
+#define SEGMENT_NEWS_SIZE (sizeof(VmqSegmentName) + 1)
 
 #define SEGMENT_PIECE_BYTES VMQ_SEGMENT_READ_BYTES
 
-/* As the `offset` of a SEGMENT_KEEP: another copy stays, so no queue is to lose messages for this one. */
+/*
+ * As the `offset` of a SEGMENT_KEEP, this lets a nearly full receiver refuse the file. It is used
+ * when another copy remains, since an extra copy must not make the receiver's queues drop messages.
+ */
 #define SEGMENT_IF_SPARE_ROOM 1
 
-/* A request is repeated until it is answered, and given up when no answer has come for long. */
+/* An unanswered request is repeated after the first of these times, and fails after the second. */
 #define SEGMENT_REPEAT_MS  500
 #define SEGMENT_TIMEOUT_MS 10000
 
 typedef enum {
-	SEGMENT_NEWS = 1, /* census.h */
+	/* NEWS reports which segments the sender has and uses. NOTED confirms it (census.h). */
+	SEGMENT_NEWS = 1,
 	SEGMENT_NOTED,
-	SEGMENT_PULL, /* transfers.h */
+
+	/*
+	 * PULL asks for data, which comes in PIECEs. KEEP asks the receiver to store a copy; it
+	 * answers KEEPING while it works, and then KEPT (transfers.h).
+	 */
+	SEGMENT_PULL,
 	SEGMENT_PIECE,
 	SEGMENT_KEEP,
 	SEGMENT_KEEPING,
 	SEGMENT_KEPT,
-	SEGMENT_WATCH, /* sweep.h */
+
+	/*
+	 * WATCH and REPORT are the two rounds of the search for unused segments. UNUSED answers
+	 * both with the names that the receiver has not used (sweep.h).
+	 */
+	SEGMENT_WATCH,
 	SEGMENT_REPORT,
 	SEGMENT_UNUSED,
 } SegmentMessageKind;
 
 typedef struct {
-	uint64_t       kind;    /* SegmentMessageKind, or one of a later version */
-	uint64_t       id;      /* of a request, and of its answer */
-	uint64_t       version; /* of the sender's map */
-	uint64_t       result;  /* VmqSegmentResult; unless it is OK, `bytes` may say why */
+	/* This is a SegmentMessageKind, or an unknown kind from a newer node. */
+	uint64_t kind;
+
+	uint64_t id;      /* An answer has the same ID as its request. */
+	uint64_t version; /* This is the version of the sender's cluster map. */
+
+	/* This is a VmqSegmentResult. After a failure, `bytes` may say why. */
+	uint64_t result;
+
 	uint64_t       offset, position, size;
 	uint64_t       own_token, your_token;
 	VmqSegmentName name;
@@ -43,5 +69,6 @@ typedef struct {
 } SegmentMessage;
 
 GBytes *segment_message_pack(const SegmentMessage *msg);
-bool    segment_message_unpack(VmqBytes        packed,
-                               SegmentMessage *msg); /* false: malformed. It points into `packed`. */
+
+/* Decodes a message, or returns false if it is malformed. `msg->bytes` points into `packed`. */
+bool segment_message_unpack(VmqBytes packed, SegmentMessage *msg);

@@ -1,41 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * repair.h - counts the copies of segments, and makes those that are missing
+ * repair.h - counts the copies of each segment in the cluster, and makes those that are missing
  *
- * Of the members that have a segment, the one with the highest rank copies it. A node that stops first passes
- * on what no staying member has. When its sessions have moved, it hands over each of its segments, used or not:
- * stand-ins do not tell their names. Pure.
+ * A *segment* is an immutable file that holds a part of a long message queue. If it has too few
+ * copies, the holder with the highest segment_peer_rank() copies it to another node.
+ *
+ * A node that stops first copies the segments that no remaining node has. When its sessions have
+ * moved away, it *hands over* each segment: it makes sure that the remaining nodes have enough good
+ * copies. That includes segments that seem unused, as a failover in progress does not report which
+ * ones it uses.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
 #include "segments/jobs.h"
 
 typedef enum {
-	/* A segment that is used, by its good copies on members that answer. */
-	FOUND_SHORT = 1,  /* fewer than the options ask for and the members could have, but some */
-	FOUND_SINGLE = 2, /* one */
+	/* These flags describe a segment in use, by its good copies on nodes that answer. */
+	FOUND_SHORT = 1,  /* It has some copies, but too few, and a node could take one. */
+	FOUND_SINGLE = 2, /* It has exactly one copy. */
 	FOUND_NONE = 4,
 
-	/* A copy on this node. */
-	FOUND_UNUSED = 8,  /* nobody seems to need it */
-	FOUND_DUE = 16,    /* this node should copy it, or hand it over */
-	FOUND_URGENT = 32, /* and at once: another copy is damaged, or no copy would stay */
-	FOUND_LAST = 64,   /* this node stops, and no member that stays has a good copy */
-	FOUND_OWED = 128,  /* this node stops, and must remain a member for it */
+	/* These flags describe a segment of which this node has a copy. */
+	FOUND_UNUSED = 8,  /* No node reports that it uses the segment. */
+	FOUND_DUE = 16,    /* This node should copy the segment, or hand it over. */
+	FOUND_URGENT = 32, /* Copying cannot wait: another copy is damaged, or none would remain. */
+	FOUND_LAST = 64,   /* This node stops, and no remaining node has a good copy. */
+
+	/*
+	 * This node stops, but may not leave the cluster until the segment has its copies
+	 * elsewhere.
+	 */
+	FOUND_OWED = 128,
 } Finding;
 
 typedef struct {
-	Census   *census;
+	Census      *census;
 	SegmentJobs *jobs;
-	Names     findings;
-	unsigned  bucket, n_stale; /* so many buckets of these, from this one on, await a recount */
-	NameEntry cursor;          /* in these: the last one that was copied */
-	uint64_t  n_membership_changes; /* of the census, at the last run */
-	int64_t   copy_us;         /* no copy begins before this time */
+	Names        findings;
+
+	/* A recount works in steps. `n_stale` buckets of `findings` are left, from `bucket` on. */
+	unsigned bucket, n_stale;
+
+	NameEntry cursor; /* This is the entry of `findings` that was copied last. */
+
+	/* This is Census.n_membership_changes as of the last run, to notice a change. */
+	uint64_t n_membership_changes;
+
+	int64_t copy_us; /* No copy begins before this time, which limits the rate. */
 } Repair;
 
-void repair_clear(Repair *repair); /* after jobs_clear() */
+/* Frees the findings. Call jobs_clear() first, as the callbacks of jobs use the Repair. */
+void repair_clear(Repair *repair);
+
 void repair_run(Repair *repair);
 
-/* Whether the findings still lack a change of the members. */
+/* Returns whether the recount after a membership change is unfinished, so `findings` is stale. */
 bool repair_is_counting(const Repair *repair);

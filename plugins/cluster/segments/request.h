@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * request.h - a SEGMENT_PULL or SEGMENT_KEEP, from the side of the node that asks
+ * request.h - the requesting side of one request for a segment, with its retries and its timeout
  *
- * A pull asks for several pieces ahead. All pulls from one member share a window, which bounds what replicas
- * and hellos wait behind on the link. A request must not move in memory. Pure.
+ * A *segment* is an immutable file that holds a part of a long message queue. A SEGMENT_PULL
+ * downloads data of it from a node, and a SEGMENT_KEEP asks a node to store a copy.
+ *
+ * A pull asks for several pieces ahead. The pulls from one node share a flow-control window, so
+ * that they do not delay heartbeats and journal replication on the same connection for long. The
+ * address of an open Request must not change.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
@@ -17,18 +23,24 @@ typedef struct {
 	SegmentMessage   msg;
 	int64_t          began_ms, repeat_ms, heard_ms;
 	VmqSegmentResult result;
-	GByteArray      *bytes; /* that were pulled */
-	uint64_t         size;  /* that was kept, or is pulled; 0: not known */
-	uint64_t         window_bytes; /* that were asked for, and have not come */
-	char            *why;   /* it has failed; with the name of the node */
+	GByteArray      *bytes; /* A pull collects the received data here. */
+
+	/* This is the total size that is pulled, or that the node has stored; 0 if unknown. */
+	uint64_t size;
+
+	/* This many bytes were requested, and have not arrived yet. */
+	uint64_t window_bytes;
+
+	/* After a failure, this is the error message, with the node's name. */
+	char *why;
 } Request;
 
-/* For a pull, `msg.size` is what the caller expects, or 0. */
+/* Starts the request `msg` to `peer`. For a pull, `msg.size` is the expected size, or 0. */
 void request_begin(Request *request, Census *census, const SegmentPeer *peer, SegmentMessage msg);
 void request_clear(Request *request, const Census *census);
 void request_run(Request *request, Census *census);
 
-/* Ignores what is no answer to an open request. */
+/* Passes a received message to the open request that it answers. Ignores any other message. */
 void request_take(const Census *census, const SegmentPeer *from, const SegmentMessage *msg);
 
 GBytes *request_steal_bytes(Request *request);

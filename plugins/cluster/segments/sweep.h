@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sweep.h - deletes this node's copies of segments that no journal names
+ * sweep.h - garbage collection: deletes this node's copies of segments that nobody uses
  *
- * A name can move between journals while they are asked, so the writer of each is asked twice: to watch some
- * names, and, when all do, which of them it has not used since. docs/internals/backlogs.md has the reasons. Pure.
+ * A *segment* is an immutable file that holds a part of a long message queue. It is in use while
+ * the *journal* (write-ahead log) of any node names it. Sessions move between nodes, so asking each
+ * node once could miss a name. A *sweep* therefore has two rounds. It first tells the writer of
+ * each journal to watch the candidates. When all have confirmed, it asks which of them they have
+ * not used since. docs/internals/backlogs.md explains why that is safe.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
@@ -12,16 +17,23 @@
 typedef enum { SWEEP_IDLE, SWEEP_WATCHING, SWEEP_REPORTING } SweepState;
 
 typedef struct {
-	Census     *census;
-	const Names *findings; /* of the repair */
-	SweepState  state;
-	uint64_t    id, watch_id; /* of the present request, and of the first one */
-	uint64_t    version;      /* of the map */
-	Names        names;        /* that nobody has used so far */
-	GArray     *awaited;      /* processes */
-	int64_t     repeat_ms;
-	int64_t     until_ms; /* the end of this state */
-	GPtrArray  *watches;  /* for the sweeps of all nodes */
+	Census      *census;
+	const Names *findings; /* The candidates are the names with FOUND_UNUSED here (repair.h). */
+	SweepState   state;
+
+	/* These are the request IDs of this round and of the first round. */
+	uint64_t id, watch_id;
+
+	/* The sweep began with this version of the cluster map, and aborts if that changes. */
+	uint64_t version;
+
+	Names   names;   /* No answer so far has shown these candidates to be in use. */
+	GArray *awaited; /* These processes (uint64_t) have not answered in this round. */
+	int64_t repeat_ms;
+	int64_t until_ms; /* At this time the round times out, or the idle pause ends. */
+
+	/* These are the sets of names that this node watches for any node's sweep. */
+	GPtrArray *watches;
 } Sweep;
 
 void sweep_init(Sweep *sweep, const Repair *repair);
@@ -31,5 +43,8 @@ void sweep_take(Sweep *sweep, const SegmentPeer *from, const SegmentMessage *msg
 void sweep_answer(Sweep *sweep, uint64_t ticket, bool is_synced);
 void sweep_run(Sweep *sweep);
 
-/* Whether each journal is active, and its writer has told its names. */
+/*
+ * Returns whether a sweep could ask every journal: none is being emptied after a stop or failover,
+ * this node's own is in the cluster map, and each writer answers and has reported its segments.
+ */
 bool sweep_hears_all_journals(const Census *census);

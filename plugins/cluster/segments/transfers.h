@@ -1,20 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * transfers.h - this node's shelf serves the members, and this node like any other
+ * transfers.h - serves requests to read and store segments on this node's disk
  *
- * An *upload* is what was read for a SEGMENT_PULL, until its last piece is sent. A *fetch* follows a SEGMENT_KEEP: it
- * pulls the file from the node that has asked, and stores it. If this node has a copy already, the fetch reads
- * that instead, and replaces it only if it is damaged. Pure.
+ * A *segment* is an immutable file that holds a part of a long message queue. Requests (message.h)
+ * come from any node, including this one.
+ *
+ * An *upload* answers a SEGMENT_PULL: it reads the data, and keeps it until the last piece is sent.
+ * A *fetch* answers a SEGMENT_KEEP: it downloads the file from the requesting node, and stores it.
+ * If this node has a copy already, the fetch checks that, and replaces it only if it is damaged.
+ *
+ * This module does no I/O and reads no clock.
  */
 #pragma once
 
 #include "segments/census.h"
 
 typedef struct {
-	Census     *census;
-	GQueue      uploads, fetches;
-	Names       fetching; /* under way. Nodes that stop together offer the same files. */
-	GHashTable *offers; /* name -> borrowed GBytes: new files, which are lent from memory */
+	Census *census;
+	GQueue  uploads, fetches;
+
+	/*
+	 * These segments are being fetched. A second fetch of the same one waits, since nodes that
+	 * stop together ask this node to keep the same files.
+	 */
+	Names fetching;
+
+	/*
+	 * This maps the name of each new segment of this node to its content (a borrowed GBytes),
+	 * so that it can be uploaded from memory.
+	 */
+	GHashTable *offers;
 } Transfers;
 
 void transfers_init(Transfers *all, Census *census);
