@@ -19,6 +19,9 @@
 
 typedef struct Driver Driver;
 
+/* How many signatures a webhook's request has if the secret lacks the prefix whsec_. */
+typedef enum { SIGNING_UNKNOWN, SIGNING_ONCE, SIGNING_TWICE } Signing;
+
 /*
  * The configuration of one export, from an entry of the list `to` in the configuration file. It
  * never changes after Driver.check(). Strings are NULL if their option is not set.
@@ -48,6 +51,9 @@ typedef struct {
 	GPtrArray *hidden; /* The secrets that are replaced by "***" in error messages. */
 	unsigned   batch_size, timeout_ms, n_connections;
 	bool       has_tls, has_strings, is_keyed_by_topic, sends_bare_payload;
+
+	/* The form of signature that the webhook accepted last, or NULL if the form is fixed. */
+	_Atomic Signing *taken_signing;
 } Settings;
 
 typedef struct {

@@ -73,8 +73,7 @@ const VmqOption export_options[] = {
 	OPTION("token_file", STRING, "a file with a token for the header Authorization"),
 	OPTION("headers", LIST, "further headers, as \"Name: value\""),
 	OPTION("secret_file", STRING, "a file with the secret that signs requests"),
-	OPTION("second_signature", BOOL, "whether a secret without whsec_ is also read as base64",
-	       .fallback = "false"),
+	OPTION("second_signature", BOOL, "whether a secret without whsec_ is also read as base64"),
 	OPTION("connections", INT, "requests at a time", .fallback = "8", .min = 1, .max = 256),
 	OPTION("batch", BOOL, "whether a request has an array of messages", .fallback = "false"),
 	OPTION("kafka_topic", STRING, "the topic of the records", .max = 249),
@@ -312,7 +311,8 @@ read_target(Settings *settings, const VmqConf *conf, GError **error)
 	settings->dead_letter_expiry_s =
 		(unsigned) ((vmq_conf_get_int(conf, "dead_letter_expiry") + 999) / 1000);
 	settings->sends_arrays = vmq_conf_get_bool(conf, "batch");
-	settings->signs_twice = vmq_conf_get_bool(conf, "second_signature");
+	settings->signs_twice = vmq_conf_has(conf, "second_signature") &&
+	                        vmq_conf_get_bool(conf, "second_signature");
 	settings->timeout_ms = (unsigned) vmq_conf_get_int(conf, "timeout");
 	settings->n_connections = (unsigned) vmq_conf_get_int(conf, "connections");
 	settings->has_tls = vmq_conf_get_bool(conf, "tls") || settings->ca_file != NULL ||
@@ -354,6 +354,7 @@ settings_clear(void *data)
 
 	for (unsigned i = 0; i < G_N_ELEMENTS(texts); i++)
 		g_free(texts[i]);
+	g_free((void *) self->taken_signing);
 	g_strfreev(self->topics);
 	g_strfreev(self->excluded);
 	g_strfreev(self->extras);

@@ -6,7 +6,7 @@
 
 #include <curl/curl.h>
 
-typedef struct {
+typedef struct Request {
 	Attempt *attempt;
 	Batch   *batch; /* The driver may note here which batch the request carries. */
 
@@ -19,6 +19,13 @@ typedef struct {
 	CURL              *easy;
 	struct curl_slist *headers;
 	curl_off_t         uploaded;
+
+	/*
+	 * A webhook may repeat a request with the other form of the signature. `refused` is then
+	 * the first request, which the webhook frees.
+	 */
+	Signing         signing;
+	struct Request *refused;
 } Request;
 
 typedef struct Web Web;

@@ -52,7 +52,7 @@ sign(Request *request, const char *id, const char *stamp)
 
 	if (skip == 0)
 		append_signature(signatures, vmq_bytes(secret), head, request->body);
-	if (size > 0 && (skip > 0 || request->attempt->settings->signs_twice))
+	if (size > 0 && (skip > 0 || request->signing == SIGNING_TWICE))
 		append_signature(signatures, (VmqBytes){key, size}, head, request->body);
 	request_add_header(request, "webhook-signature", signatures->str);
 }
@@ -147,6 +147,8 @@ fill_array(GString *body, const Batch *batch)
 	for (unsigned i = 0; i < batch->n; i++) {
 		Item *item = batch->items[i];
 
+		if (item->fate != FATE_OPEN)
+			continue;
 		g_string_append_c(body, body->len == 0 ? '[' : ',');
 		if (!settings->sends_bare_payload) {
 			item_append_event(item, &settings->time, body);
@@ -161,13 +163,13 @@ fill_array(GString *body, const Batch *batch)
 
 /* ---- the driver ---- */
 
-static bool
-webhook_start(void **state, Batch *batch)
+/* Returns the running request, or NULL if all items are refused. */
+static Request *
+post(Web *web, Batch *batch, Signing signing)
 {
 	const Settings *settings = batch->attempt.settings;
 	g_autoptr(Request) request = request_new(&batch->attempt);
 
-	batch->result = SEND_TAKEN;
 	if (settings->sends_bare_payload && !settings->sends_arrays) {
 		fill_bare(request, batch->items[0]);
 	} else {
@@ -175,14 +177,47 @@ webhook_start(void **state, Batch *batch)
 		if (!settings->sends_arrays)
 			item_append_event(batch->items[0], &settings->time, request->body);
 		else if (!fill_array(request->body, batch))
-			return false;
+			return NULL;
 	}
+	request->batch = batch;
+	request->signing = signing;
+	identify(request, batch);
+	web_post(web, request, "Bearer ");
+	return g_steal_pointer(&request);
+}
+
+static bool
+webhook_start(void **state, Batch *batch)
+{
+	const Settings        *settings = batch->attempt.settings;
+	const _Atomic Signing *taken = settings->taken_signing;
+	bool is_twice = taken != NULL ? *taken == SIGNING_TWICE : settings->signs_twice;
+
 	if (*state == NULL)
 		*state = web_new();
-	request->batch = batch;
-	identify(request, batch);
-	web_post(*state, g_steal_pointer(&request), "Bearer ");
-	return true;
+	batch->result = SEND_TAKEN;
+	return post(*state, batch, is_twice ? SIGNING_TWICE : SIGNING_ONCE) != NULL;
+}
+
+/* How likely the answer is about the signature, from 0 to 3. A 400 to a form that was taken is about the message. */
+static int
+rate_signature_fault(const Request *request, Signing taken)
+{
+	if (request->status == 400)
+		return request->signing != taken;
+	return request->status == 401 ? 3 : request->status == 403 ? 2 : 0;
+}
+
+/* Both forms have failed. Returns the request whose signature was more likely the right one. */
+static const Request *
+choose_failure(const Request *first, const Request *second, Signing taken)
+{
+	if (second->code == CURLE_ABORTED_BY_CALLBACK || second->signing == taken)
+		return second;
+	if (first->signing == taken)
+		return first;
+	return rate_signature_fault(second, taken) < rate_signature_fault(first, taken) ? second
+	                                                                                : first;
 }
 
 static Batch *
@@ -192,8 +227,28 @@ webhook_await(void *state, int bell, int most_ms)
 
 	if (request == NULL)
 		return NULL;
-	request->batch->result = request->status / 100 == 2 ? SEND_TAKEN : request_fail(request);
-	return request->batch;
+
+	g_autoptr(Request) refused = request->refused;
+	Batch           *batch = request->batch;
+	_Atomic Signing *taken = batch->attempt.settings->taken_signing;
+
+	if (request->status / 100 == 2) {
+		if (taken != NULL)
+			*taken = request->signing;
+	} else if (refused != NULL) {
+		batch->result = request_fail(choose_failure(refused, request, *taken));
+	} else if (taken != NULL && rate_signature_fault(request, *taken) > 0) {
+		Request *other =
+			post(state, batch,
+		             request->signing == SIGNING_ONCE ? SIGNING_TWICE : SIGNING_ONCE);
+
+		g_assert(other != NULL);
+		other->refused = g_steal_pointer(&request);
+		return NULL;
+	} else {
+		batch->result = request_fail(request);
+	}
+	return batch;
 }
 
 /* Connects, and sends no request. */
@@ -223,11 +278,13 @@ webhook_check(Settings *settings, const VmqConf *conf, GError **error)
 		return false;
 	}
 	if (secret != NULL && !g_str_has_prefix(secret, SECRET_PREFIX) &&
-	    !vmq_conf_has(conf, "second_signature"))
+	    !vmq_conf_has(conf, "second_signature")) {
+		settings->taken_signing = g_malloc0(sizeof(*settings->taken_signing));
 		vmq_warn("export",
 		         "%s: the secret lacks " SECRET_PREFIX ", so it signs as plain text; set "
 		         "second_signature: true if the service reads it as base64, or else false",
 		         settings->name);
+	}
 	return web_check(settings, conf, error);
 }
 

@@ -75,6 +75,67 @@ def each_reading_of_a_secret_has_its_signature():
                 ["v1," + base64.b64encode(hmac.digest(each, signed, "sha256")).decode() for each in keys]
 
 
+def count_signatures(request):
+    return len(request.headers["webhook-signature"].split())
+
+
+def verifier(n_signatures, refusal, status_of_bad=400):
+    """Answers as a service that needs so many signatures, and refuses the payload "bad"."""
+    def answer(request):
+        if count_signatures(request) != n_signatures:
+            return refusal, b""
+        return status_of_bad if b'"bad"' in request.body else 200, b""
+    return answer
+
+
+@test
+@within(90)
+def the_form_of_the_signature_that_is_taken_is_kept_over_an_outage():
+    for status in 400, 401, 403:
+        with Hook() as hook, Exporter(webhook=hook.url, secret_file="9f3a" * 16, batch=True,
+                                      format="payload") as broker:
+            hook.answer = verifier(2, status)
+            broker.send(b"\xff", b"1")
+            broker.await_line(exported=1, dead_letters=1, failures=0)
+            first, second = hook.requests
+            assert (first.body, first.headers["webhook-id"]) == (second.body, second.headers["webhook-id"])
+            hook.always(503)
+            broker.send(b"2")
+            broker.await_error("status 503")
+            hook.answer = verifier(2, status)
+            broker.await_line(exported=2)
+            assert list(map(count_signatures, hook.requests)).count(1) == 1
+            hook.answer = verifier(1, 401)
+            broker.send(b"3")
+            broker.await_line(exported=3)
+
+
+@test
+@within(180)
+def the_other_form_of_the_signature_hides_no_refusal_of_a_message():
+    for n_signatures, refusal, status in (1, 401, 400), (2, 401, 400), (1, 401, 403), (2, 400, 422), (1, 400, 400):
+        with Hook() as hook, Exporter(webhook=hook.url, secret_file="9f3a" * 16, retry_for="100ms") as broker:
+            hook.answer = verifier(n_signatures, refusal, status)
+            dead_letter = broker.watch_dead_letters()
+            for n in 1, 2:
+                hook.requests.clear()
+                broker.send(b"bad", b"1")
+                assert dead_letter()["reason"].startswith("HTTP status %d" % status)
+                broker.await_line(exported=n, dead_letters=n, backlog=0)
+            assert status == 403 or set(map(count_signatures, hook.requests)) == {n_signatures}
+
+
+@test
+@within(60)
+def a_form_of_the_signature_that_is_set_is_the_only_one():
+    for is_twice in False, True:
+        with Hook() as hook, Exporter(webhook=hook.url, secret_file="9f3a" * 16, second_signature=is_twice) as broker:
+            hook.always(401)
+            broker.send(b"1")
+            broker.await_error("status 401")
+            assert set(map(count_signatures, hook.requests)) == {1 + is_twice}
+
+
 @test
 def a_webhook_gets_the_bare_payload():
     with Hook() as hook, Exporter(webhook=hook.url, format="payload") as broker:
