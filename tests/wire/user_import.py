@@ -135,6 +135,23 @@ def what_looks_like_a_hash_is_a_password_only_with_the_header_user_id(broker):
 
 
 @test
+def a_hash_that_names_its_scheme_is_a_password_only_with_the_algorithm_plain(broker):
+    table, rest = 'user_id,password\neve,"%s"\n', "e" * 53
+    for scheme in ("$2a$04$", "$2b$04$", "$2y$04$", "$1$s$", "$6$rounds=9$s$", "$7$101$s$", "$y$j9T$s$", "$apr1$s$",
+                   "$P$", "$argon2id$v=19$m=8,t=1,p=1$s$", "$pbkdf2-sha256$9$s$", "$scrypt$ln=1$s$", "sha1$s$",
+                   "pbkdf2_sha256$9$s$", "pbkdf2:sha256:9$s$", "PBKDF2$sha512$9$s$", "bcrypt_sha256$$2b$04$",
+                   "SCRAM-SHA-256$9:s$", "{SSHA}", "{SHA512-CRYPT}", "{bcrypt}$2a$04$"):
+        assert "--algorithm plain" in load(broker, table % (scheme + rest), status=1), scheme
+        assert "check the value" in load(broker, table % (scheme + rest), "--algorithm", "sha256", status=1), scheme
+    assert "looks like a hash" in load(broker, json.dumps([{"user_id": "eve", "password": "$6$" + rest}]), status=1)
+    assert users(broker) == []
+    for password, *words in (("$2b$04$" + rest, "--algorithm", "plain"), ("$2b$short",), ("k7$Qz$" + rest,),
+                             ("$shadow$" + rest,), ("{home}" + rest,)):
+        load(broker, table % password, "--replace", *words)
+        assert try_login(broker, "eve", password) == LET_IN, password
+
+
+@test
 def with_user_id_and_an_algorithm_a_password_is_a_hash_only_if_nothing_speaks_against_it(broker):
     text, short = digest(PASSWORD), digest(name="md5")
     for content, password, warning in (

@@ -21,6 +21,14 @@
 	"[[:xdigit:]]{32}|^([\\w+/]{22}==|[\\w+/]{27}=|[\\w+/]{43}=|[\\w+/]{86}==)$|" \
 	"^([\\w:-]*\\$[\\w=,-]+\\$|\\{[\\w-]+\\}).{22}"
 
+/* A hash that names a known scheme as crypt(3), Django, Werkzeug or LDAP do. Other text with "$" may be a password. */
+#define SCHEME_NAME                                                                          \
+	"(\\w+[_-])?([a-z]*crypt|argon2[id]*|pbkdf2|pkcs5s2|scram|s?sha|s?md[45]|apr1|emqx)" \
+	"(?![a-z])[\\w:=,.-]*"
+#define SCHEME_PATTERN                                                                        \
+	"(?i)^(\\$(\\d?[a-z]|\\d\\d?|gy|nt|sm3|wp)\\$|\\$?" SCHEME_NAME "\\$|\\{" SCHEME_NAME \
+	"\\}).{22}"
+
 static const char *const simple_digests[] = {"md5", "sha", "sha256", "sha512", NULL};
 
 static bool
@@ -108,6 +116,12 @@ looks_like_digest(const char *password)
 	return packed != NULL || g_regex_match_simple(HASH_PATTERN, password, G_REGEX_RAW, 0);
 }
 
+static bool
+names_scheme(const char *password)
+{
+	return g_regex_match_simple(SCHEME_PATTERN, password, G_REGEX_RAW, 0);
+}
+
 /* Two in five digits of random bytes are capitals, and as many small letters. Words have other shares. */
 static bool
 is_random_base64(const char *text)
@@ -131,7 +145,7 @@ user_rows_looks_hashed(const char *password)
 	for (char **part = parts; *part != NULL; part++)
 		if (looks_like_digest(*part) || is_random_base64(*part))
 			return true;
-	return looks_like_digest(password);
+	return looks_like_digest(password) || names_scheme(password);
 }
 
 static const char *
@@ -214,7 +228,8 @@ take_password(ImportedUser *user, const UserRow *row, const Hashing *hashing,
 
 	if (is(hashing->algorithm, "plain"))
 		return is_export ? take_packed_plain(user, text) : take_plain(user, text, "", NULL);
-	if (row->has_user_id && !is_export && (salt == NULL || !user_rows_looks_hashed(text)))
+	if (row->has_user_id && !is_export && !names_scheme(text) &&
+	    (salt == NULL || !user_rows_looks_hashed(text)))
 		return take_likely_plain(user, text, salt, hashing, table->has_hashes);
 	if (is_export || (hashing->algorithm != NULL && salt != NULL))
 		return take_hash(user, text, salt, hashing);
