@@ -40,7 +40,7 @@ static const Session *
 next_like(const char *pattern, uint64_t *position)
 {
 	if (pattern != NULL && strpbrk(pattern, "*?") == NULL)
-		return sessions_next_of(pattern, position);
+		return queue_next_named(pattern, position);
 	/* The queues of dead letters are listed only for a pattern that names them. */
 	if (pattern != NULL && g_str_has_prefix(pattern, DEAD_LETTERS_PREFIX))
 		return sessions_next_with_groups(position);
@@ -147,7 +147,7 @@ run_clients(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t
 
 		SessionInfo info = session_inspect(session);
 
-		if (info.n_queued >= least && is_like(info.owner.client_id, pattern) &&
+		if (info.n_queued >= least && queue_name_matches(session, pattern) &&
 		    (user == NULL ||
 		     (info.owner.username != NULL && is_like(info.owner.username, user))) &&
 		    is_from(&info, request, &network) &&
@@ -363,7 +363,7 @@ run_client(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t 
 {
 	Progress      *progress = go_on(position);
 	uint64_t       next = progress->position;
-	const Session *session = sessions_next_of(vmq_request_get(request, "client"), &next);
+	const Session *session = queue_next_named(vmq_request_get(request, "client"), &next);
 
 	(void) unused;
 	if (session == NULL) {
@@ -394,43 +394,6 @@ kick(VmqAnswer *answer, Session *session, bool ends)
 	vmq_info("control", "client=%s: an operator has closed its connection%s",
 	         info.owner.client_id, ends ? " and ended its session" : "");
 	session_kick(session, ends);
-}
-
-typedef enum { TENANTS_PENDING, TENANTS_NONE, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
-
-/*
- * Whether clients at several mount points of the cluster have this identifier. The first worker asks
- * the nodes with may-publish, which has one short line for each session, and the others use its lines.
- */
-static Tenants
-count_tenants(VmqRequest *request, const char *client)
-{
-	if (request->carried == NULL && vmq_worker_here() == 0 &&
-	    (listeners_use_mounts() || queue_name_is_special(client))) {
-		Survey *survey = survey_new(0, "may-publish", "client", client, "topic", "$SYS",
-		                            "limit", "1000", NULL);
-
-		request->carried =
-			g_bytes_new_with_free_func(survey, 1, (GDestroyNotify) survey_free, survey);
-	}
-	if (request->carried == NULL)
-		return TENANTS_ONE;
-
-	const GPtrArray *lines = survey_get_lines(g_bytes_get_data(request->carried, NULL));
-	const char      *seen = NULL;
-
-	for (guint i = 0; lines != NULL && i < lines->len; i++) {
-		const char *mount = json_object_has_member(lines->pdata[i], "inside")
-		                            ? INSIDE_MOUNT
-		                            : survey_get_text(lines->pdata[i], "mount_point");
-
-		if (!g_str_equal(survey_get_text(lines->pdata[i], "type"), "publisher"))
-			continue;
-		if (seen != NULL && !g_str_equal(seen, mount))
-			return TENANTS_SEVERAL;
-		seen = mount;
-	}
-	return lines == NULL ? TENANTS_PENDING : seen != NULL ? TENANTS_ONE : TENANTS_NONE;
 }
 
 /* Closing a connection costs as much as looking at so many. */
@@ -504,7 +467,8 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 
 	Tenants tenants = is_narrowed || mount != NULL
 	                          ? TENANTS_ONE
-	                          : count_tenants((VmqRequest *) request, client);
+	                          : queue_count_tenants((VmqRequest *) request, client);
+	bool    may_be_letters = tenants == TENANTS_NONE || mount != NULL;
 
 	if (tenants == TENANTS_PENDING)
 		return VMQ_ANSWER_LATER;
@@ -526,8 +490,9 @@ run_kick(void *unused, const VmqRequest *request, VmqAnswer *answer, uint64_t *p
 		}
 	}
 	for (unsigned i = 0; i < LOOK_AT_ONCE && !vmq_answer_is_full(answer); i++) {
-		Session *session = client != NULL ? sessions_next_of(client, position)
-		                                  : sessions_next(position);
+		Session *session = client == NULL   ? sessions_next(position)
+		                   : may_be_letters ? queue_next_named(client, position)
+		                                    : sessions_next_of(client, position);
 
 		if (session == NULL)
 			return VMQ_ANSWER_DONE;

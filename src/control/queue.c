@@ -2,18 +2,26 @@
 /* queue.c - the commands about one queue: queue show, queue purge */
 #include "control/queue.h"
 
+#include "control/commands.h"
 #include "control/groups.h"
+#include "control/survey.h"
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
-#include "session/dead_queue.h"
+#include "net/listener.h"
+#include "session/dead_letters.h"
 #include "session/inspect.h"
 #include "session/waiting.h"
 
 #include <vibemq/log.h>
+#include <vibemq/loop.h>
 #include <vibemq/metrics.h>
 
 #define EXPORT_PREFIX "$export/"
+#define LETTERS_OF    "dead letters of "
+
+/* With this bit, a position of queue_next_named() is the slot of a queue of dead letters. */
+#define AT_LETTERS (UINT64_C(1) << 63)
 
 #define SHOWN_DEFAULT 10
 #define SHOWN_MOST    500
@@ -43,10 +51,83 @@ find_kind(const char *name)
 	return kind;
 }
 
-bool
-queue_name_is_special(const char *name)
+/* Returns the OWNER of "dead letters of OWNER", or NULL for another name. */
+static const char *
+parse_owner(const char *name)
 {
-	return find_kind(name)->mount != NULL;
+	return g_str_has_prefix(name, LETTERS_OF) ? name + strlen(LETTERS_OF) : NULL;
+}
+
+bool
+queue_name_matches(const Session *session, const char *pattern)
+{
+	const char *owner = dead_letters_get_owner(session);
+
+	if (pattern == NULL)
+		return true;
+	if (owner != NULL && parse_owner(pattern) != NULL)
+		return g_pattern_match_simple(parse_owner(pattern), owner);
+	return g_pattern_match_simple(pattern, session_inspect(session).owner.client_id);
+}
+
+/* They come in the order of their slots, so the caller may end each one. */
+static Session *
+next_letters(const char *owner, uint64_t *position)
+{
+	Session *next = NULL;
+	uint64_t after = *position;
+
+	for (Session *one = dead_letters_next(owner, ""); one != NULL;
+	     one = dead_letters_next(owner, one->id)) {
+		uint64_t place = AT_LETTERS | session_addr(one).slot;
+
+		if (place > after && (next == NULL || place < *position)) {
+			next = one;
+			*position = place;
+		}
+	}
+	return next;
+}
+
+Session *
+queue_next_named(const char *name, uint64_t *position)
+{
+	const char *owner = parse_owner(name);
+	Session    *session = *position < AT_LETTERS ? sessions_next_of(name, position) : NULL;
+
+	return session == NULL && owner != NULL ? next_letters(owner, position) : session;
+}
+
+Tenants
+queue_count_tenants(VmqRequest *request, const char *client)
+{
+	if (request->carried == NULL && vmq_worker_here() == 0 &&
+	    (listeners_use_mounts() || find_kind(client)->mount != NULL ||
+	     parse_owner(client) != NULL)) {
+		Survey *survey = survey_new(0, "may-publish", "client", client, "topic", "$SYS",
+		                            "limit", "1000", NULL);
+
+		request->carried =
+			g_bytes_new_with_free_func(survey, 1, (GDestroyNotify) survey_free, survey);
+	}
+	if (request->carried == NULL)
+		return TENANTS_ONE;
+
+	const GPtrArray *lines = survey_get_lines(g_bytes_get_data(request->carried, NULL));
+	const char      *seen = NULL;
+
+	for (guint i = 0; lines != NULL && i < lines->len; i++) {
+		const char *mount = json_object_has_member(lines->pdata[i], "inside")
+		                            ? INSIDE_MOUNT
+		                            : survey_get_text(lines->pdata[i], "mount_point");
+
+		if (!g_str_equal(survey_get_text(lines->pdata[i], "type"), "publisher"))
+			continue;
+		if (seen != NULL && !g_str_equal(seen, mount))
+			return TENANTS_SEVERAL;
+		seen = mount;
+	}
+	return lines == NULL ? TENANTS_PENDING : seen != NULL ? TENANTS_ONE : TENANTS_NONE;
 }
 
 VmqConsumer
@@ -91,23 +172,53 @@ find_queue(const VmqRequest *request, VmqAnswer *answer)
 	return session;
 }
 
+/*
+ * Finds the next queue that the request means, or NULL. "dead letters of OWNER" means all such queues of that owner,
+ * unless a client has this identifier. Returns false while the nodes are being asked for such a client.
+ */
+static bool
+find_next(const VmqRequest *request, VmqAnswer *answer, uint64_t *position, Session **session)
+{
+	const char *name = vmq_request_get(request, "queue"), *owner = parse_owner(name);
+	const char *mount = vmq_request_get(request, "mount_point");
+	Tenants     tenants = TENANTS_ONE;
+
+	if (owner != NULL && mount == NULL)
+		tenants = queue_count_tenants((VmqRequest *) request, name);
+	if (tenants == TENANTS_PENDING)
+		return false;
+	if (owner != NULL && (tenants == TENANTS_NONE || g_strcmp0(mount, INSIDE_MOUNT) == 0))
+		*session = next_letters(owner, position);
+	else
+		*session = (*position)++ == 0 ? find_queue(request, answer) : NULL;
+	return true;
+}
+
 /* ---- queue show ---- */
 
-static QueueReader *
-begin_show(const VmqRequest *request, VmqAnswer *answer)
+typedef struct {
+	uint64_t     position; /* of find_next() */
+	QueueReader *reader;   /* NULL between two queues */
+} Show;
+
+static VmqAnswerState
+begin_queue(const VmqRequest *request, VmqAnswer *answer, Show *show)
 {
 	const char *count = vmq_request_get(request, "count");
 	guint64     n = SHOWN_DEFAULT;
+	Session    *session;
 
 	if (count != NULL && !g_ascii_string_to_unsigned(count, 10, 1, SHOWN_MOST, &n, NULL)) {
 		vmq_answer_error(answer, "count: \"%s\" is not a number from 1 to %d", count,
 		                 SHOWN_MOST);
-		return NULL;
+		return VMQ_ANSWER_DONE;
 	}
-
-	const Session *session = find_queue(request, answer);
-
-	return session != NULL ? waiting_read(session, n) : NULL;
+	if (!find_next(request, answer, &show->position, &session))
+		return VMQ_ANSWER_LATER;
+	if (session == NULL)
+		return VMQ_ANSWER_DONE;
+	show->reader = waiting_read(session, n);
+	return VMQ_ANSWER_MORE;
 }
 
 /* An export queues copies, whose first property has the original topic (<vibemq/tap.h>). */
@@ -129,14 +240,15 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
          uint64_t *position)
 {
 	if (*position == 0)
-		*position = (uintptr_t) begin_show(request, answer);
+		*position = (uintptr_t) g_new0(Show, 1);
 
-	QueueReader *reader = (QueueReader *) (uintptr_t) *position;
+	Show        *show = (Show *) (uintptr_t) *position;
+	QueueReader *reader = show->reader;
 	Delivery     delivery;
 	ReadResult   result;
 
 	if (reader == NULL)
-		return VMQ_ANSWER_DONE;
+		return begin_queue(request, answer, show);
 	while ((result = queue_reader_next(reader, &delivery)) < READ_WAITS) {
 		VmqBytes payload = msg_payload(delivery.msg);
 
@@ -153,25 +265,33 @@ run_show(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answe
 	if (result == READ_FAILED) {
 		vmq_answer_error(answer, "%s", queue_reader_get_failure(reader));
 		vmq_answer_text(answer, VMQ_ERROR_CODE, VMQ_ERROR_UNAVAILABLE);
+		return VMQ_ANSWER_DONE;
 	}
-	return result == READ_WAITS ? VMQ_ANSWER_LATER : VMQ_ANSWER_DONE;
+	if (result == READ_WAITS)
+		return VMQ_ANSWER_LATER;
+	g_clear_pointer(&show->reader, queue_reader_free);
+	return VMQ_ANSWER_MORE;
 }
 
 static void
 end_show(G_GNUC_UNUSED void *unused, uint64_t position)
 {
-	if (position != 0)
-		queue_reader_free((QueueReader *) (uintptr_t) position);
+	g_autofree Show *show = (Show *) (uintptr_t) position;
+
+	if (show != NULL && show->reader != NULL)
+		queue_reader_free(show->reader);
 }
 
 /* ---- queue purge ---- */
 
 static VmqAnswerState
 run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answer,
-          G_GNUC_UNUSED uint64_t *position)
+          uint64_t *position)
 {
-	Session *session = find_queue(request, answer);
+	Session *session;
 
+	if (!find_next(request, answer, position, &session))
+		return VMQ_ANSWER_LATER;
 	if (session == NULL)
 		return VMQ_ANSWER_DONE;
 
@@ -191,7 +311,7 @@ run_purge(G_GNUC_UNUSED void *unused, const VmqRequest *request, VmqAnswer *answ
 	vmq_answer_number(answer, "purged", (int64_t) before.n);
 	vmq_answer_number(answer, "size_bytes", (int64_t) before.bytes);
 	vmq_answer_number(answer, "still_in_flight", n_in_flight);
-	return VMQ_ANSWER_DONE;
+	return VMQ_ANSWER_MORE;
 }
 
 /* ---- the table ---- */

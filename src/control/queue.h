@@ -21,7 +21,19 @@ void queue_put_name(VmqAnswer *answer, const char *type, const Session *session)
 VmqConsumer queue_name_to_consumer(const char *name);
 
 /*
- * Returns whether `name` has the prefix of a shared group, a bridge, an export or a dead-letter
- * queue, such as "$share/". An ordinary client may still have such an identifier.
+ * Returns whether the session's identifier matches the glob `pattern`; NULL matches all. A
+ * dead-letter queue also matches by the name that tables print for it, "dead letters of OWNER".
  */
-bool queue_name_is_special(const char *name);
+bool queue_name_matches(const Session *session, const char *pattern);
+
+/* Iterates like sessions_next_of(), and also finds dead-letter queues by that printed name. */
+Session *queue_next_named(const char *name, uint64_t *position);
+
+typedef enum { TENANTS_PENDING, TENANTS_NONE, TENANTS_ONE, TENANTS_SEVERAL } Tenants;
+
+/*
+ * Returns at how many mount points of the cluster a client has this identifier. The first worker
+ * asks all nodes, and the other workers reuse the answer. If the identifier cannot be ambiguous, no
+ * node is asked, and the result is TENANTS_ONE.
+ */
+Tenants queue_count_tenants(VmqRequest *request, const char *client);

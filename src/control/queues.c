@@ -84,7 +84,7 @@ look_at(Walk *walk, const Session *session, const char *pattern)
 
 	const char *name = session_inspect(session).owner.client_id;
 
-	if (pattern == NULL || g_pattern_match_simple(pattern, name)) {
+	if (queue_name_matches(session, pattern)) {
 		Waiting queue = waiting_inspect(session);
 		VmqAddr addr = session_addr(session);
 

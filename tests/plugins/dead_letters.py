@@ -12,6 +12,7 @@ import time
 from lib import cluster, tiny
 from lib import packet as p
 from lib.control import ask, vibemqctl, with_control
+from lib.daemon import Daemon
 from lib.exports import Exporter, Hook, empty_postgres, flood
 from lib.pair import Secured
 from lib.tap import figure, run, test, within
@@ -186,6 +187,47 @@ def their_queue_is_no_client_but_is_found_by_its_name():
         assert total(broker) == 0 and ask(broker, "status")[0]["sessions"] == 1
 
 
+def values_in(node, queue, **arguments):
+    return [line["value"] for line in ask(node, "queue-show", queue=queue, values=True, **arguments)]
+
+
+@test
+@within(120)
+def the_name_in_the_table_means_all_queues_of_that_owner():
+    group = "$share/a b/jobs/#"
+    with with_source(with_control(Daemon({"workers": 1, "plugins": []}))) as broker:
+        give_up(broker, 2, group)
+        with with_source(with_control(Daemon({"plugins": []}))) as other:
+            give_up(other, 3, group)
+            give_up(other, 1)
+            vibemqctl(other, "backup", other.dir + "/backup")
+            vibemqctl(broker, "restore", other.dir + "/backup", "--merge")
+        name = "dead letters of " + group
+        assert vibemqctl(broker, "queues").count("\n" + name + "  ") == 2
+        for command, key in ("queues", "queue"), ("clients", "client"), ("client", "client"):
+            assert sum(key in line for line in ask(broker, command, **{key: name})) == 2, command
+        assert len(values_in(broker, name)) == 5 and not values_in(broker, name, mount_point="")
+        assert sorted(line["purged"] for line in ask(broker, "queue-purge", queue=name)) == [2, 3]
+        assert len(ask(broker, "kick", client=name, end_session=True)) == 2
+        await_letters(broker, 1)
+
+
+@test
+@within(120)
+def a_client_with_the_name_in_the_table_comes_first():
+    name = "dead letters of " + OUT
+    with refused(2) as (broker, _):
+        client = broker.client(name, version=4, clean=False)
+        client.subscribed("b", qos=1)
+        client.disconnect()
+        broker.client().published("b", b"own", 1)
+        wait_until(lambda: values_in(broker, name) == ["own"])
+        assert values_in(broker, name, mount_point="$inside") == ["0", "1"]
+        assert [line["kind"] for line in ask(broker, "queue-purge", queue=name)] == ["session"]
+        assert [line["client"] for line in ask(broker, "kick", client=name, end_session=True)] == [name]
+        assert values_in(broker, name) == ["0", "1"]
+
+
 @test
 @within(120)
 def at_the_quota_of_the_export_the_oldest_go():
@@ -332,6 +374,7 @@ def they_leave_with_their_node_and_reach_an_export_or_a_group_on_another_one():
                 give_up(node, 200)
             leaver.stop()
             await_letters(rest[0], 1500)
+            wait_until(lambda: len(ask(rest[0], "queue-show", queue="dead letters of " + group, count=100)) == 300, 60)
             assert all("no member" in line["error"] for line in ask(rest[0], "dead-letters-resend", of=group))
             for node in rest:
                 limit_queue(node, 40)
