@@ -221,11 +221,14 @@ on_check(const VmqConf *conf, GError **error)
 	}
 	wrong = stat(path, &status) == 0 ? path : parent;
 	if (stat(wrong, &status) == 0 && access(wrong, W_OK | X_OK) != 0) {
-		vmq_conf_set_error(
-			conf, error, "path",
-			"cannot write into %s: %s; the folder must belong to the user of "
-			"the broker",
-			wrong, g_strerror(errno));
+		const char *remedy =
+			errno == EROFS
+				? "under systemd, add the folder to ReadWritePaths= with "
+				  "\"systemctl edit vibemqd\"; otherwise mount it for writing"
+				: "the folder must belong to the user of the broker";
+
+		vmq_conf_set_error(conf, error, "path", "cannot write into %s: %s; %s", wrong,
+		                   g_strerror(errno), remedy);
 		return false;
 	}
 	return true;

@@ -8,6 +8,7 @@ import contextlib
 import os
 import pathlib
 import re
+import subprocess
 import time
 
 from lib.cluster import all_retained
@@ -390,6 +391,17 @@ def root_can_check_a_journal_in_the_folder_of_the_service(broker):
         (lib / "vibemq").symlink_to("private/vibemq")
         assert check() == 0 and check(path="/var/lib/vibemq/journal") == 0, broker.log()
         assert check(path="/var/lib/other") == 78 and broker.logged("cannot write into /var/lib"), broker.log()
+
+
+@test
+def the_error_about_a_read_only_folder_names_the_setting_of_systemd(broker):
+    with mounted(broker, broker.folder, "1m") as disk:
+        subprocess.run(["nsenter", "--mount", "--target", disk.parts[2], "mount", "-o", "remount,ro", broker.folder],
+                       check=True)
+        for path in broker.folder, broker.folder + "/new":
+            broker.settings["plugins"][0]["path"] = path
+            assert broker.spawn().wait_exit() == 78 and broker.logged("cannot write into .*ReadWritePaths=")
+            assert not broker.logged("must belong")
 
 
 run(given=broker_on_disk)
