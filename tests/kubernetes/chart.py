@@ -90,6 +90,7 @@ def wrong_values_are_refused_by_name(server):
                           ({"auth": {"users": [{"name": "a:b\nc", "password": "d"}]}}, "name"),
                           ({"auth": {"users": [{"name": "a", "password": "ä" * 40}]}}, "more than 72 bytes"),
                           ({"auth": {"enabled": False, "existingSecret": "a"}}, "every client may do everything"),
+                          ({"autoscaling": {"enabled": True}, "resources": {"requests": None}}, "needs resources"),
                           ({"rebalance": {"rate": 0}}, "rate"),
                           ({"podDisruptionBudget": {"unhealthyPodEvictionPolicy": "Always"}}, "AlwaysAllow"),
                           ({"mqtt": {"enabled": False}}, "no client could connect"),

@@ -105,8 +105,8 @@ before the pod starts.
 
 {{/* The autoscaler's default target, in percent of the request. values.yaml has the rule. */}}
 {{- define "vibemq.cpuTarget" -}}
-{{- $request := include "vibemq.millicores" .Values.resources.requests.cpu | int | max 1 -}}
-{{- $limit := include "vibemq.millicores" ((.Values.resources.limits).cpu | default 2) -}}
+{{- $request := include "vibemq.millicores" (((.Values.resources).requests).cpu | default 0) | int | max 1 -}}
+{{- $limit := include "vibemq.millicores" (((.Values.resources).limits).cpu | default 2) -}}
 {{ div (min 90000 (mul 70 $limit)) $request | max 70 | min 180 }}
 {{- end }}
 
