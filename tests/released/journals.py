@@ -10,15 +10,17 @@ import glob
 import json
 import os
 import pathlib
+import random
 import shutil
 import tarfile
 import tempfile
 
+from contrib.mosquitto_container import DATABASE, PERSISTENCE, QUEUED, SECRET, Container, database, take_queue
 from lib import backups, cluster, packet as p
-from lib.backlogs import leave, pile_up
+from lib.backlogs import drain, leave, pile_up
 from lib.cluster import Node
 from lib.daemon import Daemon
-from lib.dead_nodes import crash
+from lib.dead_nodes import await_known, crash
 from lib.exports import Hook
 from lib.journal import run_program
 from lib.pools import finish
@@ -31,6 +33,8 @@ from released.releases import RECORD, for_releases, path, unpack
 FOREVER, DECADES = 0xFFFFFFFF, 0x7FFFFFFF
 N_MOVED = 80    # messages: a segment and some more
 SEGMENT_PLACE = ("key", "offset", "id", "size")     # `load` writes new files, and counts bytes in memory anew
+N_DEVICES, N_SPOOLED = 8, 150
+FIRMWARE = [b"%d " % i + random.Random(0).randbytes(30000) for i in range(60)]
 FIRST_IDS = (1, 2, 3, 4)
 PROPERTIES = {"content_type": "text/plain", "response_topic": "r", "correlation_data": b"\0\1",
               "payload_format_indicator": 1, "user_property": [("a", "b"), ("a", "c")]}
@@ -193,6 +197,39 @@ def long_queues_and_imported_users_open_whole(folder, release):
         contents.check_imported_users(broker)
 
 
+def with_little_memory(broker):
+    broker.settings.setdefault("limits", {})["queue_memory"] = "256KiB"
+    return broker
+
+
+def write_broadcast(folder):
+    with with_little_memory(alone(folder)) as broker:
+        for i in range(N_DEVICES):
+            reader = connect(broker, "device%d" % i)
+            reader.subscribed("firmware", qos=1)
+            reader.disconnect()
+        source = broker.client()
+        for part in FIRMWARE[:-1]:
+            source.published("firmware", part, 1)
+        wait_until(lambda: len(glob.glob(os.path.join(folder, "node", "segments", "*.seg"))) > 1, 30, "segments")
+        broker.await_idle()
+        source.published("firmware", FIRMWARE[-1], 1)       # its acknowledgement waits for the journal
+        broker.kill()
+
+
+@for_releases("broadcast.tar.xz")
+def segments_that_sessions_share_reach_each_of_them(folder, release):
+    restore(release, "broadcast.tar.xz", folder, write_broadcast)
+    keys = [line["key"] for line in dumped(os.path.join(folder, "node")) if line["type"] == "segment"]
+    assert max(map(keys.count, keys)) == N_DEVICES, keys
+    with with_little_memory(alone(folder)) as broker:
+        for i in range(N_DEVICES):
+            reader = connect(broker, "device%d" % i, session_present=1)
+            for part in FIRMWARE:
+                reader.taken("firmware", part, qos=1)
+            reader.expect_quiet()
+
+
 def write_operations(folder):
     """The file `answers` has what the release itself reads from a copy."""
     with Hook() as hook:
@@ -218,9 +255,13 @@ def dead_letters_the_history_and_console_rights_open_whole(folder, release):
 
 # ---- three nodes ----
 
-@contextlib.contextmanager
 def three_nodes(folder, equip=lambda _: None):
-    nodes = [Node(i, seeds=(1, 2, 3), takeover_after="1h") for i in (1, 2, 3)]
+    return running_nodes((1, 2, 3), folder, equip)
+
+
+@contextlib.contextmanager
+def running_nodes(numbers, folder, equip):
+    nodes = [Node(i, seeds=numbers, takeover_after="1h") for i in numbers]
     with contextlib.ExitStack() as stack:
         for node in nodes:
             stack.callback(node.close)
@@ -326,6 +367,33 @@ def a_session_that_was_arriving_has_each_message_once(folder, release):
         assert reader.work() == n + 3, reader.jobs
 
 
+def with_short_spool(node):
+    with_little_memory(node)
+    node.options.update(max_spool_messages=40, max_spool_disk_bytes="1GiB")
+
+
+def write_spool(folder):
+    """node2 has crashed. One of two nodes cannot fail over, so node1 keeps its messages."""
+    with running_nodes((1, 2), folder, with_short_spool) as nodes:
+        cluster.await_whole(nodes)
+        leave(contents.backend(nodes[1]))
+        await_known(nodes[1], nodes[0])
+        crash(nodes[1])
+        pile_up(nodes[0], range(N_SPOOLED - 1), size=contents.SIZE)
+        wait_until(lambda: glob.glob(os.path.join(folder, "node1", "segments", "*.seg")), 30, "a segment")
+        pile_up(nodes[0], [N_SPOOLED - 1])
+        nodes[0].freeze()
+
+
+@for_releases("spool.tar.xz")
+def a_spool_on_disk_reaches_its_node_in_order(folder, release):
+    restore(release, "spool.tar.xz", folder, write_spool)
+    lines = dumped(os.path.join(folder, "node1"))
+    assert any("queue" in line.get("flags", ()) for line in lines) and any(line["type"] == "segment" for line in lines)
+    with running_nodes((1, 2), folder, with_short_spool) as nodes:
+        assert drain(contents.backend(nodes[1], session_present=1), N_SPOOLED - 1) == list(range(N_SPOOLED))
+
+
 def write_stand_in(folder):
     """The last message is only in the journal of the stand-in for node1."""
     with three_nodes(folder) as nodes:
@@ -354,6 +422,48 @@ def the_journal_of_a_stand_in_opens_whole(folder, release):
         for node, reader in zip(nodes, readers):
             reader.expect_quiet()
             await_retained(node, *"abc")
+
+
+# ---- the image vibemq:mosquitto ----
+
+@contextlib.contextmanager
+def containers(root, names):
+    """Starts the nodes with these names on one volume, or else a single broker. Yields the last one."""
+    with contextlib.ExitStack() as stack:
+        boxes = [stack.enter_context(Container(root)).configure(*PERSISTENCE) for _ in range(len(names) or 1)]
+        for box, name in zip(boxes, names):
+            box.environment.update(VIBEMQ_CLUSTER_NODES=",".join(names), VIBEMQ_CLUSTER_NODE=name,
+                                   VIBEMQ_CLUSTER_SECRET=SECRET, VIBEMQ__PLUGINS__CLUSTER__GOSSIP_INTERVAL="100ms")
+        for box in boxes:
+            box.spawn()
+        for box in boxes:
+            box.await_log("broker: ready", 60)
+        yield boxes[-1]
+        for box in boxes:
+            box.process.terminate()
+        assert [box.process.wait() for box in boxes] == [0] * len(boxes)
+
+
+def write_image(folder):
+    """A node's folder is named after its address, so each release gets loopback addresses of its own."""
+    network = "127.%d.%d." % (random.randrange(1, 255), random.randrange(256))
+    for volume, names in ("single", []), ("cluster", [network + host + ":17946" for host in "123"]):
+        file = pathlib.Path(folder, volume, DATABASE)
+        file.parent.mkdir(parents=True)
+        file.write_bytes(database())
+        with containers(os.path.join(folder, volume), names) as box:
+            box.client("writer").published("queue", b"after the import", 1)
+
+
+@for_releases("image.tar.xz")
+def the_image_finds_its_data_and_imports_nothing_again(folder, release):
+    restore(release, "image.tar.xz", folder, write_image)
+    nodes = [lock.stem.removeprefix("node-") for lock in pathlib.Path(folder).rglob("node-*.lock")]
+    assert len(nodes) == 3, nodes
+    for volume, names in ("single", []), ("cluster", nodes):
+        with containers(os.path.join(folder, volume), names) as box:
+            take_queue(box, QUEUED + [b"after the import"])
+            assert "mosquitto.db" not in box.log(), box.log()
 
 
 run(given=lambda _: tempfile.TemporaryDirectory(prefix="vibemq-"))
