@@ -47,6 +47,7 @@ EXTRA_DIST += \
 	contrib/debian/vibemqd.lintian-overrides \
 	contrib/debian/vibemqd.postinst \
 	contrib/debian/vibemqd.postrm \
+	contrib/debian/vibemqd.yaml \
 	contrib/debian/watch \
 	contrib/docker/Dockerfile \
 	contrib/docker/drain \
@@ -93,6 +94,7 @@ dist_check_SCRIPTS += tests/contrib/mosquitto_options.py
 dist_check_SCRIPTS += tests/contrib/mosquitto_text.py
 EXTRA_DIST += tests/contrib/mosquitto_translation.py
 dist_check_SCRIPTS += tests/contrib/mosquittodb2vibemq.py
+dist_check_SCRIPTS += tests/contrib/packages.py
 dist_check_SCRIPTS += tests/contrib/upgrade.py
 
 include contrib/docker/mosquitto/local.mk

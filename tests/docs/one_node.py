@@ -90,8 +90,6 @@ class Machine(Reader):
             name = os.path.basename(source)
             if source.startswith("debian/"):
                 call("install", "-D", "-m", "644", "-t", "/" + folder[0], DEBIAN / name)
-            elif source == "etc/vibemq":
-                call("install", "-m", "644", TOP / "etc/vibemqd.yaml", CONFIG)
             elif name.endswith(".so"):
                 call("install", "-D", "-t", self.root / "plugins", os.path.join(BUILD, ".libs", name))
             elif source in ("usr/sbin", "usr/bin/vibemqctl"):
