@@ -32,9 +32,6 @@ VmqBytes value_find(VmqBytes value, const char *path, GString *scratch);
  */
 VmqBytes value_get_text(VmqBytes value, GString *scratch);
 
-/* Appends UTF-8 as a string of JSON. */
-#define text_append_quoted(out, text) json_quote(out, text, 0)
-
 static inline bool
 value_has_children(VmqBytes value)
 {

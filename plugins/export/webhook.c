@@ -130,9 +130,9 @@ append_payload(GString *out, VmqBytes bytes)
 	if (payload.json.size > 0 && payload.kind != PAYLOAD_GUESSED && payload.n_unfit == 0)
 		text_append(out, payload.json);
 	else if (text_is_valid(bytes))
-		text_append_quoted(out, bytes);
+		json_quote(out, bytes, 0);
 	else if (payload.kind == PAYLOAD_TEXT)
-		text_append_quoted(out, payload.text);
+		json_quote(out, payload.text, 0);
 	else
 		return false;
 	return true;

@@ -6,7 +6,6 @@
 #include "control/groups.h"
 #include "control/paging.h"
 #include "control/queue.h"
-#include "control/survey.h"
 #include "core/client.h"
 #include "core/core.h"
 #include "net/conn.h"

@@ -17,7 +17,7 @@ libcontrol_la_SOURCES += src/control/audit.c src/control/audit.h src/control/fin
 	src/control/topics.c src/control/topics.h src/control/value.c src/control/value.h
 libcontrol_la_SOURCES += src/control/groups.c src/control/groups.h src/control/deserted_groups.c src/control/deserted_groups.h
 libcontrol_la_SOURCES += src/control/queue.c src/control/queue.h src/control/queues.c src/control/queues.h
-libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c src/control/survey.h
+libcontrol_la_SOURCES += src/control/health.c src/control/health.h src/control/survey.c
 libcontrol_la_SOURCES += src/control/findings.c src/control/findings.h src/control/sweep.c src/control/sweep.h \
 	src/control/health_events.c src/control/health_events.h
 libcontrol_la_SOURCES += src/control/balance.c src/control/balance.h src/control/rebalance.c src/control/rebalance.h

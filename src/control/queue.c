@@ -4,7 +4,6 @@
 
 #include "control/commands.h"
 #include "control/groups.h"
-#include "control/survey.h"
 #include "control/value.h"
 #include "core/core.h"
 #include "mqtt/property.h"
@@ -13,6 +12,7 @@
 #include "session/inspect.h"
 #include "session/waiting.h"
 
+#include <internal/survey.h>
 #include <vibemq/log.h>
 #include <vibemq/loop.h>
 #include <vibemq/metrics.h>
