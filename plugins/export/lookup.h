@@ -14,8 +14,8 @@ typedef enum {
 	LOOKUP_AT_THEIR_TIMES,
 
 	/*
-	 * Search at the timestamps that the items would have got with another setting of the option
-	 * `time_member`: their arrival times, and the other times in their payloads.
+	 * An item may have been stored with a different timestamp, if the option `time_member` has
+	 * changed since. So search at its arrival time, and at each other time in its payload.
 	 */
 	LOOKUP_AT_OTHER_TIMES,
 } LookupScope;

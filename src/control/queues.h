@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* queues.h - the command queues: the largest queues of the cluster */
+/* queues.h - the command "queues", which lists the largest queues of the cluster */
 #pragma once
 
 #include <vibemq/control.h>

@@ -6,6 +6,9 @@
  * that begins a pause also ends it. The table in pause.c says how the reasons differ, and
  * docs/internals/back-pressure.md has their thresholds.
  *
+ * During the handshake, conn.c also stops reading, without a PauseReason, in the states
+ * CONN_AWAITING_PLUGIN, CONN_MOVING and CONN_CLAIMING.
+ *
  * Some reasons *slow* a client: they can last long, or return again and again. A PauseWatch then
  * answers the client's pings (pings.h), and notices if the client has gone. Slowing a client that
  * has gone would only delay its will, so the watch ends some pauses early.

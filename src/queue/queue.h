@@ -6,18 +6,18 @@
  * it. The *journal* is the broker's write-ahead log of sessions and messages. A queue has four
  * parts:
  *
- *   taken <- front <- ahead <- segment, segment, ... <- tail <- added
+ *   queue_take() <- [front] [ahead] [segment, segment, ...] [tail] <- queue_add()
  *
  * The *segments* are immutable files, and the other parts are in memory (resident.h). When memory
  * is needed (cache.h), the tail is *sealed*: written as one more segment. When the first segment is
- * needed, its next block is read into the part *ahead* (unsealing.h). The *front* has messages that
- * members of a group have returned, and those that overtake others while the journal's disk is
- * full. A *place* is the position of a delivery, counted from 0 through all parts.
+ * needed, its next block is read into the *ahead* part (unsealing.h). The *front* has messages that
+ * members of a group have returned. While the journal's disk is full, messages that can still be
+ * sent move there, too. A *place* is the position of a delivery, counted from 0 through all parts.
  *
- * Each function that changes the queue also updates the journal and the node's totals, and starts
- * sealing if that is due. Each lost delivery is counted and reported to the owner (owner.h), unless
- * the owner discards it itself, with QueueOps.fit, queue_end() or queue_free(). The queue enforces
- * no limits; the owner does.
+ * Unless noted otherwise, adding or removing a delivery updates the journal and the node's totals.
+ * Adding with QUEUE_BACK also starts sealing if that is due. Each lost delivery is counted and
+ * reported to the owner (owner.h), unless the owner discards it itself, with QueueOps.fit,
+ * queue_end() or queue_free(). The queue enforces no limits; the owner does.
  *
  * Threads: the worker thread of the queue's owner.
  * Memory: passing a Delivery by value transfers its ownership. A pointer to one is valid until the
@@ -51,7 +51,10 @@ bool queue_has_qos0(const Queue *queue);
 
 bool queue_has_segments(const Queue *queue);
 
-/* Returns the age of the first delivery in seconds, or 0 if the queue is empty. */
+/*
+ * Returns the age in seconds of the first delivery in memory or of the first segment's oldest one,
+ * whichever is greater. Returns 0 if the queue is empty.
+ */
 int64_t queue_get_oldest_s(const Queue *queue);
 
 /*
@@ -82,9 +85,10 @@ uint64_t queue_get_broadcast_bytes(const Queue *queue);
 uint32_t queue_count_small_files(const Queue *queue);
 
 /*
- * Checks again which segments are shared, which updates the results of the two functions above.
- * Returns the queue's share of its broadcasts' bytes, where each is divided among its queues. Adds
- * the number of segments to `*n_steps`, the caller's measure of work.
+ * Returns the bytes of broadcasts that are charged to this queue: if n queues share a broadcast,
+ * each is charged 1/n of it. Also checks again which segments are shared, which updates the result
+ * of queue_get_broadcast_bytes() and queue_count_small_files(). Adds the number of segments to
+ * `*n_steps`, the caller's measure of work.
  */
 uint64_t queue_measure_broadcasts(Queue *queue, uint64_t *n_steps);
 
@@ -97,7 +101,11 @@ const Delivery *queue_peek_in_memory(const Queue *queue, uint32_t i);
 /* ---- adding and taking ---- */
 
 typedef enum {
-	QUEUE_BACK, /* Appends to the tail, or to the part ahead if the delivery has `is_ahead`. */
+	/*
+	 * Appends to the tail. A delivery with `is_ahead` belongs before the segments, so it is
+	 * appended to the ahead part instead.
+	 */
+	QUEUE_BACK,
 
 	/* Appends like QUEUE_BACK, but starts no sealing, as the broker is still starting. */
 	QUEUE_RESTORED,
@@ -108,8 +116,8 @@ typedef enum {
 void queue_add(Queue *queue, Delivery delivery, QueueEntrance entrance);
 
 /*
- * Merges the front into the rest of the queue, so that deliveries that are returned from now on
- * precede even those that were returned earlier.
+ * Empties the front by moving its deliveries to the start of the parts behind it. The next delivery
+ * that is added with QUEUE_RETURNED therefore becomes the first of the queue.
  */
 void queue_close_front(Queue *queue);
 
@@ -186,8 +194,8 @@ bool queue_can_seal(const Queue *queue);
 bool queue_is_sealing(const Queue *queue);
 
 /*
- * Has the queue measured again, and sealed if it is due. Call it after the broker's start, and when
- * memory is short.
+ * Schedules a check of how much memory the queue uses, which seals the tail if necessary. Call it
+ * after the broker's start, and when memory is short.
  */
 void queue_seal_if_due(Queue *queue);
 

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * adoption.h - takes over journals that were left by failovers before the cluster had a map
+ * adoption.h - takes over the journals of dead nodes when a cluster gets its first map
  *
  * The *cluster map* (store/map.h) is the agreed list of the member nodes, and of the writer and the
  * replicas of each *journal*, a broker's write-ahead log. A *stand-in* is a child process that
- * loads a dead node's journal and hands its sessions to the live nodes. Before there was a map,
- * stand-ins kept those journals in folders beside this node's own. When all nodes have a map, each
- * such journal is *adopted*: it becomes a replica here, enters the map to have its sessions handed
- * out, and its folder is removed.
+ * loads a dead node's journal and hands its sessions to the live nodes.
+ *
+ * Stand-ins that ran while the cluster had no map may have left journals in folders beside this
+ * node's own. Once all nodes have a map, this node *adopts* each of them. It stores the journal as
+ * a replica, adds it to the map so that its sessions are handed out, and removes the folder.
  *
  * The dead node may return with an older state of the same journal, and clients would then get
  * messages from both. So a node whose journal was written without a map first *recalls* it: it asks

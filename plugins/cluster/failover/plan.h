@@ -11,25 +11,26 @@
  *
  * There is no leader. Each node compares the map with what it knows, and proposes the difference:
  *
- * - A new process enters itself as the member of its name, once the previous one is dead.
+ * - A new process replaces the member that has its node name, once the old process is dead.
  * - A member without an active journal adds one, with its replicas.
  * - A writer updates the in-sync set (placement.h), lets its journal drain when it leaves, and
  *   removes the journal when it is empty.
  * - A restarted writer enters its new process as the writer.
- * - A new writer passes the journal to a listed copy that has more than the copy on its own disk.
- *   The journal then drains.
+ * - If another listed copy is more complete than a new writer's own, the writer passes the journal
+ *   to the node with that copy. The journal then drains.
  * - A node with a listed copy makes itself the writer if the writer is dead. The journal then
  *   drains.
- * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more. If
- *   its copy is no longer updated, it raises the epoch, which allows it to delete the copy.
+ * - A node with an unlisted copy makes itself the writer if no listed disk is a member any more.
+ * - A node whose unlisted copy is no longer updated raises the epoch, so that it may delete it.
  * - A leaving member removes itself when nothing depends on it.
  * - Any member chooses the voters, removes dead members on which nothing depends, and removes a
  *   journal of which no member has a copy.
  *
- * Sessions can move only while all writers reach each other. If two do not for takeover_after,
- * although others reach both, the one with the higher disk ID *gives way*: its journal fails over
- * to a node that has received its copy since its own start (replica_is_witnessed()). A member gets
- * a new journal only while it reaches all writers that others reach.
+ * Sessions can move only while all writers reach each other. If two writers cannot reach each other
+ * for takeover_after, although other nodes reach both, the one with the higher disk ID *gives way*:
+ * its journal fails over. A node may take it only if its running process has received or written
+ * the copy, as a copy that was found on disk may be old (replica_is_witnessed()). A member gets a
+ * new journal only while it reaches all writers that others reach.
  *
  * This module does no I/O and reads no clock.
  */
@@ -56,7 +57,7 @@ typedef struct {
 	Replica *replica;
 	Writer  *writer; /* This is NULL unless this node writes the journal. */
 
-	/* While this node writes the journal, this says whether AgentOps.drain has been called. */
+	/* On the writer, this is MAP_ACTIVE until AgentOps.drain is called, then MAP_DRAINING. */
 	MapState state;
 
 	MapCopies  wanted;
@@ -64,8 +65,8 @@ typedef struct {
 	bool       is_empty; /* The journal has finished draining. */
 
 	/*
-	 * The journal is active, and no other copy is listed or proposed. So no other node can have
-	 * drained it, and this copy must be set aside rather than deleted.
+	 * This is the only listed copy of an active journal, and no other is proposed. No other
+	 * node can have taken its sessions, so AgentOps.discard must keep it for the operator.
 	 */
 	bool is_only;
 

@@ -34,7 +34,10 @@ typedef enum {
 	/* The sender knows a newer map than the external store (etcd or Kubernetes) has. */
 	HELLO_STORE_IS_BEHIND = 4,
 
-	/* The sender cannot reach some writer, and asks that its own journal fail over (plan.h). */
+	/*
+	 * The sender cannot reach a writer that other nodes reach, so sessions cannot move. To end
+	 * that, it asks another node to take over its own journal (plan.h).
+	 */
 	HELLO_GIVES_WAY = 8,
 
 	HELLO_HAS_RIVAL = 16, /* The sender cannot join, as it hears a member with its name. */
@@ -93,7 +96,10 @@ typedef struct Contact {
 	int64_t vouched_ms; /* Another node last reported hearing it at this time; 0 if never. */
 	int64_t apart_ms;   /* Since this time only other nodes have heard it; otherwise 0. */
 
-	/* It gets no new replica until this time, because it failed to confirm the last one. */
+	/*
+	 * This node places no new replica on the process until this time, because the process left
+	 * a writer on this node without an answer for ack_timeout.
+	 */
 	int64_t shunned_ms;
 
 	bool            is_in_map;    /* This is a temporary mark of roster_update(). */

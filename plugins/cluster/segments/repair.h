@@ -5,7 +5,7 @@
  * A *segment* is an immutable file that holds a part of a long message queue. If it has too few
  * copies, the holder with the highest segment_peer_rank() copies it to another node.
  *
- * A node that stops first copies the segments that no remaining node has. When its sessions have
+ * A stopping node begins by copying the segments that no remaining node has. When its sessions have
  * moved away, it *hands over* each segment: it makes sure that the remaining nodes have enough good
  * copies. That includes segments that seem unused, as a failover in progress does not report which
  * ones it uses.
@@ -40,7 +40,10 @@ typedef struct {
 	SegmentJobs *jobs;
 	Names        findings;
 
-	/* A recount works in steps. `n_stale` buckets of `findings` are left, from `bucket` on. */
+	/*
+	 * A recount is spread over several calls of repair_run(). `bucket` is the next bucket of
+	 * `findings` to recount, and `n_stale` is the number of buckets that remain.
+	 */
 	unsigned bucket, n_stale;
 
 	NameEntry cursor; /* This is the entry of `findings` that was copied last. */
